@@ -192,6 +192,11 @@ Result<void> ProcessStage::run(NodeId node) {
 
 Result<void> ProcessStage::act(lab::FaultVerb verb, NodeId node) {
   using lab::FaultVerb;
+  const bool silences =
+      verb == FaultVerb::kKill || verb == FaultVerb::kStop || verb == FaultVerb::kPause;
+  if (silences && before_silence_ && member(node) && !frozen_[node.value() - 1]) {
+    before_silence_(node);
+  }
   switch (verb) {
     case FaultVerb::kKill:
       end(node, SIGKILL);

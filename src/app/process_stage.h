@@ -1,9 +1,11 @@
 // A scenario's stage of real server processes on this machine.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "app/cluster_run.h"
@@ -26,6 +28,8 @@ class ProcessStage final : public lab::Stage {
   bool interrupted() override;
 
   const ClusterDir& dir() const { return dir_; }
+  // `look` is called while a node still answers, right before a fault ends or freezes it.
+  void before_silence(std::function<void(NodeId)> look) { before_silence_ = std::move(look); }
   // Ends all processes in order.
   void stop();
 
@@ -41,6 +45,7 @@ class ProcessStage final : public lab::Stage {
   std::vector<client::Endpoint> endpoints_;
   std::vector<std::optional<Member>> members_;  // by id; empty: down
   std::vector<bool> frozen_;
+  std::function<void(NodeId)> before_silence_;
   bool interrupted_ = false;
 };
 

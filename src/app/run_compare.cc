@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -39,21 +41,44 @@ std::int64_t field(const std::string& info, const std::string& name) {
   return parse_number<std::int64_t>(text).value_or(0);
 }
 
-// Of all nodes together.
-Result<Counters> counters(const ProcessStage& stage) {
-  Counters sum;
-  for (const auto& endpoint : stage.endpoints()) {
-    constexpr ByteView kInfo[] = {"INFO", "stats"};
-    client::Client client({.endpoints = {endpoint}});
+// Adds up what the nodes count. Each process counts from 0, so one that a fault ends is read first.
+class Meter {
+ public:
+  explicit Meter(std::vector<client::Endpoint> endpoints) : endpoints_(std::move(endpoints)) {}
+
+  void read(NodeId node) {
+    constexpr ByteView kInfo[] = {"INFO"};
+    client::Client client({.endpoints = {endpoints_[node.value() - 1]}});
     const auto reply = client.call(kInfo, client::Repeat::kHarmless);
     if (!reply) {
-      return tl::unexpected(reply.error());
+      error_ = reply.error();
+      return;
     }
-    sum.messages += field(reply->text, "peer_messages_sent");
-    sum.syncs += field(reply->text, "disk_syncs");
+    by_process_[field(reply->text, "process_id")] = {field(reply->text, "peer_messages_sent"),
+                                                     field(reply->text, "disk_syncs")};
   }
-  return sum;
-}
+
+  // Of all nodes together, until now.
+  Result<Counters> total() {
+    for (std::uint32_t id = 1; id <= endpoints_.size(); ++id) {
+      read(NodeId(id));
+    }
+    if (error_) {
+      return tl::unexpected(*error_);
+    }
+    Counters sum;
+    for (const auto& [process, counted] : by_process_) {
+      sum.messages += counted.messages;
+      sum.syncs += counted.syncs;
+    }
+    return sum;
+  }
+
+ private:
+  std::vector<client::Endpoint> endpoints_;
+  std::map<std::int64_t, Counters> by_process_;
+  std::optional<Error> error_;
+};
 
 // What is measured at one level.
 struct Measured {
@@ -101,6 +126,8 @@ Result<Measured> measure(const lab::Scenario& scenario, const CompareOptions& op
   if (!stage) {
     return tl::unexpected(std::move(stage.error()));
   }
+  Meter meter((*stage)->endpoints());
+  (*stage)->before_silence([&meter](NodeId node) { meter.read(node); });
   Measured measured;
   measured.side.system = to_string(scenario.level);
   for (std::uint32_t i = 0; i < options.repeat; ++i) {
@@ -109,14 +136,14 @@ Result<Measured> measure(const lab::Scenario& scenario, const CompareOptions& op
         return tl::unexpected(std::move(cleared.error()));
       }
     }
-    const auto before = counters(**stage);
+    const auto before = meter.total();
     lab::PlayOptions play;
     play.seed = options.seed + i;
     auto record = lab::play(scenario, **stage, play);
     if (!record) {
       return tl::unexpected(std::move(record.error()));
     }
-    const auto after = counters(**stage);
+    const auto after = meter.total();
     if (!before || !after) {
       return tl::unexpected(before ? after.error() : before.error());
     }

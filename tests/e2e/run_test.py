@@ -205,6 +205,15 @@ class Levels(Run):
         self.assertRegex(rows["stale reads"][-1], "^0 of ")
         self.assertIn('["stale reads",', read(self.out, "comparison.html"))
 
+    def test_the_comparison_counts_what_killed_nodes_had_done(self):
+        puts = [{"type": "put", "key": "x", "value": i} for i in range(100)]
+        faults = [{"type": "fault", "do": do, "node": node} for do, node in (
+            ("kill", 2), ("restart", 2), ("pause", 3), ("kill", 3), ("restart", 3))]
+        done = self.play({"clients": [{"requests": puts + faults}]}, "--compare")
+        row = re.search(r"^linearizable .*", done.stdout, re.M).group().split()
+        self.assertEqual(row[1], "100")
+        self.assertGreaterEqual(float(row[-1]), 2, "each write is synced by a majority")
+
 
 class Report(Run):
     def data(self):
