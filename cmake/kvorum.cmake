@@ -16,7 +16,7 @@ endif()
 # Most of a compilation is reading headers, so several sources are compiled as one. The price: names
 # in unnamed namespaces of one folder must differ.
 set(CMAKE_UNITY_BUILD ON)
-set(CMAKE_UNITY_BUILD_BATCH_SIZE 8)
+set(CMAKE_UNITY_BUILD_BATCH_SIZE 30)
 
 find_package(GTest)  # the program alone needs none
 find_package(Threads REQUIRED)
@@ -80,9 +80,8 @@ function(kvorum_library folder)
     add_executable(${folder}_test ${ARG_TESTS})
     target_link_libraries(${folder}_test PRIVATE ${target} ${ARG_TEST_DEPS} ${ARG_TEST_LIBS}
                           GTest::gmock GTest::gtest GTest::gtest_main)
-    set_target_properties(${folder}_test PROPERTIES UNITY_BUILD OFF)
-    # A fifth less to compile; what they test is optimised.
-    target_compile_options(${folder}_test PRIVATE $<$<CONFIG:Release>:-O1>)
+    # Optimising the tests takes longer than running them; what they test is optimised.
+    target_compile_options(${folder}_test PRIVATE -O0)
     set(most_seconds 300)
     if(KVORUM_SANITIZE)
       set(most_seconds 1200)  # the longest simulated runs take some minutes then

@@ -35,7 +35,7 @@ std::string needs(std::string_view what, const std::string& word) {
   return fmt::format("'{}' is not {}", word, what);
 }
 
-struct Words {
+struct CheckWords {
   std::string models = "linearizable";
   std::string budget = "60s";
   std::string memory = "4G";
@@ -61,7 +61,7 @@ std::string read_models(const std::string& words, CheckOptions& out) {
   return out.all && !out.models.empty() ? "'all' stands alone" : "";
 }
 
-std::string read_words(const Words& words, CheckOptions& out) {
+std::string read_words(const CheckWords& words, CheckOptions& out) {
   if (auto wrong = read_models(words.models, out); !wrong.empty()) {
     return wrong;
   }
@@ -94,9 +94,9 @@ std::string read_words(const Words& words, CheckOptions& out) {
 }
 
 // The options that change the answer, and so belong into the command that repeats it.
-std::string repeated(const Words& words, const CheckOptions& options) {
+std::string repeated(const CheckWords& words, const CheckOptions& options) {
   std::string out;
-  const Words usual;
+  const CheckWords usual;
   for (const auto& [name, word, standard] :
        {std::tuple("--budget", words.budget, usual.budget),
         std::tuple("--memory", words.memory, usual.memory),
@@ -112,7 +112,7 @@ std::string repeated(const Words& words, const CheckOptions& options) {
 }  // namespace
 
 void add_check_verb(CLI::App& app, int& exit_code) {
-  const auto words = std::make_shared<Words>();
+  const auto words = std::make_shared<CheckWords>();
   const auto options = std::make_shared<CheckOptions>();
   auto* verb = app.add_subcommand("check", "Judge recorded histories against consistency models");
   verb->footer(kFooter);

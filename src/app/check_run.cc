@@ -54,7 +54,7 @@ int code_of(check::Answer answer) {
 void print(const std::string& text) { std::fwrite(text.data(), 1, text.size(), stdout); }
 void print_lines(const std::string& text) { print(printable(text, "\n")); }
 
-bool write_file(const std::string& path, const std::string& bytes) {
+bool write_page(const std::string& path, const std::string& bytes) {
   auto* file = std::fopen(path.c_str(), "wb");
   if (file == nullptr) {
     return false;
@@ -178,7 +178,7 @@ class Judgement {
     }
     const auto page = explain_html(history_, *page_, page_weaker_, command(page_->model),
                                    all_.size() > 1 ? all_ : std::vector<check::Verdict>());
-    if (!write_file(options_.html, page)) {
+    if (!write_page(options_.html, page)) {
       return complain(kBadInput, fmt::format("{}: {}", options_.html, std::strerror(errno)));
     }
     return kOk;

@@ -6,7 +6,7 @@
 #include "app/shell_replies.h"
 #include "app/shell_words.h"
 
-namespace kvorum::app {
+namespace kvorum::app::shell_test {
 namespace {
 
 using testing::HasSubstr;
@@ -157,4 +157,4 @@ TEST(ShellReplies, DeliveriesShowBothTimes) {
 }
 
 }  // namespace
-}  // namespace kvorum::app
+}  // namespace kvorum::app::shell_test

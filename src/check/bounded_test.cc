@@ -5,7 +5,7 @@
 #include "check/test_brute.h"
 #include "check/test_history.h"
 
-namespace kvorum::check {
+namespace kvorum::check::bounded_test {
 namespace {
 
 constexpr int kCases = kSanitized ? 1000 : 20000;
@@ -133,4 +133,4 @@ TEST(BoundedRandom, Counters) {
 }
 
 }  // namespace
-}  // namespace kvorum::check
+}  // namespace kvorum::check::bounded_test

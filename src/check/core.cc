@@ -52,10 +52,10 @@ namespace {
 
 using Operations = std::vector<std::uint32_t>;
 
-class Shrinker {
+class CoreShrinker {
  public:
-  Shrinker(const History& history, Operations operations, const GetRules& rules,
-           std::uint64_t nodes, const Budget& budget)
+  CoreShrinker(const History& history, Operations operations, const GetRules& rules,
+               std::uint64_t nodes, const Budget& budget)
       : history_(history),
         core_(std::move(operations)),
         rules_(rules),
@@ -334,7 +334,7 @@ Core find_core(const History& history, const std::vector<std::uint32_t>& operati
                const GetRules& rules, std::uint64_t nodes, const Budget& budget) {
   // A part is rarely harder than the whole.
   constexpr std::uint64_t kLeastNodes = 10'000;
-  return Shrinker(history, operations, rules, 2 * nodes + kLeastNodes, budget).run();
+  return CoreShrinker(history, operations, rules, 2 * nodes + kLeastNodes, budget).run();
 }
 
 }  // namespace kvorum::check

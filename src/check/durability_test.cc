@@ -3,7 +3,7 @@
 #include "check/judge.h"
 #include "check/test_history.h"
 
-namespace kvorum::check {
+namespace kvorum::check::durability_test {
 namespace {
 
 Answer judged(std::string_view text) { return judge_durability(small_history(text), {}).answer; }
@@ -47,4 +47,4 @@ TEST(Durability, TheSentenceNamesTheLostWrite) {
 }
 
 }  // namespace
-}  // namespace kvorum::check
+}  // namespace kvorum::check::durability_test

@@ -10,7 +10,7 @@
 #include "check/test_history.h"
 #include "check/test_weak.h"
 
-namespace kvorum::check {
+namespace kvorum::check::judge_test {
 namespace {
 
 constexpr Model kLevels{ModelKind::kLevels, 0};
@@ -201,4 +201,4 @@ TEST(Models, WithoutTimeNothingIsClaimed) {
 }
 
 }  // namespace
-}  // namespace kvorum::check
+}  // namespace kvorum::check::judge_test

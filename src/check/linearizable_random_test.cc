@@ -5,7 +5,7 @@
 #include "check/judge.h"
 #include "check/test_brute.h"
 
-namespace kvorum::check {
+namespace kvorum::check::linearizable_random_test {
 namespace {
 
 constexpr int kCases = kSanitized ? 1500 : 30000;
@@ -190,4 +190,4 @@ TEST(LinearizableProperty, ATinyBudgetNeverMakesABadHistoryGood) {
 }
 
 }  // namespace
-}  // namespace kvorum::check
+}  // namespace kvorum::check::linearizable_random_test

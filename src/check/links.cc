@@ -10,14 +10,14 @@
 namespace kvorum::check {
 namespace {
 
-constexpr std::array<const char*, 6> kNames = {
+constexpr std::array<const char*, 6> kWhyNames = {
     "session",         "reads from",         "overwritten before", "read before overwritten",
     "appended before", "read before writing"};
 constexpr std::size_t kMostStarts = 64;  // nodes from which a short cycle is looked for
 
 }  // namespace
 
-const char* name_of(Why why) { return kNames.at(static_cast<std::size_t>(why)); }
+const char* name_of(Why why) { return kWhyNames.at(static_cast<std::size_t>(why)); }
 
 void Links::index() {
   first_.assign(nodes_ + 2, 0);

@@ -11,7 +11,7 @@
 #include "check/test_brute.h"
 #include "check/test_history.h"
 
-namespace kvorum::check {
+namespace kvorum::check::transactions_test {
 namespace {
 
 Answer answer(std::string_view text) { return judge_linearizable(small_history(text), {}).answer; }
@@ -192,4 +192,4 @@ TEST(Transactions, TheJudgeAgreesWithOneThatTriesEveryOrder) {
 }
 
 }  // namespace
-}  // namespace kvorum::check
+}  // namespace kvorum::check::transactions_test

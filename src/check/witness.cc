@@ -22,8 +22,8 @@ namespace {
 
 constexpr std::int64_t kEver = std::numeric_limits<std::int64_t>::min();
 constexpr std::uint64_t kFirstStates = 20'000;  // of the search for a key's order; later tries more
-constexpr std::uint64_t kMostStates = 1'000'000;
-constexpr int kMostTries = 24;
+constexpr std::uint64_t kWitnessStates = 1'000'000;
+constexpr int kWitnessTries = 24;
 constexpr int kMostRounds = 6;  // of narrowing a key before its order is looked for
 
 using Order = std::vector<std::uint32_t>;  // indices of operations
@@ -123,7 +123,7 @@ class Sequential {
       if (std::all_of(keys.begin(), keys.end(), [&](std::uint32_t key) { return settle(key); })) {
         return proves(merged());
       }
-      if (tries == kMostTries || budget_.spent(0) != nullptr) {
+      if (tries == kWitnessTries || budget_.spent(0) != nullptr) {
         return false;
       }
       // The orders found before its own leave it none; so next time it goes first.
@@ -375,7 +375,7 @@ bool has_prefix_order(const History& history, const Timed& timed, std::uint32_t 
       }
     }
   }
-  const auto order = find_order(timed.history, wish, kMostStates, budget);
+  const auto order = find_order(timed.history, wish, kWitnessStates, budget);
   if (!order || !all_fit(history, *order)) {
     return false;
   }

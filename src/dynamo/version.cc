@@ -18,9 +18,9 @@ constexpr std::size_t kSiblingBytes = 12;  // ... of a sibling
 constexpr ByteView kHex = "0123456789abcdef";
 
 // Of an encoded sibling. Other bits are malformed.
-constexpr std::uint8_t kDeleted = 1;
-constexpr std::uint8_t kDeadline = 2;
-constexpr std::uint8_t kTag = 4;
+constexpr std::uint8_t kIsDeleted = 1;
+constexpr std::uint8_t kHasDeadline = 2;
+constexpr std::uint8_t kHasTag = 4;
 
 auto lww_order(const Sibling& sibling) { return std::tie(sibling.stamp, sibling.dot); }
 
@@ -241,9 +241,9 @@ void encode(const Row& row, Bytes& out) {
     put_varint(out, static_cast<std::uint64_t>(replica - seen.begin()));
     put_varint(out, sibling.dot.counter);
     put_fixed(out, sibling.stamp.packed);
-    put_fixed(out, static_cast<std::uint8_t>((sibling.deleted ? kDeleted : 0) |
-                                             (sibling.deadline ? kDeadline : 0) |
-                                             (sibling.tag != 0 ? kTag : 0)));
+    put_fixed(out, static_cast<std::uint8_t>((sibling.deleted ? kIsDeleted : 0) |
+                                             (sibling.deadline ? kHasDeadline : 0) |
+                                             (sibling.tag != 0 ? kHasTag : 0)));
     if (sibling.deadline) {
       put_fixed(out, sibling.deadline->value());
     }
@@ -275,17 +275,17 @@ bool decode(Reader& reader, Row& row) {
     sibling.dot = {seen[replica].replica, counter};
     sibling.stamp.packed = reader.fixed<std::uint64_t>();
     const auto flags = reader.fixed<std::uint8_t>();
-    if (flags > (kDeleted | kDeadline | kTag) ||
+    if (flags > (kIsDeleted | kHasDeadline | kHasTag) ||
         (i > 0 && sibling.dot <= row.siblings[i - 1].dot)) {
       return false;
     }
-    sibling.deleted = (flags & kDeleted) != 0;
+    sibling.deleted = (flags & kIsDeleted) != 0;
     sibling.cold = false;
     sibling.deadline.reset();
-    if ((flags & kDeadline) != 0) {
+    if ((flags & kHasDeadline) != 0) {
       sibling.deadline = WallMs(reader.fixed<std::int64_t>());
     }
-    sibling.tag = (flags & kTag) != 0 ? reader.fixed<std::uint32_t>() : 0;
+    sibling.tag = (flags & kHasTag) != 0 ? reader.fixed<std::uint32_t>() : 0;
     sibling.value.assign(reader.bytes());
   }
   return reader.ok();
@@ -350,7 +350,7 @@ std::uint64_t fingerprint(std::uint64_t key_sum, const Row& row) {
   for (const auto& sibling : row.siblings) {
     add_dot(sibling.dot.replica, sibling.dot.counter);
     words.push_back(sibling.stamp.packed);
-    words.push_back((sibling.deleted ? kDeleted : 0u) | (sibling.deadline ? kDeadline : 0u));
+    words.push_back((sibling.deleted ? kIsDeleted : 0u) | (sibling.deadline ? kHasDeadline : 0u));
     words.push_back(static_cast<std::uint64_t>(sibling.deadline.value_or(WallMs()).value()));
   }
   return checksum({reinterpret_cast<const char*>(words.data()), words.size() * sizeof words[0]});

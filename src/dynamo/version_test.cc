@@ -8,7 +8,7 @@
 #include <set>
 #include <vector>
 
-namespace kvorum::dynamo {
+namespace kvorum::dynamo::version_test {
 namespace {
 
 ReplicaId replica(unsigned node) { return {NodeId(node), Incarnation(1000 + node)}; }
@@ -319,7 +319,7 @@ TEST(Version, RowsThatNoReplicaMakesAreRefused) {
 }
 
 TEST(Version, AContextSurvivesItsText) {
-  EXPECT_EQ(to_text({}), "");
+  EXPECT_EQ(to_text(Context()), "");
   for (const auto& context : {Context(), context_of({{replica(1), 1}}), rich_row().context}) {
     const auto text = to_text(context);
     EXPECT_EQ(text.find_first_not_of("0123456789abcdef"), std::string::npos);
@@ -394,4 +394,4 @@ TEST(Version, AnyChangeButOfAValueChangesTheFingerprint) {
 }
 
 }  // namespace
-}  // namespace kvorum::dynamo
+}  // namespace kvorum::dynamo::version_test

@@ -5,7 +5,7 @@
 #include "base/prng.h"
 #include "kv/test_log.h"
 
-namespace kvorum::kv {
+namespace kvorum::kv::apply_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -172,4 +172,4 @@ TEST(MachineTest, TwoMachinesWithOneLogAgree) {
 }
 
 }  // namespace
-}  // namespace kvorum::kv
+}  // namespace kvorum::kv::apply_test

@@ -4,7 +4,7 @@
 #include "kv/kept_reply.h"
 #include "kv/test_log.h"
 
-namespace kvorum::kv {
+namespace kvorum::kv::clients_test {
 namespace {
 
 constexpr const char* kUnknownText =
@@ -202,4 +202,4 @@ TEST(KeptReplyTest, DamageIsFoundBeforeAnythingIsSaid) {
 }
 
 }  // namespace
-}  // namespace kvorum::kv
+}  // namespace kvorum::kv::clients_test

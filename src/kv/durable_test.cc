@@ -4,7 +4,7 @@
 #include "base/prng.h"
 #include "kv/test_log.h"
 
-namespace kvorum::kv {
+namespace kvorum::kv::durable_test {
 namespace {
 
 Spec set(Bytes key, Bytes value) { return {Op::kSet, {std::move(key), std::move(value)}}; }
@@ -177,4 +177,4 @@ TEST_F(DurableTest, FlushDropsTheGenerationAndKeepsTheClients) {
 }
 
 }  // namespace
-}  // namespace kvorum::kv
+}  // namespace kvorum::kv::durable_test

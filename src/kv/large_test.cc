@@ -7,7 +7,7 @@
 #include "kv/test_log.h"
 #include "model/calls.h"
 
-namespace kvorum::kv {
+namespace kvorum::kv::large_test {
 namespace {
 
 TEST(ChunksTest, AreLikeAVector) {
@@ -433,4 +433,4 @@ TEST_F(LargeTest, AScanMeetsWhatIsThereThroughout) {
 }
 
 }  // namespace
-}  // namespace kvorum::kv
+}  // namespace kvorum::kv::large_test

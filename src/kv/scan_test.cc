@@ -10,7 +10,7 @@
 #include "kv/glob.h"
 #include "kv/test_log.h"
 
-namespace kvorum::kv {
+namespace kvorum::kv::scan_test {
 namespace {
 
 Spec set(Bytes key, Bytes value = "v") { return {Op::kSet, {std::move(key), std::move(value)}}; }
@@ -338,4 +338,4 @@ TEST(GlobTest, MatchesAsOneThatTriesEverything) {
 }
 
 }  // namespace
-}  // namespace kvorum::kv
+}  // namespace kvorum::kv::scan_test

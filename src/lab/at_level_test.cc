@@ -4,7 +4,7 @@
 
 #include <variant>
 
-namespace kvorum::lab {
+namespace kvorum::lab::at_level_test {
 namespace {
 
 Scenario parsed(const std::string& text) {
@@ -52,4 +52,4 @@ TEST(AtLevel, WhatIsOfLeaderlessKeyspacesAloneGoesWithThem) {
 }
 
 }  // namespace
-}  // namespace kvorum::lab
+}  // namespace kvorum::lab::at_level_test

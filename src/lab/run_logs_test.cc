@@ -5,7 +5,7 @@
 
 #include "check/test_history.h"
 
-namespace kvorum::lab {
+namespace kvorum::lab::run_logs_test {
 namespace {
 
 using testing::ElementsAre;
@@ -138,4 +138,4 @@ TEST(Latencies, PercentilesAreOfWhatWasMeasured) {
 }
 
 }  // namespace
-}  // namespace kvorum::lab
+}  // namespace kvorum::lab::run_logs_test

@@ -6,7 +6,7 @@
 #include "check/test_history.h"
 #include "lab/comparison.h"
 
-namespace kvorum::lab {
+namespace kvorum::lab::run_page_test {
 namespace {
 
 using testing::AllOf;
@@ -145,4 +145,4 @@ TEST(Comparison, Page) {
 }
 
 }  // namespace
-}  // namespace kvorum::lab
+}  // namespace kvorum::lab::run_page_test

@@ -5,7 +5,7 @@
 
 #include "check/test_history.h"
 
-namespace kvorum::lab {
+namespace kvorum::lab::tally_test {
 namespace {
 
 using testing::HasSubstr;
@@ -122,4 +122,4 @@ TEST(Tally, Text) {
 }
 
 }  // namespace
-}  // namespace kvorum::lab
+}  // namespace kvorum::lab::tally_test

@@ -9,7 +9,7 @@
 #include "node/command_table.h"
 #include "node/instead.h"
 
-namespace kvorum::node {
+namespace kvorum::node::commands_test {
 namespace {
 
 constexpr std::int64_t kMax = INT64_MAX;
@@ -332,4 +332,4 @@ TEST(CommandReply, AnswersFromTheTable) {
 }
 
 }  // namespace
-}  // namespace kvorum::node
+}  // namespace kvorum::node::commands_test

@@ -11,8 +11,6 @@
 namespace kvorum::node {
 namespace {
 
-using Answer = FaultAnswer::Kind;
-
 constexpr ByteView kForbidden =
     "KV.FAULT is refused: this server does not run with --faults, or simulates its own";
 
@@ -167,14 +165,14 @@ std::optional<ConnId> Faults::answered(const FaultAnswer& answer) {
 }
 
 void Faults::settle_rule(ConnId conn, Open& open, NodeId to, const FaultAnswer& answer) {
-  if (answer.kind == Answer::kDone) {
+  if (answer.kind == FaultAnswer::Kind::kDone) {
     return;
   }
-  if (answer.kind == Answer::kUnknown) {
+  if (answer.kind == FaultAnswer::Kind::kUnknown) {
     open.error = Error{ErrorCode::kUnknown,
                        fmt::format("node {} did not answer ({}): the rule may be in force there",
                                    to.value(), answer.why)};
-  } else if (answer.kind == Answer::kRefused) {
+  } else if (answer.kind == FaultAnswer::Kind::kRefused) {
     open.error = generic(answer.why);
   } else if (open.ends.empty()) {
     open.error = generic(fmt::format("KV.FAULT: node {} was not reached ({}); nothing was done",
@@ -188,11 +186,12 @@ void Faults::settle_rule(ConnId conn, Open& open, NodeId to, const FaultAnswer& 
 
 // All are asked, whatever one of them says.
 void Faults::settle_healing(Open& open, NodeId to, const FaultAnswer& answer) {
-  if (answer.kind == Answer::kDone || answer.kind == Answer::kAbsent || open.error) {
+  if (answer.kind == FaultAnswer::Kind::kDone || answer.kind == FaultAnswer::Kind::kAbsent ||
+      open.error) {
     return;
   }
   open.error =
-      answer.kind == Answer::kRefused
+      answer.kind == FaultAnswer::Kind::kRefused
           ? generic(fmt::format("node {}: {}", to.value(), answer.why))
           : Error{ErrorCode::kUnknown,
                   fmt::format("node {} was not heard ({}): its rules may still be in force",

@@ -5,7 +5,7 @@
 
 #include "node/test_client.h"
 
-namespace kvorum::node {
+namespace kvorum::node::leaderless_session_test {
 namespace {
 
 using testing::AllOf;
@@ -243,4 +243,4 @@ TEST(LeaderlessSession, WaitsUntilAllNodesKnowOfIt) {
 }
 
 }  // namespace
-}  // namespace kvorum::node
+}  // namespace kvorum::node::leaderless_session_test

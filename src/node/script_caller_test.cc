@@ -7,7 +7,7 @@
 #include "node/test_client.h"
 #include "node/transaction.h"
 
-namespace kvorum::node {
+namespace kvorum::node::script_caller_test {
 namespace {
 
 using testing::ElementsAre;
@@ -201,4 +201,4 @@ TEST(ScriptsOfUsersBefore, WaitUntilAllNodesKnowOfTheirRights) {
 }
 
 }  // namespace
-}  // namespace kvorum::node
+}  // namespace kvorum::node::script_caller_test

@@ -9,7 +9,7 @@
 #include "kv/test_log.h"
 #include "node/test_cluster.h"
 
-namespace kvorum::node {
+namespace kvorum::node::walk_test {
 namespace {
 
 using kv::Spec;
@@ -185,4 +185,4 @@ TEST(Walk, OfLeaderlessRowsLeavesTurnsToOthers) {
 }
 
 }  // namespace
-}  // namespace kvorum::node
+}  // namespace kvorum::node::walk_test

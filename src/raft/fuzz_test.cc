@@ -12,7 +12,7 @@
 #include "base/prng.h"
 #include "raft/test_cluster.h"
 
-namespace kvorum::raft::test {
+namespace kvorum::raft::test::fuzz_test {
 namespace {
 
 using raft::to_string;
@@ -334,4 +334,4 @@ TEST(Fuzz, SafeAlwaysAndLiveOnceHealed) {
 }
 
 }  // namespace
-}  // namespace kvorum::raft::test
+}  // namespace kvorum::raft::test::fuzz_test

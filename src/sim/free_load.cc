@@ -17,13 +17,10 @@ namespace {
 
 using Type = wire::Reply::Type;
 
-constexpr Duration kReconnect = 5ms;
-constexpr Duration kBackOff = 50ms;  // after an error
-
 // Errors that a correct store may answer a correct request with.
-constexpr std::array<ByteView, 12> kExpected = {"UNKNOWN",    "DISKFULL", "TIMEOUT", "NOQUORUM",
-                                                "CLOCK",      "BUSY",     "LOADING", "SIBLINGS",
-                                                "NOKEYSPACE", "NOLEADER", "STALE",   "LOST"};
+constexpr std::array<ByteView, 12> kFreeExpected = {"UNKNOWN",    "DISKFULL", "TIMEOUT", "NOQUORUM",
+                                                    "CLOCK",      "BUSY",     "LOADING", "SIBLINGS",
+                                                    "NOKEYSPACE", "NOLEADER", "STALE",   "LOST"};
 
 std::vector<std::string> words(const char* text) {
   std::vector<std::string> out(1);
@@ -331,7 +328,7 @@ void FreeLoad::answered(Client& client, const Request& request, const wire::Repl
                         (code == "STALE" && client.talks() && client.moves.chance(1, 10));
   const bool too_early = code == "LEVEL" && client.moves_on();  // not all nodes have met
   if (error && !too_early &&
-      std::find(kExpected.begin(), kExpected.end(), code) == kExpected.end()) {
+      std::find(kFreeExpected.begin(), kFreeExpected.end(), code) == kFreeExpected.end()) {
     std::string asked;
     for (const auto& word : request.args) {
       asked += word + ' ';

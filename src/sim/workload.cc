@@ -15,8 +15,6 @@ namespace kvorum::sim {
 namespace {
 
 constexpr int kTries = 5;  // of a numbered write
-constexpr Duration kReconnect = 5ms;
-constexpr Duration kBackOff = 50ms;  // after an error
 
 // Errors that a correct store may answer a correct request with.
 constexpr std::array<ByteView, 12> kExpected = {"UNKNOWN",   "DISKFULL",  "NOLEADER", "TIMEOUT",

@@ -20,6 +20,9 @@
 
 namespace kvorum::sim {
 
+inline constexpr Duration kReconnect = 5ms;
+inline constexpr Duration kBackOff = 50ms;  // after an error
+
 // The way to the servers, as clients see it.
 class Access {
  public:

@@ -8,6 +8,7 @@
 #include <fstream>
 #include <functional>
 #include <memory>
+#include <sstream>
 #include <string>
 #include <utility>
 #include <vector>
@@ -54,7 +55,9 @@ class TemporaryFolder {
 
 inline std::string read_file(const std::filesystem::path& name) {
   std::ifstream in(name, std::ios::binary);
-  return {std::istreambuf_iterator<char>(in), {}};
+  std::ostringstream bytes;
+  bytes << in.rdbuf();
+  return std::move(bytes).str();
 }
 
 inline Entry entry(std::uint64_t index, std::uint64_t term, Bytes payload = "payload") {

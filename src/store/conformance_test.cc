@@ -9,7 +9,7 @@
 
 #include "store/rocks_forgetful_fs.h"
 
-namespace kvorum::store::testing {
+namespace kvorum::store::testing::conformance_test {
 namespace {
 
 constexpr PartitionId kOne{1};
@@ -420,4 +420,4 @@ INSTANTIATE_TEST_SUITE_P(Stores, Conformance,
                          [](const auto& made) { return made.param.name; });
 
 }  // namespace
-}  // namespace kvorum::store::testing
+}  // namespace kvorum::store::testing::conformance_test

@@ -10,7 +10,7 @@
 #include "base/codec.h"
 #include "wire/peer.h"
 
-namespace kvorum::wire {
+namespace kvorum::wire::peer_dynamo_test {
 namespace {
 
 using dynamo::Range;
@@ -223,4 +223,4 @@ TEST(PeerDynamo, ATooLongMessageIsNotEncoded) {
 }
 
 }  // namespace
-}  // namespace kvorum::wire
+}  // namespace kvorum::wire::peer_dynamo_test

@@ -2,7 +2,7 @@
 
 #include "wire/peer.h"
 
-namespace kvorum::wire {
+namespace kvorum::wire::peer_query_test {
 namespace {
 
 // The frames in `bytes`, fed in pieces of `step`.
@@ -53,4 +53,4 @@ TEST(PeerQuery, AnErrorThatNobodyKnowsIsRefused) {
 }
 
 }  // namespace
-}  // namespace kvorum::wire
+}  // namespace kvorum::wire::peer_query_test

@@ -7,7 +7,7 @@
 #include "wire/reply_parser.h"
 #include "wire/resp_writer.h"
 
-namespace kvorum::wire {
+namespace kvorum::wire::reply_test {
 namespace {
 
 using Type = Reply::Type;
@@ -152,4 +152,4 @@ TEST(ReplyParser, RandomBytesNeverHang) {
 }
 
 }  // namespace
-}  // namespace kvorum::wire
+}  // namespace kvorum::wire::reply_test

@@ -9,7 +9,7 @@
 #include "base/prng.h"
 #include "wire/resp_writer.h"
 
-namespace kvorum::wire {
+namespace kvorum::wire::resp_test {
 namespace {
 
 using Status = RequestParser::Status;
@@ -312,4 +312,4 @@ TEST(RespWriter, CountsWholeReplies) {
 }
 
 }  // namespace
-}  // namespace kvorum::wire
+}  // namespace kvorum::wire::resp_test

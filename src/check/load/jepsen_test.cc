@@ -5,7 +5,7 @@
 
 #include "check/load/load.h"
 
-namespace kvorum::check {
+namespace kvorum::check::jepsen_test {
 namespace {
 
 using testing::ElementsAre;
@@ -371,4 +371,4 @@ TEST(LoadCsv, BadInputNamesFileAndLine) {
 }
 
 }  // namespace
-}  // namespace kvorum::check
+}  // namespace kvorum::check::jepsen_test

@@ -9,7 +9,7 @@
 #include "check/stats.h"
 #include "check/test_history.h"
 
-namespace kvorum::check {
+namespace kvorum::check::report_test {
 namespace {
 
 using testing::AllOf;
@@ -260,4 +260,4 @@ TEST(Stats, CountWhatCanBeProved) {
 }
 
 }  // namespace
-}  // namespace kvorum::check
+}  // namespace kvorum::check::report_test
