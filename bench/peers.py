@@ -8,7 +8,7 @@ usage: peers.py [--rounds N] [--json FILE] [--write]
   --write   write the comparison of docs/benchmarks.md and docs/levels.svg from this run
 
 A peer that is not installed is left out, and it is said how to install it. KVORUM_BIN is the
-program, KVORUM_TEST_PORT the first port to try.
+program.
 """
 
 import argparse

@@ -10,15 +10,12 @@ set(more clock fault sim run target seeds fronts quiz bench memory operations co
 add_library(glibc_malloc MODULE e2e/glibc_malloc.cc)  # for e2e/clock
 add_dependencies(unit_tests glibc_malloc)
 
-set(port 17001)
 foreach(name ${everyday} ${more})
   add_test(NAME e2e/${name}
            COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/e2e/${name}_test.py)
-  set_tests_properties(e2e/${name} PROPERTIES TIMEOUT 900 RUN_SERIAL ON
-    ENVIRONMENT
-    "KVORUM_BIN=$<TARGET_FILE:kvorum>;KVORUM_TEST_PORT=${port};PYTHONDONTWRITEBYTECODE=1")
+  set_tests_properties(e2e/${name} PROPERTIES TIMEOUT 900 COST 1  # long ones first
+    ENVIRONMENT "KVORUM_BIN=$<TARGET_FILE:kvorum>;PYTHONDONTWRITEBYTECODE=1")
   if(name IN_LIST more)
     set_tests_properties(e2e/${name} PROPERTIES LABELS more)
   endif()
-  math(EXPR port "${port} + 300")
 endforeach()

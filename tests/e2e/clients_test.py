@@ -5,24 +5,18 @@ import subprocess
 import threading
 import unittest
 
-from harness import DEADLINE, ClusterTest
+from harness import DEADLINE, ClusterTest, node_clients
 
 import django.conf  # where the harness told Python to look, as the next ones
 import limits
 import limits.strategies
 import redis
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-CLIENTS = os.path.join(HERE, "..", "clients")
-
 
 class StockClients(ClusterTest):
     def test_all_of_them(self):
-        if not os.path.isdir(os.path.join(CLIENTS, "node_modules")):
-            subprocess.run(["npm", "ci", "--no-audit", "--no-fund", "--silent"], cwd=CLIENTS,
-                           check=True)
         ports = ",".join(str(self.cluster.port(node)) for node in (1, 2, 3))
-        done = subprocess.run(["npm", "test", "--silent"], cwd=CLIENTS, text=True,
+        done = subprocess.run(["npm", "test", "--silent"], cwd=node_clients(), text=True,
                               capture_output=True, timeout=300,
                               env={**os.environ, "KVORUM_PORTS": ports})
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)

@@ -7,11 +7,10 @@ import subprocess
 import tempfile
 import unittest
 
-from harness import ClusterTest, wait_for
+from harness import ClusterTest, node_clients, wait_for
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 PAGE = os.path.join(HERE, "..", "..", "docs", "connect.md")
-CLIENTS = os.path.join(HERE, "..", "clients")
 DEBIAN_PYTHON = "/usr/bin/python3"  # the one that sees Debian's python3-redis
 
 
@@ -30,7 +29,8 @@ class Programs(ClusterTest):
         folder = tempfile.mkdtemp(dir=self.cluster.dir)
         with open(os.path.join(folder, name), "w", encoding="utf-8") as file:
             file.write(program)
-        os.symlink(os.path.join(CLIENTS, "node_modules"), os.path.join(folder, "node_modules"))
+        os.symlink(os.path.join(node_clients(), "node_modules"),
+                   os.path.join(folder, "node_modules"))
         process = subprocess.Popen([*command, name], cwd=folder, text=True,
                                    stdout=subprocess.PIPE, env={**os.environ, **environment})
         self.addCleanup(process.stdout.close)
@@ -52,9 +52,6 @@ class Programs(ClusterTest):
         self.counts_through_a_death(self.start("python", "count.py", DEBIAN_PYTHON))
 
     def test_javascript(self):
-        if not os.path.isdir(os.path.join(CLIENTS, "node_modules")):
-            subprocess.run(["npm", "ci", "--no-audit", "--no-fund", "--silent"], cwd=CLIENTS,
-                           check=True)
         self.counts_through_a_death(self.start("js", "count.mjs", "node"))
 
     def test_go(self):

@@ -1,6 +1,6 @@
 """Real kvorum processes for tests: a RESP client, a cluster in a temporary directory, waiting."""
 
-import itertools
+import fcntl
 import os
 import shutil
 import signal
@@ -98,22 +98,39 @@ def wait_for(condition, what, deadline=DEADLINE):
     raise AssertionError(f"gave up waiting for {what} (last error: {last})")
 
 
-_next_base = itertools.count(int(os.environ.get("KVORUM_TEST_PORT", "17001")), 10)
+# A cluster's ports lie up to 4,009 above its base, and below those that the system gives out.
+_BASES = [base for block in (17001, 22001, 27001, 12001) for base in range(block, block + 1000, 10)]
 
 
 def free_base_port(nodes=3):
-    """A base port whose ports for clients and peers are all free. Threads may ask, too."""
-    while True:
-        base = next(_next_base)
+    """A base port whose ports for clients and peers are all free. No other thread or test gets it
+    while this process lives, so a node that was killed finds its ports again."""
+    for base in _BASES:
+        claim = socket.socket(socket.AF_UNIX)
         try:
+            claim.bind(f"\0kvorum-test-ports-{base}")
             for offset in range(0, 5000, 1000):
                 for i in range(nodes):
                     with socket.socket() as probe:
                         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
                         probe.bind(("127.0.0.1", base + offset + i))
-            return base
         except OSError:
+            claim.close()
             continue
+        claim.detach()  # it stays open
+        return base
+    raise AssertionError("all ports for tests are taken")
+
+
+def node_clients():
+    """The folder tests/clients, with its npm packages installed."""
+    folder = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "clients")
+    with open(os.path.join(folder, "package.json")) as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # another test may be installing them
+        if not os.path.isdir(os.path.join(folder, "node_modules")):
+            subprocess.run(["npm", "ci", "--no-audit", "--no-fund", "--silent"], cwd=folder,
+                           check=True)
+    return folder
 
 
 def run(*args, check=True, **kwargs):

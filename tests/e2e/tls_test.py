@@ -11,7 +11,7 @@ import tempfile
 import unittest
 from unittest import mock
 
-from harness import Cluster, Connection, free_base_port, run, wait_for
+from harness import Cluster, Connection, free_base_port, node_clients, run, wait_for
 
 import redis  # where the harness told Python to look, too
 
@@ -222,10 +222,7 @@ class TlsTest(unittest.TestCase):
 
     def test_ioredis(self):
         cluster = self.start()
-        clients = os.path.join(ROOT, "tests", "clients")
-        if not os.path.isdir(os.path.join(clients, "node_modules")):
-            subprocess.run(["npm", "ci", "--no-audit", "--no-fund", "--silent"], cwd=clients,
-                           check=True)
+        clients = node_clients()
         program = """
 import { readFileSync } from "node:fs";
 import Redis from "ioredis";
