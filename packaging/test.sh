@@ -50,7 +50,7 @@ until_says OK 7001 set greeting hello
 
 : removed, it leaves its data, and has them when it is installed again
 dpkg --remove kvorum
-! command -v kvorum
+test ! -e /usr/bin/kvorum
 test -e /var/lib/kvorum/CURRENT
 dpkg --install /kvorum.deb
 systemctl enable --now kvorum
