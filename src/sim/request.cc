@@ -377,6 +377,30 @@ Request RequestMaker::script(Prng& prng, std::uint32_t client) {
   return request;
 }
 
+bool fits(const Request& request, const wire::Reply& reply) {
+  if (reply.is_error()) {
+    return true;
+  }
+  switch (request.answer) {
+    case Answer::kValue:
+    case Answer::kOldValue:
+    case Answer::kTaken:
+      return reply.is_nil() || reply.type == Type::kBulk;
+    case Answer::kCompared:
+    case Answer::kNumber:
+      return reply.type == Type::kInteger;
+    case Answer::kOneNumber:
+      return reply.elements.size() == 1;
+    case Answer::kPair:
+      return reply.elements.size() == 2;
+    case Answer::kSwapped:
+    case Answer::kDone:
+    case Answer::kNotRecorded:
+      break;
+  }
+  return true;
+}
+
 void conclude(Request& request, const wire::Reply* reply) {
   auto& record = request.record;
   const bool reads = record.op == HistoryOp::kGet;

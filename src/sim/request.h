@@ -75,6 +75,9 @@ class RequestMaker {
   std::map<std::string, std::string> last_written_;  // a guess for a cas to expect
 };
 
+// Whether the reply has the form of an answer to this request; an error has.
+bool fits(const Request& request, const wire::Reply& reply);
+
 // Fills in how the request ended, from its answer; null: no answer came.
 void conclude(Request& request, const wire::Reply* reply);
 

@@ -16,6 +16,7 @@
 #include "sim/disk.h"
 #include "sim/events.h"
 #include "sim/network.h"
+#include "sim/request.h"
 #include "sim/server.h"
 #include "sim/watch.h"
 
@@ -490,6 +491,18 @@ TEST(OptionsTest, EveryDrawIsWithinItsRange) {
       EXPECT_GE(options.*(option.field), option.min) << option.name;
       EXPECT_LE(options.*(option.field), option.max) << option.name;
     }
+  }
+}
+
+TEST(RequestTest, AReplyToAnotherRequestDoesNotFit) {
+  Request request;
+  wire::Reply value;
+  value.type = wire::Reply::Type::kBulk;
+  request.answer = Answer::kValue;
+  EXPECT_TRUE(fits(request, value));
+  for (const auto other : {Answer::kNumber, Answer::kOneNumber, Answer::kPair}) {
+    request.answer = other;
+    EXPECT_FALSE(fits(request, value));
   }
 }
 

@@ -329,6 +329,10 @@ void Workload::answered(Client& client, const wire::Reply& reply) {
     return fail_(fmt::format("{} {} was answered -{}", waiting.open.request.args.front(),
                              waiting.open.request.record.key, reply.text));
   }
+  if (!fits(waiting.open.request, reply)) {
+    return fail_(fmt::format("{} {} got a reply of another form", waiting.open.request.args.front(),
+                             waiting.open.request.record.key));
+  }
   client.rebuffed = client.rebuffed || reply.is_error();
   switch (waiting.purpose) {
     case Purpose::kOpen:
