@@ -56,6 +56,7 @@ TEST(Produced, CausalIsWeakerThanSequential) {
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     auto options = calm(seed, 0);
     options.talk_percent = 100;
+    options.session_deletes = seed % 5 == 0 ? 1 : 0;
     const auto run = sim::run(options);
     ASSERT_EQ(run.failure, sim::Failure::kNone) << run.why;
     const auto history = of(run, "talk");

@@ -55,8 +55,7 @@ void FreeLoad::talk(Client& client, Prng& prng, std::vector<Request>& requests) 
   };
   const auto set = [&](const std::string& key) {
     auto& request = add();
-    // To the judge, "absent" may come from any delete: seldom does it see through many.
-    const bool deletes = options_.seed % 5 == 0 && prng.chance(1, 5);
+    const bool deletes = options_.session_deletes != 0 && prng.chance(1, 5);
     const auto value = deletes ? std::string() : unique(client);
     auto& write = request.writes.emplace_back();
     write = {client.space->name, key, value, deletes, 1, {}};
@@ -183,8 +182,7 @@ FreeLoad::Request FreeLoad::write(Client& client, Prng& prng, std::string level,
     return request;
   }
   see(client, prng, first, args);
-  // To a judge of sessions, "absent" may come from any delete: seldom does it see through many.
-  if (kind < 5 && (!client.moves_on() || options_.seed % 5 == 0)) {
+  if (kind < 5 && (!client.moves_on() || options_.session_deletes != 0)) {
     first.deletes = true;
     first.value.clear();
     args.insert(args.end(), {"DEL", first.key});

@@ -9,6 +9,7 @@
 #include "base/parse.h"
 #include "base/prng.h"
 #include "sim/chance.h"
+#include "sim/corners.h"
 
 namespace kvorum::sim {
 namespace {
@@ -55,6 +56,7 @@ constexpr OptionInfo kTable[] = {
     {"free_level", &Options::free_level, 0, 2},
     {"free_think_us", &Options::free_think_us, 0, 1000 * kMillion},
     {"talk_percent", &Options::talk_percent, 0, 100},
+    {"session_deletes", &Options::session_deletes, 0, 1},
     {"sloppy_percent", &Options::sloppy_percent, 0, 100},
     {"sweepers", &Options::sweepers, 0, 4096},
     {"delay_min_us", &Options::delay_min_us, 0, 10 * kMillion},
@@ -226,53 +228,6 @@ void draw_forgetful(Options& options) {
   options.free_think_us = 5'000;
 }
 
-// Clocks that jump while nobody starts anew: time must pass all the same.
-void draw_jumpy(Options& options) {
-  for (const auto kind :
-       {&Options::crash_ms, &Options::stop_ms, &Options::disk_fail_ms, &Options::disk_lost_ms}) {
-    options.*kind = 0;
-  }
-  options.clock_ms = 500;
-  options.free_clients = 4;
-  options.free_keys = 8;
-  options.sync_ms = 20;
-}
-
-// Nodes that are cut off again and again, while their clients go on with reads of a key that the
-// others write.
-void draw_cut_readers(Options& options) {
-  options.keys = 1;
-  options.clients = 16;
-  options.operations = 3'000;
-  options.pipeline = 1;
-  options.think_us = 5'000;
-  options.give_up_ms = 300;
-  options.weak_percent = 80;
-  options.cut_ms = 300;
-  options.fault_for_ms = 1'500;
-}
-
-// Quorums of nodes that take turns at losing what was not synced and at being cut off: the one that
-// lost a row and the one that never had it are soon asked for it together.
-void draw_lossy(Options& options) {
-  for (const auto kind : {&Options::stop_ms, &Options::pause_ms, &Options::slow_ms,
-                          &Options::clog_ms, &Options::disk_slow_ms, &Options::disk_fail_ms,
-                          &Options::disk_lost_ms, &Options::loss_ppm, &Options::sloppy_percent}) {
-    options.*kind = 0;
-  }
-  options.nodes = 3;
-  options.clients = 1;
-  options.operations = 10;
-  options.crash_ms = options.cut_ms = options.fault_for_ms = 500;
-  options.power_percent = 100;
-  options.sync_ms = 500;
-  options.free_clients = 16;
-  options.free_operations = 4'000;
-  options.free_keys = 4;
-  options.free_think_us = 5'000;
-  options.free_level = 2;
-}
-
 // Many clients at few keys of a causal keyspace, on a slow network: what one passes on often comes
 // before what it had read.
 void draw_talk(Options& options) {
@@ -354,6 +309,11 @@ std::uint32_t ordered_partitions(const Options& options) {
 std::span<const OptionInfo> option_table() { return kTable; }
 
 Options draw(std::uint64_t seed) {
+  Draw memory(chance_of(seed, "memory options"));
+  if (auto corner = corner_of(seed)) {
+    draw_memory(memory, *corner);
+    return *corner;
+  }
   Options options;
   options.seed = seed;
   Draw draw(seed);
@@ -375,16 +335,6 @@ Options draw(std::uint64_t seed) {
   draw_leaderless(leaderless, options);
   Draw sweepers(chance_of(seed, "sweepers"));
   options.sweepers = sweepers.maybe(15, {2, 4, 8});
-  if (Draw(chance_of(seed, "jumpy clocks")).maybe(6, {1}) != 0) {
-    draw_jumpy(options);
-  }
-  if (Draw(chance_of(seed, "cut readers")).maybe(6, {1}) != 0) {
-    draw_cut_readers(options);
-  }
-  if (Draw(chance_of(seed, "lossy quorums")).maybe(12, {1}) != 0) {
-    draw_lossy(options);
-  }
-  Draw memory(chance_of(seed, "memory options"));
   draw_memory(memory, options);
   Draw disks(chance_of(seed, "disk options"));
   draw_disks(disks, options);
@@ -394,6 +344,8 @@ Options draw(std::uint64_t seed) {
   if (options.unmount_ms == 0 && Draw(chance_of(seed, "talk")).maybe(12, {1}) != 0) {
     draw_talk(options);
   }
+  // To a judge of sessions, "absent" may come from any delete: seldom does it see through many.
+  options.session_deletes = Draw(chance_of(seed, "deletes in sessions")).maybe(20, {1});
   options.disk_full_ms = Draw(chance_of(seed, "full disks")).maybe(20, {500, 3'000});
   return options;
 }

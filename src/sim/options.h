@@ -62,6 +62,7 @@ struct Options {
   std::int64_t free_think_us = 1000;  // mean pause of a client between requests
   std::int64_t free_level = 0;        // of all their requests: 1 is `one`, 2 `quorum`; 0: any
   std::int64_t talk_percent = 0;      // of the clients: in a causal keyspace, on what others wrote
+  std::int64_t session_deletes = 0;   // 1: clients at `session` and `causal` delete, too
   std::int64_t sloppy_percent = 0;    // of writes: stand-ins may acknowledge
   std::int64_t sweepers = 0;          // further clients, of a keyspace that they flush
 
