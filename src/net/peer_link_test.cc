@@ -2,11 +2,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <cstdio>
-#include <fstream>
 #include <memory>
 
 #include "net/test_node.h"
+#include "net/test_secret.h"
 
 namespace kvorum::net {
 namespace {
@@ -56,20 +55,6 @@ TEST(Peers, TheNodeIsToldHowManyBytesWereSent) {
   EXPECT_GT(sent, text.size());
   EXPECT_LT(sent, text.size() + 200);
 }
-
-// A file with this text, as long as it lives.
-class SecretFile {
- public:
-  explicit SecretFile(const Bytes& text)
-      : path_(testing::TempDir() + "secret" + std::to_string(text.size()) + text.substr(0, 1)) {
-    std::ofstream(path_) << text;
-  }
-  ~SecretFile() { std::remove(path_.c_str()); }
-  const std::string& path() const { return path_; }
-
- private:
-  std::string path_;
-};
 
 ServerOptions with_secret(std::uint32_t self, const SecretFile& secret, bool required = true) {
   auto options = Pair::options(7, self);

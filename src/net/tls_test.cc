@@ -6,10 +6,10 @@
 #include <unistd.h>
 
 #include <array>
-#include <fstream>
 
 #include "base/bytes.h"
 #include "net/peer_secret.h"
+#include "net/test_secret.h"
 
 namespace kvorum::net {
 namespace {
@@ -18,8 +18,8 @@ class TlsPair : public testing::Test {
  protected:
   void SetUp() override {
     TlsOptions options;
-    options.peer_secret = testing::TempDir() + "tls_test.key";
-    std::ofstream(options.peer_secret) << Bytes(kShortestSecret, 's');
+    const SecretFile secret(Bytes(kShortestSecret, 's'));
+    options.peer_secret = secret.path();
     auto loaded = Tls::load(options);
     ASSERT_TRUE(loaded) << loaded.error().detail;
     tls_ = std::move(*loaded);
