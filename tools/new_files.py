@@ -6,9 +6,9 @@ release build first, for its generated headers. What passed once is remembered i
 the file, or a header of ours that it includes, changes.
 """
 
+import collections
 import concurrent.futures
 import hashlib
-import itertools
 import os
 import pathlib
 import re
@@ -18,7 +18,6 @@ import sys
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 PASSED = ROOT / "build" / "lint"
 GENERATED = ROOT / "build" / "release" / "src"
-BATCH = 8
 
 
 def tracked() -> list[str]:
@@ -47,21 +46,14 @@ def with_includes(path: str, seen: dict[str, bytes]) -> dict[str, bytes]:
     return seen
 
 
-def included(sources: list[str]) -> set[str]:
-    """What these include directly."""
-    texts = "\n".join((ROOT / path).read_text() for path in sources)
-    return {"src/" + path for path in re.findall(r'^\s*#\s*include "([^"]+)"', texts, re.M)}
-
-
-def batches(sources: list[str]) -> list[list[str]]:
-    """Most of a run is reading headers, so sources of one folder are looked at together, as they
-    are compiled. Tests are compiled one by one."""
-    found = [[path] for path in sources if path.endswith("_test.cc")]
-    rest = [path for path in sources if not path.endswith("_test.cc")]
-    for _, folder in itertools.groupby(rest, lambda path: os.path.dirname(path)):
-        paths = list(folder)
-        found += [paths[i:i + BATCH] for i in range(0, len(paths), BATCH)]
-    return found
+def batches(paths: list[str]) -> list[list[str]]:
+    """Most of a run is reading headers, so the files of a folder are looked at together, as they
+    are compiled: its tests, and the rest."""
+    found = collections.defaultdict(list)
+    for path in paths:
+        folder, name = os.path.split(path)
+        found[folder, name.startswith("test_") or name.endswith("_test.cc")].append(path)
+    return list(found.values())
 
 
 def clang_tidy(batch: list[str], told: list[str]) -> str:
@@ -102,12 +94,9 @@ def python_linters(paths: list[str]) -> list[str]:
 def main() -> int:
     PASSED.mkdir(parents=True, exist_ok=True)
     new = new_files(tracked())
-    sources = [path for path in new if path.endswith(".cc")]
-    headers = [path for path in new if path.endswith(".h")]
-    alone = set(headers) - included(sources)
-    jobs = batches(sources) + [[path] for path in sorted(alone)]
+    sources = [path for path in new if path.endswith((".cc", ".h"))]
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        said = list(pool.map(lambda batch: clang_tidy(batch, sources + headers), jobs))
+        said = list(pool.map(lambda batch: clang_tidy(batch, sources), batches(sources)))
     said += python_linters([path for path in new if path.endswith(".py")])
     found = [text for text in said if text]
     print("".join(found), end="")

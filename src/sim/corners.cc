@@ -15,36 +15,36 @@ constexpr std::uint64_t kCornerEvery = 4;
 constexpr std::string_view kAllCorners = "nodes=3 clients=0 weak_percent=0 other_percent=0";
 constexpr std::string_view kCorners[] = {
     // A leader that was frozen and cut off is asked to read before it hears of the next one.
-    "clients=16 operations=15000 keys=1 think_us=75000 give_up_ms=300 reader_percent=60 "
-    "change_percent=0 token_percent=0 once_percent=0 "
-    "pause_ms=900 cut_ms=900 fault_for_ms=600 faults_end_ms=100000",
+    {"clients=16 operations=15000 keys=1 think_us=75000 give_up_ms=300 reader_percent=60 "
+     "change_percent=0 token_percent=0 once_percent=0 "
+     "pause_ms=900 cut_ms=900 fault_for_ms=600 faults_end_ms=100000"},
     // A replica that lost a row and one that never had it are asked for it together.
-    "free_clients=16 free_operations=4000 free_think_us=5000 free_level=2 give_up_ms=100 "
-    "disk_mean_us=20000 crash_ms=200 power_percent=0 fault_for_ms=400",
+    {"free_clients=16 free_operations=4000 free_think_us=5000 free_level=2 give_up_ms=100 "
+     "disk_mean_us=20000 crash_ms=200 power_percent=0 fault_for_ms=400"},
     // A read follows a write of its connection that others have long overwritten.
-    "clients=6 operations=3000 keys=1 think_us=5000 pipeline=2 once_percent=0 reader_percent=0 "
-    "change_percent=0 delay_mean_us=2000 clog_ms=200 fault_for_ms=300",
+    {"clients=6 operations=3000 keys=1 think_us=5000 pipeline=2 once_percent=0 reader_percent=0 "
+     "change_percent=0 delay_mean_us=2000 clog_ms=200 fault_for_ms=300"},
     // A keyspace is flushed under reads that wait for other replicas.
-    "sweepers=8 free_clients=1 free_operations=4000 free_keys=1 "
-    "delay_mean_us=2000 clog_ms=200 fault_for_ms=300",
+    {"sweepers=8 free_clients=1 free_operations=4000 free_keys=1 "
+     "delay_mean_us=2000 clog_ms=200 fault_for_ms=300"},
     // A replica is silent for long enough to be fenced, and comes back.
-    "free_clients=4 free_operations=2000 free_think_us=40000 give_up_ms=300 "
-    "sync_ms=20 hint_life_ms=200 fence_ms=1000 cut_ms=2000 fault_for_ms=4000",
+    {"free_clients=4 free_operations=2000 free_think_us=40000 give_up_ms=300 "
+     "sync_ms=20 hint_life_ms=200 fence_ms=1000 cut_ms=2000 fault_for_ms=4000"},
     // A read overtakes the version that the read before it told.
-    "free_clients=48 free_operations=4000 free_keys=1 free_think_us=500 read_percent=85 "
-    "give_up_ms=50 delay_mean_us=2000 reorder_ppm=300000 split=1",
+    {"free_clients=48 free_operations=4000 free_keys=1 free_think_us=500 read_percent=85 "
+     "give_up_ms=50 delay_mean_us=2000 reorder_ppm=300000 split=1"},
     // Clients go on with weak reads at a node that is cut off from the writers.
-    "clients=16 operations=10000 keys=1 think_us=20000 give_up_ms=100 weak_percent=30 "
-    "reader_percent=60 change_percent=0 pause_ms=1000 cut_ms=1000 fault_for_ms=700",
+    {"clients=16 operations=10000 keys=1 think_us=20000 give_up_ms=100 weak_percent=30 "
+     "reader_percent=60 change_percent=0 pause_ms=1000 cut_ms=1000 fault_for_ms=700"},
     // Large collections change between checkpoints, and are loaded from them.
-    "clients=4 keys=1 think_us=10000 list_percent=100 reader_percent=0 once_percent=0 "
-    "checkpoint_ms=50 crash_ms=500 fault_for_ms=100",
+    {"clients=4 keys=1 think_us=10000 list_percent=100 reader_percent=0 once_percent=0 "
+     "checkpoint_ms=50 crash_ms=500 fault_for_ms=100"},
     // Clocks jump past deadlines while nobody starts anew: time must pass all the same.
-    "clients=1 think_us=50000 free_clients=4 free_keys=8 free_think_us=50000 "
-    "sync_ms=20 hint_life_ms=200 clock_ms=200",
+    {"clients=1 think_us=50000 free_clients=4 free_keys=8 free_think_us=50000 "
+     "sync_ms=20 hint_life_ms=200 clock_ms=200"},
     // Causal clients find keys whose tombstones were dropped.
-    "free_clients=4 free_keys=8 free_think_us=100000 talk_percent=100 session_deletes=1 "
-    "sync_ms=20 hint_life_ms=200",
+    {"free_clients=4 free_keys=8 free_think_us=100000 talk_percent=100 session_deletes=1 "
+     "sync_ms=20 hint_life_ms=200"},
 };
 
 }  // namespace
