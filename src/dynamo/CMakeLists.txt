@@ -7,9 +7,9 @@ kvorum_library(dynamo
         light_test.cc merge_test.cc repair_test.cc stamp_test.cc table_test.cc test_cluster.cc
         test_cluster.h test_session.h version_test.cc
   TEST_LIBS rapidcheck)
-if(TARGET dynamo_test)
+if(TARGET dynamo_test AND (KVORUM_SANITIZE OR CMAKE_BUILD_TYPE STREQUAL "Release"))
   # The chaos tests spend their time in their own bookkeeping.
-  target_compile_options(dynamo_test PRIVATE $<$<CONFIG:Release>:-O1>)
+  target_compile_options(dynamo_test PRIVATE -O1)
 endif()
 
 kvorum_fuzz(version_fuzz version_fuzz.cc dynamo)

@@ -5,7 +5,7 @@
 
 #include "dynamo/test_cluster.h"
 
-namespace kvorum::dynamo::test {
+namespace kvorum::dynamo::test::cold_test {
 namespace {
 
 constexpr std::size_t kAll = 1'000'000;  // rows: more than there are
@@ -372,4 +372,4 @@ TEST_F(Cold, WhoLooksFromOutsideWaits) {
 }
 
 }  // namespace
-}  // namespace kvorum::dynamo::test
+}  // namespace kvorum::dynamo::test::cold_test

@@ -8,7 +8,7 @@
 
 #include "front/test_node.h"
 
-namespace kvorum::front {
+namespace kvorum::front::memcached_front_test {
 namespace {
 
 using testing::ElementsAre;
@@ -357,4 +357,4 @@ TEST(Memcached, BytesMayComeInAnyPiecesAndRepliesAtAnyTime) {
 }
 
 }  // namespace
-}  // namespace kvorum::front
+}  // namespace kvorum::front::memcached_front_test

@@ -20,23 +20,23 @@ constexpr std::size_t kSketchBytes = kSketchHead + kRegisters * 6 / 8;
 
 // MurmurHash64A (Austin Appleby, public domain), with the seed that Redis takes.
 std::uint64_t murmur(ByteView bytes) {
-  constexpr std::uint64_t kFactor = 0xc6a4a7935bd1e995;
+  constexpr std::uint64_t kMurmur = 0xc6a4a7935bd1e995;
   const auto mixed = [](std::uint64_t word) {
-    word *= kFactor;
-    return (word ^ word >> 47) * kFactor;
+    word *= kMurmur;
+    return (word ^ word >> 47) * kMurmur;
   };
-  auto hash = 0xadc83b19ULL ^ (bytes.size() * kFactor);
+  auto hash = 0xadc83b19ULL ^ (bytes.size() * kMurmur);
   for (; bytes.size() >= 8; bytes.remove_prefix(8)) {
     std::uint64_t word = 0;
     std::memcpy(&word, bytes.data(), 8);
-    hash = (hash ^ mixed(word)) * kFactor;
+    hash = (hash ^ mixed(word)) * kMurmur;
   }
   if (!bytes.empty()) {
     std::uint64_t rest = 0;
     std::memcpy(&rest, bytes.data(), bytes.size());
-    hash = (hash ^ rest) * kFactor;
+    hash = (hash ^ rest) * kMurmur;
   }
-  hash = (hash ^ hash >> 47) * kFactor;
+  hash = (hash ^ hash >> 47) * kMurmur;
   return hash ^ hash >> 47;
 }
 

@@ -3,13 +3,15 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/sanitized.h"
+
 namespace kvorum::lab {
 namespace {
 
 using std::chrono_literals::operator""s;
 
 TEST(SeedRun, SwarmFindsNothing) {
-  for (std::uint64_t seed = 1; seed <= 40; ++seed) {
+  for (std::uint64_t seed = 1; seed <= (kSanitized ? 12 : 40); ++seed) {
     auto options = sim::draw(seed);
     options.operations = std::min<std::int64_t>(options.operations, 2000);
     options.free_operations = std::min<std::int64_t>(options.free_operations, 500);

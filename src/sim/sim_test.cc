@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "base/sanitized.h"
 #include "kv/machine.h"
 #include "model/fault.h"
 #include "sim/clock.h"
@@ -519,6 +520,9 @@ TEST(Sim, SameSeedSameRunAndAnotherSeedAnother) {
 
 // A fault that never strikes tests nothing.
 TEST(Sim, EveryKindOfFaultHappens) {
+  if (kSanitized) {
+    GTEST_SKIP() << "it needs all its seeds, and they are the same runs in every build";
+  }
   std::map<std::string, std::uint64_t> counts;
   for (std::uint64_t seed = 1; seed <= 60; ++seed) {
     auto options = draw(seed);

@@ -9,7 +9,7 @@ namespace kvorum::check {
 namespace {
 
 constexpr int kDepth = 64;  // of collections in each other
-constexpr std::string_view kBlanks = " \t\r\n,\f\v";
+constexpr std::string_view kEdnBlanks = " \t\r\n,\f\v";
 
 bool ends_atom(char c) {
   return std::string_view(" \t\r\n,\f\v()[]{}\";").find(c) != std::string::npos;
@@ -121,7 +121,7 @@ void EdnReader::enter() {
 
 Result<void> EdnReader::skip(int depth) {
   while (!rest_.empty()) {
-    if (kBlanks.find(rest_.front()) != std::string_view::npos) {
+    if (kEdnBlanks.find(rest_.front()) != std::string_view::npos) {
       line_ += rest_.front() == '\n' ? 1 : 0;
       rest_.remove_prefix(1);
     } else if (rest_.front() == ';') {
