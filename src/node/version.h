@@ -11,7 +11,7 @@
 namespace kvorum::node {
 
 inline constexpr std::uint32_t kFirstVersion = 1;   // of programs that say none
-inline constexpr std::uint32_t kNewestVersion = 5;  // that this program can read
+inline constexpr std::uint32_t kNewestVersion = 6;  // that this program can read
 
 // What this disk knows of its cluster's version. kFormat: newer than this program.
 Result<std::uint32_t> read_version(const store::Store& store);
