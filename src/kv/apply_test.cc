@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "base/prng.h"
+#include "kv/opcodes.h"
 #include "kv/test_log.h"
 
 namespace kvorum::kv::apply_test {
@@ -104,15 +105,39 @@ TEST_F(ApplyTest, AnEntryHasNoMoreCommandsThanVersionsHavePositions) {
 
 TEST_F(ApplyTest, ACommandThatIsNotWellFormedIsAnsweredAndCounted) {
   EXPECT_EQ(log_.apply({Op::kSet, {"only a key"}}), "-ERR malformed command");
-  EXPECT_EQ(log_.apply({static_cast<Op>(63), {"a"}}), "-ERR malformed command");
-  EXPECT_EQ(log_.apply({static_cast<Op>(200), {}}), "-ERR malformed command");
   EXPECT_EQ(log_.apply({Op::kMSet, {"a", "1", "b"}}), "-ERR malformed command");
   EXPECT_EQ(log_.read({Op::kSet, {"a", "1"}}), "-ERR malformed command");
   EXPECT_EQ(log_.read({Op::kMGet, {}}), "-ERR malformed command");
   EXPECT_EQ(log_.apply(set("a", "1")), "+OK");
 }
 
-// Whatever the bytes, two machines agree and none of them falls over.
+TEST_F(ApplyTest, AnUnknownOpcodeOrVersionStopsTheProcess) {
+  const Spec unknown{static_cast<Op>(63), {"a"}};
+  const Spec transaction{Op::kExec, {"", unknown.encoded()}, 0, 1};
+  const Spec once{Op::kOnce, {transaction.encoded(), "1"}, 0, 1, 1};
+  const Spec call{Op::kCall, {"a"}, 0, 255};
+  for (const auto& spec : {unknown, Spec{static_cast<Op>(200)}, transaction, once, call}) {
+    EXPECT_DEATH(log_.apply(spec), "entry 1 of partition 1 has an unknown opcode");
+  }
+  Bytes newer;
+  encode(RunHead{kA, 1, 0, 0, kNewestVersion + 1}, newer);
+  EXPECT_DEATH(log_.apply(newer), "needs cluster version");
+}
+
+bool needs_newer_program(ByteView payload) {
+  Reader reader(payload);
+  Command command;
+  bool newer = false;
+  while (const auto head = decode_run_head(reader)) {
+    newer = newer || head->version > kNewestVersion;
+    for (Reader body(reader.take(head->bytes)); decode(body, command);) {
+      newer = newer || !is_supported(command);
+    }
+  }
+  return newer;
+}
+
+// With any other bytes, two machines agree and none of them falls over.
 TEST_F(ApplyTest, AnyBytesAreApplied) {
   Machine other(kTestPartition, {});
   TestLog other_log(other);
@@ -140,6 +165,9 @@ TEST_F(ApplyTest, AnyBytesAreApplied) {
       if (prng.chance(1, 3)) {
         payload[prng.below(payload.size())] = static_cast<char>(prng.next());
       }
+    }
+    if (needs_newer_program(payload)) {
+      continue;
     }
     log_.now = other_log.now = log_.now + static_cast<std::int64_t>(prng.below(50));
     EXPECT_EQ(log_.apply(payload), other_log.apply(payload));

@@ -13,8 +13,11 @@
 //   script        's' SHA-1(40 hex digits)       when it came(u64) text
 //   library       'f' name                       text
 //   scripts' time 't'                            of the last one that asked(i64, us)
-//   record                                       format(u8) generation applied term(u64)
-//                                                log time(i64) config
+//   deletions     'd'                            floor(varint), (index - floor(varint)
+//   hash(u64))... record                                       format(u8) generation applied
+//   term(u64)
+//                                                log time(i64) config; format 2 adds the
+//                                                cluster version(u32)
 #include <algorithm>
 #include <utility>
 
@@ -31,6 +34,7 @@ constexpr char kRowType = 'r';
 constexpr char kNodeType = 'c';
 constexpr char kOnceType = 'o';
 constexpr std::uint8_t kRecordFormat = 1;
+constexpr std::uint8_t kVersionedRecordFormat = 2;
 constexpr unsigned kTagged = 128;  // in a row's kind
 
 template <class Int>
@@ -131,19 +135,27 @@ void Machine::take_dirty(ByteView config, store::Batch& batch) {
   take_clients(kOnceType, s.once_clients);
   s.scripts.take_dirty([&](const Bytes& key) { changes.erase(key); },
                        [&](const Bytes& key, const Bytes& value) { changes.put(key, value); });
+  if (const auto deletions = s.table.deletions().take_dirty()) {
+    changes.put(Deletions::kStoreKey, *deletions);
+  }
   out.push_back(store::ChangeRows{s.partition, s.generation, std::move(changes)});
-  out.push_back(store::PutPartition{
-      s.partition, encode(Record{s.generation, s.applied, s.term, s.log_time, Bytes(config)})});
+  out.push_back(
+      store::PutPartition{s.partition, encode(Record{s.generation, s.applied, s.term, s.log_time,
+                                                     Bytes(config), s.cluster_version})});
 }
 
 Bytes Machine::encode(const Record& record) {
   Bytes bytes;
-  put_fixed(bytes, kRecordFormat);
+  const bool versioned = record.cluster_version != 0;
+  put_fixed(bytes, versioned ? kVersionedRecordFormat : kRecordFormat);
   put_fixed(bytes, record.generation.value());
   put_fixed(bytes, record.applied.value());
   put_fixed(bytes, record.term.value());
   put_fixed(bytes, record.log_time.value());
   put_bytes(bytes, record.config);
+  if (versioned) {
+    put_fixed(bytes, record.cluster_version);
+  }
   return bytes;
 }
 
@@ -156,7 +168,12 @@ std::optional<Machine::Record> Machine::decode(ByteView bytes) {
   record.term = Term(reader.fixed<std::uint64_t>());
   record.log_time = WallMs(reader.fixed<std::int64_t>());
   record.config = reader.bytes();
-  return format == kRecordFormat && reader.done() ? std::optional(std::move(record)) : std::nullopt;
+  if (format == kVersionedRecordFormat) {
+    record.cluster_version = reader.fixed<std::uint32_t>();
+  } else if (format != kRecordFormat) {
+    return std::nullopt;
+  }
+  return reader.done() ? std::optional(std::move(record)) : std::nullopt;
 }
 
 bool Machine::load_row(ByteView key, ByteView value, bool cold) {
@@ -168,6 +185,9 @@ bool Machine::load_row(ByteView key, ByteView value, bool cold) {
   }
   if (key.front() == kChunkType) {
     return state_->table.load_chunk(key, value, cold);
+  }
+  if (key == Deletions::kStoreKey) {
+    return state_->table.deletions().load(value);
   }
   if (Scripts::has(key)) {
     return KVORUM_MUTANT(kForgetScripts) || state_->scripts.load(key, value);
@@ -218,9 +238,9 @@ void Machine::State::missing(const Command& command, std::vector<ColdRow>& out) 
     }
     return;
   }
-  if (command.op == Op::kExec || command.op == Op::kExecRead) {
+  if (is_transaction(command.op)) {
     each_command(command, [&](const Command& inner) {
-      const bool nests = inner.op == Op::kExec || inner.op == Op::kExecRead;
+      const bool nests = is_transaction(inner.op);
       return nests || (missing(inner, out), true);
     });
     return;
@@ -289,6 +309,7 @@ bool Machine::load_record(const Record& record) {
   s.applied = record.applied;
   s.term = record.term;
   s.log_time = record.log_time;
+  s.cluster_version = record.cluster_version;
   return s.table.is_loaded();
 }
 

@@ -13,6 +13,9 @@
 
 namespace kvorum::kv {
 
+// Whether this program has the opcode.
+bool is_known(Op op);
+
 // Has the arguments that the command needs, none too long to be stored. The front door has checked
 // that; this keeps the machine safe from bytes that came another way.
 bool well_formed(const Command& command);

@@ -8,6 +8,7 @@
 #include "base/parse.h"
 #include "kv/execute.h"
 #include "kv/kept_reply.h"
+#include "kv/opcodes.h"
 #include "kv/state.h"
 
 namespace kvorum::kv {
@@ -40,6 +41,7 @@ void Machine::apply(const Entry& entry, Observer& observer) {
   CHECK_EQ(entry.index, state_->applied.next());
   state_->applied = entry.index;
   state_->term = entry.term;
+  state_->table.deletions().begin_entry(entry.index);
   state_->move_log_time(entry.stamp);
   if (entry.type == EntryType::kCommands) {
     state_->apply_runs(*entry.payload, entry.index, observer);
@@ -69,6 +71,10 @@ void Machine::State::apply_runs(ByteView payload, Index index, Observer& observe
     if (!head) {
       return;  // nobody's: where a next run would begin is not known either
     }
+    CHECK(head->version <= kNewestVersion,
+          "entry {} of partition {} needs cluster version {}: start a newer program", index.value(),
+          partition.value(), head->version);
+    cluster_version = std::max(cluster_version, head->version);
     const auto body = reader.take(head->bytes);
     const bool fits = head->count <= kMaxEntryCommands - position;
     if (!fits || !prepare(body, head->count)) {
@@ -100,7 +106,13 @@ bool Machine::State::prepare(ByteView body, std::uint32_t count) {
     if (!kvorum::decode(reader, command)) {
       return false;
     }
-    if (!command.args.empty() && command.op != Op::kOnce && command.op != Op::kExec) {
+    CHECK(is_supported(command),
+          "entry {} of partition {} has an unknown opcode: start a newer program", applied.value(),
+          partition.value());
+    if (cluster_version < kNewestVersion) {
+      cluster_version = std::max(cluster_version, version_needed(command));
+    }
+    if (!command.args.empty() && command.op != Op::kOnce && !is_transaction(command.op)) {
       first = KeyRef(command.args[0]);
       table.rows().prefetch_bucket(first.slot, first.hash);
     }
@@ -151,6 +163,7 @@ void Machine::State::execute(const Command& command, const KeyRef& first, Place 
     case Op::kOnce:
       return once(command, place);
     case Op::kExec:
+    case Op::kExecWatched:
       return transact(command, place);
     default:
       break;
@@ -244,6 +257,8 @@ Version Machine::version_of(ByteView key) const {
   const auto* row = state_->table.find(key);
   return row != nullptr ? row->version() : Version();
 }
+
+bool Machine::tracks_deletions() const { return state_->table.deletions().is_tracking(); }
 
 void Machine::each(const std::function<void(ByteView, ByteView)>& visit) const {
   std::vector<const Row*> rows;

@@ -93,7 +93,8 @@ class Machine {
   // overlapping one too; one that begins above it is refused. The table is part of the replicated
   // state. A client idle for client_idle_ms of log time is forgotten only while more than 1024 are
   // known: an idle node keeps its place, and boots that were replaced can't pile up for ever. A
-  // command with wrong arguments or an op that doesn't exist is answered with an error and counts.
+  // command with wrong arguments is answered with an error and counts. An unknown opcode or cluster
+  // version stops the process: skipping it would lose a write that other replicas apply.
   //
   // KV.ONCE (Op::kOnce): number = client, number2 = seq. Not open: answers error kUnknown, applies
   // nothing. seq below the answered mark: kUnknown. seq answered before and kept: the kept reply,
@@ -120,6 +121,8 @@ class Machine {
   std::size_t value_bytes(const Command& command) const;
   // Of the live row; packed 0: there is none.
   Version version_of(ByteView key) const;
+  // Whether EXEC can detect that an absent key was created and deleted (kv/deletions.h).
+  bool tracks_deletions() const;
   // Calls visit(key, value) for every live row, in no particular order.
   void each(const std::function<void(ByteView, ByteView)>& visit) const;
 
@@ -153,6 +156,8 @@ class Machine {
     Term term;
     WallMs log_time;
     Bytes config;
+    // The newest one that an applied entry needed. 0: one before kFirstNamedVersion.
+    std::uint32_t cluster_version = 0;
   };
   static Bytes encode(const Record& record);
   static std::optional<Record> decode(ByteView bytes);

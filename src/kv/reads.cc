@@ -121,6 +121,7 @@ Arity arity(Op op) {
     case Op::kLoadLibrary:
       return {1, 1};
     case Op::kSet:
+    case Op::kExecRead:
       return {2, 3};
     case Op::kSetNx:
     case Op::kAppend:
@@ -128,8 +129,8 @@ Arity arity(Op op) {
     case Op::kIncrByFloat:
     case Op::kOnce:
     case Op::kExec:
-    case Op::kExecRead:
       return {2, 2};
+    case Op::kExecWatched:
     case Op::kCas:
       return {3, 3};
     case Op::kMSet:
@@ -153,6 +154,7 @@ bool keys_fit(const Command& command) {
   switch (command.op) {
     case Op::kOnce:
     case Op::kExec:
+    case Op::kExecWatched:
     case Op::kExecRead:
     case Op::kLoadScript:
     case Op::kLoadLibrary:
@@ -193,6 +195,11 @@ void reply_whole(const Table& table, const Row& row, ReplyWriter& reply) {
 }
 
 bool is_string(const Row* row) { return row == nullptr || row->type() == Type::kString; }
+
+bool is_known(Op op) {
+  const auto args = arity(op);
+  return args.least <= args.most;
+}
 
 bool well_formed(const Command& command) {
   const bool called = command.op == Op::kCall || command.op == Op::kAsk;
@@ -263,6 +270,7 @@ std::size_t value_bytes(const Command& command, const Table& table, Reach reach)
       return sum;
     }
     case Op::kExec:
+    case Op::kExecWatched:
     case Op::kExecRead: {
       std::size_t sum = 0;
       each_command(command, [&](const Command& inner) {

@@ -59,6 +59,7 @@ struct Machine::State {
   Index applied;
   Term term;
   WallMs log_time;
+  std::uint32_t cluster_version = 0;  // see Machine::Record
   Generation generation{1};
   std::optional<Generation> dropped;  // the first generation dropped since the last take_dirty()
   std::vector<Prepared> prepared;     // reused from run to run

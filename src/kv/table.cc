@@ -136,6 +136,7 @@ void Table::set_deadline(const Spot& spot, std::optional<WallMs> deadline, Versi
 
 void Table::erase(const Spot& spot) {
   note_before(spot);
+  deletions_.record(spot.ref.hash);
   before_change(*spot.row);
   leave(*spot.row);
   const auto bytes_before = spot.row->bytes();
@@ -242,6 +243,7 @@ void Table::restore(const Spot& spot, ByteView value) {
 }
 
 Rows Table::drop() {
+  deletions_.record_flush();
   deadlines_.clear();
   digest_ = 0;
   dirty_.clear();
@@ -305,6 +307,7 @@ void Undo::roll_back() {
                  before.tag);
     }
   }
+  deletions_.roll_back();  // last, because erase() above records deletions too
   table_.undo_ = this;
 }
 

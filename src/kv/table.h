@@ -11,6 +11,7 @@
 #include "base/bytes.h"
 #include "base/time.h"
 #include "kv/deadlines.h"
+#include "kv/deletions.h"
 #include "kv/large.h"
 #include "kv/rows.h"
 
@@ -101,6 +102,9 @@ class Table {
   // Frees some of the large collections that are gone; true while more is left.
   bool free_some(std::size_t count);
 
+  Deletions& deletions() { return deletions_; }
+  const Deletions& deletions() const { return deletions_; }
+
   const Rows& rows() const { return rows_; }
   std::size_t size() const { return rows_.live(); }
   std::uint64_t digest() const { return digest_; }
@@ -149,6 +153,7 @@ class Table {
 
   Rows rows_;
   Deadlines deadlines_;
+  Deletions deletions_;
   std::uint64_t digest_ = 0;
   std::vector<DirtyRef> dirty_;
   std::size_t dirty_bytes_ = 0;
@@ -197,6 +202,7 @@ class Undo {
 
   Table& table_;
   Undo* outer_;
+  Deletions::Savepoint deletions_{table_.deletions_};
   std::unordered_map<Bytes, Before> rows_;
 };
 

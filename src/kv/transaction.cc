@@ -9,11 +9,14 @@ namespace kvorum::kv {
 namespace {
 
 bool conditions_hold(const Command& transaction, const Table& table) {
-  return each_condition(transaction, [&table](ByteView key, Version version) {
-    const auto* row = table.find(key);
-    return (row != nullptr ? row->version() : Version()) == version ||
-           KVORUM_MUTANT(kLoseCondition);
+  const bool stayed_absent = each_absent_key(transaction, [&table](ByteView key, Index watched_at) {
+    return !table.deletions().may_be_deleted_after(KeyRef(key).hash, watched_at);
   });
+  return stayed_absent && each_condition(transaction, [&table](ByteView key, Version version) {
+           const auto* row = table.find(key);
+           return (row != nullptr ? row->version() : Version()) == version ||
+                  KVORUM_MUTANT(kLoseCondition);
+         });
 }
 
 }  // namespace
@@ -31,6 +34,7 @@ bool may_transact(const Command& transaction) {
       case Op::kOpenClient:
       case Op::kCloseClient:
       case Op::kExec:
+      case Op::kExecWatched:
       case Op::kExecRead:
         return false;
       default:
@@ -43,6 +47,9 @@ bool may_transact(const Command& transaction) {
 void Machine::State::transact(const Command& transaction, Place place) {
   if (!may_transact(transaction)) {
     return place.reply.error({ErrorCode::kGeneric, "malformed command"});
+  }
+  if (transaction.op == Op::kExecWatched) {
+    table.deletions().start_tracking();
   }
   if (!conditions_hold(transaction, table)) {
     return place.reply.nil_array();

@@ -22,7 +22,7 @@ bool Machine::State::looks_into_cold(const Command& command) const {
     for (const auto* row : dumped_rows(command, table)) {
       look(row);
     }
-  } else if (needs_values(command) || command.op == Op::kExec || command.op == Op::kExecRead) {
+  } else if (needs_values(command) || is_transaction(command.op)) {
     each_key(command, [&](ByteView key) { look(table.find(key)); });
   }
   return looks;
@@ -120,9 +120,10 @@ void add_replaced(const Command& command, const Table& table, std::vector<ColdRo
     if (kvorum::decode(reader, inner) && inner.op != Op::kOnce && well_formed(inner)) {
       add_replaced(inner, table, missing);
     }
-  } else if (command.op == Op::kExec) {
+  } else if (is_transaction(command.op)) {
     each_command(command, [&](const Command& part) {
-      return part.op == Op::kExec || (add_missing(part, table, is_write(part.op), missing), true);
+      return is_transaction(part.op) ||
+             (add_missing(part, table, is_write(part.op), missing), true);
     });
   } else {
     add_missing(command, table, is_write(command.op), missing);
@@ -151,6 +152,7 @@ void Machine::try_out(const Entry& entry, const EachRead& each_read,
     return;
   }
   // As apply() will: who has expired by then is gone.
+  state.table.deletions().begin_entry(entry.index);
   state.move_log_time(entry.stamp);
   Numbering numbering(state);
   const auto steps = steps_of(entry, Numbering(state));

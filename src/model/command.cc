@@ -6,6 +6,8 @@
 namespace kvorum {
 namespace {
 
+constexpr unsigned kRunCountBits = 24;
+
 std::uint64_t zigzag(std::int64_t n) {
   return (static_cast<std::uint64_t>(n) << 1) ^ static_cast<std::uint64_t>(n >> 63);
 }
@@ -47,7 +49,8 @@ bool decode(Reader& reader, Command& command) {
 void encode(const RunHead& head, Bytes& out) {
   put_fixed(out, head.client.value());
   put_fixed(out, head.first_seq);
-  put_fixed(out, head.count);
+  const auto version = head.version >= kFirstNamedVersion ? head.version : 0;
+  put_fixed(out, head.count | version << kRunCountBits);
   put_fixed(out, head.bytes);
 }
 
@@ -55,7 +58,9 @@ std::optional<RunHead> decode_run_head(Reader& reader) {
   RunHead head;
   head.client = ClientId(reader.fixed<std::uint64_t>());
   head.first_seq = reader.fixed<std::uint64_t>();
-  head.count = reader.fixed<std::uint32_t>();
+  const auto packed = reader.fixed<std::uint32_t>();
+  head.count = packed & ((1U << kRunCountBits) - 1);
+  head.version = packed >> kRunCountBits;
   head.bytes = reader.fixed<std::uint32_t>();
   if (!reader.ok() || head.bytes > reader.rest().size() || head.client == ClientId() ||
       head.first_seq == 0) {

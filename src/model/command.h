@@ -43,6 +43,9 @@ enum class Op : std::uint8_t {
   kForgetScripts = 22,  // no args
   kLoadLibrary = 23,    // args text; flag kIfPresent: it may replace one; answers its name
   kDropLibraries = 24,  // args [name]; without it all
+  // Writes from here on need cluster version 6.
+  kExecWatched = 25,  // kExec with a third argument: the watched keys that were absent. The first
+                      // one in a partition's log starts deletion tracking (kv/deletions.h)
   // Reads: served from the applied state, never logged.
   kGet = 64,         // args key
   kMGet = 65,        // args key ...
@@ -64,7 +67,7 @@ enum class Op : std::uint8_t {
   kLead = 80,       // no args: hand the partitions of the question over to the asker
   kHear = 81,       // number = a version of the table of keyspaces, or of the row that args names:
                     // answer once you know it
-  kExecRead = 82,   // as kExec, of reads alone
+  kExecRead = 82,   // as kExec or kExecWatched, of reads alone
   kWatch = 83,      // args key ...: no machine's business
   kSay = 84,        // args text; answers it, with kIfPresent as a status
   kRefuse = 85,     // args text; number = an ErrorCode: answers that error
@@ -74,6 +77,15 @@ enum class Op : std::uint8_t {
 };
 
 constexpr bool is_write(Op op) { return static_cast<std::uint8_t>(op) < 64; }
+
+constexpr bool is_transaction(Op op) {
+  return op == Op::kExec || op == Op::kExecWatched || op == Op::kExecRead;
+}
+
+// Cluster versions (node/version.h): the newest one that this program can read, and the first one
+// that runs and snapshots name.
+inline constexpr std::uint32_t kNewestVersion = 6;
+inline constexpr std::uint32_t kFirstNamedVersion = 6;
 
 enum CommandFlag : std::uint16_t {
   kIfAbsent = 1 << 0,
@@ -122,6 +134,9 @@ struct RunHead {
   std::uint64_t first_seq = 0;  // from 1
   std::uint32_t count = 0;
   std::uint32_t bytes = 0;  // of the encoded commands that follow
+  // The cluster version that its commands may rely on. It is stored in the top byte of `count`, as
+  // 0 if it is below kFirstNamedVersion.
+  std::uint32_t version = 0;
 };
 inline constexpr std::size_t kRunHeadBytes = 24;
 

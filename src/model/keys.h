@@ -51,6 +51,7 @@ void each_key(const Command& command, Visit visit) {
     case Op::kAsk:
       return each_call_key(command, visit);
     case Op::kExec:
+    case Op::kExecWatched:
     case Op::kExecRead:
       each_condition(command, [&](ByteView key, Version) { return visit(key), true; });
       each_command(command, [&](const Command& inner) { return each_key(inner, visit), true; });
@@ -85,7 +86,7 @@ inline bool holds_finder(const Command& command) {
     Command inner;
     return decode(reader, inner) && inner.op != Op::kOnce && holds_finder(inner);
   }
-  return command.op == Op::kExec
+  return is_transaction(command.op) && is_write(command.op)
              ? !each_command(command, [](const Command& inner) { return !finds_keys(inner); })
              : finds_keys(command);
 }

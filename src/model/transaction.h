@@ -1,4 +1,4 @@
-// What Op::kExec and Op::kExecRead carry: conditions on rows, then commands, which take effect at
+// What transactions carry: conditions on rows, then commands, which take effect at
 // one place of the log, one after another, if all conditions hold.
 #pragma once
 
@@ -27,6 +27,26 @@ bool each_condition(const Command& transaction, Visit visit) {
     }
   }
   return reader.ok();
+}
+
+// A watched key that was absent after the log entry `watched_at`. It also has a condition.
+inline void put_absent_key(ByteView key, Index watched_at, Bytes& out) {
+  put_bytes(out, key);
+  put_varint(out, watched_at.value());
+}
+
+// Like each_condition(), with visit(key, watched_at) for each of these keys.
+template <class Visit>
+bool each_absent_key(const Command& transaction, Visit visit) {
+  Reader reader(transaction.args.size() > 2 ? transaction.args[2] : ByteView());
+  while (!reader.rest().empty()) {
+    const auto key = reader.bytes();
+    const Index watched_at(reader.varint());
+    if (!reader.ok() || !visit(key, watched_at)) {
+      return false;
+    }
+  }
+  return true;
 }
 
 // As above, visit(command) for each command.

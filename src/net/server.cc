@@ -228,13 +228,14 @@ void Server::Impl::turn() {
   disk_->push(out_.disk);
   fetcher_->push(out_.fetches);
   apply_faults();
-  send_messages();
-  if (out_.greet_again) {
-    peers_.close_all();
-  }
+  // Before sending, so that an older program receives no entry of a newer cluster version.
   for (const auto id : out_.parted) {
     link(id)->part();
     peers_.close(id);
+  }
+  send_messages();
+  if (out_.greet_again) {
+    peers_.close_all();
   }
   for (const auto& port : clients_) {
     port->flush();

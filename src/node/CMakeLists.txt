@@ -7,8 +7,10 @@ kvorum_library(node
           queries.cc ready.cc replica.cc requests.cc rights.cc lead.cc script_caller.cc space.cc
           tell.cc transaction.cc users.cc verbs.cc version.cc voters.cc walk.cc walks.cc
           clients.cc quota.cc settings.cc slow_log.cc
+          cluster/version_gate.cc
   DEPS base model access raft dynamo kv store
-  TESTS ask_test.cc bounded_test.cc calls_test.cc clients_test.cc clock_test.cc cluster_test.cc
+  TESTS cluster/version_gate_test.cc
+        ask_test.cc bounded_test.cc calls_test.cc clients_test.cc clock_test.cc cluster_test.cc
         commands_test.cc fault_test.cc fence_test.cc figures_test.cc forming_test.cc journal_test.cc
         keyspaces_test.cc leaderless_session_test.cc leaderless_test.cc log_clock_test.cc
         memory_test.cc quota_test.cc script_caller_test.cc slots_test.cc space_test.cc

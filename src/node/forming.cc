@@ -12,6 +12,7 @@
 #include "base/codec.h"
 #include "base/mutant.h"
 #include "base/parse.h"
+#include "node/cluster/version_gate.h"
 #include "node/identity.h"
 #include "node/replica.h"
 
@@ -174,8 +175,9 @@ void Replica::note_identity(store::Batch& batch) {
   if (std::exchange(formation_due_, false)) {
     batch.operations.push_back(put_formation(formation_));
   }
+  adopt_version(version_needed(batch));
   if (std::exchange(version_due_, false)) {
-    batch.operations.push_back(put_version(version_));
+    add_version_marker(version_, batch);
   }
 }
 

@@ -78,7 +78,7 @@ struct Options {
   bool on_network = false;       // other machines may reach its ports for clients
   access::Quota address_limits;  // what one address may take of this node
   kv::Options kv;
-  std::string version = "0.1.0";
+  std::string version = "unknown";
   std::uint16_t resp_port = 0;  // for INFO
   bool faults = false;          // KV.FAULT is allowed
   bool durable = true;          // the store survives a power cut; false with --store mem

@@ -15,14 +15,14 @@ void Outbox::push(const Command& command, ConnId owner) {
   open_.push_back({open_bytes_.size(), owner, holds_finder(command)});
 }
 
-std::size_t Outbox::seal() {
+std::size_t Outbox::seal(std::uint32_t cluster_version) {
   const auto before = runs_.size();
   const auto bound = kMaxEntryBytes / 2;
   std::size_t from = 0, start = kRunHeadBytes;
   for (std::size_t i = 0; i < open_.size(); ++i) {
     const bool last = i + 1 == open_.size() || open_[i].alone || open_[i + 1].alone;
     if (last || i + 1 - from == kMaxEntryCommands || open_[i].end - start > bound) {
-      close_piece(from, i + 1);
+      close_piece(from, i + 1, cluster_version);
       from = i + 1;
       start = open_[i].end;
     }
@@ -33,7 +33,7 @@ std::size_t Outbox::seal() {
   return runs_.size() - before;
 }
 
-void Outbox::close_piece(std::size_t from, std::size_t to) {
+void Outbox::close_piece(std::size_t from, std::size_t to, std::uint32_t cluster_version) {
   Run run;
   run.first_seq = next_seq_;
   bool whole = from == 0 && to == open_.size();
@@ -62,7 +62,7 @@ void Outbox::close_piece(std::size_t from, std::size_t to) {
   }
   Bytes head;
   encode(RunHead{client_, run.first_seq, static_cast<std::uint32_t>(run.owners.size()),
-                 static_cast<std::uint32_t>(bytes.size() - kRunHeadBytes)},
+                 static_cast<std::uint32_t>(bytes.size() - kRunHeadBytes), cluster_version},
          head);
   bytes.replace(0, kRunHeadBytes, head);
   next_seq_ += run.owners.size();

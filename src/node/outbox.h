@@ -38,7 +38,7 @@ class Outbox {
 
   // Numbers the open run's commands and closes it, in pieces that fit an entry. Returns how many
   // runs were added.
-  std::size_t seal();
+  std::size_t seal(std::uint32_t cluster_version);
   std::uint64_t seals() const { return seals_; }  // so far: what was handed in since is not sent
 
   const std::deque<Run>& runs() const { return runs_; }  // closed and not wholly applied, in order
@@ -64,7 +64,7 @@ class Outbox {
     bool alone = false;  // in its run: it may take long, or find that rows are cold
     bool cancelled = false;
   };
-  void close_piece(std::size_t from, std::size_t to);
+  void close_piece(std::size_t from, std::size_t to, std::uint32_t cluster_version);
 
   ClientId client_;
   std::uint64_t next_seq_ = 1;

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "node/cluster/version_gate.h"
 #include "node/node.h"
 
 namespace kvorum::node {
@@ -109,6 +110,9 @@ void Partition::forward(const Forward& forward) {
   // Anyone may be asked by mistake; a node that does not lead drops it and the sender sends again.
   if (raft_->role() == raft::Role::kLeader) {
     forwarded_.push_back(forward);
+    if (auto accepted = reject_unsupported(*forward.runs)) {
+      forwarded_.back().runs = share(std::move(*accepted));
+    }
   }
 }
 
@@ -182,7 +186,7 @@ void Partition::send_runs(Output& out, Now now) {
     resend_wait_ = std::min(2 * std::max(resend_wait_, least), kResendMost * least);
   }
   if (!holds_back()) {
-    unsent_runs_ += outbox_.seal();
+    unsent_runs_ += outbox_.seal(host_.cluster_version());
     sealed_at_ = now.mono;
     awaited_ = 0;
     gather_until_ = Instant::max();

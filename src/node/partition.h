@@ -55,6 +55,7 @@ class Partition final : public kv::Observer {
     // Whether all nodes can read what this version of the cluster logs, sends and stores
     // (node/version.h).
     virtual bool may_write(std::uint32_t version) const = 0;
+    virtual std::uint32_t cluster_version() const = 0;
     virtual void note(LogLevel level, std::string text) = 0;
     // Whether the links to all other nodes are up.
     virtual bool reaches_all() const = 0;

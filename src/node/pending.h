@@ -72,7 +72,9 @@ struct OrderedRead {
 };
 
 // transaction.cc: WATCH, as a read of all partitions.
-struct WatchRequest : OrderedRead {};
+struct WatchRequest : OrderedRead {
+  bool starts_tracking = false;  // it has proposed that its partitions track deletions
+};
 
 // ordered.cc
 struct OrderedWrite {

@@ -115,6 +115,7 @@ class Replica final : public Node, private Partition::Host {
   bool take_disk_room(std::uint64_t bytes) override;
   std::optional<WallMs> wall_of_most(const std::vector<NodeId>& nodes, Now now) override;
   std::optional<WallMs> guess_time(const std::vector<NodeId>& nodes, Now now) override;
+  std::uint32_t cluster_version() const override { return version_; }
   bool may_write(std::uint32_t version) const override { return version <= version_; }
 
   // space.cc: what a full disk still takes
@@ -161,6 +162,7 @@ class Replica final : public Node, private Partition::Host {
   void complete(Session& session, Command& command);
   Result<Command> take_transaction(Session& session, bool logged);
   std::optional<Error> expire(Session& session, const WatchRequest& request);
+  bool ready(Session& session, WatchRequest& request);
   void watch(Session& session, const Command& command, ReplyWriter& reply);
   void check_watched(Session& session);
 
@@ -415,6 +417,7 @@ class Replica final : public Node, private Partition::Host {
   std::string version_objection(const PeerHello& peer) const;
   void raise_version();
   void refresh_version();
+  void adopt_version(std::uint32_t version);
 
   // forming.cc: how the cluster begins, and whom it consists of
   bool is_blank() const;
@@ -534,7 +537,6 @@ class Replica final : public Node, private Partition::Host {
   Bytes inner_;           // scratch: KV.ONCE's encoded inner command
   Bytes answered_;        // and its answered-below mark
   Transaction executed_;  // the last one
-  Bytes conditions_;      // and what it had watched
 };
 
 }  // namespace kvorum::node

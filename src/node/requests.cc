@@ -68,7 +68,7 @@ Result<PartitionId> partition_for(const Keyspace& keyspace, const Command& comma
     crossed = crossed || (partition && *partition != at);
     partition = at;
   });
-  if (keyspace.partitions > 1 && (keyed.op == Op::kExec || keyed.op == Op::kExecRead)) {
+  if (keyspace.partitions > 1 && is_transaction(keyed.op)) {
     crossed = crossed || !each_command(keyed, [](const Command& part) {
                 return !covers_everything(part.op) && part.op != Op::kScan;
               });

@@ -26,6 +26,7 @@ bool frees_space(const Command& command) {
       return frees_space(inner);
     }
     case Op::kExec:
+    case Op::kExecWatched:
       return each_command(
           command, [](const Command& each) { return !is_write(each.op) || frees_space(each); });
     default:

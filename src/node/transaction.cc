@@ -1,9 +1,12 @@
 // MULTI, WATCH and what stands between them and EXEC, which makes one command of it all.
 //
 // WATCH notes its rows' versions; the command carries them to where it takes effect. A version is
-// never given twice, but a row may come and go, and be absent again: so the rows are also looked at
-// whenever the connection is told anything, at the node that tells it.
+// never given twice, but a row may come and go, and be absent again: for an absent key the command
+// also carries the log position of WATCH, to be compared with the partition's recent deletions
+// (kv/deletions.h). Before cluster version 6 there is only check_watched().
 #include "model/transaction.h"
+
+#include <set>
 
 #include "base/ascii.h"
 #include "base/checksum.h"
@@ -195,18 +198,51 @@ Result<Command> Replica::take_transaction(Session& session, bool logged) {
                 "KV.ONCE keeps replies, and each node has its own to KEYS, SCAN and RANDOMKEY");
   }
   const auto* keyspace = keyspace_of(session);
-  conditions_.clear();
-  for (const auto& [key, partition, version] : executed_.watched) {
+  for (const auto& [key, partition, version, watched_at] : executed_.watched) {
     if (keyspace == nullptr || keyspace->partition_of(slot_of(key)) != partition) {
       return fail(ErrorCode::kCrossSlot, "a watched key lies in another keyspace");
     }
-    put_condition(key, version, conditions_);
+    put_condition(key, version, executed_.conditions);
+    if (version == Version() && may_write(kDeletionTrackingSince)) {
+      put_absent_key(key, watched_at, executed_.absent_keys);
+    }
   }
   Command command;
   command.op = executed_.writes || logged ? Op::kExec : Op::kExecRead;
   command.number = executed_.count;
-  command.args = {conditions_, executed_.commands};
+  command.args = {executed_.conditions, executed_.commands};
+  if (!executed_.absent_keys.empty()) {
+    command.op = is_write(command.op) ? Op::kExecWatched : Op::kExecRead;
+    command.args.push_back(executed_.absent_keys);
+  }
   return command;
+}
+
+// The first WATCH in a partition starts deletion tracking with an empty transaction, and waits
+// until that is applied.
+bool Replica::ready(Session& session, WatchRequest& request) {
+  const bool confirmed = is_new_enough(session, request);
+  if (!confirmed || !may_write(kDeletionTrackingSince)) {
+    return confirmed;
+  }
+  std::set<PartitionId> untracked;
+  for (const auto command = decoded(request.command); const auto key : command.args) {
+    const auto id = keyspace_of(session)->partition_of(slot_of(key));
+    if (!find(id)->machine().tracks_deletions()) {
+      untracked.insert(id);
+    }
+  }
+  if (untracked.empty()) {
+    return true;
+  }
+  if (!std::exchange(request.starts_tracking, true)) {
+    for (const auto id : untracked) {
+      find(id)->outbox().push({.op = Op::kExecWatched, .args = {"", "", ""}}, ConnId());
+    }
+  }
+  auto& first = *find(*untracked.begin());
+  first.wait_applied(first.machine().applied().next(), session.id);
+  return false;
 }
 
 // WATCH: once all that its connection asked before is answered, and these rows are new.
@@ -219,7 +255,8 @@ void Replica::watch(Session& session, const Command& command, ReplyWriter& reply
       return one.key == key && one.partition == id;
     });
     if (!known) {
-      watched.push_back({Bytes(key), id, find(id)->machine().version_of(key)});
+      const auto& machine = find(id)->machine();
+      watched.push_back({Bytes(key), id, machine.version_of(key), machine.applied()});
     }
   }
   reply.status("OK");
@@ -227,8 +264,9 @@ void Replica::watch(Session& session, const Command& command, ReplyWriter& reply
 
 // Nobody knows whether its rows change.
 std::optional<Error> Replica::expire(Session& session, const WatchRequest& request) {
-  session.transaction.watched.push_back({{}, request.terms.partition, Watched::kChanged});
-  return expire(session, static_cast<const OrderedRead&>(request));
+  session.transaction.watched.push_back({{}, request.terms.partition, Watched::kChanged, {}});
+  return request.starts_tracking ? no_leader()
+                                 : expire(session, static_cast<const OrderedRead&>(request));
 }
 
 // The connection is about to learn something of these rows.

@@ -23,6 +23,7 @@ inline constexpr std::uint32_t kUsersSince = 4;        // in the metadata
 inline constexpr std::uint32_t kCallersSince = 5;      // scripts of users who may not do everything
 inline constexpr std::uint32_t kQuotasSince = 5;       // of users
 inline constexpr std::uint32_t kTagsSince = 5;         // of values (model/command.h)
+inline constexpr std::uint32_t kDeletionTrackingSince = 6;
 
 struct Watched {
   // Of a row that was seen to differ from what WATCH had found, or that WATCH could not look at.
@@ -30,7 +31,8 @@ struct Watched {
 
   Bytes key;
   PartitionId partition;
-  Version version;  // packed 0: there was no row
+  Version version;   // packed 0: there was no row
+  Index watched_at;  // the partition's applied index at WATCH
 };
 
 struct Transaction {
@@ -42,6 +44,8 @@ struct Transaction {
   std::int64_t count = 0;  // of its commands
   Bytes commands;          // encoded
   std::vector<Watched> watched;
+  Bytes conditions;  // `watched`, encoded by EXEC
+  Bytes absent_keys;
 
   bool is_open() const { return state != State::kNone; }
   void refuse() { state = is_open() ? State::kRefused : State::kNone; }

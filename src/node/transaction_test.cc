@@ -111,6 +111,13 @@ TEST(Transaction, WatchedKeysMustBeAsTheyWere) {
 
 TEST(Transaction, NoticesARowThatCameAndWentIfItWasSeen) {
   TestCluster cluster(3);
+  cluster.old_programs = {3};
+  cluster.old_version = kDeletionTrackingSince - 1;
+  for (const std::uint32_t id : {1u, 2u, 3u}) {
+    cluster.crash(id);
+    cluster.start(id);
+  }
+  cluster.run_for(2s);
   cluster.wait_leader();
   TestClient client(cluster, 2, "main"), other(cluster, 3, "main");
   for (const std::string look : {"GET k", "GETDEL k"}) {
@@ -121,6 +128,41 @@ TEST(Transaction, NoticesARowThatCameAndWentIfItWasSeen) {
     EXPECT_THAT(client.packet({"MULTI", "SET k 2", "EXEC", "GET k"}),
                 ElementsAre("OK", kQ, "nil", "nil"));
   }
+  EXPECT_FALSE(cluster.node(2).node->machine(PartitionId(1))->tracks_deletions());
+}
+
+TEST(Transaction, AbortsIfAnAbsentKeyWasCreatedAndRemoved) {
+  TestCluster cluster(3);
+  cluster.wait_leader();
+  TestClient client(cluster, 2, "main"), other(cluster, 3, "main");
+  const auto id = client.ask("KV.ONCE OPEN");
+  int seq = 0;
+  for (const std::string removal : {"DEL k", "GETDEL k", "RENAME k j", "PEXPIRE k 5", "FLUSHDB"}) {
+    const auto once = fmt::format("KV.ONCE {} {} EXEC", id, ++seq);
+    for (const auto& transaction :
+         std::vector<std::vector<std::string>>{{"MULTI", "SET n 1", "EXEC"},
+                                               {"MULTI", "GET n", "EXEC"},
+                                               {"MULTI", "SET n 1", once}}) {
+      EXPECT_EQ(client.ask("WATCH k"), "OK");
+      other.packet({"SET k 1", removal});
+      cluster.run_for(200ms);
+      EXPECT_EQ(client.ask("WATCH k"), "OK") << "the first WATCH still counts";
+      EXPECT_THAT(client.packet(transaction), ElementsAre("OK", kQ, "nil")) << removal;
+    }
+  }
+}
+
+TEST(Transaction, IgnoresEarlierDeletionsAndThoseOfOtherKeys) {
+  TestCluster cluster(3);
+  cluster.wait_leader();
+  ASSERT_EQ(cluster.ask(1, "KV.KEYSPACE CREATE wide ordered partitions=4"), "OK");
+  TestClient client(cluster, 2, "wide"), other(cluster, 3, "wide");
+  for (int round = 0; round < 2; ++round) {
+    EXPECT_THAT(client.packet({"SET k 1", "DEL k", "WATCH k"}), ElementsAre("OK", "1", "OK"));
+    EXPECT_THAT(other.packet({"SET {k}2 1", "DEL {k}2", "DEL k"}), ElementsAre("OK", "1", "0"));
+    EXPECT_THAT(client.packet({"MULTI", "SET k 2", "EXEC"}), ElementsAre("OK", kQ, "[OK]"));
+  }
+  EXPECT_EQ(client.ask("WATCH a b c d e f"), "OK") << "starts tracking in several partitions";
 }
 
 TEST(Transaction, AWatchThatFailedLetsNothingThrough) {

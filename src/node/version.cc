@@ -92,10 +92,15 @@ void Replica::raise_version() {
 void Replica::refresh_version() {
   const auto row = find(kMetaPartition)->machine().get(kVersionRowKey);
   const auto version = row ? parse_number<std::uint32_t>(*row) : std::nullopt;
-  if (!version || *version <= version_) {
+  adopt_version(version.value_or(kFirstVersion));
+}
+
+// Group 0 has committed this version, though this node may not have applied that entry yet.
+void Replica::adopt_version(std::uint32_t version) {
+  if (version <= version_) {
     return;
   }
-  version_ = *version;
+  version_ = version;
   version_due_ = true;
   for (const auto& [node, peer] : peers_) {
     if (peer.up && peer.hello.program < version_) {

@@ -6,12 +6,13 @@
 #include <cstdint>
 
 #include "base/error.h"
+#include "model/command.h"
 #include "store/store.h"
 
 namespace kvorum::node {
 
-inline constexpr std::uint32_t kFirstVersion = 1;   // of programs that say none
-inline constexpr std::uint32_t kNewestVersion = 6;  // that this program can read
+inline constexpr std::uint32_t kFirstVersion = 1;  // of programs that say none
+using kvorum::kNewestVersion;
 
 // What this disk knows of its cluster's version. kFormat: newer than this program.
 Result<std::uint32_t> read_version(const store::Store& store);

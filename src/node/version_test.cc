@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "kv/test_log.h"
 #include "node/test_client.h"
 
 namespace kvorum::node {
@@ -59,6 +60,44 @@ TEST(Version, ADiskOfALaterOneIsRefused) {
   const auto read = read_version(*store);
   ASSERT_FALSE(read);
   EXPECT_EQ(read.error().code, ErrorCode::kFormat);
+}
+
+// Group 0 may lag behind the partition that receives the first entry of a new version.
+TEST(Version, IsStoredWithTheFirstEntryThatNeedsIt) {
+  TestCluster cluster(3);
+  cluster.old_programs = {1, 2, 3};
+  for (const std::uint32_t id : {1u, 2u, 3u}) {
+    cluster.crash(id);
+    cluster.start(id);
+  }
+  auto& leader = cluster.node(cluster.wait_leader());
+  ASSERT_EQ(cluster.ask(1, "SET k 1"), "OK");
+  ASSERT_EQ(read_version(*leader.store), kFirstVersion);
+  const auto last = leader.store->log(PartitionId(1))->last;
+  Bytes run;
+  encode(RunHead{ClientId(9), 1, 0, 0, kNewestVersion}, run);
+  leader.node->step(Forward{PartitionId(1), NodeId(), leader.id, share(run)}, cluster.now());
+  ASSERT_TRUE(cluster.run_until([&] { return leader.store->log(PartitionId(1))->last > last; }));
+  EXPECT_EQ(read_version(*leader.store), kNewestVersion);
+}
+
+TEST(Version, IsNamedByTheEntriesOfOrdinaryWrites) {
+  TestCluster cluster(1);
+  ASSERT_TRUE(cluster.run_until([&] { return version_of(cluster, 1) == kNewest; }));
+  ASSERT_EQ(cluster.ask(1, "SET k 1"), "OK");
+  const auto index = cluster.node(1).node->machine(PartitionId(1))->version_of("k").index();
+  const auto entries = cluster.node(1).store->read_log(PartitionId(1), index, index, 0).value();
+  Reader reader(*entries.at(0).payload);
+  EXPECT_EQ(decode_run_head(reader).value().version, kNewestVersion);
+}
+
+TEST(Version, AForwardedUnknownOpcodeStopsNoNode) {
+  TestCluster cluster(3);
+  auto& leader = cluster.node(cluster.wait_leader());
+  const auto run = share(kv::run_of(ClientId(9), 1, {{static_cast<Op>(63)}}));
+  leader.node->step(Forward{PartitionId(1), NodeId(), leader.id, run}, cluster.now());
+  EXPECT_TRUE(cluster.run_until(
+      [&] { return leader.node->machine(PartitionId(1))->next_of(ClientId(9)) == 2; }));
 }
 
 }  // namespace

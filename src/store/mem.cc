@@ -216,6 +216,7 @@ class MemStore final : public Store {
   }
   void apply(const PutPartition& op) { partitions_[op.partition].record = op.value; }
   void apply(const PutHardState& op) { partitions_[op.partition].hard_state = op.state; }
+  void apply(const RaiseFormat&) {}  // no other program can open this store
   void apply(const PutRecord& op) { records_.insert_or_assign(op.name, op.value); }
 
   void apply(const AppendLog& op) {

@@ -162,6 +162,9 @@ class BatchBuilder {
   void to_rows(const PutRecord& op) {
     batch_.Put(family(kMeta), keys::record_key(op.name), op.value);
   }
+  void to_rows(const RaiseFormat&) {
+    batch_.Put(family(kMeta), keys::kFormatKey, std::to_string(keys::kRaisedFormat));
+  }
   void to_rows(const DropPartition& op) {
     removes_rows_ = true;
     batch_.Delete(family(kMeta), keys::partition_key(keys::kHardStatePrefix, op.partition));

@@ -15,6 +15,9 @@ namespace kvorum::store::rocks_keys {
 // Of everything below; raised when a reader of the old one would misread. 2: leaderless partitions
 // have logs. 3: write-ahead logs may end in zeros. 4: entries stand in write-ahead logs alone.
 inline constexpr std::uint32_t kFormat = 4;
+// The same files, with contents of cluster version 6 or later. Only RaiseFormat sets it, and only
+// in the format record, which changes atomically with those contents.
+inline constexpr std::uint32_t kRaisedFormat = 5;
 // A file beside RocksDB's that names the format, too: read before anything else is, and written
 // before anything of that format.
 inline constexpr ByteView kFormatFile = "FORMAT";

@@ -245,7 +245,7 @@ Result<void> RocksStore::check_tables() {
 
 Result<void> RocksStore::open_database() {
   auto opened = open_with(false);
-  return opened && format_ != keys::kFormat ? upgrade() : opened;
+  return opened && format_ < keys::kFormat ? upgrade() : opened;
 }
 
 // A creation, or an older format. Cut short, it is begun anew at the next start: the format's

@@ -102,27 +102,39 @@ TEST_F(RocksTest, AMissingDatabaseIsAnErrorUnlessItIsToBeMade) {
 TEST_F(RocksTest, AFormatFromTheFutureIsRefusedAndLeftAlone) {
   open(true).reset();
   use_bare(path_, kThese, rocksdb::Env::Default(), [](rocksdb::DB& db, const Handles& handles) {
-    EXPECT_TRUE(db.Put({}, handles[2], "f", "5").ok());
+    EXPECT_TRUE(db.Put({}, handles[2], "f", "6").ok());
   });
   const auto log = newest_log(path_);
   const auto before = read_file(log);
   const auto error = refusal();
   EXPECT_EQ(error.code, ErrorCode::kFormat);
-  EXPECT_THAT(error.detail, HasSubstr("has format 5; this program knows 4"));
+  EXPECT_THAT(error.detail, HasSubstr("has format 6; this program knows 5"));
   EXPECT_EQ(read_file(log), before);
+}
+
+TEST_F(RocksTest, OnlyAWriteRaisesTheFormatAndReopeningKeepsIt) {
+  open(true).reset();
+  EXPECT_EQ(format_of(path_), "4");
+  fs::remove_all(path_);
+  append(*open(true), 3);
+  ASSERT_TRUE(write(*open(), {AppendLog{kOne, {entry(4, 1, "new")}}, RaiseFormat{}}, true));
+  for (int i = 0; i < 2; ++i) {
+    EXPECT_EQ(open()->log(kOne).value().last, Index(4));
+  }
+  EXPECT_EQ(format_of(path_), "5");
 }
 
 // Its logs may look like damage to this program.
 TEST_F(RocksTest, AFormatFromTheFutureIsKnownByItsMarkWhateverItsFilesLookLike) {
   append(*open(true), 20);
   EXPECT_EQ(read_file(path_ + "/FORMAT"), "4\n");
-  write_file(path_ + "/FORMAT", "5\n");
+  write_file(path_ + "/FORMAT", "6\n");
   const auto log = newest_log(path_);
-  const auto later = read_file(log) + "records that only format 5 can read";
+  const auto later = read_file(log) + "records that only format 6 can read";
   write_file(log, later);
   const auto error = refusal();
   EXPECT_EQ(error.code, ErrorCode::kFormat);
-  EXPECT_THAT(error.detail, HasSubstr("has format 5; this program knows 4"));
+  EXPECT_THAT(error.detail, HasSubstr("has format 6; this program knows 5"));
   EXPECT_EQ(read_file(log), later);
   write_file(path_ + "/FORMAT", "");
   EXPECT_EQ(refusal().code, ErrorCode::kCorrupt);

@@ -66,9 +66,12 @@ struct PutRecord {  // node-wide: identity, boot count
   Bytes name;
   Bytes value;
 };
+// From this write on, releases 0.1.0 and 0.2.0 refuse to open the store.
+struct RaiseFormat {};
 
-using Operation = std::variant<ChangeRows, DropGeneration, PutPartition, PutHardState, AppendLog,
-                               TruncateLog, CompactLog, ResetLog, DropPartition, PutRecord>;
+using Operation =
+    std::variant<ChangeRows, DropGeneration, PutPartition, PutHardState, AppendLog, TruncateLog,
+                 CompactLog, ResetLog, DropPartition, PutRecord, RaiseFormat>;
 
 struct Batch {
   std::vector<Operation> operations;
