@@ -144,6 +144,7 @@ net::ServerOptions server_options(const ServerFlags& flags, const ClusterConfig&
   for (const auto& node : config.nodes) {
     options.peers.push_back({node.id, {node.host, node.peer_port}});
   }
+  options.max_pipeline_bytes = config.max_pipeline_bytes.value_or(options.max_pipeline_bytes);
   auto& requests = options.requests;
   requests.bulk_bytes = config.max_value_bytes;
   requests.request_bytes =

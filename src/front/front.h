@@ -55,6 +55,8 @@ class Front {
   virtual Duration patience() const { return Duration::max(); }
   // It took longer: says so, if the protocol has words for it. The connection ends then.
   virtual void expire() {}
+  // Writes the error that ends a connection whose pipeline is too long. No reply is outstanding.
+  virtual void reject_pipeline(const Error& error) { writer().error(error); }
 };
 
 // Makes the front of a new connection, whose output it appends to.

@@ -34,6 +34,8 @@ void HttpFront::expire() {
   ended_ = true;
 }
 
+void HttpFront::reject_pipeline(const Error& error) { refuse({413, error.detail}); }
+
 // The last exchange has more to ask, but not before the node has answered what it asked; or too
 // many wait for the first one.
 bool HttpFront::waits() const {

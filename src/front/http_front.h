@@ -32,6 +32,7 @@ class HttpFront final : public Front {
   bool within_request() const override { return !buffer_.rest().empty() || parser_.within_body(); }
   Duration patience() const override;
   void expire() override;
+  void reject_pipeline(const Error& error) override;
 
  private:
   // Requests whose responses are not written yet. Those that the node knows nothing of may wait for

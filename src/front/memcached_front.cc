@@ -50,6 +50,10 @@ void MemcachedFront::expire() {
   out_ += kEnd;
 }
 
+void MemcachedFront::reject_pipeline(const Error& error) {
+  out_.append("SERVER_ERROR ").append(to_string(error)).append(kEnd);
+}
+
 Front::Status MemcachedFront::next() {
   if (ending_ || owed_.size() >= kMaxOwed) {
     return Status::kWaits;

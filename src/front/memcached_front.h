@@ -46,6 +46,7 @@ class MemcachedFront final : public Front {
   bool within_request() const override { return parser_.within_request(); }
   Duration patience() const override;
   void expire() override;
+  void reject_pipeline(const Error& error) override;
 
  private:
   using Reply = ScalarReplies::Reply;

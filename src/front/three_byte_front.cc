@@ -64,6 +64,8 @@ Duration ThreeByteFront::patience() const { return within_request() ? kPatience 
 
 void ThreeByteFront::expire() { say("ERR the rest of the command did not come in time"); }
 
+void ThreeByteFront::reject_pipeline(const Error& error) { say(to_string(error)); }
+
 void ThreeByteFront::say(ByteView text) {
   out_ += "E ";
   out_ += text;

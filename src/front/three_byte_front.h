@@ -40,6 +40,7 @@ class ThreeByteFront final : public Front {
   bool within_request() const override { return !buffer_.rest().empty(); }
   Duration patience() const override;
   void expire() override;
+  void reject_pipeline(const Error& error) override;
 
  private:
   static constexpr std::size_t kMaxArgs = 4;

@@ -65,6 +65,7 @@ class ClientPort {
   std::unique_ptr<front::Front> make_front(Bytes& out) const { return front_.make(out); }
   node::Node& node() { return *node_; }
   node::ClientFigures& figures() { return figures_; }
+  std::size_t& backlog_bytes() { return backlog_bytes_; }
   bool paused() const { return paused_ || shutting_down_; }
   std::uint64_t turn() const { return turn_; }
   std::array<char, kReadBytes>& read_buffer() { return *read_buffer_; }
@@ -107,6 +108,7 @@ class ClientPort {
   node::ClientFigures& figures_;
   LogLimit log_limit_;  // of refusals
   LogLimit tls_log_limit_;
+  std::size_t backlog_bytes_ = 0;  // of all its sessions
   std::uint64_t serial_ = 0;
   std::uint64_t turn_ = 0;
 

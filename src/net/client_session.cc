@@ -10,6 +10,17 @@
 #include "net/client_port.h"
 
 namespace kvorum::net {
+namespace {
+
+Error pipeline_error(std::size_t limit_bytes) {
+  return {ErrorCode::kGeneric,
+          fmt::format("pipeline too long: max_pipeline_bytes allows {} bytes of waiting requests "
+                      "per connection, and {} times that per port. This request and all later ones "
+                      "were not executed. Read the replies sooner, or raise the limit",
+                      limit_bytes, ClientBacklog::kPortLimitFactor)};
+}
+
+}  // namespace
 
 using Status = front::Front::Status;
 
@@ -18,6 +29,7 @@ ClientSession::ClientSession(ClientPort& port, Socket socket, node::ConnId id)
       socket_(std::move(socket)),
       id_(id),
       front_(port.make_front(out_.bytes())),
+      backlog_(port.options().max_pipeline_bytes, port.backlog_bytes()),
       quiet_since_(Loop::now().mono) {
   front_->writer().count_errors(port_.figures().errors);
 }
@@ -94,7 +106,7 @@ void ClientSession::go_on() {
     parse();
     front_->keep();
   }
-  if (hungry_ && eof_) {
+  if (hungry_ && (eof_ || pipeline_rejected_)) {
     return after_flush();
   }
   read();
@@ -153,33 +165,74 @@ ssize_t ClientSession::receive(std::array<char, kReadBytes>& buffer) {
   return count;
 }
 
-// Within bounds, so that no client starves the others. A read that fills less than its buffer has
-// all there is, and the next bytes will be told; but an end that was told already will not be.
+// Whether the connection can make no progress until the client reads.
+bool ClientSession::is_output_blocked() const {
+  return writing_ && (ignores_input() || out_.unsent() > port_.options().output_pause_bytes);
+}
+
+bool ClientSession::wants_input() const {
+  return readable_ && !eof_ &&
+         (hungry_ || (is_output_blocked() && (ignores_input() || !backlog_.is_full())));
+}
+
+// Within bounds, so that no client starves the others.
 void ClientSession::read() {
-  auto& buffer = port_.read_buffer();
   if (port_.tls() != nullptr && !decided_ && !closed_ && readable_ && !begin_tls()) {
     return;
   }
-  for (int i = 0; hungry_ && readable_ && !eof_ && !closed_ && !port_.paused(); ++i) {
+  for (int i = 0; !closed_ && !port_.paused(); ++i) {
+    const bool from_backlog = hungry_ && !backlog_.empty();
+    if (!from_backlog && !wants_input()) {
+      return;
+    }
     if (i == kReadsPerTurn) {
       return port_.serve_next_turn(*this);
     }
-    const auto count = receive(buffer);
-    if (count < 0) {
-      readable_ = errno == EINTR;
-      if (errno != EAGAIN && errno != EINTR) {
-        return close();
-      }
-    } else if (count == 0) {
-      eof_ = true;
-      return after_flush();
+    if (from_backlog) {
+      take(backlog_.pop());
+      port_.mark_dirty(*this);  // after_flush() ends the connection if that was its last input
     } else {
-      // TLS gives a record at a time, whatever waits behind it.
-      readable_ = hung_up_ || (tls_ == nullptr ? static_cast<std::size_t>(count) == buffer.size()
-                                               : tls_->may_have_more());
-      port_.figures().bytes_in += static_cast<std::size_t>(count);
-      take({buffer.data(), static_cast<std::size_t>(count)});
+      read_socket();
     }
+  }
+}
+
+// A read that fills less than its buffer has all there is, and the next bytes will be told; but an
+// end that was told already will not be.
+void ClientSession::read_socket() {
+  auto& buffer = port_.read_buffer();
+  const auto count = receive(buffer);
+  if (count < 0) {
+    readable_ = errno == EINTR;
+    return errno != EAGAIN && errno != EINTR ? close() : void();
+  }
+  if (count == 0) {
+    eof_ = true;
+    return after_flush();
+  }
+  const ByteView bytes(buffer.data(), static_cast<std::size_t>(count));
+  // TLS gives a record at a time, whatever waits behind it.
+  readable_ = hung_up_ || (tls_ == nullptr ? bytes.size() == buffer.size() : tls_->may_have_more());
+  port_.figures().bytes_in += bytes.size();
+  if (!ignores_input()) {
+    hungry_ ? take(bytes) : backlog_.push(bytes);
+  }
+}
+
+// A full backlog only slows down a client that reads. One that does not is stuck in its write, so
+// its remaining input is discarded: then it gets to read its replies, and the error after them.
+void ClientSession::check_deadlock(Instant now) {
+  if (!is_output_blocked() || !readable_ || eof_ || ignores_input()) {
+    deadlocked_since_ = Instant::max();
+    return;
+  }
+  port_.serve_next_turn(*this);  // other connections may have made room
+  deadlocked_since_ = backlog_.is_full() ? std::min(deadlocked_since_, now) : Instant::max();
+  if (deadlocked_since_ <= now - port_.options().output_patience) {
+    spdlog::warn("client {} exceeded max_pipeline_bytes without reading its replies",
+                 remote_address(socket_.get()));
+    pipeline_rejected_ = true;
+    backlog_.clear();
   }
 }
 
@@ -195,6 +248,9 @@ void ClientSession::flush() {
     const auto unsent = out_.unsent();
     const auto sent = out_.send(socket_.get(), tls_.get());
     port_.figures().bytes_out += unsent - out_.unsent();
+    if (out_.unsent() < unsent) {
+      deadlocked_since_ = Instant::max();
+    }
     switch (sent) {
       case OutBuffer::Sent::kBroken:
         return close();
@@ -243,6 +299,7 @@ void ClientSession::check_patience(Instant now) {
   if (port_.tls() != nullptr && (tls_ == nullptr ? !decided_ : !tls_->is_greeted())) {
     return now - quiet_since_ > kGreetingPatience ? close() : void();
   }
+  check_deadlock(now);
   const bool within = front_->within_request();
   if (open() > 0 || out_.unsent() > 0 || within != within_request_ || port_.paused()) {
     within_request_ = within;
@@ -280,20 +337,26 @@ void ClientSession::after_flush() {
   const bool sent = out_.unsent() == 0;
   closing_ = closing_ || front_->finished();
   if (closing_) {
-    return sent ? end_politely() : void();
+    return sent ? end_politely() : read();
   }
-  if (eof_ && hungry_ && open() == 0) {
+  if (pipeline_rejected_ && hungry_ && open() == 0) {
+    front_->reject_pipeline(pipeline_error(port_.options().max_pipeline_bytes));
+    closing_ = true;
+    return port_.mark_dirty(*this);
+  }
+  if (eof_ && hungry_ && backlog_.empty() && open() == 0) {
     return sent ? close() : void();
   }
   if (hungry_) {
     return read();
   }
-  if (may_parse()) {
+  if (may_parse() || (wants_input() && !port_.paused())) {
     port_.serve_next_turn(*this);
   }
 }
 
 void ClientSession::close() {
+  backlog_.clear();
   if (!closed_) {
     closed_ = true;
     port_.forget(*this);
@@ -308,6 +371,7 @@ void ClientSession::close() {
 // delivered yet. So only the sending side is closed; what still comes is thrown away until the
 // client closes too, or its time is up.
 void ClientSession::end_politely() {
+  backlog_.clear();
   closed_ = true;
   port_.forget(*this);
   port_.close_soon(shared_from_this());

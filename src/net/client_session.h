@@ -8,6 +8,7 @@
 #include <memory>
 
 #include "front/front.h"
+#include "net/client_backlog.h"
 #include "net/out_buffer.h"
 #include "net/poller.h"
 #include "net/socket.h"
@@ -63,6 +64,11 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   static constexpr std::uint64_t kFirstOpen = 4;
 
   void read();
+  void read_socket();
+  bool wants_input() const;
+  bool is_output_blocked() const;
+  bool ignores_input() const { return pipeline_rejected_ || fatal_ || closing_; }
+  void check_deadlock(Instant now);
   ssize_t receive(std::array<char, kReadBytes>& buffer);
   bool begin_tls();
   void take(ByteView bytes);
@@ -82,6 +88,10 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   node::ConnId id_;
   OutBuffer out_{kKeptOutput};
   std::unique_ptr<front::Front> front_;
+  ClientBacklog backlog_;
+  // When the backlog was found full, if the client has read nothing since.
+  Instant deadlocked_since_ = Instant::max();
+  bool pipeline_rejected_ = false;  // an error follows the replies to what the front already has
 
   std::uint64_t requests_ = 0;         // given to the node
   std::uint64_t flushed_replies_ = 0;  // at the last flush

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/parse.h"
+#include "net/client_backlog.h"
 #include "net/test_node.h"
 
 namespace kvorum::net {
@@ -152,7 +153,7 @@ TEST(Client, TheProtocolVersionHoldsFromTheNextReplyOn) {
   EXPECT_EQ(third.call({"HELLO", "3"}).type, wire::Reply::Type::kMap);
 }
 
-TEST(Client, OneThatDoesNotReadIsNotReadFrom) {
+TEST(Client, OneThatDoesNotReadIsNotServed) {
   TestServer server(test_options());
   server.start();
   TestClient other(server.client_port());
@@ -171,6 +172,87 @@ TEST(Client, OneThatDoesNotReadIsNotReadFrom) {
   for (int i = 0; i < kCount; ++i) {
     ASSERT_EQ(client.receive().text.size(), 1'000'000u);
   }
+}
+
+// More than the socket buffers of both directions hold.
+constexpr std::size_t kLongPipeline = 3000;
+
+Bytes echoed(std::size_t position) { return std::to_string(position) + Bytes(20'000, 'v'); }
+
+Bytes long_pipeline() {
+  Bytes all;
+  for (std::size_t i = 0; i < kLongPipeline; ++i) {
+    all += command({"ECHO", echoed(i)});
+  }
+  return all;
+}
+
+void expect_all_echoes(TestClient& client) {
+  for (std::size_t i = 0; i < kLongPipeline; ++i) {
+    ASSERT_TRUE(client.receive().text == echoed(i)) << i;
+  }
+}
+
+TEST(Client, MayWriteAWholePipelineAndHalfCloseBeforeItReads) {
+  TestServer server(test_options());
+  server.start();
+  TestClient client(server.client_port());
+  client.send(long_pipeline() + "*1\r\n$900000\r\n" + Bytes(800'000, 'x'));
+  client.shutdown_write();
+  expect_all_echoes(client);
+  EXPECT_EQ(client.read_to_end(), "");
+}
+
+TEST(Client, InputAfterQuitDoesNotBlockIt) {
+  TestServer server(test_options());
+  server.start();
+  TestClient client(server.client_port());
+  client.send(command({"BIG", "10000000"}) + command({"QUIT"}) + long_pipeline());
+  EXPECT_EQ(client.receive().text.size(), 10'000'000U);
+  EXPECT_EQ(client.receive().text, "OK");
+}
+
+TEST(Client, APipelineOverTheLimitEndsInAnErrorAfterTheRepliesOfWhatRan) {
+  auto options = test_options();
+  options.max_pipeline_bytes = 100'000;
+  options.output_patience = 0s;
+  TestServer server(options);
+  server.start();
+  TestClient client(server.client_port());
+  client.send(long_pipeline());
+  std::size_t answered = 0;
+  auto reply = client.receive();
+  for (; reply.text == echoed(answered); reply = client.receive()) {
+    ++answered;
+  }
+  EXPECT_THAT(reply.text, StartsWith("ERR pipeline too long: max_pipeline_bytes allows 100000 "));
+  EXPECT_EQ(client.read_to_end(), "");
+  EXPECT_EQ(number(TestClient(server.client_port()).text({"REQUESTS"})), answered + 1);
+}
+
+TEST(Client, OneThatReadsMaySendMoreThanThePipelineLimit) {
+  auto options = test_options();
+  options.max_pipeline_bytes = 1;
+  TestServer server(options);
+  server.start();
+  TestClient client(server.client_port());
+  const std::jthread writer([&client] { client.send(long_pipeline()); });
+  expect_all_echoes(client);
+}
+
+TEST(ClientBacklog, ConnectionsShareTheLimitOfTheirPort) {
+  std::size_t port_bytes = 0;
+  const ClientBacklog idle(3, port_bytes);
+  std::vector<ClientBacklog> busy(ClientBacklog::kPortLimitFactor, idle);
+  for (auto& backlog : busy) {
+    EXPECT_FALSE(idle.is_full());
+    backlog.push("abc");
+    EXPECT_TRUE(backlog.is_full());
+  }
+  EXPECT_TRUE(idle.is_full());
+  EXPECT_EQ(busy[0].pop(), "abc");
+  busy[1].clear();
+  EXPECT_EQ(port_bytes, 3 * (busy.size() - 2));
 }
 
 TEST(Client, OneThatNeverReadsIsCutOff) {

@@ -55,11 +55,14 @@ struct ServerOptions {
   std::size_t max_clients = 10'000;  // of all ports; above: an error and a closed connection
   wire::RequestLimits requests;
   std::size_t output_pause_bytes = std::size_t{1}
-                                   << 20;  // unsent replies; above: that client is not read from
+                                   << 20;  // unsent replies; above: its requests wait
   // Above, a client is cut off when it reads nothing for so long; at once when there comes a reply
   // that cannot wait, as those of writes, which are few and short (node/order.cc).
   std::size_t output_limit_bytes = std::size_t{64} << 20;
   Duration output_patience = 10s;
+  // Requests buffered for a client that is not reading its replies. At the limit the server stops
+  // reading, and ends the connection with an error if the client reads nothing for output_patience.
+  std::size_t max_pipeline_bytes = std::size_t{256} << 20;
   // Frames from peers may have requests.request_bytes + kMaxEntryBytes + this: room for the longest
   // run.
   static constexpr std::size_t kFrameRoom = std::size_t{1} << 20;

@@ -65,7 +65,7 @@ Result<void> Replica::take_turn(const Session& session) const {
              : take(*session.usage, session.user->quota, "user", session.user->name);
 }
 
-// Now and then: no connection is read from while it leaves more than a megabyte unread, so little
+// Now and then: no connection is served while it leaves more than a megabyte unread, so little
 // is added meanwhile.
 void Replica::count_unread() {
   std::erase_if(host_usage_, [this](const auto& one) {
