@@ -77,7 +77,7 @@ class ScriptsOfUsers : public testing::Test {
 
   void SetUp() override {
     ASSERT_TRUE(cluster_.run_until([&] {
-      return admin_.ask("KV.STATUS").find(fmt::format("cluster-version:{}", kCallersSince)) !=
+      return admin_.ask("KV.STATUS").find(fmt::format("cluster-version:{}", kNewestVersion)) !=
              std::string::npos;
     }));
     EXPECT_EQ(admin_.ask("SET out 1"), "OK");

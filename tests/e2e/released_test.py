@@ -2,6 +2,9 @@
 
 tests/released/ has the data of three nodes, one of them ended by `kill -9`: keyspaces of every
 kind, a deadline, keys of any bytes. The numbers below are what that version itself read from it.
+The data of 0.2.0 also has collections, a user, a script and a function. The log of its node 3 ends
+in scripts that failed, and in an EXEC that ran although a watched key was created and deleted.
+Replay must give the same results.
 """
 
 import hashlib
@@ -15,6 +18,8 @@ import unittest
 from harness import Cluster, free_base_port, run, wait_for
 
 DATA = os.path.join(os.path.dirname(__file__), "../released")
+READ = {"string": ["GET"], "hash": ["HGETALL"], "set": ["SMEMBERS"], "list": ["LRANGE", 0, -1],
+        "zset": ["ZRANGE", 0, -1, "WITHSCORES"]}
 HELD = {
     "0.1.0": {
         "port": 8301,
@@ -30,12 +35,47 @@ HELD = {
                 200, "afee05dd15076453793bed38ec20cb2caa2b466c1f36115d4076d128cf5a90d1"),
         },
     },
+    "0.2.0": {
+        "port": 23401,
+        "deadline": 4102444800000,
+        "keyspaces": {
+            "main": (
+                38, "ff1e4e766cfe447e561b2df31ad5bf80a43f026c10bb3ea00565d3981e5b8ec8"),
+            "1": (
+                20, "9887c2b915be96a82a351c07baf2f2ccd6493e78f0894d5dd35dab4a16ce70e9"),
+            "orders": (
+                20, "4101593f5ebedeaee1761f5f09f725c4617d7ba8f989a8db6920f1625dd79d81"),
+            "fast": (
+                20, "1a3f252215c4cc2a6825d672777fd035e33e0d802a8d24a245b454a7088278ee"),
+            "talk": (
+                20, "dfa2b97e9fda6dcf115b2185e841e9b285090f80ba37ecdc59a453821d81487c"),
+        },
+        "replies": [
+            ("EVALSHA 59b6ab2fbe0ee4b25733de0f62e6cda4899ef8e9 0", 7),
+            ("FCALL eight 0", 8),
+            ("ACL USERS", ["default", "reader"]),
+            ("MGET watched failed", ["ran", None]),
+        ],
+    },
 }
 
 
 def text(value):
     """Bytes, as they were read, in a form that JSON has."""
     return value.encode("utf-8", "surrogateescape").decode("latin1")
+
+
+def read_value(connection, key):
+    """A string, its sorted siblings, or the elements of a collection."""
+    kind = connection.ask("TYPE", key)
+    command, *args = READ[kind]
+    value = connection.ask(command, key, *args)
+    if not isinstance(value, list):
+        return text(value)
+    elements = list(map(text, value))
+    if kind == "hash":
+        return dict(zip(elements[::2], elements[1::2]))
+    return elements if kind in ("list", "zset") else sorted(elements)
 
 
 def contents(connection, keyspace):
@@ -46,8 +86,7 @@ def contents(connection, keyspace):
     while cursor != "0":
         cursor, keys = connection.ask("SCAN", cursor or "0", "COUNT", 500)
         for key in keys:
-            value = connection.ask("GET", key)
-            rows[text(key)] = sorted(map(text, value)) if isinstance(value, list) else text(value)
+            rows[text(key)] = read_value(connection, key)
     return len(rows), hashlib.sha256(json.dumps(rows, sort_keys=True).encode()).hexdigest()
 
 
@@ -81,6 +120,8 @@ class Released(unittest.TestCase):
             for node in (1, 2, 3):
                 with cluster.connect(node) as connection:
                     self.assertEqual(connection.ask("PEXPIRETIME", "ttl"), held["deadline"])
+                    for command, reply in held.get("replies", []):
+                        self.assertEqual(connection.ask(*command.split()), reply, command)
                     for keyspace, want in held["keyspaces"].items():
                         self.assertEqual(contents(connection, keyspace), want,
                                          f"{version}, node {node}, {keyspace}")

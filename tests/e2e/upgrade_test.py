@@ -49,9 +49,16 @@ class Upgrade(unittest.TestCase):
             self.assertEqual(lost, [])
 
     def test_there_and_back_and_there_again(self):
+        wait_for(lambda: self.cluster.status(1).get("cluster-version") != "1", "its own version")
+        before = self.cluster.status(1).get("cluster-version", "1")  # 0.1.0 reports none
         for node in (1, 2):
             self.change(node, BINARY)
-        self.assertEqual(self.cluster.status(1)["cluster-version"], "1")
+        self.assertEqual(self.cluster.status(1)["cluster-version"], before)
+        if before != "1":  # this must not log anything that prevents the rollback
+            with self.cluster.connect(1) as connection:
+                for command in ("WATCH absent", "MULTI", "INCR watched"):
+                    connection.ask(*command.split())
+                self.assertEqual(connection.ask("EXEC"), [1])
         for node in (2, 1):
             self.change(node, RELEASED)
         for node in (3, 1, 2):
@@ -59,10 +66,19 @@ class Upgrade(unittest.TestCase):
         wait_for(lambda: self.cluster.status(3)["cluster-version"] == "6", "the newer version")
         self.change(1, BINARY)
         self.check()
-        self.cluster_command(RELEASED, "restart", 3)
-        with open(os.path.join(self.cluster.data, "node1.log"), encoding="utf-8") as log:
-            wait_for(lambda: "its program reads version 1, and the cluster's is 5" in log.read(),
-                     "the older program to be refused")
+        self.check_older_program_is_locked_out()
+
+    def check_older_program_is_locked_out(self):
+        self.assertEqual(self.cluster.ask(3, "HSET", "hash", "field", "value"), 1)
+        self.cluster.kill(3)
+        done = subprocess.run(
+            [RELEASED, "server", "--node", "3", "--data", os.path.join(self.cluster.data, "node3"),
+             "--config", os.path.join(self.cluster.data, "cluster.toml")],
+            capture_output=True, text=True, timeout=60)
+        self.assertNotEqual(done.returncode, 0)
+        self.assertIn("has format 5; this program knows 4", done.stderr)
+        self.cluster.restart(3)
+        wait_for(lambda: self.cluster.ask(3, "HGET", "hash", "field") == "value", "the last write")
 
 
 if __name__ == "__main__":
