@@ -106,6 +106,11 @@ bool Scripts::load(ByteView row_key, ByteView value) {
     return reader.done();
   }
   const Bytes name(row_key.substr(1));
+  if (row_key == kLibrary) {
+    // Version 0.2.0 accepted a cached script as a library, without a name or any function.
+    gone_.emplace_back(row_key);
+    return true;
+  }
   if (row_key.starts_with(kLibrary)) {
     libraries_.erase(name);
     const auto added = add_library(value, false);

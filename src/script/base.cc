@@ -2,6 +2,7 @@
 // one call.
 #include <bit>
 #include <cmath>
+#include <cstring>
 
 #include "base/check.h"
 #include "script/lua.h"
@@ -63,12 +64,26 @@ int handle_errors(lua_State* lua) {
   return lua_gettop(lua);
 }
 
+// Feeds the compiler in pieces, to count only what it reads before an error.
+bool compile(lua_State* lua, ByteView text, const char* name) {
+  const auto read = [](lua_State* state, void* source, std::size_t* size) {
+    constexpr std::size_t kPieceBytes = 256;
+    auto& rest = *static_cast<ByteView*>(source);
+    const auto piece = rest.substr(0, kPieceBytes);
+    add_work(state, piece.size());
+    rest.remove_prefix(piece.size());
+    *size = piece.size();
+    return piece.data();
+  };
+  return lua_load(lua, read, &text, name) == 0;
+}
+
 // Text alone: Lua trusts compiled chunks.
 int load_string(lua_State* lua) {
   const auto text = text_at(lua, 1);
   const auto* const name = luaL_optstring(lua, 2, text.data());
   const bool binary = text.starts_with(LUA_SIGNATURE[0]);
-  if (!binary && luaL_loadbuffer(lua, text.data(), text.size(), name) == 0) {
+  if (!binary && compile(lua, text, name)) {
     return 1;
   }
   if (binary) {
@@ -117,6 +132,9 @@ int resume(lua_State* lua) {
 // What goes through the whole of its first argument.
 int by_length(lua_State* lua) {
   spend(lua, length_at(lua, 1) / (lua_istable(lua, 1) ? 1 : kBytesAStep));
+  if (lua_iscfunction(lua, 2) != 0) {  // a callback that takes no steps
+    add_work(lua, length_at(lua, 1) * kElementWork);
+  }
   return go_on(lua);
 }
 
@@ -127,6 +145,14 @@ int by_place(lua_State* lua) {
                      (lua_gettop(lua) == 2 && lua_toboolean(lua, lua_upvalueindex(2)) != 0);
   if (moves && lua_tonumber(lua, 2) < size) {
     spend(lua, static_cast<std::size_t>(size - std::fmax(lua_tonumber(lua, 2), 0)));
+  }
+  // Lua truncates the position to an int, and table.insert moves elements down to a negative one.
+  const bool removes = lua_toboolean(lua, lua_upvalueindex(2)) != 0;
+  if ((moves || removes) && lua_istable(lua, 1) && lua_isnumber(lua, 2) != 0) {
+    const auto position = static_cast<int>(lua_tointeger(lua, 2));
+    if (position < size && (position > 0 || !removes)) {
+      add_work(lua, static_cast<std::size_t>(size - position) * kElementWork);
+    }
   }
   return go_on(lua);
 }
@@ -140,6 +166,7 @@ int less(lua_State* lua) {
 int sort(lua_State* lua) {
   const auto size = length_at(lua, 1);
   spend(lua, size * static_cast<std::size_t>(std::bit_width(size)));
+  add_work(lua, size * static_cast<std::size_t>(std::bit_width(size)) * kElementWork);
   if (lua_isnoneornil(lua, 2)) {
     lua_settop(lua, 1);
     lua_pushcfunction(lua, less);
@@ -167,6 +194,36 @@ int repeat(lua_State* lua) {
   }
   push(lua, out);
   return 1;
+}
+
+// Lua's own unpack overflows an int when it counts the range, and then writes past the stack.
+int unpack_range(lua_State* lua) {
+  luaL_checktype(lua, 1, LUA_TTABLE);
+  const int first = luaL_optint(lua, 2, 1);
+  const int last =
+      lua_isnoneornil(lua, 3) ? static_cast<int>(lua_objlen(lua, 1)) : luaL_checkint(lua, 3);
+  const auto count = std::int64_t{last} - first + 1;
+  if (count <= 0) {
+    return 0;
+  }
+  if (count > INT_MAX || lua_checkstack(lua, static_cast<int>(count)) == 0) {
+    raise(lua, "too many results to unpack");
+  }
+  for (int i = 0; i < count; ++i) {
+    lua_rawgeti(lua, 1, first + i);
+  }
+  return static_cast<int>(count);
+}
+
+// Changes the code of a global function without allocating. A new closure would move every later
+// object, and logged scripts can observe addresses through tostring() and the order of pairs().
+void replace_in_place(lua_State* lua, const char* name, lua_CFunction function) {
+  constexpr std::size_t kCodeOffset = 4 * sizeof(void*);  // of CClosure::f
+  lua_getglobal(lua, name);
+  auto* const closure = static_cast<char*>(const_cast<void*>(lua_topointer(lua, -1)));
+  std::memcpy(closure + kCodeOffset, &function, sizeof function);
+  CHECK(lua_tocfunction(lua, -1) == function, "this Lua library has another closure layout");
+  lua_pop(lua, 1);
 }
 
 void remove(lua_State* lua, const char* table, std::span<const char* const> names) {
@@ -241,6 +298,7 @@ void open_base(lua_State* lua) {
                                 {"xpcall", handle_errors},
                                 {"loadstring", load_string}};
   add(lua, "_G", kGlobals);
+  replace_in_place(lua, "unpack", unpack_range);
   constexpr Named kMath[] = {{"random", random}, {"randomseed", random_seed}};
   add(lua, "math", kMath);
   constexpr Named kTexts[] = {{"rep", repeat}};

@@ -152,6 +152,7 @@ class JsonReader {
  private:
   void skip_blanks() {
     while (at_ < text_.size() && ByteView(" \t\n\r").find(text_[at_]) != ByteView::npos) {
+      add_work(lua_, 2);
       ++at_;
     }
   }

@@ -18,6 +18,8 @@ inline constexpr const char* kLoaded = "loaded";
 
 struct Run {
   std::int64_t steps = 0;  // left
+  std::size_t work = 0;    // done; see add_work()
+  bool stopping = false;   // the next allocation is that of stop()
   bool out_of_bytes = false;
   bool interrupted = false;    // by the host
   Host* host = nullptr;        // null while a text is loaded
@@ -37,6 +39,14 @@ inline constexpr std::size_t kBytesAStep = 8;    // that are copied or looked at
 // Counts steps; ends the script if they are too many, in a way that pcall() does not catch.
 void spend(lua_State* lua, std::size_t steps);
 [[noreturn]] void stop(lua_State* lua);
+
+// Counts work that costs no steps, and ends the script at kMaxWork. Step costs cannot be raised,
+// because logged scripts must replay with the same result. A unit takes about a nanosecond or more,
+// so this limit only ends scripts that hang a node for seconds.
+void add_work(lua_State* lua, std::size_t work);
+inline constexpr std::size_t kMaxWork = 2'000'000'000;
+inline constexpr std::size_t kElementWork = 8;  // a table element that is visited or moved
+inline constexpr std::size_t kCopiedBytesPerWork = 32;
 
 // Raises an error that says where.
 [[noreturn]] void raise(lua_State* lua, const Bytes& text);

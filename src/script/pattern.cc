@@ -52,6 +52,7 @@ bool in_class(char c, char name) {
 // As in Lua 5.1, a zero byte ends the pattern.
 Matcher::Matcher(lua_State* lua, ByteView text, ByteView pattern, bool anchors)
     : lua_(lua), text_(text), pattern_(pattern.substr(0, pattern.find('\0'))) {
+  add_work(lua, pattern_.size() / kCopiedBytesPerWork);
   if (anchors && pattern_.starts_with('^')) {
     anchored_ = true;
     pattern_.remove_prefix(1);
@@ -153,6 +154,7 @@ std::size_t Matcher::item_end(std::size_t p) {
   if (first != '[') {
     return p;
   }
+  const auto begin = p;
   p += pattern_at(p) == '^' ? 1 : 0;
   for (bool is_first = true; is_first || pattern_at(p) != ']'; is_first = false) {
     if (p >= pattern_.size()) {
@@ -160,6 +162,7 @@ std::size_t Matcher::item_end(std::size_t p) {
     }
     p += pattern_[p] == '%' && p + 1 < pattern_.size() ? 2 : 1;
   }
+  add_work(lua_, p - begin);
   return p + 1;
 }
 
@@ -184,7 +187,11 @@ bool Matcher::in_set(char c, std::size_t p, std::size_t end) const {
   const auto byte = static_cast<unsigned char>(c);
   const bool wanted = pattern_[p + 1] != '^';
   p += wanted ? 1 : 2;
-  while (p < end) {
+  constexpr std::size_t kCountedItems = 256;
+  for (std::size_t items = 1; p < end; ++items) {
+    if (items % kCountedItems == 0) {
+      add_work(lua_, kCountedItems);
+    }
     if (pattern_[p] == '%') {
       if (in_class(c, pattern_[p + 1])) {
         return wanted;

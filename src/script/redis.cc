@@ -47,6 +47,13 @@ int run_command(lua_State* lua, bool raises) {
                               : "ERR Lua redis lib command arguments must be strings or integers";
     return raises ? raise_error(lua, why) : give_error(lua, why);
   }
+  // One string can be passed thousands of times, and the command may copy each.
+  constexpr std::size_t kMaxCommandBytes = std::size_t{1} << 30;
+  std::size_t bytes = 0;
+  for (const auto arg : args) {
+    bytes += arg.size();
+  }
+  add_work(lua, bytes > kMaxCommandBytes ? kMaxWork + 1 : bytes / kCopiedBytesPerWork);
   auto& run = run_of(lua);
   ToLua reply(lua);
   const auto steps = run.host->call(args, reply);

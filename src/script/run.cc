@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <utility>
 
 #include "base/check.h"
 #include "script/lua.h"
@@ -149,6 +150,7 @@ void push_list(lua_State* lua, std::span<const ByteView> items) {
 // A text as far as it is the same for all its runs.
 struct Loaded {
   Bytes id;
+  bool is_library = false;
   Bytes error;  // why it can't run
   bool read_only = false;
   Library library;
@@ -302,14 +304,16 @@ class Engine {
 
   // Good until the next one.
   const Loaded& load(ByteView id, ByteView text, bool is_library) {
-    const auto known = std::find_if(texts_.begin(), texts_.end(),
-                                    [id](const Loaded& one) { return one.id == id; });
+    const auto known = std::find_if(texts_.begin(), texts_.end(), [&](const Loaded& one) {
+      return one.id == id && one.is_library == is_library;
+    });
     if (known != texts_.end()) {
       std::rotate(texts_.begin(), known, known + 1);
       return texts_.front();
     }
     arena_.reset(fresh_);
     Loaded loaded;
+    loaded.is_library = is_library;
     run_ = {};
     run_.steps = kMostSteps;
     run_.library = &loaded.library;
@@ -323,7 +327,7 @@ class Engine {
     run_.library = nullptr;
     loaded.id = loaded.error.empty() ? id : ByteView();  // else nobody finds it again
     loaded.image = arena_.copy();
-    texts_.resize(std::min(texts_.size(), kTexts - 1));
+    texts_.resize(std::min(texts_.size(), kCachedTexts - 1));
     texts_.insert(texts_.begin(), std::move(loaded));
     return texts_.front();
   }
@@ -363,10 +367,11 @@ class Engine {
   lua_State* lua() { return lua_; }
 
  private:
-  static constexpr std::size_t kTexts = 64;
-
   static void* allocate(void* self, void* block, std::size_t old_size, std::size_t size) {
     auto& engine = *static_cast<Engine*>(self);
+    if (size > 0 && std::exchange(engine.run_.stopping, false)) {
+      return nullptr;
+    }
     void* const made = engine.arena_.change(block, old_size, size);
     engine.run_.out_of_bytes = engine.run_.out_of_bytes || (made == nullptr && size > 0);
     return made;
@@ -386,7 +391,10 @@ Run& run_of(lua_State*) { return Engine::here().at_work(); }
 void stop(lua_State* lua) {
   // Whatever catches this fails at its next step, too.
   lua_sethook(lua, count_steps, LUA_MASKCOUNT, 1);
-  luaL_error(lua, "the script was ended");
+  // Raise a memory error, the only kind for which Lua calls no error handler. A handler called from
+  // the step hook would run with hooks disabled, and nothing could end it.
+  run_of(lua).stopping = true;
+  lua_newuserdata(lua, 0);
   std::abort();
 }
 

@@ -20,6 +20,9 @@ namespace kvorum::script {
 inline constexpr std::int64_t kMostSteps = 4'000'000;
 inline constexpr std::size_t kMostBytes = std::size_t{32} << 20;  // allocated in all, freed or not
 
+// Compiled scripts and libraries that each thread caches.
+inline constexpr std::size_t kCachedTexts = 64;
+
 struct Script {
   ByteView id;    // the text's SHA-1
   ByteView text;  // a script; or a library, and `function` is the one of it to run

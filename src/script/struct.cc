@@ -25,6 +25,7 @@ class Format {
   // False: no more.
   bool next(Item& item) {
     while (!rest_.empty()) {
+      add_work(lua_, 1);
       const char kind = rest_.front();
       rest_.remove_prefix(1);
       switch (kind) {
@@ -65,6 +66,7 @@ class Format {
     }
     std::size_t value = 0;
     while (!rest_.empty() && std::isdigit(static_cast<unsigned char>(rest_.front())) != 0) {
+      add_work(lua_, 1);
       value = std::min(value * 10 + static_cast<std::size_t>(rest_.front() - '0'), kMostBytes);
       rest_.remove_prefix(1);
     }

@@ -10,6 +10,7 @@ constexpr ByteView kSpecial = "^$*+?.([%-";
 
 int find_plain(lua_State* lua, ByteView text, ByteView wanted, std::size_t from) {
   spend(lua, (text.size() - from) / kBytesAStep);
+  add_work(lua, lua_toboolean(lua, 4) != 0 ? 0 : wanted.size());  // searched for special characters
   // The first byte may be found often, and each time some of the others are looked at.
   for (auto at = text.find(wanted.substr(0, 1), from); at != ByteView::npos;
        at = text.find(wanted.substr(0, 1), at + 1)) {
@@ -88,6 +89,10 @@ void replace(lua_State* lua, Matcher& matcher, ByteView whole, std::size_t at, B
     const auto by = raw_text(lua, 3);
     spend(lua, by.size() / kBytesAStep);
     for (std::size_t i = 0; i < by.size(); ++i) {
+      if (out.size() >
+          2 * kMostBytes) {  // captures multiply the size; it can no longer be paid for
+        spend(lua, kMostSteps);
+      }
       if (by[i] != '%') {
         out.push_back(by[i]);
       } else if (const char c = ++i < by.size() ? by[i] : '\0';
