@@ -5,6 +5,7 @@ kvorum_library(kv
           strings.cc table.cc table_large.cc transaction.cc trial.cc zset.cc zset_combine.cc
           zset_range.cc
           deletions.cc opcodes.cc
+          nominal_size.cc
   DEPS base model script store
   TESTS deletions_test.cc
         apply_test.cc clients_test.cc cold_test.cc collections_test.cc durable_test.cc

@@ -8,6 +8,7 @@
 #include "base/codec.h"
 #include "base/shown_text.h"
 #include "kv/call.h"
+#include "kv/nominal_size.h"
 #include "kv/number.h"
 
 namespace kvorum::kv::calls {
@@ -202,11 +203,9 @@ void memory(const CallStep& step) {
   if (step.count() != 2 && (!samples || !positive(step, 3))) {
     return samples ? void() : refuse(step, ErrorCode::kSyntax);
   }
-  constexpr std::size_t kPointer = 8;  // to the row
   const auto* row = step.table.find(step.arg(1));
-  row == nullptr
-      ? step.reply.nil()
-      : step.reply.integer(static_cast<std::int64_t>(kPointer + step.table.memory_of(*row)));
+  row == nullptr ? step.reply.nil()
+                 : step.reply.integer(static_cast<std::int64_t>(nominal_size(step.table, *row)));
 }
 
 void rename(const CallStep& step) { move_key(step, true); }

@@ -56,6 +56,23 @@ Bytes by_names(const Elements& from) {
   return bytes;
 }
 
+// RESTORE accepts members of equal score in any order, but searches in the tree need them sorted.
+Bytes by_scores(const Elements& from) {
+  std::vector<std::pair<double, ByteView>> members;
+  members.reserve(from.size());
+  for (const auto& element : from) {
+    members.emplace_back(element.score, element.name);
+  }
+  if (!std::is_sorted(members.begin(), members.end())) {
+    std::sort(members.begin(), members.end());
+  }
+  Bytes bytes;
+  for (const auto& [score, name] : members) {
+    put_element(bytes, Type::kZset, {name, {}, score});
+  }
+  return bytes;
+}
+
 Chunks::Branch* chunk_in(std::vector<std::pair<std::uint32_t, Chunks::Branch>>& chunks,
                          std::uint32_t number) {
   const auto at = std::lower_bound(chunks.begin(), chunks.end(), number,
@@ -74,7 +91,9 @@ Large::Large(const ChunkRoom& room, std::uint64_t id, Type type, std::uint8_t ma
 
 Large::Large(const ChunkRoom& room, std::uint64_t id, const Elements& from)
     : Large(room, id, from.type(), from.marks()) {
-  if (type_ == Type::kList || type_ == Type::kZset) {
+  if (type_ == Type::kZset) {
+    order_.insert(0, by_scores(from));
+  } else if (type_ == Type::kList) {
     order_.insert(0, from.bytes().substr(Elements::kHeadBytes));
   } else {
     order_.insert(0, by_names(from));

@@ -10,6 +10,7 @@
 #include "kv/kept_reply.h"
 #include "kv/opcodes.h"
 #include "kv/state.h"
+#include "model/calls.h"
 
 namespace kvorum::kv {
 namespace {
@@ -238,6 +239,10 @@ RowRead Machine::read(const Command& command, const ReadContext& context,
                       ReplyWriter& reply) const {
   if (is_write(command.op) || !well_formed(command)) {
     reply.error({ErrorCode::kGeneric, "malformed command"});
+    return {};
+  }
+  if (state_->table.cold_chunks() > 0 && (is_script(command) || command.op == Op::kExecRead)) {
+    state_->read_scripts(command, std::max(context.now, state_->log_time), reply);
     return {};
   }
   return kv::read(command,

@@ -4,6 +4,7 @@
 #include <numeric>
 
 #include "kv/execute.h"
+#include "kv/nominal_size.h"
 #include "kv/number.h"
 #include "kv/value.h"
 #include "model/calls.h"
@@ -262,7 +263,7 @@ std::size_t value_bytes(const Command& command, const Table& table, Reach reach)
     case Op::kKeys:
     case Op::kScan:
     case Op::kDump:
-      return table.memory_bytes();  // at most
+      return reach == Reach::kWork ? nominal_size(table) : table.memory_bytes();  // at most
     case Op::kCall:
     case Op::kAsk: {
       std::size_t sum = 0;

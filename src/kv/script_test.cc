@@ -94,6 +94,51 @@ class ScriptLog : public ::testing::Test {
   int rounds_ = 0;
 };
 
+TEST_F(ScriptLog, ANamelessLibraryOnDiskIsDropped) {
+  store::RowChanges changes;
+  changes.put(ByteView("f"), ByteView("return 1"));
+  store::Batch batch;
+  batch.operations.push_back(
+      store::ChangeRows{kTestPartition, machine_.generation(), std::move(changes)});
+  ASSERT_TRUE(store_->write({&batch}));
+  checkpoint(machine_, *store_);
+  machine_ = reload(*store_, options());
+  EXPECT_EQ(log_.run({Op::kLibraries}), "[]");
+  checkpoint(machine_, *store_);
+  EXPECT_FALSE(store_->find_rows(kTestPartition, machine_.generation(), {"f"}).value().front());
+}
+
+TEST_F(ScriptLog, KeysCostsTheSameAfterARestart) {
+  log_.run(eval("for i = 1, 2000 do redis.call('set', i, ('v'):rep(100)) end"));
+  const auto steps = [this] {
+    const auto before = machine_.script_steps();
+    EXPECT_EQ(log_.run(eval("return redis.call('keys', 'none')")), "[]");
+    return machine_.script_steps() - before;
+  };
+  const auto before_restart = steps();
+  checkpoint(machine_, *store_);
+  machine_ = reload(*store_, options());
+  EXPECT_EQ(steps(), before_restart);
+  // As in version 0.2.0 after a restart, so that its logs replay alike.
+  EXPECT_EQ(before_restart, 60 + machine_.memory_bytes() / 32);
+}
+
+TEST_F(ScriptLog, AReadThatMeetsAnUnforeseenColdChunkFails) {
+  auto fill = eval("for i = 1, 2000 do redis.call('sadd', 'big', i) end");
+  fill.flags = kMayBeLarge;
+  log_.run(fill);
+  checkpoint(machine_, *store_);
+  machine_.evict(SIZE_MAX);
+  const Spec read{
+      Op::kAsk,
+      {"return redis.call('TIME')[1] ~= '1000' and redis.call('sismember', 'big', 7)", "0"},
+      0,
+      static_cast<std::int64_t>(Call::eval_ro)};
+  EXPECT_EQ(log_.run(read), "nil");
+  log_.wall = log_.now + 1000;
+  EXPECT_THAT(log_.run(read), HasSubstr("on the disk alone"));
+}
+
 TEST_F(ScriptLog, LeaveNothingWhenTheyFail) {
   log_.run({Op::kSet, {"a", "1"}});
   log_.run({Op::kExpire, {"a"}, kRelativeTtl, 5000});

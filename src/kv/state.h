@@ -50,6 +50,7 @@ struct Machine::State {
   // trial.cc
   bool looks_into_cold(const Command& command) const;
   bool must_try(const Command& command) const;
+  void read_scripts(const Command& command, WallMs now, ReplyWriter& reply);
 
   PartitionId partition;
   Options options;

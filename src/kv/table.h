@@ -56,7 +56,6 @@ class Table {
   Elements elements(const Row& row) const;
   // Bytes of the row's value, wherever they are.
   std::size_t value_bytes(const Row& row) const;
-  std::size_t memory_of(const Row& row) const;
   // Null: its value lies in the row.
   const Large* large(const Row& row) const;
   bool is_large(ByteView bytes) const { return bytes.size() > 4 * room_.most; }

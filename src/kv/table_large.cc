@@ -36,11 +36,6 @@ std::size_t Table::value_bytes(const Row& row) const {
   return large != nullptr ? large->value_bytes() : row.value_size();
 }
 
-std::size_t Table::memory_of(const Row& row) const {
-  const auto* const large = this->large(row);
-  return sizeof(Row) + row.bytes() + (large != nullptr ? large->memory_bytes() : 0);
-}
-
 void Table::count(const Large& large) {
   large_bytes_ += large.memory_bytes();
   cold_chunks_ += large.cold();

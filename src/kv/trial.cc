@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "kv/execute.h"
+#include "kv/kept_reply.h"
 #include "kv/state.h"
 #include "model/keys.h"
 
@@ -35,7 +36,24 @@ bool Machine::State::must_try(const Command& command) const {
     return kvorum::decode(reader, inner) && inner.op != Op::kOnce && well_formed(inner) &&
            must_try(inner);
   }
-  return holds_finder(command) || looks_into_cold(command);
+  if (command.op == Op::kExecRead &&
+      !each_command(command, [](const Command& inner) { return !finds_keys(inner); })) {
+    return true;
+  }
+  return holds_finder(command) || (table.cold_chunks() > 0 && looks_into_cold(command));
+}
+
+// A script that reads the clock or a TTL can take another path than it did in its trial.
+void Machine::State::read_scripts(const Command& command, WallMs now, ReplyWriter& reply) {
+  std::vector<ColdRow> cold;
+  Bytes recorded;
+  ReplyRecorder recorder(recorded);
+  const Trial trial(table, scripts, cold);
+  kv::read(command, {table, now, recorder, scripts});
+  if (!cold.empty()) {
+    return reply.error({ErrorCode::kTimeout, "a value that it needs is on the disk alone"});
+  }
+  replay_own(recorded, reply);
 }
 
 namespace {
@@ -139,16 +157,20 @@ bool is_numbering(Op op) {
 void Machine::try_out(const Entry& entry, const EachRead& each_read,
                       std::vector<ColdRow>& missing) {
   auto& state = *state_;
-  Reader reader(*entry.payload);
-  const auto head = entry.type == EntryType::kCommands ? decode_run_head(reader) : std::nullopt;
-  // A script is alone in its entry.
-  if (!head || (head->count != 1 && state.table.cold_chunks() == 0)) {
+  if (entry.type != EntryType::kCommands) {
     return;
   }
-  const auto planned = steps_of(entry, Numbering(state));
-  if (std::none_of(planned.begin(), planned.end(), [&state](const Step& step) {
-        return well_formed(step.command) && state.must_try(step.command);
-      })) {
+  // Which cold data a pipelined read needs can depend on any write before it, and on expiry.
+  bool needs_trial = false;
+  const Visit consider = [&](const Command& command) {
+    needs_trial = needs_trial || (well_formed(command) && state.must_try(command));
+  };
+  for (const auto& step : steps_of(entry, Numbering(state))) {
+    consider(step.command);
+    each_read(step.client, step.seq, false, consider);
+    each_read(step.client, step.seq, true, consider);
+  }
+  if (!needs_trial) {
     return;
   }
   // As apply() will: who has expired by then is gone.
@@ -171,7 +193,9 @@ void Machine::try_out(const Entry& entry, const EachRead& each_read,
     const Trial trial(state.table, state.scripts, missing);
     NoReply nobody;
     const auto read_one = [&](const Command& command) {
-      kv::read(command, {state.table, state.log_time, nobody, state.scripts});
+      if (well_formed(command)) {
+        kv::read(command, {state.table, state.log_time, nobody, state.scripts});
+      }
     };
     for (const auto& [command, client, seq, version] : steps) {
       each_read(client, seq, false, read_one);

@@ -78,23 +78,36 @@ std::optional<Range> range_of(const CallStep& step, By by, std::size_t least, st
   return Range{*from, *to};
 }
 
+// A binary search whose probes depend on the number of members alone.
+template <class Before>
+std::size_t search_by_rank(const Elements& set, const Before& is_before, std::size_t first) {
+  for (auto end = set.size(); first < end;) {
+    const auto middle = first + (end - first) / 2;
+    if (is_before(*set.from(middle))) {
+      first = middle + 1;
+    } else {
+      end = middle;
+    }
+  }
+  return first;
+}
+
 // From the first element that is not below the range until the first one above it.
 Span within(const Elements& set, By by, const Range& range) {
-  const auto score_of = [by](const Bound& bound) {
-    return by == By::kScore ? std::optional(bound.score) : std::nullopt;
+  // With mixed scores the names are not sorted. A search through the tree would then depend on
+  // chunk boundaries, which differ between replicas.
+  const bool unsorted = by == By::kName && set.large() != nullptr &&
+                        set.begin()->score != set.from(set.size() - 1)->score;
+  const auto search = [&](const Bound& bound, bool skips_equal, std::size_t from) {
+    const auto is_before = [&](const Element& element) {
+      const auto order = compare(by, element, bound);
+      return order < 0 || (order == 0 && skips_equal);
+    };
+    const auto score = by == By::kScore ? std::optional(bound.score) : std::nullopt;
+    return unsorted ? search_by_rank(set, is_before, from) : set.lower(score, is_before, from);
   };
-  const auto first = set.lower(score_of(range.least), [&](const Element& element) {
-    const auto low = compare(by, element, range.least);
-    return low < 0 || (low == 0 && range.least.open);
-  });
-  const auto end = set.lower(
-      score_of(range.most),
-      [&](const Element& element) {
-        const auto high = compare(by, element, range.most);
-        return high < 0 || (high == 0 && !range.most.open);
-      },
-      first);
-  return {first, end};
+  const auto first = search(range.least, range.least.open, 0);
+  return {first, search(range.most, !range.most.open, first)};
 }
 
 // The options behind key, start and stop. False: that was answered.

@@ -13,6 +13,7 @@ kvorum_library(node
         ask_test.cc bounded_test.cc calls_test.cc clients_test.cc clock_test.cc cluster_test.cc
         commands_test.cc fault_test.cc fence_test.cc figures_test.cc forming_test.cc journal_test.cc
         keyspaces_test.cc leaderless_session_test.cc leaderless_test.cc log_clock_test.cc
+        cold_pipeline_test.cc
         memory_test.cc quota_test.cc script_caller_test.cc slots_test.cc space_test.cc
         test_cluster.cc transaction_test.cc users_test.cc version_test.cc voters_test.cc
         walk_test.cc)

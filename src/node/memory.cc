@@ -70,7 +70,7 @@ bool Partition::fetch_values(const Entry& entry) {
 // waits for, or right before the next one.
 void Partition::try_out(const Entry& entry) {
   struct Waiting {
-    std::size_t done = 0;                          // of its writes
+    std::vector<std::uint64_t> writes = {};        // their sequence numbers, ascending
     std::vector<std::vector<Command>> reads = {};  // behind so many
   };
   std::map<ConnId, Waiting> waiting;
@@ -89,8 +89,14 @@ void Partition::try_out(const Entry& entry) {
         if (owner == waiting.end()) {
           return;
         }
-        auto& [done, reads] = owner->second;
-        done += is_done ? 1 : 0;
+        // The machine goes through the entry more than once.
+        auto& [writes, reads] = owner->second;
+        if (writes.empty() || writes.back() < seq) {
+          writes.push_back(seq);
+        }
+        const auto done = static_cast<std::size_t>(
+            std::lower_bound(writes.begin(), writes.end(), is_done ? seq + 1 : seq) -
+            writes.begin());
         if (done < reads.size()) {
           std::for_each(reads[done].begin(), reads[done].end(), visit);
         }
@@ -236,7 +242,7 @@ void Replica::each_read(ConnId conn, const VisitRead& visit) {
   for (std::size_t i = 0; session != nullptr && i < session->begun; ++i) {
     if (const auto* read = session->queue[i].as<OrderedRead>()) {
       visit(decoded(read->command), writes);
-    } else {
+    } else if (!session->queue[i].is_part()) {  // MULTI and queued commands are not in the log
       ++writes;
     }
   }

@@ -1,0 +1,70 @@
+#include "kv/nominal_size.h"
+
+#include <algorithm>
+#include <bit>
+#include <vector>
+
+namespace kvorum::kv {
+namespace {
+
+// The memory layout of version 0.2.0. These values do not follow later changes of the layout.
+constexpr std::size_t kNominalPointer = 8;  // also an allocation's header
+constexpr std::size_t kNominalRecordHead = 24;
+constexpr std::size_t kNominalSlot = 16;
+constexpr std::size_t kNominalDeadline = 16;
+constexpr std::size_t kNominalCollection = 304;
+constexpr std::size_t kNominalChunk = 1024;
+constexpr std::size_t kNominalChunkHead = 160;
+
+std::size_t nominal_chunks(const Large* large) {
+  if (large == nullptr) {
+    return 0;
+  }
+  // A sorted set stores each member a second time, ordered by name.
+  const auto bytes = large->type() == Type::kZset ? 2 * large->value_bytes() + large->size()
+                                                  : large->value_bytes();
+  return kNominalCollection + bytes +
+         std::min(bytes / kNominalChunk + 1, large->size()) * kNominalChunkHead;
+}
+
+std::size_t nominal_allocation(std::size_t bytes) {
+  if (bytes <= 1024) {
+    return (bytes + kNominalPointer + 15) / 16 * 16;
+  }
+  const auto step = std::bit_floor(bytes) / 8;
+  return (bytes + step - 1) / step * step + kNominalPointer;
+}
+
+std::size_t nominal_buckets(std::size_t keys) {
+  return keys == 0 ? 0 : (std::bit_ceil(std::max<std::size_t>(keys, 2)) + 1) * kNominalPointer;
+}
+
+}  // namespace
+
+std::size_t nominal_size(const Table& table, const Row& row) {
+  return kNominalPointer + kNominalRecordHead + row.bytes() + nominal_chunks(table.large(row));
+}
+
+std::size_t nominal_size(const Table& table) {
+  std::vector<const Row*> rows;
+  for (std::uint64_t position = 0; position < Rows::kEnd;) {
+    table.rows().next_bucket(position, rows);
+  }
+  std::erase_if(rows, [](const Row* row) { return row->gone(); });
+  std::size_t bytes = kSlotCount * kNominalSlot;
+  Slot slot;
+  std::size_t keys_in_slot = 0;
+  for (const auto* row : rows) {
+    if (const auto next = slot_of(row->key()); next != slot) {
+      bytes += nominal_buckets(std::exchange(keys_in_slot, 0));
+      slot = next;
+    }
+    ++keys_in_slot;
+    const Room room{table.deadline(*row).has_value(), row->tag() != 0};
+    bytes += nominal_allocation(kNominalRecordHead + room.bytes() + row->bytes()) +
+             (room.timed ? kNominalDeadline : 0) + nominal_chunks(table.large(*row));
+  }
+  return bytes + nominal_buckets(keys_in_slot);
+}
+
+}  // namespace kvorum::kv
