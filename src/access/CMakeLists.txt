@@ -1,7 +1,7 @@
 kvorum_library(access
-  SOURCES catalog.cc password.cc rules.cc users.cc
+  SOURCES catalog.cc intersect.cc password.cc rules.cc users.cc
   DEPS base kv
   LIBS OpenSSL::Crypto
-  TESTS rules_test.cc users_test.cc)
+  TESTS intersect_test.cc rules_test.cc users_test.cc)
 
 kvorum_fuzz(rules_fuzz rules_fuzz.cc access)

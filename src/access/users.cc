@@ -13,7 +13,10 @@ const User* Users::find(ByteView name) const {
 }
 
 const User* Users::log_in(ByteView name, ByteView password) const {
-  const auto hash = hash_password(password);
+  return log_in_hashed(name, hash_password(password));
+}
+
+const User* Users::log_in_hashed(ByteView name, ByteView hash) const {
   const auto* user = find(name);
   bool fits = user != nullptr && user->without_password;
   if (user != nullptr) {

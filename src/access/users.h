@@ -22,6 +22,7 @@ struct Users {
   const User* find(ByteView name) const;
   // Null: no such user, another password, or one that is off. It takes as long for all of these.
   const User* log_in(ByteView name, ByteView password) const;
+  const User* log_in_hashed(ByteView name, ByteView hash) const;
 };
 
 // The user `default` alone, who may do everything. `password`: as hash_password() gives it; empty:

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "app/cli_words.h"
+#include "base/ascii.h"
 #include "node/command_table.h"
 #include "node/transaction.h"
 #include "wire/resp.h"
@@ -17,6 +18,11 @@ namespace {
 constexpr auto kIdleId = std::chrono::minutes(5);
 
 constexpr ByteView kOpen[] = {"KV.ONCE", "OPEN"};
+
+bool logs_in(node::Verb verb, std::span<const ByteView> args) {
+  return (verb == node::Verb::kAuth || verb == node::Verb::kHello) &&
+         std::any_of(args.begin(), args.end(), [](ByteView arg) { return same_word(arg, "AUTH"); });
+}
 
 }  // namespace
 
@@ -137,8 +143,14 @@ void CliSender::remember_settings(std::span<const ByteView> args, bool done) {
   } else if (verb == node::Verb::kWatch) {
     return client_.stay(true);
   } else if (verb == node::Verb::kReset && done) {
+    login_.clear();
     select_.clear();
     levels_.clear();
+    core_ = Core::kUnknown;
+  } else if (logs_in(verb, args)) {
+    // A request id belongs to one user, who must also be the one to retry on another node.
+    login_.clear();
+    wire::append_request(args, login_);
     core_ = Core::kUnknown;
   } else if (verb == node::Verb::kSelect) {
     select_.clear();
@@ -159,6 +171,9 @@ void CliSender::set_prelude() {
   auto prelude = levels_;
   if (!select_.empty()) {
     prelude.insert(prelude.begin(), select_);
+  }
+  if (!login_.empty()) {
+    prelude.insert(prelude.begin(), login_);
   }
   prelude.insert(prelude.end(), transaction_.begin(), transaction_.end());
   client_.set_prelude(std::move(prelude));

@@ -55,6 +55,7 @@ class CliSender {
   std::vector<client::Endpoint> endpoints_;
   std::vector<std::uint32_t> node_ids_;
   std::function<void(const std::string&)> say_;
+  Bytes login_;   // the last successful AUTH
   Bytes select_;  // the last successful SELECT and KV.LEVEL, to begin a new connection with
   std::vector<Bytes> levels_;
   std::vector<Bytes> transaction_;  // MULTI and what followed, until something ends it

@@ -12,7 +12,6 @@
 
 #include "app/cli_words.h"
 #include "app/verbs.h"
-#include "base/ascii.h"
 
 namespace kvorum::app {
 namespace {
@@ -37,12 +36,6 @@ char** attempt(const char* typed, int start, int) {
   const ByteView line(rl_line_buffer);
   found_words = complete(line.substr(0, static_cast<std::size_t>(start) + std::strlen(typed)));
   return found_words.empty() ? nullptr : rl_completion_matches(typed, next_word);
-}
-
-// A line that may hold a password is not kept.
-bool may_be_kept(const std::string& line) {
-  const auto text = ' ' + upper(line) + ' ';
-  return text.find(" AUTH ") == std::string::npos && text.find(" SETUSER ") == std::string::npos;
 }
 
 std::string history_path() {
@@ -72,7 +65,7 @@ int run_shell(CliSession& session) {
     if (text.find_first_not_of(' ') == std::string::npos) {
       continue;
     }
-    if (may_be_kept(text)) {
+    if (!may_hold_password(text)) {
       add_history(text.c_str());
     }
     if (session.run_line(text, {}) == LineResult::kLeave) {

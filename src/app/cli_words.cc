@@ -111,6 +111,14 @@ std::vector<ByteView> numbered(std::span<const ByteView> args, ByteView id, Byte
   return out;
 }
 
+bool may_hold_password(ByteView line) {
+  auto text = ' ' + upper(line) + ' ';
+  std::replace_if(
+      text.begin(), text.end(), [](char c) { return c == '\t' || c == '"' || c == '\''; }, ' ');
+  const auto has = [&text](ByteView word) { return text.find(word) != std::string::npos; };
+  return has(" AUTH ") || has(" SETUSER ") || has(" REQUIREPASS ") || has(" MASTERAUTH ");
+}
+
 bool answers_text(std::span<const ByteView> args) {
   const auto* spec = innermost(args);
   return spec != nullptr && spec->verb != Verb::kData && spec->verb != Verb::kEcho &&

@@ -27,6 +27,9 @@ std::vector<ByteView> numbered(std::span<const ByteView> args, ByteView id, Byte
 // Whether its answer is text in lines, made to be looked at.
 bool answers_text(std::span<const ByteView> args);
 
+// Such a line is kept out of the shell's history.
+bool may_hold_password(ByteView line);
+
 // Words that could stand where the line ends, in the case that was typed.
 std::vector<std::string> complete(ByteView line);
 

@@ -41,14 +41,14 @@ const char* word_of(Op op) {
 }
 
 void append_command(const Command& command, const std::string& place, std::string& out) {
-  if (command.op == Op::kOnce && !command.args.empty()) {
+  if (is_once(command.op) && !command.args.empty()) {
     Reader reader(command.args[0]);
     if (Command inner; decode(reader, inner)) {
       append_command(inner, place, out);
     }
     return;
   }
-  if (command.op == Op::kNoop || command.op == Op::kOpenClient || command.op == Op::kCloseClient) {
+  if (command.op == Op::kNoop || opens_or_closes_client(command.op)) {
     return;
   }
   out += place + ' ' + word_of(command.op);

@@ -190,6 +190,9 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, const N
   options.clock = [] { return net::Loop::now().mono; };
   options.durable = config.store != "mem";
   options.on_network = !is_loopback(flags.bind) || !is_loopback(flags.bind_http);
+  const bool authenticates_peers =
+      config.tls_required && (!config.tls.empty() || !config.peer_secret.empty());
+  options.open_peer_port = !is_loopback(flags.bind_peers) && !authenticates_peers;
   auto node = node::Node::open(options, **store, **server, net::Loop::now());
   if (!node) {
     return tl::unexpected(std::move(node.error()));

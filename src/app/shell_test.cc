@@ -156,5 +156,13 @@ TEST(ShellReplies, DeliveriesShowBothTimes) {
             "node 3: down");
 }
 
+TEST(ShellHistory, OmitsLinesThatMayHoldAPassword) {
+  for (const auto* line : {"auth pw", "auth\tpw", "\"AUTH\" pw", "KV.RECEIPT HELLO 3 AUTH u pw",
+                           "acl 'setuser' u >pw", "config set requirepass pw"}) {
+    EXPECT_TRUE(may_hold_password(line)) << line;
+  }
+  EXPECT_FALSE(may_hold_password("GET author"));
+}
+
 }  // namespace
 }  // namespace kvorum::app::shell_test

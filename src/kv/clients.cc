@@ -34,6 +34,9 @@ void OnceClient::save(Bytes& out) const {
     put_varint(out, seq);
     put_bytes(out, reply);
   }
+  if (!owner.empty()) {
+    put_bytes(out, owner);
+  }
 }
 
 bool OnceClient::load(Reader& reader) {
@@ -47,6 +50,10 @@ bool OnceClient::load(Reader& reader) {
       return false;
     }
     keep(seq, Bytes(reply));
+  }
+  if (reader.ok() && !reader.rest().empty()) {
+    owner = reader.bytes();
+    return !owner.empty();
   }
   return reader.ok();
 }

@@ -30,7 +30,9 @@ struct OnceClient {
   std::uint64_t mark = 0;  // it has the answers of every command below
   std::map<std::uint64_t, Bytes> replies;
   std::size_t bytes = 0;
+  Bytes owner;  // the user who opened it; empty if that was before cluster version 6
 
+  bool admits(ByteView user) const { return owner.empty() || owner == user; }
   void raise_mark(std::uint64_t to);
   void keep(std::uint64_t seq, Bytes reply);
   void save(Bytes& out) const;

@@ -37,6 +37,33 @@ TEST_F(OnceTest, AClientThatIsNotOpenIsNeverAppliedAsNew) {
   EXPECT_EQ(machine_.size(), 0U);
 }
 
+Spec incr_as(const Bytes& user, std::int64_t seq) {
+  return {Op::kUserOnce, {incr().encoded(), "0", user}, 0, 5, seq};
+}
+
+TEST_F(OnceTest, TheOwnerSurvivesARestart) {
+  log_.apply(Spec{Op::kUserClient, {"sue"}, 0, 5});
+  const auto first = log_.apply(incr_as("sue", 1));
+  const auto store = store::open_mem();
+  checkpoint(machine_, *store);
+  machine_ = reload(*store, options_);
+  EXPECT_EQ(log_.apply(incr_as("bob", 1)),
+            "-NOPERM this KV.ONCE client id belongs to another user");
+  EXPECT_EQ(log_.apply(once(5, 1, incr())), kUnknownText);
+  EXPECT_EQ(log_.apply(close_client(5)), kUnknownText);
+  EXPECT_EQ(log_.apply(incr_as("sue", 1)), first);
+  EXPECT_EQ(machine_.get("n"), "1");
+}
+
+TEST_F(OnceTest, AClientWithoutOwnerCannotBeTakenOver) {
+  log_.apply(open_client(5));
+  const auto first = log_.apply(once(5, 1, incr()));
+  log_.apply(Spec{Op::kUserClient, {"bob"}, 0, 5});
+  EXPECT_EQ(log_.apply(incr_as("sue", 1)), first);
+  log_.apply(incr_as("sue", 2));
+  EXPECT_EQ(machine_.get("n"), "2");
+}
+
 TEST_F(OnceTest, ARepeatGetsTheReplyAgainAndDoesNothing) {
   EXPECT_EQ(log_.apply(open_client(5)), ":5");
   EXPECT_EQ(log_.apply(once(5, 1, incr())), ":1");

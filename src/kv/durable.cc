@@ -9,7 +9,7 @@
 //   chunk         'e' id(u64) number(u32), both big-endian
 //                                                Type(u8) elements
 //   node client   'c' id(u64, big-endian)        last use(i64) next(varint)
-//   once client   'o' id(u64, big-endian)        last use(i64) mark, count, (seq, reply)...
+//   once client   'o' id(u64, big-endian)        last use(i64) mark, count, (seq, reply)... [owner]
 //   script        's' SHA-1(40 hex digits)       when it came(u64) text
 //   library       'f' name                       text
 //   scripts' time 't'                            of the last one that asked(i64, us)
@@ -229,11 +229,11 @@ void Machine::State::missing(const Command& command, std::vector<ColdRow>& out) 
   if (!well_formed(command)) {
     return;
   }
-  if (command.op == Op::kOnce) {
+  if (is_once(command.op)) {
     Reader reader(command.args[0]);
     Command inner;
     // What a numbered command may not be is refused when it is applied.
-    if (kvorum::decode(reader, inner) && inner.op != Op::kOnce) {
+    if (kvorum::decode(reader, inner) && !is_once(inner.op)) {
       missing(inner, out);
     }
     return;

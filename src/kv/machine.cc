@@ -26,9 +26,7 @@ constexpr std::size_t kPrefetch = 4;
 constexpr std::size_t kKeptPrepared = 1024;
 constexpr std::size_t kKeptArgs = 64;
 
-bool may_be_numbered(Op op) {
-  return op != Op::kOnce && op != Op::kOpenClient && op != Op::kCloseClient;
-}
+bool may_be_numbered(Op op) { return !is_once(op) && !opens_or_closes_client(op); }
 
 }  // namespace
 
@@ -113,7 +111,7 @@ bool Machine::State::prepare(ByteView body, std::uint32_t count) {
     if (cluster_version < kNewestVersion) {
       cluster_version = std::max(cluster_version, version_needed(command));
     }
-    if (!command.args.empty() && command.op != Op::kOnce && !is_transaction(command.op)) {
+    if (!command.args.empty() && !is_once(command.op) && !is_transaction(command.op)) {
       first = KeyRef(command.args[0]);
       table.rows().prefetch_bucket(first.slot, first.hash);
     }
@@ -157,12 +155,11 @@ void Machine::State::execute(const Command& command, const KeyRef& first, Place 
       }
       return place.reply.status("OK");
     case Op::kOpenClient:
-      return open_client(ClientId(static_cast<std::uint64_t>(command.number)), place.reply);
     case Op::kCloseClient:
-      return place.reply.integer(
-          once_clients.remove(ClientId(static_cast<std::uint64_t>(command.number))) ? 1 : 0);
     case Op::kOnce:
-      return once(command, place);
+    case Op::kUserClient:
+    case Op::kUserOnce:
+      return execute_for_client(command, place);
     case Op::kExec:
     case Op::kExecWatched:
       return transact(command, place);
@@ -188,11 +185,34 @@ void Machine::State::flush() {
   scripts.all_dirty();
 }
 
-void Machine::State::open_client(ClientId id, ReplyWriter& reply) {
-  if (once_clients.find(id) == nullptr && once_clients.size() >= kMaxOnceClients) {
+void Machine::State::execute_for_client(const Command& command, Place place) {
+  const ClientId id(static_cast<std::uint64_t>(command.number));
+  const auto user = once_user(command);
+  if (const auto* client = once_clients.find(id); client != nullptr && !client->admits(user)) {
+    // A node that has not yet seen the cluster version rise names no user. This may then be the
+    // owner's retry of a command that took effect.
+    return place.reply.error(
+        user.empty() ? Error{ErrorCode::kUnknown, {}}
+                     : Error{ErrorCode::kNoPerm, "this KV.ONCE client id belongs to another user"});
+  }
+  if (is_once(command.op)) {
+    once(command, place);
+  } else if (closes_client(command)) {
+    place.reply.integer(once_clients.remove(id) ? 1 : 0);
+  } else {
+    open_client(id, user, place.reply);
+  }
+}
+
+void Machine::State::open_client(ClientId id, ByteView user, ReplyWriter& reply) {
+  const bool is_new = once_clients.find(id) == nullptr;
+  if (is_new && once_clients.size() >= kMaxOnceClients) {
     return reply.error({ErrorCode::kBusy, {}});
   }
-  once_clients.touch(id, log_time);  // opened again: it keeps what it had
+  auto& client = once_clients.touch(id, log_time);  // opened again: it keeps what it had
+  if (is_new) {
+    client.owner = user;
+  }
   reply.integer(static_cast<std::int64_t>(id.value()));
 }
 

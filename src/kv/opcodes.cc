@@ -17,7 +17,7 @@ bool any_command(const Command& command, Predicate predicate, int depth = 0) {
   if (found || depth == kMaxCommandNesting) {
     return found;
   }
-  if (command.op == Op::kOnce && !command.args.empty()) {
+  if (is_once(command.op) && !command.args.empty()) {
     Reader reader(command.args[0]);
     Command inner;
     found = decode(reader, inner) && any_command(inner, predicate, depth + 1);

@@ -120,6 +120,7 @@ Arity arity(Op op) {
     case Op::kRefuse:
     case Op::kLoadScript:
     case Op::kLoadLibrary:
+    case Op::kUserClient:
       return {1, 1};
     case Op::kSet:
     case Op::kExecRead:
@@ -133,6 +134,7 @@ Arity arity(Op op) {
       return {2, 2};
     case Op::kExecWatched:
     case Op::kCas:
+    case Op::kUserOnce:
       return {3, 3};
     case Op::kMSet:
     case Op::kMSetNx:
@@ -154,6 +156,8 @@ bool keys_fit(const Command& command) {
   bool all = true;
   switch (command.op) {
     case Op::kOnce:
+    case Op::kUserClient:
+    case Op::kUserOnce:
     case Op::kExec:
     case Op::kExecWatched:
     case Op::kExecRead:

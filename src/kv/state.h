@@ -39,7 +39,8 @@ struct Machine::State {
   bool apply_run(const RunHead& head, Version first, Observer& observer);
   void execute(const Command& command, const KeyRef& first, Place place);
   void flush();
-  void open_client(ClientId id, ReplyWriter& reply);
+  void open_client(ClientId id, ByteView user, ReplyWriter& reply);
+  void execute_for_client(const Command& command, Place place);
   void once(const Command& command, Place place);
   // `touch` finds the client, whom it puts to work; null: it is not open.
   using TouchOnce = std::function<OnceClient*(ClientId)>;

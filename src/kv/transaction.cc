@@ -31,6 +31,8 @@ bool may_transact(const Command& transaction) {
       case Op::kLoadLibrary:
       case Op::kDropLibraries:
       case Op::kOnce:
+      case Op::kUserClient:
+      case Op::kUserOnce:
       case Op::kOpenClient:
       case Op::kCloseClient:
       case Op::kExec:

@@ -30,10 +30,10 @@ bool Machine::State::looks_into_cold(const Command& command) const {
 }
 
 bool Machine::State::must_try(const Command& command) const {
-  if (command.op == Op::kOnce) {
+  if (is_once(command.op)) {
     Reader reader(command.args[0]);
     Command inner;
-    return kvorum::decode(reader, inner) && inner.op != Op::kOnce && well_formed(inner) &&
+    return kvorum::decode(reader, inner) && !is_once(inner.op) && well_formed(inner) &&
            must_try(inner);
   }
   if (command.op == Op::kExecRead &&
@@ -79,12 +79,15 @@ class Numbering {
   }
   void run(const Command& command, Machine::State::Place place) {
     const ClientId id(static_cast<std::uint64_t>(command.number));
-    if (command.op == Op::kOnce) {
+    if (const auto& known = once_of(id); known && !known->admits(once_user(command))) {
+      return;
+    }
+    if (is_once(command.op)) {
       state_.once(command, place, [this](ClientId client) { return touch(client); });
-    } else if (command.op == Op::kCloseClient) {
+    } else if (closes_client(command)) {
       once_of(id).reset();
     } else if (auto& client = once_of(id); !client) {
-      client.emplace();
+      client.emplace().owner = once_user(command);
     }
   }
 
@@ -132,10 +135,10 @@ std::vector<Step> steps_of(const Entry& entry, Numbering numbering) {
 
 // Adds the cold rows that the command may change.
 void add_replaced(const Command& command, const Table& table, std::vector<ColdRow>& missing) {
-  if (command.op == Op::kOnce) {
+  if (is_once(command.op)) {
     Reader reader(command.args[0]);
     Command inner;
-    if (kvorum::decode(reader, inner) && inner.op != Op::kOnce && well_formed(inner)) {
+    if (kvorum::decode(reader, inner) && !is_once(inner.op) && well_formed(inner)) {
       add_replaced(inner, table, missing);
     }
   } else if (is_transaction(command.op)) {
@@ -148,9 +151,7 @@ void add_replaced(const Command& command, const Table& table, std::vector<ColdRo
   }
 }
 
-bool is_numbering(Op op) {
-  return op == Op::kOnce || op == Op::kOpenClient || op == Op::kCloseClient;
-}
+bool is_numbering(Op op) { return is_once(op) || opens_or_closes_client(op); }
 
 }  // namespace
 

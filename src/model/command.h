@@ -46,6 +46,9 @@ enum class Op : std::uint8_t {
   // Writes from here on need cluster version 6.
   kExecWatched = 25,  // kExec with a third argument: the watched keys that were absent. The first
                       // one in a partition's log starts deletion tracking (kv/deletions.h)
+  // KV.ONCE on behalf of the user named by the last argument, who owns the clients that it opens.
+  kUserClient = 28,  // as kOpenClient, or as kCloseClient if number2 is 1
+  kUserOnce = 29,    // as kOnce
   // Reads: served from the applied state, never logged.
   kGet = 64,         // args key
   kMGet = 65,        // args key ...
@@ -77,6 +80,10 @@ enum class Op : std::uint8_t {
 };
 
 constexpr bool is_write(Op op) { return static_cast<std::uint8_t>(op) < 64; }
+constexpr bool is_once(Op op) { return op == Op::kOnce || op == Op::kUserOnce; }
+constexpr bool opens_or_closes_client(Op op) {
+  return op == Op::kOpenClient || op == Op::kCloseClient || op == Op::kUserClient;
+}
 
 constexpr bool is_transaction(Op op) {
   return op == Op::kExec || op == Op::kExecWatched || op == Op::kExecRead;
@@ -113,6 +120,15 @@ struct Command {
 
   bool has(CommandFlag flag) const { return (flags & flag) != 0; }
 };
+
+inline bool closes_client(const Command& command) {
+  return command.op == Op::kCloseClient || (command.op == Op::kUserClient && command.number2 == 1);
+}
+// The user who sent a KV.ONCE command; empty for the opcodes that name none.
+inline ByteView once_user(const Command& command) {
+  return command.op == Op::kUserClient || command.op == Op::kUserOnce ? command.args.back()
+                                                                      : ByteView();
+}
 
 // Of kSet: what memcached's clients call the flags of a value, kept beside it and told by receipts.
 std::uint32_t tag_of(const Command& command);

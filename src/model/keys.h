@@ -38,6 +38,8 @@ void each_key(const Command& command, Visit visit) {
     case Op::kOpenClient:
     case Op::kCloseClient:
     case Op::kOnce:
+    case Op::kUserClient:
+    case Op::kUserOnce:
     case Op::kSay:
     case Op::kRefuse:
     case Op::kLoadScript:
@@ -81,10 +83,10 @@ inline bool reaches(const Command& command, PartitionId here, Slot slot) {
 
 // As finds_keys(), of what may hold other commands, too.
 inline bool holds_finder(const Command& command) {
-  if (command.op == Op::kOnce) {
+  if (is_once(command.op)) {
     Reader reader(command.args[0]);
     Command inner;
-    return decode(reader, inner) && inner.op != Op::kOnce && holds_finder(inner);
+    return decode(reader, inner) && !is_once(inner.op) && holds_finder(inner);
   }
   return is_transaction(command.op) && is_write(command.op)
              ? !each_command(command, [](const Command& inner) { return !finds_keys(inner); })

@@ -1,5 +1,6 @@
 kvorum_library(node
-  SOURCES acl.cc ask.cc command_reply.cc command_table.cc commands.cc disk.cc fault_table.cc
+  SOURCES auth/cluster_password.cc auth/login_log.cc auth/user_directory.cc
+          acl.cc ask.cc command_reply.cc command_table.cc commands.cc disk.cc fault_table.cc
           faults.cc fence.cc figures.cc forming.cc gather.cc identity.cc info.cc instead.cc
           journal.cc keyspaces.cc latency.cc leaderless.cc leaderless_cold.cc leaderless_order.cc
           leaderless_reply.cc leaderless_scan.cc leaderless_session.cc log_clock.cc memory.cc
@@ -10,6 +11,8 @@ kvorum_library(node
           cluster/version_gate.cc
   DEPS base model access raft dynamo kv store
   TESTS cluster/version_gate_test.cc
+        auth/cluster_password_test.cc auth/credentials_test.cc auth/login_log_test.cc
+        auth/user_directory_test.cc
         ask_test.cc bounded_test.cc calls_test.cc clients_test.cc clock_test.cc cluster_test.cc
         commands_test.cc fault_test.cc fence_test.cc figures_test.cc forming_test.cc journal_test.cc
         keyspaces_test.cc leaderless_session_test.cc leaderless_test.cc log_clock_test.cc

@@ -197,7 +197,7 @@ void DenialLog::tell(std::size_t most, Instant now, ReplyWriter& reply) const {
 }
 
 void Replica::dry_run(std::span<const ByteView> args, ReplyWriter& reply) const {
-  const auto* user = users_->find(args[2]);
+  const auto* user = directory_.applied().find(args[2]);
   if (user == nullptr) {
     return reply.error({ErrorCode::kGeneric, shown("User '{}' not found", args[2])});
   }
@@ -257,12 +257,12 @@ void Replica::acl(const Session& session, std::span<const ByteView> args, ReplyW
     return denial_log(args, reply);
   }
   if (word == "GETUSER") {
-    const auto* user = users_->find(args[2]);
+    const auto* user = directory_.applied().find(args[2]);
     return user == nullptr ? reply.nil() : reply_user(*user, reply);
   }
   if (word == "LIST" || word == "USERS") {
-    reply.array(users_->all.size());
-    for (const auto& [name, user] : users_->all) {
+    reply.array(directory_.applied().all.size());
+    for (const auto& [name, user] : directory_.applied().all) {
       reply.bulk(word == "USERS" ? name : fmt::format("user {} {}", name, to_text(user)));
     }
     return;

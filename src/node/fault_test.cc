@@ -99,7 +99,10 @@ TEST_F(Table, RulesExpire) {
 // Node 1 of three with --faults; the test is its network.
 class Asked : public testing::Test {
  protected:
-  void SetUp() override { conn_ = cluster_.connect(1); }
+  void SetUp() override {
+    cluster_.wait_leader();
+    conn_ = cluster_.connect(1);
+  }
 
   // What is handed to other nodes: "2: cut 2 3".
   std::vector<std::string> ask(const std::string& line) {
@@ -216,6 +219,7 @@ TEST_F(Asked, ARuleOfAnotherNodesClientIsTaken) {
 
 TEST(Faults, AreRefusedWithoutTheFlag) {
   TestCluster cluster(1);
+  cluster.wait_leader();
   EXPECT_TRUE(cluster.ask(1, "KV.FAULT status").starts_with("-ERR KV.FAULT is refused"));
   EXPECT_FALSE(cluster.node(1).node->fault("reset", cluster.now()));
 }

@@ -158,6 +158,8 @@ void Replica::tell_node(const Seen& seen, std::string& text) const {
       "clock_ahead_ms:{}\r\nopen_to_network:{:d}\r\nread_usec:{}\r\nwrite_usec:{}\r\n",
       options_.self.value(), may_vote(), readiness(false), readiness(true), lag, elections,
       clock_ahead_ms_, is_open_to_network(), reads_.text(), writes_.text());
+  text += fmt::format("peer_port_unauthenticated:{:d}\r\nfailed_logins:{}\r\n",
+                      options_.open_peer_port, login_log_.total());
   if (const auto& figures = seen.process; options_.process) {
     text += fmt::format("process_start_seconds:{}\r\nopen_files:{}\r\n", figures.start_seconds,
                         figures.open_files);

@@ -232,6 +232,10 @@ std::vector<Bytes> Replica::founders() {
   }
   if (tellers && all) {
     rows.insert(rows.end(), {Bytes(kVersionRowKey), std::to_string(oldest)});
+    if (const auto& password = directory_.password_update();
+        password && oldest >= kClusterPasswordSince) {
+      rows.insert(rows.end(), {Bytes(kPasswordKey), *password});
+    }
   }
   return rows;
 }

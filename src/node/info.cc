@@ -66,8 +66,8 @@ std::string Replica::status() const {
   if (const auto why = standstill(); !why.empty()) {
     text += fmt::format("note: {}\n", why);
   }
-  if (is_open_to_network()) {
-    text += fmt::format("note: {}\n", kOpenToNetwork);
+  for (const auto warning : security_warnings()) {
+    text += fmt::format("note: {}\n", warning);
   }
   return text;
 }

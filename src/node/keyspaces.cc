@@ -220,7 +220,7 @@ bool Replica::has_heard(const Query& query) {
   }
   const bool of_users = command.args.size() == 1 && command.args[0] == kUsersRowKey;
   if (static_cast<std::uint64_t>(command.number) <=
-      (of_users ? users_->version : metadata_.keyspaces().version)) {
+      (of_users ? directory_.durable_version() : metadata_.keyspaces().version)) {
     return true;
   }
   find(kMetaPartition)->barrier(ConnId(), now_.mono);

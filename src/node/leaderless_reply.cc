@@ -86,6 +86,8 @@ Result<void> check_leaderless(const Command& command) {
     case Op::kDigest:
       return {};
     case Op::kOnce:
+    case Op::kUserClient:
+    case Op::kUserOnce:
     case Op::kOpenClient:
     case Op::kCloseClient:
       return fail(ErrorCode::kRefused,

@@ -76,6 +76,7 @@ struct Options {
   // gives it. Empty: none.
   std::string password;
   bool on_network = false;       // other machines may reach its ports for clients
+  bool open_peer_port = false;   // they may also connect as peers, without authentication
   access::Quota address_limits;  // what one address may take of this node
   kv::Options kv;
   std::string version = "unknown";

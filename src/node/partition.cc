@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "model/meta.h"
 #include "node/cluster/version_gate.h"
 #include "node/node.h"
 
@@ -471,7 +472,7 @@ void Partition::checkpoint(store::Batch& batch, Now now) {
       log_bytes_ - marks_.back().log_bytes >= kCheckpointLogBytes ||
       (dirty >= machine_->memory_bytes() / kDirtyPart && memory_left() == 0) ||
       (host_.disk_is_low() && log_bytes_ - marks_.back().log_bytes >= kScarceLogBytes);
-  if (now.mono < checkpoint_at_ && !much) {
+  if (now.mono < checkpoint_at_ && !much && durable_applied_ >= checkpoint_wanted_) {
     return;
   }
   checkpoint_at_ = now.mono + options_.checkpoint_interval;
@@ -480,6 +481,7 @@ void Partition::checkpoint(store::Batch& batch, Now now) {
     return;
   }
   machine_->take_dirty(raft::encode(config_), batch);
+  batch.sync = batch.sync || id_ == kMetaPartition;  // user changes are confirmed on this basis
   first_record_.reset();
   marks_.push_back({machine_->applied(), machine_->applied_term(), log_bytes_});
   Flight flight;

@@ -105,6 +105,13 @@ class Partition final : public kv::Observer {
   std::shared_ptr<const void> hold() const { return hold_; }
   void wait_applied(Index index, ConnId conn) { index_waiters_.push_back({index, conn}); }
 
+  // Starts a checkpoint of everything applied so far, without waiting for the interval.
+  void request_checkpoint(Instant now) {
+    checkpoint_wanted_ = machine_->applied();
+    wake_at_ = now;
+  }
+  Index durable_applied() const { return durable_applied_; }
+
   // Whether memory has the values that the command needs. If not, they are asked of the disk, and
   // `conn` is woken when they have come, to ask again.
   bool fetch_values(const Command& command, ConnId conn);
@@ -237,6 +244,7 @@ class Partition final : public kv::Observer {
   std::deque<Flight> flights_;
   std::vector<raft::Message> persisted_sends_;  // released by the disk, leave with the next drain
   Index durable_applied_;
+  Index checkpoint_wanted_;
   Instant unled_since_;  // others have not heard the leader that this node hears
   Instant unled_at_ = Instant::min();
   Instant checkpoint_at_;

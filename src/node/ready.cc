@@ -12,7 +12,7 @@ bool Replica::may_vote() const {
 
 const char* Replica::readiness(bool write) const {
   const auto* keyspace = metadata_.keyspaces().find(KeyspaceId());
-  if (keyspace == nullptr) {
+  if (keyspace == nullptr || !directory_.is_known()) {
     return "not-formed";
   }
   if (write && space_.low) {

@@ -46,8 +46,7 @@ Replica::Replica(const Options& options, Connections& connections)
       connections_(connections),
       client_id_(client_of(options.self, options.incarnation, options.boot)),
       prng_(options.seed ^ client_id_.value()),
-      users_(
-          std::make_shared<const access::Users>(access::first_users(catalog(), options_.password))),
+      directory_(catalog(), options.self, options.password),
       leaderless_(options_, client_id_),
       faults_(options),
       queries_(prng_.next()) {
@@ -81,6 +80,9 @@ Result<void> Replica::restore(const store::Store& store, Now now) {
   }
   metadata_.begin(leaderless_.table(), options_.members);
   doubt_last_life();
+  if (auto users = restore_users(store); !users) {
+    return users;
+  }
   refresh_meta();
   // Group 0's rows may lag behind what the disk already holds of other partitions.
   const auto stored = store.partitions();
@@ -99,8 +101,8 @@ Result<void> Replica::restore(const store::Store& store, Now now) {
       return added;
     }
   }
-  if (is_open_to_network()) {
-    note(LogLevel::kWarn, std::string(kOpenToNetwork));
+  for (const auto warning : security_warnings()) {
+    note(LogLevel::kWarn, std::string(warning));
   }
   return open_partitions(store);
 }
@@ -291,6 +293,7 @@ void Replica::tick(Now now) {
   raise_version();
   if (now.mono >= sweep_at_) {
     wake_logins();
+    login_log_.tick(now.mono, log_);
     sweep(now);
     count_unread();
     sweep_at_ = now.mono + kSweepInterval;
@@ -326,6 +329,7 @@ void Replica::drain(Output& out, Now now) {
       CHECK(opened.has_value(), "{}", to_string(opened.error()));
       drop_partitions();
     }
+    tend_users();
     leaderless_.drain(out, batch, leaderless_done_, common(now));
     for (const auto& [conn, id] : std::exchange(leaderless_done_, {})) {
       leaderless_done(conn, id);

@@ -12,6 +12,8 @@
 
 #include "base/prng.h"
 #include "model/partitions.h"
+#include "node/auth/login_log.h"
+#include "node/auth/user_directory.h"
 #include "node/faults.h"
 #include "node/forming.h"
 #include "node/latency.h"
@@ -289,10 +291,8 @@ class Replica final : public Node, private Partition::Host {
   void reply_receipt(const Session& session, ReplyWriter& reply) const;
   void reply_receipt(Receipt receipt, ReplyWriter& reply) const;
 
-  static constexpr ByteView kOpenToNetwork =
-      "whoever reaches this node over the network may read and change everything: set a password "
-      "(ACL SETUSER default >PASSWORD)";
   bool is_open_to_network() const;
+  std::vector<ByteView> security_warnings() const;
 
   // info.cc
   std::string status() const;
@@ -356,12 +356,17 @@ class Replica final : public Node, private Partition::Host {
   static std::optional<Error> expire(const Session&, const LoginRequest&) { return std::nullopt; }
   void wake_logins();
   void audit(const Session& session, Verb verb, std::span<const ByteView> args);
+  bool has_joined() const;
+  Result<void> restore_users(const store::Store& store);
   void refresh_users();
+  void tend_users();
   static bool has_made(const Session& session, std::uint64_t users_version);
   void revoke(Session& session);
   static bool is_users_change(Verb verb, std::span<const ByteView> args);
   Result<access::Users> changed(UsersChange& change) const;
   Result<void> begin(Session& session, UsersChange& change);
+  bool ready(const Session& session, const UsersChange& change);
+  std::optional<Error> expire(const Session& session, const UsersChange& change);
   std::string unaware(const Session& session);
   void answer(Session& session, const UsersChange& change);
   void acl(const Session& session, std::span<const ByteView> args, ReplyWriter& reply);
@@ -473,13 +478,15 @@ class Replica final : public Node, private Partition::Host {
   std::int64_t clock_ahead_ms_ = 0;  // of most others
   bool clock_off_ = false;           // so much that it is worth telling
   Metadata metadata_;
-  std::shared_ptr<const access::Users> users_;
+  UserDirectory directory_;
+  std::shared_ptr<const access::Users> users_;      // the enforced list that sessions point into
   std::map<Bytes, Usage, std::less<>> usage_;       // by user
   std::map<Bytes, Usage, std::less<>> host_usage_;  // by address; empty: it has no limits
   std::uint64_t crowded_out_ = 0;                   // connections that their users may not have
   DenialLog denials_;
   std::vector<Refused> refused_;  // by the script that ran last
   Guesses guesses_;
+  LoginLog login_log_;
   std::multimap<Instant, ConnId> waiting_logins_;
   std::vector<PartitionId> dropped_;  // still on disk
   Leaderless leaderless_;

@@ -14,7 +14,7 @@ namespace {
 
 bool covers_everything(Op op) {
   return op == Op::kKeys || op == Op::kDbSize || op == Op::kRandomKey || op == Op::kFlush ||
-         op == Op::kDump || op == Op::kDigest || op == Op::kOpenClient || op == Op::kCloseClient ||
+         op == Op::kDump || op == Op::kDigest || opens_or_closes_client(op) ||
          op == Op::kLoadScript || op == Op::kForgetScripts || op == Op::kLoadLibrary ||
          op == Op::kDropLibraries;
 }
@@ -56,7 +56,7 @@ Result<PartitionId> partition_for(const Keyspace& keyspace, const Command& comma
     return keyspace.partition_of(Slot(static_cast<std::uint16_t>(slot)));
   }
   Command inner;
-  const bool numbered = command.op == Op::kOnce;
+  const bool numbered = is_once(command.op);
   if (numbered) {
     inner = decoded(command.args[0]);
   }
@@ -77,6 +77,16 @@ Result<PartitionId> partition_for(const Keyspace& keyspace, const Command& comma
     return fail(ErrorCode::kCrossSlot);
   }
   return partition.value_or(keyspace.first_partition);
+}
+
+constexpr std::uint32_t kOnceOwnersSince = 6;  // cluster version
+
+void add_once_user(ByteView user, Command& command) {
+  if (command.op == Op::kCloseClient) {
+    command.number2 = 1;
+  }
+  command.op = command.op == Op::kOnce ? Op::kUserOnce : Op::kUserClient;
+  command.args.push_back(user);
 }
 
 }  // namespace
@@ -232,6 +242,9 @@ void Replica::admit(Session& session, std::span<const ByteView> args, Instant ar
       return refuse(command.error());
     }
     parsed->command = std::move(*command);
+    if (parsed->verb == Verb::kKvOnce && may_write(kOnceOwnersSince)) {
+      add_once_user(session.user->name, parsed->command);
+    }
   } else if (parsed->verb == Verb::kWatch) {
     if (session.transaction.is_open()) {
       pending.request = Refusal{{}, {ErrorCode::kGeneric, "WATCH inside MULTI is not allowed"}};

@@ -20,6 +20,33 @@ constexpr bool needs_no_login(Verb verb) {
          verb == Verb::kReset || verb == Verb::kKvReady;
 }
 
+// Commands that reach no data, no users and no other node. A node serves only these until it has
+// received the cluster's users.
+constexpr bool is_node_local(Verb verb) {
+  switch (verb) {
+    case Verb::kPing:
+    case Verb::kEcho:
+    case Verb::kTime:
+    case Verb::kClient:
+    case Verb::kCommand:
+    case Verb::kConfig:
+    case Verb::kInfo:
+    case Verb::kSlowLog:
+    case Verb::kLatency:
+    case Verb::kSelect:
+    case Verb::kMulti:
+    case Verb::kExec:
+    case Verb::kDiscard:
+    case Verb::kUnwatch:
+    case Verb::kKvLevel:
+    case Verb::kKvReceipt:
+    case Verb::kKvStatus:
+      return true;
+    default:
+      return false;
+  }
+}
+
 // Why a request is refused.
 struct Denial {
   enum class Reason : std::uint8_t { kNone, kCommand, kKey };

@@ -34,6 +34,7 @@ struct Session {
   bool crowded = false;                // nobody only since `default` has too many connections
   bool has_proved = false;             // by a password that it is that user
   bool ends = false;                   // once what it asked is answered
+  Bytes unverified_password;           // hash; accepted before the node knew the cluster's users
   int protocol = 2;
   KeyspaceId keyspace;
   std::optional<Level> read_level;  // not set: the keyspace's own

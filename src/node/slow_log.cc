@@ -81,8 +81,10 @@ void reply_lines(const ByteView (&lines)[N], ReplyWriter& reply) {
 Brief::Brief(const CommandSpec& command, std::span<const ByteView> args)
     : spec(&command), arguments(static_cast<std::uint32_t>(args.size() - 1)) {
   if (args.size() > 1) {
-    bytes = static_cast<std::uint32_t>(args[1].size());
-    std::copy_n(args[1].data(), std::min(args[1].size(), first.size()), first.data());
+    const bool secret = command.verb == Verb::kAuth || command.verb == Verb::kHello;
+    const auto shown = secret ? kRedacted : args[1];
+    bytes = static_cast<std::uint32_t>(shown.size());
+    std::copy_n(shown.data(), std::min(shown.size(), first.size()), first.data());
   }
 }
 

@@ -19,6 +19,9 @@ bool frees_space(const Command& command) {
       return true;
     case Op::kGetEx:
       return !command.has(kPersistTtl);
+    case Op::kUserClient:
+      return closes_client(command);
+    case Op::kUserOnce:
     case Op::kOnce: {
       Reader reader(command.args[0]);
       Command inner;

@@ -102,7 +102,8 @@ Result<void> Replica::queue(Session& session, std::span<const ByteView> args) {
   Command command;
   auto parsed = understand(session, args);
   if (!parsed &&
-      (parsed.error().code == ErrorCode::kNoPerm || parsed.error().code == ErrorCode::kNoAuth)) {
+      (parsed.error().code == ErrorCode::kNoPerm || parsed.error().code == ErrorCode::kNoAuth ||
+       parsed.error().code == ErrorCode::kLoading)) {
     return tl::unexpected(parsed.error());
   }
   const auto conditioned = parsed ? condition(wrapped, parsed->command) : Result<void>();

@@ -1,11 +1,11 @@
 // Who a connection is, and what it may do: logins, changes of users, and the one place that every
 // request passes.
 //
-// The users are a row of group 0. Each node keeps them as they were when it last looked, and looks
-// again whenever the row changes. Until there is one, the configuration's password is `default`'s.
+// UserDirectory decides which user list is in force.
 #include "node/users.h"
 
 #include <algorithm>
+#include <set>
 
 #include "access/password.h"
 #include "base/ascii.h"
@@ -15,6 +15,33 @@
 #include "node/rights.h"
 
 namespace kvorum::node {
+namespace {
+
+constexpr ByteView kOpenToNetwork =
+    "whoever reaches this node over the network may read and change everything: set a password "
+    "(ACL SETUSER default >PASSWORD)";
+constexpr ByteView kOpenPeerPort =
+    "the peer port accepts unauthenticated connections from the network, which bypass all "
+    "passwords: set peer_secret or tls, without tls_required = false";
+constexpr ByteView kFileOverridden =
+    "requirepass in this node's configuration is missing or differs from the cluster's: clients "
+    "need the cluster's password";
+
+}  // namespace
+
+std::vector<ByteView> Replica::security_warnings() const {
+  std::vector<ByteView> warnings;
+  if (is_open_to_network()) {
+    warnings.push_back(kOpenToNetwork);
+  }
+  if (options_.open_peer_port) {
+    warnings.push_back(kOpenPeerPort);
+  }
+  if (directory_.overrides_file()) {
+    warnings.push_back(kFileOverridden);
+  }
+  return warnings;
+}
 
 bool Replica::is_open_to_network() const {
   const auto* user = users_->find(access::kDefaultUser);
@@ -64,11 +91,12 @@ void Replica::enter(Session& session) {
   session.crowded = user != nullptr && is_crowded(session, *user);
   become(session, session.crowded ? nullptr : user);
   session.has_proved = false;
+  session.unverified_password.clear();
 }
 
 void Replica::become(Session& session, const access::User* user) {
   session.user = user;
-  session.may_do_all = user != nullptr && user->may_do_all();
+  session.may_do_all = user != nullptr && user->may_do_all() && directory_.is_known();
   session.rights.clear();
   auto* const usage = user == nullptr ? nullptr : &usage_[user->name];
   if (session.usage != nullptr) {
@@ -88,6 +116,7 @@ Result<void> Replica::log_in(Session& session, ByteView name, ByteView password,
   const auto* user = users_->log_in(name, password);
   if (user == nullptr) {
     guesses_.failed(name, session.address, now_.mono);
+    login_log_.failed(name, session.address, now_.mono, log_);
     denials_.add({"auth", "toplevel", std::string(verb), std::string(name.substr(0, kShownWord)),
                   client_line(session), 1, now_.mono, now_.mono});
     return fail(ErrorCode::kWrongPass);
@@ -99,6 +128,7 @@ Result<void> Replica::log_in(Session& session, ByteView name, ByteView password,
   become(session, user);
   session.crowded = false;
   session.has_proved = true;
+  session.unverified_password = directory_.is_known() ? Bytes() : access::hash_password(password);
   return {};
 }
 
@@ -172,6 +202,11 @@ Result<void> Replica::allow(Session& session, const Parsed& parsed,
                       "this protocol knows no passwords: where there are users, it is served on a "
                       "loopback address alone");
   }
+  if (!directory_.is_known() && !is_node_local(parsed.verb)) {
+    return metadata_.is_formed()
+               ? fail(ErrorCode::kLoading, "this node has not received the cluster's users yet")
+               : tl::unexpected(not_formed());
+  }
   const auto denial = judge_now(*session.user, parsed, args);
   if (denial.reason == Denial::Reason::kNone) {
     return {};
@@ -209,7 +244,9 @@ void Replica::audit(const Session& session, Verb verb, std::span<const ByteView>
   }
   std::string words;
   for (const auto word : args.first(std::min<std::size_t>(args.size(), 3))) {
-    words += ' ' + printable(word.substr(0, kShownWord));
+    // A password rule takes the place of the user name if the client forgot that.
+    const bool secret = verb == Verb::kAcl && word.find_first_of("><#!") != ByteView::npos;
+    words += ' ' + printable(secret ? kRedacted : word.substr(0, kShownWord));
   }
   note(LogLevel::kInfo,
        fmt::format("audit: {} from {}:{}", printable(session.user->name), session.address, words));
@@ -221,17 +258,57 @@ bool Replica::has_made(const Session& session, std::uint64_t users_version) {
   return change != nullptr && change->applied && change->version == users_version;
 }
 
+// Whether group 0, as applied here, has reached this data directory's admission to the cluster.
+// Until a replacement directory is registered, any write of its own marks that point.
+bool Replica::has_joined() const {
+  constexpr std::uint64_t kBootsChecked = 16;
+  const auto& meta = find(kMetaPartition)->machine();
+  const auto disk = encode(options_.incarnation);
+  bool admitted = options_.may_vote || meta.get(member_row_key(options_.self)) == disk ||
+                  meta.get(disk_row_key(options_.self)) == disk;
+  for (std::uint64_t ago = 0; !admitted && ago < std::min(options_.boot, kBootsChecked); ++ago) {
+    admitted =
+        meta.next_of(client_of(options_.self, options_.incarnation, options_.boot - ago)) > 1;
+  }
+  return admitted && (metadata_.is_formed() || meta.version_of(kKeyspacesRowKey) != Version());
+}
+
+Result<void> Replica::restore_users(const store::Store& store) {
+  auto restored = directory_.restore(store, find(kMetaPartition)->machine(), has_joined());
+  users_ = directory_.enforced();
+  return restored;
+}
+
+// Reports this node's `requirepass`, and confirms user changes that have become durable.
+void Replica::tend_users() {
+  auto& meta = *find(kMetaPartition);
+  if (directory_.password_update() && may_write(kClusterPasswordSince) && !writes(kMetaPartition)) {
+    directory_.propose_password_update(meta.outbox());
+  }
+  if (!directory_.on_checkpoint(meta.durable_applied())) {
+    return;
+  }
+  answer_held(now_);
+  std::set<ConnId> waiting;  // in a deterministic order
+  for (const auto& [id, session] : sessions_) {
+    if (!session->queue.empty() && session->queue.front().as<UsersChange>() != nullptr) {
+      waiting.insert(id);
+    }
+  }
+  woken_.insert(woken_.end(), waiting.begin(), waiting.end());
+}
+
 void Replica::refresh_users() {
-  const auto row = find(kMetaPartition)->machine().get(kUsersRowKey);
-  if (!row || row->substr(0, row->find('\n')) == std::to_string(users_->version)) {
+  auto& meta = *find(kMetaPartition);
+  const bool overrode_file = directory_.overrides_file();
+  if (!directory_.refresh(meta.machine(), has_joined())) {
     return;
   }
-  auto next = access::decode_users(catalog(), *row);
-  if (!next || next->version <= users_->version) {
-    return;
+  meta.request_checkpoint(now_.mono);
+  if (directory_.overrides_file() && !overrode_file) {
+    note(LogLevel::kWarn, std::string(kFileOverridden));
   }
-  const auto before =
-      std::exchange(users_, std::make_shared<const access::Users>(std::move(*next)));
+  const auto before = std::exchange(users_, directory_.enforced());
   std::vector<ConnId> revoked;
   for (const auto& [id, session] : sessions_) {
     if (session->user == nullptr) {
@@ -243,6 +320,10 @@ void Replica::refresh_users() {
                           (first_user(*session) == nullptr && has_made(*session, users_->version));
     const auto* user =
         session->has_proved ? users_->find(session->user->name) : first_user(*session);
+    if (directory_.is_known() && !session->unverified_password.empty()) {
+      user = users_->log_in_hashed(session->user->name,
+                                   std::exchange(session->unverified_password, {}));
+    }
     const bool stays = user != nullptr && user->on;
     if (!stays) {
       revoked.push_back(id);
@@ -258,7 +339,6 @@ void Replica::refresh_users() {
   for (const auto id : revoked) {
     revoke(*sessions_.at(id));
   }
-  answer_held(now_);
 }
 
 // What has begun is answered, the rest is refused, and the connection ends.
@@ -286,7 +366,7 @@ Result<access::Users> Replica::changed(UsersChange& change) const {
   }
   const auto words = unpack(change.words);
   const auto args = std::span(words).subspan(2);
-  auto users = *users_;
+  auto users = directory_.applied();
   ++users.version;
   change.deleted = 0;
   if (same_word(words[1], "DELUSER")) {
@@ -323,14 +403,28 @@ Result<void> Replica::begin(Session& session, UsersChange& change) {
   }
   change.version = users->version;
   // Refused, if the row is no longer what this node knows.
-  const auto old = encode(*users_);
+  const auto old = encode(directory_.applied());
   const auto next = encode(*users);
   Command command;
   command.op = Op::kCas;
-  command.flags = users_->version == 0 ? kExpectAbsent : 0;
+  command.flags = directory_.applied().version == 0 ? kExpectAbsent : 0;
   command.args = {kUsersRowKey, old, next};
   find(kMetaPartition)->outbox().push(command, session.id);
   return {};
+}
+
+bool Replica::ready(const Session& session, const UsersChange& change) {
+  return change.version <= directory_.durable_version() &&
+         ready(session, static_cast<const MetaChange&>(change));
+}
+
+std::optional<Error> Replica::expire(const Session& session, const UsersChange& change) {
+  if (change.applied && change.version > directory_.durable_version()) {
+    queries_.take(session.id);
+    return Error{ErrorCode::kUnknown,
+                 "the change is committed, but this node has not stored it yet"};
+  }
+  return expire(session, static_cast<const MetaChange&>(change));
 }
 
 // The nodes that have not said that they know of the change; empty: all have.

@@ -15,6 +15,8 @@ namespace kvorum::node {
 inline constexpr std::size_t kShownWord =
     128;  // bytes of a client's word that logs and errors have
 
+inline constexpr ByteView kRedacted = "(redacted)";  // recorded in place of a password
+
 class DenialLog {
  public:
   struct Entry {

@@ -185,6 +185,16 @@ class Closed(unittest.TestCase):
         body, status = done.stdout.rsplit("\n", 1)
         return status, body
 
+    def test_the_cli_writes_after_a_change_of_user(self):
+        script = "acl setuser bob on >pw ~* +@all\nset a 1\nauth bob pw\nset a 2\n"
+        self.assertEqual(run("cli", "-p", self.cluster.port(1), input=script).stdout, "OK\n" * 4)
+
+    def test_failed_logins_are_counted(self):
+        self.curl("-u", "default:wrong", "/v1/kv/a")
+        metrics = self.curl("-u", f"default:{PASSWORD}", "/metrics")[1]
+        self.assertRegex(metrics, r"(?m)^kvorum_failed_logins_total\S* 1$")
+        self.assertRegex(metrics, r"(?m)^kvorum_peer_port_unauthenticated\S* 0$")
+
     def test_own_programs(self):
         port = self.cluster.port(1)
         self.assertEqual(run("cli", "-p", port, "set", "a", "1").stdout, "OK\n")

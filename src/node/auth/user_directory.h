@@ -1,0 +1,70 @@
+// Decides which user list a node enforces, from the applied state of group 0, the unapplied part of
+// its log and the node's `requirepass`.
+#pragma once
+
+#include <memory>
+#include <optional>
+
+#include "access/users.h"
+#include "kv/machine.h"
+#include "node/auth/cluster_password.h"
+#include "node/outbox.h"
+#include "store/store.h"
+
+namespace kvorum::node {
+
+class UserDirectory {
+ public:
+  // `password`: the hash of this node's `requirepass`, or empty.
+  UserDirectory(const access::Catalog& catalog, NodeId self, Bytes password);
+
+  // Call once at start. `meta` is group 0 as loaded from `store`. User changes later in the log may
+  // or may not be committed, so they restrict enforced() until their outcome is known.
+  // `joined`: `meta` is at least as recent as this node's admission to the cluster.
+  Result<void> restore(const store::Store& store, const kv::Machine& meta, bool joined);
+  // Call when `meta` has advanced. Returns true if enforced() was replaced.
+  bool refresh(const kv::Machine& meta, bool joined);
+
+  const std::shared_ptr<const access::Users>& enforced() const { return enforced_; }
+  // The list that ACL commands show and modify.
+  const access::Users& applied() const { return *applied_; }
+  // If false, the cluster may have users or a password that this node has not received.
+  bool is_known() const { return known_; }
+  bool overrides_file() const;
+
+  // Group 0 has a synced checkpoint at this index. Returns true if durable_version() rose.
+  bool on_checkpoint(Index durable);
+  // A restart cannot bring back a user list older than this version.
+  std::uint64_t durable_version() const { return durable_version_; }
+
+  // The value of kPasswordKey that includes this node's setting; nothing if no update is needed.
+  const std::optional<Bytes>& password_update() const { return password_update_; }
+  void propose_password_update(Outbox& outbox) const;
+
+ private:
+  struct Unresolved {
+    access::Users allowed;  // by all of the changes
+    Index index;            // of the last one
+    Term term;
+  };
+
+  void read_applied(const kv::Machine& meta);
+  void scan(const Entry& entry);
+  void restrict_by(const Entry& entry, ByteView key, ByteView value);
+  access::Users users_for(ByteView password_record) const;
+  void enforce();
+
+  const access::Catalog& catalog_;
+  PasswordSetting setting_;
+  bool known_ = false;
+  Version users_written_;
+  Version password_written_;
+  Bytes password_record_;
+  std::optional<Bytes> password_update_;
+  std::shared_ptr<const access::Users> applied_;
+  std::optional<Unresolved> unresolved_;
+  std::shared_ptr<const access::Users> enforced_;
+  std::uint64_t durable_version_ = 0;
+};
+
+}  // namespace kvorum::node
