@@ -5,7 +5,7 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(everyday cluster cut clients check leaderless http shell saved session text forming manual redis
     users tls rights)
 set(more clock fault sim run target seeds fronts quiz bench memory operations connect tour
-    released upgrade disk pipeline)
+    released upgrade disk pipeline repair)
 
 add_library(glibc_malloc MODULE e2e/glibc_malloc.cc)  # for e2e/clock
 add_dependencies(unit_tests glibc_malloc)

@@ -79,6 +79,11 @@ constexpr Source kPartition[] = {
     {"applied", "kvorum_partition_applied_index", "Applied entries", MetricType::Gauge},
     {"last", "kvorum_partition_last_index", "Entries in the log", MetricType::Gauge},
     {"keys", "kvorum_partition_keys", "Rows", MetricType::Gauge},
+    {"alarm", "kvorum_partition_alarm", "Whether the digest check or the scan found a mismatch",
+     MetricType::Gauge},
+    {"verified", "kvorum_partition_verified_index", "Last digest check passed", MetricType::Gauge},
+    {"scans", "kvorum_partition_scans_total", "Completed background scans", MetricType::Counter},
+    {"repairs", "kvorum_partition_repairs_total", "Completed repairs", MetricType::Counter},
 };
 
 constexpr Source kPeer[] = {

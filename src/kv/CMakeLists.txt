@@ -4,9 +4,9 @@ kvorum_library(kv
           number.cc packed.cc reach.cc reads.cc rows.cc scan.cc script.cc scripts.cc set.cc sort.cc
           strings.cc table.cc table_large.cc transaction.cc trial.cc zset.cc zset_combine.cc
           zset_range.cc
-          deletions.cc opcodes.cc
+          deletions.cc opcodes.cc scrub.cc
           nominal_size.cc
   DEPS base model script store
-  TESTS deletions_test.cc
+  TESTS deletions_test.cc scrub_test.cc
         apply_test.cc clients_test.cc cold_test.cc collections_test.cc durable_test.cc
         large_test.cc model_test.cc scan_test.cc script_test.cc strings_test.cc)

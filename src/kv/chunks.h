@@ -132,6 +132,7 @@ class Chunks {
   static bool free_some(std::vector<boost::intrusive_ptr<Node>>& loose, std::size_t count);
 
  private:
+  friend class Scrubber;
   // What happens to one chunk.
   struct Edit {
     std::uint64_t place = 0;

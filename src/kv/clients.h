@@ -5,11 +5,13 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/checksum.h"
 #include "base/codec.h"
 #include "base/ids.h"
 #include "base/time.h"
@@ -64,6 +66,7 @@ class ClientTable {
     }
     slot.last_use = now;
     slot.dirty = true;
+    slot.digest.reset();
     return slot.client;
   }
 
@@ -109,6 +112,18 @@ class ClientTable {
     }
   }
 
+  // Hashes only the clients that were touched since the last call.
+  std::uint64_t digest() const {
+    std::uint64_t sum = 0;
+    for (const auto& [id, slot] : clients_) {
+      if (!slot.digest) {
+        slot.digest = checksum(slot.digest_input(id));
+      }
+      sum += *slot.digest;
+    }
+    return sum;
+  }
+
   bool load(ClientId id, ByteView bytes) {
     Reader reader(bytes);
     Slot slot;
@@ -126,10 +141,20 @@ class ClientTable {
   }
 
  private:
+  friend class Scrubber;
   struct Slot {
     Client client;
     WallMs last_use;
     bool dirty = false;
+    mutable std::optional<std::uint64_t> digest;
+
+    Bytes digest_input(ClientId id) const {
+      Bytes bytes;
+      put_fixed(bytes, id.value());
+      put_fixed(bytes, last_use.value());
+      client.save(bytes);
+      return bytes;
+    }
   };
 
   std::map<ClientId, Slot> clients_;

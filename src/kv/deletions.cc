@@ -56,6 +56,14 @@ std::uint64_t Deletions::digest() const {
   return is_tracking() ? hash_with_index(sum_, floor_) : 0;
 }
 
+bool Deletions::matches_digest() const {
+  std::uint64_t sum = 0;
+  for (const auto& [key_hash, index] : by_hash_) {  // tidy: allow pure, because it only sums
+    sum += hash_with_index(key_hash, index);
+  }
+  return sum == sum_;
+}
+
 void Deletions::set(std::uint64_t key_hash, Index index) {
   const auto previous = exchange(key_hash, index);
   if (savepoints_ > 0) {

@@ -38,6 +38,8 @@ class Deletions {
 
   // Covers the map and the floor, in O(1). It is 0 until tracking starts.
   std::uint64_t digest() const;
+  // Recomputes the digest from the map.
+  bool matches_digest() const;
 
   // The record to store, if it changed since the last call.
   std::optional<Bytes> take_dirty();

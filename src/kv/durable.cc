@@ -303,6 +303,24 @@ bool Machine::restore(const ColdRow& asked, const std::optional<Bytes>& stored) 
   return true;
 }
 
+Bytes stored_key(const Row& row) { return row_key(row, slot_of(row.key())); }
+
+bool Machine::matches(const ColdRow& asked, const std::optional<Bytes>& stored) const {
+  const auto& table = state_->table;
+  if (asked.key.front() == kChunkType) {
+    return Scrubber::matches(table, asked, stored);
+  }
+  const auto* link = table.rows().find(KeyRef(ByteView(asked.key).substr(kRowKeyHead)));
+  if (link == nullptr || !(*link)->cold() || (*link)->version() != asked.version) {
+    return true;
+  }
+  const auto head = row_head(**link, table.deadline(**link));
+  return stored && stored->starts_with(head) &&
+         checksum(ByteView(*stored).substr(head.size())) == (*link)->value_sum();
+}
+
+Generation Machine::stored_generation() const { return state_->dropped.value_or(generation()); }
+
 bool Machine::load_record(const Record& record) {
   auto& s = *state_;
   s.generation = record.generation;

@@ -78,6 +78,7 @@ class Large {
   void leave(std::vector<boost::intrusive_ptr<Chunks::Node>>& loose);
 
  private:
+  friend class Scrubber;
   Large(const ChunkRoom& room, std::uint64_t id, Type type, std::uint8_t marks);
   std::uint64_t place_of(double score, ByteView name) const;
 

@@ -78,6 +78,12 @@ struct ColdRow {
   std::uint64_t place = 0;
 };
 
+struct ScrubStep {
+  bool damaged = false;       // some data does not match its digest
+  bool finished = false;      // a pass ended; the next step begins another
+  std::vector<ColdRow> cold;  // to be read from disk and passed to Machine::matches()
+};
+
 class Machine {
  public:
   Machine(PartitionId partition, const Options& options);
@@ -141,6 +147,15 @@ class Machine {
   std::uint64_t digest() const;   // over every live row: key, value, version, deadline.
                                   // Order-independent, kept up as rows change
 
+  // Covers all replicated state, whereas digest() covers only the keys.
+  std::uint64_t state_digest() const;
+  // Checks about `budget` more bytes of the data against the digests (kv/scrub.h).
+  ScrubStep scrub(std::size_t budget);
+  // Whether the store holds the right value for a cold row. True if the row has changed since.
+  bool matches(const ColdRow& asked, const std::optional<Bytes>& stored) const;
+  // Fault injection: flips a bit of a string in memory; `silently`: without updating the digest.
+  bool corrupt(ByteView key, bool silently);
+
   // Durability. Rows change in memory first; take_dirty() appends to the batch what changed since
   // the last call: rows (their present value), dropped generations, clients, and the partition
   // record with generation, applied index and term, log time. `config` is carried in the record for
@@ -194,6 +209,7 @@ class Machine {
 
   bool free_some();  // frees a slice of what FLUSHDB left behind; true while more is left
   Generation generation() const;
+  Generation stored_generation() const;  // as of the last take_dirty()
 
   struct State;  // kv/state.h
 

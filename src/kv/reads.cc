@@ -96,6 +96,7 @@ Arity arity(Op op) {
     case Op::kTell:  // no machine's business
     case Op::kLead:
     case Op::kHear:
+    case Op::kIntegrity:
     case Op::kWatch:
     case Op::kForgetScripts:
       return {0, 0};

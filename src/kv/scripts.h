@@ -53,6 +53,7 @@ class Scripts {
   template <class Gone, class Changed>
   void take_dirty(Gone gone, Changed changed);
   void all_dirty();
+  std::uint64_t digest() const;  // scrub.cc
 
   PartitionId partition;
   MakeTranslate translate;
@@ -62,6 +63,7 @@ class Scripts {
   std::uint64_t steps = 0;  // that all took
 
  private:
+  friend class Scrubber;
   static constexpr const char* kText = "s";
   static constexpr const char* kLibrary = "f";
   static constexpr const char* kMoment = "t";

@@ -10,6 +10,7 @@
 #include "kv/clients.h"
 #include "kv/machine.h"
 #include "kv/scripts.h"
+#include "kv/scrub.h"
 #include "kv/table.h"
 
 namespace kvorum::kv {
@@ -67,6 +68,7 @@ struct Machine::State {
   std::vector<Prepared> prepared;     // reused from run to run
   std::vector<Rows> garbage;          // what FLUSHDB left behind, freed in slices
   Scripts scripts;
+  Scrubber scrubber;
 };
 
 }  // namespace kvorum::kv

@@ -74,7 +74,7 @@ void Table::put(const Spot& spot, ByteView value, Version version, std::optional
   } else {
     bytes_before = (*link)->bytes();
     if (spot.row != nullptr) {
-      before_change(*spot.row);
+      before_change(spot);
       leave(*spot.row);
     } else {
       (*link)->set_gone(false);
@@ -106,7 +106,7 @@ void Table::splice(const Spot& spot, std::size_t offset, ByteView part, Version 
     return;
   }
   note_before(spot);
-  before_change(*spot.row);
+  before_change(spot);
   const auto bytes_before = spot.row->bytes();
   const auto old_size = spot.row->value_size();
   const auto size = std::max(old_size, offset + part.size());
@@ -122,7 +122,7 @@ void Table::splice(const Spot& spot, std::size_t offset, ByteView part, Version 
 
 void Table::set_deadline(const Spot& spot, std::optional<WallMs> deadline, Version version) {
   note_before(spot);
-  before_change(*spot.row);
+  before_change(spot);
   const auto size = spot.row->value_size();
   const auto bytes_before = spot.row->bytes();
   if (deadline) {
@@ -137,7 +137,7 @@ void Table::set_deadline(const Spot& spot, std::optional<WallMs> deadline, Versi
 void Table::erase(const Spot& spot) {
   note_before(spot);
   deletions_.record(spot.ref.hash);
-  before_change(*spot.row);
+  before_change(spot);
   leave(*spot.row);
   const auto bytes_before = spot.row->bytes();
   deadlines_.remove(*spot.link);
@@ -245,7 +245,7 @@ void Table::restore(const Spot& spot, ByteView value) {
 Rows Table::drop() {
   deletions_.record_flush();
   deadlines_.clear();
-  digest_ = 0;
+  digest_ = scrub_digest_ = 0;
   dirty_.clear();
   dirty_bytes_ = dirty_chunk_bytes_ = 0;
   hand_ = laps_ = 0;
@@ -262,7 +262,7 @@ std::size_t Table::memory_bytes() const {
 
 void Table::after_change(const KeyRef& ref, Row& row, Version version, std::size_t bytes_before) {
   row.set_version(version);
-  digest_ += fingerprint(row);
+  add_to_digest(ref, fingerprint(row));
   mark(ref, row, bytes_before);
 }
 

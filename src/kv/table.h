@@ -128,6 +128,7 @@ class Table {
 
  private:
   friend Undo;
+  friend class Scrubber;
   struct DirtyRef {
     std::uint64_t hash;
     Slot slot;
@@ -136,8 +137,12 @@ class Table {
   std::uint64_t fingerprint(const Row& row) const;
   void note_before(const Spot& spot) const;
   // Brackets of a change to a row that a reader sees before, or after it.
-  void before_change(const Row& row) { digest_ -= fingerprint(row); }
+  void before_change(const Spot& spot) { add_to_digest(spot.ref, -fingerprint(*spot.row)); }
   void after_change(const KeyRef& ref, Row& row, Version version, std::size_t bytes_before);
+  void add_to_digest(const KeyRef& ref, std::uint64_t amount) {
+    digest_ += amount;
+    scrub_digest_ += amount * static_cast<std::uint64_t>(Rows::position(ref) < scrub_position_);
+  }
   void mark(const KeyRef& ref, Row& row, std::size_t bytes_before);
   void chill(Rows::Link link);
   Rows::Link reshape(Rows::Link link, std::size_t value_size, Room room, std::size_t keep);
@@ -154,6 +159,8 @@ class Table {
   Deadlines deadlines_;
   Deletions deletions_;
   std::uint64_t digest_ = 0;
+  std::uint64_t scrub_position_ = 0;
+  std::uint64_t scrub_digest_ = 0;  // of the rows before that position, recomputed by the scrubber
   std::vector<DirtyRef> dirty_;
   std::size_t dirty_bytes_ = 0;
   std::size_t dirty_chunk_bytes_ = 0;

@@ -87,7 +87,7 @@ void Table::put(const Spot& spot, Large large, Version version, std::optional<Wa
 
 Large& Table::change(const Spot& spot) {
   note_before(spot);
-  before_change(*spot.row);
+  before_change(spot);
   auto& large = *find_large(*spot.row);
   discount(large);
   return large;

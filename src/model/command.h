@@ -77,6 +77,7 @@ enum class Op : std::uint8_t {
   kAsk = 86,        // as kCall, of one that reads; number2 = a draw by the node
   kKnowsScripts = 87,  // args name ...; answers an array of 1 and 0
   kLibraries = 88,     // args [pattern]; flag kIfPresent: with their texts
+  kIntegrity = 89,     // args header data; only between nodes (node/ordered/integrity_message.h)
 };
 
 constexpr bool is_write(Op op) { return static_cast<std::uint8_t>(op) < 64; }

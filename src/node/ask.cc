@@ -306,6 +306,12 @@ Result<std::optional<Bytes>> Replica::look_inside(const Query& query) {
 
 void Replica::step(const Query& query, Now now) {
   now_ = now;
+  if (auto message = integrity_message(query)) {
+    if (auto* const partition = find(query.partitions.front())) {
+      partition->integrity().on_message(std::move(*message), now.mono);
+    }
+    return;
+  }
   if (!fetch_values(query) || !has_heard(query)) {
     return held_queries_.push_back(query);
   }

@@ -215,13 +215,16 @@ constexpr CommandSpec kTable[] = {
      "CUT a b [ONEWAY] [FOR time] | HOLD a b [ONEWAY] [FOR time] | DELAY a b time [JITTER time] "
      "[UNORDERED] [ONEWAY] [SEED n] [FOR time] | DROP a b percent% [ONEWAY] [SEED n] [FOR time] | "
      "DISK a time [FOR time] | CLOCK a [-]time [FOR time] | RELEASE a b [ONEWAY] | HEAL [a b] | "
-     "RESET | STATUS",
+     "CORRUPT partition key [SILENT] | RESET | STATUS",
      "Puts faults on the links between nodes; only for servers started with --faults", kKv,
      Verb::kKvFault, -2, trait::kAdmin | trait::kLoading},
     {"kv.send", "node|* text", "Writes a text into the log of a node, or of all, and tells when",
      kKv, Verb::kKvSend, 3, trait::kLoading},
     {"kv.lead", "", "Has the leaders of this keyspace hand over to the node asked", kKv,
      Verb::kKvLead, 1, trait::kAdmin},
+    {"kv.repair", "KEEP partition | DISCARD partition",
+     "Chooses this node's replica when no digest has a majority, or deletes its damaged copy", kKv,
+     Verb::kKvRepair, 3, trait::kAdmin | trait::kLoading},
 };
 
 constexpr std::size_t kSlots = 1024;  // a power of two, some four times the table

@@ -57,6 +57,7 @@ enum class Verb : std::uint8_t {
   kKvContext,
   kKvIf,
   kKvConflicts,
+  kKvRepair,
 };
 
 struct CommandSpec;

@@ -31,7 +31,7 @@ void Disk::forget_dropped(const store::Batch& batch) {
   for (const auto& operation : batch.operations) {
     if (const auto* drop = std::get_if<store::DropPartition>(&operation)) {
       std::erase_if(sending_,
-                    [drop](const auto& one) { return one.first.first == drop->partition; });
+                    [drop](const auto& one) { return std::get<0>(one.first) == drop->partition; });
     }
   }
 }
@@ -106,8 +106,9 @@ void Disk::fetch(FetchJob job, std::vector<DiskDone>& done) {
 
 // A chunk is the partition record, then rows as key, value, key, value.
 void Disk::read_snapshot(const SnapshotJob& job, std::vector<DiskDone>& done) {
-  const auto key = std::pair(job.partition, job.request.to);
+  const auto key = std::tuple(job.partition, job.request.to, job.for_repair);
   SnapshotDone out{job.partition, {job.request.to, std::nullopt, job.request.chunk, false, {}}};
+  out.for_repair = job.for_repair;
   if (job.request.chunk == 0) {
     sending_.erase(key);
     const auto stored = store_.partition_record(job.partition);

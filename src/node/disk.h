@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <tuple>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -27,8 +28,11 @@ struct LoadJob {
   raft::LoadRequest request;
 };
 struct SnapshotJob {
+  static constexpr std::uint64_t kClose = UINT64_MAX;  // as a chunk number: closes the cursor
+
   PartitionId partition;
   raft::SnapshotRead request;
+  bool for_repair = false;  // has a cursor separate from Raft's
 };
 struct FetchJob {  // in no order with the others, so that it waits for no sync: a Disk of its own
   PartitionId partition;
@@ -56,6 +60,7 @@ struct LoadDone {
 struct SnapshotDone {
   PartitionId partition;
   raft::SnapshotChunk chunk;
+  bool for_repair = false;
 };
 struct FetchDone {
   FetchJob job;
@@ -93,7 +98,7 @@ class Disk {
   std::vector<WriteJob> pending_;
   bool low_ = false;
   bool retried_ = false;  // somebody waits to hear how much room there is
-  std::map<std::pair<PartitionId, NodeId>, Sending> sending_;
+  std::map<std::tuple<PartitionId, NodeId, bool>, Sending> sending_;
 };
 
 }  // namespace kvorum::node

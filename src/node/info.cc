@@ -23,10 +23,11 @@ std::string Replica::status() const {
   for (const auto& [id, partition] : partitions_) {
     const auto& group = partition->raft();
     text += fmt::format(
-        "partition:{} leader:{} term:{} commit:{} applied:{} last:{} keys:{} digest:{:016x}\n",
+        "partition:{} leader:{} term:{} commit:{} applied:{} last:{} keys:{} digest:{:016x} {}\n",
         id.value(), group.leader().value(), group.term().value(), group.commit().value(),
         partition->machine().applied().value(), group.last_index().value(),
-        partition->machine().size(), partition->machine().digest());
+        partition->machine().size(), partition->machine().digest(),
+        partition->integrity().status());
   }
   const auto stats = leaderless_.core().stats();
   text += fmt::format(

@@ -28,7 +28,8 @@ std::size_t Partition::memory_left() const {
 }
 
 std::size_t Partition::memory_bytes() const {
-  return machine_->memory_bytes() + (incoming_ != nullptr ? incoming_->memory_bytes() : 0);
+  return machine_->memory_bytes() + integrity_.memory_bytes() +
+         (incoming_ != nullptr ? incoming_->memory_bytes() : 0);
 }
 
 bool Partition::fetch_values(const Command& command, ConnId conn) {
@@ -144,6 +145,10 @@ void Partition::fetch(Output& out) {
 }
 
 bool Partition::fetched(const FetchDone& done) {
+  if (done.job.id == BackgroundScan::kFetchId) {
+    integrity_.on_fetched(*machine_, done);
+    return true;
+  }
   fetching_ = apply_waits_ = false;
   const auto asked = std::exchange(asked_, {});
   // Who still misses one of these asks again.

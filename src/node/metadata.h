@@ -38,10 +38,9 @@ class Metadata {
   std::map<NodeId, Incarnation> later_disks() const;
 
   const std::map<NodeId, ReplicaRow>& replicas() const { return replicas_; }
-
- private:
   const Keyspace* keyspace_of(PartitionId id) const;
 
+ private:
   Index seen_;
   KeyspaceTable keyspaces_;
   std::vector<NodeId> voters_;

@@ -90,6 +90,10 @@ Result<void> Replica::begin(Session& session, OrderedRead& read, const Command& 
 }
 
 bool Replica::is_new_enough(const Session& session, const OrderedRead& read) const {
+  const bool replying = read.walk != nullptr && read.walk->tells;
+  if (!replying && !check_quarantine(read.terms.partition, read.everywhere)) {
+    return false;
+  }
   if (read.behind_write) {
     return true;  // that write has been answered, else it would still be ahead
   }
@@ -178,6 +182,9 @@ void Replica::answer(Session& session, const OrderedRead& read, const Command& c
 std::optional<Error> Replica::expire(const Session& session, const OrderedRead& read) {
   if (read.walk != nullptr && read.walk->tells) {
     return std::nullopt;
+  }
+  if (const auto serves = check_quarantine(read.terms.partition, read.everywhere); !serves) {
+    return serves.error();
   }
   if (is_new_enough(session, read) && read.walk != nullptr) {
     return too_many_rows();

@@ -44,7 +44,7 @@ constexpr std::size_t kDirtyPart = 8;
 }  // namespace
 
 Partition::Partition(PartitionId id, const Options& options, Host& host, ClientId client)
-    : id_(id), options_(options), host_(host), outbox_(client) {}
+    : id_(id), options_(options), host_(host), outbox_(client), integrity_(id, options, host) {}
 
 Result<void> Partition::open(const store::Store& store, const raft::Config& fallback, Now now) {
   raft::Restored restored;
@@ -72,7 +72,7 @@ Result<void> Partition::open(const store::Store& store, const raft::Config& fall
   }
   clock_ = LogClock(restored.last_stamp, now.mono);
   raft_ = std::make_unique<raft::Raft>(group, std::move(restored), now);
-  return {};
+  return integrity_.open(store, now.mono);
 }
 
 void Partition::step(const raft::Message& message, Now now) {
@@ -86,7 +86,9 @@ void Partition::step(const raft::Message& message, Now now) {
   if (leads) {
     heard_commit_ = std::max({heard_commit_, message.commit, message.snapshot.index});
   }
-  raft_->step(message, log_now(now));
+  if (message.entries.empty() || integrity_.accepts_entries()) {
+    raft_->step(message, log_now(now));
+  }
 }
 
 // What raft/ is told: its wall clock is log time, so that is what a leader stamps entries with.
@@ -243,6 +245,7 @@ void Partition::drain(Output& out, store::Batch& batch, Now now) {
     raft_->read_barrier(waiting_.back().tag, log_now(now));
   }
   expire_rows(now);
+  integrity_.lead(*raft_, log_now(now));
   turn_.clear();
   raft_->drain(turn_, log_now(now));
   if (turn_.role_changed && raft_->leader() && raft_->term() != led_term_) {
@@ -252,9 +255,11 @@ void Partition::drain(Output& out, store::Batch& batch, Now now) {
   if (turn_.installed) {
     install();  // before the next snapshot, whose first rows may be in this turn
   }
+  install_repair();
   collect(out, batch, now);
   const auto done_before = outbox_.done();
-  apply();
+  apply(now);
+  check_integrity(out, batch, now);
   gather(done_before, now);
   for (const auto& read : turn_.reads) {
     for (auto& waiting : waiting_) {
@@ -385,40 +390,18 @@ void Partition::write_snapshot(raft::SnapshotWrite& write, store::Batch& batch) 
     operations.push_back(store::DropGeneration{id_, current});
     batch.sync = true;
     installing_ = true;
+    integrity_.on_snapshot_written(batch);
   }
 }
 
-void Partition::install() {
-  installing_ = false;
-  CHECK(incoming_ != nullptr, "a snapshot is installed after its last chunk");
-  machine_ = std::move(incoming_);
-  config_ = turn_.installed->config;
-  to_apply_.clear();  // the snapshot has them
-  apply_waits_ = false;
-  wanted_.clear();
-  wake_value_waiters();
-  CHECK_EQ(machine_->applied(), turn_.installed->index);
-  durable_applied_ = machine_->applied();
-  marks_.assign(1, {machine_->applied(), machine_->applied_term(), log_bytes_});
-  host_.note(LogLevel::kInfo, fmt::format("partition {}: installed a snapshot at {}", id_.value(),
-                                          machine_->applied().value()));
-  missed_.clear();
-  if (!KVORUM_MUTANT(kForgetPassed)) {
-    outbox_.passed(machine_->next_of(outbox_.client()), missed_);
-  }
-  for (const auto waiting : missed_) {
-    host_.write_missed(waiting);
-  }
-}
-
-void Partition::apply() {
+void Partition::apply(Now now) {
   if (KVORUM_MUTANT(kApplyOutOfOrder) && turn_.apply.size() > 1) {
     std::swap(turn_.apply[0].payload, turn_.apply[1].payload);
     std::swap(turn_.apply[0].type, turn_.apply[1].type);
   }
   std::move(turn_.apply.begin(), turn_.apply.end(), std::back_inserter(to_apply_));
   const auto before = machine_->applied();
-  const bool held = hold_.use_count() > 1;
+  bool held = hold_.use_count() > 1 || integrity_.quarantined();
   const auto steps = machine_->script_steps() + kApplySteps;
   for (std::size_t bytes = 0; !held && bytes < kApplyBytes && machine_->script_steps() < steps &&
                               !to_apply_.empty() && !apply_waits_ &&
@@ -429,11 +412,19 @@ void Partition::apply() {
     if (to_apply_.front().type == EntryType::kConfig) {
       CHECK(raft::decode(*to_apply_.front().payload, config_), "raft/ has looked at it");
     }
+    if (integrity_.on_applied(to_apply_.front(), *machine_, now.mono)) {
+      checkpoint_at_ = now.mono;
+      held = true;
+    }
     to_apply_.pop_front();
   }
-  if (machine_->applied() == before && !turn_.installed) {
+  if (machine_->applied() == before) {
     return;
   }
+  wake_index_waiters();
+}
+
+void Partition::wake_index_waiters() {
   std::erase_if(index_waiters_, [&](const IndexWaiter& waiter) {
     const bool reached = waiter.index <= machine_->applied();
     if (reached) {
@@ -476,7 +467,8 @@ void Partition::checkpoint(store::Batch& batch, Now now) {
     return;
   }
   checkpoint_at_ = now.mono + options_.checkpoint_interval;
-  if (checkpointing_ || installing_ || machine_->applied() == durable_applied_ ||
+  if (checkpointing_ || !integrity_.may_checkpoint(machine_->applied()) ||
+      machine_->applied() == durable_applied_ ||
       !host_.take_disk_room(dirty)) {  // until there is room the log has what they are
     return;
   }
@@ -534,6 +526,10 @@ void Partition::persisted(std::uint64_t ticket, Now now) {
     if (flight.checkpoint) {
       durable_applied_ = std::max(durable_applied_, *flight.checkpoint);
       checkpointing_ = false;
+      integrity_.on_checkpoint_written(*flight.checkpoint);
+    }
+    if (flight.repair) {
+      integrity_.on_repair_written();
     }
     if (flight.compacted) {
       raft_->step(*flight.compacted);
@@ -554,7 +550,7 @@ void Partition::tick(Now now) {
 void Partition::expire_rows(Now now) {
   const auto deadline = machine_->next_deadline();
   if (deadline && *deadline <= clock_.at(now.mono) && raft_->role() == raft::Role::kLeader &&
-      raft_->commit() == raft_->last_index() && to_apply_.empty()) {
+      raft_->commit() == raft_->last_index() && to_apply_.empty() && !integrity_.quarantined()) {
     raft_->propose(EntryType::kEmpty, share({}), NodeId(), log_now(now));
   }
 }

@@ -16,6 +16,7 @@
 #include "node/disk.h"
 #include "node/log_clock.h"
 #include "node/options.h"
+#include "node/ordered/integrity.h"
 #include "node/outbox.h"
 #include "raft/raft.h"
 
@@ -26,9 +27,8 @@ struct Output;
 class Partition final : public kv::Observer {
  public:
   // What a partition asks of its node.
-  class Host {
+  class Host : public Integrity::Resources {
    public:
-    virtual ~Host() = default;
     // The command that this connection waits for is about to take effect: serve its reads ahead;
     // where does the reply go?
     virtual ReplyWriter& before_write(Partition& partition, ConnId conn) = 0;
@@ -43,20 +43,11 @@ class Partition final : public kv::Observer {
     // served around its writes: so many of those stand before it.
     using VisitRead = std::function<void(const Command&, std::size_t writes)>;
     virtual void each_read(ConnId conn, const VisitRead& visit) = 0;
-    // Bytes that rows may still take in memory; without a budget: SIZE_MAX.
-    virtual std::size_t memory_left() const = 0;
-    virtual bool disk_is_low() const = 0;
-    // Whether so much more may be written besides votes.
-    virtual bool take_disk_room(std::uint64_t bytes) = 0;
     // What the wall clocks of most of these nodes say; nothing: too few are known.
     virtual std::optional<WallMs> wall_of_most(const std::vector<NodeId>& nodes, Now now) = 0;
     // Where nobody knows a partition's log time: that of group 0, or else the same.
     virtual std::optional<WallMs> guess_time(const std::vector<NodeId>& nodes, Now now) = 0;
-    // Whether all nodes can read what this version of the cluster logs, sends and stores
-    // (node/version.h).
-    virtual bool may_write(std::uint32_t version) const = 0;
     virtual std::uint32_t cluster_version() const = 0;
-    virtual void note(LogLevel level, std::string text) = 0;
     // Whether the links to all other nodes are up.
     virtual bool reaches_all() const = 0;
     // This node hears the partition's leader, and others, who do not reach it, reach this node.
@@ -72,6 +63,9 @@ class Partition final : public kv::Observer {
   raft::Raft& raft() { return *raft_; }
   const raft::Raft& raft() const { return *raft_; }
   const kv::Machine& machine() const { return *machine_; }
+  Integrity& integrity() { return integrity_; }
+  const Integrity& integrity() const { return integrity_; }
+  bool corrupt(ByteView key, bool silently) { return machine_->corrupt(key, silently); }
   Outbox& outbox() { return outbox_; }
   const Outbox& outbox() const { return outbox_; }
 
@@ -131,6 +125,9 @@ class Partition final : public kv::Observer {
   void persisted(std::uint64_t ticket, Now now);
   void loaded(raft::Loaded loaded, Now now) { raft_->step(std::move(loaded), log_now(now)); }
   void snapshot_read(raft::SnapshotChunk chunk, Now now) {
+    if (integrity_.has_alarm()) {  // a copy would give doubtful data a majority
+      chunk.meta.reset();
+    }
     raft_->step(std::move(chunk), log_now(now));
   }
   void tick(Now now);
@@ -160,6 +157,7 @@ class Partition final : public kv::Observer {
     std::vector<raft::Message> messages;
     std::optional<Index> checkpoint;
     std::optional<raft::Compacted> compacted;
+    bool repair = false;
   };
   struct Mark {  // a durable checkpoint, as a place where the log may be cut
     Index applied;
@@ -181,11 +179,15 @@ class Partition final : public kv::Observer {
   void collect(Output& out, store::Batch& batch, Now now);
   void write_snapshot(raft::SnapshotWrite& write, store::Batch& batch);
   void install();
-  void apply();
+  void replace_state(std::unique_ptr<kv::Machine> machine);
+  void install_repair();
+  void check_integrity(Output& out, store::Batch& batch, Now now);
+  void apply(Now now);
   bool fetch_values(const Entry& entry);
   void each_owner(const Entry& entry, const std::function<void(ConnId)>& visit) const;
   void try_out(const Entry& entry);
   void wake_value_waiters();
+  void wake_index_waiters();
   std::size_t memory_left() const;
   void confirm_reads();
   void checkpoint(store::Batch& batch, Now now);
@@ -207,6 +209,7 @@ class Partition final : public kv::Observer {
   std::optional<Bytes> first_record_;
 
   Outbox outbox_;
+  Integrity integrity_;
   std::uint64_t elections_ = 0;
   Term led_term_;       // the last one that it saw a leader in
   Index heard_commit_;  // of leaders

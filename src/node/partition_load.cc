@@ -1,7 +1,10 @@
-// What a partition finds on the disk when its node starts.
+// What a partition finds on the disk when its node starts, and how a snapshot or a repair replaces
+// its state later.
 #include <iterator>
 #include <utility>
 
+#include "base/check.h"
+#include "base/mutant.h"
 #include "node/partition.h"
 
 namespace kvorum::node {
@@ -113,6 +116,53 @@ Result<void> Partition::mark_log(const store::Store& store) {
   }
   marks_.push_back({applied, machine_->applied_term(), log_bytes_});
   return {};
+}
+
+void Partition::install() {
+  installing_ = false;
+  CHECK(incoming_ != nullptr, "a snapshot is installed after its last chunk");
+  CHECK_EQ(incoming_->applied(), turn_.installed->index);
+  config_ = turn_.installed->config;
+  to_apply_.clear();  // the snapshot has them
+  host_.note(LogLevel::kInfo, fmt::format("partition {}: installed a snapshot at {}", id_.value(),
+                                          incoming_->applied().value()));
+  replace_state(std::move(incoming_));
+}
+
+void Partition::install_repair() {
+  if (auto repaired = integrity_.take_repaired()) {
+    CHECK(raft::decode(repaired->record.config, config_), "the repair has validated it");
+    to_apply_ = std::move(repaired->backlog);
+    replace_state(std::move(repaired->machine));
+  }
+}
+
+void Partition::replace_state(std::unique_ptr<kv::Machine> machine) {
+  machine_ = std::move(machine);
+  integrity_.on_state_replaced();
+  apply_waits_ = false;
+  wanted_.clear();
+  wake_value_waiters();
+  wake_index_waiters();
+  durable_applied_ = machine_->applied();
+  marks_.assign(1, {machine_->applied(), machine_->applied_term(), log_bytes_});
+  missed_.clear();
+  if (!KVORUM_MUTANT(kForgetPassed)) {
+    outbox_.passed(machine_->next_of(outbox_.client()), missed_);
+  }
+  for (const auto waiting : missed_) {
+    host_.write_missed(waiting);
+  }
+}
+
+void Partition::check_integrity(Output& out, store::Batch& batch, Now now) {
+  if (integrity_.drain(*raft_, *machine_, out, batch, now.mono)) {
+    checkpoint_at_ = now.mono;
+  }
+  if (integrity_.repair(*machine_, to_apply_, out, batch, now.mono)) {
+    flights_.emplace_back().repair = true;
+    needs_ticket_ = true;
+  }
 }
 
 }  // namespace kvorum::node

@@ -10,7 +10,27 @@ bool Replica::may_vote() const {
          metadata_.votes(options_.self);
 }
 
+Result<void> Replica::check_quarantine(PartitionId id, bool whole_keyspace) const {
+  if (whole_keyspace) {
+    for (const auto each : partitions_of(*metadata_.keyspace_of(id))) {
+      if (auto serves = check_quarantine(each); !serves) {
+        return serves;
+      }
+    }
+  } else if (find(id)->integrity().quarantined()) {
+    return fail(ErrorCode::kLoading,
+                "partition {} is quarantined on this node until it is repaired; use another node",
+                id.value());
+  }
+  return {};
+}
+
 const char* Replica::readiness(bool write) const {
+  for (const auto& [id, partition] : partitions_) {
+    if (partition->integrity().has_alarm()) {
+      return partition->integrity().quarantined() ? "quarantined" : "diverged";
+    }
+  }
   const auto* keyspace = metadata_.keyspaces().find(KeyspaceId());
   if (keyspace == nullptr || !directory_.is_known()) {
     return "not-formed";

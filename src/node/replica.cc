@@ -275,7 +275,8 @@ void Replica::step(DiskDone done, Now now) {
   } else {
     auto& chunk = std::get<SnapshotDone>(done);
     if (auto* partition = find(chunk.partition)) {
-      partition->snapshot_read(std::move(chunk.chunk), now);
+      chunk.for_repair ? partition->integrity().on_chunk_read(std::move(chunk.chunk))
+                       : partition->snapshot_read(std::move(chunk.chunk), now);
     }
   }
 }
@@ -296,6 +297,11 @@ void Replica::tick(Now now) {
     login_log_.tick(now.mono, log_);
     sweep(now);
     count_unread();
+    const auto due_at = [](const auto& one) { return one.second->integrity().scan().due_at(); };
+    std::ranges::min_element(partitions_, {}, due_at)
+        ->second->integrity()
+        .scan()
+        .grant_step(now.mono);
     sweep_at_ = now.mono + kSweepInterval;
   }
   doubt();

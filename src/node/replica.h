@@ -316,6 +316,7 @@ class Replica final : public Node, private Partition::Host {
 
   // ready.cc: whether clients are served; if not, why, in a word
   bool may_vote() const;
+  Result<void> check_quarantine(PartitionId id, bool whole_keyspace = false) const;
   const char* readiness(bool write) const;
   const char* leaderless_readiness(const Keyspace& keyspace, bool write) const;
 

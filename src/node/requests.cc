@@ -276,7 +276,7 @@ void Replica::admit_command(Session& session, Verb verb, std::span<const ByteVie
   audit(session, verb, args);
   if (const auto fits = begin_or_end(session.transaction, verb); !fits) {
     pending.request = Refusal{{}, fits.error()};
-  } else if (verb == Verb::kKvFault) {
+  } else if (verb == Verb::kKvFault && !(options_.faults && same_word(args[1], "CORRUPT"))) {
     pending.request = FaultRequest{pack(args)};
   } else if (verb == Verb::kKvLead) {
     pending.request = LeadRequest();
@@ -417,7 +417,7 @@ Result<void> Replica::place_ordered(const Keyspace& keyspace, const Command& com
     watch.terms.met = Level{};
     watch.terms.partition = keyspace.first_partition;
     watch.everywhere = true;
-    return {};
+    return check_quarantine(keyspace.first_partition, true);
   }
   const auto partition = partition_for(keyspace, command);
   if (!partition) {
@@ -439,7 +439,7 @@ Result<void> Replica::place_ordered(const Keyspace& keyspace, const Command& com
     read.terms = std::move(terms);
     read.everywhere = everywhere;
   }
-  return {};
+  return command.op == Op::kSearch ? Result<void>() : check_quarantine(*partition, everywhere);
 }
 
 Result<void> Replica::place_leaderless(const Keyspace& keyspace, const Command& command,
@@ -482,6 +482,9 @@ Result<void> Replica::place(const Session& session, const Command& command, Wrap
   const auto* keyspace = keyspace_of(session);
   if (keyspace == nullptr) {
     return tl::unexpected(no_keyspace());
+  }
+  if (auto serves = check_quarantine(kMetaPartition); !serves) {
+    return serves;
   }
   const bool write = is_write(command.op);
   Terms terms;

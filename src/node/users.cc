@@ -238,6 +238,7 @@ void Replica::log_refused(const Session& session) {
 // Into the log: who changes what others rely on. No value, rule or password.
 void Replica::audit(const Session& session, Verb verb, std::span<const ByteView> args) {
   const bool told = verb == Verb::kData || is_users_change(verb, args) || verb == Verb::kKvLead ||
+                    verb == Verb::kKvRepair ||
                     ((verb == Verb::kKvKeyspace || verb == Verb::kKvFault) && args.size() > 2);
   if (!told) {
     return;

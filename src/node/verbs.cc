@@ -6,6 +6,7 @@
 #include "base/shown_text.h"
 #include "kv/glob.h"
 #include "model/receipt.h"
+#include "node/ordered/repair_command.h"
 #include "node/replica.h"
 
 namespace kvorum::node {
@@ -15,6 +16,11 @@ void ok(ReplyWriter& reply) { reply.status("OK"); }
 
 void refuse(ReplyWriter& reply, std::string text) {
   reply.error({ErrorCode::kGeneric, std::move(text)});
+}
+
+void quit(const Session& session, Connections& connections) {
+  ok(connections.reply(session.id));
+  connections.close_after_replies(session.id);
 }
 
 void reset(Session& session) {
@@ -34,8 +40,7 @@ void reply_time(WallMs time, ReplyWriter& reply) {
 }  // namespace
 
 void Replica::answer(Session& session, const NodeCommand& command) {
-  const auto words = unpack(command.words);
-  const std::span<const ByteView> args(words);
+  const auto args = unpack(command.words);
   auto& reply = connections_.reply(session.id);
   switch (command.verb) {
     case Verb::kPing:
@@ -58,7 +63,7 @@ void Replica::answer(Session& session, const NodeCommand& command) {
     case Verb::kConfig:
       return config(args, reply);
     case Verb::kInfo:
-      return reply.bulk(info(args.subspan(1)));
+      return reply.bulk(info(std::span(args).subspan(1)));
     case Verb::kTime:
       return reply_time(common(now_).wall, reply);
     case Verb::kWait:
@@ -66,8 +71,7 @@ void Replica::answer(Session& session, const NodeCommand& command) {
     case Verb::kSelect:
       return select(session, args, reply);
     case Verb::kQuit:
-      ok(reply);
-      return connections_.close_after_replies(session.id);
+      return quit(session, connections_);
     case Verb::kReset:
       return begin_anew(session, reply);
     case Verb::kMulti:
@@ -94,6 +98,9 @@ void Replica::answer(Session& session, const NodeCommand& command) {
       return keyspace(args, reply);
     case Verb::kKvConflicts:
       return conflicts(session, args, reply);
+    case Verb::kKvRepair:
+    case Verb::kKvFault:
+      return integrity_command(args, partitions_, reply);
     case Verb::kKvAt:
     case Verb::kKvContext:
     case Verb::kKvIf:

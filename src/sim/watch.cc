@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/checksum.h"
+#include "node/ordered/integrity.h"
 
 namespace kvorum::sim {
 namespace {
@@ -68,6 +69,12 @@ void Watch::turn(const Server& server, const node::Output& out, Instant now) {
       }
       check_commit(server, id);
       check_state(server, id);
+    }
+  }
+  // Simulated disks report their damage as errors, so replicas never have a reason to differ.
+  for (const auto& line : out.log) {
+    if (line.text.starts_with(node::kAlarmPrefix)) {
+      fail_("state machine safety", fmt::format("node {}: {}", server.id().value(), line.text));
     }
   }
 }

@@ -242,7 +242,7 @@ void Twin::restart() {
 }
 
 Bytes Twin::digest() const {
-  return fmt::format("{} keys, digest {:016x}", machine_.size(), machine_.digest());
+  return fmt::format("{} keys, digest {:016x}", machine_.size(), machine_.state_digest());
 }
 
 }  // namespace kvorum::twin

@@ -1,0 +1,36 @@
+// Paces kv::Machine::scrub() and reads the cold values that it lists, without caching them.
+#pragma once
+
+#include <vector>
+
+#include "node/disk.h"
+
+namespace kvorum::node {
+
+class BackgroundScan {
+ public:
+  static constexpr std::uint64_t kFetchId = UINT64_MAX;  // marks this class's FetchJobs
+  static constexpr std::size_t kStepBytes = std::size_t{512} << 10;
+  static constexpr Duration kPause = 5s;  // between passes
+
+  explicit BackgroundScan(PartitionId partition) : partition_(partition) {}
+
+  // A node grants one step at a time, to the partition that has been due for longest.
+  Instant due_at() const { return granted_ || !reading_.empty() ? Instant::max() : due_at_; }
+  void grant_step(Instant now) { granted_ = granted_ || due_at() <= now; }
+
+  // Both return false if they found damage.
+  bool run(kv::Machine& machine, std::vector<DiskJob>& fetches, Instant now);
+  bool on_fetched(const kv::Machine& machine, const FetchDone& done);
+
+  std::uint64_t passes() const { return passes_; }
+
+ private:
+  PartitionId partition_;
+  Instant due_at_;
+  bool granted_ = false;
+  std::vector<kv::ColdRow> reading_;  // of one step
+  std::uint64_t passes_ = 0;
+};
+
+}  // namespace kvorum::node

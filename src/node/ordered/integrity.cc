@@ -1,0 +1,375 @@
+#include "node/ordered/integrity.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "model/meta.h"
+#include "node/node.h"
+
+namespace kvorum::node {
+namespace {
+
+// A check is an empty entry with this payload; the state machine ignores it.
+constexpr ByteView kCheckPayload = "\x01";
+// Election timeouts between attempts to transfer leadership. An attempt blocks writes for one.
+constexpr int kTransferBackoff = 4;
+
+Bytes quarantine_record(PartitionId partition) {
+  return fmt::format("quarantine/{}", partition.value());
+}
+
+}  // namespace
+
+Integrity::Integrity(PartitionId partition, const Options& options, Resources& resources)
+    : partition_(partition),
+      options_(options),
+      resources_(resources),
+      tally_(options.self),
+      scan_(partition),
+      source_(partition) {}
+
+Result<void> Integrity::open(const store::Store& store, Instant now) {
+  proposed_at_ = now;
+  const auto record = store.record(quarantine_record(partition_));
+  if (!record) {
+    return tl::unexpected(record.error());
+  }
+  if (!*record) {
+    return {};
+  }
+  Reader reader(**record);
+  incoming_ = Generation(reader.fixed<std::uint64_t>());
+  copy_ = Generation(reader.fixed<std::uint64_t>());
+  if (!reader.done()) {
+    return fail(ErrorCode::kCorrupt, "the quarantine record of partition {} is damaged",
+                partition_.value());
+  }
+  if (incoming_) {
+    quarantined_ = true;
+    transfer_at_ = now;
+    alarm("this replica is still quarantined; its repair starts again");
+  }
+  return {};
+}
+
+void Integrity::save(store::Batch& batch) const {
+  Bytes record;
+  put_fixed(record, incoming_.value());
+  put_fixed(record, copy_.value());
+  batch.operations.emplace_back(store::PutRecord{quarantine_record(partition_), std::move(record)});
+  batch.sync = true;
+}
+
+void Integrity::alarm(ByteView text) {
+  resources_.note(LogLevel::kError,
+                  fmt::format("{}partition {}: {}", kAlarmPrefix, partition_.value(), text));
+}
+
+void Integrity::note(LogLevel level, ByteView text) {
+  resources_.note(level, fmt::format("partition {}: {}", partition_.value(), text));
+}
+
+std::string Integrity::status() const {
+  const char* state = quarantined_   ? "quarantined"
+                      : damaged_     ? "damaged"
+                      : no_majority_ ? "no-majority"
+                                     : "ok";
+  return fmt::format("integrity:{} alarm:{:d} verified:{} scans:{} repairs:{}{}", state,
+                     has_alarm(), tally_.verified().value(), scan_.passes(), repairs_,
+                     copy_ ? fmt::format(" damaged-copy:{}", copy_.value()) : "");
+}
+
+Result<void> Integrity::keep_this_replica() {
+  if (quarantined_) {
+    return fail(ErrorCode::kRefused, "this replica is quarantined; choose another one");
+  }
+  if (damaged_) {
+    return fail(ErrorCode::kRefused,
+                "this replica's data does not match its digest; choose another one, or restart "
+                "this node to reload the data from disk");
+  }
+  if (!unverified_ && !tally_.chosen()) {
+    return fail(ErrorCode::kRefused, "the digest check of this partition does not lack a majority");
+  }
+  tally_.choose();
+  request_at_ = Instant::min();
+  note(LogLevel::kWarn, "the operator chose this replica; replicas that differ will copy it");
+  return {};
+}
+
+Result<void> Integrity::discard_copy() {
+  if (!copy_) {
+    return fail(ErrorCode::kRefused, "this node keeps no damaged copy of that partition");
+  }
+  discard_ = true;
+  return {};
+}
+
+void Integrity::drop_copy(store::Batch& batch) {
+  discard_ = false;
+  if (copy_) {
+    batch.operations.emplace_back(store::DropGeneration{partition_, std::exchange(copy_, {})});
+    note(LogLevel::kInfo, "deleted the damaged copy that the last repair kept");
+  }
+}
+
+void Integrity::on_message(IntegrityMessage message, Instant now) {
+  switch (message.type) {
+    case IntegrityMessage::Type::kRequestCheck:
+      requested_ = true;
+      break;
+    case IntegrityMessage::Type::kReport:
+      tally_.reported(message.peer, message.index, message.digest, message.chosen);
+      decide_at_ = now;
+      break;
+    case IntegrityMessage::Type::kRequestChunk:
+      if (!quarantined_ && !damaged_) {
+        source_.on_request(message, now);
+        request_at_ = source_.needs_checkpoint() ? now : request_at_;
+      }
+      break;
+    case IntegrityMessage::Type::kChunk:
+      if (target_) {
+        chunk_ = std::move(message);
+      }
+      break;
+  }
+}
+
+void Integrity::on_fetched(const kv::Machine& machine, const FetchDone& done) {
+  if (!scan_.on_fetched(machine, done) && !switching_) {
+    found_damage();
+  }
+}
+
+// Damage alone does not quarantine a replica: there may be no better one. The replica stops
+// reporting digests, so the next check outvotes it if the others have a majority.
+void Integrity::found_damage() {
+  if (!quarantined_ && !damaged_) {
+    damaged_ = true;
+    request_at_ = transfer_at_ = Instant::min();
+    source_.cancel_all();
+    alarm("the background scan found data that does not match its digest");
+  }
+}
+
+bool Integrity::on_applied(const Entry& entry, const kv::Machine& machine, Instant now) {
+  if (entry.type != EntryType::kEmpty || *entry.payload != kCheckPayload) {
+    return false;
+  }
+  checked_ = entry.index;
+  checked_digest_ = machine.state_digest();
+  decide_at_ = now;
+  request_at_ = now + kCheckInterval;
+  tally_.applied(checked_, damaged_ ? std::nullopt : std::optional(checked_digest_), now);
+  for (const auto node : options_.members) {
+    if (node != options_.self && !damaged_) {
+      outgoing_.push_back({.type = IntegrityMessage::Type::kReport,
+                           .peer = node,
+                           .index = checked_,
+                           .digest = checked_digest_,
+                           .chosen = tally_.chosen()});
+    }
+  }
+  return source_.needs_checkpoint();
+}
+
+void Integrity::on_checkpoint_written(Index index) {
+  if (tally_.has_applied(index)) {
+    source_.on_checkpoint(index);
+  }
+}
+
+void Integrity::on_snapshot_written(store::Batch& batch) {
+  if (quarantined_) {
+    if (target_ && switching_) {  // the snapshot drops what the repair was about to keep
+      incoming_ = target_->record().generation;
+      copy_ = Generation();
+    }
+    batch.operations.emplace_back(store::DropGeneration{partition_, std::exchange(incoming_, {})});
+    save(batch);
+    target_.reset();
+  }
+  switching_ = true;
+}
+
+void Integrity::on_state_replaced() {
+  if (has_alarm()) {
+    ++repairs_;
+    note(LogLevel::kWarn, "this replica is repaired and serves requests");
+  }
+  quarantined_ = damaged_ = no_majority_ = unverified_ = switching_ = false;
+  transfer_at_ = Instant::max();
+  request_at_ = Instant::min();
+  chunk_.reset();
+  tally_.reset();
+}
+
+void Integrity::lead(raft::Raft& raft, Now now) {
+  if (raft.role() != raft::Role::kLeader) {
+    requested_ = false;
+    return;
+  }
+  if (now.mono >= transfer_at_) {
+    transfer_leadership(raft, now);
+  }
+  const auto elapsed = now.mono - proposed_at_;
+  const bool due = requested_ ? elapsed >= kMinCheckInterval
+                              : elapsed >= kCheckInterval && raft.last_index() != proposed_;
+  if (due && resources_.may_write(kDigestCheckSince) &&
+      resources_.take_disk_room(Entry::kHeadBytes) &&
+      raft.propose(EntryType::kEmpty, share(Bytes(kCheckPayload)), NodeId(), now)) {
+    proposed_ = raft.last_index();
+    proposed_at_ = now.mono;
+    requested_ = false;
+  }
+}
+
+// A quarantined replica may still win an election: its log is sound and may be the only complete
+// one. It then passes leadership on, to each reachable voter in turn.
+void Integrity::transfer_leadership(raft::Raft& raft, Now now) {
+  auto peers = raft.progress();
+  std::erase_if(peers, [&](const raft::Progress& peer) {
+    return !peer.voter || !peer.trusted || !peer.match ||
+           peer.last_heard < now.mono - options_.election_timeout;
+  });
+  if (!peers.empty()) {
+    raft.transfer(peers[transfers_++ % peers.size()].node, now);
+    transfer_at_ =
+        quarantined_ ? now.mono + kTransferBackoff * options_.election_timeout : Instant::max();
+  }
+}
+
+bool Integrity::drain(const raft::Raft& raft, kv::Machine& machine, Output& out,
+                      store::Batch& batch, Instant now) {
+  bool outvoted = false;
+  if (!quarantined_ && !switching_) {
+    if (!scan_.run(machine, out.fetches, now)) {
+      found_damage();
+    }
+    outvoted = now >= decide_at_ && decide(raft, machine, batch, now);
+    if (now >= request_at_) {
+      request_check(raft, machine, now);
+    }
+    if (copy_ && (discard_ || resources_.disk_is_low())) {
+      drop_copy(batch);
+      save(batch);
+    }
+  }
+  source_.drain(tally_, out.disk, outgoing_, now);
+  for (const auto& message : outgoing_) {
+    out.queries.push_back(to_query(message, options_.self, partition_));
+  }
+  outgoing_.clear();
+  return outvoted;
+}
+
+bool Integrity::decide(const raft::Raft& raft, const kv::Machine& machine, store::Batch& batch,
+                       Instant now) {
+  using Kind = DigestTally::Verdict::Kind;
+  decide_at_ = now + DigestTally::kReportTimeout;
+  const auto verdict = tally_.decide(raft.config().voters, now);
+  unverified_ = verdict.kind != Kind::kNone;
+  if (verdict.kind == Kind::kNoMajority && !std::exchange(no_majority_, true)) {
+    alarm(
+        fmt::format("replicas differ at index {} and no digest has a majority; start any node "
+                    "that is down, or run KV.REPAIR KEEP {} on the node whose data is right",
+                    verdict.index.value(), partition_.value()));
+  } else if (verdict.kind == Kind::kNone && std::exchange(no_majority_, false)) {
+    note(LogLevel::kWarn, "this replica passes the digest check again");
+  }
+  if (verdict.kind != Kind::kOutvoted) {
+    return false;
+  }
+  alarm(
+      fmt::format("this replica differs from the verified state at index {}; it is quarantined "
+                  "until it is repaired",
+                  verdict.index.value()));
+  quarantined_ = true;
+  witness_ = verdict.witness;
+  transfer_at_ = now;
+  source_.cancel_all();
+  incoming_ = machine.generation().next();  // stays unused, because nothing is applied from now on
+  drop_copy(batch);
+  save(batch);
+  return true;
+}
+
+// Covers what the leader cannot see: a restart, lost reports, or a change without a log entry.
+void Integrity::request_check(const raft::Raft& raft, const kv::Machine& machine, Instant now) {
+  if (!raft.leader() || !resources_.may_write(kDigestCheckSince)) {
+    return;
+  }
+  request_at_ = now + kCheckInterval;
+  const bool needed = !checked_ || tally_.verified() != checked_ || damaged_ || tally_.chosen() ||
+                      source_.needs_checkpoint() ||
+                      (machine.applied() == checked_ && machine.state_digest() != checked_digest_);
+  if (needed && raft.leader() == options_.self) {
+    requested_ = true;
+  } else if (needed) {
+    outgoing_.push_back({.type = IntegrityMessage::Type::kRequestCheck, .peer = raft.leader()});
+  }
+}
+
+void Integrity::start_repair(const kv::Machine& machine, Instant now) {
+  auto sources = options_.members;
+  std::erase(sources, options_.self);
+  std::ranges::rotate(sources, std::ranges::find(sources, witness_));
+  // Transfer ids must differ from those of earlier repairs and earlier runs of this node.
+  Prng ids(options_.seed + static_cast<std::uint64_t>(now.time_since_epoch().count()));
+  target_.emplace(RepairTarget::Setup{partition_, options_.kv, incoming_, machine.applied(),
+                                      std::move(sources), ids.next()});
+}
+
+bool Integrity::repair(const kv::Machine& machine, std::deque<Entry>& committed, Output& out,
+                       store::Batch& batch, Instant now) {
+  if (quarantined_ && !switching_ && !target_) {
+    start_repair(machine, now);
+  }
+  if (!target_) {
+    return false;
+  }
+  for (; !committed.empty(); committed.pop_front()) {
+    target_->hold(std::move(committed.front()));
+  }
+  if (writing_ || switching_) {  // one chunk at a time, so a slow disk slows the transfer
+    return false;
+  }
+  const auto chunk = std::exchange(chunk_, std::nullopt);
+  if (chunk && resources_.take_disk_room(chunk->data.size())) {
+    const bool cold = partition_ != kMetaPartition && resources_.memory_left() == 0;
+    if (const auto loaded = target_->on_chunk(*chunk, cold, batch, now); !loaded) {
+      note(LogLevel::kError, fmt::format("rejected the checkpoint of node {}: {}",
+                                         chunk->peer.value(), loaded.error().detail));
+    }
+    writing_ = true;
+  }
+  if (const auto request = target_->next_request(now)) {
+    out.queries.push_back(to_query(*request, options_.self, partition_));
+  }
+  if (target_->is_ready()) {  // one atomic write switches the state and ends the quarantine
+    note(LogLevel::kInfo,
+         fmt::format("copied the checkpoint at index {} from node {}",
+                     target_->record().applied.value(), target_->source().value()));
+    batch.operations.emplace_back(
+        store::PutPartition{partition_, kv::Machine::encode(target_->record())});
+    incoming_ = Generation();
+    copy_ = machine.stored_generation();
+    save(batch);
+    writing_ = switching_ = true;
+  }
+  return writing_;
+}
+
+std::optional<RepairTarget::Repaired> Integrity::take_repaired() {
+  if (!target_ || !switching_ || writing_) {
+    return std::nullopt;
+  }
+  auto repaired = target_->take();
+  target_.reset();
+  return repaired;
+}
+
+}  // namespace kvorum::node

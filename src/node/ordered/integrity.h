@@ -1,0 +1,134 @@
+// Keeps one replica of a partition equal to the others: check entries, alarms, quarantine and
+// repair (docs/architecture.md, "Digest check and repair").
+#pragma once
+
+#include <deque>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "node/options.h"
+#include "node/ordered/background_scan.h"
+#include "node/ordered/digest_tally.h"
+#include "node/ordered/repair_source.h"
+#include "node/ordered/repair_target.h"
+
+namespace kvorum::node {
+
+struct Output;
+
+inline constexpr std::uint32_t kDigestCheckSince = 6;  // cluster version
+inline constexpr ByteView kAlarmPrefix = "ALARM: ";    // of log lines
+
+class Integrity {
+ public:
+  static constexpr Duration kCheckInterval = 3s;
+  static constexpr Duration kMinCheckInterval = 250ms;  // for checks that a replica requests
+
+  class Resources {
+   public:
+    virtual ~Resources() = default;
+    // Bytes that rows may still take in memory; without a budget: SIZE_MAX.
+    virtual std::size_t memory_left() const = 0;
+    virtual bool disk_is_low() const = 0;
+    // Whether so much more may be written besides votes.
+    virtual bool take_disk_room(std::uint64_t bytes) = 0;
+    // Whether all nodes can read what this version of the cluster logs, sends and stores
+    // (node/version.h).
+    virtual bool may_write(std::uint32_t version) const = 0;
+    virtual void note(LogLevel level, std::string text) = 0;
+  };
+
+  Integrity(PartitionId partition, const Options& options, Resources& resources);
+  Result<void> open(const store::Store& store, Instant now);
+
+  // A quarantined replica applies nothing and serves no client.
+  bool quarantined() const { return quarantined_; }
+  bool has_alarm() const { return quarantined_ || damaged_ || no_majority_; }
+  // While a peer waits for a checkpoint at a check entry, no other checkpoint may get in its way.
+  bool may_checkpoint(Index applied) const {
+    return !switching_ && (applied == checked_ || !source_.needs_checkpoint());
+  }
+  bool accepts_entries() const { return !target_ || !target_->is_full(); }
+  std::size_t memory_bytes() const { return target_ ? target_->memory_bytes() : 0; }
+  std::string status() const;  // fields of the partition's line in KV.STATUS
+  BackgroundScan& scan() { return scan_; }
+
+  // Operator commands.
+  Result<void> keep_this_replica();
+  Result<void> discard_copy();
+
+  void on_message(IntegrityMessage message, Instant now);
+  void on_chunk_read(raft::SnapshotChunk chunk) { source_.on_read(std::move(chunk)); }
+  void on_fetched(const kv::Machine& machine, const FetchDone& done);
+  // True: take a checkpoint before applying the next entry.
+  bool on_applied(const Entry& entry, const kv::Machine& machine, Instant now);
+  void on_checkpoint_written(Index index);
+  // `batch` replaces the state with a Raft snapshot, which makes a repair unnecessary.
+  void on_snapshot_written(store::Batch& batch);
+  // A snapshot or a repair has replaced the state in memory.
+  void on_state_replaced();
+
+  // The steps of an event-loop iteration, in order.
+  //
+  // Before Raft is drained: proposes checks and gives up leadership. `now.wall` is log time.
+  void lead(raft::Raft& raft, Now now);
+  // The state to install, once a repair is durable.
+  std::optional<RepairTarget::Repaired> take_repaired();
+  // After applying: scans, decides and sends. True: quarantine began, so take a last checkpoint.
+  bool drain(const raft::Raft& raft, kv::Machine& machine, Output& out, store::Batch& batch,
+             Instant now);
+  // In quarantine, takes over `committed`. True: call on_repair_written() once `batch` is on disk.
+  bool repair(const kv::Machine& machine, std::deque<Entry>& committed, Output& out,
+              store::Batch& batch, Instant now);
+  void on_repair_written() { writing_ = false; }
+
+ private:
+  void alarm(ByteView text);
+  void note(LogLevel level, ByteView text);
+  void found_damage();
+  void transfer_leadership(raft::Raft& raft, Now now);
+  bool decide(const raft::Raft& raft, const kv::Machine& machine, store::Batch& batch, Instant now);
+  void request_check(const raft::Raft& raft, const kv::Machine& machine, Instant now);
+  void start_repair(const kv::Machine& machine, Instant now);
+  void drop_copy(store::Batch& batch);
+  void save(store::Batch& batch) const;
+
+  PartitionId partition_;
+  const Options& options_;
+  Resources& resources_;
+  DigestTally tally_;
+  BackgroundScan scan_;
+  RepairSource source_;
+  std::vector<IntegrityMessage> outgoing_;  // of this iteration
+
+  // Checks.
+  Index proposed_;
+  Instant proposed_at_;
+  bool requested_ = false;  // of this node as the leader
+  Instant request_at_;
+  Index checked_;  // the last check entry applied, and the digest there
+  std::uint64_t checked_digest_ = 0;
+  Instant decide_at_;
+  bool unverified_ = false;
+
+  // Alarms.
+  bool damaged_ = false;  // according to the scan
+  bool no_majority_ = false;
+  bool quarantined_ = false;
+  Instant transfer_at_ = Instant::max();
+  std::size_t transfers_ = 0;
+
+  // Repair. The two generations are stored on disk; 0: none.
+  Generation incoming_;  // receives the repair; set exactly while the stored state is quarantined
+  Generation copy_;      // the damaged data that the last repair replaced
+  bool discard_ = false;
+  NodeId witness_;
+  std::optional<RepairTarget> target_;
+  std::optional<IntegrityMessage> chunk_;  // received and not yet written
+  bool writing_ = false;
+  bool switching_ = false;  // the disk is given a new state that is not yet installed in memory
+  std::uint64_t repairs_ = 0;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,48 @@
+#include "node/ordered/integrity_message.h"
+
+#include "model/command.h"
+
+namespace kvorum::node {
+
+Query to_query(const IntegrityMessage& message, NodeId self, PartitionId partition) {
+  Bytes header;
+  put_fixed(header, message.type);
+  put_varint(header, message.index.value());
+  put_fixed(header, message.digest);
+  put_varint(header, message.chosen ? 1 : 0);
+  put_varint(header, message.transfer);
+  put_varint(header, message.chunk);
+  put_varint(header, message.last ? 1 : 0);
+  Command command;
+  command.op = Op::kIntegrity;
+  command.args = {header, message.data};
+  Query query{self, message.peer, 0, KeyspaceId(), {partition}, {}};
+  encode(command, query.command);
+  return query;
+}
+
+std::optional<IntegrityMessage> integrity_message(const Query& query) {
+  Reader reader(query.command);
+  Command command;
+  if (query.partitions.size() != 1 || !decode(reader, command) || !reader.done() ||
+      command.op != Op::kIntegrity || command.args.size() != 2) {
+    return std::nullopt;
+  }
+  Reader header(command.args[0]);
+  IntegrityMessage message;
+  message.peer = query.from;
+  message.type = header.fixed<IntegrityMessage::Type>();
+  message.index = Index(header.varint());
+  message.digest = header.fixed<std::uint64_t>();
+  message.chosen = header.varint() != 0;
+  message.transfer = header.varint();
+  message.chunk = header.varint();
+  message.last = header.varint() != 0;
+  message.data = command.args[1];
+  if (!header.done() || message.type > IntegrityMessage::Type::kChunk) {
+    return std::nullopt;
+  }
+  return message;
+}
+
+}  // namespace kvorum::node

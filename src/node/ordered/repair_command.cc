@@ -1,0 +1,53 @@
+#include "node/ordered/repair_command.h"
+
+#include "base/ascii.h"
+#include "base/parse.h"
+#include "node/partition.h"
+
+namespace kvorum::node {
+namespace {
+
+// Replies with an error if there is none.
+Partition* partition_named(ByteView argument, const PartitionMap& all, ReplyWriter& reply) {
+  const auto number = parse_number<std::uint32_t>(argument);
+  const auto found = number ? all.find(PartitionId(*number)) : all.end();
+  if (found == all.end()) {
+    reply.error({ErrorCode::kGeneric, "no such ordered partition; KV.STATUS lists them"});
+    return nullptr;
+  }
+  return found->second.get();
+}
+
+void repair_command(std::span<const ByteView> args, const PartitionMap& all, ReplyWriter& reply) {
+  const bool keep = same_word(args[1], "KEEP");
+  if (!keep && !same_word(args[1], "DISCARD")) {
+    return reply.error({ErrorCode::kSyntax, {}});
+  }
+  if (auto* const partition = partition_named(args[2], all, reply)) {
+    auto& integrity = partition->integrity();
+    const auto done = keep ? integrity.keep_this_replica() : integrity.discard_copy();
+    done ? reply.status("OK") : reply.error(done.error());
+  }
+}
+
+void corrupt_command(std::span<const ByteView> args, const PartitionMap& all, ReplyWriter& reply) {
+  const bool silently = args.size() == 5 && same_word(args[4], "SILENT");
+  if (args.size() != 4 && !silently) {
+    return reply.error({ErrorCode::kSyntax, {}});
+  }
+  if (auto* const partition = partition_named(args[2], all, reply)) {
+    partition->corrupt(args[3], silently)
+        ? reply.status("OK")
+        : reply.error({ErrorCode::kGeneric, "the key must hold a non-empty string in memory"});
+  }
+}
+
+}  // namespace
+
+void integrity_command(std::span<const ByteView> args, const PartitionMap& all,
+                       ReplyWriter& reply) {
+  same_word(args[0], "KV.FAULT") ? corrupt_command(args, all, reply)
+                                 : repair_command(args, all, reply);
+}
+
+}  // namespace kvorum::node

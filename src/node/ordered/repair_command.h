@@ -1,0 +1,19 @@
+// KV.REPAIR and KV.FAULT CORRUPT. Both act on the replica of the node that receives them.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <span>
+
+#include "base/ids.h"
+#include "model/reply.h"
+
+namespace kvorum::node {
+
+class Partition;
+using PartitionMap = std::map<PartitionId, std::unique_ptr<Partition>>;
+
+// KV.REPAIR KEEP partition, KV.REPAIR DISCARD partition, or KV.FAULT CORRUPT partition key [SILENT]
+void integrity_command(std::span<const ByteView> args, const PartitionMap& all, ReplyWriter& reply);
+
+}  // namespace kvorum::node

@@ -1,0 +1,46 @@
+// The sending side of a repair. The replica takes a checkpoint exactly at a check entry, opens a
+// cursor on it, and sends its chunks once that check has passed.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "node/disk.h"
+#include "node/ordered/digest_tally.h"
+#include "node/ordered/integrity_message.h"
+
+namespace kvorum::node {
+
+class RepairSource {
+ public:
+  static constexpr Duration kIdleTimeout = 15s;  // then a transfer's cursor is closed
+
+  explicit RepairSource(PartitionId partition) : partition_(partition) {}
+
+  void on_request(const IntegrityMessage& request, Instant now);
+  bool needs_checkpoint() const;
+  // The checkpoint at this check entry is the latest one on disk.
+  void on_checkpoint(Index index);
+  void on_read(raft::SnapshotChunk chunk);
+  void cancel_all();
+  void drain(const DigestTally& tally, std::vector<DiskJob>& disk,
+             std::vector<IntegrityMessage>& messages, Instant now);
+
+ private:
+  struct Transfer {
+    std::uint64_t id = 0;
+    Instant expires;
+    Index index;                          // of the checkpoint; 0: none yet
+    std::optional<std::uint64_t> digest;  // once verified
+    std::uint64_t wanted = 0;             // chunk number
+    bool must_read = false;
+    bool must_send = false;
+    std::optional<raft::SnapshotChunk> chunk;  // kept in case it is lost on the way
+  };
+
+  PartitionId partition_;
+  std::map<NodeId, Transfer> transfers_;  // at most one per peer
+};
+
+}  // namespace kvorum::node
