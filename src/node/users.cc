@@ -203,7 +203,7 @@ Result<void> Replica::allow(Session& session, const Parsed& parsed,
                       "loopback address alone");
   }
   if (!directory_.is_known() && !is_node_local(parsed.verb)) {
-    return metadata_.is_formed()
+    return metadata_.is_formed() && standstill().empty()
                ? fail(ErrorCode::kLoading, "this node has not received the cluster's users yet")
                : tl::unexpected(not_formed());
   }
