@@ -144,9 +144,17 @@ Workload::Request Workload::transaction(const kv::Machine& machine, bool logged)
 Workload::Request Workload::once(const kv::Machine& machine) {
   Command wrapper;
   wrapper.number = static_cast<std::int64_t>(1 + random_.below(2));
+  // Client 1 uses the opcodes from before cluster version 6, which name no user.
+  const ByteView user = wrapper.number == 1 ? "" : random_.one_in(8) ? "bob" : "sue";
+  description_ += user.empty() ? "" : fmt::format("as {}: ", user);
   if (random_.one_in(4)) {
     const bool closes = random_.one_in(8);
     wrapper.op = closes ? Op::kCloseClient : Op::kOpenClient;
+    if (!user.empty()) {
+      wrapper.op = Op::kUserClient;
+      wrapper.number2 = closes ? 1 : 0;
+      wrapper.args = {user};
+    }
     description_ += fmt::format("kv.once {} {}\n", closes ? "close" : "open", wrapper.number);
     return Request(wrapper);
   }
@@ -157,6 +165,10 @@ Workload::Request Workload::once(const kv::Machine& machine) {
   description_ += fmt::format("kv.once {} {}:{} ", wrapper.number, wrapper.number2, answered);
   const auto inner = random_.one_in(3) ? transaction(machine, true) : command(machine, is_write);
   wrapper.args = {inner.encoded, answered};
+  if (!user.empty()) {
+    wrapper.op = Op::kUserOnce;
+    wrapper.args.push_back(user);
+  }
   return Request(wrapper);
 }
 
