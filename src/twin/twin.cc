@@ -194,6 +194,9 @@ void Twin::fetch(const std::function<void(std::vector<kv::ColdRow>&)>& find_miss
 
 void Twin::age(const Twin& donor) {
   machine_.free_some();
+  if (prng_.chance(1, 8)) {
+    scrub();
+  }
   const bool cold = history_ == History::kCold;
   if (prng_.chance(1, cold ? 3 : 16)) {
     checkpoint();
@@ -212,6 +215,16 @@ void Twin::age(const Twin& donor) {
     ++events_.restarts;
   }
   restart();
+}
+
+// The background check of data against digests must raise no false alarm.
+void Twin::scrub() {
+  const auto step = machine_.scrub(1 + prng_.below(8192));
+  CHECK(!step.damaged, "the data of twin '{}' does not match its digest", to_string(history_));
+  for (const auto& row : step.cold) {
+    const auto stored = store_->find_rows(kPartition, machine_.generation(), {row.key});
+    CHECK(machine_.matches(row, stored.value().front()), "cold data does not match its digest");
+  }
 }
 
 void Twin::checkpoint() {

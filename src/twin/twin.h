@@ -54,6 +54,7 @@ class Twin {
  private:
   std::vector<Bytes> apply(const Entry& entry, const std::vector<PipelinedRead>& reads);
   void read(const Command& command, ReplyWriter& reply);
+  void scrub();
   Bytes read_keyspace(Command command);
   void fetch(const std::function<void(std::vector<kv::ColdRow>&)>& find_missing);
 

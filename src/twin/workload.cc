@@ -142,11 +142,11 @@ Workload::Request Workload::transaction(const kv::Machine& machine, bool logged)
 }
 
 Workload::Request Workload::once(const kv::Machine& machine) {
+  // No user: the opcodes from before cluster version 6.
+  const auto user = random_.pick({"ann", "ann", "ann", "ann", "bob", ""});
+  description_ += fmt::format("as '{}': ", user);
   Command wrapper;
   wrapper.number = static_cast<std::int64_t>(1 + random_.below(2));
-  // Client 1 uses the opcodes from before cluster version 6, which name no user.
-  const ByteView user = wrapper.number == 1 ? "" : random_.one_in(8) ? "bob" : "sue";
-  description_ += user.empty() ? "" : fmt::format("as {}: ", user);
   if (random_.one_in(4)) {
     const bool closes = random_.one_in(8);
     wrapper.op = closes ? Op::kCloseClient : Op::kOpenClient;
@@ -158,7 +158,7 @@ Workload::Request Workload::once(const kv::Machine& machine) {
     description_ += fmt::format("kv.once {} {}\n", closes ? "close" : "open", wrapper.number);
     return Request(wrapper);
   }
-  wrapper.op = Op::kOnce;
+  wrapper.op = user.empty() ? Op::kOnce : Op::kUserOnce;
   wrapper.number2 =
       random_.one_in(4) ? once_seq_ - static_cast<std::int64_t>(random_.below(4)) : ++once_seq_;
   const auto answered = std::to_string(random_.one_in(3) ? wrapper.number2 - 2 : 0);
@@ -166,7 +166,6 @@ Workload::Request Workload::once(const kv::Machine& machine) {
   const auto inner = random_.one_in(3) ? transaction(machine, true) : command(machine, is_write);
   wrapper.args = {inner.encoded, answered};
   if (!user.empty()) {
-    wrapper.op = Op::kUserOnce;
     wrapper.args.push_back(user);
   }
   return Request(wrapper);
