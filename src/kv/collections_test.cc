@@ -157,8 +157,8 @@ TEST_F(Collections, ColdOnesComeBackBeforeTheyAreNeeded) {
 }
 
 TEST_F(Collections, BytesFromElsewhereAreNoCommands) {
-  EXPECT_THAT(log_.run({Op::kCall, {"h"}, 0, 1}), StartsWith("-ERR malformed"));    // HSET h
-  EXPECT_THAT(log_.run({Op::kCall, {"h"}, 0, 255}), StartsWith("-ERR malformed"));  // no such one
+  EXPECT_THAT(log_.run({Op::kCall, {"h"}, 0, 1}), StartsWith("-ERR malformed"));   // HSET h
+  EXPECT_THAT(log_.run({Op::kAsk, {"h"}, 0, 255}), StartsWith("-ERR malformed"));  // no such one
   EXPECT_THAT(log_.run({Op::kAsk, {"s", "a"}, 0, 32}), StartsWith("-ERR malformed"));  // SADD
 }
 
