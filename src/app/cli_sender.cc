@@ -7,8 +7,8 @@
 
 #include "app/cli_words.h"
 #include "base/ascii.h"
-#include "node/command_table.h"
-#include "node/transaction.h"
+#include "node/commands/command_table.h"
+#include "node/session/transaction.h"
 #include "wire/resp.h"
 
 namespace kvorum::app {

@@ -7,7 +7,7 @@
 #include "app/shell_words.h"
 #include "base/ascii.h"
 #include "base/shown_text.h"
-#include "node/command_table.h"
+#include "node/commands/command_table.h"
 
 namespace kvorum::app {
 namespace {

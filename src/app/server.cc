@@ -28,8 +28,8 @@
 #include "app/verbs.h"
 #include "app/version.h"
 #include "net/loop.h"
+#include "node/cluster/identity.h"
 #include "node/disk.h"
-#include "node/identity.h"
 #include "node/node.h"
 #include "store/store.h"
 

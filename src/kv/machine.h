@@ -2,9 +2,9 @@
 // Deterministic: the same entries give the same rows, replies and digest on every node.
 // Single-threaded, no clock.
 //
-// Log time. Every entry carries a stamp (node/log_clock.h). A row whose deadline <= the stamp of
-// the last applied entry is gone, for reads and writes alike. Relative deadlines become absolute
-// here: stamp + ttl.
+// Log time. Every entry carries a stamp (node/cluster/log_clock.h). A row whose deadline <= the
+// stamp of the last applied entry is gone, for reads and writes alike. Relative deadlines become
+// absolute here: stamp + ttl.
 #pragma once
 
 #include <cstddef>

@@ -16,7 +16,7 @@ enum class EntryType : std::uint8_t {
   kEmpty = 0,     // a new leader's first entry, or one that only moves log time on
   kCommands = 1,  // payload: runs of commands (model/command.h)
   kConfig = 2,    // payload: raft::encode(Config)
-  kRows = 3,      // of a leaderless partition's log, on disk alone: node/journal.h
+  kRows = 3,      // of a leaderless partition's log, on disk alone: node/leaderless/journal.h
 };
 
 // One turn's batch of a partition. `payload` is encoded once, where the commands came in; log,

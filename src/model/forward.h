@@ -28,7 +28,7 @@ struct PeerHello {
   Incarnation replica;                // as which its leaderless half makes dots (model/dot.h)
   std::uint32_t program = 1;          // newest version of a cluster that the sender can read
   std::uint32_t version = 1;          // its cluster's, as far as it knows
-  // For forming a cluster, and telling it from others (node/forming.cc).
+  // For forming a cluster, and telling it from others (node/cluster/forming.cc).
   Formation formation;          // 0: not formed, or by a program that tells none
   bool blank = false;           // the sender holds no entry of group 0,
   Term term;                    // of which it knows this term

@@ -9,7 +9,7 @@
 
 #include "net/loop.h"
 #include "net/server.h"
-#include "node/faults.h"
+#include "node/cluster/faults.h"
 
 namespace kvorum::net {
 

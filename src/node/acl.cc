@@ -5,8 +5,8 @@
 #include "base/ascii.h"
 #include "base/parse.h"
 #include "base/shown_text.h"
+#include "node/commands/rights.h"
 #include "node/replica.h"
-#include "node/rights.h"
 
 namespace kvorum::node {
 namespace {

@@ -5,9 +5,9 @@
 
 #include "base/checksum.h"
 #include "kv/kept_reply.h"
-#include "node/gather.h"
-#include "node/leaderless_reply.h"
+#include "node/leaderless/leaderless_reply.h"
 #include "node/replica.h"
+#include "node/session/gather.h"
 
 namespace kvorum::node {
 namespace {

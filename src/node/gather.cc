@@ -1,6 +1,6 @@
 // SCAN, DBSIZE, RANDOMKEY and KV.DIGEST over every partition of a keyspace, one after another: not
 // atomic, and documented so.
-#include "node/gather.h"
+#include "node/session/gather.h"
 
 #include <string>
 #include <vector>

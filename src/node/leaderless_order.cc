@@ -2,7 +2,7 @@
 #include <boost/container/small_vector.hpp>
 
 #include "base/check.h"
-#include "node/leaderless_reply.h"
+#include "node/leaderless/leaderless_reply.h"
 #include "node/replica.h"
 
 namespace kvorum::node {

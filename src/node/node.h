@@ -24,8 +24,8 @@
 #include "model/level.h"
 #include "model/query.h"
 #include "model/reply.h"
+#include "node/cluster/faults.h"
 #include "node/disk.h"
-#include "node/faults.h"
 #include "node/options.h"
 #include "raft/raft.h"
 #include "store/store.h"
@@ -91,7 +91,7 @@ struct Output {
 
 class Node {
  public:
-  // Reads the store (identity is checked by the caller, node/identity.h) and rebuilds every
+  // Reads the store (identity is checked by the caller, node/cluster/identity.h) and rebuilds every
   // partition.
   static Result<std::unique_ptr<Node>> open(const Options& options, const store::Store& store,
                                             Connections& connections, Now now);

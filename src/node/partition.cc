@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "base/mutant.h"
 #include "model/meta.h"
-#include "node/cluster/version_gate.h"
+#include "node/cluster/version_marker.h"
 #include "node/node.h"
 
 namespace kvorum::node {

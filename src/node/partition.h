@@ -13,8 +13,8 @@
 
 #include "kv/machine.h"
 #include "model/forward.h"
+#include "node/cluster/log_clock.h"
 #include "node/disk.h"
-#include "node/log_clock.h"
 #include "node/options.h"
 #include "node/ordered/integrity.h"
 #include "node/outbox.h"

@@ -15,9 +15,9 @@
 #include "dynamo/version.h"
 #include "model/keyspace.h"
 #include "model/level.h"
-#include "node/commands.h"
-#include "node/slow_log.h"
-#include "node/walk.h"
+#include "node/commands/commands.h"
+#include "node/session/walk.h"
+#include "node/stats/slow_log.h"
 
 namespace kvorum::node {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "base/check.h"
-#include "node/rights.h"
-#include "node/script_caller.h"
+#include "node/auth/script_caller.h"
+#include "node/commands/rights.h"
 #include "store/store.h"
 
 namespace kvorum::node {

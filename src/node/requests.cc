@@ -6,7 +6,7 @@
 #include "base/mutant.h"
 #include "base/parse.h"
 #include "model/level_table.h"
-#include "node/command_table.h"
+#include "node/commands/command_table.h"
 #include "node/replica.h"
 
 namespace kvorum::node {

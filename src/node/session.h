@@ -14,7 +14,7 @@
 #include "model/level.h"
 #include "node/options.h"
 #include "node/pending.h"
-#include "node/transaction.h"
+#include "node/session/transaction.h"
 #include "node/users.h"
 
 namespace kvorum::node {

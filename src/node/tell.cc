@@ -5,8 +5,8 @@
 #include "base/parse.h"
 #include "base/shown_text.h"
 #include "kv/kept_reply.h"
-#include "node/gather.h"
 #include "node/replica.h"
+#include "node/session/gather.h"
 
 namespace kvorum::node {
 namespace {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "kv/kept_reply.h"
-#include "node/leaderless_reply.h"
+#include "node/leaderless/leaderless_reply.h"
 #include "node/replica.h"
 
 namespace kvorum::node {

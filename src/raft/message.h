@@ -76,7 +76,7 @@ struct Message {
                           // kSnapshot and reply: the leader's number for this stream of chunks;
                           // votes asked for: the disk whose vote the candidate counts. 0: see Trust
   Incarnation disk;       // votes asked for: the candidate's own, if its configuration names it
-  // Of the sender, for node/log_clock.h: nothing here looks at them. 0: unknown.
+  // Of the sender, for node/cluster/log_clock.h: nothing here looks at them. 0: unknown.
   WallMs wall;
   WallMs log_time;
   std::vector<Entry> entries;  // kAppend

@@ -9,7 +9,7 @@
 #include <variant>
 #include <vector>
 
-#include "node/identity.h"
+#include "node/cluster/identity.h"
 #include "node/node.h"
 #include "sim/clock.h"
 #include "sim/disk.h"

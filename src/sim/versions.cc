@@ -8,7 +8,7 @@
 #include "base/checksum.h"
 #include "model/meta.h"
 #include "model/partitions.h"
-#include "node/journal.h"
+#include "node/leaderless/journal.h"
 
 namespace kvorum::sim {
 namespace {

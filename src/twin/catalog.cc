@@ -1,8 +1,8 @@
 #include "twin/catalog.h"
 
 #include "model/keys.h"
-#include "node/command_table.h"
-#include "node/commands.h"
+#include "node/commands/command_table.h"
+#include "node/commands/commands.h"
 
 namespace kvorum::twin {
 

@@ -5,7 +5,7 @@
 #include "access/password.h"
 #include "kv/test_log.h"
 #include "model/meta.h"
-#include "node/rights.h"
+#include "node/commands/rights.h"
 
 namespace kvorum::node::user_directory_test {
 namespace {

@@ -1,0 +1,176 @@
+#include "node/auth/script_caller.h"
+
+#include <algorithm>
+#include <array>
+
+#include "base/codec.h"
+#include "base/shown_text.h"
+#include "node/users.h"
+
+namespace kvorum::node {
+namespace {
+
+// Those of model/calls.def have their own numbers, below this one.
+constexpr std::size_t kFirstNumber = 256;
+// The others that a script may say, from there on: append new ones, never move one.
+constexpr ByteView kNumbered[] = {"get",
+                                  "set",
+                                  "setnx",
+                                  "setex",
+                                  "psetex",
+                                  "getset",
+                                  "getdel",
+                                  "getex",
+                                  "mget",
+                                  "mset",
+                                  "msetnx",
+                                  "append",
+                                  "strlen",
+                                  "getrange",
+                                  "substr",
+                                  "setrange",
+                                  "incr",
+                                  "decr",
+                                  "incrby",
+                                  "decrby",
+                                  "incrbyfloat",
+                                  "del",
+                                  "unlink",
+                                  "exists",
+                                  "expire",
+                                  "pexpire",
+                                  "expireat",
+                                  "pexpireat",
+                                  "ttl",
+                                  "pttl",
+                                  "persist",
+                                  "expiretime",
+                                  "pexpiretime",
+                                  "touch",
+                                  "type",
+                                  "scan",
+                                  "keys",
+                                  "dbsize",
+                                  "ping",
+                                  "echo",
+                                  "time",
+                                  "kv.cas",
+                                  "kv.get",
+                                  "object|encoding",
+                                  "object|freq",
+                                  "object|idletime",
+                                  "object|refcount"};
+
+// Of each entry of the catalog; 0: no script may say it.
+std::vector<std::size_t> make_numbers() {
+  std::vector<std::size_t> numbers;
+  for (const auto& entry : catalog().entries()) {
+    const auto* const own = std::find(std::begin(kNumbered), std::end(kNumbered), entry.name);
+    const auto* const spec = find_command(entry.name);
+    const bool called = spec != nullptr && (spec->op == Op::kCall || spec->op == Op::kAsk);
+    numbers.push_back(own != std::end(kNumbered)
+                          ? kFirstNumber + static_cast<std::size_t>(own - std::begin(kNumbered))
+                      : called ? static_cast<std::size_t>(spec->preset_number)
+                               : 0);
+  }
+  return numbers;
+}
+
+const std::vector<std::size_t>& numbers() {
+  static const auto kNumbers = make_numbers();
+  return kNumbers;
+}
+
+// A bit for each number.
+Bytes command_bits(const access::Commands& commands) {
+  Bytes bits;
+  for (std::size_t place = 0; place < numbers().size(); ++place) {
+    const auto number = numbers()[place];
+    if (number != 0 && commands[place]) {
+      bits.resize(std::max(bits.size(), number / 8 + 1));
+      bits[number / 8] = static_cast<char>(bits[number / 8] | 1 << number % 8);
+    }
+  }
+  return bits;
+}
+
+access::Commands decode_commands(ByteView bits) {
+  access::Commands commands;
+  for (std::size_t place = 0; place < numbers().size(); ++place) {
+    const auto number = numbers()[place];
+    commands[place] =
+        number != 0 && number / 8 < bits.size() && (bits[number / 8] >> number % 8 & 1) != 0;
+  }
+  return commands;
+}
+
+}  // namespace
+
+Bytes encode_rights(const access::User& user) {
+  Bytes out;
+  put_varint(out, user.selectors.size());
+  for (const auto& selector : user.selectors) {
+    put_bytes(out, command_bits(selector.commands));
+    put_varint(out, selector.keys.size());
+    for (const auto& key : selector.keys) {
+      put_fixed(out, key.rights);
+      put_bytes(out, key.text);
+    }
+  }
+  return out;
+}
+
+access::User decode_rights(ByteView bytes) {
+  Reader reader(bytes);
+  access::User user;
+  user.selectors.clear();
+  for (auto selectors = reader.varint(); selectors > 0 && reader.ok(); --selectors) {
+    auto& selector = user.selectors.emplace_back();
+    selector.commands = decode_commands(reader.bytes());
+    for (auto keys = reader.varint(); keys > 0 && reader.ok(); --keys) {
+      const auto rights = reader.fixed<std::uint8_t>();
+      const auto text = reader.bytes();
+      selector.keys.push_back({Bytes(text), rights, kv::Glob(text)});
+    }
+  }
+  if (!reader.done()) {
+    user.selectors.clear();
+  }
+  return user;
+}
+
+kv::Translate script_commands(ByteView rights, std::size_t max_value_bytes,
+                              std::vector<Refused>& refused) {
+  if (rights.empty()) {
+    return [max_value_bytes](std::span<const ByteView> words) -> Result<Command> {
+      auto parsed = parse_in_script(words, max_value_bytes);
+      return parsed ? Result<Command>(std::move(parsed->command))
+                    : tl::unexpected(std::move(parsed.error()));
+    };
+  }
+  return [max_value_bytes, user = decode_rights(rights),
+          &refused](std::span<const ByteView> words) -> Result<Command> {
+    auto parsed = parse_in_script(words, max_value_bytes);
+    if (!parsed) {
+      return tl::unexpected(std::move(parsed.error()));
+    }
+    const auto denial = judge(user, *parsed, words);
+    if (denial.reason != Denial::Reason::kNone && refused.size() < kKeptRefused) {
+      refused.push_back({denial.reason, printable(denial.object.substr(0, kShownWord))});
+    }
+    switch (denial.reason) {
+      case Denial::Reason::kNone:
+        return std::move(parsed->command);
+      case Denial::Reason::kCommand:
+        return fail(ErrorCode::kNoPerm,
+                    "The user executing the script can't run this command or subcommand");
+      case Denial::Reason::kKey:
+        return fail(ErrorCode::kNoPerm,
+                    "The user executing the script can't access at least one of the keys mentioned "
+                    "in the command arguments");
+    }
+    return fail(ErrorCode::kNoPerm);
+  };
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,92 @@
+#include "node/cluster/log_clock.h"
+
+#include <algorithm>
+#include <boost/container/small_vector.hpp>
+
+#include "base/mutant.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr int kSteerPart = 20;  // of the time that passes: 5 %
+
+// Clocks beyond what a Duration holds, which no working one is, count as at its end.
+Duration since_epoch(WallMs time) {
+  constexpr std::int64_t kMost = Duration::max() / 1ms / 2;
+  return std::clamp<std::int64_t>(time.value(), 0, kMost) * Duration(1ms);
+}
+
+}  // namespace
+
+void WallClocks::note(NodeId node, WallMs wall, Instant now) {
+  ahead_[node] = since_epoch(wall) - now.time_since_epoch();
+}
+
+std::optional<WallMs> WallClocks::of_most(const std::vector<NodeId>& nodes, Instant now) const {
+  boost::container::small_vector<Duration, 8> known;
+  for (const auto node : nodes) {
+    if (const auto found = ahead_.find(node); found != ahead_.end()) {
+      known.push_back(found->second);
+    }
+  }
+  const auto majority = nodes.size() / 2 + 1;
+  if (known.size() < majority) {
+    return std::nullopt;
+  }
+  const auto last = known.begin() + static_cast<std::ptrdiff_t>(majority - 1);
+  std::nth_element(known.begin(), last, known.end(), std::greater<>());
+  return WallMs((now.time_since_epoch() + *last) / 1ms);
+}
+
+LogClock::LogClock(WallMs last, Instant now) : at_(now), time_(since_epoch(last)) {}
+
+WallMs LogClock::at(Instant now) const {
+  const auto passed = std::max(now - at_, Duration());
+  return WallMs((time_ + passed - std::clamp(ahead_, -passed / part_, passed / part_)) / 1ms);
+}
+
+void LogClock::move_to(Instant now) {
+  const auto passed = std::max(now - at_, Duration());
+  const auto back = std::clamp(ahead_, -passed / part_, passed / part_);
+  at_ += passed;
+  time_ += passed - back;
+  ahead_ -= back;
+}
+
+void LogClock::reach(WallMs stamp, Instant now) {
+  if (stamp > at(now)) {
+    move_to(now);
+    time_ = since_epoch(stamp);
+    ahead_ = {};
+  }
+}
+
+void LogClock::follow(WallMs reading, Instant now) {
+  move_to(now);
+  const auto theirs = since_epoch(reading);
+  if (!runs_ || theirs > time_) {
+    time_ = theirs;
+  }
+  ahead_ = time_ - theirs;
+  part_ = 1;
+  runs_ = true;
+}
+
+void LogClock::jump(std::optional<WallMs> wall, Instant now) {
+  if (!runs_ && wall) {
+    reach(*wall, now);
+    jumped_ = true;
+  }
+}
+
+void LogClock::steer(std::optional<WallMs> wall, Instant now) {
+  move_to(now);
+  ahead_ = wall ? time_ - since_epoch(*wall) : Duration();
+  part_ = kSteerPart;
+  runs_ = true;
+  if (KVORUM_MUTANT(kSteerAtOnce) && wall) {
+    time_ = std::max(time_, since_epoch(*wall));
+  }
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,117 @@
+#include "node/cluster/log_clock.h"
+
+#include <gmock/gmock.h>
+
+namespace kvorum::node {
+namespace {
+
+constexpr WallMs kThen{1'700'000'000'000};
+
+Instant after(Duration duration) { return Instant(5s) + duration; }
+
+TEST(WallClocks, AMajorityDecides) {
+  WallClocks clocks;
+  const std::vector<NodeId> nodes = {NodeId(1), NodeId(2), NodeId(3)};
+  clocks.note(NodeId(1), kThen + 600'000, after(0s));
+  EXPECT_EQ(clocks.of_most(nodes, after(0s)), std::nullopt);
+  clocks.note(NodeId(2), kThen, after(0s));
+  EXPECT_EQ(clocks.of_most(nodes, after(0s)), kThen) << "of two, what both have reached";
+  clocks.note(NodeId(3), kThen + 3, after(0s));
+  EXPECT_EQ(clocks.of_most(nodes, after(7s)), kThen + 7'003);
+  clocks.note(NodeId(1), kThen + -600'000, after(7s));
+  EXPECT_EQ(clocks.of_most(nodes, after(7s)), kThen + 7'000);
+}
+
+TEST(WallClocks, OfFourTheLowerMiddleOne) {
+  WallClocks clocks;
+  std::vector<NodeId> nodes;
+  for (std::uint32_t id = 1; id <= 4; ++id) {
+    nodes.emplace_back(id);
+    clocks.note(NodeId(id), kThen + id, after(0s));
+  }
+  EXPECT_EQ(clocks.of_most(nodes, after(0s)), kThen + 2);
+}
+
+TEST(WallClocks, ASenselessClockIsNoTrap) {
+  WallClocks clocks;
+  clocks.note(NodeId(1), WallMs(INT64_MAX), after(0s));
+  EXPECT_GT(*clocks.of_most({NodeId(1)}, after(0s)), kThen);
+  clocks.note(NodeId(1), WallMs(INT64_MIN), after(0s));
+  EXPECT_EQ(clocks.of_most({NodeId(1)}, after(0s)), WallMs(0));
+}
+
+TEST(LogClock, RunsOnFromTheLastStampWhateverWallClocksDo) {
+  LogClock clock(kThen, after(0s));
+  clock.steer(kThen, after(0s));
+  clock.steer(kThen + 3'600'000, after(1s));
+  EXPECT_EQ(clock.at(after(11s)), kThen + 11'500) << "5 % faster";
+  clock.steer(kThen + -3'600'000, after(11s));
+  EXPECT_EQ(clock.at(after(21s)), kThen + 21'000) << "5 % slower";
+  clock.steer(std::nullopt, after(21s));
+  EXPECT_EQ(clock.at(after(31s)), kThen + 31'000);
+}
+
+TEST(LogClock, SteeringEndsWhereItIsRight) {
+  LogClock clock(kThen, after(0s));
+  clock.steer(kThen, after(0s));
+  clock.steer(kThen + 100, after(0s));
+  EXPECT_EQ(clock.at(after(1s)), kThen + 1'050);
+  EXPECT_EQ(clock.at(after(2s)), kThen + 2'100);
+  EXPECT_EQ(clock.at(after(9s)), kThen + 9'100);
+}
+
+TEST(LogClock, JumpsForwardOnlyBeforeItRuns) {
+  LogClock clock(kThen, after(0s));
+  clock.jump(std::nullopt, after(0s));
+  EXPECT_EQ(clock.at(after(1s)), kThen + 1'000) << "not without a majority";
+  clock.jump(kThen + -5'000, after(1s));
+  EXPECT_EQ(clock.at(after(1s)), kThen + 1'000);
+  clock.jump(kThen + 50'000, after(1s));
+  EXPECT_EQ(clock.at(after(1s)), kThen + 50'000);
+  EXPECT_FALSE(clock.runs());
+  clock.steer(kThen + 50'000, after(1s));
+  EXPECT_TRUE(clock.runs());
+  clock.jump(kThen + 90'000, after(1s));
+  EXPECT_EQ(clock.at(after(1s)), kThen + 50'000);
+}
+
+TEST(LogClock, TracksItsLeaderAndNeverGoesBack) {
+  LogClock clock(kThen, after(0s));
+  clock.jump(kThen + 600'000, after(0s));
+  clock.follow(kThen + 10'000, after(1s));
+  EXPECT_EQ(clock.at(after(1s)), kThen + 10'000) << "what was only guessed goes";
+  clock.follow(kThen + 12'005, after(3s));
+  EXPECT_EQ(clock.at(after(3s)), kThen + 12'005);
+  // A heartbeat that took 200 ms.
+  clock.follow(kThen + 12'805, after(4s));
+  EXPECT_EQ(clock.at(after(4s)), kThen + 13'005);
+  EXPECT_EQ(clock.at(after(4100ms)), kThen + 13'005);
+  EXPECT_EQ(clock.at(after(5s)), kThen + 13'805);
+}
+
+TEST(LogClock, IsNeverBelowAStamp) {
+  LogClock clock(kThen, after(0s));
+  clock.reach(kThen + -1, after(0s));
+  EXPECT_EQ(clock.at(after(0s)), kThen);
+  clock.reach(kThen + 20'000, after(1s));
+  EXPECT_EQ(clock.at(after(2s)), kThen + 21'000) << "and runs on from there";
+}
+
+// Clocks that run 1 % fast or slow, a leader that changes, and heartbeats that take their time.
+TEST(LogClock, ATrackedClockStaysWithItsLeader) {
+  LogClock leader(kThen, after(0s));
+  LogClock follower(kThen, after(0s));
+  auto last = kThen;
+  for (int i = 1; i <= 20'000; ++i) {
+    const auto now = i * Duration(50ms);
+    const auto fast = after(now + now / 100);
+    leader.steer(kThen + now / 1ms, fast);
+    follower.follow(leader.at(fast), after(now - now / 100));
+    ASSERT_GE(follower.at(after(now - now / 100)), last);
+    last = follower.at(after(now - now / 100));
+    ASSERT_NEAR(static_cast<double>(last - kThen), static_cast<double>(now / 1ms), 5) << i;
+  }
+}
+
+}  // namespace
+}  // namespace kvorum::node

@@ -1,0 +1,511 @@
+#include "node/commands/commands.h"
+
+#include <cmath>
+#include <limits>
+#include <optional>
+#include <string>
+
+#include "base/ascii.h"
+#include "base/parse.h"
+#include "base/shown_text.h"
+#include "kv/number.h"
+#include "kv/packed.h"
+#include "node/commands/command_table.h"
+#include "node/commands/instead.h"
+
+namespace kvorum::node {
+namespace {
+
+using Args = std::span<const ByteView>;
+
+constexpr std::int64_t kMaxInt = std::numeric_limits<std::int64_t>::max();
+constexpr std::int64_t kMinInt = std::numeric_limits<std::int64_t>::min();
+// No stamp of an entry reaches this (the year 287,396), so stamp + a relative time below can't
+// overflow.
+constexpr std::int64_t kLatestStampMs = std::int64_t{1} << 53;
+constexpr std::size_t kQuotedBytes =
+    128;  // of an unknown command that its error repeats, as in Redis
+// A glob that no key matches: an empty set of characters.
+constexpr ByteView kMatchesNothing = "[]";
+
+tl::unexpected<Error> unknown_command(Args args) {
+  const auto name = args.empty() ? std::string() : printable(args[0].substr(0, kQuotedBytes));
+  if (const auto instead = instead_of(name); !instead.empty()) {
+    return fail(ErrorCode::kGeneric, "unknown command '{}': {}", name, instead);
+  }
+  std::string quoted;
+  for (std::size_t i = 1; i < args.size() && quoted.size() < kQuotedBytes; ++i) {
+    quoted += fmt::format("'{}' ", printable(args[i].substr(0, kQuotedBytes - quoted.size())));
+  }
+  return fail(ErrorCode::kGeneric, "unknown command '{}', with args beginning with: {}", name,
+              quoted);
+}
+
+tl::unexpected<Error> wrong_arity(const CommandSpec& spec) {
+  return fail(ErrorCode::kGeneric, "wrong number of arguments for '{}' command", spec.name);
+}
+
+tl::unexpected<Error> bad_expire_time(const CommandSpec& spec) {
+  return fail(ErrorCode::kGeneric, "invalid expire time in '{}' command", spec.name);
+}
+
+// A time to live or a deadline, into command.number in milliseconds. `unit` is ms per unit; flags
+// say relative or absolute.
+Result<void> set_deadline(const CommandSpec& spec, ByteView text, std::int64_t unit,
+                          bool positive_only, Command& command) {
+  const auto value = kv::parse_integer(text);
+  if (!value) {
+    return fail(ErrorCode::kNotInteger);
+  }
+  const auto limit = command.has(kRelativeTtl) ? kMaxInt - kLatestStampMs : kMaxInt;
+  if ((positive_only && *value <= 0) || *value > limit / unit || *value < kMinInt / unit) {
+    return bad_expire_time(spec);
+  }
+  command.number = *value * unit;
+  return {};
+}
+
+struct TtlOption {
+  ByteView word;
+  std::int64_t unit;
+  CommandFlag flag;
+};
+constexpr TtlOption kTtlOptions[] = {{"EX", 1000, kRelativeTtl},
+                                     {"PX", 1, kRelativeTtl},
+                                     {"EXAT", 1000, kAbsoluteTtl},
+                                     {"PXAT", 1, kAbsoluteTtl}};
+constexpr std::uint16_t kAnyTtl = kRelativeTtl | kAbsoluteTtl | kKeepTtl | kPersistTtl;
+
+const TtlOption* find_ttl_option(ByteView word) {
+  for (const auto& option : kTtlOptions) {
+    if (same_word(word, option.word)) {
+      return &option;
+    }
+  }
+  return nullptr;
+}
+
+struct WordOption {
+  ByteView word;
+  CommandFlag flag;
+  std::uint16_t excludes;
+};
+constexpr WordOption kSetWords[] = {{"NX", kIfAbsent, kIfPresent},
+                                    {"XX", kIfPresent, kIfAbsent},
+                                    {"GET", kReturnOld, 0},
+                                    {"KEEPTTL", kKeepTtl, kAnyTtl & ~kKeepTtl}};
+constexpr WordOption kGetExWords[] = {{"PERSIST", kPersistTtl, kAnyTtl & ~kPersistTtl}};
+
+// Options of SET and GETEX. A conflict is a syntax error; only then are times looked at, as in
+// Redis.
+Result<void> read_options(const CommandSpec& spec, Args options, std::span<const WordOption> words,
+                          Command& command) {
+  ByteView time;
+  std::int64_t unit = 1;
+  for (std::size_t i = 0; i < options.size(); ++i) {
+    if (const auto* ttl = find_ttl_option(options[i])) {
+      if ((command.flags & kAnyTtl) != 0 || i + 1 == options.size()) {
+        return fail(ErrorCode::kSyntax);
+      }
+      command.flags |= ttl->flag;
+      unit = ttl->unit;
+      time = options[++i];
+      continue;
+    }
+    const WordOption* found = nullptr;
+    for (const auto& word : words) {
+      found = same_word(options[i], word.word) ? &word : found;
+    }
+    if (found == nullptr || (command.flags & found->excludes) != 0) {
+      return fail(ErrorCode::kSyntax);
+    }
+    command.flags |= found->flag;
+  }
+  if ((command.flags & (kRelativeTtl | kAbsoluteTtl)) != 0) {
+    return set_deadline(spec, time, unit, true, command);
+  }
+  return {};
+}
+
+Result<void> decode_set(const CommandSpec& spec, Args args, Command& command) {
+  command.args = {args[1], args[2]};
+  auto options = args.subspan(3);
+  if (options.size() > 1 && same_word(options[0], "TAG")) {
+    if (!parse_number<std::uint32_t>(options[1])) {
+      return fail(ErrorCode::kNotInteger);
+    }
+    command.args.push_back(options[1]);
+    options = options.subspan(2);
+  }
+  return options.empty() ? Result<void>() : read_options(spec, options, kSetWords, command);
+}
+
+Result<void> decode_get_ex(const CommandSpec& spec, Args args, Command& command) {
+  command.args = {args[1]};
+  if (args.size() == 2) {
+    command.op = Op::kGet;  // nothing to change: a plain read, without the log
+    return {};
+  }
+  return read_options(spec, args.subspan(2), kGetExWords, command);
+}
+
+Result<void> decode_expire(const CommandSpec& spec, Args args, Command& command) {
+  command.args = {args[1]};
+  for (const auto option : args.subspan(3)) {
+    if (same_word(option, "NX")) {
+      command.flags |= kIfAbsent;
+    } else if (same_word(option, "XX")) {
+      command.flags |= kIfPresent;
+    } else if (same_word(option, "GT")) {
+      command.flags |= kIfGreater;
+    } else if (same_word(option, "LT")) {
+      command.flags |= kIfLess;
+    } else {
+      return fail(ErrorCode::kGeneric, "Unsupported option {}",
+                  printable(option.substr(0, kQuotedBytes)));
+    }
+  }
+  if (command.has(kIfAbsent) && (command.flags & (kIfPresent | kIfGreater | kIfLess)) != 0) {
+    return fail(ErrorCode::kGeneric,
+                "NX and XX, GT or LT options at the same time are not compatible");
+  }
+  if (command.has(kIfGreater) && command.has(kIfLess)) {
+    return fail(ErrorCode::kGeneric, "GT and LT options at the same time are not compatible");
+  }
+  return set_deadline(spec, args[2], spec.preset_number, false, command);
+}
+
+Result<void> decode_set_range(Args args, const Limits& limits, Command& command) {
+  const auto offset = kv::parse_integer(args[2]);
+  if (!offset) {
+    return fail(ErrorCode::kNotInteger);
+  }
+  if (*offset < 0) {
+    return fail(ErrorCode::kOffset);
+  }
+  const auto end = static_cast<std::uint64_t>(*offset) + args[3].size();
+  if (!args[3].empty() && end > limits.value_bytes) {
+    return fail(ErrorCode::kTooLong);
+  }
+  command.args = {args[1], args[3]};
+  command.number = *offset;
+  return {};
+}
+
+Result<void> decode_get_range(Args args, Command& command) {
+  const auto start = kv::parse_integer(args[2]);
+  const auto end = kv::parse_integer(args[3]);
+  if (!start || !end) {
+    return fail(ErrorCode::kNotInteger);
+  }
+  command.args = {args[1]};
+  command.number = *start;
+  command.number2 = *end;
+  return {};
+}
+
+Result<void> decode_delta(const CommandSpec& spec, Args args, Command& command) {
+  const auto delta = kv::parse_integer(args[2]);
+  if (!delta) {
+    return fail(ErrorCode::kNotInteger);
+  }
+  if (spec.preset_number < 0 && *delta == kMinInt) {
+    return fail(ErrorCode::kGeneric, "decrement would overflow");
+  }
+  command.args = {args[1]};
+  command.number = spec.preset_number < 0 ? -*delta : *delta;
+  return {};
+}
+
+// Refused here, before the log, is what the machine would refuse too; the text itself goes on.
+Result<void> decode_float_delta(Args args, Command& command) {
+  const auto value = kv::parse_float(args[2]);
+  if (!value) {
+    return fail(ErrorCode::kNotFloat);
+  }
+  if (std::isinf(*value)) {
+    return fail(ErrorCode::kNanOrInfinity);
+  }
+  command.args = {args[1], args[2]};
+  return {};
+}
+
+Result<void> decode_scan(Args args, Command& command) {
+  const auto cursor = parse_number<std::uint64_t>(args[1]);
+  if (!cursor || *cursor > static_cast<std::uint64_t>(kMaxInt)) {
+    return fail(ErrorCode::kInvalidCursor);
+  }
+  command.number = static_cast<std::int64_t>(*cursor);
+  command.number2 = 10;
+  std::optional<ByteView> pattern;
+  std::optional<ByteView> type;
+  for (std::size_t i = 2; i < args.size(); i += 2) {
+    if (i + 1 == args.size()) {
+      return fail(ErrorCode::kSyntax);
+    }
+    if (same_word(args[i], "COUNT")) {
+      const auto count = kv::parse_integer(args[i + 1]);
+      if (!count) {
+        return fail(ErrorCode::kNotInteger);
+      }
+      if (*count < 1) {
+        return fail(ErrorCode::kSyntax);
+      }
+      command.number2 = *count;
+    } else if (same_word(args[i], "MATCH")) {
+      pattern = args[i + 1];
+    } else if (same_word(args[i], "TYPE")) {
+      type = args[i + 1];
+    } else {
+      return fail(ErrorCode::kSyntax);
+    }
+  }
+  for (unsigned i = 0; type && i < kv::kTypes; ++i) {
+    if (same_word(*type, kv::words_of(static_cast<kv::Type>(i)).word)) {
+      command.flags = static_cast<std::uint16_t>(i + 1);
+    }
+  }
+  if (type && command.flags == 0) {
+    pattern = kMatchesNothing;
+  }
+  if (pattern) {
+    command.args = {*pattern};
+  }
+  return {};
+}
+
+Result<void> decode_cas(const CommandSpec& spec, Args args, Command& command) {
+  command.args = {args[1], args[2], args[3]};
+  if (args.size() > 5) {
+    return wrong_arity(spec);
+  }
+  if (args.size() == 4) {
+    return {};
+  }
+  if (same_word(args[4], "IFABSENT")) {
+    command.flags |= kExpectAbsent;
+  } else if (same_word(args[4], "KEEPTTL")) {
+    command.flags |= kKeepTtl;
+  } else {
+    return fail(ErrorCode::kSyntax);
+  }
+  return {};
+}
+
+// FUNCTION LOAD [REPLACE] text | LIST [LIBRARYNAME pattern] [WITHCODE] | DELETE name |
+// FLUSH [ASYNC|SYNC] | KILL
+Result<void> decode_function(Args args, Command& command) {
+  const auto word = upper(args[1]);
+  const auto options = args.subspan(2);
+  const bool one = options.size() == 1;
+  bool fits = true;
+  if (word == "LOAD") {
+    command.op = Op::kLoadLibrary;
+    command.flags = options.size() == 2 && same_word(options[0], "REPLACE") ? kIfPresent : 0;
+    fits = one || command.flags != 0;
+    command.args.assign(options.end() - (fits ? 1 : 0), options.end());
+  } else if (word == "DELETE" || word == "FLUSH") {
+    command.op = Op::kDropLibraries;
+    fits = word == "DELETE"
+               ? one
+               : options.empty() ||
+                     (one && (same_word(options[0], "ASYNC") || same_word(options[0], "SYNC")));
+    command.args.assign(options.begin(), word == "DELETE" ? options.end() : options.begin());
+  } else if (word == "LIST") {
+    command.op = Op::kLibraries;
+    for (std::size_t i = 0; i < options.size(); ++i) {
+      if (same_word(options[i], "WITHCODE")) {
+        command.flags = kIfPresent;
+      } else if (same_word(options[i], "LIBRARYNAME") && i + 1 < options.size()) {
+        command.args = {options[++i]};
+      } else {
+        return fail(ErrorCode::kGeneric, "Unknown argument {}",
+                    printable(options[i].substr(0, kQuotedBytes)));
+      }
+    }
+  } else if (word == "KILL" && options.empty()) {
+    return fail(ErrorCode::kNotBusy);
+  } else {
+    return fail(ErrorCode::kGeneric,
+                "unknown subcommand '{}'. Try LOAD, LIST, DELETE, FLUSH or KILL.",
+                printable(args[1].substr(0, kQuotedBytes)));
+  }
+  return fits ? Result<void>()
+              : fail(ErrorCode::kGeneric, "wrong number of arguments for 'function|{}' command",
+                     lower(word));
+}
+
+// SCRIPT LOAD text | EXISTS sha1 ... | FLUSH [ASYNC|SYNC] | KILL
+Result<void> decode_script(Args args, Command& command) {
+  const auto word = upper(args[1]);
+  const bool loads = word == "LOAD";
+  if (word != "EXISTS" && word != "FLUSH" && word != "KILL" && !loads) {
+    return fail(ErrorCode::kGeneric, "unknown subcommand '{}'. Try LOAD, EXISTS, FLUSH or KILL.",
+                printable(args[1].substr(0, kQuotedBytes)));
+  }
+  if ((loads && args.size() != 3) || (word == "EXISTS" && args.size() == 2) ||
+      (word == "KILL" && args.size() != 2) || (word == "FLUSH" && args.size() > 3)) {
+    return fail(ErrorCode::kGeneric, "wrong number of arguments for 'script|{}' command",
+                lower(word));
+  }
+  if (word == "KILL") {  // scripts run on every node, so their bounds alone end them
+    return fail(ErrorCode::kNotBusy);
+  }
+  if (word == "FLUSH") {
+    command.op = Op::kForgetScripts;
+    return args.size() == 2 || same_word(args[2], "ASYNC") || same_word(args[2], "SYNC")
+               ? Result<void>()
+               : fail(ErrorCode::kGeneric, "SCRIPT FLUSH only support SYNC|ASYNC option");
+  }
+  command.op = loads ? Op::kLoadScript : Op::kKnowsScripts;
+  command.args.assign(args.begin() + 2, args.end());
+  return {};
+}
+
+Result<void> decode_flush(Args args) {
+  const bool fits =
+      args.size() == 1 ||
+      (args.size() == 2 && (same_word(args[1], "ASYNC") || same_word(args[1], "SYNC")));
+  return fits ? Result<void>() : fail(ErrorCode::kSyntax);
+}
+
+Result<void> decode(const CommandSpec& spec, Args args, const Limits& limits, Command& command) {
+  switch (spec.decode) {
+    case Decode::kPairs:
+      if (args.size() % 2 == 0) {
+        return wrong_arity(spec);
+      }
+      [[fallthrough]];
+    case Decode::kPlain:
+      command.args.assign(args.begin() + 1, args.end());
+      return {};
+    case Decode::kAtMostOne:
+      return args.size() > 2 ? wrong_arity(spec) : Result<void>();
+    case Decode::kSet:
+      return decode_set(spec, args, command);
+    case Decode::kSetEx:
+      command.args = {args[1], args[3]};
+      return set_deadline(spec, args[2], spec.preset_number, true, command);
+    case Decode::kGetEx:
+      return decode_get_ex(spec, args, command);
+    case Decode::kSetRange:
+      return decode_set_range(args, limits, command);
+    case Decode::kGetRange:
+      return decode_get_range(args, command);
+    case Decode::kDelta:
+      return decode_delta(spec, args, command);
+    case Decode::kFloatDelta:
+      return decode_float_delta(args, command);
+    case Decode::kExpire:
+      return decode_expire(spec, args, command);
+    case Decode::kFlush:
+      return decode_flush(args);
+    case Decode::kScan:
+      return decode_scan(args, command);
+    case Decode::kScript:
+      return decode_script(args, command);
+    case Decode::kFunction:
+      return decode_function(args, command);
+    case Decode::kCas:
+      return decode_cas(spec, args, command);
+  }
+  return fail(ErrorCode::kSyntax);
+}
+
+Result<void> check_sizes(const Command& command, const Limits& limits) {
+  for (const auto arg : command.args) {
+    if (arg.size() > limits.value_bytes) {
+      return fail(ErrorCode::kTooLong);
+    }
+  }
+  std::size_t longest = 0;
+  each_key(command, [&](ByteView key) { longest = key.size() > longest ? key.size() : longest; });
+  if (longest > limits.key_bytes) {
+    return fail(ErrorCode::kGeneric, "key is too long: {} bytes, the limit is {}", longest,
+                limits.key_bytes);
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<const CommandSpec*> look_up(std::span<const ByteView> args) {
+  const auto* spec = args.empty() ? nullptr : find_command(args[0]);
+  if (spec == nullptr) {
+    return unknown_command(args);
+  }
+  const auto count = static_cast<std::int64_t>(args.size());
+  if (spec->arity >= 0 ? count != spec->arity : count < -spec->arity) {
+    return wrong_arity(*spec);
+  }
+  return spec;
+}
+
+Result<Parsed> parse(std::span<const ByteView> args, const Limits& limits) {
+  const auto found = look_up(args);
+  if (!found) {
+    return tl::unexpected(found.error());
+  }
+  const auto* spec = *found;
+  Result<Parsed> parsed;
+  parsed->verb = spec->verb;
+  parsed->spec = spec;
+  auto& command = parsed->command;
+  if (spec->verb == Verb::kData || spec->op != Op::kNoop || spec->decode != Decode::kPlain) {
+    command.op = spec->op;
+    command.flags = spec->preset_flags;
+    command.number = spec->preset_number;
+    if (auto done = decode(*spec, args, limits, command); !done) {
+      return tl::unexpected(std::move(done.error()));
+    }
+    if (auto fits = check_sizes(command, limits); !fits) {
+      return tl::unexpected(std::move(fits.error()));
+    }
+  }
+  return parsed;
+}
+
+Result<Parsed> parse_in_script(std::span<const ByteView> args, std::size_t max_value_bytes) {
+  const auto* spec = find_command(args[0]);
+  if (spec == nullptr) {
+    return fail(ErrorCode::kGeneric, "Unknown Redis command called from script");
+  }
+  if (!look_up(args)) {
+    return fail(ErrorCode::kGeneric, "Wrong number of args calling Redis command from script");
+  }
+  auto parsed = parse(args, {.value_bytes = max_value_bytes});
+  if (!parsed) {
+    return tl::unexpected(parsed.error());
+  }
+  auto& command = parsed->command;
+  if (spec->verb == Verb::kPing || spec->verb == Verb::kEcho || spec->verb == Verb::kTime) {
+    command = Command();
+    command.op = Op::kSay;
+    command.flags = args.size() == 1 ? kIfPresent : 0;
+    if (spec->verb != Verb::kTime) {
+      command.args = {args.size() == 1 ? ByteView("PONG") : args[1]};
+    }
+    return parsed;
+  }
+  switch (command.op) {
+    case Op::kFlush:
+    case Op::kRandomKey:
+    case Op::kDump:
+    case Op::kSearch:
+    case Op::kDigest:
+    case Op::kLoadScript:
+    case Op::kForgetScripts:
+    case Op::kKnowsScripts:
+    case Op::kLoadLibrary:
+    case Op::kDropLibraries:
+    case Op::kLibraries:
+      break;
+    default:
+      if (spec->verb == Verb::kData && !is_script(command)) {
+        return parsed;
+      }
+  }
+  return fail(ErrorCode::kGeneric, "This Redis command is not allowed from script");
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,44 @@
+#include "node/commands/instead.h"
+
+#include "base/ascii.h"
+
+namespace kvorum::node {
+namespace {
+
+struct Instead {
+  ByteView names;  // between blanks
+  ByteView text;
+};
+constexpr Instead kInstead[] = {
+    {" BLPOP BRPOP BLMOVE BLMPOP BRPOPLPUSH BZPOPMIN BZPOPMAX BZMPOP ",
+     "no command waits here; without its B it answers at once, and nil if there is nothing"},
+    {" SUBSCRIBE PSUBSCRIBE SSUBSCRIBE UNSUBSCRIBE PUNSUBSCRIBE SUNSUBSCRIBE PUBLISH SPUBLISH "
+     "PUBSUB ",
+     "there is no publish/subscribe; a list keeps messages until somebody asks for them"},
+    {" XACK XADD XAUTOCLAIM XCLAIM XDEL XGROUP XINFO XLEN XPENDING XRANGE XREAD XREADGROUP "
+     "XREVRANGE XSETID XTRIM ",
+     "there are no streams; a list or a sorted set keeps messages in their order"},
+    {" SWAPDB MOVE ",
+     "each database has a log of its own, so nothing happens in two of them at one moment; SELECT "
+     "the other one instead"},
+    {" WAITAOF ", "a write is on its replicas' disks once it is acknowledged; see WAIT"},
+    {" SAVE BGSAVE BGREWRITEAOF LASTSAVE ", "nodes write to their disks by themselves"},
+    {" CLUSTER READONLY READWRITE ASKING ",
+     "any node takes any request; connect as to a single server"},
+    {" SENTINEL ROLE REPLICAOF SLAVEOF FAILOVER ",
+     "nodes choose their leader by themselves; KV.STATUS names it"},
+};
+
+}  // namespace
+
+ByteView instead_of(ByteView command) {
+  const auto word = " " + upper(command) + " ";
+  for (const auto& [names, text] : kInstead) {
+    if (names.find(word) != ByteView::npos) {
+      return text;
+    }
+  }
+  return {};
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,65 @@
+// Leaderless rows whose values are on the disk alone.
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "node/leaderless/leaderless.h"
+#include "node/node.h"
+
+namespace kvorum::node {
+
+// Batches that put rows of the journal's are on their way.
+bool Leaderless::writes_rows() const {
+  return (pending_ && !pending_->put.empty()) ||
+         std::any_of(flights_.begin(), flights_.end(),
+                     [](const LeaderlessFlight& flight) { return !flight.put.empty(); });
+}
+
+void Leaderless::hurry(store::Batch& batch) {
+  if (writes_rows()) {
+    return;
+  }
+  for (const auto id : std::exchange(in_a_hurry_, {})) {
+    if (auto* table = core_->table(id)) {
+      journal_.hurry(id, *table, hurried_rows_, batch);
+    }
+  }
+}
+
+bool Leaderless::fetch_values(PartitionId partition, ByteView key, ConnId conn) {
+  const bool here = core_->fetch_values(partition, key);
+  if (!here && conn) {
+    value_waiters_.push_back(conn);
+  }
+  return here;
+}
+
+void Leaderless::fetch(Output& out) {
+  for (auto& missing : core_->take_missing()) {
+    out.fetches.push_back(
+        FetchJob{missing.partition, missing.generation, missing.id, std::move(missing.keys)});
+  }
+}
+
+bool Leaderless::fetched(const FetchDone& done, Now now, std::vector<ConnId>& woken) {
+  std::move(value_waiters_.begin(), value_waiters_.end(), std::back_inserter(woken));
+  value_waiters_.clear();
+  return core_->restore({done.job.partition, done.job.generation, done.job.id, {}}, done.values,
+                        now);
+}
+
+bool Leaderless::evict(std::size_t rows) {
+  bool more = false;
+  in_a_hurry_.clear();
+  hurried_rows_ = rows;
+  each_partition([&](PartitionId id) {
+    if (core_->evict(id, rows)) {
+      more = true;
+    } else if (core_->table(id) != nullptr && journal_.may_hurry(id)) {
+      in_a_hurry_.push_back(id);
+    }
+  });
+  return more || (!in_a_hurry_.empty() && !writes_rows());
+}
+
+}  // namespace kvorum::node

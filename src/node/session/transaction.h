@@ -1,0 +1,61 @@
+// What a connection has said since MULTI, and what it watches.
+#pragma once
+
+#include <cstdint>
+#include <limits>
+#include <span>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/error.h"
+#include "base/ids.h"
+#include "model/entry.h"
+#include "node/commands/commands.h"
+
+namespace kvorum::node {
+
+// Since which version of the cluster its log may hold them (node/version.h).
+inline constexpr std::uint32_t kTransactionsSince = 3;
+inline constexpr std::uint32_t kCollectionsSince = 3;  // and rows that are no strings
+inline constexpr std::uint32_t kScriptsSince = 4;      // and the calls that came later
+inline constexpr std::uint32_t kLargeSince = 5;        // collections in chunks
+inline constexpr std::uint32_t kUsersSince = 4;        // in the metadata
+inline constexpr std::uint32_t kCallersSince = 5;      // scripts of users who may not do everything
+inline constexpr std::uint32_t kQuotasSince = 5;       // of users
+inline constexpr std::uint32_t kTagsSince = 5;         // of values (model/command.h)
+inline constexpr std::uint32_t kDeletionTrackingSince = 6;
+
+struct Watched {
+  // Of a row that was seen to differ from what WATCH had found, or that WATCH could not look at.
+  static constexpr Version kChanged{std::numeric_limits<std::uint64_t>::max()};
+
+  Bytes key;
+  PartitionId partition;
+  Version version;   // packed 0: there was no row
+  Index watched_at;  // the partition's applied index at WATCH
+};
+
+struct Transaction {
+  enum class State : std::uint8_t { kNone, kOpen, kRefused };  // kRefused: EXEC will do nothing
+
+  State state = State::kNone;
+  bool writes = false;
+  bool walks = false;      // its replies depend on where rows lie in memory
+  std::int64_t count = 0;  // of its commands
+  Bytes commands;          // encoded
+  std::vector<Watched> watched;
+  Bytes conditions;  // `watched`, encoded by EXEC
+  Bytes absent_keys;
+
+  bool is_open() const { return state != State::kNone; }
+  void refuse() { state = is_open() ? State::kRefused : State::kNone; }
+};
+
+// The word, in capitals, of what a connection may say behind MULTI that is no part of the
+// transaction; empty: of a part.
+ByteView transaction_word(std::span<const ByteView> args);
+
+// What MULTI, EXEC of nothing, DISCARD, RESET and UNWATCH do.
+Result<void> begin_or_end(Transaction& transaction, Verb verb);
+
+}  // namespace kvorum::node

@@ -1,0 +1,269 @@
+#include "node/stats/slow_log.h"
+
+#include <algorithm>
+#include <bit>
+
+#include "base/ascii.h"
+#include "base/shown_text.h"
+#include "kv/number.h"
+#include "node/commands/command_table.h"
+#include "node/users.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr std::int64_t kShownEntries = 10;  // unless SLOWLOG GET is asked for more
+constexpr ByteView kEvent = "command";      // the only one that LATENCY knows
+
+constexpr ByteView kSlowHelp[] = {
+    "SLOWLOG <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+    "GET [<count>]",
+    "    Tell the newest entries, 10 unless told otherwise; -1 means all. Each has its id, Unix",
+    "    time, microseconds until the answer, arguments, and the client's address and name.",
+    "LEN",
+    "    Count the entries.",
+    "RESET",
+    "    Forget them.",
+    "HELP",
+    "    Print this help.",
+};
+constexpr ByteView kLatencyHelp[] = {
+    "LATENCY <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+    "DOCTOR",
+    "    Say in words how long requests took.",
+    "HISTOGRAM [<command> ...]",
+    "    Tell how many requests were answered within so many microseconds.",
+    "HISTORY <event>",
+    "    Tell the longest requests of single seconds. The only event is 'command'.",
+    "LATEST",
+    "    Tell the last one of these and the longest.",
+    "RESET [<event> ...]",
+    "    Forget them.",
+    "HELP",
+    "    Print this help.",
+};
+
+struct Form {
+  ByteView word;
+  std::size_t least;  // arguments, both words included
+  std::size_t most;
+};
+constexpr std::size_t kAnyCount = SIZE_MAX;
+constexpr Form kSlowForms[] = {{"GET", 2, 3}, {"LEN", 2, 2}, {"RESET", 2, 2}, {"HELP", 2, 2}};
+constexpr Form kLatencyForms[] = {{"DOCTOR", 2, 2}, {"HISTOGRAM", 2, kAnyCount}, {"HISTORY", 3, 3},
+                                  {"LATEST", 2, 2}, {"RESET", 2, kAnyCount},     {"HELP", 2, 2}};
+
+// The subcommand in capitals; an error: there is none, or its arguments do not fit.
+Result<std::string> subcommand(std::span<const ByteView> args, std::span<const Form> forms) {
+  auto word = upper(args[1]);
+  for (const auto& form : forms) {
+    if (form.word == word) {
+      return args.size() >= form.least && args.size() <= form.most
+                 ? Result<std::string>(std::move(word))
+                 : fail(ErrorCode::kGeneric, "wrong number of arguments for '{}|{}' command",
+                        lower(args[0]), lower(word));
+    }
+  }
+  return fail(ErrorCode::kGeneric, "unknown subcommand '{}'. Try {} HELP.",
+              printable(args[1].substr(0, kShownWord)), upper(args[0]));
+}
+
+template <std::size_t N>
+void reply_lines(const ByteView (&lines)[N], ReplyWriter& reply) {
+  reply.array(N);
+  for (const auto line : lines) {
+    reply.status(line);
+  }
+}
+
+}  // namespace
+
+Brief::Brief(const CommandSpec& command, std::span<const ByteView> args)
+    : spec(&command), arguments(static_cast<std::uint32_t>(args.size() - 1)) {
+  if (args.size() > 1) {
+    const bool secret = command.verb == Verb::kAuth || command.verb == Verb::kHello;
+    const auto shown = secret ? kRedacted : args[1];
+    bytes = static_cast<std::uint32_t>(shown.size());
+    std::copy_n(shown.data(), std::min(shown.size(), first.size()), first.data());
+  }
+}
+
+void SlowLog::end_turn(Instant end, Now now, const std::function<Client(ConnId)>& client) {
+  histograms_.resize(command_table().size());
+  for (const auto& [brief, arrived, conn] : open_) {
+    const auto taken = std::chrono::duration_cast<std::chrono::microseconds>(end - arrived).count();
+    const auto power = std::bit_width(static_cast<std::uint64_t>(std::max<std::int64_t>(taken, 0)));
+    const auto place = static_cast<std::size_t>(brief.spec - command_table().data());
+    ++histograms_[place][std::min<std::size_t>(power, kPowers - 1)];
+    const auto seconds = now.wall.value() / 1000;
+    if (settings.log_above_us >= 0 && taken >= settings.log_above_us && settings.most_kept > 0) {
+      entries_.push_front({next_id_++, seconds, taken, brief, client(conn)});
+      entries_.resize(std::min(entries_.size(), static_cast<std::size_t>(settings.most_kept)));
+    }
+    const auto spike = taken / 1000;
+    if (settings.spike_ms > 0 && spike >= settings.spike_ms) {
+      if (spikes_.empty() || spikes_.back().seconds != seconds) {
+        spikes_.push_back({seconds, 0});
+      }
+      spikes_.back().milliseconds = std::max(spikes_.back().milliseconds, spike);
+      longest_ms_ = std::max(longest_ms_, spike);
+      if (spikes_.size() > kSpikes) {
+        spikes_.pop_front();
+      }
+    }
+  }
+  open_.clear();
+}
+
+void SlowLog::answer(std::span<const ByteView> args, ReplyWriter& reply) {
+  same_word(args[0], "SLOWLOG") ? slowlog(args, reply) : latency(args, reply);
+}
+
+void SlowLog::slowlog(std::span<const ByteView> args, ReplyWriter& reply) {
+  const auto word = subcommand(args, kSlowForms);
+  if (!word) {
+    return reply.error(word.error());
+  }
+  if (*word == "HELP") {
+    return reply_lines(kSlowHelp, reply);
+  }
+  if (*word == "LEN") {
+    return reply.integer(static_cast<std::int64_t>(entries_.size()));
+  }
+  if (*word == "RESET") {
+    entries_.clear();
+    return reply.status("OK");
+  }
+  const auto count = args.size() == 3 ? kv::parse_integer(args[2]) : kShownEntries;
+  if (!count || *count < -1) {
+    return reply.error({ErrorCode::kGeneric, "count should be greater than or equal to -1"});
+  }
+  tell(*count, reply);
+}
+
+// The arguments as far as they were kept.
+void SlowLog::tell(std::int64_t count, ReplyWriter& reply) const {
+  const auto most =
+      count < 0 ? entries_.size() : std::min(entries_.size(), static_cast<std::size_t>(count));
+  reply.array(most);
+  for (std::size_t i = 0; i < most; ++i) {
+    const auto& [id, seconds, microseconds, brief, client] = entries_[i];
+    reply.array(6);
+    reply.integer(id);
+    reply.integer(seconds);
+    reply.integer(microseconds);
+    reply.array(1 + std::min<std::size_t>(brief.arguments, 2));
+    reply.bulk(upper(brief.spec->name));
+    if (brief.arguments > 0) {
+      const auto kept = std::min<std::size_t>(brief.bytes, brief.first.size());
+      Bytes first(brief.first.data(), kept);
+      first += kept < brief.bytes ? fmt::format("... ({} more bytes)", brief.bytes - kept) : "";
+      reply.bulk(first);
+    }
+    if (brief.arguments > 1) {
+      reply.bulk(fmt::format("... ({} more arguments)", brief.arguments - 1));
+    }
+    reply.bulk(client.address);
+    reply.bulk(client.name);
+  }
+}
+
+void SlowLog::latency(std::span<const ByteView> args, ReplyWriter& reply) {
+  const auto word = subcommand(args, kLatencyForms);
+  if (!word) {
+    return reply.error(word.error());
+  }
+  if (*word == "HELP") {
+    return reply_lines(kLatencyHelp, reply);
+  }
+  if (*word == "DOCTOR") {
+    return reply.bulk(doctor());
+  }
+  if (*word == "HISTOGRAM") {
+    return histogram(args.subspan(2), reply);
+  }
+  const bool known = args.size() == 2 || std::any_of(args.begin() + 2, args.end(), [](auto one) {
+                       return same_word(one, kEvent);
+                     });
+  if (*word == "RESET") {
+    const bool some = known && !spikes_.empty();
+    if (some) {
+      spikes_.clear();
+      longest_ms_ = 0;
+    }
+    return reply.integer(some ? 1 : 0);
+  }
+  if (*word == "LATEST") {
+    reply.array(spikes_.empty() ? 0 : 1);
+    if (!spikes_.empty()) {
+      reply.array(4);
+      reply.bulk(kEvent);
+      reply.integer(spikes_.back().seconds);
+      reply.integer(spikes_.back().milliseconds);
+      reply.integer(longest_ms_);
+    }
+    return;
+  }
+  reply.array(known ? spikes_.size() : 0);
+  for (std::size_t i = 0; known && i < spikes_.size(); ++i) {
+    reply.array(2);
+    reply.integer(spikes_[i].seconds);
+    reply.integer(spikes_[i].milliseconds);
+  }
+}
+
+// All commands that were answered, or the named ones of them.
+void SlowLog::histogram(std::span<const ByteView> names, ReplyWriter& reply) const {
+  std::vector<std::size_t> told;
+  for (std::size_t place = 0; place < histograms_.size(); ++place) {
+    const auto& counts = histograms_[place];
+    const bool asked = names.empty() || std::any_of(names.begin(), names.end(), [&](ByteView name) {
+                         return same_word(name, command_table()[place].name);
+                       });
+    if (asked && std::any_of(counts.begin(), counts.end(), [](auto count) { return count > 0; })) {
+      told.push_back(place);
+    }
+  }
+  reply.map(told.size());
+  for (const auto place : told) {
+    const auto& counts = histograms_[place];
+    std::uint64_t calls = 0;
+    std::size_t buckets = 0;
+    for (const auto count : counts) {
+      calls += count;
+      buckets += count > 0 ? 1 : 0;
+    }
+    reply.bulk(command_table()[place].name);
+    reply.map(2);
+    reply.bulk("calls");
+    reply.integer(static_cast<std::int64_t>(calls));
+    reply.bulk("histogram_usec");
+    reply.map(buckets);
+    calls = 0;
+    for (std::size_t power = 0; power < counts.size(); ++power) {
+      calls += counts[power];
+      if (counts[power] > 0) {
+        reply.integer(std::int64_t{1} << power);
+        reply.integer(static_cast<std::int64_t>(calls));
+      }
+    }
+  }
+}
+
+std::string SlowLog::doctor() const {
+  if (settings.spike_ms == 0) {
+    return "Nothing is noted: CONFIG SET latency-monitor-threshold <milliseconds> says from when "
+           "on a request takes long.";
+  }
+  if (spikes_.empty()) {
+    return fmt::format("No request took {} ms or more.", settings.spike_ms);
+  }
+  return fmt::format(
+      "In {} of the last seconds a request took {} ms or more, the longest {} ms. SLOWLOG GET "
+      "tells "
+      "which ones. Where writes take long and reads do not, look at the disk and the links: "
+      "KV.STATUS shows nodes that lag.",
+      spikes_.size(), settings.spike_ms, longest_ms_);
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,90 @@
+// Which requests took long, for SLOWLOG and LATENCY: from when the node had read one until it
+// answered, so what waits behind another one's work takes long, too.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "base/time.h"
+#include "model/reply.h"
+#include "node/commands/commands.h"
+#include "node/options.h"
+
+namespace kvorum::node {
+
+// What the log tells of a request on data.
+struct Brief {
+  const CommandSpec* spec = nullptr;
+  std::uint32_t bytes = 0;      // of the first argument
+  std::uint32_t arguments = 0;  // behind the name
+  std::array<char, 32> first{};
+
+  Brief() = default;
+  Brief(const CommandSpec& command, std::span<const ByteView> args);
+};
+
+class SlowLog {
+ public:
+  struct Client {
+    std::string address;
+    std::string name;
+  };
+  struct Settings {
+    std::int64_t log_above_us = 10'000;  // -1: none
+    std::int64_t most_kept = 128;
+    std::int64_t spike_ms = 0;  // from which on LATENCY notes one; 0: none
+  };
+  Settings settings;
+
+  void answered(const Brief& brief, Instant arrived, ConnId conn) {
+    if (brief.spec != nullptr) {
+      open_.push_back({brief, arrived, conn});
+    }
+  }
+  // The turn's answers leave at `end`.
+  void end_turn(Instant end, Now now, const std::function<Client(ConnId)>& client);
+
+  // SLOWLOG and LATENCY.
+  void answer(std::span<const ByteView> args, ReplyWriter& reply);
+
+ private:
+  struct Answered {
+    Brief brief;
+    Instant arrived;
+    ConnId conn;
+  };
+  struct Entry {
+    std::int64_t id = 0;
+    std::int64_t seconds = 0;  // since the Unix epoch
+    std::int64_t microseconds = 0;
+    Brief brief;
+    Client client;
+  };
+  struct Spike {
+    std::int64_t seconds = 0;
+    std::int64_t milliseconds = 0;  // the longest of that second
+  };
+  static constexpr std::size_t kSpikes = 160;
+  static constexpr std::size_t kPowers = 32;
+  using Histogram = std::array<std::uint64_t, kPowers>;  // by powers of two, in microseconds
+
+  void slowlog(std::span<const ByteView> args, ReplyWriter& reply);
+  void latency(std::span<const ByteView> args, ReplyWriter& reply);
+  void tell(std::int64_t count, ReplyWriter& reply) const;
+  void histogram(std::span<const ByteView> names, ReplyWriter& reply) const;
+  std::string doctor() const;
+
+  std::vector<Answered> open_;  // in this turn
+  std::deque<Entry> entries_;   // the newest first
+  std::int64_t next_id_ = 0;
+  std::deque<Spike> spikes_;  // the oldest first
+  std::int64_t longest_ms_ = 0;
+  std::vector<Histogram> histograms_;  // by the commands' places in their table
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,55 @@
+// Commands on collections, from a client at any node.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "node/tests/test_client.h"
+
+namespace kvorum::node {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::StartsWith;
+
+TEST(Calls, AreDoneOnceAndAlikeOnAllNodes) {
+  TestCluster cluster(3);
+  cluster.wait_leader();
+  TestClient client(cluster, 2, "main");
+  const auto id = client.ask("KV.ONCE OPEN");
+  const auto once = "KV.ONCE " + id + " 1 HINCRBY h n 5";
+  EXPECT_THAT(client.packet({once, once, "HGET h n", "SADD s a b c d e f", "SPOP s 3", "SCARD s"}),
+              ElementsAre("5", "5", "\"5\"", "6", StartsWith("[\""), "3"));
+  EXPECT_THAT(client.packet({"MULTI", "RPUSH l 1 2 3", "LPOP l", "LRANGE l 0 -1", "EXEC"}),
+              ElementsAre("OK", "QUEUED", "QUEUED", "QUEUED", "[3 \"1\" [\"2\" \"3\"]]"));
+  EXPECT_THAT(client.packet({"TYPE h", "SCAN 0 TYPE hash", "SCAN 0 TYPE stream"}),
+              ElementsAre("hash", "[\"0\" [\"h\"]]", "[\"0\" []]"));
+  EXPECT_TRUE(same_digests(cluster, 3, "main"));
+}
+
+TEST(Calls, HaveKeysOfOnePartition) {
+  TestCluster cluster(3);
+  cluster.wait_leader();
+  ASSERT_EQ(cluster.ask(1, "KV.KEYSPACE CREATE wide ordered partitions=8"), "OK");
+  TestClient client(cluster, 2, "wide");
+  const auto crossed = StartsWith("-CROSSSLOT");
+  EXPECT_THAT(client.packet({"RENAME a b", "SUNIONSTORE a b", "ZUNIONSTORE a 1 b", "ZUNION 2 a b",
+                             "LMPOP 2 a b LEFT", "RPUSH {t}a 1", "LMPOP 2 {t}a {t}b LEFT"}),
+              ElementsAre(crossed, crossed, crossed, crossed, crossed, "1", "[\"{t}a\" [\"1\"]]"));
+}
+
+TEST(Calls, WaitForTheClustersVersionAndForAnOrderedKeyspace) {
+  TestCluster cluster(3);
+  EXPECT_THAT(TestClient(cluster, 1, "fast").packet({"HSET h a 1", "HGET h a"}),
+              ElementsAre(StartsWith("-REFUSED"), StartsWith("-REFUSED")));
+  TestCluster old(3);
+  old.old_programs = {3};
+  for (const std::uint32_t id : {1u, 2u, 3u}) {
+    old.crash(id);
+    old.start(id);
+  }
+  old.wait_leader();
+  EXPECT_THAT(TestClient(old, 1, "main").packet({"HSET h a 1", "HGET h a", "EXISTS h"}),
+              ElementsAre("-REFUSED that waits until all nodes run this version", "nil", "0"));
+}
+
+}  // namespace
+}  // namespace kvorum::node

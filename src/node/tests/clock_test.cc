@@ -1,0 +1,164 @@
+// Clocks that are wrong, and deadlines that stay right.
+#include <gmock/gmock.h>
+
+#include "node/tests/test_client.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr std::int64_t kMinutes = 60'000;
+
+std::int64_t number(const std::string& reply) { return std::atoll(reply.c_str()); }
+
+// Log time may be steered by 5 % while the lock is held.
+void expect_lock_for_a_second(TestCluster& cluster, std::uint32_t at, const std::string& name) {
+  ASSERT_EQ(cluster.ask(at, "SET " + name + " me NX PX 1000"), "OK") << name;
+  cluster.run_for(900ms);
+  EXPECT_EQ(cluster.ask(at, "SET " + name + " you NX PX 1000"), "nil") << name;
+  cluster.run_for(250ms);
+  EXPECT_EQ(cluster.ask(at, "SET " + name + " you NX PX 1000"), "OK") << name;
+}
+
+TEST(Clocks, AStepThatIsTakenBackHoldsNoLock) {
+  for (const std::int64_t step : {20'000, -20'000}) {
+    TestCluster cluster(3);
+    const auto leader = cluster.wait_leader();
+    cluster.node(leader).clock_ms = step;
+    cluster.run_for(2s);
+    ASSERT_EQ(cluster.ask(leader, "SET during me PX 1000"), "OK");
+    cluster.node(leader).clock_ms = 0;
+    expect_lock_for_a_second(cluster, leader, "lock");
+    EXPECT_EQ(cluster.leader(), leader) << "there is no reason to hand over";
+  }
+}
+
+TEST(Clocks, AClockThatStaysWrongMovesNoDeadline) {
+  for (const std::int64_t step : {10 * kMinutes, -10 * kMinutes}) {
+    for (const bool leads : {true, false}) {
+      TestCluster cluster(3);
+      const auto leader = cluster.wait_leader();
+      const auto victim = leads ? leader : leader % 3 + 1;
+      ASSERT_EQ(cluster.ask(1, "SET k v EX 300"), "OK");
+      cluster.node(victim).clock_ms = step;
+      cluster.run_for(5s);
+      for (std::uint32_t id = 1; id <= 3; ++id) {
+        EXPECT_THAT(number(cluster.ask(id, "PTTL k")),
+                    testing::AllOf(testing::Gt(293'000), testing::Lt(296'000)));
+      }
+      expect_lock_for_a_second(cluster, victim, "lock");
+      EXPECT_NE(cluster.node(victim).notes.find("ms " + std::string(step > 0 ? "ahead" : "behind")),
+                std::string::npos);
+      const auto told = number(status_word(cluster.ask(victim, "KV.STATUS"), "clock-ahead-ms"));
+      EXPECT_LT(std::abs(told - step), 10) << "the others' clocks are heard of a moment late";
+    }
+  }
+}
+
+TEST(Clocks, ANewLeaderContinuesWhateverItsOwnClockSays) {
+  for (const std::int64_t step : {10 * kMinutes, -10 * kMinutes}) {
+    TestCluster cluster(3);
+    const auto first = cluster.wait_leader();
+    ASSERT_EQ(cluster.ask(first, "SET k v EX 300"), "OK");
+    for (std::uint32_t id = 1; id <= 3; ++id) {
+      cluster.node(id).clock_ms = id == first ? 0 : step;
+    }
+    cluster.crash(first);
+    const auto second = cluster.wait_leader();
+    expect_lock_for_a_second(cluster, second, "lock");
+    cluster.start(first);  // knows nothing of log time but what the others tell
+    cluster.crash(second);
+    const auto third = cluster.wait_leader();
+    EXPECT_THAT(number(cluster.ask(third, "PTTL k")),
+                testing::AllOf(testing::Gt(285'000), testing::Lt(300'000)));
+    expect_lock_for_a_second(cluster, third, "other");
+  }
+}
+
+TEST(Clocks, WhileAllAreDownTimeGoesOn) {
+  for (const std::int64_t step : {std::int64_t{0}, 10 * kMinutes, -10 * kMinutes}) {
+    TestCluster cluster(3);
+    ASSERT_EQ(cluster.ask(cluster.wait_leader(), "SET long v EX 300"), "OK");
+    ASSERT_EQ(cluster.ask(1, "SET short v EX 30"), "OK");
+    for (std::uint32_t id = 1; id <= 3; ++id) {
+      cluster.crash(id);
+    }
+    cluster.run_for(60s);
+    cluster.node(2).clock_ms = step;
+    for (std::uint32_t id = 1; id <= 3; ++id) {
+      cluster.start(id);
+    }
+    cluster.wait_leader();
+    EXPECT_THAT(number(cluster.ask(2, "PTTL long")),
+                testing::AllOf(testing::Gt(235'000), testing::Lt(241'000)))
+        << step;
+    EXPECT_EQ(cluster.ask(2, "GET short"), "nil");
+    expect_lock_for_a_second(cluster, 2, "lock");
+  }
+}
+
+TEST(Clocks, ALoneNodesClockSteersAndDoesNotLead) {
+  TestCluster cluster(1);
+  cluster.wait_leader();
+  ASSERT_EQ(cluster.ask(1, "SET k v EX 300"), "OK");
+  cluster.node(1).clock_ms = 10 * kMinutes;
+  cluster.run_for(10s);
+  EXPECT_THAT(number(cluster.ask(1, "PTTL k")),
+              testing::AllOf(testing::Gt(289'000), testing::Lt(290'000)));
+}
+
+TEST(Clocks, ALeaderlessReplicaThatIsAheadDropsNothingThatLives) {
+  TestCluster cluster(3);
+  cluster.wait_leader();
+  TestClient one(cluster, 1), two(cluster, 2), three(cluster, 3);
+  ASSERT_EQ(one.ask("KV.AT all SET before v EX 300"), "OK");
+  cluster.node(1).clock_ms = 10 * kMinutes;
+  ASSERT_EQ(one.ask("KV.AT all SET during v EX 300"), "OK");
+  cluster.run_for(90s);  // in which an idle cluster drops what it may
+  for (auto* client : {&one, &two, &three}) {
+    for (const std::string key : {"before", "during"}) {
+      EXPECT_EQ(client->ask("GET " + key), "\"v\"");
+      EXPECT_THAT(number(client->ask("PTTL " + key)),
+                  testing::AllOf(testing::Gt(205'000), testing::Lt(211'000)));
+    }
+  }
+  cluster.node(1).clock_ms = 0;
+  for (auto* client : {&one, &two, &three}) {
+    EXPECT_EQ(client->ask("KV.AT all SET during w PX 1000"), "OK");
+  }
+  cluster.run_for(1100ms);
+  EXPECT_EQ(one.ask("GET during"), "nil");
+  EXPECT_EQ(two.ask("GET during"), "nil");
+}
+
+// A node that starts alone has no clock but its own. What it took by that is no trap later.
+TEST(Clocks, ALeaderlessReplicaThatStartedAloneIsFollowed) {
+  for (const std::int64_t step : {10 * kMinutes, -10 * kMinutes}) {
+    TestCluster cluster(3);
+    cluster.wait_leader();
+    ASSERT_EQ(TestClient(cluster, 1).ask("KV.AT all SET lives v EX 300"), "OK");
+    cluster.run_for(1s);
+    cluster.crash(3);
+    cluster.isolate(3);
+    cluster.node(3).clock_ms = step;
+    cluster.start(3);
+    cluster.run_for(5s);
+    ASSERT_EQ(TestClient(cluster, 3).ask("SET k alone"), "OK");
+    cluster.run_for(60s);
+    cluster.heal();
+    cluster.run_for(20s);
+    cluster.node(3).clock_ms = 0;
+    for (std::uint32_t id = 1; id <= 3; ++id) {
+      TestClient client(cluster, id);
+      EXPECT_EQ(client.ask("GET lives"), "\"v\"") << step;
+      EXPECT_EQ(client.ask("GET k"), "\"alone\"") << step;
+    }
+    for (std::uint32_t id = 1; id <= 3; ++id) {
+      const auto value = std::to_string(id);
+      EXPECT_EQ(TestClient(cluster, id).ask("KV.AT all SET k " + value), "OK") << step;
+      EXPECT_EQ(TestClient(cluster, id % 3 + 1).ask("GET k"), '"' + value + '"') << step;
+    }
+  }
+}
+
+}  // namespace
+}  // namespace kvorum::node

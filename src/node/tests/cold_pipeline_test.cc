@@ -1,0 +1,61 @@
+// Pipelined reads whose cold data depends on the writes before them.
+#include <gmock/gmock.h>
+
+#include "node/tests/test_client.h"
+
+namespace kvorum::node::cold_pipeline_test {
+namespace {
+
+class ColdPipeline : public testing::Test {
+ protected:
+  ColdPipeline() {
+    cluster_.wait_leader();
+    cluster_.run_for(2s);
+    std::string add = "SADD big";
+    for (int i = 0; i < 200; ++i) {
+      add += " member" + std::to_string(i);
+    }
+    EXPECT_EQ(cluster_.ask(1, add), "200");
+    EXPECT_EQ(cluster_.ask(1, "SET long " + std::string(100, 'v')), "OK");
+  }
+
+  // Sends the commands in one packet once the data is cold, and returns the last reply.
+  std::string last_reply(const std::vector<std::string>& lines) {
+    cluster_.run_for(300ms);
+    EXPECT_GT(cluster_.node(1).node->machine(PartitionId(1))->cold(), 20U);
+    const auto conn = cluster_.connect(1);
+    for (const auto& line : lines) {
+      cluster_.send(1, conn, words(line));
+    }
+    const auto done = [&] { return cluster_.replies(1, conn).size() == lines.size(); };
+    return cluster_.run_until(done) ? cluster_.replies(1, conn).back() : "no reply";
+  }
+
+  TestCluster cluster_{3, 1, [](Options& options) {
+                         options.memory_budget = 1;
+                         options.checkpoint_interval = 10ms;
+                         options.kv.chunk_bytes = 64;
+                       }};
+};
+
+TEST_F(ColdPipeline, AReadFindsTheChunksThatAWriteMadeItNeed) {
+  EXPECT_EQ(last_reply({"SADD small member7", "SINTERCARD 2 small big"}), "1");
+  EXPECT_EQ(last_reply({"SADD small member8", "SADD small member9", "SINTERCARD 2 small big"}),
+            "3");
+}
+
+TEST_F(ColdPipeline, TransactionsDoNotShiftTheRead) {
+  EXPECT_EQ(last_reply({"MULTI", "SADD small member7", "EXEC", "SINTERCARD 2 small big"}), "1");
+  EXPECT_EQ(last_reply({"SADD small member8", "MULTI", "SINTERCARD 2 small big", "EXEC"}), "[2]");
+}
+
+TEST_F(ColdPipeline, ScriptsAndSortFindTheKeysThatAWriteNamed) {
+  EXPECT_EQ(
+      last_reply({"SET name long", "EVAL_RO return#redis.call('GET',redis.call('GET','name')) 0"}),
+      "100");
+  EXPECT_EQ(last_reply({"RPUSH names long", "SORT_RO names ALPHA GET *"}),
+            "[\"" + std::string(100, 'v') + "\"]");
+}
+
+}  // namespace
+}  // namespace kvorum::node::cold_pipeline_test

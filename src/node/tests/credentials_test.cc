@@ -1,0 +1,210 @@
+// Credentials in a whole cluster: restarts, replaced disks and edited configuration files.
+#include <gmock/gmock.h>
+
+#include "access/password.h"
+#include "node/tests/test_cluster.h"
+
+namespace kvorum::node::credentials_test {
+namespace {
+
+using testing::HasSubstr;
+using testing::Not;
+using testing::StartsWith;
+
+class Credentials : public testing::Test {
+ protected:
+  // Restarts the nodes with this `requirepass`.
+  void start(const std::vector<std::uint32_t>& nodes, const std::string& password = "") {
+    hash_ = password.empty() ? "" : access::hash_password(password);
+    for (const auto id : nodes) {
+      cluster_.crash(id);
+      cluster_.start(id);
+    }
+    cluster_.run_for(3s);
+  }
+  // Sends the commands on a new connection and returns the last reply.
+  std::string ask(std::uint32_t id, const std::vector<std::string>& lines,
+                  Door door = Door::kLogin) {
+    const auto conn = cluster_.connect(id, door);
+    for (const auto& line : lines) {
+      cluster_.send(id, conn, words(line));
+    }
+    const auto& replies = cluster_.replies(id, conn);
+    return cluster_.run_until([&] { return replies.size() == lines.size(); }) ? replies.back()
+                                                                              : "no reply";
+  }
+  void crash_all() {
+    for (const auto id : all_) {
+      cluster_.crash(id);
+    }
+  }
+
+  const std::vector<std::uint32_t> all_ = {1, 2, 3};
+  std::string hash_;
+  bool open_peer_port_ = false;
+  TestCluster cluster_{3, 1, [this](Options& options) {
+                         options.password = hash_;
+                         options.open_peer_port = open_peer_port_;
+                       }};
+};
+
+TEST_F(Credentials, ConfirmedChangesHoldOnANodeThatRestartsAlone) {
+  start(all_, "old");
+  ASSERT_EQ(ask(1, {"AUTH old", "ACL SETUSER bob on >pw", "ACL DELUSER bob",
+                    "ACL SETUSER default resetpass >new"}),
+            "OK");
+  for (const auto id : all_) {
+    crash_all();
+    cluster_.start(id);
+    EXPECT_THAT(ask(id, {"AUTH old"}), StartsWith("-WRONGPASS"));
+    EXPECT_THAT(ask(id, {"AUTH bob pw"}), StartsWith("-WRONGPASS"));
+    EXPECT_EQ(ask(id, {"AUTH new", "SELECT fast", "GET k"}), "nil");
+  }
+}
+
+TEST_F(Credentials, ANodeDoesNotConfirmAChangeBeforeItsCheckpoint) {
+  start(all_);
+  for (const std::uint32_t slow : {2, 3}) {
+    const auto conn = cluster_.connect(2);
+    const auto name = "user" + std::to_string(slow);
+    cluster_.send(2, conn, {"ACL", "SETUSER", name});
+    auto& node = cluster_.node(slow);
+    ASSERT_TRUE(cluster_.run_until([&] {
+      return node.node->machine(PartitionId(0))->get("users").value_or("").find(name) !=
+             Bytes::npos;
+    }));
+    node.disk_held = true;
+    ASSERT_TRUE(cluster_.run_until([&] { return !cluster_.replies(2, conn).empty(); }));
+    EXPECT_THAT(cluster_.replies(2, conn).front(), StartsWith("-UNKNOWN")) << slow;
+    node.disk_held = false;
+    cluster_.run_for(2s);
+  }
+}
+
+TEST_F(Credentials, AChangeOfUnknownOutcomeRestrictsARestartedNode) {
+  start(all_);
+  ASSERT_EQ(ask(1, {"ACL SETUSER bob on >pw"}), "OK");
+  const auto leader = cluster_.node(1).node->group(PartitionId(0))->leader().value();
+  cluster_.isolate(leader);
+  ASSERT_THAT(ask(leader, {"ACL DELUSER bob"}), StartsWith("-UNKNOWN"));
+  start({leader});
+  EXPECT_THAT(ask(leader, {"AUTH bob pw"}), StartsWith("-WRONGPASS"));
+  cluster_.heal();
+  cluster_.run_for(2s);
+  EXPECT_EQ(ask(leader, {"AUTH bob pw"}), "OK");
+}
+
+TEST_F(Credentials, AnEmptyNodeWithoutRequirepassNeverServesAnonymousClients) {
+  start(all_);
+  start(all_, "secret");  // so the start of the log has no password
+  ASSERT_EQ(ask(1, {"AUTH secret", "SET k private"}), "OK");
+  cluster_.wipe(3);
+  hash_.clear();
+  cluster_.start(3);
+  const auto refused = testing::AnyOf(StartsWith("-LOADING"), StartsWith("-NOAUTH"));
+  const auto probe = [&] {
+    for (const auto* line : {"KV.AT prefix GET k", "ACL LIST", "KV.FAULT heal", "KV.LEAD"}) {
+      EXPECT_THAT(ask(3, {line}), refused) << line;
+      EXPECT_THAT(ask(3, {line}, Door::kNetwork), refused) << line;
+    }
+    return HasFailure() || ask(3, {"KV.READY"}) == "\"reads:ready writes:ready\"";
+  };
+  ASSERT_TRUE(cluster_.run_until(probe));
+  EXPECT_EQ(ask(3, {"AUTH secret", "GET k"}), "\"private\"");
+  EXPECT_THAT(cluster_.node(3).notes, HasSubstr("requirepass"));
+  crash_all();
+  start({3});
+  EXPECT_THAT(ask(3, {"PING"}), StartsWith("-NOAUTH"));
+  EXPECT_EQ(ask(3, {"AUTH secret", "ACL WHOAMI"}), "\"default\"");
+}
+
+TEST_F(Credentials, ALoginAtAnEmptyNodeIsCheckedAgainOnceItHasTheUsers) {
+  start(all_, "secret");
+  for (const std::string file : {"", "stale", "secret"}) {
+    cluster_.wipe(3);
+    cluster_.isolate(3);
+    start({3}, file);
+    const auto conn = cluster_.connect(3);
+    cluster_.send(3, conn, {"AUTH", "default", file});
+    cluster_.heal();
+    cluster_.run_for(3s);
+    EXPECT_EQ(cluster_.node(3).connections->closed.contains(conn), file != "secret") << file;
+  }
+}
+
+TEST_F(Credentials, RollingRestartsChangeAndRemoveRequirepass) {
+  start(all_, "old");
+  for (const auto id : all_) {
+    start({id}, "new");
+    EXPECT_THAT(ask(id, {"AUTH old"}), StartsWith("-WRONGPASS"));
+    EXPECT_EQ(ask(id, {"AUTH new", "GET k"}), "nil");
+  }
+  start({1, 2});
+  EXPECT_THAT(ask(1, {"GET k"}), StartsWith("-NOAUTH"));
+  start({3});
+  for (const auto id : all_) {
+    EXPECT_EQ(ask(id, {"GET k"}), "nil");
+  }
+}
+
+TEST_F(Credentials, TheFirstUserChangeKeepsTheClusterPassword) {
+  start({1, 3});
+  start({2}, "secret");
+  ASSERT_EQ(ask(3, {"AUTH secret", "ACL SETUSER bob on"}), "OK");
+  EXPECT_THAT(ask(2, {"GET k"}), StartsWith("-NOAUTH"));
+}
+
+TEST_F(Credentials, AnotherUsersOnceIdIsRefused) {
+  start(all_);
+  ASSERT_EQ(ask(1, {"ACL SETUSER bob on >pw ~* +@all", "KV.ONCE OPEN 7", "KV.ONCE 7 1 INCR n"}),
+            "1");
+  for (const auto* line :
+       {"KV.ONCE OPEN 7", "KV.ONCE 7 1 SET a 1", "KV.ONCE 7 9 INCR n", "KV.ONCE CLOSE 7"}) {
+    EXPECT_THAT(ask(2, {"AUTH bob pw", line}), StartsWith("-NOPERM")) << line;
+  }
+  EXPECT_EQ(ask(3, {"KV.ONCE 7 1 INCR n"}), "1");
+  EXPECT_EQ(ask(3, {"KV.ONCE CLOSE 7"}), "1");
+}
+
+TEST_F(Credentials, NothingNewIsLoggedWhileAnOlderNodeRuns) {
+  cluster_.old_programs = {3};
+  cluster_.old_version = 5;
+  start(all_, "secret");
+  EXPECT_FALSE(cluster_.node(1).node->machine(PartitionId(0))->get("requirepass"));
+  EXPECT_EQ(ask(1, {"AUTH secret", "ACL SETUSER bob on >pw ~* +@all", "KV.ONCE OPEN 7",
+                    "AUTH bob pw", "KV.ONCE 7 1 INCR n"}),
+            "1");
+}
+
+TEST_F(Credentials, PasswordsAreNeverRecorded) {
+  start(all_);
+  ASSERT_EQ(ask(1, {"CONFIG SET slowlog-log-slower-than 0 slowlog-max-len 1000"}), "OK");
+  for (const std::string prefix :
+       {"", "KV.RECEIPT ", "KV.AT prefix ", "KV.IF 0 KV.RECEIPT ", "KV.ONCE 1 1 "}) {
+    for (const auto* line :
+         {"AUTH hunter2", "AUTH bob hunter2", "HELLO 3 AUTH bob hunter2",
+          "ACL SETUSER sue >hunter2", "ACL SETUSER >hunter2", "CONFIG SET requirepass hunter2"}) {
+      ask(1, {prefix + line});
+      ask(1, {"MULTI", prefix + line, "EXEC"});
+    }
+  }
+  cluster_.run_for(100ms);
+  const auto recorded = ask(1, {"SLOWLOG GET -1"}) + ask(1, {"ACL LOG 100"}) +
+                        ask(1, {"CLIENT LIST"}) + cluster_.node(1).notes;
+  EXPECT_THAT(recorded, Not(HasSubstr("hunter2")));
+  EXPECT_THAT(recorded, HasSubstr("[\"AUTH\" \"(redacted)\"]"));
+  EXPECT_THAT(recorded, HasSubstr("failed login from test as user 'bob'"));
+}
+
+TEST_F(Credentials, AnUnauthenticatedPeerPortIsReported) {
+  start({1, 2});
+  open_peer_port_ = true;
+  start({3});
+  EXPECT_THAT(cluster_.node(3).notes, HasSubstr("the peer port"));
+  EXPECT_THAT(ask(3, {"KV.STATUS"}), HasSubstr("note: the peer port"));
+  EXPECT_THAT(ask(3, {"INFO"}), HasSubstr("peer_port_unauthenticated:1"));
+  EXPECT_THAT(ask(1, {"KV.STATUS"}), Not(HasSubstr("the peer port")));
+}
+
+}  // namespace
+}  // namespace kvorum::node::credentials_test

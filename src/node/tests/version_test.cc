@@ -1,0 +1,104 @@
+// The cluster's version: raised when all nodes can read a newer one, and never lowered.
+#include "node/version.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "kv/test_log.h"
+#include "node/tests/test_client.h"
+
+namespace kvorum::node {
+namespace {
+
+using ::testing::HasSubstr;
+
+const std::string kNewest = std::to_string(kNewestVersion);
+
+std::string version_of(TestCluster& cluster, std::uint32_t at) {
+  return status_word(cluster.ask(at, "KV.STATUS"), "cluster-version");
+}
+
+TEST(Version, IsTheOldestNodes) {
+  TestCluster cluster(3);
+  cluster.old_programs = {3};
+  for (const std::uint32_t id : {1u, 2u, 3u}) {
+    cluster.crash(id);
+    cluster.start(id);
+  }
+  cluster.wait_leader();
+  cluster.run_for(2s);
+  EXPECT_EQ(version_of(cluster, 1), "1");
+  cluster.crash(3);
+  cluster.run_for(2s);
+  EXPECT_EQ(version_of(cluster, 1), "1") << "a node that is down may come back as it was";
+  cluster.old_programs.clear();
+  cluster.start(3);
+  EXPECT_TRUE(cluster.run_until([&] { return version_of(cluster, 3) == kNewest; }));
+}
+
+TEST(Version, OnceRaisedOlderProgramsAreRefused) {
+  TestCluster cluster(3);
+  EXPECT_TRUE(cluster.run_until([&] { return version_of(cluster, 1) == kNewest; }));
+  auto old = cluster.hello(NodeId(3));
+  EXPECT_EQ(cluster.node(1).node->objection(old), "");
+  old.program = 1;
+  EXPECT_THAT(cluster.node(1).node->objection(old),
+              HasSubstr("its program reads version 1, and the cluster's is " + kNewest));
+  old.program = old.version = kNewestVersion + 1;
+  EXPECT_THAT(cluster.node(1).node->objection(old),
+              HasSubstr("and this program reads up to " + kNewest));
+}
+
+TEST(Version, ADiskOfALaterOneIsRefused) {
+  const auto store = store::open_mem();
+  store::Batch batch;
+  batch.operations.push_back(put_version(kNewestVersion));
+  ASSERT_TRUE(store->write({&batch}));
+  EXPECT_EQ(read_version(*store), kNewestVersion);
+  batch.operations = {put_version(kNewestVersion + 1)};
+  ASSERT_TRUE(store->write({&batch}));
+  const auto read = read_version(*store);
+  ASSERT_FALSE(read);
+  EXPECT_EQ(read.error().code, ErrorCode::kFormat);
+}
+
+// Group 0 may lag behind the partition that receives the first entry of a new version.
+TEST(Version, IsStoredWithTheFirstEntryThatNeedsIt) {
+  TestCluster cluster(3);
+  cluster.old_programs = {1, 2, 3};
+  for (const std::uint32_t id : {1u, 2u, 3u}) {
+    cluster.crash(id);
+    cluster.start(id);
+  }
+  auto& leader = cluster.node(cluster.wait_leader());
+  ASSERT_EQ(cluster.ask(1, "SET k 1"), "OK");
+  ASSERT_EQ(read_version(*leader.store), kFirstVersion);
+  const auto last = leader.store->log(PartitionId(1))->last;
+  Bytes run;
+  encode(RunHead{ClientId(9), 1, 0, 0, kNewestVersion}, run);
+  leader.node->step(Forward{PartitionId(1), NodeId(), leader.id, share(run)}, cluster.now());
+  ASSERT_TRUE(cluster.run_until([&] { return leader.store->log(PartitionId(1))->last > last; }));
+  EXPECT_EQ(read_version(*leader.store), kNewestVersion);
+}
+
+TEST(Version, IsNamedByTheEntriesOfOrdinaryWrites) {
+  TestCluster cluster(1);
+  ASSERT_TRUE(cluster.run_until([&] { return version_of(cluster, 1) == kNewest; }));
+  ASSERT_EQ(cluster.ask(1, "SET k 1"), "OK");
+  const auto index = cluster.node(1).node->machine(PartitionId(1))->version_of("k").index();
+  const auto entries = cluster.node(1).store->read_log(PartitionId(1), index, index, 0).value();
+  Reader reader(*entries.at(0).payload);
+  EXPECT_EQ(decode_run_head(reader).value().version, kNewestVersion);
+}
+
+TEST(Version, AForwardedUnknownOpcodeStopsNoNode) {
+  TestCluster cluster(3);
+  auto& leader = cluster.node(cluster.wait_leader());
+  const auto run = share(kv::run_of(ClientId(9), 1, {{static_cast<Op>(63)}}));
+  leader.node->step(Forward{PartitionId(1), NodeId(), leader.id, run}, cluster.now());
+  EXPECT_TRUE(cluster.run_until(
+      [&] { return leader.node->machine(PartitionId(1))->next_of(ClientId(9)) == 2; }));
+}
+
+}  // namespace
+}  // namespace kvorum::node
