@@ -17,7 +17,7 @@ import sys
 from dataclasses import dataclass, field
 
 import links
-from folders import MAY_INCLUDE, TESTS_MAY_INCLUDE
+from folders import MAY_INCLUDE, TESTS_MAY_INCLUDE, check_node_include
 
 # Third-party headers that stay behind one door.
 CONFINED = [
@@ -225,6 +225,8 @@ def check_one_include(file, include, declared):
     own, target = file.folder, include.split("/")[0]
     if "/" not in include:
         return f'"{include}" must be written with its folder'
+    if target == own == "node":
+        return check_node_include(file.path, include, file.is_test)
     if target == own or own == "app":
         return None
     table, deps = list(MAY_INCLUDE.get(own, [])), list(declared.get(own, {}).get("DEPS", []))

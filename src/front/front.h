@@ -42,7 +42,11 @@ class Front {
 
   // Where the node's replies go, in the order of the requests, and how many came whole.
   virtual ReplyWriter& writer() = 0;
-  virtual std::uint64_t replies() const = 0;
+  virtual std::uint64_t replies() const = 0;  // Begins a message that answers no request; its
+                                              // elements go to writer(). Returns false if the
+  // protocol has no such messages.
+  virtual bool push(std::size_t /*elements*/) { return false; }
+
   // The connection ends once what was written so far is sent.
   virtual bool finished() const { return false; }
 

@@ -30,6 +30,10 @@ class RespFront final : public Front {
   const Error& error() const override { return parser_.error(); }
   ReplyWriter& writer() override { return writer_; }
   std::uint64_t replies() const override { return writer_.replies(); }
+  bool push(std::size_t elements) override {
+    writer_.push(elements);
+    return true;
+  }
   void set_protocol(int version) override { writer_.set_protocol(version); }
   bool within_request() const override { return parser_.buffered() > 0; }
 

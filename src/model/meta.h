@@ -22,7 +22,7 @@ Bytes encode(Incarnation incarnation);
 std::optional<Incarnation> decode_incarnation(ByteView value);
 
 // Row "disk/<node>", value as above: the incarnation that is to vote for the node, since it lost
-// the disk with the registered one (node/voters.cc).
+// the disk with the registered one (node/ordered/voter_recovery.h).
 Bytes disk_row_key(NodeId node);
 
 // Row "replica/<node>": as which the node's leaderless half makes dots (model/dot.h), and whether
@@ -45,6 +45,7 @@ std::optional<std::vector<NodeId>> decode_nodes(ByteView value);
 
 // Row "users": access::Users; none until they are changed for the first time.
 inline constexpr ByteView kUsersRowKey = "users";
+inline constexpr ByteView kPasswordKey = "requirepass";  // node/auth/cluster_password.h
 
 // Row "formation": the random number that tells this cluster from others of its name, in hex.
 inline constexpr ByteView kFormationRowKey = "formation";

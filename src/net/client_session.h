@@ -46,6 +46,11 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   ReplyWriter* writer();
   // Whether the client reads its replies, so that more may be written; else the node is told when.
   bool has_room();
+  ReplyWriter* push(std::size_t elements) {
+    auto* const out = writer();
+    return out != nullptr && front_->push(elements) ? out : nullptr;
+  }
+  void omit_reply() { --requests_; }
   void set_protocol(int version) { front_->set_protocol(version); }
   void close_after_replies() { closing_ = true; }
   void cut() { cut_ = true; }  // with the next flush()
@@ -93,7 +98,7 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   Instant deadlocked_since_ = Instant::max();
   bool pipeline_rejected_ = false;  // an error follows the replies to what the front already has
 
-  std::uint64_t requests_ = 0;         // given to the node
+  std::uint64_t requests_ = 0;         // given to the node, except those with an omitted reply
   std::uint64_t flushed_replies_ = 0;  // at the last flush
   std::size_t flushed_unsent_ = 0;     // bytes left over by the last flush
   std::size_t watched_unsent_ = 0;     // when check_slow() was last due, or asked for

@@ -31,6 +31,27 @@ TEST(Client, PipelinedRequestsAreAnsweredInOrder) {
   EXPECT_EQ(client.receive().text, "");
 }
 
+TEST(Client, PushMessagesAndOmittedRepliesDoNotStallAPipeline) {
+  constexpr int kRequests = 3000;  // more than may be open at a time
+  TestServer server(test_options());
+  server.start();
+  TestClient client(server.client_port());
+  client.send(command({"PUSH", "in RESP2"}) + command({"HELLO", "3"}));
+  EXPECT_EQ(client.receive().type, wire::Reply::Type::kArray);
+  EXPECT_EQ(client.receive().type, wire::Reply::Type::kMap);
+  Bytes silent;
+  Bytes pushing;
+  for (int i = 0; i < kRequests; ++i) {
+    silent += command({"PUSH"});
+    pushing += command({"PUSH", "a", "b"});
+  }
+  client.send(silent + pushing + command({"ECHO", "last"}));
+  for (int i = 0; i < 2 * kRequests; ++i) {
+    ASSERT_EQ(client.receive().type, wire::Reply::Type::kPush) << i;
+  }
+  EXPECT_EQ(client.receive().text, "last");
+}
+
 TEST(Client, ARequestMayComeByteByByte) {
   TestServer server(test_options());
   server.start();

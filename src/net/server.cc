@@ -410,6 +410,24 @@ void Server::stop() { impl_->stop(); }
 
 ReplyWriter& Server::reply(node::ConnId conn) { return impl_->clients(conn).reply(conn); }
 
+void Server::omit_reply(node::ConnId conn) {
+  auto& port = impl_->clients(conn);
+  if (auto* const session = port.find(conn)) {
+    session->omit_reply();
+    port.mark_dirty(*session);
+  }
+}
+
+ReplyWriter* Server::push(node::ConnId conn, std::size_t elements) {
+  auto& port = impl_->clients(conn);
+  auto* const session = port.find(conn);
+  if (session == nullptr) {
+    return nullptr;
+  }
+  port.mark_dirty(*session);
+  return session->push(elements);
+}
+
 void Server::set_protocol(node::ConnId conn, int version) {
   if (auto* const session = impl_->clients(conn).find(conn)) {
     session->set_protocol(version);

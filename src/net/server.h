@@ -57,7 +57,7 @@ struct ServerOptions {
   std::size_t output_pause_bytes = std::size_t{1}
                                    << 20;  // unsent replies; above: its requests wait
   // Above, a client is cut off when it reads nothing for so long; at once when there comes a reply
-  // that cannot wait, as those of writes, which are few and short (node/order.cc).
+  // that cannot wait, as those of writes, which are few and short (node/ordered/write.h).
   std::size_t output_limit_bytes = std::size_t{64} << 20;
   Duration output_patience = 10s;
   // Requests buffered for a client that is not reading its replies. At the limit the server stops
@@ -100,6 +100,8 @@ class Server final : public node::Connections {
   void stop();
 
   ReplyWriter& reply(node::ConnId conn) override;
+  void omit_reply(node::ConnId conn) override;
+  ReplyWriter* push(node::ConnId conn, std::size_t elements) override;
   void set_protocol(node::ConnId conn, int version) override;
   void close_after_replies(node::ConnId conn) override;
   void cut(node::ConnId conn) override;

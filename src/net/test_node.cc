@@ -178,6 +178,12 @@ void TestNode::answer(const Waiting& waiting, node::Output& out, Now now) {
   if (name == "FAULT" || name == "FAULTS" || name == "CALL") {
     return answer_fault(waiting, out, now);
   }
+  if (name == "PUSH") {
+    for (const auto& text : std::span(waiting.args).subspan(1)) {
+      connections_.push(waiting.conn, 1)->bulk(text);
+    }
+    return connections_.omit_reply(waiting.conn);
+  }
   if (name == "QUIT") {
     reply.status("OK");
     return connections_.close_after_replies(waiting.conn);

@@ -22,6 +22,7 @@ namespace kvorum::net {
 
 // Commands (answered in drain() but for PING and QUIT):
 //   PING | QUIT | HELLO 3 | ECHO x | BIG n (n bytes) | FIT n (the same, once there is room)
+//   PUSH x ... (one push message for each argument, and no reply)
 //   HOLD and RELEASE (answers wait in between)
 //   PAUSE (all clients, for 20 ms) | DISK (answered when a write came back) | LATER (after 20 ms) |
 //   FATAL SEND node text (as a snapshot chunk) | FORWARD node text | LONG node bytes | RECEIVED |

@@ -1,20 +1,38 @@
 kvorum_library(node
-  SOURCES acl.cc ask.cc clients.cc disk.cc fault_table.cc fence.cc figures.cc gather.cc info.cc
-          keyspaces.cc lead.cc leaderless_order.cc leaderless_session.cc memory.cc meta.cc order.cc
-          ordered.cc outbox.cc partition.cc partition_load.cc quota.cc ready.cc replica.cc
-          requests.cc settings.cc space.cc tell.cc users.cc verbs.cc version.cc voters.cc walks.cc
-          auth/cluster_password.cc auth/login_log.cc auth/script_caller.cc auth/user_directory.cc
-          cluster/faults.cc cluster/forming.cc cluster/identity.cc cluster/log_clock.cc
-          cluster/metadata.cc cluster/queries.cc cluster/version_marker.cc
-          commands/command_reply.cc commands/command_table.cc commands/commands.cc
-          commands/instead.cc commands/rights.cc
-          leaderless/journal.cc leaderless/leaderless.cc leaderless/leaderless_cold.cc
-          leaderless/leaderless_reply.cc leaderless/leaderless_scan.cc
-          ordered/background_scan.cc ordered/digest_tally.cc ordered/integrity.cc
-          ordered/integrity_message.cc ordered/repair_command.cc ordered/repair_source.cc
-          ordered/repair_target.cc
-          session/transaction.cc session/walk.cc
-          stats/latency.cc stats/slow_log.cc
+  SOURCES disk.cc fault_table.cc outbox.cc output.cc replica.cc runtime.cc version.cc
+          auth/acl_command.cc auth/authorizer.cc auth/cluster_password.cc auth/denial_log.cc
+          auth/guesses.cc auth/login_log.cc auth/login_request.cc auth/logins.cc auth/module.cc
+          auth/quotas.cc auth/script_caller.cc auth/user_directory.cc auth/user_store.cc
+          auth/users_change.cc
+          cluster/bootstrap.cc cluster/clock.cc cluster/faults.cc cluster/forming.cc
+          cluster/identity.cc cluster/keyspace_change.cc cluster/keyspaces.cc cluster/log_clock.cc
+          cluster/membership.cc cluster/metadata.cc cluster/metadata_change.cc cluster/module.cc
+          cluster/peer_request.cc cluster/queries.cc cluster/quorum_health.cc
+          cluster/registration.cc cluster/version_gate.cc cluster/version_marker.cc
+          commands/arguments.cc commands/command_reply.cc commands/command_table.cc
+          commands/commands.cc commands/instead.cc commands/prefixes.cc commands/rights.cc
+          dispatch/basic_commands.cc dispatch/client_commands.cc dispatch/command_builder.cc
+          dispatch/consistency_commands.cc dispatch/dispatcher.cc dispatch/levels.cc
+          dispatch/module.cc dispatch/once_builder.cc dispatch/router.cc
+          dispatch/transaction_builder.cc
+          leaderless/coordinator.cc leaderless/fencing.cc leaderless/journal.cc
+          leaderless/leaderless.cc leaderless/leaderless_cold.cc leaderless/leaderless_reply.cc
+          leaderless/leaderless_scan.cc leaderless/module.cc leaderless/operation.cc
+          leaderless/session_tokens.cc
+          ordered/applied_state.cc ordered/applier.cc ordered/background_scan.cc
+          ordered/checkpointer.cc ordered/cold_fetcher.cc ordered/digest_tally.cc
+          ordered/integrity.cc ordered/integrity_message.cc ordered/keyspace_reader.cc
+          ordered/leadership.cc ordered/lifecycle.cc ordered/log_writer.cc ordered/module.cc
+          ordered/partition.cc ordered/partitions.cc ordered/proposer.cc ordered/quarantine.cc
+          ordered/raft_group.cc ordered/read.cc ordered/read_index.cc ordered/repair_command.cc
+          ordered/repair_source.cc ordered/repair_target.cc ordered/snapshot_receiver.cc
+          ordered/voter_recovery.cc ordered/watches.cc ordered/write.cc ordered/write_replies.cc
+          query/local_reader.cc query/module.cc query/query_server.cc query/scatter_read.cc
+          resources/disk_budget.cc resources/memory_budget.cc
+          session/handlers.cc session/immediate.cc session/pipeline.cc session/session.cc
+          session/sessions.cc session/transaction.cc session/walk.cc
+          stats/config_command.cc stats/info.cc stats/latency.cc stats/module.cc stats/readiness.cc
+          stats/slow_log.cc stats/statistics.cc stats/status.cc
   DEPS base model access raft dynamo kv store
   TESTS auth/cluster_password_test.cc auth/login_log_test.cc auth/user_directory_test.cc
         cluster/log_clock_test.cc cluster/version_marker_test.cc

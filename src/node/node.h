@@ -24,70 +24,14 @@
 #include "model/level.h"
 #include "model/query.h"
 #include "model/reply.h"
-#include "node/cluster/faults.h"
 #include "node/disk.h"
 #include "node/options.h"
+#include "node/output.h"
+#include "node/session/connections.h"
 #include "raft/raft.h"
 #include "store/store.h"
 
 namespace kvorum::node {
-
-// What INFO tells of clients, of all protocols; since the start where it is no count of now.
-struct ClientFigures {
-  std::size_t connected = 0;
-  std::size_t limit = 0;       // of them
-  std::uint64_t accepted = 0;  // connections
-  std::uint64_t refused = 0;   // beyond the limit
-  std::uint64_t bytes_in = 0;
-  std::uint64_t bytes_out = 0;
-  ErrorCounts errors{};  // that the node answered
-};
-
-// The client connections, as the node sees them: where replies go. Implemented by net/ and sim/.
-class Connections {
- public:
-  virtual ~Connections() = default;
-  // Writer into the connection's output. Replies come in the order of its requests, each written
-  // whole before the next.
-  virtual ReplyWriter& reply(ConnId conn) = 0;
-  virtual void set_protocol(ConnId conn, int version) = 0;  // 2 or 3, from the next reply on
-  virtual void close_after_replies(ConnId conn) = 0;        // QUIT, protocol errors
-  // Whether the client has read enough of its replies to get the next one. If not, Node::room()
-  // tells when.
-  virtual bool has_room(ConnId conn) = 0;
-  // Soon, whatever it still should be sent.
-  virtual void cut(ConnId conn) { close_after_replies(conn); }
-  virtual std::size_t unread(ConnId) { return 0; }  // bytes of replies that wait for the client
-  virtual void pause(
-      bool on) = 0;  // stop (or go on) reading from all clients: the node's queues are full
-  virtual ClientFigures figures() const { return {}; }
-};
-
-// One turn's effects. The caller clears and reuses it.
-struct Output {
-  struct PeerMessage {
-    PartitionId partition;
-    raft::Message message;  // message.to says where
-  };
-  std::vector<DiskJob> disk;  // to node::Disk, in order
-  std::vector<DiskJob>
-      fetches;  // to another node::Disk of the same store, which waits for no write
-  std::vector<PeerMessage> messages;
-  std::vector<Forward> forwards;
-  std::vector<dynamo::Message> leaderless;  // each names its receiver
-  std::vector<Query> queries;
-  std::vector<Answer> answers;
-  std::optional<std::vector<FaultRule>> fault_rules;  // the ones in force from now on
-  std::vector<FaultCall> fault_calls;
-  bool greet_again = false;  // replica() is another one: peers must shake hands with this node anew
-  std::vector<NodeId> parted;  // there is an objection to them now: both links end
-  std::vector<LogLine> log;
-  Instant wake_at = Instant::max();
-  std::string
-      fatal;  // not empty: stop the process with this text; nothing more may be acknowledged
-
-  void clear();
-};
 
 class Node {
  public:

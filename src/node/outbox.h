@@ -31,6 +31,7 @@ class Outbox {
 
   // Adds a command at the end of the open run.
   void push(const Command& command, ConnId owner);
+  bool empty() const { return runs_.empty() && open_.empty(); }
   bool has_open() const { return !open_.empty(); }
   std::size_t open_bytes() const { return open_bytes_.size(); }
   std::size_t open_commands() const { return open_.size(); }

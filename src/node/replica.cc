@@ -1,454 +1,369 @@
 #include "node/replica.h"
 
 #include <algorithm>
+#include <memory>
+#include <utility>
 
 #include "base/check.h"
-#include "node/auth/script_caller.h"
-#include "node/commands/rights.h"
-#include "store/store.h"
+#include "base/mutant.h"
+#include "model/command.h"
+#include "model/meta.h"
+#include "node/auth/users_change.h"
+#include "node/ordered/partition.h"
 
 namespace kvorum::node {
 namespace {
 
 constexpr int kRounds = 16;                 // of work that follows from work within one turn
 constexpr Duration kSweepInterval = 100ms;  // between looks for requests whose time ran out
+constexpr Duration kMonitorInterval = 1s;
 
 }  // namespace
 
-void Output::clear() {
-  disk.clear();
-  fetches.clear();
-  messages.clear();
-  forwards.clear();
-  leaderless.clear();
-  queries.clear();
-  answers.clear();
-  greet_again = false;
-  parted.clear();
-  fault_rules.reset();
-  fault_calls.clear();
-  log.clear();
-  wake_at = Instant::max();
-  fatal.clear();
-}
-
 Result<std::unique_ptr<Node>> Node::open(const Options& options, const store::Store& store,
                                          Connections& connections, Now now) {
-  auto replica = std::make_unique<Replica>(options, connections);
-  if (const auto restored = replica->restore(store, now); !restored) {
+  auto replica = std::make_unique<Replica>(options, connections, now);
+  if (const auto restored = replica->restore(store); !restored) {
     return tl::unexpected(restored.error());
   }
   return replica;
 }
 
-Replica::Replica(const Options& options, Connections& connections)
-    : options_(options),
-      connections_(connections),
-      client_id_(client_of(options.self, options.incarnation, options.boot)),
-      prng_(options.seed ^ client_id_.value()),
-      directory_(catalog(), options.self, options.password),
-      leaderless_(options_, client_id_),
-      faults_(options),
-      queries_(prng_.next()) {
-  options_.kv.translate = [this](ByteView rights, std::size_t max_value_bytes) {
-    return script_commands(rights, max_value_bytes, refused_);
-  };
+Replica::Replica(Options options, Connections& connections, Now now)
+    : options_(std::move(options)),
+      runtime_(options_, now),
+      sessions_(runtime_, connections),
+      statistics_(runtime_, sessions_),
+      pipeline_(runtime_, sessions_, statistics_),
+      handlers_(sessions_),
+      disk_(runtime_),
+      memory_(runtime_),
+      cluster_({runtime_, sessions_, handlers_, partitions_}),
+      auth_({runtime_, sessions_, pipeline_, handlers_, partitions_, cluster_}),
+      ordered_({runtime_, sessions_, pipeline_, handlers_, disk_, memory_, partitions_, partitions_,
+                cluster_, auth_}),
+      leaderless_({runtime_, sessions_, pipeline_, handlers_, partitions_, cluster_}),
+      query_({runtime_, sessions_, memory_, partitions_, cluster_, auth_, ordered_, leaderless_}),
+      dispatch_({runtime_, sessions_, pipeline_, handlers_, disk_, partitions_, cluster_, auth_,
+                 ordered_, leaderless_, query_}),
+      stats_({runtime_, sessions_, handlers_, disk_, memory_, partitions_, statistics_, cluster_,
+              auth_, ordered_, leaderless_, dispatch_}) {
+  options_.kv.translate = auth_.authorizer.script_translator();
+  memory_.add(partitions_);
 }
 
-Result<void> Replica::restore(const store::Store& store, Now now) {
-  now_ = now;
-  started_ = sweep_at_ = watch_at_ = meta_try_at_ = now.mono;
-  metadata_.begin({}, options_.members);
-  const auto version = read_version(store);
-  if (!version) {
-    return tl::unexpected(version.error());
-  }
-  const auto formation = read_formation(store);
-  if (!formation) {
-    return tl::unexpected(formation.error());
-  }
-  if (auto same = check_members(store, options_.members); !same) {
-    return same;
-  }
-  version_ = *version;
-  formation_ = *formation;
-  if (const auto added = add_partition(kMetaPartition, store); !added) {
-    return added;
-  }
-  if (const auto opened = leaderless_.open(store, common(now)); !opened) {
-    return opened;
-  }
-  metadata_.begin(leaderless_.table(), options_.members);
-  doubt_last_life();
-  if (auto users = restore_users(store); !users) {
-    return users;
-  }
-  refresh_meta();
-  // Group 0's rows may lag behind what the disk already holds of other partitions.
-  const auto stored = store.partitions();
-  if (!stored) {
-    return tl::unexpected(stored.error());
-  }
-  for (const auto id : *stored) {
-    if (metadata_.is_dropped(id)) {
-      dropped_.push_back(id);
-      continue;
-    }
-    if (metadata_.is_leaderless(id)) {
-      continue;  // leaderless_ has read it
-    }
-    if (const auto added = add_partition(id, store); !added) {
-      return added;
-    }
-  }
-  for (const auto warning : security_warnings()) {
-    note(LogLevel::kWarn, std::string(warning));
-  }
-  return open_partitions(store);
-}
-
-Partition* Replica::find(PartitionId id) {
-  const auto found = partitions_.find(id);
-  return found == partitions_.end() ? nullptr : found->second.get();
-}
-
-const Partition* Replica::find(PartitionId id) const {
-  const auto found = partitions_.find(id);
-  return found == partitions_.end() ? nullptr : found->second.get();
-}
-
-const raft::Raft* Replica::group(PartitionId id) const {
-  const auto* partition = find(id);
-  return partition == nullptr ? nullptr : &partition->raft();
-}
-
-const kv::Machine* Replica::machine(PartitionId id) const {
-  const auto* partition = find(id);
-  return partition == nullptr ? nullptr : &partition->machine();
-}
-
-bool Replica::writes(PartitionId id) const {
-  const auto* partition = find(id);
-  return partition != nullptr &&
-         (!partition->outbox().runs().empty() || partition->outbox().has_open());
-}
-
-Session* Replica::find(ConnId id) {
-  const auto found = sessions_.find(id);
-  return found == sessions_.end() ? nullptr : found->second.get();
+Result<void> Replica::restore(const store::Store& store) {
+  cluster_.metadata.begin({}, cluster_.membership.nodes());
+  return cluster_.version.open(store)
+      .and_then([&] { return cluster_.bootstrap.open(store); })
+      .and_then([&] { return ordered_.lifecycle.open(kMetaPartition, store, {}); })
+      .and_then([&] { return leaderless_.replica.open(store, cluster_.clock.now()); })
+      .and_then([&] {
+        memory_.add(leaderless_.replica);
+        cluster_.metadata.begin(leaderless_.replica.table(), cluster_.membership.nodes());
+        leaderless_.fencing.on_start();
+        return auth_.users.open(store);
+      })
+      .and_then([&] {
+        refresh_metadata();
+        return ordered_.lifecycle.open_stored(store);
+      })
+      .and_then([&] {
+        for (const auto warning : auth_.users.security_warnings()) {
+          runtime_.log(LogLevel::kWarn, std::string(warning));
+        }
+        return ordered_.lifecycle.open_cataloged(store);
+      });
 }
 
 void Replica::connect(ConnId conn, ByteView address, Door door, Now now) {
-  auto session = std::make_unique<Session>();
-  session->id = conn;
-  session->address = address;
-  session->door = door;
-  session->since = now.mono;
-  enter_host(*session);
-  enter(*session);
-  crowded_out_ += session->crowded ? 1 : 0;
-  sessions_.emplace(conn, std::move(session));
+  auth_.logins.on_connect(sessions_.open(conn, address, door, now.mono));
 }
 
 void Replica::disconnect(ConnId conn) {
-  settle();
-  if (auto* const session = find(conn)) {
-    become(*session, nullptr);
-    if (session->host_usage != nullptr) {
-      --session->host_usage->connections;
-    }
+  leaderless_.coordinator.flush();
+  if (auto* session = sessions_.find(conn)) {
+    auth_.quotas.on_disconnect(*session);
+    sessions_.close(*session);
   }
-  sessions_.erase(conn);
-  faults_.forget(conn);
-  queries_.take(conn);
 }
 
-void Replica::request(ConnId conn, std::span<const ByteView> args, Now now) {
-  now_ = now;
-  auto* session = find(conn);
-  CHECK(session != nullptr, "a request of a connection that was never announced");
-  ++commands_;
-  admit(*session, args, now.mono);
+void Replica::request(ConnId conn, Args args, Now now) {
+  runtime_.set_now(now);
+  statistics_.on_command();
+  dispatch_.dispatcher.dispatch(sessions_.at(conn), args, now.mono);
 }
 
 void Replica::room(ConnId conn, Now now) {
-  now_ = now;
-  if (auto* session = find(conn)) {
+  runtime_.set_now(now);
+  if (auto* session = sessions_.find(conn)) {
     session->stalled = now.mono;
-    wake(conn);
+    runtime_.wake(conn);
   }
 }
 
 void Replica::reject(ConnId conn, const Error& error, bool close, Now now) {
-  now_ = now;
-  auto* session = find(conn);
-  CHECK(session != nullptr, "a request of a connection that was never announced");
-  enqueue(*session, Pending{now.mono, false, false, 0, {}, Refusal{{}, error, close}});
+  runtime_.set_now(now);
+  dispatch_.dispatcher.reject(sessions_.at(conn), error, close, now.mono);
+}
+
+void Replica::greet(PeerHello& hello) const {
+  hello.replica = replica();
+  hello.program = kNewestVersion;
+  hello.version = cluster_.version.current();
+  cluster_.bootstrap.fill_handshake(hello);
+}
+
+std::string Replica::objection(const PeerHello& peer) const {
+  if (KVORUM_MUTANT(kMixClusters)) {
+    return {};
+  }
+  const auto why = cluster_.bootstrap.objection(peer);
+  return why.empty() ? cluster_.version.objection(peer) : why;
 }
 
 void Replica::peer_up(const PeerHello& peer, Now now) {
-  now_ = now;
-  auto& known = peers_[peer.node];
-  known.up_since = known.up ? known.up_since : now.mono;
-  known.up = true;
-  known.hello = peer;
-  walls_.note(peer.node, WallMs(peer.wall_ms), now.mono);
-  leaderless_.peer(peer.node, true, peer.replica, common(now));
-  join(peer);
-  refresh_trust();
-  tend_forming();
-  for (auto& [id, partition] : partitions_) {
+  runtime_.set_now(now);
+  cluster_.membership.on_peer_up(peer, now.mono);
+  cluster_.clock.on_peer_time(peer.node, WallMs(peer.wall_ms));
+  leaderless_.replica.peer(peer.node, true, peer.replica, cluster_.clock.now());
+  cluster_.bootstrap.on_peer_up(peer);
+  for (const auto& [id, partition] : partitions_) {
     if (partition->raft().leader() == peer.node) {
-      partition->link_up();
+      partition->proposer().resend();
     }
   }
 }
 
 void Replica::peer_down(NodeId peer, Now now) {
-  now_ = now;
-  peers_[peer].up = false;
-  peers_[peer].down_since = now.mono;
-  leaderless_.peer(peer, false, Incarnation(), common(now));
-  for (const auto conn : queries_.lost(peer)) {
-    wake(conn);
+  runtime_.set_now(now);
+  cluster_.membership.on_peer_down(peer, now.mono);
+  leaderless_.replica.peer(peer, false, Incarnation(), cluster_.clock.now());
+  for (const auto conn : cluster_.queries.lost(peer)) {
+    runtime_.wake(conn);
   }
 }
 
 void Replica::moving(NodeId peer, Instant since, Now now) {
-  now_ = now;
-  for (auto& [id, partition] : partitions_) {
+  runtime_.set_now(now);
+  for (const auto& [id, partition] : partitions_) {
     partition->moving(peer, since, now);
   }
 }
 
-void Replica::step(NodeId from, PartitionId partition, const raft::Message& message, Now now) {
-  now_ = now;
-  auto* found = find(partition);
-  if (found != nullptr && message.from == from && has_room(message)) {
+void Replica::step(NodeId from, PartitionId id, const raft::Message& message, Now now) {
+  runtime_.set_now(now);
+  auto* partition = partitions_.find(id);
+  if (partition != nullptr && message.from == from && disk_.reserve(message)) {
     if (message.wall != WallMs()) {
-      walls_.note(from, message.wall, now.mono);
+      cluster_.clock.on_peer_time(from, message.wall);
     }
-    found->step(message, now);
+    partition->step(message, now);
   }
 }
 
 void Replica::step(const Forward& forward, Now now) {
-  now_ = now;
-  if (auto* partition = find(forward.partition)) {
-    partition->forward(forward);
+  runtime_.set_now(now);
+  if (auto* partition = partitions_.find(forward.partition)) {
+    partition->proposer().on_forward(forward);
   }
 }
 
 void Replica::step(dynamo::Message message, Now now) {
-  now_ = now;
-  if (has_room(message)) {
-    leaderless_.step(std::move(message), common(now));
+  runtime_.set_now(now);
+  if (disk_.reserve(message)) {
+    leaderless_.replica.step(std::move(message), cluster_.clock.now());
   }
 }
 
-Result<void> Replica::fault(ByteView command, Now now) { return faults_.apply(command, now); }
+void Replica::step(const Query& query, Now now) {
+  runtime_.set_now(now);
+  query_.server.on_query(query);
+}
+
+void Replica::step(Answer answer, Now now) {
+  runtime_.set_now(now);
+  if (const auto conn = cluster_.queries.answered(std::move(answer))) {
+    runtime_.wake(*conn);
+  }
+}
+
+Result<void> Replica::fault(ByteView command, Now now) {
+  return cluster_.faults.apply(command, now);
+}
 
 void Replica::fault_answered(const FaultAnswer& answer, Now now) {
-  now_ = now;
-  if (const auto conn = faults_.answered(answer)) {
-    wake(*conn);
+  runtime_.set_now(now);
+  if (const auto conn = cluster_.faults.answered(answer)) {
+    runtime_.wake(*conn);
   }
 }
 
 void Replica::step(DiskDone done, Now now) {
-  now_ = now;
+  runtime_.set_now(now);
   if (const auto* written = std::get_if<WriteDone>(&done)) {
-    for (auto& [id, partition] : partitions_) {
-      partition->persisted(written->ticket, now);
+    for (const auto& [id, partition] : partitions_) {
+      partition->log().persisted(written->ticket, now);
     }
-    leaderless_.persisted(written->ticket, common(now));
+    leaderless_.replica.persisted(written->ticket, cluster_.clock.now());
   } else if (const auto* space = std::get_if<DiskSpace>(&done)) {
-    learn_space(space->space);
+    disk_.on_space(space->space);
   } else if (const auto* failed = std::get_if<DiskFailed>(&done)) {
-    fatal_ = "disk: " + to_string(failed->error);
+    runtime_.stop("disk: " + to_string(failed->error));
+  } else if (const auto* fetched = std::get_if<FetchDone>(&done)) {
+    query_.reader.on_fetched(*fetched);
+    query_.server.retry_held();
   } else if (auto* loaded = std::get_if<LoadDone>(&done)) {
-    if (auto* partition = find(loaded->partition)) {
-      partition->loaded(std::move(loaded->loaded), now);
+    if (auto* partition = partitions_.find(loaded->partition)) {
+      partition->step(std::move(*loaded), now);
     }
-  } else if (const auto* rows = std::get_if<FetchDone>(&done)) {
-    fetched(*rows);
-  } else {
-    auto& chunk = std::get<SnapshotDone>(done);
-    if (auto* partition = find(chunk.partition)) {
-      chunk.for_repair ? partition->integrity().on_chunk_read(std::move(chunk.chunk))
-                       : partition->snapshot_read(std::move(chunk.chunk), now);
-    }
+  } else if (auto* partition = partitions_.find(std::get<SnapshotDone>(done).partition)) {
+    partition->step(std::get<SnapshotDone>(std::move(done)), now);
   }
 }
 
 void Replica::tick(Now now) {
-  now_ = now;
-  for (auto& [id, partition] : partitions_) {
+  runtime_.set_now(now);
+  for (const auto& [id, partition] : partitions_) {
     partition->tick(now);
   }
-  const auto& meta = *find(kMetaPartition);
-  leaderless_.trust_clock(meta.clock().runs() && meta.raft().leader() != NodeId());
-  leaderless_.tick(common(now));
-  tend_forming();
-  tend_meta();
-  raise_version();
+  leaderless_.coordinator.tick();
+  cluster_.bootstrap.tick();
+  if (cluster_.registration.is_due() &&
+      cluster_.registration.begin_attempt(leaderless_.fencing.is_registered())) {
+    leaderless_.fencing.register_replica();
+    cluster_.registration.propose(auth_.users.directory().password_update());
+  }
+  cluster_.version.raise();
   if (now.mono >= sweep_at_) {
-    wake_logins();
-    login_log_.tick(now.mono, log_);
-    sweep(now);
-    count_unread();
-    const auto due_at = [](const auto& one) { return one.second->integrity().scan().due_at(); };
-    std::ranges::min_element(partitions_, {}, due_at)
-        ->second->integrity()
-        .scan()
-        .grant_step(now.mono);
+    auth_.logins.tick();
+    pipeline_.cancel_overdue();
+    auth_.quotas.count_unread();
+    partitions_.grant_scan_step(now.mono);
     sweep_at_ = now.mono + kSweepInterval;
   }
-  doubt();
-  if (now.mono >= watch_at_) {
-    watch_clock();
-    tell_standstill();
-    ask_for_vote();
-    tend_voters();
-    fence_silent();
-    watch_at_ = now.mono + 1s;
+  leaderless_.fencing.tick();
+  if (now.mono >= monitor_at_) {
+    cluster_.clock.check_skew();
+    cluster_.health.log_changes();
+    ordered_.voter_recovery.request_vote();
+    ordered_.voter_recovery.reconfigure();
+    leaderless_.fencing.fence_silent();
+    monitor_at_ = now.mono + kMonitorInterval;
   }
 }
 
 void Replica::drain(Output& out, Now now) {
-  now_ = now;
+  runtime_.set_now(now);
   store::Batch batch;
-  woken_.insert(woken_.end(), walking_.begin(), walking_.end());
-  walking_.clear();
-  walk_for_others();
+  runtime_.resume_yielded();
+  query_.server.continue_scans();
   bool more = true;
   for (int round = 0; more && round < kRounds; ++round) {
-    settle();
-    for (auto& [id, partition] : partitions_) {
-      if (round == 0 || partition->needs_drain()) {
-        partition->drain(out, batch, now);
-      }
-    }
-    if (find(kMetaPartition)->machine().applied() != metadata_.seen()) {
-      refresh_meta();
-      const auto opened = open_partitions(*store::open_mem());  // new here: nothing on disk
-      CHECK(opened.has_value(), "{}", to_string(opened.error()));
-      drop_partitions();
-    }
-    tend_users();
-    leaderless_.drain(out, batch, leaderless_done_, common(now));
-    for (const auto& [conn, id] : std::exchange(leaderless_done_, {})) {
-      leaderless_done(conn, id);
-    }
-    for (const auto conn : std::exchange(woken_, {})) {
-      if (auto* session = find(conn)) {
-        advance(*session);
-      }
-    }
-    more = held_count_ > 0 || !woken_.empty() ||
-           std::any_of(partitions_.begin(), partitions_.end(),
-                       [](auto& entry) { return entry.second->needs_drain(); });
+    more = run_round(out, batch, round == 0);
   }
-  for (const auto id : std::exchange(dropped_, {})) {
-    batch.operations.push_back(store::DropPartition{id});
-  }
-  vouch(out);
-  note_identity(batch);
-  hand_to_disk(std::move(batch), out);
-  if (now.mono >= disk_retry_at_) {
-    out.disk.push_back(RetryJob{});
-    disk_retry_at_ = Instant::max();  // until the answer is here
-  }
-  const bool full = outbox_bytes() > (paused_ ? options_.outbox_bytes / 2 : options_.outbox_bytes);
-  if (full != paused_) {
-    paused_ = full;
-    connections_.pause(full);
-  }
-  out.wake_at =
-      more || !walking_.empty() || !asked_walks_.empty()
-          ? now.mono
-          : std::min({disk_retry_at_, sweep_at_, meta_try_at_, forming_at_, leaderless_.wake_at()});
-  for (auto& [id, partition] : partitions_) {
+  ordered_.lifecycle.persist(batch);
+  cluster_.bootstrap.vouch(out);
+  cluster_.bootstrap.persist(batch);
+  cluster_.version.persist(batch);
+  submit(std::move(batch), out);
+  disk_.drain(out);
+  sessions_.throttle(partitions_.outbox_bytes());
+  out.wake_at = more || runtime_.has_yielded() || query_.server.has_scans()
+                    ? now.mono
+                    : std::min({sweep_at_, disk_.wake_at(), cluster_.registration.wake_at(),
+                                cluster_.bootstrap.wake_at(), leaderless_.replica.wake_at()});
+  for (const auto& [id, partition] : partitions_) {
     out.wake_at = std::min(out.wake_at, partition->wake_at());
   }
-  tend_memory(out);
-  faults_.drain(out, now);
-  queries_.drain(out);
-  out.greet_again = std::exchange(greet_again_, false);
-  out.parted.swap(parted_);
-  messages_sent_ += out.messages.size() + out.forwards.size() + out.leaderless.size() +
-                    out.queries.size() + out.answers.size();
-  out.log.insert(out.log.end(), std::make_move_iterator(log_.begin()),
-                 std::make_move_iterator(log_.end()));
-  log_.clear();
-  end_turn(now);
-  out.fatal = fatal_;
-}
-
-// How long clients waited for what leaves now.
-void Replica::end_turn(Now now) {
-  const auto end = options_.clock ? options_.clock() : now.mono;
-  reads_.end_turn(end);
-  writes_.end_turn(end);
-  slow_.end_turn(end, now, [this](ConnId conn) {
-    const auto* const session = find(conn);
-    return session == nullptr ? SlowLog::Client()
-                              : SlowLog::Client{session->address, session->name};
-  });
-}
-
-std::size_t Replica::outbox_bytes() const {
-  std::size_t bytes = 0;
-  for (const auto& [id, partition] : partitions_) {
-    bytes += partition->outbox().bytes();
-  }
-  return bytes;
+  memory_.drain(out);
+  cluster_.faults.drain(out, now);
+  cluster_.queries.drain(out);
+  cluster_.membership.drain(out);
+  statistics_.end_iteration(out);
+  runtime_.drain(out);
 }
 
 void Replica::begin_shutdown(Now now) {
-  now_ = now;
-  settle();
-  leaderless_.stop();
-  for (auto& [id, partition] : partitions_) {
-    if (partition->raft().role() == raft::Role::kLeader) {
-      partition->raft().transfer(NodeId(), now);
-    }
-  }
+  runtime_.set_now(now);
+  leaderless_.coordinator.flush();
+  leaderless_.replica.stop();
+  ordered_.leadership.transfer_all();
 }
 
-void Replica::hand_to_disk(store::Batch batch, Output& out) {
-  bool waits = !batch.empty() || leaderless_.waits_for_disk();
+bool Replica::idle() const {
+  return !ordered_.leadership.leads_others() && leaderless_.replica.stopped() && sessions_.idle();
+}
+
+const raft::Raft* Replica::group(PartitionId id) const {
+  const auto* partition = partitions_.find(id);
+  return partition == nullptr ? nullptr : &partition->raft();
+}
+
+const kv::Machine* Replica::machine(PartitionId id) const {
+  const auto* partition = partitions_.find(id);
+  return partition == nullptr ? nullptr : &partition->machine();
+}
+
+bool Replica::writes(PartitionId id) const {
+  auto* partition = partitions_.find(id);
+  return partition != nullptr && !partition->outbox().empty();
+}
+
+bool Replica::run_round(Output& out, store::Batch& batch, bool first) {
+  leaderless_.coordinator.flush();
+  for (const auto& [id, partition] : partitions_) {
+    if (first || partition->needs_drain()) {
+      partition->drain(out, batch, runtime_.now());
+    }
+  }
+  if (partitions_.machine().applied() != cluster_.metadata.seen()) {
+    refresh_metadata();
+    const auto opened =
+        ordered_.lifecycle.open_cataloged(*store::open_mem());  // nothing on disk yet
+    CHECK(opened.has_value(), "{}", to_string(opened.error()));
+    ordered_.lifecycle.close_dropped();
+  }
+  if (auth_.users.synchronize()) {
+    query_.server.retry_held();
+    wake_users_changes(sessions_, runtime_);
+  }
+  leaderless_.coordinator.drain(out, batch);
+  pipeline_.advance_woken();
+  return leaderless_.coordinator.holds() || runtime_.has_woken() ||
+         partitions_.any([](const Partition& partition) { return partition.needs_drain(); });
+}
+
+void Replica::refresh_metadata() {
+  if (cluster_.metadata.refresh(partitions_.machine(), cluster_.membership.nodes())) {
+    leaderless_.replica.configure(cluster_.metadata.keyspaces(), cluster_.clock.now());
+    query_.server.retry_held();
+  }
+  auth_.logins.refresh();
+  cluster_.bootstrap.refresh();
+  cluster_.version.refresh();
+  leaderless_.fencing.refresh();
+}
+
+void Replica::submit(store::Batch batch, Output& out) {
+  bool waits = !batch.empty() || leaderless_.replica.waits_for_disk();
   for (auto& [id, partition] : partitions_) {
-    waits = waits || partition->waits_for_disk();
+    waits = waits || partition->log().waits_for_disk();
   }
   if (!waits) {
     return;
   }
   const auto ticket = next_ticket_++;
-  syncs_ += batch.sync ? 1 : 0;
+  statistics_.on_write(batch);
   out.disk.push_back(WriteJob{ticket, std::move(batch)});
   for (auto& [id, partition] : partitions_) {
-    if (partition->waits_for_disk()) {
-      partition->ticketed(ticket);
+    if (partition->log().waits_for_disk()) {
+      partition->log().ticketed(ticket);
     }
   }
-  if (leaderless_.waits_for_disk()) {
-    leaderless_.ticketed(ticket);
+  if (leaderless_.replica.waits_for_disk()) {
+    leaderless_.replica.ticketed(ticket);
   }
 }
-
-bool Replica::idle() const {
-  for (const auto& [id, partition] : partitions_) {
-    if (partition->raft().role() == raft::Role::kLeader &&
-        partition->raft().config().voters.size() > 1) {
-      return false;
-    }
-  }
-  return leaderless_.stopped() &&
-         std::all_of(sessions_.begin(), sessions_.end(),
-                     [](const auto& entry) { return entry.second->queue.empty(); });
-}
-
-void Replica::note(LogLevel level, std::string text) { log_.push_back({level, std::move(text)}); }
 
 }  // namespace kvorum::node

@@ -1,6 +1,6 @@
 // What the nodes of a cluster may log, send and store is numbered: the cluster's version is the
 // newest one that all of them can read (docs/architecture.md, Versions). Ask
-// Replica::may_write(version), or Partition::Host's, before writing what an older one cannot read.
+// VersionGate::allows() before writing what an older one cannot read.
 #pragma once
 
 #include <cstdint>
@@ -13,6 +13,20 @@ namespace kvorum::node {
 
 inline constexpr std::uint32_t kFirstVersion = 1;  // of programs that say none
 using kvorum::kNewestVersion;
+
+// The cluster version that introduced each feature.
+inline constexpr std::uint32_t kTransactionsSince = 3;
+inline constexpr std::uint32_t kCollectionsSince = 3;  // and rows that are no strings
+inline constexpr std::uint32_t kScriptsSince = 4;      // and the calls that came later
+inline constexpr std::uint32_t kLargeSince = 5;        // collections in chunks
+inline constexpr std::uint32_t kUsersSince = 4;        // in the metadata
+inline constexpr std::uint32_t kCallersSince = 5;      // scripts of users who may not do everything
+inline constexpr std::uint32_t kQuotasSince = 5;       // of users
+inline constexpr std::uint32_t kTagsSince = 5;         // of values (model/command.h)
+inline constexpr std::uint32_t kDeletionTrackingSince = 6;
+inline constexpr std::uint32_t kSessionsSince = 3;  // the level `session`
+inline constexpr std::uint32_t kCausalSince = 4;
+inline constexpr std::uint32_t kClusterPasswordSince = 6;
 
 // What this disk knows of its cluster's version. kFormat: newer than this program.
 Result<std::uint32_t> read_version(const store::Store& store);

@@ -90,6 +90,12 @@ void RespWriter::array(std::size_t elements) {
   count(elements);
 }
 
+void RespWriter::push(std::size_t elements) {
+  number(resp3_ ? '>' : '*', static_cast<std::int64_t>(elements));
+  --replies_;  // cancels the count at its last element
+  count(elements);
+}
+
 void RespWriter::map(std::size_t pairs) {
   number(resp3_ ? '%' : '*', static_cast<std::int64_t>(resp3_ ? pairs : 2 * pairs));
   count(2 * pairs);

@@ -30,6 +30,9 @@ class RespWriter final : public ReplyWriter {
     }
   }
 
+  // Begins a message that answers no request, so it does not count among replies().
+  void push(std::size_t elements);
+
   // Replies that are whole, elements of arrays not counted.
   std::uint64_t replies() const { return replies_; }
 

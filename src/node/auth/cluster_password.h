@@ -7,11 +7,9 @@
 
 #include "base/bytes.h"
 #include "base/ids.h"
+#include "model/meta.h"
 
 namespace kvorum::node {
-
-inline constexpr ByteView kPasswordKey = "requirepass";
-inline constexpr std::uint32_t kClusterPasswordSince = 6;  // cluster version
 
 // A node's `requirepass`. Passwords are hashes throughout; empty means none.
 struct PasswordSetting {

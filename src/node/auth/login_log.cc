@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/shown_text.h"
-#include "node/users.h"
+#include "node/commands/arguments.h"
 
 namespace kvorum::node {
 

@@ -5,7 +5,7 @@
 
 #include "base/codec.h"
 #include "base/shown_text.h"
-#include "node/users.h"
+#include "node/commands/arguments.h"
 
 namespace kvorum::node {
 namespace {

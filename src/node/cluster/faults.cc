@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "base/words.h"
-#include "node/node.h"
+#include "node/output.h"
 
 namespace kvorum::node {
 namespace {
@@ -27,12 +27,12 @@ Error generic(std::string text) { return {ErrorCode::kGeneric, std::move(text)};
 
 }  // namespace
 
-Faults::Faults(const Options& options)
+Faults::Faults(const Options& options, const Membership& membership)
     : allowed_(options.faults),
       self_(options.self),
-      members_(options.members),
+      membership_(membership),
       prng_(options.seed),
-      table_(options.self, options.members) {}
+      table_(options.self, membership.nodes()) {}
 
 void Faults::begin(ConnId conn, std::span<const ByteView> words, Now now) {
   auto& open = open_[conn] = Open{};
@@ -40,7 +40,7 @@ void Faults::begin(ConnId conn, std::span<const ByteView> words, Now now) {
     open.error = generic(std::string(kForbidden));
     return;
   }
-  auto command = parse_fault(words, members_);
+  auto command = parse_fault(words, membership_.nodes());
   if (!command) {
     open.error = command.error();
     return;
@@ -56,7 +56,7 @@ void Faults::start(ConnId conn, Open& open, Now now) {
   const auto& command = open.command;
   if (command.verb != FaultCommand::Verb::kRule) {
     put_in_force(command, open.text, now);
-    for (const auto node : members_) {
+    for (const auto node : membership_.nodes()) {
       if (node != self_ && could_have(node, command)) {
         call(conn, open, node);
       }
@@ -78,7 +78,7 @@ void Faults::start(ConnId conn, Open& open, Now now) {
 }
 
 bool Faults::could_have(NodeId node, const FaultCommand& command) const {
-  return std::any_of(members_.begin(), members_.end(),
+  return std::any_of(membership_.nodes().begin(), membership_.nodes().end(),
                      [&](NodeId other) { return other != node && command.covers(node, other); });
 }
 
@@ -137,7 +137,7 @@ Result<void> Faults::apply(ByteView text, Now now) {
   if (!allowed_) {
     return fail(ErrorCode::kGeneric, "{}", kForbidden);
   }
-  const auto command = parse_fault(split_words(text), members_);
+  const auto command = parse_fault(split_words(text), membership_.nodes());
   if (!command) {
     return tl::unexpected(command.error());
   }

@@ -17,37 +17,16 @@
 #include "base/prng.h"
 #include "model/fault.h"
 #include "model/reply.h"
+#include "node/cluster/membership.h"
 #include "node/fault_table.h"
 #include "node/options.h"
+#include "node/output.h"
 
 namespace kvorum::node {
 
-struct Output;
-
-// A command for another node. Every call is answered once.
-struct FaultCall {
-  std::uint64_t id = 0;
-  NodeId to;
-  Bytes text;
-};
-
-struct FaultAnswer {
-  enum class Kind : std::uint8_t {
-    kDone,
-    kRefused,
-    kAbsent,     // nothing listens there: a process that is gone has no rules
-    kUnreached,  // nothing was sent
-    kUnknown,    // it was sent, and no answer came
-  };
-
-  std::uint64_t id = 0;
-  Kind kind = Kind::kUnknown;
-  std::string why;
-};
-
 class Faults {
  public:
-  explicit Faults(const Options& options);
+  Faults(const Options& options, const Membership& membership);
 
   // A client's command has come to the front of its connection's queue. `words` stand behind
   // KV.FAULT.
@@ -89,7 +68,7 @@ class Faults {
 
   bool allowed_;
   NodeId self_;
-  std::vector<NodeId> members_;
+  const Membership& membership_;
   Prng prng_;
   FaultTable table_;
   bool changed_ = false;

@@ -4,7 +4,7 @@
 #include <iterator>
 #include <utility>
 
-#include "node/node.h"
+#include "node/output.h"
 
 namespace kvorum::node {
 namespace {

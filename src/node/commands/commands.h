@@ -38,7 +38,6 @@ enum class Verb : std::uint8_t {
   kDiscard,
   kWatch,
   kUnwatch,
-  kQueued,  // no command: what stands between MULTI and EXEC
   kKvAt,
   kKvLevel,
   kKvReceipt,

@@ -13,7 +13,7 @@
 #include "base/prng.h"
 #include "model/partitions.h"
 #include "node/commands/commands.h"
-#include "node/node.h"
+#include "node/output.h"
 
 namespace kvorum::node {
 namespace {
@@ -80,8 +80,9 @@ dynamo::Options core_options(const Options& from, ReplicaId self, ClientId life)
 
 }  // namespace
 
-Leaderless::Leaderless(const Options& options, ClientId life)
+Leaderless::Leaderless(const Options& options, const Membership& membership, ClientId life)
     : options_(options),
+      membership_(membership),
       self_{options.self, Incarnation(life.value())},
       journal_(options.journal_bytes) {}
 
@@ -179,11 +180,11 @@ void Leaderless::configure(const Keyspace& keyspace, Now now) {
   config.interval = keyspace.flush_ms * 1ms;
   config.w = keyspace.w;
   config.causal = keyspace.causal;
-  config.everywhere = keyspace.n == options_.members.size();
+  config.everywhere = keyspace.n == membership_.nodes().size();
   config.fenced = fenced_;
   for (const auto id : partitions_of(keyspace)) {
     config.id = id;
-    config.replicas = keyspace.replicas(id, options_.members);
+    config.replicas = keyspace.replicas(id, membership_.nodes());
     core_->configure(config, now);
   }
 }

@@ -24,10 +24,12 @@
 #include "model/keyspace.h"
 #include "model/level.h"
 #include "model/reply.h"
+#include "node/cluster/membership.h"
 #include "node/disk.h"
 #include "node/leaderless/journal.h"
 #include "node/leaderless/slots.h"
 #include "node/options.h"
+#include "node/resources/memory_budget.h"
 #include "store/store.h"
 
 namespace kvorum::node {
@@ -59,7 +61,7 @@ struct LeaderlessFlight {
   bool fresh = false;                                         // of starting over
 };
 
-class Leaderless {
+class Leaderless final : public MemoryUser {
  public:
   struct Request {
     ConnId conn;
@@ -78,7 +80,7 @@ class Leaderless {
   };
 
   // `life` names this start of the node, as no other.
-  Leaderless(const Options& options, ClientId life);
+  Leaderless(const Options& options, const Membership& membership, ClientId life);
   // Reads what the disk holds.
   Result<void> open(const store::Store& store, Now now);
 
@@ -144,14 +146,14 @@ class Leaderless {
   // Rows colder than memory. Whether that key's value is here; if not, it is fetched, and `conn`
   // woken when it is there.
   bool fetch_values(PartitionId partition, ByteView key, ConnId conn);
-  void fetch(Output& out);
+  void fetch(Output& out) override;
   // Rows that the disk had; who waits for one is appended to `woken`. False: damage.
   bool fetched(const FetchDone& done, Now now, std::vector<ConnId>& woken);
   // Looks at so many rows of each partition for values that may leave memory. What only the journal
   // has cannot, so its checkpoint is hurried. True: there is more to do.
-  bool evict(std::size_t rows);
-  std::size_t memory_bytes() const { return core_->memory_bytes(); }
-  std::size_t partitions() const;
+  bool evict(std::size_t rows) override;
+  std::size_t memory_bytes() const override { return core_->memory_bytes(); }
+  std::size_t partitions() const override;
 
   // For an orderly stop: everything to disk. Nothing is served afterwards.
   void stop();
@@ -171,6 +173,7 @@ class Leaderless {
   void take_result(dynamo::Result&& result, std::vector<std::pair<ConnId, std::uint64_t>>& done);
 
   const Options& options_;
+  const Membership& membership_;
   ReplicaId self_;
   bool first_life_ = false;  // on this disk
   bool in_order_ = false;    // the last one ended so: nothing was lost

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "node/leaderless/leaderless.h"
-#include "node/node.h"
+#include "node/output.h"
 
 namespace kvorum::node {
 

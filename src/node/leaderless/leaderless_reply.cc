@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "kv/value.h"
+#include "model/calls.h"
 #include "node/leaderless/leaderless.h"
 
 namespace kvorum::node {

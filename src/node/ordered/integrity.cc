@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "model/meta.h"
-#include "node/node.h"
+#include "node/output.h"
 
 namespace kvorum::node {
 namespace {
@@ -316,7 +316,7 @@ void Integrity::request_check(const raft::Raft& raft, const kv::Machine& machine
 void Integrity::start_repair(const kv::Machine& machine, Instant now) {
   auto sources = options_.members;
   std::erase(sources, options_.self);
-  std::ranges::rotate(sources, std::ranges::find(sources, witness_));
+  std::rotate(sources.begin(), std::ranges::find(sources, witness_), sources.end());
   // Transfer ids must differ from those of earlier repairs and earlier runs of this node.
   Prng ids(options_.seed + static_cast<std::uint64_t>(now.time_since_epoch().count()));
   target_.emplace(RepairTarget::Setup{partition_, options_.kv, incoming_, machine.applied(),

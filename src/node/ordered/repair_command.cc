@@ -2,23 +2,23 @@
 
 #include "base/ascii.h"
 #include "base/parse.h"
-#include "node/partition.h"
+#include "node/ordered/partitions.h"
 
 namespace kvorum::node {
 namespace {
 
 // Replies with an error if there is none.
-Partition* partition_named(ByteView argument, const PartitionMap& all, ReplyWriter& reply) {
+Partition* partition_named(ByteView argument, const Partitions& all, ReplyWriter& reply) {
   const auto number = parse_number<std::uint32_t>(argument);
-  const auto found = number ? all.find(PartitionId(*number)) : all.end();
-  if (found == all.end()) {
+  auto* const found = number ? all.find(PartitionId(*number)) : nullptr;
+  if (found == nullptr) {
     reply.error({ErrorCode::kGeneric, "no such ordered partition; KV.STATUS lists them"});
     return nullptr;
   }
-  return found->second.get();
+  return found;
 }
 
-void repair_command(std::span<const ByteView> args, const PartitionMap& all, ReplyWriter& reply) {
+void repair_command(std::span<const ByteView> args, const Partitions& all, ReplyWriter& reply) {
   const bool keep = same_word(args[1], "KEEP");
   if (!keep && !same_word(args[1], "DISCARD")) {
     return reply.error({ErrorCode::kSyntax, {}});
@@ -30,7 +30,7 @@ void repair_command(std::span<const ByteView> args, const PartitionMap& all, Rep
   }
 }
 
-void corrupt_command(std::span<const ByteView> args, const PartitionMap& all, ReplyWriter& reply) {
+void corrupt_command(std::span<const ByteView> args, const Partitions& all, ReplyWriter& reply) {
   const bool silently = args.size() == 5 && same_word(args[4], "SILENT");
   if (args.size() != 4 && !silently) {
     return reply.error({ErrorCode::kSyntax, {}});
@@ -44,8 +44,7 @@ void corrupt_command(std::span<const ByteView> args, const PartitionMap& all, Re
 
 }  // namespace
 
-void integrity_command(std::span<const ByteView> args, const PartitionMap& all,
-                       ReplyWriter& reply) {
+void integrity_command(std::span<const ByteView> args, const Partitions& all, ReplyWriter& reply) {
   same_word(args[0], "KV.FAULT") ? corrupt_command(args, all, reply)
                                  : repair_command(args, all, reply);
 }

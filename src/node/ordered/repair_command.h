@@ -1,8 +1,6 @@
 // KV.REPAIR and KV.FAULT CORRUPT. Both act on the replica of the node that receives them.
 #pragma once
 
-#include <map>
-#include <memory>
 #include <span>
 
 #include "base/ids.h"
@@ -10,10 +8,9 @@
 
 namespace kvorum::node {
 
-class Partition;
-using PartitionMap = std::map<PartitionId, std::unique_ptr<Partition>>;
+class Partitions;
 
 // KV.REPAIR KEEP partition, KV.REPAIR DISCARD partition, or KV.FAULT CORRUPT partition key [SILENT]
-void integrity_command(std::span<const ByteView> args, const PartitionMap& all, ReplyWriter& reply);
+void integrity_command(std::span<const ByteView> args, const Partitions& all, ReplyWriter& reply);
 
 }  // namespace kvorum::node

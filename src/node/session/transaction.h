@@ -14,17 +14,6 @@
 
 namespace kvorum::node {
 
-// Since which version of the cluster its log may hold them (node/version.h).
-inline constexpr std::uint32_t kTransactionsSince = 3;
-inline constexpr std::uint32_t kCollectionsSince = 3;  // and rows that are no strings
-inline constexpr std::uint32_t kScriptsSince = 4;      // and the calls that came later
-inline constexpr std::uint32_t kLargeSince = 5;        // collections in chunks
-inline constexpr std::uint32_t kUsersSince = 4;        // in the metadata
-inline constexpr std::uint32_t kCallersSince = 5;      // scripts of users who may not do everything
-inline constexpr std::uint32_t kQuotasSince = 5;       // of users
-inline constexpr std::uint32_t kTagsSince = 5;         // of values (model/command.h)
-inline constexpr std::uint32_t kDeletionTrackingSince = 6;
-
 struct Watched {
   // Of a row that was seen to differ from what WATCH had found, or that WATCH could not look at.
   static constexpr Version kChanged{std::numeric_limits<std::uint64_t>::max()};

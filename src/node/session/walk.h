@@ -3,6 +3,7 @@
 // reads, whose replies it takes; its answer is told in pieces, too.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -24,6 +25,16 @@ constexpr bool is_walk(Op op) { return op == Op::kKeys || op == Op::kDump; }
 inline bool names_many(const Command& command) {
   return (command.op == Op::kMGet || command.op == Op::kExists) &&
          command.args.size() > static_cast<std::size_t>(kv::kScanRows);
+}
+
+// How much a read of a partition with so many keys counts towards one iteration's kv::kScanRows.
+inline std::size_t share_of(std::size_t keys) {
+  return std::clamp<std::size_t>(keys, 1, static_cast<std::size_t>(kv::kScanRows));
+}
+// The error for a walk that outlasts its request.
+inline Error too_many_rows() {
+  return {ErrorCode::kTimeout,
+          "there are too many rows to go through in a request's time: use SCAN"};
 }
 
 class Walk final : public ReplyWriter {

@@ -6,8 +6,8 @@
 #include "base/ascii.h"
 #include "base/shown_text.h"
 #include "kv/number.h"
+#include "node/commands/arguments.h"
 #include "node/commands/command_table.h"
-#include "node/users.h"
 
 namespace kvorum::node {
 namespace {
@@ -77,16 +77,6 @@ void reply_lines(const ByteView (&lines)[N], ReplyWriter& reply) {
 }
 
 }  // namespace
-
-Brief::Brief(const CommandSpec& command, std::span<const ByteView> args)
-    : spec(&command), arguments(static_cast<std::uint32_t>(args.size() - 1)) {
-  if (args.size() > 1) {
-    const bool secret = command.verb == Verb::kAuth || command.verb == Verb::kHello;
-    const auto shown = secret ? kRedacted : args[1];
-    bytes = static_cast<std::uint32_t>(shown.size());
-    std::copy_n(shown.data(), std::min(shown.size(), first.size()), first.data());
-  }
-}
 
 void SlowLog::end_turn(Instant end, Now now, const std::function<Client(ConnId)>& client) {
   histograms_.resize(command_table().size());

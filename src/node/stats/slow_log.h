@@ -12,21 +12,11 @@
 
 #include "base/time.h"
 #include "model/reply.h"
+#include "node/commands/arguments.h"
 #include "node/commands/commands.h"
 #include "node/options.h"
 
 namespace kvorum::node {
-
-// What the log tells of a request on data.
-struct Brief {
-  const CommandSpec* spec = nullptr;
-  std::uint32_t bytes = 0;      // of the first argument
-  std::uint32_t arguments = 0;  // behind the name
-  std::array<char, 32> first{};
-
-  Brief() = default;
-  Brief(const CommandSpec& command, std::span<const ByteView> args);
-};
 
 class SlowLog {
  public:

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "node/tests/test_client.h"
+#include "node/version.h"
 
 namespace kvorum::node {
 namespace {

@@ -1,9 +1,9 @@
 // Users as clients meet them: the same at every node, and no way around what they may do.
-#include "node/users.h"
-
 #include <gmock/gmock.h>
 
 #include "access/password.h"
+#include "node/auth/guesses.h"
+#include "node/commands/arguments.h"
 #include "node/commands/command_table.h"
 #include "node/tests/test_client.h"
 #include "node/version.h"

@@ -1,0 +1,253 @@
+#include "node/auth/acl_command.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "access/catalog.h"
+#include "access/password.h"
+#include "access/rules.h"
+#include "base/ascii.h"
+#include "base/shown_text.h"
+#include "node/commands/command_table.h"
+#include "node/commands/commands.h"
+#include "node/commands/prefixes.h"
+#include "node/commands/rights.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr std::int64_t kShownDenials = 10;  // unless ACL LOG is asked for more
+constexpr std::int64_t kMostSecretBits = 4096;
+constexpr std::int64_t kSecretBits = 256;
+
+constexpr ByteView kAclHelp[] = {
+    "ACL <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+    "CAT [<category>]",
+    "    List all categories, or the commands of one.",
+    "DELUSER <username> [<username> ...]",
+    "    Delete users, and close their connections.",
+    "DRYRUN <username> <command> [<arg> ...]",
+    "    Tell whether a user may run a command, without running it.",
+    "GENPASS [<bits>]",
+    "    Draw a password that nobody can guess, of 256 bits unless told otherwise.",
+    "GETUSER <username>",
+    "    Tell a user's rules.",
+    "LIST",
+    "    Tell all users with their rules.",
+    "LOG [<count> | RESET]",
+    "    Tell what this node refused of late, or forget it.",
+    "SETUSER <username> [<rule> ...]",
+    "    Make or change a user.",
+    "USERS",
+    "    List the names of all users.",
+    "WHOAMI",
+    "    Tell the name of this connection's user.",
+};
+
+// Of ACL's subcommands, with the name of ACL itself.
+struct AclArity {
+  ByteView name;
+  std::size_t least;
+  std::size_t most;
+};
+constexpr std::size_t kAnyNumber = SIZE_MAX;
+constexpr AclArity kAclArities[] = {
+    {"cat", 2, 3},
+    {"deluser", 3, kAnyNumber},
+    {"dryrun", 4, kAnyNumber},
+    {"genpass", 2, 3},
+    {"getuser", 3, 3},
+    {"help", 2, 2},
+    {"list", 2, 2},
+    {"log", 2, 3},
+    {"save", 2, 2},
+    {"load", 2, 2},
+    {"users", 2, 2},
+    {"whoami", 2, 2},
+    {"setuser", 3, kAnyNumber},
+};
+
+// `what` with the word, as an error shows it.
+std::string shown(fmt::format_string<std::string> what, ByteView word) {
+  return fmt::format(what, printable(word.substr(0, kShownWord)));
+}
+
+Result<void> check_acl(Args args) {
+  const auto* const found =
+      std::find_if(std::begin(kAclArities), std::end(kAclArities),
+                   [&args](const AclArity& one) { return same_word(one.name, args[1]); });
+  if (found == std::end(kAclArities)) {
+    return fail(ErrorCode::kGeneric, "{}",
+                shown("unknown subcommand '{}'. Try ACL HELP.", args[1]));
+  }
+  return args.size() >= found->least && args.size() <= found->most
+             ? Result<void>()
+             : fail(ErrorCode::kGeneric, "wrong number of arguments for 'acl|{}' command",
+                    found->name);
+}
+
+void reply_words(const std::vector<ByteView>& words, ReplyWriter& reply) {
+  reply.array(words.size());
+  for (const auto word : words) {
+    reply.bulk(word);
+  }
+}
+
+void reply_selector(const access::Selector& selector, ReplyWriter& reply) {
+  for (const auto& [name, text] :
+       {std::pair("commands", commands_text(selector)), std::pair("keys", keys_text(selector)),
+        std::pair("channels", channels_text(selector))}) {
+    reply.bulk(name);
+    reply.bulk(text);
+  }
+}
+
+void reply_user(const access::User& user, ReplyWriter& reply) {
+  const auto quota = quota_text(user.quota);
+  reply.map(quota.empty() ? 6 : 7);
+  if (!quota.empty()) {
+    reply.bulk("limits");
+    reply.bulk(ByteView(quota).substr(1));
+  }
+  reply.bulk("flags");
+  std::vector<ByteView> flags = {user.on ? "on" : "off"};
+  if (user.without_password) {
+    flags.emplace_back("nopass");
+  }
+  reply_words(flags, reply);
+  reply.bulk("passwords");
+  reply_words({user.passwords.begin(), user.passwords.end()}, reply);
+  reply_selector(user.selectors.front(), reply);
+  reply.bulk("selectors");
+  reply.array(user.selectors.size() - 1);
+  for (std::size_t i = 1; i < user.selectors.size(); ++i) {
+    reply.map(3);
+    reply_selector(user.selectors[i], reply);
+  }
+}
+
+void reply_category(Args args, ReplyWriter& reply) {
+  if (args.size() == 2) {
+    return reply_words({std::begin(access::kCategoryNames), std::end(access::kCategoryNames)},
+                       reply);
+  }
+  const auto category = access::parse_category(args[2]);
+  if (!category) {
+    return reply.error({ErrorCode::kGeneric, shown("Unknown category '{}'", args[2])});
+  }
+  std::vector<ByteView> names;
+  for (const auto& entry : catalog().entries()) {
+    if ((entry.categories & bit(*category)) != 0) {
+      names.push_back(entry.name);
+    }
+  }
+  reply_words(names, reply);
+}
+
+void reply_secret(Args args, ReplyWriter& reply) {
+  const auto bits = args.size() == 2 ? kSecretBits : parse_number<std::int64_t>(args[2]);
+  if (!bits) {
+    return reply.error({ErrorCode::kNotInteger, {}});
+  }
+  if (*bits < 1 || *bits > kMostSecretBits) {
+    return reply.error(
+        {ErrorCode::kGeneric,
+         fmt::format("ACL GENPASS argument must be the number of bits for the output "
+                     "password, a positive number up to {}",
+                     kMostSecretBits)});
+  }
+  reply.bulk(access::draw_secret(static_cast<std::size_t>(*bits)));
+}
+
+}  // namespace
+
+void AclCommand::run(const Session& session, Args args, ReplyWriter& reply) {
+  if (const auto fits = check_acl(args); !fits) {
+    return reply.error(fits.error());
+  }
+  const auto word = upper(args[1]);
+  if (word == "WHOAMI") {
+    return reply.bulk(session.login.user->name);
+  }
+  if (word == "CAT") {
+    return reply_category(args, reply);
+  }
+  if (word == "GENPASS") {
+    return reply_secret(args, reply);
+  }
+  if (word == "DRYRUN") {
+    return dry_run(args, reply);
+  }
+  if (word == "LOG") {
+    return denial_log(args, reply);
+  }
+  if (word == "GETUSER") {
+    const auto* user = users_.directory().applied().find(args[2]);
+    return user == nullptr ? reply.nil() : reply_user(*user, reply);
+  }
+  if (word == "LIST" || word == "USERS") {
+    reply.array(users_.directory().applied().all.size());
+    for (const auto& [name, user] : users_.directory().applied().all) {
+      reply.bulk(word == "USERS" ? name : fmt::format("user {} {}", name, to_text(user)));
+    }
+    return;
+  }
+  if (word == "HELP") {
+    reply.array(std::size(kAclHelp));
+    for (const auto line : kAclHelp) {
+      reply.status(line);
+    }
+    return;
+  }
+  reply.error({ErrorCode::kGeneric, "there is no ACL file: the cluster keeps its users by itself"});
+}
+
+void AclCommand::dry_run(Args args, ReplyWriter& reply) const {
+  const auto* user = users_.directory().applied().find(args[2]);
+  if (user == nullptr) {
+    return reply.error({ErrorCode::kGeneric, shown("User '{}' not found", args[2])});
+  }
+  auto asked = args.subspan(3);
+  if (find_command(asked[0]) == nullptr) {
+    return reply.error({ErrorCode::kGeneric, shown("Command '{}' not found", asked[0])});
+  }
+  Wrappers around;
+  const auto fits = unwrap(asked, around);
+  const auto parsed = fits ? parse(asked, {.value_bytes = runtime_.options().kv.max_value_bytes})
+                           : Result<Parsed>(tl::unexpected(fits.error()));
+  if (!parsed) {
+    return reply.error(parsed.error());
+  }
+  const auto denial =
+      needs_no_login(parsed->verb) ? Denial{} : authorizer_.denial_for(*user, *parsed, asked);
+  switch (denial.reason) {
+    case Denial::Reason::kNone:
+      return reply.status("OK");
+    case Denial::Reason::kCommand:
+      return reply.bulk(
+          shown("This user has no permissions to run the '{}' command", denial.object));
+    case Denial::Reason::kKey:
+      return reply.bulk(
+          shown("This user has no permissions to access the '{}' key", denial.object));
+  }
+}
+
+void AclCommand::denial_log(Args args, ReplyWriter& reply) {
+  if (args.size() == 3 && same_word(args[2], "RESET")) {
+    denials_.clear();
+    return reply.status("OK");
+  }
+  const auto most = args.size() == 3 ? parse_number<std::int64_t>(args[2]) : kShownDenials;
+  if (!most) {
+    return reply.error({ErrorCode::kNotInteger, {}});
+  }
+  denials_.tell(static_cast<std::size_t>(std::max<std::int64_t>(*most, 0)), runtime_.now().mono,
+                reply);
+}
+
+}  // namespace kvorum::node

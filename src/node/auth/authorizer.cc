@@ -1,0 +1,99 @@
+#include "node/auth/authorizer.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "access/users.h"
+#include "base/shown_text.h"
+#include "node/auth/users_change.h"
+#include "node/commands/command_table.h"
+#include "node/options.h"
+#include "node/version.h"
+
+namespace kvorum::node {
+
+Result<void> Authorizer::authorize(Session& session, const Parsed& parsed, Args args) {
+  if (session.login.may_do_all || needs_no_login(parsed.verb)) {
+    return {};
+  }
+  if (session.login.crowded) {
+    session.ends = true;
+    return tl::unexpected(
+        deps_.quotas.too_many_connections(*deps_.users.current().find(access::kDefaultUser)));
+  }
+  if (session.login.user == nullptr) {
+    return session.door == Door::kLogin
+               ? fail(ErrorCode::kNoAuth)
+               : fail(ErrorCode::kNoAuth,
+                      "this protocol knows no passwords: where there are users, it is served on a "
+                      "loopback address alone");
+  }
+  if (!deps_.users.directory().is_known() && !is_node_local(parsed.verb)) {
+    return deps_.metadata.is_formed() && deps_.health.diagnosis().empty()
+               ? fail(ErrorCode::kLoading, "this node has not received the cluster's users yet")
+               : tl::unexpected(deps_.health.not_formed());
+  }
+  const auto denial = denial_for(*session.login.user, parsed, args);
+  if (denial.reason == Denial::Reason::kNone) {
+    return {};
+  }
+  const auto object = printable(denial.object.substr(0, kShownWord));
+  log_denial(session, denial.reason, session.transaction.is_open() ? "multi" : "toplevel", object);
+  return denial.reason == Denial::Reason::kKey
+             ? fail(ErrorCode::kNoPerm,
+                    "this user has no permissions to access one of the keys used as arguments")
+             : fail(ErrorCode::kNoPerm, "this user has no permissions to run the '{}' command",
+                    object);
+}
+
+Denial Authorizer::denial_for(const access::User& user, const Parsed& parsed, Args args) const {
+  if (parsed.spec->group == Group::kScript && !user.may_do_all() &&
+      !deps_.version.allows(kCallersSince)) {
+    return {Denial::Reason::kCommand, parsed.spec->name};
+  }
+  return judge(user, parsed, args);
+}
+
+void Authorizer::audit(const Session& session, Verb verb, Args args) {
+  const bool told = verb == Verb::kData || is_users_change(verb, args) || verb == Verb::kKvLead ||
+                    verb == Verb::kKvRepair ||
+                    ((verb == Verb::kKvKeyspace || verb == Verb::kKvFault) && args.size() > 2);
+  if (!told) {
+    return;
+  }
+  std::string words;
+  for (const auto word : args.first(std::min<std::size_t>(args.size(), 3))) {
+    // A password rule takes the place of the user name if the client forgot that.
+    const bool secret = verb == Verb::kAcl && word.find_first_of("><#!") != ByteView::npos;
+    words += ' ' + printable(secret ? kRedacted : word.substr(0, kShownWord));
+  }
+  deps_.runtime.log(LogLevel::kInfo,
+                    fmt::format("audit: {} from {}:{}", printable(session.login.user->name),
+                                session.address, words));
+}
+
+kv::MakeTranslate Authorizer::script_translator() {
+  return [this](ByteView rights, std::size_t max_value_bytes) {
+    return script_commands(rights, max_value_bytes, refused_);
+  };
+}
+
+void Authorizer::log_script_denials(const Session& session) {
+  for (auto& [reason, object] : refused_) {
+    if (session.login.user != nullptr) {
+      log_denial(session, reason, "lua", std::move(object));
+    }
+  }
+  clear_script_denials();
+}
+
+void Authorizer::log_denial(const Session& session, Denial::Reason reason, ByteView context,
+                            std::string object) {
+  deps_.denials.add({reason == Denial::Reason::kKey ? "key" : "command", context, std::move(object),
+                     session.login.user->name, client_line(session, deps_.runtime.now().mono), 1,
+                     deps_.runtime.now().mono, deps_.runtime.now().mono});
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,59 @@
+// Checks commands against their user's permissions, and records denials and audited commands.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "access/rules.h"
+#include "kv/machine.h"
+#include "node/auth/denial_log.h"
+#include "node/auth/quotas.h"
+#include "node/auth/script_caller.h"
+#include "node/auth/user_store.h"
+#include "node/cluster/metadata.h"
+#include "node/cluster/quorum_health.h"
+#include "node/cluster/version_gate.h"
+#include "node/commands/arguments.h"
+#include "node/commands/commands.h"
+#include "node/commands/rights.h"
+#include "node/runtime.h"
+#include "node/session/session.h"
+
+namespace kvorum::node {
+
+class Authorizer {
+ public:
+  struct Deps {
+    Runtime& runtime;
+    const Metadata& metadata;
+    const QuorumHealth& health;
+    const VersionGate& version;
+    UserStore& users;
+    Quotas& quotas;
+    DenialLog& denials;
+  };
+
+  explicit Authorizer(const Deps& deps) : deps_(deps) {}
+
+  // Every command of a client passes here, whatever prefix it has.
+  Result<void> authorize(Session& session, const Parsed& parsed, Args args);
+  // Until all nodes can check permissions inside scripts, only unrestricted users may run them.
+  Denial denial_for(const access::User& user, const Parsed& parsed, Args args) const;
+  // Logs commands that change what other clients rely on, without values, rules or passwords.
+  void audit(const Session& session, Verb verb, Args args);
+
+  // For kv::Options::translate. Collects the denials inside scripts.
+  kv::MakeTranslate script_translator();
+  // These two bracket a command of the session that may be a script.
+  void clear_script_denials() { refused_.clear(); }
+  void log_script_denials(const Session& session);
+
+ private:
+  void log_denial(const Session& session, Denial::Reason reason, ByteView context,
+                  std::string object);
+
+  Deps deps_;
+  std::vector<Refused> refused_;  // inside the last script
+};
+
+}  // namespace kvorum::node

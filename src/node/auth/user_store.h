@@ -1,0 +1,56 @@
+// The users that this node enforces. Connects UserDirectory to group 0.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "access/users.h"
+#include "node/auth/user_directory.h"
+#include "node/cluster/bootstrap.h"
+#include "node/cluster/metadata.h"
+#include "node/cluster/metadata_group.h"
+#include "node/cluster/version_gate.h"
+#include "node/commands/rights.h"
+#include "node/runtime.h"
+#include "store/store.h"
+
+namespace kvorum::node {
+
+class UserStore {
+ public:
+  UserStore(Runtime& runtime, const Metadata& metadata, MetadataGroup& meta, Bootstrap& bootstrap,
+            const VersionGate& version)
+      : runtime_(runtime),
+        metadata_(metadata),
+        meta_(meta),
+        bootstrap_(bootstrap),
+        version_(version) {}
+  Result<void> open(const store::Store& store);
+
+  // Sessions point into this list.
+  const access::Users& current() const { return *enforced_; }
+  const UserDirectory& directory() const { return directory_; }
+  // Adopts what group 0 has applied. If the list changed, returns the previous one, which must
+  // live until all sessions point into the new one.
+  std::shared_ptr<const access::Users> refresh();
+  // Reports this node's `requirepass` to group 0. Returns whether a user change became durable.
+  bool synchronize();
+
+  bool is_open_to_network() const;
+  std::vector<ByteView> security_warnings() const;
+
+ private:
+  // Whether group 0, as applied here, has reached this data directory's admission to the cluster.
+  // Until a replacement directory is registered, any write of its own marks that point.
+  bool has_joined() const;
+
+  Runtime& runtime_;
+  const Metadata& metadata_;
+  MetadataGroup& meta_;
+  Bootstrap& bootstrap_;
+  const VersionGate& version_;
+  UserDirectory directory_{catalog(), runtime_.self(), runtime_.options().password};
+  std::shared_ptr<const access::Users> enforced_;
+};
+
+}  // namespace kvorum::node

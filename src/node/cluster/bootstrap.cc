@@ -1,0 +1,209 @@
+#include "node/cluster/bootstrap.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <utility>
+
+#include "base/mutant.h"
+#include "model/command.h"
+#include "model/meta.h"
+#include "node/cluster/forming.h"
+#include "node/cluster/identity.h"
+#include "node/version.h"
+#include "raft/message.h"
+#include "raft/raft.h"
+
+namespace kvorum::node {
+namespace {
+
+bool asks_for_vote(const raft::Message& message) {
+  return message.type == raft::MessageType::kPreVote || message.type == raft::MessageType::kVote;
+}
+
+}  // namespace
+
+Result<void> Bootstrap::open(const store::Store& store) {
+  const auto formation = read_formation(store);
+  if (!formation) {
+    return tl::unexpected(formation.error());
+  }
+  formation_ = *formation;
+  return check_members(store, membership_.nodes());
+}
+
+bool Bootstrap::is_blank() const { return !meta_.raft().last_index(); }
+
+std::vector<NodeId> Bootstrap::missing_nodes() const {
+  std::vector<NodeId> nodes;
+  for (const auto node : membership_.nodes()) {
+    const auto peer = membership_.peers().find(node);
+    const bool met =
+        node == runtime_.self() || (peer != membership_.peers().end() && peer->second.hello.blank &&
+                                    !peer->second.hello.formation);
+    if (!met && !is_left_out(node)) {
+      nodes.push_back(node);
+    }
+  }
+  return nodes;
+}
+
+Bytes Bootstrap::new_formation_id() { return fmt::format("{:016x}", runtime_.random().next() | 1); }
+
+std::vector<Bytes> Bootstrap::founders(const std::optional<Bytes>& password) {
+  std::vector<Bytes> rows;
+  bool all = true;  // are met
+  auto oldest = kNewestVersion;
+  for (const auto node : membership_.nodes()) {
+    const auto peer = membership_.peers().find(node);
+    if (node != runtime_.self() && peer == membership_.peers().end()) {
+      all = false;
+      continue;
+    }
+    const auto incarnation =
+        node == runtime_.self() ? runtime_.options().incarnation : peer->second.hello.incarnation;
+    oldest = node == runtime_.self() ? oldest : std::min(oldest, peer->second.hello.program);
+    if (!metadata_.registered().contains(node)) {
+      rows.insert(rows.end(), {member_row_key(node), encode(incarnation)});
+    }
+  }
+  const bool tellers = oldest > kFirstVersion;  // know of formations
+  if (tellers) {
+    rows.insert(rows.end(), {Bytes(kFormationRowKey), new_formation_id()});
+  }
+  if (tellers && all) {
+    rows.insert(rows.end(), {Bytes(kVersionRowKey), std::to_string(oldest)});
+    if (password && oldest >= kClusterPasswordSince) {
+      rows.insert(rows.end(), {Bytes(kPasswordKey), *password});
+    }
+  }
+  return rows;
+}
+
+void Bootstrap::fill_handshake(PeerHello& hello) const {
+  const auto& group = meta_.raft();
+  hello.formation = formation_;
+  hello.blank = is_blank();
+  hello.term = group.term();
+  hello.votes = may_vote();
+  hello.members = membership_.nodes();
+}
+
+std::string Bootstrap::objection(const PeerHello& peer) const {
+  if (peer.formation && formation_ && peer.formation != formation_) {
+    return fmt::format(
+        "it belongs to another cluster of this name: that was formed as {:016x}, and this one as "
+        "{:016x}; one of the two data directories is in the wrong place",
+        peer.formation.value(), formation_.value());
+  }
+  if (!peer.members.empty() && peer.members != membership_.nodes()) {
+    return fmt::format(
+        "its configuration names nodes {}, and this node's {}: give every node the same [[node]] "
+        "list",
+        encode(peer.members), encode(membership_.nodes()));
+  }
+  return {};
+}
+
+void Bootstrap::on_peer_up(const PeerHello& peer) {
+  if (peer.formation && !formation_ && is_blank()) {
+    formation_ = peer.formation;
+    formation_due_ = true;
+    membership_.repeat_handshakes();
+  }
+  refresh_trust();
+  tick();
+}
+
+void Bootstrap::tick() {
+  if (!is_blank() || formation_ || !runtime_.options().init) {
+    forming_at_ = Instant::max();
+    return;
+  }
+  auto& group = meta_.raft();
+  if (!may_vote()) {
+    if (!missing_nodes().empty() && !KVORUM_MUTANT(kFormAlone)) {
+      return;
+    }
+    // A node that lost its disk since may have voted up to there.
+    auto newest = group.term();
+    for (const auto& [node, peer] : membership_.peers()) {
+      newest = std::max(newest, peer.hello.term);
+    }
+    if (newest) {
+      group.skip(newest, runtime_.now());
+    }
+    set_vote(true);
+    // The first one does not wait for its time-out: there is no leader whom it could disturb.
+    const bool first =
+        std::all_of(membership_.nodes().begin(), membership_.nodes().end(),
+                    [this](NodeId node) { return node >= runtime_.self() || is_left_out(node); });
+    forming_at_ = first ? runtime_.now().mono : Instant::max();
+  }
+  if (runtime_.now().mono >= forming_at_) {
+    group.stand(runtime_.now());
+    forming_at_ =
+        runtime_.now().mono + runtime_.options().heartbeat;  // the others may not have met all yet
+  }
+}
+
+void Bootstrap::refresh() {
+  const auto row = meta_.machine().get(kFormationRowKey);
+  const auto formation = row ? parse_number<std::uint64_t>(*row, 16) : std::nullopt;
+  if (formation && !formation_) {
+    formation_ = Formation(*formation);
+    formation_due_ = true;
+  }
+  if (const auto own = metadata_.registered().find(runtime_.self());
+      own != metadata_.registered().end()) {
+    set_vote(own->second == runtime_.options().incarnation);
+  }
+}
+
+void Bootstrap::refresh_trust() {
+  const bool all_told = meta_.machine().get(kFormationRowKey).has_value();
+  for (const auto& [node, peer] : membership_.peers()) {
+    const auto registered = metadata_.registered().find(node);
+    const auto disk = peer.hello.incarnation;
+    const bool trusted =
+        registered == metadata_.registered().end() ? !all_told : registered->second == disk;
+    meta_.set_trust(raft::Trust{node, trusted, disk});
+  }
+  meta_.set_trust(raft::Trust{runtime_.self(), may_vote(), runtime_.options().incarnation});
+}
+
+void Bootstrap::vouch(Output& out) const {
+  for (auto& [partition, message] : out.messages) {
+    const auto registered = metadata_.registered().find(message.to);
+    if (asks_for_vote(message) && message.tag == 0 && registered != metadata_.registered().end()) {
+      message.tag = registered->second.value();
+    }
+  }
+}
+
+void Bootstrap::persist(store::Batch& batch) {
+  if (std::exchange(identity_due_, false)) {
+    batch.operations.push_back(
+        put_identity({runtime_.options().cluster, runtime_.self(), runtime_.options().incarnation,
+                      may_vote(), runtime_.options().boot}));
+  }
+  if (std::exchange(formation_due_, false)) {
+    batch.operations.push_back(put_formation(formation_));
+  }
+}
+
+bool Bootstrap::is_left_out(NodeId node) const {
+  return std::find(runtime_.options().without.begin(), runtime_.options().without.end(), node) !=
+         runtime_.options().without.end();
+}
+
+void Bootstrap::set_vote(bool may_vote) {
+  if (std::exchange(may_vote_, may_vote) == may_vote) {
+    return;
+  }
+  identity_due_ = true;
+  refresh_trust();
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,73 @@
+// How a cluster forms, and which data directories may vote.
+//
+// An empty group 0 cannot tell whether it should be empty. So no node votes in one until every
+// configured node has reported an empty one, and nodes that lost their disks cannot form a second
+// cluster. The first entry holds the formation id and all incarnations. A node that meets a formed
+// cluster joins it, whatever its flags.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "model/forward.h"
+#include "node/cluster/membership.h"
+#include "node/cluster/metadata.h"
+#include "node/cluster/metadata_group.h"
+#include "node/output.h"
+#include "node/runtime.h"
+#include "store/store.h"
+
+namespace kvorum::node {
+
+class Bootstrap {
+ public:
+  Bootstrap(Runtime& runtime, Membership& membership, const Metadata& metadata, MetadataGroup& meta)
+      : runtime_(runtime), membership_(membership), metadata_(metadata), meta_(meta) {}
+  // Fails if the directory belongs to a cluster of other nodes.
+  Result<void> open(const store::Store& store);
+
+  Formation formation() const { return formation_; }
+  bool may_vote() const { return may_vote_; }
+  // Whether the log of group 0 is empty.
+  bool is_blank() const;
+  // The nodes that have yet to report an empty group 0.
+  std::vector<NodeId> missing_nodes() const;
+  Bytes new_formation_id();
+  // The keys and values that name the founding nodes in the first entry.
+  std::vector<Bytes> founders(const std::optional<Bytes>& password);
+
+  void fill_handshake(PeerHello& hello) const;
+  // Why the peer belongs to another cluster; empty if it does not.
+  std::string objection(const PeerHello& peer) const;
+  void on_peer_up(const PeerHello& peer);
+  void tick();
+  Instant wake_at() const { return forming_at_; }
+  // Adopts the formation id and the voting right that group 0 has applied.
+  void refresh();
+  // A voter with another incarnation than the registered one has lost its disk. Its votes and
+  // acknowledgements do not count until a group's configuration names that incarnation.
+  void refresh_trust();
+
+  // A founding node may vote before the first entry reaches it, if the candidate names its
+  // incarnation.
+  void vouch(Output& out) const;
+  // The identity reaches the disk with the first vote at the latest.
+  void persist(store::Batch& batch);
+
+ private:
+  bool is_left_out(NodeId node) const;
+  void set_vote(bool may_vote);
+
+  Runtime& runtime_;
+  Membership& membership_;
+  const Metadata& metadata_;
+  MetadataGroup& meta_;
+  Formation formation_;
+  bool may_vote_ = runtime_.options().may_vote;
+  Instant forming_at_ = Instant::max();  // when the first node stands for election again
+  bool identity_due_ = false;            // not on disk yet
+  bool formation_due_ = false;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,43 @@
+// The time that the nodes agree on, and how far this node's wall clock is from it.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "node/cluster/log_clock.h"
+#include "node/cluster/metadata.h"
+#include "node/cluster/metadata_group.h"
+#include "node/runtime.h"
+
+namespace kvorum::node {
+
+class ClusterClock {
+ public:
+  ClusterClock(Runtime& runtime, const Metadata& metadata, MetadataGroup& meta)
+      : runtime_(runtime), metadata_(metadata), meta_(meta) {}
+
+  void on_peer_time(NodeId node, WallMs wall) { walls_.note(node, wall, runtime_.now().mono); }
+  // The log time of group 0, which leaderless keyspaces use. A node that has met too few others
+  // since its start falls back on its own clock.
+  Now now() const;
+  // The latest time that a majority of these nodes' wall clocks has reached, if enough are known.
+  std::optional<WallMs> majority_time(const std::vector<NodeId>& nodes, Now now);
+  // For a partition whose log time no node knows.
+  std::optional<WallMs> estimate_time(const std::vector<NodeId>& nodes, Now now);
+
+  // Logs when this node's wall clock starts or stops differing from the majority's.
+  void check_skew();
+  std::int64_t ahead_ms() const { return ahead_ms_; }
+  bool is_skewed() const { return skewed_; }
+
+ private:
+  Runtime& runtime_;
+  const Metadata& metadata_;
+  MetadataGroup& meta_;
+  WallClocks walls_;
+  std::int64_t ahead_ms_ = 0;
+  bool skewed_ = false;
+};
+
+}  // namespace kvorum::node

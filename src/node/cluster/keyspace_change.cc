@@ -1,0 +1,111 @@
+#include "node/cluster/keyspace_change.h"
+
+#include <fmt/format.h>
+
+#include "model/level.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr std::size_t kMaxKeyspaces = 256;
+
+}  // namespace
+
+bool flushes_all(const Keyspace& chosen, const Keyspace& other) {
+  return chosen.id == other.id ||
+         (chosen.is_database() && other.is_database() && chosen.core == other.core);
+}
+
+Result<void> KeyspaceChange::start(Session& session, const Command&) {
+  const auto table = next_table();
+  if (!table) {
+    return tl::unexpected(table.error());
+  }
+  // Refused, if the row is no longer what this node knows.
+  const auto old = encode(deps_.metadata.keyspaces());
+  const auto next = encode(*table);
+  Command command;
+  command.op = Op::kCas;
+  command.args = {kKeyspacesRowKey, old, next};
+  propose(session, command, table->version);
+  return {};
+}
+
+void KeyspaceChange::reply(Session& session) {
+  NodeId silent;
+  for (const auto& asked : deps_.queries.take(session.id)) {
+    silent = asked.answer->refused == ErrorCode::kTimeout ? asked.query.to : silent;
+  }
+  auto& receipt = session.receipt;
+  receipt = Receipt{};
+  receipt.path = Path::kLog;
+  receipt.replicas = static_cast<std::uint8_t>(deps_.metadata.voters().size() / 2 + 1);
+  receipt.durable = deps_.runtime.options().durable;
+  auto& reply = deps_.sessions.reply(session);
+  if (terms_.with_receipt) {
+    reply.array(2);
+  }
+  if (silent) {
+    receipt.outcome = Outcome::kUnknown;
+    reply.error({ErrorCode::kUnknown,
+                 fmt::format("it is done, but node {} has not said that it knows: what is written "
+                             "there before it does is lost",
+                             silent.value())});
+  } else {
+    reply.status("OK");
+  }
+  if (terms_.with_receipt) {
+    deps_.sessions.reply_receipt(receipt, reply);
+  }
+}
+
+Result<KeyspaceTable> KeyspaceChange::next_table() const {
+  if (!deps_.metadata.is_formed()) {
+    return tl::unexpected(deps_.health.not_formed());
+  }
+  auto table = deps_.metadata.keyspaces();
+  ++table.version;
+  const auto* found = table.find(ByteView(keyspace_.name));
+  if (action_ == Action::kCreate) {
+    if (found != nullptr) {
+      return fail(ErrorCode::kGeneric, "keyspace '{}' exists", found->name);
+    }
+    if (table.keyspaces.size() >= kMaxKeyspaces) {
+      return fail(ErrorCode::kGeneric, "there are {} keyspaces, which is the most",
+                  table.keyspaces.size());
+    }
+    for (const auto& keyspace : table.keyspaces) {
+      if (keyspace_.name == database_name(keyspace.id.value())) {
+        return fail(
+            ErrorCode::kGeneric,
+            "number {} is keyspace '{}'; KV.KEYSPACE DROP {} makes room, and deletes its data",
+            keyspace.id.value(), keyspace.name, keyspace.name);
+      }
+    }
+    table.add(keyspace_);
+    if (!keyspace_.leaderless()) {
+      table.keyspaces.back().disks = deps_.metadata.later_disks();
+    }
+    return table;
+  }
+  if (found == nullptr) {
+    return fail(ErrorCode::kNoKeyspace);
+  }
+  const auto chosen = *found;
+  const auto id = chosen.id;
+  if (action_ == Action::kDrop) {
+    if (id == KeyspaceId(0)) {
+      return fail(ErrorCode::kGeneric, "keyspace 0 is where connections begin; it stays");
+    }
+    std::erase_if(table.keyspaces, [id](const Keyspace& keyspace) { return keyspace.id == id; });
+    return table;
+  }
+  for (auto& keyspace : table.keyspaces) {
+    if (action_ == Action::kFlushAll ? flushes_all(chosen, keyspace) : keyspace.id == id) {
+      keyspace.generation = keyspace.generation.next();
+    }
+  }
+  return table;
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,123 @@
+#include "node/cluster/keyspaces.h"
+
+#include <fmt/format.h>
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <utility>
+
+#include "base/ascii.h"
+#include "node/cluster/keyspace_change.h"
+#include "node/commands/commands.h"
+#include "node/version.h"
+
+namespace kvorum::node {
+
+void Keyspaces::bind(Handlers& handlers) {
+  handlers.on_reply(Verb::kSelect, std::bind_front(&Keyspaces::select, this));
+  handlers.on_request(Verb::kKvKeyspace, std::bind_front(&Keyspaces::make_change, this));
+  handlers.on_reply(Verb::kKvKeyspace,
+                    [this](Session&, Args args, ReplyWriter& reply) { describe(args, reply); });
+}
+
+Error Keyspaces::missing() const {
+  return !metadata_.is_formed()
+             ? health_.not_formed()
+             : Error{ErrorCode::kNoKeyspace, "this connection's keyspace was dropped; SELECT one"};
+}
+
+RequestPtr Keyspaces::make_flush(const Keyspace& keyspace, bool all_databases,
+                                 const Terms& terms) const {
+  using Action = KeyspaceChange::Action;
+  return std::make_unique<KeyspaceChange>(
+      changes_, all_databases ? Action::kFlushAll : Action::kFlush, keyspace, terms);
+}
+
+void Keyspaces::select(Session& session, Args args, ReplyWriter& reply) {
+  if (const auto* keyspace = metadata_.keyspaces().find(args[1])) {
+    session.keyspace = keyspace->id;
+    return reply.status("OK");
+  }
+  if (!metadata_.is_formed()) {
+    // `main` is what a connection begins with.
+    return args[1] == "0" || args[1] == "main" ? reply.status("OK")
+                                               : reply.error(health_.not_formed());
+  }
+  const auto number = parse_number<int>(args[1]);
+  if (number && *number > 0 && *number < static_cast<int>(kMostDatabases)) {
+    return refuse(
+        reply, fmt::format("DB index is out of range; KV.KEYSPACE CREATE db{} makes it", *number));
+  }
+  refuse(reply, number ? "DB index is out of range" : "no such keyspace");
+}
+
+Result<RequestPtr> Keyspaces::make_change(Args args) const {
+  const auto word = upper(args[1]);
+  if (word == "CREATE" && args.size() > 2) {
+    auto keyspace =
+        parse_keyspace(args[2], {args.begin() + 3, args.end()}, membership_.nodes().size());
+    if (!keyspace) {
+      return tl::unexpected(keyspace.error());
+    }
+    if (keyspace->causal && !version_.allows(kCausalSince)) {
+      return fail(ErrorCode::kRefused, "'causal' has to wait until all nodes run this version");
+    }
+    return std::make_unique<KeyspaceChange>(changes_, KeyspaceChange::Action::kCreate,
+                                            std::move(*keyspace));
+  }
+  if (word == "DROP" && args.size() == 3) {
+    Keyspace named;
+    named.name = args[2];
+    return std::make_unique<KeyspaceChange>(changes_, KeyspaceChange::Action::kDrop,
+                                            std::move(named));
+  }
+  return nullptr;
+}
+
+void Keyspaces::describe(Args args, ReplyWriter& reply) const {
+  const auto word = upper(args[1]);
+  if (word == "LIST" && args.size() == 2) {
+    reply.array(metadata_.keyspaces().keyspaces.size());
+    for (const auto& keyspace : metadata_.keyspaces().keyspaces) {
+      reply.bulk(keyspace.name);
+    }
+    return;
+  }
+  if (word != "DESCRIBE" || args.size() != 3) {
+    return reply.error({ErrorCode::kGeneric,
+                        "KV.KEYSPACE LIST | DESCRIBE name | DROP name | CREATE name "
+                        "[ordered|leaderless] [n=] [w=] [r=] [conflict=] [partitions=] "
+                        "[durability=] [level=causal]"});
+  }
+  const auto* keyspace = metadata_.keyspaces().find(args[2]);
+  if (keyspace == nullptr) {
+    return reply.error({ErrorCode::kNoKeyspace, {}});
+  }
+  const auto number = [&](ByteView name, std::int64_t value) {
+    reply.bulk(name);
+    reply.integer(value);
+  };
+  const auto text = [&](ByteView name, ByteView value) {
+    reply.bulk(name);
+    reply.bulk(value);
+  };
+  reply.map(keyspace->causal ? 11 : keyspace->leaderless() ? 10 : 4);
+  text("name", keyspace->name);
+  number("id", keyspace->id.value());
+  text("core", keyspace->leaderless() ? "leaderless" : "ordered");
+  number("partitions", keyspace->partitions);
+  if (keyspace->leaderless()) {
+    number("n", keyspace->n);
+    number("w", keyspace->w);
+    number("r", keyspace->r);
+    text("conflict", to_string(keyspace->conflict));
+    text("durability", durability_word(*keyspace));
+    number("generation", static_cast<std::int64_t>(keyspace->generation.value()));
+  }
+  if (keyspace->causal) {
+    text("level", "causal");
+  }
+}
+
+}  // namespace kvorum::node

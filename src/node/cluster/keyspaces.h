@@ -1,0 +1,51 @@
+// The keyspace catalog as clients see it: SELECT and KV.KEYSPACE.
+#pragma once
+
+#include "model/keyspace.h"
+#include "model/reply.h"
+#include "node/cluster/membership.h"
+#include "node/cluster/metadata.h"
+#include "node/cluster/metadata_change.h"
+#include "node/cluster/quorum_health.h"
+#include "node/cluster/version_gate.h"
+#include "node/commands/arguments.h"
+#include "node/session/handlers.h"
+#include "node/session/request.h"
+#include "node/session/session.h"
+
+namespace kvorum::node {
+
+class Keyspaces {
+ public:
+  Keyspaces(Membership& membership, const Metadata& metadata, const QuorumHealth& health,
+            const VersionGate& version, const MetadataChange::Deps& changes)
+      : membership_(membership),
+        metadata_(metadata),
+        health_(health),
+        version_(version),
+        changes_(changes) {}
+  void bind(Handlers& handlers);
+
+  // Null if the session's keyspace was dropped, or the cluster has not formed.
+  const Keyspace* of(const Session& session) const {
+    return metadata_.keyspaces().find(session.keyspace);
+  }
+  // The error for a session without a keyspace.
+  Error missing() const;
+  RequestPtr make_flush(const Keyspace& keyspace, bool all_databases, const Terms& terms) const;
+
+ private:
+  void select(Session& session, Args args, ReplyWriter& reply);
+  // Null if the subcommand changes nothing.
+  Result<RequestPtr> make_change(Args args) const;
+  // KV.KEYSPACE LIST | DESCRIBE <name>
+  void describe(Args args, ReplyWriter& reply) const;
+
+  Membership& membership_;
+  const Metadata& metadata_;
+  const QuorumHealth& health_;
+  const VersionGate& version_;
+  const MetadataChange::Deps& changes_;
+};
+
+}  // namespace kvorum::node

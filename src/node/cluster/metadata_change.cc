@@ -1,0 +1,49 @@
+#include "node/cluster/metadata_change.h"
+
+#include "model/keyspace.h"
+#include "model/query.h"
+
+namespace kvorum::node {
+
+std::optional<Error> MetadataChange::cancel(Session& session) {
+  if (applied_) {
+    deps_.queries.give_up(session.id);
+    return std::nullopt;
+  }
+  return deps_.meta.outbox().abandon(session.id) ? deps_.health.no_leader()
+                                                 : Error{ErrorCode::kUnknown, {}};
+}
+
+void MetadataChange::on_applied(Session& session) {
+  deps_.runtime.wake(session.id);
+  if (!result_.took_effect()) {
+    session.queue.front().started = false;
+    --session.started;
+    return;
+  }
+  // A write that begins after the answer must not be of what is gone, or meet nodes that lack what
+  // is new: all that are up have heard of it by then.
+  applied_ = true;
+  Command command;
+  command.op = Op::kHear;
+  command.number = static_cast<std::int64_t>(proposed_);
+  if (key_ != kKeyspacesRowKey) {
+    command.args = {key_};
+  }
+  Bytes encoded;
+  encode(command, encoded);
+  for (const auto node : deps_.membership.nodes()) {
+    if (node != deps_.runtime.self() && deps_.membership.is_up(node)) {
+      deps_.queries.ask(session.id,
+                        Query{deps_.runtime.self(), node, 0, KeyspaceId(), {}, encoded});
+    }
+  }
+}
+
+void MetadataChange::propose(const Session& session, const Command& command,
+                             std::uint64_t version) {
+  proposed_ = version;
+  deps_.meta.propose(command, session.id);
+}
+
+}  // namespace kvorum::node

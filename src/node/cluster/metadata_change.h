@@ -1,0 +1,81 @@
+// A request that replaces one key of group 0 by compare-and-set, retries if another change came
+// first, and then waits until all reachable nodes have applied it.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "model/command.h"
+#include "model/reply.h"
+#include "node/cluster/membership.h"
+#include "node/cluster/metadata.h"
+#include "node/cluster/metadata_group.h"
+#include "node/cluster/queries.h"
+#include "node/cluster/quorum_health.h"
+#include "node/runtime.h"
+#include "node/session/request.h"
+#include "node/session/session.h"
+#include "node/session/sessions.h"
+
+namespace kvorum::node {
+
+class MetadataChange : public DataRequest {
+ public:
+  static constexpr Kind kKind = Kind::kMetadataChange;
+  // Shared by all requests of this type, which it outlives.
+  struct Deps {
+    Runtime& runtime;
+    Sessions& sessions;
+    Membership& membership;
+    const Metadata& metadata;
+    MetadataGroup& meta;
+    const QuorumHealth& health;
+    Queries& queries;
+  };
+
+  // `key` is a constant.
+  MetadataChange(const Deps& deps, ByteView key, const Terms& terms)
+      : DataRequest(kKind, Access::kWrite, terms), deps_(deps), key_(key) {}
+
+  bool ready(Session& session) override { return applied_ && deps_.queries.settled(session.id); }
+  std::optional<Error> cancel(Session& session) override;
+  void on_disconnect(Session& session) override { deps_.queries.take(session.id); }
+
+  // Group 0 writes the result of the compare-and-set here, then calls on_applied().
+  ReplyWriter& result() { return result_; }
+  void on_applied(Session& session);
+  ByteView key() const { return key_; }
+  bool has_written(ByteView key, std::uint64_t version) const {
+    return applied_ && key_ == key && proposed_ == version;
+  }
+
+ protected:
+  // `version` is that of the value which the compare-and-set writes.
+  void propose(const Session& session, const Command& command, std::uint64_t version);
+  std::uint64_t proposed() const { return proposed_; }
+
+  const Deps& deps_;
+
+ private:
+  class CasResult final : public ReplyWriter {
+   public:
+    bool took_effect() const { return took_effect_; }
+    void status(ByteView) override {}
+    void integer(std::int64_t value) override { took_effect_ = value != 0; }
+    void bulk(ByteView) override {}
+    void nil() override {}
+    void put_error(const Error&) override { took_effect_ = false; }
+    void array(std::size_t) override {}
+    void map(std::size_t) override {}
+
+   private:
+    bool took_effect_ = false;
+  };
+
+  ByteView key_;
+  std::uint64_t proposed_ = 0;
+  bool applied_ = false;
+  CasResult result_;
+};
+
+}  // namespace kvorum::node

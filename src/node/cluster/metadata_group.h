@@ -1,0 +1,33 @@
+// Raft group 0, which holds the cluster's metadata. Implemented by ordered/.
+#pragma once
+
+#include "kv/machine.h"
+#include "model/command.h"
+#include "node/cluster/log_clock.h"
+#include "node/options.h"
+#include "node/outbox.h"
+#include "raft/raft.h"
+
+namespace kvorum::node {
+
+class MetadataGroup {
+ public:
+  virtual ~MetadataGroup() = default;
+
+  virtual raft::Raft& raft() = 0;
+  virtual const kv::Machine& machine() const = 0;
+  virtual const LogClock& clock() const = 0;
+  virtual Outbox& outbox() = 0;
+  // Starts a synced checkpoint of everything applied so far.
+  virtual void request_checkpoint(Instant now) = 0;
+  virtual Index durable_applied() const = 0;
+
+  // `owner` is the connection that waits for the result, or none.
+  void propose(const Command& command, ConnId owner) { outbox().push(command, owner); }
+  // Whether proposals of this node are not applied yet.
+  bool has_proposals() { return !outbox().empty(); }
+  // Tells this group and all others whether a node's votes and acknowledgements count.
+  virtual void set_trust(const raft::Trust& trust) = 0;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,41 @@
+#include "node/cluster/module.h"
+
+#include <memory>
+
+#include "base/ascii.h"
+#include "node/cluster/peer_request.h"
+#include "node/commands/arguments.h"
+#include "node/commands/commands.h"
+#include "node/session/request.h"
+
+namespace kvorum::node {
+
+ClusterModule::ClusterModule(const Deps& deps)
+    : membership(deps.runtime.self(), deps.runtime.options().members),
+      clock(deps.runtime, metadata, deps.meta),
+      bootstrap(deps.runtime, membership, metadata, deps.meta),
+      health(deps.runtime, membership, metadata, deps.meta, bootstrap),
+      version(deps.runtime, membership, metadata, deps.meta, bootstrap),
+      registration(deps.runtime, membership, metadata, deps.meta, bootstrap),
+      queries(deps.runtime.random().next()),
+      faults(deps.runtime.options(), membership),
+      changes{deps.runtime, deps.sessions, membership, metadata, deps.meta, health, queries},
+      keyspaces(membership, metadata, health, version, changes) {
+  auto& handlers = deps.handlers;
+  keyspaces.bind(handlers);
+  handlers.on_request(
+      Verb::kKvSend,
+      [this, &runtime = deps.runtime, &sessions = deps.sessions](Args args) -> RequestPtr {
+        return std::make_unique<SendRequest>(runtime, sessions, membership, queries, args);
+      });
+  handlers.on_request(
+      Verb::kKvFault,
+      [this, &runtime = deps.runtime, &sessions = deps.sessions](Args args) -> RequestPtr {
+        if (runtime.options().faults && same_word(args[1], "CORRUPT")) {
+          return nullptr;  // ordered/ replies
+        }
+        return std::make_unique<FaultRequest>(runtime, sessions, faults, args);
+      });
+}
+
+}  // namespace kvorum::node

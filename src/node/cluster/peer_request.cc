@@ -1,0 +1,105 @@
+#include "node/cluster/peer_request.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <span>
+
+#include "base/shown_text.h"
+#include "kv/kept_reply.h"
+#include "model/query.h"
+#include "node/options.h"
+#include "node/session/gather.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr std::size_t kMaxTextBytes = 1024;
+
+}  // namespace
+
+void log_message(Runtime& runtime, NodeId from, const Command& command) {
+  runtime.log(LogLevel::kInfo,
+              fmt::format("message from node {}: {} (sent at {}, arrived at {}, {} ms)",
+                          from.value(), printable(command.args[0]), command.number,
+                          runtime.now().wall.value(), runtime.now().wall.value() - command.number));
+}
+
+std::optional<Error> PeerRequest::cancel(Session& session) {
+  queries_.give_up(session.id);
+  return std::nullopt;
+}
+
+Result<void> SendRequest::start(Session& session, const Command&) {
+  sent_ = runtime_.now().wall;
+  const auto args = unpack(words_);
+  const auto to = receivers(args);
+  if (!to) {
+    return tl::unexpected(to.error());
+  }
+  Command command;
+  command.op = Op::kTell;
+  command.number = runtime_.now().wall.value();
+  command.args = {args[2]};
+  Bytes encoded;
+  encode(command, encoded);
+  for (const auto node : *to) {
+    if (node == runtime_.self()) {
+      log_message(runtime_, node, command);
+    } else if (membership_.is_up(node)) {
+      queries_.ask(session.id, Query{runtime_.self(), node, 0, KeyspaceId(), {}, encoded});
+    }
+  }
+  return {};
+}
+
+void SendRequest::reply(Session& session) {
+  const auto to = *receivers(unpack(words_));
+  const auto asked = queries_.take(session.id);
+  auto& reply = sessions_.reply(session);
+  reply.array(to.size());
+  for (const auto node : to) {
+    const auto found = std::find_if(asked.begin(), asked.end(), [node](const Queries::Asked& one) {
+      return one.query.to == node;
+    });
+    const bool here = node == runtime_.self();
+    Gather arrived;
+    const bool answered = found != asked.end() && found->answer && !found->answer->refused &&
+                          kv::replay(found->answer->reply, arrived);
+    reply.array(here || answered ? 3 : 2);
+    reply.integer(node.value());
+    if (here || answered) {
+      reply.integer(sent_.value());
+      reply.integer(here ? sent_.value() : arrived.sum());
+    } else {
+      reply.bulk(found == asked.end() ? "down" : found->answer->reply);
+    }
+  }
+}
+
+Result<std::vector<NodeId>> SendRequest::receivers(Args args) const {
+  if (args[2].size() > kMaxTextBytes) {
+    return fail(ErrorCode::kTooLong, "a text may have {} bytes", kMaxTextBytes);
+  }
+  if (args[1] == "*") {
+    return membership_.nodes();
+  }
+  const auto id = parse_number<std::uint32_t>(args[1]);
+  if (!id || !membership_.contains(NodeId(*id))) {
+    return fail(ErrorCode::kGeneric, "no node '{}' in this cluster", printable(args[1]));
+  }
+  return std::vector{NodeId(*id)};
+}
+
+Result<void> FaultRequest::start(Session& session, const Command&) {
+  const auto words = unpack(words_);
+  faults_.begin(session.id, std::span(words).subspan(1), runtime_.now());
+  return {};
+}
+
+void FaultRequest::reply(Session& session) {
+  faults_.finish(session.id, sessions_.reply(session), runtime_.now());
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,101 @@
+#include "node/cluster/quorum_health.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "node/cluster/forming.h"
+#include "node/options.h"
+
+namespace kvorum::node {
+
+std::vector<NodeId> QuorumHealth::voteless() const {
+  std::vector<NodeId> nodes;
+  const auto& group = meta_.raft();
+  for (const auto node : group.config().voters) {
+    const auto peer = membership_.peers().find(node);
+    const auto row = metadata_.registered().find(node);
+    const auto named = group.config().disk(node);
+    const auto disk = named                                 ? named
+                      : row != metadata_.registered().end() ? row->second
+                                                            : Incarnation();
+    if (node == runtime_.self()) {
+      if (!group.votes()) {
+        nodes.push_back(node);
+      }
+    } else if (peer != membership_.peers().end() && peer->second.up) {
+      const auto& hello = peer->second.hello;
+      const bool joined = hello.formation && !hello.votes;
+      if (disk ? disk != hello.incarnation : joined) {
+        nodes.push_back(node);
+      }
+    }
+  }
+  return nodes;
+}
+
+std::string QuorumHealth::diagnosis() const {
+  const bool alone =
+      std::all_of(membership_.peers().begin(), membership_.peers().end(), [](const auto& known) {
+        return known.second.hello.blank;  // else a leader will speak up
+      });
+  if (bootstrap_.is_blank() && !bootstrap_.formation() && !bootstrap_.may_vote() && alone) {
+    if (!runtime_.options().init) {
+      return "this node's data directory is empty, and it was started without --init: it waits for "
+             "a cluster that it can join";
+    }
+    const auto nodes = bootstrap_.missing_nodes();
+    return nodes.empty() ? std::string()
+                         : fmt::format(
+                               "the cluster is not formed yet: {} must greet with an empty "
+                               "data directory first. One that is lost can be left out: "
+                               "--init --without {}",
+                               name_nodes(nodes), nodes.front().value());
+  }
+  const auto& group = meta_.raft();
+  const auto& voters = group.config().voters;
+  const auto empty = voteless();
+  std::vector<NodeId> gone;
+  for (const auto node : voters) {
+    const auto peer = membership_.peers().find(node);
+    if (node != runtime_.self() && (peer == membership_.peers().end() || !peer->second.up)) {
+      gone.push_back(node);
+    }
+  }
+  if (group.leader() || 2 * (voters.size() - empty.size() - gone.size()) > voters.size()) {
+    return {};
+  }
+  if (!gone.empty()) {
+    return fmt::format("{} of the {} voters {} down or cut off{}", name_nodes(gone), voters.size(),
+                       gone.size() == 1 ? "is" : "are",
+                       empty.empty() ? "" : "; without a vote: " + name_nodes(empty));
+  }
+  return fmt::format(
+      "{} came with an empty data directory and no vote, so no majority of the {} voters has the "
+      "data: bring back the old directories",
+      name_nodes(empty), voters.size());
+}
+
+Error QuorumHealth::no_leader() const {
+  const auto why = diagnosis();
+  return {ErrorCode::kNoLeader, why.empty() ? why : why + "; nothing was done"};
+}
+
+Error QuorumHealth::not_formed() const {
+  const auto why = diagnosis();
+  return {ErrorCode::kLoading, why.empty() ? "the cluster is forming; try again in a moment" : why};
+}
+
+void QuorumHealth::log_changes() {
+  if (runtime_.now().mono - runtime_.started() < 1s) {
+    return;  // the others have had no time to greet
+  }
+  auto why = diagnosis();
+  if (!why.empty() && why != logged_) {
+    runtime_.log(LogLevel::kWarn, why);
+  }
+  logged_ = std::move(why);
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,42 @@
+// Explains to clients and operators why the cluster has no leader.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "node/cluster/bootstrap.h"
+#include "node/cluster/membership.h"
+#include "node/cluster/metadata.h"
+#include "node/cluster/metadata_group.h"
+#include "node/runtime.h"
+
+namespace kvorum::node {
+
+class QuorumHealth {
+ public:
+  QuorumHealth(Runtime& runtime, Membership& membership, const Metadata& metadata,
+               MetadataGroup& meta, Bootstrap& bootstrap)
+      : runtime_(runtime),
+        membership_(membership),
+        metadata_(metadata),
+        meta_(meta),
+        bootstrap_(bootstrap) {}
+
+  // The voters of group 0 that are up but have no vote, because their disks were empty.
+  std::vector<NodeId> voteless() const;
+  // Why no leader can be elected; empty if one can.
+  std::string diagnosis() const;
+  Error no_leader() const;
+  Error not_formed() const;
+  void log_changes();
+
+ private:
+  Runtime& runtime_;
+  Membership& membership_;
+  const Metadata& metadata_;
+  MetadataGroup& meta_;
+  Bootstrap& bootstrap_;
+  std::string logged_;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,52 @@
+#include "node/cluster/registration.h"
+
+#include <cstdint>
+#include <utility>
+
+#include "model/command.h"
+#include "model/keyspace.h"
+#include "model/meta.h"
+#include "node/options.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr Duration kMetaRetry = 200ms;
+
+}  // namespace
+
+bool Registration::begin_attempt(bool replica_registered) {
+  const auto now = runtime_.now().mono;
+  const bool settled = is_registered() && metadata_.is_formed() && replica_registered;
+  retry_at_ = settled ? Instant::max() : now + kMetaRetry;
+  return meta_.raft().leader() && !meta_.has_proposals();
+}
+
+void Registration::propose(const std::optional<Bytes>& password) {
+  Command command;
+  if (!is_registered() && metadata_.is_formed()) {  // who forms the cluster is in its first entry
+    const auto key = member_row_key(runtime_.self());
+    const auto value = encode(runtime_.options().incarnation);
+    command.op = Op::kSetNx;
+    command.args = {key, value};
+    meta_.propose(command, ConnId());
+  }
+  if (forms()) {
+    KeyspaceTable table;
+    table.version = 1;
+    for (std::uint32_t number = 0; number < runtime_.options().databases; ++number) {
+      auto database = runtime_.options().main;
+      database.name = database_name(number);
+      table.add(std::move(database));
+    }
+    table.add(*parse_keyspace("fast", {"leaderless"}, membership_.nodes().size()));
+    auto rows = bootstrap_.founders(password);
+    rows.insert(rows.end(), {Bytes(kKeyspacesRowKey), encode(table), Bytes(kVotersRowKey),
+                             encode(metadata_.voters())});
+    command.op = Op::kMSetNx;
+    command.args.assign(rows.begin(), rows.end());
+    meta_.propose(command, ConnId());
+  }
+}
+
+}  // namespace kvorum::node

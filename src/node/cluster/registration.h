@@ -1,0 +1,50 @@
+// Registers this node in group 0, and creates the first keyspaces of a new cluster. Both are
+// ordinary writes, retried until they are applied.
+#pragma once
+
+#include <algorithm>
+#include <optional>
+
+#include "node/cluster/bootstrap.h"
+#include "node/cluster/membership.h"
+#include "node/cluster/metadata.h"
+#include "node/cluster/metadata_group.h"
+#include "node/runtime.h"
+#include "raft/raft.h"
+
+namespace kvorum::node {
+
+class Registration {
+ public:
+  Registration(Runtime& runtime, Membership& membership, const Metadata& metadata,
+               MetadataGroup& meta, Bootstrap& bootstrap)
+      : runtime_(runtime),
+        membership_(membership),
+        metadata_(metadata),
+        meta_(meta),
+        bootstrap_(bootstrap) {}
+
+  bool is_due() const { return runtime_.now().mono >= retry_at_ || forms(); }
+  // Schedules the next attempt, and returns whether to propose now. Attempts go on until the
+  // node's leaderless replica is registered too.
+  bool begin_attempt(bool replica_registered);
+  // `password` is the first value of kPasswordKey, if this node forms the cluster.
+  void propose(const std::optional<Bytes>& password);
+  void retry_now() { retry_at_ = std::min(retry_at_, runtime_.now().mono); }
+  Instant wake_at() const { return retry_at_; }
+
+ private:
+  bool is_registered() const { return metadata_.registered().contains(runtime_.self()); }
+  bool forms() const {
+    return !metadata_.is_formed() && meta_.raft().role() == raft::Role::kLeader;
+  }
+
+  Runtime& runtime_;
+  Membership& membership_;
+  const Metadata& metadata_;
+  MetadataGroup& meta_;
+  Bootstrap& bootstrap_;
+  Instant retry_at_ = runtime_.started();
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,97 @@
+#include "node/cluster/version_gate.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "model/command.h"
+#include "model/meta.h"
+#include "node/cluster/version_marker.h"
+#include "node/options.h"
+#include "raft/raft.h"
+
+namespace kvorum::node {
+
+Result<void> VersionGate::open(const store::Store& store) {
+  return read_version(store).map([this](std::uint32_t version) { current_ = version; });
+}
+
+std::string VersionGate::objection(const PeerHello& peer) const {
+  if (peer.program < current_) {
+    return fmt::format("its program reads version {}, and the cluster's is {}: start a newer one",
+                       peer.program, current_);
+  }
+  if (peer.version > kNewestVersion) {
+    return fmt::format("its cluster's version is {}, and this program reads up to {}", peer.version,
+                       kNewestVersion);
+  }
+  return {};
+}
+
+void VersionGate::raise() {
+  if (current_ == kNewestVersion || meta_.raft().role() != raft::Role::kLeader ||
+      !metadata_.is_formed() || meta_.has_proposals() ||
+      metadata_.registered().size() < membership_.nodes().size()) {
+    return;
+  }
+  auto oldest = kNewestVersion;
+  for (const auto node : membership_.nodes()) {
+    const auto peer = membership_.peers().find(node);
+    if (node != runtime_.self()) {
+      oldest =
+          std::min(oldest, membership_.is_up(node) ? peer->second.hello.program : kFirstVersion);
+    }
+  }
+  if (oldest <= current_) {
+    return;
+  }
+  const auto before = std::to_string(current_);
+  const auto after = std::to_string(oldest);
+  const auto formation = bootstrap_.new_formation_id();
+  Command command;
+  if (current_ > kFirstVersion) {
+    command.op = Op::kCas;
+    command.args = {kVersionRowKey, before, after};
+  } else if (bootstrap_.formation()) {
+    command.op = Op::kSetNx;
+    command.args = {kVersionRowKey, after};
+  } else {
+    command.op = Op::kMSetNx;
+    command.args = {kVersionRowKey, after, kFormationRowKey, formation};
+  }
+  meta_.propose(command, ConnId());
+}
+
+void VersionGate::refresh() {
+  const auto row = meta_.machine().get(kVersionRowKey);
+  const auto version = row ? parse_number<std::uint32_t>(*row) : std::nullopt;
+  adopt(version.value_or(kFirstVersion));
+}
+
+void VersionGate::persist(store::Batch& batch) {
+  adopt(version_needed(batch));
+  if (std::exchange(dirty_, false)) {
+    add_version_marker(current_, batch);
+  }
+}
+
+void VersionGate::adopt(std::uint32_t version) {
+  if (version <= current_) {
+    return;
+  }
+  current_ = version;
+  dirty_ = true;
+  for (const auto& [node, peer] : membership_.peers()) {
+    if (peer.up && peer.hello.program < current_) {
+      membership_.disconnect(node);
+    }
+  }
+  runtime_.log(LogLevel::kInfo, fmt::format("the cluster's version is {} now", current_));
+  if (current_ > kNewestVersion) {
+    runtime_.stop(
+        fmt::format("this program reads versions up to {}: start a newer one", kNewestVersion));
+  }
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,38 @@
+// A client's arguments, and the forms in which queues and logs keep them.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <span>
+#include <vector>
+
+#include "model/command.h"
+#include "node/commands/command_table.h"
+
+namespace kvorum::node {
+
+using Args = std::span<const ByteView>;
+
+// Logs and errors show at most this much of an argument.
+inline constexpr std::size_t kShownWord = 128;
+inline constexpr ByteView kRedacted = "(redacted)";  // recorded in place of a password
+
+Bytes pack(Args words);
+// The result borrows from `packed`.
+std::vector<ByteView> unpack(ByteView packed);
+// Decodes a command that this node encoded itself. The result borrows from `encoded`.
+Command decoded(ByteView encoded);
+Bytes encoded(const Command& command);
+
+// What the slow log keeps of a request's arguments.
+struct Brief {
+  const CommandSpec* spec = nullptr;
+  std::uint32_t bytes = 0;      // of the first argument
+  std::uint32_t arguments = 0;  // behind the name
+  std::array<char, 32> first{};
+
+  Brief() = default;
+  Brief(const CommandSpec& command, Args args);
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,12 @@
+// The commands that have no state of their own, such as PING, TIME and COMMAND.
+#pragma once
+
+#include "node/cluster/clock.h"
+#include "node/session/connections.h"
+#include "node/session/handlers.h"
+
+namespace kvorum::node {
+
+void bind_basic_commands(Handlers& handlers, Connections& connections, const ClusterClock& clock);
+
+}  // namespace kvorum::node

@@ -1,0 +1,245 @@
+#include "node/dispatch/client_commands.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "access/users.h"
+#include "base/ascii.h"
+#include "base/shown_text.h"
+#include "kv/number.h"
+#include "node/commands/commands.h"
+#include "node/options.h"
+
+namespace kvorum::node {
+namespace {
+
+void reset_settings(Session& session) {
+  session.name.clear();
+  session.keyspace = KeyspaceId();
+  session.read_level.reset();
+  session.write_level.reset();
+  session.protocol = 2;
+}
+
+constexpr ByteView kClientWords[] = {"GETNAME", "HELP",     "ID",       "INFO", "LIST",   "SETNAME",
+                                     "SETINFO", "NO-EVICT", "NO-TOUCH", "KILL", "UNBLOCK"};
+constexpr ByteView kClientHelp[] = {
+    "CLIENT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+    "GETNAME",
+    "    Return the name of the current connection.",
+    "ID",
+    "    Return the ID of the current connection.",
+    "INFO",
+    "    Return information about the current client connection.",
+    "KILL <ip:port>",
+    "    End the connection from there.",
+    "KILL (ID <client-id>|ADDR <ip:port>|USER <name>|TYPE <type>|SKIPME (YES|NO)) ...",
+    "    End all connections of this node that fit, but for this one unless SKIPME is NO.",
+    "LIST [TYPE (NORMAL|MASTER|REPLICA|PUBSUB) | ID <client-id> [<client-id> ...]]",
+    "    Return information about the client connections of this node.",
+    "SETNAME <name>",
+    "    Assign a name to the current connection.",
+    "SETINFO <option> <value>",
+    "    Accepted, without effect.",
+    "NO-EVICT|NO-TOUCH (ON|OFF)",
+    "    Accepted, without effect.",
+    "UNBLOCK <client-id> [TIMEOUT|ERROR]",
+    "    Answers 0: no command blocks its client.",
+};
+
+// Whether it is the type that all clients here have; an error: there is no such type.
+Result<bool> is_normal(ByteView type) {
+  for (const auto* other : {"MASTER", "REPLICA", "SLAVE", "PUBSUB"}) {
+    if (same_word(type, other)) {
+      return false;
+    }
+  }
+  return same_word(type, "NORMAL") ? Result<bool>(true)
+                                   : fail(ErrorCode::kGeneric, "Unknown client type '{}'",
+                                          printable(type.substr(0, kShownWord)));
+}
+
+// What CLIENT KILL asks for.
+struct Victims {
+  std::optional<ConnId> id;
+  std::optional<ByteView> address;
+  std::optional<ByteView> user;
+  bool any = true;  // of that type
+  bool skip_me = true;
+
+  bool has(const Session& session) const {
+    return any && (!id || *id == session.id) && (!address || *address == session.address) &&
+           (!user || (session.login.user != nullptr && *user == session.login.user->name));
+  }
+};
+
+Result<Victims> read_victims(Args filters, const access::Users& users) {
+  Victims victims;
+  for (std::size_t i = 0; i < filters.size(); i += 2) {
+    if (i + 1 == filters.size()) {
+      return fail(ErrorCode::kSyntax);
+    }
+    const auto word = upper(filters[i]);
+    const auto value = filters[i + 1];
+    if (word == "ID") {
+      const auto id = parse_number<ConnId::rep>(value);
+      if (!id || *id == 0) {
+        return fail(ErrorCode::kGeneric, "client-id should be greater than 0");
+      }
+      victims.id = ConnId(*id);
+    } else if (word == "ADDR") {
+      victims.address = value;
+    } else if (word == "USER") {
+      if (users.find(value) == nullptr) {
+        return fail(ErrorCode::kGeneric, "No such user '{}'",
+                    printable(value.substr(0, kShownWord)));
+      }
+      victims.user = value;
+    } else if (word == "TYPE") {
+      const auto normal = is_normal(value);
+      if (!normal) {
+        return tl::unexpected(normal.error());
+      }
+      victims.any = *normal;
+    } else if (word == "SKIPME" && (same_word(value, "YES") || same_word(value, "NO"))) {
+      victims.skip_me = same_word(value, "YES");
+    } else {
+      return fail(ErrorCode::kSyntax);
+    }
+  }
+  return victims;
+}
+
+}  // namespace
+
+void ClientCommands::bind(Handlers& handlers) {
+  handlers.on_reply(Verb::kClient, std::bind_front(&ClientCommands::client, this));
+  handlers.on_reply(Verb::kReset, std::bind_front(&ClientCommands::reset, this));
+}
+
+void ClientCommands::reset(Session& session, Args, ReplyWriter& reply) {
+  reset_settings(session);
+  logins_.reset(session);
+  sessions_.connections().set_protocol(session.id, 2);
+  reply.status("RESET");
+}
+
+void ClientCommands::client(Session& session, Args args, ReplyWriter& reply) {
+  const auto word = upper(args[1]);
+  const auto count = args.size();
+  if (word == "ID" && count == 2) {
+    return reply.integer(static_cast<std::int64_t>(session.id.value()));
+  }
+  if (word == "GETNAME" && count == 2) {
+    return session.name.empty() ? reply.nil() : reply.bulk(session.name);
+  }
+  if (word == "SETNAME" && count == 3) {
+    if (const auto fits = check_client_name(args[2]); !fits) {
+      return reply.error(fits.error());
+    }
+    session.name = args[2];
+    return reply.status("OK");
+  }
+  if (word == "SETINFO" && count == 4) {
+    return reply.status("OK");
+  }
+  if (word == "INFO" && count == 2) {
+    return reply.bulk(client_line(session, runtime_.now().mono) + '\n');
+  }
+  if (word == "LIST") {
+    return list(args.subspan(2), reply);
+  }
+  if (word == "KILL" && count > 2) {
+    return kill(session, args.subspan(2), reply);
+  }
+  if (word == "UNBLOCK" && (count == 3 || count == 4)) {
+    if (!kv::parse_integer(args[2])) {
+      return reply.error({ErrorCode::kNotInteger, {}});
+    }
+    return count == 3 || same_word(args[3], "TIMEOUT") || same_word(args[3], "ERROR")
+               ? reply.integer(0)
+               : refuse(reply, "CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
+  }
+  if ((word == "NO-EVICT" || word == "NO-TOUCH") && count == 3) {
+    const auto on = upper(args[2]);
+    return on == "ON" || on == "OFF" ? reply.status("OK") : reply.error({ErrorCode::kSyntax, {}});
+  }
+  if (word == "HELP" && count == 2) {
+    reply.array(std::size(kClientHelp));
+    for (const auto line : kClientHelp) {
+      reply.status(line);
+    }
+    return;
+  }
+  const bool known =
+      std::find(std::begin(kClientWords), std::end(kClientWords), word) != std::end(kClientWords);
+  refuse(reply, known ? "wrong number of arguments for 'client|" + lower(word) + "' command"
+                      : "unknown subcommand '" + std::string(args[1]) + "'. Try CLIENT HELP.");
+}
+
+void ClientCommands::list(Args filter, ReplyWriter& reply) const {
+  const auto word = filter.empty() ? std::string() : upper(filter[0]);
+  std::vector<ConnId> ids;
+  if (word == "ID" && filter.size() > 1) {
+    for (const auto text : filter.subspan(1)) {
+      const auto id = parse_number<ConnId::rep>(text);
+      if (!id || *id == 0) {
+        return refuse(reply, "Invalid client ID");
+      }
+      ids.push_back(ConnId(*id));
+    }
+  } else if (word == "TYPE" && filter.size() == 2) {
+    const auto normal = is_normal(filter[1]);
+    if (!normal) {
+      return reply.error(normal.error());
+    }
+    if (!*normal) {
+      return reply.bulk({});
+    }
+  } else if (!filter.empty()) {
+    return reply.error({ErrorCode::kSyntax, {}});
+  }
+  std::map<ConnId, std::string> lines;
+  for (const auto& [id, one] : sessions_) {
+    if (ids.empty() || std::find(ids.begin(), ids.end(), id) != ids.end()) {
+      lines[id] = client_line(*one, runtime_.now().mono) + '\n';
+    }
+  }
+  std::string text;
+  for (const auto& [id, line] : lines) {
+    text += line;
+  }
+  reply.bulk(text);
+}
+
+void ClientCommands::kill(const Session& session, Args args, ReplyWriter& reply) {
+  const bool old = args.size() == 1;
+  const ByteView address[] = {"ADDR", args[0], "SKIPME", "NO"};
+  const auto victims =
+      read_victims(old ? std::span<const ByteView>(address) : args, users_.current());
+  if (!victims) {
+    return reply.error(victims.error());
+  }
+  std::vector<ConnId> ended;
+  for (const auto& [id, one] : sessions_) {
+    if (victims->has(*one) && (id != session.id || !victims->skip_me)) {
+      ended.push_back(id);
+    }
+  }
+  if (old && ended.empty()) {
+    return refuse(reply, "No such client");
+  }
+  old ? reply.status("OK") : reply.integer(static_cast<std::int64_t>(ended.size()));
+  for (const auto id : ended) {
+    id == session.id ? sessions_.connections().close_after_replies(id)
+                     : sessions_.connections().cut(id);
+  }
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,35 @@
+// CLIENT and RESET.
+#pragma once
+
+#include "model/reply.h"
+#include "node/auth/logins.h"
+#include "node/auth/user_store.h"
+#include "node/commands/arguments.h"
+#include "node/runtime.h"
+#include "node/session/handlers.h"
+#include "node/session/session.h"
+#include "node/session/sessions.h"
+
+namespace kvorum::node {
+
+class ClientCommands {
+ public:
+  ClientCommands(Runtime& runtime, Sessions& sessions, UserStore& users, Logins& logins)
+      : runtime_(runtime), sessions_(sessions), users_(users), logins_(logins) {}
+  void bind(Handlers& handlers);
+
+ private:
+  void reset(Session& session, Args, ReplyWriter& reply);
+  void client(Session& session, Args args, ReplyWriter& reply);
+  // [TYPE type | ID id ...]: of this node's.
+  void list(Args filter, ReplyWriter& reply) const;
+  // CLIENT KILL ip:port | filter value ...: of this node's.
+  void kill(const Session& session, Args args, ReplyWriter& reply);
+
+  Runtime& runtime_;
+  Sessions& sessions_;
+  UserStore& users_;
+  Logins& logins_;
+};
+
+}  // namespace kvorum::node

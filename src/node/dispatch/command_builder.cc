@@ -1,0 +1,73 @@
+#include "node/dispatch/command_builder.h"
+
+#include <cstdint>
+
+#include "model/calls.h"
+#include "model/keys.h"
+#include "node/auth/script_caller.h"
+#include "node/version.h"
+
+namespace kvorum::node {
+namespace {
+
+// Since which version of the cluster its nodes know the command.
+std::uint32_t known_since(const Command& command) {
+  switch (command.op) {
+    case Op::kCall:
+      return command.number >= kNewerCalls ? kScriptsSince : kCollectionsSince;
+    case Op::kAsk:  // may stand in a transaction
+      return command.number >= kNewerCalls ? kScriptsSince : kFirstVersion;
+    case Op::kLoadScript:
+    case Op::kForgetScripts:
+    case Op::kKnowsScripts:
+    case Op::kLoadLibrary:
+    case Op::kDropLibraries:
+    case Op::kLibraries:
+      return kScriptsSince;
+    case Op::kSet:
+      return tag_of(command) != 0 ? kTagsSince : kFirstVersion;
+    default:
+      return kFirstVersion;
+  }
+}
+
+}  // namespace
+
+Result<Parsed> CommandBuilder::parse_checked(Session& session, Args args) {
+  auto parsed = parse(args, {.value_bytes = runtime_.options().kv.max_value_bytes});
+  if (parsed && !session.login.may_do_all) {
+    if (const auto allowed = authorizer_.authorize(session, *parsed, args); !allowed) {
+      return tl::unexpected(allowed.error());
+    }
+  }
+  if (parsed && parsed->command.op == Op::kFlush) {
+    authorizer_.audit(session, Verb::kData, args);
+  }
+  if (parsed && !version_.allows(known_since(parsed->command))) {
+    return fail(ErrorCode::kRefused, "that waits until all nodes run this version");
+  }
+  if (parsed && parsed->command.op == Op::kCall && version_.allows(kLargeSince)) {
+    parsed->command.flags |= kMayBeLarge;
+  }
+  return parsed;
+}
+
+void CommandBuilder::complete(Session& session, Command& command) {
+  if (is_script(command) && !session.login.may_do_all) {
+    if (session.login.rights.empty()) {
+      session.login.rights = encode_rights(*session.login.user);
+    }
+    command.flags |= kOfUser;
+    command.args.push_back(session.login.rights);
+  }
+  const auto* keyspace = keyspaces_.of(session);
+  if (command.op == Op::kRandomKey) {
+    command.number = static_cast<std::int64_t>(runtime_.random().next());
+  } else if (finds_keys(command) && keyspace != nullptr) {
+    command.number2 = reach_of(*keyspace, runtime_.random().next());
+  } else if (command.op == Op::kAsk) {
+    command.number2 = static_cast<std::int64_t>(runtime_.random().next());
+  }
+}
+
+}  // namespace kvorum::node

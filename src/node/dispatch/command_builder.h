@@ -1,0 +1,34 @@
+// Builds the command that a client's arguments stand for, as the log will hold it.
+#pragma once
+
+#include "model/command.h"
+#include "node/auth/authorizer.h"
+#include "node/cluster/keyspaces.h"
+#include "node/cluster/version_gate.h"
+#include "node/commands/arguments.h"
+#include "node/commands/commands.h"
+#include "node/runtime.h"
+#include "node/session/session.h"
+
+namespace kvorum::node {
+
+class CommandBuilder {
+ public:
+  CommandBuilder(Runtime& runtime, const VersionGate& version, const Keyspaces& keyspaces,
+                 Authorizer& authorizer)
+      : runtime_(runtime), version_(version), keyspaces_(keyspaces), authorizer_(authorizer) {}
+
+  // Refuses what the user may not do, and what not all nodes can read yet.
+  Result<Parsed> parse_checked(Session& session, Args args);
+  // Adds what only the node knows: a random number, and for a script the partitions of its
+  // keyspace and the permissions of its caller.
+  void complete(Session& session, Command& command);
+
+ private:
+  Runtime& runtime_;
+  const VersionGate& version_;
+  const Keyspaces& keyspaces_;
+  Authorizer& authorizer_;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,185 @@
+#include "node/dispatch/consistency_commands.h"
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <vector>
+
+#include "base/ascii.h"
+#include "base/checksum.h"
+#include "model/keyspace.h"
+#include "model/level.h"
+#include "node/commands/commands.h"
+
+namespace kvorum::node {
+namespace {
+
+void forget_seen(Session& session) {
+  session.seen_partition = PartitionId();
+  session.seen_index = Index();
+  session.leaderless.token = {};
+}
+
+}  // namespace
+
+void ConsistencyCommands::bind(Handlers& handlers) {
+  handlers.on_reply(Verb::kKvLevel, std::bind_front(&ConsistencyCommands::set_level, this));
+  handlers.on_reply(Verb::kKvSession, std::bind_front(&ConsistencyCommands::session_token, this));
+  handlers.on_reply(Verb::kKvWhere, std::bind_front(&ConsistencyCommands::where, this));
+  handlers.on_reply(Verb::kWait, std::bind_front(&ConsistencyCommands::wait, this));
+  handlers.on_reply(Verb::kKvReceipt, [this](Session& session, Args, ReplyWriter& reply) {
+    deps_.tokens.reply_receipt(session, reply);
+  });
+}
+
+void ConsistencyCommands::set_level(Session& session, Args args, ReplyWriter& reply) {
+  auto read = session.read_level, write = session.write_level;
+  for (std::size_t i = 1; i < args.size();) {
+    const auto word = upper(args[i]);
+    const bool named = word == "READ" || word == "WRITE";
+    if (named && i + 1 == args.size()) {
+      return reply.error({ErrorCode::kSyntax, {}});
+    }
+    const auto text = args[named ? i + 1 : i];
+    std::optional<Level> asked;
+    if (upper(text) != "DEFAULT") {
+      const auto level = parse_level(text);
+      if (!level) {
+        return reply.error(level.error());
+      }
+      asked = *level;
+    }
+    (word == "WRITE" ? write : read) = asked;
+    if (!named) {
+      write = asked;
+    }
+    i += named ? 2 : 1;
+  }
+  const auto* keyspace = deps_.keyspaces.of(session);
+  const auto forming = Keyspace();
+  const auto met_read =
+      deps_.levels.resolve(keyspace == nullptr ? forming : *keyspace, read, false);
+  const auto met_write =
+      deps_.levels.resolve(keyspace == nullptr ? forming : *keyspace, write, true);
+  for (const auto* met : {&met_read, &met_write}) {
+    if (!*met) {
+      return reply.error(met->error());
+    }
+  }
+  session.read_level = read;
+  session.write_level = write;
+  if (args.size() > 1) {
+    return reply.status("OK");
+  }
+  reply.map(2);
+  reply.bulk("read");
+  reply.bulk(to_string(read.value_or(*met_read)));
+  reply.bulk("write");
+  reply.bulk(to_string(write.value_or(*met_write)));
+}
+
+void ConsistencyCommands::session_token(Session& session, Args args, ReplyWriter& reply) {
+  if (args.size() == 1) {
+    const auto* keyspace = deps_.keyspaces.of(session);
+    return reply.bulk(keyspace != nullptr && keyspace->leaderless()
+                          ? deps_.tokens.format(session)
+                          : to_string(SessionToken{deps_.runtime.options().cluster,
+                                                   session.seen_partition, session.seen_index}));
+  }
+  const bool fresh = same_word(args[1], "NEW");
+  if (args.size() > (fresh ? 3U : 2U)) {
+    return refuse(reply, "wrong number of arguments for 'kv.session' command");
+  }
+  if (fresh && args.size() == 2) {
+    forget_seen(session);
+    return reply.status("OK");
+  }
+  if (deps_.tokens.is_token(args.back())) {
+    const auto token = deps_.tokens.parse(args.back());
+    if (!token) {
+      return reply.error(token.error());
+    }
+    if (fresh) {
+      forget_seen(session);
+    }
+    session.leaderless.token.merge(*token);
+    return reply.status("OK");
+  }
+  const auto token = parse_token(args.back());
+  if (!token) {
+    return reply.error(token.error());
+  }
+  if (token->cluster != deps_.runtime.options().cluster) {
+    return reply.error({ErrorCode::kToken, "that session token is another cluster's"});
+  }
+  if (token->index && deps_.partitions.find(token->partition) == nullptr) {
+    return reply.error(
+        {ErrorCode::kToken, "that session token names no partition of this cluster"});
+  }
+  if (fresh) {
+    forget_seen(session);
+  }
+  if (fresh || (token->index && (token->partition != session.seen_partition ||
+                                 token->index > session.seen_index))) {
+    session.seen_partition = token->partition;
+    session.seen_index = token->index;
+  }
+  reply.status("OK");
+}
+
+void ConsistencyCommands::where(const Session& session, Args args, ReplyWriter& reply) {
+  const auto* keyspace = deps_.keyspaces.of(session);
+  if (keyspace == nullptr) {
+    return reply.error(deps_.keyspaces.missing());
+  }
+  const auto slot = slot_of(args[1]);
+  const auto id = keyspace->partition_of(slot);
+  const auto nodes = [&reply](const std::vector<NodeId>& all) {
+    for (const auto node : all) {
+      reply.integer(node.value());
+    }
+  };
+  if (keyspace->leaderless()) {
+    const auto replicas = keyspace->replicas(id, deps_.membership.nodes());
+    reply.map(3);
+    reply.bulk("slot");
+    reply.integer(slot.value());
+    reply.bulk("partition");
+    reply.integer(id.value());
+    reply.bulk("nodes");
+    reply.array(replicas.size());
+    return nodes(replicas);
+  }
+  const auto& raft = deps_.partitions.at(id).raft();
+  reply.map(4);
+  reply.bulk("slot");
+  reply.integer(slot.value());
+  reply.bulk("partition");
+  reply.integer(id.value());
+  reply.bulk("leader");
+  reply.integer(raft.leader().value());
+  reply.bulk("nodes");
+  const auto& config = raft.config();
+  reply.array(config.voters.size() + config.learners.size());
+  nodes(config.voters);
+  nodes(config.learners);
+}
+
+void ConsistencyCommands::wait(const Session& session, Args args, ReplyWriter& reply) {
+  for (const auto arg : args.subspan(1)) {
+    if (!parse_number<std::int64_t>(arg)) {
+      return reply.error({ErrorCode::kNotInteger, {}});
+    }
+  }
+  if (*parse_number<std::int64_t>(args[2]) < 0) {
+    return refuse(reply, "timeout is negative");
+  }
+  const auto* keyspace = deps_.keyspaces.of(session);
+  std::size_t have = deps_.metadata.voters().size() / 2 + 1;
+  if (keyspace != nullptr && keyspace->leaderless()) {
+    have = session.receipt.wrote ? session.receipt.replicas : keyspace->w;
+  }
+  reply.integer(static_cast<std::int64_t>(have) - 1);
+}
+
+}  // namespace kvorum::node

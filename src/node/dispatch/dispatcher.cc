@@ -1,0 +1,139 @@
+#include "node/dispatch/dispatcher.h"
+
+#include <memory>
+#include <utility>
+
+#include "node/session/immediate.h"
+#include "node/session/transaction.h"
+
+namespace kvorum::node {
+namespace {
+
+// Whether the command changes the meaning of later ones on its connection.
+bool is_setting(Verb verb) {
+  return verb == Verb::kSelect || verb == Verb::kKvLevel || verb == Verb::kReset ||
+         verb == Verb::kAuth || verb == Verb::kHello;
+}
+
+}  // namespace
+
+void Dispatcher::dispatch(Session& session, Args args, Instant arrived) {
+  Pending pending{nullptr, arrived};
+  if (session.settings > 0) {
+    pending.request = std::make_unique<Deferred>(args);
+    session.queue.push_back(std::move(pending));
+    return;
+  }
+  const auto word = session.transaction.is_open() ? transaction_word(args) : ByteView();
+  if (auto admitted = admit(session, args, !word.empty(), pending); !admitted) {
+    word == "EXEC" ? void(session.transaction = {}) : session.transaction.refuse();
+    pending.request = std::make_unique<Refusal>(deps_.sessions, std::move(admitted.error()));
+    enqueue(session, pending, {});
+  }
+}
+
+void Dispatcher::reject(Session& session, const Error& error, bool close, Instant arrived) {
+  Pending pending{std::make_unique<Refusal>(deps_.sessions, error, close), arrived};
+  enqueue(session, pending, {});
+}
+
+void Dispatcher::readmit(Session& session, Pending&& pending) {
+  if (const auto* deferred = pending.as<Deferred>()) {
+    return dispatch(session, deferred->args(), pending.arrived);
+  }
+  enqueue(session, pending, {});
+}
+
+Result<void> Dispatcher::admit(Session& session, Args args, bool controls, Pending& pending) {
+  if (session.login.limited && !controls) {
+    if (auto charged = deps_.quotas.charge(session); !charged) {
+      return charged;
+    }
+  }
+  if (session.transaction.is_open() && !controls) {
+    return deps_.transactions.add(session, args).map([&] {
+      pending.request = std::make_unique<TransactionPart>(deps_.sessions, "QUEUED");
+      enqueue(session, pending, {});
+    });
+  }
+  const auto whole = args.size();
+  Wrappers around;
+  if (auto unwrapped = unwrap(args, around); !unwrapped) {
+    return unwrapped;
+  }
+  auto parsed = deps_.builder.parse_checked(session, args);
+  if (!parsed) {
+    return tl::unexpected(std::move(parsed.error()));
+  }
+  pending.brief = Brief(*parsed->spec, args);
+  const auto verb = parsed->verb;
+  const auto& transaction = session.transaction;
+  if (verb == Verb::kKvOnce ||
+      (verb == Verb::kExec && (transaction.count > 0 || !transaction.watched.empty()))) {
+    auto command = verb == Verb::kExec ? deps_.transactions.finish(session, false)
+                                       : deps_.once.build(session, args);
+    if (!command) {
+      return tl::unexpected(std::move(command.error()));
+    }
+    parsed->command = std::move(*command);
+  } else if (verb == Verb::kWatch && transaction.is_open()) {
+    pending.request = std::make_unique<Refusal>(
+        deps_.sessions, Error{ErrorCode::kGeneric, "WATCH inside MULTI is not allowed"});
+    enqueue(session, pending, {});
+    return {};
+  } else if (verb != Verb::kData && verb != Verb::kWatch) {
+    if (args.size() < whole) {
+      return fail(ErrorCode::kGeneric,
+                  "KV.AT, KV.CONTEXT, KV.IF and KV.RECEIPT take a command on data");
+    }
+    admit_node_command(session, verb, args, pending.arrived);
+    return {};
+  }
+  return admit_data_command(session, parsed->command, std::move(around), pending);
+}
+
+Result<void> Dispatcher::admit_data_command(Session& session, Command& command, Wrappers&& around,
+                                            Pending& pending) {
+  if (auto conditioned = condition(around, command); !conditioned) {
+    return conditioned;
+  }
+  auto request = deps_.router.route(session, command, std::move(around));
+  if (!request) {
+    return tl::unexpected(std::move(request.error()));
+  }
+  deps_.builder.complete(session, command);
+  pending.request = std::move(*request);
+  pending.setting = command.op == Op::kWatch;
+  session.settings += pending.setting ? 1 : 0;
+  enqueue(session, pending, command);
+  return {};
+}
+
+void Dispatcher::admit_node_command(Session& session, Verb verb, Args args, Instant arrived) {
+  deps_.authorizer.audit(session, verb, args);
+  auto request = begin_or_end(session.transaction, verb).and_then([&] {
+    return deps_.handlers.make_request(verb, args);
+  });
+  if (!request) {
+    return reject(session, request.error(), false, arrived);
+  }
+  Pending pending{std::move(*request), arrived};
+  // What a watching connection learns before MULTI decides what its EXEC does.
+  pending.setting =
+      is_setting(verb) || (verb == Verb::kMulti && !session.transaction.watched.empty());
+  if (verb == Verb::kMulti && !pending.setting) {
+    pending.request = std::make_unique<TransactionPart>(deps_.sessions, "OK");
+  }
+  session.settings += pending.setting ? 1 : 0;
+  enqueue(session, pending, {});
+}
+
+void Dispatcher::enqueue(Session& session, Pending& pending, const Command& command) {
+  if (Coordinator::may_hold(pending, command)) {
+    return deps_.coordinator.hold(session, std::move(pending), command);
+  }
+  deps_.coordinator.flush();
+  deps_.pipeline.enqueue(session, std::move(pending), command);
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,59 @@
+// Takes a client's arguments to a request in its connection's queue.
+#pragma once
+
+#include "model/command.h"
+#include "node/auth/authorizer.h"
+#include "node/auth/quotas.h"
+#include "node/commands/arguments.h"
+#include "node/commands/commands.h"
+#include "node/commands/prefixes.h"
+#include "node/dispatch/command_builder.h"
+#include "node/dispatch/once_builder.h"
+#include "node/dispatch/router.h"
+#include "node/dispatch/transaction_builder.h"
+#include "node/leaderless/coordinator.h"
+#include "node/session/handlers.h"
+#include "node/session/pipeline.h"
+#include "node/session/request.h"
+#include "node/session/session.h"
+#include "node/session/sessions.h"
+
+namespace kvorum::node {
+
+class Dispatcher {
+ public:
+  struct Deps {
+    Sessions& sessions;
+    Pipeline& pipeline;
+    Handlers& handlers;
+    Quotas& quotas;
+    Authorizer& authorizer;
+    Coordinator& coordinator;
+    const Router& router;
+    CommandBuilder& builder;
+    TransactionBuilder& transactions;
+    OnceBuilder& once;
+  };
+
+  explicit Dispatcher(const Deps& deps) : deps_(deps) {}
+
+  void dispatch(Session& session, Args args, Instant arrived);
+  // Queues the error for a request that the protocol parser refused.
+  void reject(Session& session, const Error& error, bool close, Instant arrived);
+  // For a request that waited behind a setting.
+  void readmit(Session& session, Pending&& pending);
+
+ private:
+  // Enqueues the request unless it returns an error, which also aborts an open transaction.
+  // `controls`: the command controls the open transaction and is not a part of it.
+  Result<void> admit(Session& session, Args args, bool controls, Pending& pending);
+  Result<void> admit_data_command(Session& session, Command& command, Wrappers&& around,
+                                  Pending& pending);
+  void admit_node_command(Session& session, Verb verb, Args args, Instant arrived);
+  // Moves from `pending`.
+  void enqueue(Session& session, Pending& pending, const Command& command);
+
+  Deps deps_;
+};
+
+}  // namespace kvorum::node

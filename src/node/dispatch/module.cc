@@ -1,0 +1,31 @@
+#include "node/dispatch/module.h"
+
+#include <functional>
+
+#include "node/dispatch/basic_commands.h"
+
+namespace kvorum::node {
+
+DispatchModule::DispatchModule(const Deps& deps)
+    : levels(deps.runtime, deps.cluster.metadata, deps.cluster.version),
+      router({deps.disk, deps.cluster.keyspaces, deps.ordered.quarantine, deps.ordered.reads,
+              deps.ordered.writes, deps.leaderless.fencing, deps.leaderless.operations,
+              deps.query.scatter_reads, levels}),
+      builder(deps.runtime, deps.cluster.version, deps.cluster.keyspaces, deps.auth.authorizer),
+      transactions(deps.cluster.metadata, deps.cluster.version, deps.cluster.keyspaces, builder),
+      once(deps.runtime, deps.cluster.version, builder, transactions),
+      dispatcher({deps.sessions, deps.pipeline, deps.handlers, deps.auth.quotas,
+                  deps.auth.authorizer, deps.leaderless.coordinator, router, builder, transactions,
+                  once}),
+      consistency_commands({deps.runtime, deps.cluster.membership, deps.cluster.metadata,
+                            deps.cluster.keyspaces, deps.partitions, deps.leaderless.tokens,
+                            levels}),
+      client_commands(deps.runtime, deps.sessions, deps.auth.users, deps.auth.logins) {
+  auto& handlers = deps.handlers;
+  deps.pipeline.on_readmit(std::bind_front(&Dispatcher::readmit, &dispatcher));
+  consistency_commands.bind(handlers);
+  client_commands.bind(handlers);
+  bind_basic_commands(handlers, deps.sessions.connections(), deps.cluster.clock);
+}
+
+}  // namespace kvorum::node

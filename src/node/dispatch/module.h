@@ -1,0 +1,54 @@
+// Builds the parts of dispatch/.
+#pragma once
+
+#include "node/auth/module.h"
+#include "node/cluster/module.h"
+#include "node/dispatch/client_commands.h"
+#include "node/dispatch/command_builder.h"
+#include "node/dispatch/consistency_commands.h"
+#include "node/dispatch/dispatcher.h"
+#include "node/dispatch/levels.h"
+#include "node/dispatch/once_builder.h"
+#include "node/dispatch/router.h"
+#include "node/dispatch/transaction_builder.h"
+#include "node/leaderless/module.h"
+#include "node/ordered/module.h"
+#include "node/ordered/partitions.h"
+#include "node/query/module.h"
+#include "node/resources/disk_budget.h"
+#include "node/runtime.h"
+#include "node/session/handlers.h"
+#include "node/session/pipeline.h"
+#include "node/session/sessions.h"
+
+namespace kvorum::node {
+
+struct DispatchModule {
+  struct Deps {
+    Runtime& runtime;
+    Sessions& sessions;
+    Pipeline& pipeline;
+    Handlers& handlers;
+    DiskBudget& disk;
+    Partitions& partitions;
+    ClusterModule& cluster;
+    AuthModule& auth;
+    OrderedModule& ordered;
+    LeaderlessModule& leaderless;
+    QueryModule& query;
+  };
+
+  explicit DispatchModule(const Deps& deps);
+  DispatchModule(const DispatchModule&) = delete;  // its parts refer to one another
+
+  Levels levels;
+  Router router;
+  CommandBuilder builder;
+  TransactionBuilder transactions;
+  OnceBuilder once;
+  Dispatcher dispatcher;
+  ConsistencyCommands consistency_commands;
+  ClientCommands client_commands;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,95 @@
+#include "node/dispatch/once_builder.h"
+
+#include <optional>
+#include <utility>
+
+#include "base/ascii.h"
+#include "node/commands/commands.h"
+#include "node/dispatch/router.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr std::uint32_t kOnceOwnersSince = 6;  // cluster version
+
+void add_once_user(ByteView user, Command& command) {
+  if (command.op == Op::kCloseClient) {
+    command.number2 = 1;
+  }
+  command.op = command.op == Op::kOnce ? Op::kUserOnce : Op::kUserClient;
+  command.args.push_back(user);
+}
+
+}  // namespace
+
+Result<Command> OnceBuilder::build(Session& session, Args args) {
+  auto command = parse(session, args);
+  if (command && version_.allows(kOnceOwnersSince)) {
+    add_once_user(session.login.user->name, *command);
+  }
+  return command;
+}
+
+Result<Command> OnceBuilder::parse(Session& session, Args args) {
+  Command command;
+  if (args.size() >= 2 && same_word(args[1], "OPEN") && args.size() <= 3) {
+    const auto id = args.size() == 3 ? parse_number<std::int64_t>(args[2])
+                                     : std::optional<std::int64_t>(new_client_id());
+    if (!id || *id <= 0) {
+      return fail(ErrorCode::kGeneric, "a client id is a number from 1 to 2^63 - 1");
+    }
+    command.op = Op::kOpenClient;
+    command.number = *id;
+    return command;
+  }
+  if (args.size() == 3 && same_word(args[1], "CLOSE")) {
+    const auto id = parse_number<std::int64_t>(args[2]);
+    if (!id || *id <= 0) {
+      return fail(ErrorCode::kGeneric, "a client id is a number from 1 to 2^63 - 1");
+    }
+    command.op = Op::kCloseClient;
+    command.number = *id;
+    return command;
+  }
+  if (args.size() < 4) {
+    return fail(ErrorCode::kGeneric, "wrong number of arguments for 'kv.once' command");
+  }
+  const auto colon = args[2].find(':');
+  const auto id = parse_number<std::int64_t>(args[1]);
+  const auto seq = parse_number<std::int64_t>(args[2].substr(0, colon));
+  const auto mark = colon == ByteView::npos ? args[2] : args[2].substr(colon + 1);
+  const auto answered = parse_number<std::int64_t>(mark);
+  if (!id || !seq || !answered || *id <= 0 || *seq <= 0 || *answered < 0 || *answered > *seq) {
+    return fail(ErrorCode::kGeneric,
+                "KV.ONCE <client-id> <seq>[:<answered-below>] <command...>: numbers from 1, and "
+                "answered-below is not above seq");
+  }
+  auto inner = builder_.parse_checked(session, args.subspan(3));
+  if (inner && inner->verb == Verb::kExec) {
+    auto transaction = transactions_.finish(session, true);
+    inner = transaction ? Result<Parsed>(Parsed{Verb::kData, std::move(*transaction)})
+                        : tl::unexpected(transaction.error());
+  }
+  if (!inner) {
+    return tl::unexpected(inner.error());
+  }
+  if (inner->verb != Verb::kData || !is_write(inner->command.op) ||
+      covers_everything(inner->command.op)) {
+    return fail(ErrorCode::kGeneric, "KV.ONCE numbers writes to keys of one partition");
+  }
+  builder_.complete(session, inner->command);
+  inner_.clear();
+  encode(inner->command, inner_);
+  answered_ = mark;
+  command.op = Op::kOnce;
+  command.number = *id;
+  command.number2 = *seq;
+  command.args = {inner_, answered_};
+  return command;
+}
+
+std::int64_t OnceBuilder::new_client_id() {
+  return static_cast<std::int64_t>(runtime_.random().next() >> 11) | 1;
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,39 @@
+// Parses KV.ONCE OPEN, KV.ONCE CLOSE <client-id> and
+// KV.ONCE <client-id> <seq>[:<answered-below>] <command...>.
+#pragma once
+
+#include <cstdint>
+
+#include "model/command.h"
+#include "node/cluster/version_gate.h"
+#include "node/commands/arguments.h"
+#include "node/dispatch/command_builder.h"
+#include "node/dispatch/transaction_builder.h"
+#include "node/runtime.h"
+#include "node/session/session.h"
+
+namespace kvorum::node {
+
+class OnceBuilder {
+ public:
+  OnceBuilder(Runtime& runtime, const VersionGate& version, CommandBuilder& builder,
+              TransactionBuilder& transactions)
+      : runtime_(runtime), version_(version), builder_(builder), transactions_(transactions) {}
+
+  // The result borrows from this builder until the next call.
+  Result<Command> build(Session& session, Args args);
+
+ private:
+  Result<Command> parse(Session& session, Args args);
+  // Below 2^53, so that JavaScript clients can hold it exactly.
+  std::int64_t new_client_id();
+
+  Runtime& runtime_;
+  const VersionGate& version_;
+  CommandBuilder& builder_;
+  TransactionBuilder& transactions_;
+  Bytes inner_;     // the encoded inner command
+  Bytes answered_;  // its answered-below mark
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,158 @@
+#include "node/dispatch/router.h"
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "base/checksum.h"
+#include "model/keys.h"
+#include "model/level.h"
+#include "model/meta.h"
+#include "model/transaction.h"
+#include "node/commands/arguments.h"
+#include "node/leaderless/leaderless.h"
+#include "node/session/walk.h"
+
+namespace kvorum::node {
+namespace {
+
+// Of the command's keys, all in one; of one without keys the first.
+Result<PartitionId> partition_for(const Keyspace& keyspace, const Command& command) {
+  if (command.op == Op::kScan) {
+    // The upper bits of a cursor are its slot (kv/machine.h).
+    const auto slot = static_cast<std::uint64_t>(command.number) >> 48;
+    if (slot >= kSlotCount) {
+      return fail(ErrorCode::kInvalidCursor);
+    }
+    return keyspace.partition_of(Slot(static_cast<std::uint16_t>(slot)));
+  }
+  Command inner;
+  const bool numbered = is_once(command.op);
+  if (numbered) {
+    inner = decoded(command.args[0]);
+  }
+  std::optional<PartitionId> partition;
+  bool crossed = false;
+  const auto& keyed = numbered ? inner : command;
+  each_key(keyed, [&](ByteView key) {
+    const auto at = keyspace.partition_of(slot_of(key));
+    crossed = crossed || (partition && *partition != at);
+    partition = at;
+  });
+  if (keyspace.partitions > 1 && is_transaction(keyed.op)) {
+    crossed = crossed || !each_command(keyed, [](const Command& part) {
+                return !covers_everything(part.op) && part.op != Op::kScan;
+              });
+  }
+  if (crossed) {
+    return fail(ErrorCode::kCrossSlot);
+  }
+  return partition.value_or(keyspace.first_partition);
+}
+
+}  // namespace
+
+bool covers_everything(Op op) {
+  return op == Op::kKeys || op == Op::kDbSize || op == Op::kRandomKey || op == Op::kFlush ||
+         op == Op::kDump || op == Op::kDigest || opens_or_closes_client(op) ||
+         op == Op::kLoadScript || op == Op::kForgetScripts || op == Op::kLoadLibrary ||
+         op == Op::kDropLibraries;
+}
+
+Result<RequestPtr> Router::route(const Session& session, const Command& command,
+                                 Wrappers&& around) const {
+  const auto* keyspace = deps_.keyspaces.of(session);
+  if (keyspace == nullptr) {
+    return tl::unexpected(deps_.keyspaces.missing());
+  }
+  if (auto serves = deps_.quarantine.check(kMetaPartition); !serves) {
+    return tl::unexpected(std::move(serves.error()));
+  }
+  const bool write = is_write(command.op);
+  Terms terms;
+  terms.with_receipt = around.receipt;
+  terms.asked = around.level ? around.level : write ? session.write_level : session.read_level;
+  const auto met = deps_.levels.resolve(*keyspace, terms.asked, write);
+  if (!met) {
+    return tl::unexpected(met.error());
+  }
+  terms.met = *met;
+  if (keyspace->leaderless()) {
+    terms.causal = keyspace->causal;
+    terms.in_session = met->kind != LevelKind::kQuorum || (write && keyspace->causal);
+    terms.catches_up = keyspace->causal || keyspace->conflict == Conflict::kSiblings;
+  }
+  if (write && !deps_.disk.accepts(command)) {
+    return fail(ErrorCode::kDiskFull);
+  }
+  if (keyspace->leaderless()) {
+    return route_leaderless(*keyspace, command, terms, std::move(around));
+  }
+  if (around.context) {
+    return fail(ErrorCode::kGeneric, "KV.CONTEXT is for leaderless keyspaces");
+  }
+  return route_ordered(*keyspace, command, terms);
+}
+
+Result<RequestPtr> Router::route_ordered(const Keyspace& keyspace, const Command& command,
+                                         Terms& terms) const {
+  if (command.op == Op::kWatch) {
+    if (auto serves = deps_.quarantine.check(keyspace.first_partition, true); !serves) {
+      return tl::unexpected(std::move(serves.error()));
+    }
+    terms.met = Level{};
+    terms.partition = keyspace.first_partition;
+    return std::make_unique<WatchRequest>(deps_.ordered_reads, terms);
+  }
+  const auto partition = partition_for(keyspace, command);
+  if (!partition) {
+    return tl::unexpected(partition.error());
+  }
+  terms.partition = *partition;
+  const bool all_databases = command.op == Op::kFlush && command.number != 0;
+  const bool everywhere = covers_everything(command.op) &&
+                          (keyspace.partitions > 1 || is_walk(command.op) || all_databases);
+  if (command.op == Op::kSearch) {
+    return std::make_unique<ScatterRead>(deps_.scatter_reads, terms);
+  }
+  if (auto serves = deps_.quarantine.check(*partition, everywhere); !serves) {
+    return tl::unexpected(std::move(serves.error()));
+  }
+  if (!is_write(command.op)) {
+    return std::make_unique<OrderedRead>(deps_.ordered_reads, terms, everywhere);
+  }
+  using Scope = OrderedWrite::Scope;
+  const auto scope = all_databases ? Scope::kAllDatabases
+                     : everywhere  ? Scope::kKeyspace
+                                   : Scope::kPartition;
+  return std::make_unique<OrderedWrite>(deps_.ordered_writes, terms, scope);
+}
+
+Result<RequestPtr> Router::route_leaderless(const Keyspace& keyspace, const Command& command,
+                                            Terms& terms, Wrappers&& around) const {
+  if (auto allowed = check_leaderless(command); !allowed) {
+    return tl::unexpected(std::move(allowed.error()));
+  }
+  if (auto sure = deps_.fencing.check_doubt(); !sure && command.op != Op::kFlush) {
+    return tl::unexpected(std::move(sure.error()));
+  }
+  if (around.context && command.op != Op::kSet &&
+      (command.op != Op::kDel || command.args.size() != 1)) {
+    return fail(ErrorCode::kGeneric, "KV.CONTEXT goes with SET, or with DEL of one key");
+  }
+  if (command.op == Op::kFlush) {
+    return deps_.keyspaces.make_flush(keyspace, command.number != 0, terms);
+  }
+  std::optional<PartitionId> first;  // of several keys the first one's, which a receipt tells of
+  each_key(command,
+           [&](ByteView key) { first = first ? first : keyspace.partition_of(slot_of(key)); });
+  terms.partition = first.value_or(keyspace.first_partition);
+  if (!first || command.op == Op::kSearch) {
+    return std::make_unique<ScatterRead>(deps_.scatter_reads, terms);
+  }
+  return std::make_unique<LeaderlessOperation>(deps_.operations, terms, is_write(command.op),
+                                               std::move(around.context));
+}
+
+}  // namespace kvorum::node

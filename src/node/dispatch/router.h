@@ -1,0 +1,51 @@
+// Turns a data command into a request: chooses its type, partition and consistency level.
+#pragma once
+
+#include "model/command.h"
+#include "model/keyspace.h"
+#include "node/cluster/keyspaces.h"
+#include "node/commands/prefixes.h"
+#include "node/dispatch/levels.h"
+#include "node/leaderless/fencing.h"
+#include "node/leaderless/operation.h"
+#include "node/ordered/quarantine.h"
+#include "node/ordered/read.h"
+#include "node/ordered/write.h"
+#include "node/query/scatter_read.h"
+#include "node/resources/disk_budget.h"
+#include "node/session/request.h"
+#include "node/session/session.h"
+
+namespace kvorum::node {
+
+class Router {
+ public:
+  struct Deps {
+    DiskBudget& disk;
+    const Keyspaces& keyspaces;
+    const Quarantine& quarantine;
+    const OrderedRead::Deps& ordered_reads;
+    const OrderedWrite::Deps& ordered_writes;
+    const Fencing& fencing;
+    const LeaderlessOperation::Deps& operations;
+    const ScatterRead::Deps& scatter_reads;
+    const Levels& levels;
+  };
+
+  explicit Router(const Deps& deps) : deps_(deps) {}
+
+  Result<RequestPtr> route(const Session& session, const Command& command, Wrappers&& around) const;
+
+ private:
+  Result<RequestPtr> route_ordered(const Keyspace& keyspace, const Command& command,
+                                   Terms& terms) const;
+  Result<RequestPtr> route_leaderless(const Keyspace& keyspace, const Command& command,
+                                      Terms& terms, Wrappers&& around) const;
+
+  Deps deps_;
+};
+
+// Whether the operation concerns all partitions of its keyspace.
+bool covers_everything(Op op);
+
+}  // namespace kvorum::node

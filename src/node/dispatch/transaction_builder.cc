@@ -1,0 +1,149 @@
+#include "node/dispatch/transaction_builder.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <utility>
+
+#include "base/ascii.h"
+#include "base/checksum.h"
+#include "model/entry.h"
+#include "model/transaction.h"
+#include "node/commands/prefixes.h"
+#include "node/version.h"
+
+namespace kvorum::node {
+namespace {
+
+// Of what stands between MULTI and EXEC: as much as one request may have.
+constexpr std::size_t kMostBytes = std::size_t{64} << 20;
+
+Command say(ByteView text, bool status) {
+  Command command;
+  command.op = Op::kSay;
+  command.flags = status ? kIfPresent : 0;
+  command.args = {text};
+  return command;
+}
+
+}  // namespace
+
+Result<void> TransactionBuilder::add(Session& session, Args args) {
+  const auto* keyspace = keyspaces_.of(session);
+  if (keyspace == nullptr) {
+    return tl::unexpected(keyspaces_.missing());
+  }
+  if (keyspace->leaderless() || !version_.allows(kTransactionsSince)) {
+    return fail(ErrorCode::kGeneric,
+                "transactions can't be given {}: nothing between MULTI and "
+                "EXEC is done",
+                keyspace->leaderless() ? "in a leaderless keyspace (use an ordered one)"
+                                       : "until all nodes run this version");
+  }
+  Wrappers wrapped;
+  if (auto fits = unwrap(args, wrapped); !fits) {
+    return fits;
+  }
+  if (wrapped.level || wrapped.receipt || wrapped.context) {
+    return fail(ErrorCode::kGeneric,
+                "KV.AT, KV.CONTEXT and KV.RECEIPT stand before EXEC, not inside a transaction");
+  }
+  if (const auto known = look_up(args); !known) {
+    return tl::unexpected(known.error());
+  }
+  Command command;
+  auto parsed = builder_.parse_checked(session, args);
+  if (!parsed &&
+      (parsed.error().code == ErrorCode::kNoPerm || parsed.error().code == ErrorCode::kNoAuth ||
+       parsed.error().code == ErrorCode::kLoading)) {
+    return tl::unexpected(parsed.error());
+  }
+  const auto conditioned = parsed ? condition(wrapped, parsed->command) : Result<void>();
+  Bytes why;
+  if (!parsed || !conditioned) {  // as in Redis, EXEC tells it at its place
+    const auto& error = parsed ? conditioned.error() : parsed.error();
+    why = error.detail;
+    command.op = Op::kRefuse;
+    command.number = static_cast<std::int64_t>(error.code);
+    command.args = {why};
+  } else if (auto inner = nested(session, *parsed, args)) {
+    command = std::move(*inner);
+  } else {
+    return tl::unexpected(inner.error());
+  }
+  auto& transaction = session.transaction;
+  encode(command, transaction.commands);
+  transaction.writes = transaction.writes || is_write(command.op);
+  transaction.walks = transaction.walks || command.op == Op::kKeys || command.op == Op::kScan ||
+                      command.op == Op::kRandomKey;
+  ++transaction.count;
+  return transaction.commands.size() <= kMostBytes
+             ? Result<void>()
+             : fail(ErrorCode::kTooLong, "a transaction is longer than {} bytes", kMostBytes);
+}
+
+Result<Command> TransactionBuilder::finish(Session& session, bool logged) {
+  executed_ = std::exchange(session.transaction, {});
+  if (!executed_.is_open()) {
+    session.transaction = std::move(executed_);  // it goes on watching
+    return fail(ErrorCode::kGeneric, "EXEC without MULTI");
+  }
+  if (executed_.state == Transaction::State::kRefused) {
+    return fail(ErrorCode::kExecAbort);
+  }
+  if (logged && executed_.walks) {
+    return fail(ErrorCode::kGeneric,
+                "KV.ONCE keeps replies, and each node has its own to KEYS, SCAN and RANDOMKEY");
+  }
+  const auto* keyspace = keyspaces_.of(session);
+  for (const auto& [key, partition, version, watched_at] : executed_.watched) {
+    if (keyspace == nullptr || keyspace->partition_of(slot_of(key)) != partition) {
+      return fail(ErrorCode::kCrossSlot, "a watched key lies in another keyspace");
+    }
+    put_condition(key, version, executed_.conditions);
+    if (version == Version() && version_.allows(kDeletionTrackingSince)) {
+      put_absent_key(key, watched_at, executed_.absent_keys);
+    }
+  }
+  Command command;
+  command.op = executed_.writes || logged ? Op::kExec : Op::kExecRead;
+  command.number = executed_.count;
+  command.args = {executed_.conditions, executed_.commands};
+  if (!executed_.absent_keys.empty()) {
+    command.op = is_write(command.op) ? Op::kExecWatched : Op::kExecRead;
+    command.args.push_back(executed_.absent_keys);
+  }
+  return command;
+}
+
+Result<Command> TransactionBuilder::nested(Session& session, const Parsed& parsed, Args args) {
+  switch (parsed.verb) {
+    case Verb::kData:
+      if (parsed.command.op == Op::kFlush && parsed.command.number != 0) {
+        return fail(ErrorCode::kGeneric, "a transaction stays in one keyspace: FLUSHDB empties it");
+      }
+      break;
+    case Verb::kPing:
+      return args.size() > 1 ? say(args[1], false) : say("PONG", true);
+    case Verb::kEcho:
+      return say(args[1], false);
+    case Verb::kUnwatch:
+      return say("OK", true);
+    case Verb::kSelect:
+      if (metadata_.keyspaces().find(args[1]) == keyspaces_.of(session)) {
+        return say("OK", true);
+      }
+      return fail(ErrorCode::kGeneric, "a transaction stays in one keyspace: SELECT before MULTI");
+    default:
+      return fail(ErrorCode::kGeneric, "'{}' can't be a part of a transaction", lower(args[0]));
+  }
+  auto command = parsed.command;
+  constexpr Op kAlone[] = {Op::kSearch,        Op::kDump,        Op::kLoadScript,
+                           Op::kForgetScripts, Op::kLoadLibrary, Op::kDropLibraries};
+  if (std::find(std::begin(kAlone), std::end(kAlone), command.op) != std::end(kAlone)) {
+    return fail(ErrorCode::kGeneric, "'{}' can't be a part of a transaction", lower(args[0]));
+  }
+  builder_.complete(session, command);
+  return command;
+}
+
+}  // namespace kvorum::node

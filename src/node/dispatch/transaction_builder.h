@@ -1,0 +1,39 @@
+// Collects the commands between MULTI and EXEC into one command.
+#pragma once
+
+#include "model/command.h"
+#include "node/cluster/keyspaces.h"
+#include "node/cluster/metadata.h"
+#include "node/cluster/version_gate.h"
+#include "node/commands/arguments.h"
+#include "node/commands/commands.h"
+#include "node/dispatch/command_builder.h"
+#include "node/session/session.h"
+#include "node/session/transaction.h"
+
+namespace kvorum::node {
+
+class TransactionBuilder {
+ public:
+  TransactionBuilder(const Metadata& metadata, const VersionGate& version,
+                     const Keyspaces& keyspaces, CommandBuilder& builder)
+      : metadata_(metadata), version_(version), keyspaces_(keyspaces), builder_(builder) {}
+
+  // After an error, EXEC does nothing.
+  Result<void> add(Session& session, Args args);
+  // The result borrows from this builder until the next call. With `logged`, a read-only
+  // transaction goes through the log too.
+  Result<Command> finish(Session& session, bool logged);
+
+ private:
+  // The form that a command takes inside a transaction.
+  Result<Command> nested(Session& session, const Parsed& parsed, Args args);
+
+  const Metadata& metadata_;
+  const VersionGate& version_;
+  const Keyspaces& keyspaces_;
+  CommandBuilder& builder_;
+  Transaction executed_;  // the last one finished
+};
+
+}  // namespace kvorum::node

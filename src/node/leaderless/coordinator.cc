@@ -1,0 +1,108 @@
+#include "node/leaderless/coordinator.h"
+
+#include <functional>
+
+#include "dynamo/core.h"
+#include "model/receipt.h"
+#include "node/commands/commands.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr std::size_t kHeldBytes = std::size_t{64} << 10;  // of memory that a held command keeps
+
+}  // namespace
+
+void Coordinator::bind(Handlers& handlers) {
+  handlers.on_reply(Verb::kKvConflicts, std::bind_front(&Coordinator::conflicts, this));
+}
+
+void Coordinator::hold(const Session& session, Pending&& pending, const Command& command) {
+  Held& held = held_[held_count_++];
+  held.conn = session.id;
+  held.pending = std::move(pending);
+  held.command.clear();
+  encode(command, held.command);
+  if (held_count_ == held_.size()) {
+    flush();
+  }
+}
+
+void Coordinator::tick() {
+  deps_.leaderless.trust_clock(deps_.meta.clock().runs() && deps_.meta.raft().leader() != NodeId());
+  deps_.leaderless.tick(deps_.clock.now());
+}
+
+void Coordinator::drain(Output& out, store::Batch& batch) {
+  deps_.leaderless.drain(out, batch, done_, deps_.clock.now());
+  for (const auto& [conn, id] : done_) {
+    on_done(conn, id);
+  }
+  done_.clear();
+}
+
+void Coordinator::enqueue_held() {
+  const auto count = std::exchange(held_count_, 0);
+  std::array<Command, dynamo::Table::kFetch> commands;
+  std::array<dynamo::Core::Wanted, dynamo::Table::kFetch> rows;
+  for (std::size_t i = 0; i < count; ++i) {
+    commands[i] = decoded(held_[i].command);
+    rows[i] = {held_[i].pending.as<LeaderlessOperation>()->terms().partition, commands[i].args[0]};
+  }
+  deps_.leaderless.fetch({rows.data(), count});
+  for (std::size_t i = 0; i < count; ++i) {
+    auto& held = held_[i];
+    deps_.pipeline.enqueue(*deps_.sessions.find(held.conn), std::move(held.pending), commands[i]);
+    if (held.command.capacity() > kHeldBytes) {
+      Bytes().swap(held.command);
+    }
+  }
+}
+
+void Coordinator::on_done(ConnId conn, std::uint64_t id) {
+  auto* session = deps_.sessions.find(conn);
+  if (session == nullptr) {
+    deps_.leaderless.forget(id);  // nobody wants it any more
+    return;
+  }
+  const auto& request = deps_.leaderless.request(id);
+  session->leaderless.open_reads -= request.write ? 0 : 1;
+  session->leaderless.open_remote -= request.remote ? 1 : 0;
+  // What stands behind others is answered with them, unless something waits for it to begin.
+  const auto* first = session->queue.front().as<LeaderlessOperation>();
+  if ((first != nullptr && first->id() == id) || session->started < session->queue.size()) {
+    deps_.runtime.wake(conn);
+  }
+}
+
+void Coordinator::conflicts(const Session& session, Args args, ReplyWriter& reply) const {
+  const auto* keyspace = deps_.keyspaces.of(session);
+  if (keyspace == nullptr || !keyspace->leaderless()) {
+    return reply.error({ErrorCode::kRefused, "an ordered keyspace has no concurrent writes"});
+  }
+  std::vector<const dynamo::Loss*> found;
+  for (const auto& loss : deps_.leaderless.core().ledger()) {
+    if (keyspace->has(loss.partition) && (args.size() < 2 || loss.key == args[1])) {
+      found.push_back(&loss);
+    }
+  }
+  reply.array(found.size());
+  for (auto at = found.rbegin(); at != found.rend(); ++at) {
+    const auto& loss = **at;
+    reply.map(6);
+    reply.bulk("key");
+    reply.bulk(loss.key);
+    reply.bulk("lost");
+    loss.lost.deleted ? reply.nil() : reply.bulk(loss.lost.value);
+    reply.bulk("version");
+    reply.bulk(kvorum::to_string(loss.lost.dot));
+    reply.bulk("winner");
+    reply.bulk(kvorum::to_string(loss.winner));
+    reply.bulk("written-ms");
+    reply.integer(loss.lost.stamp.wall().value());
+    reply.bulk("noted-ms");
+    reply.integer(loss.at.value());
+  }
+}
+
+}  // namespace kvorum::node

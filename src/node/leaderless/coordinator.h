@@ -1,0 +1,83 @@
+// Moves leaderless requests between the sessions and the core.
+//
+// A GET or SET mostly needs only memory. It is held until a batch is full, another kind of request
+// arrives or the iteration ends, so that the keys of a batch are prefetched together.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <utility>
+#include <vector>
+
+#include "dynamo/table.h"
+#include "model/command.h"
+#include "model/reply.h"
+#include "node/cluster/clock.h"
+#include "node/cluster/keyspaces.h"
+#include "node/cluster/metadata_group.h"
+#include "node/commands/arguments.h"
+#include "node/leaderless/leaderless.h"
+#include "node/leaderless/operation.h"
+#include "node/options.h"
+#include "node/output.h"
+#include "node/runtime.h"
+#include "node/session/handlers.h"
+#include "node/session/pipeline.h"
+#include "node/session/request.h"
+#include "node/session/session.h"
+#include "node/session/sessions.h"
+#include "store/store.h"
+
+namespace kvorum::node {
+
+class Coordinator {
+ public:
+  struct Deps {
+    Runtime& runtime;
+    Sessions& sessions;
+    Pipeline& pipeline;
+    MetadataGroup& meta;
+    ClusterClock& clock;
+    const Keyspaces& keyspaces;
+    Leaderless& leaderless;
+  };
+
+  explicit Coordinator(const Deps& deps) : deps_(deps) {}
+  void bind(Handlers& handlers);
+
+  static bool may_hold(const Pending& pending, const Command& command) {
+    return pending.request->kind == LeaderlessOperation::kKind &&
+           (command.op == Op::kGet || command.op == Op::kSet);
+  }
+  void hold(const Session& session, Pending&& pending, const Command& command);
+  bool holds() const { return held_count_ > 0; }
+  // Enqueues the held requests. Must precede anything else that happens to a session.
+  void flush() {
+    if (holds()) {
+      enqueue_held();
+    }
+  }
+
+  void tick();
+  // Collects the core's effects, and wakes the sessions whose requests are done.
+  void drain(Output& out, store::Batch& batch);
+
+ private:
+  struct Held {
+    ConnId conn;
+    Pending pending;
+    Bytes command;  // keeps its capacity
+  };
+
+  void enqueue_held();
+  void on_done(ConnId conn, std::uint64_t id);
+  // KV.CONFLICTS [key]: losers of concurrent writes that this node knows of, newest first.
+  void conflicts(const Session& session, Args args, ReplyWriter& reply) const;
+
+  Deps deps_;
+  std::array<Held, dynamo::Table::kFetch> held_;
+  std::size_t held_count_ = 0;
+  std::vector<std::pair<ConnId, std::uint64_t>> done_;
+};
+
+}  // namespace kvorum::node

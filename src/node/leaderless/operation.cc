@@ -1,0 +1,182 @@
+#include "node/leaderless/operation.h"
+
+#include <algorithm>
+#include <boost/container/small_vector.hpp>
+
+#include "model/dot.h"
+#include "model/level.h"
+#include "node/commands/arguments.h"
+#include "node/leaderless/leaderless_reply.h"
+
+namespace kvorum::node {
+namespace {
+
+// Without its arguments: what the answer to a request that is with the core needs of it.
+void encode_for_answer(const Command& command, Bytes& out) {
+  Command bare;
+  bare.op = command.op;
+  bare.flags = command.flags;
+  bare.number = command.number;
+  bare.number2 = command.number2;
+  encode(bare, out);
+}
+
+}  // namespace
+
+bool LeaderlessOperation::reply_at_once(Session& session, const Command& command) {
+  return session.queue.empty() &&
+         (writes() ? write_at_once(session, command) : read_at_once(session, command));
+}
+
+bool LeaderlessOperation::may_follow(Session& session, const Request& ahead) {
+  return ahead.kind == kKind && session.leaderless.open_remote == 0 && !terms_.in_session &&
+         (writes() ? session.leaderless.open_reads == 0 : !deps_.leaderless.core().writes_wait());
+}
+
+Result<void> LeaderlessOperation::start(Session& session, const Command& command) {
+  id_ = deps_.leaderless.begin(session.id, *deps_.keyspaces.of(session), command, counts(session),
+                               seen_, deps_.clock.now());
+  const auto& request = deps_.leaderless.request(id_);
+  session.leaderless.open_reads += request.write ? 0 : 1;
+  session.leaderless.open_remote += request.remote ? 1 : 0;
+  if (saved_command.empty()) {
+    encode_for_answer(command, saved_command);
+  }
+  return {};
+}
+
+void LeaderlessOperation::reply(Session& session) {
+  const auto command = decoded(saved_command);
+  const auto* keyspace = deps_.keyspaces.of(session);
+  const auto& request = deps_.leaderless.request(id_);
+  const auto now = deps_.tokens.time_of(session, terms_);
+  auto& reply = deps_.sessions.reply(session);
+  if (terms_.with_receipt) {
+    reply.array(2);
+  }
+  fill_receipt(session, request.results, keyspace == nullptr ? Keyspace() : *keyspace);
+  if (const auto failed = failure_of(command, request.results)) {
+    session.receipt.outcome = outcome_of(failed->code);
+    session.receipt.path = Path::kNone;
+    reply.error(*failed);
+  } else if (writes()) {
+    reply_written(command, request.results, reply);
+  } else {
+    boost::container::small_vector<const dynamo::Row*, 4> rows;
+    for (const auto& result : request.results) {
+      rows.push_back(&result.row);
+    }
+    reply_rows(command, rows, now, reply);
+    if (command.op == Op::kGet) {
+      hit = session.receipt.siblings > 0;
+    }
+  }
+  deps_.leaderless.forget(id_);
+  if (terms_.with_receipt) {
+    deps_.tokens.reply_receipt(session, reply);
+  }
+}
+
+std::optional<Error> LeaderlessOperation::on_keyspace_dropped(Session&, bool started) {
+  return started ? std::nullopt : std::optional(deps_.keyspaces.missing());
+}
+
+Counts LeaderlessOperation::counts(const Session& session) const {
+  const auto& met = terms_.met;
+  return {met.w, met.r, met.sloppy, terms_.in_session ? &session.leaderless.token : nullptr,
+          terms_.catches_up};
+}
+
+bool LeaderlessOperation::read_at_once(Session& session, const Command& command) {
+  if (terms_.met.r != 1 || command.args.size() != 1) {
+    return false;
+  }
+  const bool values = command.op == Op::kGet || command.op == Op::kMGet ||
+                      command.op == Op::kStrLen || command.op == Op::kGetRange;
+  const auto* row =
+      deps_.leaderless.read_here(terms_.partition, command.args[0], counts(session), values);
+  if (row == nullptr) {
+    return false;
+  }
+  const auto now = deps_.tokens.time_of(session, terms_);
+  auto& reply = deps_.sessions.reply(session);
+  if (terms_.with_receipt) {
+    reply.array(2);
+  }
+  reply_rows(command, {&row, 1}, now, reply);
+  auto& receipt = session.receipt;
+  receipt = this->receipt();
+  receipt.leaderless = true;
+  receipt.path = Path::kLocal;
+  receipt.replicas = 1;
+  receipt.coordinator = deps_.runtime.self();
+  const auto live = look(*row, now);
+  receipt.siblings = live.count;
+  receipt.dot = live.newest == nullptr ? Dot{} : live.newest->dot;
+  receipt.tag = live.newest == nullptr ? 0 : live.newest->tag;
+  if (command.op == Op::kGet) {
+    hit = live.count > 0;
+  }
+  session.leaderless.context = row->context;
+  session.leaderless.waited_for.clear();
+  deps_.tokens.on_read(session, terms_, *row, now);
+  if (terms_.with_receipt) {
+    deps_.tokens.reply_receipt(session, reply);
+  }
+  return true;
+}
+
+bool LeaderlessOperation::write_at_once(Session& session, const Command& command) {
+  const auto wanted = counts(session);
+  const auto* result = wanted.w != 1
+                           ? nullptr
+                           : deps_.leaderless.write_here(terms_.partition, command, wanted, seen_,
+                                                         deps_.clock.now());
+  if (result == nullptr) {
+    return false;
+  }
+  auto& reply = deps_.sessions.reply(session);
+  if (terms_.with_receipt) {
+    reply.array(2);
+  }
+  fill_receipt(session, {result, 1}, *deps_.keyspaces.of(session));
+  reply_written(command, {result, 1}, reply);
+  if (terms_.with_receipt) {
+    deps_.tokens.reply_receipt(session, reply);
+  }
+  return true;
+}
+
+void LeaderlessOperation::fill_receipt(Session& session, std::span<const dynamo::Result> results,
+                                       const Keyspace& keyspace) {
+  const auto& result = results.front();
+  auto& receipt = session.receipt;
+  receipt = this->receipt();
+  receipt.leaderless = true;
+  receipt.path = Path::kCoordinator;
+  receipt.coordinator = result.coordinator;
+  receipt.durable = deps_.runtime.options().durable && keyspace.flush_ms == 0;
+  receipt.wrote = writes() && result.dot.counter != 0;
+  const auto now = deps_.tokens.time_of(session, terms_);
+  const auto live = look(result.row, now);
+  receipt.siblings = live.count;
+  receipt.dot = receipt.wrote ? result.dot : live.newest == nullptr ? Dot{} : live.newest->dot;
+  receipt.tag = writes() || live.newest == nullptr ? 0 : live.newest->tag;
+  receipt.replicas = 255;
+  session.leaderless.waited_for.clear();
+  for (const auto& one : results) {  // of several keys: what all of them got
+    receipt.replicas = std::min(receipt.replicas, static_cast<std::uint8_t>(one.acks));
+    receipt.stand_ins = receipt.stand_ins || one.stand_ins;
+    receipt.refilling = receipt.refilling || one.refilling;
+    session.leaderless.waited_for.insert(session.leaderless.waited_for.end(), one.asked.begin(),
+                                         one.asked.end());
+    if (one.ended == dynamo::Ended::kDone && writes()) {
+      session.leaderless.token.note(one.row, now);
+    } else if (one.ended == dynamo::Ended::kDone) {
+      deps_.tokens.on_read(session, terms_, one.row, now);
+    }
+  }
+  session.leaderless.context = result.row.context;
+}
+
+}  // namespace kvorum::node

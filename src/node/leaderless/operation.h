@@ -1,0 +1,71 @@
+// A read or write of keys in a leaderless keyspace.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <utility>
+
+#include "dynamo/core.h"
+#include "dynamo/version.h"
+#include "model/command.h"
+#include "model/keyspace.h"
+#include "node/cluster/clock.h"
+#include "node/cluster/keyspaces.h"
+#include "node/leaderless/leaderless.h"
+#include "node/leaderless/session_tokens.h"
+#include "node/runtime.h"
+#include "node/session/request.h"
+#include "node/session/session.h"
+#include "node/session/sessions.h"
+
+namespace kvorum::node {
+
+class LeaderlessOperation final : public DataRequest {
+ public:
+  static constexpr Kind kKind = Kind::kLeaderless;
+  // Shared by all requests of this type, which it outlives.
+  struct Deps {
+    Runtime& runtime;
+    Sessions& sessions;
+    ClusterClock& clock;
+    const Keyspaces& keyspaces;
+    Leaderless& leaderless;
+    const SessionTokens& tokens;
+  };
+
+  // `seen` is the context that KV.CONTEXT gave.
+  LeaderlessOperation(const Deps& deps, const Terms& terms, bool write,
+                      std::optional<dynamo::Context>&& seen)
+      : DataRequest(kKind, write ? Access::kWrite : Access::kRead, terms),
+        deps_(deps),
+        seen_(std::move(seen)) {}
+
+  bool reply_at_once(Session& session, const Command& command) override;
+  // A replica handles its own requests in order, so a read sees the writes ahead of it, and a write
+  // only has to wait for open reads. A request that another node coordinates, or that waits for a
+  // timestamp, could be overtaken. A session's token is known only when all ahead are done.
+  bool may_follow(Session& session, const Request& ahead) override;
+  Result<void> start(Session& session, const Command& command) override;
+  // The core applies its own timeout, so there is nothing to cancel.
+  bool ready(Session&) override { return deps_.leaderless.done(id_); }
+  void reply(Session& session) override;
+  std::optional<Error> on_keyspace_dropped(Session&, bool started) override;
+
+  std::uint64_t id() const { return id_; }
+
+ private:
+  bool writes() const { return access == Access::kWrite; }
+  Counts counts(const Session& session) const;
+  // Succeeds if the read needs neither another replica nor the disk.
+  bool read_at_once(Session& session, const Command& command);
+  bool write_at_once(Session& session, const Command& command);
+  void fill_receipt(Session& session, std::span<const dynamo::Result> results,
+                    const Keyspace& keyspace);
+
+  const Deps& deps_;
+  std::uint64_t id_ = 0;  // of the Leaderless::Request
+  std::optional<dynamo::Context> seen_;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,48 @@
+// What a session has seen of leaderless keyspaces, and the token that carries it to other nodes.
+#pragma once
+
+#include <string>
+
+#include "dynamo/token.h"
+#include "dynamo/version.h"
+#include "model/reply.h"
+#include "node/cluster/clock.h"
+#include "node/cluster/keyspaces.h"
+#include "node/cluster/membership.h"
+#include "node/leaderless/leaderless.h"
+#include "node/runtime.h"
+#include "node/session/request.h"
+#include "node/session/session.h"
+
+namespace kvorum::node {
+
+class SessionTokens {
+ public:
+  SessionTokens(Runtime& runtime, Membership& membership, ClusterClock& clock,
+                const Keyspaces& keyspaces, Leaderless& leaderless)
+      : runtime_(runtime),
+        membership_(membership),
+        clock_(clock),
+        keyspaces_(keyspaces),
+        leaderless_(leaderless) {}
+
+  // The time by which the session's reads judge expiry.
+  WallMs time_of(const Session& session, const Terms& terms) const;
+  // Adds a read to the token; in a causal keyspace also all that its writers had seen.
+  void on_read(Session& session, const Terms& terms, const dynamo::Row& row, WallMs now) const;
+
+  std::string format(const Session& session) const;
+  static bool is_token(ByteView text);
+  Result<dynamo::Token> parse(ByteView whole) const;
+  // Writes the session's last receipt, with context and token if it has them.
+  void reply_receipt(const Session& session, ReplyWriter& reply) const;
+
+ private:
+  Runtime& runtime_;
+  Membership& membership_;
+  ClusterClock& clock_;
+  const Keyspaces& keyspaces_;
+  Leaderless& leaderless_;
+};
+
+}  // namespace kvorum::node

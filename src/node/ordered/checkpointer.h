@@ -1,0 +1,63 @@
+// Writes changed keys to disk from time to time, and truncates the log at those checkpoints.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <optional>
+
+#include "model/entry.h"
+#include "node/ordered/applied_state.h"
+#include "node/resources/disk_budget.h"
+#include "node/resources/memory_budget.h"
+#include "node/runtime.h"
+#include "raft/raft.h"
+#include "store/store.h"
+
+namespace kvorum::node {
+
+class Checkpointer {
+ public:
+  Checkpointer(Runtime& runtime, DiskBudget& disk, const MemoryBudget& memory, AppliedState& state)
+      : runtime_(runtime), disk_(disk), memory_(memory), state_(state) {}
+  // Finds where the stored log can be truncated. Otherwise a log that grows little between restarts
+  // would never be.
+  Result<void> open(const store::Store& store);
+
+  void on_applied(const Entry& entry) { log_bytes_ += entry.byte_size(); }
+  // Makes one attempt now, without waiting for the interval.
+  void hurry(Instant now) { checkpoint_at_ = now; }
+  // Keeps trying until everything applied so far is in a checkpoint.
+  void require() { checkpoint_wanted_ = state_.machine->applied(); }
+  // Adds a checkpoint to the batch if one is due and `allowed`. Returns whether it did.
+  bool checkpoint(store::Batch& batch, bool allowed, Now now);
+  void on_written(Index index);
+  void on_state_replaced();
+  // Truncates at the newest durable checkpoint that leaves log_keep_bytes for lagging followers,
+  // or at the newest one while the disk is short of space.
+  std::optional<raft::Compacted> compact(store::Batch& batch);
+
+  bool is_writing() const { return checkpointing_; }
+  Index durable_applied() const { return durable_applied_; }
+  Instant wake_at() const { return checkpoint_at_; }
+
+ private:
+  // A place where the log may be truncated.
+  struct Mark {
+    Index applied;
+    Term term;
+    std::uint64_t log_bytes;  // up to there
+  };
+
+  Runtime& runtime_;
+  DiskBudget& disk_;
+  const MemoryBudget& memory_;
+  AppliedState& state_;
+  Index durable_applied_;
+  Index checkpoint_wanted_;
+  Instant checkpoint_at_;
+  bool checkpointing_ = false;
+  std::deque<Mark> marks_;
+  std::uint64_t log_bytes_ = 0;  // of the applied entries, including those found at the start
+};
+
+}  // namespace kvorum::node

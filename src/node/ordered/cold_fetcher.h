@@ -1,0 +1,61 @@
+// Fetches the values that reads and log entries need and that are only on disk.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <vector>
+
+#include "kv/machine.h"
+#include "model/command.h"
+#include "model/entry.h"
+#include "node/disk.h"
+#include "node/options.h"
+#include "node/ordered/applied_state.h"
+#include "node/ordered/write_listener.h"
+#include "node/outbox.h"
+#include "node/output.h"
+#include "node/runtime.h"
+
+namespace kvorum::node {
+
+class ColdFetcher {
+ public:
+  ColdFetcher(Runtime& runtime, AppliedState& state, const Outbox& outbox, WriteListener& listener)
+      : runtime_(runtime), state_(state), outbox_(outbox), listener_(listener) {}
+
+  // Whether the command's values are in memory. If not, `conn` is woken after the next fetch.
+  bool fetch_values(const Command& command, ConnId conn);
+  // Whether the first entry can be applied, with the reads pipelined around its writes. If not,
+  // the values for the later entries are fetched too.
+  bool prepare(const std::deque<Entry>& entries);
+  bool blocks_apply() const { return apply_waits_; }
+
+  // One fetch is in flight at a time.
+  void drain(Output& out);
+  // Returns false if the disk lacks a value. `installing`: a snapshot is replacing the state.
+  bool on_fetched(const FetchDone& done, bool installing);
+  void on_state_replaced();
+  // Keys requested from the disk since the start.
+  std::uint64_t fetches() const { return fetches_; }
+
+ private:
+  // Runs the entry and undoes it, to find values that depend on its earlier commands.
+  void try_out(const Entry& entry);
+  // Visits the connections that wait for the entry, some more than once.
+  void each_owner(const Entry& entry, const std::function<void(ConnId)>& visit) const;
+  void wake_value_waiters();
+
+  Runtime& runtime_;
+  AppliedState& state_;
+  const Outbox& outbox_;
+  WriteListener& listener_;
+  bool apply_waits_ = false;
+  std::vector<kv::ColdRow> wanted_;  // for the next fetch, with duplicates
+  std::vector<kv::ColdRow> asked_;   // in the current fetch
+  std::vector<ConnId> value_waiters_;
+  bool fetching_ = false;
+  std::uint64_t fetches_ = 0;
+};
+
+}  // namespace kvorum::node

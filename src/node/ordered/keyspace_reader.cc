@@ -1,0 +1,88 @@
+#include "node/ordered/keyspace_reader.h"
+
+#include <fmt/format.h>
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "base/checksum.h"
+#include "model/partitions.h"
+#include "node/session/gather.h"
+
+namespace kvorum::node {
+namespace {
+
+// Passes SCAN's answer on, but where one partition ends, its cursor leads to the next one.
+class ScanReply final : public ReplyWriter {
+ public:
+  ScanReply(ReplyWriter& reply, std::uint64_t next) : reply_(reply), next_(next) {}
+  void status(ByteView text) override { reply_.status(text); }
+  void integer(std::int64_t value) override { reply_.integer(value); }
+  void bulk(ByteView bytes) override {
+    const bool ended = !cursor_seen_ && bytes == "0" && next_ != 0;
+    cursor_seen_ = true;
+    if (ended) {
+      reply_.bulk(std::to_string(next_));
+    } else {
+      reply_.bulk(bytes);
+    }
+  }
+  void nil() override { reply_.nil(); }
+  void put_error(const Error& error) override { reply_.error(error); }
+  void array(std::size_t count) override { reply_.array(count); }
+  void map(std::size_t pairs) override { reply_.map(pairs); }
+
+ private:
+  ReplyWriter& reply_;
+  std::uint64_t next_;
+  bool cursor_seen_ = false;
+};
+
+}  // namespace
+
+void KeyspaceReader::read_all(const Keyspace& keyspace, const Command& command,
+                              ReplyWriter& reply) {
+  std::vector<Partition*> partitions;
+  std::size_t rows = 0;
+  for (const auto id : partitions_of(keyspace)) {
+    partitions.push_back(partitions_.find(id));
+    rows += partitions.back()->machine().size();
+  }
+  if (command.op == Op::kRandomKey) {
+    auto nth = rows == 0 ? 0 : runtime_.random().below(rows);
+    auto chosen = partitions.begin();
+    for (; nth >= (*chosen)->machine().size() && rows > 0; ++chosen) {
+      nth -= (*chosen)->machine().size();
+    }
+    Command drawn = command;
+    drawn.number = static_cast<std::int64_t>(runtime_.random().next());
+    (*chosen)->machine().read(drawn, {(*chosen)->clock().at(runtime_.now().mono)}, reply);
+    return;
+  }
+  Gather gather;
+  for (const auto* partition : partitions) {
+    partition->machine().read(command, {partition->clock().at(runtime_.now().mono)}, gather);
+  }
+  if (command.op == Op::kDbSize) {
+    reply.integer(gather.sum());
+  } else {
+    reply.bulk(fmt::format("{:016x}", gather.hex_sum()));
+  }
+}
+
+void KeyspaceReader::scan(const Keyspace& keyspace, const Partition& partition,
+                          const Command& command, ReplyWriter& reply) {
+  const auto ordinal = partition.id().value() - keyspace.first_partition.value();
+  std::uint64_t next = 0;
+  if (ordinal + 1 < keyspace.partitions) {
+    // The first slot whose partition is the next one.
+    const auto slot =
+        (std::uint64_t{ordinal + 1} * kSlotCount + keyspace.partitions - 1) / keyspace.partitions;
+    next = slot << 48;
+  }
+  ScanReply chained(reply, next);
+  partition.machine().read(command, {partition.clock().at(runtime_.now().mono)}, chained);
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,29 @@
+// SCAN, DBSIZE, RANDOMKEY and KV.DIGEST over the partitions of a keyspace. They read one partition
+// after another, so they are not atomic.
+#pragma once
+
+#include "model/command.h"
+#include "model/keyspace.h"
+#include "model/reply.h"
+#include "node/ordered/partition.h"
+#include "node/ordered/partitions.h"
+#include "node/runtime.h"
+
+namespace kvorum::node {
+
+class KeyspaceReader {
+ public:
+  KeyspaceReader(Runtime& runtime, Partitions& partitions)
+      : runtime_(runtime), partitions_(partitions) {}
+
+  void read_all(const Keyspace& keyspace, const Command& command, ReplyWriter& reply);
+  // The cursor continues in the next partition where this one ends.
+  void scan(const Keyspace& keyspace, const Partition& partition, const Command& command,
+            ReplyWriter& reply);
+
+ private:
+  Runtime& runtime_;
+  Partitions& partitions_;
+};
+
+}  // namespace kvorum::node

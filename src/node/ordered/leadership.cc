@@ -1,0 +1,107 @@
+#include "node/ordered/leadership.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+#include <utility>
+#include <vector>
+
+#include "model/keyspace.h"
+#include "model/meta.h"
+#include "model/partitions.h"
+#include "node/options.h"
+#include "node/ordered/partition.h"
+#include "raft/raft.h"
+
+namespace kvorum::node {
+
+Result<void> Leadership::request_keyspace(const Session& session) {
+  if (deps_.keyspaces.of(session) == nullptr) {
+    return tl::unexpected(deps_.keyspaces.missing());
+  }
+  const auto& keyspace = *deps_.keyspaces.of(session);
+  if (keyspace.leaderless()) {
+    return fail(ErrorCode::kRefused, "a leaderless keyspace has no leader");
+  }
+  std::map<NodeId, std::vector<PartitionId>> leaders;
+  for (const auto id : partitions_of(keyspace)) {
+    const auto leader = deps_.partitions.at(id).raft().leader();
+    if (!leader) {
+      return fail(ErrorCode::kNoLeader);
+    }
+    if (leader != deps_.runtime.self()) {
+      leaders[leader].push_back(id);
+    }
+  }
+  Command command;
+  command.op = Op::kLead;
+  Bytes encoded;
+  encode(command, encoded);
+  for (auto& [node, partitions] : leaders) {
+    deps_.queries.ask(session.id, Query{deps_.runtime.self(), node, 0, keyspace.id,
+                                        std::move(partitions), encoded});
+  }
+  return {};
+}
+
+void Leadership::on_leader_unreachable(PartitionId id) {
+  const auto& keyspaces = deps_.metadata.keyspaces().keyspaces;
+  const auto of = std::find_if(keyspaces.begin(), keyspaces.end(), [&](const Keyspace& keyspace) {
+    return keyspace.has(id) || id == kMetaPartition;
+  });
+  if (!deps_.membership.reaches_all() || of == keyspaces.end()) {
+    return;
+  }
+  const auto leader = deps_.partitions.at(id).raft().leader();
+  deps_.runtime.log(LogLevel::kInfo,
+                    fmt::format("partition {}: some nodes do not reach its leader, node {}; "
+                                "this one reaches all, and asks to lead",
+                                id.value(), leader.value()));
+  Command command;
+  command.op = Op::kLead;
+  Bytes encoded;
+  encode(command, encoded);
+  deps_.queries.tell(Query{deps_.runtime.self(), leader, 0, of->id, {id}, std::move(encoded)});
+}
+
+std::int64_t Leadership::transfer(const Query& query) {
+  std::int64_t count = 0;
+  for (const auto id : query.partitions) {
+    auto& raft = deps_.partitions.at(id).raft();
+    if (raft.role() == raft::Role::kLeader) {
+      raft.transfer(query.from, deps_.runtime.now());
+      ++count;
+    }
+  }
+  return count;
+}
+
+void Leadership::transfer_all() {
+  for (const auto& [id, partition] : deps_.partitions) {
+    if (partition->raft().role() == raft::Role::kLeader) {
+      partition->raft().transfer(NodeId(), deps_.runtime.now());
+    }
+  }
+}
+
+bool Leadership::leads_others() const {
+  return deps_.partitions.any([](const Partition& partition) {
+    return partition.raft().role() == raft::Role::kLeader &&
+           partition.raft().config().voters.size() > 1;
+  });
+}
+
+void LeadRequest::reply(Session& session) {
+  for (const auto& asked : queries_.take(session.id)) {
+    if (!asked.answer || asked.answer->refused) {
+      return sessions_.reply(session).error(
+          {ErrorCode::kNoLeader,
+           fmt::format("node {} did not hand over: {}", asked.query.to.value(),
+                       asked.answer ? asked.answer->reply : "silent")});
+    }
+  }
+  sessions_.reply(session).status("OK");
+}
+
+}  // namespace kvorum::node

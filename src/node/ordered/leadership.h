@@ -1,0 +1,62 @@
+// Leadership transfer on request. KV.LEAD moves a keyspace's leaders to the node that the client
+// uses. A node that reaches all others asks by itself when some of them cannot reach the leader.
+#pragma once
+
+#include <cstdint>
+
+#include "model/command.h"
+#include "model/query.h"
+#include "node/cluster/keyspaces.h"
+#include "node/cluster/membership.h"
+#include "node/cluster/metadata.h"
+#include "node/cluster/peer_request.h"
+#include "node/cluster/queries.h"
+#include "node/ordered/partitions.h"
+#include "node/runtime.h"
+#include "node/session/session.h"
+#include "node/session/sessions.h"
+
+namespace kvorum::node {
+
+class Leadership {
+ public:
+  struct Deps {
+    Runtime& runtime;
+    Membership& membership;
+    const Metadata& metadata;
+    Queries& queries;
+    const Keyspaces& keyspaces;
+    Partitions& partitions;
+  };
+
+  explicit Leadership(const Deps& deps) : deps_(deps) {}
+
+  // Asks the leaders of the session's keyspace to transfer to this node.
+  Result<void> request_keyspace(const Session& session);
+  // This node hears the leader and some others do not.
+  void on_leader_unreachable(PartitionId id);
+  // Returns how many of the requested partitions this node leads.
+  std::int64_t transfer(const Query& query);
+  // Before an orderly stop.
+  void transfer_all();
+  bool leads_others() const;
+
+ private:
+  Deps deps_;
+};
+
+class LeadRequest final : public PeerRequest {
+ public:
+  LeadRequest(Sessions& sessions, Queries& queries, Leadership& leadership)
+      : PeerRequest(queries), sessions_(sessions), leadership_(leadership) {}
+  Result<void> start(Session& session, const Command&) override {
+    return leadership_.request_keyspace(session);
+  }
+  void reply(Session& session) override;
+
+ private:
+  Sessions& sessions_;
+  Leadership& leadership_;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,55 @@
+// Opens and drops ordered partitions as the keyspace catalog changes.
+#pragma once
+
+#include <map>
+#include <vector>
+
+#include "node/cluster/bootstrap.h"
+#include "node/cluster/membership.h"
+#include "node/cluster/metadata.h"
+#include "node/ordered/partition.h"
+#include "node/ordered/partitions.h"
+#include "node/runtime.h"
+#include "node/session/pipeline.h"
+#include "node/session/sessions.h"
+#include "raft/message.h"
+#include "store/store.h"
+
+namespace kvorum::node {
+
+class PartitionLifecycle {
+ public:
+  struct Deps {
+    Runtime& runtime;
+    Sessions& sessions;
+    Pipeline& pipeline;
+    Membership& membership;
+    const Metadata& metadata;
+    Bootstrap& bootstrap;
+    Partitions& partitions;
+    const Partition::Deps& partition_deps;
+  };
+
+  explicit PartitionLifecycle(const Deps& deps) : deps_(deps) {}
+
+  // `disks` names the voters' incarnations where they differ from the registered ones.
+  Result<void> open(PartitionId id, const store::Store& store,
+                    const std::map<NodeId, Incarnation>& disks);
+  // Opens all that the disk holds, since the stored catalog may be older than they are.
+  Result<void> open_stored(const store::Store& store);
+  // Opens those that the catalog names.
+  Result<void> open_cataloged(const store::Store& store);
+  // Closes the partitions of dropped keyspaces and ends their requests. Must not be called from
+  // inside a partition.
+  void close_dropped();
+  // Deletes the closed partitions from the disk.
+  void persist(store::Batch& batch);
+
+ private:
+  raft::Config configuration() const;
+
+  Deps deps_;
+  std::vector<PartitionId> dropped_;  // still on disk
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,62 @@
+#include "node/ordered/module.h"
+
+#include <memory>
+
+#include "model/reply.h"
+#include "node/commands/arguments.h"
+#include "node/commands/commands.h"
+#include "node/ordered/repair_command.h"
+#include "node/session/request.h"
+#include "node/session/session.h"
+
+namespace kvorum::node {
+
+OrderedModule::OrderedModule(const Deps& deps)
+    : quarantine(deps.cluster.metadata, deps.partitions),
+      watches(deps.cluster.version, deps.cluster.keyspaces, deps.partitions),
+      keyspace_reader(deps.runtime, deps.partitions),
+      reads{deps.runtime,
+            deps.sessions,
+            deps.memory,
+            deps.cluster.health,
+            deps.cluster.keyspaces,
+            deps.auth.authorizer,
+            deps.partitions,
+            quarantine,
+            watches,
+            keyspace_reader},
+      writes{deps.sessions, deps.cluster.metadata, deps.cluster.health, deps.cluster.keyspaces,
+             deps.partitions},
+      write_replies({deps.runtime, deps.sessions, deps.pipeline, deps.cluster.metadata,
+                     deps.auth.authorizer, watches}),
+      leadership({deps.runtime, deps.cluster.membership, deps.cluster.metadata,
+                  deps.cluster.queries, deps.cluster.keyspaces, deps.partitions}),
+      voter_recovery({deps.runtime, deps.cluster.membership, deps.cluster.metadata, deps.meta,
+                      deps.cluster.version, deps.partitions}),
+      integrity_resources(deps.runtime, deps.disk, deps.memory, deps.cluster.version),
+      partition_deps{deps.runtime,
+                     deps.disk,
+                     deps.memory,
+                     deps.cluster.membership,
+                     deps.cluster.clock,
+                     deps.cluster.version,
+                     write_replies,
+                     integrity_resources,
+                     [this](PartitionId id) { leadership.on_leader_unreachable(id); }},
+      lifecycle({deps.runtime, deps.sessions, deps.pipeline, deps.cluster.membership,
+                 deps.cluster.metadata, deps.cluster.bootstrap, deps.partitions, partition_deps}) {
+  auto& handlers = deps.handlers;
+  for (const auto verb : {Verb::kKvRepair, Verb::kKvFault}) {
+    handlers.on_reply(verb,
+                      [&partitions = deps.partitions](Session&, Args args, ReplyWriter& reply) {
+                        integrity_command(args, partitions, reply);
+                      });
+  }
+  handlers.on_request(
+      Verb::kKvLead,
+      [this, &sessions = deps.sessions, &queries = deps.cluster.queries](Args) -> RequestPtr {
+        return std::make_unique<LeadRequest>(sessions, queries, leadership);
+      });
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,186 @@
+#include "node/ordered/partition.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "base/check.h"
+#include "base/mutant.h"
+#include "model/meta.h"
+#include "node/options.h"
+#include "node/ordered/background_scan.h"
+
+namespace kvorum::node {
+
+Partition::Partition(PartitionId id, const Deps& deps)
+    : deps_(deps),
+      state_{id},
+      group_(id, deps.runtime, deps.membership, deps.clock),
+      proposer_(deps.runtime, deps.version, group_),
+      read_index_(deps.runtime),
+      cold_(deps.runtime, state_, proposer_.outbox(), deps.listener),
+      applier_(state_, proposer_, cold_, deps.listener),
+      checkpointer_(deps.runtime, deps.disk, deps.memory, state_),
+      snapshots_(deps.runtime, deps.memory, state_),
+      integrity_(id, deps.runtime.options(), deps.integrity),
+      log_(group_, state_, checkpointer_, snapshots_, integrity_) {}
+
+Result<void> Partition::open(const store::Store& store, const raft::Config& fallback, Now now) {
+  raft::Restored restored;
+  restored.config = restored.base.config = fallback;
+  return load_checkpoint(store, deps_.runtime.options().kv, deps_.memory.available_to(id()), state_,
+                         restored)
+      .and_then([&] { return load_log(store, id(), restored); })
+      .and_then([&] { return checkpointer_.open(store); })
+      .and_then([&] {
+        group_.open(std::move(restored), now);
+        return integrity_.open(store, now.mono);
+      });
+}
+
+void Partition::request_checkpoint(Instant now) {
+  checkpointer_.require();
+  wake_at_ = now;
+}
+
+void Partition::step(const raft::Message& message, Now now) {
+  group_.observe(message, now);
+  if (message.entries.empty() || integrity_.accepts_entries()) {
+    raft().step(message, group_.log_now(now));
+  }
+}
+
+void Partition::step(SnapshotDone done, Now now) {
+  if (done.for_repair) {
+    return integrity_.on_chunk_read(std::move(done.chunk));
+  }
+  if (integrity_.has_alarm()) {  // a copy would give doubtful data a majority
+    done.chunk.meta.reset();
+  }
+  raft().step(std::move(done.chunk), group_.log_now(now));
+}
+
+bool Partition::fetched(const FetchDone& done) {
+  if (done.job.id == BackgroundScan::kFetchId) {
+    integrity_.on_fetched(*state_.machine, done);
+    return true;
+  }
+  return cold_.on_fetched(done, snapshots_.is_installing());
+}
+
+void Partition::moving(NodeId peer, Instant since, Now now) {
+  raft().moving(peer, since, group_.log_now(now));
+  proposer_.on_transfer(peer, now);
+}
+
+void Partition::tick(Now now) {
+  proposer_.tick(now);
+  raft().tick(group_.log_now(now));
+}
+
+void Partition::drain(Output& out, store::Batch& batch, Now now) {
+  group_.advance_clock(now);
+  proposer_.drain(out, now);
+  read_index_.start_rounds(group_, now);
+  propose_expiry(now);
+  integrity_.lead(raft(), group_.log_now(now));
+  group_.drain(effects_, now);
+  install_new_state();  // before the next snapshot, whose first chunk may be among the effects
+  log_.collect(effects_, out, batch, now);
+  if (effects_.role_changed) {
+    deps_.runtime.log(LogLevel::kInfo, fmt::format("partition {}: {} in term {}, leader {}",
+                                                   id().value(), raft::to_string(raft().role()),
+                                                   raft().term().value(), raft().leader().value()));
+  }
+  const auto done_before = outbox().done();
+  apply(now);
+  check_integrity(out, batch, now);
+  proposer_.on_applied(done_before, now);
+  if (group_.others_miss_leader(effects_, now)) {
+    deps_.on_leader_unreachable(id());
+  }
+  const auto applied = machine().applied();
+  read_index_.finish_rounds(effects_, applied);
+  if (checkpointer_.checkpoint(batch, integrity_.may_checkpoint(applied), now)) {
+    log_.add_checkpoint(applied);
+  }
+  wake_at_ = state_.machine->free_some() || applier_.has_work()
+                 ? now.mono
+                 : std::min({effects_.wake_at, proposer_.wake_at(), checkpointer_.wake_at()});
+}
+
+std::size_t Partition::memory_bytes() const {
+  return machine().memory_bytes() + integrity_.memory_bytes() + snapshots_.memory_bytes();
+}
+
+void Partition::fetch(Output& out) {
+  if (!snapshots_.is_installing()) {  // else the disk is dropping the current generation
+    cold_.drain(out);
+  }
+}
+
+bool Partition::evict(std::size_t rows) {
+  const bool written = !checkpointer_.is_writing() || KVORUM_MUTANT(kEvictEarly);
+  return id() != kMetaPartition && written && !snapshots_.is_installing() &&
+         !cold_.blocks_apply() && state_.machine->evict(rows);
+}
+
+void Partition::propose_expiry(Now now) {
+  const auto deadline = state_.machine->next_deadline();
+  if (deadline && *deadline <= clock().at(now.mono) &&
+      group_.raft().role() == raft::Role::kLeader &&
+      group_.raft().commit() == group_.raft().last_index() && applier_.backlog().empty() &&
+      !integrity_.quarantined()) {
+    group_.raft().propose(EntryType::kEmpty, share({}), NodeId(), group_.log_now(now));
+  }
+}
+
+void Partition::install_new_state() {
+  if (const auto& installed = effects_.installed) {
+    state_.config = installed->config;
+    deps_.runtime.log(LogLevel::kInfo, fmt::format("partition {}: installed a snapshot at {}",
+                                                   id().value(), installed->index.value()));
+    replace_state(snapshots_.take(installed->index), {});
+  }
+  if (auto repaired = integrity_.take_repaired()) {
+    CHECK(raft::decode(repaired->record.config, state_.config), "the repair has validated it");
+    replace_state(std::move(repaired->machine), std::move(repaired->backlog));
+  }
+}
+
+void Partition::replace_state(std::unique_ptr<kv::Machine> machine, std::deque<Entry> backlog) {
+  state_.machine = std::move(machine);
+  applier_.backlog() = std::move(backlog);
+  integrity_.on_state_replaced();
+  cold_.on_state_replaced();
+  read_index_.on_applied(state_.machine->applied());
+  checkpointer_.on_state_replaced();
+  applier_.on_state_replaced();
+}
+
+void Partition::apply(Now now) {
+  applier_.on_committed(effects_.apply);
+  if (!applier_.has_work() || integrity_.quarantined()) {
+    return;
+  }
+  applier_.apply([this, at = now.mono](const Entry& entry) {
+    checkpointer_.on_applied(entry);
+    const bool checkpoints = integrity_.on_applied(entry, machine(), at);
+    if (checkpoints) {
+      checkpointer_.hurry(at);
+    }
+    return !checkpoints;
+  });
+  read_index_.on_applied(machine().applied());
+}
+
+void Partition::check_integrity(Output& out, store::Batch& batch, Now now) {
+  if (integrity_.drain(raft(), *state_.machine, out, batch, now.mono)) {
+    checkpointer_.hurry(now.mono);
+  }
+  if (integrity_.repair(*state_.machine, applier_.backlog(), out, batch, now.mono)) {
+    log_.add_repair();
+  }
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,121 @@
+// One ordered partition on this node. It owns its parts and runs them in order in each iteration.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <utility>
+
+#include "kv/machine.h"
+#include "model/entry.h"
+#include "node/cluster/clock.h"
+#include "node/cluster/log_clock.h"
+#include "node/cluster/membership.h"
+#include "node/cluster/version_gate.h"
+#include "node/disk.h"
+#include "node/ordered/applied_state.h"
+#include "node/ordered/applier.h"
+#include "node/ordered/checkpointer.h"
+#include "node/ordered/cold_fetcher.h"
+#include "node/ordered/integrity.h"
+#include "node/ordered/log_writer.h"
+#include "node/ordered/proposer.h"
+#include "node/ordered/raft_group.h"
+#include "node/ordered/read_index.h"
+#include "node/ordered/snapshot_receiver.h"
+#include "node/ordered/write_listener.h"
+#include "node/outbox.h"
+#include "node/output.h"
+#include "node/resources/disk_budget.h"
+#include "node/resources/memory_budget.h"
+#include "node/runtime.h"
+#include "raft/message.h"
+#include "raft/raft.h"
+#include "store/store.h"
+
+namespace kvorum::node {
+
+class Partition {
+ public:
+  // Shared by all partitions, which it outlives.
+  struct Deps {
+    Runtime& runtime;
+    DiskBudget& disk;
+    const MemoryBudget& memory;
+    const Membership& membership;
+    ClusterClock& clock;
+    const VersionGate& version;
+    WriteListener& listener;
+    Integrity::Resources& integrity;
+    // This node hears the partition's leader, and others do not.
+    std::function<void(PartitionId)> on_leader_unreachable;
+  };
+
+  Partition(PartitionId id, const Deps& deps);
+  // `fallback` is the configuration if the store does not have the partition.
+  Result<void> open(const store::Store& store, const raft::Config& fallback, Now now);
+
+  PartitionId id() const { return state_.id; }
+  raft::Raft& raft() const { return group_.raft(); }
+  const kv::Machine& machine() const { return *state_.machine; }
+  const LogClock& clock() const { return group_.clock(); }
+  Outbox& outbox() { return proposer_.outbox(); }
+  RaftGroup& group() { return group_; }
+  Proposer& proposer() { return proposer_; }
+  ReadIndex& read_index() { return read_index_; }
+  ColdFetcher& cold() { return cold_; }
+  const Applier& applier() const { return applier_; }
+  const Checkpointer& checkpointer() const { return checkpointer_; }
+  Integrity& integrity() { return integrity_; }
+  LogWriter& log() { return log_; }
+
+  // Committed entries that are not applied, as far as this node knows.
+  std::uint64_t lag() const { return group_.known_commit().value() - machine().applied().value(); }
+  // Starts a checkpoint of everything applied so far, without waiting for the interval.
+  void request_checkpoint(Instant now);
+  // For KV.FAULT CORRUPT.
+  bool corrupt(ByteView key, bool silently) { return state_.machine->corrupt(key, silently); }
+
+  void step(const raft::Message& message, Now now);
+  void step(LoadDone done, Now now) { raft().step(std::move(done.loaded), group_.log_now(now)); }
+  void step(SnapshotDone done, Now now);
+  // Returns false if the disk lacks a value.
+  bool fetched(const FetchDone& done);
+  void moving(NodeId peer, Instant since, Now now);
+  void tick(Now now);
+
+  bool needs_drain() const { return proposer_.needs_drain() || read_index_.is_round_due(); }
+  void drain(Output& out, store::Batch& batch, Now now);
+  Instant wake_at() const { return wake_at_; }
+
+  std::size_t memory_bytes() const;
+  void fetch(Output& out);
+  // A value may leave memory once its checkpoint is written, unless an entry is waiting for values.
+  bool evict(std::size_t rows);
+
+ private:
+  // Keys expire by log time, which only an entry advances.
+  void propose_expiry(Now now);
+  // From a finished snapshot or repair.
+  void install_new_state();
+  void replace_state(std::unique_ptr<kv::Machine> machine, std::deque<Entry> backlog);
+  void apply(Now now);
+  void check_integrity(Output& out, store::Batch& batch, Now now);
+
+  const Deps& deps_;
+  AppliedState state_;
+  RaftGroup group_;
+  Proposer proposer_;
+  ReadIndex read_index_;
+  ColdFetcher cold_;
+  Applier applier_;
+  Checkpointer checkpointer_;
+  SnapshotReceiver snapshots_;
+  Integrity integrity_;
+  LogWriter log_;
+  raft::Output effects_;  // reused by each drain()
+  Instant wake_at_ = Instant::max();
+};
+
+}  // namespace kvorum::node

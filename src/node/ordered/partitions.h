@@ -1,0 +1,62 @@
+// The ordered partitions that are open on this node, group 0 included.
+#pragma once
+
+#include <algorithm>
+#include <map>
+#include <memory>
+
+#include "kv/machine.h"
+#include "node/cluster/log_clock.h"
+#include "node/cluster/metadata_group.h"
+#include "node/ordered/partition.h"
+#include "node/outbox.h"
+#include "node/output.h"
+#include "node/resources/memory_budget.h"
+#include "raft/raft.h"
+
+namespace kvorum::node {
+
+class Partitions final : public MetadataGroup, public MemoryUser {
+ public:
+  void add(std::unique_ptr<Partition> partition);
+  void remove(PartitionId id) { all_.erase(id); }
+
+  Partition* find(PartitionId id) const {
+    const auto found = all_.find(id);
+    return found == all_.end() ? nullptr : found->second.get();
+  }
+  // The partition must be open.
+  Partition& at(PartitionId id) const { return *all_.find(id)->second; }
+  auto begin() const { return all_.begin(); }
+  auto end() const { return all_.end(); }
+  std::size_t size() const { return all_.size(); }
+  template <class Test>
+  bool any(Test test) const {
+    return std::any_of(begin(), end(), [&](const auto& entry) { return test(*entry.second); });
+  }
+  // Size of this node's writes that are not applied yet.
+  std::size_t outbox_bytes() const;
+  // Lets the background scan that has been due for longest take one step.
+  void grant_scan_step(Instant now);
+
+  // MetadataGroup
+  raft::Raft& raft() override { return group0_->raft(); }
+  const kv::Machine& machine() const override { return group0_->machine(); }
+  const LogClock& clock() const override { return group0_->clock(); }
+  Outbox& outbox() override { return group0_->outbox(); }
+  void request_checkpoint(Instant now) override { group0_->request_checkpoint(now); }
+  Index durable_applied() const override { return group0_->checkpointer().durable_applied(); }
+  void set_trust(const raft::Trust& trust) override;
+
+  // MemoryUser
+  std::size_t memory_bytes() const override;
+  std::size_t partitions() const override { return size(); }
+  void fetch(Output& out) override;
+  bool evict(std::size_t keys) override;
+
+ private:
+  std::map<PartitionId, std::unique_ptr<Partition>> all_;
+  Partition* group0_ = nullptr;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,133 @@
+#include "node/ordered/proposer.h"
+
+#include <utility>
+
+#include "model/entry.h"
+#include "node/cluster/version_marker.h"
+#include "raft/raft.h"
+
+namespace kvorum::node {
+namespace {
+
+// Runs on their way at a time. While they are, what clients send gathers for the next one: under
+// load fewer and larger entries, messages and syncs. A second one would use the time that the disks
+// take, and cost more than that in syncs and messages.
+constexpr std::size_t kRunsInFlight = 1;
+constexpr std::size_t kGatherBytes = std::size_t{16} << 10;  // that do not wait in any case
+
+// Two groups of clients that take turns cost twice the syncs and messages of one. So when a run is
+// done and others have gathered meanwhile, the next one waits for the clients that were just
+// answered, for this part of the time that the last one took. A single client never waits.
+constexpr int kGatherPart = 4;
+constexpr Duration kGatherMost = 1ms;
+// A follower that hears nothing of its runs sends them again. They may only be slow because they
+// are long, so each time it waits twice as long, up to so many times its first wait.
+constexpr int kResendMost = 8;
+
+}  // namespace
+
+void Proposer::on_forward(const Forward& forward) {
+  // Anyone may be asked by mistake; a node that does not lead drops it and the sender sends again.
+  if (group_.raft().role() == raft::Role::kLeader) {
+    forwarded_.push_back(forward);
+    if (auto accepted = reject_unsupported(*forward.runs)) {
+      forwarded_.back().runs = share(std::move(*accepted));
+    }
+  }
+}
+
+void Proposer::on_transfer(NodeId peer, Now now) {
+  if (peer == sent_to_ && resend_at_ != Instant::max()) {
+    resend_at_ = std::max(resend_at_, now.mono + 2 * runtime_.options().election_timeout);
+  }
+}
+
+void Proposer::on_applied(std::uint64_t done_before, Now now) {
+  const auto done = outbox_.done() - done_before;
+  resend_wait_ = done == 0 ? resend_wait_ : Duration();
+  if (done == 0 || !outbox_.runs().empty()) {
+    return;
+  }
+  awaited_ = outbox_.has_open() ? outbox_.open_commands() + done : 0;
+  gather_until_ = awaited_ == 0
+                      ? Instant::max()
+                      : now.mono + std::min((now.mono - sealed_at_) / kGatherPart, kGatherMost);
+}
+
+void Proposer::tick(Now now) {
+  if (now.mono >= gather_until_) {
+    awaited_ = 0;
+    gather_until_ = Instant::max();
+  }
+}
+
+bool Proposer::needs_drain() const {
+  const bool moved = group_.raft().leader() &&
+                     (group_.raft().leader() != sent_to_ || group_.raft().term() != sent_in_);
+  const bool runs = (outbox_.has_open() && !holds_back()) || resend_;
+  return (runs && group_.raft().leader()) || moved || !forwarded_.empty();
+}
+
+void Proposer::drain(Output& out, Now now) {
+  const auto leader = group_.raft().leader();
+  if (leader != sent_to_ || group_.raft().term() != sent_in_) {
+    sent_to_ = leader;
+    sent_in_ = group_.raft().term();
+    resend_ = true;
+    resend_wait_ = Duration();
+  }
+  if (!leader) {
+    resend_at_ = Instant::max();
+    forwarded_.clear();
+    return;  // what is open stays open: a command that times out now was never sent
+  }
+  const bool leads = leader == runtime_.self();
+  const auto least = 2 * runtime_.options().election_timeout;
+  if (!leads && now.mono >= resend_at_) {
+    resend_ = true;
+    resend_wait_ = std::min(2 * std::max(resend_wait_, least), kResendMost * least);
+  }
+  if (!holds_back()) {
+    unsent_runs_ += outbox_.seal(version_.current());
+    sealed_at_ = now.mono;
+    awaited_ = 0;
+    gather_until_ = Instant::max();
+  }
+  const auto& runs = outbox_.runs();
+  auto fresh = std::min(resend_ ? runs.size() : unsent_runs_, runs.size());
+  if (fresh == 0 && forwarded_.empty()) {
+    resend_ = false;
+    resend_at_ = runs.empty() ? Instant::max() : resend_at_;
+    return;
+  }
+  resend_ = false;
+  for (auto run = runs.end() - static_cast<std::ptrdiff_t>(fresh); run != runs.end(); ++run) {
+    if (!leads) {
+      out.forwards.push_back({group_.id(), runtime_.self(), leader, run->bytes});
+    } else if (!group_.raft().propose(EntryType::kCommands, run->bytes, NodeId(),
+                                      group_.log_now(now))) {
+      break;
+    }
+    --fresh;
+  }
+  unsent_runs_ = fresh;
+  for (auto& forward : forwarded_) {
+    if (!group_.raft().propose(EntryType::kCommands, std::move(forward.runs), forward.from,
+                               group_.log_now(now))) {
+      break;  // its node sends it again
+    }
+  }
+  forwarded_.clear();
+  // What a leader proposed stays in its log while it leads; what it could not propose waits here.
+  resend_at_ = runs.empty()       ? Instant::max()
+               : !leads           ? now.mono + std::max(resend_wait_, least)
+               : unsent_runs_ > 0 ? now.mono + runtime_.options().heartbeat
+                                  : Instant::max();
+}
+
+bool Proposer::holds_back() const {
+  const bool waits = outbox_.runs().size() >= kRunsInFlight || outbox_.open_commands() < awaited_;
+  return waits && outbox_.open_bytes() < kGatherBytes;
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,60 @@
+// Batches this node's writes into runs and gets them into the log: it proposes them on the leader,
+// and forwards and resends them elsewhere.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <vector>
+
+#include "model/forward.h"
+#include "node/cluster/version_gate.h"
+#include "node/ordered/raft_group.h"
+#include "node/outbox.h"
+#include "node/output.h"
+#include "node/runtime.h"
+
+namespace kvorum::node {
+
+class Proposer {
+ public:
+  Proposer(Runtime& runtime, const VersionGate& version, RaftGroup& group)
+      : runtime_(runtime), version_(version), group_(group), outbox_(runtime.client_id()) {}
+
+  Outbox& outbox() { return outbox_; }
+  const Outbox& outbox() const { return outbox_; }
+
+  // Takes another node's runs.
+  void on_forward(const Forward& forward);
+  // What was sent may be lost.
+  void resend() { resend_ = true; }
+  // A long message to or from the peer is in transit, so its silence does not mean loss.
+  void on_transfer(NodeId peer, Now now);
+  // The commands after `done_before` were applied in this iteration.
+  void on_applied(std::uint64_t done_before, Now now);
+  void tick(Now now);
+
+  bool needs_drain() const;
+  void drain(Output& out, Now now);
+  Instant wake_at() const { return std::min(resend_at_, gather_until_); }
+
+ private:
+  // Whether the open run waits for more commands.
+  bool holds_back() const;
+
+  Runtime& runtime_;
+  const VersionGate& version_;
+  RaftGroup& group_;
+  Outbox outbox_;
+  Instant sealed_at_;        // of the last run
+  std::size_t awaited_ = 0;  // commands that the open run waits for, until gather_until_
+  Instant gather_until_ = Instant::max();
+  std::size_t unsent_runs_ = 0;  // at the back of the outbox, refused by Raft for now
+  bool resend_ = false;
+  Instant resend_at_ = Instant::max();
+  Duration resend_wait_{};  // doubles with each resend that had no effect
+  std::vector<Forward> forwarded_;
+  NodeId sent_to_;
+  Term sent_in_;
+};
+
+}  // namespace kvorum::node

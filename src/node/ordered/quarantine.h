@@ -1,0 +1,21 @@
+// Refuses requests to a partition that is quarantined on this node (ordered/integrity.h).
+#pragma once
+
+#include "node/cluster/metadata.h"
+#include "node/ordered/partitions.h"
+
+namespace kvorum::node {
+
+class Quarantine {
+ public:
+  Quarantine(const Metadata& metadata, Partitions& partitions)
+      : metadata_(metadata), partitions_(partitions) {}
+
+  Result<void> check(PartitionId id, bool whole_keyspace = false) const;
+
+ private:
+  const Metadata& metadata_;
+  Partitions& partitions_;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,96 @@
+#include "node/ordered/raft_group.h"
+
+#include <utility>
+
+#include "base/mutant.h"
+
+namespace kvorum::node {
+namespace {
+
+// Election time-outs that others may be without the leader that this node hears.
+constexpr int kUnledPatience = 3;
+constexpr std::size_t kWindowBytes = std::size_t{16} << 20;  // of log kept in memory too
+
+constexpr std::size_t kWindowPart = 4;  // of the budget for rows, at most
+
+}  // namespace
+
+void RaftGroup::open(raft::Restored restored, Now now) {
+  raft::Options group;
+  group.self = runtime_.self();
+  group.seed = runtime_.options().seed * 1000003 + id_.value();
+  group.election_timeout = runtime_.options().election_timeout;
+  group.heartbeat = runtime_.options().heartbeat;
+  group.window_bytes = std::min<std::uint64_t>(kWindowBytes, runtime_.options().log_keep_bytes);
+  if (runtime_.options().memory_budget > 0) {
+    group.window_bytes =
+        std::min(group.window_bytes, runtime_.options().memory_budget / kWindowPart);
+  }
+  clock_ = LogClock(restored.last_stamp, now.mono);
+  core_ = std::make_unique<raft::Raft>(group, std::move(restored), now);
+}
+
+Now RaftGroup::log_now(Now now) {
+  if (KVORUM_MUTANT(kStampByWall)) {
+    return now;
+  }
+  if (!clock_.runs()) {
+    clock_.jump(cluster_clock_.estimate_time(core_->config().voters, now), now.mono);
+  }
+  return {now.mono, clock_.at(now.mono)};
+}
+
+void RaftGroup::advance_clock(Now now) {
+  clock_.reach(core_->last_stamp(), now.mono);
+  if (core_->role() == raft::Role::kLeader) {
+    clock_.steer(cluster_clock_.majority_time(core_->config().voters, now), now.mono);
+  }
+}
+
+void RaftGroup::observe(const raft::Message& message, Now now) {
+  const bool leads = message.type == raft::MessageType::kAppend ||
+                     message.type == raft::MessageType::kHeartbeat ||
+                     message.type == raft::MessageType::kSnapshot;
+  if (message.log_time != WallMs() &&
+      (!clock_.runs() || (leads && message.term >= core_->term()))) {
+    clock_.follow(message.log_time, now.mono);
+  }
+  if (leads) {
+    heard_commit_ = std::max({heard_commit_, message.commit, message.snapshot.index});
+  }
+}
+
+void RaftGroup::send(Output& out, raft::Message&& message, Now now) const {
+  message.wall = now.wall;
+  message.log_time = clock_.runs() ? clock_.at(now.mono) : WallMs();
+  if (message.type == raft::MessageType::kPreVote && !membership_.reaches_all()) {
+    message.round = raft::kMissesNodes;
+  }
+  out.messages.push_back({id_, std::move(message)});
+}
+
+void RaftGroup::drain(raft::Output& effects, Now now) {
+  effects.clear();
+  core_->drain(effects, log_now(now));
+  if (effects.role_changed && core_->leader() && core_->term() != led_term_) {
+    led_term_ = core_->term();
+    ++elections_;
+  }
+}
+
+bool RaftGroup::others_miss_leader(const raft::Output& effects, Now now) {
+  if (effects.unled.empty()) {
+    return false;
+  }
+  if (unled_at_ < now.mono - 3 * runtime_.options().election_timeout) {
+    unled_since_ = now.mono;
+  }
+  unled_at_ = now.mono;
+  if (now.mono - unled_since_ >= kUnledPatience * runtime_.options().election_timeout) {
+    unled_since_ = now.mono;
+    return true;
+  }
+  return false;
+}
+
+}  // namespace kvorum::node

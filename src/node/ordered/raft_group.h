@@ -1,0 +1,59 @@
+// The Raft core of a partition together with its log clock.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+
+#include "node/cluster/clock.h"
+#include "node/cluster/log_clock.h"
+#include "node/cluster/membership.h"
+#include "node/output.h"
+#include "node/runtime.h"
+#include "raft/message.h"
+#include "raft/raft.h"
+
+namespace kvorum::node {
+
+class RaftGroup {
+ public:
+  RaftGroup(PartitionId id, Runtime& runtime, const Membership& membership,
+            ClusterClock& cluster_clock)
+      : id_(id), runtime_(runtime), membership_(membership), cluster_clock_(cluster_clock) {}
+  void open(raft::Restored restored, Now now);
+
+  PartitionId id() const { return id_; }
+  raft::Raft& raft() const { return *core_; }
+  const LogClock& clock() const { return clock_; }
+  // The time to pass to Raft: its wall clock is log time, with which a leader stamps entries.
+  Now log_now(Now now);
+  void advance_clock(Now now);
+
+  // Takes the leader's log time and commit index from a message.
+  void observe(const raft::Message& message, Now now);
+  void send(Output& out, raft::Message&& message, Now now) const;
+  // Collects Raft's effects.
+  void drain(raft::Output& effects, Now now);
+  // Whether other nodes have kept asking for votes while this node hears the leader. A single
+  // request means only that its sender was slow, or has just started.
+  bool others_miss_leader(const raft::Output& effects, Now now);
+
+  // Since the start of this node.
+  std::uint64_t elections() const { return elections_; }
+  Index known_commit() const { return std::max(heard_commit_, core_->commit()); }
+
+ private:
+  PartitionId id_;
+  Runtime& runtime_;
+  const Membership& membership_;
+  ClusterClock& cluster_clock_;
+  std::unique_ptr<raft::Raft> core_;
+  LogClock clock_;
+  std::uint64_t elections_ = 0;
+  Term led_term_;  // the last term with a known leader
+  Index heard_commit_;
+  Instant unled_since_;  // first and last of the vote requests in a row
+  Instant unled_at_ = Instant::min();
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,292 @@
+#include "node/ordered/read.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "base/mutant.h"
+#include "model/entry.h"
+#include "model/level.h"
+#include "model/partitions.h"
+#include "node/ordered/write.h"
+#include "node/session/transaction.h"
+
+namespace kvorum::node {
+namespace {
+
+// How old the state may be that a read is answered from, by this node's clock, which may run a
+// fifth too slow; 0: no older than the read.
+Duration bound_of(const Level& met) {
+  return met.kind == LevelKind::kBounded ? Duration(std::chrono::milliseconds(met.bound_ms)) / 5 * 4
+                                         : Duration();
+}
+
+}  // namespace
+
+bool OrderedRead::reply_at_once(Session& session, const Command& command) {
+  const bool waits = !session.queue.empty() || names_many(command) || !waits_for_nothing(session) ||
+                     !fetch_values(session, command);
+  if (waits && !(kind == kKind && KVORUM_MUTANT(kOverrunOrder))) {
+    return false;
+  }
+  reply(session, command);
+  return true;
+}
+
+Result<void> OrderedRead::start(Session& session, const Command& command) {
+  if (saved_command.empty()) {
+    encode(command, saved_command);
+  }
+  const auto all = partitions_of(*deps_.keyspaces.of(session));
+  if (is_walk(command.op)) {
+    walk_.reset(new Scan{Walk(command, {all.begin(), all.end()}), {}, {}, {}});
+  } else if (names_many(command)) {
+    const auto kept = decoded(saved_command);
+    walk_.reset(new Scan{Walk(kept, {terms_.partition}), {}, {}, {}});
+  } else if (!everywhere()) {
+    deps_.partitions.at(terms_.partition)
+        .cold()
+        .fetch_values(command, ConnId());  // else they come while it waits
+  }
+  // A linearizable read is not served by a write that was sent before it came, nor a bounded one by
+  // a write that is older than its bound: the write's node may learn of its commit when others have
+  // long overwritten what the read looks for.
+  const auto& met = terms_.met;
+  const auto bound = bound_of(met);
+  const bool fresh = bound > Duration() || met.kind == LevelKind::kLinearizable;
+  for (auto i = session.started - 1; i > 0; --i) {
+    const auto& ahead = session.queue[i - 1];
+    if (const auto* write = ahead.as<OrderedWrite>()) {
+      behind_write_ = !fresh || deps_.runtime.now().mono - ahead.arrived < bound ||
+                      KVORUM_MUTANT(kReadBehindSent) || !write->is_sent();
+      break;
+    }
+  }
+  if (behind_write_ || met.kind == LevelKind::kPrefix) {
+    return {};
+  }
+  if (everywhere()) {
+    for (const auto id : all) {
+      barriers_.push_back(deps_.partitions.at(id).read_index().request(
+          session.id, deps_.runtime.now().mono, bound));
+    }
+    return {};
+  }
+  auto& target = deps_.partitions.at(terms_.partition);
+  const bool here = !session.seen_index || session.seen_partition == target.id();
+  if (met.kind != LevelKind::kLinearizable && here) {
+    at_least_ = session.seen_index;
+    if (target.machine().applied() < at_least_) {
+      target.read_index().wait_applied(at_least_, session.id);
+    }
+    if (met.kind == LevelKind::kSequential) {
+      return {};
+    }
+  }
+  // Linearizable or bounded; or sequential in another partition than the session's, where only a
+  // confirmed index keeps its order (Lev-Ari et al., Modular composition of coordination services,
+  // USENIX ATC 2016).
+  barrier_ = target.read_index().request(session.id, deps_.runtime.now().mono, bound);
+  return {};
+}
+
+bool OrderedRead::ready(Session& session) {
+  if (!is_new_enough(session)) {
+    return false;
+  }
+  return walk_ != nullptr ? continue_scan(session.id) && stream(session)
+                          : (deps_.runtime.options().memory_budget == 0 ||
+                             fetch_values(session, decoded(saved_command)));
+}
+
+std::optional<Error> OrderedRead::cancel(Session& session) {
+  if (walk_ != nullptr && walk_->streaming) {
+    return std::nullopt;
+  }
+  if (const auto serves = deps_.quarantine.check(terms_.partition, everywhere()); !serves) {
+    return serves.error();
+  }
+  if (is_new_enough(session) && walk_ != nullptr) {
+    return too_many_rows();
+  }
+  if (is_new_enough(session)) {
+    return Error{ErrorCode::kTimeout, "the disk took too long to give its value"};
+  }
+  const bool waits_for_session = barrier_ == 0 && at_least_;
+  return waits_for_session ? Error{ErrorCode::kStale, {}} : deps_.health.no_leader();
+}
+
+void OrderedRead::on_write_cancelled(const Session& session) {
+  behind_write_ = false;
+  barrier_ = deps_.partitions.at(terms_.partition)
+                 .read_index()
+                 .request(session.id, deps_.runtime.now().mono);
+}
+
+bool OrderedRead::is_new_enough(const Session& session) const {
+  const bool replying = walk_ != nullptr && walk_->streaming;
+  if (!replying && !deps_.quarantine.check(terms_.partition, everywhere())) {
+    return false;
+  }
+  if (behind_write_) {
+    return true;  // that write has been answered, else it would still be ahead
+  }
+  if (!everywhere()) {
+    auto& target = deps_.partitions.at(terms_.partition);
+    return target.read_index().confirmed() >= barrier_ && target.machine().applied() >= at_least_;
+  }
+  const auto ids = partitions_of(*deps_.keyspaces.of(session));
+  return std::equal(barriers_.begin(), barriers_.end(), ids.begin(),
+                    [this](std::uint64_t barrier, PartitionId id) {
+                      return deps_.partitions.at(id).read_index().confirmed() >= barrier;
+                    });
+}
+
+bool OrderedRead::waits_for_nothing(const Session& session) {
+  const auto& met = terms_.met;
+  if (everywhere() || met.kind == LevelKind::kLinearizable) {
+    return false;
+  }
+  auto& target = deps_.partitions.at(terms_.partition);
+  const bool lags =
+      session.seen_partition == target.id() && target.machine().applied() < session.seen_index;
+  if (met.kind == LevelKind::kPrefix) {
+    return true;
+  }
+  if (const auto bound = bound_of(met); bound > Duration()) {
+    return !lags && target.read_index().is_within(bound, deps_.runtime.now().mono);
+  }
+  return !session.seen_index || KVORUM_MUTANT(kStaleSequential) ||
+         (session.seen_partition == target.id() && !lags);
+}
+
+bool OrderedRead::fetch_values(const Session& session, const Command& command) {
+  // Of those over all partitions KV.DUMP alone shows values, and is refused.
+  return deps_.runtime.options().memory_budget == 0 || everywhere() ||
+         deps_.partitions.at(terms_.partition).cold().fetch_values(command, session.id);
+}
+
+bool OrderedRead::continue_scan(ConnId conn) {
+  auto& walking = *walk_;
+  auto& walk = walking.walk;
+  std::size_t seen = 0;
+  while (!walk.done() && !deps_.memory.is_too_long(walk.bytes())) {
+    auto& target = deps_.partitions.at(walk.partition());
+    const auto& machine = target.machine();
+    if (seen >= static_cast<std::size_t>(kv::kScanRows)) {
+      deps_.runtime.yield(conn);
+      return false;
+    }
+    if (walking.held != target.id()) {
+      walking.held = target.id();
+      walking.hold = target.applier().hold();
+      walking.index = machine.applied();
+    } else if (walking.index != machine.applied()) {  // a snapshot has taken the rows' place
+      walking.held = PartitionId();
+      walk.restart();
+      continue;
+    }
+    const auto read = walk.next();
+    if (!target.cold().fetch_values(read, conn)) {
+      return false;
+    }
+    machine.read(read, {target.clock().at(deps_.runtime.now().mono)}, walk);
+    seen += share_of(machine.size());
+  }
+  walking.hold.reset();
+  return true;
+}
+
+bool OrderedRead::stream(Session& session) {
+  auto& walking = *walk_;
+  if ((!walking.streaming && deps_.memory.is_too_long(walking.walk.bytes())) ||
+      !deps_.sessions.has_room(session)) {
+    return true;
+  }
+  auto& reply = deps_.sessions.reply(session);
+  if (!std::exchange(walking.streaming, true) && terms_.with_receipt) {
+    reply.array(2);
+  }
+  if (!walking.walk.tell(reply)) {
+    deps_.runtime.yield(session.id);
+    return false;
+  }
+  return true;
+}
+
+void OrderedRead::reply(Session& session, const Command& command) {
+  auto& target = deps_.partitions.at(terms_.partition);
+  auto& reply = deps_.sessions.reply(session);
+  // It has not begun if the write behind the read comes first.
+  auto* const walk = walk_ != nullptr && walk_->held ? walk_.get() : nullptr;
+  const bool streaming = walk != nullptr && walk->streaming;
+  if (terms_.with_receipt && !streaming) {
+    reply.array(2);
+  }
+  const auto* keyspace = deps_.keyspaces.of(session);
+  kv::RowRead found;
+  deps_.watches.check(session);
+  if (command.op == Op::kWatch) {
+    deps_.watches.watch(session, command, reply);
+  } else if (walk != nullptr) {
+    const bool too_long = !streaming && deps_.memory.is_too_long(walk->walk.bytes());
+    too_long ? reply.error(MemoryBudget::too_long()) : walk->walk.reply(reply);
+  } else if (everywhere()) {
+    deps_.keyspace_reader.read_all(*keyspace, command, reply);
+  } else if (command.op == Op::kScan && keyspace->partitions > 1) {
+    deps_.keyspace_reader.scan(*keyspace, target, command, reply);
+  } else {
+    deps_.authorizer.clear_script_denials();
+    found = target.machine().read(command, {target.clock().at(deps_.runtime.now().mono)}, reply);
+    deps_.authorizer.log_script_denials(session);
+    if (command.op == Op::kGet) {
+      hit = found.version != Version();
+    }
+  }
+  finish(session, command, found,
+         walk != nullptr && !everywhere() ? walk->index : target.machine().applied(), target);
+}
+
+void OrderedRead::finish(Session& session, const Command& command, const kv::RowRead& found,
+                         Index index, Partition& target) {
+  const bool looks_inside = command.op == Op::kDump || command.op == Op::kDigest;
+  Receipt unused;
+  auto& receipt = looks_inside ? unused : session.receipt;
+  receipt = this->receipt();
+  receipt.path = barrier_ != 0 || !barriers_.empty() ? Path::kReadIndex
+                 : behind_write_                     ? Path::kLog
+                                                     : Path::kLocal;
+  if (receipt.path == Path::kLocal && bound_of(terms_.met) > Duration()) {
+    receipt.age_ms = std::chrono::ceil<std::chrono::milliseconds>(
+                         deps_.runtime.now().mono - target.read_index().confirmed_as_of())
+                         .count();
+  }
+  receipt.index = index;
+  receipt.version = found.version;
+  receipt.tag = found.tag;
+  receipt.term = target.machine().applied_term();
+  receipt.replicas = 1;
+  receipt.durable = deps_.runtime.options().durable;
+  // A prefix read may be older than what the session saw before it: it takes no place from that.
+  if (terms_.met.kind != LevelKind::kPrefix) {
+    session.seen_partition = terms_.partition;
+    session.seen_index = receipt.index;
+  } else if (session.seen_partition == terms_.partition) {
+    session.seen_index = std::max(session.seen_index, receipt.index);
+  }
+  if (terms_.with_receipt) {
+    deps_.sessions.reply_receipt(receipt, deps_.sessions.reply(session));
+  }
+}
+
+bool WatchRequest::ready(Session& session) {
+  return is_new_enough(session) &&
+         deps_.watches.prepare(session, decoded(saved_command), starts_tracking_);
+}
+
+std::optional<Error> WatchRequest::cancel(Session& session) {
+  session.transaction.watched.push_back({{}, terms_.partition, Watched::kChanged, {}});
+  return starts_tracking_ ? deps_.health.no_leader() : OrderedRead::cancel(session);
+}
+
+}  // namespace kvorum::node

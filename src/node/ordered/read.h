@@ -1,0 +1,126 @@
+// A read of an ordered keyspace.
+//
+// A read between two pipelined writes is answered right after the first or right before the second.
+// The commit of a write that was sent after the read arrived confirms the leader. Without such a
+// write, a linearizable read needs a ReadIndex round.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "kv/machine.h"
+#include "model/command.h"
+#include "node/auth/authorizer.h"
+#include "node/cluster/keyspaces.h"
+#include "node/cluster/quorum_health.h"
+#include "node/commands/arguments.h"
+#include "node/options.h"
+#include "node/ordered/keyspace_reader.h"
+#include "node/ordered/partition.h"
+#include "node/ordered/partitions.h"
+#include "node/ordered/quarantine.h"
+#include "node/ordered/watches.h"
+#include "node/resources/memory_budget.h"
+#include "node/runtime.h"
+#include "node/session/request.h"
+#include "node/session/session.h"
+#include "node/session/sessions.h"
+#include "node/session/walk.h"
+
+namespace kvorum::node {
+
+class OrderedRead : public DataRequest {
+ public:
+  static constexpr Kind kKind = Kind::kOrderedRead;
+  // Shared by all requests of this type, which it outlives.
+  struct Deps {
+    Runtime& runtime;
+    Sessions& sessions;
+    MemoryBudget& memory;
+    const QuorumHealth& health;
+    const Keyspaces& keyspaces;
+    Authorizer& authorizer;
+    Partitions& partitions;
+    const Quarantine& quarantine;
+    Watches& watches;
+    KeyspaceReader& keyspace_reader;
+  };
+
+  // `everywhere`: it reads all partitions of the keyspace.
+  OrderedRead(const Deps& deps, const Terms& terms, bool everywhere)
+      : DataRequest(kKind, Access::kRead, terms), deps_(deps) {
+    if (!everywhere) {
+      partition = terms.partition;
+    }
+  }
+
+  bool reply_at_once(Session& session, const Command& command) final;
+  bool may_follow(Session& session, const Request&) final {
+    return partition && partition == session.started_in;
+  }
+  Result<void> start(Session& session, const Command& command) final;
+  bool ready(Session& session) override;
+  void reply(Session& session) final { reply(session, decoded(saved_command)); }
+  std::optional<Error> cancel(Session& session) override;
+  std::optional<Error> on_keyspace_dropped(Session&, bool) final {
+    return deps_.keyspaces.missing();
+  }
+  bool is_streaming() const final { return walk_ != nullptr && walk_->streaming; }
+
+  // Whether the write ahead of it stands in for a ReadIndex round.
+  bool is_behind_write() const { return behind_write_; }
+  void on_write_cancelled(const Session& session);
+
+ protected:
+  // For WATCH, which is neither pipelined nor counted as a read.
+  OrderedRead(const Deps& deps, const Terms& terms)
+      : DataRequest(Kind::kOther, Access::kNone, terms), deps_(deps) {}
+  bool is_new_enough(const Session& session) const;
+
+  const Deps& deps_;
+
+ private:
+  // A read of many keys, done in slices.
+  struct Scan {
+    Walk walk;
+    PartitionId held;  // applies nothing while `hold` exists
+    std::shared_ptr<const void> hold;
+    Index index;             // its applied index
+    bool streaming = false;  // a part of the reply is written
+  };
+
+  bool everywhere() const { return !partition; }
+  bool waits_for_nothing(const Session& session);
+  // Whether the values are in memory. If not, the session is woken once they are.
+  bool fetch_values(const Session& session, const Command& command);
+  // Reads the next slice, and returns true after the last. Each partition is read atomically.
+  bool continue_scan(ConnId conn);
+  // Writes the next part of a long reply. Returns true when only reply() is left to do.
+  bool stream(Session& session);
+  void reply(Session& session, const Command& command);
+  // Fills in the receipt, and records what the session has seen.
+  void finish(Session& session, const Command& command, const kv::RowRead& found, Index index,
+              Partition& target);
+
+  bool behind_write_ = false;
+  std::uint64_t barrier_ = 0;            // the ReadIndex round that it waits for
+  std::vector<std::uint64_t> barriers_;  // one for each partition, if it reads all
+  Index at_least_;                       // the applied index that it waits for
+  std::unique_ptr<Scan> walk_;
+};
+
+// WATCH waits like a linearizable read of all partitions.
+class WatchRequest final : public OrderedRead {
+ public:
+  WatchRequest(const Deps& deps, const Terms& terms) : OrderedRead(deps, terms) {}
+  bool ready(Session& session) override;
+  // The keys were not read, so EXEC must abort.
+  std::optional<Error> cancel(Session& session) override;
+
+ private:
+  bool starts_tracking_ = false;  // it has proposed that its partitions track deletions
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,61 @@
+// The reads that wait for a ReadIndex round or for an applied index. One round is in flight at a
+// time, and all reads that arrive meanwhile share the next.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <vector>
+
+#include "node/options.h"
+#include "node/ordered/raft_group.h"
+#include "node/runtime.h"
+#include "raft/raft.h"
+
+namespace kvorum::node {
+
+class ReadIndex {
+ public:
+  explicit ReadIndex(Runtime& runtime) : runtime_(runtime) {}
+
+  // Joins the next round, or one that began less than `bound` ago, and returns its number. The
+  // connection is woken when confirmed() reaches that.
+  std::uint64_t request(ConnId conn, Instant now, Duration bound = Duration());
+  // Whether the applied state has every write acknowledged more than `bound` ago. Starts a round at
+  // half that age, so that steady readers never wait.
+  bool is_within(Duration bound, Instant now);
+  std::uint64_t confirmed() const { return confirmed_; }
+  // The applied state has every write acknowledged before this time.
+  Instant confirmed_as_of() const { return confirmed_as_of_; }
+
+  void wait_applied(Index index, ConnId conn) { index_waiters_.push_back({index, conn}); }
+  void on_applied(Index applied_index);
+
+  bool is_round_due() const { return barrier_open_ && waiting_.size() == 1; }
+  void start_rounds(RaftGroup& group, Now now);
+  // Takes Raft's results, and wakes the reads whose index is applied.
+  void finish_rounds(const raft::Output& effects, Index applied_index);
+
+ private:
+  struct Round {
+    std::uint64_t tag;
+    Instant asked;               // by the first reader
+    std::optional<Index> index;  // once Raft has confirmed it
+    std::vector<ConnId> conns;
+  };
+  struct IndexWaiter {
+    Index index;
+    ConnId conn;
+  };
+
+  Runtime& runtime_;
+  std::uint64_t next_tag_ = 1;
+  std::uint64_t confirmed_ = 0;
+  Instant confirmed_as_of_;
+  bool barrier_open_ = false;  // the last round has not started, and still takes readers
+  std::deque<Round> waiting_;
+  std::vector<std::uint64_t> retry_tags_;
+  std::vector<IndexWaiter> index_waiters_;
+};
+
+}  // namespace kvorum::node

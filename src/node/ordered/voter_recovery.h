@@ -1,0 +1,44 @@
+// A node that lost its disk returns as a new incarnation without a vote. It requests the vote in
+// group 0, and then the leader of each group makes two configuration changes:
+//
+//   1. The node becomes a learner. The others commit this alone, so they hold everything that the
+//      old disk had acknowledged.
+//   2. The node becomes a voter, and the configuration names its new incarnation. From then on the
+//      old disk never counts.
+#pragma once
+
+#include "node/cluster/membership.h"
+#include "node/cluster/metadata.h"
+#include "node/cluster/metadata_group.h"
+#include "node/cluster/version_gate.h"
+#include "node/ordered/partitions.h"
+#include "node/runtime.h"
+
+namespace kvorum::node {
+
+class VoterRecovery {
+ public:
+  struct Deps {
+    Runtime& runtime;
+    Membership& membership;
+    const Metadata& metadata;
+    MetadataGroup& meta;
+    const VersionGate& version;
+    Partitions& partitions;
+  };
+
+  explicit VoterRecovery(const Deps& deps) : deps_(deps) {}
+
+  // Whether this node lacks its vote in some group.
+  bool is_voteless() const;
+  // Once a majority of the other voters has been connected for a while.
+  void request_vote();
+  // Proposes the next change in each group that this node leads.
+  void reconfigure();
+
+ private:
+  Deps deps_;
+  bool logged_ = false;
+};
+
+}  // namespace kvorum::node

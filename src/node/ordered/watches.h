@@ -1,0 +1,32 @@
+// Records the versions of watched keys, which EXEC carries to its place in the log.
+#pragma once
+
+#include "model/command.h"
+#include "model/reply.h"
+#include "node/cluster/keyspaces.h"
+#include "node/cluster/version_gate.h"
+#include "node/ordered/partitions.h"
+#include "node/session/session.h"
+
+namespace kvorum::node {
+
+class Watches {
+ public:
+  Watches(const VersionGate& version, const Keyspaces& keyspaces, Partitions& partitions)
+      : version_(version), keyspaces_(keyspaces), partitions_(partitions) {}
+
+  // The first WATCH in a partition starts deletion tracking with an empty transaction. Returns true
+  // once that is applied. `proposed` is kept by the caller between calls.
+  bool prepare(const Session& session, const Command& command, bool& proposed);
+  // WATCH: once all that its connection asked before is answered, and these rows are new.
+  void watch(Session& session, const Command& command, ReplyWriter& reply);
+  // Marks the keys that have changed. Called whenever the session is about to see data.
+  void check(Session& session);
+
+ private:
+  const VersionGate& version_;
+  const Keyspaces& keyspaces_;
+  Partitions& partitions_;
+};
+
+}  // namespace kvorum::node

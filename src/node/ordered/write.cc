@@ -1,0 +1,99 @@
+#include "node/ordered/write.h"
+
+#include "base/mutant.h"
+#include "model/partitions.h"
+#include "node/cluster/keyspace_change.h"
+#include "node/commands/arguments.h"
+#include "node/options.h"
+#include "node/ordered/read.h"
+
+namespace kvorum::node {
+namespace {
+
+// Of Session::owed: above, no further write begins.
+constexpr std::size_t kOwedBytes = std::size_t{4} << 20;
+
+}  // namespace
+
+bool OrderedWrite::may_follow(Session& session, const Request&) {
+  if (!partition || partition != session.started_in) {
+    return false;
+  }
+  const auto owed = count_reads_ahead(session);
+  return owed == 0 || (owed <= kOwedBytes && deps_.sessions.has_room(session));
+}
+
+Result<void> OrderedWrite::start(Session& session, const Command& command) {
+  for (const auto id : targets(session)) {
+    auto& target = deps_.partitions.at(id);
+    if (const auto bytes = partition ? target.machine().value_bytes(command) : 0; bytes > 0) {
+      session.queue[session.started - 1].owed = bytes;
+      session.owed += bytes;
+    }
+    target.cold().fetch_values(command, ConnId());  // else they come while it waits
+    seals_ = target.outbox().seals();
+    target.outbox().push(command, session.id);
+    ++outstanding_;
+  }
+  return {};
+}
+
+std::optional<Error> OrderedWrite::cancel(Session& session) {
+  const auto partitions = targets(session);
+  bool never_sent = outstanding_ == partitions.size();
+  for (const auto id : partitions) {
+    never_sent = deps_.partitions.at(id).outbox().abandon(session.id) && never_sent;
+  }
+  for (std::size_t i = 1; i < session.started; ++i) {
+    if (session.queue[i].is_part()) {
+      continue;
+    }
+    auto* read = session.queue[i].as<OrderedRead>();
+    if (read == nullptr) {
+      break;
+    }
+    read->on_write_cancelled(session);
+  }
+  return never_sent || KVORUM_MUTANT(kUnknownAsFailure) ? deps_.health.no_leader()
+                                                        : Error{ErrorCode::kUnknown, {}};
+}
+
+std::optional<Error> OrderedWrite::on_keyspace_dropped(Session&, bool started) {
+  return started ? Error{ErrorCode::kUnknown, "its keyspace was dropped meanwhile"}
+                 : deps_.keyspaces.missing();
+}
+
+boost::container::small_vector<PartitionId, 4> OrderedWrite::targets(const Session& session) const {
+  if (partition) {
+    return {terms_.partition};
+  }
+  const auto& chosen = *deps_.keyspaces.of(session);
+  boost::container::small_vector<PartitionId, 4> places;
+  for (const auto& keyspace : deps_.metadata.keyspaces().keyspaces) {
+    if (scope_ == Scope::kAllDatabases ? flushes_all(chosen, keyspace) : keyspace.id == chosen.id) {
+      const auto partitions = partitions_of(keyspace);
+      places.insert(places.end(), partitions.begin(), partitions.end());
+    }
+  }
+  return places;
+}
+
+std::size_t OrderedWrite::count_reads_ahead(Session& session) {
+  for (auto i = session.started; i > 0; --i) {
+    auto& ahead = session.queue[i - 1];
+    if (ahead.is_part()) {
+      continue;
+    }
+    const auto* read = ahead.as<OrderedRead>();
+    if (read == nullptr || ahead.owed > 0) {
+      break;
+    }
+    ahead.owed = 1 + deps_.partitions.at(read->terms().partition)
+                         .machine()
+                         .value_bytes(decoded(read->saved_command));
+    session.owed += ahead.owed;
+  }
+  return session.owed;
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,66 @@
+// A write to an ordered keyspace. WriteReplies answers it when its log entry is applied.
+#pragma once
+
+#include <boost/container/small_vector.hpp>
+#include <cstdint>
+#include <optional>
+
+#include "model/command.h"
+#include "node/cluster/keyspaces.h"
+#include "node/cluster/metadata.h"
+#include "node/cluster/quorum_health.h"
+#include "node/ordered/partitions.h"
+#include "node/session/request.h"
+#include "node/session/session.h"
+#include "node/session/sessions.h"
+
+namespace kvorum::node {
+
+class OrderedWrite final : public DataRequest {
+ public:
+  static constexpr Kind kKind = Kind::kOrderedWrite;
+  enum class Scope : std::uint8_t { kPartition, kKeyspace, kAllDatabases };
+  // Shared by all requests of this type, which it outlives.
+  struct Deps {
+    Sessions& sessions;
+    const Metadata& metadata;
+    const QuorumHealth& health;
+    const Keyspaces& keyspaces;
+    Partitions& partitions;
+  };
+
+  OrderedWrite(const Deps& deps, const Terms& terms, Scope scope)
+      : DataRequest(kKind, Access::kWrite, terms), deps_(deps), scope_(scope) {
+    if (scope == Scope::kPartition) {
+      partition = terms.partition;
+    }
+  }
+
+  // Applying a write also answers the reads ahead of it, whether or not the client reads. So no
+  // write starts behind too many bytes of such replies.
+  bool may_follow(Session& session, const Request&) override;
+  Result<void> start(Session& session, const Command& command) override;
+  bool ready(Session&) override { return false; }
+  void reply(Session&) override {}
+  // The reads that relied on this write need a ReadIndex round of their own now.
+  std::optional<Error> cancel(Session& session) override;
+  std::optional<Error> on_keyspace_dropped(Session&, bool started) override;
+
+  bool is_sent() const { return seals_ != deps_.partitions.at(terms_.partition).outbox().seals(); }
+  // The partitions that have not applied it.
+  std::size_t outstanding() const { return outstanding_; }
+  // Returns whether that was the last partition.
+  bool on_applied() { return --outstanding_ == 0; }
+
+ private:
+  boost::container::small_vector<PartitionId, 4> targets(const Session& session) const;
+  // Adds the replies of the reads ahead to Session::owed, and returns that.
+  std::size_t count_reads_ahead(Session& session);
+
+  const Deps& deps_;
+  Scope scope_;
+  std::uint64_t seals_ = 0;  // Outbox::seals() when it was added
+  std::size_t outstanding_ = 0;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,35 @@
+// How a partition reports the writes of this node's own clients while it applies them.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+
+#include "model/command.h"
+#include "model/entry.h"
+#include "model/reply.h"
+#include "node/options.h"
+
+namespace kvorum::node {
+
+class WriteListener {
+ public:
+  struct Applied {
+    PartitionId partition;
+    Term term;
+    Version version;
+    std::uint64_t seq = 0;
+  };
+  // `writes` of the same connection are ahead of the read.
+  using VisitRead = std::function<void(const Command& read, std::size_t writes)>;
+
+  virtual ~WriteListener() = default;
+  // The connection's next write is about to take effect. Returns where its reply goes.
+  virtual ReplyWriter& before_write(ConnId conn) = 0;
+  virtual void after_write(ConnId conn, const Applied& applied) = 0;
+  // The write took effect inside a snapshot, which has no replies.
+  virtual void write_missed(ConnId conn) = 0;
+  // Visits the connection's started reads, which may be answered between its writes.
+  virtual void each_read(ConnId conn, const VisitRead& visit) = 0;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,131 @@
+#include "node/ordered/write_replies.h"
+
+#include <cstdint>
+
+#include "base/check.h"
+#include "model/level.h"
+#include "node/cluster/metadata_change.h"
+#include "node/commands/arguments.h"
+#include "node/ordered/read.h"
+#include "node/ordered/write.h"
+
+namespace kvorum::node {
+
+ReplyWriter& WriteReplies::before_write(ConnId conn) {
+  auto* session = deps_.sessions.find(conn);
+  if (session == nullptr) {
+    return no_reply_;
+  }
+  while (!session->queue.empty() && (session->queue.front().as<OrderedRead>() != nullptr ||
+                                     session->queue.front().is_part())) {
+    deps_.pipeline.reply_first(*session);
+  }
+  CHECK(!session->queue.empty(), "a write is applied for a connection that waits for nothing");
+  if (auto* change = session->queue.front().as<MetadataChange>()) {
+    return change->result();
+  }
+  const auto* write = session->queue.front().as<OrderedWrite>();
+  CHECK(write != nullptr, "a write is applied for a connection that does not wait for one");
+  deps_.watches.check(*session);
+  deps_.authorizer.clear_script_denials();
+  if (write->outstanding() > 1) {
+    return no_reply_;  // the last partition's reply is everybody's
+  }
+  auto& reply = deps_.sessions.reply(*session);
+  if (write->terms().with_receipt) {
+    reply.array(2);
+  }
+  return reply;
+}
+
+void WriteReplies::after_write(ConnId conn, const Applied& applied) {
+  auto* session = deps_.sessions.find(conn);
+  if (session == nullptr) {
+    return;
+  }
+  auto& first = session->queue.front();
+  if (auto* change = first.as<MetadataChange>()) {
+    return change->on_applied(*session);
+  }
+  auto& write = *first.as<OrderedWrite>();
+  deps_.authorizer.log_script_denials(*session);
+  if (!write.on_applied()) {
+    return;
+  }
+  auto& receipt = session->receipt;
+  receipt = write.receipt();
+  receipt.path = Path::kLog;
+  receipt.partition = applied.partition;
+  receipt.index = applied.version.index();
+  receipt.version = applied.version;
+  receipt.term = applied.term;
+  receipt.replicas = static_cast<std::uint8_t>(deps_.metadata.voters().size() / 2 + 1);
+  receipt.durable = deps_.runtime.options().durable;
+  receipt.client = deps_.runtime.client_id().value();
+  receipt.seq = applied.seq;
+  session->seen_partition = applied.partition;
+  session->seen_index = applied.version.index();
+  if (write.terms().with_receipt) {
+    deps_.sessions.reply_receipt(receipt, deps_.sessions.reply(*session));
+  }
+  deps_.pipeline.pop(*session);
+  const auto next_read = [session] {
+    return session->queue.empty() ? nullptr : session->queue.front().as<OrderedRead>();
+  };
+  const auto is_part = [session] {
+    return !session->queue.empty() && session->queue.front().is_part();
+  };
+  while ((is_part() || (next_read() != nullptr && next_read()->is_behind_write())) &&
+         deps_.sessions.has_room(*session)) {
+    deps_.pipeline.reply_first(*session);
+  }
+  if (session->queue.size() > session->started || next_read() != nullptr || is_part() ||
+      session->ends) {
+    deps_.runtime.wake(conn);
+  }
+}
+
+void WriteReplies::write_missed(ConnId conn) {
+  auto* session = deps_.sessions.find(conn);
+  if (session == nullptr) {
+    return;
+  }
+  // What waits ahead of the write must not see it.
+  while (session->queue.front().as<OrderedRead>() != nullptr || session->queue.front().is_part()) {
+    if (session->queue.front().is_part()) {
+      deps_.pipeline.reply_first(*session);
+      continue;
+    }
+    if (deps_.pipeline.finish_streaming(*session)) {
+      continue;
+    }
+    deps_.sessions.reply(*session).error(
+        {ErrorCode::kTimeout, "a later write of this connection came first, by a snapshot"});
+    session->receipt = Receipt{};
+    deps_.pipeline.pop(*session);
+  }
+  auto* write = session->queue.front().as<OrderedWrite>();
+  if (write != nullptr && !write->on_applied()) {
+    return;
+  }
+  deps_.sessions.reply(*session).error(
+      {ErrorCode::kUnknown, "the write was committed, but its reply came by a snapshot"});
+  session->receipt = Receipt{};
+  session->receipt.outcome = Outcome::kUnknown;
+  deps_.pipeline.pop(*session);
+  deps_.runtime.wake(conn);
+}
+
+void WriteReplies::each_read(ConnId conn, const VisitRead& visit) {
+  const auto* session = deps_.sessions.find(conn);
+  std::size_t writes = 0;
+  for (std::size_t i = 0; session != nullptr && i < session->started; ++i) {
+    if (const auto* read = session->queue[i].as<OrderedRead>()) {
+      visit(decoded(read->saved_command), writes);
+    } else if (!session->queue[i].is_part()) {  // MULTI and queued commands are not in the log
+      ++writes;
+    }
+  }
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,39 @@
+// Answers this node's writes, and the reads pipelined around them, as their entries are applied.
+#pragma once
+
+#include "model/reply.h"
+#include "node/auth/authorizer.h"
+#include "node/cluster/metadata.h"
+#include "node/options.h"
+#include "node/ordered/watches.h"
+#include "node/ordered/write_listener.h"
+#include "node/runtime.h"
+#include "node/session/pipeline.h"
+#include "node/session/sessions.h"
+
+namespace kvorum::node {
+
+class WriteReplies final : public WriteListener {
+ public:
+  struct Deps {
+    Runtime& runtime;
+    Sessions& sessions;
+    Pipeline& pipeline;
+    const Metadata& metadata;
+    Authorizer& authorizer;
+    Watches& watches;
+  };
+
+  explicit WriteReplies(const Deps& deps) : deps_(deps) {}
+
+  ReplyWriter& before_write(ConnId conn) override;
+  void after_write(ConnId conn, const Applied& applied) override;
+  void write_missed(ConnId conn) override;
+  void each_read(ConnId conn, const VisitRead& visit) override;
+
+ private:
+  Deps deps_;
+  NoReply no_reply_;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,22 @@
+#include "node/output.h"
+
+namespace kvorum::node {
+
+void Output::clear() {
+  disk.clear();
+  fetches.clear();
+  messages.clear();
+  forwards.clear();
+  leaderless.clear();
+  queries.clear();
+  answers.clear();
+  greet_again = false;
+  parted.clear();
+  fault_rules.reset();
+  fault_calls.clear();
+  log.clear();
+  wake_at = Instant::max();
+  fatal.clear();
+}
+
+}  // namespace kvorum::node

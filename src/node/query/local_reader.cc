@@ -1,0 +1,73 @@
+#include "node/query/local_reader.h"
+
+#include <fmt/format.h>
+
+#include "kv/machine.h"
+#include "node/leaderless/leaderless_reply.h"
+
+namespace kvorum::node {
+
+bool LocalReader::holds(const Keyspace& keyspace, PartitionId partition) const {
+  return keyspace.leaderless() ? leaderless_.core().holds(partition)
+                               : partitions_.find(partition) != nullptr;
+}
+
+bool LocalReader::fetch_value(PartitionId id, const Command& search, ConnId conn) {
+  auto* partition = partitions_.find(id);
+  return partition != nullptr ? partition->cold().fetch_values(search, conn)
+                              : leaderless_.fetch_values(id, search.args[0], conn);
+}
+
+void LocalReader::on_fetched(const FetchDone& done) {
+  auto* partition = partitions_.find(done.job.partition);
+  std::vector<ConnId> woken;
+  const bool whole = partition != nullptr ? partition->fetched(done)
+                                          : leaderless_.fetched(done, clock_.now(), woken);
+  for (const auto conn : woken) {
+    runtime_.wake(conn);
+  }
+  if (!whole) {
+    runtime_.stop(fmt::format("disk: a row of partition {} is not what was written",
+                              done.job.partition.value()));
+  }
+}
+
+void LocalReader::read(const Keyspace& keyspace, const std::vector<PartitionId>& partitions,
+                       const Command& command, ReplyWriter& reply) {
+  if (!keyspace.leaderless()) {
+    const auto& partition = partitions_.at(partitions.front());
+    partition.machine().read(command, {partition.clock().at(runtime_.now().mono)}, reply);
+    return;
+  }
+  const auto& core = leaderless_.core();
+  if (command.op != Op::kSearch) {
+    return read_rows(core, keyspace, command, clock_.now().wall, reply);
+  }
+  const auto* row = core.table(partitions.front())->find(command.args[0]);
+  return row == nullptr ? reply.array(0) : reply_siblings(*row, reply);
+}
+
+bool LocalReader::continue_scan(ConnId conn, const Keyspace& keyspace, Walk& walk) {
+  const auto& core = leaderless_.core();
+  std::size_t seen = 0;
+  while (!walk.done() && !memory_.is_too_long(walk.bytes())) {
+    const auto partition = walk.partition();
+    if (seen >= static_cast<std::size_t>(kv::kScanRows)) {
+      runtime_.yield(conn);
+      return false;
+    }
+    bool here = true;
+    for (const auto& key :
+         walk_rows(core, keyspace, partition, walk.next(), clock_.now().wall, walk)) {
+      here = leaderless_.fetch_values(partition, key, conn) && here;
+    }
+    if (!here) {
+      return false;
+    }
+    const auto* table = core.table(partition);
+    seen += share_of(table == nullptr ? 0 : table->rows());
+  }
+  return true;
+}
+
+}  // namespace kvorum::node

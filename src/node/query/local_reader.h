@@ -1,0 +1,50 @@
+// Reads this node's share of a keyspace, ordered or leaderless, without a consistency guarantee.
+#pragma once
+
+#include <vector>
+
+#include "model/command.h"
+#include "model/keyspace.h"
+#include "model/reply.h"
+#include "node/cluster/clock.h"
+#include "node/disk.h"
+#include "node/leaderless/leaderless.h"
+#include "node/options.h"
+#include "node/ordered/partitions.h"
+#include "node/resources/memory_budget.h"
+#include "node/runtime.h"
+#include "node/session/walk.h"
+
+namespace kvorum::node {
+
+class LocalReader {
+ public:
+  LocalReader(Runtime& runtime, MemoryBudget& memory, ClusterClock& clock, Partitions& partitions,
+              Leaderless& leaderless)
+      : runtime_(runtime),
+        memory_(memory),
+        clock_(clock),
+        partitions_(partitions),
+        leaderless_(leaderless) {}
+
+  bool holds(const Keyspace& keyspace, PartitionId partition) const;
+  // Whether the value of KV.SEARCH's key is in memory. If not, `conn` is woken once it is.
+  bool fetch_value(PartitionId id, const Command& search, ConnId conn);
+  // Stops the node if the disk lacks a value.
+  void on_fetched(const FetchDone& done);
+  // This node must hold the partitions.
+  void read(const Keyspace& keyspace, const std::vector<PartitionId>& partitions,
+            const Command& command, ReplyWriter& reply);
+  // Scans the next slice of a leaderless keyspace. Returns true at the end; otherwise `conn` is
+  // woken when the scan can continue.
+  bool continue_scan(ConnId conn, const Keyspace& keyspace, Walk& walk);
+
+ private:
+  Runtime& runtime_;
+  MemoryBudget& memory_;
+  ClusterClock& clock_;
+  Partitions& partitions_;
+  Leaderless& leaderless_;
+};
+
+}  // namespace kvorum::node

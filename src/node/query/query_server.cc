@@ -1,0 +1,149 @@
+#include "node/query/query_server.h"
+
+#include <cstdint>
+#include <utility>
+
+#include "base/codec.h"
+#include "kv/kept_reply.h"
+#include "model/command.h"
+#include "model/meta.h"
+#include "node/cluster/peer_request.h"
+#include "node/options.h"
+#include "node/ordered/integrity_message.h"
+
+namespace kvorum::node {
+
+void QueryServer::on_query(const Query& query) {
+  if (auto message = integrity_message(query)) {
+    if (auto* const partition = deps_.partitions.find(query.partitions.front())) {
+      partition->integrity().on_message(std::move(*message), deps_.runtime.now().mono);
+    }
+    return;
+  }
+  if (!fetch_value(query) || !has_metadata(query)) {
+    return held_queries_.push_back(query);
+  }
+  auto reply = evaluate(query);
+  if (!reply) {
+    send_answer(query, tl::unexpected(reply.error()));
+  } else if (*reply) {
+    send_answer(query, std::move(**reply));
+  }
+}
+
+void QueryServer::retry_held() {
+  for (const auto& query : std::exchange(held_queries_, {})) {
+    on_query(query);
+  }
+}
+
+void QueryServer::continue_scans() {
+  std::erase_if(asked_walks_, [this](AskedWalk& asked) {
+    const auto* keyspace = deps_.metadata.keyspaces().find(asked.query.keyspace);
+    if (keyspace == nullptr) {
+      send_answer(asked.query, tl::unexpected(deps_.keyspaces.missing()));
+    } else if (!deps_.reader.continue_scan(ConnId(), *keyspace, asked.walk)) {
+      return false;
+    } else if (deps_.memory.is_too_long(asked.walk.bytes())) {
+      send_answer(asked.query, tl::unexpected(MemoryBudget::too_long()));
+    } else {
+      Bytes recorded;
+      kv::ReplyRecorder recorder(recorded);
+      asked.walk.reply(recorder);
+      send_answer(asked.query, std::move(recorded));
+    }
+    return true;
+  });
+}
+
+bool QueryServer::fetch_value(const Query& query) {
+  Reader reader(query.command);
+  Command command;
+  const bool looks = query.partitions.size() == 1 && decode(reader, command) &&
+                     command.op == Op::kSearch && command.args.size() == 1;
+  return !looks || deps_.reader.fetch_value(query.partitions.front(), command, ConnId());
+}
+
+bool QueryServer::has_metadata(const Query& query) {
+  Reader reader(query.command);
+  Command command;
+  if (!decode(reader, command) || command.op != Op::kHear) {
+    return true;
+  }
+  const bool of_users = command.args.size() == 1 && command.args[0] == kUsersRowKey;
+  if (static_cast<std::uint64_t>(command.number) <=
+      (of_users ? deps_.users.directory().durable_version() : deps_.metadata.keyspaces().version)) {
+    return true;
+  }
+  deps_.partitions.at(kMetaPartition).read_index().request(ConnId(), deps_.runtime.now().mono);
+  return false;
+}
+
+Result<std::optional<Bytes>> QueryServer::evaluate(const Query& query) {
+  Reader reader(query.command);
+  Command command;
+  const bool decoded = decode(reader, command) && reader.done();
+  const bool one_key = decoded && command.op == Op::kSearch && command.args.size() == 1;
+  Bytes recorded;
+  kv::ReplyRecorder recorder(recorded);
+  if (decoded && command.op == Op::kTell && command.args.size() == 1) {
+    log_message(deps_.runtime, query.from, command);
+    recorder.integer(deps_.runtime.now().wall.value());
+    return recorded;
+  }
+  if (decoded && command.op == Op::kHear) {
+    recorder.integer(static_cast<std::int64_t>(deps_.metadata.keyspaces().version));
+    return recorded;
+  }
+  const auto* keyspace = deps_.metadata.keyspaces().find(query.keyspace);
+  if (keyspace == nullptr) {
+    return fail(ErrorCode::kLoading, "it does not know that keyspace yet");
+  }
+  const bool walks =
+      decoded && keyspace->leaderless() &&
+      (command.op == Op::kKeys || command.op == Op::kDbSize || command.op == Op::kScan);
+  const bool leads = decoded && !keyspace->leaderless() && command.op == Op::kLead;
+  if (!walks && !one_key && !leads) {
+    return fail(ErrorCode::kRefused, "it does not answer that");
+  }
+  if (!leads && query.partitions.size() != 1 && command.op != Op::kKeys &&
+      command.op != Op::kDbSize) {
+    return fail(ErrorCode::kRefused, "it does not answer that");
+  }
+  if (const auto sure = deps_.fencing.check_doubt(); !sure && walks) {
+    return tl::unexpected(sure.error());
+  }
+  for (const auto partition : query.partitions) {
+    const bool meta = leads && partition == kMetaPartition;
+    if (!meta && (!keyspace->has(partition) || !deps_.reader.holds(*keyspace, partition))) {
+      return fail(ErrorCode::kNoQuorum, "it does not hold partition {}", partition.value());
+    }
+  }
+  if (leads) {
+    recorder.integer(deps_.leadership.transfer(query));
+    return recorded;
+  }
+  if (command.op == Op::kKeys || command.op == Op::kDbSize) {
+    asked_walks_.push_back({query, Walk(command, query.partitions)});
+    return std::nullopt;
+  }
+  deps_.reader.read(*keyspace, query.partitions, command, recorder);
+  return recorded;
+}
+
+void QueryServer::send_answer(const Query& query, Result<Bytes> recorded) {
+  if (recorded && recorded->size() > Answer::kMaxBytes) {
+    recorded = fail(ErrorCode::kTooLong, "the answer would have {} bytes, and {} is the most",
+                    recorded->size(), Answer::kMaxBytes);
+  }
+  Answer answer{deps_.runtime.self(), query.from, query.id, std::nullopt, Bytes()};
+  if (recorded) {
+    answer.reply = std::move(*recorded);
+  } else {
+    answer.refused = recorded.error().code;
+    answer.reply = recorded.error().detail;
+  }
+  deps_.queries.reply(std::move(answer));
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,67 @@
+// A read that combines the data of several nodes: KEYS, DBSIZE and SCAN in leaderless keyspaces,
+// and KV.SEARCH in all. KV.DUMP and KV.DIGEST, which compare replicas, read this node only.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "model/command.h"
+#include "model/keyspace.h"
+#include "model/reply.h"
+#include "node/cluster/keyspaces.h"
+#include "node/cluster/membership.h"
+#include "node/cluster/queries.h"
+#include "node/leaderless/session_tokens.h"
+#include "node/options.h"
+#include "node/query/local_reader.h"
+#include "node/resources/memory_budget.h"
+#include "node/runtime.h"
+#include "node/session/request.h"
+#include "node/session/session.h"
+#include "node/session/sessions.h"
+#include "node/session/walk.h"
+
+namespace kvorum::node {
+
+class ScatterRead final : public DataRequest {
+ public:
+  // Shared by all requests of this type, which it outlives.
+  struct Deps {
+    Runtime& runtime;
+    Sessions& sessions;
+    MemoryBudget& memory;
+    Membership& membership;
+    Queries& queries;
+    const Keyspaces& keyspaces;
+    const SessionTokens& tokens;
+    LocalReader& reader;
+  };
+
+  ScatterRead(const Deps& deps, const Terms& terms)
+      : DataRequest(Kind::kOther, Access::kRead, terms), deps_(deps) {}
+
+  Result<void> start(Session& session, const Command& command) override;
+  bool ready(Session& session) override;
+  void reply(Session& session) override;
+  std::optional<Error> cancel(Session& session) override;
+  void on_disconnect(Session& session) override { deps_.queries.take(session.id); }
+  std::optional<Error> on_keyspace_dropped(Session& session, bool started) override;
+
+ private:
+  std::vector<NodeId> holders(const Keyspace& keyspace, PartitionId partition) const;
+  // One replica that is up per partition, as few nodes as the ring's order gives.
+  Result<void> ask_partitions(ConnId conn, const Keyspace& keyspace, const Command& command);
+  bool fetch_value(const Session& session);
+  void reply_search(const Keyspace& keyspace, const std::vector<Queries::Asked>& asked,
+                    const Command& command, ReplyWriter& reply);
+  // Merges the local data with the peers' answers. Writes nothing if it returns an error.
+  std::optional<Error> reply_merged(const Keyspace& keyspace,
+                                    const std::vector<Queries::Asked>& asked,
+                                    const Command& command, ReplyWriter& reply);
+
+  const Deps& deps_;
+  std::unique_ptr<Walk> walk_;  // over the local partitions
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,91 @@
+#include "node/resources/disk_budget.h"
+
+#include "base/check.h"
+#include "base/codec.h"
+#include "model/transaction.h"
+#include "node/disk.h"
+#include "node/options.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr Duration kDiskRetry = 200ms;
+bool frees_space(const Command& command) {
+  switch (command.op) {
+    case Op::kDel:
+    case Op::kGetDel:
+    case Op::kFlush:
+    case Op::kExpire:
+    case Op::kCloseClient:
+      return true;
+    case Op::kGetEx:
+      return !command.has(kPersistTtl);
+    case Op::kUserClient:
+      return closes_client(command);
+    case Op::kUserOnce:
+    case Op::kOnce: {
+      Reader reader(command.args[0]);
+      Command inner;
+      CHECK(decode(reader, inner), "an inner command that was just encoded");
+      return frees_space(inner);
+    }
+    case Op::kExec:
+    case Op::kExecWatched:
+      return each_command(
+          command, [](const Command& each) { return !is_write(each.op) || frees_space(each); });
+    default:
+      return false;
+  }
+}
+
+}  // namespace
+
+void DiskBudget::on_space(const store::Space& space) {
+  if (space.low != known_.low) {
+    runtime_.log(
+        space.low ? LogLevel::kError : LogLevel::kInfo,
+        space.low ? "the disk is short of space: writes are refused but for those that free some, "
+                    "reads go on"
+                  : "there is free space again: writes are taken");
+  }
+  known_ = space;
+  retry_at_ = space.low ? runtime_.now().mono + kDiskRetry : Instant::max();
+}
+
+bool DiskBudget::accepts(const Command& command) const {
+  return !known_.low || frees_space(command);
+}
+
+bool DiskBudget::reserve(std::uint64_t bytes) {
+  if (!known_.low) {
+    return true;
+  }
+  const bool fits = bytes <= known_.room;
+  known_.room -= fits ? bytes : 0;  // until the disk tells anew
+  return fits;
+}
+
+bool DiskBudget::reserve(const raft::Message& message) {
+  std::uint64_t bytes = message.data.size();
+  for (const auto& entry : message.entries) {
+    bytes += entry.byte_size();
+  }
+  return reserve(bytes);
+}
+
+bool DiskBudget::reserve(const dynamo::Message& message) {
+  std::uint64_t bytes = 0;
+  for (const auto& row : message.rows) {
+    bytes += row.key.size() + row.row.size();
+  }
+  return reserve(bytes);
+}
+
+void DiskBudget::drain(Output& out) {
+  if (runtime_.now().mono >= retry_at_) {
+    out.disk.push_back(RetryJob{});
+    retry_at_ = Instant::max();  // until the disk has answered
+  }
+}
+
+}  // namespace kvorum::node

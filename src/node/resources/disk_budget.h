@@ -1,0 +1,39 @@
+// What a node accepts while its disk is short of space: votes and writes that free space always,
+// the rest as long as it fits.
+#pragma once
+
+#include <cstdint>
+
+#include "dynamo/message.h"
+#include "model/command.h"
+#include "node/output.h"
+#include "node/runtime.h"
+#include "raft/message.h"
+#include "store/store.h"
+
+namespace kvorum::node {
+
+class DiskBudget {
+ public:
+  explicit DiskBudget(Runtime& runtime) : runtime_(runtime) {}
+
+  void on_space(const store::Space& space);
+  bool is_low() const { return known_.low; }
+  bool accepts(const Command& command) const;
+  // Returns false if there is no room. A message without room is dropped as if the network had
+  // lost it: its sender retries, and this node keeps voting.
+  bool reserve(std::uint64_t bytes);
+  bool reserve(const raft::Message& message);
+  bool reserve(const dynamo::Message& message);
+
+  // Has the disk checked again from time to time while space is low.
+  void drain(Output& out);
+  Instant wake_at() const { return retry_at_; }
+
+ private:
+  Runtime& runtime_;
+  store::Space known_;
+  Instant retry_at_ = Instant::max();
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,90 @@
+#include "node/resources/memory_budget.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "node/options.h"
+
+namespace kvorum::node {
+namespace {
+
+// Rows that one turn looks at for values to evict, so that no turn takes long; of each partition a
+// share.
+constexpr std::size_t kEvictRows = 2048;
+constexpr std::size_t kEvictLeast = 64;
+// With rows above the budget, some of them until the next checkpoint: then it is too small.
+constexpr Duration kPatience = 30s;
+constexpr std::size_t kAlwaysAllowedReplyBytes = std::size_t{16} << 20;
+
+}  // namespace
+
+std::size_t MemoryBudget::used() const {
+  std::size_t bytes = 0;
+  for (const auto* user : tracked_) {
+    bytes += user->memory_bytes();
+  }
+  return bytes;
+}
+
+std::size_t MemoryBudget::available() const {
+  if (runtime_.options().memory_budget == 0) {
+    return SIZE_MAX;
+  }
+  return runtime_.options().memory_budget - std::min(runtime_.options().memory_budget, used());
+}
+
+bool MemoryBudget::is_exceeded() const {
+  return above_since_ && runtime_.now().mono - *above_since_ >= kPatience;
+}
+
+bool MemoryBudget::is_too_long(std::size_t reply_bytes) const {
+  const auto budget = runtime_.options().memory_budget;
+  return budget != 0 && reply_bytes > std::max(budget, kAlwaysAllowedReplyBytes);
+}
+
+Error MemoryBudget::too_long() {
+  return {ErrorCode::kRefused, "the answer is longer than the memory budget"};
+}
+
+void MemoryBudget::drain(Output& out) {
+  if (runtime_.options().memory_budget == 0) {
+    return;
+  }
+  for (auto* user : tracked_) {
+    user->fetch(out);
+  }
+  evict(out);
+  if (available() > 0) {
+    above_since_.reset();
+  } else if (!above_since_) {
+    above_since_ = runtime_.now().mono;
+  }
+  if (const bool above = is_exceeded(); above != std::exchange(logged_, above)) {
+    runtime_.log(
+        above ? LogLevel::kWarn : LogLevel::kInfo,
+        above ? fmt::format("rows have long taken more memory ({} bytes) than the budget of {}: "
+                            "keys stay there, and what the disk does not have yet",
+                            used(), runtime_.options().memory_budget)
+              : Bytes("rows are within the memory budget again"));
+  }
+}
+
+void MemoryBudget::evict(Output& out) {
+  if (available() > 0) {
+    return;
+  }
+  std::size_t partitions = 0;
+  for (const auto* user : tracked_) {
+    partitions += user->partitions();
+  }
+  const auto share = std::max(kEvictRows / partitions, kEvictLeast);
+  for (auto* user : tracked_) {
+    if (user->evict(share)) {
+      out.wake_at = runtime_.now().mono;
+    }
+  }
+}
+
+}  // namespace kvorum::node

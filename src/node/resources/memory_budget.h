@@ -1,0 +1,53 @@
+// Keeps the data in memory within Options::memory_budget by evicting values that are on disk.
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "model/meta.h"
+#include "node/output.h"
+#include "node/runtime.h"
+
+namespace kvorum::node {
+
+class MemoryUser {
+ public:
+  virtual ~MemoryUser() = default;
+  virtual std::size_t memory_bytes() const = 0;
+  virtual std::size_t partitions() const = 0;
+  // Asks the disk for the values that requests are waiting for.
+  virtual void fetch(Output& out) = 0;
+  // Examines so many keys of each partition. Returns whether more could be evicted.
+  virtual bool evict(std::size_t keys) = 0;
+};
+
+class MemoryBudget {
+ public:
+  explicit MemoryBudget(Runtime& runtime) : runtime_(runtime) {}
+  void add(MemoryUser& user) { tracked_.push_back(&user); }
+
+  std::size_t used() const;
+  // SIZE_MAX without a budget.
+  std::size_t available() const;
+  // Group 0 is small and read all the time, so it always stays in memory.
+  std::size_t available_to(PartitionId id) const {
+    return id == kMetaPartition ? SIZE_MAX : available();
+  }
+  // Whether eviction has failed to meet the budget for a long time.
+  bool is_exceeded() const;
+  // Whether a reply of this size must not be built, and the error that replaces it.
+  bool is_too_long(std::size_t reply_bytes) const;
+  static Error too_long();
+
+  void drain(Output& out);
+
+ private:
+  void evict(Output& out);
+
+  Runtime& runtime_;
+  std::vector<MemoryUser*> tracked_;
+  std::optional<Instant> above_since_;
+  bool logged_ = false;
+};
+
+}  // namespace kvorum::node

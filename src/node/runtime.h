@@ -1,0 +1,57 @@
+// What every module of a node may use: the options, the time of the current input, the random
+// generator, the log, and the list of connections to resume. It refers to no module.
+#pragma once
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/prng.h"
+#include "node/options.h"
+#include "node/output.h"
+
+namespace kvorum::node {
+
+class Runtime {
+ public:
+  Runtime(const Options& options, Now now);
+
+  const Options& options() const { return options_; }
+  NodeId self() const { return options_.self; }
+  // Identifies this start of the node in the logs of its partitions.
+  ClientId client_id() const { return client_id_; }
+  Prng& random() { return random_; }
+
+  const Now& now() const { return now_; }
+  void set_now(Now now) { now_ = now; }
+  Instant started() const { return started_; }
+
+  void log(LogLevel level, std::string text) { log_.push_back({level, std::move(text)}); }
+  std::vector<LogLine>& log_lines() { return log_; }
+  // Stops the process at the end of this iteration; nothing more is acknowledged.
+  void stop(std::string reason) { fatal_ = std::move(reason); }
+
+  // The connection's first request may have become ready.
+  void wake(ConnId conn) { woken_.push_back(conn); }
+  // Wakes the connection in the next iteration, so that other work runs first.
+  void yield(ConnId conn) { yielded_.push_back(conn); }
+  void resume_yielded();
+  std::vector<ConnId> take_woken() { return std::exchange(woken_, {}); }
+  bool has_woken() const { return !woken_.empty(); }
+  bool has_yielded() const { return !yielded_.empty(); }
+
+  void drain(Output& out);
+
+ private:
+  const Options& options_;
+  Now now_;
+  Instant started_;
+  ClientId client_id_;
+  Prng random_;
+  std::vector<LogLine> log_;
+  std::string fatal_;
+  std::vector<ConnId> woken_;
+  std::vector<ConnId> yielded_;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,46 @@
+// The client connections as the node sees them. Implemented by net/ and sim/.
+#pragma once
+
+#include <cstdint>
+
+#include "model/reply.h"
+#include "node/options.h"
+
+namespace kvorum::node {
+
+// What INFO tells of clients, of all protocols; since the start where it is no count of now.
+struct ClientFigures {
+  std::size_t connected = 0;
+  std::size_t limit = 0;       // of them
+  std::uint64_t accepted = 0;  // connections
+  std::uint64_t refused = 0;   // beyond the limit
+  std::uint64_t bytes_in = 0;
+  std::uint64_t bytes_out = 0;
+  ErrorCounts errors{};  // that the node answered
+};
+
+class Connections {
+ public:
+  virtual ~Connections() = default;
+  // Writer into the connection's output. Replies come in the order of its requests, each written
+  // whole before the next.
+  virtual ReplyWriter& reply(ConnId conn) = 0;
+  // Completes the oldest open request without a reply.
+  virtual void omit_reply(ConnId) {}
+  // Begins a message that answers no request, between two replies. Returns the writer for its
+  // elements, or null if the connection takes no such messages.
+  virtual ReplyWriter* push(ConnId, std::size_t /*elements*/) { return nullptr; }
+  virtual void set_protocol(ConnId conn, int version) = 0;  // 2 or 3, from the next reply on
+  virtual void close_after_replies(ConnId conn) = 0;        // QUIT, protocol errors
+  // Whether the client has read enough of its replies to get the next one. If not, Node::room()
+  // tells when.
+  virtual bool has_room(ConnId conn) = 0;
+  // Soon, whatever it still should be sent.
+  virtual void cut(ConnId conn) { close_after_replies(conn); }
+  virtual std::size_t unread(ConnId) { return 0; }  // bytes of replies that wait for the client
+  virtual void pause(
+      bool on) = 0;  // stop (or go on) reading from all clients: the node's queues are full
+  virtual ClientFigures figures() const { return {}; }
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,37 @@
+#include "node/session/handlers.h"
+
+#include <memory>
+
+#include "base/check.h"
+
+namespace kvorum::node {
+namespace {
+
+class LocalCommand final : public Request {
+ public:
+  LocalCommand(Sessions& sessions, const Handlers::Reply& handler, Args args)
+      : Request(Kind::kImmediate), sessions_(sessions), handler_(handler), packed_(pack(args)) {}
+  void reply(Session& session) override {
+    handler_(session, unpack(packed_), sessions_.reply(session));
+  }
+
+ private:
+  Sessions& sessions_;
+  const Handlers::Reply& handler_;
+  Bytes packed_;
+};
+
+}  // namespace
+
+Result<RequestPtr> Handlers::make_request(Verb verb, Args args) const {
+  const auto found = bound_.find(verb);
+  CHECK(found != bound_.end(), "no module handles '{}'", args[0]);
+  if (found->second.factory) {
+    if (auto request = found->second.factory(args); !request || *request != nullptr) {
+      return request;
+    }
+  }
+  return std::make_unique<LocalCommand>(sessions_, found->second.reply, args);
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,47 @@
+// Binds the handlers that the command table names to the modules that implement them.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <string>
+#include <utility>
+
+#include "model/reply.h"
+#include "node/commands/arguments.h"
+#include "node/commands/commands.h"
+#include "node/session/request.h"
+#include "node/session/session.h"
+#include "node/session/sessions.h"
+
+namespace kvorum::node {
+
+class Handlers {
+ public:
+  // Runs when the command is first in its queue.
+  using Reply = std::function<void(Session&, Args, ReplyWriter&)>;
+  // Makes the request for a command that has to wait. Null leaves the command to its Reply.
+  using Factory = std::function<Result<RequestPtr>(Args)>;
+
+  explicit Handlers(Sessions& sessions) : sessions_(sessions) {}
+
+  void on_reply(Verb verb, Reply reply) { bound_[verb].reply = std::move(reply); }
+  void on_request(Verb verb, Factory factory) { bound_[verb].factory = std::move(factory); }
+
+  Result<RequestPtr> make_request(Verb verb, Args args) const;
+
+ private:
+  struct Binding {
+    Reply reply;
+    Factory factory;
+  };
+
+  Sessions& sessions_;
+  std::map<Verb, Binding> bound_;
+};
+
+// Replies with -ERR.
+inline void refuse(ReplyWriter& reply, std::string text) {
+  reply.error({ErrorCode::kGeneric, std::move(text)});
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,54 @@
+// Requests that wait for nothing but their turn.
+#pragma once
+
+#include <utility>
+#include <vector>
+
+#include "node/commands/arguments.h"
+#include "node/session/request.h"
+#include "node/session/session.h"
+#include "node/session/sessions.h"
+
+namespace kvorum::node {
+
+class Refusal final : public Request {
+ public:
+  Refusal(Sessions& sessions, Error error, bool close = false)
+      : Request(Kind::kImmediate), sessions_(sessions), error_(std::move(error)), close_(close) {}
+  void reply(Session& session) override;
+
+ private:
+  Sessions& sessions_;
+  Error error_;
+  bool close_;
+};
+
+// The reply to MULTI or to a command queued after it. It does not interrupt pipelining.
+class TransactionPart final : public Request {
+ public:
+  // `status` is a literal.
+  TransactionPart(Sessions& sessions, ByteView status)
+      : Request(Kind::kTransactionPart), sessions_(sessions), status_(status) {}
+  bool may_follow(Session& session, const Request&) override {
+    return session.started_in.has_value();
+  }
+  void reply(Session& session) override { sessions_.reply(session).status(status_); }
+
+ private:
+  Sessions& sessions_;
+  ByteView status_;
+};
+
+// Arguments that arrived behind a setting such as SELECT, and are parsed once that has run.
+class Deferred final : public Request {
+ public:
+  static constexpr Kind kKind = Kind::kDeferred;
+  explicit Deferred(Args args) : Request(kKind), packed_(pack(args)) {}
+  std::vector<ByteView> args() const { return unpack(packed_); }
+  void reply(Session&) override;
+
+ private:
+  Bytes packed_;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,222 @@
+#include "node/session/pipeline.h"
+
+#include <algorithm>
+#include <memory>
+
+#include "kv/kept_reply.h"
+#include "node/commands/arguments.h"
+#include "node/session/immediate.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr std::size_t kPartReplyBytes = 9;  // +QUEUED
+
+}  // namespace
+
+void Pipeline::enqueue(Session& session, Pending&& pending, const Command& command) {
+  auto& request = *pending.request;
+  if (request.reply_at_once(session, command)) {
+    return observer_.on_finished(session, pending);
+  }
+  const bool first = session.queue.empty();
+  const bool starts = first || (session.queue.size() == session.started &&
+                                request.may_follow(session, *session.queue.back().request));
+  if (!starts && command.op != Op::kNoop) {
+    encode(command, request.saved_command);
+  }
+  auto& queued = session.queue.emplace_back(std::move(pending));
+  if (starts) {
+    start(session, queued, command);
+  }
+  if (first) {
+    advance(session);
+  }
+}
+
+void Pipeline::advance(Session& session) {
+  while (!session.queue.empty()) {
+    if (session.started == 0) {
+      start_next(session);
+    }
+    if (!is_first_ready(session)) {
+      break;
+    }
+    const bool setting = session.queue.front().setting;
+    reply_first(session);
+    if (setting) {
+      --session.settings;
+      return readmit_deferred(session);
+    }
+  }
+  while (session.started < session.queue.size() &&
+         session.queue[session.started].request->may_follow(
+             session, *session.queue[session.started - 1].request)) {
+    start_next(session);
+  }
+  if (session.ends && session.queue.empty()) {
+    sessions_.connections().close_after_replies(session.id);
+  }
+}
+
+void Pipeline::advance_woken() {
+  for (const auto conn : runtime_.take_woken()) {
+    if (auto* session = sessions_.find(conn)) {
+      advance(*session);
+    }
+  }
+}
+
+void Pipeline::reply_first(Session& session) {
+  session.queue.front().request->reply(session);
+  pop(session);
+}
+
+void Pipeline::pop(Session& session) {
+  const auto& first = session.queue.front();
+  observer_.on_finished(session, first);
+  session.started -= first.started ? 1 : 0;
+  session.owed -= first.owed;
+  if (first.request->timeout) {
+    session.stalled = runtime_.now().mono;
+  }
+  session.queue.pop_front();
+  if (session.pushes.bytes > 0) {
+    release_pushes(session);
+  }
+}
+
+bool Pipeline::finish_streaming(Session& session) {
+  const bool streaming = is_streaming(session);
+  if (streaming) {
+    reply_first(session);
+  }
+  return streaming;
+}
+
+bool Pipeline::cancel_first(Session& session) {
+  auto& first = session.queue.front();
+  const bool setting = first.setting;
+  const auto error =
+      first.started
+          ? first.request->cancel(session)
+          : Error{ErrorCode::kTimeout, "what was sent before it took too long; nothing was done"};
+  if (error) {
+    session.receipt = first.request->receipt();
+    session.receipt.outcome = outcome_of(error->code);
+    sessions_.reply(session).error(*error);
+    pop(session);
+  } else if (is_first_ready(session)) {
+    reply_first(session);
+  } else {
+    return false;
+  }
+  if (setting) {
+    --session.settings;
+    readmit_deferred(session);
+  }
+  if (error) {
+    advance(session);
+  }
+  return true;
+}
+
+void Pipeline::cancel_overdue() {
+  for (auto* session : sessions_.select([this](const Session& one) { return is_overdue(one); })) {
+    while (is_overdue(*session) && cancel_first(*session)) {
+    }
+    advance(*session);
+  }
+}
+
+void Pipeline::close_with(Session& session, const Error& error) {
+  for (auto i = session.started; i < session.queue.size(); ++i) {
+    session.queue[i].request = std::make_unique<Refusal>(sessions_, error);
+  }
+  session.transaction.refuse();
+  session.ends = true;
+  runtime_.wake(session.id);
+}
+
+void Pipeline::on_keyspace_dropped(Session& session) {
+  finish_streaming(session);
+  for (auto& pending : session.queue) {
+    if (auto error = pending.request->on_keyspace_dropped(session, pending.started)) {
+      pending.request = std::make_unique<Refusal>(sessions_, std::move(*error));
+    }
+  }
+  runtime_.wake(session.id);
+}
+
+void Pipeline::push(Session& session, const PushMessage& message) {
+  if (!is_streaming(session)) {
+    return write_push(session, message);
+  }
+  auto& held = session.pushes;
+  held.bytes += sizeof(message) + message.recorded->size();
+  if (held.bytes > kMaxHeldPushBytes) {
+    held.messages.clear();
+    return sessions_.connections().cut(session.id);
+  }
+  held.messages.push_back(message);
+}
+
+void Pipeline::start(Session& session, Pending& pending, const Command& command) {
+  pending.started = true;
+  if (!pending.is_part()) {
+    session.started_in = pending.request->partition;
+  } else {
+    pending.owed = kPartReplyBytes;
+    session.owed += pending.owed;
+    session.started_in = session.started == 0 ? std::nullopt : session.started_in;
+  }
+  ++session.started;
+  if (auto started = pending.request->start(session, command); !started) {
+    pending.request = std::make_unique<Refusal>(sessions_, std::move(started.error()));
+  }
+}
+
+void Pipeline::start_next(Session& session) {
+  auto& next = session.queue[session.started];
+  const auto& saved = next.request->saved_command;
+  start(session, next, saved.empty() ? Command() : decoded(saved));
+}
+
+bool Pipeline::is_first_ready(Session& session) {
+  return session.queue.front().request->ready(session) && sessions_.has_room(session);
+}
+
+bool Pipeline::is_streaming(const Session& session) {
+  return !session.queue.empty() && session.queue.front().request->is_streaming();
+}
+
+bool Pipeline::is_overdue(const Session& session) const {
+  if (session.queue.empty() || session.queue.front().request->is_immediate()) {
+    return false;
+  }
+  const auto& first = session.queue.front();
+  const auto waited = runtime_.now().mono - std::max(first.arrived, session.stalled);
+  return waited >= first.request->timeout.value_or(runtime_.options().request_timeout) &&
+         sessions_.connections().has_room(session.id);
+}
+
+void Pipeline::readmit_deferred(Session& session) {
+  for (auto& pending : std::exchange(session.queue, {})) {
+    readmit_(session, std::move(pending));
+  }
+}
+
+void Pipeline::write_push(const Session& session, const PushMessage& message) {
+  if (auto* writer = sessions_.connections().push(session.id, message.elements)) {
+    kv::replay(*message.recorded, *writer);
+  }
+}
+
+void Pipeline::release_pushes(Session& session) {
+  const auto held = std::exchange(session.pushes, {});
+  for (const auto& message : held.messages) {
+    write_push(session, message);
+  }
+}
+
+}  // namespace kvorum::node

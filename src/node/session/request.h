@@ -1,0 +1,122 @@
+// A request in a connection's queue. Each type owns its start, ready, reply and cancel steps;
+// Pipeline decides when they run.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+
+#include "model/command.h"
+#include "model/level.h"
+#include "node/commands/arguments.h"
+#include "node/commands/command_table.h"
+
+namespace kvorum::node {
+
+struct Session;
+
+class Request {
+ public:
+  // The types that other requests of the same queue have to recognize.
+  enum class Kind : std::uint8_t {
+    kOther,
+    kImmediate,
+    kTransactionPart,
+    kDeferred,
+    kOrderedRead,
+    kOrderedWrite,
+    kLeaderless,
+    kMetadataChange
+  };
+  enum class Access : std::uint8_t { kNone, kRead, kWrite };
+  static constexpr Duration kNoTimeout = Duration::max();
+
+  explicit Request(Kind its_kind = Kind::kOther, Access its_access = Access::kNone)
+      : kind(its_kind), access(its_access) {}
+  Request(const Request&) = delete;
+  Request& operator=(const Request&) = delete;
+  virtual ~Request() = default;
+
+  // The fast path, tried before the request is queued. Returns whether it has replied.
+  virtual bool reply_at_once(Session&, const Command&) { return false; }
+  // Whether it may start while the request ahead of it is still in progress.
+  virtual bool may_follow(Session&, const Request& /*ahead*/) { return false; }
+  // An error refuses the request.
+  virtual Result<void> start(Session&, const Command&) { return {}; }
+  virtual bool ready(Session&) { return true; }
+  virtual void reply(Session&) = 0;
+  // Stops waiting, and returns the error for the client. Without an error the request is ready
+  // now, or will finish by itself.
+  virtual std::optional<Error> cancel(Session&) { return std::nullopt; }
+
+  // Releases what a started request holds outside its session.
+  virtual void on_disconnect(Session&) {}
+  // Returns the error that replaces the request, if it cannot go on without its keyspace.
+  virtual std::optional<Error> on_keyspace_dropped(Session&, bool /*started*/) {
+    return std::nullopt;
+  }
+  // Whether a part of a long reply has been written.
+  virtual bool is_streaming() const { return false; }
+  // What is known of the receipt before the reply.
+  virtual Receipt receipt() const { return {}; }
+
+  // Whether it is ready as soon as it is first in its queue.
+  bool is_immediate() const {
+    return kind == Kind::kImmediate || kind == Kind::kTransactionPart || kind == Kind::kDeferred;
+  }
+
+  const Kind kind;
+  const Access access;
+  std::optional<bool> hit;  // whether a GET found its key
+  // Requests to the same ordered partition are pipelined.
+  std::optional<PartitionId> partition;
+  std::optional<Duration> timeout;  // replaces Options::request_timeout
+  Bytes saved_command;              // encoded, once the request outlives its arguments
+};
+using RequestPtr = std::unique_ptr<Request>;
+
+// A slot of the queue. The started ones are always at the front.
+struct Pending {
+  RequestPtr request;
+  Instant arrived;
+  bool started = false;
+  bool setting = false;  // changes the meaning of later requests, as SELECT does
+  std::size_t owed = 0;  // counted in Session::owed
+  Brief brief = {};
+
+  bool is_part() const { return request->kind == Request::Kind::kTransactionPart; }
+  template <class Type>
+  Type* as() const {
+    return request->kind == Type::kKind ? static_cast<Type*>(request.get()) : nullptr;
+  }
+};
+
+// The consistency level that a data request asked for, and how it is served.
+struct Terms {
+  std::optional<Level> asked;  // else the keyspace's own
+  Level met;
+  PartitionId partition;      // of several keys the first one's
+  bool with_receipt = false;  // KV.RECEIPT <command>
+  bool in_session = false;    // leaderless: it answers no less than its session has seen
+  bool causal = false;        // ... and its keyspace is
+  bool catches_up = false;    // ... and a write is done where its node has all that
+};
+
+class DataRequest : public Request {
+ public:
+  DataRequest(Kind its_kind, Access its_access, const Terms& terms)
+      : Request(its_kind, its_access), terms_(terms) {}
+  const Terms& terms() const { return terms_; }
+  Receipt receipt() const final {
+    Receipt known;
+    known.asked = terms_.asked.value_or(terms_.met);
+    known.met = terms_.met;
+    known.partition = terms_.partition;
+    return known;
+  }
+
+ protected:
+  Terms terms_;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,29 @@
+#include "node/session/session.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+
+namespace kvorum::node {
+
+Result<void> check_client_name(ByteView name) {
+  const bool fits =
+      std::all_of(name.begin(), name.end(), [](char c) { return c > ' ' && c <= '~'; });
+  return fits ? Result<void>()
+              : fail(ErrorCode::kGeneric,
+                     "Client names cannot contain spaces, newlines or special characters.");
+}
+
+// Clients read all of these as numbers; what is not counted here is 0.
+std::string client_line(const Session& session, Instant now) {
+  const auto age = std::chrono::floor<std::chrono::seconds>(now - session.since);
+  return fmt::format(
+      "id={} addr={} name={} age={} idle=0 db={} sub=0 psub=0 multi={} qbuf=0 qbuf-free=0 "
+      "argv-mem=0 obl=0 oll=0 omem=0 tot-mem=0 user={} resp={}",
+      session.id.value(), session.address, session.name, age.count(), session.keyspace.value(),
+      session.transaction.is_open() ? session.transaction.count : -1,
+      session.login.user == nullptr ? "" : session.login.user->name, session.protocol);
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,93 @@
+// One client connection: its settings, what it has seen, and its queue of requests.
+#pragma once
+
+#include <boost/container/deque.hpp>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "access/rules.h"
+#include "dynamo/token.h"
+#include "dynamo/version.h"
+#include "model/level.h"
+#include "node/options.h"
+#include "node/session/request.h"
+#include "node/session/transaction.h"
+
+namespace kvorum::node {
+
+struct Usage;
+
+// A message that answers no request. It is encoded once for all of its receivers.
+struct PushMessage {
+  std::size_t elements = 0;
+  SharedBytes recorded;  // by kv::ReplyRecorder
+};
+
+struct Session {
+  // Maintained by auth/.
+  struct Login {
+    const access::User* user = nullptr;  // null until it has logged in
+    bool may_do_all = false;
+    Bytes rights;                 // the user's permissions, encoded for the first script
+    Usage* usage = nullptr;       // of the user
+    Usage* host_usage = nullptr;  // of the address, if that has limits
+    bool limited = false;         // each command counts against a quota
+    bool crowded = false;         // not logged in because `default` has too many connections
+    bool has_proved = false;      // has sent the user's password
+    Bytes unverified_password;    // hash; accepted before the node knew the cluster's users
+  };
+  // Maintained by leaderless/.
+  struct LeaderlessState {
+    dynamo::Context context;         // belongs to the last receipt
+    std::vector<NodeId> waited_for;  // other nodes that the last `session` read asked
+    dynamo::Token token;             // what the session has seen
+    std::size_t open_reads = 0;      // started and not done
+    std::size_t open_remote = 0;     // the same, coordinated by another node
+  };
+  // Push messages that wait for the end of a long reply.
+  struct HeldPushes {
+    std::vector<PushMessage> messages;
+    std::size_t bytes = 0;
+  };
+
+  ConnId id;
+  std::string address;
+  Door door = Door::kLogin;
+  Instant since;
+  std::string name;
+  Login login;
+  int protocol = 2;
+  KeyspaceId keyspace;
+  std::optional<Level> read_level;  // not set: the keyspace's own
+  std::optional<Level> write_level;
+
+  // No later sequential read may be older than this.
+  PartitionId seen_partition;
+  Index seen_index;
+  Receipt receipt;  // of the last request that was no KV.* query
+  LeaderlessState leaderless;
+  Transaction transaction;
+
+  boost::container::deque<Pending, void,
+                          boost::container::deque_options_t<boost::container::block_size<16>>>
+      queue;
+  std::size_t started = 0;                // requests at the front of the queue
+  std::optional<PartitionId> started_in;  // the ordered partition of the last of them
+  std::size_t settings = 0;               // queued requests with Pending::setting
+  // Size of the replies to started writes and to the reads ahead of them. These are written when
+  // the write is applied, whether or not the client reads.
+  std::size_t owed = 0;
+  // Timeouts count from here at the earliest: waiting for the client to read, or behind a request
+  // with its own timeout, is not held against a request.
+  Instant stalled = Instant::min();
+  bool ends = false;  // the connection closes once the queue is empty
+  HeldPushes pushes;
+};
+
+// The session's line in CLIENT LIST.
+std::string client_line(const Session& session, Instant now);
+// A name must fit between the fields of that line.
+Result<void> check_client_name(ByteView name);
+
+}  // namespace kvorum::node

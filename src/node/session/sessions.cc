@@ -1,0 +1,61 @@
+#include "node/session/sessions.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace kvorum::node {
+
+Session& Sessions::open(ConnId conn, ByteView address, Door door, Instant now) {
+  auto session = std::make_unique<Session>();
+  session->id = conn;
+  session->address = address;
+  session->door = door;
+  session->since = now;
+  return *all_.emplace(conn, std::move(session)).first->second;
+}
+
+void Sessions::close(Session& session) {
+  for (std::size_t i = 0; i < session.started; ++i) {
+    session.queue[i].request->on_disconnect(session);
+  }
+  const auto id = session.id;
+  all_.erase(id);
+}
+
+std::vector<Session*> Sessions::select(const std::function<bool(const Session&)>& matches) const {
+  std::vector<Session*> found;
+  for (const auto& [id, session] : *this) {
+    if (matches(*session)) {
+      found.push_back(session.get());
+    }
+  }
+  std::sort(found.begin(), found.end(), [](auto* a, auto* b) { return a->id < b->id; });
+  return found;
+}
+
+bool Sessions::idle() const {
+  return std::all_of(begin(), end(), [](const auto& entry) { return entry.second->queue.empty(); });
+}
+
+bool Sessions::has_room(Session& session) {
+  if (connections().has_room(session.id)) {
+    return true;
+  }
+  session.stalled = runtime_.now().mono;
+  return false;
+}
+
+void Sessions::reply_receipt(Receipt receipt, ReplyWriter& reply) const {
+  receipt.node = runtime_.self();
+  reply.receipt(receipt, {});
+}
+
+void Sessions::throttle(std::size_t waiting_bytes) {
+  const auto limit = runtime_.options().outbox_bytes;
+  const bool full = waiting_bytes > (paused_ ? limit / 2 : limit);
+  if (full != std::exchange(paused_, full)) {
+    connections_.pause(full);
+  }
+}
+
+}  // namespace kvorum::node

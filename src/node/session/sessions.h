@@ -1,0 +1,60 @@
+// The open sessions of a node, and the way to their clients.
+#pragma once
+
+#include <boost/unordered/unordered_flat_map.hpp>
+#include <functional>
+#include <memory>
+#include <vector>
+
+#include "base/check.h"
+#include "model/level.h"
+#include "model/receipt.h"
+#include "model/reply.h"
+#include "node/options.h"
+#include "node/runtime.h"
+#include "node/session/connections.h"
+#include "node/session/session.h"
+
+namespace kvorum::node {
+
+class Sessions {
+ public:
+  Sessions(Runtime& runtime, Connections& connections)
+      : runtime_(runtime), connections_(connections) {}
+
+  Session& open(ConnId conn, ByteView address, Door door, Instant now);
+  void close(Session& session);
+
+  Session* find(ConnId conn) const {
+    const auto found = all_.find(conn);
+    return found == all_.end() ? nullptr : found->second.get();
+  }
+  Session& at(ConnId conn) const {
+    auto* session = find(conn);
+    CHECK(session != nullptr, "a connection that was never announced");
+    return *session;
+  }
+  // Iteration is in hash order. Use select() where the order has an effect.
+  auto begin() const { return all_.begin(); }
+  auto end() const { return all_.end(); }
+  // The matching sessions, ordered by id.
+  std::vector<Session*> select(const std::function<bool(const Session&)>& matches) const;
+  bool idle() const;
+
+  Connections& connections() const { return connections_; }
+  ReplyWriter& reply(const Session& session) const { return connections_.reply(session.id); }
+  // Whether the client has read enough for the next reply to be written.
+  bool has_room(Session& session);
+  void reply_receipt(Receipt receipt, ReplyWriter& reply) const;
+
+  // Pauses reading from all clients while too many bytes of writes wait to be applied.
+  void throttle(std::size_t waiting_bytes);
+
+ private:
+  Runtime& runtime_;
+  Connections& connections_;
+  boost::unordered_flat_map<ConnId, std::unique_ptr<Session>> all_;
+  bool paused_ = false;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,126 @@
+#include "node/stats/config_command.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "base/ascii.h"
+#include "base/shown_text.h"
+#include "kv/glob.h"
+#include "kv/number.h"
+
+namespace kvorum::node {
+namespace {
+
+struct Setting {
+  ByteView name;
+  std::string text;
+  std::int64_t* changes = nullptr;  // null: it belongs to the start
+  std::int64_t least = 0;
+};
+
+tl::unexpected<Error> bad_setting(const Setting& setting, std::string why) {
+  return fail(ErrorCode::kGeneric,
+              "CONFIG SET failed (possibly related to argument '{}') - argument {}", setting.name,
+              why);
+}
+
+Result<void> check_setting(const Setting& setting, ByteView text) {
+  if (setting.changes == nullptr) {
+    // What clients set to be sure of it, and is so, is fine.
+    return setting.text == text ? Result<void>()
+                                : fail(ErrorCode::kGeneric,
+                                       "CONFIG SET can't change '{}': cluster.toml and the "
+                                       "server's flags configure a node",
+                                       setting.name);
+  }
+  const auto number = kv::parse_integer(text);
+  if (!number) {
+    return bad_setting(setting, "couldn't be parsed into an integer");
+  }
+  return *number >= setting.least
+             ? Result<void>()
+             : bad_setting(setting, fmt::format("must be between {} and {} inclusive",
+                                                setting.least, INT64_MAX));
+}
+
+// All of them, or none.
+Result<void> set_all(std::span<const Setting> known, Args pairs) {
+  for (const bool checks : {true, false}) {
+    for (std::size_t i = 0; i < pairs.size(); i += 2) {
+      const auto setting = std::find_if(known.begin(), known.end(), [&](const Setting& one) {
+        return same_word(one.name, pairs[i]);
+      });
+      if (setting == known.end()) {
+        return fail(ErrorCode::kGeneric,
+                    "CONFIG SET can't change '{}': cluster.toml and the server's flags configure "
+                    "a node",
+                    printable(pairs[i].substr(0, kShownWord)));
+      }
+      if (checks) {
+        if (auto fits = check_setting(*setting, pairs[i + 1]); !fits) {
+          return fits;
+        }
+      } else if (setting->changes != nullptr) {
+        *setting->changes = *kv::parse_integer(pairs[i + 1]);
+      }
+    }
+  }
+  return {};
+}
+
+}  // namespace
+
+void ConfigCommand::run(Args args, ReplyWriter& reply) {
+  const auto word = upper(args[1]);
+  if (word == "RESETSTAT" && args.size() == 2) {
+    return reply.status("OK");
+  }
+  const bool sets = word == "SET" && args.size() >= 4 && args.size() % 2 == 0;
+  if (!sets && (word != "GET" || args.size() < 3)) {
+    return reply.error(
+        {ErrorCode::kGeneric, "CONFIG knows GET pattern ..., SET name value ... and RESETSTAT"});
+  }
+  auto& slow = statistics_.slow_log().settings;
+  const auto changes = [](ByteView name, std::int64_t& value, std::int64_t least) {
+    return Setting{name, std::to_string(value), &value, least};
+  };
+  const Setting known[] = {
+      {"appendonly", "yes"},
+      {"databases",
+       std::to_string(std::max(metadata_.keyspaces().next_id.value(), KeyspaceId::rep{1}))},
+      changes("latency-monitor-threshold", slow.spike_ms, 0),
+      {"maxclients", std::to_string(sessions_.connections().figures().limit)},
+      {"maxmemory", "0"},
+      {"maxmemory-policy", "noeviction"},
+      {"proto-max-bulk-len", std::to_string(runtime_.options().kv.max_value_bytes)},
+      {"save", ""},
+      changes("slowlog-log-slower-than", slow.log_above_us, -1),
+      changes("slowlog-max-len", slow.most_kept, 0),
+      {"timeout", "0"},
+  };
+  if (sets) {
+    const auto done = set_all(known, args.subspan(2));
+    return done ? reply.status("OK") : reply.error(done.error());
+  }
+  std::vector<const Setting*> found;
+  for (const auto& setting : known) {
+    for (const auto pattern : args.subspan(2)) {
+      if (kv::Glob(lower(pattern)).matches(setting.name)) {
+        found.push_back(&setting);
+        break;
+      }
+    }
+  }
+  reply.map(found.size());
+  for (const auto* setting : found) {
+    reply.bulk(setting->name);
+    reply.bulk(setting->text);
+  }
+}
+
+}  // namespace kvorum::node

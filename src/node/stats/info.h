@@ -1,0 +1,74 @@
+// INFO. Sections and fields have Redis' names, which its tools read; the rest is in the section
+// Kvorum.
+#pragma once
+
+#include <string>
+
+#include "node/auth/logins.h"
+#include "node/auth/quotas.h"
+#include "node/auth/user_store.h"
+#include "node/cluster/clock.h"
+#include "node/cluster/membership.h"
+#include "node/cluster/metadata.h"
+#include "node/commands/arguments.h"
+#include "node/leaderless/leaderless.h"
+#include "node/options.h"
+#include "node/ordered/partitions.h"
+#include "node/ordered/voter_recovery.h"
+#include "node/resources/memory_budget.h"
+#include "node/runtime.h"
+#include "node/session/connections.h"
+#include "node/session/sessions.h"
+#include "node/stats/readiness.h"
+#include "node/stats/statistics.h"
+
+namespace kvorum::node {
+
+class Info {
+ public:
+  struct Deps {
+    Runtime& runtime;
+    Sessions& sessions;
+    MemoryBudget& memory;
+    Membership& membership;
+    const Metadata& metadata;
+    ClusterClock& clock;
+    UserStore& users;
+    Quotas& quotas;
+    Logins& logins;
+    Partitions& partitions;
+    const VoterRecovery& voter_recovery;
+    Leaderless& leaderless;
+    Statistics& statistics;
+    const Readiness& readiness;
+  };
+
+  explicit Info(const Deps& deps) : deps_(deps) {}
+
+  // All sections if none is named.
+  std::string text(Args sections) const;
+
+ private:
+  struct Sample {
+    ProcessFigures process;
+    ClientFigures clients;
+  };
+
+  void add_server(const Sample& sample, std::string& text) const;
+  void add_clients(const Sample& sample, std::string& text) const;
+  void add_memory(const Sample& sample, std::string& text) const;
+  void add_persistence(const Sample&, std::string& text) const;
+  void add_stats(const Sample& sample, std::string& text) const;
+  void add_replication(const Sample&, std::string& text) const;
+  void add_cpu(const Sample& sample, std::string& text) const;
+  // Several codes of ours may have the same word.
+  void add_errors(const Sample& sample, std::string& text) const;
+  // Tombstones are no keys; what has expired is one until it is forgotten.
+  void add_keyspaces(const Sample&, std::string& text) const;
+  void add_node(const Sample& sample, std::string& text) const;
+  bool is_voter() const;
+
+  Deps deps_;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,43 @@
+#include "node/stats/module.h"
+
+#include <fmt/format.h>
+
+#include "model/reply.h"
+#include "node/commands/arguments.h"
+#include "node/commands/commands.h"
+#include "node/session/session.h"
+
+namespace kvorum::node {
+
+StatsModule::StatsModule(const Deps& deps)
+    : readiness({deps.runtime, deps.disk, deps.cluster.membership, deps.cluster.metadata,
+                 deps.auth.users, deps.partitions, deps.leaderless.fencing, deps.dispatch.levels}),
+      info({deps.runtime, deps.sessions, deps.memory, deps.cluster.membership,
+            deps.cluster.metadata, deps.cluster.clock, deps.auth.users, deps.auth.quotas,
+            deps.auth.logins, deps.partitions, deps.ordered.voter_recovery, deps.leaderless.replica,
+            deps.statistics, readiness}),
+      status({deps.runtime, deps.disk, deps.memory, deps.cluster.membership, deps.cluster.metadata,
+              deps.cluster.clock, deps.cluster.health, deps.cluster.version, deps.auth.users,
+              deps.partitions, deps.ordered.voter_recovery, deps.leaderless.replica,
+              deps.leaderless.fencing}),
+      config(deps.runtime, deps.sessions, deps.cluster.metadata, deps.statistics) {
+  auto& handlers = deps.handlers;
+  handlers.on_reply(Verb::kInfo, [this](Session&, Args args, ReplyWriter& reply) {
+    reply.bulk(info.text(args.subspan(1)));
+  });
+  handlers.on_reply(Verb::kKvStatus,
+                    [this](Session&, Args, ReplyWriter& reply) { reply.bulk(status.text()); });
+  handlers.on_reply(Verb::kKvReady, [this](Session&, Args, ReplyWriter& reply) {
+    reply.bulk(fmt::format("reads:{} writes:{}", readiness.state(false), readiness.state(true)));
+  });
+  handlers.on_reply(Verb::kConfig,
+                    [this](Session&, Args args, ReplyWriter& reply) { config.run(args, reply); });
+  for (const auto verb : {Verb::kSlowLog, Verb::kLatency}) {
+    handlers.on_reply(verb,
+                      [&log = deps.statistics.slow_log()](Session&, Args args, ReplyWriter& reply) {
+                        log.answer(args, reply);
+                      });
+  }
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,48 @@
+// Builds the parts of stats/, except Statistics, which the pipeline needs first.
+#pragma once
+
+#include "node/auth/module.h"
+#include "node/cluster/module.h"
+#include "node/dispatch/module.h"
+#include "node/leaderless/module.h"
+#include "node/ordered/module.h"
+#include "node/ordered/partitions.h"
+#include "node/resources/disk_budget.h"
+#include "node/resources/memory_budget.h"
+#include "node/runtime.h"
+#include "node/session/handlers.h"
+#include "node/session/sessions.h"
+#include "node/stats/config_command.h"
+#include "node/stats/info.h"
+#include "node/stats/readiness.h"
+#include "node/stats/statistics.h"
+#include "node/stats/status.h"
+
+namespace kvorum::node {
+
+struct StatsModule {
+  struct Deps {
+    Runtime& runtime;
+    Sessions& sessions;
+    Handlers& handlers;
+    DiskBudget& disk;
+    MemoryBudget& memory;
+    Partitions& partitions;
+    Statistics& statistics;
+    ClusterModule& cluster;
+    AuthModule& auth;
+    OrderedModule& ordered;
+    LeaderlessModule& leaderless;
+    DispatchModule& dispatch;
+  };
+
+  explicit StatsModule(const Deps& deps);
+  StatsModule(const StatsModule&) = delete;  // its parts refer to one another
+
+  Readiness readiness;
+  Info info;
+  Status status;
+  ConfigCommand config;
+};
+
+}  // namespace kvorum::node

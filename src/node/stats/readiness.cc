@@ -1,0 +1,52 @@
+#include "node/stats/readiness.h"
+
+#include <algorithm>
+
+#include "model/level.h"
+#include "model/partitions.h"
+
+namespace kvorum::node {
+
+const char* Readiness::state(bool write) const {
+  for (const auto& [id, partition] : deps_.partitions) {
+    if (partition->integrity().has_alarm()) {
+      return partition->integrity().quarantined() ? "quarantined" : "diverged";
+    }
+  }
+  const auto* keyspace = deps_.metadata.keyspaces().find(KeyspaceId());
+  if (keyspace == nullptr || !deps_.users.directory().is_known()) {
+    return "not-formed";
+  }
+  if (write && deps_.disk.is_low()) {
+    return "disk-full";
+  }
+  if (keyspace->leaderless()) {
+    return leaderless_state(*keyspace, write);
+  }
+  const auto met = deps_.levels.resolve(*keyspace, std::nullopt, write);
+  const bool needs_leader =
+      write || !met || (met->kind != LevelKind::kSequential && met->kind != LevelKind::kPrefix);
+  const auto partitions = partitions_of(*keyspace);
+  const bool led = std::all_of(partitions.begin(), partitions.end(), [this](PartitionId id) {
+    return deps_.partitions.at(id).raft().leader() != NodeId();
+  });
+  return needs_leader && !led ? "no-leader" : "ready";
+}
+
+const char* Readiness::leaderless_state(const Keyspace& keyspace, bool write) const {
+  if (!deps_.fencing.check_doubt()) {
+    return "in-doubt";
+  }
+  for (const auto id : partitions_of(keyspace)) {
+    const auto replicas = keyspace.replicas(id, deps_.membership.nodes());
+    const auto up = std::count_if(replicas.begin(), replicas.end(), [this](NodeId node) {
+      return node == deps_.runtime.self() || deps_.membership.is_up(node);
+    });
+    if (up < (write ? keyspace.w : keyspace.r)) {
+      return "no-quorum";
+    }
+  }
+  return "ready";
+}
+
+}  // namespace kvorum::node

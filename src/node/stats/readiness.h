@@ -1,0 +1,40 @@
+// Whether the node can serve the keyspace `main` at its default consistency level.
+#pragma once
+
+#include "model/keyspace.h"
+#include "node/auth/user_store.h"
+#include "node/cluster/membership.h"
+#include "node/cluster/metadata.h"
+#include "node/dispatch/levels.h"
+#include "node/leaderless/fencing.h"
+#include "node/ordered/partitions.h"
+#include "node/resources/disk_budget.h"
+#include "node/runtime.h"
+
+namespace kvorum::node {
+
+class Readiness {
+ public:
+  struct Deps {
+    Runtime& runtime;
+    DiskBudget& disk;
+    Membership& membership;
+    const Metadata& metadata;
+    UserStore& users;
+    Partitions& partitions;
+    const Fencing& fencing;
+    const Levels& levels;
+  };
+
+  explicit Readiness(const Deps& deps) : deps_(deps) {}
+
+  // "ready", or the reason in one word.
+  const char* state(bool write) const;
+
+ private:
+  const char* leaderless_state(const Keyspace& keyspace, bool write) const;
+
+  Deps deps_;
+};
+
+}  // namespace kvorum::node

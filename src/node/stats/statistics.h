@@ -1,0 +1,52 @@
+// Counters and latencies of this node since its start.
+#pragma once
+
+#include <cstdint>
+
+#include "node/output.h"
+#include "node/runtime.h"
+#include "node/session/pipeline.h"
+#include "node/session/request.h"
+#include "node/session/session.h"
+#include "node/session/sessions.h"
+#include "node/stats/latency.h"
+#include "node/stats/slow_log.h"
+#include "store/store.h"
+
+namespace kvorum::node {
+
+class Statistics final : public RequestObserver {
+ public:
+  struct Counters {
+    std::uint64_t commands = 0;
+    std::uint64_t hits = 0;  // of GET
+    std::uint64_t misses = 0;
+    std::uint64_t messages_sent = 0;  // to other nodes
+    std::uint64_t peer_bytes = 0;
+    std::uint64_t syncs = 0;  // requested; the disk may combine several
+  };
+
+  Statistics(Runtime& runtime, Sessions& sessions) : runtime_(runtime), sessions_(sessions) {}
+
+  void on_command() { ++counters_.commands; }
+  void on_peer_bytes(std::size_t sent) { counters_.peer_bytes += sent; }
+  void on_write(const store::Batch& batch) { counters_.syncs += batch.sync ? 1 : 0; }
+  void on_finished(const Session& session, const Pending& pending) override;
+  // The replies and messages of this iteration leave now.
+  void end_iteration(const Output& out);
+
+  const Counters& counters() const { return counters_; }
+  const Latency& reads() const { return reads_; }
+  const Latency& writes() const { return writes_; }
+  SlowLog& slow_log() { return slow_log_; }
+
+ private:
+  Runtime& runtime_;
+  Sessions& sessions_;
+  Counters counters_;
+  Latency reads_;
+  Latency writes_;
+  SlowLog slow_log_;
+};
+
+}  // namespace kvorum::node
