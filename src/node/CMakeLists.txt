@@ -15,18 +15,19 @@ kvorum_library(node
           dispatch/consistency_commands.cc dispatch/dispatcher.cc dispatch/levels.cc
           dispatch/module.cc dispatch/once_builder.cc dispatch/router.cc
           dispatch/transaction_builder.cc
-          leaderless/coordinator.cc leaderless/fencing.cc leaderless/journal.cc
-          leaderless/leaderless.cc leaderless/leaderless_cold.cc leaderless/leaderless_reply.cc
-          leaderless/leaderless_scan.cc leaderless/module.cc leaderless/operation.cc
-          leaderless/session_tokens.cc
+          leaderless/coordinator.cc leaderless/core_requests.cc leaderless/fencing.cc
+          leaderless/journal.cc leaderless/leaderless.cc leaderless/leaderless_cold.cc
+          leaderless/leaderless_reply.cc leaderless/leaderless_scan.cc leaderless/module.cc
+          leaderless/operation.cc leaderless/replica_record.cc leaderless/session_tokens.cc
           ordered/applied_state.cc ordered/applier.cc ordered/background_scan.cc
-          ordered/checkpointer.cc ordered/cold_fetcher.cc ordered/digest_tally.cc
-          ordered/integrity.cc ordered/integrity_message.cc ordered/keyspace_reader.cc
-          ordered/leadership.cc ordered/lifecycle.cc ordered/log_writer.cc ordered/module.cc
-          ordered/partition.cc ordered/partitions.cc ordered/proposer.cc ordered/quarantine.cc
-          ordered/raft_group.cc ordered/read.cc ordered/read_index.cc ordered/repair_command.cc
-          ordered/repair_source.cc ordered/repair_target.cc ordered/snapshot_receiver.cc
-          ordered/voter_recovery.cc ordered/watches.cc ordered/write.cc ordered/write_replies.cc
+          ordered/check_proposer.cc ordered/checkpointer.cc ordered/cold_fetcher.cc
+          ordered/digest_tally.cc ordered/integrity.cc ordered/integrity_message.cc
+          ordered/keyspace_reader.cc ordered/leadership.cc ordered/lifecycle.cc
+          ordered/log_writer.cc ordered/module.cc ordered/partition.cc ordered/partitions.cc
+          ordered/proposer.cc ordered/quarantine.cc ordered/raft_group.cc ordered/read.cc
+          ordered/read_index.cc ordered/repair_command.cc ordered/repair_source.cc
+          ordered/repair_target.cc ordered/snapshot_receiver.cc ordered/voter_recovery.cc
+          ordered/watches.cc ordered/write.cc ordered/write_replies.cc
           query/local_reader.cc query/module.cc query/query_server.cc query/scatter_read.cc
           resources/disk_budget.cc resources/memory_budget.cc
           session/handlers.cc session/immediate.cc session/pipeline.cc session/session.cc

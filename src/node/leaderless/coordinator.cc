@@ -49,7 +49,7 @@ void Coordinator::enqueue_held() {
     commands[i] = decoded(held_[i].command);
     rows[i] = {held_[i].pending.as<LeaderlessOperation>()->terms().partition, commands[i].args[0]};
   }
-  deps_.leaderless.fetch({rows.data(), count});
+  deps_.leaderless.core().fetch({rows.data(), count});
   for (std::size_t i = 0; i < count; ++i) {
     auto& held = held_[i];
     deps_.pipeline.enqueue(*deps_.sessions.find(held.conn), std::move(held.pending), commands[i]);
@@ -62,10 +62,10 @@ void Coordinator::enqueue_held() {
 void Coordinator::on_done(ConnId conn, std::uint64_t id) {
   auto* session = deps_.sessions.find(conn);
   if (session == nullptr) {
-    deps_.leaderless.forget(id);  // nobody wants it any more
+    deps_.leaderless.requests().forget(id);  // nobody wants it any more
     return;
   }
-  const auto& request = deps_.leaderless.request(id);
+  const auto& request = deps_.leaderless.requests().request(id);
   session->leaderless.open_reads -= request.write ? 0 : 1;
   session->leaderless.open_remote -= request.remote ? 1 : 0;
   // What stands behind others is answered with them, unless something waits for it to begin.

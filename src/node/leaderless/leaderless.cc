@@ -3,9 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <boost/unordered/unordered_flat_set.hpp>
 #include <iterator>
-#include <map>
 
 #include "base/check.h"
 #include "base/checksum.h"
@@ -18,11 +16,7 @@
 namespace kvorum::node {
 namespace {
 
-constexpr ByteView kLeaderlessRecord = "leaderless";
 constexpr ByteView kTableName = "keyspaces";
-constexpr std::size_t kScratchBytes = std::size_t{64} << 10;
-constexpr std::size_t kFetchAhead = 8;                         // requests whose results are next
-constexpr std::int64_t kLongestTtlMs = std::int64_t{1} << 52;  // so that no stamp overflows
 
 Bytes cut_name(PartitionId partition) { return fmt::format("cut/{}", partition.value()); }
 
@@ -42,30 +36,6 @@ bool decode_cut(ByteView bytes, dynamo::CutWrite& cut) {
   return decode(reader, cut.cut) && decode(reader, cut.known) && reader.done();
 }
 
-// Fills in all but the ticket and the partition.
-void set_request(const Command& command, ByteView key, ByteView value, const Counts& counts,
-                 dynamo::WriteRequest& request) {
-  request.key = key;
-  request.value = value;
-  request.tag = command.op == Op::kSet ? tag_of(command) : 0;
-  request.deleted = command.op == Op::kDel;
-  request.w = counts.w;
-  request.sloppy = counts.sloppy;
-  request.after = counts.since != nullptr ? counts.since->stamp : HybridTime();
-  if (counts.since != nullptr && counts.catches_up) {
-    request.since = counts.since->seen;
-  } else {
-    request.since.reset();
-  }
-  request.ttl_ms.reset();
-  request.deadline.reset();
-  if (command.has(kRelativeTtl)) {
-    request.ttl_ms = std::min(command.number, kLongestTtlMs);
-  } else if (command.has(kAbsoluteTtl)) {
-    request.deadline = WallMs(command.number);
-  }
-}
-
 dynamo::Options core_options(const Options& from, ReplicaId self, ClientId life) {
   dynamo::Options options;
   options.self = self;
@@ -83,43 +53,16 @@ dynamo::Options core_options(const Options& from, ReplicaId self, ClientId life)
 Leaderless::Leaderless(const Options& options, const Membership& membership, ClientId life)
     : options_(options),
       membership_(membership),
-      self_{options.self, Incarnation(life.value())},
+      record_{{options.self, Incarnation(life.value())}},
       journal_(options.journal_bytes) {}
 
-// Whether the last life ended in order: then this one may go on making its dots. Else it may have
-// lost rows, and is another replica.
-Result<void> Leaderless::read_record(const store::Store& store) {
-  const auto record = store.record(kLeaderlessRecord);
-  if (!record) {
-    return tl::unexpected(record.error());
-  }
-  first_life_ = !*record;
-  if (first_life_) {
-    return {};
-  }
-  Reader reader(**record);
-  const Incarnation incarnation(reader.fixed<std::uint64_t>());
-  const auto stopped_in = reader.fixed<std::uint64_t>();
-  bounds_.counter = reader.fixed<std::uint64_t>();
-  bounds_.stamp.packed = reader.fixed<std::uint64_t>();
-  started_over_from_ = Incarnation(reader.fixed<std::uint64_t>());
-  heard_at_ = WallMs(reader.fixed<std::int64_t>());
-  if (!reader.done()) {
-    return fail(ErrorCode::kCorrupt, "the record of the leaderless replica is damaged");
-  }
-  in_order_ = stopped_in + 1 == options_.boot || KVORUM_MUTANT(kSameReplica);
-  if (in_order_) {
-    self_.incarnation = incarnation;
-  }
-  return {};
-}
-
 Result<void> Leaderless::open(const store::Store& store, Now now) {
-  const ClientId life(self_.incarnation.value());
-  if (const auto read = read_record(store); !read) {
+  const ClientId life(record_.self.incarnation.value());
+  if (const auto read = record_.read(store, options_.boot); !read) {
     return tl::unexpected(read.error());
   }
-  core_ = std::make_unique<dynamo::Core>(core_options(options_, self_, life), bounds_, now);
+  core_ = std::make_unique<dynamo::Core>(core_options(options_, record_.self, life), record_.bounds,
+                                         now);
   const auto stored = store.record(kTableName);
   if (!stored) {
     return tl::unexpected(stored.error());
@@ -140,7 +83,7 @@ Result<void> Leaderless::open(const store::Store& store, Now now) {
       }
     }
   }
-  if (in_order_) {
+  if (record_.in_order) {
     core_->attend(false);  // what that life knew of is here
   }
   return {};
@@ -164,7 +107,7 @@ Result<void> Leaderless::load_rows(const store::Store& store, const Keyspace& ke
     dynamo::CutWrite cut;
     cut.partition = id;
     const bool decoded = !*record || decode_cut(**record, cut);
-    cut.refilled = cut.refilled && in_order_;
+    cut.refilled = cut.refilled && record_.in_order;
     if (!decoded || (*record && !core_->load_cut(cut))) {
       return fail(ErrorCode::kCorrupt, "the cut of partition {} is damaged", id.value());
     }
@@ -216,111 +159,6 @@ void Leaderless::configure(const KeyspaceTable& table, Now now) {
   }
 }
 
-const dynamo::Result* Leaderless::write_here(PartitionId partition, const Command& command,
-                                             const Counts& counts,
-                                             const std::optional<dynamo::Context>& seen, Now now) {
-  const bool sets = command.op == Op::kSet;
-  if (stopping_ || (!sets && (command.op != Op::kDel || command.args.size() != 1))) {
-    return nullptr;
-  }
-  set_request(command, command.args[0], sets ? command.args[1] : ByteView(), counts, here_);
-  here_.partition = partition;
-  here_.seen = seen;
-  return core_->write_here(here_, now);
-}
-
-std::uint64_t Leaderless::begin(ConnId conn, const Keyspace& keyspace, const Command& command,
-                                const Counts& counts, const std::optional<dynamo::Context>& seen,
-                                Now now) {
-  const auto id = requests_.add();
-  auto& request = requests_.at(id);
-  request.conn = conn;
-  request.write = is_write(command.op);
-  const bool pairs = command.op == Op::kMSet;
-  const bool many =
-      pairs || command.op == Op::kDel || command.op == Op::kMGet || command.op == Op::kExists;
-  const std::size_t keys = many ? command.args.size() / (pairs ? 2 : 1) : 1;
-  request.results.resize(keys > 1 ? keys : 0);
-  boost::unordered_flat_set<ByteView> named;
-  for (std::size_t i = keys; i-- > 0;) {
-    const auto key = command.args[pairs ? 2 * i : i];
-    if (keys > 1 && is_write(command.op) && !named.insert(key).second) {
-      continue;  // the last one named wins, whoever coordinates
-    }
-    const auto ticket = i == 0 ? id : next_part_++;
-    ++request.open;
-    if (i > 0) {
-      parts_.emplace(ticket, Part{id, i});
-    }
-    const auto partition = keyspace.partition_of(slot_of(key));
-    request.remote = request.remote || !core_->holds(partition);
-    if (!is_write(command.op)) {
-      read_.ticket = ticket;
-      read_.partition = partition;
-      read_.key = key;
-      read_.r = counts.r;
-      read_.since.reset();
-      if (counts.since != nullptr) {
-        read_.since = counts.since->seen;
-      }
-      core_->read(read_, now);
-      continue;
-    }
-    const auto value = command.op == Op::kSet ? command.args[1]
-                       : pairs                ? command.args[2 * i + 1]
-                                              : ByteView();
-    dynamo::WriteRequest one;
-    set_request(command, key, value, counts, one);
-    one.ticket = ticket;
-    one.partition = partition;
-    one.seen = seen;
-    if (stopping_) {
-      dynamo::Result refused;
-      refused.ticket = ticket;
-      refused.ended = dynamo::Ended::kRefused;
-      refused.code = ErrorCode::kNoQuorum;
-      refused.why = "this node is shutting down; nothing was done";
-      refused_.push_back(std::move(refused));
-      continue;
-    }
-    core_->write(std::move(one), now);
-  }
-  return id;
-}
-
-bool Leaderless::done(std::uint64_t id) const {
-  const auto* request = requests_.find(id);
-  return request != nullptr && request->open == 0;
-}
-
-const Leaderless::Request& Leaderless::request(std::uint64_t id) const { return requests_.at(id); }
-
-void Leaderless::forget(std::uint64_t id) { requests_.erase(id); }
-
-void Leaderless::take_result(dynamo::Result&& result,
-                             std::vector<std::pair<ConnId, std::uint64_t>>& done) {
-  Part part{result.ticket, 0};
-  if (result.ticket >= kPart) {
-    const auto found = parts_.find(result.ticket);
-    CHECK(found != parts_.end(), "a result of ticket {}, which nobody has", result.ticket);
-    part = found->second;
-    parts_.erase(found);
-  }
-  auto& request = requests_.at(part.request);
-  if (request.results.empty()) {
-    request.results.push_back(std::move(result));
-  } else {
-    request.results[part.key] = std::move(result);
-  }
-  if (--request.open == 0) {
-    const auto named_again = std::remove_if(
-        request.results.begin(), request.results.end(),
-        [](const dynamo::Result& one) { return one.ticket == 0; });  // behind it: nobody was asked
-    request.results.erase(named_again, request.results.end());
-    done.emplace_back(request.conn, part.request);
-  }
-}
-
 // What arrives after the last write to disk must not be acknowledged any more.
 void Leaderless::step(dynamo::Message message, Now now) {
   const ReplicaId sender{message.from, message.incarnation};
@@ -334,19 +172,7 @@ void Leaderless::drain(Output& out, store::Batch& batch,
                        std::vector<std::pair<ConnId, std::uint64_t>>& done, Now now) {
   turn_.clear();
   core_->drain(turn_, now);
-  for (Bytes* scratch : {&here_.key, &here_.value, &read_.key}) {
-    if (scratch->capacity() > kScratchBytes) {
-      Bytes().swap(*scratch);
-    }
-  }
-  std::move(refused_.begin(), refused_.end(), std::back_inserter(turn_.results));
-  refused_.clear();
-  for (std::size_t i = 0; i < turn_.results.size(); ++i) {
-    if (i + kFetchAhead < turn_.results.size()) {
-      requests_.fetch(turn_.results[i + kFetchAhead].ticket);
-    }
-    take_result(std::move(turn_.results[i]), done);
-  }
+  requests_.collect(turn_.results, done);
   for (auto& line : turn_.log) {
     out.log.push_back({LogLevel::kWarn, std::move(line)});
   }
@@ -365,17 +191,6 @@ void Leaderless::drain(Output& out, store::Batch& batch,
   write(batch);
 }
 
-void Leaderless::put_record(store::Batch& batch) const {
-  Bytes record;
-  put_fixed(record, self_.incarnation.value());
-  put_fixed(record, stopping_ ? options_.boot : std::uint64_t{0});
-  put_fixed(record, bounds_.counter);
-  put_fixed(record, bounds_.stamp.packed);
-  put_fixed(record, started_over_from_.value());
-  put_fixed(record, heard_at_.value_or(WallMs()).value());
-  batch.operations.push_back(store::PutRecord{Bytes(kLeaderlessRecord), std::move(record)});
-}
-
 void Leaderless::write(store::Batch& batch) {
   auto& operations = batch.operations;
   if (std::exchange(table_dirty_, false)) {
@@ -391,7 +206,7 @@ void Leaderless::write(store::Batch& batch) {
   const bool fresh = write_start(batch);
   const bool last = stopping_ && !stopped_ && turn_.must_sync;
   if (turn_.bounds || last || std::exchange(record_due_, false)) {
-    bounds_ = turn_.bounds.value_or(bounds_);
+    record_.bounds = turn_.bounds.value_or(record_.bounds);
     put_record(batch);
   }
   for (auto& write : turn_.rows) {
@@ -466,7 +281,7 @@ std::size_t Leaderless::partitions() const {
 
 void Leaderless::heard(Now now) {
   paused_ = false;
-  heard_at_ = now.wall;
+  record_.heard_at = now.wall;
   if (now.mono >= record_at_) {
     record_due_ = true;
     record_at_ = now.mono + options_.fence_after / 32;
@@ -486,11 +301,12 @@ void Leaderless::fence(std::vector<ReplicaId> fenced, Now now) {
 }
 
 void Leaderless::start_over(Incarnation fenced, Now now) {
-  started_over_from_ = fenced;
-  end_requests();
-  self_.incarnation = Incarnation(Prng(self_.incarnation.value()).next() | 1);
+  record_.started_over_from = fenced;
+  requests_.fail_all();
+  record_.self.incarnation = Incarnation(Prng(record_.self.incarnation.value()).next() | 1);
   core_ = std::make_unique<dynamo::Core>(
-      core_options(options_, self_, ClientId(self_.incarnation.value())), bounds_, now);
+      core_options(options_, record_.self, ClientId(record_.self.incarnation.value())),
+      record_.bounds, now);
   for (const auto& keyspace : table_.keyspaces) {
     if (!keyspace.leaderless()) {
       continue;
@@ -511,31 +327,6 @@ void Leaderless::start_over(Incarnation fenced, Now now) {
   start_dirty_ = dropping_ = true;
 }
 
-// Nobody is left to end them: a write may have been done.
-void Leaderless::end_requests() {
-  std::map<std::uint64_t, std::vector<std::uint64_t>> tickets;  // by request; sorted below
-  for (const auto& [ticket, part] : parts_) {                   // tidy: allow pure
-    tickets[part.request].push_back(ticket);
-  }
-  requests_.each([&tickets](std::uint64_t id, const Request& request) {
-    if (request.open > tickets[id].size()) {
-      tickets[id].push_back(id);
-    }
-  });
-  for (auto& [id, parts] : tickets) {
-    std::sort(parts.begin(), parts.end());
-    for (const auto ticket : parts) {
-      dynamo::Result ended;
-      ended.ticket = ticket;
-      const bool write = requests_.at(id).write;
-      ended.ended = write ? dynamo::Ended::kUnknown : dynamo::Ended::kTimeout;
-      ended.code = write ? ErrorCode::kUnknown : ErrorCode::kTimeout;
-      ended.why = "this replica was fenced, and starts over";
-      refused_.push_back(std::move(ended));
-    }
-  }
-}
-
 // The rows are dropped by the same batch; cuts of no generation are not read.
 bool Leaderless::write_start(store::Batch& batch) {
   if (!std::exchange(start_dirty_, false)) {
@@ -554,6 +345,7 @@ bool Leaderless::write_start(store::Batch& batch) {
 void Leaderless::stop() {
   if (!stopping_) {
     stopping_ = true;
+    requests_.refuse_writes();
     core_->flush();
   }
 }

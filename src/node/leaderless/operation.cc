@@ -34,9 +34,9 @@ bool LeaderlessOperation::may_follow(Session& session, const Request& ahead) {
 }
 
 Result<void> LeaderlessOperation::start(Session& session, const Command& command) {
-  id_ = deps_.leaderless.begin(session.id, *deps_.keyspaces.of(session), command, counts(session),
-                               seen_, deps_.clock.now());
-  const auto& request = deps_.leaderless.request(id_);
+  id_ = deps_.leaderless.requests().begin(session.id, *deps_.keyspaces.of(session), command,
+                                          counts(session), seen_, deps_.clock.now());
+  const auto& request = deps_.leaderless.requests().request(id_);
   session.leaderless.open_reads += request.write ? 0 : 1;
   session.leaderless.open_remote += request.remote ? 1 : 0;
   if (saved_command.empty()) {
@@ -48,7 +48,7 @@ Result<void> LeaderlessOperation::start(Session& session, const Command& command
 void LeaderlessOperation::reply(Session& session) {
   const auto command = decoded(saved_command);
   const auto* keyspace = deps_.keyspaces.of(session);
-  const auto& request = deps_.leaderless.request(id_);
+  const auto& request = deps_.leaderless.requests().request(id_);
   const auto now = deps_.tokens.time_of(session, terms_);
   auto& reply = deps_.sessions.reply(session);
   if (terms_.with_receipt) {
@@ -71,7 +71,7 @@ void LeaderlessOperation::reply(Session& session) {
       hit = session.receipt.siblings > 0;
     }
   }
-  deps_.leaderless.forget(id_);
+  deps_.leaderless.requests().forget(id_);
   if (terms_.with_receipt) {
     deps_.tokens.reply_receipt(session, reply);
   }
@@ -93,8 +93,8 @@ bool LeaderlessOperation::read_at_once(Session& session, const Command& command)
   }
   const bool values = command.op == Op::kGet || command.op == Op::kMGet ||
                       command.op == Op::kStrLen || command.op == Op::kGetRange;
-  const auto* row =
-      deps_.leaderless.read_here(terms_.partition, command.args[0], counts(session), values);
+  const auto* row = deps_.leaderless.requests().read_here(terms_.partition, command.args[0],
+                                                          counts(session), values);
   if (row == nullptr) {
     return false;
   }
@@ -130,8 +130,8 @@ bool LeaderlessOperation::write_at_once(Session& session, const Command& command
   const auto wanted = counts(session);
   const auto* result = wanted.w != 1
                            ? nullptr
-                           : deps_.leaderless.write_here(terms_.partition, command, wanted, seen_,
-                                                         deps_.clock.now());
+                           : deps_.leaderless.requests().write_here(
+                                 terms_.partition, command, wanted, seen_, deps_.clock.now());
   if (result == nullptr) {
     return false;
   }

@@ -48,7 +48,7 @@ class LeaderlessOperation final : public DataRequest {
   bool may_follow(Session& session, const Request& ahead) override;
   Result<void> start(Session& session, const Command& command) override;
   // The core applies its own timeout, so there is nothing to cancel.
-  bool ready(Session&) override { return deps_.leaderless.done(id_); }
+  bool ready(Session&) override { return deps_.leaderless.requests().done(id_); }
   void reply(Session& session) override;
   std::optional<Error> on_keyspace_dropped(Session&, bool started) override;
 
@@ -64,7 +64,7 @@ class LeaderlessOperation final : public DataRequest {
                     const Keyspace& keyspace);
 
   const Deps& deps_;
-  std::uint64_t id_ = 0;  // of the Leaderless::Request
+  std::uint64_t id_ = 0;  // in CoreRequests
   std::optional<dynamo::Context> seen_;
 };
 

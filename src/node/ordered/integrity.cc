@@ -11,27 +11,21 @@
 namespace kvorum::node {
 namespace {
 
-// A check is an empty entry with this payload; the state machine ignores it.
-constexpr ByteView kCheckPayload = "\x01";
-// Election timeouts between attempts to transfer leadership. An attempt blocks writes for one.
-constexpr int kTransferBackoff = 4;
-
 Bytes quarantine_record(PartitionId partition) {
   return fmt::format("quarantine/{}", partition.value());
 }
 
 }  // namespace
 
-Integrity::Integrity(PartitionId partition, const Options& options, Resources& resources)
+Integrity::Integrity(PartitionId partition, const Deps& deps)
     : partition_(partition),
-      options_(options),
-      resources_(resources),
-      tally_(options.self),
+      deps_(deps),
+      proposer_(deps.runtime, deps.disk, deps.version),
+      tally_(deps.runtime.self()),
       scan_(partition),
       source_(partition) {}
 
 Result<void> Integrity::open(const store::Store& store, Instant now) {
-  proposed_at_ = now;
   const auto record = store.record(quarantine_record(partition_));
   if (!record) {
     return tl::unexpected(record.error());
@@ -48,7 +42,7 @@ Result<void> Integrity::open(const store::Store& store, Instant now) {
   }
   if (incoming_) {
     quarantined_ = true;
-    transfer_at_ = now;
+    proposer_.step_down_at(now);
     alarm("this replica is still quarantined; its repair starts again");
   }
   return {};
@@ -63,12 +57,12 @@ void Integrity::save(store::Batch& batch) const {
 }
 
 void Integrity::alarm(ByteView text) {
-  resources_.note(LogLevel::kError,
-                  fmt::format("{}partition {}: {}", kAlarmPrefix, partition_.value(), text));
+  deps_.runtime.log(LogLevel::kError,
+                    fmt::format("{}partition {}: {}", kAlarmPrefix, partition_.value(), text));
 }
 
 void Integrity::note(LogLevel level, ByteView text) {
-  resources_.note(level, fmt::format("partition {}: {}", partition_.value(), text));
+  deps_.runtime.log(level, fmt::format("partition {}: {}", partition_.value(), text));
 }
 
 std::string Integrity::status() const {
@@ -118,7 +112,7 @@ void Integrity::drop_copy(store::Batch& batch) {
 void Integrity::on_message(IntegrityMessage message, Instant now) {
   switch (message.type) {
     case IntegrityMessage::Type::kRequestCheck:
-      requested_ = true;
+      proposer_.request();
       break;
     case IntegrityMessage::Type::kReport:
       tally_.reported(message.peer, message.index, message.digest, message.chosen);
@@ -149,7 +143,8 @@ void Integrity::on_fetched(const kv::Machine& machine, const FetchDone& done) {
 void Integrity::found_damage() {
   if (!quarantined_ && !damaged_) {
     damaged_ = true;
-    request_at_ = transfer_at_ = Instant::min();
+    request_at_ = Instant::min();
+    proposer_.step_down_at(Instant::min());
     source_.cancel_all();
     alarm("the background scan found data that does not match its digest");
   }
@@ -164,8 +159,8 @@ bool Integrity::on_applied(const Entry& entry, const kv::Machine& machine, Insta
   decide_at_ = now;
   request_at_ = now + kCheckInterval;
   tally_.applied(checked_, damaged_ ? std::nullopt : std::optional(checked_digest_), now);
-  for (const auto node : options_.members) {
-    if (node != options_.self && !damaged_) {
+  for (const auto node : deps_.membership.nodes()) {
+    if (node != deps_.runtime.self() && !damaged_) {
       outgoing_.push_back({.type = IntegrityMessage::Type::kReport,
                            .peer = node,
                            .index = checked_,
@@ -201,45 +196,10 @@ void Integrity::on_state_replaced() {
     note(LogLevel::kWarn, "this replica is repaired and serves requests");
   }
   quarantined_ = damaged_ = no_majority_ = unverified_ = switching_ = false;
-  transfer_at_ = Instant::max();
+  proposer_.step_down_at(Instant::max());
   request_at_ = Instant::min();
   chunk_.reset();
   tally_.reset();
-}
-
-void Integrity::lead(raft::Raft& raft, Now now) {
-  if (raft.role() != raft::Role::kLeader) {
-    requested_ = false;
-    return;
-  }
-  if (now.mono >= transfer_at_) {
-    transfer_leadership(raft, now);
-  }
-  const auto elapsed = now.mono - proposed_at_;
-  const bool due = requested_ ? elapsed >= kMinCheckInterval
-                              : elapsed >= kCheckInterval && raft.last_index() != proposed_;
-  if (due && resources_.may_write(kDigestCheckSince) &&
-      resources_.take_disk_room(Entry::kHeadBytes) &&
-      raft.propose(EntryType::kEmpty, share(Bytes(kCheckPayload)), NodeId(), now)) {
-    proposed_ = raft.last_index();
-    proposed_at_ = now.mono;
-    requested_ = false;
-  }
-}
-
-// A quarantined replica may still win an election: its log is sound and may be the only complete
-// one. It then passes leadership on, to each reachable voter in turn.
-void Integrity::transfer_leadership(raft::Raft& raft, Now now) {
-  auto peers = raft.progress();
-  std::erase_if(peers, [&](const raft::Progress& peer) {
-    return !peer.voter || !peer.trusted || !peer.match ||
-           peer.last_heard < now.mono - options_.election_timeout;
-  });
-  if (!peers.empty()) {
-    raft.transfer(peers[transfers_++ % peers.size()].node, now);
-    transfer_at_ =
-        quarantined_ ? now.mono + kTransferBackoff * options_.election_timeout : Instant::max();
-  }
 }
 
 bool Integrity::drain(const raft::Raft& raft, kv::Machine& machine, Output& out,
@@ -253,14 +213,14 @@ bool Integrity::drain(const raft::Raft& raft, kv::Machine& machine, Output& out,
     if (now >= request_at_) {
       request_check(raft, machine, now);
     }
-    if (copy_ && (discard_ || resources_.disk_is_low())) {
+    if (copy_ && (discard_ || deps_.disk.is_low())) {
       drop_copy(batch);
       save(batch);
     }
   }
   source_.drain(tally_, out.disk, outgoing_, now);
   for (const auto& message : outgoing_) {
-    out.queries.push_back(to_query(message, options_.self, partition_));
+    out.queries.push_back(to_query(message, deps_.runtime.self(), partition_));
   }
   outgoing_.clear();
   return outvoted;
@@ -289,7 +249,7 @@ bool Integrity::decide(const raft::Raft& raft, const kv::Machine& machine, store
                   verdict.index.value()));
   quarantined_ = true;
   witness_ = verdict.witness;
-  transfer_at_ = now;
+  proposer_.step_down_at(now);
   source_.cancel_all();
   incoming_ = machine.generation().next();  // stays unused, because nothing is applied from now on
   drop_copy(batch);
@@ -299,28 +259,29 @@ bool Integrity::decide(const raft::Raft& raft, const kv::Machine& machine, store
 
 // Covers what the leader cannot see: a restart, lost reports, or a change without a log entry.
 void Integrity::request_check(const raft::Raft& raft, const kv::Machine& machine, Instant now) {
-  if (!raft.leader() || !resources_.may_write(kDigestCheckSince)) {
+  if (!raft.leader() || !deps_.version.allows(kDigestCheckSince)) {
     return;
   }
   request_at_ = now + kCheckInterval;
   const bool needed = !checked_ || tally_.verified() != checked_ || damaged_ || tally_.chosen() ||
                       source_.needs_checkpoint() ||
                       (machine.applied() == checked_ && machine.state_digest() != checked_digest_);
-  if (needed && raft.leader() == options_.self) {
-    requested_ = true;
+  if (needed && raft.leader() == deps_.runtime.self()) {
+    proposer_.request();
   } else if (needed) {
     outgoing_.push_back({.type = IntegrityMessage::Type::kRequestCheck, .peer = raft.leader()});
   }
 }
 
 void Integrity::start_repair(const kv::Machine& machine, Instant now) {
-  auto sources = options_.members;
-  std::erase(sources, options_.self);
+  auto sources = deps_.membership.nodes();
+  std::erase(sources, deps_.runtime.self());
   std::rotate(sources.begin(), std::ranges::find(sources, witness_), sources.end());
   // Transfer ids must differ from those of earlier repairs and earlier runs of this node.
-  Prng ids(options_.seed + static_cast<std::uint64_t>(now.time_since_epoch().count()));
-  target_.emplace(RepairTarget::Setup{partition_, options_.kv, incoming_, machine.applied(),
-                                      std::move(sources), ids.next()});
+  Prng ids(deps_.runtime.options().seed +
+           static_cast<std::uint64_t>(now.time_since_epoch().count()));
+  target_.emplace(RepairTarget::Setup{partition_, deps_.runtime.options().kv, incoming_,
+                                      machine.applied(), std::move(sources), ids.next()});
 }
 
 bool Integrity::repair(const kv::Machine& machine, std::deque<Entry>& committed, Output& out,
@@ -338,8 +299,8 @@ bool Integrity::repair(const kv::Machine& machine, std::deque<Entry>& committed,
     return false;
   }
   const auto chunk = std::exchange(chunk_, std::nullopt);
-  if (chunk && resources_.take_disk_room(chunk->data.size())) {
-    const bool cold = partition_ != kMetaPartition && resources_.memory_left() == 0;
+  if (chunk && deps_.disk.reserve(chunk->data.size())) {
+    const bool cold = deps_.memory.available_to(partition_) == 0;
     if (const auto loaded = target_->on_chunk(*chunk, cold, batch, now); !loaded) {
       note(LogLevel::kError, fmt::format("rejected the checkpoint of node {}: {}",
                                          chunk->peer.value(), loaded.error().detail));
@@ -347,7 +308,7 @@ bool Integrity::repair(const kv::Machine& machine, std::deque<Entry>& committed,
     writing_ = true;
   }
   if (const auto request = target_->next_request(now)) {
-    out.queries.push_back(to_query(*request, options_.self, partition_));
+    out.queries.push_back(to_query(*request, deps_.runtime.self(), partition_));
   }
   if (target_->is_ready()) {  // one atomic write switches the state and ends the quarantine
     note(LogLevel::kInfo,

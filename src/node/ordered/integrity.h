@@ -7,39 +7,28 @@
 #include <string>
 #include <vector>
 
-#include "node/options.h"
 #include "node/ordered/background_scan.h"
+#include "node/ordered/check_proposer.h"
 #include "node/ordered/digest_tally.h"
 #include "node/ordered/repair_source.h"
 #include "node/ordered/repair_target.h"
+#include "node/resources/memory_budget.h"
 
 namespace kvorum::node {
 
-struct Output;
-
-inline constexpr std::uint32_t kDigestCheckSince = 6;  // cluster version
-inline constexpr ByteView kAlarmPrefix = "ALARM: ";    // of log lines
+inline constexpr ByteView kAlarmPrefix = "ALARM: ";  // of log lines
 
 class Integrity {
  public:
-  static constexpr Duration kCheckInterval = 3s;
-  static constexpr Duration kMinCheckInterval = 250ms;  // for checks that a replica requests
-
-  class Resources {
-   public:
-    virtual ~Resources() = default;
-    // Bytes that rows may still take in memory; without a budget: SIZE_MAX.
-    virtual std::size_t memory_left() const = 0;
-    virtual bool disk_is_low() const = 0;
-    // Whether so much more may be written besides votes.
-    virtual bool take_disk_room(std::uint64_t bytes) = 0;
-    // Whether all nodes can read what this version of the cluster logs, sends and stores
-    // (node/version.h).
-    virtual bool may_write(std::uint32_t version) const = 0;
-    virtual void note(LogLevel level, std::string text) = 0;
+  struct Deps {
+    Runtime& runtime;
+    DiskBudget& disk;
+    const MemoryBudget& memory;
+    const Membership& membership;
+    const VersionGate& version;
   };
 
-  Integrity(PartitionId partition, const Options& options, Resources& resources);
+  Integrity(PartitionId partition, const Deps& deps);
   Result<void> open(const store::Store& store, Instant now);
 
   // A quarantined replica applies nothing and serves no client.
@@ -72,7 +61,7 @@ class Integrity {
   // The steps of an event-loop iteration, in order.
   //
   // Before Raft is drained: proposes checks and gives up leadership. `now.wall` is log time.
-  void lead(raft::Raft& raft, Now now);
+  void lead(raft::Raft& raft, Now now) { proposer_.lead(raft, quarantined_, now); }
   // The state to install, once a repair is durable.
   std::optional<RepairTarget::Repaired> take_repaired();
   // After applying: scans, decides and sends. True: quarantine began, so take a last checkpoint.
@@ -87,7 +76,6 @@ class Integrity {
   void alarm(ByteView text);
   void note(LogLevel level, ByteView text);
   void found_damage();
-  void transfer_leadership(raft::Raft& raft, Now now);
   bool decide(const raft::Raft& raft, const kv::Machine& machine, store::Batch& batch, Instant now);
   void request_check(const raft::Raft& raft, const kv::Machine& machine, Instant now);
   void start_repair(const kv::Machine& machine, Instant now);
@@ -95,17 +83,14 @@ class Integrity {
   void save(store::Batch& batch) const;
 
   PartitionId partition_;
-  const Options& options_;
-  Resources& resources_;
+  Deps deps_;
+  CheckProposer proposer_;
   DigestTally tally_;
   BackgroundScan scan_;
   RepairSource source_;
   std::vector<IntegrityMessage> outgoing_;  // of this iteration
 
   // Checks.
-  Index proposed_;
-  Instant proposed_at_;
-  bool requested_ = false;  // of this node as the leader
   Instant request_at_;
   Index checked_;  // the last check entry applied, and the digest there
   std::uint64_t checked_digest_ = 0;
@@ -116,8 +101,6 @@ class Integrity {
   bool damaged_ = false;  // according to the scan
   bool no_majority_ = false;
   bool quarantined_ = false;
-  Instant transfer_at_ = Instant::max();
-  std::size_t transfers_ = 0;
 
   // Repair. The two generations are stored on disk; 0: none.
   Generation incoming_;  // receives the repair; set exactly while the stored state is quarantined

@@ -33,16 +33,11 @@ OrderedModule::OrderedModule(const Deps& deps)
                   deps.cluster.queries, deps.cluster.keyspaces, deps.partitions}),
       voter_recovery({deps.runtime, deps.cluster.membership, deps.cluster.metadata, deps.meta,
                       deps.cluster.version, deps.partitions}),
-      integrity_resources(deps.runtime, deps.disk, deps.memory, deps.cluster.version),
-      partition_deps{deps.runtime,
-                     deps.disk,
-                     deps.memory,
-                     deps.cluster.membership,
-                     deps.cluster.clock,
-                     deps.cluster.version,
-                     write_replies,
-                     integrity_resources,
-                     [this](PartitionId id) { leadership.on_leader_unreachable(id); }},
+      partition_deps{
+          deps.runtime,       deps.disk,
+          deps.memory,        deps.cluster.membership,
+          deps.cluster.clock, deps.cluster.version,
+          write_replies,      [this](PartitionId id) { leadership.on_leader_unreachable(id); }},
       lifecycle({deps.runtime, deps.sessions, deps.pipeline, deps.cluster.membership,
                  deps.cluster.metadata, deps.cluster.bootstrap, deps.partitions, partition_deps}) {
   auto& handlers = deps.handlers;

@@ -4,7 +4,6 @@
 #include "node/auth/module.h"
 #include "node/cluster/metadata_group.h"
 #include "node/cluster/module.h"
-#include "node/ordered/integrity_resources.h"
 #include "node/ordered/keyspace_reader.h"
 #include "node/ordered/leadership.h"
 #include "node/ordered/lifecycle.h"
@@ -50,7 +49,6 @@ struct OrderedModule {
   WriteReplies write_replies;
   Leadership leadership;
   VoterRecovery voter_recovery;
-  IntegrityResources integrity_resources;
   Partition::Deps partition_deps;
   PartitionLifecycle lifecycle;
 };

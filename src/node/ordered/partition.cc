@@ -22,7 +22,7 @@ Partition::Partition(PartitionId id, const Deps& deps)
       applier_(state_, proposer_, cold_, deps.listener),
       checkpointer_(deps.runtime, deps.disk, deps.memory, state_),
       snapshots_(deps.runtime, deps.memory, state_),
-      integrity_(id, deps.runtime.options(), deps.integrity),
+      integrity_(id, {deps.runtime, deps.disk, deps.memory, deps.membership, deps.version}),
       log_(group_, state_, checkpointer_, snapshots_, integrity_) {}
 
 Result<void> Partition::open(const store::Store& store, const raft::Config& fallback, Now now) {

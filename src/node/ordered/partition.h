@@ -47,7 +47,6 @@ class Partition {
     ClusterClock& clock;
     const VersionGate& version;
     WriteListener& listener;
-    Integrity::Resources& integrity;
     // This node hears the partition's leader, and others do not.
     std::function<void(PartitionId)> on_leader_unreachable;
   };

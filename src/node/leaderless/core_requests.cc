@@ -1,0 +1,195 @@
+#include "node/leaderless/core_requests.h"
+
+#include <algorithm>
+#include <boost/unordered/unordered_flat_set.hpp>
+#include <iterator>
+#include <map>
+
+#include "base/check.h"
+#include "base/checksum.h"
+#include "model/dot.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr std::size_t kScratchBytes = std::size_t{64} << 10;
+constexpr std::size_t kFetchAhead = 8;                         // requests whose results are next
+constexpr std::int64_t kLongestTtlMs = std::int64_t{1} << 52;  // so that no stamp overflows
+
+// Fills in all but the ticket and the partition.
+void set_request(const Command& command, ByteView key, ByteView value, const Counts& counts,
+                 dynamo::WriteRequest& request) {
+  request.key = key;
+  request.value = value;
+  request.tag = command.op == Op::kSet ? tag_of(command) : 0;
+  request.deleted = command.op == Op::kDel;
+  request.w = counts.w;
+  request.sloppy = counts.sloppy;
+  request.after = counts.since != nullptr ? counts.since->stamp : HybridTime();
+  if (counts.since != nullptr && counts.catches_up) {
+    request.since = counts.since->seen;
+  } else {
+    request.since.reset();
+  }
+  request.ttl_ms.reset();
+  request.deadline.reset();
+  if (command.has(kRelativeTtl)) {
+    request.ttl_ms = std::min(command.number, kLongestTtlMs);
+  } else if (command.has(kAbsoluteTtl)) {
+    request.deadline = WallMs(command.number);
+  }
+}
+
+}  // namespace
+
+const dynamo::Result* CoreRequests::write_here(PartitionId partition, const Command& command,
+                                               const Counts& counts,
+                                               const std::optional<dynamo::Context>& seen,
+                                               Now now) {
+  const bool sets = command.op == Op::kSet;
+  if (stopping_ || (!sets && (command.op != Op::kDel || command.args.size() != 1))) {
+    return nullptr;
+  }
+  set_request(command, command.args[0], sets ? command.args[1] : ByteView(), counts, here_);
+  here_.partition = partition;
+  here_.seen = seen;
+  return core_->write_here(here_, now);
+}
+
+std::uint64_t CoreRequests::begin(ConnId conn, const Keyspace& keyspace, const Command& command,
+                                  const Counts& counts, const std::optional<dynamo::Context>& seen,
+                                  Now now) {
+  const auto id = requests_.add();
+  auto& request = requests_.at(id);
+  request.conn = conn;
+  request.write = is_write(command.op);
+  const bool pairs = command.op == Op::kMSet;
+  const bool many =
+      pairs || command.op == Op::kDel || command.op == Op::kMGet || command.op == Op::kExists;
+  const std::size_t keys = many ? command.args.size() / (pairs ? 2 : 1) : 1;
+  request.results.resize(keys > 1 ? keys : 0);
+  boost::unordered_flat_set<ByteView> named;
+  for (std::size_t i = keys; i-- > 0;) {
+    const auto key = command.args[pairs ? 2 * i : i];
+    if (keys > 1 && is_write(command.op) && !named.insert(key).second) {
+      continue;  // the last one named wins, whoever coordinates
+    }
+    const auto ticket = i == 0 ? id : next_part_++;
+    ++request.open;
+    if (i > 0) {
+      parts_.emplace(ticket, Part{id, i});
+    }
+    const auto partition = keyspace.partition_of(slot_of(key));
+    request.remote = request.remote || !core_->holds(partition);
+    if (!is_write(command.op)) {
+      read_.ticket = ticket;
+      read_.partition = partition;
+      read_.key = key;
+      read_.r = counts.r;
+      read_.since.reset();
+      if (counts.since != nullptr) {
+        read_.since = counts.since->seen;
+      }
+      core_->read(read_, now);
+      continue;
+    }
+    const auto value = command.op == Op::kSet ? command.args[1]
+                       : pairs                ? command.args[2 * i + 1]
+                                              : ByteView();
+    dynamo::WriteRequest one;
+    set_request(command, key, value, counts, one);
+    one.ticket = ticket;
+    one.partition = partition;
+    one.seen = seen;
+    if (stopping_) {
+      dynamo::Result refused;
+      refused.ticket = ticket;
+      refused.ended = dynamo::Ended::kRefused;
+      refused.code = ErrorCode::kNoQuorum;
+      refused.why = "this node is shutting down; nothing was done";
+      refused_.push_back(std::move(refused));
+      continue;
+    }
+    core_->write(std::move(one), now);
+  }
+  return id;
+}
+
+bool CoreRequests::done(std::uint64_t id) const {
+  const auto* request = requests_.find(id);
+  return request != nullptr && request->open == 0;
+}
+
+const CoreRequests::Progress& CoreRequests::request(std::uint64_t id) const {
+  return requests_.at(id);
+}
+
+void CoreRequests::forget(std::uint64_t id) { requests_.erase(id); }
+
+void CoreRequests::take_result(dynamo::Result&& result,
+                               std::vector<std::pair<ConnId, std::uint64_t>>& done) {
+  Part part{result.ticket, 0};
+  if (result.ticket >= kPart) {
+    const auto found = parts_.find(result.ticket);
+    CHECK(found != parts_.end(), "a result of ticket {}, which nobody has", result.ticket);
+    part = found->second;
+    parts_.erase(found);
+  }
+  auto& request = requests_.at(part.request);
+  if (request.results.empty()) {
+    request.results.push_back(std::move(result));
+  } else {
+    request.results[part.key] = std::move(result);
+  }
+  if (--request.open == 0) {
+    const auto named_again = std::remove_if(
+        request.results.begin(), request.results.end(),
+        [](const dynamo::Result& one) { return one.ticket == 0; });  // behind it: nobody was asked
+    request.results.erase(named_again, request.results.end());
+    done.emplace_back(request.conn, part.request);
+  }
+}
+
+// Nobody is left to end them: a write may have been done.
+void CoreRequests::fail_all() {
+  std::map<std::uint64_t, std::vector<std::uint64_t>> tickets;  // by request; sorted below
+  for (const auto& [ticket, part] : parts_) {                   // tidy: allow pure
+    tickets[part.request].push_back(ticket);
+  }
+  requests_.each([&tickets](std::uint64_t id, const Progress& request) {
+    if (request.open > tickets[id].size()) {
+      tickets[id].push_back(id);
+    }
+  });
+  for (auto& [id, parts] : tickets) {
+    std::sort(parts.begin(), parts.end());
+    for (const auto ticket : parts) {
+      dynamo::Result ended;
+      ended.ticket = ticket;
+      const bool write = requests_.at(id).write;
+      ended.ended = write ? dynamo::Ended::kUnknown : dynamo::Ended::kTimeout;
+      ended.code = write ? ErrorCode::kUnknown : ErrorCode::kTimeout;
+      ended.why = "this replica was fenced, and starts over";
+      refused_.push_back(std::move(ended));
+    }
+  }
+}
+
+void CoreRequests::collect(std::vector<dynamo::Result>& results,
+                           std::vector<std::pair<ConnId, std::uint64_t>>& done) {
+  for (Bytes* scratch : {&here_.key, &here_.value, &read_.key}) {
+    if (scratch->capacity() > kScratchBytes) {
+      Bytes().swap(*scratch);
+    }
+  }
+  std::move(refused_.begin(), refused_.end(), std::back_inserter(results));
+  refused_.clear();
+  for (std::size_t i = 0; i < results.size(); ++i) {
+    if (i + kFetchAhead < results.size()) {
+      requests_.fetch(results[i + kFetchAhead].ticket);
+    }
+    take_result(std::move(results[i]), done);
+  }
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,99 @@
+// The client requests that the leaderless core is working on. A request with several keys has one
+// ticket for each, and is done when all of them are.
+#pragma once
+
+#include <boost/container/small_vector.hpp>
+#include <boost/unordered/unordered_flat_map.hpp>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "dynamo/core.h"
+#include "dynamo/token.h"
+#include "dynamo/version.h"
+#include "model/command.h"
+#include "model/keyspace.h"
+#include "node/leaderless/slots.h"
+#include "node/options.h"
+
+namespace kvorum::node {
+
+// How many replicas a request waits for.
+struct Counts {
+  std::uint8_t w = 1;
+  std::uint8_t r = 1;
+  bool sloppy = false;
+  // In a session, what that has seen: no read answers less, and a write comes behind it.
+  const dynamo::Token* since = nullptr;
+  bool catches_up = false;  // ... once its replica has all of it
+};
+
+class CoreRequests {
+ public:
+  struct Progress {
+    ConnId conn;
+    bool write = false;
+    bool remote = false;   // some key's coordinator is another node
+    std::size_t open = 0;  // tickets
+    // Once all are there: of each key; of one that a write names twice, once.
+    boost::container::small_vector<dynamo::Result, 1> results;
+
+    void begin_anew() {
+      conn = ConnId();
+      write = remote = false;
+      open = 0;
+      results.clear();
+    }
+  };
+
+  // The core is replaced when the replica starts over.
+  explicit CoreRequests(const std::unique_ptr<dynamo::Core>& core) : core_(core) {}
+
+  // A read or write of one key that needs neither another node nor the disk. Null: use begin().
+  // The result is valid until the next call. Without `values` the key may be cold.
+  const dynamo::Row* read_here(PartitionId partition, ByteView key, const Counts& counts,
+                               bool values) {
+    return core_->read_here(partition, key, values,
+                            counts.since != nullptr ? &counts.since->seen : nullptr);
+  }
+  const dynamo::Result* write_here(PartitionId partition, const Command& command,
+                                   const Counts& counts, const std::optional<dynamo::Context>& seen,
+                                   Now now);
+
+  // Returns the request's id, which is valid until forget().
+  std::uint64_t begin(ConnId conn, const Keyspace& keyspace, const Command& command,
+                      const Counts& counts, const std::optional<dynamo::Context>& seen, Now now);
+  bool done(std::uint64_t id) const;
+  const Progress& request(std::uint64_t id) const;
+  void forget(std::uint64_t id);
+
+  // Takes the core's results, and appends the requests that they complete to `done`.
+  void collect(std::vector<dynamo::Result>& results,
+               std::vector<std::pair<ConnId, std::uint64_t>>& done);
+  // Before the core is replaced.
+  void fail_all();
+  void refuse_writes() { stopping_ = true; }
+
+ private:
+  void take_result(dynamo::Result&& result, std::vector<std::pair<ConnId, std::uint64_t>>& done);
+
+  const std::unique_ptr<dynamo::Core>& core_;
+  Slots<Progress> requests_;
+  // Tickets of further keys are above all requests' numbers, which are the tickets of first ones.
+  static constexpr std::uint64_t kPart = std::uint64_t{1} << 63;
+  struct Part {
+    std::uint64_t request = 0;
+    std::size_t key = 0;
+  };
+  std::uint64_t next_part_ = kPart;
+  boost::unordered_flat_map<std::uint64_t, Part> parts_;  // by ticket
+
+  dynamo::WriteRequest here_;            // scratch: what write_here() asks for
+  dynamo::ReadRequest read_;             // scratch: what begin() asks for
+  std::vector<dynamo::Result> refused_;  // not by the core
+  bool stopping_ = false;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,41 @@
+// The leader's part of the digest check: it logs check entries, and gives up leadership when its
+// own replica is suspect.
+#pragma once
+
+#include "node/cluster/version_gate.h"
+#include "node/resources/disk_budget.h"
+#include "node/runtime.h"
+#include "raft/raft.h"
+
+namespace kvorum::node {
+
+// A check is an empty entry with this payload; the state machine ignores it.
+inline constexpr ByteView kCheckPayload = "\x01";
+inline constexpr Duration kCheckInterval = 3s;
+
+class CheckProposer {
+ public:
+  CheckProposer(const Runtime& runtime, DiskBudget& disk, const VersionGate& version)
+      : runtime_(runtime), disk_(disk), version_(version) {}
+
+  // A replica needs a check even if the partition has not changed.
+  void request() { requested_ = true; }
+  // Instant::max() withdraws it.
+  void step_down_at(Instant time) { transfer_at_ = time; }
+  // Does nothing on a follower. `now.wall` is log time.
+  void lead(raft::Raft& raft, bool quarantined, Now now);
+
+ private:
+  void transfer_leadership(raft::Raft& raft, bool quarantined, Now now);
+
+  const Runtime& runtime_;
+  DiskBudget& disk_;
+  const VersionGate& version_;
+  Index proposed_;
+  Instant proposed_at_ = runtime_.now().mono;
+  bool requested_ = false;
+  Instant transfer_at_ = Instant::max();
+  std::size_t transfers_ = 0;
+};
+
+}  // namespace kvorum::node
