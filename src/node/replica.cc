@@ -317,6 +317,10 @@ bool Replica::run_round(Output& out, store::Batch& batch, bool first) {
       partition->drain(out, batch, runtime_.now());
     }
   }
+  if (partitions_.take_metadata_repair()) {
+    cluster_.metadata.invalidate();
+    auth_.users.invalidate();
+  }
   if (partitions_.machine().applied() != cluster_.metadata.seen()) {
     refresh_metadata();
     const auto opened =

@@ -103,7 +103,10 @@ void UserDirectory::read_applied(const kv::Machine& meta) {
   password_update_.reset();
   if (const auto stored = meta.get(kUsersRowKey)) {
     auto users = access::decode_users(catalog_, *stored);
-    CHECK(users.has_value(), "the cluster's user list is malformed");
+    if (!users) {  // damaged: nobody may log in until group 0 is repaired
+      users = access::first_users(catalog_, {});
+      users->all.begin()->second.on = false;
+    }
     applied_ = std::make_shared<const access::Users>(std::move(*users));
     return;
   }

@@ -24,6 +24,8 @@ class UserDirectory {
   Result<void> restore(const store::Store& store, const kv::Machine& meta, bool joined);
   // Call when `meta` has advanced. Returns true if enforced() was replaced.
   bool refresh(const kv::Machine& meta, bool joined);
+  // The list may come from damaged data: the next refresh() reads it again.
+  void invalidate() { users_written_ = password_written_ = Version(); }
 
   const std::shared_ptr<const access::Users>& enforced() const { return enforced_; }
   // The list that ACL commands show and modify.

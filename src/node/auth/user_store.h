@@ -33,6 +33,7 @@ class UserStore {
   // Adopts what group 0 has applied. If the list changed, returns the previous one, which must
   // live until all sessions point into the new one.
   std::shared_ptr<const access::Users> refresh();
+  void invalidate() { directory_.invalidate(); }
   // Reports this node's `requirepass` to group 0. Returns whether a user change became durable.
   bool synchronize();
 

@@ -1,6 +1,7 @@
 #include "node/cluster/metadata.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace kvorum::node {
 namespace {
@@ -40,7 +41,8 @@ bool Metadata::refresh(const kv::Machine& rows, const std::vector<NodeId>& membe
   }
   KeyspaceTable table;
   read_row(rows, kKeyspacesRowKey, decode_keyspaces, table);
-  if (table.version <= keyspaces_.version) {
+  if (const bool invalid = std::exchange(invalid_, false);
+      invalid ? table.version == 0 : table.version <= keyspaces_.version) {
     return false;
   }
   keyspaces_ = std::move(table);

@@ -20,6 +20,11 @@ class Metadata {
   // Reads the rows; what is not there stays as it is known. True: the keyspaces have changed.
   bool refresh(const kv::Machine& rows, const std::vector<NodeId>& members);
   Index seen() const { return seen_; }  // the applied index of that
+  // The copy may come from damaged data: the next refresh() replaces it, whatever its version.
+  void invalidate() {
+    seen_ = Index();
+    invalid_ = true;
+  }
 
   const KeyspaceTable& keyspaces() const { return keyspaces_; }
   bool is_formed() const { return keyspaces_.version != 0; }
@@ -42,6 +47,7 @@ class Metadata {
 
  private:
   Index seen_;
+  bool invalid_ = false;
   KeyspaceTable keyspaces_;
   std::vector<NodeId> voters_;
   std::map<NodeId, Incarnation> registered_;

@@ -133,9 +133,6 @@ void Leaderless::configure(const Keyspace& keyspace, Now now) {
 }
 
 void Leaderless::configure(const KeyspaceTable& table, Now now) {
-  if (table.version <= table_.version) {
-    return;
-  }
   const auto old = std::exchange(table_, table);
   table_dirty_ = true;
   for (const auto& keyspace : old.keyspaces) {

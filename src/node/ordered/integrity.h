@@ -41,6 +41,7 @@ class Integrity {
   bool accepts_entries() const { return !target_ || !target_->is_full(); }
   std::size_t memory_bytes() const { return target_ ? target_->memory_bytes() : 0; }
   std::string status() const;  // fields of the partition's line in KV.STATUS
+  std::uint64_t repairs() const { return repairs_; }
   BackgroundScan& scan() { return scan_; }
 
   // Operator commands.

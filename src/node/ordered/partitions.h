@@ -38,6 +38,11 @@ class Partitions final : public MetadataGroup, public MemoryUser {
   std::size_t outbox_bytes() const;
   // Lets the background scan that has been due for longest take one step.
   void grant_scan_step(Instant now);
+  // Whether group 0 was repaired since the last call.
+  bool take_metadata_repair() {
+    const auto repairs = group0_->integrity().repairs();
+    return std::exchange(metadata_repairs_, repairs) != repairs;
+  }
 
   // MetadataGroup
   raft::Raft& raft() override { return group0_->raft(); }
@@ -57,6 +62,7 @@ class Partitions final : public MetadataGroup, public MemoryUser {
  private:
   std::map<PartitionId, std::unique_ptr<Partition>> all_;
   Partition* group0_ = nullptr;
+  std::uint64_t metadata_repairs_ = 0;
 };
 
 }  // namespace kvorum::node

@@ -326,6 +326,24 @@ TEST_F(Repair, DamagedMetadataSuspendsAllKeyspacesUntilItIsRepaired) {
   expect_healthy();
 }
 
+TEST_F(Repair, ReloadsUsersAndKeyspacesThatCameFromDamagedMetadata) {
+  start();
+  for (const auto* change : {"KV.KEYSPACE CREATE one", "ACL SETUSER ann", "ACL SETUSER bob"}) {
+    ASSERT_EQ(ask(leader_, change), "OK");
+  }
+  corrupt(follower_, "0 keyspaces");
+  corrupt(follower_, "0 users");
+  ASSERT_TRUE(await_log(follower_, "it is quarantined"));
+  cluster_->isolate(follower_);
+  cluster_->run_for(1s);
+  restart(follower_);
+  cluster_->heal();
+  ASSERT_TRUE(await_log(follower_, "partition 0: this replica is repaired", 60s));
+  // Both compare the node's copy with the cluster's value.
+  EXPECT_EQ(ask(follower_, "KV.KEYSPACE CREATE two"), "OK");
+  EXPECT_EQ(ask(follower_, "ACL SETUSER eve"), "OK");
+}
+
 TEST_F(Repair, ChecksBeginWhenTheClusterVersionRises) {
   cluster_.emplace(3, 1, [](Options& options) { options.faults = true; });
   cluster_->old_programs = {3};
