@@ -35,16 +35,22 @@ kvorum_library(node
           stats/config_command.cc stats/info.cc stats/latency.cc stats/module.cc stats/readiness.cc
           stats/slow_log.cc stats/statistics.cc stats/status.cc
   DEPS base model access raft dynamo kv store
-  TESTS auth/cluster_password_test.cc auth/login_log_test.cc auth/user_directory_test.cc
-        cluster/log_clock_test.cc cluster/version_marker_test.cc
+  TESTS auth/auth_module_test.cc auth/cluster_password_test.cc auth/login_log_test.cc
+        auth/user_directory_test.cc
+        cluster/cluster_module_test.cc cluster/log_clock_test.cc cluster/version_marker_test.cc
         commands/commands_test.cc
-        leaderless/journal_test.cc leaderless/slots_test.cc
-        ordered/integrity_parts_test.cc
+        dispatch/dispatch_module_test.cc
+        leaderless/journal_test.cc leaderless/leaderless_module_test.cc leaderless/slots_test.cc
+        ordered/integrity_parts_test.cc ordered/partition_test.cc
+        query/query_server_test.cc
+        resources/budgets_test.cc
+        session/pipeline_test.cc session/test_connections.cc
+        stats/stats_module_test.cc
         tests/ask_test.cc tests/bounded_test.cc tests/calls_test.cc tests/clients_test.cc
         tests/clock_test.cc tests/cluster_test.cc tests/cold_pipeline_test.cc
-        tests/credentials_test.cc tests/fault_test.cc tests/fence_test.cc tests/figures_test.cc
-        tests/forming_test.cc tests/integrity_test.cc tests/keyspaces_test.cc
-        tests/leaderless_session_test.cc tests/leaderless_test.cc tests/memory_test.cc
-        tests/quota_test.cc tests/script_caller_test.cc tests/space_test.cc tests/test_cluster.cc
-        tests/transaction_test.cc tests/users_test.cc tests/version_test.cc tests/voters_test.cc
-        tests/walk_test.cc)
+        tests/credentials_test.cc tests/dropped_keyspace_test.cc tests/fault_test.cc
+        tests/fence_test.cc tests/figures_test.cc tests/forming_test.cc tests/integrity_test.cc
+        tests/keyspaces_test.cc tests/leaderless_session_test.cc tests/leaderless_test.cc
+        tests/memory_test.cc tests/quota_test.cc tests/script_caller_test.cc tests/space_test.cc
+        tests/test_cluster.cc tests/transaction_test.cc tests/users_test.cc tests/version_test.cc
+        tests/voters_test.cc tests/walk_test.cc)

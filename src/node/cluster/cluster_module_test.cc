@@ -1,0 +1,86 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "node/cluster/test_metadata.h"
+
+namespace kvorum::node::cluster_module_test {
+namespace {
+
+using testing::ElementsAre;
+using testing::HasSubstr;
+
+using MembershipTest = ClusterFixture;
+using BootstrapTest = ClusterFixture;
+using VersionGateTest = ClusterFixture;
+
+TEST_F(MembershipTest, TracksLinksSeparatelyFromMembers) {
+  peer_up(hello(2));
+  EXPECT_FALSE(cluster.membership.reaches_all());
+  peer_up(hello(3));
+  EXPECT_TRUE(cluster.membership.reaches_all());
+  cluster.membership.on_peer_down(NodeId(2), now().mono);
+  EXPECT_FALSE(cluster.membership.is_up(NodeId(2)));
+  EXPECT_TRUE(cluster.membership.contains(NodeId(2)));
+  EXPECT_FALSE(cluster.membership.contains(NodeId(4)));
+}
+
+TEST_F(BootstrapTest, VotesOnceAllNodesReportEmptyLogs) {
+  peer_up(hello(2));
+  EXPECT_THAT(cluster.bootstrap.missing_nodes(), ElementsAre(NodeId(3)));
+  EXPECT_FALSE(cluster.bootstrap.may_vote());
+  peer_up(hello(3));
+  EXPECT_TRUE(cluster.bootstrap.may_vote());
+}
+
+TEST_F(BootstrapTest, JoinsExistingClusterWithoutVoteAndRejectsOthers) {
+  auto peer = hello(2);
+  peer.formation = Formation(9);
+  peer_up(peer);
+  peer_up(hello(3));
+  EXPECT_EQ(cluster.bootstrap.formation(), Formation(9));
+  EXPECT_FALSE(cluster.bootstrap.may_vote());
+  peer.formation = Formation(11);
+  EXPECT_THAT(cluster.bootstrap.objection(peer), HasSubstr("another cluster"));
+}
+
+TEST_F(BootstrapTest, DistrustsNodeThatLostItsDisk) {
+  form();
+  auto replaced = hello(3);
+  replaced.incarnation = Incarnation(99);
+  peer_up(hello(2));
+  peer_up(replaced);
+  EXPECT_TRUE(meta.trusted.at(NodeId(2)));
+  EXPECT_FALSE(meta.trusted.at(NodeId(3)));
+}
+
+TEST_F(VersionGateTest, RisesToOldestProgramOnceAllNodesAreUp) {
+  form(3);
+  meta.become_leader();
+  peer_up(hello(2));
+  cluster.version.raise();
+  EXPECT_FALSE(meta.has_proposals());
+  peer_up(hello(3, 5));
+  cluster.version.raise();
+  EXPECT_FALSE(cluster.version.allows(5));
+  commit();
+  EXPECT_EQ(cluster.version.current(), 5U);
+}
+
+TEST_F(VersionGateTest, DisconnectsAndRejectsOlderPrograms) {
+  peer_up(hello(2, 5));
+  peer_up(hello(3, 4));
+  form(5);
+  cluster.membership.drain(out);
+  EXPECT_THAT(out.parted, ElementsAre(NodeId(3)));
+  EXPECT_EQ(cluster.version.objection(hello(2, 5)), "");
+  EXPECT_NE(cluster.version.objection(hello(3, 4)), "");
+}
+
+TEST_F(VersionGateTest, StopsNodeAtUnknownVersion) {
+  form(kNewestVersion + 1);
+  runtime.drain(out);
+  EXPECT_NE(out.fatal, "");
+}
+
+}  // namespace
+}  // namespace kvorum::node::cluster_module_test

@@ -1,0 +1,68 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "node/dispatch/test_dispatch.h"
+
+namespace kvorum::node::dispatch_module_test {
+namespace {
+
+using testing::ElementsAre;
+using testing::StartsWith;
+
+struct LevelsTest : ClusterFixture {
+  std::string resolve(ByteView name, ByteView level, bool write = false) {
+    const auto met = levels.resolve(keyspace(name), *parse_level(level), write);
+    return met ? to_string(*met) : "refused";
+  }
+  Levels levels{runtime, cluster.metadata, cluster.version};
+};
+
+TEST_F(LevelsTest, OrderedKeyspaceStrengthensOrRefusesLevel) {
+  form();
+  EXPECT_EQ(resolve("main", "eventual", true), "linearizable");
+  EXPECT_EQ(resolve("main", "r=1"), "prefix");
+  EXPECT_EQ(resolve("main", "bounded:5v"), "linearizable");
+  EXPECT_EQ(resolve("main", "w=3", true), "refused");
+}
+
+TEST_F(LevelsTest, SessionLevelWaitsForClusterVersion) {
+  form(kSessionsSince - 1);
+  EXPECT_EQ(resolve("fast", "session"), "refused");
+  form(kSessionsSince);
+  EXPECT_THAT(resolve("fast", "session"), StartsWith("session"));
+}
+
+struct RouterTest : DispatchFixture {
+  Result<RequestPtr> route(ByteView name, const std::vector<ByteView>& args) {
+    session.keyspace = keyspace(name).id;
+    return dispatch.router.route(session, parse(args, {})->command, {});
+  }
+};
+
+TEST_F(RouterTest, ChoosesRequestTypeByKeyspaceAndCommand) {
+  EXPECT_EQ(route("main", {"GET", "k"}).value()->kind, Request::Kind::kOrderedRead);
+  EXPECT_EQ(route("main", {"DEL", "k"}).value()->kind, Request::Kind::kOrderedWrite);
+  EXPECT_EQ(route("fast", {"GET", "k"}).value()->kind, Request::Kind::kLeaderless);
+  EXPECT_EQ(route("fast", {"FLUSHDB"}).value()->kind, Request::Kind::kMetadataChange);
+}
+
+TEST_F(RouterTest, KeysMustShareOnePartition) {
+  EXPECT_EQ(error_of(route("four", {"DEL", "a", "b"})), ErrorCode::kCrossSlot);
+  EXPECT_EQ(route("four", {"DEL", "a", "{a}b"}).value()->partition,
+            keyspace("four").partition_of(slot_of("a")));
+  EXPECT_FALSE(route("four", {"DBSIZE"}).value()->partition);
+}
+
+using DispatcherTest = DispatchFixture;
+
+TEST_F(DispatcherTest, RoutesCommandBehindSelectToNewKeyspace) {
+  connections.full.insert(session.id);
+  send({"SELECT", "four"});
+  send({"DEL", "a", "b"});
+  connections.full.clear();
+  pipeline.advance(session);
+  EXPECT_THAT(replies(), ElementsAre("OK", StartsWith("-CROSSSLOT")));
+}
+
+}  // namespace
+}  // namespace kvorum::node::dispatch_module_test

@@ -1,0 +1,20 @@
+// For tests: the dispatch module and the modules that it uses.
+#pragma once
+
+#include <vector>
+
+#include "node/dispatch/module.h"
+#include "node/query/test_query.h"
+
+namespace kvorum::node {
+
+struct DispatchFixture : QueryFixture {
+  void send(const std::vector<ByteView>& args) {
+    dispatch.dispatcher.dispatch(session, args, now().mono);
+  }
+
+  DispatchModule dispatch{{runtime, sessions, pipeline, handlers, disk, partitions, cluster, auth,
+                           ordered, leaderless, query}};
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,166 @@
+#include "node/ordered/partition.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "node/cluster/test_metadata.h"
+
+namespace kvorum::node::partition_test {
+namespace {
+
+using testing::ElementsAre;
+using testing::IsEmpty;
+
+struct ReadIndexTest : RuntimeFixture {
+  void confirm(std::uint64_t round, Index index, Index applied) {
+    raft::Output effects;
+    effects.reads.push_back({round, index});
+    reads.finish_rounds(effects, applied);
+  }
+  ReadIndex reads{runtime};
+};
+
+TEST_F(ReadIndexTest, ReadsShareRoundAndWaitUntilItsIndexIsApplied) {
+  const auto round = reads.request(ConnId(1), now().mono);
+  EXPECT_EQ(reads.request(ConnId(2), now().mono), round);
+  confirm(round, Index(5), Index(4));
+  EXPECT_LT(reads.confirmed(), round);
+  reads.finish_rounds({}, Index(5));
+  EXPECT_EQ(reads.confirmed(), round);
+  EXPECT_THAT(runtime.take_woken(), ElementsAre(ConnId(1), ConnId(2)));
+}
+
+TEST_F(ReadIndexTest, StalenessCountsFromRequestNotConfirmation) {
+  const auto round = reads.request(ConnId(1), now().mono);
+  elapse(40ms);
+  confirm(round, Index(1), Index(1));
+  EXPECT_TRUE(reads.is_within(100ms, now().mono));
+  EXPECT_FALSE(reads.is_within(100ms, now().mono + 60ms));
+}
+
+struct CheckpointerTest : RuntimeFixture {
+  void SetUp() override {
+    ASSERT_TRUE(checkpointer.open(*store::open_mem()));
+    write();
+  }
+  void write() { log.apply(kv::Spec{Op::kSet, {"k", "v"}}); }
+  bool checkpoint() { return checkpointer.checkpoint(batch, true, now()); }
+
+  DiskBudget disk{runtime};
+  MemoryBudget memory{runtime};
+  AppliedState state{PartitionId(1), std::make_unique<kv::Machine>(PartitionId(1), options.kv)};
+  kv::TestLog log{*state.machine};
+  Checkpointer checkpointer{runtime, disk, memory, state};
+  store::Batch batch;
+};
+
+TEST_F(CheckpointerTest, WaitsForIntervalAndForPreviousCheckpoint) {
+  EXPECT_FALSE(checkpoint());
+  elapse(options.checkpoint_interval);
+  EXPECT_TRUE(checkpoint());
+  write();
+  checkpointer.require();
+  EXPECT_FALSE(checkpoint());
+  checkpointer.on_written(Index(1));
+  EXPECT_TRUE(checkpoint());
+}
+
+TEST_F(CheckpointerTest, TruncatesLogOnlyAtDurableCheckpoint) {
+  options.log_keep_bytes = 0;
+  checkpointer.require();
+  ASSERT_TRUE(checkpoint());
+  EXPECT_FALSE(checkpointer.compact(batch));
+  checkpointer.on_written(Index(1));
+  EXPECT_TRUE(checkpointer.compact(batch));
+}
+
+struct FakeListener final : WriteListener {
+  explicit FakeListener(Connections& clients) : connections(clients) {}
+  ReplyWriter& before_write(ConnId conn) override { return connections.reply(conn); }
+  void after_write(ConnId, const Applied& applied) override { sequence.push_back(applied.seq); }
+  void write_missed(ConnId) override { ADD_FAILURE() << "no snapshot was installed"; }
+  void each_read(ConnId, const VisitRead&) override {}
+  Connections& connections;
+  std::vector<std::uint64_t> sequence;
+};
+
+struct PartitionTest : ClusterFixture {
+  void SetUp() override { open(); }
+  void open() {
+    raft::Config config;
+    config.voters = {options.self};
+    partition.emplace(PartitionId(1), deps);
+    ASSERT_TRUE(partition->open(*storage, config, now()));
+    run();
+    ASSERT_EQ(partition->raft().role(), raft::Role::kLeader);
+  }
+  // Runs for longer than an election takes.
+  void run(bool disk_completes = true) {
+    for (int i = 0; i < 20; ++i) {
+      elapse(options.heartbeat);
+      partition->tick(now());
+      store::Batch batch;
+      partition->drain(out, batch, now());
+      ASSERT_TRUE(storage->write({&batch}));
+      partition->log().ticketed(++ticket);
+      if (disk_completes) {
+        partition->log().persisted(ticket, now());
+      }
+    }
+  }
+  void append(ByteView text) {
+    partition->outbox().push({.op = Op::kAppend, .args = {"k", text}}, session.id);
+  }
+
+  DiskBudget disk{runtime};
+  MemoryBudget memory{runtime};
+  FakeListener listener{connections};
+  Partition::Deps deps{runtime,         disk,     memory, cluster.membership, cluster.clock,
+                       cluster.version, listener, {}};
+  std::optional<Partition> partition;
+  std::uint64_t ticket = 0;
+};
+
+TEST_F(PartitionTest, ReportsWritesInOrderOnceDurable) {
+  append("a");
+  append("bc");
+  run(false);
+  EXPECT_THAT(replies(), IsEmpty());
+  run();
+  EXPECT_THAT(replies(), ElementsAre("1", "3"));
+  EXPECT_THAT(listener.sequence, ElementsAre(1, 2));
+}
+
+TEST_F(PartitionTest, AppliesNothingWhileHeld) {
+  auto hold = partition->applier().hold();
+  append("a");
+  run();
+  EXPECT_FALSE(partition->machine().get("k"));
+  hold.reset();
+  run();
+  EXPECT_EQ(partition->machine().get("k"), "a");
+}
+
+TEST_F(PartitionTest, ReopensFromCheckpoint) {
+  append("a");
+  run();
+  partition->request_checkpoint(now().mono);
+  run();
+  const auto applied = partition->machine().applied();
+  open();
+  EXPECT_EQ(partition->checkpointer().durable_applied(), applied);
+  EXPECT_EQ(partition->machine().get("k"), "a");
+}
+
+TEST_F(PartitionTest, ReadDoesNotJoinRoundInFlight) {
+  auto& reads = partition->read_index();
+  const auto first = reads.request(session.id, now().mono);
+  reads.start_rounds(partition->group(), now());
+  const auto second = reads.request(session.id, now().mono);
+  EXPECT_GT(second, first);
+  run();
+  EXPECT_EQ(reads.confirmed(), second);
+}
+
+}  // namespace
+}  // namespace kvorum::node::partition_test

@@ -1,0 +1,30 @@
+// For tests: the query module and the modules that it uses. No partition has a leader.
+#pragma once
+
+#include "node/cluster/test_metadata.h"
+#include "node/query/module.h"
+
+namespace kvorum::node {
+
+struct QueryFixture : ClusterFixture {
+  void SetUp() override {
+    form();
+    ASSERT_TRUE(ordered.lifecycle.open(kMetaPartition, *storage, {}));
+    ASSERT_TRUE(ordered.lifecycle.open_cataloged(*storage));
+    ASSERT_TRUE(leaderless.replica.open(*storage, now()));
+    leaderless.replica.configure(cluster.metadata.keyspaces(), now());
+    ASSERT_TRUE(auth.users.open(*storage));
+    auth.logins.on_connect(session);
+  }
+
+  DiskBudget disk{runtime};
+  MemoryBudget memory{runtime};
+  Partitions partitions;
+  AuthModule auth{{runtime, sessions, pipeline, handlers, meta, cluster}};
+  OrderedModule ordered{
+      {runtime, sessions, pipeline, handlers, disk, memory, meta, partitions, cluster, auth}};
+  LeaderlessModule leaderless{{runtime, sessions, pipeline, handlers, meta, cluster}};
+  QueryModule query{{runtime, sessions, memory, partitions, cluster, auth, ordered, leaderless}};
+};
+
+}  // namespace kvorum::node

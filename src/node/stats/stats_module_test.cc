@@ -1,0 +1,62 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "node/commands/command_table.h"
+#include "node/dispatch/test_dispatch.h"
+#include "node/stats/module.h"
+
+namespace kvorum::node::stats_module_test {
+namespace {
+
+using testing::HasSubstr;
+
+struct StatisticsTest : SessionFixture {
+  struct Get final : Request {
+    explicit Get(bool found) : Request(Kind::kOther, Access::kRead) { hit = found; }
+    void reply(Session&) override {}
+  };
+  Statistics statistics{runtime, sessions};
+};
+
+TEST_F(StatisticsTest, CountsHitsAndMeasuresUntilEndOfIteration) {
+  for (const bool found : {true, true, false}) {
+    statistics.on_finished(session, {std::make_unique<Get>(found), now().mono});
+  }
+  elapse(2ms);
+  statistics.end_iteration(out);
+  EXPECT_EQ(statistics.counters().hits, 2U);
+  EXPECT_EQ(statistics.counters().misses, 1U);
+  EXPECT_THAT(statistics.reads().text(), HasSubstr("inf=3,sum=6000"));
+  EXPECT_THAT(statistics.writes().text(), HasSubstr("inf=0"));
+}
+
+struct StatsModuleTest : DispatchFixture {
+  Statistics statistics{runtime, sessions};
+  StatsModule stats{{runtime, sessions, handlers, disk, memory, partitions, statistics, cluster,
+                     auth, ordered, leaderless, dispatch}};
+};
+
+TEST_F(StatsModuleTest, ReadinessDependsOnLevelAndDiskSpace) {
+  EXPECT_STREQ(stats.readiness.state(false), "no-leader");
+  options.read_level.kind = LevelKind::kPrefix;
+  disk.on_space({.low = true, .room = 0});
+  EXPECT_STREQ(stats.readiness.state(false), "ready");
+  EXPECT_STREQ(stats.readiness.state(true), "disk-full");
+}
+
+// This module is the last to bind its handlers.
+TEST_F(StatsModuleTest, EveryCommandInTableGetsOneReply) {
+  for (const auto& spec : command_table()) {
+    auto& client = open_session();
+    auth.logins.on_connect(client);
+    std::vector<ByteView> args(std::abs(spec.arity), "1");
+    args[0] = spec.name;
+    dispatch.dispatcher.dispatch(client, args, now().mono);
+    elapse(options.request_timeout);
+    pipeline.cancel_overdue();
+    EXPECT_EQ(connections.replies[client.id].size(), 1U) << spec.name;
+  }
+}
+
+}  // namespace
+}  // namespace kvorum::node::stats_module_test
