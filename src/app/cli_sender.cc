@@ -19,8 +19,8 @@ constexpr auto kIdleId = std::chrono::minutes(5);
 
 constexpr ByteView kOpen[] = {"KV.ONCE", "OPEN"};
 
-bool logs_in(node::Verb verb, std::span<const ByteView> args) {
-  return (verb == node::Verb::kAuth || verb == node::Verb::kHello) &&
+bool logs_in(node::Handler verb, std::span<const ByteView> args) {
+  return (verb == node::Handler::kAuth || verb == node::Handler::kHello) &&
          std::any_of(args.begin(), args.end(), [](ByteView arg) { return same_word(arg, "AUTH"); });
 }
 
@@ -128,9 +128,9 @@ Result<wire::Reply> CliSender::call(std::span<const ByteView> args, client::Repe
 // A new connection starts at the default level: what was set on the old one is set again.
 void CliSender::remember_settings(std::span<const ByteView> args, bool done) {
   const auto* spec = node::find_command(args[0]);
-  const auto verb = spec == nullptr ? node::Verb::kData : spec->verb;
-  const bool ends = node::transaction_word(args) == "EXEC" || verb == node::Verb::kDiscard ||
-                    verb == node::Verb::kUnwatch || verb == node::Verb::kReset;
+  const auto verb = spec == nullptr ? node::Handler::kData : spec->handler;
+  const bool ends = node::transaction_word(args) == "EXEC" || verb == node::Handler::kDiscard ||
+                    verb == node::Handler::kUnwatch || verb == node::Handler::kReset;
   if (ends) {
     transaction_.clear();
     client_.stay(false);
@@ -138,11 +138,11 @@ void CliSender::remember_settings(std::span<const ByteView> args, bool done) {
   if (!done && !ends) {
     return;
   }
-  if (verb == node::Verb::kMulti) {
+  if (verb == node::Handler::kMulti) {
     wire::append_request(args, transaction_.emplace_back());
-  } else if (verb == node::Verb::kWatch) {
+  } else if (verb == node::Handler::kWatch) {
     return client_.stay(true);
-  } else if (verb == node::Verb::kReset && done) {
+  } else if (verb == node::Handler::kReset && done) {
     login_.clear();
     select_.clear();
     levels_.clear();
@@ -152,11 +152,11 @@ void CliSender::remember_settings(std::span<const ByteView> args, bool done) {
     login_.clear();
     wire::append_request(args, login_);
     core_ = Core::kUnknown;
-  } else if (verb == node::Verb::kSelect) {
+  } else if (verb == node::Handler::kSelect) {
     select_.clear();
     wire::append_request(args, select_);
     core_ = Core::kUnknown;
-  } else if (verb == node::Verb::kKvLevel && args.size() > 1) {
+  } else if (verb == node::Handler::kKvLevel && args.size() > 1) {
     Bytes request;
     wire::append_request(args, request);
     std::erase(levels_, request);

@@ -12,7 +12,7 @@
 namespace kvorum::app {
 namespace {
 
-using node::Verb;
+using node::Handler;
 
 constexpr ByteView kShellWords[] = {"help", "exit", "quit"};
 constexpr ByteView kLevelWords[] = {"linearizable", "sequential", "prefix", "bounded:", "session",
@@ -79,28 +79,18 @@ bool is_repeatable(std::span<const ByteView> args) {
   if (spec == nullptr) {
     return false;
   }
-  switch (spec->verb) {
-    case Verb::kData:
-      return (spec->traits & node::trait::kReadOnly) != 0;
-    case Verb::kKvKeyspace:
-    case Verb::kKvFault:
-    case Verb::kKvSend:
-    case Verb::kExec:
-      return false;
-    default:
-      return true;  // KV.ONCE too: that is what its number is for
-  }
+  return spec->handler == Handler::kData ? spec->has(cmd::kReadOnly) : !spec->has(cmd::kNoRetry);
 }
 
 bool is_numbered(std::span<const ByteView> args) {
   const auto* spec = innermost(args);
-  return spec != nullptr && spec->verb == Verb::kKvOnce;
+  return spec != nullptr && spec->handler == Handler::kKvOnce;
 }
 
 bool is_key_write(std::span<const ByteView> args) {
   const auto* spec = innermost(args);
-  return spec != nullptr && spec->verb == Verb::kData &&
-         (spec->traits & node::trait::kWrite) != 0 && spec->first_key != 0;
+  return spec != nullptr && spec->handler == Handler::kData && spec->has(cmd::kWrite) &&
+         cmd::fixed_keys(spec->keys).first != 0;
 }
 
 std::vector<ByteView> numbered(std::span<const ByteView> args, ByteView id, ByteView seq) {
@@ -121,8 +111,8 @@ bool may_hold_password(ByteView line) {
 
 bool answers_text(std::span<const ByteView> args) {
   const auto* spec = innermost(args);
-  return spec != nullptr && spec->verb != Verb::kData && spec->verb != Verb::kEcho &&
-         spec->verb != Verb::kPing && spec->verb != Verb::kKvOnce;
+  return spec != nullptr && spec->handler != Handler::kData && spec->handler != Handler::kEcho &&
+         spec->handler != Handler::kPing && spec->handler != Handler::kKvOnce;
 }
 
 std::vector<std::string> complete(ByteView line) {

@@ -19,9 +19,8 @@ using Function = void (*)(const CallStep&);
 
 constexpr std::array<Function, 256> make_functions() {
   std::array<Function, 256> functions{};
-#define KVORUM_CALL(kind, name, number, ...) functions[number] = &calls::name;
-#include "model/calls.def"
-#undef KVORUM_CALL
+#define KVORUM_CALL(name, number, ...) functions[number] = &calls::name;
+#include "model/commands/all.def"
   return functions;
 }
 constexpr auto kFunctions = make_functions();

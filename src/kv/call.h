@@ -1,5 +1,5 @@
 // The commands on collections and on keys of any kind, decoded where they take effect: one function
-// for each row of model/calls.def. Semantics and error texts are those of Redis 7.0.
+// for each KVORUM_CALL row in model/commands/. Semantics and error texts are those of Redis 7.0.
 #pragma once
 
 #include <optional>
@@ -127,9 +127,8 @@ using Scored = std::pair<double, ByteView>;
 Packed sorted(const Elements& like, std::vector<Scored> members);
 
 namespace calls {
-#define KVORUM_CALL(kind, name, ...) void name(const CallStep& step);
-#include "model/calls.def"
-#undef KVORUM_CALL
+#define KVORUM_CALL(name, ...) void name(const CallStep& step);
+#include "model/commands/all.def"
 }  // namespace calls
 
 }  // namespace kvorum::kv

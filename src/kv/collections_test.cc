@@ -14,7 +14,7 @@ const std::string kWrongType = "-WRONGTYPE Operation against a key holding the w
 
 Spec call(Call which, std::vector<Bytes> args) {
   const auto number = static_cast<std::uint8_t>(which);
-  const auto op = kCallShapes[number].writes ? Op::kCall : Op::kAsk;
+  const auto op = cmd::kByCall[number]->op;
   return {op, std::move(args), 0, number};
 }
 

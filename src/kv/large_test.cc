@@ -80,7 +80,7 @@ TEST(ChunksTest, AreLikeAVector) {
 
 Spec call(Call which, std::vector<Bytes> args) {
   const auto number = static_cast<std::uint8_t>(which);
-  const auto op = kCallShapes[number].writes ? Op::kCall : Op::kAsk;
+  const auto op = cmd::kByCall[number]->op;
   return {op, std::move(args), kMayBeLarge, number};
 }
 

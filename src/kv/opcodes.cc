@@ -34,7 +34,7 @@ bool any_command(const Command& command, Predicate predicate, int depth = 0) {
 
 bool is_supported(const Command& command) {
   return !any_command(command, [](const Command& one) {
-    return one.op == Op::kCall || one.op == Op::kAsk ? !shape_of(one).exists : !is_known(one.op);
+    return cmd::is_call(one.op) ? cmd::spec_of(one).name.empty() : !is_known(one.op);
   });
 }
 

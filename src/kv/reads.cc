@@ -7,7 +7,7 @@
 #include "kv/nominal_size.h"
 #include "kv/number.h"
 #include "kv/value.h"
-#include "model/calls.h"
+#include "model/keys.h"
 #include "model/transaction.h"
 
 namespace kvorum::kv {
@@ -168,7 +168,7 @@ bool keys_fit(const Command& command) {
       return true;
     case Op::kCall:
     case Op::kAsk:
-      each_call_key(command, [&](ByteView key) { all = all && fits(key); });
+      each_key(command, [&](ByteView key) { all = all && fits(key); });
       return all;
     case Op::kMSet:
     case Op::kMSetNx:
@@ -208,10 +208,11 @@ bool is_known(Op op) {
 }
 
 bool well_formed(const Command& command) {
-  const bool called = command.op == Op::kCall || command.op == Op::kAsk;
-  if (called && (!shape_of(command).fits(given_args(command)) ||
-                 shape_of(command).writes != is_write(command.op))) {
-    return false;
+  if (cmd::is_call(command.op)) {
+    const auto& spec = cmd::spec_of(command);
+    if (spec.op != command.op || !spec.accepts(given_args(command) + 1)) {
+      return false;
+    }
   }
   const auto [least, most, step] = arity(command.op);
   const auto count = command.args.size();
@@ -272,7 +273,7 @@ std::size_t value_bytes(const Command& command, const Table& table, Reach reach)
     case Op::kCall:
     case Op::kAsk: {
       std::size_t sum = 0;
-      each_call_key(command, [&](ByteView key) { sum += bytes_of(key); });
+      each_key(command, [&](ByteView key) { sum += bytes_of(key); });
       return sum;
     }
     case Op::kExec:

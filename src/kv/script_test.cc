@@ -33,14 +33,10 @@ Result<Command> translated(std::span<const ByteView> words) {
     command.number = 1000;
     command.args.pop_back();
   }
-#define KVORUM_CALL(kind, name, value, ...)            \
-  if (words[0] == #name) {                             \
-    command.op = (kind) == 'W' ? Op::kCall : Op::kAsk; \
-    command.number = value;                            \
+  if (const auto* spec = cmd::find_command(words[0]); spec != nullptr && cmd::is_call(spec->op)) {
+    command.op = spec->op;
+    command.number = spec->preset_number;
   }
-  constexpr char W = 'W', R = 'R';
-#include "model/calls.def"
-#undef KVORUM_CALL
   return command;
 }
 

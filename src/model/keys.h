@@ -10,59 +10,27 @@
 
 namespace kvorum {
 
-// Calls visit(key) for each key of a data command: none for kKeys, kScan, kDbSize, kRandomKey,
-// kFlush, kDump, kDigest.
+// The general case of each_key().
 template <class Visit>
-void each_key(const Command& command, Visit visit) {
-  std::size_t step = 1, end = 1;
-  switch (command.op) {
-    case Op::kMSet:
-    case Op::kMSetNx:
-      step = 2;
-      end = command.args.size();
-      break;
-    case Op::kDel:
-    case Op::kMGet:
-    case Op::kExists:
-    case Op::kWatch:
-      end = command.args.size();
-      break;
-    case Op::kKeys:
-    case Op::kScan:
-    case Op::kDbSize:
-    case Op::kRandomKey:
-    case Op::kFlush:
-    case Op::kDump:
-    case Op::kDigest:
-    case Op::kNoop:
-    case Op::kOpenClient:
-    case Op::kCloseClient:
-    case Op::kOnce:
-    case Op::kUserClient:
-    case Op::kUserOnce:
-    case Op::kSay:
-    case Op::kRefuse:
-    case Op::kLoadScript:
-    case Op::kForgetScripts:
-    case Op::kKnowsScripts:
-    case Op::kLoadLibrary:
-    case Op::kDropLibraries:
-    case Op::kLibraries:
-      return;
-    case Op::kCall:
-    case Op::kAsk:
-      return each_call_key(command, visit);
-    case Op::kExec:
-    case Op::kExecWatched:
-    case Op::kExecRead:
-      each_condition(command, [&](ByteView key, Version) { return visit(key), true; });
-      each_command(command, [&](const Command& inner) { return each_key(inner, visit), true; });
-      return;
-    default:
-      break;
+void each_key_by_spec(const Command& command, Visit visit) {
+  if (is_transaction(command.op)) {
+    each_condition(command, [&](ByteView key, Version) { return visit(key), true; });
+    each_command(command,
+                 [&](const Command& inner) { return each_key_by_spec(inner, visit), true; });
+    return;
   }
-  for (std::size_t i = 0; i < end && i < command.args.size(); i += step) {
-    visit(command.args[i]);
+  for (const auto spec : cmd::spec_of(command).keys) {
+    cmd::visit_keys(spec, key_args(command), visit);
+  }
+}
+
+// Calls visit(key) for each key that a data command or a transaction names.
+template <class Visit>
+inline void each_key(const Command& command, Visit visit) {
+  if (!cmd::kSingleKeyOps[static_cast<std::uint8_t>(command.op)]) {
+    each_key_by_spec(command, visit);
+  } else if (!command.args.empty()) {
+    visit(command.args[0]);
   }
 }
 

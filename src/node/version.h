@@ -16,13 +16,11 @@ using kvorum::kNewestVersion;
 
 // The cluster version that introduced each feature.
 inline constexpr std::uint32_t kTransactionsSince = 3;
-inline constexpr std::uint32_t kCollectionsSince = 3;  // and rows that are no strings
-inline constexpr std::uint32_t kScriptsSince = 4;      // and the calls that came later
-inline constexpr std::uint32_t kLargeSince = 5;        // collections in chunks
-inline constexpr std::uint32_t kUsersSince = 4;        // in the metadata
-inline constexpr std::uint32_t kCallersSince = 5;      // scripts of users who may not do everything
-inline constexpr std::uint32_t kQuotasSince = 5;       // of users
-inline constexpr std::uint32_t kTagsSince = 5;         // of values (model/command.h)
+inline constexpr std::uint32_t kLargeSince = 5;    // collections in chunks
+inline constexpr std::uint32_t kUsersSince = 4;    // in the metadata
+inline constexpr std::uint32_t kCallersSince = 5;  // scripts of users who may not do everything
+inline constexpr std::uint32_t kQuotasSince = 5;   // of users
+inline constexpr std::uint32_t kTagsSince = 5;     // of values (model/command.h)
 inline constexpr std::uint32_t kDeletionTrackingSince = 6;
 inline constexpr std::uint32_t kSessionsSince = 3;  // the level `session`
 inline constexpr std::uint32_t kCausalSince = 4;

@@ -9,7 +9,7 @@ namespace kvorum::twin {
 std::vector<CatalogEntry> catalog() {
   std::vector<CatalogEntry> entries;
   for (const auto& spec : node::command_table()) {
-    entries.push_back({spec.name, spec.verb == node::Verb::kData});
+    entries.push_back({spec.name, spec.handler == node::Handler::kData});
   }
   return entries;
 }

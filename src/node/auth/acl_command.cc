@@ -224,7 +224,7 @@ void AclCommand::dry_run(Args args, ReplyWriter& reply) const {
     return reply.error(parsed.error());
   }
   const auto denial =
-      needs_no_login(parsed->verb) ? Denial{} : authorizer_.denial_for(*user, *parsed, asked);
+      needs_no_login(parsed->handler) ? Denial{} : authorizer_.denial_for(*user, *parsed, asked);
   switch (denial.reason) {
     case Denial::Reason::kNone:
       return reply.status("OK");

@@ -15,7 +15,7 @@
 namespace kvorum::node {
 
 Result<void> Authorizer::authorize(Session& session, const Parsed& parsed, Args args) {
-  if (session.login.may_do_all || needs_no_login(parsed.verb)) {
+  if (session.login.may_do_all || needs_no_login(parsed.handler)) {
     return {};
   }
   if (session.login.crowded) {
@@ -30,7 +30,7 @@ Result<void> Authorizer::authorize(Session& session, const Parsed& parsed, Args 
                       "this protocol knows no passwords: where there are users, it is served on a "
                       "loopback address alone");
   }
-  if (!deps_.users.directory().is_known() && !is_node_local(parsed.verb)) {
+  if (!deps_.users.directory().is_known() && !is_node_local(parsed.handler)) {
     return deps_.metadata.is_formed() && deps_.health.diagnosis().empty()
                ? fail(ErrorCode::kLoading, "this node has not received the cluster's users yet")
                : tl::unexpected(deps_.health.not_formed());
@@ -56,17 +56,18 @@ Denial Authorizer::denial_for(const access::User& user, const Parsed& parsed, Ar
   return judge(user, parsed, args);
 }
 
-void Authorizer::audit(const Session& session, Verb verb, Args args) {
-  const bool told = verb == Verb::kData || is_users_change(verb, args) || verb == Verb::kKvLead ||
-                    verb == Verb::kKvRepair ||
-                    ((verb == Verb::kKvKeyspace || verb == Verb::kKvFault) && args.size() > 2);
+void Authorizer::audit(const Session& session, Handler handler, Args args) {
+  const bool told =
+      handler == Handler::kData || is_users_change(handler, args) || handler == Handler::kKvLead ||
+      handler == Handler::kKvRepair ||
+      ((handler == Handler::kKvKeyspace || handler == Handler::kKvFault) && args.size() > 2);
   if (!told) {
     return;
   }
   std::string words;
   for (const auto word : args.first(std::min<std::size_t>(args.size(), 3))) {
     // A password rule takes the place of the user name if the client forgot that.
-    const bool secret = verb == Verb::kAcl && word.find_first_of("><#!") != ByteView::npos;
+    const bool secret = handler == Handler::kAcl && word.find_first_of("><#!") != ByteView::npos;
     words += ' ' + printable(secret ? kRedacted : word.substr(0, kShownWord));
   }
   deps_.runtime.log(LogLevel::kInfo,

@@ -40,7 +40,7 @@ class Authorizer {
   // Until all nodes can check permissions inside scripts, only unrestricted users may run them.
   Denial denial_for(const access::User& user, const Parsed& parsed, Args args) const;
   // Logs commands that change what other clients rely on, without values, rules or passwords.
-  void audit(const Session& session, Verb verb, Args args);
+  void audit(const Session& session, Handler handler, Args args);
 
   // For kv::Options::translate. Collects the denials inside scripts.
   kv::MakeTranslate script_translator();

@@ -38,12 +38,12 @@ void Logins::reset(Session& session) {
   session.login.unverified_password.clear();
 }
 
-Result<void> Logins::log_in(Session& session, ByteView name, ByteView password, ByteView verb) {
+Result<void> Logins::log_in(Session& session, ByteView name, ByteView password, ByteView command) {
   const auto* user = deps_.users.current().log_in(name, password);
   if (user == nullptr) {
     guesses_.failed(name, session.address, deps_.runtime.now().mono);
     login_log_.failed(name, session.address, deps_.runtime.now().mono, deps_.runtime.log_lines());
-    deps_.denials.add({"auth", "toplevel", std::string(verb),
+    deps_.denials.add({"auth", "toplevel", std::string(command),
                        std::string(name.substr(0, kShownWord)),
                        client_line(session, deps_.runtime.now().mono), 1, deps_.runtime.now().mono,
                        deps_.runtime.now().mono});

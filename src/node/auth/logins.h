@@ -34,7 +34,7 @@ class Logins {
   void on_connect(Session& session);
   // Makes the session the default user, if that needs no password.
   void reset(Session& session);
-  Result<void> log_in(Session& session, ByteView name, ByteView password, ByteView verb);
+  Result<void> log_in(Session& session, ByteView name, ByteView password, ByteView command);
   // When the session may next try to log in as `name`. It is woken then.
   Instant schedule(const Session& session, ByteView name);
   void tick();

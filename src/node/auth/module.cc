@@ -20,20 +20,21 @@ AuthModule::AuthModule(const Deps& deps)
                   users, quotas, denials}),
       acl(deps.runtime, users, denials, authorizer) {
   auto& handlers = deps.handlers;
-  for (const auto verb : {Verb::kAuth, Verb::kHello}) {
+  for (const auto handler : {Handler::kAuth, Handler::kHello}) {
     handlers.on_request(
-        verb, [this, &runtime = deps.runtime, &sessions = deps.sessions](Args args) -> RequestPtr {
+        handler,
+        [this, &runtime = deps.runtime, &sessions = deps.sessions](Args args) -> RequestPtr {
           return std::make_unique<LoginRequest>(runtime, sessions, users, logins, args);
         });
   }
-  handlers.on_request(Verb::kAcl,
+  handlers.on_request(Handler::kAcl,
                       [this, &changes = deps.cluster.changes,
                        &version = deps.cluster.version](Args args) -> RequestPtr {
-                        return is_users_change(Verb::kAcl, args)
+                        return is_users_change(Handler::kAcl, args)
                                    ? std::make_unique<UsersChange>(changes, version, users, args)
                                    : nullptr;
                       });
-  handlers.on_reply(Verb::kAcl, std::bind_front(&AclCommand::run, &acl));
+  handlers.on_reply(Handler::kAcl, std::bind_front(&AclCommand::run, &acl));
 }
 
 }  // namespace kvorum::node

@@ -1,7 +1,6 @@
 #include "node/auth/script_caller.h"
 
 #include <algorithm>
-#include <array>
 
 #include "base/codec.h"
 #include "base/shown_text.h"
@@ -10,82 +9,12 @@
 namespace kvorum::node {
 namespace {
 
-// Those of model/calls.def have their own numbers, below this one.
-constexpr std::size_t kFirstNumber = 256;
-// The others that a script may say, from there on: append new ones, never move one.
-constexpr ByteView kNumbered[] = {"get",
-                                  "set",
-                                  "setnx",
-                                  "setex",
-                                  "psetex",
-                                  "getset",
-                                  "getdel",
-                                  "getex",
-                                  "mget",
-                                  "mset",
-                                  "msetnx",
-                                  "append",
-                                  "strlen",
-                                  "getrange",
-                                  "substr",
-                                  "setrange",
-                                  "incr",
-                                  "decr",
-                                  "incrby",
-                                  "decrby",
-                                  "incrbyfloat",
-                                  "del",
-                                  "unlink",
-                                  "exists",
-                                  "expire",
-                                  "pexpire",
-                                  "expireat",
-                                  "pexpireat",
-                                  "ttl",
-                                  "pttl",
-                                  "persist",
-                                  "expiretime",
-                                  "pexpiretime",
-                                  "touch",
-                                  "type",
-                                  "scan",
-                                  "keys",
-                                  "dbsize",
-                                  "ping",
-                                  "echo",
-                                  "time",
-                                  "kv.cas",
-                                  "kv.get",
-                                  "object|encoding",
-                                  "object|freq",
-                                  "object|idletime",
-                                  "object|refcount"};
-
-// Of each entry of the catalog; 0: no script may say it.
-std::vector<std::size_t> make_numbers() {
-  std::vector<std::size_t> numbers;
-  for (const auto& entry : catalog().entries()) {
-    const auto* const own = std::find(std::begin(kNumbered), std::end(kNumbered), entry.name);
-    const auto* const spec = find_command(entry.name);
-    const bool called = spec != nullptr && (spec->op == Op::kCall || spec->op == Op::kAsk);
-    numbers.push_back(own != std::end(kNumbered)
-                          ? kFirstNumber + static_cast<std::size_t>(own - std::begin(kNumbered))
-                      : called ? static_cast<std::size_t>(spec->preset_number)
-                               : 0);
-  }
-  return numbers;
-}
-
-const std::vector<std::size_t>& numbers() {
-  static const auto kNumbers = make_numbers();
-  return kNumbers;
-}
-
-// A bit for each number.
+// A bit for each CommandSpec::script_id.
 Bytes command_bits(const access::Commands& commands) {
   Bytes bits;
-  for (std::size_t place = 0; place < numbers().size(); ++place) {
-    const auto number = numbers()[place];
+  const auto rows = catalog_rows();
+  for (std::size_t place = 0; place < rows.size(); ++place) {
+    const std::size_t number = rows[place]->script_id;
     if (number != 0 && commands[place]) {
       bits.resize(std::max(bits.size(), number / 8 + 1));
       bits[number / 8] = static_cast<char>(bits[number / 8] | 1 << number % 8);
@@ -96,8 +25,9 @@ Bytes command_bits(const access::Commands& commands) {
 
 access::Commands decode_commands(ByteView bits) {
   access::Commands commands;
-  for (std::size_t place = 0; place < numbers().size(); ++place) {
-    const auto number = numbers()[place];
+  const auto rows = catalog_rows();
+  for (std::size_t place = 0; place < rows.size(); ++place) {
+    const std::size_t number = rows[place]->script_id;
     commands[place] =
         number != 0 && number / 8 < bits.size() && (bits[number / 8] >> number % 8 & 1) != 0;
   }

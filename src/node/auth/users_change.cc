@@ -12,8 +12,8 @@
 
 namespace kvorum::node {
 
-bool is_users_change(Verb verb, Args args) {
-  return verb == Verb::kAcl && args.size() > 2 &&
+bool is_users_change(Handler handler, Args args) {
+  return handler == Handler::kAcl && args.size() > 2 &&
          (same_word(args[1], "SETUSER") || same_word(args[1], "DELUSER"));
 }
 

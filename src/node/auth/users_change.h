@@ -44,7 +44,7 @@ class UsersChange final : public MetadataChange {
   std::int64_t deleted_ = 0;
 };
 
-bool is_users_change(Verb verb, Args args);
+bool is_users_change(Handler handler, Args args);
 // Wakes the sessions whose first request is a UsersChange.
 void wake_users_changes(const Sessions& sessions, Runtime& runtime);
 

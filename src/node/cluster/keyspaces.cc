@@ -15,9 +15,9 @@
 namespace kvorum::node {
 
 void Keyspaces::bind(Handlers& handlers) {
-  handlers.on_reply(Verb::kSelect, std::bind_front(&Keyspaces::select, this));
-  handlers.on_request(Verb::kKvKeyspace, std::bind_front(&Keyspaces::make_change, this));
-  handlers.on_reply(Verb::kKvKeyspace,
+  handlers.on_reply(Handler::kSelect, std::bind_front(&Keyspaces::select, this));
+  handlers.on_request(Handler::kKvKeyspace, std::bind_front(&Keyspaces::make_change, this));
+  handlers.on_reply(Handler::kKvKeyspace,
                     [this](Session&, Args args, ReplyWriter& reply) { describe(args, reply); });
 }
 

@@ -24,12 +24,12 @@ ClusterModule::ClusterModule(const Deps& deps)
   auto& handlers = deps.handlers;
   keyspaces.bind(handlers);
   handlers.on_request(
-      Verb::kKvSend,
+      Handler::kKvSend,
       [this, &runtime = deps.runtime, &sessions = deps.sessions](Args args) -> RequestPtr {
         return std::make_unique<SendRequest>(runtime, sessions, membership, queries, args);
       });
   handlers.on_request(
-      Verb::kKvFault,
+      Handler::kKvFault,
       [this, &runtime = deps.runtime, &sessions = deps.sessions](Args args) -> RequestPtr {
         if (runtime.options().faults && same_word(args[1], "CORRUPT")) {
           return nullptr;  // ordered/ replies

@@ -43,7 +43,7 @@ Bytes encoded(const Command& command) {
 Brief::Brief(const CommandSpec& command, Args args)
     : spec(&command), arguments(static_cast<std::uint32_t>(args.size() - 1)) {
   if (args.size() > 1) {
-    const bool secret = command.verb == Verb::kAuth || command.verb == Verb::kHello;
+    const bool secret = command.handler == Handler::kAuth || command.handler == Handler::kHello;
     const auto shown = secret ? kRedacted : args[1];
     bytes = static_cast<std::uint32_t>(shown.size());
     std::copy_n(shown.data(), std::min(shown.size(), first.size()), first.data());

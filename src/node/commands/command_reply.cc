@@ -15,25 +15,25 @@ namespace {
 
 using Args = std::span<const ByteView>;
 
-struct TraitName {
-  std::uint8_t trait;
+struct FlagName {
+  cmd::Flag flag;
   ByteView name;
 };
-constexpr TraitName kTraitNames[] = {
-    {trait::kWrite, "write"},     {trait::kReadOnly, "readonly"},
-    {trait::kDenyOom, "denyoom"}, {trait::kFast, "fast"},
-    {trait::kAdmin, "admin"},     {trait::kLoading, "loading"},
-    {trait::kLoading, "stale"},   {trait::kMovableKeys, "movablekeys"},
+constexpr FlagName kFlagNames[] = {
+    {cmd::kWrite, "write"},     {cmd::kReadOnly, "readonly"},
+    {cmd::kDenyOom, "denyoom"}, {cmd::kFast, "fast"},
+    {cmd::kAdmin, "admin"},     {cmd::kLoading, "loading"},
+    {cmd::kLoading, "stale"},   {cmd::kMovableKeys, "movablekeys"},
 };
 
 void reply_flags(const CommandSpec& spec, ReplyWriter& reply) {
   std::size_t count = 0;
-  for (const auto& [bit, name] : kTraitNames) {
-    count += (spec.traits & bit) != 0;
+  for (const auto& [bit, name] : kFlagNames) {
+    count += spec.has(bit);
   }
   reply.array(count);
-  for (const auto& [bit, name] : kTraitNames) {
-    if ((spec.traits & bit) != 0) {
+  for (const auto& [bit, name] : kFlagNames) {
+    if (spec.has(bit)) {
       reply.status(name);
     }
   }
@@ -55,9 +55,10 @@ void reply_info(const CommandSpec& spec, ReplyWriter& reply) {
   reply.bulk(spec.name);
   reply.integer(spec.arity);
   reply_flags(spec, reply);
-  reply.integer(spec.first_key);
-  reply.integer(spec.last_key);
-  reply.integer(spec.key_step);
+  const auto keys = cmd::fixed_keys(spec.keys);
+  reply.integer(keys.first);
+  reply.integer(keys.last);
+  reply.integer(keys.step);
   reply_categories(spec, reply);
   reply.array(0);  // tips
   reply.array(0);  // key specifications
@@ -131,28 +132,65 @@ void reply_list(Args options, ReplyWriter& reply) {
   }
 }
 
+// The key of SORT's last STORE option, or null.
+const ByteView* sort_destination(Args options) {
+  const ByteView* destination = nullptr;
+  for (std::size_t i = 0; i + 1 < options.size(); ++i) {
+    if (same_word(options[i], "STORE")) {
+      destination = &options[++i];
+    } else if (same_word(options[i], "BY") || same_word(options[i], "GET")) {
+      ++i;
+    }
+  }
+  return destination;
+}
+
+// As in Redis, a script with an invalid key count has no keys, and other commands are an error.
+Result<std::vector<ByteView>> request_keys(const CommandSpec& command, Args request) {
+  std::vector<ByteView> keys;
+  for (const auto spec : command.keys) {
+    if (spec.kind == cmd::KeySpec::Kind::kCounted) {
+      const auto count = parse_number<std::size_t>(request[spec.position]).value_or(0);
+      if (count == 0 || count >= request.size() - spec.position) {
+        if (command.has(cmd::kRunsScript)) {
+          return keys;
+        }
+        return fail(ErrorCode::kGeneric, "Invalid arguments specified for command");
+      }
+    } else if (spec.kind == cmd::KeySpec::Kind::kSortOptions && command.has(cmd::kWrite)) {
+      if (const auto* destination = sort_destination(request.subspan(spec.position))) {
+        keys.push_back(*destination);
+      }
+    }
+    cmd::visit_keys(spec, request.subspan(1), [&](ByteView key) { keys.push_back(key); });
+  }
+  if (keys.empty()) {
+    return fail(ErrorCode::kGeneric, "The command has no key arguments");
+  }
+  return keys;
+}
+
 void reply_get_keys(Args request, ReplyWriter& reply) {
   constexpr std::size_t kOnceWords = 3;  // KV.ONCE client-id sequence
   request = unwrapped(request);
   const auto* spec = request.empty() ? nullptr : find_command(request[0]);
-  if (spec != nullptr && spec->verb == Verb::kKvOnce && request.size() > kOnceWords) {
+  if (spec != nullptr && spec->handler == Handler::kKvOnce && request.size() > kOnceWords) {
     request = request.subspan(kOnceWords);
     spec = find_command(request[0]);
   }
   if (spec == nullptr) {
     return reply.error({ErrorCode::kGeneric, "Invalid command specified"});
   }
-  const auto count = static_cast<int>(request.size());
-  if (spec->arity >= 0 ? count != spec->arity : count < -spec->arity) {
+  if (!spec->accepts(request.size())) {
     return reply.error({ErrorCode::kGeneric, "Invalid number of arguments specified for command"});
   }
-  if (spec->first_key == 0) {
-    return reply.error({ErrorCode::kGeneric, "The command has no key arguments"});
+  const auto keys = request_keys(*spec, request);
+  if (!keys) {
+    return reply.error(keys.error());
   }
-  const int last = spec->last_key < 0 ? count + spec->last_key : spec->last_key;
-  reply.array(static_cast<std::size_t>((last - spec->first_key) / spec->key_step + 1));
-  for (int i = spec->first_key; i <= last; i += spec->key_step) {
-    reply.bulk(request[static_cast<std::size_t>(i)]);
+  reply.array(keys->size());
+  for (const auto key : *keys) {
+    reply.bulk(key);
   }
 }
 

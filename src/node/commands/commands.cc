@@ -434,8 +434,7 @@ Result<const CommandSpec*> look_up(std::span<const ByteView> args) {
   if (spec == nullptr) {
     return unknown_command(args);
   }
-  const auto count = static_cast<std::int64_t>(args.size());
-  if (spec->arity >= 0 ? count != spec->arity : count < -spec->arity) {
+  if (!spec->accepts(args.size())) {
     return wrong_arity(*spec);
   }
   return spec;
@@ -448,10 +447,10 @@ Result<Parsed> parse(std::span<const ByteView> args, const Limits& limits) {
   }
   const auto* spec = *found;
   Result<Parsed> parsed;
-  parsed->verb = spec->verb;
+  parsed->handler = spec->handler;
   parsed->spec = spec;
   auto& command = parsed->command;
-  if (spec->verb == Verb::kData || spec->op != Op::kNoop || spec->decode != Decode::kPlain) {
+  if (spec->handler == Handler::kData || spec->op != Op::kNoop || spec->decode != Decode::kPlain) {
     command.op = spec->op;
     command.flags = spec->preset_flags;
     command.number = spec->preset_number;
@@ -477,35 +476,20 @@ Result<Parsed> parse_in_script(std::span<const ByteView> args, std::size_t max_v
   if (!parsed) {
     return tl::unexpected(parsed.error());
   }
+  if (spec->script_id == 0 || spec->has(cmd::kRunsScript)) {
+    return fail(ErrorCode::kGeneric, "This Redis command is not allowed from script");
+  }
   auto& command = parsed->command;
-  if (spec->verb == Verb::kPing || spec->verb == Verb::kEcho || spec->verb == Verb::kTime) {
+  if (spec->handler == Handler::kPing || spec->handler == Handler::kEcho ||
+      spec->handler == Handler::kTime) {
     command = Command();
     command.op = Op::kSay;
     command.flags = args.size() == 1 ? kIfPresent : 0;
-    if (spec->verb != Verb::kTime) {
+    if (spec->handler != Handler::kTime) {
       command.args = {args.size() == 1 ? ByteView("PONG") : args[1]};
     }
-    return parsed;
   }
-  switch (command.op) {
-    case Op::kFlush:
-    case Op::kRandomKey:
-    case Op::kDump:
-    case Op::kSearch:
-    case Op::kDigest:
-    case Op::kLoadScript:
-    case Op::kForgetScripts:
-    case Op::kKnowsScripts:
-    case Op::kLoadLibrary:
-    case Op::kDropLibraries:
-    case Op::kLibraries:
-      break;
-    default:
-      if (spec->verb == Verb::kData && !is_script(command)) {
-        return parsed;
-      }
-  }
-  return fail(ErrorCode::kGeneric, "This Redis command is not allowed from script");
+  return parsed;
 }
 
 }  // namespace kvorum::node

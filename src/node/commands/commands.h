@@ -1,4 +1,4 @@
-// The command table: what a client may say, how many arguments it takes, and what it means.
+// Parses requests according to the command table.
 #pragma once
 
 #include <cstdint>
@@ -8,58 +8,16 @@
 
 #include "base/error.h"
 #include "model/command.h"
+#include "model/commands/table.h"
 #include "model/keys.h"
 #include "model/reply.h"
 
 namespace kvorum::node {
 
-// What a request asks for. kData carries a Command; the rest are answered by the node itself, in
-// the connection's order.
-enum class Verb : std::uint8_t {
-  kData,
-  kPing,
-  kEcho,
-  kHello,
-  kAuth,
-  kAcl,
-  kSlowLog,
-  kLatency,
-  kClient,
-  kCommand,
-  kConfig,
-  kInfo,
-  kTime,
-  kWait,
-  kSelect,
-  kQuit,
-  kReset,
-  kMulti,
-  kExec,
-  kDiscard,
-  kWatch,
-  kUnwatch,
-  kKvAt,
-  kKvLevel,
-  kKvReceipt,
-  kKvSession,
-  kKvOnce,
-  kKvStatus,
-  kKvReady,
-  kKvWhere,
-  kKvDump,
-  kKvSearch,
-  kKvDigest,
-  kKvKeyspace,
-  kKvFault,
-  kKvSend,
-  kKvLead,
-  kKvContext,
-  kKvIf,
-  kKvConflicts,
-  kKvRepair,
-};
-
-struct CommandSpec;
+using cmd::CommandSpec;
+using cmd::Decode;
+using cmd::Group;
+using cmd::Handler;
 
 struct Limits {
   std::size_t key_bytes = 65536;
@@ -67,7 +25,7 @@ struct Limits {
 };
 
 struct Parsed {
-  Verb verb = Verb::kData;
+  Handler handler = Handler::kData;
   Command command;  // kData: decoded, its args borrow the request's
   const CommandSpec* spec = nullptr;
 };

@@ -3,11 +3,14 @@
 #include <gtest/gtest.h>
 
 #include <cstdint>
+#include <cstdlib>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "node/commands/command_table.h"
 #include "node/commands/instead.h"
+#include "node/commands/rights.h"
 
 namespace kvorum::node::commands_test {
 namespace {
@@ -51,7 +54,7 @@ TEST_P(ParsesData, AsTheModelEncodesIt) {
   const auto args = words(expected.request);
   const auto parsed = parse(args, {});
   ASSERT_TRUE(parsed) << expected.request << ": " << to_string(parsed.error());
-  EXPECT_EQ(parsed->verb, Verb::kData) << expected.request;
+  EXPECT_EQ(parsed->handler, Handler::kData) << expected.request;
   const auto& command = parsed->command;
   EXPECT_EQ(command.op, expected.op) << expected.request;
   EXPECT_EQ(join(command), expected.args) << expected.request;
@@ -219,39 +222,39 @@ INSTANTIATE_TEST_SUITE_P(Commands, Refuses, testing::ValuesIn(kRefused));
 TEST(Commands, VerbsOfTheNodeAreNamed) {
   const struct {
     const char* request;
-    Verb verb;
+    Handler handler;
   } cases[] = {
-      {"PING", Verb::kPing},
-      {"ping hi", Verb::kPing},
-      {"ECHO x", Verb::kEcho},
-      {"HELLO 3", Verb::kHello},
-      {"AUTH x", Verb::kAuth},
-      {"CLIENT ID", Verb::kClient},
-      {"COMMAND", Verb::kCommand},
-      {"CONFIG GET *", Verb::kConfig},
-      {"INFO", Verb::kInfo},
-      {"TIME", Verb::kTime},
-      {"SELECT 0", Verb::kSelect},
-      {"QUIT", Verb::kQuit},
-      {"RESET", Verb::kReset},
-      {"MULTI", Verb::kMulti},
-      {"EXEC", Verb::kExec},
-      {"DISCARD", Verb::kDiscard},
-      {"KV.AT prefix GET k", Verb::kKvAt},
-      {"KV.LEVEL", Verb::kKvLevel},
-      {"KV.RECEIPT", Verb::kKvReceipt},
-      {"KV.SESSION", Verb::kKvSession},
-      {"KV.ONCE 1 2 INCR k", Verb::kKvOnce},
-      {"KV.ONCE OPEN", Verb::kKvOnce},
-      {"KV.STATUS", Verb::kKvStatus},
-      {"KV.WHERE k", Verb::kKvWhere},
-      {"KV.KEYSPACE LIST", Verb::kKvKeyspace},
-      {"KV.FAULT off", Verb::kKvFault},
+      {"PING", Handler::kPing},
+      {"ping hi", Handler::kPing},
+      {"ECHO x", Handler::kEcho},
+      {"HELLO 3", Handler::kHello},
+      {"AUTH x", Handler::kAuth},
+      {"CLIENT ID", Handler::kClient},
+      {"COMMAND", Handler::kCommand},
+      {"CONFIG GET *", Handler::kConfig},
+      {"INFO", Handler::kInfo},
+      {"TIME", Handler::kTime},
+      {"SELECT 0", Handler::kSelect},
+      {"QUIT", Handler::kQuit},
+      {"RESET", Handler::kReset},
+      {"MULTI", Handler::kMulti},
+      {"EXEC", Handler::kExec},
+      {"DISCARD", Handler::kDiscard},
+      {"KV.AT prefix GET k", Handler::kKvAt},
+      {"KV.LEVEL", Handler::kKvLevel},
+      {"KV.RECEIPT", Handler::kKvReceipt},
+      {"KV.SESSION", Handler::kKvSession},
+      {"KV.ONCE 1 2 INCR k", Handler::kKvOnce},
+      {"KV.ONCE OPEN", Handler::kKvOnce},
+      {"KV.STATUS", Handler::kKvStatus},
+      {"KV.WHERE k", Handler::kKvWhere},
+      {"KV.KEYSPACE LIST", Handler::kKvKeyspace},
+      {"KV.FAULT off", Handler::kKvFault},
   };
-  for (const auto& [request, verb] : cases) {
+  for (const auto& [request, handler] : cases) {
     const auto parsed = parse(words(request), {});
     ASSERT_TRUE(parsed) << request;
-    EXPECT_EQ(parsed->verb, verb) << request;
+    EXPECT_EQ(parsed->handler, handler) << request;
   }
 }
 
@@ -266,26 +269,32 @@ TEST(Commands, AnUnknownCommandIsRepeatedShortAndInOneLine) {
             "ERR unknown command 'a\\r\\nb', with args beginning with: 'c\\nd' ");
 }
 
-TEST(Commands, EveryRowIsFoundAndAgreesWithEachKey) {
+TEST(Commands, EveryRowIsFoundAndComplete) {
   for (const auto& spec : command_table()) {
     EXPECT_EQ(instead_of(spec.name), "") << spec.name << " is here";
     EXPECT_EQ(find_command(spec.name), &spec);
     EXPECT_FALSE(spec.summary.empty()) << spec.name;
     EXPECT_NE(spec.arity, 0) << spec.name;
-    if (spec.verb != Verb::kData) {
+    if (spec.handler != Handler::kData) {
       continue;
     }
-    EXPECT_EQ(is_write(spec.op), (spec.traits & trait::kWrite) != 0) << spec.name;
-    EXPECT_NE(is_write(spec.op), (spec.traits & trait::kReadOnly) != 0) << spec.name;
-    Command command;
-    command.op = spec.op;
-    command.number = spec.preset_number;
-    command.args = {"a", "b", "c", "d"};
-    std::size_t keys = 0;
-    each_key(command, [&](ByteView) { ++keys; });
-    const int last = spec.last_key < 0 ? 4 : spec.last_key;
-    const int expected = spec.first_key == 0 ? 0 : (last - spec.first_key) / spec.key_step + 1;
-    EXPECT_EQ(keys, static_cast<std::size_t>(expected)) << spec.name;
+    EXPECT_EQ(is_write(spec.op), spec.has(cmd::kWrite)) << spec.name;
+    EXPECT_NE(is_write(spec.op), spec.has(cmd::kReadOnly)) << spec.name;
+  }
+}
+
+TEST(Commands, RowsAreConsistent) {
+  constexpr auto kReadByOpcode = cmd::kNoMulti | cmd::kAllPartitions;
+  std::set<std::uint16_t> ids;
+  for (const auto* spec : catalog_rows()) {
+    SCOPED_TRACE(spec->name);
+    EXPECT_NE(categories_of(*spec), 0U);
+    EXPECT_LE(spec->since, kNewestVersion);
+    EXPECT_TRUE(spec->script_id == 0 || ids.insert(spec->script_id).second);
+    if (spec->op != Op::kNoop && !cmd::is_call(spec->op) && cmd::subcommands_of(*spec).empty()) {
+      EXPECT_EQ(spec->since, cmd::spec_of(spec->op).since);
+      EXPECT_EQ(spec->flags & kReadByOpcode, cmd::spec_of(spec->op).flags & kReadByOpcode);
+    }
   }
 }
 
@@ -329,6 +338,68 @@ TEST(CommandReply, AnswersFromTheTable) {
   EXPECT_EQ(command_reply("COMMAND GETKEYS PING"), "-ERR The command has no key arguments ");
   EXPECT_EQ(command_reply("COMMAND GETKEYS NOPE"), "-ERR Invalid command specified ");
   EXPECT_EQ(command_reply("COMMAND FOO"), "-ERR unknown subcommand 'FOO'. Try COMMAND HELP. ");
+}
+
+TEST(CommandReply, GetKeysFindsMovableKeys) {
+  constexpr auto kInvalid = "-ERR Invalid arguments specified for command ";
+  EXPECT_EQ(command_reply("COMMAND GETKEYS ZUNIONSTORE d 2 a b WEIGHTS 1 2"), "[3] d a b ");
+  EXPECT_EQ(command_reply("COMMAND GETKEYS ZUNIONSTORE d 3 a b"), kInvalid);
+  EXPECT_EQ(command_reply("COMMAND GETKEYS LMPOP 2 a b LEFT"), "[2] a b ");
+  EXPECT_EQ(command_reply("COMMAND GETKEYS LMPOP x a LEFT"), kInvalid);
+  EXPECT_EQ(command_reply("COMMAND GETKEYS EVAL s 1 k arg"), "[1] k ");
+  EXPECT_EQ(command_reply("COMMAND GETKEYS EVAL s 0 arg"), "[0] ");
+  EXPECT_EQ(command_reply("COMMAND GETKEYS SORT k STORE a STORE b"), "[2] k b ");
+  EXPECT_EQ(command_reply("COMMAND GETKEYS SORT k BY store ALPHA"), "[1] k ");
+}
+
+// The longest request of the form "name 1 2 3 ..." that parses, with up to four optional arguments.
+std::string sample_request(const CommandSpec& spec) {
+  std::string line(spec.name), longest;
+  for (int i = 1; i <= std::abs(spec.arity) + 4; ++i) {
+    longest = parse(words(line), {}) ? line : longest;
+    line += ' ' + std::to_string(i);
+  }
+  return longest;
+}
+
+// Grants one denied key after another, and returns them.
+std::vector<ByteView> keys_checked_by_acl(const Parsed& parsed, std::span<const ByteView> args) {
+  access::User user;
+  user.selectors[0].commands.set();
+  std::vector<ByteView> keys;
+  while (keys.size() < args.size()) {
+    const auto [reason, key] = judge(user, parsed, args);
+    if (reason == Denial::Reason::kNone || key == "*") {
+      break;
+    }
+    keys.push_back(key);
+    user.selectors[0].keys.push_back({Bytes(key), cmd::kReadsWrites, kv::Glob(key)});
+  }
+  return keys;
+}
+
+TEST(Commands, RoutingAclAndGetKeysAgree) {
+  for (const auto& spec : command_table()) {
+    if (spec.op == Op::kNoop || spec.decode == Decode::kScript ||
+        spec.decode == Decode::kFunction) {
+      continue;  // not routed by key
+    }
+    SCOPED_TRACE(spec.name);
+    const auto line = sample_request(spec);
+    const auto args = words(line);
+    const auto parsed = parse(args, {});
+    ASSERT_TRUE(parsed);
+    std::vector<ByteView> routed;
+    std::string listed;
+    each_key(parsed->command, [&](ByteView key) {
+      routed.push_back(key);
+      listed += std::string(key) + ' ';
+    });
+    EXPECT_EQ(keys_checked_by_acl(*parsed, args), routed);
+    EXPECT_EQ(command_reply("COMMAND GETKEYS " + line),
+              routed.empty() ? "-ERR The command has no key arguments "
+                             : fmt::format("[{}] {}", routed.size(), listed));
+  }
 }
 
 }  // namespace

@@ -1,232 +1,72 @@
 #include "node/commands/rights.h"
 
-#include <array>
-#include <functional>
+#include <algorithm>
 #include <vector>
 
 #include "base/ascii.h"
+#include "base/check.h"
 
 namespace kvorum::node {
 namespace {
 
-using access::bit;
-using access::Category;
 using access::kReads;
 using access::kWrites;
-constexpr std::uint8_t kTakes = kReads | kWrites;
+static_assert(cmd::kReads == kReads && cmd::kWrites == kWrites &&
+              cmd::kReadsWrites == (kReads | kWrites));
 
-constexpr auto kAdminOnly =
-    bit(Category::kAdmin) | bit(Category::kSlow) | bit(Category::kDangerous);
-constexpr auto kAnyone = bit(Category::kSlow);
-constexpr auto kOwnConnection = bit(Category::kSlow) | bit(Category::kConnection);
-constexpr auto kOfScripts = bit(Category::kSlow) | bit(Category::kScripting);
-constexpr auto kLooksAtKeys =
-    bit(Category::kKeyspace) | bit(Category::kRead) | bit(Category::kSlow);
-
-// Where group and traits of the table do not tell them as Redis has them.
-constexpr struct {
-  ByteView name;
-  access::Categories categories;
-} kOwnCategories[] = {
-    {"acl", kAnyone},
-    {"client", kAnyone},
-    {"slowlog", kAnyone},
-    {"latency", kAnyone},
-    {"config", kAnyone},
-    {"object", kAnyone},
-    {"function", kAnyone},
-    {"script", kAnyone},
-    {"memory", kAnyone},
-    {"kv.keyspace", kAnyone},
-    {"command", kOwnConnection},
-    {"multi", bit(Category::kFast) | bit(Category::kTransaction)},
-    {"exec", bit(Category::kSlow) | bit(Category::kTransaction)},
-    {"discard", bit(Category::kFast) | bit(Category::kTransaction)},
-    {"watch", bit(Category::kFast) | bit(Category::kTransaction)},
-    {"unwatch", bit(Category::kFast) | bit(Category::kTransaction)},
-    {"sort", bit(Category::kWrite) | bit(Category::kSet) | bit(Category::kSortedSet) |
-                 bit(Category::kList) | bit(Category::kSlow) | bit(Category::kDangerous)},
-    {"sort_ro", bit(Category::kRead) | bit(Category::kSet) | bit(Category::kSortedSet) |
-                    bit(Category::kList) | bit(Category::kSlow) | bit(Category::kDangerous)},
-    {"restore", bit(Category::kKeyspace) | bit(Category::kWrite) | bit(Category::kSlow) |
-                    bit(Category::kDangerous)},
-    {"keys", kLooksAtKeys | bit(Category::kDangerous)},
-    {"kv.dump", kLooksAtKeys | bit(Category::kDangerous)},
-    {"kv.digest", kLooksAtKeys | bit(Category::kDangerous)},
-    {"kv.conflicts", kLooksAtKeys},
-    {"info", bit(Category::kSlow) | bit(Category::kDangerous)},
-    {"kv.ready", bit(Category::kFast) | bit(Category::kConnection)},
-    {"kv.status", bit(Category::kSlow) | bit(Category::kDangerous)},
-    {"kv.send", kAdminOnly},
-    {"dbsize", bit(Category::kKeyspace) | bit(Category::kRead) | bit(Category::kFast)},
-    {"flushdb", bit(Category::kKeyspace) | bit(Category::kWrite) | bit(Category::kSlow) |
-                    bit(Category::kDangerous)},
-    {"flushall", bit(Category::kKeyspace) | bit(Category::kWrite) | bit(Category::kSlow) |
-                     bit(Category::kDangerous)},
-    {"kv.cas", bit(Category::kString) | bit(Category::kWrite) | bit(Category::kFast)},
-    {"kv.search", bit(Category::kKeyspace) | bit(Category::kRead) | bit(Category::kFast)},
-    {"kv.where", bit(Category::kKeyspace) | bit(Category::kRead) | bit(Category::kFast)},
-    {"kv.once", bit(Category::kWrite) | bit(Category::kFast)},
-    {"kv.at", kOwnConnection},
-    {"kv.context", kOwnConnection},
-    {"kv.if", kOwnConnection},
-    {"kv.level", kOwnConnection},
-    {"kv.receipt", kOwnConnection},
-    {"kv.session", kOwnConnection},
-};
-
-// Behind the name of their command and a '|'. What is not here counts as the command itself.
-constexpr struct {
-  ByteView command;
-  ByteView name;
-  access::Categories categories;
-} kSubcommands[] = {
-    {"acl", "cat", kAnyone},
-    {"acl", "deluser", kAdminOnly},
-    {"acl", "dryrun", kAdminOnly},
-    {"acl", "genpass", kAnyone},
-    {"acl", "getuser", kAdminOnly},
-    {"acl", "help", kAnyone},
-    {"acl", "list", kAdminOnly},
-    {"acl", "log", kAdminOnly},
-    {"acl", "setuser", kAdminOnly},
-    {"acl", "users", kAdminOnly},
-    {"acl", "whoami", kAnyone},
-    {"client", "getname", kOwnConnection},
-    {"client", "help", kOwnConnection},
-    {"client", "id", kOwnConnection},
-    {"client", "info", kOwnConnection},
-    {"client", "kill", kAdminOnly | bit(Category::kConnection)},
-    {"client", "list", kAdminOnly | bit(Category::kConnection)},
-    {"client", "no-evict", kAdminOnly | bit(Category::kConnection)},
-    {"client", "no-touch", kOwnConnection},
-    {"client", "setinfo", kOwnConnection},
-    {"client", "setname", kOwnConnection},
-    {"client", "unblock", kAdminOnly | bit(Category::kConnection)},
-    {"command", "count", kOwnConnection},
-    {"command", "docs", kOwnConnection},
-    {"command", "getkeys", kOwnConnection},
-    {"command", "help", kOwnConnection},
-    {"command", "info", kOwnConnection},
-    {"command", "list", kOwnConnection},
-    {"config", "get", kAdminOnly},
-    {"config", "resetstat", kAdminOnly},
-    {"config", "set", kAdminOnly},
-    {"latency", "doctor", kAdminOnly},
-    {"latency", "help", kAnyone},
-    {"latency", "histogram", kAdminOnly},
-    {"latency", "history", kAdminOnly},
-    {"latency", "latest", kAdminOnly},
-    {"latency", "reset", kAdminOnly},
-    {"slowlog", "get", kAdminOnly},
-    {"slowlog", "help", kAnyone},
-    {"slowlog", "len", kAdminOnly},
-    {"slowlog", "reset", kAdminOnly},
-    {"object", "encoding", kLooksAtKeys},
-    {"object", "freq", kLooksAtKeys},
-    {"object", "idletime", kLooksAtKeys},
-    {"object", "refcount", kLooksAtKeys},
-    {"script", "exists", kOfScripts},
-    {"script", "flush", kOfScripts},
-    {"script", "kill", kOfScripts},
-    {"script", "load", kOfScripts},
-    {"function", "delete", kOfScripts | bit(Category::kWrite)},
-    {"function", "flush", kOfScripts | bit(Category::kWrite)},
-    {"function", "kill", kOfScripts},
-    {"function", "list", kOfScripts},
-    {"function", "load", kOfScripts | bit(Category::kWrite)},
-    {"kv.keyspace", "create", kAdminOnly},
-    {"kv.keyspace", "describe", kAnyone},
-    {"kv.keyspace", "drop", kAdminOnly},
-    {"kv.keyspace", "list", kAnyone},
-};
-
-// What a command does with its first key, and with the others.
-struct KeyUse {
-  std::uint8_t first = kTakes;
-  std::uint8_t others = kTakes;
-};
-
-// Of others: a read reads, and a write may do both.
-constexpr struct {
-  KeyUse use;
-  ByteView names;  // between blanks
-} kKeyUses[] = {
-    {{0, 0},
-     " exists hexists hlen hstrlen llen object scard sismember strlen touch type watch zcard "},
-    {{kWrites, kWrites},
-     " append del expire expireat hdel hmset hset hsetnx linsert lpush lpushx lrem lset ltrim mset "
-     "msetnx persist pexpire pexpireat psetex rpush rpushx sadd set setex setnx setrange srem "
-     "unlink zadd zrem zremrangebylex zremrangebyrank zremrangebyscore "},
-    {{kWrites, kReads},
-     " sdiffstore sinterstore sunionstore zdiffstore zinterstore zrangestore zunionstore "},
-    {{kTakes, kWrites}, " lmove rename renamenx rpoplpush smove "},
-    {{kReads, kWrites}, " copy "},
-};
-
-constexpr ByteView kOnBits = " setbit getbit bitcount bitpos bitop bitfield bitfield_ro ";
-constexpr ByteView kOnCounts = " pfadd pfcount pfmerge ";
-
-bool is_among(ByteView name, ByteView list) {
-  return list.find(' ' + std::string(name) + ' ') != ByteView::npos;
-}
-
-struct Rights {
-  KeyUse keys;
-  std::size_t place = 0;             // in the catalog
-  std::size_t first_subcommand = 0;  // there; none: 0
-  std::size_t subcommands = 0;
-};
-
-std::vector<Rights> make_rights() {
-  std::vector<Rights> all;
-  for (const auto& spec : command_table()) {
-    Rights rights;
-    rights.place = all.size();
-    if ((spec.traits & trait::kReadOnly) != 0) {
-      rights.keys = {kReads, kReads};
+// The positions of commands and subcommands in the catalog.
+class CatalogLayout {
+ public:
+  CatalogLayout() : table_(command_table()), subcommands_(table_.size()) {
+    for (const auto& spec : table_) {
+      rows_.push_back(&spec);
     }
-    for (const auto& [use, list] : kKeyUses) {
-      rights.keys = is_among(spec.name, list) ? use : rights.keys;
-    }
-    for (std::size_t i = 0; i < std::size(kSubcommands); ++i) {
-      if (kSubcommands[i].command == spec.name) {
-        rights.first_subcommand =
-            rights.subcommands == 0 ? command_table().size() + i : rights.first_subcommand;
-        ++rights.subcommands;
+    auto ranked = rows_;
+    std::sort(ranked.begin(), ranked.end(), [](const auto* a, const auto* b) {
+      return std::pair(a->subcommand_rank, a) < std::pair(b->subcommand_rank, b);
+    });
+    for (const auto* command : ranked) {
+      for (const auto& subcommand : cmd::subcommands_of(*command)) {
+        subcommands_[position_of(*command)].push_back(rows_.size());
+        rows_.push_back(&subcommand);
       }
     }
-    all.push_back(rights);
   }
-  return all;
-}
 
-const Rights& rights_of(const CommandSpec& spec) {
-  static const auto kRights = make_rights();
-  return kRights[static_cast<std::size_t>(&spec - command_table().data())];
-}
+  std::span<const CommandSpec* const> rows() const { return rows_; }
 
-// In the catalog.
-std::size_t catalog_place(const Rights& rights, std::span<const ByteView> args) {
-  for (std::size_t i = 0; args.size() > 1 && i < rights.subcommands; ++i) {
-    const auto place = rights.first_subcommand + i;
-    if (same_word(kSubcommands[place - command_table().size()].name, args[1])) {
-      return place;
+  // A subcommand without a row counts as the command itself.
+  std::size_t find(const CommandSpec& command, std::span<const ByteView> args) const {
+    for (const auto position : subcommands_[position_of(command)]) {
+      if (args.size() > 1 &&
+          same_word(rows_[position]->name.substr(command.name.size() + 1), args[1])) {
+        return position;
+      }
     }
+    return position_of(command);
   }
-  return rights.place;
+
+ private:
+  std::size_t position_of(const CommandSpec& command) const {
+    return static_cast<std::size_t>(&command - table_.data());
+  }
+
+  std::span<const CommandSpec> table_;
+  std::vector<const CommandSpec*> rows_;
+  std::vector<std::vector<std::size_t>> subcommands_;
+};
+
+const CatalogLayout& catalog_layout() {
+  static const CatalogLayout kLayout;
+  return kLayout;
 }
 
 constexpr ByteView kAllKeys = "*";
 
 // SORT also reads keys that it makes of values, and writes one that an option names. A word counts
 // as an option wherever it stands.
-const ByteView* denied_by_sort(const access::Selector& selector, const Command& command) {
-  const auto& args = command.args;
-  if (!selector.may_use(args[0], kReads)) {
-    return args.data();
-  }
-  for (std::size_t i = 1; i + 1 < args.size(); ++i) {
+const ByteView* denied_by_sort(const access::Selector& selector, std::span<const ByteView> args) {
+  for (std::size_t i = 0; i + 1 < args.size(); ++i) {
     const auto& next = args[i + 1];
     if (same_word(args[i], "STORE") && !selector.may_use(next, kWrites)) {
       return &next;
@@ -241,83 +81,55 @@ const ByteView* denied_by_sort(const access::Selector& selector, const Command& 
 }
 
 // The first key that the selector does not allow so; null: it allows them all.
-const ByteView* denied_key(const access::Selector& selector, const Parsed& parsed, KeyUse use,
-                           std::span<const ByteView> args) {
-  const auto& command = parsed.command;
-  if (parsed.verb == Verb::kKvConflicts && args.size() > 1) {
-    return selector.may_use(args[1], kReads) ? nullptr : &args[1];
-  }
-  if (command.op == Op::kDump || command.op == Op::kFlush || parsed.verb == Verb::kKvConflicts) {
-    return selector.may_use_all(command.op == Op::kFlush ? kWrites : kReads) ? nullptr : &kAllKeys;
-  }
-  // A library does its work for others, with their rights.
-  if (command.op == Op::kLoadLibrary || command.op == Op::kDropLibraries) {
-    return selector.may_use_all(kTakes) ? nullptr : &kAllKeys;
-  }
-  if (finds_keys(command) && !is_script(command)) {
-    return denied_by_sort(selector, command);
-  }
-  if (command.op == Op::kSet && command.has(kReturnOld)) {
-    use = {};
-  }
+const ByteView* denied_key(const access::Selector& selector, const cmd::KeySpecs& specs,
+                           const Command& command, std::span<const ByteView> args) {
+  using Kind = cmd::KeySpec::Kind;
+  const bool returns_old = command.op == Op::kSet && command.has(kReturnOld);
   const ByteView* denied = nullptr;
-  bool first = true;
-  const auto look = [&](const ByteView& key) {
-    const bool may = selector.may_use(key, first ? use.first : use.others);
-    denied = may || denied != nullptr ? denied : &key;
-    first = false;
-  };
-  each_key(command, std::ref(look));  // a copy would cost more than a look
+  for (const auto& spec : specs) {
+    if (spec.kind == Kind::kNone || denied != nullptr) {
+      break;
+    }
+    const auto check = [&](const ByteView& key) {
+      if (denied == nullptr && !selector.may_use(key, returns_old ? cmd::kReadsWrites : spec.use)) {
+        denied = &key;
+      }
+    };
+    if (spec.kind == Kind::kOneOrAll && spec.position < args.size()) {
+      check(args[spec.position]);
+    } else if (spec.kind == Kind::kOneOrAll || spec.kind == Kind::kAll) {
+      denied = selector.may_use_all(spec.use) ? nullptr : &kAllKeys;
+    } else if (spec.kind == Kind::kSortOptions) {
+      denied = denied_by_sort(selector, args.subspan(spec.position));
+    } else {
+      cmd::visit_keys(spec, key_args(command), check);
+    }
+  }
   return denied;
 }
 
 }  // namespace
 
 access::Categories categories_of(const CommandSpec& spec) {
-  for (const auto& [name, categories] : kOwnCategories) {
-    if (name == spec.name) {
-      return categories;
-    }
+  access::Categories categories = 0;
+  for (auto rest = spec.acl; !rest.empty();) {
+    const auto word = rest.substr(0, rest.find(' '));
+    const auto category =
+        word.starts_with('@') ? access::parse_category(word.substr(1)) : std::nullopt;
+    CHECK(category.has_value(), "'{}' has the unknown ACL category '{}'", spec.name, word);
+    categories |= access::bit(*category);
+    rest.remove_prefix(std::min(word.size() + 1, rest.size()));
   }
-  const auto has = [&spec](std::uint8_t trait) { return (spec.traits & trait) != 0; };
-  auto categories = bit(has(trait::kFast) ? Category::kFast : Category::kSlow);
-  categories |= has(trait::kWrite) ? bit(Category::kWrite) : 0;
-  categories |= has(trait::kReadOnly) ? bit(Category::kRead) : 0;
-  categories |= has(trait::kAdmin) ? kAdminOnly : 0;
-  switch (spec.group) {
-    case Group::kString:
-      return categories | bit(is_among(spec.name, kOnBits)     ? Category::kBitmap
-                              : is_among(spec.name, kOnCounts) ? Category::kHyperLogLog
-                                                               : Category::kString);
-    case Group::kGeo:
-      return categories | bit(Category::kGeo);
-    case Group::kScript:
-      return bit(Category::kSlow) | bit(Category::kScripting);
-    case Group::kHash:
-      return categories | bit(Category::kHash);
-    case Group::kSet:
-      return categories | bit(Category::kSet);
-    case Group::kList:
-      return categories | bit(Category::kList);
-    case Group::kZset:
-      return categories | bit(Category::kSortedSet);
-    case Group::kGeneric:
-      return categories | bit(Category::kKeyspace);
-    case Group::kConnection:
-      return categories | bit(Category::kConnection);
-    default:
-      return categories;
-  }
+  return categories;
 }
+
+std::span<const CommandSpec* const> catalog_rows() { return catalog_layout().rows(); }
 
 const access::Catalog& catalog() {
   static const access::Catalog kCatalog = [] {
     std::vector<access::Catalog::Entry> entries;
-    for (const auto& spec : command_table()) {
-      entries.push_back({std::string(spec.name), categories_of(spec)});
-    }
-    for (const auto& [command, name, categories] : kSubcommands) {
-      entries.push_back({fmt::format("{}|{}", command, name), categories});
+    for (const auto* spec : catalog_rows()) {
+      entries.push_back({std::string(spec->name), categories_of(*spec)});
     }
     return access::Catalog(std::move(entries));
   }();
@@ -325,21 +137,23 @@ const access::Catalog& catalog() {
 }
 
 Denial judge(const access::User& user, const Parsed& parsed, std::span<const ByteView> args) {
-  const auto& rights = rights_of(*parsed.spec);
-  const auto place = catalog_place(rights, args);
+  const auto& layout = catalog_layout();
+  const auto place = layout.find(*parsed.spec, args);
+  const auto& row = *layout.rows()[place];
+  const auto& keys = row.keys[0].kind != cmd::KeySpec::Kind::kNone ? row.keys : parsed.spec->keys;
   const ByteView* denied = nullptr;
   for (const auto& selector : user.selectors) {
     if (!selector.commands[place]) {
       continue;
     }
-    const auto* key = denied_key(selector, parsed, rights.keys, args);
+    const auto* key = denied_key(selector, keys, parsed.command, args);
     if (key == nullptr) {
       return {};
     }
     denied = denied == nullptr ? key : denied;
   }
   return denied != nullptr ? Denial{Denial::Reason::kKey, *denied}
-                           : Denial{Denial::Reason::kCommand, catalog().entries()[place].name};
+                           : Denial{Denial::Reason::kCommand, row.name};
 }
 
 }  // namespace kvorum::node

@@ -13,39 +13,15 @@ namespace kvorum::node {
 access::Categories categories_of(const CommandSpec& spec);
 // The command table, then the subcommands.
 const access::Catalog& catalog();
+// The row of each catalog entry.
+std::span<const CommandSpec* const> catalog_rows();
 
 // What anybody may ask.
-constexpr bool needs_no_login(Verb verb) {
-  return verb == Verb::kAuth || verb == Verb::kHello || verb == Verb::kQuit ||
-         verb == Verb::kReset || verb == Verb::kKvReady;
-}
+inline bool needs_no_login(Handler handler) { return cmd::spec_of(handler).has(cmd::kNoAuth); }
 
 // Commands that reach no data, no users and no other node. A node serves only these until it has
 // received the cluster's users.
-constexpr bool is_node_local(Verb verb) {
-  switch (verb) {
-    case Verb::kPing:
-    case Verb::kEcho:
-    case Verb::kTime:
-    case Verb::kClient:
-    case Verb::kCommand:
-    case Verb::kConfig:
-    case Verb::kInfo:
-    case Verb::kSlowLog:
-    case Verb::kLatency:
-    case Verb::kSelect:
-    case Verb::kMulti:
-    case Verb::kExec:
-    case Verb::kDiscard:
-    case Verb::kUnwatch:
-    case Verb::kKvLevel:
-    case Verb::kKvReceipt:
-    case Verb::kKvStatus:
-      return true;
-    default:
-      return false;
-  }
-}
+inline bool is_node_local(Handler handler) { return cmd::spec_of(handler).has(cmd::kNodeLocal); }
 
 // Why a request is refused.
 struct Denial {

@@ -19,25 +19,25 @@ void reply_time(WallMs time, ReplyWriter& reply) {
 }  // namespace
 
 void bind_basic_commands(Handlers& handlers, Connections& connections, const ClusterClock& clock) {
-  handlers.on_reply(Verb::kPing, [](Session&, Args args, ReplyWriter& reply) {
+  handlers.on_reply(Handler::kPing, [](Session&, Args args, ReplyWriter& reply) {
     args.size() > 1 ? reply.bulk(args[1]) : reply.status("PONG");
   });
-  handlers.on_reply(Verb::kEcho,
+  handlers.on_reply(Handler::kEcho,
                     [](Session&, Args args, ReplyWriter& reply) { reply.bulk(args[1]); });
-  handlers.on_reply(Verb::kCommand,
+  handlers.on_reply(Handler::kCommand,
                     [](Session&, Args args, ReplyWriter& reply) { reply_command(args, reply); });
-  handlers.on_reply(Verb::kTime, [&clock](Session&, Args, ReplyWriter& reply) {
+  handlers.on_reply(Handler::kTime, [&clock](Session&, Args, ReplyWriter& reply) {
     reply_time(clock.now().wall, reply);
   });
-  handlers.on_reply(Verb::kQuit, [&connections](Session& session, Args, ReplyWriter& reply) {
+  handlers.on_reply(Handler::kQuit, [&connections](Session& session, Args, ReplyWriter& reply) {
     reply.status("OK");
     connections.close_after_replies(session.id);
   });
   // These took effect when they were dispatched. Only the EXEC of an empty transaction gets here.
-  for (const auto verb : {Verb::kMulti, Verb::kDiscard, Verb::kUnwatch}) {
-    handlers.on_reply(verb, [](Session&, Args, ReplyWriter& reply) { reply.status("OK"); });
+  for (const auto handler : {Handler::kMulti, Handler::kDiscard, Handler::kUnwatch}) {
+    handlers.on_reply(handler, [](Session&, Args, ReplyWriter& reply) { reply.status("OK"); });
   }
-  handlers.on_reply(Verb::kExec, [](Session&, Args, ReplyWriter& reply) { reply.array(0); });
+  handlers.on_reply(Handler::kExec, [](Session&, Args, ReplyWriter& reply) { reply.array(0); });
 }
 
 }  // namespace kvorum::node

@@ -119,8 +119,8 @@ Result<Victims> read_victims(Args filters, const access::Users& users) {
 }  // namespace
 
 void ClientCommands::bind(Handlers& handlers) {
-  handlers.on_reply(Verb::kClient, std::bind_front(&ClientCommands::client, this));
-  handlers.on_reply(Verb::kReset, std::bind_front(&ClientCommands::reset, this));
+  handlers.on_reply(Handler::kClient, std::bind_front(&ClientCommands::client, this));
+  handlers.on_reply(Handler::kReset, std::bind_front(&ClientCommands::reset, this));
 }
 
 void ClientCommands::reset(Session& session, Args, ReplyWriter& reply) {

@@ -12,23 +12,7 @@ namespace {
 
 // Since which version of the cluster its nodes know the command.
 std::uint32_t known_since(const Command& command) {
-  switch (command.op) {
-    case Op::kCall:
-      return command.number >= kNewerCalls ? kScriptsSince : kCollectionsSince;
-    case Op::kAsk:  // may stand in a transaction
-      return command.number >= kNewerCalls ? kScriptsSince : kFirstVersion;
-    case Op::kLoadScript:
-    case Op::kForgetScripts:
-    case Op::kKnowsScripts:
-    case Op::kLoadLibrary:
-    case Op::kDropLibraries:
-    case Op::kLibraries:
-      return kScriptsSince;
-    case Op::kSet:
-      return tag_of(command) != 0 ? kTagsSince : kFirstVersion;
-    default:
-      return kFirstVersion;
-  }
+  return command.op == Op::kSet && tag_of(command) != 0 ? kTagsSince : cmd::spec_of(command).since;
 }
 
 }  // namespace
@@ -41,7 +25,7 @@ Result<Parsed> CommandBuilder::parse_checked(Session& session, Args args) {
     }
   }
   if (parsed && parsed->command.op == Op::kFlush) {
-    authorizer_.audit(session, Verb::kData, args);
+    authorizer_.audit(session, Handler::kData, args);
   }
   if (parsed && !version_.allows(known_since(parsed->command))) {
     return fail(ErrorCode::kRefused, "that waits until all nodes run this version");

@@ -23,11 +23,12 @@ void forget_seen(Session& session) {
 }  // namespace
 
 void ConsistencyCommands::bind(Handlers& handlers) {
-  handlers.on_reply(Verb::kKvLevel, std::bind_front(&ConsistencyCommands::set_level, this));
-  handlers.on_reply(Verb::kKvSession, std::bind_front(&ConsistencyCommands::session_token, this));
-  handlers.on_reply(Verb::kKvWhere, std::bind_front(&ConsistencyCommands::where, this));
-  handlers.on_reply(Verb::kWait, std::bind_front(&ConsistencyCommands::wait, this));
-  handlers.on_reply(Verb::kKvReceipt, [this](Session& session, Args, ReplyWriter& reply) {
+  handlers.on_reply(Handler::kKvLevel, std::bind_front(&ConsistencyCommands::set_level, this));
+  handlers.on_reply(Handler::kKvSession,
+                    std::bind_front(&ConsistencyCommands::session_token, this));
+  handlers.on_reply(Handler::kKvWhere, std::bind_front(&ConsistencyCommands::where, this));
+  handlers.on_reply(Handler::kWait, std::bind_front(&ConsistencyCommands::wait, this));
+  handlers.on_reply(Handler::kKvReceipt, [this](Session& session, Args, ReplyWriter& reply) {
     deps_.tokens.reply_receipt(session, reply);
   });
 }

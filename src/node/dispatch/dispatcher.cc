@@ -7,15 +7,6 @@
 #include "node/session/transaction.h"
 
 namespace kvorum::node {
-namespace {
-
-// Whether the command changes the meaning of later ones on its connection.
-bool is_setting(Verb verb) {
-  return verb == Verb::kSelect || verb == Verb::kKvLevel || verb == Verb::kReset ||
-         verb == Verb::kAuth || verb == Verb::kHello;
-}
-
-}  // namespace
 
 void Dispatcher::dispatch(Session& session, Args args, Instant arrived) {
   Pending pending{nullptr, arrived};
@@ -66,27 +57,27 @@ Result<void> Dispatcher::admit(Session& session, Args args, bool controls, Pendi
     return tl::unexpected(std::move(parsed.error()));
   }
   pending.brief = Brief(*parsed->spec, args);
-  const auto verb = parsed->verb;
+  const auto handler = parsed->handler;
   const auto& transaction = session.transaction;
-  if (verb == Verb::kKvOnce ||
-      (verb == Verb::kExec && (transaction.count > 0 || !transaction.watched.empty()))) {
-    auto command = verb == Verb::kExec ? deps_.transactions.finish(session, false)
-                                       : deps_.once.build(session, args);
+  if (handler == Handler::kKvOnce ||
+      (handler == Handler::kExec && (transaction.count > 0 || !transaction.watched.empty()))) {
+    auto command = handler == Handler::kExec ? deps_.transactions.finish(session, false)
+                                             : deps_.once.build(session, args);
     if (!command) {
       return tl::unexpected(std::move(command.error()));
     }
     parsed->command = std::move(*command);
-  } else if (verb == Verb::kWatch && transaction.is_open()) {
+  } else if (handler == Handler::kWatch && transaction.is_open()) {
     pending.request = std::make_unique<Refusal>(
         deps_.sessions, Error{ErrorCode::kGeneric, "WATCH inside MULTI is not allowed"});
     enqueue(session, pending, {});
     return {};
-  } else if (verb != Verb::kData && verb != Verb::kWatch) {
+  } else if (handler != Handler::kData && handler != Handler::kWatch) {
     if (args.size() < whole) {
       return fail(ErrorCode::kGeneric,
                   "KV.AT, KV.CONTEXT, KV.IF and KV.RECEIPT take a command on data");
     }
-    admit_node_command(session, verb, args, pending.arrived);
+    admit_node_command(session, handler, args, pending.arrived);
     return {};
   }
   return admit_data_command(session, parsed->command, std::move(around), pending);
@@ -109,19 +100,19 @@ Result<void> Dispatcher::admit_data_command(Session& session, Command& command, 
   return {};
 }
 
-void Dispatcher::admit_node_command(Session& session, Verb verb, Args args, Instant arrived) {
-  deps_.authorizer.audit(session, verb, args);
-  auto request = begin_or_end(session.transaction, verb).and_then([&] {
-    return deps_.handlers.make_request(verb, args);
+void Dispatcher::admit_node_command(Session& session, Handler handler, Args args, Instant arrived) {
+  deps_.authorizer.audit(session, handler, args);
+  auto request = begin_or_end(session.transaction, handler).and_then([&] {
+    return deps_.handlers.make_request(handler, args);
   });
   if (!request) {
     return reject(session, request.error(), false, arrived);
   }
   Pending pending{std::move(*request), arrived};
   // What a watching connection learns before MULTI decides what its EXEC does.
-  pending.setting =
-      is_setting(verb) || (verb == Verb::kMulti && !session.transaction.watched.empty());
-  if (verb == Verb::kMulti && !pending.setting) {
+  pending.setting = cmd::spec_of(handler).has(cmd::kChangesSession) ||
+                    (handler == Handler::kMulti && !session.transaction.watched.empty());
+  if (handler == Handler::kMulti && !pending.setting) {
     pending.request = std::make_unique<TransactionPart>(deps_.sessions, "OK");
   }
   session.settings += pending.setting ? 1 : 0;

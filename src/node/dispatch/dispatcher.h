@@ -49,7 +49,7 @@ class Dispatcher {
   Result<void> admit(Session& session, Args args, bool controls, Pending& pending);
   Result<void> admit_data_command(Session& session, Command& command, Wrappers&& around,
                                   Pending& pending);
-  void admit_node_command(Session& session, Verb verb, Args args, Instant arrived);
+  void admit_node_command(Session& session, Handler handler, Args args, Instant arrived);
   // Moves from `pending`.
   void enqueue(Session& session, Pending& pending, const Command& command);
 

@@ -65,15 +65,15 @@ Result<Command> OnceBuilder::parse(Session& session, Args args) {
                 "answered-below is not above seq");
   }
   auto inner = builder_.parse_checked(session, args.subspan(3));
-  if (inner && inner->verb == Verb::kExec) {
+  if (inner && inner->handler == Handler::kExec) {
     auto transaction = transactions_.finish(session, true);
-    inner = transaction ? Result<Parsed>(Parsed{Verb::kData, std::move(*transaction)})
+    inner = transaction ? Result<Parsed>(Parsed{Handler::kData, std::move(*transaction)})
                         : tl::unexpected(transaction.error());
   }
   if (!inner) {
     return tl::unexpected(inner.error());
   }
-  if (inner->verb != Verb::kData || !is_write(inner->command.op) ||
+  if (inner->handler != Handler::kData || !is_write(inner->command.op) ||
       covers_everything(inner->command.op)) {
     return fail(ErrorCode::kGeneric, "KV.ONCE numbers writes to keys of one partition");
   }

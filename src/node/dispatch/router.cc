@@ -54,10 +54,7 @@ Result<PartitionId> partition_for(const Keyspace& keyspace, const Command& comma
 }  // namespace
 
 bool covers_everything(Op op) {
-  return op == Op::kKeys || op == Op::kDbSize || op == Op::kRandomKey || op == Op::kFlush ||
-         op == Op::kDump || op == Op::kDigest || opens_or_closes_client(op) ||
-         op == Op::kLoadScript || op == Op::kForgetScripts || op == Op::kLoadLibrary ||
-         op == Op::kDropLibraries;
+  return cmd::spec_of(op).has(cmd::kAllPartitions) || opens_or_closes_client(op);
 }
 
 Result<RequestPtr> Router::route(const Session& session, const Command& command,

@@ -1,6 +1,5 @@
 #include "node/dispatch/transaction_builder.h"
 
-#include <algorithm>
 #include <cstdint>
 #include <utility>
 
@@ -116,19 +115,19 @@ Result<Command> TransactionBuilder::finish(Session& session, bool logged) {
 }
 
 Result<Command> TransactionBuilder::nested(Session& session, const Parsed& parsed, Args args) {
-  switch (parsed.verb) {
-    case Verb::kData:
+  switch (parsed.handler) {
+    case Handler::kData:
       if (parsed.command.op == Op::kFlush && parsed.command.number != 0) {
         return fail(ErrorCode::kGeneric, "a transaction stays in one keyspace: FLUSHDB empties it");
       }
       break;
-    case Verb::kPing:
+    case Handler::kPing:
       return args.size() > 1 ? say(args[1], false) : say("PONG", true);
-    case Verb::kEcho:
+    case Handler::kEcho:
       return say(args[1], false);
-    case Verb::kUnwatch:
+    case Handler::kUnwatch:
       return say("OK", true);
-    case Verb::kSelect:
+    case Handler::kSelect:
       if (metadata_.keyspaces().find(args[1]) == keyspaces_.of(session)) {
         return say("OK", true);
       }
@@ -137,9 +136,7 @@ Result<Command> TransactionBuilder::nested(Session& session, const Parsed& parse
       return fail(ErrorCode::kGeneric, "'{}' can't be a part of a transaction", lower(args[0]));
   }
   auto command = parsed.command;
-  constexpr Op kAlone[] = {Op::kSearch,        Op::kDump,        Op::kLoadScript,
-                           Op::kForgetScripts, Op::kLoadLibrary, Op::kDropLibraries};
-  if (std::find(std::begin(kAlone), std::end(kAlone), command.op) != std::end(kAlone)) {
+  if (cmd::spec_of(command).has(cmd::kNoMulti)) {
     return fail(ErrorCode::kGeneric, "'{}' can't be a part of a transaction", lower(args[0]));
   }
   builder_.complete(session, command);

@@ -14,7 +14,7 @@ constexpr std::size_t kHeldBytes = std::size_t{64} << 10;  // of memory that a h
 }  // namespace
 
 void Coordinator::bind(Handlers& handlers) {
-  handlers.on_reply(Verb::kKvConflicts, std::bind_front(&Coordinator::conflicts, this));
+  handlers.on_reply(Handler::kKvConflicts, std::bind_front(&Coordinator::conflicts, this));
 }
 
 void Coordinator::hold(const Session& session, Pending&& pending, const Command& command) {

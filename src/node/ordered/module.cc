@@ -41,14 +41,14 @@ OrderedModule::OrderedModule(const Deps& deps)
       lifecycle({deps.runtime, deps.sessions, deps.pipeline, deps.cluster.membership,
                  deps.cluster.metadata, deps.cluster.bootstrap, deps.partitions, partition_deps}) {
   auto& handlers = deps.handlers;
-  for (const auto verb : {Verb::kKvRepair, Verb::kKvFault}) {
-    handlers.on_reply(verb,
+  for (const auto handler : {Handler::kKvRepair, Handler::kKvFault}) {
+    handlers.on_reply(handler,
                       [&partitions = deps.partitions](Session&, Args args, ReplyWriter& reply) {
                         integrity_command(args, partitions, reply);
                       });
   }
   handlers.on_request(
-      Verb::kKvLead,
+      Handler::kKvLead,
       [this, &sessions = deps.sessions, &queries = deps.cluster.queries](Args) -> RequestPtr {
         return std::make_unique<LeadRequest>(sessions, queries, leadership);
       });

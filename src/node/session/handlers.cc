@@ -23,8 +23,8 @@ class LocalCommand final : public Request {
 
 }  // namespace
 
-Result<RequestPtr> Handlers::make_request(Verb verb, Args args) const {
-  const auto found = bound_.find(verb);
+Result<RequestPtr> Handlers::make_request(Handler handler, Args args) const {
+  const auto found = bound_.find(handler);
   CHECK(found != bound_.end(), "no module handles '{}'", args[0]);
   if (found->second.factory) {
     if (auto request = found->second.factory(args); !request || *request != nullptr) {

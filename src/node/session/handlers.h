@@ -24,10 +24,12 @@ class Handlers {
 
   explicit Handlers(Sessions& sessions) : sessions_(sessions) {}
 
-  void on_reply(Verb verb, Reply reply) { bound_[verb].reply = std::move(reply); }
-  void on_request(Verb verb, Factory factory) { bound_[verb].factory = std::move(factory); }
+  void on_reply(Handler handler, Reply reply) { bound_[handler].reply = std::move(reply); }
+  void on_request(Handler handler, Factory factory) {
+    bound_[handler].factory = std::move(factory);
+  }
 
-  Result<RequestPtr> make_request(Verb verb, Args args) const;
+  Result<RequestPtr> make_request(Handler handler, Args args) const;
 
  private:
   struct Binding {
@@ -36,7 +38,7 @@ class Handlers {
   };
 
   Sessions& sessions_;
-  std::map<Verb, Binding> bound_;
+  std::map<Handler, Binding> bound_;
 };
 
 // Replies with -ERR.

@@ -12,39 +12,35 @@ ByteView transaction_word(std::span<const ByteView> args) {
   if (args.size() == 4 && same_word(args[0], "KV.ONCE")) {
     args = args.subspan(3);
   }
-  for (const auto* word : {"MULTI", "EXEC", "DISCARD", "RESET", "QUIT", "WATCH"}) {
-    if (!args.empty() && same_word(args[0], word)) {
-      return word;
-    }
-  }
-  return {};
+  const auto* spec = args.empty() ? nullptr : find_command(args[0]);
+  return spec != nullptr && spec->has(cmd::kNotQueued) ? upper_name(*spec) : ByteView();
 }
 
 // Refusing MULTI itself would not do: clients have sent what stands behind it by then, and it would
 // run.
-Result<void> begin_or_end(Transaction& transaction, Verb verb) {
-  switch (verb) {
-    case Verb::kMulti:
+Result<void> begin_or_end(Transaction& transaction, Handler handler) {
+  switch (handler) {
+    case Handler::kMulti:
       if (transaction.is_open()) {
         return fail(ErrorCode::kGeneric, "MULTI calls can not be nested");
       }
       transaction.state = Transaction::State::kOpen;
       return {};
-    case Verb::kExec:
-    case Verb::kDiscard: {
+    case Handler::kExec:
+    case Handler::kDiscard: {
       if (!transaction.is_open()) {
         return fail(ErrorCode::kGeneric, "{} without MULTI",
-                    verb == Verb::kExec ? "EXEC" : "DISCARD");
+                    handler == Handler::kExec ? "EXEC" : "DISCARD");
       }
       const auto ended = std::exchange(transaction, {});
-      return ended.state == Transaction::State::kRefused && verb == Verb::kExec
+      return ended.state == Transaction::State::kRefused && handler == Handler::kExec
                  ? fail(ErrorCode::kExecAbort)
                  : Result<void>();
     }
-    case Verb::kReset:
+    case Handler::kReset:
       transaction = {};
       return {};
-    case Verb::kUnwatch:
+    case Handler::kUnwatch:
       transaction.watched.clear();
       return {};
     default:

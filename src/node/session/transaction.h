@@ -45,6 +45,6 @@ struct Transaction {
 ByteView transaction_word(std::span<const ByteView> args);
 
 // What MULTI, EXEC of nothing, DISCARD, RESET and UNWATCH do.
-Result<void> begin_or_end(Transaction& transaction, Verb verb);
+Result<void> begin_or_end(Transaction& transaction, Handler handler);
 
 }  // namespace kvorum::node

@@ -22,18 +22,18 @@ StatsModule::StatsModule(const Deps& deps)
               deps.leaderless.fencing}),
       config(deps.runtime, deps.sessions, deps.cluster.metadata, deps.statistics) {
   auto& handlers = deps.handlers;
-  handlers.on_reply(Verb::kInfo, [this](Session&, Args args, ReplyWriter& reply) {
+  handlers.on_reply(Handler::kInfo, [this](Session&, Args args, ReplyWriter& reply) {
     reply.bulk(info.text(args.subspan(1)));
   });
-  handlers.on_reply(Verb::kKvStatus,
+  handlers.on_reply(Handler::kKvStatus,
                     [this](Session&, Args, ReplyWriter& reply) { reply.bulk(status.text()); });
-  handlers.on_reply(Verb::kKvReady, [this](Session&, Args, ReplyWriter& reply) {
+  handlers.on_reply(Handler::kKvReady, [this](Session&, Args, ReplyWriter& reply) {
     reply.bulk(fmt::format("reads:{} writes:{}", readiness.state(false), readiness.state(true)));
   });
-  handlers.on_reply(Verb::kConfig,
+  handlers.on_reply(Handler::kConfig,
                     [this](Session&, Args args, ReplyWriter& reply) { config.run(args, reply); });
-  for (const auto verb : {Verb::kSlowLog, Verb::kLatency}) {
-    handlers.on_reply(verb,
+  for (const auto handler : {Handler::kSlowLog, Handler::kLatency}) {
+    handlers.on_reply(handler,
                       [&log = deps.statistics.slow_log()](Session&, Args args, ReplyWriter& reply) {
                         log.answer(args, reply);
                       });

@@ -86,8 +86,9 @@ class ScriptsOfUsers : public testing::Test {
   }
 
   // One line a word each, the script first.
-  static std::vector<std::string> eval(const std::string& text, const std::string& verb = "EVAL") {
-    return {verb, text, "0"};
+  static std::vector<std::string> eval(const std::string& text,
+                                       const std::string& handler = "EVAL") {
+    return {handler, text, "0"};
   }
   std::string ask(TestClient& client, const std::vector<std::string>& line) {
     const auto before = client.count();

@@ -1,0 +1,150 @@
+#include "model/commands/table.h"
+
+#include <algorithm>
+#include <bit>
+#include <iterator>
+
+#include "base/ascii.h"
+
+namespace kvorum::cmd {
+namespace {
+
+constexpr CommandSpec call_row(std::uint8_t number, CommandSpec spec) {
+  spec.op = spec.has(kWrite) ? Op::kCall : Op::kAsk;
+  spec.script_id = number;
+  spec.preset_number = number;
+  return spec;
+}
+
+constexpr CommandSpec kTable[] = {
+#define KVORUM_OP(command, opcode, ...) {.name = command, .op = Op::opcode, __VA_ARGS__},
+#define KVORUM_CALL(command, number, ...) call_row(number, {.name = #command, __VA_ARGS__}),
+#define KVORUM_NODE(command, id, ...) {.name = command, .handler = Handler::id, __VA_ARGS__},
+#include "model/commands/all.def"
+};
+
+constexpr CommandSpec kSubcommands[] = {
+#define KVORUM_SUBCOMMAND(command, ...) {.name = command, __VA_ARGS__},
+#include "model/commands/all.def"
+};
+
+constexpr CommandSpec kEmptyRow;
+
+// Maps each nonzero key_of(row) to the first such row. Subcommands take precedence.
+template <class KeyOf>
+constexpr ByteIndex<const CommandSpec*> index_by(KeyOf key_of) {
+  ByteIndex<const CommandSpec*> index{};
+  index.fill(&kEmptyRow);
+  const auto add = [&](const CommandSpec& spec) {
+    const auto key = static_cast<std::size_t>(key_of(spec));
+    if (key != 0 && index[key]->name.empty()) {
+      index[key] = &spec;
+    }
+  };
+  std::for_each(std::begin(kSubcommands), std::end(kSubcommands), add);
+  std::for_each(std::begin(kTable), std::end(kTable), add);
+  return index;
+}
+
+constexpr std::size_t kSlots = std::bit_ceil(4 * std::size(kTable));
+constexpr std::size_t kLongestName = [] {
+  std::size_t longest = 0;
+  for (const auto& spec : kTable) {
+    longest = std::max(longest, spec.name.size());
+  }
+  return longest;
+}();
+
+// FNV-1a over the lower-case name.
+constexpr std::size_t hash_of(ByteView name) {
+  std::uint32_t hash = 2166136261u;
+  for (const char c : name) {
+    hash = (hash ^ static_cast<unsigned char>(lower(c))) * 16777619u;
+  }
+  return (hash ^ (hash >> 15)) % kSlots;
+}
+
+// Open addressing. A free slot is null.
+constexpr auto kByName = [] {
+  std::array<const CommandSpec*, kSlots> index{};
+  std::array<bool, kSlots> used{};  // with sanitizers, GCC cannot compare pointers at compile time
+  for (const auto& spec : kTable) {
+    auto slot = hash_of(spec.name);
+    while (used[slot]) {
+      slot = (slot + 1) % kSlots;
+    }
+    used[slot] = true;
+    index[slot] = &spec;
+  }
+  return index;
+}();
+
+}  // namespace
+
+constexpr ByteIndex<const CommandSpec*> kByHandler =
+    index_by([](const CommandSpec& spec) { return spec.handler; });
+constexpr ByteIndex<const CommandSpec*> kByOp =
+    index_by([](const CommandSpec& spec) { return is_call(spec.op) ? Op::kNoop : spec.op; });
+constexpr ByteIndex<const CommandSpec*> kByCall =
+    index_by([](const CommandSpec& spec) { return is_call(spec.op) ? spec.preset_number : 0; });
+
+constexpr ByteIndex<bool> kSingleKeyOps = [] {
+  ByteIndex<bool> single{};
+  for (std::size_t op = 0; op < single.size(); ++op) {
+    const auto& keys = kByOp[op]->keys;
+    single[op] = fixed_keys(keys).last == 1 && keys[1].kind == KeySpec::Kind::kNone;
+  }
+  return single;
+}();
+
+std::span<const CommandSpec> command_table() { return kTable; }
+
+std::span<const CommandSpec> subcommands_of(const CommandSpec& command) {
+  const auto belongs = [&](const CommandSpec& spec) {
+    return spec.name.substr(0, spec.name.find('|')) == command.name;
+  };
+  const auto* first = std::find_if(std::begin(kSubcommands), std::end(kSubcommands), belongs);
+  return {first, std::find_if_not(first, std::end(kSubcommands), belongs)};
+}
+
+const CommandSpec* find_command(ByteView name) {
+  if (name.size() > kLongestName) {
+    return nullptr;
+  }
+  for (auto slot = hash_of(name); kByName[slot] != nullptr; slot = (slot + 1) % kSlots) {
+    if (same_word(kByName[slot]->name, name)) {
+      return kByName[slot];
+    }
+  }
+  return nullptr;
+}
+
+const char* to_string(Group group) {
+  switch (group) {
+    case Group::kString:
+      return "string";
+    case Group::kHash:
+      return "hash";
+    case Group::kSet:
+      return "set";
+    case Group::kList:
+      return "list";
+    case Group::kZset:
+      return "sorted-set";
+    case Group::kGeo:
+      return "geo";
+    case Group::kScript:
+      return "scripting";
+    case Group::kGeneric:
+      return "generic";
+    case Group::kConnection:
+      return "connection";
+    case Group::kServer:
+      return "server";
+    case Group::kKvorum:
+      return "kvorum";
+  }
+  return "?";
+}
+
+}  // namespace kvorum::cmd
