@@ -3,15 +3,25 @@ find_package(spdlog REQUIRED)
 configure_file(version.h.in ${CMAKE_CURRENT_BINARY_DIR}/generated/app/version.h)
 
 kvorum_library(app
-  SOURCES bench.cc certificates.cc check.cc check_run.cc cli.cc cli_format.cc cli_sender.cc
-          cli_session.cc cli_shell.cc cli_words.cc cluster.cc cluster_dir.cc cluster_ops.cc
-          cluster_run.cc cluster_start.cc config.cc endpoint.cc files.cc fronts.cc init.cc
-          memory_share.cc order_log.cc process.cc process_figures.cc process_stage.cc protocols.cc
-          run.cc run_compare.cc run_folder.cc run_play.cc server.cc shell_line.cc shell_replies.cc
-          shell_words.cc sim.cc sim_report.cc target_stage.cc udp_feed.cc units.cc
+  SOURCES config.cc endpoint.cc files.cc protocols.cc units.cc
+          bench/bench.cc
+          check/check.cc check/check_run.cc
+          cli/cli.cc cli/cli_format.cc cli/cli_sender.cc cli/cli_session.cc cli/cli_shell.cc
+          cli/cli_words.cc cli/shell_line.cc cli/shell_replies.cc cli/shell_words.cc
+          cluster/cluster.cc cluster/cluster_dir.cc cluster/cluster_ops.cc cluster/cluster_run.cc
+          cluster/cluster_start.cc cluster/process.cc
+          init/certificates.cc init/init.cc
+          run/order_log.cc run/process_stage.cc run/run.cc run/run_compare.cc run/run_folder.cc
+          run/run_play.cc run/target_stage.cc
+          server/fronts.cc server/memory_share.cc server/process_figures.cc server/server.cc
+          server/udp_feed.cc
+          sim/sim.cc sim/sim_report.cc
   DEPS base model access wire front node store net client sim check lab load
   LIBS OpenSSL::SSL fmt spdlog::spdlog edit
-  TESTS cli_test.cc cluster_test.cc config_test.cc memory_share_test.cc shell_test.cc)
+  TESTS config_test.cc
+        cli/cli_test.cc cli/shell_test.cc
+        cluster/cluster_test.cc
+        server/memory_share_test.cc)
 target_include_directories(kvorum_app PUBLIC ${CMAKE_CURRENT_BINARY_DIR}/generated)
 
 add_executable(kvorum main.cc large_blocks.cc)

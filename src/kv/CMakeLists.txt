@@ -1,12 +1,17 @@
 kvorum_library(kv
-  SOURCES bits.cc call.cc chunks.cc chunks_disk.cc clients.cc collection.cc deadlines.cc durable.cc
-          geo.cc glob.cc hash.cc hll.cc kept_reply.cc keys.cc large.cc lcs.cc list.cc machine.cc
-          number.cc packed.cc reach.cc reads.cc rows.cc scan.cc script.cc scripts.cc set.cc sort.cc
-          strings.cc table.cc table_large.cc transaction.cc trial.cc zset.cc zset_combine.cc
-          zset_range.cc
-          deletions.cc opcodes.cc scrub.cc
-          nominal_size.cc
+  SOURCES clients.cc glob.cc kept_reply.cc machine.cc nominal_size.cc number.cc opcodes.cc
+          scripts.cc trial.cc
+          commands/bits.cc commands/call.cc commands/collection.cc commands/geo.cc commands/hash.cc
+          commands/hll.cc commands/keys.cc commands/lcs.cc commands/list.cc commands/reach.cc
+          commands/reads.cc commands/scan.cc commands/script.cc commands/set.cc commands/sort.cc
+          commands/strings.cc commands/transaction.cc commands/zset.cc commands/zset_combine.cc
+          commands/zset_range.cc
+          storage/chunks.cc storage/chunks_disk.cc storage/deadlines.cc storage/deletions.cc
+          storage/durable.cc storage/large.cc storage/packed.cc storage/rows.cc storage/scrub.cc
+          storage/table.cc storage/table_large.cc
   DEPS base model script store
-  TESTS deletions_test.cc scrub_test.cc
-        apply_test.cc clients_test.cc cold_test.cc collections_test.cc durable_test.cc
-        large_test.cc model_test.cc scan_test.cc script_test.cc strings_test.cc)
+  TESTS apply_test.cc clients_test.cc model_test.cc
+        commands/collections_test.cc commands/scan_test.cc commands/script_test.cc
+        commands/strings_test.cc
+        storage/cold_test.cc storage/deletions_test.cc storage/durable_test.cc
+        storage/large_test.cc storage/scrub_test.cc)

@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "base/mutant.h"
 #include "base/parse.h"
-#include "kv/execute.h"
+#include "kv/commands/execute.h"
 #include "kv/kept_reply.h"
 #include "kv/opcodes.h"
 #include "kv/state.h"

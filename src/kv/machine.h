@@ -127,7 +127,7 @@ class Machine {
   std::size_t value_bytes(const Command& command) const;
   // Of the live row; packed 0: there is none.
   Version version_of(ByteView key) const;
-  // Whether EXEC can detect that an absent key was created and deleted (kv/deletions.h).
+  // Whether EXEC can detect that an absent key was created and deleted (kv/storage/deletions.h).
   bool tracks_deletions() const;
   // Calls visit(key, value) for every live row, in no particular order.
   void each(const std::function<void(ByteView, ByteView)>& visit) const;
@@ -149,7 +149,7 @@ class Machine {
 
   // Covers all replicated state, whereas digest() covers only the keys.
   std::uint64_t state_digest() const;
-  // Checks about `budget` more bytes of the data against the digests (kv/scrub.h).
+  // Checks about `budget` more bytes of the data against the digests (kv/storage/scrub.h).
   ScrubStep scrub(std::size_t budget);
   // Whether the store holds the right value for a cold row. True if the row has changed since.
   bool matches(const ColdRow& asked, const std::optional<Bytes>& stored) const;

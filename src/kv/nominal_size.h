@@ -5,7 +5,7 @@
 
 #include <cstddef>
 
-#include "kv/table.h"
+#include "kv/storage/table.h"
 
 namespace kvorum::kv {
 

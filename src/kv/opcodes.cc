@@ -1,6 +1,6 @@
 #include "kv/opcodes.h"
 
-#include "kv/execute.h"
+#include "kv/commands/execute.h"
 #include "model/calls.h"
 #include "model/transaction.h"
 

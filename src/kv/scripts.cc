@@ -4,7 +4,7 @@
 
 #include "base/ascii.h"
 #include "base/sha1.h"
-#include "kv/execute.h"
+#include "kv/commands/execute.h"
 #include "kv/glob.h"
 
 namespace kvorum::kv {

@@ -10,8 +10,8 @@
 #include "kv/clients.h"
 #include "kv/machine.h"
 #include "kv/scripts.h"
-#include "kv/scrub.h"
-#include "kv/table.h"
+#include "kv/storage/scrub.h"
+#include "kv/storage/table.h"
 
 namespace kvorum::kv {
 

@@ -5,7 +5,7 @@
 #include <optional>
 
 #include "base/check.h"
-#include "kv/execute.h"
+#include "kv/commands/execute.h"
 #include "kv/kept_reply.h"
 #include "kv/state.h"
 #include "model/keys.h"

@@ -45,7 +45,7 @@ enum class Op : std::uint8_t {
   kDropLibraries = 24,  // args [name]; without it all
   // Writes from here on need cluster version 6.
   kExecWatched = 25,  // kExec with a third argument: the watched keys that were absent. The first
-                      // one in a partition's log starts deletion tracking (kv/deletions.h)
+                      // one in a partition's log starts deletion tracking (kv/storage/deletions.h)
   // KV.ONCE on behalf of the user named by the last argument, who owns the clients that it opens.
   kUserClient = 28,  // as kOpenClient, or as kCloseClient if number2 is 1
   kUserOnce = 29,    // as kOnce

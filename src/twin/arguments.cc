@@ -5,7 +5,7 @@
 #include "base/checksum.h"
 #include "base/codec.h"
 #include "base/sha1.h"
-#include "kv/packed.h"
+#include "kv/storage/packed.h"
 
 namespace kvorum::twin {
 namespace {

@@ -4,8 +4,8 @@
 #include <set>
 
 #include "base/sha1.h"
-#include "kv/chunks.h"
 #include "kv/kept_reply.h"
+#include "kv/storage/chunks.h"
 #include "script/script.h"
 #include "store/mem.h"
 

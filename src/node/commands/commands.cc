@@ -9,7 +9,7 @@
 #include "base/parse.h"
 #include "base/shown_text.h"
 #include "kv/number.h"
-#include "kv/packed.h"
+#include "kv/storage/packed.h"
 #include "node/commands/command_table.h"
 #include "node/commands/instead.h"
 

@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "base/check.h"
-#include "kv/value.h"
+#include "kv/storage/value.h"
 #include "model/calls.h"
 #include "node/leaderless/leaderless.h"
 

@@ -1,0 +1,180 @@
+// kvorum cluster stop, status, kill and restart
+#include "app/cluster/cluster_ops.h"
+
+#include <fmt/format.h>
+
+#include <csignal>
+#include <utility>
+
+#include "app/cli/shell_line.h"
+#include "app/cluster/cluster_run.h"
+#include "app/verbs.h"
+#include "base/parse.h"
+#include "base/shown_text.h"
+#include "client/status.h"
+
+namespace kvorum::app {
+namespace {
+
+// The cluster's configuration, locked for a change.
+Result<ClusterConfig> open_for_change(ClusterDir& dir) {
+  auto config = dir.config();
+  if (!config) {
+    return config;
+  }
+  if (auto locked = dir.lock(false); !locked) {
+    return tl::unexpected(std::move(locked.error()));
+  }
+  return config;
+}
+
+// The node that leads in the highest term: an older leader may not know yet that it is none.
+Result<NodeId> find_leader(const ClusterDir& dir, const ClusterConfig& config) {
+  std::uint64_t highest = 0;
+  std::optional<NodeId> leader;
+  for (const auto& node : config.nodes) {
+    const auto status = dir.find(node.id) ? ask_status(node) : fail(ErrorCode::kGeneric, "down");
+    if (!status || client::status_word(*status, "role") != "leader") {
+      continue;
+    }
+    const auto term = parse_number<std::uint64_t>(client::status_word(*status, "term"));
+    if (!leader || term.value_or(0) > highest) {
+      highest = term.value_or(0);
+      leader = node.id;
+    }
+  }
+  if (!leader) {
+    return fail(ErrorCode::kGeneric, "no node leads now");
+  }
+  return *leader;
+}
+
+// By its number, or `leader`, to be changed.
+Result<NodeConfig> open_node(ClusterDir& dir, const std::string& word) {
+  const auto config = open_for_change(dir);
+  if (!config) {
+    return tl::unexpected(config.error());
+  }
+  const auto number = parse_number<std::uint32_t>(word);
+  auto id = number ? Result<NodeId>(NodeId(*number)) : NodeId(0);
+  if (word == "leader") {
+    id = find_leader(dir, *config);
+  }
+  if (!id) {
+    return tl::unexpected(std::move(id.error()));
+  }
+  const auto* node = config->find(*id);
+  if (node == nullptr) {
+    return fail(ErrorCode::kConfig,
+                "there is no node {}; the cluster has nodes {} to {}, and `leader` means the one "
+                "that leads",
+                word, config->nodes.front().id.value(), config->nodes.back().id.value());
+  }
+  return *node;
+}
+
+int exit_code_of(const Error& error) {
+  return error.code == ErrorCode::kConfig ? kBadInput : kFailed;
+}
+
+void print_row(const NodeConfig& node, const std::optional<Process>& process) {
+  const auto pid = process ? std::to_string(process->pid()) : "-";
+  const auto status = process ? ask_status(node) : fail(ErrorCode::kGeneric, "down");
+  const auto word = [&](const char* key) {
+    const auto value = status ? client::status_word(*status, key) : "";
+    return value.empty() ? "-" : value;
+  };
+  fmt::print("{:<5} {:<7} {:>8} {:>6}  {:<10} {:>6} {:>8} {:>12}{}\n", node.id.value(),
+             status    ? "up"
+             : process ? "silent"
+                       : "down",
+             pid, node.resp_port, word("role"), word("leader"), word("term"), word("applied"),
+             process && !status ? "  " + printable(status.error().detail) : "");
+}
+
+}  // namespace
+
+int cluster_stop(const std::string& data) {
+  ClusterDir dir(data);
+  const auto config = open_for_change(dir);
+  if (!config) {
+    return complain(exit_code_of(config.error()), config.error().detail);
+  }
+  const auto members = running(dir, *config);
+  stop_all(members);
+  if (members.empty()) {
+    fmt::print("the cluster in {} was not running\n", dir.shown());
+  } else {
+    fmt::print("stopped {} node{}\n", members.size(), members.size() == 1 ? "" : "s");
+  }
+  return kOk;
+}
+
+int cluster_status(const std::string& data) {
+  const ClusterDir dir(data);
+  const auto config = dir.config();
+  if (!config) {
+    return complain(kBadInput, config.error().detail);
+  }
+  fmt::print("cluster {:016x} in {}\n", config->cluster.value(), dir.shown());
+  fmt::print("{:<5} {:<7} {:>8} {:>6}  {:<10} {:>6} {:>8} {:>12}\n", "node", "state", "pid", "port",
+             "role", "leader", "term", "applied");
+  for (const auto& node : config->nodes) {
+    print_row(node, dir.find(node.id));
+  }
+  return kOk;
+}
+
+int cluster_kill(const std::string& data, const std::string& word, bool hard) {
+  ClusterDir dir(data);
+  const auto node = open_node(dir, word);
+  if (!node) {
+    return complain(exit_code_of(node.error()), node.error().detail);
+  }
+  const auto id = node->id;
+  const auto process = dir.find(id);
+  if (!process) {
+    return complain(kFailed, fmt::format("node {} is not running", id.value()));
+  }
+  process->signal(hard ? SIGKILL : SIGTERM);
+  if (!process->wait(kStopPatience)) {
+    return complain(kFailed, fmt::format("node {} did not stop in time; use --hard", id.value()));
+  }
+  fmt::print("node {} {}\n", id.value(), hard ? "killed" : "stopped");
+  return kOk;
+}
+
+int cluster_restart(const std::string& data, const std::string& word) {
+  ClusterDir dir(data);
+  const auto node = open_node(dir, word);
+  if (!node) {
+    return complain(exit_code_of(node.error()), node.error().detail);
+  }
+  const auto id = node->id;
+  if (const auto process = dir.find(id)) {
+    process->signal(SIGTERM);
+    if (!process->wait(kStopPatience)) {
+      return complain(kFailed,
+                      fmt::format("node {} did not stop in time; try: {} cluster kill {} --hard{}",
+                                  id.value(), program_word(), id.value(), data_flag(data)));
+    }
+  }
+  if (const auto taken = taken_port(*node)) {
+    return complain(kFailed, *taken);
+  }
+  hold_signals();
+  auto process = dir.start(id, Orphan::kLives);
+  if (!process) {
+    return complain(kFailed, process.error().detail);
+  }
+  const Member member{*node, std::move(*process)};
+  const auto deadline = std::chrono::steady_clock::now() + kStartPatience;
+  if (const auto up = await(dir, member, Readiness::kAnswers, deadline); !up) {
+    return complain(kFailed, up.error().detail);
+  }
+  fmt::print("node {} runs: redis-cli {}\n", id.value(),
+             address_flags(node->host, node->resp_port));
+  return kOk;
+}
+
+}  // namespace kvorum::app

@@ -1,0 +1,291 @@
+// kvorum cluster start
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <csignal>
+#include <utility>
+#include <vector>
+
+#include "access/password.h"
+#include "access/users.h"
+#include "app/cli/shell_line.h"
+#include "app/cluster/cluster_ops.h"
+#include "app/cluster/cluster_run.h"
+#include "app/draw.h"
+#include "app/verbs.h"
+#include "client/login.h"
+#include "front/http_origin.h"
+
+namespace kvorum::app {
+namespace {
+
+constexpr std::uint32_t kDefaultNodes = 3;
+constexpr std::uint32_t kDefaultBasePort = 7001;
+constexpr std::uint32_t kPeerOffset = 1000;
+constexpr std::uint32_t kHttpOffset = 2000;
+constexpr Duration kWatchInterval = 500ms;
+
+// The password that --requirepass asks for, as the configuration has it; empty: it does not.
+Result<std::string> wanted_password(const StartOptions& options) {
+  if (!options.requirepass) {
+    return std::string();
+  }
+  const auto login = client::find_login();
+  if (!login) {
+    return tl::unexpected(login.error());
+  }
+  if (!*login || (*login)->user != access::kDefaultUser) {
+    return fail(ErrorCode::kConfig,
+                "--requirepass is the password of the user 'default': set KVORUM_PASSWORD or "
+                "KVORUM_PASSWORD_FILE, and not KVORUM_USER");
+  }
+  return access::hash_password((*login)->password);
+}
+
+Result<ClusterConfig> new_config(const StartOptions& options) {
+  ClusterConfig config;
+  const auto nodes = options.nodes.value_or(kDefaultNodes);
+  const auto base = options.base_port.value_or(kDefaultBasePort);
+  auto offset = kHttpOffset;
+  for (std::size_t i = 0; i < kProtocolCount; ++i) {
+    offset = options.speaks[i] ? std::max(offset, kProtocols[i].offset) : offset;
+  }
+  const auto highest = base + nodes - 1 + offset;
+  if (highest > 65535) {
+    return fail(ErrorCode::kConfig,
+                "--base-port {} leaves no room for {} nodes: the highest port "
+                "would be {}",
+                base, nodes, highest);
+  }
+  config.cluster = ClusterId(draw());
+  config.databases = options.databases.value_or(config.databases);
+  config.store = options.store.value_or(config.store);
+  config.memory_budget_bytes = options.memory_budget_bytes;
+  if (config.memory_budget_bytes.value_or(0) > 0 && config.store == "mem") {
+    return fail(ErrorCode::kConfig,
+                "--memory-budget needs --store rocks: where else should rows go?");
+  }
+  config.level = options.main.level.value_or(config.level);
+  config.http_origins = options.http_origins.value_or(config.http_origins);
+  auto password = wanted_password(options);
+  if (!password) {
+    return tl::unexpected(std::move(password.error()));
+  }
+  config.password = std::move(*password);
+  auto main = describe_main(options.main, nodes);
+  if (!main) {
+    return tl::unexpected(std::move(main.error()));
+  }
+  config.main = std::move(*main);
+  for (std::uint32_t i = 0; i < nodes; ++i) {
+    const auto port = [first = base + i](std::uint32_t above) {
+      return static_cast<std::uint16_t>(first + above);
+    };
+    auto& node = config.nodes.emplace_back(NodeConfig{.id = NodeId(i + 1),
+                                                      .resp_port = port(0),
+                                                      .peer_port = port(kPeerOffset),
+                                                      .http_port = port(kHttpOffset)});
+    for (std::size_t j = 0; j < kProtocolCount; ++j) {
+      node.more_ports[j] = options.speaks[j] ? port(kProtocols[j].offset) : std::uint16_t{0};
+    }
+  }
+  return config;
+}
+
+// Origins as browsers send them; those that none sends as they are.
+std::vector<std::string> as_sent(std::vector<std::string> origins) {
+  for (auto& origin : origins) {
+    origin = front::parse_origin(origin).value_or(origin);
+  }
+  return origins;
+}
+
+Result<void> check_password(const StartOptions& options, const ClusterConfig& config,
+                            const std::string& path) {
+  const auto password = wanted_password(options);
+  if (!password) {
+    return tl::unexpected(password.error());
+  }
+  return !options.requirepass || access::same_secret(*password, config.password)
+             ? Result<void>()
+             : fail(ErrorCode::kConfig,
+                    "--requirepass: the cluster that exists began with another password, or with "
+                    "none (see {}); ACL SETUSER default changes it",
+                    path);
+}
+
+// A cluster that was formed keeps what it was formed with.
+Result<void> check_unchanged(const StartOptions& options, const ClusterConfig& config,
+                             const std::string& path) {
+  const auto differs = [&](const char* flag, const auto& wanted, const auto& is) -> Result<void> {
+    if (!wanted || *wanted == is) {
+      return {};
+    }
+    return fail(ErrorCode::kConfig, "{} {} differs from the cluster that exists ({}; see {})", flag,
+                *wanted, is, path);
+  };
+  const auto same = differs("--nodes", options.nodes, config.nodes.size());
+  const auto same_port = differs("--base-port", options.base_port, config.nodes[0].resp_port);
+  const auto same_databases = differs("--databases", options.databases, config.databases);
+  const auto same_store = differs("--store", options.store, config.store);
+  const auto same_budget = differs("--memory-budget", options.memory_budget_bytes,
+                                   config.memory_budget_bytes.value_or(0));
+  const auto same_level = differs("--level", options.main.level, config.level);
+  const bool same_origins =
+      !options.http_origins || as_sent(*options.http_origins) == as_sent(config.http_origins);
+  if (!same_origins) {
+    return fail(ErrorCode::kConfig, "--http-origin differs from the cluster that exists (see {})",
+                path);
+  }
+  if (auto same_password = check_password(options, config, path); !same_password) {
+    return same_password;
+  }
+  for (const auto& check : {same, same_port, same_databases, same_store, same_budget, same_level}) {
+    if (!check) {
+      return check;
+    }
+  }
+  for (std::size_t i = 0; i < kProtocolCount; ++i) {
+    const auto& nodes = config.nodes;
+    if (options.speaks[i] && std::any_of(nodes.begin(), nodes.end(), [i](const NodeConfig& node) {
+          return node.more_ports[i] == 0;
+        })) {
+      return fail(ErrorCode::kConfig,
+                  "{} needs a port of each node: name them in {}, as docs/cluster.example.toml "
+                  "shows",
+                  kProtocols[i].flag, path);
+    }
+  }
+  auto wanted = options.main;
+  wanted.level = config.level;
+  if (const auto possible = describe_main(wanted, config.nodes.size()); !possible) {
+    return tl::unexpected(possible.error());
+  }
+  const auto& main = config.main;
+  const auto same_partitions = differs("--partitions", wanted.partitions, main.partitions);
+  const auto same_n = differs("-N", wanted.n, main.n);
+  const auto same_w = differs("-W", wanted.w, main.w);
+  const auto same_r = differs("-R", wanted.r, main.r);
+  const auto same_conflict =
+      differs("--conflict", wanted.conflict, std::string(to_string(main.conflict)));
+  const auto same_durability = differs("--durability", wanted.durability, durability_word(main));
+  for (const auto& check :
+       {same_partitions, same_n, same_w, same_r, same_conflict, same_durability}) {
+    if (!check) {
+      return check;
+    }
+  }
+  return {};
+}
+
+std::string list_ids(const std::vector<Member>& members) {
+  std::string out = members.size() == 1 ? "node " : "nodes ";
+  for (std::size_t i = 0; i < members.size(); ++i) {
+    out += fmt::format("{}{}", i == 0 ? "" : ", ", members[i].config.id.value());
+  }
+  return out;
+}
+
+void print_summary(const ClusterDir& dir, const ClusterConfig& config, bool detach) {
+  const auto first = address_flags(config.nodes[0].host, config.nodes[0].resp_port);
+  // The file has the authority's certificate, too.
+  const auto tls = tls_flags(config.tls);
+  const auto program = program_word();
+  const auto data = data_flag(dir.shown());
+  fmt::print("{} node{} of cluster {:016x} serve{}; data and logs in {}\n", config.nodes.size(),
+             config.nodes.size() == 1 ? "" : "s", config.cluster.value(),
+             config.nodes.size() == 1 ? "s" : "", dir.shown());
+  for (const auto& node : config.nodes) {
+    fmt::print("  node {}   redis-cli {}{}", node.id.value(),
+               address_flags(node.host, node.resp_port), tls);
+    for (std::size_t i = 0; i < kProtocolCount; ++i) {
+      if (const auto port = node.more_ports[i]; port != 0) {
+        fmt::print("   {} on port {}", kProtocols[i].title, port);
+      }
+    }
+    fmt::print("\n");
+  }
+  fmt::print("Try:    redis-cli {}{} set k v   or   {} cli {}{}\n", first, tls, program, first,
+             tls.empty() ? "" : data);
+  if (!config.password.empty()) {
+    fmt::print("Login:  REDISCLI_AUTH=PASSWORD redis-cli, or KVORUM_PASSWORD=PASSWORD kvorum\n");
+  }
+  fmt::print("Look:   {} cluster status{}\n", program, data);
+  fmt::print("Stop:   {}{} cluster stop{}\n", detach ? "" : "Ctrl-C, or ", program, data);
+  std::fflush(stdout);
+}
+
+// Until a signal asks us to stop, or no node is left.
+int stay(const ClusterDir& dir, const ClusterConfig& config, std::vector<Member> members) {
+  while (true) {
+    const int number = held_signal(kWatchInterval);
+    for (auto& member : members) {
+      if (!member.process.wait(Duration(0))) {
+        continue;
+      }
+      fmt::print("node {} ended: {}\n", member.config.id.value(),
+                 dir.last_log_line(member.config.id));
+      std::fflush(stdout);
+    }
+    std::erase_if(members, [](const Member& member) { return member.process.wait(Duration(0)); });
+    auto now = running(dir, config);
+    if (number != 0) {
+      fmt::print("stopping {} nodes\n", now.size());
+      stop_all(now);
+      return kOk;
+    }
+    if (now.empty()) {
+      fmt::print("no node is left\n");
+      return kOk;
+    }
+    members = std::move(now);  // those that `cluster restart` started, too
+  }
+}
+
+}  // namespace
+
+int cluster_start(const StartOptions& options) {
+  ClusterDir dir(options.data);
+  const bool exists = dir.has_config();
+  const auto config = exists ? dir.config() : new_config(options);
+  if (!config) {
+    return complain(kBadInput, config.error().detail);
+  }
+  if (exists) {
+    if (const auto same = check_unchanged(options, *config, dir.config_path()); !same) {
+      return complain(kBadInput, same.error().detail);
+    }
+    if (const auto up = running(dir, *config); !up.empty()) {
+      return complain(kFailed, fmt::format("the cluster in {} is already running ({})", dir.shown(),
+                                           list_ids(up)));
+    }
+  }
+  for (const auto& typed : config->http_origins) {
+    if (const auto origin = front::parse_origin(typed); !origin) {
+      complain(kOk, "warning: --http-origin: " + origin.error().detail);
+    }
+  }
+  for (const auto& node : config->nodes) {
+    if (const auto taken = taken_port(node)) {
+      return complain(kFailed, *taken);
+    }
+  }
+  if (const auto locked = dir.lock(true); !locked) {
+    return complain(kFailed, locked.error().detail);
+  }
+  if (!exists) {
+    if (const auto written = dir.write_config(*config); !written) {
+      return complain(kFailed, written.error().detail);
+    }
+  }
+  hold_signals();
+  auto members = start_all(dir, *config, options.detach ? Orphan::kLives : Orphan::kStops);
+  if (!members) {
+    return complain(kFailed, members.error().detail);
+  }
+  dir.unlock();
+  print_summary(dir, *config, options.detach);
+  return options.detach ? kOk : stay(dir, *config, std::move(*members));
+}
+
+}  // namespace kvorum::app

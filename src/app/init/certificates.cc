@@ -1,0 +1,123 @@
+#include "app/init/certificates.h"
+
+#include <arpa/inet.h>
+#include <fmt/format.h>
+#include <openssl/bio.h>
+#include <openssl/evp.h>
+#include <openssl/pem.h>
+#include <openssl/rand.h>
+#include <openssl/x509v3.h>
+
+#include <cstring>
+#include <memory>
+
+#include "base/check.h"
+
+namespace kvorum::app {
+namespace {
+
+constexpr long kTenYears = 3650L * 24 * 60 * 60;
+constexpr long kADay = 24 * 60 * 60;  // clocks differ
+
+template <auto Free>
+struct FreeBy {
+  template <class T>
+  void operator()(T* what) const {
+    Free(what);
+  }
+};
+using Key = std::unique_ptr<EVP_PKEY, FreeBy<EVP_PKEY_free>>;
+using Certificate = std::unique_ptr<X509, FreeBy<X509_free>>;
+using Memory = std::unique_ptr<BIO, FreeBy<BIO_free_all>>;
+
+struct Signed {
+  Key key;
+  Certificate certificate;
+};
+
+void add_extension(X509* certificate, X509* issuer, int name, const std::string& value) {
+  X509V3_CTX context;
+  X509V3_set_ctx(&context, issuer, certificate, nullptr, nullptr, 0);
+  std::unique_ptr<X509_EXTENSION, FreeBy<X509_EXTENSION_free>> extension(
+      X509V3_EXT_conf_nid(nullptr, &context, name, value.c_str()));
+  CHECK(extension != nullptr, "{}", value);
+  CHECK_EQ(X509_add_ext(certificate, extension.get(), -1), 1);
+}
+
+// `issuer`: null for one that signs itself.
+Signed sign(const Signed* issuer, const std::string& cluster, const std::string& name,
+            const std::string& usage, const std::string& other_names) {
+  Signed made{Key(EVP_EC_gen("P-256")), Certificate(X509_new())};
+  CHECK(made.key != nullptr && made.certificate != nullptr);
+  auto* const certificate = made.certificate.get();
+  auto* const by = issuer == nullptr ? certificate : issuer->certificate.get();
+  std::uint64_t serial = 0;
+  CHECK_EQ(RAND_bytes(reinterpret_cast<unsigned char*>(&serial), sizeof serial), 1);
+  X509_set_version(certificate, X509_VERSION_3);
+  ASN1_INTEGER_set_uint64(X509_get_serialNumber(certificate), serial >> 1);
+  X509_gmtime_adj(X509_getm_notBefore(certificate), -kADay);
+  X509_gmtime_adj(X509_getm_notAfter(certificate), kTenYears);
+  X509_set_pubkey(certificate, made.key.get());
+  auto* const subject = X509_get_subject_name(certificate);
+  for (const auto& [field, text] : {std::pair("O", "kvorum " + cluster), std::pair("CN", name)}) {
+    CHECK_EQ(
+        X509_NAME_add_entry_by_txt(subject, field, MBSTRING_UTF8,
+                                   reinterpret_cast<const unsigned char*>(text.c_str()), -1, -1, 0),
+        1);
+  }
+  X509_set_issuer_name(certificate, X509_get_subject_name(by));
+  add_extension(certificate, by, NID_basic_constraints,
+                issuer == nullptr ? "critical,CA:TRUE" : "critical,CA:FALSE");
+  add_extension(certificate, by, NID_subject_key_identifier, "hash");
+  add_extension(certificate, by, NID_authority_key_identifier, "keyid");
+  add_extension(certificate, by, issuer == nullptr ? NID_key_usage : NID_ext_key_usage, usage);
+  if (!other_names.empty()) {
+    add_extension(certificate, by, NID_subject_alt_name, other_names);
+  }
+  const auto* const signer = issuer == nullptr ? &made : issuer;
+  CHECK(X509_sign(certificate, signer->key.get(), EVP_sha256()) > 0);
+  return made;
+}
+
+template <class Write>
+std::string pem_of(Write write) {
+  const Memory memory(BIO_new(BIO_s_mem()));
+  CHECK_EQ(write(memory.get()), 1);
+  char* text = nullptr;
+  const long size = BIO_get_mem_data(memory.get(), &text);
+  return {text, static_cast<std::size_t>(size)};
+}
+
+std::string certificate_of(const Signed& made) {
+  return pem_of([&](BIO* out) { return PEM_write_bio_X509(out, made.certificate.get()); });
+}
+
+std::string key_of(const Signed& made) {
+  return pem_of([&](BIO* out) {
+    return PEM_write_bio_PrivateKey(out, made.key.get(), nullptr, nullptr, 0, nullptr, nullptr);
+  });
+}
+
+std::string names_of(const std::vector<std::string>& hosts) {
+  std::string names = "DNS:localhost,IP:127.0.0.1,IP:::1";
+  for (const auto& host : hosts) {
+    in6_addr ignored{};
+    const bool address = ::inet_pton(AF_INET, host.c_str(), &ignored) == 1 ||
+                         ::inet_pton(AF_INET6, host.c_str(), &ignored) == 1;
+    names += fmt::format(",{}:{}", address ? "IP" : "DNS", host);
+  }
+  return names;
+}
+
+}  // namespace
+
+Certificates make_certificates(const std::string& cluster, const std::vector<std::string>& hosts) {
+  const auto authority = sign(nullptr, cluster, "authority", "critical,keyCertSign,cRLSign", "");
+  const auto node = sign(&authority, cluster, "node", "serverAuth,clientAuth", names_of(hosts));
+  const auto client = sign(&authority, cluster, "client", "clientAuth", "");
+  const auto believed = certificate_of(authority);
+  return {believed, key_of(authority), certificate_of(node) + key_of(node) + believed,
+          certificate_of(client) + key_of(client)};
+}
+
+}  // namespace kvorum::app

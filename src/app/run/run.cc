@@ -1,0 +1,183 @@
+// kvorum run: plays a scenario on a cluster of its own, judges what its clients saw, and leaves a
+// folder.
+#include <fmt/format.h>
+
+#include <CLI/CLI.hpp>
+#include <filesystem>
+#include <memory>
+#include <random>
+#include <string>
+#include <utility>
+
+#include "app/endpoint.h"
+#include "app/files.h"
+#include "app/run/run_play.h"
+#include "app/run/target_stage.h"
+#include "app/verbs.h"
+#include "base/shown_text.h"
+#include "lab/at_level.h"
+#include "lab/side_by_side.h"
+#include "model/main_words.h"
+
+namespace kvorum::app {
+namespace {
+
+namespace fs = std::filesystem;
+
+// A file of delays is JSON with a matrix, or lines.
+Result<void> read_links(const RunFlags& flags, lab::Scenario& scenario) {
+  const auto text = read_file(flags.links);
+  if (!text) {
+    return tl::unexpected(text.error());
+  }
+  const auto first = text->find_first_not_of(" \t\r\n");
+  const bool json = first != std::string::npos && (*text)[first] == '{';
+  const Duration unit = flags.unit == "ms" ? Duration(1ms) : 1s;
+  auto read =
+      json ? lab::read_delay_matrix(*text, scenario) : lab::read_server_list(*text, unit, scenario);
+  if (!read) {
+    return fail(read.error().code, "{}: {}", flags.links, read.error().detail);
+  }
+  return {};
+}
+
+Result<lab::Scenario> load(const RunFlags& flags) {
+  const auto text = read_file(flags.scenario);
+  if (!text) {
+    return tl::unexpected(text.error());
+  }
+  auto scenario = lab::parse_scenario(*text, fs::path(flags.scenario).stem().string());
+  if (!scenario) {
+    return fail(scenario.error().code, "{}: {}", flags.scenario, scenario.error().detail);
+  }
+  if (!flags.links.empty()) {
+    if (auto read = read_links(flags, *scenario); !read) {
+      return tl::unexpected(std::move(read.error()));
+    }
+  }
+  if (!flags.level.empty()) {
+    const auto level = parse_main_level(flags.level);
+    if (!level) {
+      return fail(level.error().code, "--level: {}", level.error().detail);
+    }
+    scenario = lab::at_level(std::move(*scenario), *level);
+  }
+  scenario->local_write = flags.mode == "local-write";
+  scenario->repeat = flags.repeat.value_or(scenario->repeat);
+  return scenario;
+}
+
+// On a target, and then perhaps on a cluster of our own with the same seeds.
+int run_on_target(const RunFlags& flags, lab::Scenario scenario, const fs::path& folder) {
+  const auto endpoints = parse_target(*flags.target);
+  if (!endpoints) {
+    return complain(kBadInput, endpoints.error().detail);
+  }
+  scenario.until_quiet = true;  // what was acknowledged and is lost shows in the end
+  scenario.seed = scenario.seed ? scenario.seed : std::random_device()();
+  Runner theirs(flags, scenario, folder);
+  const int code = theirs.run_on_target({*endpoints, flags.wait, flags.replica_reads});
+  if (!flags.beside || !theirs.concluded()) {
+    return code;
+  }
+  fmt::print("\n");
+  Runner ours(flags, scenario, folder / "kvorum");
+  if (const int own = ours.run_here(); !ours.concluded()) {
+    return own;
+  }
+  const auto table = lab::side_by_side({theirs.side(), ours.side()});
+  if (const auto written = write_file(folder / "beside.txt", table); !written) {
+    return complain(kFailed, written.error().detail);
+  }
+  fmt::print("\n{}", table);
+  return code;
+}
+
+// A scenario comes from anywhere: its name leads to no other folder than its own.
+Result<fs::path> folder_of(const RunFlags& flags, const std::string& name) {
+  if (!flags.out.empty()) {
+    return flags.out;
+  }
+  const auto inside = fs::path("./" + name).lexically_normal();
+  if (name.find('\0') != std::string::npos || *inside.begin() == ".." || *inside.begin() == ".") {
+    return fail(ErrorCode::kConfig,
+                "the scenario's name, {}, is no folder's: choose one with --out", quote(name));
+  }
+  return "kvorum-run" / inside;
+}
+
+int run_scenario(const RunFlags& flags, lab::Scenario scenario) {
+  const auto folder = folder_of(flags, scenario.name);
+  if (!folder) {
+    return complain(kBadInput, folder.error().detail);
+  }
+  return flags.target ? run_on_target(flags, std::move(scenario), *folder)
+                      : Runner(flags, std::move(scenario), *folder).run_here();
+}
+
+}  // namespace
+
+void add_run_verb(CLI::App& app, int& exit_code) {
+  auto* run = app.add_subcommand("run", "Play a scenario on a cluster of its own and judge it");
+  const auto flags = std::make_shared<RunFlags>();
+  run->add_option("scenario", flags->scenario, "The file (docs/scenarios.md)")->required();
+  run->add_option("--out", flags->out, "The folder that it leaves (default kvorum-run/NAME)");
+  auto* level = run->add_option(
+      "--level", flags->level, "Play it at this one instead; what is expected is what it promises");
+  run->add_option("--seed", flags->seed, "Of random requests, sleeps and delays");
+  run->add_option("--repeat", flags->repeat, "Play it so often, each with the next seed")
+      ->check(CLI::Range(1u, 1'000'000u));
+  run->add_option("--links", flags->links,
+                  "A file of servers and message delays, as two of the older systems had them");
+  run->add_option("--unit", flags->unit, "Of the delays in a list of servers")
+      ->check(CLI::IsMember({"s", "ms"}))
+      ->capture_default_str();
+  run->add_option("--budget", flags->budget_s, "Seconds that each judge may take")
+      ->check(CLI::Range(0.001, 1e6))
+      ->capture_default_str();
+  auto* target = run->add_option("--target", flags->target,
+                                 "Play on a running Redis or Valkey instead: "
+                                 "redis://host:port,host:port,..., the master first")
+                     ->excludes(level);
+  run->add_option("--wait", flags->wait, "Replicas that must acknowledge each write (WAIT)")
+      ->needs(target);
+  run->add_flag("--replica-reads", flags->replica_reads, "Clients read at their own node")
+      ->needs(target);
+  run->add_flag("--beside", flags->beside, "Play on a cluster of our own as well, and compare")
+      ->needs(target);
+  run->add_option("--mode", flags->mode,
+                  "Ordered keyspaces: a write goes to the leader, or the leadership to the write")
+      ->check(CLI::IsMember({"remote-write", "local-write"}))
+      ->capture_default_str()
+      ->excludes(target);
+  run->add_option("--feed", flags->feed,
+                  "HOST:PORT that is sent the servers' logs in datagrams, for an older picture "
+                  "program (its own: 127.0.0.1:1234)");
+  auto* quiet = run->add_flag("--quiet", flags->quiet, "Only the verdict");
+  run->add_flag("--verbose", flags->verbose,
+                "On a terminal, too: each request and reply as it happens")
+      ->excludes(quiet);
+  auto* sim = run->add_flag("--sim", flags->sim,
+                            "On a simulated cluster, in simulated time: the same seed, the same")
+                  ->excludes(target);
+  auto* compare = run->add_flag("--compare", flags->compare,
+                                "What eventual, sequential and linearizable allow here, and cost")
+                      ->excludes(sim)
+                      ->excludes(target)
+                      ->excludes(level);
+  run->add_option("--delay", flags->delay_ms, "Milliseconds for each message between nodes")
+      ->check(CLI::Range(0.0, 60'000.0))
+      ->needs(compare);
+  run->callback([flags, &exit_code] {
+    const auto feed = parse_endpoint(flags->feed, kFeedPort, "--feed");
+    if (!flags->feed.empty() && !feed) {
+      exit_code = complain(kBadInput, feed.error().detail);
+      return;
+    }
+    auto scenario = load(*flags);
+    exit_code = scenario ? run_scenario(*flags, std::move(*scenario))
+                         : complain(kBadInput, scenario.error().detail);
+  });
+}
+
+}  // namespace kvorum::app

@@ -1,0 +1,243 @@
+#include "app/run/run_play.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <cstdio>
+#include <memory>
+#include <random>
+#include <utility>
+
+#include "app/endpoint.h"
+#include "app/files.h"
+#include "app/run/order_log.h"
+#include "app/run/run_compare.h"
+#include "app/server/udp_feed.h"
+#include "app/verbs.h"
+#include "base/shown_text.h"
+#include "lab/play.h"
+#include "lab/run_logs.h"
+#include "lab/sim_play.h"
+
+namespace kvorum::app {
+namespace {
+
+namespace fs = std::filesystem;
+
+int exit_code_of(lab::PlayResult result) {
+  switch (result) {
+    case lab::PlayResult::kMet:
+      return kOk;
+    case lab::PlayResult::kNotMet:
+      return kFailed;
+    case lab::PlayResult::kUndecided:
+      return kUndecided;
+  }
+  return kFailed;
+}
+
+int complain_of(const Error& error) {
+  return complain(error.code == ErrorCode::kConfig ? kBadInput : kFailed, error.detail);
+}
+
+}  // namespace
+
+Runner::Runner(const RunFlags& flags, lab::Scenario scenario, fs::path folder)
+    : flags_(flags),
+      scenario_(std::move(scenario)),
+      folder_(std::move(folder)),
+      seed_(flags.seed       ? *flags.seed
+            : scenario_.seed ? *scenario_.seed
+                             : std::random_device()()),
+      sums_up_(!flags.quiet && ::isatty(STDOUT_FILENO) == 1) {}
+
+void Runner::introduce(const std::string& where) const {
+  fmt::print("{}: {} node{}, {}\n", printable(scenario_.name), scenario_.nodes,
+             scenario_.nodes == 1 ? "" : "s", where);
+  if (!scenario_.teaches.empty()) {
+    fmt::print("{}\n", printable(scenario_.teaches, "\n"));
+  }
+  std::fflush(stdout);
+}
+
+Result<lab::RunRecord> Runner::play_once(lab::Stage* stage, std::uint64_t seed) {
+  lab::PlayOptions options;
+  options.seed = seed;
+  options.watch = true;
+  if (!flags_.quiet && scenario_.repeat == 1) {
+    const bool all = !sums_up_ || flags_.verbose;
+    options.tell = [all](const lab::Event& event) {
+      if (all || event.kind == lab::EventKind::kFault) {
+        fmt::print("{}\n", lab::line(event));
+        std::fflush(stdout);
+      }
+    };
+  }
+  auto record = stage != nullptr ? lab::play(scenario_, *stage, options)
+                                 : lab::play_simulated(scenario_, options);
+  if (record) {
+    lab::judge(lab::history_of(*record), flags_.budget(), *record);
+  }
+  return record;
+}
+
+void Runner::take(lab::RunRecord record) {
+  const auto& once = scenario_.expect.once;
+  seen_.resize(once.size());
+  for (std::size_t i = 0; i < once.size(); ++i) {
+    seen_[i] = seen_[i] || lab::was_seen(record, once[i]);
+  }
+  const auto result = lab::result_of(record);
+  met_ += result == lab::PlayResult::kMet ? 1 : 0;
+  if (result_ != lab::PlayResult::kNotMet) {
+    kept_ = std::move(record);
+    result_ = result == lab::PlayResult::kMet ? result_ : result;
+  }
+}
+
+void Runner::show_progress(std::uint32_t played) const {
+  if (scenario_.repeat > 1 && ::isatty(STDERR_FILENO) == 1) {
+    fmt::print(stderr, "\r{} of {} played, {} as expected{}", played, scenario_.repeat, met_,
+               played == scenario_.repeat ? "\n" : "");
+  }
+}
+
+Result<void> Runner::play_all(lab::Stage* stage) {
+  for (std::uint32_t i = 0; i < scenario_.repeat; ++i) {
+    if (i > 0 && stage != nullptr) {
+      if (auto cleared = stage->clear(); !cleared) {
+        return fail(ErrorCode::kGeneric, "what the play before left could not be cleared: {}",
+                    cleared.error().detail);
+      }
+    }
+    auto record = play_once(stage, seed_ + i);
+    if (!record) {
+      return tl::unexpected(std::move(record.error()));
+    }
+    if (flags_.beside) {
+      lab::add_play(*record, flags_.budget(), side_);
+    } else if (sums_up_) {
+      lab::add_play(*record, flags_.budget(), side_.tally);
+    }
+    take(std::move(*record));
+    show_progress(i + 1);
+  }
+  return {};
+}
+
+// In which order each node applied writes. What was stopped there is no more.
+Result<void> Runner::leave_orders(const ProcessStage& stage) {
+  std::vector<std::string> paths;
+  for (std::uint32_t id = 1; id <= scenario_.nodes; ++id) {
+    paths.push_back(stage.dir().data_path(NodeId(id)));
+  }
+  const auto orders = read_orders(paths);
+  for (std::size_t i = 0; i < paths.size(); ++i) {
+    std::error_code ignored;
+    fs::remove_all(paths[i], ignored);
+    if (orders && !(*orders)[i].empty()) {
+      const auto name = fmt::format("order_{}.txt", i + 1);
+      if (auto written = write_file(folder_ / name, (*orders)[i]); !written) {
+        return written;
+      }
+    }
+  }
+  return orders ? Result<void>() : tl::unexpected(orders.error());
+}
+
+int Runner::conclude() {
+  concluded_ = true;
+  fmt::print("{}", verdict_text(folder_, *kept_));
+  const auto& once = scenario_.expect.once;
+  for (std::size_t i = 0; i < once.size(); ++i) {
+    const bool seen = seen_[i];
+    fmt::print("{} once: {}\n", seen ? "yes " : "NO  ", lab::describe(once[i]));
+    result_ = seen ? result_ : lab::PlayResult::kNotMet;
+  }
+  if (scenario_.repeat > 1) {
+    fmt::print("{} of {} plays as expected\n", met_, scenario_.repeat);
+  }
+  if (sums_up_) {
+    fmt::print("\n{}\n", lab::tally_text(side_.tally));
+  }
+  if (!flags_.feed.empty()) {
+    const auto to = parse_endpoint(flags_.feed, kFeedPort, "--feed");
+    if (const auto sent = send_lines(*to, lab::visualizer_lines(*kept_)); !sent) {
+      return complain(kFailed, sent.error().detail);
+    }
+  }
+  fmt::print("seed {}; log, history, verdict and report.html: {}\n", kept_->seed,
+             printable(folder_.string()));
+  return exit_code_of(result_);
+}
+
+int Runner::run_here() {
+  if (const auto taken = mine_.take(folder_); !taken) {
+    return complain_of(taken.error());
+  }
+  mine_.clear();
+  // First of all, so that the folder is a run's even if it does not come to an end.
+  const auto sign = folder_ / (flags_.compare ? "comparison.txt" : "verdict.txt");
+  if (auto written = write_file(sign, "the run did not come to its end\n"); !written) {
+    return complain(kBadInput, written.error().detail);
+  }
+  if (!flags_.sim) {
+    hold_signals();  // there are processes to stop
+  }
+  introduce(to_string(scenario_.level));
+  if (flags_.compare) {
+    const auto delay = std::chrono::duration<double, std::milli>(flags_.delay_ms);
+    return compare_levels(
+        scenario_, {folder_, seed_, scenario_.repeat, std::chrono::duration_cast<Duration>(delay),
+                    flags_.budget()});
+  }
+  side_.system = "kvorum, " + to_string(scenario_.level);
+  std::unique_ptr<ProcessStage> stage;
+  if (!flags_.sim) {
+    auto started = ProcessStage::start(scenario_, (folder_ / "cluster").string());
+    if (!started) {
+      return complain_of(started.error());
+    }
+    stage = std::move(*started);
+  }
+  if (const auto played = play_all(stage.get()); !played) {
+    return complain_of(played.error());
+  }
+  if (stage) {
+    stage->stop();
+  }
+  if (const auto left = write_folder(folder_, *kept_); !left) {
+    return complain_of(left.error());
+  }
+  if (stage) {
+    if (const auto left = leave_orders(*stage); !left) {
+      return complain_of(left.error());
+    }
+  }
+  return conclude();
+}
+
+int Runner::run_on_target(const Target& target) {
+  if (const auto taken = mine_.take(folder_); !taken) {
+    return complain_of(taken.error());
+  }
+  hold_signals();
+  const auto stage = TargetStage::open(scenario_, target);
+  if (!stage) {
+    return complain_of(stage.error());
+  }
+  mine_.clear();
+  side_.system = fmt::format("{}{}{}", (*stage)->system(),
+                             target.wait > 0 ? fmt::format(", WAIT {}", target.wait) : "",
+                             target.replica_reads ? ", replica reads" : "");
+  introduce(*flags_.target + ", which knows no levels");
+  if (const auto played = play_all(stage->get()); !played) {
+    return complain_of(played.error());
+  }
+  if (const auto written = write_folder(folder_, *kept_); !written) {
+    return complain_of(written.error());
+  }
+  return conclude();
+}
+
+}  // namespace kvorum::app

@@ -1,0 +1,84 @@
+// One scenario, played as often as it asks for.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <filesystem>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "app/run/process_stage.h"
+#include "app/run/run_folder.h"
+#include "app/run/target_stage.h"
+#include "lab/expect.h"
+#include "lab/run_record.h"
+#include "lab/side_by_side.h"
+#include "lab/stage.h"
+
+namespace kvorum::app {
+
+inline constexpr std::uint16_t kFeedPort = 1234;  // the older picture program's own
+
+struct RunFlags {
+  std::string scenario;
+  std::string out;
+  std::string links;  // an older system's file
+  std::string unit = "s";
+  std::string level;  // empty: the scenario's own
+  std::optional<std::uint64_t> seed;
+  std::optional<std::uint32_t> repeat;
+  double budget_s = 10;
+  std::string feed;
+  std::string mode = "remote-write";
+  bool quiet = false;
+  bool verbose = false;
+  std::optional<std::string> target;
+  std::uint32_t wait = 0;
+  bool replica_reads = false;
+  bool beside = false;
+  bool sim = false;
+  bool compare = false;
+  double delay_ms = 0;
+
+  std::chrono::nanoseconds budget() const {
+    return std::chrono::nanoseconds(static_cast<std::int64_t>(budget_s * 1e9));
+  }
+};
+
+class Runner {
+ public:
+  Runner(const RunFlags& flags, lab::Scenario scenario, std::filesystem::path folder);
+
+  // The exit code.
+  int run_here();  // on our own processes, or simulated
+  int run_on_target(const Target& target);
+
+  bool concluded() const { return concluded_; }
+  const lab::Side& side() const { return side_; }  // what is compared with others
+
+ private:
+  void introduce(const std::string& where) const;
+  // Without a stage, simulated.
+  Result<lab::RunRecord> play_once(lab::Stage* stage, std::uint64_t seed);
+  Result<void> play_all(lab::Stage* stage);
+  void take(lab::RunRecord record);
+  void show_progress(std::uint32_t played) const;
+  Result<void> leave_orders(const ProcessStage& stage);
+  int conclude();
+
+  const RunFlags& flags_;
+  const lab::Scenario scenario_;
+  const std::filesystem::path folder_;
+  RunFolder mine_;
+  const std::uint64_t seed_;
+  const bool sums_up_;                  // for a person at a terminal, who is spared the log
+  std::optional<lab::RunRecord> kept_;  // the first that failed, else the last
+  lab::PlayResult result_ = lab::PlayResult::kMet;
+  std::uint32_t met_ = 0;
+  std::vector<bool> seen_;  // of expect.once
+  lab::Side side_;
+  bool concluded_ = false;
+};
+
+}  // namespace kvorum::app

@@ -1,0 +1,121 @@
+#include "app/server/fronts.h"
+
+#include <fmt/chrono.h>
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
+#include <boost/asio/ip/address.hpp>
+#include <chrono>
+#include <memory>
+
+#include "app/version.h"
+#include "front/http_front.h"
+#include "front/http_origin.h"
+
+namespace kvorum::app {
+namespace {
+
+// JSON says a value of so many bytes in more.
+constexpr std::size_t kRoomBesideValue = std::size_t{64} << 10;
+
+// The present second as the field Date has it, formatted when it is a new one. Thread: the node's.
+class DateField {
+ public:
+  ByteView now() {
+    const auto second = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
+    if (second != second_) {
+      second_ = second;
+      text_ = fmt::format("{:%a, %d %b %Y %H:%M:%S} GMT", fmt::gmtime(second_));
+    }
+    return text_;
+  }
+
+ private:
+  std::chrono::sys_seconds second_;
+  Bytes text_;
+};
+
+net::FrontPort http_port(const ClusterConfig& config, const NodeConfig& self,
+                         const std::string& bind, const std::vector<std::string>& origins) {
+  auto options = std::make_shared<front::HttpOptions>();
+  options->cluster = config.cluster;
+  options->self = self.id;
+  options->version = kVersion;
+  for (const auto& node : config.nodes) {
+    if (node.http_port != 0) {
+      const bool brackets = node.host.find(':') != std::string::npos;  // in an address of HTTP
+      options->machines.push_back(
+          {node.id, brackets ? '[' + node.host + ']' : node.host, node.http_port});
+    }
+  }
+  for (const auto* typed : {&config.http_origins, &origins}) {
+    for (const auto& one : *typed) {
+      if (auto origin = front::parse_origin(one)) {
+        options->origins.push_back(std::move(*origin));
+      } else {
+        spdlog::warn("--http-origin: {}", origin.error().detail);
+      }
+    }
+  }
+  options->value_bytes = config.max_value_bytes;
+  options->list_bytes = std::max(options->list_bytes, 2 * config.max_value_bytes);
+  options->limits.body_bytes = config.max_value_bytes + kRoomBesideValue;
+  options->loopback = is_loopback(bind);
+  options->date = [date = std::make_shared<DateField>()] { return date->now(); };
+  Bytes refusal;
+  front::append_response(front::error_response(503, "BUSY", "too many clients"), {.close = true},
+                         refusal);
+  Bytes plain;
+  front::append_response(front::error_response(400, "TLS", "this port speaks https alone"),
+                         {.close = true}, plain);
+  return {{bind, self.http_port},
+          [options](Bytes& out) { return std::make_unique<front::HttpFront>(*options, out); },
+          refusal,
+          node::Door::kLogin,
+          plain};
+}
+
+}  // namespace
+
+bool is_loopback(const std::string& bind) {
+  boost::system::error_code failed;
+  const auto address = boost::asio::ip::make_address(bind, failed);
+  return bind == "localhost" || (!failed && address.is_loopback());
+}
+
+std::vector<net::FrontPort> fronts_of(const ClusterConfig& config, const NodeConfig& node,
+                                      const Bind& bind, const std::vector<std::string>& origins,
+                                      const wire::RequestLimits& requests) {
+  std::vector<net::FrontPort> fronts;
+  // A client's certificate is as good as an address of this machine.
+  const bool proved = !config.tls.empty() && config.clients_prove && config.tls_required;
+  const auto without_login =
+      proved || is_loopback(bind.clients) ? node::Door::kLocal : node::Door::kNetwork;
+  if (node.http_port != 0) {
+    fronts.push_back(http_port(config, node, bind.http, origins));
+  }
+  for (std::size_t i = 0; i < kProtocolCount; ++i) {
+    const auto& protocol = kProtocols[i];
+    if (const auto port = node.more_ports[i]; port != 0) {
+      fronts.push_back({{bind.clients, port},
+                        protocol.make(requests),
+                        Bytes(protocol.too_many),
+                        without_login,
+                        Bytes(protocol.tls_alone)});
+    }
+  }
+  return fronts;
+}
+
+void log_fronts(const NodeConfig& node) {
+  if (node.http_port != 0) {
+    spdlog::info("HTTP on port {}", node.http_port);
+  }
+  for (std::size_t i = 0; i < kProtocolCount; ++i) {
+    if (const auto port = node.more_ports[i]; port != 0) {
+      spdlog::info("{} on port {}", kProtocols[i].title, port);
+    }
+  }
+}
+
+}  // namespace kvorum::app

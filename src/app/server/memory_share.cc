@@ -1,0 +1,79 @@
+#include "app/server/memory_share.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <fstream>
+#include <sstream>
+
+#include "base/parse.h"
+
+namespace kvorum::app {
+namespace {
+
+// Recent writes, logs and caches of a busy node (docs/operations.md, Memory).
+constexpr std::uint64_t kBesideRows = std::uint64_t{128} << 20;
+// Of what is left, rows take three quarters: an allocator loses some, and replies take some.
+constexpr std::uint64_t kQuarters = 3;
+// Where that is nothing: of all.
+constexpr std::uint64_t kLeastPart = 8;
+
+// The file's first word as a number; "max", or no file: UINT64_MAX.
+std::uint64_t read_bound(const std::string& path) {
+  std::ifstream file(path);
+  std::string word;
+  file >> word;
+  return parse_number<std::uint64_t>(word).value_or(UINT64_MAX);
+}
+
+// The least that the group or one around it may take. A container may see its own group alone, as
+// the outermost, and be told a path that is not there.
+std::uint64_t bound_of(const std::string& top, std::string group, const std::string& file) {
+  auto least = read_bound(top + "/" + file);
+  while (group.size() > 1) {
+    least = std::min(least, read_bound(fmt::format("{}{}/{}", top, group, file)));
+    group.resize(group.rfind('/'));
+  }
+  return least;
+}
+
+}  // namespace
+
+std::uint64_t allowed_memory(const std::string& root) {
+  std::uint64_t machine = 0;
+  std::ifstream info(root + "/proc/meminfo");
+  for (std::string line; std::getline(info, line);) {
+    std::istringstream words(line);
+    std::string name;
+    std::uint64_t kilobytes = 0;
+    if (words >> name >> kilobytes && name == "MemTotal:") {
+      machine = kilobytes << 10;
+    }
+  }
+  auto bound = UINT64_MAX;
+  std::ifstream groups(root + "/proc/self/cgroup");  // number:controllers:path
+  for (std::string line; std::getline(groups, line);) {
+    const auto first = line.find(':');
+    const auto second = line.find(':', first + 1);
+    if (first == std::string::npos || second == std::string::npos) {
+      continue;
+    }
+    const auto controllers = line.substr(first + 1, second - first - 1);
+    const auto path = line.substr(second + 1);
+    if (controllers.empty()) {
+      bound = std::min(bound, bound_of(root + "/sys/fs/cgroup", path, "memory.max"));
+    } else if (controllers == "memory") {
+      bound =
+          std::min(bound, bound_of(root + "/sys/fs/cgroup/memory", path, "memory.limit_in_bytes"));
+    }
+  }
+  return machine == 0 && bound == UINT64_MAX ? 0 : std::min(machine == 0 ? bound : machine, bound);
+}
+
+std::uint64_t memory_share(std::uint64_t allowed, std::size_t nodes) {
+  const auto share = allowed / std::max<std::size_t>(1, nodes);
+  const auto rows = share > kBesideRows ? (share - kBesideRows) / 4 * kQuarters : 0;
+  return std::max(rows, share / kLeastPart);
+}
+
+}  // namespace kvorum::app

@@ -1,0 +1,48 @@
+#include "app/server/process_figures.h"
+
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include <chrono>
+#include <filesystem>
+#include <fstream>
+
+namespace kvorum::app {
+namespace {
+
+Duration duration_of(const timeval& time) {
+  return std::chrono::seconds(time.tv_sec) + std::chrono::microseconds(time.tv_usec);
+}
+
+}  // namespace
+
+node::ProcessFigures process_figures(std::int64_t start_seconds, const std::string& data) {
+  node::ProcessFigures figures;
+  figures.id = getpid();
+  figures.start_seconds = start_seconds;
+  rusage usage{};
+  if (getrusage(RUSAGE_SELF, &usage) == 0) {  // of all threads
+    figures.cpu_user = duration_of(usage.ru_utime);
+    figures.cpu_system = duration_of(usage.ru_stime);
+  }
+  std::ifstream statm("/proc/self/statm");
+  std::uint64_t total_pages = 0;
+  std::uint64_t resident_pages = 0;
+  if (statm >> total_pages >> resident_pages) {
+    figures.resident_bytes = resident_pages * static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
+  }
+  std::error_code failed;
+  for (const auto& file : std::filesystem::directory_iterator("/proc/self/fd", failed)) {
+    static_cast<void>(file);
+    ++figures.open_files;
+  }
+  if (!data.empty()) {
+    const auto space = std::filesystem::space(data, failed);
+    if (!failed && space.capacity > 0) {  // some file systems have no size
+      figures.free_bytes = space.available;
+    }
+  }
+  return figures;
+}
+
+}  // namespace kvorum::app

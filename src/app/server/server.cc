@@ -1,0 +1,324 @@
+// kvorum server: one replica process.
+#include "net/server.h"
+
+#include <fmt/format.h>
+#include <spdlog/sinks/stdout_color_sinks.h>
+#include <spdlog/spdlog.h>
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <cerrno>
+#include <chrono>
+#include <filesystem>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <system_error>
+#include <vector>
+
+#include "app/cluster/process.h"
+#include "app/config.h"
+#include "app/draw.h"
+#include "app/server/fronts.h"
+#include "app/server/memory_share.h"
+#include "app/server/process_figures.h"
+#include "app/units.h"
+#include "app/verbs.h"
+#include "app/version.h"
+#include "net/loop.h"
+#include "node/cluster/identity.h"
+#include "node/disk.h"
+#include "node/node.h"
+#include "store/store.h"
+
+namespace kvorum::app {
+namespace {
+
+// Of the reserve, what merges and checkpoints leave alone; as much is taken beforehand.
+constexpr std::uint64_t kOwnReserveBytes = std::uint64_t{16} << 20;
+
+struct ServerFlags {
+  std::uint32_t node = 0;
+  std::string config;
+  std::string data;
+  std::string bind;        // empty: the loopback address
+  std::string bind_peers;  // empty: as `bind`; so is the next one
+  std::string bind_http;
+  std::vector<std::string> http_origins;
+  std::string store;      // empty: as the configuration says
+  std::string log_level;  // empty: as the configuration says
+  // As the configuration says, unless named.
+  std::optional<std::uint64_t> memory_budget_bytes;
+  PerProtocol<std::optional<std::uint16_t>> more_ports;
+  bool init = false;
+  std::vector<std::uint32_t> without;
+  bool faults = false;
+};
+
+void set_up_log(const std::string& level) {
+  auto log = spdlog::stderr_color_mt("kvorum");
+  log->set_pattern("%Y-%m-%dT%H:%M:%S.%e %^%l%$ %v");
+  log->set_level(spdlog::level::from_str(level));
+  log->flush_on(spdlog::level::trace);
+  spdlog::set_default_logger(std::move(log));
+}
+
+// Before anything is written. The server binds again: somebody may come in between.
+Result<void> check_ports(const ServerFlags& flags, const NodeConfig& node) {
+  std::vector<std::pair<std::string, std::uint16_t>> all{{flags.bind, node.resp_port},
+                                                         {flags.bind_peers, node.peer_port},
+                                                         {flags.bind_http, node.http_port}};
+  for (const auto port : node.more_ports) {
+    all.emplace_back(flags.bind, port);
+  }
+  for (const auto& [host, port] : all) {
+    if (port != 0 && !port_is_free(host, port) && errno == EADDRINUSE) {
+      return fail(ErrorCode::kConfig, "port {} is in use", port);
+    }
+  }
+  return {};
+}
+
+Result<std::unique_ptr<store::Store>> open_store(const ServerFlags& flags,
+                                                 const ClusterConfig& config) {
+  if (config.store == "mem") {
+    return store::open_mem();
+  }
+  std::error_code error;
+  std::filesystem::create_directories(flags.data, error);
+  if (error) {
+    return fail(ErrorCode::kIo, "{}: {}", flags.data, error.message());
+  }
+  store::RocksOptions options;
+  options.path = flags.data;
+  options.create = true;
+  // Clients are refused at the reserve; what the node writes by itself may use all of it.
+  options.low_bytes = config.reserve_bytes;
+  options.reserve_bytes = std::min<std::uint64_t>(config.reserve_bytes / 4, kOwnReserveBytes);
+  options.held_bytes = options.reserve_bytes;
+  options.notice = [](const std::string& text) { spdlog::warn("{}", text); };
+  return store::open_rocks(options);
+}
+
+node::Options node_options(const ClusterConfig& config, const NodeConfig& self,
+                           const node::Identity& identity) {
+  using std::chrono::milliseconds;
+  node::Options options;
+  options.cluster = config.cluster;
+  options.self = self.id;
+  options.incarnation = identity.incarnation;
+  options.boot = identity.boot;
+  for (const auto& node : config.nodes) {
+    options.members.push_back(node.id);
+  }
+  options.main = config.main;
+  options.databases = config.databases;
+  options.seed = draw();
+  options.may_vote = identity.may_vote;
+  options.election_timeout = milliseconds(config.election_timeout_ms);
+  options.heartbeat = milliseconds(config.heartbeat_ms);
+  options.request_timeout = milliseconds(config.request_timeout_ms);
+  options.memory_budget = config.memory_budget_bytes.value_or(0);
+  options.kv.max_value_bytes = config.max_value_bytes;
+  if (!config.main.leaderless()) {
+    options.read_level = *parse_level(config.level);  // the configuration was checked
+  }
+  options.password = config.password;
+  options.address_limits = config.address_limits;
+  options.version = kVersion;
+  options.resp_port = self.resp_port;
+  return options;
+}
+
+net::ServerOptions server_options(const ServerFlags& flags, const ClusterConfig& config,
+                                  const NodeConfig& self, const node::Identity& identity) {
+  constexpr std::size_t kRoomBesideValue = std::size_t{1} << 20;
+  net::ServerOptions options;
+  options.cluster = config.cluster;
+  options.self = self.id;
+  options.incarnation = identity.incarnation;
+  options.clients = {flags.bind, self.resp_port};
+  options.peer_listener = {flags.bind_peers, self.peer_port};
+  for (const auto& node : config.nodes) {
+    options.peers.push_back({node.id, {node.host, node.peer_port}});
+  }
+  options.max_pipeline_bytes = config.max_pipeline_bytes.value_or(options.max_pipeline_bytes);
+  auto& requests = options.requests;
+  requests.bulk_bytes = config.max_value_bytes;
+  requests.request_bytes =
+      std::max<std::size_t>(requests.request_bytes, config.max_value_bytes + kRoomBesideValue);
+  options.tls = {config.tls, config.clients_prove, config.peer_secret, config.tls_required};
+  options.fronts =
+      fronts_of(config, self, {flags.bind, flags.bind_http}, flags.http_origins, requests);
+  return options;
+}
+
+std::function<node::ProcessFigures()> figures_of_process(const std::string& data,
+                                                         const ClusterConfig& config) {
+  const auto start = std::chrono::duration_cast<std::chrono::seconds>(
+      std::chrono::system_clock::now().time_since_epoch());
+  return [start, data, reserve = config.reserve_bytes] {
+    auto figures = process_figures(start.count(), data);
+    figures.reserve_bytes = reserve;
+    return figures;
+  };
+}
+
+// Serves until a signal; the error is what kept it from serving.
+Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, const NodeConfig& self) {
+  auto store = open_store(flags, config);
+  if (!store) {
+    return tl::unexpected(std::move(store.error()));
+  }
+  const auto identity = node::identify(**store, config.cluster, self.id, Incarnation(draw()));
+  if (!identity) {
+    return tl::unexpected(identity.error());
+  }
+  auto server = net::Server::open(server_options(flags, config, self, *identity));
+  if (!server) {
+    return tl::unexpected(std::move(server.error()));
+  }
+  auto options = node_options(config, self, *identity);
+  options.faults = flags.faults;
+  options.init = flags.init;
+  for (const auto node : flags.without) {
+    options.without.emplace_back(node);
+  }
+  options.process = figures_of_process(config.store == "mem" ? "" : flags.data, config);
+  options.clock = [] { return net::Loop::now().mono; };
+  options.durable = config.store != "mem";
+  options.on_network = !is_loopback(flags.bind) || !is_loopback(flags.bind_http);
+  const bool authenticates_peers =
+      config.tls_required && (!config.tls.empty() || !config.peer_secret.empty());
+  options.open_peer_port = !is_loopback(flags.bind_peers) && !authenticates_peers;
+  auto node = node::Node::open(options, **store, **server, net::Loop::now());
+  if (!node) {
+    return tl::unexpected(std::move(node.error()));
+  }
+  spdlog::info("node {} of cluster {:016x}: on {}, clients on port {}, peers on port {}, start {}",
+               self.id.value(), config.cluster.value(), flags.bind, self.resp_port, self.peer_port,
+               identity->boot);
+  if (options.memory_budget > 0) {
+    spdlog::info("memory budget {} bytes: for rows; above it their values are on disk alone",
+                 options.memory_budget);
+  }
+  log_fronts(self);
+  node::Disk disk(**store);
+  return (*server)->run(**node, disk);
+}
+
+// A cluster that is formed without some of its nodes needs a majority all the same.
+Result<void> check_without(const ServerFlags& flags, const ClusterConfig& config) {
+  const std::set<std::uint32_t> without(flags.without.begin(), flags.without.end());
+  for (const auto node : without) {
+    if (config.find(NodeId(node)) == nullptr || node == flags.node) {
+      return fail(
+          ErrorCode::kConfig, "--without {}: {}", node,
+          node == flags.node ? "that is this node" : "the configuration names no such node");
+    }
+  }
+  if (2 * without.size() >= config.nodes.size()) {
+    return fail(ErrorCode::kConfig, "--without: {} of {} nodes are no majority",
+                config.nodes.size() - without.size(), config.nodes.size());
+  }
+  return {};
+}
+
+int run_server(ServerFlags flags) {
+  auto config = load_config(flags.config);
+  if (!config) {
+    return complain(kBadInput, config.error().detail);
+  }
+  config->store = flags.store.empty() ? config->store : flags.store;
+  if (flags.memory_budget_bytes) {
+    config->memory_budget_bytes = flags.memory_budget_bytes;
+  }
+  if (config->memory_budget_bytes.value_or(0) > 0 && config->store == "mem") {
+    return complain(kBadInput, "a memory budget needs --store rocks: where else should rows go?");
+  }
+  const auto* found = config->find(NodeId(flags.node));
+  if (found == nullptr) {
+    return complain(kBadInput, fmt::format("{} names no node {}", flags.config, flags.node));
+  }
+  if (const auto checked = check_without(flags, *config); !checked) {
+    return complain(kBadInput, checked.error().detail);
+  }
+  auto self = *found;
+  if (!config->memory_budget_bytes && config->store != "mem") {
+    const auto here = std::count_if(config->nodes.begin(), config->nodes.end(),
+                                    [&self](const auto& node) { return node.host == self.host; });
+    config->memory_budget_bytes = memory_share(allowed_memory(), static_cast<std::size_t>(here));
+  }
+  for (std::size_t i = 0; i < kProtocolCount; ++i) {
+    self.more_ports[i] = flags.more_ports[i].value_or(self.more_ports[i]);
+  }
+  if (flags.bind.empty()) {
+    flags.bind = self.host == "::1" ? "::1" : "127.0.0.1";
+  }
+  flags.bind_peers = flags.bind_peers.empty() ? flags.bind : flags.bind_peers;
+  flags.bind_http = flags.bind_http.empty() ? flags.bind : flags.bind_http;
+  if (const auto free = check_ports(flags, self); !free) {
+    return complain(kFailed, free.error().detail);
+  }
+  set_up_log(flags.log_level.empty() ? config->log_level : flags.log_level);
+  const auto ended = serve(flags, *config, self);
+  if (!ended) {
+    spdlog::shutdown();
+    const auto& error = ended.error();
+    return complain(kFailed, error.detail.empty() ? default_text(error.code) : error.detail);
+  }
+  spdlog::info("node {} ends", self.id.value());
+  return *ended == 0 ? kOk : kFailed;
+}
+
+}  // namespace
+
+void add_server_verb(CLI::App& app, int& exit_code) {
+  const auto flags = std::make_shared<ServerFlags>();
+  auto* server = app.add_subcommand("server", "Run one replica");
+  server->add_option("--node", flags->node, "Its id in the configuration")->required();
+  server
+      ->add_option("--config", flags->config, "cluster.toml; docs/cluster.example.toml explains it")
+      ->required();
+  server->add_option("--data", flags->data, "Its data directory, made if it is not there")
+      ->required();
+  auto* init = server->add_flag(
+      "--init", flags->init,
+      "Help to form a new cluster if the data directory is empty, and so are those of all other "
+      "nodes. Else it does nothing");
+  server
+      ->add_option(
+          "--without", flags->without,
+          "With --init: form the cluster without waiting for this node, which is lost. May "
+          "be repeated")
+      ->needs(init);
+  server->add_option("--store", flags->store, "rocks or mem; overrides the configuration")
+      ->check(CLI::IsMember({"rocks", "mem"}));
+  add_memory_budget(server, flags->memory_budget_bytes);
+  server->add_flag("--faults", flags->faults, "Allow KV.FAULT");
+  for (std::size_t i = 0; i < kProtocolCount; ++i) {
+    server
+        ->add_option(kProtocols[i].flag, flags->more_ports[i],
+                     fmt::format("Serve {} on this port; 0: none. Overrides the configuration",
+                                 kProtocols[i].serves))
+        ->check(CLI::Range(0u, 65535u));
+  }
+  server->add_option("--bind", flags->bind,
+                     "Address to listen on; the loopback address if not named");
+  server->add_option("--bind-peers", flags->bind_peers,
+                     "Address to listen on for the other nodes; that of --bind if not named");
+  server->add_option("--bind-http", flags->bind_http,
+                     "Address to listen on for HTTP; that of --bind if not named");
+  server->add_option("--http-origin", flags->http_origins,
+                     "Lets web pages of this origin, like http://localhost:8080, use HTTP (/v1/kv "
+                     "and the older forms); * for all. May be repeated");
+  server
+      ->add_option("--log-level", flags->log_level,
+                   "debug, info, warn or error; overrides the configuration")
+      ->check(CLI::IsMember({"debug", "info", "warn", "error"}));
+  server->callback([flags, &exit_code] { exit_code = run_server(*flags); });
+}
+
+}  // namespace kvorum::app

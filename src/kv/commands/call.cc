@@ -1,0 +1,262 @@
+#include "kv/commands/call.h"
+
+#include <algorithm>
+#include <array>
+#include <limits>
+
+#include "base/ascii.h"
+#include "base/parse.h"
+#include "kv/commands/execute.h"
+#include "kv/glob.h"
+#include "kv/number.h"
+
+namespace kvorum::kv {
+namespace {
+
+constexpr std::int64_t kMostRepeats = 1'000'000;  // that one reply may have
+
+using Function = void (*)(const CallStep&);
+
+constexpr std::array<Function, 256> make_functions() {
+  std::array<Function, 256> functions{};
+#define KVORUM_CALL(name, number, ...) functions[number] = &calls::name;
+#include "model/commands/all.def"
+  return functions;
+}
+constexpr auto kFunctions = make_functions();
+
+void run(const CallStep& step) { kFunctions[static_cast<std::uint8_t>(step.command.number)](step); }
+
+}  // namespace
+
+void call(const Command& command, const WriteStep& step) {
+  run({command, step.table, &step.table, step.max_value_bytes, step.version, step.now, step.reply,
+       step.scripts});
+}
+
+void ask(const Command& command, const ReadStep& step) {
+  run({command, step.table, nullptr, 0, Version(), step.now, step.reply, step.scripts});
+}
+
+void refuse(const CallStep& step, ErrorCode code) { step.reply.error({code, {}}); }
+void refuse(const CallStep& step, std::string text) {
+  step.reply.error({ErrorCode::kGeneric, std::move(text)});
+}
+
+std::optional<std::int64_t> integer(const CallStep& step, std::size_t at) {
+  const auto number = parse_integer(step.arg(at));
+  if (!number) {
+    refuse(step, ErrorCode::kNotInteger);
+  }
+  return number;
+}
+
+std::optional<std::int64_t> positive(const CallStep& step, std::size_t at) {
+  const auto number = parse_integer(step.arg(at));
+  if (!number || *number < 0) {
+    refuse(step, "value is out of range, must be positive");
+    return std::nullopt;
+  }
+  return number;
+}
+
+std::optional<std::size_t> count_keys(const CallStep& step, std::size_t at) {
+  const auto number = parse_integer(step.arg(at));
+  if (!number || *number <= 0) {
+    refuse(step, "numkeys should be greater than 0");
+    return std::nullopt;
+  }
+  return static_cast<std::size_t>(*number);
+}
+
+std::optional<std::size_t> mpop_count(const CallStep& step, std::size_t at) {
+  if (at == step.count()) {
+    return 1;
+  }
+  const bool named = at + 1 < step.count() && same_word(step.arg(at), "COUNT");
+  const auto count = named ? parse_integer(step.arg(at + 1)) : std::nullopt;
+  if (named && (!count || *count <= 0)) {
+    refuse(step, "count should be greater than 0");
+    return std::nullopt;
+  }
+  if (!named || at + 2 != step.count()) {
+    refuse(step, ErrorCode::kSyntax);
+    return std::nullopt;
+  }
+  return static_cast<std::size_t>(*count);
+}
+
+Names::Names(const CallStep& step, std::size_t first, std::size_t every) : step_(step) {
+  constexpr std::size_t kFew = 8;
+  for (auto i = first; i < step.count(); i += every) {
+    places_.push_back(i);
+  }
+  for (std::size_t i = 0; places_.size() > kFew && i < places_.size(); ++i) {
+    index_.try_emplace(step.arg(places_[i]), places_[i]);
+  }
+}
+
+std::size_t Names::find(ByteView name) const {
+  if (!index_.empty()) {
+    const auto found = index_.find(name);
+    return found == index_.end() ? 0 : found->second;
+  }
+  const auto found = std::find_if(places_.begin(), places_.end(),
+                                  [&](std::size_t at) { return step_.arg(at) == name; });
+  return found == places_.end() ? 0 : *found;
+}
+
+std::vector<std::optional<Element>> find_all(const CallStep& step, const Elements& elements) {
+  const Names names(step, 1);
+  std::vector<std::optional<Element>> found(step.count());
+  for (const auto& element : elements) {
+    if (const auto at = names.find(element.name)) {
+      found[at] = element;
+    }
+  }
+  for (std::size_t i = 1; i < step.count(); ++i) {
+    found[i] = found[names.find(step.arg(i))];
+  }
+  return found;
+}
+
+Span span_of(std::int64_t start, std::int64_t stop, std::size_t size) {
+  const auto count = static_cast<std::int64_t>(size);
+  start = std::max<std::int64_t>(start < 0 ? start + count : start, 0);
+  stop = std::min(stop < 0 ? stop + count : stop, count - 1);
+  if (start > stop) {
+    return {};
+  }
+  return {static_cast<std::size_t>(start), static_cast<std::size_t>(stop) + 1};
+}
+
+Packed sorted(const Elements& like, std::vector<Scored> members) {
+  std::sort(members.begin(), members.end());
+  auto set = Packed::emptied(like);
+  for (const auto& [score, member] : members) {
+    set.append(Element{member, {}, score});
+  }
+  return set;
+}
+
+void draw_elements(const CallStep& step, Type type, ByteView word) {
+  constexpr auto kMost = std::numeric_limits<std::int64_t>::max();
+  std::int64_t count = 1;
+  if (step.count() > 1) {
+    const auto asked = integer(step, 1);
+    if (!asked) {
+      return;
+    }
+    if (*asked == std::numeric_limits<std::int64_t>::min()) {
+      return refuse(
+          step, fmt::format("value is out of range, value must between {} and {}", -kMost, kMost));
+    }
+    count = *asked;
+    if (count < -kMostRepeats) {
+      return refuse(step, fmt::format("no more than {} may be drawn with repeats", kMostRepeats));
+    }
+  }
+  const bool whole = step.count() == 3;
+  if (step.count() > 3 || (whole && (word.empty() || !same_word(step.arg(2), word)))) {
+    return refuse(step, ErrorCode::kSyntax);
+  }
+  if (whole && (count < -kMost / 2 || count > kMost / 2)) {
+    return refuse(step, "value is out of range");
+  }
+  const auto elements = elements_of(step, step.arg(0), type);
+  if (!elements) {
+    return;
+  }
+  const auto drawn = draw(*elements, count, step.chance());
+  if (step.count() == 1) {
+    return drawn.empty() ? step.reply.nil() : step.reply.bulk(drawn.front().name);
+  }
+  whole ? step.reply.pairs(drawn.size()) : step.reply.array(drawn.size());
+  for (const auto& one : drawn) {
+    if (whole) {
+      step.reply.pair();
+    }
+    step.reply.bulk(one.name);
+    if (whole && type == Type::kHash) {
+      step.reply.bulk(one.value);
+    } else if (whole) {
+      step.reply.real(format_double(one.score));
+    }
+  }
+}
+
+namespace {
+
+struct ScanOptions {
+  std::size_t count = 10;
+  std::optional<Glob> glob;
+};
+
+// Nothing: that was answered.
+std::optional<ScanOptions> scan_options(const CallStep& step) {
+  ScanOptions options;
+  for (std::size_t i = 2; i < step.count(); i += 2) {
+    const bool more = i + 1 < step.count();
+    if (more && same_word(step.arg(i), "COUNT")) {
+      const auto count = integer(step, i + 1);
+      if (!count) {
+        return std::nullopt;
+      }
+      if (*count < 1) {
+        refuse(step, ErrorCode::kSyntax);
+        return std::nullopt;
+      }
+      options.count = static_cast<std::size_t>(std::min(*count, kScanRows));
+    } else if (more && same_word(step.arg(i), "MATCH")) {
+      options.glob.emplace(step.arg(i + 1));
+    } else {
+      refuse(step, ErrorCode::kSyntax);
+      return std::nullopt;
+    }
+  }
+  return options;
+}
+
+}  // namespace
+
+void scan_elements(const CallStep& step, Type type) {
+  const auto cursor = parse_number<std::uint64_t>(step.arg(1));
+  if (!cursor) {
+    return refuse(step, ErrorCode::kInvalidCursor);
+  }
+  const auto elements = elements_of(step, step.arg(0), type);
+  if (!elements) {
+    return;
+  }
+  const auto options = elements->size() > 0 ? scan_options(step) : ScanOptions();
+  if (!options) {
+    return;
+  }
+  std::vector<Element> found;
+  const auto look = [&](const Element& element) {
+    if (!options->glob || options->glob->matches(element.name)) {
+      found.push_back(element);
+    }
+  };
+  std::uint64_t next = 0;
+  if (elements->large() != nullptr) {
+    next = elements->large()->scan(*cursor, options->count, look);
+  } else {
+    for (const auto& element : *elements) {
+      look(element);
+    }
+  }
+  step.reply.array(2);
+  step.reply.bulk(std::to_string(next));
+  step.reply.array(type == Type::kSet ? found.size() : 2 * found.size());
+  for (const auto& element : found) {
+    step.reply.bulk(element.name);
+    if (type == Type::kHash) {
+      step.reply.bulk(element.value);
+    } else if (type == Type::kZset) {
+      step.reply.bulk(format_double(element.score));
+    }
+  }
+}
+
+}  // namespace kvorum::kv

@@ -1,0 +1,256 @@
+// How commands change a key's collection, however it is kept.
+#include <algorithm>
+#include <unordered_set>
+#include <utility>
+
+#include "base/check.h"
+#include "kv/commands/call.h"
+
+namespace kvorum::kv {
+namespace {
+
+bool put_value(const CallStep& step, ByteView key, const Packed& value,
+               std::optional<WallMs> deadline) {
+  const auto spot = step.target->look(key);
+  if (value.size() == 0) {
+    if (spot.row != nullptr) {
+      step.target->erase(spot);
+    }
+    return true;
+  }
+  if (step.command.has(kMayBeLarge) && step.table.is_large(value.bytes())) {
+    step.target->put(spot, step.target->make_large(value.elements()), step.version, deadline);
+    return true;
+  }
+  if (value.bytes().size() > std::min(step.max_value_bytes, Row::kMaxBytes)) {
+    refuse(step, ErrorCode::kTooLong);
+    return false;
+  }
+  step.target->put(spot, value.bytes(), step.version, deadline, value.type());
+  return true;
+}
+
+// The row, or null; nothing: it is of another type, and that was answered.
+std::optional<const Row*> row_of(const CallStep& step, ByteView key, Type type) {
+  const auto* row = step.table.find(key);
+  if (row != nullptr && row->type() != type) {
+    refuse(step, ErrorCode::kWrongType);
+    return std::nullopt;
+  }
+  return row;
+}
+
+}  // namespace
+
+std::optional<Elements> elements_of(const CallStep& step, ByteView key, Type type) {
+  const auto row = row_of(step, key, type);
+  return !row              ? std::nullopt
+         : *row == nullptr ? std::optional(Elements(type, {}))
+                           : std::optional(step.table.elements(**row));
+}
+
+std::optional<Collection> open(const CallStep& step, ByteView key, Type type) {
+  const auto row = row_of(step, key, type);
+  return row ? std::optional<Collection>(std::in_place, step, key, type, *row) : std::nullopt;
+}
+
+bool replace(const CallStep& step, ByteView key, const Packed& value,
+             std::optional<WallMs> deadline) {
+  return put_value(step, key, value, deadline);
+}
+
+void erase(const CallStep& step, ByteView key) {
+  if (const auto spot = step.target->look(key); spot.row != nullptr) {
+    step.target->erase(spot);
+  }
+}
+
+Collection::Collection(const CallStep& step, ByteView key, Type type, const Row* row)
+    : step_(&step), key_(key), packed_(type) {
+  large_ = row != nullptr ? step.table.large(*row) : nullptr;
+  if (row != nullptr && large_ == nullptr) {
+    packed_ = Packed(type, row->value());
+  }
+}
+
+// On trial a command may find that it has changed nothing.
+Collection::~Collection() {
+  if (changed_ != nullptr) {
+    keep(*step_, *this);
+  }
+}
+
+// Nothing is refused from here on.
+Large& Collection::changed() {
+  if (changed_ == nullptr) {
+    changed_ = &step_->target->change(step_->target->look(key_));
+  }
+  return *changed_;
+}
+
+void Collection::add(const Element& element) {
+  if (large_ != nullptr) {
+    changed().add(element);
+  } else if (packed_.type() == Type::kZset) {
+    packed_.insert_scored(element.score, element.name);
+  } else {
+    packed_.append(element);
+  }
+}
+
+void Collection::add_first(ByteView element) {
+  if (large_ == nullptr && packed_.size() == 0) {
+    return packed_.append(element);
+  }
+  insert(large_ != nullptr ? 0 : Elements::kHeadBytes, element);
+}
+
+void Collection::insert(std::size_t at, ByteView element) {
+  large_ != nullptr ? changed().insert(at, element) : packed_.insert(at, element);
+}
+
+void Collection::replace(const Element& old, ByteView element) {
+  if (large_ != nullptr) {
+    return changed().set_name(old, element);
+  }
+  const auto at = old.begin;
+  packed_.erase(old);
+  packed_.insert(at, element);
+}
+
+void Collection::set_value(const Element& field, ByteView value) {
+  large_ != nullptr ? changed().set_value(field, value) : packed_.set_value(field, value);
+}
+
+void Collection::set_score(const Element& member, double score) {
+  if (large_ != nullptr) {
+    return changed().set_score(member, score);
+  }
+  const Bytes name(member.name);
+  packed_.erase(member);
+  packed_.insert_scored(score, name);
+}
+
+void Collection::erase(const Element& element) {
+  large_ != nullptr ? changed().erase(element) : packed_.erase(element);
+}
+
+void Collection::erase(Span places) {
+  large_ != nullptr ? changed().erase(places) : packed_.erase(places);
+}
+
+bool keep(const CallStep& step, Collection& collection) {
+  const auto spot = step.target->look(collection.key_);
+  if (collection.large_ == nullptr) {
+    return put_value(step, collection.key_, collection.packed_,
+                     spot.row != nullptr ? step.table.deadline(*spot.row) : std::nullopt);
+  }
+  collection.changed();
+  collection.changed_ = nullptr;
+  step.target->changed(spot, step.version);
+  if (collection.size() == 0) {
+    step.target->erase(step.target->look(collection.key_));
+  }
+  return true;
+}
+
+void remove_named(const CallStep& step, Type type) {
+  auto collection = open(step, step.arg(0), type);
+  if (!collection) {
+    return;
+  }
+  const auto before = collection->size();
+  if (auto* const packed = collection->packed()) {
+    const Names names(step, 1);
+    auto after = Packed::emptied(packed->elements());
+    for (const auto& element : packed->elements()) {
+      if (names.find(element.name) == 0) {
+        after.append(element);
+      }
+    }
+    *packed = std::move(after);
+  } else {
+    for (std::size_t i = 1; i < step.count() && collection->size() > 0; ++i) {
+      if (const auto found = collection->find(step.arg(i))) {
+        collection->erase(*found);
+      }
+    }
+  }
+  const auto removed = before - collection->size();
+  if (removed > 0) {
+    keep(step, *collection);
+  }
+  step.reply.integer(static_cast<std::int64_t>(removed));
+}
+
+std::vector<Element> elements_at(const Elements& elements, Span places) {
+  std::vector<Element> found;
+  found.reserve(places.size());
+  for (auto element = elements.from(places.first); found.size() < places.size(); ++element) {
+    found.push_back(*element);
+  }
+  return found;
+}
+
+namespace {
+
+// Different places below `size`, in their order (Floyd's algorithm).
+std::vector<std::size_t> draw_places(std::size_t size, std::size_t count, Prng& prng) {
+  std::unordered_set<std::size_t> drawn;
+  for (auto last = size - count; last < size; ++last) {
+    const auto place = prng.below(last + 1);
+    drawn.insert(drawn.contains(place) ? last : place);
+  }
+  std::vector<std::size_t> places(drawn.begin(), drawn.end());
+  std::sort(places.begin(), places.end());
+  return places;
+}
+
+std::vector<Element> draw_large(const Elements& elements, std::int64_t count, Prng prng) {
+  const auto size = elements.size();
+  std::vector<Element> drawn;
+  for (; count < 0; ++count) {
+    drawn.push_back(*elements.from(prng.below(size)));
+  }
+  if (static_cast<std::uint64_t>(count) >= size) {
+    return elements_at(elements, {0, size});
+  }
+  for (const auto place : draw_places(size, static_cast<std::size_t>(count), prng)) {
+    drawn.push_back(*elements.from(place));
+  }
+  return drawn;
+}
+
+}  // namespace
+
+std::vector<Element> draw(const Elements& elements, std::int64_t count, Prng prng) {
+  if (elements.large() != nullptr) {
+    return draw_large(elements, count, prng);
+  }
+  std::vector<Element> drawn;
+  if (elements.size() == 0) {
+    return drawn;
+  }
+  if (count < 0) {
+    std::vector<Element> all;
+    for (const auto& element : elements) {
+      all.push_back(element);
+    }
+    for (; count < 0; ++count) {
+      drawn.push_back(all[prng.below(all.size())]);
+    }
+    return drawn;
+  }
+  auto wanted = std::min(static_cast<std::uint64_t>(count), std::uint64_t{elements.size()});
+  auto left = std::uint64_t{elements.size()};
+  for (const auto& element : elements) {
+    if (wanted > 0 && prng.chance(wanted, left)) {
+      drawn.push_back(element);
+      --wanted;
+    }
+    --left;
+  }
+  return drawn;
+}
+
+}  // namespace kvorum::kv

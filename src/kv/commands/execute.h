@@ -1,0 +1,108 @@
+// What each command does to a table. Semantics and error texts are those of Redis 7.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "base/time.h"
+#include "kv/scripts.h"
+#include "kv/storage/table.h"
+#include "model/command.h"
+#include "model/reply.h"
+
+namespace kvorum::kv {
+
+// Whether this program has the opcode.
+bool is_known(Op op);
+
+// Has the arguments that the command needs, none too long to be stored. The front door has checked
+// that; this keeps the machine safe from bytes that came another way.
+bool well_formed(const Command& command);
+
+// Whether the command looks at, or keeps, the values that its rows have before it, so that none of
+// them may be cold: those of all arguments for kMGet, of the first one for others. kDump needs
+// those of dumped_rows().
+bool needs_values(const Command& command);
+
+// Bytes of the values that its reply would tell of now, or that it goes through.
+enum class Reach : std::uint8_t { kAnswer, kWork };
+std::size_t value_bytes(const Command& command, const Table& table, Reach reach = Reach::kAnswer);
+// The same of a large collection and a call.
+std::size_t reached_bytes(const Command& command, const Large& large, Reach reach);
+
+// One write at its place in the log.
+struct WriteStep {
+  Table& table;
+  std::size_t max_value_bytes;
+  WallMs now;  // log time
+  Version version;
+  ReplyWriter& reply;
+  const KeyRef& first;  // of the first argument, where there is one
+  Scripts& scripts;
+};
+
+// Ops below 64 that concern rows: not kFlush and those of clients. Must be well formed.
+void write(const Command& command, const WriteStep& step);
+
+struct ReadStep {
+  const Table& table;
+  WallMs now;  // at or after log time
+  ReplyWriter& reply;
+  Scripts& scripts;
+};
+
+// Ops from 64 on. Must be well formed. Tells of the row that kGet found.
+RowRead read(const Command& command, const ReadStep& step);
+
+// The value, whatever its type: a bulk, a map or an array.
+void reply_whole(const Table& table, const Row& row, ReplyWriter& reply);
+// The error that a command on texts gets for a value of another type.
+bool is_string(const Row* row);
+// Op::kCall and Op::kAsk (call.h).
+void call(const Command& command, const WriteStep& step);
+void ask(const Command& command, const ReadStep& step);
+
+// Whether it holds commands that may stand in a transaction, and as many as it says.
+bool may_transact(const Command& transaction);
+void read_transaction(const Command& transaction, const ReadStep& step);
+
+void load_script(ByteView text, const WriteStep& step);
+void load_library(const Command& command, const WriteStep& step);
+void drop_libraries(const Command& command, const WriteStep& step);
+void list_libraries(const Command& command, const ReadStep& step);
+
+// Adds the cold rows whose values the command needs. `all`: of every key that it has.
+void add_missing(const Command& command, const Table& table, bool all, std::vector<ColdRow>& out);
+
+// While it lives, what is run finds out which values it lacks.
+class Trial {
+ public:
+  Trial(Table& table, Scripts& scripts, std::vector<ColdRow>& missing)
+      : table_(table), scripts_(scripts) {
+    scripts_.missing = &missing;
+    table_.try_out(&missing);
+  }
+  ~Trial() {
+    scripts_.missing = nullptr;
+    table_.try_out(nullptr);
+  }
+  Trial(const Trial&) = delete;
+  Trial& operator=(const Trial&) = delete;
+
+ private:
+  Table& table_;
+  Scripts& scripts_;
+};
+
+// KEYS and SCAN of a script: all keys at once, in their own order, which is the same everywhere.
+void read_sorted_keys(const Command& command, const ReadStep& step);
+
+// The reads that walk many rows (scan.cc).
+void read_keys(ByteView pattern, const ReadStep& step);
+void read_scan(const Command& command, const ReadStep& step);
+void read_dump(const Command& command, const ReadStep& step);
+// Those that it would tell of now.
+std::vector<const Row*> dumped_rows(const Command& command, const Table& table);
+
+}  // namespace kvorum::kv

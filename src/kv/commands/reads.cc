@@ -1,0 +1,406 @@
+// The reads of single rows, and what a well-formed command is.
+#include <algorithm>
+#include <array>
+#include <numeric>
+
+#include "kv/commands/execute.h"
+#include "kv/nominal_size.h"
+#include "kv/number.h"
+#include "kv/storage/value.h"
+#include "model/keys.h"
+#include "model/transaction.h"
+
+namespace kvorum::kv {
+namespace {
+
+void reply_value(ReplyWriter& reply, const Row* row) {
+  if (row != nullptr && row->type() == Type::kString) {
+    reply.bulk(row->value());
+  } else {
+    reply.nil();
+  }
+}
+
+void mget(const Command& command, const ReadStep& step) {
+  step.reply.array(command.args.size());
+  for (const auto key : command.args) {
+    reply_value(step.reply, step.table.find(key));
+  }
+}
+
+void exists(const Command& command, const ReadStep& step) {
+  step.reply.integer(std::count_if(command.args.begin(), command.args.end(),
+                                   [&](ByteView key) { return step.table.find(key) != nullptr; }));
+}
+
+void get_range(const Command& command, const ReadStep& step) {
+  const auto* row = step.table.find(command.args[0]);
+  step.reply.bulk(range_of(row != nullptr ? row->value() : ByteView(), command));
+}
+
+void reply_time(const Command& command, const ReadStep& step) {
+  const auto* row = step.table.find(command.args[0]);
+  step.reply.integer(row == nullptr ? -2 : time_of(step.table.deadline(*row), command, step.now));
+}
+
+void search(const Command& command, const ReadStep& step) {
+  const auto* row = step.table.find(command.args[0]);
+  if (row == nullptr) {
+    return step.reply.array(0);
+  }
+  const auto deadline = step.table.deadline(*row);
+  step.reply.array(1);
+  step.reply.array(3);
+  reply_whole(step.table, *row, step.reply);
+  step.reply.integer(static_cast<std::int64_t>(row->version().packed));
+  step.reply.integer(deadline ? deadline->value() : -1);
+}
+
+void random_key(const Command& command, const ReadStep& step) {
+  const auto* row = step.table.rows().random(static_cast<std::uint64_t>(command.number));
+  if (row == nullptr) {
+    return step.reply.nil();
+  }
+  step.reply.bulk(row->key());
+}
+
+void refuse(const Command& command, const ReadStep& step) {
+  const auto code = static_cast<std::uint8_t>(command.number);
+  step.reply.error({is_error_code(code) ? static_cast<ErrorCode>(code) : ErrorCode::kGeneric,
+                    Bytes(command.args[0])});
+}
+
+void digest(const ReadStep& step) {
+  std::array<char, 16> text;
+  fmt::format_to_n(text.data(), text.size(), "{:016x}", step.table.digest());
+  step.reply.bulk({text.data(), text.size()});
+}
+
+struct Arity {
+  std::size_t least = 0;
+  std::size_t most = 0;
+  std::size_t step = 1;
+};
+constexpr std::size_t kMany = SIZE_MAX;
+
+Arity arity(Op op) {
+  switch (op) {
+    case Op::kNoop:
+    case Op::kFlush:
+    case Op::kOpenClient:
+    case Op::kCloseClient:
+    case Op::kDbSize:
+    case Op::kRandomKey:
+    case Op::kDump:
+    case Op::kDigest:
+    case Op::kTell:  // no machine's business
+    case Op::kLead:
+    case Op::kHear:
+    case Op::kIntegrity:
+    case Op::kWatch:
+    case Op::kForgetScripts:
+      return {0, 0};
+    case Op::kScan:
+    case Op::kDropLibraries:
+    case Op::kLibraries:
+      return {0, 1};
+    case Op::kPersist:
+    case Op::kGetDel:
+    case Op::kGetEx:
+    case Op::kIncrBy:
+    case Op::kExpire:
+    case Op::kGet:
+    case Op::kStrLen:
+    case Op::kGetRange:
+    case Op::kTtl:
+    case Op::kExpireTime:
+    case Op::kType:
+    case Op::kKeys:
+    case Op::kSearch:
+    case Op::kSay:
+    case Op::kRefuse:
+    case Op::kLoadScript:
+    case Op::kLoadLibrary:
+    case Op::kUserClient:
+      return {1, 1};
+    case Op::kSet:
+    case Op::kExecRead:
+      return {2, 3};
+    case Op::kSetNx:
+    case Op::kAppend:
+    case Op::kSetRange:
+    case Op::kIncrByFloat:
+    case Op::kOnce:
+    case Op::kExec:
+      return {2, 2};
+    case Op::kExecWatched:
+    case Op::kCas:
+    case Op::kUserOnce:
+      return {3, 3};
+    case Op::kMSet:
+    case Op::kMSetNx:
+      return {2, kMany, 2};
+    case Op::kDel:
+    case Op::kMGet:
+    case Op::kExists:
+    case Op::kCall:
+    case Op::kAsk:
+    case Op::kKnowsScripts:
+      return {1, kMany};
+  }
+  return {1, 0};  // no such op: nothing fits
+}
+
+// No key is too long to be stored.
+bool keys_fit(const Command& command) {
+  const auto fits = [](ByteView key) { return key.size() < Row::kMaxKeyBytes; };
+  bool all = true;
+  switch (command.op) {
+    case Op::kOnce:
+    case Op::kUserClient:
+    case Op::kUserOnce:
+    case Op::kExec:
+    case Op::kExecWatched:
+    case Op::kExecRead:
+    case Op::kLoadScript:
+    case Op::kLoadLibrary:
+    case Op::kKnowsScripts:
+      return true;
+    case Op::kCall:
+    case Op::kAsk:
+      each_key(command, [&](ByteView key) { all = all && fits(key); });
+      return all;
+    case Op::kMSet:
+    case Op::kMSetNx:
+      for (std::size_t i = 0; i < command.args.size(); i += 2) {
+        all = all && fits(command.args[i]);
+      }
+      return all;
+    default:
+      return command.args.empty() || fits(command.args[0]);
+  }
+}
+
+}  // namespace
+
+void reply_whole(const Table& table, const Row& row, ReplyWriter& reply) {
+  if (row.type() == Type::kString) {
+    return reply.bulk(row.value());
+  }
+  const auto elements = table.elements(row);
+  const bool maps = row.type() == Type::kHash || row.type() == Type::kZset;
+  maps ? reply.map(elements.size()) : reply.array(elements.size());
+  for (const auto& element : elements) {
+    reply.bulk(element.name);
+    if (row.type() == Type::kHash) {
+      reply.bulk(element.value);
+    } else if (maps) {
+      reply.real(format_double(element.score));
+    }
+  }
+}
+
+bool is_string(const Row* row) { return row == nullptr || row->type() == Type::kString; }
+
+bool is_known(Op op) {
+  const auto args = arity(op);
+  return args.least <= args.most;
+}
+
+bool well_formed(const Command& command) {
+  if (cmd::is_call(command.op)) {
+    const auto& spec = cmd::spec_of(command);
+    if (spec.op != command.op || !spec.accepts(given_args(command) + 1)) {
+      return false;
+    }
+  }
+  const auto [least, most, step] = arity(command.op);
+  const auto count = command.args.size();
+  return count >= least && count <= most && count % step == 0 && keys_fit(command) &&
+         std::all_of(command.args.begin(), command.args.end(),
+                     [](ByteView arg) { return arg.size() < Row::kMaxBytes; });
+}
+
+bool needs_values(const Command& command) {
+  switch (command.op) {
+    case Op::kAppend:
+    case Op::kSetRange:
+    case Op::kIncrBy:
+    case Op::kIncrByFloat:
+    case Op::kExpire:   // a row goes to the disk as a whole
+    case Op::kPersist:  // and so here
+    case Op::kGetDel:
+    case Op::kGetEx:
+    case Op::kCas:
+    case Op::kGet:
+    case Op::kMGet:
+    case Op::kGetRange:
+    case Op::kSearch:
+    case Op::kCall:
+    case Op::kAsk:
+      return true;
+    case Op::kSet:
+      return command.has(kReturnOld);
+    default:
+      return false;
+  }
+}
+
+std::size_t value_bytes(const Command& command, const Table& table, Reach reach) {
+  const auto bytes_of = [&](ByteView key) {
+    const auto* row = table.find(key);
+    const auto* const large = row != nullptr ? table.large(*row) : nullptr;
+    const bool called = command.op == Op::kCall || command.op == Op::kAsk;
+    return large == nullptr ? row != nullptr ? row->value_size() : 0
+           : called         ? reached_bytes(command, *large, reach)
+                            : large->value_bytes();
+  };
+  switch (command.op) {
+    case Op::kSet:
+      return command.has(kReturnOld) ? bytes_of(command.args[0]) : 0;
+    case Op::kGetDel:
+    case Op::kGetEx:
+    case Op::kGet:
+    case Op::kGetRange:
+      return bytes_of(command.args[0]);
+    case Op::kMGet:
+      return std::accumulate(command.args.begin(), command.args.end(), std::size_t{0},
+                             [&](std::size_t sum, ByteView key) { return sum + bytes_of(key); });
+    case Op::kKeys:
+    case Op::kScan:
+    case Op::kDump:
+      return reach == Reach::kWork ? nominal_size(table) : table.memory_bytes();  // at most
+    case Op::kCall:
+    case Op::kAsk: {
+      std::size_t sum = 0;
+      each_key(command, [&](ByteView key) { sum += bytes_of(key); });
+      return sum;
+    }
+    case Op::kExec:
+    case Op::kExecWatched:
+    case Op::kExecRead: {
+      std::size_t sum = 0;
+      each_command(command, [&](const Command& inner) {
+        sum += value_bytes(inner, table, reach);
+        return true;
+      });
+      return sum;
+    }
+    default:
+      return 0;
+  }
+}
+
+ByteView range_of(ByteView value, const Command& command) {
+  const auto size = static_cast<std::int64_t>(value.size());
+  auto start = command.number;
+  auto end = command.number2;
+  if (start < 0 && end < 0 && start > end) {
+    return {};
+  }
+  start = std::max<std::int64_t>(start < 0 ? size + start : start, 0);
+  end = std::min(std::max<std::int64_t>(end < 0 ? size + end : end, 0), size - 1);
+  if (start > end) {
+    return {};
+  }
+  return value.substr(static_cast<std::size_t>(start), static_cast<std::size_t>(end - start + 1));
+}
+
+std::int64_t time_of(std::optional<WallMs> deadline, const Command& command, WallMs now) {
+  if (!deadline) {
+    return -1;
+  }
+  auto ms = deadline->value();
+  if (command.op == Op::kTtl) {
+    // The row is there until log time says otherwise, so what remains may already be nothing.
+    ms = __builtin_sub_overflow(ms, now.value(), &ms) ? INT64_MAX : std::max<std::int64_t>(ms, 0);
+  }
+  const auto unit = std::max<std::int64_t>(command.number, 1);
+  return ms / unit + (ms % unit >= (unit + 1) / 2 && unit > 1 ? 1 : 0);
+}
+
+namespace {
+
+void read_rest(const Command& command, const ReadStep& step) {
+  if ((command.op == Op::kStrLen || command.op == Op::kGetRange) &&
+      !is_string(step.table.find(command.args[0]))) {
+    return step.reply.error({ErrorCode::kWrongType, {}});
+  }
+  switch (command.op) {
+    case Op::kMGet:
+      return mget(command, step);
+    case Op::kExists:
+      return exists(command, step);
+    case Op::kStrLen: {
+      const auto* row = step.table.find(command.args[0]);
+      return step.reply.integer(row != nullptr ? static_cast<std::int64_t>(row->value_size()) : 0);
+    }
+    case Op::kGetRange:
+      return get_range(command, step);
+    case Op::kTtl:
+      return reply_time(command, step);
+    case Op::kExpireTime:
+      return reply_time(command, step);
+    case Op::kType: {
+      const auto* row = step.table.find(command.args[0]);
+      return step.reply.status(row != nullptr ? words_of(row->type()).word : "none");
+    }
+    case Op::kAsk:
+      return ask(command, step);
+    case Op::kKeys:
+      return read_keys(command.args[0], step);
+    case Op::kScan:
+      return read_scan(command, step);
+    case Op::kDbSize:
+      return step.reply.integer(static_cast<std::int64_t>(step.table.size()));
+    case Op::kRandomKey:
+      return random_key(command, step);
+    case Op::kDump:
+      return read_dump(command, step);
+    case Op::kSearch:
+      return search(command, step);
+    case Op::kDigest:
+      return digest(step);
+    case Op::kExecRead:
+      return read_transaction(command, step);
+    case Op::kSay:
+      return command.has(kIfPresent) ? step.reply.status(command.args[0])
+                                     : step.reply.bulk(command.args[0]);
+    case Op::kRefuse:
+      return refuse(command, step);
+    case Op::kLibraries:
+      return list_libraries(command, step);
+    case Op::kKnowsScripts:
+      step.reply.array(command.args.size());
+      for (const auto name : command.args) {
+        step.reply.integer(step.scripts.find(name) != nullptr ? 1 : 0);
+      }
+      return;
+    default:
+      return step.reply.error({ErrorCode::kGeneric, {}});
+  }
+}
+
+}  // namespace
+
+RowRead read(const Command& command, const ReadStep& step) {
+  if (command.op != Op::kGet) {
+    read_rest(command, step);
+    return {};
+  }
+  const auto* row = step.table.find(command.args[0]);
+  if (!is_string(row)) {
+    if (command.number == 0) {
+      step.reply.error({ErrorCode::kWrongType, {}});
+      return {};
+    }
+    step.reply.map(1);
+    step.reply.bulk(words_of(row->type()).word);
+    reply_whole(step.table, *row, step.reply);
+    return {row->version(), 0};
+  }
+  reply_value(step.reply, row);
+  return row != nullptr ? RowRead{row->version(), row->tag()} : RowRead{};
+}
+
+}  // namespace kvorum::kv

@@ -1,0 +1,133 @@
+// The reads that walk many rows.
+#include <algorithm>
+#include <array>
+#include <charconv>
+
+#include "kv/commands/execute.h"
+#include "kv/glob.h"
+#include "kv/machine.h"
+#include "kv/storage/packed.h"
+
+namespace kvorum::kv {
+namespace {
+
+std::vector<const Row*> live_rows(const Table& table) {
+  std::vector<const Row*> rows;
+  rows.reserve(table.size());
+  for (std::uint64_t position = 0; position < Rows::kEnd;) {
+    table.rows().next_bucket(position, rows);
+  }
+  std::erase_if(rows, [](const Row* row) { return row->gone(); });
+  return rows;
+}
+
+void keep_matching(ByteView pattern, std::vector<const Row*>& rows) {
+  if (pattern != "*") {
+    const Glob glob(pattern);
+    std::erase_if(rows, [&glob](const Row* row) { return !glob.matches(row->key()); });
+  }
+}
+
+void reply_keys(const std::vector<const Row*>& rows, ReplyWriter& reply) {
+  reply.array(rows.size());
+  for (const auto* row : rows) {
+    reply.bulk(row->key());
+  }
+}
+
+}  // namespace
+
+void read_keys(ByteView pattern, const ReadStep& step) {
+  auto rows = live_rows(step.table);
+  keep_matching(pattern, rows);
+  reply_keys(rows, step.reply);
+}
+
+void read_sorted_keys(const Command& command, const ReadStep& step) {
+  auto rows = live_rows(step.table);
+  if (!command.args.empty()) {
+    keep_matching(command.args[0], rows);
+  }
+  const bool scans = command.op == Op::kScan;
+  if (scans) {
+    std::erase_if(rows, [&command](const Row* row) {
+      return command.number != 0 ||
+             (command.flags != 0 && static_cast<unsigned>(row->type()) + 1 != command.flags);
+    });
+    step.reply.array(2);
+    step.reply.bulk("0");
+  }
+  std::sort(rows.begin(), rows.end(),
+            [](const Row* a, const Row* b) { return a->key() < b->key(); });
+  reply_keys(rows, step.reply);
+}
+
+namespace {
+
+// The next rows from a cursor on, live ones alone, and where to go on; 0: at the end. Whole
+// buckets: there may be a few rows more than asked for. Rows that are gone count as work done.
+struct Slice {
+  std::vector<const Row*> rows;
+  std::uint64_t next = 0;
+};
+
+Slice next_rows(const Command& command, const Table& table) {
+  constexpr std::size_t kBytes = std::size_t{1} << 20;
+  auto position = static_cast<std::uint64_t>(command.number);
+  const auto count =
+      static_cast<std::size_t>(std::clamp<std::int64_t>(command.number2, 1, kScanRows));
+  Slice slice;
+  std::size_t bytes = 0;
+  while (position < Rows::kEnd && slice.rows.size() < count && bytes < kBytes) {
+    const auto before = slice.rows.size();
+    table.rows().next_bucket(position, slice.rows);
+    for (auto i = before; i < slice.rows.size(); ++i) {
+      bytes += slice.rows[i]->key().size() +
+               (command.op == Op::kDump ? table.value_bytes(*slice.rows[i]) : 0);
+    }
+  }
+  std::erase_if(slice.rows, [&command](const Row* row) {
+    return row->gone() ||
+           (command.flags != 0 && static_cast<unsigned>(row->type()) + 1 != command.flags);
+  });
+  slice.next = position < Rows::kEnd ? position : 0;
+  return slice;
+}
+
+void reply_cursor(std::uint64_t next, ReplyWriter& reply) {
+  std::array<char, 24> text;
+  const auto end = std::to_chars(text.data(), text.data() + text.size(), next).ptr;
+  reply.array(2);
+  reply.bulk({text.data(), static_cast<std::size_t>(end - text.data())});
+}
+
+}  // namespace
+
+void read_scan(const Command& command, const ReadStep& step) {
+  auto slice = next_rows(command, step.table);
+  if (!command.args.empty()) {
+    keep_matching(command.args[0], slice.rows);
+  }
+  reply_cursor(slice.next, step.reply);
+  reply_keys(slice.rows, step.reply);
+}
+
+std::vector<const Row*> dumped_rows(const Command& command, const Table& table) {
+  return next_rows(command, table).rows;
+}
+
+void read_dump(const Command& command, const ReadStep& step) {
+  const auto slice = next_rows(command, step.table);
+  reply_cursor(slice.next, step.reply);
+  step.reply.array(slice.rows.size());
+  for (const auto* row : slice.rows) {
+    const auto deadline = step.table.deadline(*row);
+    step.reply.array(4);
+    step.reply.bulk(row->key());
+    reply_whole(step.table, *row, step.reply);
+    step.reply.integer(static_cast<std::int64_t>(row->version().packed));
+    step.reply.integer(deadline ? deadline->value() : -1);
+  }
+}
+
+}  // namespace kvorum::kv

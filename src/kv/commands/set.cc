@@ -1,0 +1,260 @@
+// Sets.
+#include <algorithm>
+#include <unordered_map>
+
+#include "base/ascii.h"
+#include "kv/commands/call.h"
+#include "kv/number.h"
+
+namespace kvorum::kv::calls {
+namespace {
+
+enum class Combine : std::uint8_t { kInter, kUnion, kDiff };
+
+// The same where a set is large: goes through one of them, the smallest if any will do, and looks
+// its members up in the others.
+std::vector<ByteView> looked_up(const std::vector<Elements>& sets, Combine how) {
+  const auto chosen =
+      how == Combine::kDiff
+          ? sets.begin()
+          : std::min_element(sets.begin(), sets.end(), [](const Elements& a, const Elements& b) {
+              return a.size() < b.size();
+            });
+  std::vector<ByteView> members;
+  for (const auto& element : *chosen) {
+    const bool fits = std::all_of(sets.begin(), sets.end(), [&](const Elements& other) {
+      return &other == &*chosen || other.find(element.name).has_value() == (how == Combine::kInter);
+    });
+    if (fits) {
+      members.push_back(element.name);
+    }
+  }
+  return members;
+}
+
+// The members of the keys' sets put together, in the order of the sets. Nothing: a value is no set;
+// that was answered.
+std::optional<std::vector<ByteView>> combined(const CallStep& step, Combine how, std::size_t first,
+                                              std::size_t count) {
+  std::vector<Elements> sets;
+  for (std::size_t i = first; i < first + count; ++i) {
+    const auto set = elements_of(step, step.arg(i), Type::kSet);
+    if (!set) {
+      return std::nullopt;
+    }
+    sets.push_back(*set);
+  }
+  std::vector<ByteView> members;
+  if (how == Combine::kInter &&
+      std::any_of(sets.begin(), sets.end(), [](const Elements& set) { return set.size() == 0; })) {
+    return members;
+  }
+  const bool walks_all = how == Combine::kUnion ||
+                         std::none_of(sets.begin(), sets.end(),
+                                      [](const Elements& set) { return set.large() != nullptr; });
+  if (!walks_all) {
+    return looked_up(sets, how);
+  }
+  std::unordered_map<ByteView, std::size_t> seen;  // in how many sets
+  for (std::size_t i = 0; i < sets.size(); ++i) {
+    for (const auto& element : sets[i]) {
+      const bool counts = how == Combine::kUnion || i == 0 || seen.contains(element.name);
+      if (counts && ++seen[element.name] == 1) {
+        members.push_back(element.name);
+      }
+    }
+  }
+  if (how != Combine::kUnion) {
+    const auto wanted = how == Combine::kInter ? sets.size() : 1;
+    std::erase_if(members, [&](ByteView member) { return seen[member] != wanted; });
+  }
+  return members;
+}
+
+void reply_combined(const CallStep& step, Combine how) {
+  if (const auto members = combined(step, how, 0, step.count())) {
+    step.reply.set(members->size());
+    for (const auto member : *members) {
+      step.reply.bulk(member);
+    }
+  }
+}
+
+void store_combined(const CallStep& step, Combine how) {
+  const auto members = combined(step, how, 1, step.count() - 1);
+  if (!members) {
+    return;
+  }
+  Packed set(Type::kSet);
+  for (const auto member : *members) {
+    set.append(member);
+  }
+  if (replace(step, step.arg(0), set)) {
+    step.reply.integer(static_cast<std::int64_t>(set.size()));
+  }
+}
+
+}  // namespace
+
+void sadd(const CallStep& step) {
+  auto set = open(step, step.arg(0), Type::kSet);
+  if (!set) {
+    return;
+  }
+  const auto before = set->size();
+  std::vector<std::size_t> missing;
+  if (const auto* const packed = set->packed()) {
+    const auto found = find_all(step, packed->elements());
+    const Names names(step, 1);
+    for (std::size_t i = 1; i < step.count(); ++i) {
+      if (!found[i] && names.find(step.arg(i)) == i) {
+        missing.push_back(i);
+      }
+    }
+  }
+  // Only now, since what was found is borrowed from what changes.
+  for (const auto at : missing) {
+    set->add({step.arg(at), {}});
+  }
+  for (std::size_t i = 1; set->packed() == nullptr && i < step.count(); ++i) {
+    if (!set->find(step.arg(i))) {
+      set->add({step.arg(i), {}});
+    }
+  }
+  const auto added = set->size() - before;
+  if (added == 0 || keep(step, *set)) {
+    step.reply.integer(static_cast<std::int64_t>(added));
+  }
+}
+
+void srem(const CallStep& step) { remove_named(step, Type::kSet); }
+
+void spop(const CallStep& step) {
+  if (step.count() > 2) {
+    return refuse(step, ErrorCode::kSyntax);
+  }
+  const bool counted = step.count() == 2;
+  const auto count = counted ? positive(step, 1) : std::optional<std::int64_t>(1);
+  auto set = count ? open(step, step.arg(0), Type::kSet) : std::nullopt;
+  if (!set) {
+    return;
+  }
+  const auto drawn = draw(set->elements(), *count, step.chance());
+  if (counted) {
+    step.reply.set(drawn.size());
+  } else if (drawn.empty()) {
+    return step.reply.nil();
+  }
+  for (const auto& one : drawn) {
+    step.reply.bulk(one.name);
+  }
+  if (auto* const packed = set->packed(); packed != nullptr && drawn.size() > 1) {
+    auto rest = Packed::emptied(packed->elements());  // one walk for all of them
+    auto next = drawn.begin();
+    for (const auto& element : packed->elements()) {
+      if (next != drawn.end() && next->begin == element.begin) {
+        ++next;
+      } else {
+        rest.append(element);
+      }
+    }
+    *packed = std::move(rest);
+  } else {
+    std::for_each(drawn.rbegin(), drawn.rend(), [&](const Element& one) { set->erase(one); });
+  }
+  if (!drawn.empty()) {
+    keep(step, *set);
+  }
+}
+
+void smove(const CallStep& step) {
+  if (step.table.find(step.arg(0)) == nullptr) {
+    return step.reply.integer(0);
+  }
+  auto from = open(step, step.arg(0), Type::kSet);
+  auto to = from ? open(step, step.arg(1), Type::kSet) : std::nullopt;
+  if (!to) {
+    return;
+  }
+  const auto found = from->find(step.arg(2));
+  if (!found || step.arg(0) == step.arg(1)) {
+    return step.reply.integer(found ? 1 : 0);
+  }
+  if (!to->find(step.arg(2))) {
+    to->add({step.arg(2), {}});
+    if (!keep(step, *to)) {
+      return;
+    }
+  }
+  from->erase(*found);
+  keep(step, *from);
+  step.reply.integer(1);
+}
+
+void sinter(const CallStep& step) { reply_combined(step, Combine::kInter); }
+void sunion(const CallStep& step) { reply_combined(step, Combine::kUnion); }
+void sdiff(const CallStep& step) { reply_combined(step, Combine::kDiff); }
+void sinterstore(const CallStep& step) { store_combined(step, Combine::kInter); }
+void sunionstore(const CallStep& step) { store_combined(step, Combine::kUnion); }
+void sdiffstore(const CallStep& step) { store_combined(step, Combine::kDiff); }
+
+void sintercard(const CallStep& step) {
+  const auto count = count_keys(step, 0);
+  if (!count) {
+    return;
+  }
+  if (*count > step.count() - 1) {
+    return refuse(step, "Number of keys can't be greater than number of args");
+  }
+  std::int64_t limit = 0;
+  for (auto i = *count + 1; i < step.count(); i += 2) {
+    if (!same_word(step.arg(i), "LIMIT") || i + 1 == step.count()) {
+      return refuse(step, ErrorCode::kSyntax);
+    }
+    const auto number = parse_integer(step.arg(i + 1));
+    if (!number || *number < 0) {
+      return refuse(step, "LIMIT can't be negative");
+    }
+    limit = *number;
+  }
+  if (const auto members = combined(step, Combine::kInter, 1, *count)) {
+    const auto size = static_cast<std::int64_t>(members->size());
+    step.reply.integer(limit > 0 ? std::min(size, limit) : size);
+  }
+}
+
+void sismember(const CallStep& step) {
+  if (const auto set = elements_of(step, step.arg(0), Type::kSet)) {
+    step.reply.integer(set->find(step.arg(1)) ? 1 : 0);
+  }
+}
+
+void smismember(const CallStep& step) {
+  if (const auto set = elements_of(step, step.arg(0), Type::kSet)) {
+    const auto found = find_all(step, *set);
+    step.reply.array(step.count() - 1);
+    for (std::size_t i = 1; i < step.count(); ++i) {
+      step.reply.integer(found[i] ? 1 : 0);
+    }
+  }
+}
+
+void smembers(const CallStep& step) {
+  if (const auto set = elements_of(step, step.arg(0), Type::kSet)) {
+    step.reply.set(set->size());
+    for (const auto& element : *set) {
+      step.reply.bulk(element.name);
+    }
+  }
+}
+
+void scard(const CallStep& step) {
+  if (const auto set = elements_of(step, step.arg(0), Type::kSet)) {
+    step.reply.integer(static_cast<std::int64_t>(set->size()));
+  }
+}
+
+void srandmember(const CallStep& step) { draw_elements(step, Type::kSet, {}); }
+void sscan(const CallStep& step) { scan_elements(step, Type::kSet); }
+
+}  // namespace kvorum::kv::calls

@@ -1,0 +1,208 @@
+// Several sorted sets, or sets, put together: ZUNION, ZINTER, ZDIFF and what stores their results.
+#include <algorithm>
+#include <cmath>
+
+#include "base/ascii.h"
+#include "kv/commands/call.h"
+#include "kv/number.h"
+
+namespace kvorum::kv::calls {
+namespace {
+
+enum class How : std::uint8_t { kUnion, kInter, kDiff };
+enum class Aggregate : std::uint8_t { kSum, kMin, kMax };
+
+struct Plan {
+  How how = How::kUnion;
+  const char* name = "";
+  bool stores = false;
+  bool counts = false;  // ZINTERCARD
+  std::vector<Elements> inputs = {};
+  std::vector<double> weights = {};
+  Aggregate aggregate = Aggregate::kSum;
+  bool with_scores = false;
+  std::int64_t limit = 0;
+};
+
+bool read_weights(const CallStep& step, std::size_t at, Plan& plan) {
+  for (auto& weight : plan.weights) {
+    const auto number = parse_double(step.arg(at++));
+    if (!number) {
+      refuse(step, "weight value is not a float");
+      return false;
+    }
+    weight = *number;
+  }
+  return true;
+}
+
+bool read_aggregate(ByteView word, Plan& plan) {
+  const std::pair<ByteView, Aggregate> words[] = {
+      {"SUM", Aggregate::kSum}, {"MIN", Aggregate::kMin}, {"MAX", Aggregate::kMax}};
+  for (const auto& [name, aggregate] : words) {
+    if (same_word(word, name)) {
+      plan.aggregate = aggregate;
+      return true;
+    }
+  }
+  return false;
+}
+
+// False: that was answered.
+bool read_options(const CallStep& step, std::size_t at, Plan& plan) {
+  while (at < step.count()) {
+    const auto word = step.arg(at);
+    const auto left = step.count() - at - 1;
+    const bool weighs = plan.how != How::kDiff && !plan.counts;
+    if (weighs && same_word(word, "WEIGHTS") && left >= plan.weights.size()) {
+      if (!read_weights(step, at + 1, plan)) {
+        return false;
+      }
+      at += 1 + plan.weights.size();
+    } else if (weighs && same_word(word, "AGGREGATE") && left >= 1 &&
+               read_aggregate(step.arg(at + 1), plan)) {
+      at += 2;
+    } else if (!plan.stores && !plan.counts && same_word(word, "WITHSCORES")) {
+      plan.with_scores = true;
+      ++at;
+    } else if (plan.counts && same_word(word, "LIMIT") && left >= 1) {
+      const auto limit = parse_integer(step.arg(at + 1));
+      if (!limit || *limit < 0) {
+        refuse(step, "LIMIT can't be negative");
+        return false;
+      }
+      plan.limit = *limit;
+      at += 2;
+    } else {
+      refuse(step, ErrorCode::kSyntax);
+      return false;
+    }
+  }
+  return true;
+}
+
+// The sets from the argument `at`, their count, on. False: that was answered.
+bool read_plan(const CallStep& step, std::size_t at, Plan& plan) {
+  const auto count = integer(step, at);
+  if (!count) {
+    return false;
+  }
+  if (*count < 1) {
+    refuse(step, fmt::format("at least 1 input key is needed for '{}' command", plan.name));
+    return false;
+  }
+  if (static_cast<std::uint64_t>(*count) > step.count() - at - 1) {
+    refuse(step, ErrorCode::kSyntax);
+    return false;
+  }
+  for (auto i = at + 1; i <= at + static_cast<std::size_t>(*count); ++i) {
+    const auto* row = step.table.find(step.arg(i));
+    const auto type = row != nullptr ? row->type() : Type::kZset;
+    if (type != Type::kZset && type != Type::kSet) {
+      refuse(step, ErrorCode::kWrongType);
+      return false;
+    }
+    plan.inputs.push_back(row != nullptr ? step.table.elements(*row) : Elements(type, {}));
+  }
+  plan.weights.assign(plan.inputs.size(), 1);
+  return read_options(step, at + 1 + plan.inputs.size(), plan);
+}
+
+double weighted(const Elements& input, const Element& element, double weight) {
+  const auto score = (input.type() == Type::kSet ? 1 : element.score) * weight;
+  return std::isnan(score) ? 0 : score;
+}
+
+double together(double a, double b, Aggregate aggregate) {
+  switch (aggregate) {
+    case Aggregate::kMin:
+      return std::min(a, b);
+    case Aggregate::kMax:
+      return std::max(a, b);
+    case Aggregate::kSum:
+      break;
+  }
+  return std::isnan(a + b) ? 0 : a + b;  // of two infinities
+}
+
+std::vector<Scored> combine(const Plan& plan) {
+  std::vector<Scored> members;
+  std::vector<std::size_t> seen;                     // of each: in so many sets
+  std::unordered_map<ByteView, std::size_t> places;  // in both
+  for (std::size_t i = 0; i < plan.inputs.size(); ++i) {
+    for (const auto& element : plan.inputs[i]) {
+      const auto score = weighted(plan.inputs[i], element, plan.weights[i]);
+      const auto known = places.find(element.name);
+      if (known != places.end()) {
+        auto& old = members[known->second].first;
+        old = plan.how == How::kDiff ? old : together(old, score, plan.aggregate);
+        ++seen[known->second];
+      } else if (plan.how == How::kUnion || i == 0) {
+        places[element.name] = members.size();
+        members.emplace_back(score, element.name);
+        seen.push_back(1);
+      }
+    }
+  }
+  const auto wanted = plan.how == How::kInter ? plan.inputs.size() : 1;
+  std::vector<Scored> result;
+  for (std::size_t i = 0; i < members.size(); ++i) {
+    if (plan.how == How::kUnion || seen[i] == wanted) {
+      result.push_back(members[i]);
+    }
+  }
+  return result;
+}
+
+void reply_combined(const CallStep& step, Plan plan) {
+  if (!read_plan(step, 0, plan)) {
+    return;
+  }
+  const auto set = sorted(Elements(Type::kZset, {}), combine(plan));
+  plan.with_scores ? step.reply.pairs(set.size()) : step.reply.array(set.size());
+  for (const auto& element : set.elements()) {
+    if (plan.with_scores) {
+      step.reply.pair();
+    }
+    step.reply.bulk(element.name);
+    if (plan.with_scores) {
+      step.reply.real(format_double(element.score));
+    }
+  }
+}
+
+void store_combined(const CallStep& step, Plan plan) {
+  plan.stores = true;
+  if (!read_plan(step, 1, plan)) {
+    return;
+  }
+  const auto set = sorted(Elements(Type::kZset, {}), combine(plan));
+  if (replace(step, step.arg(0), set)) {
+    step.reply.integer(static_cast<std::int64_t>(set.size()));
+  }
+}
+
+}  // namespace
+
+void zunion(const CallStep& step) { reply_combined(step, {.how = How::kUnion, .name = "zunion"}); }
+void zinter(const CallStep& step) { reply_combined(step, {.how = How::kInter, .name = "zinter"}); }
+void zdiff(const CallStep& step) { reply_combined(step, {.how = How::kDiff, .name = "zdiff"}); }
+void zunionstore(const CallStep& step) {
+  store_combined(step, {.how = How::kUnion, .name = "zunionstore"});
+}
+void zinterstore(const CallStep& step) {
+  store_combined(step, {.how = How::kInter, .name = "zinterstore"});
+}
+void zdiffstore(const CallStep& step) {
+  store_combined(step, {.how = How::kDiff, .name = "zdiffstore"});
+}
+
+void zintercard(const CallStep& step) {
+  Plan plan{.how = How::kInter, .name = "zintercard", .counts = true};
+  if (read_plan(step, 0, plan)) {
+    const auto size = static_cast<std::int64_t>(combine(plan).size());
+    step.reply.integer(plan.limit > 0 ? std::min(size, plan.limit) : size);
+  }
+}
+
+}  // namespace kvorum::kv::calls

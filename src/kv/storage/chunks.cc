@@ -1,0 +1,452 @@
+#include "kv/storage/chunks.h"
+
+#include <bit>
+#include <utility>
+
+#include "base/big_endian.h"
+#include "base/check.h"
+#include "base/checksum.h"
+#include "base/mutant.h"
+
+namespace kvorum::kv {
+namespace {
+
+constexpr std::size_t kFork = 32;  // branches of a fork, at most
+// What a chunk takes besides its elements: its branch, its node and what malloc keeps with them.
+constexpr std::uint64_t kChunkOverhead =
+    sizeof(Chunks::Branch) + sizeof(Chunks::Node) + 2 * sizeof(void*);
+constexpr std::uint64_t kFactor = 0x9e3779b97f4a7c15;  // of the digest; odd
+
+// Bytes behind `count` elements from the offset `at` on.
+std::size_t behind(Type type, ByteView bytes, std::size_t at, std::uint64_t count) {
+  for (; count > 0; --count) {
+    at = read_element(type, bytes, at).end;
+  }
+  return at;
+}
+
+// In place if there is room; else with little more than it needs, since there are many chunks.
+void splice(Bytes& bytes, std::size_t begin, std::size_t end, ByteView piece) {
+  const auto size = bytes.size() - (end - begin) + piece.size();
+  if (size <= bytes.capacity() && 2 * size >= bytes.capacity()) {
+    bytes.replace(begin, end - begin, piece);
+    return;
+  }
+  Bytes made;
+  made.reserve(size + size / 8);
+  made.append(bytes, 0, begin).append(piece).append(bytes, end);
+  bytes = std::move(made);
+}
+
+}  // namespace
+
+Bytes chunk_key(std::uint64_t collection, std::uint32_t number) {
+  Bytes key(1, kChunkType);
+  put_big_endian(key, collection);
+  put_big_endian(key, number);
+  return key;
+}
+
+std::optional<ChunkPlace> place_of_chunk(ByteView key) {
+  if (key.size() != 1 + sizeof(std::uint64_t) + sizeof(std::uint32_t) || key[0] != kChunkType) {
+    return std::nullopt;
+  }
+  return ChunkPlace{big_endian<std::uint64_t>(key.substr(1)),
+                    big_endian<std::uint32_t>(key.substr(1 + sizeof(std::uint64_t)))};
+}
+
+std::uint64_t order_of(double score) {
+  constexpr std::uint64_t kSign = std::uint64_t{1} << 63;
+  const auto bits = std::bit_cast<std::uint64_t>(score + 0.0);  // there is no negative zero
+  return (bits & kSign) != 0 ? ~bits : bits | kSign;
+}
+
+std::uint64_t order_of(ByteView name) { return checksum(name); }
+
+Chunks::Sums& Chunks::Sums::operator+=(const Sums& next) {
+  first = elements == 0 ? next.first : first;
+  elements += next.elements;
+  bytes += next.bytes;
+  digest += power * next.digest;
+  power *= next.power;
+  hot += next.hot;
+  dirty += next.dirty;
+  chunks += next.chunks;
+  cold += next.cold;
+  return *this;
+}
+
+Chunks::Sums Chunks::total(const std::vector<Branch>& branches) {
+  Sums sums;
+  for (const auto& branch : branches) {
+    sums += branch.sums;
+  }
+  return sums;
+}
+
+std::uint64_t Chunks::memory_of(const Sums& sums) {
+  return sums.hot + sums.chunks * kChunkOverhead;
+}
+
+Chunks::Node& Chunks::own(Branch& branch) const {
+  if (branch.node->use_count() > 1) {
+    branch.node = new Node(*branch.node);
+  }
+  return *branch.node;
+}
+
+// Of a cold chunk zeros, which are as many empty elements.
+ByteView Chunks::view(const Branch& chunk, std::uint64_t first) const {
+  static const Bytes kZeros(std::size_t{1} << 16, '\0');
+  chunk.used = true;
+  if (!chunk.cold) {
+    return chunk.node->bytes;
+  }
+  CHECK(room_->missing != nullptr, "the elements of a cold chunk are not in memory");
+  room_->missing->push_back(
+      {chunk_key(collection_, chunk.number), Version{chunk.sums.digest}, first});
+  const auto size = read_element(type_, kZeros, 0).end * chunk.sums.elements;
+  CHECK_LE(size, kZeros.size());
+  return ByteView(kZeros).substr(0, size);
+}
+
+// Anew, from its elements.
+void Chunks::sum_up(Type type, Branch& chunk) {
+  const ByteView bytes = chunk.node->bytes;
+  Sums sums;
+  for (std::size_t at = 0; at < bytes.size();) {
+    const auto end = read_element(type, bytes, at).end;
+    sums.digest += sums.power * checksum(bytes.substr(at, end - at));
+    sums.power *= kFactor;
+    ++sums.elements;
+    at = end;
+  }
+  if (!bytes.empty() && type != Type::kList) {
+    const auto first = read_element(type, bytes, 0);
+    sums.first = type == Type::kZset ? order_of(first.score) : order_of(first.name);
+  }
+  sums.bytes = sums.hot = bytes.size();
+  sums.dirty = chunk.dirty ? bytes.size() : 0;
+  sums.chunks = 1;
+  chunk.sums = sums;
+}
+
+Element Chunks::first_of(const Branch& branch, unsigned height) const {
+  const auto* at = &branch;
+  for (; height > 0; --height) {
+    at = &at->node->branches.front();
+  }
+  return read_element(type_, at->node->bytes, 0);
+}
+
+Chunks::Part Chunks::part(std::uint64_t place) const {
+  CHECK_LT(place, size());
+  const Branch* at = &top_;
+  std::uint64_t first = 0;
+  for (auto height = height_; height > 0; --height) {
+    const auto* branch = at->node->branches.data();
+    for (; place - first >= branch->sums.elements; ++branch) {
+      first += branch->sums.elements;
+    }
+    at = branch;
+  }
+  return {view(*at, first), first};
+}
+
+// On trial the zeros of cold chunks mislead.
+bool Chunks::has(std::uint64_t place) const {
+  CHECK(place < size() || room_->missing != nullptr, "there is no such element");
+  return place < size();
+}
+
+void Chunks::insert(std::uint64_t place, ByteView elements) {
+  Edit change;
+  change.place = place;
+  change.bytes = elements;
+  edit(change);
+}
+
+void Chunks::erase(std::uint64_t place, std::uint64_t count) {
+  while (count > 0 && has(place)) {
+    Edit change;
+    change.place = place;
+    change.remove = count;
+    edit(change);
+    count -= change.removed;
+  }
+}
+
+void Chunks::replace(std::uint64_t place, ByteView element) {
+  if (!has(place)) {
+    return;
+  }
+  Edit change;
+  change.place = place;
+  change.remove = 1;
+  change.bytes = element;
+  edit(change);
+}
+
+void Chunks::edit(Edit& change) {
+  change.whole = change.place;
+  if (top_.node == nullptr) {
+    top_.node = new Node;
+    top_.dirty = true;
+  }
+  edit(top_, height_, change);
+  while (!change.more.empty()) {
+    Branch fork;
+    fork.node = new Node;
+    fork.node->branches.push_back(std::move(top_));
+    std::move(change.more.begin(), change.more.end(), std::back_inserter(fork.node->branches));
+    change.more.clear();
+    divide_fork(fork, change.more);
+    top_ = std::move(fork);
+    ++height_;
+  }
+  if (size() == 0) {
+    if (height_ == 0) {
+      forget(top_);
+    }
+    top_ = {};
+    height_ = 0;
+  }
+  for (; height_ > 0 && top_.node->branches.size() == 1; --height_) {
+    auto only = top_.node->branches.front();
+    top_ = std::move(only);
+  }
+}
+
+void Chunks::edit(Branch& branch, unsigned height, Edit& change) {
+  if (height == 0) {
+    return edit_chunk(branch, change);
+  }
+  auto& branches = own(branch).branches;
+  std::size_t at = 0;
+  // What only comes may stand at a chunk's end; what goes is in it.
+  const std::uint64_t least = change.remove > 0 ? 1 : 0;
+  for (; branches[at].sums.elements < change.place + least; ++at) {
+    change.place -= branches[at].sums.elements;
+  }
+  edit(branches[at], height - 1, change);
+  if (branches[at].sums.elements == 0) {
+    if (height == 1) {
+      forget(branches[at]);
+    }
+    branches.erase(branches.begin() + static_cast<std::ptrdiff_t>(at));
+  } else if (!change.more.empty()) {
+    branches.insert(branches.begin() + static_cast<std::ptrdiff_t>(at) + 1,
+                    std::make_move_iterator(change.more.begin()),
+                    std::make_move_iterator(change.more.end()));
+    change.more.clear();
+  } else {
+    join(branches, at, height - 1);
+  }
+  divide_fork(branch, change.more);
+}
+
+// Into even parts, if it has too many branches.
+void Chunks::divide_fork(Branch& fork, std::vector<Branch>& more) {
+  auto& branches = fork.node->branches;
+  const auto parts = (branches.size() + kFork - 1) / kFork;
+  const auto share = parts < 2 ? branches.size() : (branches.size() + parts - 1) / parts;
+  for (auto from = share; from < branches.size(); from += share) {
+    const auto count = std::min(share, branches.size() - from);
+    const auto begin =
+        std::make_move_iterator(branches.begin() + static_cast<std::ptrdiff_t>(from));
+    Branch part;
+    part.node = new Node;
+    part.node->branches.assign(begin, begin + static_cast<std::ptrdiff_t>(count));
+    part.sums = total(part.node->branches);
+    more.push_back(std::move(part));
+  }
+  branches.resize(share);
+  fork.sums = total(branches);
+}
+
+void Chunks::edit_chunk(Branch& chunk, Edit& change) {
+  Node& node = own(chunk);
+  if (chunk.cold) {  // on trial
+    node.bytes = view(chunk, change.whole - change.place);
+    chunk.cold = false;
+  }
+  const auto begin = behind(type_, node.bytes, 0, change.place);
+  change.removed = std::min(change.remove, chunk.sums.elements - change.place);
+  const auto end = behind(type_, node.bytes, begin, change.removed);
+  const bool replaces =
+      change.remove == 1 && !change.bytes.empty() && change.place > 0 && chunk.sums.cold == 0;
+  const auto sum_before = replaces ? checksum({&node.bytes[begin], end - begin}) : 0;
+  splice(node.bytes, begin, end, change.bytes);
+  chunk.dirty = chunk.used = true;
+  if (replaces && node.bytes.size() <= room_->most) {  // the others are as they were
+    auto power = std::uint64_t{1};
+    for (auto left = change.place; left > 0; --left) {
+      power *= kFactor;
+    }
+    auto& sums = chunk.sums;
+    sums.digest += power * (checksum(change.bytes) - sum_before);
+    sums.bytes = sums.hot = sums.dirty = node.bytes.size();
+    return;
+  }
+  divide(chunk, begin, begin + change.bytes.size(), change.more);
+  sum_up(type_, chunk);
+}
+
+// Cuts a chunk that is too long, once the bytes from `begin` to `end` came: beside them if they are
+// at one of its ends, so that a queue leaves full chunks behind.
+void Chunks::divide(Branch& chunk, std::size_t begin, std::size_t end,
+                    std::vector<Branch>& more) const {
+  const auto size = chunk.node->bytes.size();
+  if (size <= room_->most) {
+    return;
+  }
+  const Bytes all = std::move(chunk.node->bytes);
+  const auto middle = begin == 0 ? end : end == size ? begin : size / 2;
+  std::vector<std::size_t> cuts{0};
+  for (std::size_t at = 0; at < size;) {
+    const auto next = read_element(type_, all, at).end;
+    const bool is_full = next - cuts.back() > room_->most;
+    if (at > cuts.back() && (is_full || (cuts.back() < middle && at >= middle))) {
+      cuts.push_back(at);
+    }
+    at = next;
+  }
+  cuts.push_back(size);
+  chunk.node->bytes = all.substr(0, cuts[1]);
+  for (std::size_t i = 1; i + 1 < cuts.size(); ++i) {
+    Branch part;
+    part.node = new Node;
+    part.node->bytes = all.substr(cuts[i], cuts[i + 1] - cuts[i]);
+    part.dirty = part.used = true;
+    sum_up(type_, part);
+    more.push_back(std::move(part));
+  }
+}
+
+// Puts a branch that has become small together with one beside it.
+void Chunks::join(std::vector<Branch>& branches, std::size_t at, unsigned height) {
+  const auto weight = [height](const Branch& branch) -> std::uint64_t {
+    return height == 0 ? branch.sums.bytes : branch.node->branches.size();
+  };
+  const std::uint64_t most = height == 0 ? room_->most : kFork;
+  if (branches.size() < 2 || 4 * weight(branches[at]) > most) {
+    return;
+  }
+  const auto left = at + 1 < branches.size() ? at : at - 1;
+  auto& one = branches[left];
+  auto& other = branches[left + 1];
+  if (one.cold || other.cold || 4 * (weight(one) + weight(other)) > 3 * most) {
+    return;
+  }
+  Node& node = own(one);
+  if (height == 0) {
+    splice(node.bytes, node.bytes.size(), node.bytes.size(), other.node->bytes);
+    one.dirty = true;
+    sum_up(type_, one);
+    forget(other);
+  } else {
+    const auto& more = other.node->branches;
+    node.branches.insert(node.branches.end(), more.begin(), more.end());
+    one.sums = total(node.branches);
+  }
+  branches.erase(branches.begin() + static_cast<std::ptrdiff_t>(left) + 1);
+}
+
+void Chunks::forget(const Branch& chunk) {
+  if (chunk.number != 0) {
+    gone_.push_back(chunk.number);
+  }
+}
+
+void Chunks::reach(Branch& branch, unsigned height, std::uint64_t place, const Visit& visit) {
+  if (height == 0) {
+    return visit(branch);
+  }
+  auto& branches = own(branch).branches;
+  std::size_t at = 0;
+  for (; place >= branches[at].sums.elements; ++at) {
+    place -= branches[at].sums.elements;
+  }
+  reach(branches[at], height - 1, place, visit);
+  branch.sums = total(branches);
+}
+
+void Chunks::move_to(std::uint64_t collection) {
+  if (size() > 0) {
+    renew(top_, height_, 0);
+  }
+  collection_ = collection;
+  gone_.clear();
+}
+
+void Chunks::renew(Branch& branch, unsigned height, std::uint64_t first) {
+  if (height > 0) {
+    auto& branches = own(branch).branches;
+    for (auto& each : branches) {
+      renew(each, height - 1, first);
+      first += each.sums.elements;
+    }
+    branch.sums = total(branches);
+    return;
+  }
+  if (branch.cold) {  // on trial
+    own(branch).bytes = view(branch, first);
+    branch.cold = false;
+  }
+  branch.number = 0;
+  branch.dirty = true;
+  branch.sums.dirty = branch.sums.bytes;
+}
+
+void Chunks::write(const Put& put, const Gone& gone, std::vector<std::uint32_t>& all) {
+  for (const auto number : std::exchange(gone_, {})) {
+    KVORUM_MUTANT(kKeepGoneChunk) ? all.push_back(number) : gone(number);
+  }
+  if (size() > 0) {
+    write(top_, height_, put, all);
+  }
+}
+
+void Chunks::write(Branch& branch, unsigned height, const Put& put,
+                   std::vector<std::uint32_t>& all) {
+  if (height > 0) {
+    for (auto& each : own(branch).branches) {
+      write(each, height - 1, put, all);
+    }
+    branch.sums.dirty = 0;
+    return;
+  }
+  if (branch.dirty) {
+    const bool is_new = branch.number == 0;
+    branch.number = is_new ? last_ += 2 : branch.number;
+    if (is_new || !KVORUM_MUTANT(kMissChunk)) {
+      put(branch.number, branch.node->bytes);
+    }
+    branch.dirty = false;
+    branch.sums.dirty = 0;
+  }
+  all.push_back(branch.number);
+}
+
+namespace {
+
+void add_numbers(const Chunks::Branch& branch, unsigned height, std::vector<std::uint32_t>& out) {
+  if (height > 0) {
+    for (const auto& each : branch.node->branches) {
+      add_numbers(each, height - 1, out);
+    }
+  } else if (branch.number != 0) {
+    out.push_back(branch.number);
+  }
+}
+
+}  // namespace
+
+void Chunks::add_rows(std::vector<std::uint32_t>& numbers) const {
+  numbers.insert(numbers.end(), gone_.begin(), gone_.end());
+  if (size() > 0) {
+    add_numbers(top_, height_, numbers);
+  }
+}
+
+}  // namespace kvorum::kv

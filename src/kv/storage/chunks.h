@@ -1,0 +1,212 @@
+// A long sequence of elements: packed chunks, in a tree that knows what lies under each branch.
+// Reaching, adding or removing an element costs a logarithm, and the work on one chunk. Chunks go
+// to the disk, and leave memory, one by one.
+//
+// Copies share their nodes, and a change copies what it touches of a shared one. So keeping a copy,
+// as Undo does, costs what changes afterwards. Where chunks begin is each node's own matter: no
+// reply and no digest depends on it.
+#pragma once
+
+#include <algorithm>
+#include <boost/smart_ptr/intrusive_ptr.hpp>
+#include <boost/smart_ptr/intrusive_ref_counter.hpp>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <vector>
+
+#include "kv/machine.h"
+#include "kv/storage/packed.h"
+
+namespace kvorum::kv {
+
+// A number in the order that elements have in a sequence: of a score, or of a name's hash.
+std::uint64_t order_of(double score);
+std::uint64_t order_of(ByteView name);
+
+// What the chunks of a table share.
+struct ChunkRoom {
+  std::size_t most = 1024;  // bytes of a chunk that has more than one element
+  // While something is on trial: where cold chunks that it needs are noted. It finds zeros there.
+  std::vector<ColdRow>* missing = nullptr;
+};
+
+// Of the row that holds a chunk (kv/storage/durable.cc).
+constexpr char kChunkType = 'e';
+Bytes chunk_key(std::uint64_t collection, std::uint32_t number);
+struct ChunkPlace {
+  std::uint64_t collection = 0;
+  std::uint32_t number = 0;
+};
+std::optional<ChunkPlace> place_of_chunk(ByteView key);  // nothing: it is no such key
+
+class Chunks {
+ public:
+  // Of what lies under a branch.
+  struct Sums {
+    std::uint64_t elements = 0;
+    std::uint64_t bytes = 0;   // of the elements, wherever they are
+    std::uint64_t digest = 0;  // a polynomial of the elements' checksums, so that order counts
+    std::uint64_t power = 1;   // what the digest of what follows is multiplied with
+    std::uint64_t hot = 0;     // bytes in memory
+    std::uint64_t dirty = 0;   // bytes that the disk does not know
+    std::uint64_t first = 0;   // order_of() the first element
+    std::uint32_t chunks = 0;
+    std::uint32_t cold = 0;  // chunks that are on the disk alone
+
+    Sums& operator+=(const Sums& next);
+  };
+  struct Node;
+  struct Branch {
+    boost::intrusive_ptr<Node> node;
+    Sums sums;
+    // Of a chunk:
+    std::uint32_t number = 0;  // of its row on the disk; 0: it has none yet
+    bool dirty = false;        // it differs from that row
+    bool cold = false;
+    mutable bool used = false;  // looked at since it was last considered for eviction
+  };
+  struct Node : boost::intrusive_ref_counter<Node, boost::thread_unsafe_counter> {
+    Bytes bytes;                   // a chunk's elements; of a cold one what tells its place
+    std::vector<Branch> branches;  // of a fork
+  };
+  // A chunk to be read.
+  struct Part {
+    ByteView bytes;
+    std::uint64_t first = 0;  // the place of its first element
+  };
+
+  // Numbers of its rows are even, or odd, as `last` is: that of the last one given out.
+  Chunks(const ChunkRoom& room, Type type, std::uint64_t collection, std::uint32_t last)
+      : room_(&room), type_(type), collection_(collection), last_(last) {}
+
+  const Sums& sums() const { return top_.sums; }
+  std::uint64_t size() const { return top_.sums.elements; }
+  static std::uint64_t memory_of(const Sums& sums);
+
+  // Of the element at this place, which is there.
+  Part part(std::uint64_t place) const;
+  // The first element that `is_before` does not hold for; it holds for all in front of it, and for
+  // none behind.
+  struct Reached {
+    std::uint64_t place = 0;
+    ByteView rest;  // of its chunk, from there on; none: it is the first one of the next chunk
+  };
+  // `order`: it holds for what has a lower one, and for nothing that has a higher one.
+  template <class Before>
+  Reached lower(std::optional<std::uint64_t> order, const Before& is_before) const;
+  // The last chunk whose first element it holds for, or the first one.
+  template <class Before>
+  Part last_from(std::optional<std::uint64_t> order, const Before& is_before) const;
+
+  // Puts packed elements in front of the one at `place`.
+  void insert(std::uint64_t place, ByteView elements);
+  void erase(std::uint64_t place, std::uint64_t count);
+  void replace(std::uint64_t place, ByteView element);
+
+  // Those of another collection: as if new to the disk. None may be cold.
+  void move_to(std::uint64_t collection);
+
+  // For a checkpoint: calls put(number, elements) for chunks that changed, gone(number) for rows
+  // that no chunk has any more, and adds all numbers in order.
+  using Put = std::function<void(std::uint32_t, ByteView)>;
+  using Gone = std::function<void(std::uint32_t)>;
+  void write(const Put& put, const Gone& gone, std::vector<std::uint32_t>& all);
+  // Adds the numbers of all rows that it has on the disk.
+  void add_rows(std::vector<std::uint32_t>& numbers) const;
+
+  // From the disk: a chunk, and all of them in order.
+  static Branch load(Type type, std::uint32_t number, ByteView elements, bool cold);
+  void load(std::vector<Branch> chunks);
+
+  // Makes the chunk at `place` cold, if the disk has it, nobody looked at it since the last time,
+  // and it is worth that. Answers the place behind it.
+  std::uint64_t evict(std::uint64_t place, bool& any);
+  // Gives the chunk that was missing its elements back; one that changed since, or is no longer
+  // cold, stays as it is. False: damage, the disk has not the chunk that this one is.
+  bool restore(std::uint32_t number, const ColdRow& asked, std::optional<ByteView> stored);
+
+  // Hands its nodes over; they are freed by and by. True while more are left.
+  void leave(std::vector<boost::intrusive_ptr<Node>>& loose);
+  static bool free_some(std::vector<boost::intrusive_ptr<Node>>& loose, std::size_t count);
+
+ private:
+  friend class Scrubber;
+  // What happens to one chunk.
+  struct Edit {
+    std::uint64_t place = 0;
+    std::uint64_t remove = 0;  // at most
+    ByteView bytes;            // come in their place
+    std::uint64_t removed = 0;
+    std::uint64_t whole = 0;   // the place among all, where `place` counts from the branch
+    std::vector<Branch> more;  // what became too much for one branch, to be put behind it
+  };
+  using Visit = std::function<void(Branch&)>;
+
+  static Sums total(const std::vector<Branch>& branches);
+  static void divide_fork(Branch& fork, std::vector<Branch>& more);
+  Node& own(Branch& branch) const;
+  bool has(std::uint64_t place) const;
+  ByteView view(const Branch& chunk, std::uint64_t first) const;
+  static void sum_up(Type type, Branch& chunk);
+  void edit(Edit& edit);
+  void edit(Branch& branch, unsigned height, Edit& edit);
+  void edit_chunk(Branch& chunk, Edit& edit);
+  void divide(Branch& chunk, std::size_t begin, std::size_t end, std::vector<Branch>& more) const;
+  void join(std::vector<Branch>& branches, std::size_t at, unsigned height);
+  void forget(const Branch& chunk);
+  // Calls visit(chunk) for the one that has `place`.
+  void reach(Branch& branch, unsigned height, std::uint64_t place, const Visit& visit);
+  void write(Branch& branch, unsigned height, const Put& put, std::vector<std::uint32_t>& all);
+  void renew(Branch& branch, unsigned height, std::uint64_t first);
+  Element first_of(const Branch& branch, unsigned height) const;
+  const Branch* find(const Branch& branch, unsigned height, std::uint32_t number,
+                     std::uint64_t& place) const;
+
+  const ChunkRoom* room_;
+  Type type_;
+  std::uint64_t collection_;
+  std::uint32_t last_;
+  Branch top_;
+  unsigned height_ = 0;              // of the tree above its chunks
+  std::vector<std::uint32_t> gone_;  // rows that the disk may have, and no chunk has
+};
+
+template <class Before>
+Chunks::Part Chunks::last_from(std::optional<std::uint64_t> order, const Before& is_before) const {
+  if (size() == 0) {
+    return {};
+  }
+  std::uint64_t place = 0;
+  const Branch* at = &top_;
+  for (auto height = height_; height > 0; --height) {
+    const auto& branches = at->node->branches;
+    const auto behind =
+        std::partition_point(branches.begin() + 1, branches.end(), [&](const Branch& branch) {
+          return order && branch.sums.first != *order ? branch.sums.first < *order
+                                                      : is_before(first_of(branch, height - 1));
+        });
+    for (auto branch = branches.begin(); branch + 1 != behind; ++branch) {
+      place += branch->sums.elements;
+    }
+    at = &*(behind - 1);
+  }
+  return {view(*at, place), place};
+}
+
+template <class Before>
+Chunks::Reached Chunks::lower(std::optional<std::uint64_t> order, const Before& is_before) const {
+  auto [bytes, place] = last_from(order, is_before);
+  std::size_t offset = 0;
+  for (; offset < bytes.size(); ++place) {
+    const auto element = read_element(type_, bytes, offset);
+    if (!is_before(element)) {
+      break;
+    }
+    offset = element.end;
+  }
+  return {place, bytes.substr(offset)};
+}
+
+}  // namespace kvorum::kv

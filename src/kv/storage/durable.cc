@@ -1,0 +1,334 @@
+// How the state lies on disk and travels in snapshots (docs/store.md).
+//
+//   row           'r' slot(u16, big-endian) key  version(u64) kind(u8) [deadline(i64)] [tag(u32)]
+//                                                bytes; kind: twice the Type, 1 with a deadline,
+//                                                128 with a tag. A large collection
+//                                                (kv/storage/large.h) has its marks, its id(u64)
+//                                                and digest(u64) and, for each of its sequences, a
+//                                                count and numbers(u32) of chunks
+//   chunk         'e' id(u64) number(u32), both big-endian
+//                                                Type(u8) elements
+//   node client   'c' id(u64, big-endian)        last use(i64) next(varint)
+//   once client   'o' id(u64, big-endian)        last use(i64) mark, count, (seq, reply)... [owner]
+//   script        's' SHA-1(40 hex digits)       when it came(u64) text
+//   library       'f' name                       text
+//   scripts' time 't'                            of the last one that asked(i64, us)
+//   deletions     'd'                            floor(varint), (index - floor(varint)
+//   hash(u64))... record                                       format(u8) generation applied
+//   term(u64)
+//                                                log time(i64) config; format 2 adds the
+//                                                cluster version(u32)
+#include <algorithm>
+#include <utility>
+
+#include "base/big_endian.h"
+#include "base/mutant.h"
+#include "kv/commands/execute.h"
+#include "kv/state.h"
+#include "model/keys.h"
+
+namespace kvorum::kv {
+namespace {
+
+constexpr char kRowType = 'r';
+constexpr char kNodeType = 'c';
+constexpr char kOnceType = 'o';
+constexpr std::uint8_t kRecordFormat = 1;
+constexpr std::uint8_t kVersionedRecordFormat = 2;
+constexpr unsigned kTagged = 128;  // in a row's kind
+
+template <class Int>
+Bytes typed_key(char type, Int number) {
+  Bytes key(1, type);
+  put_big_endian(key, number);
+  return key;
+}
+
+Bytes row_key(const Row& row, Slot slot) {
+  auto key = typed_key(kRowType, slot.value());
+  key.append(row.key());
+  return key;
+}
+
+// What stands before a row's value.
+Bytes row_head(const Row& row, std::optional<WallMs> deadline) {
+  const auto tag = row.tag();
+  Bytes bytes;
+  put_fixed(bytes, row.version().packed);
+  put_fixed(bytes, static_cast<std::uint8_t>(2 * static_cast<unsigned>(row.type()) +
+                                             (deadline ? 1 : 0) + (tag != 0 ? kTagged : 0)));
+  if (deadline) {
+    put_fixed(bytes, deadline->value());
+  }
+  if (tag != 0) {
+    put_fixed(bytes, tag);
+  }
+  return bytes;
+}
+
+std::optional<StoredRow> decode_row(ByteView bytes) {
+  Reader reader(bytes);
+  StoredRow row;
+  row.version = Version{reader.fixed<std::uint64_t>()};
+  const auto kind = reader.fixed<std::uint8_t>();
+  const auto type = kind % kTagged / 2;
+  row.type = static_cast<Type>(type);
+  if (kind % 2 == 1) {
+    row.deadline = WallMs(reader.fixed<std::int64_t>());
+  }
+  if (kind >= kTagged) {
+    row.tag = reader.fixed<std::uint32_t>();
+  }
+  row.value = reader.rest();
+  return reader.ok() && type < kTypes ? std::optional(row) : std::nullopt;
+}
+
+constexpr std::size_t kRowKeyHead = 3;
+
+bool load_table_row(Table& table, ByteView key, ByteView bytes, bool cold) {
+  if (key.size() < kRowKeyHead || key.size() - kRowKeyHead >= Row::kMaxKeyBytes ||
+      bytes.size() >= Row::kMaxBytes ||
+      big_endian<std::uint16_t>(key.substr(1)) != slot_of(key.substr(kRowKeyHead)).value()) {
+    return false;
+  }
+  auto row = decode_row(bytes);
+  if (row && KVORUM_MUTANT(kForgetTtl)) {
+    row->deadline.reset();
+  }
+  return row && table.load(key.substr(kRowKeyHead), *row, cold);
+}
+
+}  // namespace
+
+std::size_t Machine::dirty_bytes() const { return state_->table.dirty_bytes(); }
+std::size_t Machine::dirty_chunk_bytes() const { return state_->table.dirty_chunk_bytes(); }
+
+void Machine::take_dirty(ByteView config, store::Batch& batch) {
+  auto& s = *state_;
+  auto& out = batch.operations;
+  if (const auto dropped = std::exchange(s.dropped, std::nullopt)) {
+    out.push_back(store::DropGeneration{s.partition, *dropped});
+  }
+  store::RowChanges changes;
+  changes.reserve(s.table.dirty_bytes());
+  const auto put_chunk = [&](const Bytes& key, Type type, ByteView elements) {
+    const auto head = static_cast<char>(type);
+    changes.put({key}, {ByteView(&head, 1), elements});
+  };
+  const auto erase_chunk = [&](const Bytes& key) { changes.erase(key); };
+  s.table.take_dirty([&](const Row& row, Slot slot) {
+    if (row.gone()) {
+      return void(changes.erase(row_key(row, slot)));
+    }
+    const bool large = s.table.large(row) != nullptr;
+    const auto named = large ? s.table.write_large(row, put_chunk, erase_chunk) : Bytes();
+    changes.put({typed_key(kRowType, slot.value()), row.key()},
+                {row_head(row, s.table.deadline(row)), large ? ByteView(named) : row.value()});
+  });
+  s.table.take_gone(erase_chunk);
+  const auto take_clients = [&](char type, auto& clients) {
+    clients.take_dirty(
+        [&](ClientId id) { changes.erase(typed_key(type, id.value())); },
+        [&](ClientId id, const Bytes& bytes) { changes.put(typed_key(type, id.value()), bytes); });
+  };
+  take_clients(kNodeType, s.nodes);
+  take_clients(kOnceType, s.once_clients);
+  s.scripts.take_dirty([&](const Bytes& key) { changes.erase(key); },
+                       [&](const Bytes& key, const Bytes& value) { changes.put(key, value); });
+  if (const auto deletions = s.table.deletions().take_dirty()) {
+    changes.put(Deletions::kStoreKey, *deletions);
+  }
+  out.push_back(store::ChangeRows{s.partition, s.generation, std::move(changes)});
+  out.push_back(
+      store::PutPartition{s.partition, encode(Record{s.generation, s.applied, s.term, s.log_time,
+                                                     Bytes(config), s.cluster_version})});
+}
+
+Bytes Machine::encode(const Record& record) {
+  Bytes bytes;
+  const bool versioned = record.cluster_version != 0;
+  put_fixed(bytes, versioned ? kVersionedRecordFormat : kRecordFormat);
+  put_fixed(bytes, record.generation.value());
+  put_fixed(bytes, record.applied.value());
+  put_fixed(bytes, record.term.value());
+  put_fixed(bytes, record.log_time.value());
+  put_bytes(bytes, record.config);
+  if (versioned) {
+    put_fixed(bytes, record.cluster_version);
+  }
+  return bytes;
+}
+
+std::optional<Machine::Record> Machine::decode(ByteView bytes) {
+  Reader reader(bytes);
+  const auto format = reader.fixed<std::uint8_t>();
+  Record record;
+  record.generation = Generation(reader.fixed<std::uint64_t>());
+  record.applied = Index(reader.fixed<std::uint64_t>());
+  record.term = Term(reader.fixed<std::uint64_t>());
+  record.log_time = WallMs(reader.fixed<std::int64_t>());
+  record.config = reader.bytes();
+  if (format == kVersionedRecordFormat) {
+    record.cluster_version = reader.fixed<std::uint32_t>();
+  } else if (format != kRecordFormat) {
+    return std::nullopt;
+  }
+  return reader.done() ? std::optional(std::move(record)) : std::nullopt;
+}
+
+bool Machine::load_row(ByteView key, ByteView value, bool cold) {
+  if (key.empty()) {
+    return false;
+  }
+  if (key.front() == kRowType) {
+    return load_table_row(state_->table, key, value, cold);
+  }
+  if (key.front() == kChunkType) {
+    return state_->table.load_chunk(key, value, cold);
+  }
+  if (key == Deletions::kStoreKey) {
+    return state_->table.deletions().load(value);
+  }
+  if (Scripts::has(key)) {
+    return KVORUM_MUTANT(kForgetScripts) || state_->scripts.load(key, value);
+  }
+  if (key.size() != 1 + sizeof(std::uint64_t)) {
+    return false;
+  }
+  const ClientId id(big_endian<std::uint64_t>(key.substr(1)));
+  if (key.front() == kNodeType) {
+    return state_->nodes.load(id, value);
+  }
+  return key.front() == kOnceType && state_->once_clients.load(id, value);
+}
+
+std::size_t Machine::cold() const { return state_->table.cold(); }
+bool Machine::evict(std::size_t count) { return state_->table.evict(count); }
+
+void Machine::missing(const Command& command, std::vector<ColdRow>& out) const {
+  if (cold() > 0) {
+    state_->missing(command, out);
+  }
+}
+
+void Machine::missing(const Entry& entry, std::vector<ColdRow>& out) const {
+  if (cold() == 0 || entry.type != EntryType::kCommands) {
+    return;
+  }
+  Reader reader(*entry.payload);
+  Command command;
+  while (const auto head = decode_run_head(reader)) {
+    Reader body(reader.take(head->bytes));
+    while (!body.rest().empty() && kvorum::decode(body, command)) {
+      state_->missing(command, out);
+    }
+  }
+}
+
+void Machine::State::missing(const Command& command, std::vector<ColdRow>& out) {
+  if (!well_formed(command)) {
+    return;
+  }
+  if (is_once(command.op)) {
+    Reader reader(command.args[0]);
+    Command inner;
+    // What a numbered command may not be is refused when it is applied.
+    if (kvorum::decode(reader, inner) && !is_once(inner.op)) {
+      missing(inner, out);
+    }
+    return;
+  }
+  if (is_transaction(command.op)) {
+    each_command(command, [&](const Command& inner) {
+      const bool nests = is_transaction(inner.op);
+      return nests || (missing(inner, out), true);
+    });
+    return;
+  }
+  const auto before = out.size();
+  add_missing(command, table, false, out);
+  if (out.size() == before && !is_write(command.op) && must_try(command)) {
+    const Trial trial(table, scripts, out);
+    NoReply nobody;
+    kv::read(command, {table, log_time, nobody, scripts});
+  }
+}
+
+void add_missing(const Command& command, const Table& table, bool all, std::vector<ColdRow>& out) {
+  const auto note_cold = [&out](const Row& row, Slot slot) {
+    if (row.cold()) {
+      out.push_back({row_key(row, slot), row.version()});
+    }
+  };
+  if (command.op == Op::kDump) {
+    for (const auto* row : dumped_rows(command, table)) {
+      note_cold(*row, slot_of(row->key()));
+    }
+  }
+  if (!all && !needs_values(command)) {
+    return;
+  }
+  const auto look = [&](ByteView key) {
+    const auto spot = table.look(key);
+    if (spot.row != nullptr) {
+      note_cold(*spot.row, spot.ref.slot);
+    }
+  };
+  if (all || command.op == Op::kCall || command.op == Op::kAsk) {
+    return each_key(command, look);
+  }
+  const auto count = command.op == Op::kMGet ? command.args.size() : 1;
+  std::for_each_n(command.args.begin(), count, look);
+}
+
+bool Machine::restore(const ColdRow& asked, const std::optional<Bytes>& stored) {
+  auto& table = state_->table;
+  if (asked.key.front() == kChunkType) {
+    return table.restore(asked, stored);
+  }
+  const auto spot = table.look(ByteView(asked.key).substr(kRowKeyHead));
+  const auto row = stored ? decode_row(*stored) : std::nullopt;
+  if (KVORUM_MUTANT(kTakeOldValue) && spot.row != nullptr && row) {
+    table.put(spot, row->value, row->version, row->deadline, row->type, row->tag);
+    return true;
+  }
+  if (spot.row == nullptr || !spot.row->cold()) {
+    return true;
+  }
+  if (!row || row->version != spot.row->version() || row->value.size() != spot.row->value_size() ||
+      checksum(row->value) != spot.row->value_sum()) {
+    return spot.row->version() != asked.version;  // else it became cold again in the meantime
+  }
+  table.restore(spot, row->value);
+  return true;
+}
+
+Bytes stored_key(const Row& row) { return row_key(row, slot_of(row.key())); }
+
+bool Machine::matches(const ColdRow& asked, const std::optional<Bytes>& stored) const {
+  const auto& table = state_->table;
+  if (asked.key.front() == kChunkType) {
+    return Scrubber::matches(table, asked, stored);
+  }
+  const auto* link = table.rows().find(KeyRef(ByteView(asked.key).substr(kRowKeyHead)));
+  if (link == nullptr || !(*link)->cold() || (*link)->version() != asked.version) {
+    return true;
+  }
+  const auto head = row_head(**link, table.deadline(**link));
+  return stored && stored->starts_with(head) &&
+         checksum(ByteView(*stored).substr(head.size())) == (*link)->value_sum();
+}
+
+Generation Machine::stored_generation() const { return state_->dropped.value_or(generation()); }
+
+bool Machine::load_record(const Record& record) {
+  auto& s = *state_;
+  s.generation = record.generation;
+  s.applied = record.applied;
+  s.term = record.term;
+  s.log_time = record.log_time;
+  s.cluster_version = record.cluster_version;
+  return s.table.is_loaded();
+}
+
+}  // namespace kvorum::kv

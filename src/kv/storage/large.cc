@@ -1,0 +1,313 @@
+#include "kv/storage/large.h"
+
+#include <algorithm>
+
+#include "base/check.h"
+#include "base/mutant.h"
+
+namespace kvorum::kv {
+namespace {
+
+// Hashes of names, then the names.
+class NameOrder {
+ public:
+  explicit NameOrder(ByteView name) : hash_(order_of(name)), name_(name) {}
+  bool operator()(const Element& other) const {
+    const auto hash = order_of(other.name);
+    return hash < hash_ || (hash == hash_ && other.name < name_);
+  }
+  // Where it is, or would be.
+  Chunks::Reached in(const Chunks& names) const { return names.lower(hash_, *this); }
+
+ private:
+  std::uint64_t hash_;
+  ByteView name_;
+};
+
+Bytes packed_score(double score) {
+  Bytes bytes;
+  put_fixed(bytes, score);
+  return bytes;
+}
+
+// The elements packed in the order of their names' hashes; those of a sorted set as names has them.
+Bytes by_names(const Elements& from) {
+  struct Named {
+    std::uint64_t hash;
+    Element element;
+  };
+  std::vector<Named> all;
+  all.reserve(from.size());
+  for (const auto& element : from) {
+    all.push_back({order_of(element.name), element});
+  }
+  std::sort(all.begin(), all.end(), [](const Named& a, const Named& b) {
+    return a.hash != b.hash ? a.hash < b.hash : a.element.name < b.element.name;
+  });
+  Bytes bytes;
+  for (auto& [hash, element] : all) {
+    if (from.type() == Type::kZset) {
+      const auto score = packed_score(element.score);
+      put_element(bytes, Type::kHash, {element.name, score});
+    } else {
+      put_element(bytes, from.type(), element);
+    }
+  }
+  return bytes;
+}
+
+// RESTORE accepts members of equal score in any order, but searches in the tree need them sorted.
+Bytes by_scores(const Elements& from) {
+  std::vector<std::pair<double, ByteView>> members;
+  members.reserve(from.size());
+  for (const auto& element : from) {
+    members.emplace_back(element.score, element.name);
+  }
+  if (!std::is_sorted(members.begin(), members.end())) {
+    std::sort(members.begin(), members.end());
+  }
+  Bytes bytes;
+  for (const auto& [score, name] : members) {
+    put_element(bytes, Type::kZset, {name, {}, score});
+  }
+  return bytes;
+}
+
+Chunks::Branch* chunk_in(std::vector<std::pair<std::uint32_t, Chunks::Branch>>& chunks,
+                         std::uint32_t number) {
+  const auto at = std::lower_bound(chunks.begin(), chunks.end(), number,
+                                   [](const auto& one, std::uint32_t n) { return one.first < n; });
+  return at != chunks.end() && at->first == number ? &at->second : nullptr;
+}
+
+}  // namespace
+
+Large::Large(const ChunkRoom& room, std::uint64_t id, Type type, std::uint8_t marks)
+    : type_(type),
+      marks_(marks),
+      id_(id),
+      order_(room, type, id, 1),
+      names_(room, Type::kHash, id, 2) {}
+
+Large::Large(const ChunkRoom& room, std::uint64_t id, const Elements& from)
+    : Large(room, id, from.type(), from.marks()) {
+  if (type_ == Type::kZset) {
+    order_.insert(0, by_scores(from));
+  } else if (type_ == Type::kList) {
+    order_.insert(0, from.bytes().substr(Elements::kHeadBytes));
+  } else {
+    order_.insert(0, by_names(from));
+  }
+  if (type_ == Type::kZset) {
+    names_.insert(0, by_names(from));
+  }
+}
+
+std::uint64_t Large::digest() const { return order_.sums().digest + marks_ * order_.sums().power; }
+
+std::size_t Large::memory_bytes() const {
+  return sizeof(Large) + Chunks::memory_of(order_.sums()) + Chunks::memory_of(names_.sums());
+}
+
+namespace {
+
+// Names are compared, and not hashed, within the one chunk that can have it.
+std::optional<Element> find_in(const Chunks& names, Type type, ByteView name) {
+  const auto chunk =
+      names.last_from(order_of(name), [name](const Element& first) { return first.name <= name; });
+  auto place = chunk.first;
+  for (std::size_t at = 0; at < chunk.bytes.size(); ++place) {
+    auto element = read_element(type, chunk.bytes, at);
+    at = element.end;
+    if (element.name == name) {
+      element.begin = place;
+      element.end = place + 1;
+      return element;
+    }
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+std::uint64_t Large::place_of(double score, ByteView name) const {
+  return lower(score, [&](const Element& other) {
+    return other.score < score || (other.score == score && other.name < name);
+  });
+}
+
+std::optional<Element> Large::find(ByteView name) const {
+  if (type_ != Type::kZset) {
+    return find_in(order_, type_, name);
+  }
+  auto found = find_in(names_, Type::kHash, name);
+  if (found) {
+    found->score = score_in(*found);
+    found->value = {};
+  }
+  return found;
+}
+
+void Large::add(const Element& element) {
+  marks_ = Packed::marks_with(type_, marks_, size() + 1, element);
+  Bytes piece;
+  put_element(piece, type_, element);
+  const auto place = type_ == Type::kList   ? size()
+                     : type_ == Type::kZset ? place_of(element.score, element.name)
+                                            : NameOrder(element.name).in(order_).place;
+  order_.insert(place, piece);
+  if (type_ == Type::kZset) {
+    const auto score = packed_score(element.score);
+    piece.clear();
+    put_element(piece, Type::kHash, {element.name, score});
+    names_.insert(NameOrder(element.name).in(names_).place, piece);
+  }
+}
+
+void Large::insert(std::size_t place, ByteView name) {
+  marks_ = Packed::marks_with(type_, marks_, size() + 1, {name, {}});
+  Bytes piece;
+  put_element(piece, type_, {name, {}});
+  order_.insert(place, piece);
+}
+
+void Large::set_name(const Element& element, ByteView name) {
+  marks_ = Packed::marks_with(type_, marks_, size(), {name, {}});
+  Bytes piece;
+  put_element(piece, type_, {name, {}});
+  order_.replace(element.begin, piece);
+}
+
+void Large::set_value(const Element& element, ByteView value) {
+  marks_ = Packed::marks_with(type_, marks_, size(), {element.name, value});
+  Bytes piece;
+  put_element(piece, type_, {element.name, value});
+  order_.replace(element.begin, piece);
+}
+
+void Large::set_score(const Element& element, double score) {
+  const Bytes name(element.name);
+  order_.erase(place_of(element.score, name), 1);
+  Bytes piece;
+  put_element(piece, type_, {name, {}, score});
+  order_.insert(place_of(score, name), piece);
+  const auto bytes = packed_score(score);
+  piece.clear();
+  put_element(piece, Type::kHash, {name, bytes});
+  names_.replace(NameOrder(name).in(names_).place, piece);
+}
+
+void Large::erase(const Element& element) {
+  const auto place = type_ == Type::kZset ? place_of(element.score, element.name) : element.begin;
+  erase({place, place + 1});
+}
+
+void Large::erase(Span places) {
+  constexpr std::size_t kMany = 4;  // members that stay for each one that goes
+  const bool many = kMany * places.size() > size() - places.size() && cold() == 0;
+  if (type_ == Type::kZset && many) {  // sooner than finding each
+    order_.erase(places.first, places.size());
+    names_.erase(0, names_.size());
+    return size() > 0 ? names_.insert(0, by_names(Elements(*this))) : void();
+  }
+  if (type_ == Type::kZset) {
+    auto element = Elements(*this).from(places.first);
+    for (auto left = places.size(); left > 0; --left, ++element) {
+      names_.erase(NameOrder(element->name).in(names_).place, 1);
+    }
+  }
+  order_.erase(places.first, places.size());
+}
+
+std::optional<std::uint64_t> Large::id_of(Type type, ByteView handle) {
+  if (type == Type::kString || handle.size() < kHandleBytes ||
+      (Elements(type, handle).marks() & Packed::kLarge) == 0) {
+    return std::nullopt;
+  }
+  return Reader(handle.substr(Elements::kHeadBytes)).fixed<std::uint64_t>();
+}
+
+Bytes Large::handle() const {
+  Bytes bytes(Elements::kHeadBytes - 1, '\0');
+  bytes.push_back(static_cast<char>(marks_ | Packed::kLarge));
+  put_fixed(bytes, id_);
+  return bytes;
+}
+
+void Large::move_to(std::uint64_t id) {
+  id_ = id;
+  order_.move_to(id);
+  names_.move_to(id);
+}
+
+Bytes Large::write(const Chunks::Put& put, const Chunks::Gone& gone) {
+  auto bytes = handle();
+  put_fixed(bytes, digest());
+  for (auto* sequence : {&order_, &names_}) {
+    std::vector<std::uint32_t> numbers;
+    sequence->write(put, gone, numbers);
+    put_varint(bytes, numbers.size());
+    for (const auto number : numbers) {
+      put_fixed(bytes, number);
+    }
+  }
+  return bytes;
+}
+
+std::optional<Large> Large::load(const ChunkRoom& room, Type type, ByteView stored,
+                                 LoadedChunks& chunks) {
+  const auto marks = Elements(type, stored).marks() & ~Packed::kLarge;
+  Reader reader(stored.substr(Elements::kHeadBytes));
+  const auto id = reader.fixed<std::uint64_t>();
+  const auto digest = reader.fixed<std::uint64_t>();
+  Large large(room, id, type, static_cast<std::uint8_t>(marks));
+  auto found = chunks.extract(id);
+  if (found.empty()) {
+    return std::nullopt;
+  }
+  std::sort(found.mapped().begin(), found.mapped().end(),
+            [](const auto& a, const auto& b) { return a.first < b.first; });
+  std::size_t taken = 0;
+  for (auto* sequence : {&large.order_, &large.names_}) {
+    std::vector<Chunks::Branch> row;
+    for (auto left = reader.varint(); left > 0; --left) {
+      auto* chunk = chunk_in(found.mapped(), reader.fixed<std::uint32_t>());
+      if (chunk == nullptr || chunk->node == nullptr) {
+        return std::nullopt;
+      }
+      row.push_back(std::move(*chunk));
+    }
+    taken += row.size();
+    sequence->load(std::move(row));
+  }
+  const bool whole = reader.done() && taken == found.mapped().size() && large.digest() == digest;
+  return whole ? std::optional(std::move(large)) : std::nullopt;
+}
+
+std::vector<std::uint32_t> Large::rows() const {
+  std::vector<std::uint32_t> numbers;
+  order_.add_rows(numbers);
+  names_.add_rows(numbers);
+  return numbers;
+}
+
+bool Large::restore(std::uint32_t number, const ColdRow& asked, std::optional<ByteView> stored) {
+  return (number % 2 == 1 ? order_ : names_).restore(number, asked, stored);
+}
+
+std::uint64_t Large::evict(std::uint64_t place, bool& any) {
+  const auto first = order_.size();
+  if (place < first) {
+    place = order_.evict(place, any);
+  } else if (place - first < names_.size()) {
+    place = first + names_.evict(place - first, any);
+  }
+  return place < first + names_.size() ? place : 0;
+}
+
+void Large::leave(std::vector<boost::intrusive_ptr<Chunks::Node>>& loose) {
+  order_.leave(loose);
+  names_.leave(loose);
+}
+
+}  // namespace kvorum::kv

@@ -1,0 +1,142 @@
+// A collection too long for one buffer (kv/storage/packed.h), in chunks. Its elements have an order
+// that follows from them alone: hashes and sets go by the hashes of their names, so that a name is
+// found and a cursor of HSCAN means the same whatever came and went; lists are as they are; sorted
+// sets go by score, and a second sequence, by the hashes of the members, tells their scores.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "base/codec.h"
+#include "kv/storage/chunks.h"
+#include "kv/storage/packed.h"
+
+namespace kvorum::kv {
+
+// Chunks that came from the disk and wait for the rows that name them, by collection and number.
+using LoadedChunks =
+    std::unordered_map<std::uint64_t, std::vector<std::pair<std::uint32_t, Chunks::Branch>>>;
+
+class Large {
+ public:
+  // `id` names it on this node's disk.
+  Large(const ChunkRoom& room, std::uint64_t id, const Elements& from);
+  // From the disk: what write() gave. Nothing: a chunk is missing, or is not what it was.
+  static std::optional<Large> load(const ChunkRoom& room, Type type, ByteView stored,
+                                   LoadedChunks& chunks);
+
+  std::uint64_t id() const { return id_; }
+  Type type() const { return type_; }
+  std::uint8_t marks() const { return marks_; }
+  std::size_t size() const { return order_.size(); }
+  std::size_t value_bytes() const { return order_.sums().bytes; }
+  std::uint64_t digest() const;
+  std::size_t memory_bytes() const;
+  std::size_t dirty_bytes() const { return order_.sums().dirty + names_.sums().dirty; }
+  std::size_t cold() const { return order_.sums().cold + names_.sums().cold; }  // chunks
+
+  Chunks::Part part(std::uint64_t place) const { return order_.part(place); }
+  template <class Before>
+  std::uint64_t lower(std::optional<double> score, const Before& is_before) const {
+    const auto order = score ? std::optional(order_of(*score)) : std::nullopt;
+    return order_.lower(order, is_before).place;
+  }
+  // Not of a list; of a sorted set without its place.
+  std::optional<Element> find(ByteView name) const;
+  // Calls visit(element) for about `count` of them, but not of a list, from a cursor on; answers
+  // the next one, 0 at the end. Of a sorted set elements have their scores.
+  template <class Visit>
+  std::uint64_t scan(std::uint64_t cursor, std::size_t count, const Visit& visit) const;
+
+  // Behind all others in a list; else where it belongs, and no such name is there.
+  void add(const Element& element);
+  void insert(std::size_t place, ByteView name);         // into a list
+  void set_name(const Element& element, ByteView name);  // in a list
+  void set_value(const Element& element, ByteView value);
+  void set_score(const Element& element, double score);
+  void erase(const Element& element);
+  void erase(Span places);
+
+  // What stands in the row's value in memory.
+  static constexpr std::size_t kHandleBytes = Elements::kHeadBytes + sizeof(std::uint64_t);
+  static std::optional<std::uint64_t> id_of(Type type, ByteView handle);
+  Bytes handle() const;
+
+  // Of a copy: makes it another collection.
+  void move_to(std::uint64_t id);
+  // For a checkpoint: hands over the chunks that changed, and answers the row's value.
+  Bytes write(const Chunks::Put& put, const Chunks::Gone& gone);
+  std::vector<std::uint32_t> rows() const;  // numbers of those that the disk has of it
+  // Of the elements in the chunk with that number.
+  Type type_of(std::uint32_t number) const { return number % 2 == 1 ? type_ : Type::kHash; }
+  bool restore(std::uint32_t number, const ColdRow& asked, std::optional<ByteView> stored);
+  // As Chunks::evict; places go on behind those of the first sequence. 0: it went through all.
+  std::uint64_t evict(std::uint64_t place, bool& any);
+  void leave(std::vector<boost::intrusive_ptr<Chunks::Node>>& loose);
+
+ private:
+  friend class Scrubber;
+  Large(const ChunkRoom& room, std::uint64_t id, Type type, std::uint8_t marks);
+  std::uint64_t place_of(double score, ByteView name) const;
+
+  Type type_;
+  std::uint8_t marks_;
+  std::uint64_t id_;
+  Chunks order_;
+  Chunks names_;  // of a sorted set: member and score, as a hash has them
+};
+
+template <class Before>
+std::size_t Elements::lower(std::optional<double> score, const Before& is_before,
+                            std::size_t first) const {
+  if (large_ != nullptr) {
+    return std::max<std::size_t>(large_->lower(score, is_before), first);
+  }
+  auto place = first;
+  for (auto element = from(first); element != end() && is_before(*element); ++element) {
+    ++place;
+  }
+  return place;
+}
+
+// Of a member, from the sequence that goes by names.
+inline double score_in(const Element& member) { return Reader(member.value).fixed<double>(); }
+
+template <class Visit>
+std::uint64_t Large::scan(std::uint64_t cursor, std::size_t count, const Visit& visit) const {
+  constexpr unsigned kDropped = 16;  // bits of the hash, so that cursors stay below 2^48
+  const auto& names = type_ == Type::kZset ? names_ : order_;
+  const auto type = type_ == Type::kZset ? Type::kHash : type_;
+  const auto position = [](const Element& element) { return order_of(element.name) >> kDropped; };
+  const auto is_before = [&](const Element& element) { return position(element) < cursor; };
+  auto place = cursor << kDropped >> kDropped == cursor
+                   ? names.lower(cursor << kDropped, is_before).place
+                   : names.size();  // none of ours
+  std::uint64_t last = 0;
+  for (std::size_t seen = 0; place < names.size();) {
+    const auto part = names.part(place);
+    std::size_t offset = 0;
+    for (auto left = place - part.first; left > 0; --left) {
+      offset = read_element(type, part.bytes, offset).end;
+    }
+    for (; offset < part.bytes.size(); ++place, ++seen) {
+      auto element = read_element(type, part.bytes, offset);
+      const auto here = position(element);
+      if (seen >= count && here != last) {
+        return here;
+      }
+      last = here;
+      offset = element.end;
+      if (type_ == Type::kZset) {
+        element.score = score_in(element);
+      }
+      visit(element);
+    }
+  }
+  return 0;
+}
+
+}  // namespace kvorum::kv

@@ -1,0 +1,137 @@
+// A collection as one buffer, in memory and on disk: how many elements it has (u32), its marks
+// (u8), then the elements. Of a list and a set each is a length and bytes, of a hash two such
+// pieces, of a sorted set a score (8 bytes) before the piece, ascending by score, then by bytes.
+// Everything takes time in proportion to the buffer; long collections are kept otherwise
+// (kv/storage/large.h), and Elements reads both.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <iterator>
+#include <optional>
+
+#include "base/bytes.h"
+#include "kv/storage/rows.h"
+
+namespace kvorum::kv {
+
+class Large;
+
+struct Element {
+  ByteView name;   // the field, the member, or the element itself
+  ByteView value;  // kHash
+  double score = 0;
+  std::size_t begin = 0;  // where it lies: a buffer's bytes, or its place among a large one's
+  std::size_t end = 0;
+};
+
+// The one that begins at the byte `at` of packed elements; borrows them.
+Element read_element(Type type, ByteView elements, std::size_t at);
+void put_element(Bytes& out, Type type, const Element& element);
+
+// Places of elements, first and behind the last.
+struct Span {
+  std::size_t first = 0;
+  std::size_t end = 0;
+
+  std::size_t size() const { return end - first; }
+};
+
+// Reads a collection; borrows it. No bytes: no elements.
+class Elements {
+ public:
+  static constexpr std::size_t kHeadBytes = 5;
+
+  Elements(Type type, ByteView bytes) : type_(type), bytes_(bytes) {}
+  explicit Elements(const Large& large);
+
+  class Iterator {
+   public:
+    using value_type = Element;
+    using difference_type = std::ptrdiff_t;
+    // `next` is the byte where the next element begins, `place` its place in a large one.
+    Iterator(Type type, const Large* large, ByteView bytes, std::size_t next, std::size_t place)
+        : type_(type), large_(large), bytes_(bytes), next_(next) {
+      element_.end = place;
+      ++*this;
+    }
+    const Element& operator*() const { return element_; }
+    const Element* operator->() const { return &element_; }
+    Iterator& operator++();
+    bool operator==(std::default_sentinel_t) const { return done_; }
+
+   private:
+    Type type_;
+    const Large* large_;
+    ByteView bytes_;
+    std::size_t next_;
+    Element element_;
+    bool done_ = false;
+  };
+  Iterator begin() const { return from(0); }
+  std::default_sentinel_t end() const { return {}; }
+  Iterator from(std::size_t place) const;
+  // The place of the first one, from `first` on, that `is_before` does not hold for. `score`: it
+  // holds for lower ones, and for none that is higher.
+  template <class Before>
+  std::size_t lower(std::optional<double> score, const Before& is_before,
+                    std::size_t first = 0) const;
+
+  Type type() const { return type_; }
+  const Large* large() const { return large_; }
+  ByteView bytes() const { return bytes_; }  // not of a large one
+  std::size_t size() const;
+  std::uint8_t marks() const;
+  std::optional<Element> find(ByteView name) const;
+
+ private:
+  Type type_;
+  ByteView bytes_;
+  const Large* large_ = nullptr;
+};
+
+// Changes one that is a buffer, or makes it.
+class Packed {
+ public:
+  // What OBJECT ENCODING tells, as Redis would have it: once set, they stay.
+  static constexpr std::uint8_t kBig = 1;    // too many elements, or too long ones, for one buffer
+  static constexpr std::uint8_t kTexts = 2;  // of a set: not integers alone
+  // Of a row's value: it names a large collection instead (kv/storage/large.h).
+  static constexpr std::uint8_t kLarge = 4;
+  // Those of a collection that has `count` elements now that this one came.
+  static std::uint8_t marks_with(Type type, std::uint8_t marks, std::size_t count,
+                                 const Element& added);
+
+  explicit Packed(Type type, ByteView bytes = {}) : type_(type), bytes_(bytes) {}
+
+  // Without its elements; the marks stay.
+  static Packed emptied(const Elements& elements);
+
+  Elements elements() const { return {type_, bytes_}; }
+  std::size_t size() const { return elements().size(); }
+  std::optional<Element> find(ByteView name) const { return elements().find(name); }
+  const Bytes& bytes() const { return bytes_; }
+  Type type() const { return type_; }
+
+  void reserve(std::size_t bytes) { bytes_.reserve(bytes); }
+  void append(ByteView name, ByteView value = {}) { append(Element{name, value}); }
+  void append(const Element& element);     // of a sorted set: nothing there is behind it
+  void append_rest(const Elements& list);  // all of it
+  // Puts a piece before the one that begins at `at`; not for sorted sets.
+  void insert(std::size_t at, ByteView name);
+  void insert_scored(double score, ByteView name);  // at its place
+  void set_value(const Element& element, ByteView value);
+  void erase(const Element& element) { erase(element.begin, element.end, 1); }
+  void erase(Span places);  // several in a row
+
+ private:
+  void open();
+  void grown(const Element& added);
+  void set_size(std::size_t size);
+  void erase(std::size_t begin, std::size_t end, std::size_t count);
+
+  Type type_;
+  Bytes bytes_;
+};
+
+}  // namespace kvorum::kv

@@ -1,0 +1,240 @@
+// One generation's rows with all that must stay in step with them: deadlines, the digest, and what
+// the disk does not know yet. Every change goes through here.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/time.h"
+#include "kv/storage/deadlines.h"
+#include "kv/storage/deletions.h"
+#include "kv/storage/large.h"
+#include "kv/storage/rows.h"
+
+namespace kvorum::kv {
+
+// A key looked up: where it lies, if it does. Good until the next change of the table.
+struct Spot {
+  explicit Spot(const KeyRef& key) : ref(key) {}
+
+  KeyRef ref;
+  Rows::Link link = nullptr;  // may be a row that is gone
+  const Row* row = nullptr;   // null: no such row for a reader
+};
+
+// As the disk has it.
+struct StoredRow {
+  Version version;
+  std::optional<WallMs> deadline;
+  Type type = Type::kString;
+  std::uint32_t tag = 0;
+  ByteView value;
+};
+
+class Undo;
+
+class Table {
+ public:
+  // Of chunks of large collections: those that take more than four times as much.
+  explicit Table(std::size_t chunk_bytes) { room_.most = chunk_bytes; }
+  Table(const Table&) = delete;
+  Table& operator=(const Table&) = delete;
+
+  const Row* find(ByteView key) const { return look(key).row; }
+  Spot look(ByteView key) const { return look(KeyRef(key)); }
+  Spot look(const KeyRef& key) const;
+  std::optional<WallMs> deadline(const Row& row) const { return deadlines_.of(row); }
+
+  void put(const Spot& spot, ByteView value, Version version, std::optional<WallMs> deadline,
+           Type type = Type::kString, std::uint32_t tag = 0);
+
+  // Of a row that is a collection.
+  Elements elements(const Row& row) const;
+  // Bytes of the row's value, wherever they are.
+  std::size_t value_bytes(const Row& row) const;
+  // Null: its value lies in the row.
+  const Large* large(const Row& row) const;
+  bool is_large(ByteView bytes) const { return bytes.size() > 4 * room_.most; }
+  Large make_large(const Elements& from) { return {room_, ++last_id_, from}; }
+  Large copy_of(const Large& large);
+  void put(const Spot& spot, Large large, Version version, std::optional<WallMs> deadline);
+  // What is done to a row's large collection stands between these two.
+  Large& change(const Spot& spot);
+  void changed(const Spot& spot, Version version);
+  // From now on cold chunks may be looked at, and are noted here; null: no longer. Changes made
+  // meanwhile are undone.
+  void try_out(std::vector<ColdRow>* missing) { room_.missing = missing; }
+
+  // Writes `part` at `offset` into the value, which is made (without a deadline) or grows with
+  // zeros if need be.
+  void splice(const Spot& spot, std::size_t offset, ByteView part, Version version);
+  void set_deadline(const Spot& spot, std::optional<WallMs> deadline, Version version);
+  void erase(const Spot& spot);
+  // Deletes what is due at `now`.
+  void purge(WallMs now);
+  // Back from the disk: a row that it knows. `cold`: without its value, if that is worth it. False:
+  // it is a large collection, and its chunks, which come first, are not all there.
+  bool load(ByteView key, const StoredRow& row, bool cold);
+  bool load_chunk(ByteView key, ByteView value, bool cold);
+  // Whether all chunks that came belong to a row.
+  bool is_loaded() const { return loaded_.empty(); }
+
+  // Rows, and chunks, that are on the disk alone; whoever needs a value must restore() it first.
+  std::size_t cold() const { return rows_.cold() + cold_chunks_; }
+  std::size_t cold_chunks() const { return cold_chunks_; }
+  // Second chance (CLOCK): makes those of the next `count` rows cold that nobody looked up since
+  // the last time round. Only of rows that the disk knows: call it only when what take_dirty() gave
+  // is written. False: no row is left that could become cold, until the next take_dirty() or
+  // restore().
+  bool evict(std::size_t count);
+  // Gives a cold row its value back.
+  void restore(const Spot& spot, ByteView value);
+  // The same of a chunk, from its row on the disk. False: damage.
+  bool restore(const ColdRow& chunk, const std::optional<Bytes>& stored);
+
+  // Forgets every row and hands the memory over, to be freed at leisure.
+  Rows drop();
+  // Frees some of the large collections that are gone; true while more is left.
+  bool free_some(std::size_t count);
+
+  Deletions& deletions() { return deletions_; }
+  const Deletions& deletions() const { return deletions_; }
+
+  const Rows& rows() const { return rows_; }
+  std::size_t size() const { return rows_.live(); }
+  std::uint64_t digest() const { return digest_; }
+  std::size_t memory_bytes() const;
+  std::optional<WallMs> next_deadline() const { return deadlines_.first(); }
+  const Expiring& expiring() const { return deadlines_.expiring(); }
+  std::uint64_t expired() const { return expired_; }  // rows that purge() deleted
+
+  // Rows that changed since the last call: visit(row), a row that is gone once more before it is
+  // freed.
+  std::size_t dirty_bytes() const { return dirty_bytes_; }
+  std::size_t dirty_chunk_bytes() const { return dirty_chunk_bytes_; }  // of them
+  template <class Visit>
+  void take_dirty(Visit visit);
+  // Within that: hands over what changed of a row's large collection, as put(key, type, elements)
+  // and gone(key), and answers what stands for it in the row.
+  using PutChunk = std::function<void(const Bytes& key, Type type, ByteView elements)>;
+  using GoneChunk = std::function<void(const Bytes& key)>;
+  Bytes write_large(const Row& row, const PutChunk& put, const GoneChunk& gone);
+  // Behind that: of large collections that are gone.
+  void take_gone(const GoneChunk& gone);
+
+ private:
+  friend Undo;
+  friend class Scrubber;
+  struct DirtyRef {
+    std::uint64_t hash;
+    Slot slot;
+  };
+
+  std::uint64_t fingerprint(const Row& row) const;
+  void note_before(const Spot& spot) const;
+  // Brackets of a change to a row that a reader sees before, or after it.
+  void before_change(const Spot& spot) { add_to_digest(spot.ref, -fingerprint(*spot.row)); }
+  void after_change(const KeyRef& ref, Row& row, Version version, std::size_t bytes_before);
+  void add_to_digest(const KeyRef& ref, std::uint64_t amount) {
+    digest_ += amount;
+    scrub_digest_ += amount * static_cast<std::uint64_t>(Rows::position(ref) < scrub_position_);
+  }
+  void mark(const KeyRef& ref, Row& row, std::size_t bytes_before);
+  void chill(Rows::Link link);
+  Rows::Link reshape(Rows::Link link, std::size_t value_size, Room room, std::size_t keep);
+  Large* find_large(const Row& row);
+  void keep(Large large);
+  void leave(const Row& row);
+  void count(const Large& large);
+  void discount(const Large& large);
+  bool evict_chunks(const Row& row, std::size_t& seen, std::size_t count);
+
+  using Larges = std::unordered_map<std::uint64_t, Large>;
+
+  Rows rows_;
+  Deadlines deadlines_;
+  Deletions deletions_;
+  std::uint64_t digest_ = 0;
+  std::uint64_t scrub_position_ = 0;
+  std::uint64_t scrub_digest_ = 0;  // of the rows before that position, recomputed by the scrubber
+  std::vector<DirtyRef> dirty_;
+  std::size_t dirty_bytes_ = 0;
+  std::size_t dirty_chunk_bytes_ = 0;
+  std::uint64_t expired_ = 0;
+  std::uint64_t hand_ = 0;  // of the clock: a position among the rows
+  unsigned laps_ = 0;       // times that it came round since it last found a row to make cold
+  Undo* undo_ = nullptr;    // whoever notes how rows were
+
+  ChunkRoom room_;
+  Larges larges_;  // by the ids that rows have
+  std::uint64_t last_id_ = 0;
+  std::size_t large_bytes_ = 0;  // memory that they take
+  std::size_t cold_chunks_ = 0;
+  std::uint64_t chunk_hand_ = 0;  // of the clock, within a collection; 0: it is between rows
+  std::uint64_t hand_in_ = 0;     // that collection
+  std::unordered_map<std::uint64_t, std::vector<std::uint32_t>> gone_;  // chunks that the disk has
+  LoadedChunks loaded_;
+  // To be freed at leisure.
+  std::vector<boost::intrusive_ptr<Chunks::Node>> loose_;
+  std::vector<Larges> dropped_;
+};
+
+// From now on notes rows as they were before they change, to put them back. None of these may be
+// cold.
+class Undo {
+ public:
+  explicit Undo(Table& table) : table_(table), outer_(std::exchange(table.undo_, this)) {}
+  ~Undo();
+  Undo(const Undo&) = delete;
+  Undo& operator=(const Undo&) = delete;
+
+  void note(const Spot& spot);  // before it changes
+  void roll_back();
+
+ private:
+  struct Before {
+    bool there = false;
+    Bytes value;
+    Version version;
+    std::optional<WallMs> deadline;
+    Type type = Type::kString;
+    std::uint32_t tag = 0;
+    std::optional<Large> large = std::nullopt;
+  };
+
+  Table& table_;
+  Undo* outer_;
+  Deletions::Savepoint deletions_{table_.deletions_};
+  std::unordered_map<Bytes, Before> rows_;
+};
+
+template <class Visit>
+void Table::take_dirty(Visit visit) {
+  constexpr std::size_t kAhead = 8;
+  for (std::size_t i = 0; i < dirty_.size(); ++i) {
+    if (i + 2 * kAhead < dirty_.size()) {
+      const auto& row = dirty_[i + kAhead];
+      const auto& bucket = dirty_[i + 2 * kAhead];
+      rows_.prefetch_row(row.slot, row.hash);
+      rows_.prefetch_bucket(bucket.slot, bucket.hash);
+    }
+    const auto& ref = dirty_[i];
+    // Another dirty row of the same bucket comes along; its own mark finds it clean then.
+    rows_.visit_bucket(ref.slot, ref.hash, [&](Row& row) {
+      if (row.dirty()) {
+        visit(static_cast<const Row&>(row), ref.slot);
+        row.set_dirty(false);
+      }
+      return row.gone();
+    });
+  }
+  dirty_.clear();
+  dirty_bytes_ = dirty_chunk_bytes_ = 0;
+  laps_ = 0;
+}
+
+}  // namespace kvorum::kv

@@ -1,0 +1,183 @@
+// The large collections of a table: its rows name them.
+#include <algorithm>
+#include <utility>
+
+#include "base/check.h"
+#include "base/mutant.h"
+#include "kv/storage/table.h"
+
+namespace kvorum::kv {
+
+namespace {
+
+std::optional<std::uint64_t> id_in(const Row& row) {
+  return row.cold() ? std::nullopt : Large::id_of(row.type(), row.value());
+}
+
+}  // namespace
+
+const Large* Table::large(const Row& row) const {
+  const auto id = id_in(row);
+  return id ? &larges_.at(*id) : nullptr;
+}
+
+Large* Table::find_large(const Row& row) {
+  const auto id = id_in(row);
+  return id ? &larges_.at(*id) : nullptr;
+}
+
+Elements Table::elements(const Row& row) const {
+  const auto* const large = this->large(row);
+  return large != nullptr ? Elements(*large) : Elements(row.type(), row.value());
+}
+
+std::size_t Table::value_bytes(const Row& row) const {
+  const auto* const large = this->large(row);
+  return large != nullptr ? large->value_bytes() : row.value_size();
+}
+
+void Table::count(const Large& large) {
+  large_bytes_ += large.memory_bytes();
+  cold_chunks_ += large.cold();
+  dirty_bytes_ += large.dirty_bytes();
+  dirty_chunk_bytes_ += large.dirty_bytes();
+}
+
+void Table::discount(const Large& large) {
+  large_bytes_ -= large.memory_bytes();
+  cold_chunks_ -= large.cold();
+  dirty_bytes_ -= large.dirty_bytes();
+  dirty_chunk_bytes_ -= large.dirty_bytes();
+}
+
+void Table::keep(Large large) {
+  const auto id = large.id();
+  const auto [at, is_new] = larges_.emplace(id, std::move(large));
+  CHECK(is_new, "two rows name one collection");
+  count(at->second);
+  gone_.erase(id);  // it only moved, or is put back
+}
+
+// The row's value goes, and with it the collection that it names.
+void Table::leave(const Row& row) {
+  auto* const large = find_large(row);
+  if (large == nullptr) {
+    return;
+  }
+  discount(*large);
+  if (auto rows = large->rows(); !rows.empty()) {
+    gone_[large->id()] = std::move(rows);
+  }
+  large->leave(loose_);
+  larges_.erase(large->id());
+}
+
+Large Table::copy_of(const Large& large) {
+  auto copy = large;
+  copy.move_to(++last_id_);
+  return copy;
+}
+
+void Table::put(const Spot& spot, Large large, Version version, std::optional<WallMs> deadline) {
+  const auto handle = large.handle();
+  const auto type = large.type();
+  keep(std::move(large));
+  put(spot, handle, version, deadline, type);
+}
+
+Large& Table::change(const Spot& spot) {
+  note_before(spot);
+  before_change(spot);
+  auto& large = *find_large(*spot.row);
+  discount(large);
+  return large;
+}
+
+void Table::changed(const Spot& spot, Version version) {
+  count(*find_large(*spot.row));
+  after_change(spot.ref, **spot.link, version, spot.row->bytes());
+}
+
+Bytes Table::write_large(const Row& row, const PutChunk& put, const GoneChunk& gone) {
+  auto& large = *find_large(row);
+  const auto id = large.id();
+  discount(large);
+  auto stored = large.write(
+      [&](std::uint32_t number, ByteView elements) {
+        put(chunk_key(id, number), large.type_of(number), elements);
+      },
+      [&](std::uint32_t number) { gone(chunk_key(id, number)); });
+  count(large);
+  return stored;
+}
+
+void Table::take_gone(const GoneChunk& gone) {
+  for (const auto& [id, numbers] : std::exchange(gone_, {})) {
+    for (const auto number : numbers) {
+      gone(chunk_key(id, number));
+    }
+  }
+}
+
+bool Table::load_chunk(ByteView key, ByteView value, bool cold) {
+  const auto place = place_of_chunk(key);
+  if (!place || value.empty() || static_cast<unsigned char>(value.front()) >= kTypes) {
+    return false;
+  }
+  const auto type = static_cast<Type>(value.front());
+  auto chunk = Chunks::load(type, place->number, value.substr(1), cold);
+  large_bytes_ += Chunks::memory_of(chunk.sums);
+  loaded_[place->collection].emplace_back(place->number, std::move(chunk));
+  return true;
+}
+
+bool Table::restore(const ColdRow& chunk, const std::optional<Bytes>& stored) {
+  const auto place = place_of_chunk(chunk.key);
+  const auto found = larges_.find(place->collection);
+  if (found == larges_.end()) {
+    return true;
+  }
+  laps_ = 0;
+  discount(found->second);
+  const bool has_it = stored && !stored->empty();
+  const bool whole = found->second.restore(
+      place->number, chunk, has_it ? std::optional(ByteView(*stored).substr(1)) : std::nullopt);
+  count(found->second);
+  return whole;
+}
+
+// False: it was too much for this time.
+bool Table::evict_chunks(const Row& row, std::size_t& seen, std::size_t count) {
+  auto& large = *find_large(row);
+  if (chunk_hand_ != 0 && !larges_.contains(hand_in_)) {
+    chunk_hand_ = 0;
+  }
+  if (chunk_hand_ != 0 && hand_in_ != large.id()) {
+    return true;
+  }
+  hand_in_ = large.id();
+  discount(large);
+  bool any = false;
+  do {
+    chunk_hand_ = large.evict(chunk_hand_, any);
+  } while (chunk_hand_ != 0 && ++seen < count);
+  this->count(large);
+  laps_ = any ? 0 : laps_;
+  return chunk_hand_ == 0;
+}
+
+bool Table::free_some(std::size_t count) {
+  while (count > 0 && !dropped_.empty()) {
+    auto& larges = dropped_.back();
+    for (; count > 0 && !larges.empty(); --count) {
+      larges.begin()->second.leave(loose_);
+      larges.erase(larges.begin());
+    }
+    if (larges.empty()) {
+      dropped_.pop_back();
+    }
+  }
+  return Chunks::free_some(loose_, count) || !dropped_.empty();
+}
+
+}  // namespace kvorum::kv
