@@ -112,6 +112,7 @@ class Asked : public testing::Test {
   std::vector<std::string> calls() {
     Output out;
     node().drain(out, cluster_.now());
+    std::move(out.disk.begin(), out.disk.end(), std::back_inserter(cluster_.node(1).jobs));
     std::vector<std::string> said;
     for (const auto& call : out.fault_calls) {
       last_ = call.id;
