@@ -11,9 +11,16 @@ class Quarantine {
   Quarantine(const Metadata& metadata, Partitions& partitions)
       : metadata_(metadata), partitions_(partitions) {}
 
-  Result<void> check(PartitionId id, bool whole_keyspace = false) const;
+  Result<void> check(PartitionId id, bool whole_keyspace = false) const {
+    return whole_keyspace                                 ? check_keyspace(id)
+           : partitions_.at(id).integrity().quarantined() ? refusal(id)
+                                                          : Result<void>();
+  }
 
  private:
+  Result<void> check_keyspace(PartitionId id) const;
+  static Result<void> refusal(PartitionId id);
+
   const Metadata& metadata_;
   Partitions& partitions_;
 };
