@@ -284,8 +284,17 @@ bool WatchRequest::ready(Session& session) {
          deps_.watches.prepare(session, decoded(saved_command), starts_tracking_);
 }
 
-std::optional<Error> WatchRequest::cancel(Session& session) {
+void WatchRequest::abort_exec(Session& session) const {
   session.transaction.watched.push_back({{}, terms_.partition, Watched::kChanged, {}});
+}
+
+std::optional<Error> WatchRequest::on_keyspace_dropped(Session& session, bool started) {
+  abort_exec(session);
+  return OrderedRead::on_keyspace_dropped(session, started);
+}
+
+std::optional<Error> WatchRequest::cancel(Session& session) {
+  abort_exec(session);
   return starts_tracking_ ? deps_.health.no_leader() : OrderedRead::cancel(session);
 }
 

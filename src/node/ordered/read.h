@@ -64,7 +64,7 @@ class OrderedRead : public DataRequest {
   bool ready(Session& session) override;
   void reply(Session& session) final { reply(session, decoded(saved_command)); }
   std::optional<Error> cancel(Session& session) override;
-  std::optional<Error> on_keyspace_dropped(Session&, bool) final {
+  std::optional<Error> on_keyspace_dropped(Session&, bool) override {
     return deps_.keyspaces.missing();
   }
   bool is_streaming() const final { return walk_ != nullptr && walk_->streaming; }
@@ -118,8 +118,11 @@ class WatchRequest final : public OrderedRead {
   bool ready(Session& session) override;
   // The keys were not read, so EXEC must abort.
   std::optional<Error> cancel(Session& session) override;
+  std::optional<Error> on_keyspace_dropped(Session& session, bool started) override;
 
  private:
+  void abort_exec(Session& session) const;
+
   bool starts_tracking_ = false;  // it has proposed that its partitions track deletions
 };
 

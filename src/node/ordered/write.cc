@@ -58,7 +58,12 @@ std::optional<Error> OrderedWrite::cancel(Session& session) {
                                                         : Error{ErrorCode::kUnknown, {}};
 }
 
-std::optional<Error> OrderedWrite::on_keyspace_dropped(Session&, bool started) {
+std::optional<Error> OrderedWrite::on_keyspace_dropped(Session& session, bool started) {
+  if (started && scope_ == Scope::kAllDatabases) {  // the other databases must not reply later
+    for (const auto& [id, target] : deps_.partitions) {
+      target->outbox().abandon(session.id);
+    }
+  }
   return started ? Error{ErrorCode::kUnknown, "its keyspace was dropped meanwhile"}
                  : deps_.keyspaces.missing();
 }

@@ -44,7 +44,7 @@ class OrderedWrite final : public DataRequest {
   void reply(Session&) override {}
   // The reads that relied on this write need a ReadIndex round of their own now.
   std::optional<Error> cancel(Session& session) override;
-  std::optional<Error> on_keyspace_dropped(Session&, bool started) override;
+  std::optional<Error> on_keyspace_dropped(Session& session, bool started) override;
 
   bool is_sent() const { return seals_ != deps_.partitions.at(terms_.partition).outbox().seals(); }
   // The partitions that have not applied it.

@@ -115,9 +115,7 @@ bool Pipeline::cancel_first(Session& session) {
     --session.settings;
     readmit_deferred(session);
   }
-  if (error) {
-    advance(session);
-  }
+  advance(session);
   return true;
 }
 

@@ -35,6 +35,20 @@ bool none_from(TestCluster& cluster, std::uint32_t nodes, std::uint32_t first) {
 
 constexpr std::uint32_t kFirst = 14;  // behind those of main and fast
 
+TEST(OrderedKeyspace, FlushAllFromADatabaseThatIsDroppedMeanwhileHasAnUnknownOutcome) {
+  TestCluster cluster(3);
+  cluster.wait_leader();
+  ASSERT_EQ(cluster.ask(1, "KV.KEYSPACE CREATE db5"), "OK");
+  const auto conn = cluster.connect(1);
+  cluster.send(1, conn, words("SELECT 5"));
+  cluster.send(1, cluster.connect(1), words("KV.KEYSPACE DROP db5"));
+  for (const auto* line : {"FLUSHALL", "SELECT 0", "INCR n"}) {
+    cluster.send(1, conn, words(line));
+  }
+  cluster.run_for(2s);
+  EXPECT_THAT(cluster.replies(1, conn), ElementsAre("OK", StartsWith("-UNKNOWN"), "OK", "1"));
+}
+
 TEST(OrderedKeyspace, ServesEverythingThatMainServes) {
   TestCluster cluster(3);
   cluster.wait_leader();
