@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/mutant.h"
+#include "base/parse.h"
 #include "model/command.h"
 #include "model/meta.h"
 #include "node/cluster/forming.h"

@@ -70,7 +70,7 @@ TEST(VersionGate, OnlyTheUnknownCommandOfARunIsRejected) {
   EXPECT_FALSE(reject_unsupported(make_run(good + good, 2, kNewestVersion)));
   const auto unknown = kv::Spec{static_cast<Op>(63)}.encoded();
   for (const auto& bad : {unknown, kv::Spec{Op::kExec, {"", good + unknown}, 0, 2}.encoded()}) {
-    EXPECT_THAT(replies_after_rejection(make_run(good + bad + good, 3, kNewestVersion)),
+    EXPECT_THAT(replies_after_rejection(make_run((good + bad).append(good), 3, kNewestVersion)),
                 MatchesRegex(":1 -REFUSED the leader cannot decode.* :2"));
   }
 }
