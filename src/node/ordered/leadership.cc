@@ -24,6 +24,9 @@ Result<void> Leadership::request_keyspace(const Session& session) {
   if (keyspace.leaderless()) {
     return fail(ErrorCode::kRefused, "a leaderless keyspace has no leader");
   }
+  if (auto serves = deps_.quarantine.check(keyspace.first_partition, true); !serves) {
+    return serves;
+  }
   std::map<NodeId, std::vector<PartitionId>> leaders;
   for (const auto id : partitions_of(keyspace)) {
     const auto leader = deps_.partitions.at(id).raft().leader();

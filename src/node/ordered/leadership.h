@@ -12,6 +12,7 @@
 #include "node/cluster/peer_request.h"
 #include "node/cluster/queries.h"
 #include "node/ordered/partitions.h"
+#include "node/ordered/quarantine.h"
 #include "node/runtime.h"
 #include "node/session/session.h"
 #include "node/session/sessions.h"
@@ -27,6 +28,7 @@ class Leadership {
     Queries& queries;
     const Keyspaces& keyspaces;
     Partitions& partitions;
+    const Quarantine& quarantine;
   };
 
   explicit Leadership(const Deps& deps) : deps_(deps) {}

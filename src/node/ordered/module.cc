@@ -30,7 +30,7 @@ OrderedModule::OrderedModule(const Deps& deps)
       write_replies({deps.runtime, deps.sessions, deps.pipeline, deps.cluster.metadata,
                      deps.auth.authorizer, watches}),
       leadership({deps.runtime, deps.cluster.membership, deps.cluster.metadata,
-                  deps.cluster.queries, deps.cluster.keyspaces, deps.partitions}),
+                  deps.cluster.queries, deps.cluster.keyspaces, deps.partitions, quarantine}),
       voter_recovery({deps.runtime, deps.cluster.membership, deps.cluster.metadata, deps.meta,
                       deps.cluster.version, deps.partitions}),
       partition_deps{

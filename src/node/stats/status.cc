@@ -84,6 +84,15 @@ std::string Status::notes() const {
   if (const auto why = deps_.health.diagnosis(); !why.empty()) {
     text += fmt::format("note: {}\n", why);
   }
+  for (const auto& [id, partition] : deps_.partitions) {
+    if (partition->integrity().has_alarm()) {
+      text += fmt::format(
+          "note: the repair of partition {0} needs a majority of voters with equal data. If there "
+          "is none, start the nodes that are down, or run KV.REPAIR KEEP {0} on one node whose "
+          "data is right\n",
+          id.value());
+    }
+  }
   for (const auto warning : deps_.users.security_warnings()) {
     text += fmt::format("note: {}\n", warning);
   }

@@ -173,7 +173,8 @@ TEST_F(Repair, QuarantineSurvivesARestartAndKeepsTheVote) {
   EXPECT_EQ(field(follower_, "integrity"), "quarantined");
   restart(leader_);
   cluster_->run_for(5s);
-  for (const auto* command : {"GET a", "KV.AT prefix GET a", "KEYS *", "WATCH a", "SET a x"}) {
+  for (const auto* command :
+       {"GET a", "KV.AT prefix GET a", "KEYS *", "WATCH a", "SET a x", "KV.LEAD"}) {
     EXPECT_THAT(ask(follower_, command), StartsWith("-LOADING partition 1 is quarantined"));
   }
   EXPECT_EQ(ask(follower_, "KV.READY"), "\"reads:quarantined writes:quarantined\"");
@@ -291,6 +292,7 @@ TEST_F(Repair, TheOperatorMayChooseTheOnlyHealthyReplica) {
   start();
   stall_repair();
   EXPECT_FALSE(await_log(follower_, "replica is repaired", 10s));
+  EXPECT_THAT(ask(follower_, "KV.STATUS"), HasSubstr("run KV.REPAIR KEEP 1 on one node"));
   EXPECT_EQ(field(leader_, "alarm"), "0");
   EXPECT_EQ(ask(leader_, "KV.REPAIR KEEP 1"), "OK");
   EXPECT_TRUE(await_log(follower_, "replica is repaired", 20s));
