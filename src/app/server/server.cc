@@ -134,7 +134,7 @@ node::Options node_options(const ClusterConfig& config, const NodeConfig& self,
 
 net::ServerOptions server_options(const ServerFlags& flags, const ClusterConfig& config,
                                   const NodeConfig& self, const node::Identity& identity) {
-  constexpr std::size_t kRoomBesideValue = std::size_t{1} << 20;
+  constexpr std::size_t kRequestOverhead = std::size_t{1} << 20;
   net::ServerOptions options;
   options.cluster = config.cluster;
   options.self = self.id;
@@ -148,7 +148,7 @@ net::ServerOptions server_options(const ServerFlags& flags, const ClusterConfig&
   auto& requests = options.requests;
   requests.bulk_bytes = config.max_value_bytes;
   requests.request_bytes =
-      std::max<std::size_t>(requests.request_bytes, config.max_value_bytes + kRoomBesideValue);
+      std::max<std::size_t>(requests.request_bytes, config.max_value_bytes + kRequestOverhead);
   options.tls = {config.tls, config.clients_prove, config.peer_secret, config.tls_required};
   options.fronts =
       fronts_of(config, self, {flags.bind, flags.bind_http}, flags.http_origins, requests);
