@@ -47,6 +47,8 @@ void Machine::apply(const Entry& entry, Observer& observer) {
   }
 }
 
+void Machine::set_listener(KeyListener* listener) { state_->table.set_listener(listener); }
+
 void Machine::State::move_log_time(WallMs stamp) {
   log_time = std::max(log_time, stamp);
   table.purge(log_time);

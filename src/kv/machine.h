@@ -15,6 +15,7 @@
 #include <span>
 
 #include "base/error.h"
+#include "kv/key_listener.h"
 #include "model/command.h"
 #include "model/entry.h"
 #include "model/expiring.h"
@@ -107,6 +108,7 @@ class Machine {
   // byte for byte. A window full of unanswered replies: kBusy, applies nothing. Clients are opened
   // by kOpenClient.
   void apply(const Entry& entry, Observer& observer);
+  void set_listener(KeyListener* listener);
 
   // Serves a read command (Op >= 64) from the applied state.
   //

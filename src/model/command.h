@@ -109,6 +109,9 @@ enum CommandFlag : std::uint16_t {
   kIfVersion = 1 << 10,   // kSet, kDel of one key: only on a row whose version, packed, is number2
   kOfUser = 1 << 11,      // kCall, kAsk of a script: the last argument is what its caller may do
   kMayBeLarge = 1 << 12,  // kCall: its collections may be longer than a value, and lie in chunks
+  // Made under cluster version 6 or later: it uses that version's script engine, representations
+  // and limits. See mark_version6().
+  kVersion6 = 1 << 13,
 };
 
 // Borrows its arguments from the request's or the entry's bytes.
@@ -121,6 +124,15 @@ struct Command {
 
   bool has(CommandFlag flag) const { return (flags & flag) != 0; }
 };
+
+// Sets kVersion6 on the commands whose behavior depends on it.
+inline void mark_version6(Command& command) {
+  const auto op = command.op;
+  if (op == Op::kCall || op == Op::kAsk || op == Op::kAppend || op == Op::kSetRange ||
+      op == Op::kIncrByFloat) {
+    command.flags |= kVersion6;
+  }
+}
 
 inline bool closes_client(const Command& command) {
   return command.op == Op::kCloseClient || (command.op == Op::kUserClient && command.number2 == 1);

@@ -108,6 +108,9 @@ class Caller final : public script::Host {
         kRowSteps * static_cast<std::int64_t>(step_.table.size()) > script::kMostSteps) {
       return fail(ErrorCode::kGeneric, "there are too many keys for a script to go through");
     }
+    if (step_.command.has(kVersion6)) {
+      mark_version6(*command);
+    }
     if (command->op == Op::kCall || command->op == Op::kAsk) {
       command->flags |= step_.command.flags & kMayBeLarge;
       command->number2 =

@@ -243,6 +243,9 @@ void Table::restore(const Spot& spot, ByteView value) {
 }
 
 Rows Table::drop() {
+  if (listener() != nullptr) {
+    listener_->on_flush();
+  }
   deletions_.record_flush();
   deadlines_.clear();
   digest_ = scrub_digest_ = 0;
@@ -268,6 +271,9 @@ void Table::after_change(const KeyRef& ref, Row& row, Version version, std::size
 
 void Table::mark(const KeyRef& ref, Row& row, std::size_t bytes_before) {
   CHECK(!row.cold(), "a row changes, and its value is not here to be written with it");
+  if (listener() != nullptr) {
+    listener_->on_key_changed(row.key());
+  }
   if (row.dirty()) {
     dirty_bytes_ += row.bytes() - bytes_before;  // wraps around where the row shrank
     return;

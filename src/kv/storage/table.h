@@ -10,6 +10,7 @@
 
 #include "base/bytes.h"
 #include "base/time.h"
+#include "kv/key_listener.h"
 #include "kv/storage/deadlines.h"
 #include "kv/storage/deletions.h"
 #include "kv/storage/large.h"
@@ -68,6 +69,10 @@ class Table {
   // From now on cold chunks may be looked at, and are noted here; null: no longer. Changes made
   // meanwhile are undone.
   void try_out(std::vector<ColdRow>* missing) { room_.missing = missing; }
+
+  void set_listener(KeyListener* listener) { listener_ = listener; }
+  // Null if nobody listens, or if the changes will be undone.
+  KeyListener* listener() const { return room_.missing == nullptr ? listener_ : nullptr; }
 
   // Writes `part` at `offset` into the value, which is made (without a deadline) or grows with
   // zeros if need be.
@@ -168,6 +173,7 @@ class Table {
   std::uint64_t hand_ = 0;  // of the clock: a position among the rows
   unsigned laps_ = 0;       // times that it came round since it last found a row to make cold
   Undo* undo_ = nullptr;    // whoever notes how rows were
+  KeyListener* listener_ = nullptr;
 
   ChunkRoom room_;
   Larges larges_;  // by the ids that rows have

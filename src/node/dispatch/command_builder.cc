@@ -33,6 +33,9 @@ Result<Parsed> CommandBuilder::parse_checked(Session& session, Args args) {
   if (parsed && parsed->command.op == Op::kCall && version_.allows(kLargeSince)) {
     parsed->command.flags |= kMayBeLarge;
   }
+  if (parsed && version_.allows(kEvaluationSince)) {
+    mark_version6(parsed->command);
+  }
   return parsed;
 }
 

@@ -19,6 +19,7 @@ Partition::Partition(PartitionId id, const Deps& deps)
       proposer_(deps.runtime, deps.version, group_),
       read_index_(deps.runtime),
       cold_(deps.runtime, state_, proposer_.outbox(), deps.listener),
+      events_(id, deps.observers),
       applier_(state_, proposer_, cold_, deps.listener),
       checkpointer_(deps.runtime, deps.disk, deps.memory, state_),
       snapshots_(deps.runtime, deps.memory, state_),
@@ -156,6 +157,7 @@ void Partition::replace_state(std::unique_ptr<kv::Machine> machine, std::deque<E
   read_index_.on_applied(state_.machine->applied());
   checkpointer_.on_state_replaced();
   applier_.on_state_replaced();
+  events_.on_state_replaced();
 }
 
 void Partition::apply(Now now) {
@@ -163,6 +165,7 @@ void Partition::apply(Now now) {
   if (!applier_.has_work() || integrity_.quarantined()) {
     return;
   }
+  state_.machine->set_listener(events_.listener());
   applier_.apply([this, at = now.mono](const Entry& entry) {
     checkpointer_.on_applied(entry);
     const bool checkpoints = integrity_.on_applied(entry, machine(), at);

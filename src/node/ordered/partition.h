@@ -19,6 +19,7 @@
 #include "node/ordered/checkpointer.h"
 #include "node/ordered/cold_fetcher.h"
 #include "node/ordered/integrity.h"
+#include "node/ordered/key_events.h"
 #include "node/ordered/log_writer.h"
 #include "node/ordered/proposer.h"
 #include "node/ordered/raft_group.h"
@@ -49,6 +50,7 @@ class Partition {
     WriteListener& listener;
     // This node hears the partition's leader, and others do not.
     std::function<void(PartitionId)> on_leader_unreachable;
+    KeyObservers observers = {};
   };
 
   Partition(PartitionId id, const Deps& deps);
@@ -58,6 +60,8 @@ class Partition {
   PartitionId id() const { return state_.id; }
   raft::Raft& raft() const { return group_.raft(); }
   const kv::Machine& machine() const { return *state_.machine; }
+  // Long work is suspended in the middle of a command: the keys may not be read.
+  bool is_locked() const { return false; }
   const LogClock& clock() const { return group_.clock(); }
   Outbox& outbox() { return proposer_.outbox(); }
   RaftGroup& group() { return group_; }
@@ -108,6 +112,7 @@ class Partition {
   Proposer proposer_;
   ReadIndex read_index_;
   ColdFetcher cold_;
+  KeyEvents events_;
   Applier applier_;
   Checkpointer checkpointer_;
   SnapshotReceiver snapshots_;

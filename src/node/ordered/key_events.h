@@ -1,0 +1,62 @@
+// Passes on to other modules what the applied entries do to the keys.
+#pragma once
+
+#include <algorithm>
+#include <vector>
+
+#include "base/ids.h"
+#include "kv/key_listener.h"
+
+namespace kvorum::node {
+
+// The rules of kv::KeyListener apply: note the event, and act at the end of the iteration.
+class KeyObserver {
+ public:
+  virtual ~KeyObserver() = default;
+  // Asked before each slice of applying. A partition that nobody observes reports nothing.
+  virtual bool observes(PartitionId partition) const = 0;
+  virtual void on_key_changed(PartitionId, ByteView /*key*/) {}
+  virtual void on_flush(PartitionId) {}
+  // A snapshot or a repair has replaced the keys; the entries in between were not reported.
+  virtual void on_state_replaced(PartitionId) {}
+};
+using KeyObservers = std::vector<KeyObserver*>;
+
+class KeyEvents final : private kv::KeyListener {
+ public:
+  KeyEvents(PartitionId partition, const KeyObservers& observers)
+      : partition_(partition), all_(observers) {}
+
+  // Null if nobody observes the partition now.
+  kv::KeyListener* listener() {
+    active_.clear();
+    std::copy_if(all_.begin(), all_.end(), std::back_inserter(active_),
+                 [this](const KeyObserver* one) { return one->observes(partition_); });
+    return active_.empty() ? nullptr : this;
+  }
+
+  void on_state_replaced() {
+    for (auto* observer : all_) {
+      observer->on_state_replaced(partition_);
+    }
+  }
+
+ private:
+  void on_key_changed(ByteView key) override {
+    for (auto* observer : active_) {
+      observer->on_key_changed(partition_, key);
+    }
+  }
+
+  void on_flush() override {
+    for (auto* observer : active_) {
+      observer->on_flush(partition_);
+    }
+  }
+
+  PartitionId partition_;
+  const KeyObservers& all_;
+  KeyObservers active_;
+};
+
+}  // namespace kvorum::node
