@@ -39,6 +39,9 @@ struct Options {
   // A collection that takes more than four times as much is kept in chunks of so many bytes. The
   // same as the one above.
   std::size_t chunk_bytes = 1024;
+  // What one command, transaction or script may take for its input, working memory, reply and
+  // result. It may differ between nodes, so applying an entry never consults it.
+  std::size_t command_memory_bytes = std::size_t{1} << 30;
   std::size_t once_window = 256;                  // replies kept per KV.ONCE client
   std::size_t once_bytes = std::size_t{1} << 20;  // and their bytes
   std::int64_t client_idle_ms = 600'000;  // log time after which an idle KV.ONCE client is closed

@@ -9,6 +9,7 @@
 #include <cstring>
 
 #include "base/parse.h"
+#include "base/work_containers.h"
 
 namespace kvorum::kv {
 namespace {
@@ -47,9 +48,13 @@ std::optional<std::int64_t> parse_integer(ByteView text) {
 }
 
 std::optional<long double> parse_float(ByteView text) { return parse_whole(text, std::strtold); }
-std::optional<double> parse_double(ByteView text) { return parse_whole(text, std::strtod); }
+std::optional<double> parse_double(ByteView text) {
+  work::charge(work::kElementNs);
+  return parse_whole(text, std::strtod);
+}
 
 Bytes format_double(double value) {
+  work::charge(work::kLookupNs);
   if (std::isinf(value)) {
     return value > 0 ? "inf" : "-inf";
   }

@@ -27,6 +27,7 @@ class RowChanges {
     return *this;
   }
   void reserve(std::size_t bytes) { bytes_.reserve(bytes); }
+  std::size_t bytes() const { return bytes_.size(); }
 
   // put(key, value) or erase(key) for each of them, in order; good while this lives.
   template <class Put, class Erase>

@@ -131,7 +131,7 @@ Span span_of(std::int64_t start, std::int64_t stop, std::size_t size) {
 }
 
 Packed sorted(const Elements& like, std::vector<Scored> members) {
-  std::sort(members.begin(), members.end());
+  work::sort(members);
   auto set = Packed::emptied(like);
   for (const auto& [score, member] : members) {
     set.append(Element{member, {}, score});
@@ -173,6 +173,7 @@ void draw_elements(const CallStep& step, Type type, ByteView word) {
   }
   whole ? step.reply.pairs(drawn.size()) : step.reply.array(drawn.size());
   for (const auto& one : drawn) {
+    work::charge_element(one.name.size() + one.value.size());
     if (whole) {
       step.reply.pair();
     }

@@ -3,10 +3,10 @@
 #pragma once
 
 #include <optional>
-#include <unordered_map>
 #include <vector>
 
 #include "base/prng.h"
+#include "base/work_containers.h"
 #include "kv/scripts.h"
 #include "kv/storage/packed.h"
 #include "kv/storage/table.h"
@@ -25,7 +25,11 @@ struct CallStep {
   ReplyWriter& reply;
   Scripts& scripts;
 
-  ByteView arg(std::size_t at) const { return command.args[at]; }
+  // Reports work, so that every loop over the arguments yields.
+  ByteView arg(std::size_t at) const {
+    work::charge(work::kElementNs);
+    return command.args[at];
+  }
   std::size_t count() const { return command.args.size(); }
   // The same on every node: from the place in the log, or a node's own draw that came with a read.
   Prng chance() const {
@@ -103,7 +107,7 @@ class Names {
  private:
   const CallStep& step_;
   std::vector<std::size_t> places_;
-  std::unordered_map<ByteView, std::size_t> index_;  // of many
+  work::Map<ByteView, std::size_t> index_;  // of many
 };
 
 // The elements that the arguments from 1 on name, each at its argument's place.

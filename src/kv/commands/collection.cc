@@ -1,6 +1,5 @@
 // How commands change a key's collection, however it is kept.
 #include <algorithm>
-#include <unordered_set>
 #include <utility>
 
 #include "base/check.h"
@@ -196,13 +195,16 @@ namespace {
 
 // Different places below `size`, in their order (Floyd's algorithm).
 std::vector<std::size_t> draw_places(std::size_t size, std::size_t count, Prng& prng) {
-  std::unordered_set<std::size_t> drawn;
+  work::Set<std::size_t> drawn;
   for (auto last = size - count; last < size; ++last) {
     const auto place = prng.below(last + 1);
     drawn.insert(drawn.contains(place) ? last : place);
   }
-  std::vector<std::size_t> places(drawn.begin(), drawn.end());
-  std::sort(places.begin(), places.end());
+  std::vector<std::size_t> places;
+  for (const auto place : drawn) {
+    work::push_back(places, place);
+  }
+  work::sort(places);
   return places;
 }
 
@@ -210,13 +212,13 @@ std::vector<Element> draw_large(const Elements& elements, std::int64_t count, Pr
   const auto size = elements.size();
   std::vector<Element> drawn;
   for (; count < 0; ++count) {
-    drawn.push_back(*elements.from(prng.below(size)));
+    work::push_back(drawn, *elements.from(prng.below(size)));
   }
   if (static_cast<std::uint64_t>(count) >= size) {
     return elements_at(elements, {0, size});
   }
   for (const auto place : draw_places(size, static_cast<std::size_t>(count), prng)) {
-    drawn.push_back(*elements.from(place));
+    work::push_back(drawn, *elements.from(place));
   }
   return drawn;
 }
@@ -237,7 +239,7 @@ std::vector<Element> draw(const Elements& elements, std::int64_t count, Prng prn
       all.push_back(element);
     }
     for (; count < 0; ++count) {
-      drawn.push_back(all[prng.below(all.size())]);
+      work::push_back(drawn, all[prng.below(all.size())]);
     }
     return drawn;
   }
@@ -245,7 +247,7 @@ std::vector<Element> draw(const Elements& elements, std::int64_t count, Prng prn
   auto left = std::uint64_t{elements.size()};
   for (const auto& element : elements) {
     if (wanted > 0 && prng.chance(wanted, left)) {
-      drawn.push_back(element);
+      work::push_back(drawn, element);
       --wanted;
     }
     --left;

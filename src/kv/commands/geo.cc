@@ -155,15 +155,16 @@ std::vector<Found> search(const GeoQuery& query, const Elements& places) {
     if (!(element.score >= 0 && element.score < kScores)) {
       continue;  // not of GEOADD, and nowhere
     }
+    work::charge(work::kLookupNs);
     if (const auto away = distance_within(query, place_of(element.score))) {
-      found.push_back({element.name, element.score, *away});
+      work::push_back(found, {element.name, element.score, *away});
       if (query.any && static_cast<std::int64_t>(found.size()) == query.count) {
         break;
       }
     }
   }
   if (query.order != 0 || (query.count > 0 && !query.any)) {
-    std::stable_sort(found.begin(), found.end(), [&query](const Found& a, const Found& b) {
+    work::stable_sort(found, [&query](const Found& a, const Found& b) {
       return query.order < 0 ? b.distance < a.distance : a.distance < b.distance;
     });
   }
@@ -304,6 +305,8 @@ void reply_found(const GeoQuery& query, const std::vector<Found>& found, ReplyWr
                     static_cast<std::size_t>(query.with_place);
   reply.array(found.size());
   for (const auto& one : found) {
+    work::charge(work::kKeyChangeNs * static_cast<std::int64_t>(more));
+    work::charge_element(one.member.size());
     if (more > 0) {
       reply.array(1 + more);
     }
@@ -448,8 +451,8 @@ void geosearchstore(const CallStep& step) {
   }
   std::vector<Scored> members;
   for (const auto& found : search(*query, *places)) {
-    members.emplace_back(query->stores_distance ? found.distance / query->unit : found.score,
-                         found.member);
+    work::push_back(members, {query->stores_distance ? found.distance / query->unit : found.score,
+                              found.member});
   }
   const auto count = static_cast<std::int64_t>(members.size());
   if (replace(step, step.arg(0), sorted(Elements(Type::kZset, {}), std::move(members)))) {

@@ -104,6 +104,7 @@ bool add_key(const CallStep& step, ByteView key, Registers& registers) {
   if (row == nullptr) {
     return true;
   }
+  work::charge(2 * kRegisters);
   const auto sketch = row->value();
   if (sketch.size() == kSketchBytes && sketch.starts_with(ByteView("HYLL\0", 5))) {
     add_sketch(sketch, registers);

@@ -1,7 +1,6 @@
 // Commands on keys whose values are of any type.
 #include <cmath>
 #include <limits>
-#include <unordered_set>
 
 #include "base/ascii.h"
 #include "base/checksum.h"
@@ -20,6 +19,7 @@ void copy_value(const CallStep& step, const Row& row, ByteView to) {
     auto copy = step.target->copy_of(*large);
     return step.target->put(step.target->look(to), std::move(copy), step.version, deadline);
   }
+  work::charge_bytes(2 * row.value_size());
   const Bytes value(row.value());
   const auto type = row.type();
   const auto tag = row.tag();
@@ -76,7 +76,7 @@ std::optional<Packed> rebuilt(Type type, ByteView bytes) {
   const auto count = reader.fixed<std::uint32_t>();
   reader.fixed<std::uint8_t>();
   Packed value(type);
-  std::unordered_set<ByteView> names;
+  work::Set<ByteView> names;
   double last = -INFINITY;
   for (std::uint32_t i = 0; i < count && reader.ok(); ++i) {
     const auto score = type == Type::kZset ? reader.fixed<double>() : 0;
@@ -144,12 +144,17 @@ void dump(const CallStep& step) {
     for (const auto& element : elements) {
       whole.append(element);
     }
-    dumped += whole.bytes();
+    dumped.reserve(1 + whole.bytes().size() + kDumpTail);
+    for (std::size_t at = 0; at < whole.bytes().size(); at += work::kCopyStepBytes) {
+      work::charge_bytes(work::kCopyStepBytes);
+      dumped.append(whole.bytes(), at, work::kCopyStepBytes);
+    }
   } else {
     dumped += row->value();
   }
   dumped += kDumpMark;
   put_fixed(dumped, checksum(dumped));
+  work::charge_bytes(dumped.size());
   step.reply.bulk(dumped);
 }
 

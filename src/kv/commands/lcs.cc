@@ -9,6 +9,7 @@ namespace kvorum::kv {
 namespace {
 
 constexpr std::size_t kMostCells = std::size_t{1} << 24;  // some 30 ms
+constexpr std::int64_t kCellNs = 3;
 
 // A part that both have without a gap.
 struct Match {
@@ -25,9 +26,17 @@ struct Common {
 Common common(ByteView a, ByteView b) {
   // lengths[i][j]: of the first i bytes of a and the first j of b.
   const auto width = b.size() + 1;
-  std::vector<std::uint32_t> lengths((a.size() + 1) * width);
+  std::vector<std::uint32_t> lengths;
+  const auto cells = (a.size() + 1) * width;
+  lengths.reserve(cells);
+  while (lengths.size() < cells) {
+    const auto more = std::min(cells - lengths.size(), work::kCopyStepBytes);
+    work::charge_bytes(more * sizeof(std::uint32_t));
+    lengths.resize(lengths.size() + more);
+  }
   for (std::size_t i = 1; i <= a.size(); ++i) {
     for (std::size_t j = 1; j <= b.size(); ++j) {
+      work::charge(kCellNs);
       const auto at = i * width + j;
       lengths[at] = a[i - 1] == b[j - 1] ? lengths[at - width - 1] + 1
                                          : std::max(lengths[at - width], lengths[at - 1]);
@@ -35,6 +44,7 @@ Common common(ByteView a, ByteView b) {
   }
   Common found;
   for (auto i = a.size(), j = b.size(); i > 0 && j > 0;) {
+    work::charge(kCellNs);
     const auto at = i * width + j;
     if (a[i - 1] == b[j - 1]) {
       --i;

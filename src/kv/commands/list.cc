@@ -67,9 +67,10 @@ void take(const CallStep& step, Collection& list, End end, std::size_t count) {
   const auto span = end == End::kLeft ? Span{0, taken} : Span{size - taken, size};
   auto out = elements_at(list.elements(), span);
   if (end == End::kRight) {
-    std::reverse(out.begin(), out.end());
+    work::reverse(out);
   }
   for (const auto& element : out) {
+    work::charge_element(element.name.size());
     step.reply.bulk(element.name);
   }
   if (taken > 0) {
@@ -213,7 +214,7 @@ void lrem(const CallStep& step) {
   std::vector<Element> gone;
   for (const auto& element : list->elements()) {
     if (element.name == step.arg(2)) {
-      gone.push_back(element);
+      work::push_back(gone, element);
       if (*count > 0 && gone.size() == wanted) {
         break;
       }
@@ -377,6 +378,7 @@ void lpos(const CallStep& step) {
   }
   step.reply.array(places.size());
   for (const auto at : places) {
+    work::charge(work::kElementNs);
     step.reply.integer(static_cast<std::int64_t>(at));
   }
 }

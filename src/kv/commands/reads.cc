@@ -3,6 +3,7 @@
 #include <array>
 #include <numeric>
 
+#include "base/work_containers.h"
 #include "kv/commands/execute.h"
 #include "kv/nominal_size.h"
 #include "kv/number.h"
@@ -24,13 +25,18 @@ void reply_value(ReplyWriter& reply, const Row* row) {
 void mget(const Command& command, const ReadStep& step) {
   step.reply.array(command.args.size());
   for (const auto key : command.args) {
-    reply_value(step.reply, step.table.find(key));
+    const auto* row = step.table.find(key);
+    work::charge(work::kLookupNs);
+    work::charge_bytes(row != nullptr ? row->value_size() : 0);
+    reply_value(step.reply, row);
   }
 }
 
 void exists(const Command& command, const ReadStep& step) {
-  step.reply.integer(std::count_if(command.args.begin(), command.args.end(),
-                                   [&](ByteView key) { return step.table.find(key) != nullptr; }));
+  step.reply.integer(std::count_if(command.args.begin(), command.args.end(), [&](ByteView key) {
+    work::charge(work::kLookupNs);
+    return step.table.find(key) != nullptr;
+  }));
 }
 
 void get_range(const Command& command, const ReadStep& step) {

@@ -3,6 +3,7 @@
 #include <array>
 #include <charconv>
 
+#include "base/work_containers.h"
 #include "kv/commands/execute.h"
 #include "kv/glob.h"
 #include "kv/machine.h"
@@ -17,20 +18,27 @@ std::vector<const Row*> live_rows(const Table& table) {
   for (std::uint64_t position = 0; position < Rows::kEnd;) {
     table.rows().next_bucket(position, rows);
   }
-  std::erase_if(rows, [](const Row* row) { return row->gone(); });
+  std::erase_if(rows, [](const Row* row) {
+    work::charge(work::kElementNs);
+    return row->gone();
+  });
   return rows;
 }
 
 void keep_matching(ByteView pattern, std::vector<const Row*>& rows) {
   if (pattern != "*") {
     const Glob glob(pattern);
-    std::erase_if(rows, [&glob](const Row* row) { return !glob.matches(row->key()); });
+    std::erase_if(rows, [&glob](const Row* row) {
+      work::charge_element(row->key().size());
+      return !glob.matches(row->key());
+    });
   }
 }
 
 void reply_keys(const std::vector<const Row*>& rows, ReplyWriter& reply) {
   reply.array(rows.size());
   for (const auto* row : rows) {
+    work::charge_element(row->key().size());
     reply.bulk(row->key());
   }
 }
@@ -57,8 +65,7 @@ void read_sorted_keys(const Command& command, const ReadStep& step) {
     step.reply.array(2);
     step.reply.bulk("0");
   }
-  std::sort(rows.begin(), rows.end(),
-            [](const Row* a, const Row* b) { return a->key() < b->key(); });
+  work::sort(rows, [](const Row* a, const Row* b) { return a->key() < b->key(); });
   reply_keys(rows, step.reply);
 }
 

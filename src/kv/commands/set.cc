@@ -1,6 +1,5 @@
 // Sets.
 #include <algorithm>
-#include <unordered_map>
 
 #include "base/ascii.h"
 #include "kv/commands/call.h"
@@ -26,7 +25,7 @@ std::vector<ByteView> looked_up(const std::vector<Elements>& sets, Combine how) 
       return &other == &*chosen || other.find(element.name).has_value() == (how == Combine::kInter);
     });
     if (fits) {
-      members.push_back(element.name);
+      work::push_back(members, element.name);
     }
   }
   return members;
@@ -55,12 +54,12 @@ std::optional<std::vector<ByteView>> combined(const CallStep& step, Combine how,
   if (!walks_all) {
     return looked_up(sets, how);
   }
-  std::unordered_map<ByteView, std::size_t> seen;  // in how many sets
+  work::Map<ByteView, std::size_t> seen;  // in how many sets
   for (std::size_t i = 0; i < sets.size(); ++i) {
     for (const auto& element : sets[i]) {
       const bool counts = how == Combine::kUnion || i == 0 || seen.contains(element.name);
       if (counts && ++seen[element.name] == 1) {
-        members.push_back(element.name);
+        work::push_back(members, element.name);
       }
     }
   }
@@ -75,6 +74,7 @@ void reply_combined(const CallStep& step, Combine how) {
   if (const auto members = combined(step, how, 0, step.count())) {
     step.reply.set(members->size());
     for (const auto member : *members) {
+      work::charge_element(member.size());
       step.reply.bulk(member);
     }
   }
@@ -146,6 +146,7 @@ void spop(const CallStep& step) {
     return step.reply.nil();
   }
   for (const auto& one : drawn) {
+    work::charge_element(one.name.size());
     step.reply.bulk(one.name);
   }
   if (auto* const packed = set->packed(); packed != nullptr && drawn.size() > 1) {

@@ -62,9 +62,9 @@ class Named {
 
   // Of the key that the pattern names with the element in place of its asterisk, or of a field of
   // it: `key_*->field`. Nothing: there is none.
-  std::optional<Bytes> value(ByteView pattern, ByteView element) {
+  std::optional<ByteView> value(ByteView pattern, ByteView element) {
     if (pattern == "#") {
-      return Bytes(element);
+      return element;
     }
     const auto star = pattern.find('*');
     if (star == ByteView::npos) {
@@ -75,15 +75,16 @@ class Named {
     Bytes key(pattern.substr(0, star));
     key += element;
     key += pattern.substr(star + 1, of_hash ? arrow - star - 1 : ByteView::npos);
+    work::charge(work::kKeyChangeNs);
     const auto* row = find(key);
     if (row == nullptr || row->type() != (of_hash ? Type::kHash : Type::kString)) {
       return std::nullopt;
     }
     if (!of_hash) {
-      return Bytes(row->value());
+      return row->value();
     }
     const auto field = step_.table.elements(*row).find(pattern.substr(arrow + 2));
-    return field ? std::optional<Bytes>(field->value) : std::nullopt;
+    return field ? std::optional<ByteView>(field->value) : std::nullopt;
   }
 
   // Why it cannot be answered.
@@ -118,7 +119,7 @@ class Named {
 struct Sorted {
   ByteView element;
   double number = 0;
-  std::optional<Bytes> text;
+  std::optional<ByteView> text;
 };
 
 // What the key has, in the order in which it has it. Nothing: that was answered.
@@ -133,7 +134,7 @@ std::optional<std::vector<Sorted>> sortable(const CallStep& step) {
     return std::nullopt;
   }
   for (const auto& element : step.table.elements(*row)) {
-    items.push_back({element.name, 0, std::nullopt});
+    work::push_back(items, {element.name, 0, std::nullopt});
   }
   return items;
 }
@@ -142,7 +143,8 @@ std::optional<std::vector<Sorted>> sortable(const CallStep& step) {
 bool sort_items(const CallStep& step, const SortOptions& options, Named& named,
                 std::vector<Sorted>& items) {
   for (auto& item : items) {
-    const auto weight = options.by ? named.value(*options.by, item.element) : Bytes(item.element);
+    work::charge(work::kElementNs);
+    const auto weight = options.by ? named.value(*options.by, item.element) : item.element;
     if (options.texts) {
       item.text = weight;
       continue;
@@ -160,9 +162,21 @@ bool sort_items(const CallStep& step, const SortOptions& options, Named& named,
     }
     return a.number != b.number ? a.number < b.number : a.element < b.element;
   };
-  std::stable_sort(items.begin(), items.end(), [&](const Sorted& a, const Sorted& b) {
-    return options.falls ? is_less(b, a) : is_less(a, b);
+  // Positions are sorted, because stable_sort() fills a buffer of its items without yielding.
+  std::vector<const Sorted*> order;
+  for (const auto& item : items) {
+    work::push_back(order, &item);
+  }
+  work::stable_sort(order, [&](const Sorted* a, const Sorted* b) {
+    work::charge(work::kElementNs);
+    return options.falls ? is_less(*b, *a) : is_less(*a, *b);
   });
+  std::vector<Sorted> sorted;
+  sorted.reserve(items.size());
+  for (const auto* item : order) {
+    work::push_back(sorted, *item);
+  }
+  items = std::move(sorted);
   return true;
 }
 
@@ -191,16 +205,16 @@ void sort(const CallStep& step) {
       return;
     }
   } else if (options->falls) {
-    std::reverse(items->begin(), items->end());
+    work::reverse(*items);
   }
   cut(*options, *items);
   if (options->get.empty()) {
     options->get.emplace_back("#");
   }
-  std::vector<std::optional<Bytes>> values;
+  std::vector<std::optional<ByteView>> values;
   for (const auto& item : *items) {
     for (const auto pattern : options->get) {
-      values.push_back(named.value(pattern, item.element));
+      work::push_back(values, named.value(pattern, item.element));
     }
   }
   if (options->store) {
@@ -212,13 +226,14 @@ void sort(const CallStep& step) {
   if (!options->store) {
     step.reply.array(values.size());
     for (const auto& value : values) {
+      work::charge_element(value ? value->size() : 0);
       value ? step.reply.bulk(*value) : step.reply.nil();
     }
     return;
   }
   Packed list(Type::kList);
   for (const auto& value : values) {
-    list.append(value.value_or(Bytes()));
+    list.append(value.value_or(ByteView()));
   }
   if (replace(step, *options->store, list)) {
     step.reply.integer(static_cast<std::int64_t>(list.size()));

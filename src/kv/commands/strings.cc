@@ -5,6 +5,7 @@
 #include <cmath>
 #include <optional>
 
+#include "base/work_containers.h"
 #include "kv/commands/execute.h"
 #include "kv/number.h"
 
@@ -118,12 +119,15 @@ void mset(const Command& command, const WriteStep& step) {
   const bool only_new = command.op != Op::kMSet;  // MSETNX and SETNX
   if (only_new) {
     for (std::size_t i = 0; i < command.args.size(); i += 2) {
+      work::charge(work::kLookupNs);
       if (step.table.find(command.args[i]) != nullptr) {
         return step.reply.integer(0);
       }
     }
   }
   for (std::size_t i = 0; i < command.args.size(); i += 2) {
+    work::charge(work::kKeyChangeNs);
+    work::charge_bytes(command.args[i + 1].size());
     put(step.table.look(command.args[i]), command.args[i + 1], std::nullopt, step);
   }
   if (only_new) {
@@ -136,8 +140,10 @@ void mset(const Command& command, const WriteStep& step) {
 void del(const Command& command, const WriteStep& step) {
   std::int64_t count = 0;
   for (const auto key : command.args) {
+    work::charge(work::kKeyChangeNs);
     const auto spot = step.table.look(key);
     if (spot.row != nullptr && has_version(command, spot.row)) {
+      work::charge_bytes(spot.row->value_size());
       step.table.erase(spot);
       ++count;
     }

@@ -2,6 +2,7 @@
 #include "model/transaction.h"
 
 #include "base/mutant.h"
+#include "base/work_containers.h"
 #include "kv/commands/execute.h"
 #include "kv/state.h"
 
@@ -24,6 +25,7 @@ bool conditions_hold(const Command& transaction, const Table& table) {
 bool may_transact(const Command& transaction) {
   std::int64_t count = 0;
   const bool whole = each_command(transaction, [&](const Command& command) {
+    work::charge(work::kElementNs);
     ++count;
     switch (command.op) {
       case Op::kLoadScript:
@@ -63,6 +65,7 @@ void Machine::State::transact(const Command& transaction, Place place) {
       place.reply.status("OK");
       return true;
     }
+    work::charge(work::kKeyChangeNs);
     execute(command, KeyRef(command.args.empty() ? ByteView() : command.args[0]), place);
     return true;
   });
@@ -77,6 +80,7 @@ void read_transaction(const Command& transaction, const ReadStep& step) {
   }
   step.reply.array(static_cast<std::size_t>(transaction.number));
   each_command(transaction, [&step](const Command& command) {
+    work::charge(work::kLookupNs);
     read(command, step);
     return true;
   });

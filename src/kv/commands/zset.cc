@@ -101,7 +101,7 @@ void add(const CallStep& step, const AddOptions& options, std::size_t first) {
   auto* const packed = scores.size() > 1 ? set->packed() : nullptr;
   const auto before = packed != nullptr ? Packed(*packed) : Packed(Type::kZset);
   std::vector<Scored> all;
-  std::unordered_map<ByteView, std::size_t> places;  // in `all`
+  work::Map<ByteView, std::size_t> places;  // in `all`
   for (const auto& element : before.elements()) {
     places[element.name] = all.size();
     all.emplace_back(element.score, element.name);
@@ -129,7 +129,7 @@ void add(const CallStep& step, const AddOptions& options, std::size_t first) {
       set->set_score(*place, last.score);
     } else if (is_new) {
       places[member] = all.size();
-      all.emplace_back(last.score, member);
+      work::push_back(all, {last.score, member});
     } else if (is_changed) {
       all[known->second].first = last.score;
     }
@@ -163,9 +163,10 @@ void take(const CallStep& step, Collection& set, bool lowest, std::size_t count,
   const auto span = lowest ? Span{0, taken} : Span{size - taken, size};
   auto out = elements_at(set.elements(), span);
   if (!lowest) {
-    std::reverse(out.begin(), out.end());
+    work::reverse(out);
   }
   for (const auto& element : out) {
+    work::charge_element(element.name.size());
     nested ? step.reply.array(2) : step.reply.pair();
     step.reply.bulk(element.name);
     step.reply.real(format_double(element.score));

@@ -127,8 +127,8 @@ double together(double a, double b, Aggregate aggregate) {
 
 std::vector<Scored> combine(const Plan& plan) {
   std::vector<Scored> members;
-  std::vector<std::size_t> seen;                     // of each: in so many sets
-  std::unordered_map<ByteView, std::size_t> places;  // in both
+  std::vector<std::size_t> seen;            // of each: in so many sets
+  work::Map<ByteView, std::size_t> places;  // in both
   for (std::size_t i = 0; i < plan.inputs.size(); ++i) {
     for (const auto& element : plan.inputs[i]) {
       const auto score = weighted(plan.inputs[i], element, plan.weights[i]);
@@ -139,8 +139,8 @@ std::vector<Scored> combine(const Plan& plan) {
         ++seen[known->second];
       } else if (plan.how == How::kUnion || i == 0) {
         places[element.name] = members.size();
-        members.emplace_back(score, element.name);
-        seen.push_back(1);
+        work::push_back(members, {score, element.name});
+        work::push_back(seen, 1);
       }
     }
   }
@@ -148,7 +148,7 @@ std::vector<Scored> combine(const Plan& plan) {
   std::vector<Scored> result;
   for (std::size_t i = 0; i < members.size(); ++i) {
     if (plan.how == How::kUnion || seen[i] == wanted) {
-      result.push_back(members[i]);
+      work::push_back(result, members[i]);
     }
   }
   return result;

@@ -185,7 +185,7 @@ std::optional<std::vector<Element>> select(const CallStep& step, std::size_t key
   }
   auto found = elements_at(*set, cut(span, query));
   if (query.reversed) {
-    std::reverse(found.begin(), found.end());
+    work::reverse(found);
   }
   return found;
 }
@@ -197,6 +197,7 @@ void reply_range(const CallStep& step, Query query) {
   }
   query.with_scores ? step.reply.pairs(found->size()) : step.reply.array(found->size());
   for (const auto& element : *found) {
+    work::charge_element(element.name.size());
     if (query.with_scores) {
       step.reply.pair();
     }
@@ -253,7 +254,7 @@ void zrangestore(const CallStep& step) {
   }
   std::vector<Scored> members;
   for (const auto& element : *found) {
-    members.emplace_back(element.score, element.name);
+    work::push_back(members, {element.score, element.name});
   }
   const auto set = sorted(Elements(Type::kZset, {}), std::move(members));
   if (replace(step, step.arg(0), set)) {

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/checksum.h"
 #include "base/mutant.h"
+#include "base/work_containers.h"
 
 namespace kvorum::kv {
 namespace {
@@ -98,6 +99,7 @@ Chunks::Node& Chunks::own(Branch& branch) const {
 // Of a cold chunk zeros, which are as many empty elements.
 ByteView Chunks::view(const Branch& chunk, std::uint64_t first) const {
   static const Bytes kZeros(std::size_t{1} << 16, '\0');
+  work::charge(work::kLookupNs);
   chunk.used = true;
   if (!chunk.cold) {
     return chunk.node->bytes;
@@ -188,6 +190,7 @@ void Chunks::replace(std::uint64_t place, ByteView element) {
 }
 
 void Chunks::edit(Edit& change) {
+  work::charge(work::kKeyChangeNs);
   change.whole = change.place;
   if (top_.node == nullptr) {
     top_.node = new Node;
@@ -265,6 +268,10 @@ void Chunks::divide_fork(Branch& fork, std::vector<Branch>& more) {
 }
 
 void Chunks::edit_chunk(Branch& chunk, Edit& change) {
+  if (change.place == 0 && change.bytes.empty() && change.remove >= chunk.sums.elements) {
+    change.removed = std::exchange(chunk.sums, {}).elements;  // a cold one need not be fetched
+    return;
+  }
   Node& node = own(chunk);
   if (chunk.cold) {  // on trial
     node.bytes = view(chunk, change.whole - change.place);
@@ -380,6 +387,7 @@ void Chunks::move_to(std::uint64_t collection) {
 }
 
 void Chunks::renew(Branch& branch, unsigned height, std::uint64_t first) {
+  work::charge(work::kLookupNs);
   if (height > 0) {
     auto& branches = own(branch).branches;
     for (auto& each : branches) {
@@ -409,6 +417,7 @@ void Chunks::write(const Put& put, const Gone& gone, std::vector<std::uint32_t>&
 
 void Chunks::write(Branch& branch, unsigned height, const Put& put,
                    std::vector<std::uint32_t>& all) {
+  work::charge(work::kCompareNs);
   if (height > 0) {
     for (auto& each : own(branch).branches) {
       write(each, height - 1, put, all);

@@ -23,6 +23,7 @@
 
 #include "base/big_endian.h"
 #include "base/mutant.h"
+#include "base/work_containers.h"
 #include "kv/commands/execute.h"
 #include "kv/state.h"
 #include "model/keys.h"
@@ -36,6 +37,9 @@ constexpr char kOnceType = 'o';
 constexpr std::uint8_t kRecordFormat = 1;
 constexpr std::uint8_t kVersionedRecordFormat = 2;
 constexpr unsigned kTagged = 128;  // in a row's kind
+// A checkpoint is built in pieces, so that no long buffer is ever reallocated.
+constexpr std::size_t kCheckpointPieceBytes = std::size_t{512} << 10;
+constexpr std::size_t kMaxChangeHead = 64;
 
 template <class Int>
 Bytes typed_key(char type, Int number) {
@@ -110,13 +114,26 @@ void Machine::take_dirty(ByteView config, store::Batch& batch) {
     out.push_back(store::DropGeneration{s.partition, *dropped});
   }
   store::RowChanges changes;
-  changes.reserve(s.table.dirty_bytes());
+  changes.reserve(std::min(s.table.dirty_bytes(), kCheckpointPieceBytes));
+  const auto make_room = [&](std::size_t bytes) {
+    work::charge(work::kKeyChangeNs);
+    work::charge_bytes(bytes);
+    if (changes.bytes() > 0 && changes.bytes() + bytes + kMaxChangeHead > kCheckpointPieceBytes) {
+      out.push_back(store::ChangeRows{s.partition, s.generation, std::exchange(changes, {})});
+      changes.reserve(std::max(bytes + kMaxChangeHead, kCheckpointPieceBytes));
+    }
+  };
   const auto put_chunk = [&](const Bytes& key, Type type, ByteView elements) {
     const auto head = static_cast<char>(type);
+    make_room(elements.size());
     changes.put({key}, {ByteView(&head, 1), elements});
   };
-  const auto erase_chunk = [&](const Bytes& key) { changes.erase(key); };
+  const auto erase_chunk = [&](const Bytes& key) {
+    make_room(0);
+    changes.erase(key);
+  };
   s.table.take_dirty([&](const Row& row, Slot slot) {
+    make_room(row.bytes());
     if (row.gone()) {
       return void(changes.erase(row_key(row, slot)));
     }
@@ -126,6 +143,7 @@ void Machine::take_dirty(ByteView config, store::Batch& batch) {
                 {row_head(row, s.table.deadline(row)), large ? ByteView(named) : row.value()});
   });
   s.table.take_gone(erase_chunk);
+  make_room(0);
   const auto take_clients = [&](char type, auto& clients) {
     clients.take_dirty(
         [&](ClientId id) { changes.erase(typed_key(type, id.value())); },

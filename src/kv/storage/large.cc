@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "base/work_containers.h"
 
 namespace kvorum::kv {
 namespace {
@@ -30,47 +31,79 @@ Bytes packed_score(double score) {
   return bytes;
 }
 
-// The elements packed in the order of their names' hashes; those of a sorted set as names has them.
-Bytes by_names(const Elements& from) {
+// Fills an empty sequence piece by piece, so that there is never a second copy of all elements.
+class SequenceBuilder {
+ public:
+  SequenceBuilder(Chunks& target, Type type) : target_(target), type_(type) {}
+
+  void add(const Element& element) {
+    put_element(piece_, type_, element);
+    if (piece_.size() >= kPieceBytes) {
+      flush();
+    }
+  }
+  void flush() {
+    if (!piece_.empty()) {
+      target_.insert(target_.size(), piece_);
+      piece_.clear();
+    }
+  }
+
+ private:
+  static constexpr std::size_t kPieceBytes = std::size_t{128} << 10;
+
+  Chunks& target_;
+  Type type_;
+  Bytes piece_;
+};
+
+// In the order of the names' hashes. A sorted set's scores become the values of a hash.
+void fill_by_names(const Elements& from, Chunks& target) {
   struct Named {
     std::uint64_t hash;
-    Element element;
+    ByteView name;
+    ByteView value;
+    double score;
   };
   std::vector<Named> all;
   all.reserve(from.size());
   for (const auto& element : from) {
-    all.push_back({order_of(element.name), element});
+    all.push_back({order_of(element.name), element.name, element.value, element.score});
   }
-  std::sort(all.begin(), all.end(), [](const Named& a, const Named& b) {
-    return a.hash != b.hash ? a.hash < b.hash : a.element.name < b.element.name;
+  work::sort(all, [](const Named& a, const Named& b) {
+    return a.hash != b.hash ? a.hash < b.hash : a.name < b.name;
   });
-  Bytes bytes;
-  for (auto& [hash, element] : all) {
-    if (from.type() == Type::kZset) {
-      const auto score = packed_score(element.score);
-      put_element(bytes, Type::kHash, {element.name, score});
-    } else {
-      put_element(bytes, from.type(), element);
-    }
+  const bool scored = from.type() == Type::kZset;
+  SequenceBuilder builder(target, scored ? Type::kHash : from.type());
+  for (const auto& one : all) {
+    scored ? builder.add({one.name, packed_score(one.score)}) : builder.add({one.name, one.value});
   }
-  return bytes;
+  builder.flush();
 }
 
 // RESTORE accepts members of equal score in any order, but searches in the tree need them sorted.
-Bytes by_scores(const Elements& from) {
+void fill_by_scores(const Elements& from, Chunks& target) {
   std::vector<std::pair<double, ByteView>> members;
   members.reserve(from.size());
   for (const auto& element : from) {
     members.emplace_back(element.score, element.name);
   }
-  if (!std::is_sorted(members.begin(), members.end())) {
-    std::sort(members.begin(), members.end());
+  if (!std::is_sorted(members.begin(), members.end(), work::charging(std::less<>()))) {
+    work::sort(members);
   }
-  Bytes bytes;
+  SequenceBuilder builder(target, Type::kZset);
   for (const auto& [score, name] : members) {
-    put_element(bytes, Type::kZset, {name, {}, score});
+    builder.add({name, {}, score});
   }
-  return bytes;
+  builder.flush();
+}
+
+void fill_in_order(const Elements& from, Chunks& target) {
+  SequenceBuilder builder(target, from.type());
+  for (const auto& element : from) {
+    builder.add(element);
+  }
+  builder.flush();
 }
 
 Chunks::Branch* chunk_in(std::vector<std::pair<std::uint32_t, Chunks::Branch>>& chunks,
@@ -92,14 +125,14 @@ Large::Large(const ChunkRoom& room, std::uint64_t id, Type type, std::uint8_t ma
 Large::Large(const ChunkRoom& room, std::uint64_t id, const Elements& from)
     : Large(room, id, from.type(), from.marks()) {
   if (type_ == Type::kZset) {
-    order_.insert(0, by_scores(from));
+    fill_by_scores(from, order_);
   } else if (type_ == Type::kList) {
-    order_.insert(0, from.bytes().substr(Elements::kHeadBytes));
+    fill_in_order(from, order_);
   } else {
-    order_.insert(0, by_names(from));
+    fill_by_names(from, order_);
   }
   if (type_ == Type::kZset) {
-    names_.insert(0, by_names(from));
+    fill_by_names(from, names_);
   }
 }
 
@@ -208,7 +241,7 @@ void Large::erase(Span places) {
   if (type_ == Type::kZset && many) {  // sooner than finding each
     order_.erase(places.first, places.size());
     names_.erase(0, names_.size());
-    return size() > 0 ? names_.insert(0, by_names(Elements(*this))) : void();
+    return fill_by_names(Elements(*this), names_);
   }
   if (type_ == Type::kZset) {
     auto element = Elements(*this).from(places.first);

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/codec.h"
+#include "base/work_containers.h"
 #include "kv/number.h"
 #include "kv/storage/large.h"
 
@@ -12,6 +13,9 @@ namespace {
 constexpr std::size_t kSmallCount = 512;
 constexpr std::size_t kSmallScored = 128;
 constexpr std::size_t kSmallBytes = 64;
+
+constexpr std::int64_t kDecodeNs = 15;
+constexpr std::size_t kMaxElementHeadBytes = 18;  // a score and two lengths
 
 }  // namespace
 
@@ -28,10 +32,14 @@ Element read_element(Type type, ByteView elements, std::size_t at) {
   }
   CHECK(reader.ok(), "a collection's bytes are damaged");
   element.end = elements.size() - reader.rest().size();
+  work::charge(kDecodeNs + static_cast<std::int64_t>((element.end - at) / 2));
   return element;
 }
 
 void put_element(Bytes& out, Type type, const Element& element) {
+  const auto bytes = element.name.size() + element.value.size();
+  work::charge_element(bytes);
+  work::make_room(out, bytes + kMaxElementHeadBytes);
   if (type == Type::kZset) {
     put_fixed(out, element.score);
   }
@@ -42,6 +50,7 @@ void put_element(Bytes& out, Type type, const Element& element) {
 }
 
 Elements::Iterator& Elements::Iterator::operator++() {
+  work::charge(work::kElementNs);
   const auto place = element_.end;
   if (next_ == bytes_.size() && large_ != nullptr && place < large_->size()) {
     bytes_ = large_->part(place).bytes;

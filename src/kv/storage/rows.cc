@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/prng.h"
+#include "base/work_containers.h"
 
 namespace kvorum::kv {
 namespace {
@@ -201,6 +202,7 @@ void Rows::resize(SlotTable& in, unsigned bits) {
   in.bits = bits & 63;
   for (std::size_t i = 0; i < old_size; ++i) {
     for (Row* row = old[i]; row != nullptr;) {
+      work::charge(work::kElementNs);
       Row* next = row->next_;
       Row*& head = buckets[in.bucket_of(checksum(row->key()))];
       row->next_ = head;
@@ -242,7 +244,8 @@ void Rows::next_bucket(std::uint64_t& position, std::vector<const Row*>& out) co
     const auto start = (slot << 48) + (bucket << (48 - in.bits));
     for (const Row* row = in.buckets[bucket]; row != nullptr; row = row->next_) {
       if (start == position || (slot << 48 | checksum(row->key()) >> 16) >= position) {
-        out.push_back(row);
+        work::charge(work::kLookupNs);
+        work::push_back(out, row);
       }
     }
     position = start + (std::uint64_t{1} << (48 - in.bits));
