@@ -6,6 +6,7 @@ kvorum_library(kv
           commands/reads.cc commands/scan.cc commands/script.cc commands/set.cc commands/sort.cc
           commands/strings.cc commands/transaction.cc commands/zset.cc commands/zset_combine.cc
           commands/zset_range.cc
+          commands/geo_cover.cc storage/string_value.cc
           storage/chunks.cc storage/chunks_disk.cc storage/deadlines.cc storage/deletions.cc
           storage/durable.cc storage/large.cc storage/packed.cc storage/rows.cc storage/scrub.cc
           storage/table.cc storage/table_large.cc
@@ -13,5 +14,6 @@ kvorum_library(kv
   TESTS apply_test.cc clients_test.cc model_test.cc
         commands/collections_test.cc commands/scan_test.cc commands/script_test.cc
         commands/strings_test.cc
+        commands/cost_test.cc
         storage/cold_test.cc storage/deletions_test.cc storage/durable_test.cc
         storage/large_test.cc storage/scrub_test.cc)

@@ -10,6 +10,7 @@
 #include "kv/kept_reply.h"
 #include "kv/opcodes.h"
 #include "kv/state.h"
+#include "kv/storage/string_value.h"
 #include "model/calls.h"
 
 namespace kvorum::kv {
@@ -277,7 +278,8 @@ std::size_t Machine::value_bytes(const Command& command) const {
 
 std::optional<Bytes> Machine::get(ByteView key) const {
   const auto* row = state_->table.find(key);
-  return row != nullptr ? std::optional<Bytes>(row->value()) : std::nullopt;
+  return row != nullptr ? std::optional<Bytes>(StringValue(state_->table, row).read())
+                        : std::nullopt;
 }
 
 Version Machine::version_of(ByteView key) const {
@@ -294,7 +296,7 @@ void Machine::each(const std::function<void(ByteView, ByteView)>& visit) const {
     state_->table.rows().next_bucket(position, rows);
     for (const auto* row : rows) {
       if (!row->gone()) {
-        visit(row->key(), row->value());
+        visit(row->key(), StringValue(state_->table, row).read());
       }
     }
   }

@@ -16,8 +16,14 @@ constexpr std::size_t kNominalCollection = 304;
 constexpr std::size_t kNominalChunk = 1024;
 constexpr std::size_t kNominalChunkHead = 160;
 
-std::size_t nominal_chunks(const Large* large) {
-  if (large == nullptr) {
+// A paged string counts like a flat one.
+std::size_t nominal_record(const Table& table, const Row& row) {
+  return row.is_paged() ? row.key().size() + table.value_bytes(row) : row.bytes();
+}
+
+std::size_t nominal_chunks(const Table& table, const Row& row) {
+  const auto* const large = table.large(row);
+  if (large == nullptr || row.is_paged()) {
     return 0;
   }
   // A sorted set stores each member a second time, ordered by name.
@@ -42,7 +48,8 @@ std::size_t nominal_buckets(std::size_t keys) {
 }  // namespace
 
 std::size_t nominal_size(const Table& table, const Row& row) {
-  return kNominalPointer + kNominalRecordHead + row.bytes() + nominal_chunks(table.large(row));
+  return kNominalPointer + kNominalRecordHead + nominal_record(table, row) +
+         nominal_chunks(table, row);
 }
 
 std::size_t nominal_size(const Table& table) {
@@ -61,8 +68,8 @@ std::size_t nominal_size(const Table& table) {
     }
     ++keys_in_slot;
     const Room room{table.deadline(*row).has_value(), row->tag() != 0};
-    bytes += nominal_allocation(kNominalRecordHead + room.bytes() + row->bytes()) +
-             (room.timed ? kNominalDeadline : 0) + nominal_chunks(table.large(*row));
+    bytes += nominal_allocation(kNominalRecordHead + room.bytes() + nominal_record(table, *row)) +
+             (room.timed ? kNominalDeadline : 0) + nominal_chunks(table, *row);
   }
   return bytes + nominal_buckets(keys_in_slot);
 }

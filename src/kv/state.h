@@ -17,10 +17,7 @@ namespace kvorum::kv {
 
 struct Machine::State {
   State(PartitionId p, const Options& o)
-      : partition(p),
-        options(o),
-        table(std::min(o.chunk_bytes, o.max_value_bytes / 4)),
-        scripts(p, o) {}
+      : partition(p), options(o), table(o.chunk_bytes, o.max_value_bytes), scripts(p, o) {}
 
   // At its place in the log: the run's position and what it is answered.
   struct Place {

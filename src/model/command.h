@@ -129,7 +129,7 @@ struct Command {
 inline void mark_version6(Command& command) {
   const auto op = command.op;
   if (op == Op::kCall || op == Op::kAsk || op == Op::kAppend || op == Op::kSetRange ||
-      op == Op::kIncrByFloat) {
+      op == Op::kIncrByFloat || op == Op::kExpire || op == Op::kPersist || op == Op::kGetEx) {
     command.flags |= kVersion6;
   }
 }

@@ -6,6 +6,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <span>
 
 #include "base/bytes.h"
 #include "base/error.h"
@@ -25,6 +26,15 @@ class ReplyWriter {
   virtual void status(ByteView text) = 0;  // "OK": one line, no CR or LF inside
   virtual void integer(std::int64_t value) = 0;
   virtual void bulk(ByteView bytes) = 0;
+  // One bulk string that is stored in several buffers.
+  virtual void bulk_parts(std::span<const ByteView> parts) {
+    Bytes joined;
+    joined.reserve(total_size(parts));
+    for (const auto part : parts) {
+      joined += part;
+    }
+    bulk(joined);
+  }
   virtual void nil() = 0;
   void error(const Error& error) {
     if (counts_ != nullptr) {
@@ -46,6 +56,15 @@ class ReplyWriter {
   // From now on; they outlive the writer.
   void count_errors(ErrorCounts& counts) { counts_ = &counts; }
 
+ protected:
+  static std::size_t total_size(std::span<const ByteView> parts) {
+    std::size_t size = 0;
+    for (const auto part : parts) {
+      size += part.size();
+    }
+    return size;
+  }
+
  private:
   virtual void put_error(const Error& error) = 0;
 
@@ -58,6 +77,7 @@ class NoReply final : public ReplyWriter {
   void status(ByteView) override {}
   void integer(std::int64_t) override {}
   void bulk(ByteView) override {}
+  void bulk_parts(std::span<const ByteView>) override {}
   void nil() override {}
   void put_error(const Error&) override {}
   void array(std::size_t) override {}

@@ -57,6 +57,9 @@ Bytes Arguments::generate(ByteView kind) {
       {"extreme", [](Self a) { return a.extreme(); }},
       {"int", [](Self a) { return a.random_.one_in(2) ? a.number(-3, 7) : a.number(-100, 250); }},
       {"count", [](Self a) { return a.number(0, a.random_.one_in(3) ? 300 : 6); }},
+      // Far enough to make a string paged.
+      {"byte_offset", [](Self a) { return a.number(0, a.random_.one_in(2) ? 2500 : 300); }},
+      {"bit_offset", [](Self a) { return a.number(0, a.random_.one_in(2) ? 20'000 : 300); }},
       {"seconds", [](Self a) { return a.number(0, 8); }},
       {"millis", [](Self a) { return a.number(0, 500); }},
       {"unix_seconds", [](Self a) { return a.number(a.now_.value() / 1000, 8); }},

@@ -25,6 +25,10 @@ std::optional<Command> parse(const std::vector<Bytes>& args, std::size_t max_val
   if (command.op == Op::kCall) {
     command.flags |= kMayBeLarge;
   }
+  // Sometimes as a node that has not yet seen the cluster version rise.
+  if (!is_script(command) && seed % 8 != 7) {
+    mark_version6(command);
+  }
   if (command.op == Op::kRandomKey) {
     command.number = static_cast<std::int64_t>(seed);
   } else if (finds_keys(command)) {

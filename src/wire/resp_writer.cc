@@ -57,6 +57,17 @@ void RespWriter::bulk(ByteView bytes) {
   count(0);
 }
 
+void RespWriter::bulk_parts(std::span<const ByteView> parts) {
+  const auto size = total_size(parts);
+  number('$', static_cast<std::int64_t>(size));
+  out_.reserve(out_.size() + size + 2);
+  for (const auto part : parts) {
+    out_.append(part);
+  }
+  out_.append("\r\n", 2);
+  count(0);
+}
+
 void RespWriter::nil() {
   out_.append(resp3_ ? ByteView("_\r\n") : ByteView("$-1\r\n"));
   count(0);

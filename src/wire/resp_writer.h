@@ -16,6 +16,7 @@ class RespWriter final : public ReplyWriter {
   void status(ByteView text) override;
   void integer(std::int64_t value) override;
   void bulk(ByteView bytes) override;
+  void bulk_parts(std::span<const ByteView> parts) override;
   void nil() override;
   void put_error(const Error& error) override;
   void array(std::size_t count) override;

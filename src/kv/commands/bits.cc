@@ -1,12 +1,15 @@
 // Strings as arrays of bits, the highest of each byte first.
 #include <algorithm>
 #include <bit>
+#include <cstring>
+#include <functional>
 #include <limits>
 
 #include "base/ascii.h"
 #include "kv/commands/call.h"
 #include "kv/commands/execute.h"
 #include "kv/number.h"
+#include "kv/storage/string_value.h"
 
 namespace kvorum::kv {
 namespace {
@@ -15,13 +18,13 @@ constexpr const char* kBadOffset = "bit offset is not an integer or out of range
 constexpr std::uint64_t kMostBits = std::uint64_t{Row::kMaxBytes} * 8;
 
 // The string at a key, empty if there is none. Nothing: it is no string, and that was answered.
-std::optional<ByteView> string_at(const CallStep& step, ByteView key) {
+std::optional<StringValue> string_at(const CallStep& step, ByteView key) {
   const auto* row = step.table.find(key);
   if (!is_string(row)) {
     refuse(step, ErrorCode::kWrongType);
     return std::nullopt;
   }
-  return row == nullptr ? ByteView() : row->value();
+  return StringValue(step.table, row);
 }
 
 // Whether a string of so many bytes may be stored; if not, that was answered.
@@ -57,6 +60,8 @@ std::optional<std::uint64_t> bit_offset(const CallStep& step, std::size_t at) {
 struct BitRange {
   std::uint64_t first = 0;
   std::uint64_t end = 0;
+
+  Span bytes() const { return {first / 8, (end + 7) / 8}; }
 };
 
 // BYTE or BIT. Nothing: neither, and that was answered.
@@ -102,6 +107,85 @@ std::optional<BitRange> bit_range(const CallStep& step, std::size_t at, std::siz
                   (static_cast<std::uint64_t>(stop) + 1) * unit};
 }
 
+// Calls visit(bytes, offset) for the range, in blocks that are short enough to yield between.
+template <class Visit>
+void each_block(StringValue& value, Span range, const Visit& visit) {
+  constexpr std::size_t kBlockBytes = std::size_t{64} << 10;
+  auto offset = range.first;
+  for (auto part : value.parts(range)) {
+    while (!part.empty()) {
+      const auto block = part.substr(0, kBlockBytes);
+      work::charge_bytes(block.size());
+      visit(block, offset);
+      offset += block.size();
+      part.remove_prefix(block.size());
+    }
+  }
+}
+
+std::uint64_t word_at(ByteView bytes, std::size_t offset) {
+  std::uint64_t word = 0;
+  std::memcpy(&word, bytes.data() + offset, sizeof word);
+  return word;
+}
+
+// The part of the range that is in a block, relative to the start of the block.
+BitRange bits_in_block(BitRange range, ByteView block, std::uint64_t offset) {
+  return {std::max(range.first, 8 * offset) - 8 * offset,
+          std::min<std::uint64_t>(range.end - 8 * offset, 8 * block.size())};
+}
+
+std::int64_t count_set_bits(StringValue& value, BitRange range) {
+  std::int64_t count = 0;
+  each_block(value, range.bytes(), [&](ByteView block, std::size_t offset) {
+    for (auto [at, end] = bits_in_block(range, block, offset); at < end;) {
+      if (at % 8 == 0 && at + 64 <= end) {
+        count += std::popcount(word_at(block, at / 8));
+        at += 64;
+      } else {
+        count += bit_at(block, at++) ? 1 : 0;
+      }
+    }
+  });
+  return count;
+}
+
+// Searches in growing windows, so that an early match needs few cold pages and a late one few
+// trials.
+std::optional<std::uint64_t> find_bit(StringValue& value, BitRange range, bool bit) {
+  const auto no_match = bit ? 0 : ~std::uint64_t{0};
+  std::optional<std::uint64_t> found;
+  const auto search_block = [&](ByteView block, std::size_t offset) {
+    for (auto [at, end] = bits_in_block(range, block, offset); at < end && !found;) {
+      if (at % 8 == 0 && at + 64 <= end && word_at(block, at / 8) == no_match) {
+        at += 64;
+      } else if (bit_at(block, at) == bit) {
+        found = 8 * offset + at;
+      } else {
+        ++at;
+      }
+    }
+  };
+  auto rest = range.bytes();
+  for (std::size_t window = 256; rest.size() > 0 && !found && !value.saw_cold_page(); window *= 4) {
+    const auto end = std::min(rest.first + window, rest.end);
+    each_block(value, {rest.first, end}, search_block);
+    rest.first = end;
+  }
+  return found;
+}
+
+template <class Operator>
+void combine_bytes(Bytes& result, StringValue& source, Operator apply) {
+  each_block(source, {0, result.size()}, [&](ByteView block, std::size_t offset) {
+    std::transform(block.begin(), block.end(), &result[offset], &result[offset], apply);
+  });
+}
+
+StringWriter writer_of(const CallStep& step) {
+  return {*step.target, KeyRef(step.arg(0)), step.command, step.version};
+}
+
 }  // namespace
 
 namespace calls {
@@ -114,27 +198,28 @@ void setbit(const CallStep& step) {
   if (step.arg(2) != "0" && step.arg(2) != "1") {
     return refuse(step, "bit is not an integer or out of range");
   }
-  const auto value = string_at(step, step.arg(0));
+  auto value = string_at(step, step.arg(0));
   if (!value || !may_grow_to(step, *at / 8 + 1)) {
     return;
   }
-  const bool before = bit_at(*value, *at);
-  Bytes byte(*at / 8 < value->size() ? value->substr(*at / 8, 1) : ByteView("\0", 1));
+  Bytes byte(value->read({*at / 8, *at / 8 + 1}));
+  byte.resize(1);
+  const bool before = bit_at(byte, *at % 8);
   set_bit_at(byte, *at % 8, step.arg(2) == "1");
-  step.target->splice(step.target->look(step.arg(0)), *at / 8, byte, step.version);
+  writer_of(step).write(*at / 8, byte);
   step.reply.integer(before ? 1 : 0);
 }
 
 void getbit(const CallStep& step) {
   const auto at = bit_offset(step, 1);
-  const auto value = at ? string_at(step, step.arg(0)) : std::nullopt;
+  auto value = at ? string_at(step, step.arg(0)) : std::nullopt;
   if (value) {
-    step.reply.integer(bit_at(*value, *at) ? 1 : 0);
+    step.reply.integer(bit_at(value->read({*at / 8, *at / 8 + 1}), *at % 8) ? 1 : 0);
   }
 }
 
 void bitcount(const CallStep& step) {
-  const auto value = string_at(step, step.arg(0));
+  auto value = string_at(step, step.arg(0));
   if (value && step.table.find(step.arg(0)) == nullptr) {
     return step.reply.integer(0);  // whatever else there is
   }
@@ -145,16 +230,7 @@ void bitcount(const CallStep& step) {
   if (!range) {
     return;
   }
-  std::int64_t count = 0;
-  for (auto at = range->first; at < range->end;) {
-    if (at % 8 == 0 && at + 8 <= range->end) {
-      count += std::popcount(static_cast<unsigned char>((*value)[at / 8]));
-      at += 8;
-    } else {
-      count += bit_at(*value, at++) ? 1 : 0;
-    }
-  }
-  step.reply.integer(count);
+  step.reply.integer(count_set_bits(*value, *range));
 }
 
 void bitpos(const CallStep& step) {
@@ -165,7 +241,7 @@ void bitpos(const CallStep& step) {
   if (*bit != 0 && *bit != 1) {
     return refuse(step, "The bit argument must be 1 or 0.");
   }
-  const auto value = string_at(step, step.arg(0));
+  auto value = string_at(step, step.arg(0));
   if (value && step.table.find(step.arg(0)) == nullptr) {
     return step.reply.integer(*bit == 1 ? -1 : 0);
   }
@@ -176,15 +252,8 @@ void bitpos(const CallStep& step) {
   if (!range) {
     return;
   }
-  const char none = *bit == 1 ? '\0' : '\xff';
-  for (auto at = range->first; at < range->end;) {
-    if (at % 8 == 0 && at + 8 <= range->end && (*value)[at / 8] == none) {
-      at += 8;
-    } else if (bit_at(*value, at) == (*bit == 1)) {
-      return step.reply.integer(static_cast<std::int64_t>(at));
-    } else {
-      ++at;
-    }
+  if (const auto found = find_bit(*value, *range, *bit == 1)) {
+    return step.reply.integer(static_cast<std::int64_t>(*found));
   }
   // Behind a string whose end was not named, there are zeros without end.
   const bool open = *bit == 0 && step.count() < 4 && range->end > range->first;
@@ -199,7 +268,7 @@ void bitop(const CallStep& step) {
   if (word == "NOT" && step.count() != 3) {
     return refuse(step, "BITOP NOT must be called with a single source key.");
   }
-  std::vector<ByteView> sources;
+  std::vector<StringValue> sources;
   std::size_t size = 0;
   for (std::size_t i = 2; i < step.count(); ++i) {
     const auto value = string_at(step, step.arg(i));
@@ -209,19 +278,18 @@ void bitop(const CallStep& step) {
     sources.push_back(*value);
     size = std::max(size, value->size());
   }
-  Bytes result(sources[0]);
-  result.resize(size);
-  for (std::size_t i = 0; word == "NOT" && i < size; ++i) {
-    result[i] = static_cast<char>(~result[i]);
-  }
-  for (std::size_t source = 1; source < sources.size(); ++source) {
-    for (std::size_t i = 0; i < size; ++i) {
-      const char byte = i < sources[source].size() ? sources[source][i] : '\0';
-      result[i] = static_cast<char>(word == "AND"  ? result[i] & byte
-                                    : word == "OR" ? result[i] | byte
-                                                   : result[i] ^ byte);
+  Bytes result(size, word == "AND" || word == "NOT" ? '\xff' : '\0');
+  for (auto& source : sources) {
+    if (word == "AND") {
+      combine_bytes(result, source, std::bit_and<char>());
+      result.resize(std::min(result.size(), source.size()));
+    } else if (word == "OR") {
+      combine_bytes(result, source, std::bit_or<char>());
+    } else {
+      combine_bytes(result, source, std::bit_xor<char>());
     }
   }
+  result.resize(size);  // AND stops at the shortest source
   if (result.empty()) {
     erase(step, step.arg(1));
   } else {
@@ -300,6 +368,7 @@ std::optional<std::vector<FieldStep>> read_fields(const CallStep& step) {
     return std::nullopt;
   };
   for (std::size_t i = 1; i < step.count();) {
+    work::charge(work::kLookupNs);
     const auto left = step.count() - i - 1;
     const auto word = upper(step.arg(i));
     if (word == "OVERFLOW" && left >= 1) {
@@ -361,6 +430,24 @@ void change_field(const FieldStep& field, Bytes& value, ReplyWriter& reply) {
   reply.integer(static_cast<std::int64_t>(sets ? before : after));
 }
 
+void run_field(const FieldStep& field, Bytes& value, ReplyWriter& reply) {
+  work::charge(work::kLookupNs);
+  field.kind == FieldStep::Kind::kGet ? reply.integer(static_cast<std::int64_t>(field.read(value)))
+                                      : change_field(field, value, reply);
+}
+
+// Reads and writes only the field's bytes. Even a write that overflows extends the string.
+void run_field_in_place(const CallStep& step, FieldStep field) {
+  const auto range = BitRange{field.at, field.at + field.bits}.bytes();
+  Bytes bytes(StringValue(step.table, step.table.find(step.arg(0))).read(range));
+  bytes.resize(range.size());
+  field.at %= 8;
+  run_field(field, bytes, step.reply);
+  if (field.kind != FieldStep::Kind::kGet) {
+    writer_of(step).write(range.first, bytes);
+  }
+}
+
 }  // namespace
 
 namespace calls {
@@ -377,23 +464,27 @@ void bitfield(const CallStep& step) {
   if (end > 0 && step.target == nullptr) {
     return refuse(step, "BITFIELD_RO only supports the GET subcommand");
   }
-  const auto found = string_at(step, step.arg(0));
+  auto found = string_at(step, step.arg(0));
   if (!found || (end > 0 && !may_grow_to(step, (end + 7) / 8))) {
     return;
   }
-  Bytes value(*found);
-  value.resize(std::max<std::size_t>(value.size(), (end + 7) / 8));
   step.reply.array(fields->size());
+  const auto spot = step.table.look(step.arg(0));
+  // A write clears the memcached flags, which requires replacing the value.
+  const bool has_flags = spot.row != nullptr && spot.row->tag() != 0;
+  if (end == 0 || (!has_flags && writer_of(step).uses_pages((end + 7) / 8))) {
+    for (const auto& field : *fields) {
+      run_field_in_place(step, field);
+    }
+    return;
+  }
+  Bytes value(found->read());
+  value.resize(std::max<std::size_t>(value.size(), (end + 7) / 8));
   for (const auto& field : *fields) {
-    field.kind == FieldStep::Kind::kGet
-        ? step.reply.integer(static_cast<std::int64_t>(field.read(value)))
-        : change_field(field, value, step.reply);
+    run_field(field, value, step.reply);
   }
-  if (end > 0) {
-    const auto spot = step.target->look(step.arg(0));
-    step.target->put(spot, value, step.version,
-                     spot.row != nullptr ? step.table.deadline(*spot.row) : std::nullopt);
-  }
+  step.target->put(spot, value, step.version,
+                   spot.row != nullptr ? step.table.deadline(*spot.row) : std::nullopt);
 }
 
 void bitfield_ro(const CallStep& step) { bitfield(step); }

@@ -107,8 +107,14 @@ std::size_t Names::find(ByteView name) const {
 }
 
 std::vector<std::optional<Element>> find_all(const CallStep& step, const Elements& elements) {
-  const Names names(step, 1);
   std::vector<std::optional<Element>> found(step.count());
+  if (elements.large() != nullptr) {
+    for (std::size_t i = 1; i < step.count(); ++i) {
+      found[i] = elements.find(step.arg(i));
+    }
+    return found;
+  }
+  const Names names(step, 1);
   for (const auto& element : elements) {
     if (const auto at = names.find(element.name)) {
       found[at] = element;

@@ -5,6 +5,7 @@
 
 #include "base/ascii.h"
 #include "kv/commands/call.h"
+#include "kv/commands/geo_cover.h"
 #include "kv/number.h"
 
 namespace kvorum::kv {
@@ -14,21 +15,12 @@ constexpr double kPi = 3.14159265358979323846;
 constexpr double kEarth = 6372797.560856;  // its radius in metres, as Redis has it
 constexpr double kMostLongitude = 180;
 constexpr double kMostLatitude = 85.05112878;
-constexpr int kGeoBits = 26;
 constexpr double kScores = 0x1p52;  // those of places are below
 
 struct Place {
   double longitude = 0;
   double latitude = 0;
 };
-
-std::uint64_t spread(std::uint64_t bits) {
-  std::uint64_t out = 0;
-  for (int i = 0; i < kGeoBits; ++i) {
-    out |= (bits >> i & 1) << 2 * i;
-  }
-  return out;
-}
 
 std::uint64_t gathered(std::uint64_t bits) {
   std::uint64_t out = 0;
@@ -44,8 +36,8 @@ std::uint64_t cell_of(double value, double most) {
 }
 
 std::uint64_t geo_score(const Place& place, double most_latitude = kMostLatitude) {
-  return spread(cell_of(place.latitude, most_latitude)) |
-         spread(cell_of(place.longitude, kMostLongitude)) << 1;
+  return cell_score(cell_of(place.longitude, kMostLongitude),
+                    cell_of(place.latitude, most_latitude));
 }
 
 // The middle of the cell.
@@ -149,20 +141,62 @@ std::optional<double> distance_within(const GeoQuery& query, const Place& place)
              : std::nullopt;
 }
 
-std::vector<Found> search(const GeoQuery& query, const Elements& places) {
+// The cells within an angle of a coordinate, with a margin for rounding errors.
+CellRange cells_around(double center, double angle, double most) {
+  const auto cell = static_cast<std::int64_t>(cell_of(center, most));
+  const auto cells = static_cast<std::int64_t>(angle / radians(2 * most) * (1 << kGeoBits)) + 2;
+  return {cell - cells, cell + cells};
+}
+
+// Ascending ranges of ranks that contain every match.
+std::vector<Span> candidate_ranks(const GeoQuery& query, const Elements& places) {
+  if (places.large() == nullptr) {
+    return {{0, places.size()}};
+  }
+  const auto [longitude, latitude] = *query.center;
+  const auto north = std::min(query.radius.value_or(query.height / 2) / kEarth, kPi);
+  const auto east = std::min(query.radius.value_or(query.width / 2) / kEarth, kPi);
+  // The haversine formula, solved for the longitude at the latitude nearest to a pole.
+  const auto highest = std::min(radians(std::fabs(latitude)) + north, radians(kMostLatitude));
+  const auto sine = std::sin(east / 2) / std::cos(highest);
+  const auto sideways = sine < 0.99 ? 2 * std::asin(sine) : kPi;
+  const auto rank_of = [&](std::uint64_t bits, std::size_t from) {
+    const auto score = static_cast<double>(bits);
+    return places.lower(
+        score, [score](const Element& other) { return other.score < score; }, from);
+  };
+  std::vector<Span> ranks;
+  for (const auto scores : cover_cells(cells_around(longitude, sideways, kMostLongitude),
+                                       cells_around(latitude, north, kMostLatitude))) {
+    const auto first = rank_of(scores.first, 0);
+    ranks.push_back({first, rank_of(scores.end, first)});
+  }
+  return ranks;
+}
+
+// In the order of their scores.
+std::vector<Found> find_in_shape(const GeoQuery& query, const Elements& places) {
   std::vector<Found> found;
-  for (const auto& element : places) {
-    if (!(element.score >= 0 && element.score < kScores)) {
-      continue;  // not of GEOADD, and nowhere
-    }
-    work::charge(work::kLookupNs);
-    if (const auto away = distance_within(query, place_of(element.score))) {
-      work::push_back(found, {element.name, element.score, *away});
-      if (query.any && static_cast<std::int64_t>(found.size()) == query.count) {
-        break;
+  for (const auto ranks : candidate_ranks(query, places)) {
+    auto element = places.from(ranks.first);
+    for (auto left = ranks.size(); left > 0; --left, ++element) {
+      work::charge(work::kLookupNs);
+      if (!(element->score >= 0 && element->score < kScores)) {
+        continue;  // not of GEOADD, and nowhere
+      }
+      if (const auto away = distance_within(query, place_of(element->score))) {
+        work::push_back(found, {element->name, element->score, *away});
+        if (query.any && std::ssize(found) == query.count) {
+          return found;
+        }
       }
     }
   }
+  return found;
+}
+
+std::vector<Found> search(const GeoQuery& query, const Elements& places) {
+  auto found = find_in_shape(query, places);
   if (query.order != 0 || (query.count > 0 && !query.any)) {
     work::stable_sort(found, [&query](const Found& a, const Found& b) {
       return query.order < 0 ? b.distance < a.distance : a.distance < b.distance;

@@ -8,6 +8,7 @@
 
 #include "kv/commands/call.h"
 #include "kv/commands/execute.h"
+#include "kv/storage/string_value.h"
 
 namespace kvorum::kv {
 namespace {
@@ -42,17 +43,40 @@ std::uint64_t murmur(ByteView bytes) {
 
 using Registers = std::array<std::uint8_t, kRegisters>;
 
+constexpr ByteView kDenseMagic("HYLL\0", 5);
+
+bool is_dense(ByteView sketch) {
+  return sketch.size() == kSketchBytes && sketch.starts_with(kDenseMagic);
+}
+
+Bytes dense_header() {
+  Bytes header(kDenseMagic);
+  header.resize(kSketchHead);
+  header.back() = '\x80';  // Redis counts again instead of taking the count from here
+  return header;
+}
+
+std::uint8_t register_at(ByteView sketch, std::size_t index) {
+  const auto at = kSketchHead + index * 6 / 8;
+  const auto low = static_cast<unsigned char>(sketch[at]);
+  const auto high = at + 1 < sketch.size() ? static_cast<unsigned char>(sketch[at + 1]) : 0;
+  return static_cast<std::uint8_t>((low | high << 8) >> (index * 6 % 8) & 63);
+}
+
+void flip_register_bits(Bytes& sketch, std::size_t index, unsigned mask) {
+  const auto at = kSketchHead + index * 6 / 8;
+  const auto bits = mask << (index * 6 % 8);
+  sketch[at] = static_cast<char>(sketch[at] ^ static_cast<char>(bits));
+  if (bits > 0xff) {
+    sketch[at + 1] = static_cast<char>(sketch[at + 1] ^ static_cast<char>(bits >> 8));
+  }
+}
+
 Bytes pack(const Registers& registers) {
-  Bytes sketch(kSketchBytes, '\0');
-  std::memcpy(sketch.data(), "HYLL", 4);
-  sketch[kSketchHead - 1] = '\x80';  // Redis counts again instead of taking the count from here
+  auto sketch = dense_header();
+  sketch.resize(kSketchBytes);
   for (std::size_t i = 0; i < kRegisters; ++i) {
-    const auto at = kSketchHead + i * 6 / 8;
-    const auto bits = static_cast<unsigned>(registers[i]) << (i * 6 % 8);
-    sketch[at] = static_cast<char>(sketch[at] | static_cast<char>(bits));
-    if (bits > 0xff) {
-      sketch[at + 1] = static_cast<char>(sketch[at + 1] | static_cast<char>(bits >> 8));
-    }
+    flip_register_bits(sketch, i, registers[i]);
   }
   return sketch;
 }
@@ -86,11 +110,7 @@ bool add_runs(ByteView runs, Registers& registers) {
 
 void add_sketch(ByteView sketch, Registers& registers) {
   for (std::size_t i = 0; i < kRegisters; ++i) {
-    const auto at = kSketchHead + i * 6 / 8;
-    const auto low = static_cast<unsigned char>(sketch[at]);
-    const auto high = at + 1 < sketch.size() ? static_cast<unsigned char>(sketch[at + 1]) : 0;
-    const auto rank = (low | high << 8) >> (i * 6 % 8) & 63;
-    registers[i] = std::max(registers[i], static_cast<std::uint8_t>(rank));
+    registers[i] = std::max(registers[i], register_at(sketch, i));
   }
 }
 
@@ -105,8 +125,9 @@ bool add_key(const CallStep& step, ByteView key, Registers& registers) {
     return true;
   }
   work::charge(2 * kRegisters);
-  const auto sketch = row->value();
-  if (sketch.size() == kSketchBytes && sketch.starts_with(ByteView("HYLL\0", 5))) {
+  StringValue value(step.table, row);
+  const auto sketch = value.read();
+  if (is_dense(sketch)) {
     add_sketch(sketch, registers);
     return true;
   }
@@ -164,9 +185,19 @@ std::int64_t estimate(const Registers& registers) {
   return std::llround(kAlpha * kCount * kCount / sum);
 }
 
-void store_sketch(const CallStep& step, ByteView key, const Registers& registers) {
+// A dense copy of the key's sketch. Empty if an error was sent.
+std::optional<Bytes> dense_copy(const CallStep& step, ByteView key) {
+  const auto* row = step.table.find(key);
+  if (row != nullptr && row->stored_type() == Type::kString && is_dense(row->value())) {
+    return dense_header().append(row->value().substr(kSketchHead));
+  }
+  Registers registers{};
+  return add_key(step, key, registers) ? std::optional(pack(registers)) : std::nullopt;
+}
+
+void store_sketch(const CallStep& step, ByteView key, ByteView sketch) {
   const auto spot = step.target->look(key);
-  step.target->put(spot, pack(registers), step.version,
+  step.target->put(spot, sketch, step.version,
                    spot.row != nullptr ? step.table.deadline(*spot.row) : std::nullopt);
 }
 
@@ -175,8 +206,8 @@ void store_sketch(const CallStep& step, ByteView key, const Registers& registers
 namespace calls {
 
 void pfadd(const CallStep& step) {
-  Registers registers{};
-  if (!add_key(step, step.arg(0), registers)) {
+  auto sketch = dense_copy(step, step.arg(0));
+  if (!sketch) {
     return;
   }
   bool changes = step.table.find(step.arg(0)) == nullptr;
@@ -184,12 +215,13 @@ void pfadd(const CallStep& step) {
     const auto hash = murmur(step.arg(i));
     const auto rest = hash >> kIndexBits | std::uint64_t{1} << kRankBits;
     const auto rank = static_cast<std::uint8_t>(std::countr_zero(rest) + 1);
-    auto& held = registers[hash % kRegisters];
-    changes = changes || rank > held;
-    held = std::max(held, rank);
+    if (const auto held = register_at(*sketch, hash % kRegisters); rank > held) {
+      flip_register_bits(*sketch, hash % kRegisters, rank ^ held);
+      changes = true;
+    }
   }
   if (changes) {
-    store_sketch(step, step.arg(0), registers);
+    store_sketch(step, step.arg(0), *sketch);
   }
   step.reply.integer(changes ? 1 : 0);
 }
@@ -211,7 +243,7 @@ void pfmerge(const CallStep& step) {
       return;
     }
   }
-  store_sketch(step, step.arg(0), registers);
+  store_sketch(step, step.arg(0), pack(registers));
   step.reply.status("OK");
 }
 

@@ -9,6 +9,7 @@
 #include "kv/commands/call.h"
 #include "kv/nominal_size.h"
 #include "kv/number.h"
+#include "kv/storage/string_value.h"
 
 namespace kvorum::kv::calls {
 namespace {
@@ -17,7 +18,8 @@ void copy_value(const CallStep& step, const Row& row, ByteView to) {
   const auto deadline = step.table.deadline(row);
   if (const auto* const large = step.table.large(row)) {
     auto copy = step.target->copy_of(*large);
-    return step.target->put(step.target->look(to), std::move(copy), step.version, deadline);
+    return step.target->put(step.target->look(to), std::move(copy), step.version, deadline,
+                            row.tag());
   }
   work::charge_bytes(2 * row.value_size());
   const Bytes value(row.value());
@@ -30,9 +32,10 @@ void move_value(const CallStep& step, const Row& row) {
   if (const auto* const large = step.table.large(row)) {
     auto moved = *large;
     const auto deadline = step.table.deadline(row);
+    const auto tag = row.tag();
     erase(step, step.arg(0));
     const auto to = step.target->look(step.arg(1));
-    return step.target->put(to, std::move(moved), step.version, deadline);
+    return step.target->put(to, std::move(moved), step.version, deadline, tag);
   }
   copy_value(step, row, step.arg(1));
   erase(step, step.arg(0));
@@ -48,7 +51,8 @@ void move_key(const CallStep& step, bool may_replace) {
     return step.reply.integer(0);
   }
   if (!same) {
-    move_value(step, *row);
+    StringWriter source(*step.target, KeyRef(step.arg(0)), step.command, step.version);
+    move_value(step, *source.prepare_metadata_change().row);
   }
   may_replace ? step.reply.status("OK") : step.reply.integer(1);
 }
@@ -58,10 +62,10 @@ constexpr std::size_t kShortString = 44;
 // As Redis 7.0 would keep it.
 ByteView encoding_of(const Row& row, const Table& table) {
   const auto& words = words_of(row.type());
-  if (row.type() == Type::kString && parse_integer(row.value())) {
+  if (row.stored_type() == Type::kString && parse_integer(row.value())) {
     return "int";
   }
-  const bool is_long = row.type() == Type::kString ? row.value_size() > kShortString
+  const bool is_long = row.type() == Type::kString ? table.value_bytes(row) > kShortString
                                                    : table.elements(row).marks() != 0;
   return is_long ? words.long_encoding : words.short_encoding;
 }
@@ -137,7 +141,9 @@ void dump(const CallStep& step) {
     return step.reply.nil();
   }
   Bytes dumped(1, static_cast<char>(row->type()));
-  if (const auto* const large = step.table.large(*row)) {
+  if (row->is_paged()) {
+    dumped += StringValue(step.table, row).read();
+  } else if (const auto* const large = step.table.large(*row)) {
     const Elements elements(*large);
     auto whole = Packed::emptied(elements);
     whole.reserve(large->value_bytes() + Elements::kHeadBytes);

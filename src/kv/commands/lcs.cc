@@ -4,6 +4,7 @@
 #include "base/ascii.h"
 #include "kv/commands/call.h"
 #include "kv/commands/execute.h"
+#include "kv/storage/string_value.h"
 
 namespace kvorum::kv {
 namespace {
@@ -119,8 +120,10 @@ void lcs(const CallStep& step) {
   if (counts && matches) {
     return refuse(step, "If you want both the length and indexes, please just use IDX.");
   }
-  const auto a = first != nullptr ? first->value() : ByteView();
-  const auto b = second != nullptr ? second->value() : ByteView();
+  StringValue first_value(step.table, first);
+  StringValue second_value(step.table, second);
+  const auto a = first_value.read();
+  const auto b = second_value.read();
   if ((a.size() + 1) * (b.size() + 1) > kMostCells) {
     return refuse(step, "the strings are too long to be compared");
   }

@@ -135,6 +135,48 @@ std::optional<std::size_t> place_in(std::int64_t index, std::size_t size) {
   return at < 0 || at >= count ? std::nullopt : std::optional(static_cast<std::size_t>(at));
 }
 
+struct ListSearch {
+  ByteView element;
+  End from = End::kLeft;
+  std::size_t max_matches = 1;
+  std::size_t max_compared = SIZE_MAX;
+};
+
+// The indexes of the matches, nearest to the starting end first. Elements can only be read
+// forwards, so the search uses growing windows. A trial stops after a window with cold chunks.
+std::vector<std::size_t> find_indexes(const CallStep& step, const Elements& list,
+                                      const ListSearch& search) {
+  const auto* const missing = step.scripts.missing;
+  const auto missing_before = missing != nullptr ? missing->size() : 0;
+  const auto saw_cold = [&] { return missing != nullptr && missing->size() > missing_before; };
+  const auto limit = std::min(list.size(), search.max_compared);
+  const bool forwards = search.from == End::kLeft;
+  std::vector<std::size_t> found;
+  for (std::size_t done = 0; done < limit && found.size() < search.max_matches;) {
+    const auto window = std::min(16 + 3 * done, limit - done);
+    const auto first = forwards ? done : list.size() - done - window;
+    const auto earlier = std::ssize(found);
+    auto element = list.from(first);
+    for (auto index = first; index < first + window; ++index, ++element) {
+      if (element->name == search.element) {
+        work::push_back(found, index);
+      }
+      if (forwards && found.size() == search.max_matches && !saw_cold()) {
+        return found;
+      }
+    }
+    if (!forwards) {
+      std::reverse(found.begin() + earlier, found.end());
+    }
+    if (saw_cold()) {
+      break;
+    }
+    done += window;
+  }
+  found.resize(std::min(found.size(), search.max_matches));
+  return found;
+}
+
 }  // namespace
 
 void lpush(const CallStep& step) { push(step, End::kLeft, true); }
@@ -211,23 +253,18 @@ void lrem(const CallStep& step) {
   // 0: all
   const auto wanted =
       *count < 0 ? 0 - static_cast<std::uint64_t>(*count) : static_cast<std::uint64_t>(*count);
-  std::vector<Element> gone;
-  for (const auto& element : list->elements()) {
-    if (element.name == step.arg(2)) {
-      work::push_back(gone, element);
-      if (*count > 0 && gone.size() == wanted) {
-        break;
-      }
-    }
-  }
-  if (*count < 0 && gone.size() > wanted) {
-    gone.erase(gone.begin(), gone.end() - static_cast<std::ptrdiff_t>(wanted));
+  const auto from = *count < 0 ? End::kRight : End::kLeft;
+  auto gone =
+      find_indexes(step, list->elements(), {step.arg(2), from, wanted == 0 ? SIZE_MAX : wanted});
+  if (from == End::kRight) {
+    std::reverse(gone.begin(), gone.end());
   }
   if (auto* const packed = list->packed(); packed != nullptr && gone.size() > 1) {
     auto after = Packed::emptied(packed->elements());  // one walk for all of them
     auto next = gone.begin();
+    std::size_t index = 0;
     for (const auto& element : packed->elements()) {
-      if (next != gone.end() && next->begin == element.begin) {
+      if (next != gone.end() && *next == index++) {
         ++next;
       } else {
         after.append(element);
@@ -235,7 +272,9 @@ void lrem(const CallStep& step) {
     }
     *packed = std::move(after);
   } else {
-    std::for_each(gone.rbegin(), gone.rend(), [&](const Element& one) { list->erase(one); });
+    std::for_each(gone.rbegin(), gone.rend(), [&](std::size_t index) {
+      list->erase(Span{index, index + 1});
+    });
   }
   if (!gone.empty()) {
     keep(step, *list);
@@ -270,10 +309,11 @@ void linsert(const CallStep& step) {
     return;
   }
   const auto size = list->size();
-  const auto pivot = list->find(step.arg(2));
-  if (!pivot) {
+  const auto found = find_indexes(step, list->elements(), {step.arg(2)});
+  if (found.empty()) {
     return step.reply.integer(size == 0 ? 0 : -1);
   }
+  const auto pivot = list->elements().from(found.front());
   list->insert(after ? pivot->end : pivot->begin, step.arg(3));
   if (keep(step, *list)) {
     step.reply.integer(static_cast<std::int64_t>(size + 1));
@@ -355,23 +395,10 @@ void lpos(const CallStep& step) {
   const auto looked = most == 0 ? size : std::min(size, static_cast<std::size_t>(most));
   const auto wanted = !count ? 1 : *count == 0 ? size : static_cast<std::size_t>(*count);
   const auto skipped = static_cast<std::size_t>((rank < 0 ? -rank : rank) - 1);
-  std::vector<std::size_t> places;
-  auto place = rank < 0 ? size - looked : 0;
-  auto element = list->from(place);
-  for (auto left = looked; left > 0; --left, ++element, ++place) {
-    if (element->name == step.arg(1)) {
-      places.push_back(place);
-      if (rank > 0 && places.size() - 1 >= skipped && places.size() - skipped == wanted) {
-        break;
-      }
-    }
-  }
-  if (rank < 0) {
-    std::reverse(places.begin(), places.end());
-  }
+  const auto from = rank < 0 ? End::kRight : End::kLeft;
+  auto places = find_indexes(step, *list, {step.arg(1), from, skipped + wanted, looked});
   places.erase(places.begin(),
                places.begin() + static_cast<std::ptrdiff_t>(std::min(skipped, places.size())));
-  places.resize(std::min(places.size(), wanted));
   if (!count) {
     return places.empty() ? step.reply.nil()
                           : step.reply.integer(static_cast<std::int64_t>(places.front()));

@@ -7,6 +7,7 @@
 #include "kv/commands/execute.h"
 #include "kv/nominal_size.h"
 #include "kv/number.h"
+#include "kv/storage/string_value.h"
 #include "kv/storage/value.h"
 #include "model/keys.h"
 #include "model/transaction.h"
@@ -14,11 +15,11 @@
 namespace kvorum::kv {
 namespace {
 
-void reply_value(ReplyWriter& reply, const Row* row) {
+void reply_value(const ReadStep& step, const Row* row) {
   if (row != nullptr && row->type() == Type::kString) {
-    reply.bulk(row->value());
+    reply_string(step.table, *row, step.reply);
   } else {
-    reply.nil();
+    step.reply.nil();
   }
 }
 
@@ -28,7 +29,7 @@ void mget(const Command& command, const ReadStep& step) {
     const auto* row = step.table.find(key);
     work::charge(work::kLookupNs);
     work::charge_bytes(row != nullptr ? row->value_size() : 0);
-    reply_value(step.reply, row);
+    reply_value(step, row);
   }
 }
 
@@ -39,9 +40,25 @@ void exists(const Command& command, const ReadStep& step) {
   }));
 }
 
+// The bytes that GETRANGE selects from a string of this length.
+Span byte_range(std::size_t length, const Command& command) {
+  const auto size = static_cast<std::int64_t>(length);
+  auto start = command.number;
+  auto end = command.number2;
+  if (start < 0 && end < 0 && start > end) {
+    return {};
+  }
+  start = std::max<std::int64_t>(start < 0 ? size + start : start, 0);
+  end = std::min(std::max<std::int64_t>(end < 0 ? size + end : end, 0), size - 1);
+  if (start > end) {
+    return {};
+  }
+  return {static_cast<std::size_t>(start), static_cast<std::size_t>(end + 1)};
+}
+
 void get_range(const Command& command, const ReadStep& step) {
-  const auto* row = step.table.find(command.args[0]);
-  step.reply.bulk(range_of(row != nullptr ? row->value() : ByteView(), command));
+  StringValue value(step.table, step.table.find(command.args[0]));
+  value.reply(byte_range(value.size(), command), step.reply);
 }
 
 void reply_time(const Command& command, const ReadStep& step) {
@@ -191,7 +208,7 @@ bool keys_fit(const Command& command) {
 
 void reply_whole(const Table& table, const Row& row, ReplyWriter& reply) {
   if (row.type() == Type::kString) {
-    return reply.bulk(row.value());
+    return reply_string(table, row, reply);
   }
   const auto elements = table.elements(row);
   const bool maps = row.type() == Type::kHash || row.type() == Type::kZset;
@@ -257,9 +274,11 @@ std::size_t value_bytes(const Command& command, const Table& table, Reach reach)
     const auto* row = table.find(key);
     const auto* const large = row != nullptr ? table.large(*row) : nullptr;
     const bool called = command.op == Op::kCall || command.op == Op::kAsk;
-    return large == nullptr ? row != nullptr ? row->value_size() : 0
-           : called         ? reached_bytes(command, *large, reach)
-                            : large->value_bytes();
+    // The step costs of scripts do not depend on whether a string is paged.
+    if (large != nullptr && called && !(row->is_paged() && reach == Reach::kWork)) {
+      return reached_bytes(command, *large, reach);
+    }
+    return row != nullptr ? table.value_bytes(*row) : 0;
   };
   switch (command.op) {
     case Op::kSet:
@@ -267,8 +286,11 @@ std::size_t value_bytes(const Command& command, const Table& table, Reach reach)
     case Op::kGetDel:
     case Op::kGetEx:
     case Op::kGet:
-    case Op::kGetRange:
       return bytes_of(command.args[0]);
+    case Op::kGetRange: {
+      const auto size = bytes_of(command.args[0]);
+      return reach == Reach::kWork ? size : byte_range(size, command).size();
+    }
     case Op::kMGet:
       return std::accumulate(command.args.begin(), command.args.end(), std::size_t{0},
                              [&](std::size_t sum, ByteView key) { return sum + bytes_of(key); });
@@ -298,18 +320,8 @@ std::size_t value_bytes(const Command& command, const Table& table, Reach reach)
 }
 
 ByteView range_of(ByteView value, const Command& command) {
-  const auto size = static_cast<std::int64_t>(value.size());
-  auto start = command.number;
-  auto end = command.number2;
-  if (start < 0 && end < 0 && start > end) {
-    return {};
-  }
-  start = std::max<std::int64_t>(start < 0 ? size + start : start, 0);
-  end = std::min(std::max<std::int64_t>(end < 0 ? size + end : end, 0), size - 1);
-  if (start > end) {
-    return {};
-  }
-  return value.substr(static_cast<std::size_t>(start), static_cast<std::size_t>(end - start + 1));
+  const auto range = byte_range(value.size(), command);
+  return value.substr(range.first, range.size());
 }
 
 std::int64_t time_of(std::optional<WallMs> deadline, const Command& command, WallMs now) {
@@ -339,7 +351,8 @@ void read_rest(const Command& command, const ReadStep& step) {
       return exists(command, step);
     case Op::kStrLen: {
       const auto* row = step.table.find(command.args[0]);
-      return step.reply.integer(row != nullptr ? static_cast<std::int64_t>(row->value_size()) : 0);
+      return step.reply.integer(
+          row != nullptr ? static_cast<std::int64_t>(step.table.value_bytes(*row)) : 0);
     }
     case Op::kGetRange:
       return get_range(command, step);
@@ -405,7 +418,7 @@ RowRead read(const Command& command, const ReadStep& step) {
     reply_whole(step.table, *row, step.reply);
     return {row->version(), 0};
   }
-  reply_value(step.reply, row);
+  reply_value(step, row);
   return row != nullptr ? RowRead{row->version(), row->tag()} : RowRead{};
 }
 

@@ -12,7 +12,7 @@ enum class Combine : std::uint8_t { kInter, kUnion, kDiff };
 
 // The same where a set is large: goes through one of them, the smallest if any will do, and looks
 // its members up in the others.
-std::vector<ByteView> looked_up(const std::vector<Elements>& sets, Combine how) {
+std::vector<ByteView> looked_up(const std::vector<Elements>& sets, Combine how, std::size_t limit) {
   const auto chosen =
       how == Combine::kDiff
           ? sets.begin()
@@ -26,15 +26,18 @@ std::vector<ByteView> looked_up(const std::vector<Elements>& sets, Combine how) 
     });
     if (fits) {
       work::push_back(members, element.name);
+      if (members.size() == limit) {
+        break;
+      }
     }
   }
   return members;
 }
 
 // The members of the keys' sets put together, in the order of the sets. Nothing: a value is no set;
-// that was answered.
+// that was answered. It may stop after `limit` members, unless that is 0.
 std::optional<std::vector<ByteView>> combined(const CallStep& step, Combine how, std::size_t first,
-                                              std::size_t count) {
+                                              std::size_t count, std::size_t limit = 0) {
   std::vector<Elements> sets;
   for (std::size_t i = first; i < first + count; ++i) {
     const auto set = elements_of(step, step.arg(i), Type::kSet);
@@ -52,7 +55,7 @@ std::optional<std::vector<ByteView>> combined(const CallStep& step, Combine how,
                          std::none_of(sets.begin(), sets.end(),
                                       [](const Elements& set) { return set.large() != nullptr; });
   if (!walks_all) {
-    return looked_up(sets, how);
+    return looked_up(sets, how, limit);
   }
   work::Map<ByteView, std::size_t> seen;  // in how many sets
   for (std::size_t i = 0; i < sets.size(); ++i) {
@@ -218,7 +221,8 @@ void sintercard(const CallStep& step) {
     }
     limit = *number;
   }
-  if (const auto members = combined(step, Combine::kInter, 1, *count)) {
+  if (const auto members =
+          combined(step, Combine::kInter, 1, *count, static_cast<std::size_t>(limit))) {
     const auto size = static_cast<std::int64_t>(members->size());
     step.reply.integer(limit > 0 ? std::min(size, limit) : size);
   }

@@ -5,6 +5,7 @@
 #include "kv/commands/call.h"
 #include "kv/commands/execute.h"
 #include "kv/number.h"
+#include "kv/storage/string_value.h"
 #include "model/keys.h"
 
 namespace kvorum::kv {
@@ -81,7 +82,7 @@ class Named {
       return std::nullopt;
     }
     if (!of_hash) {
-      return row->value();
+      return row->is_paged() ? joined(*row) : row->value();
     }
     const auto field = step_.table.elements(*row).find(pattern.substr(arrow + 2));
     return field ? std::optional<ByteView>(field->value) : std::nullopt;
@@ -113,7 +114,17 @@ class Named {
   }
 
  private:
+  // A contiguous copy of a paged string, kept until the command ends.
+  ByteView joined(const Row& row) {
+    const auto [at, is_new] = joined_.try_emplace(&row);
+    if (is_new) {
+      at->second = StringValue(step_.table, &row).read();
+    }
+    return at->second;
+  }
+
   const CallStep& step_;
+  std::unordered_map<const Row*, Bytes> joined_;
 };
 
 struct Sorted {

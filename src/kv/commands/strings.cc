@@ -8,6 +8,7 @@
 #include "base/work_containers.h"
 #include "kv/commands/execute.h"
 #include "kv/number.h"
+#include "kv/storage/string_value.h"
 
 namespace kvorum::kv {
 namespace {
@@ -40,7 +41,7 @@ bool wants_string(const Command& command) {
 
 void reply_value(const WriteStep& step, const Row* row) {
   if (row != nullptr) {
-    step.reply.bulk(row->value());
+    reply_string(step.table, *row, step.reply);
   } else {
     step.reply.nil();
   }
@@ -163,12 +164,12 @@ bool fits(std::size_t offset, std::size_t size, const WriteStep& step) {
 void append(const Command& command, const WriteStep& step) {
   const auto spot = step.table.look(step.first);
   const auto part = command.args[1];
-  const auto old_size = spot.row != nullptr ? spot.row->value_size() : 0;
+  const auto old_size = StringValue(step.table, spot.row).size();
   // As in Redis, a first APPEND is a SET and is not measured again.
   if (spot.row != nullptr && !fits(old_size, part.size(), step)) {
     return;
   }
-  step.table.splice(spot, old_size, part, step.version);
+  StringWriter(step.table, step.first, command, step.version).write(old_size, part);
   step.reply.integer(static_cast<std::int64_t>(old_size + part.size()));
 }
 
@@ -179,12 +180,12 @@ void set_range(const Command& command, const WriteStep& step) {
   const auto spot = step.table.look(step.first);
   const auto part = command.args[1];
   const auto offset = static_cast<std::size_t>(command.number);
-  auto size = spot.row != nullptr ? spot.row->value_size() : 0;
+  auto size = StringValue(step.table, spot.row).size();
   if (!part.empty()) {
     if (!fits(offset, part.size(), step)) {
       return;
     }
-    step.table.splice(spot, offset, part, step.version);
+    StringWriter(step.table, step.first, command, step.version).write(offset, part);
     size = std::max(size, offset + part.size());
   }
   step.reply.integer(static_cast<std::int64_t>(size));
@@ -194,7 +195,7 @@ void incr_by(const Command& command, const WriteStep& step) {
   const auto spot = step.table.look(step.first);
   std::int64_t number = 0;
   if (spot.row != nullptr) {
-    const auto old = parse_integer(spot.row->value());
+    const auto old = spot.row->is_paged() ? std::nullopt : parse_integer(spot.row->value());
     if (!old) {
       return step.reply.error({ErrorCode::kNotInteger, {}});
     }
@@ -211,7 +212,8 @@ void incr_by(const Command& command, const WriteStep& step) {
 
 void incr_by_float(const Command& command, const WriteStep& step) {
   const auto spot = step.table.look(step.first);
-  const auto old = spot.row != nullptr ? parse_float(spot.row->value()) : 0.0L;
+  const auto old =
+      spot.row != nullptr ? parse_float(StringValue(step.table, spot.row).read()) : 0.0L;
   const auto delta = parse_float(command.args[1]);
   if (!old || !delta) {
     return step.reply.error({ErrorCode::kNotFloat, {}});
@@ -239,6 +241,14 @@ bool expire_allowed(const Command& command, Deadline current, WallMs wanted) {
   return !(command.has(kIfLess) && current && wanted >= *current);
 }
 
+// SET followed by one EXPIRE leaves a string flat: that TTL is rarely changed again.
+void change_deadline(const Command& command, Spot spot, Deadline deadline, const WriteStep& step) {
+  if (step.table.deadline(*spot.row)) {
+    spot = StringWriter(step.table, step.first, command, step.version).prepare_metadata_change();
+  }
+  step.table.set_deadline(spot, deadline, step.version);
+}
+
 void expire(const Command& command, const WriteStep& step) {
   Deadline deadline;
   if (!deadline_of(command, step, deadline) || !deadline) {
@@ -251,16 +261,16 @@ void expire(const Command& command, const WriteStep& step) {
   if (*deadline <= step.now) {
     step.table.erase(spot);
   } else {
-    step.table.set_deadline(spot, deadline, step.version);
+    change_deadline(command, spot, deadline, step);
   }
   step.reply.integer(1);
 }
 
-bool persist(const Spot& spot, const WriteStep& step) {
+bool persist(const Command& command, const Spot& spot, const WriteStep& step) {
   if (spot.row == nullptr || !step.table.deadline(*spot.row)) {
     return false;
   }
-  step.table.set_deadline(spot, std::nullopt, step.version);
+  change_deadline(command, spot, std::nullopt, step);
   return true;
 }
 
@@ -275,11 +285,11 @@ void get_ex(const Command& command, const WriteStep& step) {
     return;
   }
   if (command.has(kPersistTtl)) {
-    persist(spot, step);
+    persist(command, spot, step);
   } else if (deadline && *deadline <= step.now) {
     step.table.erase(spot);
   } else if (deadline) {
-    step.table.set_deadline(spot, deadline, step.version);
+    change_deadline(command, spot, deadline, step);
   }
 }
 
@@ -298,9 +308,10 @@ void cas(const Command& command, const WriteStep& step) {
     return invalid_expire(step, "kv.cas");
   }
   const auto spot = step.table.look(step.first);
-  const bool equal = command.has(kExpectAbsent)
-                         ? spot.row == nullptr
-                         : spot.row != nullptr && spot.row->value() == command.args[1];
+  const bool equal =
+      command.has(kExpectAbsent)
+          ? spot.row == nullptr
+          : spot.row != nullptr && StringValue(step.table, spot.row).read() == command.args[1];
   if (equal && command.has(kKeepTtl) && !deadline) {
     put_same(spot, command.args[2], step);
   } else if (equal) {
@@ -337,7 +348,7 @@ void write(const Command& command, const WriteStep& step) {
     case Op::kExpire:
       return expire(command, step);
     case Op::kPersist:
-      return step.reply.integer(persist(step.table.look(step.first), step) ? 1 : 0);
+      return step.reply.integer(persist(command, step.table.look(step.first), step) ? 1 : 0);
     case Op::kGetDel:
       return get_del(step);
     case Op::kGetEx:

@@ -125,7 +125,59 @@ double together(double a, double b, Aggregate aggregate) {
   return std::isnan(a + b) ? 0 : a + b;  // of two infinities
 }
 
+// The score in an intersection or difference of a member of `source`; empty if it is excluded.
+std::optional<double> score_by_lookup(const Plan& plan, const Elements& source,
+                                      const Element& member) {
+  double total = 0;
+  for (std::size_t i = 0; i < plan.inputs.size(); ++i) {
+    const auto& input = plan.inputs[i];
+    const auto found = &input == &source ? member : input.find(member.name);
+    if (found.has_value() != (plan.how == How::kInter || i == 0)) {
+      return std::nullopt;
+    }
+    if (found) {
+      const auto score = weighted(input, *found, plan.weights[i]);
+      total = i == 0 ? score : together(total, score, plan.aggregate);
+    }
+  }
+  return total;
+}
+
+// The input whose members should be looked up in the others; null if reading all is cheaper.
+const Elements* lookup_source(const Plan& plan) {
+  constexpr std::size_t kReadsPerLookup = 4;
+  const auto* source = &plan.inputs.front();
+  std::size_t total = 0;
+  for (const auto& input : plan.inputs) {
+    total += input.size();
+    if (plan.how == How::kInter && input.size() < source->size()) {
+      source = &input;
+    }
+  }
+  const bool has_large =
+      std::any_of(plan.inputs.begin(), plan.inputs.end(),
+                  [](const Elements& input) { return input.large() != nullptr; });
+  const bool is_small = kReadsPerLookup * source->size() * plan.inputs.size() < total;
+  return plan.how != How::kUnion && has_large && (is_small || plan.limit > 0) ? source : nullptr;
+}
+
+std::vector<Scored> combine_by_lookup(const Plan& plan, const Elements& source) {
+  std::vector<Scored> result;
+  for (const auto& member : source) {
+    if (const auto score = score_by_lookup(plan, source, member)) {
+      work::push_back(result, {*score, member.name});
+      if (std::ssize(result) == plan.limit) {
+        break;
+      }
+    }
+  }
+  return result;
+}
+
 std::vector<Scored> combine(const Plan& plan) {
+  if (const auto* const source = lookup_source(plan)) {
+    return combine_by_lookup(plan, *source);
+  }
   std::vector<Scored> members;
   std::vector<std::size_t> seen;            // of each: in so many sets
   work::Map<ByteView, std::size_t> places;  // in both

@@ -222,7 +222,8 @@ void Chunks::edit(Edit& change) {
 
 void Chunks::edit(Branch& branch, unsigned height, Edit& change) {
   if (height == 0) {
-    return edit_chunk(branch, change);
+    const bool beside = change.remove == 0 && !change.bytes.empty() && is_oversized(branch);
+    return beside ? insert_beside(branch, change) : edit_chunk(branch, change);
   }
   auto& branches = own(branch).branches;
   std::size_t at = 0;
@@ -230,6 +231,9 @@ void Chunks::edit(Branch& branch, unsigned height, Edit& change) {
   const std::uint64_t least = change.remove > 0 ? 1 : 0;
   for (; branches[at].sums.elements < change.place + least; ++at) {
     change.place -= branches[at].sums.elements;
+  }
+  if (height == 1 && change.place > 0 && is_oversized(branches[at]) && at + 1 < branches.size()) {
+    change.place -= branches[at++].sums.elements;  // the next chunk may have room
   }
   edit(branches[at], height - 1, change);
   if (branches[at].sums.elements == 0) {
@@ -265,6 +269,19 @@ void Chunks::divide_fork(Branch& fork, std::vector<Branch>& more) {
   }
   branches.resize(share);
   fork.sums = total(branches);
+}
+
+// An oversized chunk holds one long element, which an insertion need not read or rewrite.
+void Chunks::insert_beside(Branch& chunk, Edit& change) {
+  const bool in_front = std::exchange(change.place, 0) == 0;
+  Branch added;
+  added.node = new Node;
+  edit_chunk(added, change);
+  if (in_front) {
+    change.more.push_back(std::exchange(chunk, std::move(added)));
+  } else {
+    change.more.insert(change.more.begin(), std::move(added));
+  }
 }
 
 void Chunks::edit_chunk(Branch& chunk, Edit& change) {
@@ -360,9 +377,14 @@ void Chunks::join(std::vector<Branch>& branches, std::size_t at, unsigned height
 }
 
 void Chunks::forget(const Branch& chunk) {
-  if (chunk.number != 0) {
-    gone_.push_back(chunk.number);
+  if (chunk.number == 0) {
+    return;
   }
+  if (gone_.use_count() != 1) {
+    using Numbers = std::vector<std::uint32_t>;
+    gone_ = std::make_shared<Numbers>(gone_ != nullptr ? *gone_ : Numbers());
+  }
+  gone_->push_back(chunk.number);
 }
 
 void Chunks::reach(Branch& branch, unsigned height, std::uint64_t place, const Visit& visit) {
@@ -383,7 +405,7 @@ void Chunks::move_to(std::uint64_t collection) {
     renew(top_, height_, 0);
   }
   collection_ = collection;
-  gone_.clear();
+  gone_.reset();
 }
 
 void Chunks::renew(Branch& branch, unsigned height, std::uint64_t first) {
@@ -407,8 +429,10 @@ void Chunks::renew(Branch& branch, unsigned height, std::uint64_t first) {
 }
 
 void Chunks::write(const Put& put, const Gone& gone, std::vector<std::uint32_t>& all) {
-  for (const auto number : std::exchange(gone_, {})) {
-    KVORUM_MUTANT(kKeepGoneChunk) ? all.push_back(number) : gone(number);
+  if (const auto numbers = std::exchange(gone_, {})) {
+    for (const auto number : *numbers) {
+      KVORUM_MUTANT(kKeepGoneChunk) ? all.push_back(number) : gone(number);
+    }
   }
   if (size() > 0) {
     write(top_, height_, put, all);
@@ -452,7 +476,9 @@ void add_numbers(const Chunks::Branch& branch, unsigned height, std::vector<std:
 }  // namespace
 
 void Chunks::add_rows(std::vector<std::uint32_t>& numbers) const {
-  numbers.insert(numbers.end(), gone_.begin(), gone_.end());
+  if (gone_ != nullptr) {
+    numbers.insert(numbers.end(), gone_->begin(), gone_->end());
+  }
   if (size() > 0) {
     add_numbers(top_, height_, numbers);
   }

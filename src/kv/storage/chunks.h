@@ -13,6 +13,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <vector>
 
@@ -152,6 +153,10 @@ class Chunks {
   static void sum_up(Type type, Branch& chunk);
   void edit(Edit& edit);
   void edit(Branch& branch, unsigned height, Edit& edit);
+  bool is_oversized(const Branch& chunk) const {
+    return chunk.sums.elements == 1 && chunk.sums.bytes > room_->most;
+  }
+  void insert_beside(Branch& chunk, Edit& edit);
   void edit_chunk(Branch& chunk, Edit& edit);
   void divide(Branch& chunk, std::size_t begin, std::size_t end, std::vector<Branch>& more) const;
   void join(std::vector<Branch>& branches, std::size_t at, unsigned height);
@@ -169,8 +174,9 @@ class Chunks {
   std::uint64_t collection_;
   std::uint32_t last_;
   Branch top_;
-  unsigned height_ = 0;              // of the tree above its chunks
-  std::vector<std::uint32_t> gone_;  // rows that the disk may have, and no chunk has
+  unsigned height_ = 0;  // of the tree above its chunks
+  // Rows that the disk may have, and no chunk has. Copied on write; null if there are none.
+  std::shared_ptr<std::vector<std::uint32_t>> gone_;
 };
 
 template <class Before>

@@ -5,7 +5,8 @@
 //                                                128 with a tag. A large collection
 //                                                (kv/storage/large.h) has its marks, its id(u64)
 //                                                and digest(u64) and, for each of its sequences, a
-//                                                count and numbers(u32) of chunks
+//                                                count and numbers(u32) of chunks. A paged string
+//                                                is a large list with the Type 7
 //   chunk         'e' id(u64) number(u32), both big-endian
 //                                                Type(u8) elements
 //   node client   'c' id(u64, big-endian)        last use(i64) next(varint)
@@ -59,7 +60,7 @@ Bytes row_head(const Row& row, std::optional<WallMs> deadline) {
   const auto tag = row.tag();
   Bytes bytes;
   put_fixed(bytes, row.version().packed);
-  put_fixed(bytes, static_cast<std::uint8_t>(2 * static_cast<unsigned>(row.type()) +
+  put_fixed(bytes, static_cast<std::uint8_t>(2 * static_cast<unsigned>(row.stored_type()) +
                                              (deadline ? 1 : 0) + (tag != 0 ? kTagged : 0)));
   if (deadline) {
     put_fixed(bytes, deadline->value());
@@ -84,7 +85,8 @@ std::optional<StoredRow> decode_row(ByteView bytes) {
     row.tag = reader.fixed<std::uint32_t>();
   }
   row.value = reader.rest();
-  return reader.ok() && type < kTypes ? std::optional(row) : std::nullopt;
+  return reader.ok() && (type < kTypes || row.type == kPagedString) ? std::optional(row)
+                                                                    : std::nullopt;
 }
 
 constexpr std::size_t kRowKeyHead = 3;

@@ -98,6 +98,8 @@ class Packed {
   static constexpr std::uint8_t kTexts = 2;  // of a set: not integers alone
   // Of a row's value: it names a large collection instead (kv/storage/large.h).
   static constexpr std::uint8_t kLarge = 4;
+  // Of a large list: it holds the pages of a string (kv/storage/string_value.h).
+  static constexpr std::uint8_t kPages = 128;
   // Those of a collection that has `count` elements now that this one came.
   static std::uint8_t marks_with(Type type, std::uint8_t marks, std::size_t count,
                                  const Element& added);

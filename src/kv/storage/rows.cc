@@ -137,7 +137,7 @@ void Rows::reshape(Link link, std::size_t value_size, Room room, std::size_t kee
   row->set_dirty(old->dirty());
   row->set_gone(old->gone());
   row->set_used(old->used());
-  row->set_type(old->type());
+  row->set_type(old->stored_type());
   if (room.timed && old->room().timed) {
     row->set_timer(old->timer());
   }

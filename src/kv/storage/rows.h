@@ -49,6 +49,11 @@ inline constexpr TypeWords kTypeWords[] = {
 inline constexpr unsigned kTypes = std::size(kTypeWords);
 inline const TypeWords& words_of(Type type) { return kTypeWords[static_cast<unsigned>(type)]; }
 
+// What a paged string's record has in place of its type, in memory and on disk
+// (kv/storage/string_value.h).
+inline constexpr Type kPagedString{7};
+static_assert(kTypes <= static_cast<unsigned>(kPagedString));
+
 // What a row has room for between its head and its key.
 struct Room {
   bool timed = false;   // a timer: its place among the deadlines (kv/storage/deadlines.h)
@@ -87,7 +92,10 @@ class Row {
   bool gone() const { return (key_bits_ & kGone) != 0; }
   void set_gone(bool on) { set_bit(kGone, on); }
 
-  Type type() const { return static_cast<Type>(key_bits_ >> kTypeShift & kTypeMask); }
+  Type type() const { return is_paged() ? Type::kString : stored_type(); }
+  // If so, value() is only a handle: read the string through StringValue.
+  bool is_paged() const { return stored_type() == kPagedString; }
+  Type stored_type() const { return static_cast<Type>(key_bits_ >> kTypeShift & kTypeMask); }
   void set_type(Type type) {
     key_bits_ = (key_bits_ & ~(kTypeMask << kTypeShift)) | static_cast<std::uint32_t>(type)
                                                                << kTypeShift;

@@ -162,7 +162,8 @@ bool Table::load(ByteView key, const StoredRow& stored, bool cold) {
   const auto& deadline = stored.deadline;
   auto value = stored.value;
   if (Large::id_of(stored.type, value)) {
-    auto large = Large::load(room_, stored.type, value, loaded_);
+    const auto type = stored.type == kPagedString ? Type::kList : stored.type;
+    auto large = Large::load(room_, type, value, loaded_);
     if (!large) {
       return false;
     }
@@ -252,6 +253,7 @@ Rows Table::drop() {
   dirty_.clear();
   dirty_bytes_ = dirty_chunk_bytes_ = 0;
   hand_ = laps_ = 0;
+  larges_.merge(detached_);
   dropped_.push_back(std::exchange(larges_, {}));
   large_bytes_ = cold_chunks_ = chunk_hand_ = 0;
   gone_.clear();  // with their generation
@@ -307,7 +309,8 @@ void Undo::roll_back() {
   }
   for (auto& [key, before] : noted) {
     if (before.large) {
-      table_.put(table_.look(key), std::move(*before.large), before.version, before.deadline);
+      table_.put(table_.look(key), std::move(*before.large), before.version, before.deadline,
+                 before.tag);
     } else if (before.there) {
       table_.put(table_.look(key), before.value, before.version, before.deadline, before.type,
                  before.tag);

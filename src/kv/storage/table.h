@@ -41,7 +41,10 @@ class Undo;
 class Table {
  public:
   // Of chunks of large collections: those that take more than four times as much.
-  explicit Table(std::size_t chunk_bytes) { room_.most = chunk_bytes; }
+  explicit Table(std::size_t chunk_bytes, std::size_t max_value_bytes = Row::kMaxBytes)
+      : page_bytes_(4 * chunk_bytes) {
+    room_.most = std::min(chunk_bytes, max_value_bytes / 4);
+  }
   Table(const Table&) = delete;
   Table& operator=(const Table&) = delete;
 
@@ -62,7 +65,10 @@ class Table {
   bool is_large(ByteView bytes) const { return bytes.size() > 4 * room_.most; }
   Large make_large(const Elements& from) { return {room_, ++last_id_, from}; }
   Large copy_of(const Large& large);
-  void put(const Spot& spot, Large large, Version version, std::optional<WallMs> deadline);
+  void put(const Spot& spot, Large large, Version version, std::optional<WallMs> deadline,
+           std::uint32_t tag = 0);
+  // The page size of paged strings; part of the disk format.
+  std::size_t page_bytes() const { return page_bytes_; }
   // What is done to a row's large collection stands between these two.
   Large& change(const Spot& spot);
   void changed(const Spot& spot, Version version);
@@ -154,6 +160,7 @@ class Table {
   Large* find_large(const Row& row);
   void keep(Large large);
   void leave(const Row& row);
+  void release_detached(std::size_t count);
   void count(const Large& large);
   void discount(const Large& large);
   bool evict_chunks(const Row& row, std::size_t& seen, std::size_t count);
@@ -176,6 +183,7 @@ class Table {
   KeyListener* listener_ = nullptr;
 
   ChunkRoom room_;
+  std::size_t page_bytes_;
   Larges larges_;  // by the ids that rows have
   std::uint64_t last_id_ = 0;
   std::size_t large_bytes_ = 0;  // memory that they take
@@ -183,6 +191,9 @@ class Table {
   std::uint64_t chunk_hand_ = 0;  // of the clock, within a collection; 0: it is between rows
   std::uint64_t hand_in_ = 0;     // that collection
   std::unordered_map<std::uint64_t, std::vector<std::uint32_t>> gone_;  // chunks that the disk has
+  // Values that lost their key. Listing their chunks for gone_ takes linear time, so it waits:
+  // RENAME and Undo attach them again at once.
+  Larges detached_;
   LoadedChunks loaded_;
   // To be freed at leisure.
   std::vector<boost::intrusive_ptr<Chunks::Node>> loose_;

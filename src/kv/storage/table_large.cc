@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "kv/storage/string_value.h"
 #include "kv/storage/table.h"
 
 namespace kvorum::kv {
@@ -11,7 +12,7 @@ namespace kvorum::kv {
 namespace {
 
 std::optional<std::uint64_t> id_in(const Row& row) {
-  return row.cold() ? std::nullopt : Large::id_of(row.type(), row.value());
+  return row.cold() ? std::nullopt : Large::id_of(row.stored_type(), row.value());
 }
 
 }  // namespace
@@ -32,6 +33,9 @@ Elements Table::elements(const Row& row) const {
 }
 
 std::size_t Table::value_bytes(const Row& row) const {
+  if (row.is_paged()) {
+    return StringValue(*this, &row).size();
+  }
   const auto* const large = this->large(row);
   return large != nullptr ? large->value_bytes() : row.value_size();
 }
@@ -56,6 +60,7 @@ void Table::keep(Large large) {
   CHECK(is_new, "two rows name one collection");
   count(at->second);
   gone_.erase(id);  // it only moved, or is put back
+  detached_.erase(id);
 }
 
 // The row's value goes, and with it the collection that it names.
@@ -65,11 +70,18 @@ void Table::leave(const Row& row) {
     return;
   }
   discount(*large);
-  if (auto rows = large->rows(); !rows.empty()) {
-    gone_[large->id()] = std::move(rows);
+  detached_.insert(larges_.extract(large->id()));
+}
+
+void Table::release_detached(std::size_t count) {
+  for (; count > 0 && !detached_.empty(); --count) {
+    auto& [id, large] = *detached_.begin();
+    if (auto rows = large.rows(); !rows.empty()) {
+      gone_[id] = std::move(rows);
+    }
+    large.leave(loose_);
+    detached_.erase(detached_.begin());
   }
-  large->leave(loose_);
-  larges_.erase(large->id());
 }
 
 Large Table::copy_of(const Large& large) {
@@ -78,11 +90,12 @@ Large Table::copy_of(const Large& large) {
   return copy;
 }
 
-void Table::put(const Spot& spot, Large large, Version version, std::optional<WallMs> deadline) {
+void Table::put(const Spot& spot, Large large, Version version, std::optional<WallMs> deadline,
+                std::uint32_t tag) {
   const auto handle = large.handle();
-  const auto type = large.type();
+  const auto type = (large.marks() & Packed::kPages) != 0 ? kPagedString : large.type();
   keep(std::move(large));
-  put(spot, handle, version, deadline, type);
+  put(spot, handle, version, deadline, type, tag);
 }
 
 Large& Table::change(const Spot& spot) {
@@ -112,6 +125,7 @@ Bytes Table::write_large(const Row& row, const PutChunk& put, const GoneChunk& g
 }
 
 void Table::take_gone(const GoneChunk& gone) {
+  release_detached(detached_.size());
   for (const auto& [id, numbers] : std::exchange(gone_, {})) {
     for (const auto number : numbers) {
       gone(chunk_key(id, number));
@@ -167,6 +181,7 @@ bool Table::evict_chunks(const Row& row, std::size_t& seen, std::size_t count) {
 }
 
 bool Table::free_some(std::size_t count) {
+  release_detached(count);
   while (count > 0 && !dropped_.empty()) {
     auto& larges = dropped_.back();
     for (; count > 0 && !larges.empty(); --count) {
@@ -177,7 +192,7 @@ bool Table::free_some(std::size_t count) {
       dropped_.pop_back();
     }
   }
-  return Chunks::free_some(loose_, count) || !dropped_.empty();
+  return Chunks::free_some(loose_, count) || !dropped_.empty() || !detached_.empty();
 }
 
 }  // namespace kvorum::kv
