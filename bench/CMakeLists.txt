@@ -13,5 +13,8 @@ kvorum_bench(raft_bench.cc kvorum_raft)
 kvorum_bench(load_bench.cc kvorum_check)
 kvorum_bench(check_weak_bench.cc kvorum_check)
 
+add_executable(complexity_bench complexity_bench.cc)
+target_link_libraries(complexity_bench PRIVATE kvorum_twin)
+
 add_executable(check_bench check_bench.cc)
 target_link_libraries(check_bench PRIVATE kvorum_check)
