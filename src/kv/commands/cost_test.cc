@@ -256,7 +256,9 @@ TEST_F(CostTest, IntersectionsAndDifferencesCostTheSmallInput) {
   EXPECT_EQ(run_cheaply(call(Call::zdiff, "2 few z WITHSCORES"), 3), "[\"no\", \"1\"]");
   EXPECT_EQ(run_cheaply(call(Call::zinterstore, "out 2 z few"), 3), ":1");
   EXPECT_EQ(run_cheaply(call(Call::sintercard, "2 s s LIMIT 2"), 4), ":2");
-  EXPECT_EQ(run_cheaply(call(Call::zintercard, "2 z z LIMIT 2"), 4), ":2");
+  EXPECT_EQ(run_cheaply(call(Call::zintercard, "2 z z LIMIT 2"), 12), ":2");
+  EXPECT_EQ(run(call(Call::zintercard, "2 z s LIMIT 5000")), ":2000");
+  EXPECT_LE(trials_, 16U);
 }
 
 TEST_F(CostTest, ListSearchesStopAtAnEarlyMatchFromEitherEnd) {

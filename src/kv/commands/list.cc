@@ -4,6 +4,7 @@
 
 #include "base/ascii.h"
 #include "kv/commands/call.h"
+#include "kv/commands/read_ahead.h"
 #include "kv/number.h"
 
 namespace kvorum::kv::calls {
@@ -146,9 +147,7 @@ struct ListSearch {
 // forwards, so the search uses growing windows. A trial stops after a window with cold chunks.
 std::vector<std::size_t> find_indexes(const CallStep& step, const Elements& list,
                                       const ListSearch& search) {
-  const auto* const missing = step.scripts.missing;
-  const auto missing_before = missing != nullptr ? missing->size() : 0;
-  const auto saw_cold = [&] { return missing != nullptr && missing->size() > missing_before; };
+  const ReadAhead read_ahead(step);
   const auto limit = std::min(list.size(), search.max_compared);
   const bool forwards = search.from == End::kLeft;
   std::vector<std::size_t> found;
@@ -161,14 +160,14 @@ std::vector<std::size_t> find_indexes(const CallStep& step, const Elements& list
       if (element->name == search.element) {
         work::push_back(found, index);
       }
-      if (forwards && found.size() == search.max_matches && !saw_cold()) {
+      if (forwards && found.size() == search.max_matches && !read_ahead.saw_cold()) {
         return found;
       }
     }
     if (!forwards) {
       std::reverse(found.begin() + earlier, found.end());
     }
-    if (saw_cold()) {
+    if (read_ahead.saw_cold()) {
       break;
     }
     done += window;

@@ -3,6 +3,7 @@
 
 #include "base/ascii.h"
 #include "kv/commands/call.h"
+#include "kv/commands/read_ahead.h"
 #include "kv/number.h"
 
 namespace kvorum::kv::calls {
@@ -12,7 +13,8 @@ enum class Combine : std::uint8_t { kInter, kUnion, kDiff };
 
 // The same where a set is large: goes through one of them, the smallest if any will do, and looks
 // its members up in the others.
-std::vector<ByteView> looked_up(const std::vector<Elements>& sets, Combine how, std::size_t limit) {
+std::vector<ByteView> looked_up(const CallStep& step, const std::vector<Elements>& sets,
+                                Combine how, std::size_t limit) {
   const auto chosen =
       how == Combine::kDiff
           ? sets.begin()
@@ -20,15 +22,16 @@ std::vector<ByteView> looked_up(const std::vector<Elements>& sets, Combine how, 
               return a.size() < b.size();
             });
   std::vector<ByteView> members;
+  ReadAhead read_ahead(step);
   for (const auto& element : *chosen) {
     const bool fits = std::all_of(sets.begin(), sets.end(), [&](const Elements& other) {
       return &other == &*chosen || other.find(element.name).has_value() == (how == Combine::kInter);
     });
     if (fits) {
       work::push_back(members, element.name);
-      if (members.size() == limit) {
-        break;
-      }
+    }
+    if (limit > 0 && read_ahead.should_stop(members.size() == limit)) {
+      break;
     }
   }
   return members;
@@ -55,7 +58,7 @@ std::optional<std::vector<ByteView>> combined(const CallStep& step, Combine how,
                          std::none_of(sets.begin(), sets.end(),
                                       [](const Elements& set) { return set.large() != nullptr; });
   if (!walks_all) {
-    return looked_up(sets, how, limit);
+    return looked_up(step, sets, how, limit);
   }
   work::Map<ByteView, std::size_t> seen;  // in how many sets
   for (std::size_t i = 0; i < sets.size(); ++i) {

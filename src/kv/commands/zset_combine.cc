@@ -4,6 +4,7 @@
 
 #include "base/ascii.h"
 #include "kv/commands/call.h"
+#include "kv/commands/read_ahead.h"
 #include "kv/number.h"
 
 namespace kvorum::kv::calls {
@@ -161,22 +162,24 @@ const Elements* lookup_source(const Plan& plan) {
   return plan.how != How::kUnion && has_large && (is_small || plan.limit > 0) ? source : nullptr;
 }
 
-std::vector<Scored> combine_by_lookup(const Plan& plan, const Elements& source) {
+std::vector<Scored> combine_by_lookup(const CallStep& step, const Plan& plan,
+                                      const Elements& source) {
   std::vector<Scored> result;
+  ReadAhead read_ahead(step);
   for (const auto& member : source) {
     if (const auto score = score_by_lookup(plan, source, member)) {
       work::push_back(result, {*score, member.name});
-      if (std::ssize(result) == plan.limit) {
-        break;
-      }
+    }
+    if (plan.limit > 0 && read_ahead.should_stop(std::ssize(result) == plan.limit)) {
+      break;
     }
   }
   return result;
 }
 
-std::vector<Scored> combine(const Plan& plan) {
+std::vector<Scored> combine(const CallStep& step, const Plan& plan) {
   if (const auto* const source = lookup_source(plan)) {
-    return combine_by_lookup(plan, *source);
+    return combine_by_lookup(step, plan, *source);
   }
   std::vector<Scored> members;
   std::vector<std::size_t> seen;            // of each: in so many sets
@@ -210,7 +213,7 @@ void reply_combined(const CallStep& step, Plan plan) {
   if (!read_plan(step, 0, plan)) {
     return;
   }
-  const auto set = sorted(Elements(Type::kZset, {}), combine(plan));
+  const auto set = sorted(Elements(Type::kZset, {}), combine(step, plan));
   plan.with_scores ? step.reply.pairs(set.size()) : step.reply.array(set.size());
   for (const auto& element : set.elements()) {
     if (plan.with_scores) {
@@ -228,7 +231,7 @@ void store_combined(const CallStep& step, Plan plan) {
   if (!read_plan(step, 1, plan)) {
     return;
   }
-  const auto set = sorted(Elements(Type::kZset, {}), combine(plan));
+  const auto set = sorted(Elements(Type::kZset, {}), combine(step, plan));
   if (replace(step, step.arg(0), set)) {
     step.reply.integer(static_cast<std::int64_t>(set.size()));
   }
@@ -252,7 +255,7 @@ void zdiffstore(const CallStep& step) {
 void zintercard(const CallStep& step) {
   Plan plan{.how = How::kInter, .name = "zintercard", .counts = true};
   if (read_plan(step, 0, plan)) {
-    const auto size = static_cast<std::int64_t>(combine(plan).size());
+    const auto size = static_cast<std::int64_t>(combine(step, plan).size());
     step.reply.integer(plan.limit > 0 ? std::min(size, plan.limit) : size);
   }
 }
