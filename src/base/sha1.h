@@ -5,7 +5,7 @@
 
 namespace kvorum {
 
-// 40 lower-case hex digits.
+// 40 lower-case hex digits. May suspend the calling fiber if `text` is longer than 1 MiB.
 Bytes sha1_hex(ByteView text);
 
 }  // namespace kvorum

@@ -6,6 +6,7 @@
 #include "base/sha1.h"
 #include "kv/commands/execute.h"
 #include "kv/glob.h"
+#include "script/v5/script.h"
 
 namespace kvorum::kv {
 
@@ -53,7 +54,7 @@ Result<Bytes> Scripts::add_library(ByteView text, bool may_replace) {
     return fail(ErrorCode::kTooLong);
   }
   auto id = sha1_hex(text);
-  auto content = script::read_library(id, text);
+  auto content = script::v5::read_library(id, text);
   if (!content) {
     return tl::unexpected(content.error());
   }

@@ -39,6 +39,9 @@ class Scripts {
   const std::map<Bytes, Library, std::less<>>& libraries() const { return libraries_; }
   // Null: no library has it.
   const Library* find_function(ByteView name) const;
+  // What EVALSHA and FCALL run from cluster version 6 on. Copy a library's fields before yielding.
+  SharedBytes resolve(ByteView id) const { return find(id); }
+  const Library* resolve_function(ByteView name) const { return find_function(name); }
   // Answers its name.
   Result<Bytes> add_library(ByteView text, bool may_replace);
   bool drop_library(ByteView name);

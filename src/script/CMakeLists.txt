@@ -2,11 +2,14 @@
 # differ. The one that throws C++ exceptions.
 find_library(LUA_LIBRARY liblua5.1-c++.a REQUIRED)
 kvorum_library(script
-  SOURCES base.cc bits.cc json.cc msgpack.cc pattern.cc redis.cc run.cc struct.cc text.cc values.cc
-          work.cc
+  SOURCES api.cc engine.cc json_options.cc state.cc table_guard.cc
+          lib/base.cc lib/bits.cc lib/internals.cc lib/json.cc lib/msgpack.cc lib/pattern.cc
+          lib/redis.cc lib/sandbox.cc lib/struct.cc lib/text.cc lib/values.cc lib/wrappers.cc
+          v5/run.cc v5/steps.cc
   DEPS base model
   LIBS ${LUA_LIBRARY}
-  TESTS safety_test.cc script_test.cc)
-foreach(symbol _Z12luaS_newlstrP9lua_StatePKcm _Z10luaO_str2dPKcPd lua_next lua_checkstack)
-  target_link_options(kvorum_script INTERFACE LINKER:--wrap=${symbol})  # see work.cc
+  TESTS engine_test.cc v5/safety_test.cc v5/script_test.cc)
+foreach(symbol _Z12luaS_newlstrP9lua_StatePKcm _Z10luaO_str2dPKcPd _Z9luaC_stepP9lua_State lua_next
+               lua_checkstack lua_rawgeti)
+  target_link_options(kvorum_script INTERFACE LINKER:--wrap=${symbol})  # see lib/wrappers.cc
 endforeach()

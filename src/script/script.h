@@ -1,11 +1,9 @@
-// Runs Lua 5.1 scripts as Redis does: the same script with the same answers from its host does the
-// same on every machine. A run begins with a fresh state and has no clock, file, locale or address
-// but what it is given; its steps and bytes are bounded.
+// Runs Lua 5.1 scripts with the API of Redis. A run sees nothing of earlier runs. All functions
+// here call work::charge(), so on a fiber they may suspend; several runs can be suspended at once.
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
-#include <optional>
 #include <span>
 #include <vector>
 
@@ -14,14 +12,6 @@
 #include "model/reply.h"
 
 namespace kvorum::script {
-
-// What one run may use. So many steps take some 20 ms, so that a leader that runs the longest
-// scripts keeps its office.
-inline constexpr std::int64_t kMostSteps = 4'000'000;
-inline constexpr std::size_t kMostBytes = std::size_t{32} << 20;  // allocated in all, freed or not
-
-// Compiled scripts and libraries that each thread caches.
-inline constexpr std::size_t kCachedTexts = 64;
 
 struct Script {
   ByteView id;    // the text's SHA-1
@@ -32,33 +22,37 @@ struct Script {
   std::uint64_t seed = 0;  // of math.random
 };
 
-// Whom a script calls.
 class Host {
  public:
   virtual ~Host() = default;
-  // redis.call: runs one command and answers it; gives the steps that it was worth. Nothing: the
-  // script must end here, and `reply` has got nothing.
-  virtual std::optional<std::int64_t> call(std::span<const ByteView> args, ReplyWriter& reply) = 0;
-  // The script says of itself that it does not write.
+  // redis.call. May suspend the fiber. It must write the reply only after the command has finished,
+  // because `reply` may suspend too, or throw a Lua error. Returning false stops the script.
+  virtual bool call(std::span<const ByteView> args, ReplyWriter& reply) = 0;
+  // redis.acl_check_cmd. An error is raised in the script.
+  virtual Result<bool> may_run(std::span<const ByteView> args) = 0;
+  // redis.log. Levels go from 0 (debug) to 3 (warning).
+  virtual void log(int level, ByteView message) = 0;
+  // The script's first line has the flag no-writes.
   virtual void forbid_writes() = 0;
+  // Polled after every few microseconds of work.
+  virtual bool must_stop() = 0;
 };
 
 enum class End : std::uint8_t {
-  kAnswered,     // `reply` has the whole answer
-  kFailed,       // by an error
-  kOverdrawn,    // it took too much
-  kInterrupted,  // by its host
+  kReplied,
+  kFailed,   // by an error or at the memory limit
+  kStopped,  // by the host
 };
 
 struct Outcome {
-  End end = End::kAnswered;
-  Bytes error;  // kFailed, kOverdrawn: with its code
-  std::int64_t steps = 0;
+  End end = End::kReplied;
+  Bytes error;  // kFailed: with its code
 };
 
-// `reply` may have got a part of an answer if it is not the whole one.
-Outcome run(const Script& script, Host& host, ReplyWriter& reply);
-// The error of a text that is no script; empty: it is one.
+// `memory_limit` applies to live memory, and separately to the reply. With garbage, a run can take
+// about twice as much. Unless the run ends with kReplied, `reply` may hold a part of a reply.
+Outcome run(const Script& script, std::size_t memory_limit, Host& host, ReplyWriter& reply);
+// Compiles a script. Returns the error, or an empty string.
 Bytes check(ByteView id, ByteView text);
 
 struct Function {
@@ -74,7 +68,7 @@ struct Library {
   Bytes name;
   std::vector<Function> functions;
 };
-// What a text registers by redis.register_function(), by FUNCTION LOAD's rules.
+// Runs the body of a library, with limited work and memory, and returns what it registers.
 Result<Library> read_library(ByteView id, ByteView text);
 
 }  // namespace kvorum::script

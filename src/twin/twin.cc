@@ -6,7 +6,7 @@
 #include "base/sha1.h"
 #include "kv/kept_reply.h"
 #include "kv/storage/chunks.h"
-#include "script/script.h"
+#include "script/v5/script.h"
 #include "store/mem.h"
 
 namespace kvorum::twin {
@@ -79,9 +79,9 @@ struct Scalars final : ReplyWriter {
 
 // All twins share their thread's cache of compiled scripts, but a new process starts without one.
 void displace_script_cache() {
-  for (std::size_t i = 0; i < script::kCachedTexts; ++i) {
+  for (std::size_t i = 0; i < script::v5::kCachedTexts; ++i) {
     const auto text = fmt::format("return {}", i);
-    script::check(sha1_hex(text), text);
+    script::v5::check(sha1_hex(text), text);
   }
 }
 

@@ -1,5 +1,5 @@
 // EVAL and its like: a script takes effect where its entry is applied, on every node.
-#include "script/script.h"
+#include "script/v5/script.h"
 
 #include <algorithm>
 
@@ -31,7 +31,7 @@ ByteView rights_of(const Command& command) {
 }
 
 // Runs a script's commands on the rows.
-class Caller final : public script::Host {
+class Caller final : public script::v5::Host {
  public:
   Caller(const CallStep& step, bool writes)
       : step_(step),
@@ -105,7 +105,7 @@ class Caller final : public script::Host {
       return fail(ErrorCode::kCrossSlot);
     }
     if (walks(*command) &&
-        kRowSteps * static_cast<std::int64_t>(step_.table.size()) > script::kMostSteps) {
+        kRowSteps * static_cast<std::int64_t>(step_.table.size()) > script::v5::kMostSteps) {
       return fail(ErrorCode::kGeneric, "there are too many keys for a script to go through");
     }
     if (step_.command.has(kVersion6)) {
@@ -185,21 +185,21 @@ void run_text(const CallStep& step, ByteView id, ByteView text,
   ReplyRecorder recorder(answer);
   const bool writes = function == nullptr || !function->has("no-writes");
   Caller caller(step, step.target != nullptr && writes);
-  auto outcome = script::run({id, text, function == nullptr ? ByteView() : function->name,
-                              args.first(count), args.subspan(count), step.chance().next()},
-                             caller, recorder);
+  auto outcome = script::v5::run({id, text, function == nullptr ? ByteView() : function->name,
+                                  args.first(count), args.subspan(count), step.chance().next()},
+                                 caller, recorder);
   step.scripts.steps += static_cast<std::uint64_t>(outcome.steps);
   // Redis keeps what a script did before its error. Here an error says that nothing was done.
-  if (undo && outcome.end != script::End::kAnswered && !KVORUM_MUTANT(kKeepFailed)) {
+  if (undo && outcome.end != script::v5::End::kAnswered && !KVORUM_MUTANT(kKeepFailed)) {
     undo->roll_back();
   }
   switch (outcome.end) {
-    case script::End::kAnswered:
+    case script::v5::End::kAnswered:
       return replay_own(answer, step.reply);
-    case script::End::kFailed:
-    case script::End::kOverdrawn:
+    case script::v5::End::kFailed:
+    case script::v5::End::kOverdrawn:
       return step.reply.error({ErrorCode::kScript, std::move(outcome.error)});
-    case script::End::kInterrupted:
+    case script::v5::End::kInterrupted:
       CHECK(!undo || step.scripts.missing != nullptr, "it was tried before");
       return step.reply.error({ErrorCode::kTimeout, "a value that it needs is on the disk alone"});
   }
@@ -229,7 +229,7 @@ void run_function(const CallStep& step) {
 Result<Bytes> learn(ByteView text, Scripts& scripts, Version version) {
   auto id = sha1_hex(text);
   if (scripts.find(id) == nullptr) {
-    if (auto error = script::check(id, text); !error.empty()) {
+    if (auto error = script::v5::check(id, text); !error.empty()) {
       return tl::unexpected(Error{ErrorCode::kScript, std::move(error)});
     }
     scripts.keep(id, text, version);

@@ -6,7 +6,7 @@
 #include <cstddef>
 
 #include "base/bytes.h"
-#include "script/lua.h"
+#include "script/lib/lua.h"
 
 namespace kvorum::script {
 

@@ -2,24 +2,28 @@
 #include <cmath>
 #include <cstdlib>
 
-#include "script/lua.h"
+#include "base/ascii.h"
+#include "script/lib/lua.h"
 
 namespace kvorum::script {
 namespace {
 
-constexpr int kDeepestJson = 1000;
-// An array with more places than so many, and more than twice as many as elements, is refused.
-constexpr double kSparse = 10;
+constexpr std::size_t kJsonPieceBytes = 4096;  // of a long string, between two yield points
 
 void encode_value(lua_State* lua, Bytes& out, int depth);
 
 void encode_text(lua_State* lua, ByteView text, Bytes& out) {
   spend(lua, text.size());
   out.push_back('"');
-  for (const char c : text) {
+  for (std::size_t done = 0; const char c : text) {
+    if (++done % kJsonPieceBytes == 0) {
+      add_new_work(lua, 4 * kJsonPieceBytes);
+    }
     constexpr ByteView kPlain = "\"\\/\b\t\n\f\r";
     constexpr ByteView kNames = "\"\\/btnfr";
-    if (const auto at = kPlain.find(c); at != ByteView::npos) {
+    if (c > '/' && c != '\\' && c != 0x7f) {
+      out.push_back(c);
+    } else if (const auto at = kPlain.find(c); at != ByteView::npos) {
       out.push_back('\\');
       out.push_back(kNames[at]);
     } else if (static_cast<unsigned char>(c) < 0x20 || c == 0x7f) {
@@ -32,10 +36,16 @@ void encode_text(lua_State* lua, ByteView text, Bytes& out) {
 }
 
 void encode_number(lua_State* lua, double number, Bytes& out) {
-  if (!std::isfinite(number)) {
+  const auto& options = json_options(lua);
+  if (!std::isfinite(number) && options.encode_invalid_numbers == 0) {
     raise(lua, "Cannot serialise number: must not be NaN or Inf");
   }
-  out += fmt::format("{:.14g}", number);
+  if (!std::isfinite(number) && options.encode_invalid_numbers == JsonOptions::kAsNull) {
+    out += "null";
+  } else {
+    out += std::isnan(number) ? "nan"
+                              : fmt::format("{:.{}g}", number, options.encode_number_precision);
+  }
 }
 
 // The last place of the table at the top, if it is an array; -1: it is none. An empty one is none.
@@ -52,7 +62,12 @@ double array_size(lua_State* lua) {
     ++count;
   }
   spend(lua, static_cast<std::size_t>(count));
-  if (last > kSparse && last > 2 * count) {
+  const auto& options = json_options(lua);
+  if (last >= INT_MAX || (options.sparse_ratio > 0 && last > options.sparse_safe &&
+                          last > options.sparse_ratio * count)) {
+    if (options.sparse_convert != 0) {
+      return -1;
+    }
     raise(lua, "Cannot serialise table: excessively sparse array");
   }
   return last == 0 ? -1 : last;
@@ -81,7 +96,7 @@ void encode_object(lua_State* lua, Bytes& out, int depth) {
 }
 
 void encode_table(lua_State* lua, Bytes& out, int depth) {
-  if (depth > kDeepestJson || lua_checkstack(lua, 3) == 0) {
+  if (depth > json_options(lua).encode_max_depth || lua_checkstack(lua, 3) == 0) {
     raise(lua, fmt::format("Cannot serialise, excessive nesting ({})", depth));
   }
   const auto size = array_size(lua);
@@ -202,7 +217,7 @@ class JsonReader {
     spend(lua_, kValueSteps);
     const char c = next();
     if (c == '{' || c == '[') {
-      if (++depth > kDeepestJson || lua_checkstack(lua_, 4) == 0) {
+      if (++depth > json_options(lua_).decode_max_depth || lua_checkstack(lua_, 4) == 0) {
         raise(lua_, fmt::format("Found too many nested data structures ({}) at character {}", depth,
                                 at_ + 1));
       }
@@ -210,19 +225,32 @@ class JsonReader {
       lua_newtable(lua_);
       c == '{' ? read_object(depth) : read_array(depth);
     } else if (c == '"') {
-      push(lua_, read_text("value"));
+      read_text("value");
     } else if (c == '-' || (c >= '0' && c <= '9')) {
       read_number();
     } else if (takes("true") || takes("false")) {
       lua_pushboolean(lua_, text_[at_ - 2] == 'u' ? 1 : 0);
     } else if (takes("null")) {
       lua_pushlightuserdata(lua_, nullptr);
+    } else if (!run_of(lua_).is_v5 && json_options(lua_).decode_invalid_numbers != 0 &&
+               at_invalid_number()) {
+      read_number();
     } else {
       wrong("value");
     }
   }
 
+  // A number that strtod() accepts and JSON does not.
+  bool at_invalid_number() const {
+    const auto start = lower(text_.substr(at_ + (text_.substr(at_).starts_with('-') ? 1 : 0), 3));
+    return start.starts_with('+') || start == "inf" || start == "nan" || start.starts_with("0x") ||
+           (start.starts_with('0') && start[1] >= '0' && start[1] <= '9');
+  }
+
   void read_number() {
+    if (json_options(lua_).decode_invalid_numbers == 0 && at_invalid_number()) {
+      wrong("value", "invalid number");
+    }
     char* end = nullptr;
     const auto number = std::strtod(text_.data() + at_, &end);  // Lua ends texts with a zero
     const auto size = static_cast<std::size_t>(end - text_.data()) - at_;
@@ -243,7 +271,7 @@ class JsonReader {
       if (next() != '"') {
         wrong("object key string");
       }
-      push(lua_, read_text("object key string"));
+      read_text("object key string");
       if (next() != ':') {
         wrong("colon");
       }
@@ -279,9 +307,14 @@ class JsonReader {
     return c == end;
   }
 
-  Bytes read_text(ByteView expected) {
-    Bytes out;
+  void read_text(ByteView expected) {
+    Buffer out(lua_);
+    std::size_t counted = 0;
     for (++at_; at_ < text_.size() && text_[at_] != '"'; ++at_) {
+      if (out.size() >= counted + kJsonPieceBytes) {
+        counted = out.size();
+        add_new_work(lua_, 4 * kJsonPieceBytes);
+      }
       if (text_[at_] == '\\') {
         read_escape(expected, out);
       } else {
@@ -293,7 +326,7 @@ class JsonReader {
     }
     ++at_;
     spend(lua_, out.size());
-    return out;
+    push(lua_, out);
   }
 
   void read_escape(ByteView expected, Bytes& out) {
@@ -349,9 +382,16 @@ class JsonReader {
   std::size_t at_ = 0;
 };
 
+}  // namespace
+
+JsonOptions& json_options(lua_State* lua) {
+  auto* const own = lua_touserdata(lua, lua_upvalueindex(1));  // from cjson.new()
+  return own != nullptr ? *static_cast<JsonOptions*>(own) : run_of(lua).json;
+}
+
 int json_encode(lua_State* lua) {
   luaL_argcheck(lua, lua_gettop(lua) == 1, 1, "expected 1 argument");
-  Bytes out;
+  Buffer out(lua);
   encode_value(lua, out, 0);
   push(lua, out);
   return 1;
@@ -362,8 +402,6 @@ int json_decode(lua_State* lua) {
   JsonReader(lua, text_at(lua, 1)).read_whole();
   return 1;
 }
-
-}  // namespace
 
 void open_json(lua_State* lua) {
   constexpr Named kFunctions[] = {{"encode", json_encode}, {"decode", json_decode}};

@@ -2,9 +2,9 @@
 #include <gmock/gmock.h>
 
 #include "base/sha1.h"
-#include "script/script.h"
+#include "script/v5/script.h"
 
-namespace kvorum::script::safety_test {
+namespace kvorum::script::v5::safety_test {
 namespace {
 
 using ::testing::HasSubstr;
@@ -99,4 +99,4 @@ TEST(ScriptSafety, ObjectsKeepTheirAddresses) {
 }
 
 }  // namespace
-}  // namespace kvorum::script::safety_test
+}  // namespace kvorum::script::v5::safety_test

@@ -3,7 +3,7 @@
 #include <bit>
 #include <stdexcept>
 
-#include "script/lua.h"
+#include "script/lib/lua.h"
 
 namespace kvorum::script {
 namespace {
@@ -51,12 +51,12 @@ int swap_bytes(lua_State* lua) { return give(lua, __builtin_bswap32(bits_at(lua,
 int to_hex(lua_State* lua) {
   const auto bits = bits_at(lua, 1);
   const auto digits = lua_isnone(lua, 2) ? 8 : static_cast<std::int32_t>(bits_at(lua, 2));
-  if (digits == INT32_MIN) {
+  if (digits == INT32_MIN && run_of(lua).is_v5) {
     // It cannot be negated. Version 0.2.0 failed with this exception, which Lua catches, and logged
     // scripts must fail alike.
     throw std::out_of_range("bit.tohex");
   }
-  const auto shown = static_cast<std::size_t>(std::clamp(digits < 0 ? -digits : digits, 0, 8));
+  const auto shown = static_cast<std::size_t>(std::abs(std::clamp(digits, -8, 8)));
   const auto text = digits < 0 ? fmt::format("{:08X}", bits) : fmt::format("{:08x}", bits);
   push(lua, ByteView(text).substr(8 - shown));
   return 1;

@@ -3,7 +3,8 @@
 #include <bit>
 #include <cctype>
 
-#include "script/lua.h"
+#include "script/lib/lua.h"
+#include "script/v5/script.h"
 
 namespace kvorum::script {
 namespace {
@@ -64,10 +65,11 @@ class Format {
     if (rest_.empty() || std::isdigit(static_cast<unsigned char>(rest_.front())) == 0) {
       return otherwise;
     }
+    const std::size_t largest = run_of(lua_).is_v5 ? v5::kMostBytes : INT_MAX;
     std::size_t value = 0;
     while (!rest_.empty() && std::isdigit(static_cast<unsigned char>(rest_.front())) != 0) {
       add_work(lua_, 1);
-      value = std::min(value * 10 + static_cast<std::size_t>(rest_.front() - '0'), kMostBytes);
+      value = std::min(value * 10 + static_cast<std::size_t>(rest_.front() - '0'), largest);
       rest_.remove_prefix(1);
     }
     return value;
@@ -144,7 +146,7 @@ std::uint64_t integer_at(lua_State* lua, int at) {
 int struct_pack(lua_State* lua) {
   Format format(lua, text_at(lua, 1));
   Format::Item item{};
-  Bytes out;
+  Buffer out(lua);
   for (int arg = 2; format.next(item);) {
     out.append(format.gap(item, out.size()), '\0');
     spend(lua, kValueSteps);
@@ -218,6 +220,7 @@ int struct_unpack(lua_State* lua) {
     if (item.kind == 's') {
       const auto end = data.find('\0', at);
       if (end == ByteView::npos) {
+        add_new_work(lua, data.size() / kCopiedBytesPerWork);
         raise(lua, "unfinished string in data");
       }
       push(lua, data.substr(at, end - at));

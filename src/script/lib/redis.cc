@@ -3,7 +3,7 @@
 
 #include "base/ascii.h"
 #include "base/sha1.h"
-#include "script/lua.h"
+#include "script/lib/lua.h"
 
 namespace kvorum::script {
 namespace {
@@ -15,29 +15,16 @@ int give_error(lua_State* lua, ByteView text) {
   return 1;
 }
 
-int raise_error(lua_State* lua, ByteView text) {
-  give_error(lua, text);
-  return lua_error(lua);
-}
-
-// Numbers become texts in their places; false: something else is among the arguments.
-bool take_arguments(lua_State* lua, std::vector<ByteView>& args) {
-  const int count = lua_gettop(lua);
-  for (int i = 1; i <= count; ++i) {
-    if (lua_type(lua, i) == LUA_TNUMBER) {
-      push(lua, fmt::format("{:.17g}", lua_tonumber(lua, i)));
-      lua_replace(lua, i);
-    }
-    if (lua_type(lua, i) != LUA_TSTRING) {
-      return false;
-    }
-    args.push_back(raw_text(lua, i));
+void push_formatted(lua_State* lua, double number) {
+  if (number >= 1 && number < 1e15 && std::floor(number) == number) {
+    const fmt::format_int digits(static_cast<std::int64_t>(number));
+    return push(lua, {digits.data(), digits.size()});
   }
-  return true;
+  push(lua, fmt::format("{:.17g}", number));
 }
 
 int run_command(lua_State* lua, bool raises) {
-  if (run_of(lua).host == nullptr) {
+  if (run_of(lua).library != nullptr) {
     return raise_error(lua, "ERR a library can't run commands while it is loaded");
   }
   std::vector<ByteView> args;
@@ -47,21 +34,8 @@ int run_command(lua_State* lua, bool raises) {
                               : "ERR Lua redis lib command arguments must be strings or integers";
     return raises ? raise_error(lua, why) : give_error(lua, why);
   }
-  // One string can be passed thousands of times, and the command may copy each.
-  constexpr std::size_t kMaxCommandBytes = std::size_t{1} << 30;
-  std::size_t bytes = 0;
-  for (const auto arg : args) {
-    bytes += arg.size();
-  }
-  add_work(lua, bytes > kMaxCommandBytes ? kMaxWork + 1 : bytes / kCopiedBytesPerWork);
-  auto& run = run_of(lua);
   ToLua reply(lua);
-  const auto steps = run.host->call(args, reply);
-  if (!steps) {
-    run.interrupted = true;
-    stop(lua);
-  }
-  spend(lua, static_cast<std::size_t>(*steps));
+  run_of(lua).call(lua, args, reply);
   if (raises && lua_istable(lua, -1)) {
     push(lua, "err");
     lua_rawget(lua, -2);
@@ -119,7 +93,7 @@ int setresp(lua_State* lua) {
   return 0;
 }
 
-// Every node runs the script, so nobody would be helped by its lines in every log.
+// Only checks the arguments. The current engine adds the output.
 int log(lua_State* lua) {
   if (lua_gettop(lua) < 2) {
     return raise_error(lua, "ERR redis.log() requires two arguments or more.");
@@ -142,16 +116,35 @@ void read_flags(lua_State* lua, Function& function) {
   for (int i = 1;; ++i) {
     lua_rawgeti(lua, -1, i);
     const Bytes flag(raw_text(lua, -1));
+    const bool is_end = run_of(lua).is_v5 ? flag.empty() : lua_isnil(lua, -1);
     lua_pop(lua, 1);
-    if (flag.empty()) {
+    if (is_end) {
       return;
     }
     if (flag != "no-writes" && flag != "allow-oom" && flag != "allow-stale" &&
         flag != "no-cluster" && flag != "allow-cross-slot-keys") {
       raise_error(lua, "ERR unknown flag given");
     }
+    run_of(lua).add_output(lua, sizeof flag + flag.size());
     function.flags.push_back(flag);
   }
+}
+
+// The arguments were checked when the library was stored, perhaps by the rules of version 5.
+int register_if_called(lua_State* lua) {
+  if (lua_istable(lua, 1)) {
+    lua_settop(lua, 1);
+    lua_getfield(lua, 1, "function_name");
+    lua_getfield(lua, 1, "callback");
+    lua_remove(lua, 1);
+  }
+  lua_settop(lua, 2);
+  if (raw_text(lua, 1) == run_of(lua).only_function) {
+    lua_getfield(lua, LUA_REGISTRYINDEX, kLoaded);
+    lua_insert(lua, 1);
+    lua_rawset(lua, 1);
+  }
+  return 0;
 }
 
 // (name, callback), or a table with these and flags and a description.
@@ -161,6 +154,9 @@ int register_function(lua_State* lua) {
     return raise_error(lua,
                        "ERR redis.register_function can only be called on FUNCTION LOAD command");
   }
+  if (!run_of(lua).only_function.empty()) {
+    return register_if_called(lua);
+  }
   Function function;
   if (lua_gettop(lua) == 1 && lua_istable(lua, 1)) {
     lua_getfield(lua, 1, "description");
@@ -168,6 +164,10 @@ int register_function(lua_State* lua) {
     lua_getfield(lua, 1, "flags");
     if (lua_istable(lua, -1)) {
       read_flags(lua, function);
+    } else if (!lua_isnil(lua, -1) && !run_of(lua).is_v5) {
+      return raise_error(lua,
+                         "ERR flags argument to redis.register_function must be a table "
+                         "representing function flags");
     }
     lua_getfield(lua, 1, "function_name");
     lua_getfield(lua, 1, "callback");
@@ -195,6 +195,7 @@ int register_function(lua_State* lua) {
   push(lua, function.name);
   lua_pushvalue(lua, -3);
   lua_rawset(lua, -3);
+  run_of(lua).add_output(lua, sizeof function + function.name.size() + function.description.size());
   library->functions.push_back(std::move(function));
   return 0;
 }
@@ -206,6 +207,27 @@ int yes(lua_State* lua) {
 int nothing(lua_State*) { return 0; }
 
 }  // namespace
+
+int raise_error(lua_State* lua, ByteView text) {
+  give_error(lua, text);
+  return lua_error(lua);
+}
+
+bool take_arguments(lua_State* lua, std::vector<ByteView>& args) {
+  const int count = lua_gettop(lua);
+  args.reserve(static_cast<std::size_t>(count));
+  for (int i = 1; i <= count; ++i) {
+    if (lua_type(lua, i) == LUA_TNUMBER) {
+      push_formatted(lua, lua_tonumber(lua, i));
+      lua_replace(lua, i);
+    }
+    if (lua_type(lua, i) != LUA_TSTRING) {
+      return false;
+    }
+    args.push_back(raw_text(lua, i));
+  }
+  return true;
+}
 
 void open_redis(lua_State* lua) {
   constexpr Named kFunctions[] = {

@@ -1,7 +1,8 @@
 // string.find, match, gmatch and gsub.
 #include <cctype>
 
-#include "script/pattern.h"
+#include "script/lib/pattern.h"
+#include "script/v5/script.h"
 
 namespace kvorum::script {
 namespace {
@@ -9,18 +10,22 @@ namespace {
 constexpr ByteView kSpecial = "^$*+?.([%-";
 
 int find_plain(lua_State* lua, ByteView text, ByteView wanted, std::size_t from) {
-  spend(lua, (text.size() - from) / kBytesAStep);
+  if (run_of(lua).is_v5) {
+    spend(lua, (text.size() - from) / kBytesAStep);
+  }
   add_work(lua, lua_toboolean(lua, 4) != 0 ? 0 : wanted.size());  // searched for special characters
   // The first byte may be found often, and each time some of the others are looked at.
   for (auto at = text.find(wanted.substr(0, 1), from); at != ByteView::npos;
        at = text.find(wanted.substr(0, 1), at + 1)) {
     spend(lua, 2 + wanted.size() / kBytesAStep);
     if (text.substr(at).starts_with(wanted)) {
+      add_new_work(lua, (at - from) / kCopiedBytesPerWork);
       lua_pushinteger(lua, static_cast<lua_Integer>(at + 1));
       lua_pushinteger(lua, static_cast<lua_Integer>(at + wanted.size()));
       return 2;
     }
   }
+  add_new_work(lua, (text.size() - from) / kCopiedBytesPerWork);
   lua_pushnil(lua);
   return 1;
 }
@@ -89,10 +94,11 @@ void replace(lua_State* lua, Matcher& matcher, ByteView whole, std::size_t at, B
     const auto by = raw_text(lua, 3);
     spend(lua, by.size() / kBytesAStep);
     for (std::size_t i = 0; i < by.size(); ++i) {
-      if (out.size() >
-          2 * kMostBytes) {  // captures multiply the size; it can no longer be paid for
-        spend(lua, kMostSteps);
+      // Captures multiply the size.
+      if (run_of(lua).is_v5 && out.size() > 2 * v5::kMostBytes) {
+        spend(lua, v5::kMostSteps);
       }
+      add_new_work(lua, by[i] == '%' ? 2 + whole.size() / 2 : 2);
       if (by[i] != '%') {
         out.push_back(by[i]);
       } else if (const char c = ++i < by.size() ? by[i] : '\0';
@@ -135,7 +141,7 @@ int gsub(lua_State* lua) {
       "string/function/table expected");
   const auto most = luaL_optinteger(lua, 4, static_cast<lua_Integer>(text.size() + 1));
   lua_settop(lua, 3);
-  Bytes out;
+  Buffer out(lua);
   lua_Integer count = 0;
   std::size_t at = 0;
   while (count < most) {

@@ -3,7 +3,8 @@
 #include <limits>
 
 #include "base/check.h"
-#include "script/lua.h"
+#include "script/lib/lua.h"
+#include "script/v5/script.h"
 
 namespace kvorum::script {
 namespace {
@@ -22,6 +23,7 @@ bool has_field(lua_State* lua, const char* name, int type) {
   lua_pushstring(lua, name);
   lua_rawget(lua, -2);
   if (lua_type(lua, -1) == type) {
+    run_of(lua).add_output(lua, type == LUA_TSTRING ? lua_objlen(lua, -1) : 0);
     return true;
   }
   lua_pop(lua, 1);
@@ -98,9 +100,11 @@ void say_at(lua_State* lua, ReplyWriter& reply, int depth) {
     raise(lua, "reached lua stack limit");
   }
   spend(lua, kValueSteps);
+  run_of(lua).add_output(lua, sizeof(lua_Number));
   switch (lua_type(lua, -1)) {
     case LUA_TSTRING:
       spend(lua, lua_objlen(lua, -1) / kBytesAStep);
+      run_of(lua).add_output(lua, lua_objlen(lua, -1));
       reply.bulk(raw_text(lua, -1));
       break;
     case LUA_TNUMBER:
@@ -168,7 +172,7 @@ void ToLua::open(Kind kind, std::size_t count) {
   if (lua_checkstack(lua_, 8) == 0) {
     raise(lua_, "reached lua stack limit");
   }
-  const auto size = static_cast<int>(std::min<std::size_t>(count, kMostBytes));
+  const auto size = static_cast<int>(std::min<std::size_t>(count, v5::kMostBytes));
   if (kind == Kind::kArray) {
     lua_createtable(lua_, size, 0);
   } else {
@@ -191,6 +195,7 @@ void ToLua::close() {
 
 // The top value is whole: it belongs into the table below it, if there is one.
 void ToLua::placed() {
+  add_new_work(lua_, 4 * kElementWork);
   if (open_.empty()) {
     return;
   }

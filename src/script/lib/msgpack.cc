@@ -3,7 +3,7 @@
 #include <cmath>
 #include <cstring>
 
-#include "script/lua.h"
+#include "script/lib/lua.h"
 
 namespace kvorum::script {
 namespace {
@@ -231,7 +231,7 @@ class Unpacker {
 int msgpack_pack(lua_State* lua) {
   const int count = lua_gettop(lua);
   luaL_argcheck(lua, count > 0, 0, "MessagePack pack needs input.");
-  Bytes out;
+  Buffer out(lua);
   for (int i = 1; i <= count; ++i) {
     lua_pushvalue(lua, i);
     pack_value(lua, out, 0);

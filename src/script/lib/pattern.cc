@@ -1,4 +1,4 @@
-#include "script/pattern.h"
+#include "script/lib/pattern.h"
 
 #include <cctype>
 

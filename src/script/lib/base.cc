@@ -1,11 +1,9 @@
 // Lua's own libraries, less what has no place in a script, with bounds on what can run long inside
 // one call.
-#include <bit>
-#include <cmath>
 #include <cstring>
 
 #include "base/check.h"
-#include "script/lua.h"
+#include "script/lib/lua.h"
 
 namespace kvorum::script {
 namespace {
@@ -64,36 +62,6 @@ int handle_errors(lua_State* lua) {
   return lua_gettop(lua);
 }
 
-// Feeds the compiler in pieces, to count only what it reads before an error.
-bool compile(lua_State* lua, ByteView text, const char* name) {
-  const auto read = [](lua_State* state, void* source, std::size_t* size) {
-    constexpr std::size_t kPieceBytes = 256;
-    auto& rest = *static_cast<ByteView*>(source);
-    const auto piece = rest.substr(0, kPieceBytes);
-    add_work(state, piece.size());
-    rest.remove_prefix(piece.size());
-    *size = piece.size();
-    return piece.data();
-  };
-  return lua_load(lua, read, &text, name) == 0;
-}
-
-// Text alone: Lua trusts compiled chunks.
-int load_string(lua_State* lua) {
-  const auto text = text_at(lua, 1);
-  const auto* const name = luaL_optstring(lua, 2, text.data());
-  const bool binary = text.starts_with(LUA_SIGNATURE[0]);
-  if (!binary && compile(lua, text, name)) {
-    return 1;
-  }
-  if (binary) {
-    lua_pushliteral(lua, "it is no text");
-  }
-  lua_pushnil(lua);
-  lua_insert(lua, -2);
-  return 2;
-}
-
 int random(lua_State* lua) {
   auto& chance = run_of(lua).chance;
   const int count = lua_gettop(lua);
@@ -115,65 +83,6 @@ int random_seed(lua_State* lua) {
   return 0;
 }
 
-// Goes on as the function that it has as its upvalue, so that errors name that one.
-int go_on(lua_State* lua) { return lua_tocfunction(lua, lua_upvalueindex(1))(lua); }
-
-std::size_t length_at(lua_State* lua, int at) {
-  return lua_istable(lua, at) || lua_type(lua, at) == LUA_TSTRING ? lua_objlen(lua, at) : 0;
-}
-
-// coroutine.resume
-int resume(lua_State* lua) {
-  const int count = go_on(lua);
-  spend(lua, lua_toboolean(lua, -count) != 0 ? kCatchSteps : kErrorSteps);
-  return count;
-}
-
-// What goes through the whole of its first argument.
-int by_length(lua_State* lua) {
-  spend(lua, length_at(lua, 1) / (lua_istable(lua, 1) ? 1 : kBytesAStep));
-  if (lua_iscfunction(lua, 2) != 0) {  // a callback that takes no steps
-    add_work(lua, length_at(lua, 1) * kElementWork);
-  }
-  return go_on(lua);
-}
-
-// table.insert and table.remove, which move what is behind the place.
-int by_place(lua_State* lua) {
-  const auto size = static_cast<double>(length_at(lua, 1));
-  const bool moves = lua_gettop(lua) == 3 ||
-                     (lua_gettop(lua) == 2 && lua_toboolean(lua, lua_upvalueindex(2)) != 0);
-  if (moves && lua_tonumber(lua, 2) < size) {
-    spend(lua, static_cast<std::size_t>(size - std::fmax(lua_tonumber(lua, 2), 0)));
-  }
-  // Lua truncates the position to an int, and table.insert moves elements down to a negative one.
-  const bool removes = lua_toboolean(lua, lua_upvalueindex(2)) != 0;
-  if ((moves || removes) && lua_istable(lua, 1) && lua_isnumber(lua, 2) != 0) {
-    const auto position = static_cast<int>(lua_tointeger(lua, 2));
-    if (position < size && (position > 0 || !removes)) {
-      add_work(lua, static_cast<std::size_t>(size - position) * kElementWork);
-    }
-  }
-  return go_on(lua);
-}
-
-int less(lua_State* lua) {
-  spend(lua, 1);
-  lua_pushboolean(lua, lua_lessthan(lua, 1, 2));
-  return 1;
-}
-
-int sort(lua_State* lua) {
-  const auto size = length_at(lua, 1);
-  spend(lua, size * static_cast<std::size_t>(std::bit_width(size)));
-  add_work(lua, size * static_cast<std::size_t>(std::bit_width(size)) * kElementWork);
-  if (lua_isnoneornil(lua, 2)) {
-    lua_settop(lua, 1);
-    lua_pushcfunction(lua, less);
-  }
-  return go_on(lua);
-}
-
 int repeat(lua_State* lua) {
   const auto text = text_at(lua, 1);
   const auto count = luaL_checkinteger(lua, 2);
@@ -182,15 +91,16 @@ int repeat(lua_State* lua) {
     return 1;
   }
   const auto times = static_cast<std::size_t>(count);
-  if (times > kMostBytes / text.size()) {
-    run_of(lua).out_of_bytes = true;
-    stop(lua);
-  }
+  run_of(lua).require_memory(lua, std::min(times, SIZE_MAX / 2 / text.size()) * text.size());
   spend(lua, times * text.size() / kBytesAStep);
-  Bytes out(text);
+  Buffer out(lua);
   out.reserve(times * text.size());
+  out += text;
+  const auto longest_piece = (1 + (1 << 20) / text.size()) * text.size();
   while (out.size() < times * text.size()) {  // doubles
-    out.append(out, 0, times * text.size() - out.size());
+    const auto piece = std::min({out.size(), longest_piece, times * text.size() - out.size()});
+    out.append(out, 0, piece);
+    add_new_work(lua, piece / 2);
   }
   push(lua, out);
   return 1;
@@ -235,9 +145,50 @@ void remove(lua_State* lua, const char* table, std::span<const char* const> name
   lua_pop(lua, 1);
 }
 
-// Puts a function that counts before another one.
+}  // namespace
+
+// Feeds the compiler in pieces, to count only what it reads before an error.
+bool compile(lua_State* lua, ByteView text, const char* name) {
+  const auto read = [](lua_State* state, void* source, std::size_t* size) {
+    constexpr std::size_t kPieceBytes = 256;
+    auto& rest = *static_cast<ByteView*>(source);
+    const auto piece = rest.substr(0, kPieceBytes);
+    add_work(state, piece.size());
+    rest.remove_prefix(piece.size());
+    *size = piece.size();
+    return piece.data();
+  };
+  run_of(lua).compiling = true;
+  const bool compiled = lua_load(lua, read, &text, name) == 0;
+  run_of(lua).compiling = false;
+  add_new_work(lua, 0);  // lua_load() also catches the error that ends the script
+  return compiled;
+}
+
+// Text alone: Lua trusts compiled chunks.
+int load_string(lua_State* lua) {
+  const auto text = text_at(lua, 1);
+  const auto* const name = luaL_optstring(lua, 2, text.data());
+  const bool binary = text.starts_with(LUA_SIGNATURE[0]);
+  if (!binary && compile(lua, text, name)) {
+    return 1;
+  }
+  if (binary) {
+    lua_pushliteral(lua, "it is no text");
+  }
+  lua_pushnil(lua);
+  lua_insert(lua, -2);
+  return 2;
+}
+
+int resume(lua_State* lua) {
+  const int count = go_on(lua);
+  spend(lua, lua_toboolean(lua, -count) != 0 ? kCatchSteps : kErrorSteps);
+  return count;
+}
+
 void count_with(lua_State* lua, const char* table, std::span<const char* const> names,
-                lua_CFunction counter, bool flag = false) {
+                lua_CFunction counter, bool flag) {
   lua_getfield(lua, LUA_GLOBALSINDEX, table);
   for (const auto* name : names) {
     lua_getfield(lua, -1, name);
@@ -247,8 +198,6 @@ void count_with(lua_State* lua, const char* table, std::span<const char* const> 
   }
   lua_pop(lua, 1);
 }
-
-}  // namespace
 
 void raise(lua_State* lua, const Bytes& text) {
   luaL_error(lua, "%s", text.c_str());
@@ -291,8 +240,10 @@ void open_base(lua_State* lua) {
                                         "load",           "loadfile", "module", "newproxy",
                                         "print",          "require",  "setfenv"};
   remove(lua, "_G", kNoGlobals);
-  constexpr const char* kNoTexts[] = {"dump"};
-  remove(lua, "string", kNoTexts);
+  if (run_of(lua).is_v5) {
+    constexpr const char* kNoTexts[] = {"dump"};
+    remove(lua, "string", kNoTexts);
+  }
   constexpr Named kGlobals[] = {{"tostring", to_string},
                                 {"pcall", catch_errors},
                                 {"xpcall", handle_errors},
@@ -303,18 +254,6 @@ void open_base(lua_State* lua) {
   add(lua, "math", kMath);
   constexpr Named kTexts[] = {{"rep", repeat}};
   add(lua, "string", kTexts);
-  constexpr const char* kWholeTables[] = {"concat", "maxn", "foreach", "foreachi"};
-  count_with(lua, "table", kWholeTables, by_length);
-  constexpr const char* kWholeTexts[] = {"lower", "upper", "reverse", "format"};
-  count_with(lua, "string", kWholeTexts, by_length);
-  constexpr const char* kResume[] = {"resume"};
-  count_with(lua, "coroutine", kResume, resume);
-  constexpr const char* kSort[] = {"sort"};
-  count_with(lua, "table", kSort, sort);
-  constexpr const char* kInsert[] = {"insert"};
-  count_with(lua, "table", kInsert, by_place);
-  constexpr const char* kRemove[] = {"remove"};
-  count_with(lua, "table", kRemove, by_place, true);
 }
 
 }  // namespace kvorum::script

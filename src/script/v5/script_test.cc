@@ -1,6 +1,6 @@
 // What tests/e2e/redis_test.py, which compares scripts with those of Redis, cannot see: the bounds,
 // and that a run depends on nothing else.
-#include "script/script.h"
+#include "script/v5/script.h"
 
 #include <gmock/gmock.h>
 
@@ -8,7 +8,7 @@
 
 #include "base/sha1.h"
 
-namespace kvorum::script {
+namespace kvorum::script::v5 {
 namespace {
 
 using ::testing::HasSubstr;
@@ -50,11 +50,11 @@ class Store final : public Host {
   bool read_only = false;
 };
 
-class Scripts : public ::testing::Test {
+class ScriptsV5 : public ::testing::Test {
  protected:
   Bytes run(ByteView text, std::vector<ByteView> keys = {}, std::vector<ByteView> args = {}) {
     TextReply reply;
-    outcome_ = script::run({sha1_hex(text), text, {}, keys, args, 7}, store_, reply);
+    outcome_ = v5::run({sha1_hex(text), text, {}, keys, args, 7}, store_, reply);
     return outcome_.end == End::kAnswered ? reply.text : outcome_.error;
   }
 
@@ -62,7 +62,7 @@ class Scripts : public ::testing::Test {
   Outcome outcome_;
 };
 
-TEST_F(Scripts, TalkToTheirHost) {
+TEST_F(ScriptsV5, TalkToTheirHost) {
   EXPECT_EQ(run("return redis.call('set', KEYS[1], ARGV[1])", {"k"}, {"v"}), "+OK ");
   EXPECT_EQ(run("return {redis.call('get', KEYS[1]), redis.call('get', 'x'), 1}", {"k"}),
             "*3 v nil :1 ");
@@ -70,7 +70,7 @@ TEST_F(Scripts, TalkToTheirHost) {
   EXPECT_EQ(run("return redis.pcall('nope').err"), "ERR unknown ");
 }
 
-TEST_F(Scripts, EndWhenTheyTakeTooMuch) {
+TEST_F(ScriptsV5, EndWhenTheyTakeTooMuch) {
   for (const ByteView text : {
            "while true do end",
            "while true do pcall(function() while true do end end) end",
@@ -95,14 +95,14 @@ TEST_F(Scripts, EndWhenTheyTakeTooMuch) {
   EXPECT_EQ(run("return 1"), ":1 ");
 }
 
-TEST_F(Scripts, EndWhereTheirHostWantsIt) {
+TEST_F(ScriptsV5, EndWhereTheirHostWantsIt) {
   run("while true do pcall(redis.call, 'cold') end");
   EXPECT_EQ(outcome_.end, End::kInterrupted);
   run("return redis.pcall('cold')");
   EXPECT_EQ(outcome_.end, End::kInterrupted);
 }
 
-TEST_F(Scripts, FindNothingOfTheirMachine) {
+TEST_F(ScriptsV5, FindNothingOfTheirMachine) {
   for (const ByteView name : {"os", "io", "debug", "package", "require", "print", "load", "dofile",
                               "collectgarbage", "newproxy", "getfenv"}) {
     EXPECT_THAT(run(fmt::format("return {}", name)), HasSubstr("nonexistent global")) << name;
@@ -113,7 +113,7 @@ TEST_F(Scripts, FindNothingOfTheirMachine) {
 }
 
 // Each run begins with the same state, and the next one finds nothing of it.
-TEST_F(Scripts, AreTheSameEachTime) {
+TEST_F(ScriptsV5, AreTheSameEachTime) {
   const auto* const text =
       "local t, names = {}, {} "
       "for i = 1, 20 do t[{}] = i; t[function() end] = -i end "
@@ -127,7 +127,7 @@ TEST_F(Scripts, AreTheSameEachTime) {
   EXPECT_EQ(run("return {string.x, rawget(_G, 'y')}"), "*0 ");
 }
 
-TEST_F(Scripts, SayThatTheyDoNotWrite) {
+TEST_F(ScriptsV5, SayThatTheyDoNotWrite) {
   EXPECT_EQ(run("#!lua flags=no-writes\nreturn 1"), ":1 ");
   EXPECT_TRUE(store_.read_only);
   EXPECT_THAT(run("#!lua flags=nope\nreturn 1"), HasSubstr("Unexpected flag"));
@@ -135,7 +135,7 @@ TEST_F(Scripts, SayThatTheyDoNotWrite) {
   EXPECT_EQ(check("b", "return 1"), "");
 }
 
-TEST_F(Scripts, CanBeFunctionsOfALibrary) {
+TEST_F(ScriptsV5, CanBeFunctionsOfALibrary) {
   const ByteView text =
       "#!lua name=lib\n"
       "local calls = 0\n"
@@ -152,8 +152,8 @@ TEST_F(Scripts, CanBeFunctionsOfALibrary) {
     TextReply reply;
     const std::vector<ByteView> keys{"k"};
     const std::vector<ByteView> args{"41"};
-    script::run({"lib", text, "sum", keys, args, 7}, store_, reply);
-    script::run({"lib", text, "count", {}, {}, 7}, store_, reply);
+    v5::run({"lib", text, "sum", keys, args, 7}, store_, reply);
+    v5::run({"lib", text, "count", {}, {}, 7}, store_, reply);
     EXPECT_EQ(reply.text, ":42 :1 ");
   }
   EXPECT_EQ(read_library("x", "return 1").error().detail, "ERR Missing library metadata");
@@ -162,4 +162,4 @@ TEST_F(Scripts, CanBeFunctionsOfALibrary) {
 }
 
 }  // namespace
-}  // namespace kvorum::script
+}  // namespace kvorum::script::v5

@@ -1,0 +1,100 @@
+// All that the engines use of Lua 5.1.5 beyond its API. The library is linked statically, and
+// check_layout() compares these declarations with it.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <lua5.1/lua.hpp>
+
+#include "base/bytes.h"
+
+namespace kvorum::script::internals {
+
+struct Value {
+  void* payload;
+  int type;
+};
+
+// The bytes follow, and a zero.
+struct String {
+  String* next;
+  std::uint8_t type;
+  std::uint8_t color;
+  std::uint8_t keyword;
+  std::uint32_t hash;
+  std::size_t size;
+};
+
+struct Node {
+  Value value;
+  Value key;
+  Node* next;
+};
+
+struct Table {
+  void* next;
+  std::uint8_t header[3];
+  std::uint8_t log2_nodes;
+  Table* metatable;
+  Value* array;
+  Node* nodes;
+  Node* last_free;
+  void* gray_list;
+  int array_size;
+
+  std::size_t node_count() const { return std::size_t{1} << log2_nodes; }
+  std::size_t slot_count() const { return static_cast<std::size_t>(array_size) + node_count(); }
+};
+
+// Of the following three, only the first fields are declared.
+struct Global {
+  String** buckets;
+  std::uint32_t string_count;
+  int bucket_count;
+  lua_Alloc allocator;
+  void* allocator_data;
+  std::uint8_t white;
+};
+
+struct Frame {
+  Value* base;
+  Value* function;
+};
+
+struct Thread {
+  void* next;
+  std::uint8_t header[3];
+  Value* top;
+  Value* base;
+  Global* global;
+  Frame* frame;
+};
+
+inline const Thread& thread(lua_State* lua) { return *reinterpret_cast<const Thread*>(lua); }
+inline const Table& table_at(lua_State* lua, int at) {
+  return *static_cast<const Table*>(lua_topointer(lua, at));
+}
+
+void check_layout(lua_State* lua);
+
+// Lua hashes only a sample of the bytes of a string of this size or more.
+inline constexpr std::size_t kSampledStringBytes = 32;
+// Interns such a string by a hash of all its bytes.
+void* intern_long(lua_State* lua, ByteView text);
+
+// Where a traversal finds the key at this negative stack index; 0 if the table lacks it.
+std::size_t slot_of_key(lua_State* lua, const Table& table, int at);
+
+// Raises an error without calling an error handler.
+[[noreturn]] void unwind(lua_State*, int status) asm("_Z10luaD_throwP9lua_Statei");
+
+// The functions that wrappers.cc replaces.
+void* real_intern(lua_State*, const char*,
+                  std::size_t) asm("__real__Z12luaS_newlstrP9lua_StatePKcm");
+int real_to_number(const char*, lua_Number*) asm("__real__Z10luaO_str2dPKcPd");
+void real_gc_step(lua_State*) asm("__real__Z9luaC_stepP9lua_State");
+int real_next(lua_State*, int) asm("__real_lua_next");
+int real_checkstack(lua_State*, int) asm("__real_lua_checkstack");
+void real_rawgeti(lua_State*, int, int) asm("__real_lua_rawgeti");
+
+}  // namespace kvorum::script::internals

@@ -1,0 +1,27 @@
+// Loading and calling a script, as far as both engines do it alike.
+#pragma once
+
+#include "script/lib/lua.h"
+
+namespace kvorum::script {
+
+// Makes the globals read-only.
+void guard_globals(lua_State* lua);
+// The error handler. It turns an error into a table with its source and line.
+int note_place(lua_State* lua);
+
+struct Header {
+  Bytes error;  // why the text cannot run
+  bool read_only = false;
+  Library library;
+};
+// Removes and parses `#!lua name=... flags=no-writes,...`, which a library must have.
+void read_first_line(ByteView& text, bool is_library, bool is_v5, Header& header);
+Bytes compile_error(bool is_library, ByteView reason);
+
+// Runs a library's body. The stack holds note_place and the body. Returns the error, if any.
+Bytes register_functions(lua_State* lua);
+// Runs what the registry has under kLoaded. Returns the error, if any.
+Bytes call_loaded(lua_State* lua, const Script& script, ReplyWriter& reply);
+
+}  // namespace kvorum::script
