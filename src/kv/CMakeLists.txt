@@ -2,6 +2,7 @@ kvorum_library(kv
   SOURCES clients.cc glob.cc kept_reply.cc machine.cc nominal_size.cc number.cc opcodes.cc
           scripts.cc trial.cc
           commands/bits.cc commands/call.cc commands/collection.cc commands/geo.cc commands/hash.cc
+          commands/blocking_pop.cc
           commands/hll.cc commands/keys.cc commands/lcs.cc commands/list.cc commands/reach.cc
           commands/reads.cc commands/scan.cc commands/script.cc commands/set.cc commands/sort.cc
           commands/strings.cc commands/transaction.cc commands/zset.cc commands/zset_combine.cc

@@ -31,6 +31,8 @@ class ReplyRecorder final : public ReplyWriter {
   Bytes& out_;
 };
 
+inline bool is_nil(ByteView recorded) { return recorded == "_" || recorded == "0"; }
+
 // Says it again. False: malformed bytes, found before anything was said.
 bool replay(ByteView recorded, ReplyWriter& reply);
 // The same of what this process has just recorded: in one pass.

@@ -20,6 +20,10 @@ inline bool is_script(const Command& command) {
   return cmd::is_call(command.op) && cmd::spec_of(command).has(cmd::kRunsScript);
 }
 
+inline bool may_block(const Command& command) {
+  return cmd::is_call(command.op) && cmd::spec_of(command).has(cmd::kBlocking);
+}
+
 // Whose keys show only when it runs.
 inline bool finds_keys(const Command& command) {
   return cmd::is_call(command.op) && cmd::spec_of(command).has(cmd::kUndeclaredKeys);

@@ -78,6 +78,9 @@ enum class Op : std::uint8_t {
   kKnowsScripts = 87,  // args name ...; answers an array of 1 and 0
   kLibraries = 88,     // args [pattern]; flag kIfPresent: with their texts
   kIntegrity = 89,     // args header data; only between nodes (node/ordered/integrity_message.h)
+  // Only between nodes (node/blocking/messages.h); args body.
+  kWaitUpdate = 102,
+  kWaitNotice = 103,
 };
 
 constexpr bool is_write(Op op) { return static_cast<std::uint8_t>(op) < 64; }

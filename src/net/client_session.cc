@@ -110,6 +110,7 @@ void ClientSession::go_on() {
     return after_flush();
   }
   read();
+  close_if_abandoned();
 }
 
 void ClientSession::on_ready(Poller::Events events) {
@@ -124,6 +125,18 @@ void ClientSession::on_ready(Poller::Events events) {
     port_.on_drained();
   }
   read();
+  close_if_abandoned();
+}
+
+// Other commands are still answered after the client has closed its side. A blocking command must
+// not take an element for a client that may be gone.
+bool ClientSession::close_if_abandoned() {
+  if (!(hung_up_ || eof_) || closed_ || !port_.node().is_blocking(id_)) {
+    return false;
+  }
+  out_.send(socket_.get(), tls_.get());
+  close();
+  return true;
 }
 
 // By the first byte. False: there is none yet, or the client speaks no TLS where it must, and is
@@ -334,6 +347,9 @@ void ClientSession::adapt_window() {
 
 // What the bytes that left make possible.
 void ClientSession::after_flush() {
+  if (close_if_abandoned()) {
+    return;
+  }
   const bool sent = out_.unsent() == 0;
   closing_ = closing_ || front_->finished();
   if (closing_) {

@@ -83,6 +83,7 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   void adapt_window();
   void watch();
   void cut_off();
+  bool close_if_abandoned();
   void after_flush();
   void end_politely();
   void discard();

@@ -4,6 +4,9 @@ kvorum_library(node
           auth/guesses.cc auth/login_log.cc auth/login_request.cc auth/logins.cc auth/module.cc
           auth/quotas.cc auth/script_caller.cc auth/user_directory.cc auth/user_store.cc
           auth/users_change.cc
+          blocking/blocking_command.cc blocking/leader_link.cc blocking/messages.cc
+          blocking/module.cc blocking/request.cc blocking/scheduler.cc blocking/wait_queue.cc
+          blocking/waiters.cc
           cluster/bootstrap.cc cluster/clock.cc cluster/faults.cc cluster/forming.cc
           cluster/identity.cc cluster/keyspace_change.cc cluster/keyspaces.cc cluster/log_clock.cc
           cluster/membership.cc cluster/metadata.cc cluster/metadata_change.cc cluster/module.cc
@@ -37,6 +40,7 @@ kvorum_library(node
   DEPS base model access raft dynamo kv store
   TESTS auth/auth_module_test.cc auth/cluster_password_test.cc auth/login_log_test.cc
         auth/user_directory_test.cc
+        blocking/wait_queue_test.cc tests/blocking_test.cc
         cluster/cluster_module_test.cc cluster/log_clock_test.cc cluster/version_marker_test.cc
         commands/commands_test.cc
         dispatch/dispatch_module_test.cc

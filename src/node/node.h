@@ -44,6 +44,8 @@ class Node {
   // Clients. `args` and their bytes are borrowed during the call. disconnect() may still reply.
   virtual void connect(ConnId conn, ByteView address, Door door, Now now) = 0;
   virtual void disconnect(ConnId conn) = 0;
+  // Whether the connection is in a blocking command. Then the end of its input is a disconnect.
+  virtual bool is_blocking(ConnId) const { return false; }
   // Whether its address may have another connection.
   virtual bool may_connect(ByteView address) const = 0;
   virtual void request(ConnId conn, std::span<const ByteView> args, Now now) = 0;

@@ -42,10 +42,11 @@ Replica::Replica(Options options, Connections& connections, Now now)
       auth_({runtime_, sessions_, pipeline_, handlers_, partitions_, cluster_}),
       ordered_({runtime_, sessions_, pipeline_, handlers_, disk_, memory_, partitions_, partitions_,
                 cluster_, auth_}),
+      blocking_({runtime_, sessions_, partitions_, cluster_, auth_, ordered_}),
       leaderless_({runtime_, sessions_, pipeline_, handlers_, partitions_, cluster_}),
       query_({runtime_, sessions_, memory_, partitions_, cluster_, auth_, ordered_, leaderless_}),
       dispatch_({runtime_, sessions_, pipeline_, handlers_, disk_, partitions_, cluster_, auth_,
-                 ordered_, leaderless_, query_}),
+                 ordered_, blocking_, leaderless_, query_}),
       stats_({runtime_, sessions_, handlers_, disk_, memory_, partitions_, statistics_, cluster_,
               auth_, ordered_, leaderless_, dispatch_}) {
   options_.kv.translate = auth_.authorizer.script_translator();
@@ -86,6 +87,11 @@ void Replica::disconnect(ConnId conn) {
     auth_.quotas.on_disconnect(*session);
     sessions_.close(*session);
   }
+}
+
+bool Replica::is_blocking(ConnId conn) const {
+  const auto& queue = sessions_.at(conn).queue;
+  return !queue.empty() && queue.front().request->kind == Request::Kind::kBlocking;
 }
 
 void Replica::request(ConnId conn, Args args, Now now) {
@@ -178,7 +184,9 @@ void Replica::step(dynamo::Message message, Now now) {
 
 void Replica::step(const Query& query, Now now) {
   runtime_.set_now(now);
-  query_.server.on_query(query);
+  if (!blocking_.scheduler.on_query(query)) {
+    query_.server.on_query(query);
+  }
 }
 
 void Replica::step(Answer answer, Now now) {
@@ -276,6 +284,7 @@ void Replica::drain(Output& out, Now now) {
   for (const auto& [id, partition] : partitions_) {
     out.wake_at = std::min(out.wake_at, partition->wake_at());
   }
+  out.wake_at = std::min(out.wake_at, blocking_.wake_at());
   memory_.drain(out);
   cluster_.faults.drain(out, now);
   cluster_.queries.drain(out);
@@ -288,11 +297,13 @@ void Replica::begin_shutdown(Now now) {
   runtime_.set_now(now);
   leaderless_.coordinator.flush();
   leaderless_.replica.stop();
+  blocking_.waiters.begin_shutdown();
   ordered_.leadership.transfer_all();
 }
 
 bool Replica::idle() const {
-  return !ordered_.leadership.leads_others() && leaderless_.replica.stopped() && sessions_.idle();
+  return !ordered_.leadership.leads_others() && leaderless_.replica.stopped() && sessions_.idle() &&
+         blocking_.waiters.empty();
 }
 
 const raft::Raft* Replica::group(PartitionId id) const {
@@ -333,8 +344,10 @@ bool Replica::run_round(Output& out, store::Batch& batch, bool first) {
     wake_users_changes(sessions_, runtime_);
   }
   leaderless_.coordinator.drain(out, batch);
+  blocking_.drain();
   pipeline_.advance_woken();
   return leaderless_.coordinator.holds() || runtime_.has_woken() ||
+         blocking_.scheduler.needs_drain() ||
          partitions_.any([](const Partition& partition) { return partition.needs_drain(); });
 }
 

@@ -11,6 +11,7 @@
 #include "model/forward.h"
 #include "model/query.h"
 #include "node/auth/module.h"
+#include "node/blocking/module.h"
 #include "node/cluster/module.h"
 #include "node/commands/arguments.h"
 #include "node/disk.h"
@@ -44,6 +45,7 @@ class Replica final : public Node {
 
   void connect(ConnId conn, ByteView address, Door door, Now now) override;
   void disconnect(ConnId conn) override;
+  bool is_blocking(ConnId conn) const override;
   bool may_connect(ByteView address) const override { return auth_.quotas.may_connect(address); }
   void request(ConnId conn, Args args, Now now) override;
   void room(ConnId conn, Now now) override;
@@ -95,6 +97,7 @@ class Replica final : public Node {
   ClusterModule cluster_;
   AuthModule auth_;
   OrderedModule ordered_;
+  BlockingModule blocking_;
   LeaderlessModule leaderless_;
   QueryModule query_;
   DispatchModule dispatch_;

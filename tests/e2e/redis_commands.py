@@ -16,6 +16,7 @@ LONGITUDES = ["0", "2.35", "-0.1", "13.4", "179.99", "181"]
 LATITUDES = ["0", "48.85", "51.5", "52.5", "-85", "86"]
 WORDS = {"O": OFFSETS, "Y": TYPES, "E": LONGITUDES, "A": LATITUDES, "F": FIELDS, "V": VALUES,
          "N": NUMBERS, "C": SCORES, "B": BOUNDS, "X": NAMES, "K": ALL_KEYS}
+WORDS["WAIT"] = ["0.001", "0.001", "0.002", "1e-3", "0.0015", "-1", "x"]
 
 TEMPLATES = {
     "string": ["SET T V", "GET T", "APPEND T V", "INCR T", "INCRBY T N", "STRLEN T",
@@ -61,6 +62,11 @@ TEMPLATES = {
              "ZUNIONSTORE Z 2 Z Z", "ZINTERSTORE Z 2 Z Z WEIGHTS 1 2", "ZDIFFSTORE Z 2 Z Z",
              "ZINTERCARD 2 Z Z", "ZINTERCARD 2 Z Z LIMIT N", "ZSCAN Z 0 COUNT 1000",
              "ZRANDMEMBER Z", "ZRANDMEMBER Z 1000 WITHSCORES", "ZRANDMEMBER Z -2"],
+    "blocking": ["RPUSH L F V F", "RPUSH L F V F", "ZADD Z 1 F 2 F 3 F", "ZADD Z C F 2 F",
+                 "BLPOP L L WAIT", "BRPOP L L WAIT", "BLMOVE L L LEFT RIGHT WAIT",
+                 "BLMOVE L L RIGHT UP WAIT", "BRPOPLPUSH L L WAIT", "BLMPOP WAIT 2 L L LEFT",
+                 "BLMPOP WAIT N L RIGHT COUNT N", "BZPOPMIN Z Z WAIT", "BZPOPMAX Z WAIT",
+                 "BZMPOP WAIT 2 Z Z MIN", "BZMPOP WAIT 1 Z MAX COUNT N"],
     "bits": ["SETBIT T O 1", "SETBIT T O 0", "GETBIT T O", "BITCOUNT T", "BITCOUNT T N N",
              "BITCOUNT T N N BIT", "BITPOS T 1", "BITPOS T 0", "BITPOS T 0 N", "BITPOS T 1 N N",
              "BITPOS T 0 N N BIT", "BITOP AND T T T", "BITOP OR T T T", "BITOP XOR T T K",
@@ -108,6 +114,8 @@ def make(rng, groups):
             args.append(rng.choice(KEYS[word] if strict or rng.random() < 0.95 else ALL_KEYS))
         else:
             args.append(rng.choice(WORDS[word]) if word in WORDS else word)
+    if "WAIT" in words:  # another argument in its place could be a long timeout
+        return args
     if rng.random() < 0.02 and len(args) > 1:
         args.pop(rng.randrange(1, len(args)))
     elif rng.random() < 0.02:

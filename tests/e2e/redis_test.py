@@ -63,6 +63,13 @@ class SameAsRedis(ClusterTest):
         digests = {self.cluster.ask(node, "KV.DIGEST") for node in (1, 2, 3)}
         self.assertEqual(len(digests), 1)
 
+    def test_blocking_commands(self):
+        with Connection(self.redis_port) as redis:
+            redis.ask("CONFIG", "SET", "hz", "500")  # how often it checks timeouts
+        for protocol in ("2", "3"):
+            with self.subTest(protocol=protocol):
+                self.compare(protocol, ["blocking"], COUNT // 8)
+
     def test_long_collections(self):
         """The same where they are kept in chunks."""
         for groups in (["hash", "generic"], ["set", "generic"], ["list", "generic"],

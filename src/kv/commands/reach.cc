@@ -89,6 +89,8 @@ std::size_t reached_bytes(const Command& command, const Large& large, Reach reac
       return bytes_of(large, number(1));
     case Call::lmpop:
     case Call::zmpop:
+    case Call::blmpop:
+    case Call::bzmpop:
       return bytes_of(large, number(command.args.size() - 1));
     case Call::hscan:
     case Call::sscan:

@@ -119,6 +119,8 @@ Arity arity(Op op) {
     case Op::kTell:  // no machine's business
     case Op::kLead:
     case Op::kHear:
+    case Op::kWaitUpdate:
+    case Op::kWaitNotice:
     case Op::kIntegrity:
     case Op::kWatch:
     case Op::kForgetScripts:

@@ -22,6 +22,7 @@ struct KeySpec {
   std::uint8_t position = 0;
   KeyUse use = kLookup;
   std::uint8_t step = 1;
+  std::uint8_t trailing = 0;  // kRest: arguments at the end that are not keys
 };
 using KeySpecs = std::array<KeySpec, 2>;
 
@@ -30,6 +31,9 @@ constexpr KeySpec key_at(std::uint8_t position, KeyUse use) {
 }
 constexpr KeySpec keys_from(std::uint8_t position, KeyUse use) {
   return {KeySpec::Kind::kRest, position, use};
+}
+constexpr KeySpec keys_before_last(std::uint8_t position, KeyUse use) {
+  return {KeySpec::Kind::kRest, position, use, 1, 1};
 }
 constexpr KeySpec key_value_pairs(std::uint8_t position, KeyUse use) {
   return {KeySpec::Kind::kRest, position, use, 2};
@@ -61,7 +65,7 @@ inline std::span<const ByteView> key_range(KeySpec spec, std::span<const ByteVie
     case KeySpec::Kind::kOneOrAll:
       return rest.first(1);
     case KeySpec::Kind::kRest:
-      return rest;
+      return rest.first(rest.size() - spec.trailing);
     case KeySpec::Kind::kCounted:
       return rest.subspan(
           1, std::min(parse_number<std::size_t>(rest[0]).value_or(0), rest.size() - 1));
@@ -90,7 +94,7 @@ constexpr FixedKeys fixed_keys(const KeySpecs& specs) {
   for (const auto& spec : specs) {
     if (spec.kind == KeySpec::Kind::kOne || spec.kind == KeySpec::Kind::kRest) {
       fixed.first = fixed.first == 0 ? spec.position : fixed.first;
-      fixed.last = spec.kind == KeySpec::Kind::kOne ? spec.position : -1;
+      fixed.last = spec.kind == KeySpec::Kind::kOne ? spec.position : -1 - spec.trailing;
       fixed.step = spec.step;
     }
   }

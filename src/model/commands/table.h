@@ -64,6 +64,7 @@ enum Flag : std::uint32_t {
   kAdmin = 1 << 4,
   kLoading = 1 << 5,  // answered while the node is not serving yet
   kMovableKeys = 1 << 6,
+  kBlocking = 1 << 21,
   // Internal.
   kNoAuth = 1 << 7,          // needs no login and no permission
   kNodeLocal = 1 << 8,       // reaches no data, no users and no other node

@@ -20,10 +20,9 @@ struct FlagName {
   ByteView name;
 };
 constexpr FlagName kFlagNames[] = {
-    {cmd::kWrite, "write"},     {cmd::kReadOnly, "readonly"},
-    {cmd::kDenyOom, "denyoom"}, {cmd::kFast, "fast"},
-    {cmd::kAdmin, "admin"},     {cmd::kLoading, "loading"},
-    {cmd::kLoading, "stale"},   {cmd::kMovableKeys, "movablekeys"},
+    {cmd::kWrite, "write"},       {cmd::kReadOnly, "readonly"}, {cmd::kDenyOom, "denyoom"},
+    {cmd::kBlocking, "blocking"}, {cmd::kFast, "fast"},         {cmd::kAdmin, "admin"},
+    {cmd::kLoading, "loading"},   {cmd::kLoading, "stale"},     {cmd::kMovableKeys, "movablekeys"},
 };
 
 void reply_flags(const CommandSpec& spec, ReplyWriter& reply) {

@@ -10,8 +10,6 @@ struct Instead {
   ByteView text;
 };
 constexpr Instead kInstead[] = {
-    {" BLPOP BRPOP BLMOVE BLMPOP BRPOPLPUSH BZPOPMIN BZPOPMAX BZMPOP ",
-     "no command waits here; without its B it answers at once, and nil if there is nothing"},
     {" SUBSCRIBE PSUBSCRIBE SSUBSCRIBE UNSUBSCRIBE PUNSUBSCRIBE SUNSUBSCRIBE PUBLISH SPUBLISH "
      "PUBSUB ",
      "there is no publish/subscribe; a list keeps messages until somebody asks for them"},

@@ -50,7 +50,7 @@ constexpr ByteView kClientHelp[] = {
     "NO-EVICT|NO-TOUCH (ON|OFF)",
     "    Accepted, without effect.",
     "UNBLOCK <client-id> [TIMEOUT|ERROR]",
-    "    Answers 0: no command blocks its client.",
+    "    Unblock a client of this node that waits in a blocking command.",
 };
 
 // Whether it is the type that all clients here have; an error: there is no such type.
@@ -116,6 +116,24 @@ Result<Victims> read_victims(Args filters, const access::Users& users) {
   return victims;
 }
 
+// client-id [TIMEOUT|ERROR]
+void unblock_client(const Sessions& sessions, Args args, ReplyWriter& reply) {
+  std::optional<Error> error;
+  if (args.size() > 1 && same_word(args[1], "ERROR")) {
+    error = Error{ErrorCode::kUnblocked, {}};
+  } else if (args.size() > 1 && !same_word(args[1], "TIMEOUT")) {
+    return refuse(reply, "CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
+  }
+  const auto id = kv::parse_integer(args[0]);
+  if (!id) {
+    return reply.error({ErrorCode::kNotInteger, {}});
+  }
+  auto* target = sessions.find(ConnId(static_cast<ConnId::rep>(*id)));
+  const bool unblocked =
+      target != nullptr && !target->queue.empty() && target->queue.front().request->unblock(error);
+  reply.integer(unblocked ? 1 : 0);
+}
+
 }  // namespace
 
 void ClientCommands::bind(Handlers& handlers) {
@@ -159,12 +177,7 @@ void ClientCommands::client(Session& session, Args args, ReplyWriter& reply) {
     return kill(session, args.subspan(2), reply);
   }
   if (word == "UNBLOCK" && (count == 3 || count == 4)) {
-    if (!kv::parse_integer(args[2])) {
-      return reply.error({ErrorCode::kNotInteger, {}});
-    }
-    return count == 3 || same_word(args[3], "TIMEOUT") || same_word(args[3], "ERROR")
-               ? reply.integer(0)
-               : refuse(reply, "CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
+    return unblock_client(sessions_, args.subspan(2), reply);
   }
   if ((word == "NO-EVICT" || word == "NO-TOUCH") && count == 3) {
     const auto on = upper(args[2]);

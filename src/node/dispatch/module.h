@@ -2,6 +2,7 @@
 #pragma once
 
 #include "node/auth/module.h"
+#include "node/blocking/module.h"
 #include "node/cluster/module.h"
 #include "node/dispatch/client_commands.h"
 #include "node/dispatch/command_builder.h"
@@ -34,6 +35,7 @@ struct DispatchModule {
     ClusterModule& cluster;
     AuthModule& auth;
     OrderedModule& ordered;
+    BlockingModule& blocking;
     LeaderlessModule& leaderless;
     QueryModule& query;
   };

@@ -116,6 +116,12 @@ Result<RequestPtr> Router::route_ordered(const Keyspace& keyspace, const Command
   if (auto serves = deps_.quarantine.check(*partition, everywhere); !serves) {
     return tl::unexpected(std::move(serves.error()));
   }
+  if (may_block(command)) {
+    auto request = BlockingRequest::make(deps_.blocking, terms, command);
+    if (!request || *request != nullptr) {
+      return request;
+    }
+  }
   if (!is_write(command.op)) {
     return std::make_unique<OrderedRead>(deps_.ordered_reads, terms, everywhere);
   }

@@ -3,6 +3,7 @@
 
 #include "model/command.h"
 #include "model/keyspace.h"
+#include "node/blocking/request.h"
 #include "node/cluster/keyspaces.h"
 #include "node/commands/prefixes.h"
 #include "node/dispatch/levels.h"
@@ -26,6 +27,7 @@ class Router {
     const Quarantine& quarantine;
     const OrderedRead::Deps& ordered_reads;
     const OrderedWrite::Deps& ordered_writes;
+    const BlockingRequest::Deps& blocking;
     const Fencing& fencing;
     const LeaderlessOperation::Deps& operations;
     const ScatterRead::Deps& scatter_reads;

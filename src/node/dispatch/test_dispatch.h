@@ -13,8 +13,9 @@ struct DispatchFixture : QueryFixture {
     dispatch.dispatcher.dispatch(session, args, now().mono);
   }
 
+  BlockingModule blocking{{runtime, sessions, partitions, cluster, auth, ordered}};
   DispatchModule dispatch{{runtime, sessions, pipeline, handlers, disk, partitions, cluster, auth,
-                           ordered, leaderless, query}};
+                           ordered, blocking, leaderless, query}};
 };
 
 }  // namespace kvorum::node

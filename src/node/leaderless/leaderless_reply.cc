@@ -103,6 +103,11 @@ Result<void> check_leaderless(const Command& command) {
     case Op::kRandomKey:
       return fail(ErrorCode::kRefused, "a leaderless keyspace does not draw keys; use SCAN");
     default:
+      if (may_block(command)) {
+        return fail(ErrorCode::kRefused,
+                    "blocking commands need one order of writes, which a leaderless keyspace does "
+                    "not have: SELECT an ordered one (KV.KEYSPACE LIST names them)");
+      }
       if (is_script(command)) {
         return fail(ErrorCode::kRefused, kNoScripts);
       }

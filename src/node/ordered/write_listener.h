@@ -11,6 +11,10 @@
 
 namespace kvorum::node {
 
+// Set in the outbox owner of a write that may outlive its connection. No connection has this bit.
+inline constexpr ConnId::rep kDetachedWrite = ConnId::rep{1} << 63;
+inline bool is_detached(ConnId owner) { return (owner.value() & kDetachedWrite) != 0; }
+
 class WriteListener {
  public:
   struct Applied {

@@ -14,7 +14,7 @@ namespace kvorum::node {
 ReplyWriter& WriteReplies::before_write(ConnId conn) {
   auto* session = deps_.sessions.find(conn);
   if (session == nullptr) {
-    return no_reply_;
+    return is_detached(conn) ? detached_->before_write(conn) : no_reply_;
   }
   while (!session->queue.empty() && (session->queue.front().as<OrderedRead>() != nullptr ||
                                      session->queue.front().is_part())) {
@@ -41,7 +41,7 @@ ReplyWriter& WriteReplies::before_write(ConnId conn) {
 void WriteReplies::after_write(ConnId conn, const Applied& applied) {
   auto* session = deps_.sessions.find(conn);
   if (session == nullptr) {
-    return;
+    return is_detached(conn) ? detached_->after_write(conn, applied) : void();
   }
   auto& first = session->queue.front();
   if (auto* change = first.as<MetadataChange>()) {
@@ -88,7 +88,7 @@ void WriteReplies::after_write(ConnId conn, const Applied& applied) {
 void WriteReplies::write_missed(ConnId conn) {
   auto* session = deps_.sessions.find(conn);
   if (session == nullptr) {
-    return;
+    return is_detached(conn) ? detached_->write_missed(conn) : void();
   }
   // What waits ahead of the write must not see it.
   while (session->queue.front().as<OrderedRead>() != nullptr || session->queue.front().is_part()) {

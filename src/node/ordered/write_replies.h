@@ -25,6 +25,7 @@ class WriteReplies final : public WriteListener {
   };
 
   explicit WriteReplies(const Deps& deps) : deps_(deps) {}
+  void set_detached_listener(WriteListener& listener) { detached_ = &listener; }
 
   ReplyWriter& before_write(ConnId conn) override;
   void after_write(ConnId conn, const Applied& applied) override;
@@ -33,6 +34,7 @@ class WriteReplies final : public WriteListener {
 
  private:
   Deps deps_;
+  WriteListener* detached_ = nullptr;
   NoReply no_reply_;
 };
 

@@ -25,6 +25,7 @@ class Request {
     kDeferred,
     kOrderedRead,
     kOrderedWrite,
+    kBlocking,
     kLeaderless,
     kMetadataChange
   };
@@ -57,6 +58,10 @@ class Request {
   }
   // Whether a part of a long reply has been written.
   virtual bool is_streaming() const { return false; }
+  // Whether it waits for another client's write.
+  virtual bool is_blocked() const { return false; }
+  // Ends that wait with the error, or else as a timeout. Returns whether there was one.
+  virtual bool unblock(const std::optional<Error>&) { return false; }
   // What is known of the receipt before the reply.
   virtual Receipt receipt() const { return {}; }
 

@@ -19,9 +19,10 @@ Result<void> check_client_name(ByteView name) {
 std::string client_line(const Session& session, Instant now) {
   const auto age = std::chrono::floor<std::chrono::seconds>(now - session.since);
   return fmt::format(
-      "id={} addr={} name={} age={} idle=0 db={} sub=0 psub=0 multi={} qbuf=0 qbuf-free=0 "
-      "argv-mem=0 obl=0 oll=0 omem=0 tot-mem=0 user={} resp={}",
-      session.id.value(), session.address, session.name, age.count(), session.keyspace.value(),
+      "id={} addr={} name={} age={} idle=0 flags={} db={} sub=0 psub=0 multi={} qbuf=0 "
+      "qbuf-free=0 argv-mem=0 obl=0 oll=0 omem=0 tot-mem=0 user={} resp={}",
+      session.id.value(), session.address, session.name, age.count(),
+      is_blocked(session) ? "b" : "N", session.keyspace.value(),
       session.transaction.is_open() ? session.transaction.count : -1,
       session.login.user == nullptr ? "" : session.login.user->name, session.protocol);
 }

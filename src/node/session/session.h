@@ -85,6 +85,10 @@ struct Session {
   HeldPushes pushes;
 };
 
+inline bool is_blocked(const Session& session) {
+  return !session.queue.empty() && session.queue.front().request->is_blocked();
+}
+
 // The session's line in CLIENT LIST.
 std::string client_line(const Session& session, Instant now);
 // A name must fit between the fields of that line.

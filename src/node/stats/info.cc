@@ -64,8 +64,10 @@ void Info::add_server(const Sample& sample, std::string& text) const {
 }
 
 void Info::add_clients(const Sample& sample, std::string& text) const {
-  text += fmt::format("connected_clients:{}\r\nmaxclients:{}\r\nblocked_clients:0\r\n",
-                      sample.clients.connected, sample.clients.limit);
+  const auto blocked = std::count_if(deps_.sessions.begin(), deps_.sessions.end(),
+                                     [](const auto& entry) { return is_blocked(*entry.second); });
+  text += fmt::format("connected_clients:{}\r\nmaxclients:{}\r\nblocked_clients:{}\r\n",
+                      sample.clients.connected, sample.clients.limit, blocked);
 }
 
 void Info::add_memory(const Sample& sample, std::string& text) const {

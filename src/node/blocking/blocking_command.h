@@ -1,0 +1,52 @@
+// What a blocking command waits for, and what it runs when its turn comes.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "model/command.h"
+#include "node/blocking/messages.h"
+#include "node/commands/arguments.h"
+#include "node/ordered/partition.h"
+
+namespace kvorum::node {
+
+class BlockingCommand {
+ public:
+  enum class Readiness : std::uint8_t {
+    kUnknown,  // a value is being fetched from disk
+    kEmpty,
+    kAvailable,  // there are elements, for which others may have waited longer
+    kMustRun,    // it takes nothing from others: for example, it fails
+  };
+
+  // Null if the command does not wait with these arguments.
+  static Result<std::unique_ptr<BlockingCommand>> parse(const Command& command);
+
+  explicit BlockingCommand(const Command& command) : encoded_(encoded(command)) {}
+  virtual ~BlockingCommand() = default;
+
+  Command command() const { return decoded(encoded_); }
+  const Demand& demand() const { return demand_; }
+  std::int64_t timeout_ms() const { return timeout_ms_; }  // 0: none
+
+  // The partition must be unlocked, and at least as new as the command.
+  virtual Readiness inspect(Partition& partition) = 0;
+  // The command restricted to one source, so that it takes nothing that is reserved for others.
+  virtual Command for_source(std::size_t source) const = 0;
+  // The encoded commands that put back the elements of a recorded reply.
+  virtual std::vector<Bytes> put_back(ByteView /*reply*/) const { return {}; }
+
+ protected:
+  Bytes encoded_;
+  Demand demand_;
+  std::int64_t timeout_ms_ = 0;
+};
+
+// WaitQueue::Supply for an unlocked partition.
+std::optional<std::size_t> supply_of(Partition& partition, const WaitSource& source,
+                                     std::size_t limit);
+
+}  // namespace kvorum::node

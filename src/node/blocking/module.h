@@ -1,0 +1,40 @@
+// Builds the parts of blocking/.
+#pragma once
+
+#include <algorithm>
+
+#include "node/auth/module.h"
+#include "node/blocking/request.h"
+#include "node/blocking/scheduler.h"
+#include "node/blocking/waiters.h"
+#include "node/cluster/module.h"
+#include "node/ordered/module.h"
+
+namespace kvorum::node {
+
+struct BlockingModule {
+  struct Deps {
+    Runtime& runtime;
+    Sessions& sessions;
+    Partitions& partitions;
+    ClusterModule& cluster;
+    AuthModule& auth;
+    OrderedModule& ordered;
+  };
+
+  explicit BlockingModule(const Deps& deps);
+  BlockingModule(const BlockingModule&) = delete;  // its parts refer to one another
+
+  void drain() {
+    if (!waiters.empty() || !scheduler.empty()) {
+      waiters.drain();
+    }
+  }
+  Instant wake_at() const { return std::min(waiters.wake_at(), scheduler.wake_at()); }
+
+  WaitScheduler scheduler;
+  Waiters waiters;
+  BlockingRequest::Deps requests;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,113 @@
+#include "node/blocking/request.h"
+
+#include <utility>
+
+#include "kv/kept_reply.h"
+
+namespace kvorum::node {
+
+Result<RequestPtr> BlockingRequest::make(const Deps& deps, const Terms& terms,
+                                         const Command& command) {
+  auto parsed = BlockingCommand::parse(command);
+  if (!parsed) {
+    return tl::unexpected(std::move(parsed.error()));
+  }
+  if (*parsed == nullptr) {
+    return nullptr;
+  }
+  return std::make_unique<BlockingRequest>(
+      deps, terms, is_write(command.op) ? Access::kWrite : Access::kRead, std::move(*parsed));
+}
+
+BlockingRequest::BlockingRequest(const Deps& deps, const Terms& terms, Access its_access,
+                                 std::unique_ptr<BlockingCommand> command)
+    : DataRequest(Kind::kBlocking, its_access, terms), deps_(deps), command_(std::move(command)) {
+  timeout = kNoTimeout;  // Waiters has its own timers
+}
+
+Result<void> BlockingRequest::start(Session& session, const Command&) {
+  waiter_ = &deps_.waiters.start(session.id, terms_.partition, std::move(command_));
+  return {};
+}
+
+bool BlockingRequest::ready(Session& session) {
+  if (session.ends) {
+    unblock(Error{ErrorCode::kNoAuth, {}});
+  }
+  return waiter_->has_result();
+}
+
+void BlockingRequest::reply(Session& session) {
+  auto& writer = deps_.sessions.reply(session);
+  fill_receipt(session);
+  if (waiter_->error) {
+    writer.error(*waiter_->error);
+  } else {
+    if (terms_.with_receipt) {
+      writer.array(2);
+    }
+    waiter_->reply.empty() ? writer.nil_array() : kv::replay_own(waiter_->reply, writer);
+    if (terms_.with_receipt) {
+      deps_.sessions.reply_receipt(session.receipt, writer);
+    }
+  }
+  discount_wait(session);
+  deps_.waiters.release(*waiter_, !waiter_->error);
+  waiter_ = nullptr;
+}
+
+std::optional<Error> BlockingRequest::on_keyspace_dropped(Session& session, bool started) {
+  if (!started) {
+    return deps_.keyspaces.missing();
+  }
+  const bool nothing_done = waiter_->is_waiting();
+  discount_wait(session);
+  deps_.waiters.release(*waiter_, false);
+  return nothing_done ? deps_.keyspaces.missing()
+                      : Error{ErrorCode::kUnknown, "its keyspace was dropped meanwhile"};
+}
+
+bool BlockingRequest::is_blocked() const {
+  return waiter_ != nullptr && waiter_->phase == Waiter::Phase::kBlocked;
+}
+
+bool BlockingRequest::unblock(const std::optional<Error>& error) {
+  return waiter_ != nullptr && deps_.waiters.interrupt(*waiter_, error);
+}
+
+void BlockingRequest::fill_receipt(Session& session) const {
+  auto& filled = session.receipt;
+  filled = receipt();
+  if (waiter_->error) {
+    filled.outcome = outcome_of(waiter_->error->code);
+    return;
+  }
+  filled.durable = deps_.runtime.options().durable;
+  if (const auto& applied = waiter_->applied) {
+    filled.path = Path::kLog;
+    filled.index = applied->version.index();
+    filled.version = applied->version;
+    filled.term = applied->term;
+    filled.replicas = static_cast<std::uint8_t>(deps_.metadata.voters().size() / 2 + 1);
+    filled.client = deps_.runtime.client_id().value();
+    filled.seq = applied->seq;
+  } else {
+    const auto& machine = deps_.partitions.at(terms_.partition).machine();
+    filled.path = Path::kReadIndex;
+    filled.index = machine.applied();
+    filled.term = machine.applied_term();
+    filled.replicas = 1;
+  }
+  if (waiter_->saw_empty || !waiter_->reply.empty()) {  // else it was unblocked before it read
+    session.seen_partition = terms_.partition;
+    session.seen_index = filled.index;
+  }
+}
+
+void BlockingRequest::discount_wait(Session& session) const {
+  for (auto& pending : session.queue) {
+    pending.arrived = deps_.runtime.now().mono;
+  }
+}
+
+}  // namespace kvorum::node

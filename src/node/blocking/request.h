@@ -1,0 +1,50 @@
+// A blocking command in its connection's queue. Later commands start when it has replied.
+#pragma once
+
+#include <memory>
+#include <optional>
+
+#include "node/blocking/blocking_command.h"
+#include "node/blocking/waiters.h"
+#include "node/cluster/keyspaces.h"
+#include "node/cluster/metadata.h"
+#include "node/session/request.h"
+
+namespace kvorum::node {
+
+class BlockingRequest final : public DataRequest {
+ public:
+  // Shared by all requests of this type, which it outlives.
+  struct Deps {
+    Runtime& runtime;
+    Sessions& sessions;
+    const Metadata& metadata;
+    const Keyspaces& keyspaces;
+    Partitions& partitions;
+    Waiters& waiters;
+  };
+
+  // Null if the command does not wait with these arguments.
+  static Result<RequestPtr> make(const Deps& deps, const Terms& terms, const Command& command);
+  BlockingRequest(const Deps& deps, const Terms& terms, Access its_access,
+                  std::unique_ptr<BlockingCommand> command);
+
+  Result<void> start(Session& session, const Command&) override;
+  bool ready(Session& session) override;
+  void reply(Session& session) override;
+  void on_disconnect(Session&) override { deps_.waiters.release(*waiter_, false); }
+  std::optional<Error> on_keyspace_dropped(Session& session, bool started) override;
+  bool is_blocked() const override;
+  bool unblock(const std::optional<Error>& error) override;
+
+ private:
+  void fill_receipt(Session& session) const;
+  // Keeps the wait out of the slow log and the latency statistics.
+  void discount_wait(Session& session) const;
+
+  const Deps& deps_;
+  std::unique_ptr<BlockingCommand> command_;  // until it starts
+  Waiter* waiter_ = nullptr;                  // from then on
+};
+
+}  // namespace kvorum::node

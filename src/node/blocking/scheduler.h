@@ -1,0 +1,65 @@
+// Tells this node's waiters when it is their turn. For each partition it connects a LeaderLink to
+// the leader's WaitQueue, and keeps that queue while this node leads.
+#pragma once
+
+#include <map>
+#include <vector>
+
+#include "model/query.h"
+#include "node/blocking/leader_link.h"
+#include "node/blocking/messages.h"
+#include "node/blocking/wait_queue.h"
+#include "node/cluster/membership.h"
+#include "node/cluster/queries.h"
+#include "node/ordered/key_events.h"
+#include "node/ordered/partitions.h"
+#include "node/runtime.h"
+
+namespace kvorum::node {
+
+class WaitScheduler final : public KeyObserver {
+ public:
+  struct Events {
+    std::vector<WaitNotice::Grant> grants;
+    std::vector<WaiterId> stranded;  // no leader answers, or the replica is quarantined
+  };
+
+  WaitScheduler(Runtime& runtime, const Membership& membership, Queries& queries,
+                Partitions& partitions)
+      : runtime_(runtime), membership_(membership), queries_(queries), partitions_(partitions) {}
+
+  void add(PartitionId partition, WaiterId id, const Demand& demand, Instant arrived);
+  void remove(PartitionId partition, WaiterId id);
+  std::size_t reserved(PartitionId partition, const WaitSource& source) const;
+
+  // Returns whether the query was a WaitMessage.
+  bool on_query(const Query& query);
+  Events drain();
+  bool needs_drain() const { return has_updates_; }
+  bool empty() const { return links_.empty() && queues_.empty(); }
+  Instant wake_at() const;
+
+  bool observes(PartitionId partition) const override { return queues_.contains(partition); }
+  void on_key_changed(PartitionId partition, ByteView key) override;
+  void on_flush(PartitionId partition) override;
+  void on_state_replaced(PartitionId partition) override { on_flush(partition); }
+
+ private:
+  LeaderLink& link_of(PartitionId partition);
+  void send(NodeId to, PartitionId partition, WaitMessage message);
+  void receive(NodeId from, PartitionId partition, WaitMessage message);
+  // These two return whether their second argument is still needed.
+  bool drain_link(PartitionId id, LeaderLink& link);
+  bool drain_queue(PartitionId id, WaitQueue& queue);
+
+  Runtime& runtime_;
+  const Membership& membership_;
+  Queries& queries_;
+  Partitions& partitions_;
+  std::map<PartitionId, LeaderLink> links_;
+  std::map<PartitionId, WaitQueue> queues_;
+  Events events_;
+  bool has_updates_ = false;
+};
+
+}  // namespace kvorum::node

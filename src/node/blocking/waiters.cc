@@ -1,0 +1,274 @@
+#include "node/blocking/waiters.h"
+
+#include <algorithm>
+#include <chrono>
+
+namespace kvorum::node {
+namespace {
+
+// Longer timeouts would overflow Instant, and mean none.
+constexpr std::chrono::milliseconds kLongestWait = std::chrono::years(100);
+
+ConnId outbox_owner(const Waiter& waiter) { return ConnId(waiter.id | kDetachedWrite); }
+WaiterId waiter_of(ConnId owner) { return owner.value() & ~kDetachedWrite; }
+
+}  // namespace
+
+Waiter& Waiters::start(ConnId conn, PartitionId partition,
+                       std::unique_ptr<BlockingCommand> command) {
+  auto& waiter = waiters_[next_id_];
+  waiter.id = next_id_++;
+  waiter.conn = conn;
+  waiter.partition = partition;
+  waiter.command = std::move(command);
+  waiter.arrived = deps_.runtime.now().mono;
+  const std::chrono::milliseconds timeout(waiter.command->timeout_ms());
+  if (timeout > 0ms && timeout <= kLongestWait) {
+    waiter.deadline = waiter.arrived + timeout;
+  }
+  if (stopping_) {
+    close(waiter);
+  } else if (has_backlog(waiter)) {
+    pop(waiter, waiter.command->command());
+  } else {
+    enqueue(waiter);
+    confirm(waiter);
+  }
+  return waiter;
+}
+
+bool Waiters::interrupt(Waiter& waiter, std::optional<Error> error) {
+  const bool waiting = waiter.is_waiting();
+  if (waiting) {
+    finish(waiter, std::move(error));
+  }
+  return waiting;
+}
+
+void Waiters::release(Waiter& waiter, bool delivered) {
+  waiter.conn = ConnId();
+  deps_.scheduler.remove(waiter.partition, waiter.id);
+  if (waiter.phase == Waiter::Phase::kPopping && !withdraw(waiter)) {
+    return;  // on_written() continues
+  }
+  delivered ? erase(waiter) : put_back(waiter);
+}
+
+void Waiters::begin_shutdown() {
+  stopping_ = true;
+  for (auto& [id, waiter] : waiters_) {
+    if (waiter.is_waiting()) {
+      close(waiter);
+    }
+  }
+}
+
+void Waiters::drain() {
+  for (const auto id : std::exchange(written_, {})) {
+    on_written(waiters_.at(id));
+  }
+  const auto events = deps_.scheduler.drain();
+  for (const auto& [id, source] : events.grants) {
+    if (auto* waiter = find(id)) {
+      on_grant(*waiter, source);
+    }
+  }
+  for (const auto id : events.stranded) {
+    auto& waiter = waiters_.at(id);
+    interrupt(waiter, unavailable(waiter.partition));
+  }
+  inspect_confirmed();
+  while (wake_at() <= deps_.runtime.now().mono) {
+    on_timer(waiters_.at(timers_.begin()->second));
+  }
+}
+
+ReplyWriter& Waiters::before_write(ConnId owner) { return waiters_.at(waiter_of(owner)).recorder; }
+
+void Waiters::after_write(ConnId owner, const Applied& applied) {
+  waiters_.at(waiter_of(owner)).applied = applied;
+  written_.push_back(waiter_of(owner));
+}
+
+void Waiters::write_missed(ConnId owner) {
+  waiters_.at(waiter_of(owner)).error =
+      Error{ErrorCode::kUnknown, "the command was committed, but a snapshot replaced its reply"};
+  written_.push_back(waiter_of(owner));
+}
+
+// A guess from the local replica. If it is wrong, the pop finds nothing and the client blocks.
+bool Waiters::has_backlog(const Waiter& waiter) const {
+  auto& partition = deps_.partitions.at(waiter.partition);
+  if (partition.is_locked()) {
+    return false;
+  }
+  for (const auto& source : waiter.command->demand().sources) {
+    const auto reserved = deps_.scheduler.reserved(waiter.partition, source);
+    if (const auto supply = supply_of(partition, source, reserved + 1); supply != 0U) {
+      return supply > reserved;
+    }
+  }
+  return false;
+}
+
+void Waiters::enqueue(const Waiter& waiter) {
+  deps_.scheduler.add(waiter.partition, waiter.id, waiter.command->demand(), waiter.arrived);
+}
+
+void Waiters::confirm(Waiter& waiter) {
+  enter(waiter, Waiter::Phase::kConfirming, request_deadline());
+  auto& read_index = deps_.partitions.at(waiter.partition).read_index();
+  waiter.barrier = read_index.request(ConnId(), deps_.runtime.now().mono);
+  confirming_.emplace(waiter.partition, waiter.barrier, waiter.id);
+}
+
+void Waiters::inspect_confirmed() {
+  for (auto next = confirming_.begin(); next != confirming_.end();) {
+    const auto [partition_id, barrier, id] = *next++;
+    auto& partition = deps_.partitions.at(partition_id);
+    if (partition.is_locked() || partition.read_index().confirmed() < barrier) {
+      next = confirming_.upper_bound({partition_id, UINT64_MAX, 0});
+    } else {
+      inspect(waiters_.at(id), partition);
+    }
+  }
+}
+
+void Waiters::inspect(Waiter& waiter, Partition& partition) {
+  using Readiness = BlockingCommand::Readiness;
+  const auto readiness = waiter.command->inspect(partition);
+  if (readiness == Readiness::kMustRun) {
+    pop(waiter, waiter.command->command());
+  } else if (readiness != Readiness::kUnknown) {
+    waiter.saw_empty = waiter.saw_empty || readiness == Readiness::kEmpty;
+    const bool last_chance = !waiter.saw_empty && waiter.deadline <= deps_.runtime.now().mono;
+    last_chance ? pop(waiter, waiter.command->command()) : block(waiter);
+  }
+}
+
+void Waiters::block(Waiter& waiter) {
+  stopping_ ? close(waiter) : enter(waiter, Waiter::Phase::kBlocked, waiter.deadline);
+}
+
+void Waiters::close(Waiter& waiter) {
+  enter(waiter, Waiter::Phase::kBlocked, Instant::max());
+  deps_.scheduler.remove(waiter.partition, waiter.id);
+  deps_.sessions.connections().close_after_replies(waiter.conn);
+}
+
+void Waiters::on_grant(Waiter& waiter, std::size_t source) {
+  if (!waiter.is_waiting() || stopping_ || source >= waiter.command->demand().sources.size()) {
+    return;
+  }
+  if (const auto allowed = authorize(waiter); !allowed) {
+    return finish(waiter, allowed.error());
+  }
+  pop(waiter, waiter.command->for_source(source));
+}
+
+// The user's permissions may have changed during the wait.
+Result<void> Waiters::authorize(const Waiter& waiter) const {
+  auto& session = deps_.sessions.at(waiter.conn);
+  if (session.login.may_do_all) {
+    return {};
+  }
+  const auto command = waiter.command->command();
+  const auto& spec = cmd::spec_of(command);
+  std::vector<ByteView> args{spec.name};
+  args.insert(args.end(), command.args.begin(), command.args.end());
+  return deps_.authorizer.authorize(session, {Handler::kData, command, &spec}, args);
+}
+
+void Waiters::pop(Waiter& waiter, const Command& command) {
+  enter(waiter, Waiter::Phase::kPopping, request_deadline());
+  auto& outbox = deps_.partitions.at(waiter.partition).outbox();
+  waiter.seals = outbox.seals();
+  outbox.push(command, outbox_owner(waiter));
+}
+
+bool Waiters::withdraw(const Waiter& waiter) {
+  auto& outbox = deps_.partitions.at(waiter.partition).outbox();
+  return outbox.seals() == waiter.seals && outbox.abandon(outbox_owner(waiter));
+}
+
+void Waiters::on_written(Waiter& waiter) {
+  if (waiter.phase == Waiter::Phase::kPuttingBack) {
+    erase(waiter);
+  } else if (!waiter.conn) {
+    put_back(waiter);
+  } else if (waiter.error || !kv::is_nil(waiter.reply)) {
+    finish(waiter, waiter.error);
+  } else {  // another client was faster
+    waiter.reply.clear();
+    waiter.applied.reset();
+    waiter.saw_empty = waiter.saw_empty || waiter.command->demand().sources.size() == 1;
+    enqueue(waiter);
+    block(waiter);
+    deps_.runtime.wake(waiter.conn);  // its login may have been revoked during the pop
+  }
+}
+
+void Waiters::on_timer(Waiter& waiter) {
+  if (deps_.partitions.find(waiter.partition) == nullptr) {
+    erase(waiter);  // its keyspace was dropped, which has ended the request
+  } else if (waiter.phase == Waiter::Phase::kBlocked) {
+    waiter.saw_empty ? finish(waiter) : confirm(waiter);
+  } else if (waiter.phase == Waiter::Phase::kConfirming || (waiter.conn && withdraw(waiter))) {
+    finish(waiter, unavailable(waiter.partition));
+  } else {
+    waiter.error = Error{ErrorCode::kUnknown, {}};
+    deps_.runtime.wake(waiter.conn);
+    enter(waiter, waiter.phase, request_deadline());
+  }
+}
+
+void Waiters::finish(Waiter& waiter, std::optional<Error> error) {
+  enter(waiter, Waiter::Phase::kDone, Instant::max());
+  waiter.error = std::move(error);
+  deps_.scheduler.remove(waiter.partition, waiter.id);
+  deps_.runtime.wake(waiter.conn);
+}
+
+void Waiters::put_back(Waiter& waiter) {
+  auto* partition = deps_.partitions.find(waiter.partition);
+  const auto commands = waiter.command->put_back(waiter.reply);
+  if (partition == nullptr || commands.empty()) {
+    return erase(waiter);
+  }
+  for (const auto& command : commands) {
+    const bool last = &command == &commands.back();
+    partition->outbox().push(decoded(command), last ? outbox_owner(waiter) : ConnId());
+  }
+  enter(waiter, Waiter::Phase::kPuttingBack, request_deadline());
+}
+
+void Waiters::erase(Waiter& waiter) {
+  enter(waiter, Waiter::Phase::kDone, Instant::max());
+  waiters_.erase(waiters_.find(waiter.id));
+}
+
+void Waiters::enter(Waiter& waiter, Waiter::Phase phase, Instant timer) {
+  confirming_.erase({waiter.partition, waiter.barrier, waiter.id});
+  timers_.erase({waiter.timer, waiter.id});
+  waiter.phase = phase;
+  waiter.timer = timer;
+  if (timer != Instant::max()) {
+    timers_.emplace(timer, waiter.id);
+  }
+}
+
+Instant Waiters::request_deadline() const {
+  return deps_.runtime.now().mono + deps_.runtime.options().request_timeout;
+}
+
+Error Waiters::unavailable(PartitionId partition) const {
+  const auto serves = deps_.quarantine.check(partition);
+  return serves ? deps_.health.no_leader() : serves.error();
+}
+
+Waiter* Waiters::find(WaiterId id) {
+  const auto found = waiters_.find(id);
+  return found == waiters_.end() ? nullptr : &found->second;
+}
+
+}  // namespace kvorum::node

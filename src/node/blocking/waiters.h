@@ -1,0 +1,126 @@
+// This node's blocking commands, from their start until their reply is delivered or its elements
+// are put back (docs/architecture.md, Blocking commands).
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "kv/kept_reply.h"
+#include "node/auth/authorizer.h"
+#include "node/blocking/blocking_command.h"
+#include "node/blocking/scheduler.h"
+#include "node/cluster/quorum_health.h"
+#include "node/ordered/partitions.h"
+#include "node/ordered/quarantine.h"
+#include "node/ordered/write_listener.h"
+#include "node/runtime.h"
+#include "node/session/sessions.h"
+
+namespace kvorum::node {
+
+struct Waiter {
+  enum class Phase : std::uint8_t {
+    kConfirming,  // a ReadIndex round is under way
+    kBlocked,
+    kPopping,  // its command is in the outbox or the log
+    kDone,
+    kPuttingBack,
+  };
+
+  // After an error, a pop may still be in progress.
+  bool has_result() const { return phase == Phase::kDone || error.has_value(); }
+  bool is_waiting() const { return phase == Phase::kConfirming || phase == Phase::kBlocked; }
+
+  WaiterId id = 0;
+  ConnId conn;  // 0 once the client no longer waits for it
+  PartitionId partition;
+  std::unique_ptr<BlockingCommand> command;
+  Instant arrived;
+  Instant deadline = Instant::max();
+
+  Phase phase = Phase::kConfirming;
+  Instant timer = Instant::max();
+  std::uint64_t barrier = 0;  // its ReadIndex round
+  std::uint64_t seals = 0;    // Outbox::seals() when its pop was added
+  bool saw_empty = false;     // at some time after its arrival, so nil is a linearizable reply
+
+  Bytes reply;  // recorded; empty for a timeout
+  kv::ReplyRecorder recorder{reply};
+  std::optional<WriteListener::Applied> applied;
+  std::optional<Error> error;
+};
+
+// Each pop is a detached write, whose owner in the outbox stands for the waiter.
+class Waiters final : public WriteListener {
+ public:
+  struct Deps {
+    Runtime& runtime;
+    Sessions& sessions;
+    const QuorumHealth& health;
+    Authorizer& authorizer;
+    Partitions& partitions;
+    const Quarantine& quarantine;
+    WaitScheduler& scheduler;
+  };
+
+  explicit Waiters(const Deps& deps) : deps_(deps) {}
+
+  // The connection is woken when the waiter has a result. The waiter lives until release().
+  Waiter& start(ConnId conn, PartitionId partition, std::unique_ptr<BlockingCommand> command);
+  // Ends the wait with the error, or else as a timeout. False if it does not wait any more.
+  bool interrupt(Waiter& waiter, std::optional<Error> error);
+  // Elements that were not `delivered` are put back.
+  void release(Waiter& waiter, bool delivered);
+  // From now on, closes the connections that would wait. Clients reconnect as they do with Redis.
+  void begin_shutdown();
+
+  void drain();
+  Instant wake_at() const { return timers_.empty() ? Instant::max() : timers_.begin()->first; }
+  bool empty() const { return waiters_.empty(); }
+
+  ReplyWriter& before_write(ConnId owner) override;
+  void after_write(ConnId owner, const Applied& applied) override;
+  void write_missed(ConnId owner) override;
+  void each_read(ConnId, const VisitRead&) override {}
+
+ private:
+  bool has_backlog(const Waiter& waiter) const;
+  void enqueue(const Waiter& waiter);
+  void confirm(Waiter& waiter);
+  void inspect_confirmed();
+  void inspect(Waiter& waiter, Partition& partition);
+  void block(Waiter& waiter);
+  void close(Waiter& waiter);
+  void on_grant(Waiter& waiter, std::size_t source);
+  Result<void> authorize(const Waiter& waiter) const;
+  void pop(Waiter& waiter, const Command& command);
+  // Returns whether the pop was never sent, and now never will be.
+  bool withdraw(const Waiter& waiter);
+  void on_written(Waiter& waiter);
+  void on_timer(Waiter& waiter);
+  void finish(Waiter& waiter, std::optional<Error> error = std::nullopt);
+  void put_back(Waiter& waiter);
+  void erase(Waiter& waiter);
+
+  void enter(Waiter& waiter, Waiter::Phase phase, Instant timer);
+  Instant request_deadline() const;
+  Error unavailable(PartitionId partition) const;
+  Waiter* find(WaiterId id);
+
+  Deps deps_;
+  WaiterId next_id_ = 1;
+  // One for each blocked connection, and for each undelivered pop in an outbox.
+  std::map<WaiterId, Waiter> waiters_;
+  std::set<std::pair<Instant, WaiterId>> timers_;
+  std::set<std::tuple<PartitionId, std::uint64_t, WaiterId>> confirming_;  // by ReadIndex round
+  std::vector<WaiterId> written_;                                          // since the last drain
+  bool stopping_ = false;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,258 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "node/tests/test_client.h"
+
+namespace kvorum::node::blocking_test {
+
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::Not;
+using testing::StartsWith;
+
+struct BlockingTest : testing::Test {
+  struct Client {
+    std::uint32_t node = 0;
+    ConnId conn;
+  };
+
+  void SetUp() override {
+    cluster.wait_leader();
+    cluster.run_for(1s);
+    leader = cluster.wait_leader();
+    follower = leader % 3 + 1;
+    other = follower % 3 + 1;
+  }
+  Client send(std::uint32_t node, const std::string& line) {
+    const Client client{node, cluster.connect(node)};
+    cluster.send(node, client.conn, words(line));
+    return client;
+  }
+  Client block(std::uint32_t node, const std::string& line) {
+    const auto client = send(node, line);
+    cluster.run_for(20ms);
+    EXPECT_TRUE(waits(client)) << line;
+    return client;
+  }
+  bool waits(Client client) { return cluster.replies(client.node, client.conn).empty(); }
+  std::string reply(Client client) {
+    return cluster.run_until([&] { return !waits(client); })
+               ? cluster.replies(client.node, client.conn).back()
+               : "no reply";
+  }
+  std::string ask(const std::string& line) { return cluster.ask(leader, line); }
+  Node& node(std::uint32_t id) { return *cluster.node(id).node; }
+  std::uint64_t log_size() { return node(leader).group(PartitionId(1))->last_index().value(); }
+  // The follower's pop reaches the leader, and the follower hears nothing more.
+  Client pop_and_isolate(const std::string& line) {
+    cluster.ask(follower, "DBSIZE");
+    const auto before = log_size();
+    const auto client = send(follower, line);
+    cluster.run_until([&] { return log_size() > before; });
+    cluster.isolate(follower);
+    return client;
+  }
+
+  TestCluster cluster{3, 1, [](Options& options) {
+                        options.log_keep_bytes = 4096;
+                        options.checkpoint_interval = 200ms;
+                      }};
+  std::uint32_t leader = 0;
+  std::uint32_t follower = 0;
+  std::uint32_t other = 0;
+};
+
+TEST_F(BlockingTest, EveryFormWakesUp) {
+  const std::vector<std::array<std::string, 3>> cases = {
+      {"BLPOP x q 0", "RPUSH q a b", R"(["q" "a"])"},
+      {"BRPOP q x 31536000", "RPUSH q a b", R"(["q" "b"])"},
+      {"BLMPOP 9e15 2 x q RIGHT COUNT 5", "RPUSH q a b", R"(["q" ["b" "a"]])"},
+      {"BLMOVE q to LEFT LEFT 0", "RPUSH q a b", R"("a")"},
+      {"BRPOPLPUSH q to 0", "RPUSH q a b", R"("b")"},
+      {"BLPOP q 0", "RENAME to q", R"(["q" "b"])"},
+      {"BZPOPMIN x q 0", "ZADD q 1 a 2 b", R"(["q" "a" "1"])"},
+      {"BZPOPMAX q 0", "ZADD q 1 a 2 b", R"(["q" "b" "2"])"},
+      {"BZMPOP 0 1 q MIN", "ZADD q 1 a 2 b", R"(["q" [["a" "1"]]])"}};
+  for (const auto& [pop, push, expected] : cases) {
+    const auto client = block(follower, pop);
+    cluster.ask(other, push);
+    EXPECT_EQ(reply(client), expected) << pop;
+    ask("DEL q");
+  }
+}
+
+TEST_F(BlockingTest, WaitersKeepTheirOrderAcrossNodesAndALeaderChange) {
+  std::vector<Client> clients;
+  for (const auto at : {other, leader, follower, other, other, follower}) {
+    clients.push_back(block(at, "BLPOP q 0"));
+  }
+  for (std::size_t i = 0; i < clients.size(); ++i) {
+    if (i == 2) {
+      cluster.crash(leader);
+    }
+    cluster.ask(follower, fmt::format("RPUSH q {}", i));
+    EXPECT_EQ(reply(clients[i]), fmt::format(R"(["q" "{}"])", i));
+  }
+}
+
+TEST_F(BlockingTest, ANewClientDoesNotOvertakeAWaiter) {
+  for (const auto at : {leader, other}) {
+    const auto first = block(follower, "BLPOP q 0");
+    EXPECT_THAT(TestClient(cluster, at, "main").packet({"RPUSH q a", "BLPOP q 0.2"}),
+                ElementsAre("1", "nil"));
+    EXPECT_EQ(reply(first), R"(["q" "a"])");
+  }
+}
+
+TEST_F(BlockingTest, LostMessagesLoseNoWaiter) {
+  cluster.drop_chance(15);
+  std::vector<Client> clients;
+  for (std::uint32_t i = 0; i < 20; ++i) {
+    clients.push_back(block(i % 3 + 1, "BLPOP q 0"));
+  }
+  for (std::size_t i = 0; i < clients.size(); ++i) {
+    ask("RPUSH q a");
+  }
+  for (const auto client : clients) {
+    EXPECT_EQ(reply(client), R"(["q" "a"])");
+  }
+}
+
+TEST_F(BlockingTest, TimeoutsArePunctualAndNeverStale) {
+  const auto before = cluster.now().mono;
+  const auto client = send(follower, "BZPOPMIN q 0.013");
+  auto answered = before;
+  cluster.run_until([&] { return !waits(client) || (answered = cluster.now().mono, false); });
+  EXPECT_EQ(reply(client), "nil");
+  EXPECT_EQ((answered - before) / 1ms, 13);
+
+  cluster.isolate(follower);
+  ask("RPUSH q a");
+  const auto lagging = block(follower, "BLPOP q 0.001");
+  cluster.heal();
+  EXPECT_EQ(reply(lagging), R"(["q" "a"])");
+}
+
+TEST_F(BlockingTest, IdleWaitersWriteNoEntriesAndPopsShareOne) {
+  cluster.run_for(4s);  // until the first digest check
+  const auto before = log_size();
+  std::vector<Client> clients;
+  std::string push = "RPUSH q";
+  for (int i = 0; i < 100; ++i) {
+    clients.push_back(send(follower, "BLPOP q 0"));
+    send(follower, "BLPOP q 1");
+    push += " a a";
+  }
+  cluster.run_for(7s);
+  EXPECT_EQ(log_size(), before);
+  EXPECT_THAT(cluster.ask(follower, "INFO clients"), HasSubstr("blocked_clients:100\r"));
+  ask(push);
+  EXPECT_EQ(reply(clients.back()), R"(["q" "a"])");
+  for (auto& client : clients) {
+    client = send(follower, "BLPOP q 0");
+  }
+  EXPECT_EQ(reply(clients.back()), R"(["q" "a"])");
+  EXPECT_LE(log_size(), before + 4);  // the push, a digest check, and two batches
+  EXPECT_EQ(cluster.ask(follower, "SLOWLOG LEN"), "0");
+}
+
+TEST_F(BlockingTest, ElementsGoBackIfTheClientHasGone) {
+  ask("RPUSH q a b c");
+  ask("ZADD z 1 a 2.5 b 3 c");
+  for (const auto* pop : {"BLPOP q 0", "BLMPOP 0 1 q RIGHT COUNT 2", "BZMPOP 0 1 z MAX COUNT 2"}) {
+    const auto before = ask("KV.DIGEST");
+    node(follower).disconnect(pop_and_isolate(pop).conn);
+    cluster.heal();
+    cluster.run_for(1s);
+    EXPECT_NE(ask("KV.DIGEST"), before);
+    EXPECT_EQ(ask("LRANGE q 0 -1"), R"(["a" "b" "c"])");
+    EXPECT_EQ(ask("ZRANGE z 0 -1 WITHSCORES"), R"(["a" "1" "b" "2.5" "c" "3"])");
+    EXPECT_FALSE(node(follower).writes(PartitionId(1)));
+  }
+}
+
+TEST_F(BlockingTest, AnUnknownPopIsReportedAsSuchAndPutBack) {
+  ask("RPUSH q a");
+  const auto idle = block(follower, "BLPOP empty 0");
+  EXPECT_THAT(reply(pop_and_isolate("BLPOP q 0.1")), StartsWith("-UNKNOWN"));
+  EXPECT_THAT(reply(idle), StartsWith("-NOLEADER"));
+  EXPECT_THAT(cluster.ask(follower, "BLPOP q 0.1"), StartsWith("-NOLEADER"));
+  const auto next = block(leader, "BLPOP q 0");
+  cluster.heal();
+  EXPECT_EQ(reply(next), R"(["q" "a"])");
+}
+
+TEST_F(BlockingTest, WaitersSurviveASnapshot) {
+  ask("RPUSH q a");
+  const auto waiter = block(follower, "BLPOP later 0");
+  const auto popper = pop_and_isolate("BLPOP q 0");
+  ask("RPUSH later b");
+  for (int i = 0; i < 40; ++i) {
+    ask("SET filler " + std::string(2000, 'x'));
+    cluster.run_for(80ms);
+  }
+  cluster.heal();
+  EXPECT_THAT(reply(popper), HasSubstr("UNKNOWN the command was committed"));
+  EXPECT_EQ(reply(waiter), R"(["later" "b"])");
+}
+
+TEST_F(BlockingTest, AKeyOfAnotherTypeFailsOnlyAtTheStart) {
+  const auto client = block(follower, "BLPOP s q 0");
+  ask("SET s text");
+  EXPECT_THAT(cluster.ask(other, "BLPOP s 0"), StartsWith("-WRONGTYPE"));
+  ask("RPUSH q a");
+  EXPECT_EQ(reply(client), R"(["q" "a"])");
+}
+
+TEST_F(BlockingTest, TransactionsDoNotBlockAndLaterCommandsWait) {
+  EXPECT_THAT(TestClient(cluster, follower, "main")
+                  .packet({"MULTI", "BLPOP q 0", "EXEC", "BLPOP q 6", "RPUSH q a"}),
+              ElementsAre("OK", "QUEUED", "[nil]", "nil", "1"));
+  EXPECT_THAT(TestClient(cluster, follower).ask("BLPOP q 0"), HasSubstr("one order of writes"));
+}
+
+TEST_F(BlockingTest, ClientUnblockEndsTheWait) {
+  for (const auto& [reason, expected] : {std::pair("", "nil"), {"ERROR", "-UNBLOCKED client"}}) {
+    const auto client = block(leader, "BLPOP q 0");
+    EXPECT_THAT(ask("CLIENT LIST"), HasSubstr("flags=b"));
+    const auto unblock = fmt::format("CLIENT UNBLOCK {} {}", client.conn.value(), reason);
+    EXPECT_EQ(ask(unblock), "1");
+    EXPECT_THAT(reply(client), StartsWith(expected));
+    EXPECT_EQ(ask(unblock), "0");
+    EXPECT_THAT(ask("CLIENT LIST"), Not(HasSubstr("flags=b")));
+  }
+}
+
+TEST_F(BlockingTest, RevokedPermissionsApplyToBlockedClients) {
+  for (const auto& [rule, expected] : {std::pair("resetkeys", "-NOPERM"), {"off", "-NOAUTH"}}) {
+    ASSERT_EQ(ask("ACL SETUSER worker on >secret ~* +@all"), "OK");
+    TestClient client(cluster, follower, "main");
+    ASSERT_EQ(client.ask("AUTH worker secret"), "OK");
+    client.send("BLPOP q 0");
+    ask(std::string("ACL SETUSER worker ") + rule);
+    ask("RPUSH q a");
+    cluster.run_for(100ms);
+    EXPECT_THAT(client.last(), StartsWith(expected));
+    EXPECT_EQ(cluster.ask(follower, "LPOP q"), R"("a")");
+  }
+}
+
+TEST_F(BlockingTest, DroppingTheKeyspaceEndsTheWait) {
+  ASSERT_EQ(ask("KV.KEYSPACE CREATE scratch ordered"), "OK");
+  TestClient client(cluster, follower, "scratch");
+  client.send("BLPOP q 0");
+  cluster.run_for(1s);
+  ASSERT_EQ(ask("KV.KEYSPACE DROP scratch"), "OK");
+  cluster.run_for(1s);
+  EXPECT_THAT(client.last(), StartsWith("-NOKEYSPACE"));
+}
+
+TEST_F(BlockingTest, AnOrderlyStopClosesBlockedConnections) {
+  const auto client = block(follower, "BLPOP q 0");
+  node(follower).begin_shutdown(cluster.now());
+  EXPECT_TRUE(cluster.node(follower).connections->closed.contains(client.conn));
+  node(follower).disconnect(client.conn);
+  EXPECT_TRUE(cluster.run_until([&] { return node(follower).idle(); }, 1s));
+}
+
+}  // namespace kvorum::node::blocking_test
