@@ -6,6 +6,7 @@ kvorum_library(check
           convergence.cc core.cc durability.cc explain_core.cc forced.cc frame.cc history.cc
           initial.cc judge.cc key_judge.cc key_order.cc key_problem.cc levels.cc likely.cc
           linearizable.cc links.cc order_search.cc origins.cc prefix.cc program_order.cc search.cc
+          queue.cc
           sequential.cc session.cc shrink.cc stale.cc states.cc stats.cc transactions.cc values.cc
           verdict.cc witness.cc zones.cc
           load/load.cc load/csv.cc load/edn.cc load/file.cc load/items.cc load/jepsen.cc
@@ -16,6 +17,7 @@ kvorum_library(check
   TESTS bounded_test.cc causal_test.cc durability_test.cc ends_test.cc histories_test.cc
         history_test.cc judge_test.cc linearizable_random_test.cc linearizable_test.cc
         load/jepsen_test.cc load/load_test.cc report/report_test.cc sequential_test.cc
+        queue_test.cc
         session_test.cc test_brute.cc test_history.cc test_random.cc test_weak.cc
         transactions_test.cc witness_test.cc
   TEST_LIBS rapidcheck)

@@ -42,6 +42,7 @@ bool Operation::observes() const {
     case HistoryOp::kCas:
       return ended == Ended::kOk || (ended == Ended::kFailed && !never_ran);
     case HistoryOp::kIncr:
+    case HistoryOp::kDequeue:
       return ended == Ended::kOk;
     default:
       return false;
@@ -117,6 +118,12 @@ std::string describe(const History& history, const Operation& operation) {
     case HistoryOp::kPut:
       out += " = " + text(operation.value);
       break;
+    case HistoryOp::kDequeue:
+      if (operation.ended == Ended::kOk) {
+        out += " = " + (operation.value == kAbsent ? "nothing" : text(operation.value));
+      }
+      break;
+    case HistoryOp::kEnqueue:
     case HistoryOp::kAppend:
       out += " + " + text(operation.value);
       break;

@@ -169,6 +169,11 @@ bool observes_nothing(const History& history) {
                       [](const Operation& operation) { return operation.observes(); });
 }
 
+bool has_queue_ops(const History& history) {
+  return std::any_of(history.operations.begin(), history.operations.end(),
+                     [](const Operation& operation) { return is_queue_op(operation.op); });
+}
+
 // Only judge_linearizable() takes a transaction as one operation, so an Ok of another says less.
 Verdict with_parts_noted(const History& history, Verdict verdict) {
   const auto& operations = history.operations;
@@ -282,6 +287,8 @@ Verdict judge(const History& history, const Model& model, const Budget& budget) 
       return judge_durability(history, budget);
     case ModelKind::kProgramOrder:
       return judge_program_order(history);
+    case ModelKind::kQueue:
+      return judge_queue(history);
     case ModelKind::kLevels:
       return judge_levels(history, budget);
   }
@@ -315,6 +322,11 @@ Verdict settle(const History& history, const Model& model, const Budget& budget)
 }
 
 Verdict judge_recording(const History& history, const Model& model, const Budget& budget) {
+  if (model.kind != ModelKind::kQueue && has_queue_ops(history)) {
+    auto verdict = nothing_to_judge(model);
+    verdict.detail = "enqueue and dequeue need --model queue";
+    return verdict;
+  }
   return model.kind != ModelKind::kProgramOrder && observes_nothing(history)
              ? nothing_to_judge(model)
              : with_parts_noted(history, settle(history, model, budget));
@@ -322,6 +334,10 @@ Verdict judge_recording(const History& history, const Model& model, const Budget
 
 Ranking judge_all(const History& history, const Budget& budget) {
   Ranking ranking;
+  if (has_queue_ops(history)) {
+    const auto verdict = judge_recording(history, {ModelKind::kQueue, 0}, budget);
+    return {{verdict}, verdict.answer == Answer::kOk ? std::optional(verdict.model) : std::nullopt};
+  }
   if (observes_nothing(history)) {
     std::transform(kRanking.begin(), kRanking.end(), std::back_inserter(ranking.verdicts),
                    nothing_to_judge);

@@ -49,6 +49,8 @@ Verdict judge_prefix(const History& history, const Budget& budget);
 Verdict judge_convergence(const History& history, const Budget& budget);
 // program_order.cc
 Verdict judge_program_order(const History& history);
+// queue.cc
+Verdict judge_queue(const History& history);
 // levels.cc: what a level promises of a whole history, the strongest first.
 std::vector<Model> models_of(const Level& level);
 Verdict judge_levels(const History& history, const Budget& budget);

@@ -87,6 +87,8 @@ Answer decide(const History& history, const std::vector<std::uint32_t>& operatio
 State replay(const Operation& operation, State state, States& states) {
   const bool known = operation.ended == Ended::kOk;
   switch (operation.op) {
+    case HistoryOp::kEnqueue:
+    case HistoryOp::kDequeue:  // queue operations do not get here
     case HistoryOp::kGet:
       return state;
     case HistoryOp::kPut:

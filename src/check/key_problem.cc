@@ -90,6 +90,8 @@ class KeyBuilder {
     step.start = start_of(operation, p_.rules);
     step.end = step.optional ? kNever : std::max(operation.start_ns, operation.end_ns);
     switch (operation.op) {
+      case HistoryOp::kEnqueue:
+      case HistoryOp::kDequeue:  // queue operations do not get here
       case HistoryOp::kGet:
         step.kind = StepKind::kRead;
         step.a = p_.states.of(operation.value);

@@ -1,7 +1,7 @@
 // What the pages about a history share: its operations, words and times, rows with lanes, and the
 // window on them that is moved and zoomed. A page defines draw(), which shows `rows` between the
 // times `from` and `to`.
-const KINDS = ["get", "put", "delete", "cas", "append", "incr"];
+const KINDS = ["get", "put", "delete", "cas", "append", "incr", "enqueue", "dequeue"];
 const [OK, FAILED, UNKNOWN] = [0, 1, 2];
 const AXIS = 26, BAR = 18, GAP = 3;
 
@@ -35,6 +35,8 @@ function words(o) {
     case "get": return `get ${key}` + (o.ended === OK ? ` = ${shown(o.value)}` : "");
     case "put": return `put ${key} = ${shown(o.value)}`;
     case "append": return `append ${key} + ${shown(o.value)}`;
+    case "enqueue": return `enqueue ${key} + ${shown(o.value)}`;
+    case "dequeue": return `dequeue ${key}` + (o.ended === OK ? ` = ${o.value ?? "nothing"}` : "");
     case "cas": return `cas ${key} ${shown(o.expect)} to ${shown(o.value)}`;
     case "incr": return `incr ${key} by ${o.by}` + (o.ended === OK ? ` = ${shown(o.value)}` : "");
     default: return `delete ${key}`;

@@ -16,6 +16,8 @@ std::optional<Held> apply(const Operation& operation, const Held& held, const Hi
     return value == kAbsent ? Held() : Held(history.texts[value]);
   };
   switch (operation.op) {
+    case HistoryOp::kEnqueue:
+    case HistoryOp::kDequeue:  // queue operations do not get here
     case HistoryOp::kGet:
       return held;
     case HistoryOp::kPut:
@@ -178,6 +180,8 @@ class Generator {
     const bool happens = !fails && (!unknown || prng_.chance(1, 2));
     record.ended = unknown ? Ended::kUnknown : Ended::kOk;
     switch (record.op) {
+      case HistoryOp::kEnqueue:
+      case HistoryOp::kDequeue:  // queue operations do not get here
       case HistoryOp::kGet:
         record.value = lie ? seen() : held;
         break;

@@ -45,6 +45,8 @@ struct World {
         return now.value_or("") + history->texts[op.value];
       case HistoryOp::kIncr:
         return std::to_string(std::stoll(now.value_or("0")) + op.by);
+      case HistoryOp::kEnqueue:
+      case HistoryOp::kDequeue:  // queue operations do not get here
       case HistoryOp::kGet:
         return now;
     }

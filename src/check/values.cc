@@ -56,6 +56,8 @@ std::optional<Text> Values::increased(Text value, std::int64_t by) {
 
 std::optional<Text> Values::outcome(const Operation& op, Text now) {
   switch (op.op) {
+    case HistoryOp::kEnqueue:
+    case HistoryOp::kDequeue:  // queue operations do not get here
     case HistoryOp::kGet:
       return now == op.value ? std::optional(now) : std::nullopt;
     case HistoryOp::kPut:

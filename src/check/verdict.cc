@@ -9,7 +9,7 @@
 namespace kvorum::check {
 namespace {
 
-constexpr std::array<std::pair<std::string_view, ModelKind>, 15> kWords = {{
+constexpr std::array<std::pair<std::string_view, ModelKind>, 16> kWords = {{
     {"linearizable", ModelKind::kLinearizable},
     {"sequential", ModelKind::kSequential},
     {"causal", ModelKind::kCausal},
@@ -25,6 +25,7 @@ constexpr std::array<std::pair<std::string_view, ModelKind>, 15> kWords = {{
     {"durability", ModelKind::kDurability},
     {"program-order", ModelKind::kProgramOrder},
     {"levels", ModelKind::kLevels},
+    {"queue", ModelKind::kQueue},
 }};
 
 struct Unit {

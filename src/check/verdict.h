@@ -32,6 +32,7 @@ enum class ModelKind : std::uint8_t {
   kDurability,
   kProgramOrder,
   kLevels,
+  kQueue,
 };
 
 struct Model {
@@ -42,8 +43,8 @@ struct Model {
 };
 
 // linearizable sequential causal cc ccv cm read-your-writes monotonic-reads monotonic-writes
-// writes-follow-reads prefix bounded:200ms bounded:5v convergence durability program-order levels.
-// Times take ns, us, ms or s. Empty: no such model.
+// writes-follow-reads prefix bounded:200ms bounded:5v convergence durability program-order levels
+// queue. Times take ns, us, ms or s. Empty: no such model.
 std::optional<Model> parse_model(std::string_view word);
 std::string to_string(const Model& model);
 

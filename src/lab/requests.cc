@@ -15,6 +15,8 @@ namespace {
 std::vector<std::string> request_words(const Operation& operation) {
   const auto& key = operation.key;
   switch (operation.op) {
+    case HistoryOp::kEnqueue:
+    case HistoryOp::kDequeue:  // queue operations do not get here
     case HistoryOp::kGet:
       return {"GET", key};
     case HistoryOp::kPut:
@@ -36,6 +38,8 @@ std::vector<std::string> request_words(const Operation& operation) {
 
 sim::Answer answer_of(HistoryOp op) {
   switch (op) {
+    case HistoryOp::kEnqueue:
+    case HistoryOp::kDequeue:  // queue operations do not get here
     case HistoryOp::kGet:
       return sim::Answer::kValue;
     case HistoryOp::kCas:
@@ -190,6 +194,8 @@ std::string describe(const HistoryRecord& record) {
       return fmt::format("cas {} from {} to {}", key, shown(record.expect), shown(record.value));
     case HistoryOp::kIncr:
       return fmt::format("incr {} by {}", key, record.by);
+    case HistoryOp::kEnqueue:
+    case HistoryOp::kDequeue:  // queue operations do not get here
     case HistoryOp::kGet:
     case HistoryOp::kDelete:
       break;

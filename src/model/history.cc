@@ -11,7 +11,8 @@
 namespace kvorum {
 namespace {
 
-constexpr std::array<const char*, 6> kOps = {"get", "put", "delete", "cas", "append", "incr"};
+constexpr std::array<const char*, 8> kOps = {"get",    "put",  "delete",  "cas",
+                                             "append", "incr", "enqueue", "dequeue"};
 
 void append_optional(ByteView name, const std::optional<std::string>& value, std::string& out) {
   out += name;

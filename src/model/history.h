@@ -10,7 +10,18 @@
 
 namespace kvorum {
 
-enum class HistoryOp : std::uint8_t { kGet, kPut, kDelete, kCas, kAppend, kIncr };
+enum class HistoryOp : std::uint8_t {
+  kGet,
+  kPut,
+  kDelete,
+  kCas,
+  kAppend,
+  kIncr,
+  kEnqueue,
+  kDequeue
+};
+// Only the queue model checks these, and it checks no others.
+constexpr bool is_queue_op(HistoryOp op) { return op >= HistoryOp::kEnqueue; }
 const char* to_string(HistoryOp op);
 std::optional<HistoryOp> parse_history_op(ByteView word);
 

@@ -25,6 +25,7 @@ constexpr const char* kFooter = R"(Models, strongest first:
   durability            no acknowledged write is missing in the final reads
   program-order         each client's lines are in its own order
   levels                each operation satisfies the level that it names
+  queue                 no job is lost, invented, delivered twice or out of order
   all                   every one of them, and which is the strongest that holds
 
 Files: JSON Lines, Jepsen's EDN, JSON and logs, CSV; also gzipped. "-" is standard input.

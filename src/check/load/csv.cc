@@ -275,7 +275,7 @@ class CsvReader {
 
   Result<void> request(const Row& row, const std::string& client) {
     const auto op = parse_history_op(row.cells[kOpCell]);
-    if (!op) {
+    if (!op || is_queue_op(*op)) {
       return source_.error(row.line, "unknown operation '{}'", row.cells[kOpCell]);
     }
     const auto start = parse_ms(row.cells[kMsCell]);

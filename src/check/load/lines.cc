@@ -301,14 +301,15 @@ class LineReader {
   }
 
   Complaint read_values(const Fields& fields, Operation& out) {
-    const bool result = out.op == HistoryOp::kGet || out.op == HistoryOp::kIncr;
+    const bool result =
+        out.op == HistoryOp::kGet || out.op == HistoryOp::kIncr || out.op == HistoryOp::kDequeue;
     const bool needed = out.op != HistoryOp::kDelete && (!result || out.ended == Ended::kOk);
     if (out.op != HistoryOp::kDelete) {
       if (auto complaint = read_text(fields, kValue, needed, out.value); !complaint.empty()) {
         return complaint;
       }
     }
-    if (out.op == HistoryOp::kAppend && out.value == kAbsent) {
+    if ((out.op == HistoryOp::kAppend || out.op == HistoryOp::kEnqueue) && out.value == kAbsent) {
       return wrong(kValue, "a string");
     }
     if (out.op == HistoryOp::kIncr && needed && out.value == kAbsent) {
