@@ -93,6 +93,22 @@ void judge_sessions(SeedRun& run, check::History sessions, std::chrono::nanoseco
   }
 }
 
+void judge_queues(SeedRun& run) {
+  check::History history;
+  for (const auto& record : std::exchange(run.outcome.queue_history, {})) {
+    history.add(record);
+  }
+  auto verdict = check::judge_queue(history);
+  CHECK(verdict.answer != check::Answer::kUnknown, "{}", verdict.detail);
+  if (verdict.answer == check::Answer::kViolation) {
+    run.finding = Finding::kUnsafe;
+    run.kind = kind_of(verdict);
+    run.why = verdict.sentence;
+    run.history = std::move(history);
+    run.verdict = std::move(verdict);
+  }
+}
+
 }  // namespace
 
 SeedRun run_seed(const sim::Options& options, std::chrono::nanoseconds budget,
@@ -117,6 +133,7 @@ SeedRun run_seed(const sim::Options& options, std::chrono::nanoseconds budget,
         judge_sessions(run, std::move(history), budget);
       }
     }
+    judge_queues(run);
   }
   return run;
 }

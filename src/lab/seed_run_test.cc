@@ -21,6 +21,22 @@ TEST(SeedRun, SwarmFindsNothing) {
   }
 }
 
+TEST(SeedRun, JobQueuesSurviveCrashesAndLostMessages) {
+  sim::Options options;
+  options.nodes = 3;
+  options.clients = 1;
+  options.think_us = 100'000;
+  options.consumers = 6;
+  options.crash_ms = 1500;
+  options.loss_ppm = 10'000;
+  options.faults_end_ms = 8000;
+  for (options.seed = 1; options.seed <= 4; ++options.seed) {
+    const auto run = run_seed(options, 10s);
+    EXPECT_EQ(run.finding, Finding::kOk) << "seed " << options.seed << ": " << run.why;
+    EXPECT_GT(run.outcome.counts.at("jobs delivered"), 50U);
+  }
+}
+
 // A cluster whose requests all time out at once cannot answer the final reads in time: a failure
 // that is there for any load, so shrinking must get rid of nearly everything.
 TEST(SeedRun, ShrinkingKeepsTheFindingAndDropsWhatItDoesNotNeed) {

@@ -55,6 +55,9 @@ struct Options {
   std::int64_t give_up_ms = 2000;    // after which a client no longer waits for an answer
   std::int64_t hang_up_ppm = 0;      // chance that a client leaves right after a request
 
+  // Blocking consumers of job queues, which run for as long as the other clients do.
+  std::int64_t consumers = 0;
+
   // The load on leaderless keyspaces, by clients of their own.
   std::int64_t free_clients = 0;
   std::int64_t free_operations = 1000;

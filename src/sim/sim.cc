@@ -10,6 +10,7 @@
 #include "sim/cluster.h"
 #include "sim/free_load.h"
 #include "sim/nemesis.h"
+#include "sim/queue_load.h"
 #include "sim/versions.h"
 #include "sim/workload.h"
 
@@ -33,6 +34,8 @@ class World final : private Audience {
                  cluster_.trace(), [this](NodeId id) { cluster_.start(id); }),
         workload_(options_, cluster_.events(), cluster_.trace(), cluster_,
                   [this](const std::string& why) { fail("replies", why); }),
+        queues_(options_, cluster_.events(), cluster_,
+                [this](const std::string& why) { fail("replies", why); }),
         free_load_(
             options_, cluster_.events(), cluster_.trace(), cluster_,
             [this](const std::string& why) { fail("replies", why); },
@@ -49,9 +52,15 @@ class World final : private Audience {
  private:
   // Audience
   void reply(std::uint64_t conn, ByteView bytes) override {
+    if (QueueLoad::owns(conn)) {
+      return queues_.reply(conn, bytes);
+    }
     FreeLoad::owns(conn) ? free_load_.reply(conn, bytes) : workload_.reply(conn, bytes);
   }
   void hung_up(std::uint64_t conn) override {
+    if (QueueLoad::owns(conn)) {
+      return queues_.hung_up(conn);
+    }
     FreeLoad::owns(conn) ? free_load_.hung_up(conn) : workload_.hung_up(conn);
   }
   void answered(std::uint64_t conn, ByteView bytes) override {
@@ -77,6 +86,7 @@ class World final : private Audience {
   Cluster cluster_;
   Nemesis nemesis_;
   Workload workload_;
+  QueueLoad queues_;
   FreeLoad free_load_;
   Versions versions_;
 };
@@ -95,7 +105,8 @@ bool World::run_until(Instant end, const std::function<bool()>& done) {
 
 // Why the cluster is not at rest; empty: it is.
 std::string World::unrest() const {
-  auto why = cluster_.unrest();
+  auto why = queues_.unfinished();
+  why = why.empty() ? cluster_.unrest() : why;
   return why.empty() ? versions_.unrest() : why;
 }
 
@@ -130,6 +141,7 @@ Outcome World::run() {
   }
   start_all();
   workload_.start();
+  queues_.start();
   free_load_.start();
   nemesis_.begin();
   const auto faults_end = Instant(milliseconds(options_.faults_end_ms));
@@ -138,6 +150,7 @@ Outcome World::run() {
   workload_.calm();
   run_until(cluster_.now() + kDrainTime, [this] { return idle(); });
   workload_.stop();
+  queues_.stop();
   free_load_.stop();
   const auto rests = [this] { return idle() && unrest().empty(); };
   if (!run_until(cluster_.now() + kPatience, rests)) {
@@ -164,6 +177,8 @@ void World::tell(Outcome& outcome) {
   auto more = free_load_.take_history();
   std::move(more.begin(), more.end(), std::back_inserter(outcome.history));
   outcome.counts = nemesis_.counts();
+  outcome.queue_history = queues_.take_history();
+  outcome.counts["jobs delivered"] = queues_.delivered();
   outcome.counts["requests"] = workload_.requests();
   outcome.counts["unknown outcomes"] = workload_.unknown();
   outcome.counts["repeated writes"] = workload_.repeated();

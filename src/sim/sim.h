@@ -20,6 +20,7 @@ struct Outcome {
   std::string kind;  // the invariant's name; "not converged"
   std::string why;
   std::vector<HistoryRecord> history;
+  std::vector<HistoryRecord> queue_history;
   std::map<std::string, std::uint64_t> counts;  // of faults, elections, requests, ...
   std::uint64_t trace_hash = 0;                 // of every event
   std::int64_t simulated_ms = 0;

@@ -19,7 +19,7 @@ namespace {
 constexpr std::size_t kTraceTail = 40;
 
 // Runs it again for its events; prints the last ones.
-void repeat(const sim::Options& options, std::string& trace, std::string& history) {
+void repeat(const sim::Options& options, bool queues, std::string& trace, std::string& history) {
   std::deque<std::string> tail;
   const auto outcome = sim::run(options, [&](const std::string& line) {
     trace += line + '\n';
@@ -28,7 +28,7 @@ void repeat(const sim::Options& options, std::string& trace, std::string& histor
       tail.pop_front();
     }
   });
-  for (const auto& record : outcome.history) {
+  for (const auto& record : queues ? outcome.queue_history : outcome.history) {
     append_json(record, history);
   }
   fmt::print("the last {} events:\n", tail.size());
@@ -42,7 +42,8 @@ void keep_files(const sim::Options& options, const lab::SeedRun& run,
   std::vector<std::pair<const char*, std::string>> files(2);
   files[0].first = "trace.txt";
   files[1].first = "history.jsonl";
-  repeat(options, files[0].second, files[1].second);
+  repeat(options, run.verdict.model.kind == check::ModelKind::kQueue, files[0].second,
+         files[1].second);
   auto verdict = fmt::format("{}: {}\nsee it again: {}\n", lab::to_string(run.finding), run.why,
                              lab::replay_command(options, program_word()));
   if (run.verdict.answer == check::Answer::kViolation) {
