@@ -19,6 +19,8 @@ SEED = int(os.environ.get("KVORUM_SEED", "1"))
 TOGETHER = 40  # commands in a packet
 ENOUGH = 20    # differences that are told
 CALLS = ["return redis.call(unpack(ARGV))", "return redis.pcall(unpack(ARGV))"]
+# Redis allows these in scripts from 7.2 on.
+NOT_IN_SCRIPTS = {"BLPOP", "BRPOP", "BLMOVE", "BRPOPLPUSH", "BZPOPMIN", "BZPOPMAX"}
 
 
 class Typed(Connection):
@@ -126,7 +128,8 @@ class SameAsRedis(ClusterTest):
             if args[0] == "SPOP" and commands.is_drawn(args):
                 packet.append(["DEL", *args[1:2]])
         if rng.random() < 0.3:
-            packet = [["EVAL", rng.choice(CALLS), "0", *args] for args in packet]
+            packet = [args if args[0] in NOT_IN_SCRIPTS else ["EVAL", rng.choice(CALLS), "0", *args]
+                      for args in packet]
         if rng.random() < 0.3:
             packet = [["MULTI"], *packet, ["EXEC"]]
         return packet

@@ -157,9 +157,7 @@ constexpr Refused kRefused[] = {
     {"foo a b", "ERR unknown command 'foo', with args beginning with: 'a' 'b' "},
     {"averyveryverylongcommandname",
      "ERR unknown command 'averyveryverylongcommandname', with args beginning with: "},
-    {"brpop jobs 0",
-     "ERR unknown command 'brpop': no command waits here; without its B it answers at once, and "
-     "nil if there is nothing"},
+    {"bgsave", "ERR unknown command 'bgsave': nodes write to their disks by themselves"},
     {"GET", "ERR wrong number of arguments for 'get' command"},
     {"GET a b", "ERR wrong number of arguments for 'get' command"},
     {"MSET a 1 b", "ERR wrong number of arguments for 'mset' command"},

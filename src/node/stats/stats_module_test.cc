@@ -53,6 +53,8 @@ TEST_F(StatsModuleTest, EveryCommandInTableGetsOneReply) {
     args[0] = spec.name;
     dispatch.dispatcher.dispatch(client, args, now().mono);
     elapse(options.request_timeout);
+    blocking.drain();
+    pipeline.advance_woken();
     pipeline.cancel_overdue();
     EXPECT_EQ(connections.replies[client.id].size(), 1U) << spec.name;
   }
