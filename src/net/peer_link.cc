@@ -161,6 +161,7 @@ void PeerLink::on_hello(const PeerHello& hello) {
   state_ = State::kUp;
   plain_next_ = false;
   incarnation_ = hello.incarnation;
+  reads_parts_ = hello.program >= wire::kPartsSince;
   backoff_ = options_.min_redial;
   timer_.cancel();
   spdlog::info("link to node {} at {}:{} is up", peer_.node.value(), peer_.address.host,
@@ -215,6 +216,11 @@ bool PeerLink::may_queue() {
   return false;
 }
 
+// Injected faults act on whole frames.
+bool PeerLink::sends_in_parts(const Bytes& payload) const {
+  return payload.size() > 2 * wire::kPartBytes && is_up() && reads_parts_ && !faults_.active();
+}
+
 // What stands behind `start` is the new message: it goes on if no fault keeps it.
 template <class Encode>
 void PeerLink::queue(const char* what, bool urgent, Encode encode) {
@@ -240,6 +246,14 @@ void PeerLink::queue(const char* what, bool urgent, Encode encode) {
 // What keeps leaders in office and elects them goes ahead of entries and rows. It says nothing that
 // rests on their order.
 void PeerLink::send(PartitionId partition, const raft::Message& message) {
+  if (!message.entries.empty() && sends_in_parts(*message.entries.back().payload)) {
+    if (may_queue()) {
+      auto bare = message;
+      auto& out = out_.place_after(std::exchange(bare.entries.back().payload, share({})));
+      CHECK(wire::encode_message(partition, bare, out));
+    }
+    return;
+  }
   const bool urgent =
       message.type != raft::MessageType::kAppend && message.type != raft::MessageType::kSnapshot;
   queue("message", urgent,
@@ -247,6 +261,14 @@ void PeerLink::send(PartitionId partition, const raft::Message& message) {
 }
 
 void PeerLink::send(const Forward& forward) {
+  if (sends_in_parts(*forward.runs)) {
+    if (may_queue()) {
+      auto bare = forward;
+      auto& out = out_.place_after(std::exchange(bare.runs, share({})));
+      CHECK(wire::encode_forward(bare, out));
+    }
+    return;
+  }
   queue("batch of commands", false, [&](Bytes& out) { return wire::encode_forward(forward, out); });
 }
 
@@ -276,9 +298,9 @@ void PeerLink::flush() {
   if (writing_ || out_.unsent() == 0 || state_ < State::kGreeting) {
     return;
   }
-  const auto waited = out_.unsent();
+  const auto before = out_.sent_bytes();
   const auto sent = out_.send(channel_.socket().native_handle(), channel_.tls());
-  const auto taken = waited - out_.unsent();
+  const auto taken = out_.sent_bytes() - before;
   node_->add_peer_bytes(taken);
   switch (sent) {
     case OutBuffer::Sent::kAll:

@@ -83,6 +83,7 @@ class PeerLink {
   template <class Encode>
   void queue(const char* what, bool urgent, Encode encode);
   bool may_queue();
+  bool sends_in_parts(const Bytes& payload) const;
   void tell_moving();
 
   Loop& loop_;
@@ -102,9 +103,10 @@ class PeerLink {
   Moving moving_;
   std::size_t chunk_ = 0;  // of out_, that moving_ is about
   LinkFaults faults_;
-  bool plain_next_ = false;  // the peer may speak no TLS yet
-  bool writing_ = false;     // waiting until the socket takes more
-  bool overfull_ = false;    // told once per link that messages are dropped
+  bool plain_next_ = false;   // the peer may speak no TLS yet
+  bool reads_parts_ = false;  // the peer does
+  bool writing_ = false;      // waiting until the socket takes more
+  bool overfull_ = false;     // told once per link that messages are dropped
   std::optional<Incarnation> incarnation_;
 
   Duration backoff_;

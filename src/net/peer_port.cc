@@ -95,10 +95,10 @@ void PeerSession::read() {
 }
 
 void PeerSession::on_read(std::size_t count) {
-  bool begins = parser_.buffered() == 0;
+  bool begins = parser_.buffered() == 0 && !parser_.has_parts();
   parser_.feed({buffer_.data(), count});
   while (true) {
-    const auto before = parser_.buffered();
+    const auto before = parser_.buffered() + parser_.part_bytes();
     auto frame = parser_.next();
     if (!frame) {
       return refuse(frame.error().detail);
@@ -106,13 +106,13 @@ void PeerSession::on_read(std::size_t count) {
     if (!*frame) {
       break;
     }
-    if (!on_frame(**frame, before - parser_.buffered())) {
+    if (!on_frame(**frame, before - parser_.buffered() - parser_.part_bytes())) {
       return;
     }
-    begins = true;
+    begins = begins || !parser_.has_parts();
   }
   parser_.keep();
-  if (parser_.buffered() > 0) {
+  if (parser_.buffered() > 0 || parser_.has_parts()) {
     tell_moving(begins);
   }
   read();

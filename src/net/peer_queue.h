@@ -8,6 +8,7 @@
 
 #include "base/bytes.h"
 #include "net/out_buffer.h"
+#include "wire/peer.h"
 
 namespace kvorum::net {
 
@@ -21,37 +22,51 @@ class PeerQueue {
     if (urgent) {
       return urgent_;
     }
-    if (later_.empty() || later_.back().size() >= kChunkBytes) {
-      full_bytes_ += later_.empty() ? 0 : later_.back().size();
-      later_.emplace_back();
+    if (later_.empty() || later_.back().frames.size() >= kChunkBytes) {
+      add_chunk();
     }
-    return later_.back();
+    return later_.back().frames;
+  }
+
+  // Queues a payload that is sent in parts, without a copy of the whole. Returns where to append
+  // the frame that owns it.
+  Bytes& place_after(SharedBytes payload) {
+    add_chunk();
+    full_bytes_ += payload->size();
+    later_.back().rest = *payload;
+    later_.back().payload = std::move(payload);
+    return later_.back().frames;
   }
 
   std::size_t unsent() const {
     return now_.unsent() + urgent_.size() + full_bytes_ +
-           (later_.empty() ? 0 : later_.back().size());
+           (later_.empty() ? 0 : later_.back().frames.size());
   }
 
   // Sends what the socket takes at once, but not much more than a chunk: the rest of the node waits
   // meanwhile. kSome: go on when the socket takes more.
   OutBuffer::Sent send(int socket, TlsStream* tls) {
+    const auto waited = now_.unsent();
     const auto sent = now_.send(socket, tls);
+    sent_bytes_ += waited - now_.unsent();
     if (sent != OutBuffer::Sent::kAll) {
       return sent;
+    }
+    if (!later_.empty() && later_.front().payload != nullptr) {
+      take_part();
+      return OutBuffer::Sent::kSome;
     }
     ++chunk_;
     if (!urgent_.empty()) {
       now_.bytes() = std::exchange(urgent_, {});
     } else if (!later_.empty()) {
-      now_.bytes() = std::move(later_.front());
-      later_.pop_front();
-      full_bytes_ -= later_.empty() ? 0 : now_.unsent();
+      now_.bytes() = take_frames();
     }
     return now_.unsent() > 0 ? OutBuffer::Sent::kSome : OutBuffer::Sent::kAll;
   }
   // Another one for each chunk: some short frames, or one long one.
   std::size_t chunk() const { return chunk_; }
+  std::size_t sent_bytes() const { return sent_bytes_; }
 
   void clear() {
     now_.clear();
@@ -64,11 +79,43 @@ class PeerQueue {
   static constexpr std::size_t kChunkBytes = std::size_t{64} << 10;
   static constexpr std::size_t kKept = std::size_t{4} << 20;
 
+  struct Chunk {
+    SharedBytes payload;  // goes before the frames
+    ByteView rest;        // of the payload
+    Bytes frames;
+  };
+
+  void add_chunk() {
+    full_bytes_ += later_.empty() ? 0 : later_.back().frames.size();
+    later_.emplace_back();
+  }
+
+  Bytes take_frames() {
+    auto frames = std::move(later_.front().frames);
+    later_.pop_front();
+    full_bytes_ -= later_.empty() ? 0 : frames.size();
+    return frames;
+  }
+
+  void take_part() {
+    auto& first = later_.front();
+    chunk_ += first.rest.size() == first.payload->size() ? 1 : 0;
+    const auto part = first.rest.substr(0, wire::kPartBytes);
+    now_.bytes().append(std::exchange(urgent_, {}));
+    wire::encode_part(part, first.payload->size(), now_.bytes());
+    first.rest.remove_prefix(part.size());
+    full_bytes_ -= part.size();
+    if (first.rest.empty()) {
+      now_.bytes().append(take_frames());
+    }
+  }
+
   OutBuffer now_{kKept};
   Bytes urgent_;
-  std::deque<Bytes> later_;     // chunks; frames are added to the last one until it is full
-  std::size_t full_bytes_ = 0;  // of the others
+  std::deque<Chunk> later_;     // chunks; frames are added to the last one until it is full
+  std::size_t full_bytes_ = 0;  // of the others, and of all payloads
   std::size_t chunk_ = 0;
+  std::size_t sent_bytes_ = 0;
 };
 
 }  // namespace kvorum::net

@@ -45,5 +45,51 @@ TEST(PeerQueue, UrgentFramesGoAheadOfThoseThatHaveNotBegun) {
   ::close(ends[1]);
 }
 
+TEST(PeerQueue, HeartbeatPassesLongPayloadThatHasBegun) {
+  std::array<int, 2> ends{};
+  ASSERT_EQ(::socketpair(AF_UNIX, SOCK_STREAM, 0, ends.data()), 0);
+  PeerQueue queue;
+  const auto payload = share(Bytes(5 * wire::kPartBytes, 'a') + "end");
+  const auto forward = [](Bytes runs) {
+    return Forward{PartitionId(1), NodeId(1), NodeId(2), share(std::move(runs))};
+  };
+  wire::encode_forward(forward(""), queue.place_after(payload));
+  wire::encode_forward(forward("next"), queue.place(false));
+  while (queue.sent_bytes() == 0) {
+    queue.send(ends[0], nullptr);
+  }
+  raft::Message heartbeat;
+  heartbeat.type = raft::MessageType::kHeartbeat;
+  wire::encode_message(PartitionId(2), heartbeat, queue.place(true));
+  const auto stream = send_all(queue, ends);
+  EXPECT_EQ(queue.unsent(), 0U);
+  EXPECT_EQ(queue.sent_bytes(), stream.size());
+  wire::FrameParser parser;
+  parser.feed(stream);
+  EXPECT_TRUE(std::holds_alternative<wire::PeerMessage>(parser.next().value().value()));
+  EXPECT_TRUE(parser.has_parts());
+  EXPECT_TRUE(*std::get<Forward>(parser.next().value().value()).runs == *payload);
+  EXPECT_EQ(*std::get<Forward>(parser.next().value().value()).runs, "next");
+  ::close(ends[0]);
+  ::close(ends[1]);
+}
+
+TEST(PeerQueue, PartsThatDoNotFitEndTheStream) {
+  const auto fails = [](std::size_t first_total, std::size_t second_total) {
+    Bytes stream;
+    wire::encode_part("abc", first_total, stream);
+    wire::encode_part("def", second_total, stream);
+    wire::encode_hello({}, stream);
+    wire::FrameParser parser(1000);
+    parser.feed(stream);
+    return !parser.next();
+  };
+  EXPECT_FALSE(fails(7, 7));
+  EXPECT_TRUE(fails(5, 5));
+  EXPECT_TRUE(fails(7, 8));
+  EXPECT_TRUE(fails(1001, 1001));
+  EXPECT_TRUE(fails(6, 6)) << "a handshake cannot own a payload";
+}
+
 }  // namespace
 }  // namespace kvorum::net

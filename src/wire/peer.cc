@@ -188,34 +188,21 @@ Result<Frame> get_fault(const pb::Head& head, ByteView body) {
                     static_cast<FaultFrame::Kind>(head.type()), Bytes(body)};
 }
 
-// `frame` is what follows the prefix, its checksum verified.
-Result<Frame> decode_frame(ByteView frame) {
-  Reader reader(frame);
-  const auto version = reader.fixed<std::uint8_t>();
-  if (version != kFrameVersion) {
-    return fail(ErrorCode::kFormat, "the peer sends frames of version {}, this node knows {}",
-                version, kFrameVersion);
-  }
-  const auto head_bytes = reader.take(reader.fixed<std::uint32_t>());
-  pb::Head head;
-  if (!reader.ok() ||
-      !head.ParseFromArray(head_bytes.data(), static_cast<int>(head_bytes.size()))) {
-    return fail(ErrorCode::kProtocol, "malformed frame head");
-  }
+Result<Frame> decode_frame(const pb::Head& head, ByteView body) {
   switch (head.kind()) {
     case pb::KIND_HELLO:
-      return get_hello(head, reader.rest());
+      return get_hello(head, body);
     case pb::KIND_RAFT:
-      return get_message(head, reader.rest());
+      return get_message(head, body);
     case pb::KIND_FORWARD:
       return Forward{PartitionId(head.partition()), NodeId(head.from()), NodeId(head.to()),
-                     share(Bytes(reader.rest()))};
+                     share(Bytes(body))};
     case pb::KIND_DYNAMO:
-      return get_dynamo(head, reader.rest());
+      return get_dynamo(head, body);
     case pb::KIND_FAULT:
-      return get_fault(head, reader.rest());
+      return get_fault(head, body);
     case pb::KIND_QUERY:
-      return get_query(head, reader.rest());
+      return get_query(head, body);
     default:
       return fail(ErrorCode::kProtocol, "unknown frame kind {}", static_cast<int>(head.kind()));
   }
@@ -295,37 +282,105 @@ void encode_hello(const PeerHello& hello, Bytes& out) {
   seal(start, out);
 }
 
-Result<std::optional<Frame>> FrameParser::next() {
-  if (error_) {
-    return tl::unexpected(*error_);
+void encode_part(ByteView part, std::size_t payload_bytes, Bytes& out) {
+  pb::Head head;
+  head.set_kind(pb::KIND_PART);
+  head.set_payload_bytes(payload_bytes);
+  const auto start = out.size();
+  CHECK(begin_frame(head, part.size(), out));
+  out.append(part);
+  seal(start, out);
+}
+
+Result<void> FrameParser::add_part(ByteView part, std::size_t payload_bytes) {
+  if (payload_bytes > max_frame_bytes_ || (has_parts() && payload_bytes != payload_bytes_) ||
+      part.empty() || part.size() > payload_bytes - payload_.size()) {
+    return fail(ErrorCode::kProtocol, "a part that does not fit its payload");
   }
-  Reader reader(buffer_.rest());
-  const auto size = reader.fixed<std::uint32_t>();
-  const auto sum = reader.fixed<std::uint64_t>();
-  if (!reader.ok()) {
-    return std::optional<Frame>();
+  payload_bytes_ = payload_bytes;
+  payload_.reserve(payload_bytes);
+  payload_.append(part);
+  return {};
+}
+
+Result<void> FrameParser::attach_payload(Frame& frame) {
+  SharedBytes* owner = nullptr;
+  if (auto* const forward = std::get_if<Forward>(&frame)) {
+    owner = &forward->runs;
+  } else if (auto* const peer = std::get_if<PeerMessage>(&frame);
+             peer != nullptr && !peer->message.entries.empty()) {
+    owner = &peer->message.entries.back().payload;
   }
-  if (size < kFixedBytes || size > max_frame_bytes_) {
-    constexpr ByteView kTlsRecord("\x16\x03", 2);  // of a handshake (RFC 8446, 5.1)
-    error_ = Error{ErrorCode::kProtocol, buffer_.rest().starts_with(kTlsRecord)
-                                             ? "it speaks TLS, and this node does not"
-                                             : fmt::format("a frame of {} bytes", size)};
-    return tl::unexpected(*error_);
+  if (owner == nullptr || !(*owner)->empty()) {
+    return fail(ErrorCode::kProtocol, "a payload that belongs to no frame");
   }
-  if (reader.rest().size() < size) {
-    buffer_.expect(kFramePrefixBytes + size);
-    return std::optional<Frame>();
+  *owner = share(std::exchange(payload_, {}));
+  payload_bytes_ = 0;
+  return {};
+}
+
+// `bytes` is what follows the prefix, its checksum verified.
+Result<std::optional<Frame>> FrameParser::decode(ByteView bytes) {
+  Reader reader(bytes);
+  const auto version = reader.fixed<std::uint8_t>();
+  if (version != kFrameVersion) {
+    return fail(ErrorCode::kFormat, "the peer sends frames of version {}, this node knows {}",
+                version, kFrameVersion);
   }
-  const auto bytes = reader.take(size);
-  auto frame = checksum(bytes) == sum
-                   ? decode_frame(bytes)
-                   : Result<Frame>(fail(ErrorCode::kProtocol, "a frame with a wrong checksum"));
+  const auto head_bytes = reader.take(reader.fixed<std::uint32_t>());
+  pb::Head head;
+  if (!reader.ok() ||
+      !head.ParseFromArray(head_bytes.data(), static_cast<int>(head_bytes.size()))) {
+    return fail(ErrorCode::kProtocol, "malformed frame head");
+  }
+  if (head.kind() == pb::KIND_PART) {
+    return add_part(reader.rest(), head.payload_bytes()).map([] { return std::optional<Frame>(); });
+  }
+  auto frame = decode_frame(head, reader.rest());
   if (!frame) {
-    error_ = frame.error();
-    return tl::unexpected(*error_);
+    return tl::unexpected(frame.error());
   }
-  buffer_.consume(kFramePrefixBytes + size);
+  if (has_parts() && payload_.size() == payload_bytes_) {
+    if (const auto attached = attach_payload(*frame); !attached) {
+      return tl::unexpected(attached.error());
+    }
+  }
   return std::optional<Frame>(std::move(*frame));
+}
+
+Result<std::optional<Frame>> FrameParser::next() {
+  while (!error_) {
+    Reader reader(buffer_.rest());
+    const auto size = reader.fixed<std::uint32_t>();
+    const auto sum = reader.fixed<std::uint64_t>();
+    if (!reader.ok()) {
+      return std::optional<Frame>();
+    }
+    if (size < kFixedBytes || size > max_frame_bytes_) {
+      constexpr ByteView kTlsRecord("\x16\x03", 2);  // of a handshake (RFC 8446, 5.1)
+      error_ = Error{ErrorCode::kProtocol, buffer_.rest().starts_with(kTlsRecord)
+                                               ? "it speaks TLS, and this node does not"
+                                               : fmt::format("a frame of {} bytes", size)};
+      break;
+    }
+    if (reader.rest().size() < size) {
+      buffer_.expect(kFramePrefixBytes + size);
+      return std::optional<Frame>();
+    }
+    const auto bytes = reader.take(size);
+    auto frame = checksum(bytes) == sum
+                     ? decode(bytes)
+                     : fail(ErrorCode::kProtocol, "a frame with a wrong checksum");
+    if (!frame) {
+      error_ = frame.error();
+      break;
+    }
+    buffer_.consume(kFramePrefixBytes + size);
+    if (*frame) {
+      return frame;
+    }
+  }
+  return tl::unexpected(*error_);
 }
 
 }  // namespace kvorum::wire

@@ -43,6 +43,12 @@ bool encode_query(const Query& query, Bytes& out);
 bool encode_answer(const Answer& answer, Bytes& out);
 void encode_hello(const PeerHello& hello, Bytes& out);
 
+// A long payload travels in parts, so that heartbeats can pass between them. The frame directly
+// after the last part owns it: a Forward with empty runs, or a message whose last entry is empty.
+inline constexpr std::size_t kPartBytes = std::size_t{256} << 10;
+inline constexpr std::uint32_t kPartsSince = 6;  // compared with PeerHello::program
+void encode_part(ByteView part, std::size_t payload_bytes, Bytes& out);
+
 struct PeerMessage {
   PartitionId partition;
   raft::Message message;
@@ -61,6 +67,8 @@ class FrameParser {
   void reset() {
     buffer_.clear();
     error_.reset();
+    payload_ = {};
+    payload_bytes_ = 0;
   }
 
   // Appends bytes, borrowed until keep().
@@ -72,8 +80,17 @@ class FrameParser {
   Result<std::optional<Frame>> next();
 
   std::size_t buffered() const { return buffer_.rest().size(); }
+  std::size_t part_bytes() const { return payload_.size(); }
+  bool has_parts() const { return payload_bytes_ > 0; }
 
  private:
+  // Empty for a part.
+  Result<std::optional<Frame>> decode(ByteView bytes);
+  Result<void> add_part(ByteView part, std::size_t payload_bytes);
+  Result<void> attach_payload(Frame& frame);
+
+  Bytes payload_;
+  std::size_t payload_bytes_ = 0;  // once it is complete
   std::size_t max_frame_bytes_;
   StreamBuffer buffer_;
   std::optional<Error> error_;

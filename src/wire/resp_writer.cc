@@ -52,6 +52,10 @@ void RespWriter::integer(std::int64_t value) {
 
 void RespWriter::bulk(ByteView bytes) {
   number('$', static_cast<std::int64_t>(bytes.size()));
+  if (bytes.size() > out_.capacity()) {  // else what follows a long value would move it again
+    constexpr std::size_t kSparePart = 16;
+    out_.reserve(out_.size() + bytes.size() + bytes.size() / kSparePart);
+  }
   out_.append(bytes);
   out_.append("\r\n", 2);
   count(0);

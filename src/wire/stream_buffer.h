@@ -2,6 +2,7 @@
 // message is cut in two.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <utility>
 
@@ -28,6 +29,10 @@ class StreamBuffer {
       return;
     }
     own_.erase(0, own_.size() - rest_.size());
+    if (expected_ > own_.capacity()) {
+      own_.reserve(expected_ + std::min(expected_, kReadAhead));
+    }
+    expected_ = 0;
     own_.append(bytes);
     rest_ = own_;
   }
@@ -35,7 +40,6 @@ class StreamBuffer {
   // Ends the borrowing: copies what is left of it.
   void keep() {
     if (borrowed_) {
-      own_.reserve(std::exchange(expected_, 0));
       own_.assign(rest_);
       rest_ = own_;
       borrowed_ = false;
@@ -58,8 +62,12 @@ class StreamBuffer {
   void consume(std::size_t count) { rest_.remove_prefix(count); }
 
  private:
+  // The read that completes a message may bring the beginning of the next ones.
+  static constexpr std::size_t kReadAhead = std::size_t{256} << 10;
+
   void release() {
     rest_ = {};
+    expected_ = 0;
     if (own_.capacity() > kKeptCapacity) {
       Bytes().swap(own_);
     } else {
