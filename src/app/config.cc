@@ -295,6 +295,7 @@ MaybeError read_top(const toml::value& root, const std::string& file_name, Clust
   top.number("max_value_bytes", 1, static_cast<std::int64_t>(kMaxValueBytes),
              config.max_value_bytes);
   top.number("reserve_bytes", 0, INT64_MAX, config.reserve_bytes);
+  top.number("command_memory_bytes", 1, INT64_MAX, config.command_memory_bytes);
   top.number("max_pipeline_bytes", 1, INT64_MAX, config.max_pipeline_bytes);
   top.number("memory_budget_bytes", 0, INT64_MAX, config.memory_budget_bytes);
   top.choice("store", is_store, "rocks, mem", config.store);
@@ -434,6 +435,9 @@ std::string format_config(const ClusterConfig& config) {
       config.level, config.log_level, config.main.partitions);
   if (config.databases > 1) {
     out += fmt::format("databases = {}\n", config.databases);
+  }
+  if (config.command_memory_bytes) {
+    out += fmt::format("command_memory_bytes = {}\n", *config.command_memory_bytes);
   }
   if (config.max_pipeline_bytes) {
     out += fmt::format("max_pipeline_bytes = {}\n", *config.max_pipeline_bytes);

@@ -43,7 +43,8 @@ struct ClusterConfig {
   std::int64_t request_timeout_ms = 5000;
   std::uint64_t max_value_bytes = std::uint64_t{16} << 20;
   std::uint64_t reserve_bytes = std::uint64_t{64} << 20;
-  std::optional<std::uint64_t> max_pipeline_bytes;  // none: the default of net::ServerOptions
+  std::optional<std::uint64_t> command_memory_bytes;  // none: follows the memory
+  std::optional<std::uint64_t> max_pipeline_bytes;    // none: the default of net::ServerOptions
   // 0: no bound. None named: a share of the machine's (memory_share.h).
   std::optional<std::uint64_t> memory_budget_bytes;
   std::string store = "rocks";  // or mem

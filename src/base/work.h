@@ -8,6 +8,8 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "base/bytes.h"
+
 namespace kvorum::work {
 
 // What is left of the current slice, in nanoseconds.
@@ -26,5 +28,17 @@ inline void charge(std::int64_t cost_ns) {
 
 // For bytes that are copied, compared or hashed.
 inline void charge_bytes(std::size_t bytes) { charge(static_cast<std::int64_t>(bytes / 2)); }
+
+inline constexpr std::size_t kCopyStepBytes = std::size_t{1} << 20;
+
+// Calls copy(piece) for consecutive pieces of a value. A short one never suspends the caller.
+template <class Copy>
+void in_steps(ByteView bytes, Copy copy) {
+  for (; bytes.size() > kCopyStepBytes; bytes.remove_prefix(kCopyStepBytes)) {
+    copy(bytes.substr(0, kCopyStepBytes));
+    charge_bytes(2 * kCopyStepBytes);  // the target's pages are usually new
+  }
+  copy(bytes);
+}
 
 }  // namespace kvorum::work

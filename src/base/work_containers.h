@@ -19,7 +19,6 @@ inline constexpr std::int64_t kCompareNs = 20;
 inline constexpr std::int64_t kElementNs = 60;
 inline constexpr std::int64_t kLookupNs = 200;  // in a table that is larger than the cache
 inline constexpr std::int64_t kKeyChangeNs = 600;
-inline constexpr std::size_t kCopyStepBytes = std::size_t{1} << 20;
 
 // For an element that is copied into a reply or a result.
 inline void charge_element(std::size_t bytes) {

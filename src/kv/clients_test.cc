@@ -190,6 +190,7 @@ TEST(FlushTest, BeginsANewGenerationAndFreesTheOldInSlices) {
   Options options;
   options.free_slice = 100;
   Machine machine(kTestPartition, options);
+  EXPECT_LE(machine.memory_bytes(), 2048U) << "a node may have thousands of empty partitions";
   TestLog log(machine);
   for (int i = 0; i < 1'000; ++i) {
     log.apply({Op::kSet, {"{t}" + std::to_string(i), "v"}, kRelativeTtl, 100});

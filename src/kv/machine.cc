@@ -323,6 +323,11 @@ std::size_t Machine::memory_bytes() const {
   return bytes;
 }
 
+void Machine::drop_keys() {
+  set_listener(nullptr);
+  state_->garbage.push_back(state_->table.drop());
+}
+
 bool Machine::free_some() {
   auto& garbage = state_->garbage;
   if (!garbage.empty() && !garbage.back().free_slice(state_->options.free_slice)) {

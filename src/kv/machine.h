@@ -213,6 +213,7 @@ class Machine {
   bool evict(std::size_t count);
 
   bool free_some();  // frees a slice of what FLUSHDB left behind; true while more is left
+  void drop_keys();  // before destruction: hands all keys to free_some()
   Generation generation() const;
   Generation stored_generation() const;  // as of the last take_dirty()
 

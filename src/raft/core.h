@@ -44,6 +44,10 @@ class Raft::Core {
   void skip(Term term, Now now);
   void moving(NodeId node, Instant since, Now now);
 
+  std::size_t trim_window(std::size_t max_bytes) {
+    log_.trim(max_bytes);
+    return log_.bytes();
+  }
   void set_tracing(bool on) { tracing_ = on; }
   Role role() const { return role_; }
   Term term() const { return term_; }

@@ -66,6 +66,7 @@ class Log {
   void compacted_to(Index first);
   // Forgets the oldest entries that are applied and on disk while more than max_bytes are held.
   void trim(std::size_t max_bytes);
+  std::size_t bytes() const { return bytes_; }
 
  private:
   Position base_;

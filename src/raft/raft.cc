@@ -62,6 +62,7 @@ void Raft::transfer(NodeId target, Now now) { core_->transfer(target, now); }
 void Raft::stand(Now now) { core_->stand(now); }
 void Raft::skip(Term term, Now now) { core_->skip(term, now); }
 void Raft::drain(Output& out, Now now) { core_->drain(out, now); }
+std::size_t Raft::trim_window(std::size_t max_bytes) { return core_->trim_window(max_bytes); }
 void Raft::set_tracing(bool on) { core_->set_tracing(on); }
 Role Raft::role() const { return core_->role(); }
 Term Raft::term() const { return core_->term(); }

@@ -197,6 +197,9 @@ class Raft {
   void transfer(NodeId target, Now now);
 
   void drain(Output& out, Now now);
+  // Keeps fewer applied entries in memory than Options::window_bytes allows. Returns the bytes of
+  // all entries that remain there.
+  std::size_t trim_window(std::size_t max_bytes);
   void set_tracing(bool on);
 
   Role role() const;

@@ -37,6 +37,7 @@ class BatchBuilder {
              const WalMark& mark) {
     extents_ = &extents;
     families_ = &families;
+    mark_ = mark;
     if (batch_.Data().capacity() > kKeptBytes) {
       batch_ = rocksdb::WriteBatch();
     }
@@ -57,6 +58,12 @@ class BatchBuilder {
         }
       }
     };
+    std::size_t bytes = 0;
+    each([&bytes](const auto& op) { bytes += size_of(op); });
+    if (bytes > kKeptBytes) {  // growing would copy it several times
+      batch_ = rocksdb::WriteBatch(bytes + kKeptBytes);
+      batch_.PutLogData(encode(mark_));
+    }
     each([this](const auto& op) { to_logs(op); });
     each([this](const auto& op) { to_rows(op); });
   }
@@ -100,6 +107,22 @@ class BatchBuilder {
 
  private:
   rocksdb::ColumnFamilyHandle* family(Family which) const { return (*families_)[which]; }
+
+  // Estimates of what an operation adds to the batch.
+  static std::size_t size_of(const AppendLog& op) {
+    std::size_t bytes = 0;
+    for (const auto& entry : op.entries) {
+      bytes += entry.byte_size();
+    }
+    return bytes;
+  }
+  static std::size_t size_of(const ChangeRows& op) {
+    return op.changes.bytes() + op.changes.count() * (keys::kRowPrefixBytes + 2);
+  }
+  template <class Other>
+  static std::size_t size_of(const Other&) {
+    return 0;
+  }
 
   void to_logs(const AppendLog& op) {
     extend(extent(op.partition), op.entries);
@@ -197,6 +220,7 @@ class BatchBuilder {
 
   const Extents* extents_ = nullptr;
   const std::vector<rocksdb::ColumnFamilyHandle*>* families_ = nullptr;
+  WalMark mark_;
   rocksdb::WriteBatch batch_;
   std::vector<std::pair<PartitionId, LogExtent>> extents_after_;
   std::vector<LogChange> log_changes_;

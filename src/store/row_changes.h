@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/codec.h"
+#include "base/work.h"
 
 namespace kvorum::store {
 
@@ -17,17 +18,20 @@ class RowChanges {
 
   RowChanges& put(ByteView key, ByteView value) { return put({key}, {value}); }
   RowChanges& put(Parts key, Parts value) {
+    ++count_;
     append(key, 0);
     append(value, 1);
     return *this;
   }
   RowChanges& erase(ByteView key) {
+    ++count_;
     append({key}, 0);
     put_varint(bytes_, 0);
     return *this;
   }
   void reserve(std::size_t bytes) { bytes_.reserve(bytes); }
   std::size_t bytes() const { return bytes_.size(); }
+  std::size_t count() const { return count_; }
 
   // put(key, value) or erase(key) for each of them, in order; good while this lives.
   template <class Put, class Erase>
@@ -53,11 +57,12 @@ class RowChanges {
     }
     put_varint(bytes_, size);
     for (const ByteView part : parts) {
-      bytes_.append(part);
+      work::in_steps(part, [this](ByteView piece) { bytes_.append(piece); });
     }
   }
 
   Bytes bytes_;
+  std::size_t count_ = 0;
 };
 
 }  // namespace kvorum::store

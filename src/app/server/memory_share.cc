@@ -13,8 +13,12 @@ namespace {
 
 // Recent writes, logs and caches of a busy node (docs/operations.md, Memory).
 constexpr std::uint64_t kBesideRows = std::uint64_t{128} << 20;
-// Of what is left, rows take three quarters: an allocator loses some, and replies take some.
-constexpr std::uint64_t kQuarters = 3;
+// Data takes five eighths of the remainder. The rest is for what node/resources/memory_plan.h
+// limits, for commands, and for the allocator's losses.
+constexpr std::uint64_t kDataEighths = 5;
+constexpr std::uint64_t kCommandPart = 4;
+// A small budget on a large machine still allows a union of a million members.
+constexpr std::uint64_t kOrdinaryCommandBytes = std::uint64_t{256} << 20;
 // Where that is nothing: of all.
 constexpr std::uint64_t kLeastPart = 8;
 
@@ -72,8 +76,13 @@ std::uint64_t allowed_memory(const std::string& root) {
 
 std::uint64_t memory_share(std::uint64_t allowed, std::size_t nodes) {
   const auto share = allowed / std::max<std::size_t>(1, nodes);
-  const auto rows = share > kBesideRows ? (share - kBesideRows) / 4 * kQuarters : 0;
+  const auto rows = share > kBesideRows ? (share - kBesideRows) / 8 * kDataEighths : 0;
   return std::max(rows, share / kLeastPart);
+}
+
+std::uint64_t command_memory(std::uint64_t node_memory, std::uint64_t budget) {
+  const auto part = node_memory / kCommandPart;
+  return budget == 0 ? part : std::min(part, std::max(budget, kOrdinaryCommandBytes));
 }
 
 }  // namespace kvorum::app

@@ -46,9 +46,16 @@ TEST_F(AllowedMemory, InAContainerIsThatOfTheOutermostGroupItSees) {
   EXPECT_EQ(allowed(), 500u);
 }
 
+TEST(MemoryShare, CommandLimitFollowsNodeMemoryAndBudget) {
+  EXPECT_EQ(command_memory(8000 * kMega, 0), 2000 * kMega);
+  EXPECT_EQ(command_memory(8000 * kMega, 500 * kMega), 500 * kMega);
+  EXPECT_EQ(command_memory(8000 * kMega, 10 * kMega), 256 * kMega);
+  EXPECT_EQ(command_memory(400 * kMega, 170 * kMega), 100 * kMega);
+}
+
 TEST(MemoryShare, LeavesRoomForWhatIsNoRow) {
-  EXPECT_EQ(memory_share(1128 * kMega, 1), 750 * kMega);
-  EXPECT_EQ(memory_share(3 * 1128 * kMega, 3), 750 * kMega);
+  EXPECT_EQ(memory_share(1128 * kMega, 1), 625 * kMega);
+  EXPECT_EQ(memory_share(3 * 1128 * kMega, 3), 625 * kMega);
   EXPECT_EQ(memory_share(80 * kMega, 1), 10 * kMega);
 }
 

@@ -31,6 +31,7 @@
 #include "node/cluster/identity.h"
 #include "node/disk.h"
 #include "node/node.h"
+#include "node/resources/memory_plan.h"
 #include "store/store.h"
 
 namespace kvorum::app {
@@ -98,6 +99,7 @@ Result<std::unique_ptr<store::Store>> open_store(const ServerFlags& flags,
   options.low_bytes = config.reserve_bytes;
   options.reserve_bytes = std::min<std::uint64_t>(config.reserve_bytes / 4, kOwnReserveBytes);
   options.held_bytes = options.reserve_bytes;
+  options.rotate_bytes = node::plan_memory(config.memory_budget_bytes.value_or(0)).memtable_bytes;
   options.notice = [](const std::string& text) { spdlog::warn("{}", text); };
   return store::open_rocks(options);
 }
@@ -122,6 +124,9 @@ node::Options node_options(const ClusterConfig& config, const NodeConfig& self,
   options.request_timeout = milliseconds(config.request_timeout_ms);
   options.memory_budget = config.memory_budget_bytes.value_or(0);
   options.kv.max_value_bytes = config.max_value_bytes;
+  options.kv.command_memory_bytes =
+      std::max<std::size_t>(config.command_memory_bytes.value_or(options.kv.command_memory_bytes),
+                            kMinCommandValues * config.max_value_bytes);
   if (!config.main.leaderless()) {
     options.read_level = *parse_level(config.level);  // the configuration was checked
   }
@@ -226,6 +231,19 @@ Result<void> check_without(const ServerFlags& flags, const ClusterConfig& config
   return {};
 }
 
+void set_automatic_limits(ClusterConfig& config, const NodeConfig& self) {
+  const auto allowed = allowed_memory();
+  const auto here =
+      static_cast<std::size_t>(std::ranges::count(config.nodes, self.host, &NodeConfig::host));
+  if (!config.memory_budget_bytes && config.store != "mem") {
+    config.memory_budget_bytes = memory_share(allowed, here);
+  }
+  if (!config.command_memory_bytes && allowed != 0) {
+    config.command_memory_bytes =
+        command_memory(allowed / here, config.memory_budget_bytes.value_or(0));
+  }
+}
+
 int run_server(ServerFlags flags) {
   auto config = load_config(flags.config);
   if (!config) {
@@ -246,11 +264,7 @@ int run_server(ServerFlags flags) {
     return complain(kBadInput, checked.error().detail);
   }
   auto self = *found;
-  if (!config->memory_budget_bytes && config->store != "mem") {
-    const auto here = std::count_if(config->nodes.begin(), config->nodes.end(),
-                                    [&self](const auto& node) { return node.host == self.host; });
-    config->memory_budget_bytes = memory_share(allowed_memory(), static_cast<std::size_t>(here));
-  }
+  set_automatic_limits(*config, self);
   for (std::size_t i = 0; i < kProtocolCount; ++i) {
     self.more_ports[i] = flags.more_ports[i].value_or(self.more_ports[i]);
   }

@@ -151,10 +151,7 @@ void dump(const CallStep& step) {
       whole.append(element);
     }
     dumped.reserve(1 + whole.bytes().size() + kDumpTail);
-    for (std::size_t at = 0; at < whole.bytes().size(); at += work::kCopyStepBytes) {
-      work::charge_bytes(work::kCopyStepBytes);
-      dumped.append(whole.bytes(), at, work::kCopyStepBytes);
-    }
+    work::in_steps(whole.bytes(), [&dumped](ByteView piece) { dumped += piece; });
   } else {
     dumped += row->value();
   }

@@ -122,7 +122,10 @@ void Machine::take_dirty(ByteView config, store::Batch& batch) {
     work::charge_bytes(bytes);
     if (changes.bytes() > 0 && changes.bytes() + bytes + kMaxChangeHead > kCheckpointPieceBytes) {
       out.push_back(store::ChangeRows{s.partition, s.generation, std::exchange(changes, {})});
-      changes.reserve(std::max(bytes + kMaxChangeHead, kCheckpointPieceBytes));
+      changes.reserve(kCheckpointPieceBytes);
+    }
+    if (bytes > kCheckpointPieceBytes) {
+      changes.reserve(bytes + kMaxChangeHead);
     }
   };
   const auto put_chunk = [&](const Bytes& key, Type type, ByteView elements) {

@@ -57,9 +57,9 @@ void Row::set_tag(std::uint32_t tag) {
   std::memcpy(const_cast<char*>(key_data()) - sizeof tag, &tag, sizeof tag);
 }
 
-Rows::Rows()
-    : slots_(std::make_unique<SlotTable[]>(kSlotCount)),
-      memory_bytes_(kSlotCount * sizeof(SlotTable)) {}
+constexpr Rows::SlotTable Rows::kEmptySlot{};
+
+Rows::Rows() : memory_bytes_(sizeof pages_) {}
 
 Rows::~Rows() {
   while (free_slice(kSlotCount)) {
@@ -67,19 +67,28 @@ Rows::~Rows() {
 }
 
 Rows::Rows(Rows&& other) noexcept
-    : slots_(std::move(other.slots_)),
+    : pages_(std::move(other.pages_)),
       live_(std::exchange(other.live_, 0)),
       cold_(std::exchange(other.cold_, 0)),
       memory_bytes_(std::exchange(other.memory_bytes_, 0)),
       free_at_(std::exchange(other.free_at_, 0)) {}
 
 Rows& Rows::operator=(Rows&& other) noexcept {
-  std::swap(slots_, other.slots_);
+  std::swap(pages_, other.pages_);
   std::swap(live_, other.live_);
   std::swap(cold_, other.cold_);
   std::swap(memory_bytes_, other.memory_bytes_);
   std::swap(free_at_, other.free_at_);
   return *this;
+}
+
+Rows::SlotTable& Rows::table(Slot slot) {
+  auto& page = pages_[slot.value() / kPageSlots];
+  if (page == nullptr) {
+    page = std::make_unique<Page>();
+    memory_bytes_ += sizeof(Page);
+  }
+  return (*page)[slot.value() % kPageSlots];
 }
 
 Rows::Link Rows::find(const KeyRef& ref) const {
@@ -234,9 +243,9 @@ void Rows::next_bucket(std::uint64_t& position, std::vector<const Row*>& out) co
   const auto before = out.size();
   while (position < kEnd && out.size() == before) {
     const auto slot = position >> 48;
-    const auto& in = slots_[slot];
+    const auto& in = table_at(slot);
     if (in.rows == 0) {
-      position = (slot + 1) << 48;
+      position = ((&in == &kEmptySlot ? slot | (kPageSlots - 1) : slot) + 1) << 48;
       continue;
     }
     const auto within = position & ((std::uint64_t{1} << 48) - 1);
@@ -258,10 +267,10 @@ const Row* Rows::random(std::uint64_t draw) const {
   }
   Prng prng(draw);
   auto skip = prng.below(live_);
-  const SlotTable* in = slots_.get();
-  while (skip >= in->live()) {
+  const SlotTable* in = &table_at(0);
+  for (std::size_t next = 1; skip >= in->live(); ++next) {
     skip -= in->live();
-    ++in;
+    in = &table_at(next);
   }
   // The slot is drawn by its weight; within it a bucket, then a row of its chain. The walk behind a
   // bucket without a live row is short: at least an eighth of the buckets hold a row, unless most
@@ -283,11 +292,13 @@ const Row* Rows::random(std::uint64_t draw) const {
 }
 
 bool Rows::free_slice(std::size_t count) {
-  if (slots_ == nullptr) {
-    return false;
-  }
   for (std::size_t freed = 0; free_at_ < kSlotCount; ++free_at_) {
-    auto& in = slots_[free_at_];
+    auto* const page = pages_[free_at_ / kPageSlots].get();
+    if (page == nullptr) {
+      free_at_ += kPageSlots - 1;
+      continue;
+    }
+    auto& in = (*page)[free_at_ % kPageSlots];
     for (std::size_t i = in.size(); i-- > 0;) {
       while (Row* row = in.buckets[i]) {
         if (freed++ == count) {
@@ -304,7 +315,7 @@ bool Rows::free_slice(std::size_t count) {
     }
     std::free(std::exchange(in.buckets, nullptr));
   }
-  slots_.reset();
+  pages_ = {};
   live_ = cold_ = memory_bytes_ = 0;
   return false;
 }

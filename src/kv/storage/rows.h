@@ -6,6 +6,7 @@
 // tens of rows) at a time.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
@@ -239,15 +240,24 @@ class Rows {
   };
   static_assert(sizeof(SlotTable) == 16);
 
-  SlotTable& table(Slot slot) { return slots_[slot.value()]; }
-  const SlotTable& table(Slot slot) const { return slots_[slot.value()]; }
+  // Slots are allocated in pages, when a key first needs one: an empty partition takes 1 KB.
+  static constexpr std::size_t kPageSlots = 128;
+  using Page = std::array<SlotTable, kPageSlots>;
+  static const SlotTable kEmptySlot;
+
+  const SlotTable& table_at(std::size_t slot) const {
+    const auto* const page = pages_[slot / kPageSlots].get();
+    return page != nullptr ? (*page)[slot % kPageSlots] : kEmptySlot;
+  }
+  const SlotTable& table(Slot slot) const { return table_at(slot.value()); }
+  SlotTable& table(Slot slot);
   void resize(SlotTable& table, unsigned bits);
   void shrink(SlotTable& table);
   void unlink(SlotTable& table, Link link);
   Row* allocate(ByteView key, std::size_t value_size, Room room);
   void release(Row* row);
 
-  std::unique_ptr<SlotTable[]> slots_;
+  std::array<std::unique_ptr<Page>, kSlotCount / kPageSlots> pages_;
   std::size_t live_ = 0;
   std::size_t cold_ = 0;
   std::size_t memory_bytes_ = 0;

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/checksum.h"
+#include "base/work.h"
 
 namespace kvorum::kv {
 namespace {
@@ -90,9 +91,9 @@ void Table::put(const Spot& spot, ByteView value, Version version, std::optional
   if (tag != 0) {
     row.set_tag(tag);
   }
-  if (!value.empty()) {
-    std::memcpy(row.value_data(), value.data(), value.size());
-  }
+  work::in_steps(value, [to = row.value_data()](ByteView piece) mutable {
+    to = std::copy(piece.begin(), piece.end(), to);
+  });
   if (deadline) {
     deadlines_.set(&row, *deadline);
   }

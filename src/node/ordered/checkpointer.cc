@@ -8,11 +8,7 @@
 namespace kvorum::node {
 namespace {
 
-// What calls for a checkpoint early: so much of changed rows, or of log that a restart would apply
-// again. Chunks count half: one that changes is written as a whole, so few changes make many bytes,
-// which are copied faster than those of short rows.
-constexpr std::size_t kCheckpointBytes = std::size_t{32} << 20;
-
+// So much log that a restart would apply again calls for an early checkpoint.
 constexpr std::size_t kCheckpointLogBytes = std::size_t{128} << 20;
 
 constexpr std::size_t kScarceLogBytes = std::size_t{1} << 20;  // the same while the disk is full
@@ -20,6 +16,9 @@ constexpr std::size_t kScarceLogBytes = std::size_t{1} << 20;  // the same while
 // So does this part of the rows' memory if there is no room: what the disk does not know yet cannot
 // leave memory.
 constexpr std::size_t kDirtyPart = 8;
+constexpr std::size_t kMinDirtyBytes = std::size_t{32} << 10;
+
+constexpr Duration kPostponement = 10ms;  // while other checkpoints wait for the disk
 
 }  // namespace
 
@@ -54,38 +53,62 @@ Result<void> Checkpointer::open(const store::Store& store) {
   return {};
 }
 
+bool Checkpointer::has_much_to_write() const {
+  const auto& machine = *state_.machine;
+  const auto dirty = machine.dirty_bytes();
+  const auto plan = memory_.plan();
+  // Chunks count half: few changes make many bytes, which are copied faster than short records.
+  return dirty - machine.dirty_chunk_bytes() / 2 >= plan.checkpoint_bytes ||
+         replay_.bytes() >= (disk_.is_low() ? kScarceLogBytes : kCheckpointLogBytes) ||
+         replay_.should_shrink(plan.replay_bytes) ||
+         (dirty >= kMinDirtyBytes + machine.memory_bytes() / kDirtyPart &&
+          memory_.available_to(state_.id) == 0);
+}
+
 bool Checkpointer::checkpoint(store::Batch& batch, bool allowed, Now now) {
-  const auto dirty = state_.machine->dirty_bytes();
-  const bool much = dirty - state_.machine->dirty_chunk_bytes() / 2 >= kCheckpointBytes ||
-                    log_bytes_ - marks_.back().log_bytes >= kCheckpointLogBytes ||
-                    (dirty >= state_.machine->memory_bytes() / kDirtyPart &&
-                     memory_.available_to(state_.id) == 0) ||
-                    (disk_.is_low() && log_bytes_ - marks_.back().log_bytes >= kScarceLogBytes);
-  if (now.mono < checkpoint_at_ && !much && durable_applied_ >= checkpoint_wanted_) {
+  if (now.mono < checkpoint_at_ && !has_much_to_write() && durable_applied_ >= checkpoint_wanted_) {
     return false;
   }
   checkpoint_at_ = now.mono + runtime_.options().checkpoint_interval;
-  if (checkpointing_ || !allowed || state_.machine->applied() == durable_applied_ ||
-      !disk_.reserve(dirty)) {  // until there is room the log has what they are
+  if (checkpointing_ || !allowed || state_.machine->applied() == durable_applied_) {
     return false;
   }
+  if (state_.id != kMetaPartition && writing_.total() >= memory_.plan().writing_bytes) {
+    checkpoint_at_ = now.mono + kPostponement;
+    return false;
+  }
+  const auto dirty = state_.machine->dirty_bytes();
+  if (!disk_.reserve(dirty)) {  // until there is room the log has what they are
+    return false;
+  }
+  checkpointing_ = true;
+  writing_.set(dirty);
+  replay_.set(0);
   state_.machine->take_dirty(raft::encode(state_.config), batch);
   batch.sync =
       batch.sync || state_.id == kMetaPartition;  // user changes are confirmed on this basis
   state_.first_record.reset();
   marks_.push_back({state_.machine->applied(), state_.machine->applied_term(), log_bytes_});
-  checkpointing_ = true;
   return true;
 }
 
 void Checkpointer::on_written(Index index) {
   durable_applied_ = std::max(durable_applied_, index);
   checkpointing_ = false;
+  writing_.set(0);
 }
 
 void Checkpointer::on_state_replaced() {
   durable_applied_ = state_.machine->applied();
+  replay_.set(0);
   marks_.assign(1, {durable_applied_, state_.machine->applied_term(), log_bytes_});
+}
+
+void Checkpointer::trim_log_cache(raft::Raft& raft) {
+  const auto limit = memory_.plan().log_cache_bytes;
+  const auto excess = log_cache_.total() - std::min(log_cache_.total(), limit);
+  const auto keep = log_cache_.bytes() - std::min(log_cache_.bytes(), excess);
+  log_cache_.set(raft.trim_window(log_cache_.should_shrink(limit) ? keep : limit));
 }
 
 std::optional<raft::Compacted> Checkpointer::compact(store::Batch& batch) {

@@ -17,24 +17,30 @@ namespace kvorum::node {
 
 class Checkpointer {
  public:
-  Checkpointer(Runtime& runtime, DiskBudget& disk, const MemoryBudget& memory, AppliedState& state)
+  Checkpointer(Runtime& runtime, DiskBudget& disk, MemoryBudget& memory, AppliedState& state)
       : runtime_(runtime), disk_(disk), memory_(memory), state_(state) {}
   // Finds where the stored log can be truncated. Otherwise a log that grows little between restarts
   // would never be.
   Result<void> open(const store::Store& store);
 
-  void on_applied(const Entry& entry) { log_bytes_ += entry.byte_size(); }
+  void on_applied(const Entry& entry) {
+    log_bytes_ += entry.byte_size();
+    replay_.set(replay_.bytes() + entry.byte_size());
+  }
   // Makes one attempt now, without waiting for the interval.
   void hurry(Instant now) { checkpoint_at_ = now; }
   // Keeps trying until everything applied so far is in a checkpoint.
   void require() { checkpoint_wanted_ = state_.machine->applied(); }
-  // Adds a checkpoint to the batch if one is due and `allowed`. Returns whether it did.
+  // Adds a checkpoint to the batch if one is due and `allowed`. Returns whether it did. On a fiber
+  // it may be suspended; the state must not change meanwhile.
   bool checkpoint(store::Batch& batch, bool allowed, Now now);
   void on_written(Index index);
   void on_state_replaced();
   // Truncates at the newest durable checkpoint that leaves log_keep_bytes for lagging followers,
   // or at the newest one while the disk is short of space.
   std::optional<raft::Compacted> compact(store::Batch& batch);
+  // Drops applied entries from memory while all partitions together hold too many.
+  void trim_log_cache(raft::Raft& raft);
 
   bool is_writing() const { return checkpointing_; }
   Index durable_applied() const { return durable_applied_; }
@@ -48,9 +54,11 @@ class Checkpointer {
     std::uint64_t log_bytes;  // up to there
   };
 
+  bool has_much_to_write() const;
+
   Runtime& runtime_;
   DiskBudget& disk_;
-  const MemoryBudget& memory_;
+  MemoryBudget& memory_;
   AppliedState& state_;
   Index durable_applied_;
   Index checkpoint_wanted_;
@@ -58,6 +66,9 @@ class Checkpointer {
   bool checkpointing_ = false;
   std::deque<Mark> marks_;
   std::uint64_t log_bytes_ = 0;  // of the applied entries, including those found at the start
+  SharedTotal::Part replay_{memory_.replay()};
+  SharedTotal::Part writing_{memory_.writing()};
+  SharedTotal::Part log_cache_{memory_.log_cache()};
 };
 
 }  // namespace kvorum::node

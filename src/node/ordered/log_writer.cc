@@ -54,6 +54,7 @@ void LogWriter::collect(raft::Output& effects, Output& out, store::Batch& batch,
   for (auto& request : effects.snapshot_reads) {
     out.disk.push_back(SnapshotJob{state_.id, request});
   }
+  checkpointer_.trim_log_cache(group_.raft());
   flight.compacted = checkpointer_.compact(batch);
   if (flight.raft_ticket != 0 || flight.compacted) {
     flights_.push_back(std::move(flight));

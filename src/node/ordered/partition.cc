@@ -150,7 +150,7 @@ void Partition::install_new_state() {
 }
 
 void Partition::replace_state(std::unique_ptr<kv::Machine> machine, std::deque<Entry> backlog) {
-  state_.machine = std::move(machine);
+  deps_.memory.discard(std::exchange(state_.machine, std::move(machine)));
   applier_.backlog() = std::move(backlog);
   integrity_.on_state_replaced();
   cold_.on_state_replaced();

@@ -43,7 +43,7 @@ class Partition {
   struct Deps {
     Runtime& runtime;
     DiskBudget& disk;
-    const MemoryBudget& memory;
+    MemoryBudget& memory;
     const Membership& membership;
     ClusterClock& clock;
     const VersionGate& version;

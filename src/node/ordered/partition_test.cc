@@ -74,6 +74,47 @@ TEST_F(CheckpointerTest, TruncatesLogOnlyAtDurableCheckpoint) {
   EXPECT_TRUE(checkpointer.compact(batch));
 }
 
+TEST_F(CheckpointerTest, SmallBudgetStartsCheckpointsEarlier) {
+  log.apply(kv::Spec{Op::kSet, {"k", Bytes(4 << 20, 'v')}});
+  EXPECT_FALSE(checkpoint());
+  options.memory_budget = 100 << 20;
+  EXPECT_TRUE(checkpoint());
+}
+
+TEST_F(CheckpointerTest, WaitsWhileOtherPartitionsWriteMuch) {
+  SharedTotal::Part other(memory.writing());
+  other.set(memory.plan().writing_bytes);
+  elapse(options.checkpoint_interval);
+  EXPECT_FALSE(checkpoint());
+  other.set(0);
+  elapse(100ms);
+  EXPECT_TRUE(checkpoint());
+}
+
+TEST_F(CheckpointerTest, LimitsTheLogThatAllPartitionsWouldReplay) {
+  options.memory_budget = 100 << 20;
+  Entry entry;
+  entry.payload = share(Bytes(memory.plan().replay_bytes / 2, 'v'));
+  checkpointer.on_applied(entry);
+  EXPECT_FALSE(checkpoint());
+  SharedTotal::Part other(memory.replay());
+  other.set(entry.payload->size());
+  EXPECT_TRUE(checkpoint());
+}
+
+TEST_F(CheckpointerTest, DiscardedStateIsFreedInSlices) {
+  for (std::size_t i = 0; i < 2 * options.kv.free_slice; ++i) {
+    log.apply(kv::Spec{Op::kSet, {std::to_string(i), "v"}});
+  }
+  memory.discard(std::move(state.machine));
+  int slices = 0;
+  for (out.wake_at = now().mono; out.wake_at == now().mono; ++slices) {
+    out.wake_at = Instant::max();
+    memory.drain(out);
+  }
+  EXPECT_EQ(slices, 3);
+}
+
 struct FakeListener final : WriteListener {
   explicit FakeListener(Connections& clients) : connections(clients) {}
   ReplyWriter& before_write(ConnId conn) override { return connections.reply(conn); }

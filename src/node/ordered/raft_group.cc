@@ -11,8 +11,6 @@ namespace {
 constexpr int kUnledPatience = 3;
 constexpr std::size_t kWindowBytes = std::size_t{16} << 20;  // of log kept in memory too
 
-constexpr std::size_t kWindowPart = 4;  // of the budget for rows, at most
-
 }  // namespace
 
 void RaftGroup::open(raft::Restored restored, Now now) {
@@ -22,10 +20,6 @@ void RaftGroup::open(raft::Restored restored, Now now) {
   group.election_timeout = runtime_.options().election_timeout;
   group.heartbeat = runtime_.options().heartbeat;
   group.window_bytes = std::min<std::uint64_t>(kWindowBytes, runtime_.options().log_keep_bytes);
-  if (runtime_.options().memory_budget > 0) {
-    group.window_bytes =
-        std::min(group.window_bytes, runtime_.options().memory_budget / kWindowPart);
-  }
   clock_ = LogClock(restored.last_stamp, now.mono);
   core_ = std::make_unique<raft::Raft>(group, std::move(restored), now);
 }

@@ -48,7 +48,22 @@ Error MemoryBudget::too_long() {
   return {ErrorCode::kRefused, "the answer is longer than the memory budget"};
 }
 
+void MemoryBudget::discard(std::unique_ptr<kv::Machine> machine) {
+  machine->drop_keys();
+  discarded_.push_back(std::move(machine));
+}
+
+void MemoryBudget::free_discarded(Output& out) {
+  if (!discarded_.empty() && !discarded_.back()->free_some()) {
+    discarded_.pop_back();
+  }
+  if (!discarded_.empty()) {
+    out.wake_at = runtime_.now().mono;
+  }
+}
+
 void MemoryBudget::drain(Output& out) {
+  free_discarded(out);
   if (runtime_.options().memory_budget == 0) {
     return;
   }

@@ -1,11 +1,14 @@
 // Keeps the data in memory within Options::memory_budget by evicting values that are on disk.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <vector>
 
+#include "kv/machine.h"
 #include "model/meta.h"
 #include "node/output.h"
+#include "node/resources/memory_plan.h"
 #include "node/runtime.h"
 
 namespace kvorum::node {
@@ -39,15 +42,29 @@ class MemoryBudget {
   bool is_too_long(std::size_t reply_bytes) const;
   static Error too_long();
 
+  MemoryPlan plan() const { return plan_memory(runtime_.options().memory_budget); }
+  // The totals that the plan limits.
+  SharedTotal& replay() { return replay_; }
+  SharedTotal& writing() { return writing_; }
+  SharedTotal& log_cache() { return log_cache_; }
+
+  // Frees a state machine in slices: a million keys at once would stall the event loop.
+  void discard(std::unique_ptr<kv::Machine> machine);
+
   void drain(Output& out);
 
  private:
   void evict(Output& out);
+  void free_discarded(Output& out);
 
   Runtime& runtime_;
   std::vector<MemoryUser*> tracked_;
   std::optional<Instant> above_since_;
   bool logged_ = false;
+  SharedTotal replay_;
+  SharedTotal writing_;
+  SharedTotal log_cache_;
+  std::vector<std::unique_ptr<kv::Machine>> discarded_;
 };
 
 }  // namespace kvorum::node

@@ -1,0 +1,66 @@
+// Limits for what a node holds besides its data. They follow the memory budget, so that a small
+// node stays small; a budget of 0 means none.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+
+namespace kvorum::node {
+
+struct MemoryPlan {
+  // Changed data of one partition that starts a checkpoint. On its way to disk it is copied into a
+  // batch, a RocksDB write batch and a memtable.
+  std::size_t checkpoint_bytes;
+  // Checkpoints of all partitions that may wait for the disk before the next one is postponed.
+  std::size_t writing_bytes;
+  // Log entries of all partitions that no checkpoint covers. A restart loads them all.
+  std::size_t replay_bytes;
+  // Applied log entries of all partitions that stay in memory for lagging followers.
+  std::size_t log_cache_bytes;
+  std::size_t memtable_bytes;
+};
+
+constexpr MemoryPlan plan_memory(std::size_t budget) {
+  constexpr std::size_t kMiB = std::size_t{1} << 20;
+  const auto all = budget == 0 ? SIZE_MAX : budget;
+  return {.checkpoint_bytes = std::clamp(all / 32, 2 * kMiB, 32 * kMiB),
+          .writing_bytes = std::clamp(all / 16, 4 * kMiB, 64 * kMiB),
+          .replay_bytes = std::max(all / 8, 16 * kMiB),
+          .log_cache_bytes = all / 8,
+          .memtable_bytes = std::clamp(all / 16, 4 * kMiB, 16 * kMiB)};
+}
+
+// A number of bytes to which several partitions contribute.
+class SharedTotal {
+ public:
+  class Part {
+   public:
+    explicit Part(SharedTotal& total) : total_(total) {}
+    ~Part() { set(0); }
+    Part(const Part&) = delete;
+    Part& operator=(const Part&) = delete;
+
+    void set(std::size_t bytes) {
+      total_.bytes_ += bytes - bytes_;
+      total_.parts_ += std::size_t{bytes > 0} - std::size_t{bytes_ > 0};
+      bytes_ = bytes;
+    }
+    std::size_t bytes() const { return bytes_; }
+    std::size_t total() const { return total_.bytes_; }
+    // Whether the total has reached the limit, and this part is not below the average.
+    bool should_shrink(std::size_t limit) const {
+      return total() >= limit && bytes_ * total_.parts_ >= total();
+    }
+
+   private:
+    SharedTotal& total_;
+    std::size_t bytes_ = 0;
+  };
+
+ private:
+  std::size_t bytes_ = 0;
+  std::size_t parts_ = 0;  // that are not empty
+};
+
+}  // namespace kvorum::node
