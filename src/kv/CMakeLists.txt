@@ -1,6 +1,7 @@
 kvorum_library(kv
   SOURCES clients.cc glob.cc kept_reply.cc machine.cc nominal_size.cc number.cc opcodes.cc
           scripts.cc trial.cc
+          memory_estimate.cc memory_limit.cc
           commands/bits.cc commands/call.cc commands/collection.cc commands/geo.cc commands/hash.cc
           commands/blocking_pop.cc
           commands/hll.cc commands/keys.cc commands/lcs.cc commands/list.cc commands/reach.cc
@@ -13,6 +14,7 @@ kvorum_library(kv
           storage/table.cc storage/table_large.cc
   DEPS base model script store
   TESTS apply_test.cc clients_test.cc model_test.cc
+        memory_limit_test.cc yield_test.cc
         commands/collections_test.cc commands/scan_test.cc commands/script_test.cc
         commands/strings_test.cc
         commands/cost_test.cc

@@ -33,6 +33,10 @@ using Translate = std::function<Result<Command>(std::span<const ByteView> words)
 // Made for each run. `rights`: of who runs it, as its command has them (kOfUser); empty: all.
 using MakeTranslate = std::function<Translate(ByteView rights, std::size_t max_value_bytes)>;
 
+// Whatever is configured, a command may take so many values of the maximum size.
+inline constexpr std::size_t kMinCommandValues = 4;
+Error over_memory_limit(std::size_t limit);
+
 struct Options {
   std::size_t max_value_bytes = std::size_t{16}
                                 << 20;  // decides what is applied: alike on all nodes
@@ -130,6 +134,8 @@ class Machine {
   std::optional<Bytes> get(ByteView key) const;
   // Bytes of the values that the command's reply would tell of now.
   std::size_t value_bytes(const Command& command) const;
+  // Whether its reply or result would now be larger than that.
+  bool exceeds(const Command& command, std::size_t bytes) const;
   // Of the live row; packed 0: there is none.
   Version version_of(ByteView key) const;
   // Whether EXEC can detect that an absent key was created and deleted (kv/storage/deletions.h).

@@ -4,11 +4,14 @@
 #include <gtest/gtest.h>
 
 #include <initializer_list>
+#include <iterator>
+#include <sstream>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "kv/machine.h"
+#include "model/calls.h"
 #include "model/command.h"
 #include "model/entry.h"
 #include "model/reply.h"
@@ -87,6 +90,20 @@ struct Spec {
     return bytes;
   }
 };
+
+// Of a call, or of a command that has only keys and values.
+inline Spec spec_from(const std::string& line) {
+  std::istringstream stream(line);
+  std::string name;
+  stream >> name;
+  const auto* const command = cmd::find_command(name);
+  Spec spec{command->op, {std::istream_iterator<Bytes>(stream), std::istream_iterator<Bytes>()}};
+  if (cmd::is_call(spec.op)) {
+    spec.flags = kMayBeLarge;
+    spec.number = std::ranges::find(cmd::kByCall, command) - cmd::kByCall.begin();
+  }
+  return spec;
+}
 
 inline Bytes run_of(ClientId client, std::uint64_t first, const std::vector<Spec>& specs) {
   Bytes body;

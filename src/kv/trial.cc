@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "kv/commands/execute.h"
 #include "kv/kept_reply.h"
+#include "kv/memory_limit.h"
 #include "kv/state.h"
 #include "model/keys.h"
 
@@ -40,7 +41,8 @@ bool Machine::State::must_try(const Command& command) const {
       !each_command(command, [](const Command& inner) { return !finds_keys(inner); })) {
     return true;
   }
-  return holds_finder(command) || (table.cold_chunks() > 0 && looks_into_cold(command));
+  return holds_finder(command) || holds_oversized(command, table) ||
+         (table.cold_chunks() > 0 && looks_into_cold(command));
 }
 
 // A script that reads the clock or a TTL can take another path than it did in its trial.
@@ -141,7 +143,7 @@ void add_replaced(const Command& command, const Table& table, std::vector<ColdRo
     if (kvorum::decode(reader, inner) && !is_once(inner.op) && well_formed(inner)) {
       add_replaced(inner, table, missing);
     }
-  } else if (is_transaction(command.op)) {
+  } else if (is_transaction(command.op) && !is_oversized(command, table)) {
     each_command(command, [&](const Command& part) {
       return is_transaction(part.op) ||
              (add_missing(part, table, is_write(part.op), missing), true);

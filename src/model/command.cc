@@ -1,5 +1,7 @@
 #include "model/command.h"
 
+#include <algorithm>
+
 #include "base/checksum.h"
 #include "base/parse.h"
 
@@ -21,9 +23,23 @@ std::uint32_t tag_of(const Command& command) {
   return command.args.size() > 2 ? parse_number<std::uint32_t>(command.args[2]).value_or(0) : 0;
 }
 
+void limit_memory(Command& command, std::size_t bytes) {
+  const auto op = command.op;
+  if (op == Op::kCall || op == Op::kAsk || op == Op::kMGet || is_transaction(op) ||
+      (op == Op::kGet && command.number != 0)) {
+    command.memory_limit_kb =
+        static_cast<std::uint32_t>(std::clamp<std::size_t>(bytes >> 10, 1, UINT32_MAX));
+  }
+}
+
 void encode(const Command& command, Bytes& out) {
   put_fixed(out, static_cast<std::uint8_t>(command.op));
-  put_varint(out, command.flags);
+  if (command.memory_limit_kb == 0) {
+    put_varint(out, command.flags);
+  } else {
+    put_varint(out, command.flags | kHasMemoryLimit);
+    put_varint(out, command.memory_limit_kb);
+  }
   put_varint(out, zigzag(command.number));
   put_varint(out, zigzag(command.number2));
   put_varint(out, command.args.size());
@@ -35,6 +51,11 @@ void encode(const Command& command, Bytes& out) {
 bool decode(Reader& reader, Command& command) {
   command.op = static_cast<Op>(reader.fixed<std::uint8_t>());
   command.flags = static_cast<std::uint16_t>(reader.varint());
+  command.memory_limit_kb = 0;
+  if (command.has(kHasMemoryLimit)) {
+    command.flags ^= kHasMemoryLimit;
+    command.memory_limit_kb = static_cast<std::uint32_t>(reader.varint());
+  }
   command.number = unzigzag(reader.varint());
   command.number2 = unzigzag(reader.varint());
   const auto count = reader.varint();

@@ -115,6 +115,7 @@ enum CommandFlag : std::uint16_t {
   // Made under cluster version 6 or later: it uses that version's script engine, representations
   // and limits. See mark_version6().
   kVersion6 = 1 << 13,
+  kHasMemoryLimit = 1 << 14,  // only in the encoding: Command::memory_limit_kb follows the flags
 };
 
 // Borrows its arguments from the request's or the entry's bytes.
@@ -124,6 +125,7 @@ struct Command {
   std::int64_t number = 0;
   std::int64_t number2 = 0;
   boost::container::small_vector<ByteView, 4> args;
+  std::uint32_t memory_limit_kb = 0;  // see kv/memory_limit.h; 0: none
 
   bool has(CommandFlag flag) const { return (flags & flag) != 0; }
 };
@@ -136,6 +138,10 @@ inline void mark_version6(Command& command) {
     command.flags |= kVersion6;
   }
 }
+
+// Gives a memory limit to the commands that can need more than one value. It takes cluster
+// version 6.
+void limit_memory(Command& command, std::size_t bytes);
 
 inline bool closes_client(const Command& command) {
   return command.op == Op::kCloseClient || (command.op == Op::kUserClient && command.number2 == 1);

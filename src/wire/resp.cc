@@ -12,6 +12,9 @@
 namespace kvorum::wire {
 namespace {
 
+// Once so much of a value has arrived, room for all of it is allocated at once.
+constexpr std::size_t kTrustedBulkBytes = std::size_t{1} << 20;
+
 constexpr std::size_t kMaxNumberLine = 32;  // a size line without an end by then is none
 constexpr int kMaxDigits = 18;              // fits 64 bits
 constexpr std::size_t kKeptArgs = 1024;     // capacity kept from one request to the next
@@ -199,6 +202,9 @@ RequestParser::Step RequestParser::read_bulk() {
   }
   const auto rest = buffer_.rest();
   if (rest.size() - at_ < size + 2) {
+    if (rest.size() - at_ >= kTrustedBulkBytes) {
+      buffer_.expect(at_ + size + 2);
+    }
     return Step::kNeedMore;
   }
   const char* const end = rest.data() + at_ + size;

@@ -17,7 +17,5 @@ std::uint64_t memory_share(std::uint64_t allowed, std::size_t nodes);
 
 // What one command may take on a node with so much memory and this budget (0: none).
 std::uint64_t command_memory(std::uint64_t node_memory, std::uint64_t budget);
-// Whatever is configured, a command may take so many values of the maximum size.
-inline constexpr std::uint64_t kMinCommandValues = 4;
 
 }  // namespace kvorum::app

@@ -126,7 +126,7 @@ node::Options node_options(const ClusterConfig& config, const NodeConfig& self,
   options.kv.max_value_bytes = config.max_value_bytes;
   options.kv.command_memory_bytes =
       std::max<std::size_t>(config.command_memory_bytes.value_or(options.kv.command_memory_bytes),
-                            kMinCommandValues * config.max_value_bytes);
+                            kv::kMinCommandValues * config.max_value_bytes);
   if (!config.main.leaderless()) {
     options.read_level = *parse_level(config.level);  // the configuration was checked
   }

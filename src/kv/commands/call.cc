@@ -126,6 +126,22 @@ std::vector<std::optional<Element>> find_all(const CallStep& step, const Element
   return found;
 }
 
+bool reserve_reply(const CallStep& step, const std::vector<Element>& elements, bool with_values) {
+  std::size_t bytes = 0;
+  for (const auto& element : elements) {
+    work::charge(work::kCompareNs);
+    bytes += element.name.size() + kReplyElementBytes;
+    bytes += with_values ? element.value.size() + kReplyElementBytes : 0;
+  }
+  return reserve_memory(step.table, {.output = bytes});
+}
+
+bool reserve_pop(const CallStep& step, const Elements& elements, bool front, std::size_t count) {
+  const auto taken = std::min(count, elements.size());
+  const auto first = front ? 0 : elements.size() - taken;
+  return reserve_range(step.table, elements, {first, first + taken}, RangeUse::kCollect);
+}
+
 Span span_of(std::int64_t start, std::int64_t stop, std::size_t size) {
   const auto count = static_cast<std::int64_t>(size);
   start = std::max<std::int64_t>(start < 0 ? start + count : start, 0);
@@ -173,7 +189,15 @@ void draw_elements(const CallStep& step, Type type, ByteView word) {
   if (!elements) {
     return;
   }
+  const auto wanted = static_cast<std::size_t>(std::abs(count));
+  const auto size = count < 0 && elements->size() > 0 ? wanted : std::min(wanted, elements->size());
+  if (!reserve_memory(step.table, {.working = size * kWorkElementBytes})) {
+    return;
+  }
   const auto drawn = draw(*elements, count, step.chance());
+  if (!reserve_reply(step, drawn, whole)) {
+    return;
+  }
   if (step.count() == 1) {
     return drawn.empty() ? step.reply.nil() : step.reply.bulk(drawn.front().name);
   }
@@ -252,6 +276,9 @@ void scan_elements(const CallStep& step, Type type) {
     for (const auto& element : *elements) {
       look(element);
     }
+  }
+  if (!reserve_reply(step, found, true)) {
+    return;
   }
   step.reply.array(2);
   step.reply.bulk(std::to_string(next));

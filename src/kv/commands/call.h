@@ -7,6 +7,7 @@
 
 #include "base/prng.h"
 #include "base/work_containers.h"
+#include "kv/memory_limit.h"
 #include "kv/scripts.h"
 #include "kv/storage/packed.h"
 #include "kv/storage/table.h"
@@ -117,6 +118,11 @@ void remove_named(const CallStep& step, Type type);
 
 // The places that a LRANGE or ZRANGE names, of so many.
 Span span_of(std::int64_t start, std::int64_t stop, std::size_t size);
+
+// Reserves memory for a reply with these elements (kv/memory_limit.h). False: that was answered.
+bool reserve_reply(const CallStep& step, const std::vector<Element>& elements, bool with_values);
+// The same for popping up to `count` elements from the front or the back.
+bool reserve_pop(const CallStep& step, const Elements& elements, bool front, std::size_t count);
 
 std::vector<Element> elements_at(const Elements& elements, Span places);
 // `count` different ones in their order, or -count that may repeat.

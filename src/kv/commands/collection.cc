@@ -55,7 +55,9 @@ std::optional<Collection> open(const CallStep& step, ByteView key, Type type) {
 
 bool replace(const CallStep& step, ByteView key, const Packed& value,
              std::optional<WallMs> deadline) {
-  return put_value(step, key, value, deadline);
+  const MemoryNeed need{.working = value.size() * kWorkElementBytes + value.bytes().size(),
+                        .output = value.bytes().size()};
+  return reserve_memory(step.table, need) && put_value(step, key, value, deadline);
 }
 
 void erase(const CallStep& step, ByteView key) {

@@ -175,9 +175,14 @@ std::vector<Span> candidate_ranks(const GeoQuery& query, const Elements& places)
 }
 
 // In the order of their scores.
-std::vector<Found> find_in_shape(const GeoQuery& query, const Elements& places) {
+// Nothing: it needs too much memory, and that was answered.
+std::optional<std::vector<Found>> find_in_shape(const CallStep& step, const GeoQuery& query,
+                                                const Elements& places) {
   std::vector<Found> found;
   for (const auto ranks : candidate_ranks(query, places)) {
+    if (!reserve_range(step.table, places, ranks, RangeUse::kScan)) {
+      return std::nullopt;
+    }
     auto element = places.from(ranks.first);
     for (auto left = ranks.size(); left > 0; --left, ++element) {
       work::charge(work::kLookupNs);
@@ -186,6 +191,9 @@ std::vector<Found> find_in_shape(const GeoQuery& query, const Elements& places) 
       }
       if (const auto away = distance_within(query, place_of(element->score))) {
         work::push_back(found, {element->name, element->score, *away});
+        if (!reserve_memory(step.table, {.working = found.size() * kWorkElementBytes})) {
+          return std::nullopt;
+        }
         if (query.any && std::ssize(found) == query.count) {
           return found;
         }
@@ -195,8 +203,13 @@ std::vector<Found> find_in_shape(const GeoQuery& query, const Elements& places) 
   return found;
 }
 
-std::vector<Found> search(const GeoQuery& query, const Elements& places) {
-  auto found = find_in_shape(query, places);
+std::optional<std::vector<Found>> search(const CallStep& step, const GeoQuery& query,
+                                         const Elements& places) {
+  auto matches = find_in_shape(step, query, places);
+  if (!matches) {
+    return std::nullopt;
+  }
+  auto& found = *matches;
   if (query.order != 0 || (query.count > 0 && !query.any)) {
     work::stable_sort(found, [&query](const Found& a, const Found& b) {
       return query.order < 0 ? b.distance < a.distance : a.distance < b.distance;
@@ -205,7 +218,11 @@ std::vector<Found> search(const GeoQuery& query, const Elements& places) {
   if (query.count > 0 && found.size() > static_cast<std::size_t>(query.count)) {
     found.resize(static_cast<std::size_t>(query.count));
   }
-  return found;
+  std::size_t bytes = 0;
+  for (const auto& one : found) {
+    bytes += one.member.size() + (query.with_place ? 6 : 2) * kReplyElementBytes;
+  }
+  return reserve_memory(step.table, {.output = bytes}) ? std::move(matches) : std::nullopt;
 }
 
 // Reads the options that all have from the argument `at` on. False: that was answered.
@@ -384,7 +401,9 @@ void search_radius(const CallStep& step, std::size_t at) {
   if (query.any && query.count == 0) {
     return refuse(step, "the ANY argument requires COUNT argument");
   }
-  reply_found(query, search(query, *places), step.reply);
+  if (const auto found = search(step, query, *places)) {
+    reply_found(query, *found, step.reply);
+  }
 }
 
 // An array with what `tell` answers to each member that is named, found or not.
@@ -473,18 +492,21 @@ void geodist(const CallStep& step) {
 void geosearch(const CallStep& step) {
   const auto places = elements_of(step, step.arg(0), Type::kZset);
   if (const auto query = places ? read_geo_query(step, 1, false, *places) : std::nullopt) {
-    reply_found(*query, search(*query, *places), step.reply);
+    if (const auto found = search(step, *query, *places)) {
+      reply_found(*query, *found, step.reply);
+    }
   }
 }
 
 void geosearchstore(const CallStep& step) {
   const auto places = elements_of(step, step.arg(1), Type::kZset);
   const auto query = places ? read_geo_query(step, 2, true, *places) : std::nullopt;
-  if (!query) {
+  const auto matches = query ? search(step, *query, *places) : std::nullopt;
+  if (!matches) {
     return;
   }
   std::vector<Scored> members;
-  for (const auto& found : search(*query, *places)) {
+  for (const auto& found : *matches) {
     work::push_back(members, {query->stores_distance ? found.distance / query->unit : found.score,
                               found.member});
   }

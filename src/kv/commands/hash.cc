@@ -153,15 +153,26 @@ void hincrbyfloat(const CallStep& step) {
 void hget(const CallStep& step) {
   if (const auto hash = elements_of(step, step.arg(0), Type::kHash)) {
     const auto found = hash->find(step.arg(1));
-    found ? step.reply.bulk(found->value) : step.reply.nil();
+    if (!found || reserve_memory(step.table, {.output = found->value.size()})) {
+      found ? step.reply.bulk(found->value) : step.reply.nil();
+    }
   }
 }
 
 void hmget(const CallStep& step) {
   if (const auto hash = elements_of(step, step.arg(0), Type::kHash)) {
-    step.reply.array(step.count() - 1);
     const auto found = find_all(step, *hash);
+    std::size_t bytes = 0;
+    for (const auto& field : found) {
+      work::charge(work::kCompareNs);
+      bytes += field ? field->value.size() : 0;
+    }
+    if (!reserve_memory(step.table, {.output = bytes})) {
+      return;
+    }
+    step.reply.array(step.count() - 1);
     for (std::size_t i = 1; i < step.count(); ++i) {
+      work::charge_element(found[i] ? found[i]->value.size() : 0);
       found[i] ? step.reply.bulk(found[i]->value) : step.reply.nil();
     }
   }

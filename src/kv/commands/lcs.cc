@@ -127,6 +127,12 @@ void lcs(const CallStep& step) {
   if ((a.size() + 1) * (b.size() + 1) > kMostCells) {
     return refuse(step, "the strings are too long to be compared");
   }
+  if (!reserve_memory(
+          step.table,
+          {.working = (a.size() + 1) * (b.size() + 1) * sizeof(std::uint32_t),
+           .output = std::min(a.size(), b.size()) * (matches ? kWorkElementBytes : 1)})) {
+    return;
+  }
   const auto found = common(a, b);
   if (matches) {
     reply_matches(found, least, with_sizes, step.reply);

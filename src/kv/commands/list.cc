@@ -94,6 +94,9 @@ void pop(const CallStep& step, End end, const char* name) {
     return counted ? step.reply.nil_array() : step.reply.nil();
   }
   const auto wanted = static_cast<std::size_t>(*count);
+  if (!reserve_pop(step, list->elements(), end == End::kLeft, wanted)) {
+    return;
+  }
   if (counted) {
     step.reply.array(std::min(wanted, list->size()));
   }
@@ -111,6 +114,9 @@ void move(const CallStep& step, End from, End to) {
   const bool same = step.arg(0) == step.arg(1);
   auto target = same ? std::nullopt : open(step, step.arg(1), Type::kList);
   if (!same && !target) {
+    return;
+  }
+  if (!reserve_pop(step, source->elements(), from == End::kLeft, 1)) {
     return;
   }
   const auto place = last_at(from, source->size());
@@ -145,8 +151,9 @@ struct ListSearch {
 
 // The indexes of the matches, nearest to the starting end first. Elements can only be read
 // forwards, so the search uses growing windows. A trial stops after a window with cold chunks.
-std::vector<std::size_t> find_indexes(const CallStep& step, const Elements& list,
-                                      const ListSearch& search) {
+// Nothing: it would read too much, and that was answered.
+std::optional<std::vector<std::size_t>> find_indexes(const CallStep& step, const Elements& list,
+                                                     const ListSearch& search) {
   const ReadAhead read_ahead(step);
   const auto limit = std::min(list.size(), search.max_compared);
   const bool forwards = search.from == End::kLeft;
@@ -154,6 +161,10 @@ std::vector<std::size_t> find_indexes(const CallStep& step, const Elements& list
   for (std::size_t done = 0; done < limit && found.size() < search.max_matches;) {
     const auto window = std::min(16 + 3 * done, limit - done);
     const auto first = forwards ? done : list.size() - done - window;
+    const auto scanned = forwards ? Span{0, first + window} : Span{first, list.size()};
+    if (!reserve_range(step.table, list, scanned, RangeUse::kScan)) {
+      return std::nullopt;
+    }
     const auto earlier = std::ssize(found);
     auto element = list.from(first);
     for (auto index = first; index < first + window; ++index, ++element) {
@@ -210,6 +221,9 @@ void lmpop(const CallStep& step) {
       return;
     }
     if (list->size() > 0) {
+      if (!reserve_pop(step, list->elements(), *end == End::kLeft, *count)) {
+        return;
+      }
       step.reply.array(2);
       step.reply.bulk(step.arg(i));
       step.reply.array(std::min(*count, list->size()));
@@ -253,8 +267,12 @@ void lrem(const CallStep& step) {
   const auto wanted =
       *count < 0 ? 0 - static_cast<std::uint64_t>(*count) : static_cast<std::uint64_t>(*count);
   const auto from = *count < 0 ? End::kRight : End::kLeft;
-  auto gone =
+  auto matches =
       find_indexes(step, list->elements(), {step.arg(2), from, wanted == 0 ? SIZE_MAX : wanted});
+  if (!matches) {
+    return;
+  }
+  auto& gone = *matches;
   if (from == End::kRight) {
     std::reverse(gone.begin(), gone.end());
   }
@@ -309,10 +327,13 @@ void linsert(const CallStep& step) {
   }
   const auto size = list->size();
   const auto found = find_indexes(step, list->elements(), {step.arg(2)});
-  if (found.empty()) {
+  if (!found) {
+    return;
+  }
+  if (found->empty()) {
     return step.reply.integer(size == 0 ? 0 : -1);
   }
-  const auto pivot = list->elements().from(found.front());
+  const auto pivot = list->elements().from(found->front());
   list->insert(after ? pivot->end : pivot->begin, step.arg(3));
   if (keep(step, *list)) {
     step.reply.integer(static_cast<std::int64_t>(size + 1));
@@ -335,7 +356,9 @@ void lindex(const CallStep& step) {
   }
   if (const auto index = integer(step, 1)) {
     const auto at = place_in(*index, list->size());
-    at ? step.reply.bulk(list->from(*at)->name) : step.reply.nil();
+    if (!at || reserve_range(step.table, *list, {*at, *at + 1}, RangeUse::kReply)) {
+      at ? step.reply.bulk(list->from(*at)->name) : step.reply.nil();
+    }
   }
 }
 
@@ -347,6 +370,9 @@ void lrange(const CallStep& step) {
     return;
   }
   const auto span = span_of(*start, *stop, list->size());
+  if (!reserve_range(step.table, *list, span, RangeUse::kReply)) {
+    return;
+  }
   step.reply.array(span.size());
   auto element = list->from(span.first);
   for (auto left = span.size(); left > 0; --left, ++element) {
@@ -395,7 +421,11 @@ void lpos(const CallStep& step) {
   const auto wanted = !count ? 1 : *count == 0 ? size : static_cast<std::size_t>(*count);
   const auto skipped = static_cast<std::size_t>((rank < 0 ? -rank : rank) - 1);
   const auto from = rank < 0 ? End::kRight : End::kLeft;
-  auto places = find_indexes(step, *list, {step.arg(1), from, skipped + wanted, looked});
+  auto matches = find_indexes(step, *list, {step.arg(1), from, skipped + wanted, looked});
+  if (!matches || !reserve_memory(step.table, {.output = matches->size() * kReplyElementBytes})) {
+    return;
+  }
+  auto& places = *matches;
   places.erase(places.begin(),
                places.begin() + static_cast<std::ptrdiff_t>(std::min(skipped, places.size())));
   if (!count) {

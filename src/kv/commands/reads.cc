@@ -5,6 +5,7 @@
 
 #include "base/work_containers.h"
 #include "kv/commands/execute.h"
+#include "kv/memory_limit.h"
 #include "kv/nominal_size.h"
 #include "kv/number.h"
 #include "kv/storage/string_value.h"
@@ -405,6 +406,11 @@ void read_rest(const Command& command, const ReadStep& step) {
 }  // namespace
 
 RowRead read(const Command& command, const ReadStep& step) {
+  std::optional<MemoryScope> memory;
+  if (MemoryScope::applies(command, step.table) &&
+      !memory.emplace(command, step.table, step.reply).admit(step.scripts)) {
+    return {};
+  }
   if (command.op != Op::kGet) {
     read_rest(command, step);
     return {};

@@ -7,6 +7,7 @@
 #include "kv/commands/execute.h"
 #include "kv/glob.h"
 #include "kv/machine.h"
+#include "kv/memory_limit.h"
 #include "kv/storage/packed.h"
 
 namespace kvorum::kv {
@@ -35,6 +36,15 @@ void keep_matching(ByteView pattern, std::vector<const Row*>& rows) {
   }
 }
 
+bool reserve_keys(const Table& table, const std::vector<const Row*>& rows) {
+  std::size_t bytes = 0;
+  for (const auto* row : rows) {
+    work::charge(work::kElementNs);
+    bytes += row->key().size() + kReplyElementBytes;
+  }
+  return reserve_memory(table, {.output = bytes});
+}
+
 void reply_keys(const std::vector<const Row*>& rows, ReplyWriter& reply) {
   reply.array(rows.size());
   for (const auto* row : rows) {
@@ -48,7 +58,9 @@ void reply_keys(const std::vector<const Row*>& rows, ReplyWriter& reply) {
 void read_keys(ByteView pattern, const ReadStep& step) {
   auto rows = live_rows(step.table);
   keep_matching(pattern, rows);
-  reply_keys(rows, step.reply);
+  if (reserve_keys(step.table, rows)) {
+    reply_keys(rows, step.reply);
+  }
 }
 
 void read_sorted_keys(const Command& command, const ReadStep& step) {
@@ -115,8 +127,10 @@ void read_scan(const Command& command, const ReadStep& step) {
   if (!command.args.empty()) {
     keep_matching(command.args[0], slice.rows);
   }
-  reply_cursor(slice.next, step.reply);
-  reply_keys(slice.rows, step.reply);
+  if (reserve_keys(step.table, slice.rows)) {
+    reply_cursor(slice.next, step.reply);
+    reply_keys(slice.rows, step.reply);
+  }
 }
 
 std::vector<const Row*> dumped_rows(const Command& command, const Table& table) {

@@ -66,6 +66,9 @@ std::optional<std::vector<ByteView>> combined(const CallStep& step, Combine how,
       const bool counts = how == Combine::kUnion || i == 0 || seen.contains(element.name);
       if (counts && ++seen[element.name] == 1) {
         work::push_back(members, element.name);
+        if (!reserve_memory(step.table, {.working = members.size() * kWorkElementBytes})) {
+          return std::nullopt;
+        }
       }
     }
   }
@@ -76,8 +79,17 @@ std::optional<std::vector<ByteView>> combined(const CallStep& step, Combine how,
   return members;
 }
 
+bool reserve_members(const CallStep& step, const std::vector<ByteView>& members) {
+  std::size_t bytes = 0;
+  for (const auto member : members) {
+    bytes += member.size() + kReplyElementBytes;
+  }
+  return reserve_memory(step.table, {.output = bytes});
+}
+
 void reply_combined(const CallStep& step, Combine how) {
-  if (const auto members = combined(step, how, 0, step.count())) {
+  const auto members = combined(step, how, 0, step.count());
+  if (members && reserve_members(step, *members)) {
     step.reply.set(members->size());
     for (const auto member : *members) {
       work::charge_element(member.size());
@@ -88,7 +100,7 @@ void reply_combined(const CallStep& step, Combine how) {
 
 void store_combined(const CallStep& step, Combine how) {
   const auto members = combined(step, how, 1, step.count() - 1);
-  if (!members) {
+  if (!members || !reserve_members(step, *members)) {
     return;
   }
   Packed set(Type::kSet);
@@ -145,7 +157,14 @@ void spop(const CallStep& step) {
   if (!set) {
     return;
   }
+  const auto size = std::min(static_cast<std::size_t>(*count), set->size());
+  if (!reserve_memory(step.table, {.working = size * kWorkElementBytes})) {
+    return;
+  }
   const auto drawn = draw(set->elements(), *count, step.chance());
+  if (!reserve_reply(step, drawn, false)) {
+    return;
+  }
   if (counted) {
     step.reply.set(drawn.size());
   } else if (drawn.empty()) {

@@ -90,6 +90,8 @@ class Named {
 
   // Why it cannot be answered.
   std::optional<Error> error;
+  // The keys were too large together, and that was answered.
+  bool refused = false;
 
   // Null: there is none, or see `error`.
   const Row* find(ByteView key) {
@@ -98,6 +100,9 @@ class Named {
       return nullptr;
     }
     const auto* row = step_.table.find(key);
+    if (row != nullptr && !reserve(*row)) {
+      return nullptr;
+    }
     if (row == nullptr || !row->cold()) {
       return row;
     }
@@ -114,6 +119,14 @@ class Named {
   }
 
  private:
+  bool reserve(const Row& row) {
+    if (!refused && counted_.insert(row.key()).second) {
+      input_ += row.is_paged() ? step_.table.value_bytes(row) : row.value_size();
+      refused = !reserve_memory(step_.table, {.input = input_});
+    }
+    return !refused;
+  }
+
   // A contiguous copy of a paged string, kept until the command ends.
   ByteView joined(const Row& row) {
     const auto [at, is_new] = joined_.try_emplace(&row);
@@ -124,6 +137,8 @@ class Named {
   }
 
   const CallStep& step_;
+  work::Set<ByteView> counted_;
+  std::size_t input_ = 0;
   std::unordered_map<const Row*, Bytes> joined_;
 };
 
@@ -156,6 +171,9 @@ bool sort_items(const CallStep& step, const SortOptions& options, Named& named,
   for (auto& item : items) {
     work::charge(work::kElementNs);
     const auto weight = options.by ? named.value(*options.by, item.element) : item.element;
+    if (named.refused) {
+      return false;
+    }
     if (options.texts) {
       item.text = weight;
       continue;
@@ -222,14 +240,25 @@ void sort(const CallStep& step) {
   if (options->get.empty()) {
     options->get.emplace_back("#");
   }
+  const auto count = items->size() * options->get.size();
+  MemoryNeed need{.working = items->size() * kWorkElementBytes + count * 2 * kReplyElementBytes,
+                  .output = count * kReplyElementBytes};
+  if (!reserve_memory(step.table, need)) {
+    return;
+  }
   std::vector<std::optional<ByteView>> values;
+  values.reserve(count);
   for (const auto& item : *items) {
     for (const auto pattern : options->get) {
       work::push_back(values, named.value(pattern, item.element));
+      need.output += values.back().value_or(ByteView()).size();
     }
   }
   if (options->store) {
     named.find(*options->store);  // it may have to be put back
+  }
+  if (named.refused || !reserve_memory(step.table, need)) {
+    return;
   }
   if (named.error) {
     return step.reply.error(*named.error);

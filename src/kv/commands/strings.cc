@@ -7,6 +7,7 @@
 
 #include "base/work_containers.h"
 #include "kv/commands/execute.h"
+#include "kv/memory_limit.h"
 #include "kv/number.h"
 #include "kv/storage/string_value.h"
 
@@ -323,6 +324,11 @@ void cas(const Command& command, const WriteStep& step) {
 }  // namespace
 
 void write(const Command& command, const WriteStep& step) {
+  std::optional<MemoryScope> memory;
+  if (MemoryScope::applies(command, step.table) &&
+      !memory.emplace(command, step.table, step.reply).admit(step.scripts)) {
+    return;
+  }
   if (wants_string(command) && !is_string(step.table.look(step.first).row)) {
     return step.reply.error({ErrorCode::kWrongType, {}});
   }

@@ -4,6 +4,7 @@
 #include "base/mutant.h"
 #include "base/work_containers.h"
 #include "kv/commands/execute.h"
+#include "kv/memory_limit.h"
 #include "kv/state.h"
 
 namespace kvorum::kv {
@@ -57,6 +58,11 @@ void Machine::State::transact(const Command& transaction, Place place) {
   }
   if (!conditions_hold(transaction, table)) {
     return place.reply.nil_array();
+  }
+  std::optional<MemoryScope> memory;
+  if (MemoryScope::applies(transaction, table) &&
+      !memory.emplace(transaction, table, place.reply).admit(scripts)) {
+    return;
   }
   place.reply.array(static_cast<std::size_t>(transaction.number));
   std::int64_t done = 0;

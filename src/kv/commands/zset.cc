@@ -188,6 +188,9 @@ void pop(const CallStep& step, bool lowest) {
     return;
   }
   const auto taken = std::min(static_cast<std::size_t>(*count), set->size());
+  if (!reserve_pop(step, set->elements(), lowest, taken)) {
+    return;
+  }
   if (counted) {
     step.reply.pairs(taken);
     return take(step, *set, lowest, taken, false);
@@ -242,6 +245,9 @@ void zmpop(const CallStep& step) {
       return;
     }
     if (set->size() > 0) {
+      if (!reserve_pop(step, set->elements(), lowest, *count)) {
+        return;
+      }
       step.reply.array(2);
       step.reply.bulk(step.arg(i));
       step.reply.array(std::min(*count, set->size()));

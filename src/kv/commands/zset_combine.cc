@@ -177,7 +177,8 @@ std::vector<Scored> combine_by_lookup(const CallStep& step, const Plan& plan,
   return result;
 }
 
-std::vector<Scored> combine(const CallStep& step, const Plan& plan) {
+// Nothing: it needs too much memory, and that was answered.
+std::optional<std::vector<Scored>> combine(const CallStep& step, const Plan& plan) {
   if (const auto* const source = lookup_source(plan)) {
     return combine_by_lookup(step, plan, *source);
   }
@@ -196,6 +197,9 @@ std::vector<Scored> combine(const CallStep& step, const Plan& plan) {
         places[element.name] = members.size();
         work::push_back(members, {score, element.name});
         work::push_back(seen, 1);
+        if (!reserve_memory(step.table, {.working = members.size() * kWorkElementBytes})) {
+          return std::nullopt;
+        }
       }
     }
   }
@@ -209,13 +213,28 @@ std::vector<Scored> combine(const CallStep& step, const Plan& plan) {
   return result;
 }
 
+std::optional<Packed> combine_sorted(const CallStep& step, const Plan& plan) {
+  auto members = combine(step, plan);
+  if (!members) {
+    return std::nullopt;
+  }
+  std::size_t bytes = 0;
+  for (const auto& [score, member] : *members) {
+    bytes += member.size() + kReplyElementBytes;
+  }
+  if (!reserve_memory(step.table, {.working = bytes, .output = bytes})) {
+    return std::nullopt;
+  }
+  return sorted(Elements(Type::kZset, {}), std::move(*members));
+}
+
 void reply_combined(const CallStep& step, Plan plan) {
-  if (!read_plan(step, 0, plan)) {
+  const auto set = read_plan(step, 0, plan) ? combine_sorted(step, plan) : std::nullopt;
+  if (!set) {
     return;
   }
-  const auto set = sorted(Elements(Type::kZset, {}), combine(step, plan));
-  plan.with_scores ? step.reply.pairs(set.size()) : step.reply.array(set.size());
-  for (const auto& element : set.elements()) {
+  plan.with_scores ? step.reply.pairs(set->size()) : step.reply.array(set->size());
+  for (const auto& element : set->elements()) {
     if (plan.with_scores) {
       step.reply.pair();
     }
@@ -228,12 +247,12 @@ void reply_combined(const CallStep& step, Plan plan) {
 
 void store_combined(const CallStep& step, Plan plan) {
   plan.stores = true;
-  if (!read_plan(step, 1, plan)) {
+  const auto set = read_plan(step, 1, plan) ? combine_sorted(step, plan) : std::nullopt;
+  if (!set) {
     return;
   }
-  const auto set = sorted(Elements(Type::kZset, {}), combine(step, plan));
-  if (replace(step, step.arg(0), set)) {
-    step.reply.integer(static_cast<std::int64_t>(set.size()));
+  if (replace(step, step.arg(0), *set)) {
+    step.reply.integer(static_cast<std::int64_t>(set->size()));
   }
 }
 
@@ -254,8 +273,8 @@ void zdiffstore(const CallStep& step) {
 
 void zintercard(const CallStep& step) {
   Plan plan{.how = How::kInter, .name = "zintercard", .counts = true};
-  if (read_plan(step, 0, plan)) {
-    const auto size = static_cast<std::int64_t>(combine(step, plan).size());
+  if (const auto members = read_plan(step, 0, plan) ? combine(step, plan) : std::nullopt) {
+    const auto size = static_cast<std::int64_t>(members->size());
     step.reply.integer(plan.limit > 0 ? std::min(size, plan.limit) : size);
   }
 }

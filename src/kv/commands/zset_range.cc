@@ -183,7 +183,11 @@ std::optional<std::vector<Element>> select(const CallStep& step, std::size_t key
   if (query.by == By::kRank && query.reversed) {
     span = {set->size() - span.end, set->size() - span.first};
   }
-  auto found = elements_at(*set, cut(span, query));
+  span = cut(span, query);
+  if (!reserve_range(step.table, *set, span, RangeUse::kCollect)) {
+    return std::nullopt;
+  }
+  auto found = elements_at(*set, span);
   if (query.reversed) {
     work::reverse(found);
   }
@@ -226,6 +230,9 @@ void remove_range(const CallStep& step, By by) {
   }
   const auto span =
       by == By::kRank ? span_of(*start, *stop, set->size()) : within(set->elements(), by, *range);
+  if (!reserve_range(step.table, set->elements(), span, RangeUse::kScan)) {
+    return;
+  }
   if (span.size() > 0) {
     set->erase(span);
     keep(step, *set);

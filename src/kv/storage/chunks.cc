@@ -155,6 +155,22 @@ Chunks::Part Chunks::part(std::uint64_t place) const {
   return {view(*at, first), first};
 }
 
+std::uint64_t Chunks::offset_of(std::uint64_t place) const {
+  if (place >= size()) {
+    return sums().bytes;
+  }
+  const Branch* at = &top_;
+  std::uint64_t first = 0;
+  std::uint64_t offset = 0;
+  for (auto height = height_; height > 0; --height) {
+    for (at = at->node->branches.data(); place - first >= at->sums.elements; ++at) {
+      first += at->sums.elements;
+      offset += at->sums.bytes;
+    }
+  }
+  return place == first ? offset : offset + behind(type_, view(*at, first), 0, place - first);
+}
+
 // On trial the zeros of cold chunks mislead.
 bool Chunks::has(std::uint64_t place) const {
   CHECK(place < size() || room_->missing != nullptr, "there is no such element");

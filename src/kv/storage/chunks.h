@@ -88,6 +88,8 @@ class Chunks {
 
   // Of the element at this place, which is there.
   Part part(std::uint64_t place) const;
+  // Bytes of all elements before this one. Reads one chunk at most.
+  std::uint64_t offset_of(std::uint64_t place) const;
   // The first element that `is_before` does not hold for; it holds for all in front of it, and for
   // none behind.
   struct Reached {

@@ -26,6 +26,7 @@
 #include "base/mutant.h"
 #include "base/work_containers.h"
 #include "kv/commands/execute.h"
+#include "kv/memory_limit.h"
 #include "kv/state.h"
 #include "model/keys.h"
 
@@ -249,7 +250,7 @@ void Machine::missing(const Entry& entry, std::vector<ColdRow>& out) const {
 }
 
 void Machine::State::missing(const Command& command, std::vector<ColdRow>& out) {
-  if (!well_formed(command)) {
+  if (!well_formed(command) || is_oversized(command, table)) {
     return;
   }
   if (is_once(command.op)) {
@@ -278,6 +279,9 @@ void Machine::State::missing(const Command& command, std::vector<ColdRow>& out) 
 }
 
 void add_missing(const Command& command, const Table& table, bool all, std::vector<ColdRow>& out) {
+  if (is_oversized(command, table)) {
+    return;
+  }
   const auto note_cold = [&out](const Row& row, Slot slot) {
     if (row.cold()) {
       out.push_back({row_key(row, slot), row.version()});

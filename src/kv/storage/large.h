@@ -39,6 +39,7 @@ class Large {
   std::size_t cold() const { return order_.sums().cold + names_.sums().cold; }  // chunks
 
   Chunks::Part part(std::uint64_t place) const { return order_.part(place); }
+  std::uint64_t offset_of(std::uint64_t place) const { return order_.offset_of(place); }
   template <class Before>
   std::uint64_t lower(std::optional<double> score, const Before& is_before) const {
     const auto order = score ? std::optional(order_of(*score)) : std::nullopt;

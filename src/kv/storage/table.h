@@ -36,6 +36,7 @@ struct StoredRow {
   ByteView value;
 };
 
+class MemoryScope;
 class Undo;
 
 class Table {
@@ -112,6 +113,9 @@ class Table {
   // Frees some of the large collections that are gone; true while more is left.
   bool free_some(std::size_t count);
 
+  // Of the running command; null if it has no limit (kv/memory_limit.h).
+  MemoryScope*& memory_scope() const { return memory_scope_; }
+
   Deletions& deletions() { return deletions_; }
   const Deletions& deletions() const { return deletions_; }
 
@@ -181,6 +185,7 @@ class Table {
   unsigned laps_ = 0;       // times that it came round since it last found a row to make cold
   Undo* undo_ = nullptr;    // whoever notes how rows were
   KeyListener* listener_ = nullptr;
+  mutable MemoryScope* memory_scope_ = nullptr;
 
   ChunkRoom room_;
   std::size_t page_bytes_;

@@ -35,8 +35,15 @@ Result<Parsed> CommandBuilder::parse_checked(Session& session, Args args) {
   }
   if (parsed && version_.allows(kEvaluationSince)) {
     mark_version6(parsed->command);
+    limit(parsed->command);
   }
   return parsed;
+}
+
+void CommandBuilder::limit(Command& command) const {
+  if (version_.allows(kEvaluationSince)) {
+    limit_memory(command, runtime_.options().kv.command_memory_bytes);
+  }
 }
 
 void CommandBuilder::complete(Session& session, Command& command) {

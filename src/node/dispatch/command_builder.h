@@ -23,6 +23,8 @@ class CommandBuilder {
   // Adds what only the node knows: a random number, and for a script the partitions of its
   // keyspace and the permissions of its caller.
   void complete(Session& session, Command& command);
+  // Attaches this node's memory limit, so that all replicas apply the same one.
+  void limit(Command& command) const;
 
  private:
   Runtime& runtime_;

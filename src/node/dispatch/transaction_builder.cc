@@ -106,6 +106,7 @@ Result<Command> TransactionBuilder::finish(Session& session, bool logged) {
   Command command;
   command.op = executed_.writes || logged ? Op::kExec : Op::kExecRead;
   command.number = executed_.count;
+  builder_.limit(command);
   command.args = {executed_.conditions, executed_.commands};
   if (!executed_.absent_keys.empty()) {
     command.op = is_write(command.op) ? Op::kExecWatched : Op::kExecRead;

@@ -1,7 +1,6 @@
 #include "node/leaderless/core_requests.h"
 
 #include <algorithm>
-#include <boost/unordered/unordered_flat_set.hpp>
 #include <iterator>
 #include <map>
 
@@ -68,11 +67,18 @@ std::uint64_t CoreRequests::begin(ConnId conn, const Keyspace& keyspace, const C
       pairs || command.op == Op::kDel || command.op == Op::kMGet || command.op == Op::kExists;
   const std::size_t keys = many ? command.args.size() / (pairs ? 2 : 1) : 1;
   request.results.resize(keys > 1 ? keys : 0);
-  boost::unordered_flat_set<ByteView> named;
+  request.from_end.resize(keys > 1 && !request.write ? keys : 0);
+  boost::unordered_flat_map<ByteView, std::size_t> named;
   for (std::size_t i = keys; i-- > 0;) {
     const auto key = command.args[pairs ? 2 * i : i];
-    if (keys > 1 && is_write(command.op) && !named.insert(key).second) {
-      continue;  // the last one named wins, whoever coordinates
+    if (keys > 1) {
+      const auto [known, is_new] = named.try_emplace(key, named.size());
+      if (!request.write) {
+        request.from_end[i] = known->second;
+      }
+      if (!is_new) {
+        continue;  // the last one named wins, whoever coordinates
+      }
     }
     const auto ticket = i == 0 ? id : next_part_++;
     ++request.open;

@@ -37,14 +37,17 @@ class CoreRequests {
     bool write = false;
     bool remote = false;   // some key's coordinator is another node
     std::size_t open = 0;  // tickets
-    // Once all are there: of each key; of one that a write names twice, once.
+    // Once all are there: of each key; of one that is named twice, once.
     boost::container::small_vector<dynamo::Result, 1> results;
+    // For each argument of a read of several keys: its result, counted from the last one.
+    std::vector<std::size_t> from_end;
 
     void begin_anew() {
       conn = ConnId();
       write = remote = false;
       open = 0;
       results.clear();
+      from_end = {};
     }
   };
 

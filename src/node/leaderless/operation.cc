@@ -63,10 +63,18 @@ void LeaderlessOperation::reply(Session& session) {
     reply_written(command, request.results, reply);
   } else {
     boost::container::small_vector<const dynamo::Row*, 4> rows;
-    for (const auto& result : request.results) {
-      rows.push_back(&result.row);
+    std::size_t bytes = 0;
+    for (const auto back : request.from_end) {
+      rows.push_back(&request.results[request.results.size() - 1 - back].row);
+      const auto* const newest = look(*rows.back(), now).newest;
+      bytes += newest != nullptr && command.op == Op::kMGet ? newest->value.size() : 0;
     }
-    reply_rows(command, rows, now, reply);
+    if (rows.empty()) {
+      rows.push_back(&request.results.front().row);
+    }
+    const auto limit = deps_.runtime.options().kv.command_memory_bytes;
+    bytes > limit ? reply.error(kv::over_memory_limit(limit))
+                  : reply_rows(command, rows, now, reply);
     if (command.op == Op::kGet) {
       hit = session.receipt.siblings > 0;
     }

@@ -187,6 +187,11 @@ bool OrderedRead::continue_scan(ConnId conn) {
       continue;
     }
     const auto read = walk.next();
+    if (read.op == Op::kMGet &&
+        machine.exceeds(read, deps_.runtime.options().kv.command_memory_bytes - walk.bytes())) {
+      walk.overflow();
+      break;
+    }
     if (!target.cold().fetch_values(read, conn)) {
       return false;
     }

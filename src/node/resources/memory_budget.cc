@@ -41,7 +41,8 @@ bool MemoryBudget::is_exceeded() const {
 
 bool MemoryBudget::is_too_long(std::size_t reply_bytes) const {
   const auto budget = runtime_.options().memory_budget;
-  return budget != 0 && reply_bytes > std::max(budget, kAlwaysAllowedReplyBytes);
+  return reply_bytes > runtime_.options().kv.command_memory_bytes ||
+         (budget != 0 && reply_bytes > std::max(budget, kAlwaysAllowedReplyBytes));
 }
 
 Error MemoryBudget::too_long() {

@@ -47,6 +47,8 @@ class Walk final : public ReplyWriter {
   PartitionId partition() const { return partitions_[at_]; }
   Command next() const;
   std::size_t bytes() const { return bytes_; }  // of what it keeps
+  // Makes it too long for any limit.
+  void overflow() { bytes_ = SIZE_MAX; }
   // What it has seen is no longer there: from the beginning again.
   void restart();
 

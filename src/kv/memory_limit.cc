@@ -1,0 +1,116 @@
+#include "kv/memory_limit.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "kv/commands/execute.h"
+#include "kv/state.h"
+#include "model/transaction.h"
+
+namespace kvorum::kv {
+namespace {
+
+std::size_t memory_limit_of(const Command& command) {
+  return std::size_t{command.memory_limit_kb} << 10;
+}
+
+std::size_t offset_in(const Elements& elements, std::size_t index) {
+  if (elements.large() != nullptr) {
+    return elements.large()->offset_of(index);
+  }
+  return index < elements.size() ? elements.from(index)->begin : elements.bytes().size();
+}
+
+}  // namespace
+
+Error over_memory_limit(std::size_t limit) {
+  return {ErrorCode::kGeneric,
+          fmt::format("this command needs more than {} bytes of memory; nothing was done", limit)};
+}
+
+bool Machine::exceeds(const Command& command, std::size_t bytes) const {
+  return estimate_memory(command, state_->table, bytes).output > bytes;
+}
+
+bool is_oversized(const Command& command, const Table& table) {
+  const auto limit = memory_limit_of(command);
+  if (limit == 0 || !well_formed(command)) {
+    return false;
+  }
+  const auto need = estimate_memory(command, table, limit);
+  return std::max(need.input, need.working + need.output) > limit;
+}
+
+bool holds_oversized(const Command& command, const Table& table) {
+  return is_oversized(command, table) ||
+         (is_transaction(command.op) && !each_command(command, [&table](const Command& inner) {
+            return !is_oversized(inner, table);
+          }));
+}
+
+MemoryScope::MemoryScope(const Command& command, const Table& table, ReplyWriter& reply)
+    : command_(command),
+      table_(table),
+      reply_(reply),
+      outer_(std::exchange(table.memory_scope(), this)),
+      limit_(command.memory_limit_kb != 0 ? memory_limit_of(command)
+             : outer_ != nullptr          ? outer_->limit_
+                                          : SIZE_MAX) {}
+
+MemoryScope::~MemoryScope() {
+  table_.memory_scope() = outer_;
+  if (in_transaction()) {
+    (is_write(command_.op) ? outer_->write_output_ : outer_->read_output_) += need_.output;
+  }
+}
+
+bool MemoryScope::admit(Scripts& scripts) {
+  if (!reserve(estimate_memory(command_, table_, limit_))) {
+    return false;
+  }
+  if (scripts.missing == nullptr || table_.rows().cold() == 0 || is_transaction(command_.op)) {
+    return true;
+  }
+  // A trial. The command may have been oversized before the earlier ones of its entry ran.
+  const auto before = scripts.missing->size();
+  add_missing(command_, table_, is_write(command_.op), *scripts.missing);
+  if (scripts.missing->size() > before) {
+    reply_.error({ErrorCode::kTimeout, "a value that it needs is not in memory"});
+    return false;
+  }
+  return true;
+}
+
+bool MemoryScope::fits(const MemoryNeed& need) const {
+  auto total = std::max(need.working, need_.working) + std::max(need.output, need_.output);
+  if (total > 0 && in_transaction()) {
+    total += outer_->write_output_ + (is_write(command_.op) ? 0 : outer_->read_output_);
+  }
+  return std::max(need.input, total) <= limit_;
+}
+
+bool MemoryScope::reserve(const MemoryNeed& need) {
+  if (!fits(need)) {
+    need_ = {};
+    reply_.error(over_memory_limit(limit_));
+    return false;
+  }
+  need_.working = std::max(need_.working, need.working);
+  need_.output = std::max(need_.output, need.output);
+  return true;
+}
+
+bool reserve_range(const Table& table, const Elements& elements, Span range, RangeUse use) {
+  auto* const scope = table.memory_scope();
+  const auto need = [&](std::size_t bytes) {
+    return MemoryNeed{bytes, use == RangeUse::kCollect ? range.size() * kWorkElementBytes : 0,
+                      use == RangeUse::kScan ? 0 : bytes + range.size() * kReplyElementBytes};
+  };
+  if (scope == nullptr || range.size() == 0 ||
+      scope->ignores(need(offset_in(elements, elements.size())))) {
+    return true;
+  }
+  return scope->reserve(need(offset_in(elements, range.end) - offset_in(elements, range.first)));
+}
+
+}  // namespace kvorum::kv

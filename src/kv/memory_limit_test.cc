@@ -1,0 +1,199 @@
+#include "kv/memory_limit.h"
+
+#include <gmock/gmock.h>
+
+#include <map>
+#include <sstream>
+
+#include "kv/test_log.h"
+#include "model/calls.h"
+
+namespace kvorum::kv::memory_limit_test {
+namespace {
+
+constexpr std::size_t kLimit = 100 << 10;
+constexpr const char* kRefusal =
+    "-ERR this command needs more than 102400 bytes of memory; nothing was done";
+
+Bytes repeat(const Bytes& text, int count) {
+  Bytes all;
+  for (int i = 0; i < count; ++i) {
+    all += fmt::format(fmt::runtime(text), i);
+  }
+  return all;
+}
+
+Bytes encoded(const Spec& spec, std::size_t limit = kLimit) {
+  auto command = spec.command();
+  if (limit != 0) {
+    limit_memory(command, limit);
+  }
+  Bytes bytes;
+  encode(command, bytes);
+  return bytes;
+}
+
+Bytes encoded(const std::string& line, std::size_t limit = kLimit) {
+  return encoded(spec_from(line), limit);
+}
+
+Bytes transaction(const std::string& lines, Op op = Op::kExec) {
+  Spec spec{op, {"", ""}};
+  std::istringstream stream(lines);
+  for (std::string line; std::getline(stream, line, ';'); ++spec.number) {
+    spec.args[1] += encoded(line);
+  }
+  return encoded(spec);
+}
+
+// The parameter says whether all values are cold. The replies are the same.
+class MemoryLimit : public testing::TestWithParam<bool> {
+ protected:
+  MemoryLimit() {
+    const Bytes value(10'000, 'v');
+    const Bytes member = " {0}" + Bytes(1000, 'm');
+    for (const auto& line :
+         {"MSET" + repeat(" k{} " + value, 30), "SET short " + Bytes(1000, 's'),
+          "SADD one " + value, "HSET h f " + value, "RPUSH l" + repeat(member, 300),
+          "SADD s" + repeat(member, 300), "ZADD z" + repeat(" {0}" + member, 300),
+          "RPUSH ids" + repeat(" {}", 30), "SADD a" + repeat(" a{:08}", 700),
+          "SADD b" + repeat(" b{:08}", 700), "GEOADD g" + repeat(" 1 1" + member, 300)}) {
+      log_.apply(spec_from(line));
+    }
+  }
+
+  bool fetch(std::vector<ColdRow>& missing) {
+    for (const auto& row : missing) {
+      const auto stored =
+          store_->find_rows(kTestPartition, machine_.generation(), {row.key}).value().front();
+      fetched_[row.key] = stored.value_or("").size();
+      EXPECT_TRUE(machine_.restore(row, stored));
+    }
+    return !std::exchange(missing, {}).empty();
+  }
+
+  std::size_t fetched_bytes() const {
+    std::size_t bytes = 0;
+    for (const auto& [key, size] : fetched_) {
+      bytes += size;
+    }
+    return bytes;
+  }
+
+  // Applies one entry; reads run at their place in it.
+  std::string apply(const Bytes& commands, std::uint32_t count = 1) {
+    checkpoint(machine_, *store_);
+    while (GetParam() && machine_.evict(1000)) {
+    }
+    fetched_.clear();
+    Bytes run;
+    encode(RunHead{kTestClient, log_.seq, count, static_cast<std::uint32_t>(commands.size())}, run);
+    log_.seq += count;
+    const Entry entry{Term(3), machine_.applied().next(), EntryType::kCommands, log_.now,
+                      share(run + commands)};
+    std::vector<ColdRow> missing;
+    for (bool again = GetParam(); again; again = fetch(missing)) {
+      machine_.missing(entry, missing);
+      if (missing.empty()) {
+        machine_.try_out(
+            entry, [](auto&&...) {}, missing);
+      }
+    }
+    return log_.apply(*entry.payload);
+  }
+
+  void expect_refusal(const Bytes& command) {
+    const auto digest = machine_.digest();
+    EXPECT_EQ(apply(command).substr(0, 100), kRefusal);
+    EXPECT_EQ(machine_.digest(), digest);
+    EXPECT_LE(fetched_bytes(), kLimit + kLimit / 10);
+  }
+
+  Machine machine_{kTestPartition, {}};
+  TestLog log_{machine_};
+  std::unique_ptr<store::Store> store_ = store::open_mem();
+  std::map<Bytes, std::size_t> fetched_;
+};
+
+TEST_P(MemoryLimit, RefusesWithoutChangingOrFetchingMuch) {
+  for (const auto& line : std::vector<Bytes>{"MGET" + repeat(" k0", 11),
+                                             "MGET" + repeat(" k{}", 30),
+                                             "HMGET h" + repeat(" f", 11),
+                                             "BITOP OR d" + repeat(" k{}", 30),
+                                             "SORT ids" + repeat(" GET #", 300),
+                                             "SORT ids LIMIT 0 1" + repeat(" GET k*", 11),
+                                             "SORT ids GET k* STORE d",
+                                             "SORT ids BY k* ALPHA",
+                                             "SORT l ALPHA",
+                                             "SRANDMEMBER one -11",
+                                             "SRANDMEMBER a -1000000",
+                                             "HRANDFIELD h -11 WITHVALUES",
+                                             "SPOP s 200",
+                                             "SMEMBERS s",
+                                             "SUNION a b",
+                                             "SUNIONSTORE d a b",
+                                             "SINTERSTORE d s s",
+                                             "SDIFF s a",
+                                             "ZUNIONSTORE d 2 a b",
+                                             "ZUNION 2 a b",
+                                             "ZRANGESTORE d z 0 -1",
+                                             "ZRANGEBYSCORE z 0 200",
+                                             "ZPOPMAX z 200",
+                                             "ZMPOP 1 z MIN COUNT 200",
+                                             "LRANGE l 0 -1",
+                                             "RPOP l 200",
+                                             "LMPOP 1 l LEFT COUNT 200",
+                                             "LPOS l none",
+                                             "LREM l 0 none",
+                                             "GEORADIUS g 1 1 5 km",
+                                             "COPY l d",
+                                             "DUMP l",
+                                             "LCS short short"}) {
+    SCOPED_TRACE(line.substr(0, 40));
+    expect_refusal(encoded(line));
+  }
+}
+
+TEST_P(MemoryLimit, AllowsSmallPartsOfLargeKeys) {
+  for (const auto& line : std::vector<Bytes>{
+           "MGET" + repeat(" k{}", 10), "SUNIONSTORE d" + repeat(" a", 30), "SRANDMEMBER one -10",
+           "SRANDMEMBER one 1000000", "HRANDFIELD h -11", "SINTER s one", "SDIFF one s", "SPOP s 5",
+           "ZRANGEBYSCORE z -inf +inf LIMIT 100 50", "LRANGE l 100 190", "LPUSH l x", "LPOS l x",
+           "GEORADIUS g 50 50 5 km", "RENAME z other", "LTRIM l 0 1", "DEL s"}) {
+    EXPECT_NE(apply(encoded(line)).front(), '-') << line;
+    EXPECT_LE(fetched_bytes(), kLimit) << line;
+  }
+}
+
+TEST_P(MemoryLimit, OldEntriesHaveNoLimit) { EXPECT_EQ(apply(encoded("COPY l d", 0)), ":1"); }
+
+TEST_P(MemoryLimit, TransactionIsRefusedAsAWhole) {
+  expect_refusal(transaction("SET x 1;" + repeat("COPY k0 c{};", 11)));
+  expect_refusal(transaction(repeat("SETBIT c{} 160000 1;", 6)));
+  expect_refusal(transaction(repeat("GET k{};", 30), Op::kExecRead));
+  log_.apply({Op::kOpenClient, {}, 0, 9});
+  expect_refusal(encoded(Spec{Op::kOnce, {transaction(repeat("GETDEL k{};", 30)), "1"}, 0, 9, 1}));
+  EXPECT_THAT(apply(transaction(repeat("SETBIT c 160000 1;GETBIT k0 1;", 50))),
+              testing::Not(testing::HasSubstr("ERR")));
+}
+
+TEST_P(MemoryLimit, TransactionThatGrowsWhileItRunsStaysWithinTheLimit) {
+  const auto keys = machine_.size();
+  EXPECT_THAT(apply(transaction("COPY k0 new;" + repeat("COPY new c{};", 30))),
+              testing::HasSubstr(kRefusal));
+  EXPECT_EQ(machine_.size(), keys + 10);
+  const auto reply = apply(transaction(repeat("HGET h f;", 30) + "COPY k0 last"));
+  EXPECT_LT(reply.size(), kLimit);
+  EXPECT_THAT(reply, testing::EndsWith("done, :1]")) << "reads do not make a write fail";
+}
+
+TEST_P(MemoryLimit, EarlierCommandOfTheEntryCanMakeRoom) {
+  EXPECT_EQ(
+      apply(encoded("DEL" + repeat(" k{}", 28)) + encoded("BITOP OR d" + repeat(" k{}", 30)), 2),
+      ":28 :10000");
+}
+
+INSTANTIATE_TEST_SUITE_P(Cold, MemoryLimit, testing::Bool());
+
+}  // namespace
+}  // namespace kvorum::kv::memory_limit_test
