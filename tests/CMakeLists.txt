@@ -6,6 +6,7 @@ set(everyday cluster cut clients check leaderless http shell saved session text 
     blocking
     users tls rights)
 set(more clock fault sim run target seeds fronts quiz bench memory operations connect tour
+    memory_limit
     released upgrade disk pipeline repair)
 
 add_library(glibc_malloc MODULE e2e/glibc_malloc.cc)  # for e2e/clock

@@ -34,7 +34,7 @@ class CommandLimitTest(ClusterTest):
                 client.ask("COPY", "k", i)
             with self.assertRaisesRegex(RespError, REFUSAL):
                 client.ask("EXEC")
-            client.ask("KV.KEYSPACE", "CREATE", "loose", "LEADERLESS")
+            client.ask("KV.KEYSPACE", "CREATE", "loose", "leaderless")
             client.ask("SELECT", "loose")
             client.ask("MSET", "k", value, "a", "1", "b", "2")
             self.assertEqual(client.ask("MGET", "a", "b", "c", "a"), ["1", "2", None, "1"])
