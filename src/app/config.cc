@@ -154,16 +154,20 @@ class Section {
 
 using MaybeError = std::optional<std::string>;
 
+bool is_plain_name(const std::string& text) {
+  return std::all_of(text.begin(), text.end(), [](char c) {
+    return (c >= '0' && c <= '9') || (lower(c) >= 'a' && lower(c) <= 'z') || c == '.' || c == '-' ||
+           c == '_';
+  });
+}
+
 // A name or an address alone. The address of IPv6 stands without brackets.
 bool is_host(const std::string& text) {
   if (text.find(':') != std::string::npos) {
     in6_addr ignored{};
     return ::inet_pton(AF_INET6, text.substr(0, text.find('%')).c_str(), &ignored) == 1;
   }
-  return std::all_of(text.begin(), text.end(), [](char c) {
-    return (c >= '0' && c <= '9') || (lower(c) >= 'a' && lower(c) <= 'z') || c == '.' || c == '-' ||
-           c == '_';
-  });
+  return is_plain_name(text);
 }
 
 MaybeError read_node(const toml::value& value, const std::string& file_name, NodeConfig& node) {
@@ -181,6 +185,7 @@ MaybeError read_node(const toml::value& value, const std::string& file_name, Nod
   section.number("resp_port", 1, 65535, node.resp_port);
   section.number("peer_port", 1, 65535, node.peer_port);
   section.number("http_port", 0, 65535, node.http_port);
+  section.number("sentinel_port", 0, 65535, node.sentinel_port);
   for (std::size_t i = 0; i < kProtocolCount; ++i) {
     section.number(kProtocols[i].setting, 0, 65535, node.more_ports[i]);
   }
@@ -199,7 +204,9 @@ MaybeError check_clashes(const ClusterConfig& config, const std::string& file_na
     if (!ids.insert(node.id).second) {
       return fmt::format("{}: two nodes have the id {}", file_name, node.id.value());
     }
-    for (const auto port : node.ports()) {
+    auto ports = node.ports();
+    ports.push_back(node.sentinel_port);
+    for (const auto port : ports) {
       if (port != 0 && !addresses.emplace(node.host, port).second) {
         return fmt::format("{}: {}:{} is named twice", file_name, node.host, port);
       }
@@ -306,6 +313,11 @@ MaybeError read_top(const toml::value& root, const std::string& file_name, Clust
   top.text("peer_secret", config.peer_secret);
   top.flag("tls_required", config.tls_required);
   read_address_limits(top, config);
+  top.text("sentinel_name", config.sentinel_name);
+  if (!is_plain_name(config.sentinel_name)) {
+    top.complain_at(top.line_of("sentinel_name"),
+                    "sentinel_name may contain only letters, digits, '.', '-' and '_'");
+  }
   top.choice("log_level", is_log_level, "debug, info, warn, error", config.log_level);
   if (config.election_timeout_ms < 2 * config.heartbeat_ms) {
     top.complain_at(top.line_of("election_timeout_ms"),
@@ -458,6 +470,9 @@ std::string format_config(const ClusterConfig& config) {
   if (!config.peer_secret.empty()) {
     out += fmt::format("peer_secret = {}\n", toml::format(toml::value(config.peer_secret)));
   }
+  if (config.sentinel_name != kDefaultSentinelName) {
+    out += fmt::format("sentinel_name = \"{}\"\n", config.sentinel_name);
+  }
   if (!config.tls_required) {
     out += "tls_required = false\n";
   }
@@ -477,6 +492,7 @@ std::string format_config(const ClusterConfig& config) {
     out += fmt::format(
         "\n[[node]]\nid = {}\nhost = \"{}\"\nresp_port = {}\npeer_port = {}\nhttp_port = {}\n",
         node.id.value(), node.host, node.resp_port, node.peer_port, node.http_port);
+    out += node.sentinel_port == 0 ? "" : fmt::format("sentinel_port = {}\n", node.sentinel_port);
     for (std::size_t i = 0; i < kProtocolCount; ++i) {
       const auto port = node.more_ports[i];
       out += port == 0 ? "" : fmt::format("{} = {}\n", kProtocols[i].setting, port);

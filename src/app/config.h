@@ -17,6 +17,9 @@
 
 namespace kvorum::app {
 
+inline constexpr std::uint16_t kDefaultSentinelPort = 26379;
+inline constexpr const char* kDefaultSentinelName = "mymaster";
+
 struct NodeConfig {
   NodeId id;
   std::string host = "127.0.0.1";
@@ -25,8 +28,9 @@ struct NodeConfig {
   // 0: none.
   std::uint16_t http_port = 0;
   PerProtocol<std::uint16_t> more_ports{};
+  std::uint16_t sentinel_port = 0;
 
-  // All of them, 0 included.
+  // Those that it cannot start without, 0 included.
   std::vector<std::uint16_t> ports() const {
     std::vector<std::uint16_t> ports{resp_port, peer_port, http_port};
     ports.insert(ports.end(), more_ports.begin(), more_ports.end());
@@ -59,6 +63,7 @@ struct ClusterConfig {
   std::string peer_secret;       // what nodes know in place of certificates: a file, as `tls`
   bool tls_required = true;      // false: plain text goes, too
   access::Quota address_limits;  // what one address may take of a node
+  std::string sentinel_name = kDefaultSentinelName;
   std::string log_level = "info";
   std::vector<std::string> http_origins;  // of web pages that may use HTTP
   std::vector<NodeConfig> nodes;          // ascending ids

@@ -81,6 +81,8 @@ enum class Op : std::uint8_t {
   // Only between nodes (node/blocking/messages.h); args body.
   kWaitUpdate = 102,
   kWaitNotice = 103,
+
+  kNodeHeartbeat = 107,  // args fields; only between nodes (node/failover/monitor.h)
 };
 
 constexpr bool is_write(Op op) { return static_cast<std::uint8_t>(op) < 64; }

@@ -165,11 +165,6 @@ void ClientPort::flush() {
   }
 }
 
-void ClientPort::begin_shutdown() {
-  shutting_down_ = true;
-  listener_.close();
-}
-
 bool ClientPort::all_sent() const {
   return std::none_of(slots_.begin(), slots_.end(), [](const auto& session) {
     return session != nullptr && session->has_unsent();

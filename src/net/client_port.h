@@ -46,7 +46,8 @@ class ClientPort {
   std::uint16_t port() const { return listener_.port(); }
   void start(node::Node& node);
   // No connection and no request is taken any more; what is owed is still answered.
-  void begin_shutdown();
+  void stop_accepting() { listener_.close(); }
+  void stop_reading() { shutting_down_ = true; }
   bool all_sent() const;
 
   // One turn: requests that waited for it, then, once the node has answered, everyone's replies.

@@ -63,6 +63,7 @@ class Server::Impl {
   void on_timer();
   void watch_signals();
   void begin_shutdown();
+  void stop_reading_when_due();
   PeerHello hello() const;
 
   ServerOptions options_;
@@ -216,6 +217,7 @@ void Server::Impl::turn() {
   }
   out_.clear();
   node_->drain(out_, Loop::now());
+  stop_reading_when_due();
   for (const auto& line : out_.log) {
     write_log(line);
   }
@@ -369,10 +371,11 @@ void Server::Impl::begin_shutdown() {
   shutting_down_ = true;
   spdlog::info("shutting down");
   for (const auto& port : clients_) {
-    port->begin_shutdown();
+    port->stop_accepting();
   }
   node_->begin_shutdown(Loop::now());
-  patience_.expires_after(options_.shutdown_patience);
+  stop_reading_when_due();
+  patience_.expires_after(node_->shutdown_delay() + options_.shutdown_patience);
   patience_.async_wait([this](const ErrorOf& cancelled) {
     if (!cancelled) {
       spdlog::warn("not everything was handed over in time; stopping all the same");
@@ -380,6 +383,14 @@ void Server::Impl::begin_shutdown() {
     }
   });
   loop_.schedule_turn();
+}
+
+void Server::Impl::stop_reading_when_due() {
+  if (shutting_down_ && node_->shutdown_delay() == 0s) {
+    for (const auto& port : clients_) {
+      port->stop_reading();
+    }
+  }
 }
 
 Server::Server(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}

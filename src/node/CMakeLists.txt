@@ -18,6 +18,9 @@ kvorum_library(node
           dispatch/consistency_commands.cc dispatch/dispatcher.cc dispatch/levels.cc
           dispatch/module.cc dispatch/once_builder.cc dispatch/router.cc
           dispatch/transaction_builder.cc
+          failover/departure.cc failover/events.cc failover/module.cc failover/monitor.cc
+          failover/primary.cc failover/sentinel_command.cc failover/sentinel_port.cc
+          failover/stranded_clients.cc
           leaderless/coordinator.cc leaderless/core_requests.cc leaderless/fencing.cc
           leaderless/journal.cc leaderless/leaderless.cc leaderless/leaderless_cold.cc
           leaderless/leaderless_reply.cc leaderless/leaderless_scan.cc leaderless/module.cc
@@ -44,6 +47,7 @@ kvorum_library(node
         cluster/cluster_module_test.cc cluster/log_clock_test.cc cluster/version_marker_test.cc
         commands/commands_test.cc
         dispatch/dispatch_module_test.cc
+        failover/failover_test.cc
         leaderless/journal_test.cc leaderless/leaderless_module_test.cc leaderless/slots_test.cc
         ordered/integrity_parts_test.cc ordered/partition_test.cc
         query/query_server_test.cc

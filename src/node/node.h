@@ -81,6 +81,8 @@ class Node {
 
   // SIGTERM: hands every leadership over. Done when idle() or the caller's patience ends.
   virtual void begin_shutdown(Now now) = 0;
+  // How long the node may go on serving after that, while its clients move to other nodes.
+  virtual Duration shutdown_delay() const { return {}; }
   virtual bool idle() const = 0;  // leads nothing (or alone) and owes no reply
 
   // For who watches from outside, like the simulator's invariants; null: that partition is not

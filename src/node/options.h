@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -33,9 +34,20 @@ struct ProcessFigures {
 
 // How a connection becomes that of a user.
 enum class Door : std::uint8_t {
-  kLogin,    // by AUTH
-  kLocal,    // its protocol knows no passwords; it comes from this machine, so it is `default`
-  kNetwork,  // the same from elsewhere: refused once there are users
+  kLogin,     // by AUTH
+  kLocal,     // its protocol knows no passwords; it comes from this machine, so it is `default`
+  kNetwork,   // the same from elsewhere: refused once there are users
+  kSentinel,  // by AUTH, on the Sentinel port
+};
+constexpr bool takes_passwords(Door door) {
+  return door == Door::kLogin || door == Door::kSentinel;
+}
+
+// Where Redis clients reach a node.
+struct ClientEndpoint {
+  std::string host;
+  std::uint16_t port = 0;
+  std::string text() const { return host + ':' + std::to_string(port); }
 };
 
 struct Options {
@@ -83,6 +95,9 @@ struct Options {
   std::uint16_t resp_port = 0;  // for INFO
   bool faults = false;          // KV.FAULT is allowed
   bool durable = true;          // the store survives a power cut; false with --store mem
+  std::map<NodeId, ClientEndpoint> endpoints;  // of all members
+  std::uint16_t sentinel_port = 0;             // 0: none
+  std::string sentinel_name;                   // the master name that Sentinel clients ask for
   // How long answers took is measured by it. Empty: by the time of their turn.
   std::function<Instant()> clock;
   // For INFO; called on the node's thread. Empty where there is no process: INFO lacks its figures

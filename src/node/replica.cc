@@ -48,7 +48,9 @@ Replica::Replica(Options options, Connections& connections, Now now)
       dispatch_({runtime_, sessions_, pipeline_, handlers_, disk_, partitions_, cluster_, auth_,
                  ordered_, blocking_, leaderless_, query_}),
       stats_({runtime_, sessions_, handlers_, disk_, memory_, partitions_, statistics_, cluster_,
-              auth_, ordered_, leaderless_, dispatch_}) {
+              auth_, ordered_, leaderless_, dispatch_}),
+      failover_({runtime_, sessions_, pipeline_, handlers_, partitions_, cluster_, auth_.authorizer,
+                 dispatch_, stats_.readiness}) {
   options_.kv.translate = auth_.authorizer.script_translator();
   memory_.add(partitions_);
 }
@@ -86,6 +88,7 @@ void Replica::disconnect(ConnId conn) {
   if (auto* session = sessions_.find(conn)) {
     auth_.quotas.on_disconnect(*session);
     sessions_.close(*session);
+    failover_.on_disconnect(conn);
   }
 }
 
@@ -155,6 +158,7 @@ void Replica::moving(NodeId peer, Instant since, Now now) {
   for (const auto& [id, partition] : partitions_) {
     partition->moving(peer, since, now);
   }
+  failover_.on_transfer(peer);
 }
 
 void Replica::step(NodeId from, PartitionId id, const raft::Message& message, Now now) {
@@ -184,7 +188,7 @@ void Replica::step(dynamo::Message message, Now now) {
 
 void Replica::step(const Query& query, Now now) {
   runtime_.set_now(now);
-  if (!blocking_.scheduler.on_query(query)) {
+  if (!blocking_.scheduler.on_query(query) && !failover_.on_query(query)) {
     query_.server.on_query(query);
   }
 }
@@ -264,6 +268,7 @@ void Replica::tick(Now now) {
 void Replica::drain(Output& out, Now now) {
   runtime_.set_now(now);
   store::Batch batch;
+  failover_.drain();
   runtime_.resume_yielded();
   query_.server.continue_scans();
   bool more = true;
@@ -284,7 +289,7 @@ void Replica::drain(Output& out, Now now) {
   for (const auto& [id, partition] : partitions_) {
     out.wake_at = std::min(out.wake_at, partition->wake_at());
   }
-  out.wake_at = std::min(out.wake_at, blocking_.wake_at());
+  out.wake_at = std::min({out.wake_at, blocking_.wake_at(), failover_.wake_at()});
   memory_.drain(out);
   cluster_.faults.drain(out, now);
   cluster_.queries.drain(out);
@@ -295,15 +300,17 @@ void Replica::drain(Output& out, Now now) {
 
 void Replica::begin_shutdown(Now now) {
   runtime_.set_now(now);
-  leaderless_.coordinator.flush();
-  leaderless_.replica.stop();
-  blocking_.waiters.begin_shutdown();
-  ordered_.leadership.transfer_all();
+  failover_.begin_shutdown([this] {
+    leaderless_.coordinator.flush();
+    leaderless_.replica.stop();
+    blocking_.waiters.begin_shutdown();
+    ordered_.leadership.transfer_all();
+  });
 }
 
 bool Replica::idle() const {
-  return !ordered_.leadership.leads_others() && leaderless_.replica.stopped() && sessions_.idle() &&
-         blocking_.waiters.empty();
+  return shutdown_delay() == 0s && !ordered_.leadership.leads_others() &&
+         leaderless_.replica.stopped() && sessions_.idle() && blocking_.waiters.empty();
 }
 
 const raft::Raft* Replica::group(PartitionId id) const {
@@ -359,6 +366,7 @@ void Replica::refresh_metadata() {
   auth_.logins.refresh();
   cluster_.bootstrap.refresh();
   cluster_.version.refresh();
+  failover_.on_metadata();
   leaderless_.fencing.refresh();
 }
 

@@ -16,6 +16,7 @@
 #include "node/commands/arguments.h"
 #include "node/disk.h"
 #include "node/dispatch/module.h"
+#include "node/failover/module.h"
 #include "node/leaderless/module.h"
 #include "node/node.h"
 #include "node/options.h"
@@ -69,6 +70,7 @@ class Replica final : public Node {
   void tick(Now now) override;
   void drain(Output& out, Now now) override;
   void begin_shutdown(Now now) override;
+  Duration shutdown_delay() const override { return failover_.shutdown_delay(); }
   bool idle() const override;
 
   const raft::Raft* group(PartitionId id) const override;
@@ -102,6 +104,7 @@ class Replica final : public Node {
   QueryModule query_;
   DispatchModule dispatch_;
   StatsModule stats_;
+  FailoverModule failover_;
   std::uint64_t next_ticket_ = 1;
   Instant sweep_at_ = runtime_.started();
   Instant monitor_at_ = runtime_.started();

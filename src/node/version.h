@@ -25,6 +25,7 @@ inline constexpr std::uint32_t kDeletionTrackingSince = 6;
 inline constexpr std::uint32_t kSessionsSince = 3;  // the level `session`
 inline constexpr std::uint32_t kCausalSince = 4;
 inline constexpr std::uint32_t kClusterPasswordSince = 6;
+inline constexpr std::uint32_t kSentinelSince = 6;
 inline constexpr std::uint32_t kDigestCheckSince = 6;
 inline constexpr std::uint32_t kEvaluationSince = 6;
 

@@ -16,7 +16,7 @@ DEBIAN_PYTHON = "/usr/bin/python3"  # the one that sees Debian's python3-redis
 
 def blocks(language):
     with open(PAGE, encoding="utf-8") as file:
-        return re.findall(rf"^```{language}\n(.*?)^```$", file.read(), re.M | re.S)
+        return re.findall(rf"^## [^\n]*\n\n```{language}\n(.*?)^```$", file.read(), re.M | re.S)
 
 
 class Programs(ClusterTest):

@@ -31,7 +31,7 @@ class Closed(Cluster):
         path = os.path.join(self.data, "cluster.toml")
         with open(path, encoding="utf-8") as file:
             text = file.read()
-        for first, offset in ((7001, 0), (8001, 1000), (9001, 2000)):
+        for first, offset in ((7001, 0), (8001, 1000), (9001, 2000), (26379, 3000)):
             for i in range(3):
                 text = text.replace(f" = {first + i}\n", f" = {self.base + offset + i}\n")
         if clients_prove:

@@ -87,6 +87,11 @@ void add_start(CLI::App* cluster, const std::shared_ptr<ClusterFlags>& flags, in
         protocol.flag, options.speaks[i],
         fmt::format("Serve {}, too, {} above the base port", protocol.serves, protocol.offset));
   }
+  start
+      ->add_option("--sentinel", options.sentinel_port,
+                   "Serve the Sentinel protocol on the first free ports from this one (usually "
+                   "26379); 0: none")
+      ->check(CLI::Range(0u, 65535u));
   add_main(start, options.main);
   start->callback([flags, &exit_code] {
     flags->start.data = flags->data;

@@ -23,7 +23,8 @@ struct StartOptions {
   std::optional<std::vector<std::string>> http_origins;
   MainWords main;
   bool requirepass = false;
-  PerProtocol<bool> speaks{};  // beside Redis' and HTTP
+  PerProtocol<bool> speaks{};       // beside Redis' and HTTP
+  std::uint16_t sentinel_port = 0;  // the first one to try; 0: none
   bool detach = false;
 };
 

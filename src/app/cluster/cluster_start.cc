@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <csignal>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -40,6 +41,37 @@ Result<std::string> wanted_password(const StartOptions& options) {
                 "KVORUM_PASSWORD_FILE, and not KVORUM_USER");
   }
   return access::hash_password((*login)->password);
+}
+
+Result<void> assign_sentinel_ports(std::uint16_t first, std::vector<NodeConfig>& nodes) {
+  std::set<std::uint16_t> assigned;
+  for (const auto& node : nodes) {
+    const auto ports = node.ports();
+    assigned.insert(ports.begin(), ports.end());
+  }
+  auto node = nodes.begin();
+  for (auto port = first; port != 0 && node != nodes.end(); ++port) {
+    if (!assigned.contains(port) && port_is_free(node->host, port)) {
+      (node++)->sentinel_port = port;
+    }
+  }
+  if (first != 0 && node != nodes.end()) {
+    return fail(ErrorCode::kConfig, "--sentinel {}: too few free ports from there on", first);
+  }
+  return {};
+}
+
+// Returns the configuration as the nodes will run it: they start without a Sentinel port that is
+// in use.
+ClusterConfig without_taken_sentinel_ports(ClusterConfig config) {
+  for (auto& node : config.nodes) {
+    if (node.sentinel_port != 0 && !port_is_free(node.host, node.sentinel_port)) {
+      complain(kOk, fmt::format("warning: port {} is in use, so node {} has no Sentinel port",
+                                node.sentinel_port, node.id.value()));
+      node.sentinel_port = 0;
+    }
+  }
+  return config;
 }
 
 Result<ClusterConfig> new_config(const StartOptions& options) {
@@ -89,7 +121,7 @@ Result<ClusterConfig> new_config(const StartOptions& options) {
       node.more_ports[j] = options.speaks[j] ? port(kProtocols[j].offset) : std::uint16_t{0};
     }
   }
-  return config;
+  return assign_sentinel_ports(options.sentinel_port, config.nodes).map([&] { return config; });
 }
 
 // Origins as browsers send them; those that none sends as they are.
@@ -156,6 +188,10 @@ Result<void> check_unchanged(const StartOptions& options, const ClusterConfig& c
                   kProtocols[i].flag, path);
     }
   }
+  if (options.sentinel_port != 0 && config.nodes[0].sentinel_port == 0) {
+    return fail(ErrorCode::kConfig,
+                "--sentinel: the cluster exists; add sentinel_port to each node in {}", path);
+  }
   auto wanted = options.main;
   wanted.level = config.level;
   if (const auto possible = describe_main(wanted, config.nodes.size()); !possible) {
@@ -202,6 +238,9 @@ void print_summary(const ClusterDir& dir, const ClusterConfig& config, bool deta
       if (const auto port = node.more_ports[i]; port != 0) {
         fmt::print("   {} on port {}", kProtocols[i].title, port);
       }
+    }
+    if (node.sentinel_port != 0) {
+      fmt::print("   Sentinel for '{}' on port {}", config.sentinel_name, node.sentinel_port);
     }
     fmt::print("\n");
   }
@@ -278,13 +317,14 @@ int cluster_start(const StartOptions& options) {
       return complain(kFailed, written.error().detail);
     }
   }
+  const auto served = without_taken_sentinel_ports(*config);
   hold_signals();
   auto members = start_all(dir, *config, options.detach ? Orphan::kLives : Orphan::kStops);
   if (!members) {
     return complain(kFailed, members.error().detail);
   }
   dir.unlock();
-  print_summary(dir, *config, options.detach);
+  print_summary(dir, served, options.detach);
   return options.detach ? kOk : stay(dir, *config, std::move(*members));
 }
 

@@ -41,7 +41,8 @@ std::vector<NodeConfig> nodes_of(const std::vector<std::string>& hosts) {
                      .host = host,
                      .resp_port = port(kRespPort),
                      .peer_port = port(kPeerPort),
-                     .http_port = port(kHttpPort)});
+                     .http_port = port(kHttpPort),
+                     .sentinel_port = port(kDefaultSentinelPort)});
   }
   return nodes;
 }

@@ -11,6 +11,7 @@
 #include "app/version.h"
 #include "front/http_front.h"
 #include "front/http_origin.h"
+#include "front/resp_front.h"
 
 namespace kvorum::app {
 namespace {
@@ -104,12 +105,23 @@ std::vector<net::FrontPort> fronts_of(const ClusterConfig& config, const NodeCon
                         Bytes(protocol.tls_alone)});
     }
   }
+  if (node.sentinel_port != 0) {
+    fronts.push_back(
+        {{bind.clients, node.sentinel_port},
+         [requests](Bytes& out) { return std::make_unique<front::RespFront>(requests, out); },
+         "-ERR max number of clients reached\r\n",
+         node::Door::kSentinel,
+         "-ERR the Sentinel port requires TLS; most clients have a separate setting for it\r\n"});
+  }
   return fronts;
 }
 
 void log_fronts(const NodeConfig& node) {
   if (node.http_port != 0) {
     spdlog::info("HTTP on port {}", node.http_port);
+  }
+  if (node.sentinel_port != 0) {
+    spdlog::info("Sentinel on port {}", node.sentinel_port);
   }
   for (std::size_t i = 0; i < kProtocolCount; ++i) {
     if (const auto port = node.more_ports[i]; port != 0) {

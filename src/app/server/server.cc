@@ -53,6 +53,7 @@ struct ServerFlags {
   // As the configuration says, unless named.
   std::optional<std::uint64_t> memory_budget_bytes;
   PerProtocol<std::optional<std::uint16_t>> more_ports;
+  std::optional<std::uint16_t> sentinel_port;
   bool init = false;
   std::vector<std::uint32_t> without;
   bool faults = false;
@@ -114,6 +115,7 @@ node::Options node_options(const ClusterConfig& config, const NodeConfig& self,
   options.boot = identity.boot;
   for (const auto& node : config.nodes) {
     options.members.push_back(node.id);
+    options.endpoints[node.id] = {node.host, node.resp_port};
   }
   options.main = config.main;
   options.databases = config.databases;
@@ -134,6 +136,8 @@ node::Options node_options(const ClusterConfig& config, const NodeConfig& self,
   options.address_limits = config.address_limits;
   options.version = kVersion;
   options.resp_port = self.resp_port;
+  options.sentinel_port = self.sentinel_port;
+  options.sentinel_name = config.sentinel_name;
   return options;
 }
 
@@ -277,6 +281,16 @@ int run_server(ServerFlags flags) {
     return complain(kFailed, free.error().detail);
   }
   set_up_log(flags.log_level.empty() ? config->log_level : flags.log_level);
+  self.sentinel_port = flags.sentinel_port.value_or(self.sentinel_port);
+  // New installations get this port by default, perhaps beside a Redis Sentinel that has it.
+  if (self.sentinel_port != 0 && !port_is_free(flags.bind, self.sentinel_port) &&
+      errno == EADDRINUSE) {
+    spdlog::warn(
+        "port {} is in use, so this node starts without a Sentinel port; change sentinel_port in "
+        "{}",
+        self.sentinel_port, flags.config);
+    self.sentinel_port = 0;
+  }
   const auto ended = serve(flags, *config, self);
   if (!ended) {
     spdlog::shutdown();
@@ -319,6 +333,10 @@ void add_server_verb(CLI::App& app, int& exit_code) {
                                  kProtocols[i].serves))
         ->check(CLI::Range(0u, 65535u));
   }
+  server
+      ->add_option("--sentinel", flags->sentinel_port,
+                   "Serve the Sentinel protocol on this port; 0: none. Overrides the configuration")
+      ->check(CLI::Range(0u, 65535u));
   server->add_option("--bind", flags->bind,
                      "Address to listen on; the loopback address if not named");
   server->add_option("--bind-peers", flags->bind_peers,

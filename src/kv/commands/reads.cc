@@ -118,6 +118,7 @@ Arity arity(Op op) {
     case Op::kDump:
     case Op::kDigest:
     case Op::kTell:  // no machine's business
+    case Op::kNodeHeartbeat:
     case Op::kLead:
     case Op::kHear:
     case Op::kWaitUpdate:

@@ -24,7 +24,7 @@ Result<void> Authorizer::authorize(Session& session, const Parsed& parsed, Args 
         deps_.quotas.too_many_connections(*deps_.users.current().find(access::kDefaultUser)));
   }
   if (session.login.user == nullptr) {
-    return session.door == Door::kLogin
+    return takes_passwords(session.door)
                ? fail(ErrorCode::kNoAuth)
                : fail(ErrorCode::kNoAuth,
                       "this protocol knows no passwords: where there are users, it is served on a "

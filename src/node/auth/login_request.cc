@@ -104,7 +104,7 @@ void LoginRequest::hello(Session& session, Args args, ReplyWriter& reply) {
   out.bulk("id");
   out.integer(static_cast<std::int64_t>(session.id.value()));
   out.bulk("mode");
-  out.bulk("standalone");
+  out.bulk(session.door == Door::kSentinel ? "sentinel" : "standalone");
   out.bulk("role");
   out.bulk("master");
   out.bulk("modules");

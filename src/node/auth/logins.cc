@@ -119,7 +119,7 @@ const access::User* Logins::implicit_user(const Session& session) const {
   const auto* user = deps_.users.current().find(access::kDefaultUser);
   const bool open = session.door == Door::kLocal ||
                     (user->without_password &&
-                     (session.door == Door::kLogin || deps_.users.current().version == 0));
+                     (takes_passwords(session.door) || deps_.users.current().version == 0));
   return open && user->on ? user : nullptr;
 }
 

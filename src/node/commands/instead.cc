@@ -23,8 +23,8 @@ constexpr Instead kInstead[] = {
     {" SAVE BGSAVE BGREWRITEAOF LASTSAVE ", "nodes write to their disks by themselves"},
     {" CLUSTER READONLY READWRITE ASKING ",
      "any node takes any request; connect as to a single server"},
-    {" SENTINEL ROLE REPLICAOF SLAVEOF FAILOVER ",
-     "nodes choose their leader by themselves; KV.STATUS names it"},
+    {" SENTINEL ", "send it to the Sentinel port, which is sentinel_port in cluster.toml"},
+    {" REPLICAOF SLAVEOF FAILOVER ", "nodes choose their leader by themselves; KV.STATUS names it"},
 };
 
 }  // namespace

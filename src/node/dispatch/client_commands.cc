@@ -43,6 +43,8 @@ constexpr ByteView kClientHelp[] = {
     "    End all connections of this node that fit, but for this one unless SKIPME is NO.",
     "LIST [TYPE (NORMAL|MASTER|REPLICA|PUBSUB) | ID <client-id> [<client-id> ...]]",
     "    Return information about the client connections of this node.",
+    "MAINT_NOTIFICATIONS (ON|OFF) [MOVING-ENDPOINT-TYPE <type>]",
+    "    Receive a MOVING push message before this node stops.",
     "SETNAME <name>",
     "    Assign a name to the current connection.",
     "SETINFO <option> <value>",
@@ -169,6 +171,9 @@ void ClientCommands::client(Session& session, Args args, ReplyWriter& reply) {
   }
   if (word == "INFO" && count == 2) {
     return reply.bulk(client_line(session, runtime_.now().mono) + '\n');
+  }
+  if (word == "MAINT_NOTIFICATIONS") {
+    return maintenance_(session, args, reply);
   }
   if (word == "LIST") {
     return list(args.subspan(2), reply);

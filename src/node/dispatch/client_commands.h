@@ -17,6 +17,7 @@ class ClientCommands {
   ClientCommands(Runtime& runtime, Sessions& sessions, UserStore& users, Logins& logins)
       : runtime_(runtime), sessions_(sessions), users_(users), logins_(logins) {}
   void bind(Handlers& handlers);
+  void on_maint_notifications(Handlers::Reply handler) { maintenance_ = std::move(handler); }
 
  private:
   void reset(Session& session, Args, ReplyWriter& reply);
@@ -30,6 +31,7 @@ class ClientCommands {
   Sessions& sessions_;
   UserStore& users_;
   Logins& logins_;
+  Handlers::Reply maintenance_;
 };
 
 }  // namespace kvorum::node

@@ -41,6 +41,10 @@ Result<void> Dispatcher::admit(Session& session, Args args, bool controls, Pendi
       return charged;
     }
   }
+  if (session.door == Door::kSentinel && (pending.request = sentinel_port_(session, args))) {
+    enqueue(session, pending, {});
+    return {};
+  }
   if (session.transaction.is_open() && !controls) {
     return deps_.transactions.add(session, args).map([&] {
       pending.request = std::make_unique<TransactionPart>(deps_.sessions, "QUEUED");

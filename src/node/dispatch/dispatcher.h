@@ -1,6 +1,9 @@
 // Takes a client's arguments to a request in its connection's queue.
 #pragma once
 
+#include <functional>
+#include <utility>
+
 #include "model/command.h"
 #include "node/auth/authorizer.h"
 #include "node/auth/quotas.h"
@@ -35,7 +38,11 @@ class Dispatcher {
     OnceBuilder& once;
   };
 
+  // Null leaves the request to the command table.
+  using PortHandler = std::function<RequestPtr(Session&, Args)>;
+
   explicit Dispatcher(const Deps& deps) : deps_(deps) {}
+  void on_sentinel_port(PortHandler handler) { sentinel_port_ = std::move(handler); }
 
   void dispatch(Session& session, Args args, Instant arrived);
   // Queues the error for a request that the protocol parser refused.
@@ -54,6 +61,7 @@ class Dispatcher {
   void enqueue(Session& session, Pending& pending, const Command& command);
 
   Deps deps_;
+  PortHandler sentinel_port_;
 };
 
 }  // namespace kvorum::node

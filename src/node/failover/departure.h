@@ -1,0 +1,57 @@
+// The first phase of an orderly stop, during which the node still serves: another node becomes the
+// primary, and clients that sent CLIENT MAINT_NOTIFICATIONS are told to move.
+#pragma once
+
+#include <functional>
+#include <map>
+
+#include "model/reply.h"
+#include "node/commands/arguments.h"
+#include "node/failover/monitor.h"
+#include "node/failover/primary.h"
+#include "node/runtime.h"
+#include "node/session/pipeline.h"
+#include "node/session/sessions.h"
+
+namespace kvorum::node {
+
+class Departure {
+ public:
+  static constexpr Duration kHandoverTimeout = 1s;
+  static constexpr Duration kMovingTimeout = 3s;
+
+  Departure(Runtime& runtime, Sessions& sessions, Pipeline& pipeline, const NodeMonitor& monitor,
+            const Primary& primary)
+      : runtime_(runtime),
+        sessions_(sessions),
+        pipeline_(pipeline),
+        monitor_(monitor),
+        primary_(primary) {}
+
+  // CLIENT MAINT_NOTIFICATIONS
+  void configure(Session& session, Args args, ReplyWriter& reply);
+  void on_disconnect(ConnId conn) { wants_endpoint_.erase(conn); }
+
+  // advance() calls `done` at the end of the phase.
+  void begin(std::function<void()> done);
+  void advance();
+  bool has_begun() const { return phase_ != Phase::kServing; }
+  bool in_progress() const { return has_begun() && phase_ != Phase::kDone; }
+
+ private:
+  enum class Phase : std::uint8_t { kServing, kHandover, kMoving, kDone };
+
+  void notify(NodeId target);
+
+  Runtime& runtime_;
+  Sessions& sessions_;
+  Pipeline& pipeline_;
+  const NodeMonitor& monitor_;
+  const Primary& primary_;
+  std::map<ConnId, bool> wants_endpoint_;  // of each connection that asked for notifications
+  Phase phase_ = Phase::kServing;
+  Instant deadline_;
+  std::function<void()> done_;
+};
+
+}  // namespace kvorum::node

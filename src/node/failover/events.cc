@@ -1,0 +1,159 @@
+#include "node/failover/events.h"
+
+#include <fmt/format.h>
+
+#include <initializer_list>
+#include <utility>
+#include <vector>
+
+#include "kv/glob.h"
+#include "node/session/handlers.h"
+
+namespace kvorum::node {
+
+std::string sentinel_id(ClusterId cluster, NodeId node) {
+  return fmt::format("{:016x}{:024x}", cluster.value(), node.value());
+}
+
+void SentinelEvents::subscribe(ConnId conn, bool patterns, Args names) {
+  auto changed =
+      is_subscriber(conn) ? subscribers_.at(conn) : Subscriber{{}, {}, runtime_.now().mono};
+  std::vector<std::size_t> counts;
+  for (const auto name : names) {
+    (patterns ? changed.patterns : changed.channels).emplace(name);
+    if (name.size() > kMaxNameBytes || changed.count() > kMaxSubscriptions) {
+      return refuse(sessions_.connections().reply(conn),
+                    fmt::format("the Sentinel port allows {} subscriptions of up to {} bytes each",
+                                kMaxSubscriptions, kMaxNameBytes));
+    }
+    counts.push_back(changed.count());
+  }
+  subscribers_[conn] = std::move(changed);
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    confirm(conn, patterns ? "psubscribe" : "subscribe", names[i], counts[i]);
+  }
+  sessions_.connections().omit_reply(conn);
+}
+
+void SentinelEvents::unsubscribe(ConnId conn, bool patterns, Args names) {
+  const ByteView action = patterns ? "punsubscribe" : "unsubscribe";
+  auto& subscriber = subscribers_[conn];
+  auto& current = patterns ? subscriber.patterns : subscriber.channels;
+  const auto removed = names.empty() ? std::vector<Bytes>(current.begin(), current.end())
+                                     : std::vector<Bytes>(names.begin(), names.end());
+  for (const auto& name : removed) {
+    current.erase(name);
+    confirm(conn, action, name, subscriber.count());
+  }
+  if (removed.empty()) {
+    confirm(conn, action, std::nullopt, subscriber.count());
+  }
+  if (subscriber.count() == 0) {
+    subscribers_.erase(conn);
+  }
+  sessions_.connections().omit_reply(conn);
+}
+
+void SentinelEvents::announce_changes() {
+  const auto current = primary_.node();
+  if (!current) {
+    return;
+  }
+  const auto previous = announced_primary_ ? announced_primary_ : current;
+  announced_primary_ = previous;
+  for (const auto node : membership_.nodes()) {
+    announce_node(node);
+  }
+  if (previous == current) {
+    return announce_switch();
+  }
+  if (announced_[previous].down) {
+    publish("+odown", instance(previous));
+  }
+  publish("+new-epoch", std::to_string(primary_.epoch()));
+  publish("+failover-end", instance(previous));
+  announced_primary_ = current;
+  pending_switch_ = {pending_switch_ ? pending_switch_->from : previous, runtime_.now().mono};
+  // node-redis reacts to this event, and not to +switch-master.
+  for (const auto node : membership_.nodes()) {
+    if (node != current) {
+      publish("+slave", instance(node));
+    }
+  }
+}
+
+// Waits until the lookups that were held during the failover have been answered. ioredis with
+// failoverDetector closes for good if this event arrives during its lookup.
+void SentinelEvents::announce_switch() {
+  if (pending_switch_ && runtime_.now().mono >= pending_switch_->at + 3 * monitor_.interval()) {
+    publish("+switch-master",
+            fmt::format("{} {} {}", runtime_.options().sentinel_name,
+                        address(pending_switch_->from), address(announced_primary_)),
+            pending_switch_->at);
+    pending_switch_.reset();
+  }
+}
+
+void SentinelEvents::announce_node(NodeId node) {
+  const auto& options = runtime_.options();
+  auto& announced = announced_[node];
+  const bool down = monitor_.health(node) >= NodeHealth::kUnavailable;
+  if (std::exchange(announced.down, down) != down) {
+    publish(down ? "+sdown" : "-sdown", instance(node));
+  }
+  const auto port = monitor_.sentinel_port(node);
+  if (std::exchange(announced.sentinel_port, port) != port && port != 0 && node != options.self) {
+    publish("+sentinel",
+            fmt::format("sentinel {} {} {} @ {} {}", sentinel_id(options.cluster, node),
+                        options.endpoints.at(node).host, port, options.sentinel_name,
+                        address(announced_primary_)));
+  }
+}
+
+void SentinelEvents::confirm(ConnId conn, ByteView action, std::optional<ByteView> name,
+                             std::size_t count) {
+  if (auto* out = sessions_.connections().push(conn, 3)) {
+    out->bulk(action);
+    name ? out->bulk(*name) : out->nil();
+    out->integer(static_cast<std::int64_t>(count));
+  }
+}
+
+// No reply on this port is written in parts, so a message never has to wait.
+void SentinelEvents::publish(ByteView channel, ByteView message, Instant happened) {
+  const auto send = [this](ConnId conn, std::initializer_list<ByteView> elements) {
+    if (auto* out = sessions_.connections().push(conn, elements.size())) {
+      for (const auto element : elements) {
+        out->bulk(element);
+      }
+    }
+  };
+  for (const auto& [conn, subscriber] : subscribers_) {
+    if (subscriber.since > happened) {
+      continue;
+    }
+    if (subscriber.channels.contains(Bytes(channel))) {
+      send(conn, {"message", channel, message});
+    }
+    for (const auto& pattern : subscriber.patterns) {
+      if (kv::Glob(pattern).matches(channel)) {
+        send(conn, {"pmessage", pattern, channel, message});
+      }
+    }
+  }
+}
+
+std::string SentinelEvents::address(NodeId node) const {
+  const auto& endpoint = runtime_.options().endpoints.at(node);
+  return fmt::format("{} {}", endpoint.host, endpoint.port);
+}
+
+std::string SentinelEvents::instance(NodeId node) const {
+  const auto& options = runtime_.options();
+  return node == announced_primary_
+             ? fmt::format("master {} {}", options.sentinel_name, address(node))
+             : fmt::format("slave {} {} @ {} {}", options.endpoints.at(node).text(), address(node),
+                           options.sentinel_name, address(announced_primary_));
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,77 @@
+// Subscriptions on the Sentinel port, and the events that they receive.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "node/cluster/membership.h"
+#include "node/commands/arguments.h"
+#include "node/failover/monitor.h"
+#include "node/failover/primary.h"
+#include "node/runtime.h"
+#include "node/session/sessions.h"
+
+namespace kvorum::node {
+
+class SentinelEvents {
+ public:
+  static constexpr std::size_t kMaxSubscriptions = 128;  // per connection
+  static constexpr std::size_t kMaxNameBytes = 256;
+
+  SentinelEvents(Runtime& runtime, Sessions& sessions, const Membership& membership,
+                 const NodeMonitor& monitor, const Primary& primary)
+      : runtime_(runtime),
+        sessions_(sessions),
+        membership_(membership),
+        monitor_(monitor),
+        primary_(primary) {}
+
+  void subscribe(ConnId conn, bool patterns, Args names);
+  void unsubscribe(ConnId conn, bool patterns, Args names);
+  bool is_subscriber(ConnId conn) const { return subscribers_.contains(conn); }
+  void on_disconnect(ConnId conn) { subscribers_.erase(conn); }
+
+  // Publishes what has changed since the last call.
+  void announce_changes();
+
+ private:
+  struct Subscriber {
+    std::set<Bytes> channels;
+    std::set<Bytes> patterns;
+    Instant since;
+    std::size_t count() const { return channels.size() + patterns.size(); }
+  };
+  struct Switch {
+    NodeId from;
+    Instant at;
+  };
+  struct Announced {
+    bool down = false;
+    std::uint16_t sentinel_port = 0;
+  };
+
+  void confirm(ConnId conn, ByteView action, std::optional<ByteView> name, std::size_t count);
+  void publish(ByteView channel, ByteView message, Instant happened = Instant::max());
+  void announce_switch();
+  void announce_node(NodeId node);
+  std::string address(NodeId node) const;
+  // Sentinel's notation for an instance in an event.
+  std::string instance(NodeId node) const;
+
+  Runtime& runtime_;
+  Sessions& sessions_;
+  const Membership& membership_;
+  const NodeMonitor& monitor_;
+  const Primary& primary_;
+  std::map<ConnId, Subscriber> subscribers_;
+  NodeId announced_primary_;
+  std::optional<Switch> pending_switch_;
+  std::map<NodeId, Announced> announced_;
+};
+
+// The 40 hex digits that identify a node to Sentinel clients.
+std::string sentinel_id(ClusterId cluster, NodeId node);
+
+}  // namespace kvorum::node

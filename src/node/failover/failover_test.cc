@@ -1,0 +1,209 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "node/auth/module.h"
+#include "node/cluster/test_metadata.h"
+#include "node/failover/departure.h"
+#include "node/failover/sentinel_port.h"
+#include "node/failover/stranded_clients.h"
+
+namespace kvorum::node::failover_test {
+namespace {
+
+using testing::Contains;
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+
+struct ConfiguredCluster : ClusterFixture {
+  ConfiguredCluster() {
+    options.sentinel_port = 26379;
+    options.sentinel_name = "m";
+    for (const auto node : options.members) {
+      options.endpoints[node] = {"h" + std::to_string(node.value()), 7001};
+    }
+  }
+};
+
+TEST_F(ConfiguredCluster, SendsNoHeartbeatsToOlderVersions) {
+  const NodeMonitor monitor(runtime, cluster);
+  form(kSentinelSince - 1);
+  EXPECT_FALSE(monitor.is_active());
+  form(kSentinelSince);
+  EXPECT_TRUE(monitor.is_active());
+}
+
+// Node 1, which leads group 0. The test plays nodes 2 and 3.
+struct FailoverTest : ConfiguredCluster {
+  void SetUp() override {
+    form();
+    ASSERT_TRUE(auth.users.open(*storage));
+    auth.logins.on_connect(client);
+    meta.become_leader();
+    cluster.membership.on_peer_up(hello(2), now().mono);
+    cluster.membership.on_peer_up(hello(3), now().mono);
+    meta.set(Primary::kKey, "1 2");
+    run(200ms);
+  }
+  void run(Duration time) {
+    for (; time > 0s; time -= 100ms) {
+      elapse(100ms);
+      meta.commit_proposals();
+      primary.refresh(NodeId(3));
+      monitor.set_state(ready, departure.has_begun(), primary.epoch());
+      monitor.send_due();
+      answer_heartbeats();
+      primary.supervise();
+      events.announce_changes();
+      port.wake_waiting();
+      stranded.check();
+      departure.advance();
+      pipeline.advance_woken();
+      pipeline.cancel_overdue();
+    }
+  }
+  void answer_heartbeats() {
+    out.clear();
+    cluster.queries.drain(out);
+    for (const auto& query : out.queries) {
+      if (const auto peer = peers.find(query.to.value()); peer != peers.end()) {
+        const auto sent = parse_heartbeat(query).value_or(Heartbeat());
+        monitor.on_heartbeat(
+            query.to, {.acknowledged = sent.sequence, .epoch = sent.epoch, .health = peer->second});
+      }
+    }
+  }
+  void send(const std::vector<ByteView>& args) {
+    pipeline.enqueue(client, {port.make_request(client, args), now().mono}, {});
+  }
+  void ask_for_primary() { send({"SENTINEL", "get-master-addr-by-name", "m"}); }
+  const std::vector<std::string>& received() { return connections.replies[client.id]; }
+  void enable_notifications(ByteView type) {
+    session.protocol = 3;
+    const ByteView args[] = {"CLIENT", "MAINT_NOTIFICATIONS", "ON", "moving-endpoint-type", type};
+    departure.configure(session, args, sessions.reply(session));
+  }
+
+  bool ready = true;
+  std::map<std::uint32_t, NodeHealth> peers{{2, NodeHealth::kReady}, {3, NodeHealth::kReady}};
+  Session& client = open_session("host:2", Door::kSentinel);
+  AuthModule auth{{runtime, sessions, pipeline, handlers, meta, cluster}};
+  NodeMonitor monitor{runtime, cluster};
+  Primary primary{runtime, cluster.membership, meta, monitor};
+  SentinelEvents events{runtime, sessions, cluster.membership, monitor, primary};
+  SentinelCommand command{runtime, cluster, monitor, primary};
+  SentinelPort port{{runtime, sessions, auth.authorizer, monitor, primary, events, command}};
+  StrandedClients stranded{runtime, sessions, cluster.keyspaces, monitor, primary};
+  Departure departure{runtime, sessions, pipeline, monitor, primary};
+};
+
+TEST_F(FailoverTest, KeepsAHealthyPrimaryThatIsNotTheLeader) {
+  run(5s);
+  ask_for_primary();
+  run(100ms);
+  EXPECT_THAT(received(), ElementsAre(R"(["h2" "7001"])"));
+}
+
+TEST_F(FailoverTest, NeverNamesANodeThatDiedBeforeTheRequest) {
+  peers.erase(2);
+  ask_for_primary();
+  run(2s);
+  EXPECT_THAT(received(), ElementsAre(R"(["h3" "7001"])"));
+  EXPECT_EQ(primary.epoch(), 2U);
+}
+
+TEST_F(FailoverTest, AMinorityNamesAndProposesNobody) {
+  peers.clear();
+  ask_for_primary();
+  run(3s);
+  send({"SENTINEL", "masters"});
+  send({"SENTINEL", "master", "m"});
+  EXPECT_THAT(received(), ElementsAre("nil", "[]", HasSubstr("-NOQUORUM")));
+  EXPECT_EQ(primary.epoch(), 1U);
+  EXPECT_THAT(connections.closed, ElementsAre(client.id));
+}
+
+TEST_F(FailoverTest, ReplacesAnUnavailablePrimaryOnlyWithAReadyNode) {
+  ready = false;
+  peers[2] = peers[3] = NodeHealth::kUnavailable;
+  run(3s);
+  EXPECT_TRUE(primary.is_usable());
+  ready = true;
+  run(1s);
+  EXPECT_EQ(primary.node(), NodeId(1));
+}
+
+TEST_F(FailoverTest, AnIsolatedPrimaryClosesConnectionsOnceIfSentinelIsInUse) {
+  meta.set(Primary::kKey, "2 1");
+  const auto all = std::exchange(peers, {});
+  run(2s);
+  EXPECT_FALSE(connections.closed.contains(session.id));
+  peers = all;
+  ask_for_primary();
+  run(1s);
+  open_session().keyspace = keyspace("fast").id;
+  peers.clear();
+  run(2s);
+  EXPECT_THAT(std::exchange(connections.closed, {}), ElementsAre(session.id, client.id));
+  run(5s);
+  EXPECT_THAT(connections.closed, IsEmpty());
+}
+
+TEST_F(FailoverTest, PublishesTheEventsOfAFailover) {
+  send({"SUBSCRIBE", "+switch-master"});
+  send({"PSUBSCRIBE", "?sdown"});
+  peers.erase(2);
+  run(2s);
+  peers[2] = NodeHealth::kReady;
+  run(1s);
+  EXPECT_THAT(received(),
+              ElementsAre(R"(["subscribe" "+switch-master" 1])", R"(["psubscribe" "?sdown" 2])",
+                          R"(["pmessage" "?sdown" "+sdown" "master m h2 7001"])",
+                          R"(["message" "+switch-master" "m h2 7001 h3 7001"])",
+                          R"(["pmessage" "?sdown" "-sdown" "slave h2:7001 h2 7001 @ m h3 7001"])"));
+}
+
+TEST_F(FailoverTest, AnswersHeldLookupsBeforeItAnnouncesTheSwitch) {
+  client.protocol = 3;
+  send({"SUBSCRIBE", "+switch-master"});
+  peers.erase(2);
+  ask_for_primary();
+  run(2s);
+  EXPECT_THAT(received(),
+              ElementsAre(HasSubstr("subscribe"), R"(["h3" "7001"])", HasSubstr("message")));
+}
+
+TEST_F(FailoverTest, LimitsSubscriptions) {
+  send({"SUBSCRIBE", Bytes(SentinelEvents::kMaxNameBytes + 1, 'x')});
+  EXPECT_FALSE(events.is_subscriber(client.id));
+  for (std::size_t i = 0; i <= SentinelEvents::kMaxSubscriptions; ++i) {
+    send({"SUBSCRIBE", std::to_string(i)});
+  }
+  EXPECT_THAT(received(), Contains(HasSubstr("-ERR the Sentinel port allows")).Times(2));
+}
+
+TEST_F(FailoverTest, AStoppingPrimarySendsClientsToItsSuccessorAndWaitsForThem) {
+  meta.set(Primary::kKey, "2 1");
+  enable_notifications("internal-ip");
+  bool done = false;
+  departure.begin([&] { done = true; });
+  run(2s);
+  EXPECT_EQ(primary.node(), NodeId(3));
+  EXPECT_THAT(replies(), ElementsAre("OK", testing::EndsWith(R"( 3 "h3:7001"])")));
+  EXPECT_FALSE(done);
+  departure.on_disconnect(session.id);
+  run(100ms);
+  EXPECT_TRUE(done);
+}
+
+TEST_F(FailoverTest, AClientThatStaysDoesNotPreventTheStop) {
+  enable_notifications("none");
+  bool done = false;
+  departure.begin([&] { done = true; });
+  run(Departure::kMovingTimeout + 100ms);
+  EXPECT_THAT(replies(), ElementsAre("OK", testing::EndsWith(" 3 nil]")));
+  EXPECT_TRUE(done);
+}
+
+}  // namespace
+}  // namespace kvorum::node::failover_test

@@ -1,0 +1,76 @@
+#include "node/failover/module.h"
+
+#include <utility>
+
+namespace kvorum::node {
+
+FailoverModule::FailoverModule(const Deps& deps)
+    : deps_(deps),
+      monitor_(deps.runtime, deps.cluster),
+      primary_(deps.runtime, deps.cluster.membership, deps.partitions, monitor_),
+      events_(deps.runtime, deps.sessions, deps.cluster.membership, monitor_, primary_),
+      command_(deps.runtime, deps.cluster, monitor_, primary_),
+      port_({deps.runtime, deps.sessions, deps.authorizer, monitor_, primary_, events_, command_}),
+      stranded_(deps.runtime, deps.sessions, deps.cluster.keyspaces, monitor_, primary_),
+      departure_(deps.runtime, deps.sessions, deps.pipeline, monitor_, primary_) {
+  deps.dispatch.dispatcher.on_sentinel_port(std::bind_front(&SentinelPort::make_request, &port_));
+  deps.dispatch.client_commands.on_maint_notifications(
+      std::bind_front(&Departure::configure, &departure_));
+  // Every node accepts writes, so none is a replica in Redis' sense.
+  deps.handlers.on_reply(Handler::kRole, [](Session&, Args, ReplyWriter& reply) {
+    reply.array(3);
+    reply.bulk("master");
+    reply.integer(0);
+    reply.array(0);
+  });
+}
+
+bool FailoverModule::on_query(const Query& query) {
+  const auto heartbeat = parse_heartbeat(query);
+  if (heartbeat) {
+    monitor_.on_heartbeat(query.from, *heartbeat);
+    changed_ = true;
+  }
+  return heartbeat.has_value();
+}
+
+void FailoverModule::on_disconnect(ConnId conn) {
+  events_.on_disconnect(conn);
+  departure_.on_disconnect(conn);
+}
+
+void FailoverModule::begin_shutdown(std::function<void()> done) {
+  departure_.begin(std::move(done));
+  changed_ = true;
+  drain();
+}
+
+void FailoverModule::drain() {
+  if (deps_.runtime.now().mono >= wake_at()) {
+    changed_ = false;
+    primary_.refresh(main_leader());
+    monitor_.set_state(ByteView(deps_.readiness.state(true)) == "ready", departure_.has_begun(),
+                       primary_.epoch());
+    monitor_.send_due();
+    primary_.supervise();
+    events_.announce_changes();
+    port_.wake_waiting();
+    stranded_.check();
+  }
+  departure_.advance();
+}
+
+Instant FailoverModule::wake_at() const {
+  if (!monitor_.is_active()) {
+    return Instant::max();
+  }
+  return changed_ ? deps_.runtime.now().mono : monitor_.send_at();
+}
+
+NodeId FailoverModule::main_leader() const {
+  const auto* main = deps_.cluster.metadata.keyspaces().find(KeyspaceId());
+  const auto* partition = main == nullptr ? nullptr : deps_.partitions.find(main->first_partition);
+  return partition == nullptr ? NodeId() : partition->raft().leader();
+}
+
+}  // namespace kvorum::node

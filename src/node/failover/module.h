@@ -1,0 +1,67 @@
+// Builds and drives the parts of failover/.
+#pragma once
+
+#include <functional>
+
+#include "node/auth/authorizer.h"
+#include "node/cluster/module.h"
+#include "node/dispatch/module.h"
+#include "node/failover/departure.h"
+#include "node/failover/events.h"
+#include "node/failover/monitor.h"
+#include "node/failover/primary.h"
+#include "node/failover/sentinel_command.h"
+#include "node/failover/sentinel_port.h"
+#include "node/failover/stranded_clients.h"
+#include "node/ordered/partitions.h"
+#include "node/stats/readiness.h"
+
+namespace kvorum::node {
+
+class FailoverModule {
+ public:
+  struct Deps {
+    Runtime& runtime;
+    Sessions& sessions;
+    Pipeline& pipeline;
+    Handlers& handlers;
+    Partitions& partitions;
+    ClusterModule& cluster;
+    Authorizer& authorizer;
+    DispatchModule& dispatch;
+    const Readiness& readiness;
+  };
+
+  explicit FailoverModule(const Deps& deps);
+  FailoverModule(const FailoverModule&) = delete;  // its parts refer to one another
+
+  // Returns false if the query is for another module.
+  bool on_query(const Query& query);
+  void on_transfer(NodeId peer) { monitor_.on_transfer(peer); }
+  void on_metadata() { changed_ = true; }
+  void on_disconnect(ConnId conn);
+  // Calls `done` when clients have had their chance to move, which may be at once.
+  void begin_shutdown(std::function<void()> done);
+  // The longest that this can still take.
+  Duration shutdown_delay() const {
+    return departure_.in_progress() ? Departure::kHandoverTimeout + Departure::kMovingTimeout : 0s;
+  }
+
+  void drain();
+  Instant wake_at() const;
+
+ private:
+  NodeId main_leader() const;
+
+  Deps deps_;
+  NodeMonitor monitor_;
+  Primary primary_;
+  SentinelEvents events_;
+  SentinelCommand command_;
+  SentinelPort port_;
+  StrandedClients stranded_;
+  Departure departure_;
+  bool changed_ = false;
+};
+
+}  // namespace kvorum::node

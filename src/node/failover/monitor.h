@@ -1,0 +1,80 @@
+// Heartbeats between all nodes, from which each learns which of them can serve clients. Raft does
+// not provide that: followers do not hear each other. Runs only if some node has a Sentinel port.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+
+#include "model/query.h"
+#include "node/cluster/module.h"
+#include "node/runtime.h"
+
+namespace kvorum::node {
+
+enum class NodeHealth : std::uint8_t {
+  kReady,
+  kRecovering,   // not ready for a moment, as during an election
+  kUnavailable,  // not ready for longer
+  kDown,         // stopping or unreachable
+};
+
+struct Heartbeat {
+  std::uint64_t sequence = 0;
+  std::uint64_t acknowledged = 0;  // the last sequence number from the receiver
+  std::uint64_t epoch = 0;         // of the primary that the sender knows
+  std::uint16_t sentinel_port = 0;
+  NodeHealth health = NodeHealth::kRecovering;
+  bool wants_reply = false;
+  bool has_clients = false;  // some client has asked some node for the primary
+};
+Query heartbeat_query(const Heartbeat& heartbeat, NodeId from, NodeId to);
+std::optional<Heartbeat> parse_heartbeat(const Query& query);
+
+class NodeMonitor {
+ public:
+  NodeMonitor(Runtime& runtime, ClusterModule& cluster);
+
+  bool is_active() const { return enabled_ && cluster_.version.allows(kSentinelSince); }
+  Duration interval() const { return 2 * runtime_.options().heartbeat; }
+  Duration down_after() const { return 3 * runtime_.options().election_timeout; }
+
+  void on_heartbeat(NodeId from, const Heartbeat& heartbeat);
+  // A long message is in transit, and heartbeats wait behind it.
+  void on_transfer(NodeId peer);
+  void on_client() { own_.has_clients = true; }
+  void set_state(bool ready, bool stopping, std::uint64_t epoch);
+  std::uint64_t next_round() const { return own_.sequence + 1; }
+  // Sends the next round early, and has the peers reply at once.
+  void probe();
+  void send_due();
+  Instant send_at() const { return send_at_; }
+
+  NodeHealth health(NodeId node) const;
+  std::uint16_t sentinel_port(NodeId node) const;
+  bool has_clients() const { return own_.has_clients; }
+  // Whether the node has replied to that round, and knows the same primary as this node.
+  bool confirms(NodeId node, std::uint64_t round) const;
+  bool majority_confirms(std::uint64_t round) const;
+  // Whether a majority of the voters has been silent for down_after().
+  bool is_isolated() const;
+
+ private:
+  struct Peer {
+    Heartbeat last;
+    Instant heard;  // when it last acknowledged something new, so both directions worked
+  };
+
+  bool is_silent(NodeId node) const;
+  void send(NodeId to, bool wants_reply);
+
+  Runtime& runtime_;
+  ClusterModule& cluster_;
+  bool enabled_;
+  Heartbeat own_;
+  std::map<NodeId, Peer> peers_;
+  Instant ready_at_ = runtime_.started();
+  Instant send_at_ = runtime_.started();
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,224 @@
+#include "node/failover/sentinel_command.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "base/ascii.h"
+#include "base/shown_text.h"
+#include "node/failover/events.h"
+#include "node/session/handlers.h"
+
+namespace kvorum::node {
+namespace {
+
+struct SentinelSubcommand {
+  ByteView name;
+  bool takes_name;
+  bool needs_primary;
+  ByteView help;
+};
+constexpr SentinelSubcommand kSentinelSubcommands[] = {
+    {"ckquorum", true, true, "Check that this node reaches a majority and the primary."},
+    {"failover", true, true, "Make another node the primary."},
+    {"get-master-addr-by-name", true, true, "Return the host and port of the primary."},
+    {"help", false, false, "Print this help."},
+    {"master", true, true, "Describe the primary."},
+    {"masters", false, true, "Describe the primary, as a list of one."},
+    {"myid", false, false, "Return the ID of this node."},
+    {"replicas", true, true, "Describe the nodes other than the primary."},
+    {"sentinels", true, false, "Describe the Sentinel ports of the other nodes."},
+    {"slaves", true, true, "An alias of REPLICAS."},
+};
+
+Result<SentinelSubcommand> find_sentinel_subcommand(Args args) {
+  for (const auto& subcommand : kSentinelSubcommands) {
+    if (!same_word(args[1], subcommand.name)) {
+      continue;
+    }
+    if (args.size() != (subcommand.takes_name ? 3 : 2)) {
+      return fail(ErrorCode::kGeneric, "wrong number of arguments for 'sentinel|{}' command",
+                  subcommand.name);
+    }
+    return subcommand;
+  }
+  return fail(ErrorCode::kGeneric, "unknown subcommand '{}'. Try SENTINEL HELP.",
+              printable(args[1].substr(0, kShownWord)));
+}
+
+void reply_sentinel_help(ReplyWriter& reply) {
+  reply.array(1 + 2 * std::size(kSentinelSubcommands));
+  reply.status("SENTINEL <subcommand> [<master-name>]. Subcommands are:");
+  for (const auto& subcommand : kSentinelSubcommands) {
+    reply.status(upper(subcommand.name) + (subcommand.takes_name ? " <master-name>" : ""));
+    reply.status(fmt::format("    {}", subcommand.help));
+  }
+}
+
+}  // namespace
+
+bool SentinelCommand::needs_primary(Args args) const {
+  const auto subcommand = find_sentinel_subcommand(args);
+  return subcommand && subcommand->needs_primary &&
+         (!subcommand->takes_name || args[2] == runtime_.options().sentinel_name);
+}
+
+// Without a primary, each subcommand replies in the way that makes its clients try the next node.
+// The flag s_down would not: node-redis keeps asking the first Sentinel that returns no error.
+void SentinelCommand::run(Args args, bool confirmed, ReplyWriter& reply) {
+  const auto& options = runtime_.options();
+  const auto subcommand = find_sentinel_subcommand(args);
+  if (!subcommand) {
+    return reply.error(subcommand.error());
+  }
+  if (subcommand->name == "help") {
+    return reply_sentinel_help(reply);
+  }
+  if (subcommand->name == "myid") {
+    return reply.bulk(sentinel_id(options.cluster, options.self));
+  }
+  if (subcommand->name == "masters") {
+    reply.array(confirmed ? 1 : 0);
+    return confirmed ? write(master(), reply) : void();
+  }
+  if (subcommand->name == "get-master-addr-by-name" && !confirmed) {
+    return reply.nil_array();
+  }
+  if (args[2] != options.sentinel_name) {
+    return refuse(reply, "No such master with that name");
+  }
+  run_named(subcommand->name, confirmed, reply);
+}
+
+void SentinelCommand::run_named(ByteView subcommand, bool confirmed, ReplyWriter& reply) {
+  if (subcommand == "sentinels") {
+    write_all(other_sentinels(), reply);
+  } else if (!confirmed) {
+    reply.error(no_primary());
+  } else if (subcommand == "get-master-addr-by-name") {
+    const auto& endpoint = runtime_.options().endpoints.at(primary_.node());
+    reply.array(2);
+    reply.bulk(endpoint.host);
+    reply.bulk(std::to_string(endpoint.port));
+  } else if (subcommand == "master") {
+    write(master(), reply);
+  } else if (subcommand == "failover") {
+    const auto started = primary_.fail_over();
+    started ? reply.status("OK") : reply.error(started.error());
+  } else if (subcommand == "ckquorum") {
+    const auto& nodes = cluster_.membership.nodes();
+    const auto usable = std::count_if(nodes.begin(), nodes.end(), [this](NodeId node) {
+      return monitor_.health(node) != NodeHealth::kDown;
+    });
+    reply.status(fmt::format("OK {} usable Sentinels. The quorum is {}", usable, quorum()));
+  } else {
+    write_all(replicas(), reply);
+  }
+}
+
+std::string SentinelCommand::info(Args sections) const {
+  const auto wanted = [sections](ByteView section) {
+    return sections.empty() || std::any_of(sections.begin(), sections.end(), [&](ByteView name) {
+             return same_word(name, section) || same_word(name, "all") ||
+                    same_word(name, "default") || same_word(name, "everything");
+           });
+  };
+  const auto& options = runtime_.options();
+  std::string text;
+  if (wanted("server")) {
+    text = fmt::format(
+        "# Server\r\nredis_version:7.2.0\r\nkvorum_version:{}\r\nredis_mode:sentinel\r\n"
+        "run_id:{}\r\ntcp_port:{}\r\nuptime_in_seconds:{}\r\n",
+        options.version, sentinel_id(options.cluster, options.self), options.sentinel_port,
+        (runtime_.now().mono - runtime_.started()) / 1s);
+  }
+  if (wanted("sentinel")) {
+    const bool known = primary_.node() && !monitor_.is_isolated();
+    text += fmt::format("{}# Sentinel\r\nsentinel_masters:{:d}\r\nsentinel_tilt:0\r\n",
+                        text.empty() ? "" : "\r\n", known);
+    if (known) {
+      text += fmt::format("master0:name={},status={},address={},slaves={},sentinels={}\r\n",
+                          options.sentinel_name, primary_.is_usable() ? "ok" : "sdown",
+                          options.endpoints.at(primary_.node()).text(), replicas().size(),
+                          other_sentinels().size() + 1);
+    }
+  }
+  return text;
+}
+
+Error SentinelCommand::no_primary() const {
+  return {ErrorCode::kNoQuorum,
+          monitor_.is_active()
+              ? "this node cannot reach a majority and the primary; ask another node"
+              : "there is no primary until all nodes have joined the cluster and run this version"};
+}
+
+SentinelCommand::Fields SentinelCommand::instance(NodeId node, std::string name, std::uint16_t port,
+                                                  std::string flags) const {
+  const auto& options = runtime_.options();
+  return {{"name", std::move(name)},
+          {"ip", options.endpoints.at(node).host},
+          {"port", std::to_string(port)},
+          {"runid", sentinel_id(options.cluster, node)},
+          {"flags", std::move(flags)},
+          {"down-after-milliseconds", std::to_string(monitor_.down_after() / 1ms)}};
+}
+
+SentinelCommand::Fields SentinelCommand::master() const {
+  const auto& options = runtime_.options();
+  const auto node = primary_.node();
+  auto fields = instance(node, options.sentinel_name, options.endpoints.at(node).port, "master");
+  fields.emplace_back("role-reported", "master");
+  fields.emplace_back("config-epoch", std::to_string(primary_.epoch()));
+  fields.emplace_back("num-slaves", std::to_string(cluster_.membership.nodes().size() - 1));
+  fields.emplace_back("num-other-sentinels", std::to_string(other_sentinels().size()));
+  fields.emplace_back("quorum", std::to_string(quorum()));
+  return fields;
+}
+
+std::vector<SentinelCommand::Fields> SentinelCommand::replicas() const {
+  const auto& endpoints = runtime_.options().endpoints;
+  std::vector<Fields> all;
+  for (const auto node : cluster_.membership.nodes()) {
+    if (node == primary_.node()) {
+      continue;
+    }
+    const bool down = monitor_.health(node) >= NodeHealth::kUnavailable;
+    auto& fields =
+        all.emplace_back(instance(node, endpoints.at(node).text(), endpoints.at(node).port,
+                                  down ? "s_down,slave,disconnected" : "slave"));
+    fields.emplace_back("master-link-status", down ? "err" : "ok");
+    fields.emplace_back("master-host", endpoints.at(primary_.node()).host);
+    fields.emplace_back("master-port", std::to_string(endpoints.at(primary_.node()).port));
+  }
+  return all;
+}
+
+std::vector<SentinelCommand::Fields> SentinelCommand::other_sentinels() const {
+  std::vector<Fields> all;
+  for (const auto node : cluster_.membership.nodes()) {
+    if (const auto port = monitor_.sentinel_port(node); port != 0 && node != runtime_.self()) {
+      const bool down = monitor_.health(node) == NodeHealth::kDown;
+      all.push_back(instance(node, sentinel_id(runtime_.options().cluster, node), port,
+                             down ? "s_down,sentinel,disconnected" : "sentinel"));
+    }
+  }
+  return all;
+}
+
+void SentinelCommand::write(const Fields& fields, ReplyWriter& reply) {
+  reply.map(fields.size());
+  for (const auto& [name, value] : fields) {
+    reply.bulk(name);
+    reply.bulk(value);
+  }
+}
+
+void SentinelCommand::write_all(const std::vector<Fields>& instances, ReplyWriter& reply) {
+  reply.array(instances.size());
+  for (const auto& fields : instances) {
+    write(fields, reply);
+  }
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,48 @@
+// The replies to SENTINEL, and to INFO on the Sentinel port.
+#pragma once
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "model/reply.h"
+#include "node/cluster/module.h"
+#include "node/commands/arguments.h"
+#include "node/failover/monitor.h"
+#include "node/failover/primary.h"
+#include "node/runtime.h"
+
+namespace kvorum::node {
+
+class SentinelCommand {
+ public:
+  SentinelCommand(Runtime& runtime, const ClusterModule& cluster, const NodeMonitor& monitor,
+                  Primary& primary)
+      : runtime_(runtime), cluster_(cluster), monitor_(monitor), primary_(primary) {}
+
+  // Whether the reply depends on a confirmed primary.
+  bool needs_primary(Args args) const;
+  void run(Args args, bool confirmed, ReplyWriter& reply);
+  std::string info(Args sections) const;
+
+ private:
+  using Fields = std::vector<std::pair<ByteView, std::string>>;
+
+  // The subcommands that take the master's name.
+  void run_named(ByteView subcommand, bool confirmed, ReplyWriter& reply);
+  Error no_primary() const;
+  std::size_t quorum() const { return cluster_.metadata.voters().size() / 2 + 1; }
+  Fields instance(NodeId node, std::string name, std::uint16_t port, std::string flags) const;
+  Fields master() const;
+  std::vector<Fields> replicas() const;
+  std::vector<Fields> other_sentinels() const;
+  static void write(const Fields& fields, ReplyWriter& reply);
+  static void write_all(const std::vector<Fields>& instances, ReplyWriter& reply);
+
+  Runtime& runtime_;
+  const ClusterModule& cluster_;
+  const NodeMonitor& monitor_;
+  Primary& primary_;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,59 @@
+"""Stock clients, configured as docs/connect.md says, continue when their node fails."""
+
+import signal
+import unittest
+
+from harness import wait_for
+from sentinel_harness import CLIENTS, SentinelCluster, Writer, others
+
+
+class StockClients(unittest.TestCase):
+    def setUp(self):
+        self.cluster = SentinelCluster()
+        self.addCleanup(self.cluster.destroy)
+
+    def start(self, name, setup=""):
+        writer = Writer(self.cluster, name, setup)
+        self.addCleanup(writer.close)
+        writer.await_progress()
+        return writer
+
+    def continue_through(self, fault, repair):
+        writers = [self.start(name) for name in CLIENTS]
+        for _ in range(2):
+            victim = self.cluster.primary()
+            fault(victim)
+            wait_for(lambda: self.cluster.primary(others(victim)) != victim, "a new primary")
+            for writer in writers:
+                writer.await_progress()
+                counts = list(writer.counts)
+                self.assertEqual(counts, sorted(set(counts)), "an acknowledged write was lost")
+            repair(victim)
+
+    def test_the_primary_is_killed(self):
+        self.continue_through(self.cluster.crash, self.cluster.revive)
+
+    def test_the_primary_is_partitioned(self):
+        self.continue_through(self.cluster.isolate, self.cluster.heal)
+
+    def test_the_primary_freezes(self):
+        self.continue_through(lambda node: self.cluster.signal(node, signal.SIGSTOP),
+                              lambda node: self.cluster.signal(node, signal.SIGCONT))
+
+    def test_moving_takes_node_redis_through_a_rolling_restart_without_an_error(self):
+        writer = self.start("node-redis", f"""
+            import {{ createClient }} from "redis";
+            const url = "redis://127.0.0.1:{self.cluster.port(1)}";
+            const client = await createClient({{ url, RESP: 3 }}).connect();""")
+        for node in (1, 2, 3):
+            self.cluster.primary()
+            self.cluster.terminate(node)
+            wait_for(lambda: self.cluster.pid(node) is None, "the node's exit")
+            writer.await_progress()
+            self.cluster.revive(node)
+        counts = list(writer.counts)
+        self.assertEqual(counts, list(range(1, len(counts) + 1)))
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
