@@ -49,7 +49,7 @@ class Ours:
     name = "kvorum"
     packages = ""
 
-    def __init__(self):
+    def __init__(self) -> None:
         self.cluster = Cluster(3)
         self.leader = self.cluster.leader
         self.port = self.cluster.port
@@ -160,7 +160,7 @@ class Redis(Processes):
     name = "Redis"
     packages = "redis-server redis-tools"
 
-    def __init__(self, replicas=2, flags=("--appendonly", "no")):
+    def __init__(self, replicas: int = 2, flags: tuple[str, ...] = ("--appendonly", "no")):
         super().__init__()
         self.flags = ["--save", "", "--repl-diskless-sync-delay", "0", *flags]
         for node in range(1, replicas + 2):
@@ -173,7 +173,7 @@ class Redis(Processes):
         return not (shutil.which("redis-server") and shutil.which("redis-benchmark"))
 
     @staticmethod
-    def version():
+    def version() -> str:
         words = subprocess.run(["redis-server", "--version"], capture_output=True, text=True,
                                check=True)
         return re.search(r"v=(\S+)", words.stdout)[1]

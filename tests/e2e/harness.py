@@ -127,7 +127,9 @@ def node_clients():
     folder = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "clients")
     with open(os.path.join(folder, "package.json")) as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # another test may be installing them
-        if not os.path.isdir(os.path.join(folder, "node_modules")):
+        installed = os.path.join(folder, "node_modules", ".package-lock.json")
+        if (not os.path.exists(installed)
+                or os.path.getmtime(installed) < os.path.getmtime(lock.name)):
             subprocess.run(["npm", "ci", "--no-audit", "--no-fund", "--silent"], cwd=folder,
                            check=True)
     return folder

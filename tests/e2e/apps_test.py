@@ -1,0 +1,38 @@
+"""Unchanged job queues and messaging libraries. KVORUM_BACKLOG sets the number of jobs."""
+
+import os
+import unittest
+
+from queue_harness import ApplicationTest
+
+BACKLOG = int(os.environ.get("KVORUM_BACKLOG", 20_000))
+
+
+class Applications(ApplicationTest):
+    def test_smoke(self):
+        self.run_queue("bullmq.js", 200)
+
+    def test_bullmq(self):
+        self.run_queue("bullmq.js", BACKLOG)
+
+    def test_bull(self):
+        self.run_queue("bull.js", BACKLOG)
+
+    def test_sidekiq(self):
+        self.run_queue("sidekiq_app.rb", BACKLOG)
+
+    def test_celery(self):
+        self.run_queue("celery_app.py", BACKLOG)
+
+    def test_rq(self):
+        self.run_queue("rq_app.py", BACKLOG)
+
+    def test_channels(self):
+        self.run_to_end("channels_app.py", *self.ports)
+
+    def test_socket_io(self):
+        self.run_to_end("socket_io.js", *self.ports)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)

@@ -1,0 +1,91 @@
+"""Runs a job queue application with its producer and its workers on different nodes.
+
+An application is a program that talks to the port in $PORT, and takes one argument:
+
+    produce   enqueue the jobs in ./jobs.json
+    work      run jobs, appending "number size lateness" to ./done.log for each
+    verify    check results and statistics through the library, while the workers still run
+
+KVORUM_APPS_ON_REDIS=1 uses one redis-server instead, to tell a wrong test from a wrong server.
+"""
+
+import json
+import os
+import pathlib
+import signal
+import statistics
+import subprocess
+import tempfile
+import unittest
+
+from harness import Cluster, Connection, free_base_port, node_clients, wait_for
+
+APPS = pathlib.Path(__file__).resolve().parents[1] / "apps"
+STEP_TIMEOUT = 600
+
+
+def command_for(file):
+    if file.endswith(".js"):
+        return ["node", os.path.join(node_clients(), "apps", file)]
+    return ["/usr/bin/ruby" if file.endswith(".rb") else "/usr/bin/python3", str(APPS / file)]
+
+
+class ApplicationTest(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        if os.environ.get("KVORUM_APPS_ON_REDIS"):
+            self.ports = [free_base_port()] * 3
+            self.spawn(["redis-server", "--bind", "127.0.0.1", "--port", str(self.ports[0])])
+            wait_for(lambda: Connection(self.ports[0]), "Redis").close()
+        else:
+            cluster = Cluster()
+            self.addCleanup(cluster.destroy)
+            self.ports = [cluster.port(node) for node in (1, 2, 3)]
+
+    def spawn(self, command, node=1):
+        with open(self.folder / "output", "a") as output:
+            process = subprocess.Popen(
+                command, cwd=self.folder, stdout=output, stderr=output, start_new_session=True,
+                env={**os.environ, "NODE": str(node), "PORT": str(self.ports[node - 1])})
+        self.addCleanup(process.wait)
+        self.addCleanup(
+            lambda: process.returncode is None and os.killpg(process.pid, signal.SIGKILL))
+        return process
+
+    def output(self):
+        return (self.folder / "output").read_text()[-5000:]
+
+    def run_to_end(self, file, *arguments):
+        process = self.spawn([*command_for(file), *map(str, arguments)])
+        self.assertEqual(process.wait(STEP_TIMEOUT), 0, self.output())
+
+    def await_jobs(self, log, count):
+        """Fails only if the workers stop making progress."""
+        with log.open() as lines:
+            try:
+                while count > 0:
+                    count -= wait_for(lines.read, "the next job").count("\n")
+            except AssertionError:
+                self.fail(f"{count} jobs did not run:\n{self.output()}")
+
+    def run_queue(self, file, backlog):
+        jobs = [{"number": number, "size": 20_000 if number % 7 == 0 else 20,
+                 "delay": 3 if number % 4 == 1 else 0, "urgent": number % 4 == 2}
+                for number in range(backlog)]
+        (self.folder / "jobs.json").write_text(json.dumps(jobs))
+        log = self.folder / "done.log"
+        log.touch()
+        self.run_to_end(file, "produce")
+        for node in (2, 3):
+            self.spawn([*command_for(file), "work"], node)
+        self.await_jobs(log, backlog)
+        self.run_to_end(file, "verify")
+
+        done = [line.split() for line in log.read_text().splitlines()]
+        self.assertEqual(sorted((int(number), int(size)) for number, size, _ in done),
+                         [(job["number"], job["size"]) for job in jobs], "each job ran once")
+        # RQ rounds due times down to seconds.
+        self.assertGreater(min(float(lateness) for *_, lateness in done), -1, "a job ran early")
+        order = [jobs[int(number)] for number, *_ in done if not jobs[int(number)]["delay"]]
+        urgent = [place for place, job in enumerate(order) if job["urgent"]]
+        self.assertLess(statistics.median(urgent), len(urgent), "urgent jobs ran first")
