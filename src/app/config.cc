@@ -299,6 +299,8 @@ MaybeError read_top(const toml::value& root, const std::string& file_name, Clust
   top.number("election_timeout_ms", 10, kMaxMs, config.election_timeout_ms);
   top.number("heartbeat_ms", 1, kMaxMs, config.heartbeat_ms);
   top.number("request_timeout_ms", 1, kMaxMs, config.request_timeout_ms);
+  top.number("script_timeout_ms", 1, kMaxMs, config.script_timeout_ms);
+  top.number("script_memory_bytes", 1 << 20, INT64_MAX, config.script_memory_bytes);
   top.number("max_value_bytes", 1, static_cast<std::int64_t>(kMaxValueBytes),
              config.max_value_bytes);
   top.number("reserve_bytes", 0, INT64_MAX, config.reserve_bytes);
@@ -450,6 +452,12 @@ std::string format_config(const ClusterConfig& config) {
   }
   if (config.command_memory_bytes) {
     out += fmt::format("command_memory_bytes = {}\n", *config.command_memory_bytes);
+  }
+  if (config.script_timeout_ms) {
+    out += fmt::format("script_timeout_ms = {}\n", *config.script_timeout_ms);
+  }
+  if (config.script_memory_bytes) {
+    out += fmt::format("script_memory_bytes = {}\n", *config.script_memory_bytes);
   }
   if (config.max_pipeline_bytes) {
     out += fmt::format("max_pipeline_bytes = {}\n", *config.max_pipeline_bytes);

@@ -9,6 +9,7 @@ kvorum_library(kv
           commands/strings.cc commands/transaction.cc commands/zset.cc commands/zset_combine.cc
           commands/zset_range.cc
           commands/geo_cover.cc storage/string_value.cc
+          evaluation/batch.cc evaluation/effects.cc evaluation/runner.cc evaluation/script_host.cc
           storage/chunks.cc storage/chunks_disk.cc storage/deadlines.cc storage/deletions.cc
           storage/durable.cc storage/large.cc storage/packed.cc storage/rows.cc storage/scrub.cc
           storage/table.cc storage/table_large.cc

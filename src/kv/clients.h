@@ -45,7 +45,42 @@ struct OnceClient {
 // disk must hear of.
 template <class Client>
 class ClientTable {
+  struct Slot;
+
  public:
+  // Its destructor undoes every change made since its construction.
+  class Savepoint {
+   public:
+    explicit Savepoint(ClientTable& table) : table_(table), removed_(table.removed_.size()) {
+      table_.savepoint_ = this;
+    }
+    ~Savepoint() {
+      table_.savepoint_ = nullptr;
+      for (auto& [id, slot] : before_) {
+        table_.remove(id);
+        if (slot) {
+          table_.idle_.insert({slot->last_use, id});
+          table_.clients_.emplace(id, std::move(*slot));
+        }
+      }
+      table_.removed_.resize(removed_);
+    }
+    Savepoint(const Savepoint&) = delete;
+    Savepoint& operator=(const Savepoint&) = delete;
+
+    void note(ClientId id) {
+      const auto [at, is_new] = before_.try_emplace(id);
+      if (const auto known = table_.clients_.find(id); is_new && known != table_.clients_.end()) {
+        at->second = known->second;
+      }
+    }
+
+   private:
+    ClientTable& table_;
+    std::size_t removed_;
+    std::map<ClientId, std::optional<Slot>> before_;
+  };
+
   Client* find(ClientId id) { return const_cast<Client*>(std::as_const(*this).find(id)); }
   const Client* find(ClientId id) const {
     const auto at = clients_.find(id);
@@ -55,6 +90,7 @@ class ClientTable {
 
   // The client at work at `now`: made if it is not there, and no longer idle.
   Client& touch(ClientId id, WallMs now) {
+    note(id);
     const auto [at, made] = clients_.try_emplace(id);
     auto& slot = at->second;
     if (made) {
@@ -75,6 +111,7 @@ class ClientTable {
     if (at == clients_.end()) {
       return false;
     }
+    note(id);
     removed_.push_back(id);
     idle_.erase({at->second.last_use, id});
     clients_.erase(at);
@@ -157,6 +194,13 @@ class ClientTable {
     }
   };
 
+  void note(ClientId id) {
+    if (savepoint_ != nullptr) {
+      savepoint_->note(id);
+    }
+  }
+
+  Savepoint* savepoint_ = nullptr;
   std::map<ClientId, Slot> clients_;
   std::set<std::pair<WallMs, ClientId>> idle_;  // by last use; by id where that is the same
   std::vector<ClientId> removed_;

@@ -109,6 +109,14 @@ void replay_own(ByteView recorded, ReplyWriter& reply) {
   CHECK(replay_all(recorded, reply), "it was recorded here");
 }
 
+ByteView replay_some(ByteView recorded, std::size_t bytes, ReplyWriter& reply) {
+  Reader reader(recorded);
+  while (!reader.done() && recorded.size() - reader.rest().size() < bytes) {
+    CHECK(replay_one(reader, reply), "it was recorded or checked here");
+  }
+  return reader.rest();
+}
+
 bool replay(ByteView recorded, ReplyWriter& reply) {
   NoReply nobody;
   return replay_all(recorded, nobody) && replay_all(recorded, reply);

@@ -37,5 +37,11 @@ inline bool is_nil(ByteView recorded) { return recorded == "_" || recorded == "0
 bool replay(ByteView recorded, ReplyWriter& reply);
 // The same of what this process has just recorded: in one pass.
 void replay_own(ByteView recorded, ReplyWriter& reply);
+// Replays the first elements, about `bytes` of them, and returns the rest.
+ByteView replay_some(ByteView recorded, std::size_t bytes, ReplyWriter& reply);
+
+inline bool is_recorded_error(ByteView recorded) { return recorded.starts_with('-'); }
+// The reply must be one bulk string.
+inline ByteView recorded_bulk(ByteView recorded) { return Reader(recorded.substr(1)).bytes(); }
 
 }  // namespace kvorum::kv

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/mutant.h"
 #include "base/parse.h"
+#include "base/work.h"
 #include "kv/commands/execute.h"
 #include "kv/kept_reply.h"
 #include "kv/opcodes.h"
@@ -53,6 +54,10 @@ void Machine::set_listener(KeyListener* listener) { state_->table.set_listener(l
 void Machine::State::move_log_time(WallMs stamp) {
   log_time = std::max(log_time, stamp);
   table.purge(log_time);
+  close_idle_clients();
+}
+
+void Machine::State::close_idle_clients() {
   std::int64_t since = 0;
   if (!__builtin_sub_overflow(log_time.value(), options.client_idle_ms, &since)) {
     nodes.close_idle(WallMs(since), kNodeClients);
@@ -141,7 +146,9 @@ bool Machine::State::apply_run(const RunHead& head, Version first, Observer& obs
     }
     const Version version{first.packed + i};
     const auto seq = head.first_seq + i;
-    execute(prepared[i].command, prepared[i].first, {version, observer.before(head.client, seq)});
+    const auto& command = prepared[i].command;
+    work::charge(kCommandNs);
+    execute(command, prepared[i].first, {version, observer.before(head.client, seq, command)});
     observer.after(head.client, seq, version);
   }
   return true;
@@ -162,7 +169,15 @@ void Machine::State::execute(const Command& command, const KeyRef& first, Place 
     case Op::kOnce:
     case Op::kUserClient:
     case Op::kUserOnce:
-      return execute_for_client(command, place);
+      return execute_for_client(command, place, [&](const Command& inner) {
+        Bytes kept;
+        ReplyRecorder recorder(kept);
+        execute(inner, KeyRef(inner.args.empty() ? ByteView() : inner.args[0]),
+                {place.version, recorder});
+        return kept;
+      });
+    case Op::kEffects:
+      return apply_effects(command, place);
     case Op::kExec:
     case Op::kExecWatched:
       return transact(command, place);
@@ -188,7 +203,8 @@ void Machine::State::flush() {
   scripts.all_dirty();
 }
 
-void Machine::State::execute_for_client(const Command& command, Place place) {
+void Machine::State::execute_for_client(const Command& command, Place place,
+                                        const RunInner& run_inner) {
   const ClientId id(static_cast<std::uint64_t>(command.number));
   const auto user = once_user(command);
   if (const auto* client = once_clients.find(id); client != nullptr && !client->admits(user)) {
@@ -199,7 +215,7 @@ void Machine::State::execute_for_client(const Command& command, Place place) {
                      : Error{ErrorCode::kNoPerm, "this KV.ONCE client id belongs to another user"});
   }
   if (is_once(command.op)) {
-    once(command, place);
+    once(command, place, run_inner);
   } else if (closes_client(command)) {
     place.reply.integer(once_clients.remove(id) ? 1 : 0);
   } else {
@@ -219,13 +235,7 @@ void Machine::State::open_client(ClientId id, ByteView user, ReplyWriter& reply)
   reply.integer(static_cast<std::int64_t>(id.value()));
 }
 
-void Machine::State::once(const Command& command, Place place) {
-  once(command, place, [this](ClientId id) {
-    return once_clients.find(id) != nullptr ? &once_clients.touch(id, log_time) : nullptr;
-  });
-}
-
-void Machine::State::once(const Command& command, Place place, const TouchOnce& touch) {
+void Machine::State::once(const Command& command, Place place, const RunInner& run_inner) {
   const auto seq = static_cast<std::uint64_t>(command.number2);
   const auto mark = parse_number<std::uint64_t>(command.args[1]);
   Reader reader(command.args[0]);
@@ -234,10 +244,11 @@ void Machine::State::once(const Command& command, Place place, const TouchOnce& 
       !well_formed(inner) || !may_be_numbered(inner.op)) {
     return place.reply.error({ErrorCode::kGeneric, "malformed command"});
   }
-  auto* const client = touch(ClientId(static_cast<std::uint64_t>(command.number)));
-  if (client == nullptr) {
+  const ClientId id(static_cast<std::uint64_t>(command.number));
+  if (once_clients.find(id) == nullptr) {
     return place.reply.error({ErrorCode::kUnknown, {}});
   }
+  auto* const client = &once_clients.touch(id, log_time);
   client->raise_mark(*mark);
   if (seq < client->mark) {
     return place.reply.error({ErrorCode::kUnknown, {}});
@@ -250,22 +261,16 @@ void Machine::State::once(const Command& command, Place place, const TouchOnce& 
   if (client->replies.size() >= options.once_window || client->bytes >= options.once_bytes) {
     return place.reply.error({ErrorCode::kBusy, {}});
   }
-  Bytes kept;
-  ReplyRecorder recorder(kept);
-  execute(inner, KeyRef(inner.args.empty() ? ByteView() : inner.args[0]),
-          {place.version, recorder});
+  auto kept = run_inner(inner);
   CHECK(replay(kept, place.reply));
   client->keep(seq, std::move(kept));
 }
 
 RowRead Machine::read(const Command& command, const ReadContext& context,
                       ReplyWriter& reply) const {
+  CHECK(!locked_ || KVORUM_MUTANT(kReadUncommitted));
   if (is_write(command.op) || !well_formed(command)) {
     reply.error({ErrorCode::kGeneric, "malformed command"});
-    return {};
-  }
-  if (state_->table.cold_chunks() > 0 && (is_script(command) || command.op == Op::kExecRead)) {
-    state_->read_scripts(command, std::max(context.now, state_->log_time), reply);
     return {};
   }
   return kv::read(command,
@@ -273,6 +278,7 @@ RowRead Machine::read(const Command& command, const ReadContext& context,
 }
 
 std::size_t Machine::value_bytes(const Command& command) const {
+  CHECK(!locked_);
   return kv::value_bytes(command, state_->table);
 }
 
@@ -283,6 +289,7 @@ std::optional<Bytes> Machine::get(ByteView key) const {
 }
 
 Version Machine::version_of(ByteView key) const {
+  CHECK(!locked_ || KVORUM_MUTANT(kReadUncommitted));
   const auto* row = state_->table.find(key);
   return row != nullptr ? row->version() : Version();
 }
@@ -304,14 +311,18 @@ void Machine::each(const std::function<void(ByteView, ByteView)>& visit) const {
 
 std::uint64_t Machine::next_of(ClientId client) const { return state_->next_of(client); }
 
-Index Machine::applied() const { return state_->applied; }
-Term Machine::applied_term() const { return state_->term; }
-WallMs Machine::log_time() const { return state_->log_time; }
-std::size_t Machine::size() const { return state_->table.size(); }
+Index Machine::applied() const { return locked_ ? locked_->applied : state_->applied; }
+Term Machine::applied_term() const { return locked_ ? locked_->term : state_->term; }
+WallMs Machine::log_time() const { return locked_ ? locked_->log_time : state_->log_time; }
+std::size_t Machine::size() const { return locked_ ? locked_->size : state_->table.size(); }
 std::optional<WallMs> Machine::next_deadline() const { return state_->table.next_deadline(); }
 const Expiring& Machine::expiring() const { return state_->table.expiring(); }
 std::uint64_t Machine::expired() const { return state_->table.expired(); }
-std::uint64_t Machine::digest() const { return state_->table.digest(); }
+std::uint64_t Machine::digest() const { return locked_ ? locked_->digest : state_->table.digest(); }
+bool Machine::take_digest_mismatch() { return std::exchange(state_->digest_mismatch, false); }
+std::size_t Machine::count_due(WallMs now, std::size_t limit) const {
+  return state_->table.due_keys(now, limit).size();
+}
 std::uint64_t Machine::script_steps() const { return state_->scripts.steps; }
 Generation Machine::generation() const { return state_->generation; }
 

@@ -15,6 +15,7 @@
 #include <span>
 
 #include "base/error.h"
+#include "kv/evaluation/batch.h"
 #include "kv/key_listener.h"
 #include "model/command.h"
 #include "model/entry.h"
@@ -51,6 +52,9 @@ struct Options {
   std::int64_t client_idle_ms = 600'000;  // log time after which an idle KV.ONCE client is closed
   std::size_t free_slice = 4096;  // rows of a dropped generation freed per call of free_some()
   MakeTranslate translate = {};   // without it scripts have no commands
+  // Returns what `translate` has denied since the last call, in a form that can be concatenated.
+  std::function<Bytes()> take_denials = {};
+  std::size_t script_memory_bytes = std::size_t{256} << 20;  // live Lua objects of one script
 };
 
 // Who wants to know what happens while entries are applied. Called in the order of the log.
@@ -59,7 +63,7 @@ class Observer {
   virtual ~Observer() = default;
   // Right before command `seq` of this client takes effect. Reads that the node owes an answer
   // before this write can be served now. Returns where the reply goes.
-  virtual ReplyWriter& before(ClientId client, std::uint64_t seq) = 0;
+  virtual ReplyWriter& before(ClientId client, std::uint64_t seq, const Command& command) = 0;
   // Right after it took effect, before the next command. Reads waiting behind it can be served now.
   virtual void after(ClientId client, std::uint64_t seq, Version version) = 0;
   // A run of this client began beyond `expected`, or carried malformed commands: nothing of it was
@@ -92,6 +96,13 @@ struct ScrubStep {
   std::vector<ColdRow> cold;  // to be read from disk and passed to Machine::matches()
 };
 
+struct LongRead {
+  Bytes reply;    // recorded (kv/kept_reply.h)
+  Bytes denials;  // Options::take_denials
+};
+
+class Supervisor;
+
 class Machine {
  public:
   Machine(PartitionId partition, const Options& options);
@@ -117,6 +128,27 @@ class Machine {
   void apply(const Entry& entry, Observer& observer);
   void set_listener(KeyListener* listener);
 
+  // Turns the first runs of the batch into entries whose evaluated commands are replaced by their
+  // effects (docs/architecture.md, "Evaluation"). The state is the same afterwards. Returns one
+  // result for each run that it began, and none if it was aborted.
+  std::vector<EvaluatedRun> evaluate(const EvaluationBatch& batch, Supervisor& supervisor);
+  // Whether, since the last call, effects have met or left another digest than at the leader.
+  bool take_digest_mismatch();
+
+  // A machine is locked while work on it is suspended. Its keys may then not be read, and the
+  // accessors for these fields report the state from before that work.
+  struct Summary {
+    Index applied;
+    Term term;
+    WallMs log_time;
+    std::size_t size = 0;
+    std::uint64_t digest = 0;
+  };
+  Summary summary() const { return {applied(), applied_term(), log_time(), size(), digest()}; }
+  void lock(const Summary& before) { locked_ = before; }
+  void unlock() { locked_.reset(); }
+  bool is_locked() const { return locked_.has_value(); }
+
   // Serves a read command (Op >= 64) from the applied state.
   //
   // kScan: rows are walked in the order (slot, key hash, key). The cursor is a position in that
@@ -128,6 +160,9 @@ class Machine {
   //
   // Tells of the row that kGet found.
   RowRead read(const Command& command, const ReadContext& context, ReplyWriter& reply) const;
+  // The same for a read that may run a script or take long. It fetches the cold data that it needs.
+  LongRead read_supervised(const Command& command, const ReadContext& context,
+                           Supervisor& supervisor);
 
   // Direct look at one row's value, without reply, for the node's own metadata. Empty optional:
   // absent or expired.
@@ -153,6 +188,7 @@ class Machine {
   std::size_t memory_bytes() const;  // estimate of what the rows take
   std::optional<WallMs> next_deadline()
       const;  // of the row that expires first: the leader then proposes an empty entry
+  std::size_t count_due(WallMs now, std::size_t limit) const;  // keys that expire by then
   const Expiring& expiring() const;
   std::uint64_t expired() const;  // rows that were deleted at their deadline, since it was made
   std::uint64_t digest() const;   // over every live row: key, value, version, deadline.
@@ -201,6 +237,8 @@ class Machine {
   // Adds the cold rows whose values the command, or a command of the entry, needs; some twice.
   void missing(const Command& command, std::vector<ColdRow>& out) const;
   void missing(const Entry& entry, std::vector<ColdRow>& out) const;
+  // Only those that the command names, found without running it.
+  void missing_keys(const Command& command, std::vector<ColdRow>& out) const;
   // What scripts need, and which chunks of large collections, shows only when commands run. So
   // where that may be cold an entry is tried first, until it adds nothing, and all is undone.
   // Asks before and after each command for the reads that may be answered there.
@@ -227,6 +265,7 @@ class Machine {
 
  private:
   std::unique_ptr<State> state_;
+  std::optional<Summary> locked_;
 };
 
 }  // namespace kvorum::kv

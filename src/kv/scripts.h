@@ -49,6 +49,7 @@ class Scripts {
 
   // Log time in microseconds. It rises with each script that asks: some use it as a name.
   std::int64_t next_moment(WallMs log_time);
+  std::int64_t moment() const { return moment_; }
 
   static bool has(ByteView row_key);
   bool load(ByteView row_key, ByteView value);

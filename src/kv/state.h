@@ -38,18 +38,18 @@ struct Machine::State {
   void execute(const Command& command, const KeyRef& first, Place place);
   void flush();
   void open_client(ClientId id, ByteView user, ReplyWriter& reply);
-  void execute_for_client(const Command& command, Place place);
-  void once(const Command& command, Place place);
-  // `touch` finds the client, whom it puts to work; null: it is not open.
-  using TouchOnce = std::function<OnceClient*(ClientId)>;
-  void once(const Command& command, Place place, const TouchOnce& touch);
-  void transact(const Command& transaction, Place place);  // transaction.cc
+  // Runs the command inside a KV.ONCE, and returns its recorded reply.
+  using RunInner = std::function<Bytes(const Command&)>;
+  void execute_for_client(const Command& command, Place place, const RunInner& run_inner);
+  void once(const Command& command, Place place, const RunInner& run_inner);
+  void apply_effects(const Command& wrapper, Place place);  // evaluation/effects.cc
+  void transact(const Command& transaction, Place place);   // transaction.cc
   void move_log_time(WallMs stamp);
-  void missing(const Command& command, std::vector<ColdRow>& out);
+  void close_idle_clients();
+  void missing(const Command& command, std::vector<ColdRow>& out, bool with_trial = true);
   // trial.cc
   bool looks_into_cold(const Command& command) const;
   bool must_try(const Command& command) const;
-  void read_scripts(const Command& command, WallMs now, ReplyWriter& reply);
 
   PartitionId partition;
   Options options;
@@ -66,6 +66,7 @@ struct Machine::State {
   std::vector<Rows> garbage;          // what FLUSHDB left behind, freed in slices
   Scripts scripts;
   Scrubber scrubber;
+  bool digest_mismatch = false;
 };
 
 }  // namespace kvorum::kv

@@ -125,7 +125,7 @@ class TestLog : public Observer {
  public:
   explicit TestLog(Machine& m) : machine(m) {}
 
-  ReplyWriter& before(ClientId client, std::uint64_t number) override {
+  ReplyWriter& before(ClientId client, std::uint64_t number, const Command&) override {
     order.push_back(std::to_string(client.value()) + "/" + std::to_string(number));
     return reply;
   }

@@ -2,11 +2,9 @@
 // they run.
 #include <algorithm>
 #include <map>
-#include <optional>
 
-#include "base/check.h"
+#include "base/work.h"
 #include "kv/commands/execute.h"
-#include "kv/kept_reply.h"
 #include "kv/memory_limit.h"
 #include "kv/state.h"
 #include "model/keys.h"
@@ -45,19 +43,6 @@ bool Machine::State::must_try(const Command& command) const {
          (table.cold_chunks() > 0 && looks_into_cold(command));
 }
 
-// A script that reads the clock or a TTL can take another path than it did in its trial.
-void Machine::State::read_scripts(const Command& command, WallMs now, ReplyWriter& reply) {
-  std::vector<ColdRow> cold;
-  Bytes recorded;
-  ReplyRecorder recorder(recorded);
-  const Trial trial(table, scripts, cold);
-  kv::read(command, {table, now, recorder, scripts});
-  if (!cold.empty()) {
-    return reply.error({ErrorCode::kTimeout, "a value that it needs is on the disk alone"});
-  }
-  replay_own(recorded, reply);
-}
-
 namespace {
 
 struct Step {
@@ -67,54 +52,15 @@ struct Step {
   Version version;
 };
 
-// Who numbers commands, as the entry will find them, without a change to them.
-class Numbering {
- public:
-  explicit Numbering(Machine::State& state) : state_(state) {}
-
-  std::uint64_t& next_of(ClientId client) {
-    return next_.try_emplace(client, state_.next_of(client)).first->second;
-  }
-  OnceClient* touch(ClientId id) {
-    auto& client = once_of(id);
-    return client ? &*client : nullptr;
-  }
-  void run(const Command& command, Machine::State::Place place) {
-    const ClientId id(static_cast<std::uint64_t>(command.number));
-    if (const auto& known = once_of(id); known && !known->admits(once_user(command))) {
-      return;
-    }
-    if (is_once(command.op)) {
-      state_.once(command, place, [this](ClientId client) { return touch(client); });
-    } else if (closes_client(command)) {
-      once_of(id).reset();
-    } else if (auto& client = once_of(id); !client) {
-      client.emplace().owner = once_user(command);
-    }
-  }
-
- private:
-  std::optional<OnceClient>& once_of(ClientId id) {
-    const auto [at, is_new] = once_.try_emplace(id);
-    if (const auto* known = state_.once_clients.find(id); is_new && known != nullptr) {
-      at->second = *known;
-    }
-    return at->second;
-  }
-
-  Machine::State& state_;
-  std::map<ClientId, std::uint64_t> next_;
-  std::map<ClientId, std::optional<OnceClient>> once_;
-};
-
 // Those that will take effect, as apply_runs() finds them.
-std::vector<Step> steps_of(const Entry& entry, Numbering numbering) {
+std::vector<Step> steps_of(const Entry& entry, const Machine::State& state) {
+  std::map<ClientId, std::uint64_t> next_of;
   std::vector<Step> steps;
   Reader reader(*entry.payload);
   std::size_t position = 0;
   while (const auto head = decode_run_head(reader)) {
     Reader body(reader.take(head->bytes));
-    auto& next = numbering.next_of(head->client);
+    auto& next = next_of.try_emplace(head->client, state.next_of(head->client)).first->second;
     bool whole = head->count <= kMaxEntryCommands - position && head->first_seq <= next &&
                  next - head->first_seq < head->count;
     std::vector<Step> run(whole ? head->count : 0);
@@ -135,7 +81,8 @@ std::vector<Step> steps_of(const Entry& entry, Numbering numbering) {
   return steps;
 }
 
-// Adds the cold rows that the command may change.
+}  // namespace
+
 void add_replaced(const Command& command, const Table& table, std::vector<ColdRow>& missing) {
   if (is_once(command.op)) {
     Reader reader(command.args[0]);
@@ -153,10 +100,6 @@ void add_replaced(const Command& command, const Table& table, std::vector<ColdRo
   }
 }
 
-bool is_numbering(Op op) { return is_once(op) || opens_or_closes_client(op); }
-
-}  // namespace
-
 void Machine::try_out(const Entry& entry, const EachRead& each_read,
                       std::vector<ColdRow>& missing) {
   auto& state = *state_;
@@ -168,7 +111,7 @@ void Machine::try_out(const Entry& entry, const EachRead& each_read,
   const Visit consider = [&](const Command& command) {
     needs_trial = needs_trial || (well_formed(command) && state.must_try(command));
   };
-  for (const auto& step : steps_of(entry, Numbering(state))) {
+  for (const auto& step : steps_of(entry, state)) {
     consider(step.command);
     each_read(step.client, step.seq, false, consider);
     each_read(step.client, step.seq, true, consider);
@@ -179,8 +122,7 @@ void Machine::try_out(const Entry& entry, const EachRead& each_read,
   // As apply() will: who has expired by then is gone.
   state.table.deletions().begin_entry(entry.index);
   state.move_log_time(entry.stamp);
-  Numbering numbering(state);
-  const auto steps = steps_of(entry, Numbering(state));
+  const auto steps = steps_of(entry, state);
   const auto before = missing.size();
   for (const auto& step : steps) {  // what is written is put back, so it must be here
     if (well_formed(step.command)) {
@@ -193,6 +135,7 @@ void Machine::try_out(const Entry& entry, const EachRead& each_read,
   const auto scripts = state.scripts;
   {
     Undo undo(state.table);
+    const ClientTable<OnceClient>::Savepoint once_clients(state.once_clients);
     const Trial trial(state.table, state.scripts, missing);
     NoReply nobody;
     const auto read_one = [&](const Command& command) {
@@ -202,12 +145,9 @@ void Machine::try_out(const Entry& entry, const EachRead& each_read,
     };
     for (const auto& [command, client, seq, version] : steps) {
       each_read(client, seq, false, read_one);
-      if (well_formed(command) && is_numbering(command.op)) {
-        numbering.run(command, {version, nobody});
-      } else {
-        state.execute(command, KeyRef(command.args.empty() ? ByteView() : command.args[0]),
-                      {version, nobody});
-      }
+      work::charge(kCommandNs);
+      state.execute(command, KeyRef(command.args.empty() ? ByteView() : command.args[0]),
+                    {version, nobody});
       each_read(client, seq, true, read_one);
     }
     undo.roll_back();

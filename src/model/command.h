@@ -46,9 +46,13 @@ enum class Op : std::uint8_t {
   // Writes from here on need cluster version 6.
   kExecWatched = 25,  // kExec with a third argument: the watched keys that were absent. The first
                       // one in a partition's log starts deletion tracking (kv/storage/deletions.h)
+  kEffects = 26,  // what the leader logs in place of an evaluated command (kv/evaluation/effects.h)
+  kStore = 27,    // an effect: args key, packed collection; number = its type, number2 = its Call
   // KV.ONCE on behalf of the user named by the last argument, who owns the clients that it opens.
-  kUserClient = 28,  // as kOpenClient, or as kCloseClient if number2 is 1
-  kUserOnce = 29,    // as kOnce
+  kUserClient = 28,   // as kOpenClient, or as kCloseClient if number2 is 1
+  kUserOnce = 29,     // as kOnce
+  kCacheScript = 30,  // an effect: args SHA-1, text
+  kScriptTime = 31,   // an effect: a script has read TIME
   // Reads: served from the applied state, never logged.
   kGet = 64,         // args key
   kMGet = 65,        // args key ...
@@ -78,6 +82,8 @@ enum class Op : std::uint8_t {
   kKnowsScripts = 87,  // args name ...; answers an array of 1 and 0
   kLibraries = 88,     // args [pattern]; flag kIfPresent: with their texts
   kIntegrity = 89,     // args header data; only between nodes (node/ordered/integrity_message.h)
+  kLongReply = 90,     // args name, reply; only between nodes (node/ordered/long_replies.h)
+  kKillScript = 91,    // no args; the nodes handle it
   // Only between nodes (node/blocking/messages.h); args body.
   kWaitUpdate = 102,
   kWaitNotice = 103,
@@ -92,7 +98,7 @@ constexpr bool opens_or_closes_client(Op op) {
 }
 
 constexpr bool is_transaction(Op op) {
-  return op == Op::kExec || op == Op::kExecWatched || op == Op::kExecRead;
+  return op == Op::kExec || op == Op::kExecWatched || op == Op::kExecRead || op == Op::kEffects;
 }
 
 // Cluster versions (node/version.h): the newest one that this program can read, and the first one

@@ -19,6 +19,9 @@ void each_key_by_spec(const Command& command, Visit visit) {
                  [&](const Command& inner) { return each_key_by_spec(inner, visit), true; });
     return;
   }
+  if (command.op == Op::kStore && !command.args.empty()) {
+    visit(command.args[0]);
+  }
   for (const auto spec : cmd::spec_of(command).keys) {
     cmd::visit_keys(spec, key_args(command), visit);
   }

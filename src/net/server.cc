@@ -277,6 +277,12 @@ void Server::Impl::apply_faults() {
 }
 
 void Server::Impl::send_messages() {
+  // Queries go first: a long reply has to arrive before the log entry that it belongs to.
+  for (const auto& query : out_.queries) {
+    if (auto* const to = link(query.to)) {
+      to->send(query);
+    }
+  }
   for (const auto& [partition, message] : out_.messages) {
     if (auto* const to = link(message.to)) {
       to->send(partition, message);
@@ -290,11 +296,6 @@ void Server::Impl::send_messages() {
   for (const auto& message : out_.leaderless) {
     if (auto* const to = link(message.to)) {
       to->send(message);
-    }
-  }
-  for (const auto& query : out_.queries) {
-    if (auto* const to = link(query.to)) {
-      to->send(query);
     }
   }
   for (const auto& answer : out_.answers) {

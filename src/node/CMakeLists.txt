@@ -28,6 +28,7 @@ kvorum_library(node
           ordered/applied_state.cc ordered/applier.cc ordered/background_scan.cc
           ordered/check_proposer.cc ordered/checkpointer.cc ordered/cold_fetcher.cc
           ordered/digest_tally.cc ordered/integrity.cc ordered/integrity_message.cc
+          ordered/evaluator.cc ordered/long_replies.cc ordered/script_kill.cc ordered/worker.cc
           ordered/keyspace_reader.cc ordered/leadership.cc ordered/lifecycle.cc
           ordered/log_writer.cc ordered/module.cc ordered/partition.cc ordered/partitions.cc
           ordered/proposer.cc ordered/quarantine.cc ordered/raft_group.cc ordered/read.cc
@@ -50,6 +51,7 @@ kvorum_library(node
         failover/failover_test.cc
         leaderless/journal_test.cc leaderless/leaderless_module_test.cc leaderless/slots_test.cc
         ordered/integrity_parts_test.cc ordered/partition_test.cc
+        ordered/evaluation_parts_test.cc tests/evaluation_test.cc
         query/query_server_test.cc
         resources/budgets_test.cc
         session/pipeline_test.cc session/test_connections.cc

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "access/rules.h"
+#include "base/fiber.h"
 #include "base/ids.h"
 #include "base/time.h"
 #include "kv/machine.h"
@@ -66,7 +67,9 @@ struct Options {
   Duration election_timeout = 300ms;
   Duration heartbeat = 50ms;
   Duration request_timeout = 5s;
-  Duration checkpoint_interval = 15s;  // between writes of changed rows to disk
+  Duration script_timeout = 4s;
+  Duration work_slice{Fiber::kSliceNs};  // estimated work after which a partition yields
+  Duration checkpoint_interval = 15s;    // between writes of changed rows to disk
   // That rows may take in memory; above, values stay on disk alone. 0: no bound.
   std::size_t memory_budget = 0;
   std::size_t outbox_bytes = std::size_t{64}

@@ -1,10 +1,46 @@
 #include "node/outbox.h"
 
+#include <utility>
+
 #include "base/check.h"
+#include "kv/evaluation/effects.h"
 #include "model/entry.h"
 #include "model/keys.h"
 
 namespace kvorum::node {
+namespace {
+
+constexpr int kMaxLeaderChanges = 2;
+
+Command refusal_of(const Command& command) {
+  // An earlier attempt of a KV.ONCE command may have taken effect.
+  const auto code = is_once(command.op) ? ErrorCode::kUnknown : ErrorCode::kNoLeader;
+  return {
+      .op = Op::kRefuse,
+      .number = static_cast<std::int64_t>(code),
+      .args = {"two leaders were lost before they had run this command; it was not sent again"}};
+}
+
+void withdraw_from(Outbox::Run& run) {
+  Reader reader(*run.bytes);
+  auto head = decode_run_head(reader).value();
+  Bytes commands;
+  Command command;
+  run.needs_evaluation = run.has_abandoned = false;
+  for (const auto owner : run.owners) {
+    CHECK(decode(reader, command));
+    const bool evaluated = kv::needs_evaluation(command);
+    const bool withdrawn = evaluated && (!owner || run.leader_changes >= kMaxLeaderChanges);
+    run.needs_evaluation = run.needs_evaluation || (evaluated && !withdrawn);
+    encode(withdrawn ? refusal_of(command) : command, commands);
+  }
+  head.bytes = static_cast<std::uint32_t>(commands.size());
+  Bytes bytes;
+  encode(head, bytes);
+  run.bytes = share(std::move(bytes += commands));
+}
+
+}  // namespace
 
 void Outbox::push(const Command& command, ConnId owner) {
   if (open_bytes_.empty()) {
@@ -12,7 +48,10 @@ void Outbox::push(const Command& command, ConnId owner) {
         kRunHeadBytes);  // room for the head: a run that is sent whole is never copied
   }
   encode(command, open_bytes_);
-  open_.push_back({open_bytes_.size(), owner, holds_finder(command)});
+  const bool plain = command.op == Op::kSet;
+  const bool evaluated = !plain && kv::needs_evaluation(command);
+  open_.push_back(
+      {open_bytes_.size(), owner, evaluated, !plain && !evaluated && holds_finder(command)});
 }
 
 std::size_t Outbox::seal(std::uint32_t cluster_version) {
@@ -39,6 +78,7 @@ void Outbox::close_piece(std::size_t from, std::size_t to, std::uint32_t cluster
   bool whole = from == 0 && to == open_.size();
   for (std::size_t i = from; i < to; ++i) {
     whole = whole && !open_[i].cancelled;
+    run.needs_evaluation = run.needs_evaluation || open_[i].needs_evaluation;
   }
   Bytes bytes;
   if (whole) {
@@ -94,6 +134,7 @@ void Outbox::applied(std::uint64_t seq, std::vector<ConnId>& missed) {
     }
     done_ = last;
     if (last < run.last_seq()) {
+      run.owners[last - run.first_seq] = ConnId();
       return;
     }
     closed_bytes_ -= run.bytes->size();
@@ -112,11 +153,35 @@ void Outbox::passed(std::uint64_t next, std::vector<ConnId>& missed) {
   }
 }
 
+void Outbox::on_leader_changed() {
+  for (auto& run : runs_) {
+    ++run.leader_changes;
+  }
+  may_withdraw_ = true;
+}
+
+bool Outbox::withdraw() {
+  if (!std::exchange(may_withdraw_, false)) {
+    return false;
+  }
+  bool any = false;
+  for (auto& run : runs_) {
+    if (run.needs_evaluation && (run.has_abandoned || run.leader_changes >= kMaxLeaderChanges)) {
+      closed_bytes_ -= run.bytes->size();
+      withdraw_from(run);
+      closed_bytes_ += run.bytes->size();
+      any = true;
+    }
+  }
+  return any;
+}
+
 bool Outbox::abandon(ConnId owner) {
   for (auto& run : runs_) {
     for (auto& waiting : run.owners) {
       if (waiting == owner) {
         waiting = ConnId();
+        run.has_abandoned = may_withdraw_ = true;
         return false;
       }
     }

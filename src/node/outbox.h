@@ -26,6 +26,9 @@ class Outbox {
     std::uint64_t first_seq = 0;
     SharedBytes bytes;           // head and commands, as they go into the log
     std::vector<ConnId> owners;  // who gets the reply to each; 0: nobody any more
+    bool needs_evaluation = false;
+    bool has_abandoned = false;  // since the last withdraw()
+    int leader_changes = 0;
     std::uint64_t last_seq() const { return first_seq + owners.size() - 1; }
   };
 
@@ -58,11 +61,18 @@ class Outbox {
   // will be, false if it may take effect yet.
   bool abandon(ConnId owner);
 
+  // An evaluated command may be what killed a leader. So once it has outlived two leaders or its
+  // deadline, a refusal takes its place and its number; the form that commits first is the outcome.
+  void on_leader_changed();
+  // Makes those replacements, and returns whether there were any.
+  bool withdraw();
+
  private:
   struct Open {
     std::size_t end;  // of the command in open_bytes_
     ConnId owner;
-    bool alone = false;  // in its run: it may take long, or find that rows are cold
+    bool needs_evaluation = false;
+    bool alone = false;  // in its run: a script that every node runs, and that cannot yield
     bool cancelled = false;
   };
   void close_piece(std::size_t from, std::size_t to, std::uint32_t cluster_version);
@@ -73,6 +83,7 @@ class Outbox {
   std::uint64_t done_ = 0;  // applied through this one
   std::deque<Run> runs_;
   std::size_t closed_bytes_ = 0;
+  bool may_withdraw_ = false;
   std::vector<Open> open_;
   Bytes open_bytes_;
 };

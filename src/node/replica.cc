@@ -52,7 +52,14 @@ Replica::Replica(Options options, Connections& connections, Now now)
       failover_({runtime_, sessions_, pipeline_, handlers_, partitions_, cluster_, auth_.authorizer,
                  dispatch_, stats_.readiness}) {
   options_.kv.translate = auth_.authorizer.script_translator();
+  options_.kv.take_denials = [this] { return auth_.authorizer.take_script_denials(); };
   memory_.add(partitions_);
+}
+
+Replica::~Replica() {
+  for (const auto& [id, partition] : partitions_) {
+    partition->abandon_work();
+  }
 }
 
 Result<void> Replica::restore(const store::Store& store) {
@@ -350,6 +357,7 @@ bool Replica::run_round(Output& out, store::Batch& batch, bool first) {
     query_.server.retry_held();
     wake_users_changes(sessions_, runtime_);
   }
+  query_.server.retry_locked();
   leaderless_.coordinator.drain(out, batch);
   blocking_.drain();
   pipeline_.advance_woken();

@@ -42,6 +42,7 @@ namespace kvorum::node {
 class Replica final : public Node {
  public:
   Replica(Options options, Connections& connections, Now now);
+  ~Replica() override;
   Result<void> restore(const store::Store& store);
 
   void connect(ConnId conn, ByteView address, Door door, Now now) override;

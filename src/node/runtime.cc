@@ -22,6 +22,7 @@ void Runtime::drain(Output& out) {
   std::move(log_.begin(), log_.end(), std::back_inserter(out.log));
   log_.clear();
   out.fatal = fatal_;
+  ++iteration_;
 }
 
 }  // namespace kvorum::node

@@ -25,6 +25,7 @@ class Runtime {
   const Now& now() const { return now_; }
   void set_now(Now now) { now_ = now; }
   Instant started() const { return started_; }
+  std::uint64_t iteration() const { return iteration_; }  // of the event loop, from 1
 
   void log(LogLevel level, std::string text) { log_.push_back({level, std::move(text)}); }
   std::vector<LogLine>& log_lines() { return log_; }
@@ -46,6 +47,7 @@ class Runtime {
   const Options& options_;
   Now now_;
   Instant started_;
+  std::uint64_t iteration_ = 1;
   ClientId client_id_;
   Prng random_;
   std::vector<LogLine> log_;

@@ -23,6 +23,7 @@ constexpr OptionInfo kTable[] = {
     {"election_ms", &Options::election_ms, 10, 60'000},
     {"heartbeat_ms", &Options::heartbeat_ms, 1, 10'000},
     {"request_timeout_ms", &Options::request_timeout_ms, 10, kHour},
+    {"slice_us", &Options::slice_us, 1, kMillion},
     {"checkpoint_ms", &Options::checkpoint_ms, 1, kHour},
     {"log_keep_kb", &Options::log_keep_kb, 1, 1 << 20},
     {"max_value_kb", &Options::max_value_kb, 1, 1 << 19},
@@ -342,6 +343,10 @@ Options draw(std::uint64_t seed) {
   options.consumers = Draw(chance_of(seed, "queues")).maybe(15, {2, 6, 12});
   options.exec_percent = Draw(chance_of(seed, "transactions")).maybe(30, {10, 40});
   options.script_percent = Draw(chance_of(seed, "scripts")).maybe(30, {5, 30});
+  // Short slices, so that faults meet work that is suspended.
+  Draw slices(chance_of(seed, "slices"));
+  options.slice_us =
+      options.script_percent > 0 ? slices.of({3, 10, 30}) : slices.of({10, 2000, 2000});
   options.list_percent = Draw(chance_of(seed, "collections")).maybe(30, {5, 30});
   if (options.unmount_ms == 0 && Draw(chance_of(seed, "talk")).maybe(12, {1}) != 0) {
     draw_talk(options);

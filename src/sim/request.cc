@@ -284,6 +284,9 @@ Request RequestMaker::collection(Prng& prng) {
       {"COPY", board, name('z'), "REPLACE"},
       {"PEXPIRE", board, fmt::to_string(1 + prng.below(3000))},
       {"DEL", set},
+      {"HINCRBYFLOAT", hash, "f", "0.1"},
+      {"SORT", set, "ALPHA", "STORE", list},
+      {"EVAL_RO", "return redis.call('LRANGE', KEYS[1], 0, -1)", "1", list},
       {"EVAL", "redis.call('RPUSH', KEYS[1], ARGV[1]) redis.call('LPOP', KEYS[1]) error('late')",
        "1", list, text},
   };
@@ -340,7 +343,8 @@ Request RequestMaker::transaction(Prng& prng, std::uint32_t client, bool numbere
 // one whose rows show only when it runs, with all that could differ from node to node.
 Request RequestMaker::script(Prng& prng, std::uint32_t client) {
   constexpr const char* kCall = "return redis.call(ARGV[1], KEYS[1], unpack(ARGV, 2))";
-  constexpr const char* kFails = "redis.call('SET', KEYS[1], ARGV[1]) error('late')";
+  constexpr const char* kFails =
+      "redis.call('SET', KEYS[1], ARGV[1]) for i = 1, 9999 do end error('late')";
   constexpr const char* kEndless = "redis.call('SET', KEYS[1], ARGV[1]) while true do end";
   constexpr const char* kRoaming =
       "local t = redis.call('TIME') local next = KEYS[1] "

@@ -11,9 +11,11 @@ namespace kvorum::sim {
 namespace {
 
 constexpr ClusterId kCluster{7};
-constexpr Duration kWakeUp = std::chrono::microseconds(3);      // from an arrival to its turn
-constexpr Duration kTurnCost = std::chrono::microseconds(5);    // of a turn
-constexpr Duration kInputCost = std::chrono::nanoseconds(500);  // of each input in it
+constexpr Duration kWakeUp = std::chrono::microseconds(3);  // from an arrival to its turn
+constexpr Duration kScriptTimeout = std::chrono::milliseconds(100);
+constexpr Duration kSliceCost = std::chrono::microseconds(500);  // of a turn with suspended work
+constexpr Duration kTurnCost = std::chrono::microseconds(5);     // of a turn
+constexpr Duration kInputCost = std::chrono::nanoseconds(500);   // of each input in it
 constexpr Duration kStopPatience = 5s;
 
 node::Options node_options(const Options& from, NodeId self, const node::Identity& identity,
@@ -34,6 +36,8 @@ node::Options node_options(const Options& from, NodeId self, const node::Identit
   options.election_timeout = std::chrono::milliseconds(from.election_ms);
   options.heartbeat = std::chrono::milliseconds(from.heartbeat_ms);
   options.request_timeout = std::chrono::milliseconds(from.request_timeout_ms);
+  options.script_timeout = kScriptTimeout;
+  options.work_slice = std::chrono::microseconds(from.slice_us);
   options.checkpoint_interval = std::chrono::milliseconds(from.checkpoint_ms);
   options.log_keep_bytes = static_cast<std::uint64_t>(from.log_keep_kb) << 10;
   options.journal_bytes = static_cast<std::size_t>(from.log_keep_kb) << 10;
@@ -46,6 +50,16 @@ node::Options node_options(const Options& from, NodeId self, const node::Identit
   options.kv.max_value_bytes = static_cast<std::size_t>(from.max_value_kb) << 10;
   options.kv.chunk_bytes = 50;  // so that short collections have many chunks
   return options;
+}
+
+bool has_suspended_work(const node::Node& node, const Options& options) {
+  for (std::uint32_t id = 1; id <= ordered_partitions(options); ++id) {
+    if (const auto* machine = node.machine(PartitionId(id));
+        machine != nullptr && machine->is_locked()) {
+      return true;
+    }
+  }
+  return false;
 }
 
 }  // namespace
@@ -284,7 +298,8 @@ void Server::turn() {
   }
   flush();
   const auto cost = (kTurnCost + kInputCost * static_cast<std::int64_t>(inputs.size())) * factor_;
-  busy_until_ = events_.now() + cost;
+  const bool yielded = out_.wake_at <= now.mono && has_suspended_work(*node_, options_);
+  busy_until_ = events_.now() + cost + (yielded ? kSliceCost : Duration());
   wake_at_ = late ? events_.now() : clock_.true_time(out_.wake_at);
   if (stopping_ && (node_->idle() || events_.now() >= stop_at_)) {
     return exit(false);
@@ -404,6 +419,10 @@ void Server::feed_request(ConnId conn, ByteView bytes, Now now) {
 }
 
 void Server::send_messages() {
+  // Queries go first: a long reply has to arrive before the log entry that it belongs to.
+  for (const auto& query : out_.queries) {
+    CHECK(wire::encode_query(query, outgoing_[query.to]), "a question beyond the frame limit");
+  }
   for (const auto& [partition, message] : out_.messages) {
     auto& frames = outgoing_[message.to];
     CHECK(wire::encode_message(partition, message, frames), "a message beyond the frame limit");
@@ -417,9 +436,6 @@ void Server::send_messages() {
   }
   for (const auto& message : out_.leaderless) {
     CHECK(wire::encode_dynamo(message, outgoing_[message.to]), "a message beyond the frame limit");
-  }
-  for (const auto& query : out_.queries) {
-    CHECK(wire::encode_query(query, outgoing_[query.to]), "a question beyond the frame limit");
   }
   for (const auto& answer : out_.answers) {
     CHECK(wire::encode_answer(answer, outgoing_[answer.to]), "an answer beyond the frame limit");

@@ -26,7 +26,7 @@ std::optional<Command> parse(const std::vector<Bytes>& args, std::size_t max_val
     command.flags |= kMayBeLarge;
   }
   // Sometimes as a node that has not yet seen the cluster version rise.
-  if (!is_script(command) && seed % 8 != 7) {
+  if (seed % 8 < (is_script(command) ? 5 : 7)) {
     mark_version6(command);
   }
   if (command.op == Op::kRandomKey) {

@@ -40,13 +40,16 @@ Run::Run(std::uint64_t seed, Events& events, ByteView input)
 }
 
 void Run::step() {
-  const auto next = workload_.next(twins_.front().machine());
+  auto next = workload_.next(twins_.front().machine());
   auto commands = workload_.description();
   std::replace_if(
       commands.begin(), commands.end(), [](char c) { return c != '\n' && (c < ' ' || c > '~'); },
       '?');
   const CheckContext context(
       fmt::format("KVORUM_TWIN_SEED={}, entry {}:\n{}", seed_, next.entry.index.value(), commands));
+  if (next.entry.type == EntryType::kCommands) {
+    next.entry.payload = twins_[random_.below(twins_.size())].evaluate(next.entry);
+  }
   compare(next);
   const auto& donor = twins_[random_.below(twins_.size() - 1)];
   for (auto& twin : twins_) {

@@ -4,10 +4,12 @@
 #include <set>
 
 #include "base/sha1.h"
+#include "kv/evaluation/effects.h"
 #include "kv/kept_reply.h"
 #include "kv/storage/chunks.h"
 #include "script/v5/script.h"
 #include "store/mem.h"
+#include "twin/supervisor.h"
 
 namespace kvorum::twin {
 namespace {
@@ -36,7 +38,7 @@ class Pipeline final : public kv::Observer {
   Pipeline(const kv::Machine& machine, const std::vector<PipelinedRead>& reads)
       : machine_(machine), reads_(reads) {}
 
-  ReplyWriter& before(ClientId, std::uint64_t seq) override {
+  ReplyWriter& before(ClientId, std::uint64_t seq, const Command&) override {
     serve(seq, false);
     return recorder_;
   }
@@ -121,6 +123,14 @@ std::vector<Bytes> Twin::run(const Step& step) {
   return replies;
 }
 
+SharedBytes Twin::evaluate(const Entry& entry) {
+  const auto before = digest();
+  Supervisor supervisor([this](const auto& missing) { restore(missing); });
+  auto results = machine_.evaluate({{entry.payload}, entry.index, entry.stamp}, supervisor);
+  CHECK(digest() == before, "an evaluation changed twin '{}'", to_string(history_));
+  return share(std::move(results.at(0).payload));
+}
+
 std::vector<Bytes> Twin::apply(const Entry& entry, const std::vector<PipelinedRead>& reads) {
   fetch([&](auto& missing) {
     machine_.missing(entry, missing);
@@ -139,6 +149,7 @@ std::vector<Bytes> Twin::apply(const Entry& entry, const std::vector<PipelinedRe
   const auto steps = machine_.script_steps();
   Pipeline pipeline(machine_, reads);
   machine_.apply(entry, pipeline);
+  CHECK(!machine_.take_digest_mismatch(), "effects differ from their evaluation");
   log_.push_back(entry);
   auto replies = pipeline.take();
   replies.push_back(fmt::format("{} steps", machine_.script_steps() - steps));
@@ -146,6 +157,10 @@ std::vector<Bytes> Twin::apply(const Entry& entry, const std::vector<PipelinedRe
 }
 
 void Twin::read(const Command& command, ReplyWriter& reply) {
+  if (kv::may_take_long(command) && !kv::holds_script(command)) {
+    Supervisor supervisor([this](const auto& missing) { restore(missing); });
+    return kv::replay_own(machine_.read_supervised(command, {}, supervisor).reply, reply);
+  }
   fetch([&](auto& missing) { machine_.missing(command, missing); });
   machine_.read(command, {}, reply);
 }
@@ -171,7 +186,6 @@ Bytes Twin::read_keyspace(Command command) {
 
 void Twin::fetch(const std::function<void(std::vector<kv::ColdRow>&)>& find_missing) {
   while (machine_.cold() > 0) {
-    const auto cold = machine_.cold();
     std::vector<kv::ColdRow> missing;
     find_missing(missing);
     if (missing.empty()) {
@@ -180,16 +194,21 @@ void Twin::fetch(const std::function<void(std::vector<kv::ColdRow>&)>& find_miss
     if (prng_.chance(1, 16)) {
       checkpoint();  // a node keeps writing checkpoints while it waits for the disk
     }
-    std::set<ByteView> fetched;
-    for (const auto& row : missing) {
-      if (fetched.insert(row.key).second) {
-        const auto stored = store_->find_rows(kPartition, machine_.generation(), {row.key});
-        CHECK(machine_.restore(row, stored.value().front()), "the store lacks cold data");
-        ++(row.key.front() == kv::kChunkType ? events_.fetched_chunks : events_.fetched_records);
-      }
-    }
-    CHECK(machine_.cold() < cold, "fetching cold data makes no progress");
+    restore(missing);
   }
+}
+
+void Twin::restore(const std::vector<kv::ColdRow>& missing) {
+  const auto cold = machine_.cold();
+  std::set<ByteView> fetched;
+  for (const auto& row : missing) {
+    if (fetched.insert(row.key).second) {
+      const auto stored = store_->find_rows(kPartition, machine_.generation(), {row.key});
+      CHECK(machine_.restore(row, stored.value().front()), "the store lacks cold data");
+      ++(row.key.front() == kv::kChunkType ? events_.fetched_chunks : events_.fetched_records);
+    }
+  }
+  CHECK(machine_.cold() < cold, "fetching cold data makes no progress");
 }
 
 void Twin::age(const Twin& donor) {

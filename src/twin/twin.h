@@ -41,6 +41,8 @@ class Twin {
 
   // Returns the replies in order (kv/kept_reply.h), with the steps that scripts took.
   std::vector<Bytes> run(const Step& step);
+  // The payload that this twin, as the leader, would log in place of the entry's.
+  SharedBytes evaluate(const Entry& entry);
   // Checkpoints, restarts, evicts or installs a snapshot of `donor`, as its history demands.
   void age(const Twin& donor);
   void checkpoint();
@@ -56,6 +58,7 @@ class Twin {
   void read(const Command& command, ReplyWriter& reply);
   void scrub();
   Bytes read_keyspace(Command command);
+  void restore(const std::vector<kv::ColdRow>& missing);
   void fetch(const std::function<void(std::vector<kv::ColdRow>&)>& find_missing);
 
   History history_;

@@ -124,6 +124,11 @@ node::Options node_options(const ClusterConfig& config, const NodeConfig& self,
   options.election_timeout = milliseconds(config.election_timeout_ms);
   options.heartbeat = milliseconds(config.heartbeat_ms);
   options.request_timeout = milliseconds(config.request_timeout_ms);
+  // By default a script ends in time for its client to hear why.
+  options.script_timeout = config.script_timeout_ms ? milliseconds(*config.script_timeout_ms)
+                                                    : options.request_timeout / 5 * 4;
+  options.kv.script_memory_bytes =
+      config.script_memory_bytes.value_or(options.kv.script_memory_bytes);
   options.memory_budget = config.memory_budget_bytes.value_or(0);
   options.kv.max_value_bytes = config.max_value_bytes;
   options.kv.command_memory_bytes =

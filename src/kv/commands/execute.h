@@ -13,6 +13,9 @@
 
 namespace kvorum::kv {
 
+// The cost of a simple command, for work::charge().
+inline constexpr std::int64_t kCommandNs = 500;
+
 // Whether this program has the opcode.
 bool is_known(Op op);
 
@@ -65,6 +68,7 @@ void ask(const Command& command, const ReadStep& step);
 
 // Whether it holds commands that may stand in a transaction, and as many as it says.
 bool may_transact(const Command& transaction);
+bool conditions_hold(const Command& transaction, const Table& table);
 void read_transaction(const Command& transaction, const ReadStep& step);
 
 void load_script(ByteView text, const WriteStep& step);
@@ -74,6 +78,8 @@ void list_libraries(const Command& command, const ReadStep& step);
 
 // Adds the cold rows whose values the command needs. `all`: of every key that it has.
 void add_missing(const Command& command, const Table& table, bool all, std::vector<ColdRow>& out);
+// Adds the cold rows that the command needs or may change, so that it can be undone.
+void add_replaced(const Command& command, const Table& table, std::vector<ColdRow>& missing);
 
 // While it lives, what is run finds out which values it lacks.
 class Trial {
@@ -101,6 +107,8 @@ void read_sorted_keys(const Command& command, const ReadStep& step);
 // The reads that walk many rows (scan.cc).
 void read_keys(ByteView pattern, const ReadStep& step);
 void read_scan(const Command& command, const ReadStep& step);
+// A SCAN that looks at COUNT keys, even beyond kScanRows.
+void read_full_page(const Command& command, const ReadStep& step);
 void read_dump(const Command& command, const ReadStep& step);
 // Those that it would tell of now.
 std::vector<const Row*> dumped_rows(const Command& command, const Table& table);

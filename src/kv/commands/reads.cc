@@ -107,6 +107,7 @@ struct Arity {
 };
 constexpr std::size_t kMany = SIZE_MAX;
 
+// tidy: allow function-length, because it is a table with one line per opcode
 Arity arity(Op op) {
   switch (op) {
     case Op::kNoop:
@@ -125,6 +126,9 @@ Arity arity(Op op) {
     case Op::kWaitNotice:
     case Op::kIntegrity:
     case Op::kWatch:
+    case Op::kScriptTime:
+    case Op::kLongReply:
+    case Op::kKillScript:
     case Op::kForgetScripts:
       return {0, 0};
     case Op::kScan:
@@ -159,7 +163,11 @@ Arity arity(Op op) {
     case Op::kIncrByFloat:
     case Op::kOnce:
     case Op::kExec:
+    case Op::kStore:
+    case Op::kCacheScript:
       return {2, 2};
+    case Op::kEffects:
+      return {4, 4};
     case Op::kExecWatched:
     case Op::kCas:
     case Op::kUserOnce:
@@ -391,6 +399,8 @@ void read_rest(const Command& command, const ReadStep& step) {
                                      : step.reply.bulk(command.args[0]);
     case Op::kRefuse:
       return refuse(command, step);
+    case Op::kKillScript:  // inside a transaction
+      return step.reply.error({ErrorCode::kNotBusy, {}});
     case Op::kLibraries:
       return list_libraries(command, step);
     case Op::kKnowsScripts:

@@ -88,6 +88,7 @@ namespace {
 struct Slice {
   std::vector<const Row*> rows;
   std::uint64_t next = 0;
+  std::size_t seen = 0;
 };
 
 Slice next_rows(const Command& command, const Table& table) {
@@ -105,6 +106,7 @@ Slice next_rows(const Command& command, const Table& table) {
                (command.op == Op::kDump ? table.value_bytes(*slice.rows[i]) : 0);
     }
   }
+  slice.seen = slice.rows.size();
   std::erase_if(slice.rows, [&command](const Row* row) {
     return row->gone() ||
            (command.flags != 0 && static_cast<unsigned>(row->type()) + 1 != command.flags);
@@ -131,6 +133,22 @@ void read_scan(const Command& command, const ReadStep& step) {
     reply_cursor(slice.next, step.reply);
     reply_keys(slice.rows, step.reply);
   }
+}
+
+void read_full_page(const Command& command, const ReadStep& step) {
+  constexpr std::int64_t kRowNs = 100;
+  std::vector<const Row*> rows;
+  auto rest = command;
+  do {
+    auto slice = next_rows(rest, step.table);
+    keep_matching(command.args.empty() ? "*" : command.args[0], slice.rows);
+    rows.insert(rows.end(), slice.rows.begin(), slice.rows.end());
+    rest.number = static_cast<std::int64_t>(slice.next);
+    rest.number2 -= static_cast<std::int64_t>(slice.seen);
+    work::charge(kRowNs * static_cast<std::int64_t>(slice.seen));
+  } while (rest.number != 0 && rest.number2 > 0);
+  reply_cursor(static_cast<std::uint64_t>(rest.number), step.reply);
+  reply_keys(rows, step.reply);
 }
 
 std::vector<const Row*> dumped_rows(const Command& command, const Table& table) {

@@ -1,11 +1,11 @@
-// EVAL and its like: a script takes effect where its entry is applied, on every node.
+// Scripts in entries of cluster version 5 and below, which every replica runs when it applies them.
+// Their results may never change. Newer ones are evaluated (kv/evaluation/).
 #include "script/v5/script.h"
 
 #include <algorithm>
 
 #include "base/ascii.h"
 #include "base/check.h"
-#include "base/mutant.h"
 #include "base/sha1.h"
 #include "kv/commands/call.h"
 #include "kv/commands/execute.h"
@@ -37,8 +37,7 @@ class Caller final : public script::v5::Host {
       : step_(step),
         writes_(writes),
         rights_bytes_(static_cast<std::int64_t>(rights_of(step.command).size())),
-        chance_(KVORUM_MUTANT(kOwnChance) ? Prng(reinterpret_cast<std::uintptr_t>(&step.table))
-                                          : step.chance()) {
+        chance_(step.chance()) {
     if (step.scripts.translate != nullptr) {
       translate_ = step.scripts.translate(rights_of(step.command), step.scripts.max_value_bytes);
     }
@@ -89,6 +88,10 @@ class Caller final : public script::v5::Host {
     if (!translate_) {
       return fail(ErrorCode::kGeneric, "scripts have no commands here");
     }
+    if (const auto* spec = cmd::find_command(args[0]);
+        spec != nullptr && spec->since >= kFirstNamedVersion) {
+      return fail(ErrorCode::kGeneric, "Unknown Redis command called from script");
+    }
     auto command = translate_(args);
     if (!command) {
       return command;
@@ -107,9 +110,6 @@ class Caller final : public script::v5::Host {
     if (walks(*command) &&
         kRowSteps * static_cast<std::int64_t>(step_.table.size()) > script::v5::kMostSteps) {
       return fail(ErrorCode::kGeneric, "there are too many keys for a script to go through");
-    }
-    if (step_.command.has(kVersion6)) {
-      mark_version6(*command);
     }
     if (command->op == Op::kCall || command->op == Op::kAsk) {
       command->flags |= step_.command.flags & kMayBeLarge;
@@ -190,7 +190,7 @@ void run_text(const CallStep& step, ByteView id, ByteView text,
                                  caller, recorder);
   step.scripts.steps += static_cast<std::uint64_t>(outcome.steps);
   // Redis keeps what a script did before its error. Here an error says that nothing was done.
-  if (undo && outcome.end != script::v5::End::kAnswered && !KVORUM_MUTANT(kKeepFailed)) {
+  if (undo && outcome.end != script::v5::End::kAnswered) {
     undo->roll_back();
   }
   switch (outcome.end) {

@@ -8,7 +8,6 @@
 #include "kv/state.h"
 
 namespace kvorum::kv {
-namespace {
 
 bool conditions_hold(const Command& transaction, const Table& table) {
   const bool stayed_absent = each_absent_key(transaction, [&table](ByteView key, Index watched_at) {
@@ -20,8 +19,6 @@ bool conditions_hold(const Command& transaction, const Table& table) {
                   KVORUM_MUTANT(kLoseCondition);
          });
 }
-
-}  // namespace
 
 bool may_transact(const Command& transaction) {
   std::int64_t count = 0;
@@ -41,6 +38,7 @@ bool may_transact(const Command& transaction) {
       case Op::kExec:
       case Op::kExecWatched:
       case Op::kExecRead:
+      case Op::kEffects:
         return false;
       default:
         return well_formed(command) && (!is_write(command.op) || transaction.op != Op::kExecRead);

@@ -64,6 +64,22 @@ std::optional<WallMs> Deadlines::first() const {
   return heap_.empty() ? std::nullopt : std::optional(heap_.front().deadline);
 }
 
+std::vector<Bytes> Deadlines::due_keys(WallMs now, std::size_t limit) const {
+  std::vector<Bytes> keys;
+  std::vector<std::size_t> open{0};
+  while (!open.empty() && keys.size() < limit) {
+    const auto at = open.back();
+    open.pop_back();
+    if (at < heap_.size() && heap_[at].deadline <= now) {
+      keys.emplace_back(heap_[at].row->key());
+      for (std::size_t child = 1; child <= kChildren; ++child) {
+        open.push_back(at * kChildren + child);
+      }
+    }
+  }
+  return keys;
+}
+
 void Deadlines::place(std::size_t at, Item item) {
   heap_[at] = item;
   item.row->set_timer(static_cast<std::uint32_t>(at));

@@ -23,6 +23,8 @@ class Deadlines {
   std::optional<WallMs> of(const Row& row) const;
   std::optional<WallMs> first() const;
   Row* first_row() const { return heap_.front().row; }
+  // The keys of at most `limit` rows that are due, in no particular order.
+  std::vector<Bytes> due_keys(WallMs now, std::size_t limit) const;
   const Expiring& expiring() const { return expiring_; }
   std::size_t memory_bytes() const { return heap_.capacity() * sizeof(Item); }
 

@@ -235,6 +235,12 @@ void Machine::missing(const Command& command, std::vector<ColdRow>& out) const {
   }
 }
 
+void Machine::missing_keys(const Command& command, std::vector<ColdRow>& out) const {
+  if (cold() > 0) {
+    state_->missing(command, out, false);
+  }
+}
+
 void Machine::missing(const Entry& entry, std::vector<ColdRow>& out) const {
   if (cold() == 0 || entry.type != EntryType::kCommands) {
     return;
@@ -244,12 +250,12 @@ void Machine::missing(const Entry& entry, std::vector<ColdRow>& out) const {
   while (const auto head = decode_run_head(reader)) {
     Reader body(reader.take(head->bytes));
     while (!body.rest().empty() && kvorum::decode(body, command)) {
-      state_->missing(command, out);
+      state_->missing(command, out, false);
     }
   }
 }
 
-void Machine::State::missing(const Command& command, std::vector<ColdRow>& out) {
+void Machine::State::missing(const Command& command, std::vector<ColdRow>& out, bool with_trial) {
   if (!well_formed(command) || is_oversized(command, table)) {
     return;
   }
@@ -258,20 +264,20 @@ void Machine::State::missing(const Command& command, std::vector<ColdRow>& out) 
     Command inner;
     // What a numbered command may not be is refused when it is applied.
     if (kvorum::decode(reader, inner) && !is_once(inner.op)) {
-      missing(inner, out);
+      missing(inner, out, with_trial);
     }
     return;
   }
   if (is_transaction(command.op)) {
     each_command(command, [&](const Command& inner) {
       const bool nests = is_transaction(inner.op);
-      return nests || (missing(inner, out), true);
+      return nests || (missing(inner, out, with_trial), true);
     });
     return;
   }
   const auto before = out.size();
   add_missing(command, table, false, out);
-  if (out.size() == before && !is_write(command.op) && must_try(command)) {
+  if (with_trial && out.size() == before && !is_write(command.op) && must_try(command)) {
     const Trial trial(table, scripts, out);
     NoReply nobody;
     kv::read(command, {table, log_time, nobody, scripts});

@@ -13,6 +13,9 @@ namespace {
 
 // What a changed row takes in a batch besides its own bytes, roughly.
 constexpr std::size_t kDirtyOverhead = 32;
+constexpr std::size_t kUndoEntryBytes = 512;  // besides key and value
+constexpr std::int64_t kExpiryNs = 1500;
+constexpr std::int64_t kRollBackNs = 500;
 
 std::uint64_t mix(std::uint64_t z) {
   z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9;
@@ -156,6 +159,7 @@ void Table::purge(WallMs now) {
     const Bytes key(deadlines_.first_row()->key());
     erase(look(key));
     ++expired_;
+    work::charge(kExpiryNs);
   }
 }
 
@@ -266,6 +270,8 @@ std::size_t Table::memory_bytes() const {
          large_bytes_;
 }
 
+std::size_t Table::undo_bytes() const { return undo_ != nullptr ? undo_->bytes() : 0; }
+
 void Table::after_change(const KeyRef& ref, Row& row, Version version, std::size_t bytes_before) {
   row.set_version(version);
   add_to_digest(ref, fingerprint(row));
@@ -288,8 +294,10 @@ void Table::mark(const KeyRef& ref, Row& row, std::size_t bytes_before) {
 
 void Undo::note(const Spot& spot) {
   const auto [at, is_new] = rows_.try_emplace(Bytes(spot.ref.key));
+  bytes_ += is_new ? kUndoEntryBytes + spot.ref.key.size() : 0;
   if (is_new && spot.row != nullptr) {
     const auto& row = *spot.row;
+    bytes_ += row.value().size();
     at->second = {true,       Bytes(row.value()), row.version(), table_.deadline(row),
                   row.type(), row.tag()};
     if (const auto* large = table_.large(row)) {
@@ -300,15 +308,19 @@ void Undo::note(const Spot& spot) {
 
 void Undo::roll_back() {
   table_.undo_ = nullptr;
+  bytes_ = 0;
   auto noted = std::exchange(rows_, {});
   // First what came, since a large collection may have moved from one key to another.
   for (const auto& [key, before] : noted) {
+    work::charge(kRollBackNs);
     const auto spot = table_.look(key);
     if (spot.row != nullptr && (!before.there || table_.large(*spot.row) != nullptr)) {
       table_.erase(spot);
     }
   }
-  for (auto& [key, before] : noted) {
+  for (; !noted.empty(); noted.erase(noted.begin())) {
+    auto& [key, before] = *noted.begin();
+    work::charge(kRollBackNs);
     if (before.large) {
       table_.put(table_.look(key), std::move(*before.large), before.version, before.deadline,
                  before.tag);
@@ -323,9 +335,24 @@ void Undo::roll_back() {
 
 Undo::~Undo() {
   table_.undo_ = outer_;
-  if (outer_ != nullptr) {
-    outer_->rows_.merge(rows_);  // what that one has is older
+  if (outer_ == nullptr) {
+    return;
   }
+  // The smaller map moves. Where both have a key, the outer record is the older one and stays.
+  auto& kept = outer_->rows_;
+  const bool swapped = kept.size() < rows_.size();
+  if (swapped) {
+    kept.swap(rows_);
+  }
+  kept.merge(rows_);
+  // tidy: allow pure, because each key is handled on its own
+  for (auto& [key, before] : rows_) {
+    if (swapped) {
+      std::swap(before, kept.at(key));
+    }
+    bytes_ -= kUndoEntryBytes + key.size() + before.value.size();
+  }
+  outer_->bytes_ += bytes_;
 }
 
 }  // namespace kvorum::kv

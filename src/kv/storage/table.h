@@ -88,6 +88,9 @@ class Table {
   void erase(const Spot& spot);
   // Deletes what is due at `now`.
   void purge(WallMs now);
+  std::vector<Bytes> due_keys(WallMs now, std::size_t limit) const {
+    return deadlines_.due_keys(now, limit);
+  }
   // Back from the disk: a row that it knows. `cold`: without its value, if that is worth it. False:
   // it is a large collection, and its chunks, which come first, are not all there.
   bool load(ByteView key, const StoredRow& row, bool cold);
@@ -123,6 +126,7 @@ class Table {
   std::size_t size() const { return rows_.live(); }
   std::uint64_t digest() const { return digest_; }
   std::size_t memory_bytes() const;
+  std::size_t undo_bytes() const;  // that the Undo objects hold
   std::optional<WallMs> next_deadline() const { return deadlines_.first(); }
   const Expiring& expiring() const { return deadlines_.expiring(); }
   std::uint64_t expired() const { return expired_; }  // rows that purge() deleted
@@ -216,6 +220,15 @@ class Undo {
 
   void note(const Spot& spot);  // before it changes
   void roll_back();
+  std::size_t bytes() const { return bytes_ + (outer_ != nullptr ? outer_->bytes() : 0); }
+  // Visits the keys that changed, in no particular order.
+  template <class Visit>
+  void each_key(Visit visit) const {
+    // tidy: allow pure, because only a leader's evaluation uses the order
+    for (const auto& [key, before] : rows_) {
+      visit(key);
+    }
+  }
 
  private:
   struct Before {
@@ -232,6 +245,7 @@ class Undo {
   Undo* outer_;
   Deletions::Savepoint deletions_{table_.deletions_};
   std::unordered_map<Bytes, Before> rows_;
+  std::size_t bytes_ = 0;
 };
 
 template <class Visit>

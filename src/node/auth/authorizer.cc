@@ -90,6 +90,25 @@ void Authorizer::log_script_denials(const Session& session) {
   clear_script_denials();
 }
 
+Bytes Authorizer::take_script_denials() {
+  Bytes taken;
+  for (const auto& [reason, object] : refused_) {
+    put_fixed(taken, static_cast<std::uint8_t>(reason));
+    put_bytes(taken, object);
+  }
+  clear_script_denials();
+  return taken;
+}
+
+void Authorizer::log_script_denials(const Session& session, ByteView taken) {
+  clear_script_denials();
+  for (Reader reader(taken); reader.ok() && !reader.done();) {
+    refused_.push_back(
+        {static_cast<Denial::Reason>(reader.fixed<std::uint8_t>()), Bytes(reader.bytes())});
+  }
+  log_script_denials(session);
+}
+
 void Authorizer::log_denial(const Session& session, Denial::Reason reason, ByteView context,
                             std::string object) {
   deps_.denials.add({reason == Denial::Reason::kKey ? "key" : "command", context, std::move(object),

@@ -47,6 +47,9 @@ class Authorizer {
   // These two bracket a command of the session that may be a script.
   void clear_script_denials() { refused_.clear(); }
   void log_script_denials(const Session& session);
+  // For a script that runs on another node, or in another iteration.
+  Bytes take_script_denials();
+  void log_script_denials(const Session& session, ByteView taken);
 
  private:
   void log_denial(const Session& session, Denial::Reason reason, ByteView context,

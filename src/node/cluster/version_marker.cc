@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "kv/evaluation/effects.h"
 #include "kv/machine.h"
 #include "kv/opcodes.h"
 #include "node/version.h"
@@ -23,7 +24,7 @@ std::uint32_t version_of_runs(ByteView runs) {
   return version;
 }
 
-bool are_runs_supported(ByteView runs) {
+bool are_runs_supported(ByteView runs, bool& needs_evaluation) {
   Reader reader(runs);
   Command command;
   while (!reader.rest().empty()) {
@@ -36,6 +37,8 @@ bool are_runs_supported(ByteView runs) {
       if (!decode(body, command) || !kv::is_supported(command)) {
         return false;
       }
+      needs_evaluation =
+          needs_evaluation || (command.op != Op::kSet && kv::needs_evaluation(command));
     }
     if (!body.done()) {
       return false;
@@ -102,8 +105,8 @@ void add_version_marker(std::uint32_t version, store::Batch& batch) {
   batch.sync = true;
 }
 
-std::optional<Bytes> reject_unsupported(ByteView runs) {
-  if (are_runs_supported(runs)) {
+std::optional<Bytes> reject_unsupported(ByteView runs, bool& needs_evaluation) {
+  if (are_runs_supported(runs, needs_evaluation)) {
     return std::nullopt;
   }
   Bytes accepted;
@@ -116,6 +119,7 @@ std::optional<Bytes> reject_unsupported(ByteView runs) {
     }
     append_with_rejections(*head, reader.take(head->bytes), accepted);
   }
+  are_runs_supported(accepted, needs_evaluation);
   return accepted;
 }
 

@@ -20,6 +20,7 @@ void add_version_marker(std::uint32_t version, store::Batch& batch);
 // Checks forwarded runs before the leader logs them. Returns nothing if this program can apply
 // them all, and otherwise the runs to log instead. In those, each rejected command is replaced by
 // an error reply with the same sequence number, so the sender's later commands are not held up.
-std::optional<Bytes> reject_unsupported(ByteView runs);
+// The same pass sets `needs_evaluation` if an accepted command does.
+std::optional<Bytes> reject_unsupported(ByteView runs, bool& needs_evaluation);
 
 }  // namespace kvorum::node

@@ -8,6 +8,11 @@
 namespace kvorum::node::version_gate_test {
 namespace {
 
+std::optional<Bytes> reject_unsupported(ByteView runs) {
+  bool needs_evaluation = false;
+  return node::reject_unsupported(runs, needs_evaluation);
+}
+
 using ::testing::MatchesRegex;
 
 const kv::Spec kIncrement{Op::kIncrBy, {"n"}, 0, 1};

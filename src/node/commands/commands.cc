@@ -324,7 +324,7 @@ Result<void> decode_function(Args args, Command& command) {
       }
     }
   } else if (word == "KILL" && options.empty()) {
-    return fail(ErrorCode::kNotBusy);
+    command.op = Op::kKillScript;
   } else {
     return fail(ErrorCode::kGeneric,
                 "unknown subcommand '{}'. Try LOAD, LIST, DELETE, FLUSH or KILL.",
@@ -348,8 +348,9 @@ Result<void> decode_script(Args args, Command& command) {
     return fail(ErrorCode::kGeneric, "wrong number of arguments for 'script|{}' command",
                 lower(word));
   }
-  if (word == "KILL") {  // scripts run on every node, so their bounds alone end them
-    return fail(ErrorCode::kNotBusy);
+  if (word == "KILL") {
+    command.op = Op::kKillScript;
+    return {};
   }
   if (word == "FLUSH") {
     command.op = Op::kForgetScripts;

@@ -9,8 +9,9 @@ namespace kvorum::node {
 DispatchModule::DispatchModule(const Deps& deps)
     : levels(deps.runtime, deps.cluster.metadata, deps.cluster.version),
       router({deps.disk, deps.cluster.keyspaces, deps.ordered.quarantine, deps.ordered.reads,
-              deps.ordered.writes, deps.blocking.requests, deps.leaderless.fencing,
-              deps.leaderless.operations, deps.query.scatter_reads, levels}),
+              deps.ordered.writes, deps.ordered.kills, deps.blocking.requests,
+              deps.leaderless.fencing, deps.leaderless.operations, deps.query.scatter_reads,
+              levels}),
       builder(deps.runtime, deps.cluster.version, deps.cluster.keyspaces, deps.auth.authorizer),
       transactions(deps.cluster.metadata, deps.cluster.version, deps.cluster.keyspaces, builder),
       once(deps.runtime, deps.cluster.version, builder, transactions),

@@ -59,6 +59,9 @@ bool covers_everything(Op op) {
 
 Result<RequestPtr> Router::route(const Session& session, const Command& command,
                                  Wrappers&& around) const {
+  if (command.op == Op::kKillScript) {
+    return std::make_unique<ScriptKill>(deps_.script_kills);
+  }
   const auto* keyspace = deps_.keyspaces.of(session);
   if (keyspace == nullptr) {
     return tl::unexpected(deps_.keyspaces.missing());

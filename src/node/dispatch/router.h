@@ -11,6 +11,7 @@
 #include "node/leaderless/operation.h"
 #include "node/ordered/quarantine.h"
 #include "node/ordered/read.h"
+#include "node/ordered/script_kill.h"
 #include "node/ordered/write.h"
 #include "node/query/scatter_read.h"
 #include "node/resources/disk_budget.h"
@@ -27,6 +28,7 @@ class Router {
     const Quarantine& quarantine;
     const OrderedRead::Deps& ordered_reads;
     const OrderedWrite::Deps& ordered_writes;
+    const ScriptKill::Deps& script_kills;
     const BlockingRequest::Deps& blocking;
     const Fencing& fencing;
     const LeaderlessOperation::Deps& operations;

@@ -5,6 +5,8 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "base/work.h"
+#include "kv/evaluation/effects.h"
 #include "raft/message.h"
 
 namespace kvorum::node {
@@ -14,6 +16,13 @@ namespace {
 constexpr std::size_t kApplyBytes = std::size_t{8} << 20;
 
 constexpr std::uint64_t kApplySteps = 2'000'000;  // and of scripts
+constexpr std::size_t kKeptReplyBytes = 4096;
+
+bool replies_directly(const Command& command) {
+  // The script engine of cluster version 5 never yields.
+  return command.op == Op::kSet || command.op == Op::kIncrBy ||
+         (command.op != Op::kEffects && kv::holds_script(command));
+}
 
 }  // namespace
 
@@ -26,18 +35,19 @@ void Applier::on_committed(std::vector<Entry>& entries) {
 }
 
 void Applier::apply(const OnApplied& on_applied) {
-  auto& machine = *state_.machine;
+  auto& machine = *deps_.state.machine;
   const auto steps = machine.script_steps() + kApplySteps;
   bool goes_on = hold_.use_count() == 1;
   for (std::size_t bytes = 0; goes_on && bytes < kApplyBytes && machine.script_steps() < steps &&
-                              has_work() && cold_.prepare(backlog_);) {
+                              has_work() && deps_.cold.prepare(backlog_);) {
     const auto& entry = backlog_.front();
     bytes += entry.byte_size();
     machine.apply(entry, *this);
     if (entry.type == EntryType::kConfig) {
-      CHECK(raft::decode(*entry.payload, state_.config), "raft/ has validated it");
+      CHECK(raft::decode(*entry.payload, deps_.state.config), "raft/ has validated it");
     }
-    goes_on = on_applied(entry);
+    deps_.long_replies.on_applied(entry.index);
+    goes_on = !detached_ && on_applied(entry) && !deps_.worker.has_yielded();
     backlog_.pop_front();
   }
 }
@@ -45,36 +55,100 @@ void Applier::apply(const OnApplied& on_applied) {
 void Applier::on_state_replaced() {
   missed_.clear();
   if (!KVORUM_MUTANT(kForgetPassed)) {
-    proposer_.outbox().passed(state_.machine->next_of(proposer_.outbox().client()), missed_);
+    outbox().passed(deps_.state.machine->next_of(outbox().client()), missed_);
   }
   for (const auto waiting : missed_) {
-    listener_.write_missed(waiting);
+    deps_.listener.write_missed(waiting);
   }
 }
 
-ReplyWriter& Applier::before(ClientId client, std::uint64_t seq) {
-  if (client != proposer_.outbox().client()) {
+ReplyWriter& Applier::before(ClientId client, std::uint64_t seq, const Command& command) {
+  if (client != outbox().client()) {
     return no_reply_;
   }
-  missed_.clear();
-  const auto conn = proposer_.outbox().owner(seq);
-  proposer_.outbox().applied(seq, missed_);
-  for (const auto waiting : missed_) {
-    listener_.write_missed(waiting);
+  const bool direct = replies_directly(command);
+  if (!direct || deps_.worker.has_reads()) {
+    reply_ahead(seq);
   }
-  applying_ = conn;
-  return conn ? listener_.before_write(conn) : no_reply_;
+  if (detached_) {
+    return no_reply_;
+  }
+  if (direct) {
+    no_yield_.emplace();
+    return begin_reply(seq);
+  }
+  denials_ = kv::Effects::of(command).value_or(kv::Effects{}).denials;
+  return recorder_;
+}
+
+// The connection can time out or close at each suspension, so it is looked up anew.
+void Applier::reply_ahead(std::uint64_t seq) {
+  while (!detached_) {
+    std::shared_ptr<ReadTask> read;
+    if (const auto conn = outbox().owner(seq)) {
+      const Fiber::NoYield no_yield;
+      read = deps_.listener.reply_ahead(conn);
+    }
+    if (read == nullptr) {
+      return;
+    }
+    read->is_done() ? work::charge(Fiber::kSliceNs) : deps_.worker.run_read(*read, WallMs());
+  }
+}
+
+ReplyWriter& Applier::begin_reply(std::uint64_t seq) {
+  missed_.clear();
+  applying_ = outbox().owner(seq);
+  outbox().applied(seq, missed_);
+  for (const auto waiting : missed_) {
+    deps_.listener.write_missed(waiting);
+  }
+  return applying_ ? deps_.listener.before_write(applying_) : no_reply_;
+}
+
+void Applier::write_recorded(std::uint64_t seq, Version version) {
+  if (auto reply =
+          deps_.long_replies.take({version.index(), deps_.state.machine->applied_term(), seq})) {
+    recorded_ = std::move(*reply);
+  }
+  unsent_ = recorded_;
+  no_yield_.emplace();
+  auto& writer = begin_reply(seq);
+  if (!denials_.empty()) {
+    deps_.listener.log_denials(applying_, denials_);
+  }
+  if (unsent_.size() <= kReplyPartBytes || !deps_.listener.stream_reply(applying_, unsent_)) {
+    kv::replay_own(unsent_, writer);
+  } else {
+    do {
+      no_yield_.reset();
+      work::charge(Fiber::kSliceNs);
+      no_yield_.emplace();
+    } while (!detached_ && deps_.listener.stream_reply(applying_, unsent_));
+  }
+  recorded_.clear();
+  if (recorded_.capacity() > kKeptReplyBytes) {
+    recorded_.shrink_to_fit();
+  }
 }
 
 void Applier::after(ClientId client, std::uint64_t seq, Version version) {
-  if (client == proposer_.outbox().client() && applying_) {
-    listener_.after_write(applying_, {state_.id, state_.machine->applied_term(), version, seq});
+  if (client != outbox().client() || detached_) {
+    return;
   }
+  if (!no_yield_) {
+    write_recorded(seq, version);
+  }
+  if (applying_ && !detached_) {
+    deps_.listener.after_write(applying_,
+                               {deps_.state.id, deps_.state.machine->applied_term(), version, seq});
+  }
+  no_yield_.reset();
 }
 
 void Applier::refused(ClientId client, std::uint64_t) {
-  if (client == proposer_.outbox().client()) {
-    proposer_.resend();
+  if (client == outbox().client()) {
+    deps_.proposer.resend();
   }
 }
 

@@ -7,6 +7,7 @@
 #include <memory>
 #include <vector>
 
+#include "kv/kept_reply.h"
 #include "kv/machine.h"
 #include "model/entry.h"
 #include "model/reply.h"
@@ -23,34 +24,56 @@ class Applier final : private kv::Observer {
   // Returns whether applying may go on in this iteration.
   using OnApplied = std::function<bool(const Entry&)>;
 
-  Applier(AppliedState& state, Proposer& proposer, ColdFetcher& cold, WriteListener& listener)
-      : state_(state), proposer_(proposer), cold_(cold), listener_(listener) {}
+  struct Deps {
+    AppliedState& state;
+    Proposer& proposer;
+    ColdFetcher& cold;
+    Worker& worker;
+    LongReplies& long_replies;
+    WriteListener& listener;
+  };
+
+  explicit Applier(const Deps& deps) : deps_(deps) {}
 
   // Moves the entries to the backlog.
   void on_committed(std::vector<Entry>& entries);
+  // Runs as a task of the worker.
   void apply(const OnApplied& on_applied);
-  bool has_work() const { return !backlog_.empty() && !cold_.blocks_apply(); }
+  bool has_work() const { return !backlog_.empty() && !deps_.cold.blocks_apply(); }
   // Committed and not applied.
   std::deque<Entry>& backlog() { return backlog_; }
   // Nothing is applied while a copy of this exists.
   std::shared_ptr<const void> hold() const { return hold_; }
   // Reports the writes that the new state already contains.
   void on_state_replaced();
+  // The partition is closing: nobody hears of the rest of the current entry.
+  void detach() { detached_ = true; }
 
  private:
   // kv::Observer
-  ReplyWriter& before(ClientId client, std::uint64_t seq) override;
+  ReplyWriter& before(ClientId client, std::uint64_t seq, const Command& command) override;
   void after(ClientId client, std::uint64_t seq, Version version) override;
   void refused(ClientId client, std::uint64_t) override;
 
-  AppliedState& state_;
-  Proposer& proposer_;
-  ColdFetcher& cold_;
-  WriteListener& listener_;
+  Outbox& outbox() { return deps_.proposer.outbox(); }
+  void reply_ahead(std::uint64_t seq);
+  // Takes the command out of the outbox, and returns where its reply goes.
+  ReplyWriter& begin_reply(std::uint64_t seq);
+  void write_recorded(std::uint64_t seq, Version version);
+
+  Deps deps_;
+  bool detached_ = false;
   std::deque<Entry> backlog_;
   std::shared_ptr<const void> hold_ = std::make_shared<char>();
   std::vector<ConnId> missed_;
   ConnId applying_;  // whose write is taking effect
+  // A short command writes straight to its connection, and may not be suspended meanwhile. The
+  // reply of any other is recorded.
+  std::optional<Fiber::NoYield> no_yield_;
+  ByteView denials_;
+  Bytes recorded_;
+  kv::ReplyRecorder recorder_{recorded_};
+  ByteView unsent_;
   NoReply no_reply_;
 };
 

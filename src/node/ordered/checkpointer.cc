@@ -66,7 +66,7 @@ bool Checkpointer::has_much_to_write() const {
 }
 
 bool Checkpointer::checkpoint(store::Batch& batch, bool allowed, Now now) {
-  if (now.mono < checkpoint_at_ && !has_much_to_write() && durable_applied_ >= checkpoint_wanted_) {
+  if (!is_due(now)) {
     return false;
   }
   checkpoint_at_ = now.mono + runtime_.options().checkpoint_interval;

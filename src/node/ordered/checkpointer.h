@@ -31,6 +31,10 @@ class Checkpointer {
   void hurry(Instant now) { checkpoint_at_ = now; }
   // Keeps trying until everything applied so far is in a checkpoint.
   void require() { checkpoint_wanted_ = state_.machine->applied(); }
+  bool is_due(Now now) const {
+    return now.mono >= checkpoint_at_ || has_much_to_write() ||
+           durable_applied_ < checkpoint_wanted_;
+  }
   // Adds a checkpoint to the batch if one is due and `allowed`. Returns whether it did. On a fiber
   // it may be suspended; the state must not change meanwhile.
   bool checkpoint(store::Batch& batch, bool allowed, Now now);

@@ -5,11 +5,14 @@
 #include <utility>
 
 #include "base/codec.h"
+#include "base/work.h"
+#include "node/commands/arguments.h"
 
 namespace kvorum::node {
 namespace {
 
 constexpr std::size_t kFetchRows = 4096;  // rows that later entries may add to a fetch
+constexpr std::int64_t kRestoreNs = 3000;
 bool by_key(const kv::ColdRow& a, const kv::ColdRow& b) { return a.key < b.key; }
 
 }  // namespace
@@ -26,25 +29,39 @@ bool ColdFetcher::fetch_values(const Command& command, ConnId conn) {
   return false;
 }
 
+void ColdFetcher::prefetch(const Command& command) {
+  if (!state_.machine->is_locked()) {
+    state_.machine->missing_keys(command, wanted_);
+  }
+}
+
+void ColdFetcher::request(const std::vector<kv::ColdRow>& rows, ConnId conn) {
+  wanted_.insert(wanted_.end(), rows.begin(), rows.end());
+  if (conn) {
+    value_waiters_.push_back(conn);
+  }
+}
+
 bool ColdFetcher::prepare(const std::deque<Entry>& entries) {
   if (state_.machine->cold() == 0) {
     return true;
   }
   const auto& entry = entries.front();
-  const auto before = wanted_.size();
-  state_.machine->missing(entry, wanted_);
-  each_owner(entry, [this](ConnId conn) {
-    listener_.each_read(
-        conn, [this](const Command& read, std::size_t) { state_.machine->missing(read, wanted_); });
+  std::vector<kv::ColdRow> missing;
+  state_.machine->missing(entry, missing);
+  each_owner(entry, [&](ConnId conn) {
+    listener_.each_read(conn, [&](const Command& read, std::size_t) {
+      state_.machine->missing_keys(read, missing);
+    });
   });
-  if (wanted_.size() == before) {
-    try_out(entry);
+  if (missing.empty()) {
+    try_out(entry, missing);
   }
-  apply_waits_ = wanted_.size() > before;
-  for (std::size_t i = 1;
-       apply_waits_ && i < entries.size() && wanted_.size() < before + kFetchRows; ++i) {
-    state_.machine->missing(entries[i], wanted_);
+  apply_waits_ = !missing.empty();
+  for (std::size_t i = 1; apply_waits_ && i < entries.size() && missing.size() < kFetchRows; ++i) {
+    state_.machine->missing(entries[i], missing);
   }
+  request(missing, ConnId());
   return !apply_waits_;
 }
 
@@ -67,7 +84,15 @@ void ColdFetcher::drain(Output& out) {
   fetching_ = true;
 }
 
-bool ColdFetcher::on_fetched(const FetchDone& done, bool installing) {
+void ColdFetcher::on_fetched(FetchDone done, bool installing) {
+  if (installing) {
+    done.values.clear();
+  }
+  arrived_ = std::move(done);
+}
+
+bool ColdFetcher::restore_arrived() {
+  const auto done = *std::exchange(arrived_, std::nullopt);
   fetching_ = apply_waits_ = false;
   const auto asked = std::exchange(asked_, {});
   // Who still misses one of these asks again.
@@ -75,12 +100,17 @@ bool ColdFetcher::on_fetched(const FetchDone& done, bool installing) {
     return std::binary_search(asked.begin(), asked.end(), row, by_key);
   });
   wake_value_waiters();
-  if (installing || done.job.generation != state_.machine->generation()) {
+  if (done.job.generation != state_.machine->generation()) {
     return true;  // of rows that are gone, or will be before anybody reads them
   }
   bool whole = true;
   for (std::size_t i = 0; i < done.values.size(); ++i) {
+    work::charge(kRestoreNs);
     whole = state_.machine->restore(asked[i], done.values[i]) && whole;
+  }
+  if (!whole) {
+    runtime_.stop(
+        fmt::format("disk: a row of partition {} is not what was written", state_.id.value()));
   }
   return whole;
 }
@@ -91,10 +121,11 @@ void ColdFetcher::on_state_replaced() {
   wake_value_waiters();
 }
 
-void ColdFetcher::try_out(const Entry& entry) {
+// The reads are copied, because their requests can end while the trial is suspended.
+void ColdFetcher::try_out(const Entry& entry, std::vector<kv::ColdRow>& missing) {
   struct Waiting {
-    std::vector<std::uint64_t> writes = {};        // their sequence numbers, ascending
-    std::vector<std::vector<Command>> reads = {};  // behind so many
+    std::vector<std::uint64_t> writes = {};      // their sequence numbers, ascending
+    std::vector<std::vector<Bytes>> reads = {};  // behind so many
   };
   std::map<ConnId, Waiting> waiting;
   each_owner(entry, [&](ConnId conn) {
@@ -102,7 +133,7 @@ void ColdFetcher::try_out(const Entry& entry) {
       listener_.each_read(conn,
                           [&reads = at->second.reads](const Command& read, std::size_t writes) {
                             reads.resize(std::max(reads.size(), writes + 1));
-                            reads[writes].push_back(read);
+                            encode(read, reads[writes].emplace_back());
                           });
     }
   });
@@ -122,10 +153,12 @@ void ColdFetcher::try_out(const Entry& entry) {
             std::lower_bound(writes.begin(), writes.end(), is_done ? seq + 1 : seq) -
             writes.begin());
         if (done < reads.size()) {
-          std::for_each(reads[done].begin(), reads[done].end(), visit);
+          for (const auto& read : reads[done]) {
+            visit(decoded(read));
+          }
         }
       },
-      wanted_);
+      missing);
 }
 
 void ColdFetcher::each_owner(const Entry& entry, const std::function<void(ConnId)>& visit) const {

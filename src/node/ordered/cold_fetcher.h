@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <optional>
 #include <vector>
 
 #include "kv/machine.h"
@@ -26,6 +27,9 @@ class ColdFetcher {
 
   // Whether the command's values are in memory. If not, `conn` is woken after the next fetch.
   bool fetch_values(const Command& command, ConnId conn);
+  // Starts to fetch the keys that the command names, so that they come while it waits.
+  void prefetch(const Command& command);
+  void request(const std::vector<kv::ColdRow>& rows, ConnId conn);
   // Whether the first entry can be applied, with the reads pipelined around its writes. If not,
   // the values for the later entries are fetched too.
   bool prepare(const std::deque<Entry>& entries);
@@ -33,15 +37,18 @@ class ColdFetcher {
 
   // One fetch is in flight at a time.
   void drain(Output& out);
-  // Returns false if the disk lacks a value. `installing`: a snapshot is replacing the state.
-  bool on_fetched(const FetchDone& done, bool installing);
+  // `installing`: a snapshot is replacing the state, so the values are of no use.
+  void on_fetched(FetchDone done, bool installing);
+  bool has_arrived() const { return arrived_.has_value(); }
+  // Only between commands. If the disk lacks a value, it stops the node and returns false.
+  bool restore_arrived();
   void on_state_replaced();
   // Keys requested from the disk since the start.
   std::uint64_t fetches() const { return fetches_; }
 
  private:
   // Runs the entry and undoes it, to find values that depend on its earlier commands.
-  void try_out(const Entry& entry);
+  void try_out(const Entry& entry, std::vector<kv::ColdRow>& missing);
   // Visits the connections that wait for the entry, some more than once.
   void each_owner(const Entry& entry, const std::function<void(ConnId)>& visit) const;
   void wake_value_waiters();
@@ -54,6 +61,7 @@ class ColdFetcher {
   std::vector<kv::ColdRow> wanted_;  // for the next fetch, with duplicates
   std::vector<kv::ColdRow> asked_;   // in the current fetch
   std::vector<ConnId> value_waiters_;
+  std::optional<FetchDone> arrived_;
   bool fetching_ = false;
   std::uint64_t fetches_ = 0;
 };

@@ -154,6 +154,7 @@ bool Integrity::on_applied(const Entry& entry, const kv::Machine& machine, Insta
   if (entry.type != EntryType::kEmpty || *entry.payload != kCheckPayload) {
     return false;
   }
+  effects_differ_ = false;
   checked_ = entry.index;
   checked_digest_ = machine.state_digest();
   decide_at_ = now;
@@ -169,6 +170,16 @@ bool Integrity::on_applied(const Entry& entry, const kv::Machine& machine, Insta
     }
   }
   return source_.needs_checkpoint();
+}
+
+void Integrity::on_effects_differ(Index index) {
+  if (!std::exchange(effects_differ_, true)) {
+    request_at_ = Instant::min();
+    alarm(
+        fmt::format("the digest at entry {} differs from the one that its leader computed; "
+                    "a digest check follows",
+                    index.value()));
+  }
 }
 
 void Integrity::on_checkpoint_written(Index index) {
@@ -263,8 +274,8 @@ void Integrity::request_check(const raft::Raft& raft, const kv::Machine& machine
     return;
   }
   request_at_ = now + kCheckInterval;
-  const bool needed = !checked_ || tally_.verified() != checked_ || damaged_ || tally_.chosen() ||
-                      source_.needs_checkpoint() ||
+  const bool needed = !checked_ || effects_differ_ || tally_.verified() != checked_ || damaged_ ||
+                      tally_.chosen() || source_.needs_checkpoint() ||
                       (machine.applied() == checked_ && machine.state_digest() != checked_digest_);
   if (needed && raft.leader() == deps_.runtime.self()) {
     proposer_.request();

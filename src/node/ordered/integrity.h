@@ -53,6 +53,8 @@ class Integrity {
   void on_fetched(const kv::Machine& machine, const FetchDone& done);
   // True: take a checkpoint before applying the next entry.
   bool on_applied(const Entry& entry, const kv::Machine& machine, Instant now);
+  // The digests in an evaluated entry are not this replica's: a check finds out who is wrong.
+  void on_effects_differ(Index index);
   void on_checkpoint_written(Index index);
   // `batch` replaces the state with a Raft snapshot, which makes a repair unnecessary.
   void on_snapshot_written(store::Batch& batch);
@@ -97,6 +99,7 @@ class Integrity {
   std::uint64_t checked_digest_ = 0;
   Instant decide_at_;
   bool unverified_ = false;
+  bool effects_differ_ = false;  // since the last check
 
   // Alarms.
   bool damaged_ = false;  // according to the scan

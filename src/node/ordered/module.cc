@@ -27,6 +27,8 @@ OrderedModule::OrderedModule(const Deps& deps)
             keyspace_reader},
       writes{deps.sessions, deps.cluster.metadata, deps.cluster.health, deps.cluster.keyspaces,
              deps.partitions},
+      kills{deps.runtime,         deps.sessions,        deps.cluster.membership,
+            deps.cluster.version, deps.cluster.queries, deps.partitions},
       write_replies({deps.runtime, deps.sessions, deps.pipeline, deps.cluster.metadata,
                      deps.auth.authorizer, watches}),
       leadership({deps.runtime, deps.cluster.membership, deps.cluster.metadata,

@@ -11,6 +11,7 @@
 #include "node/ordered/partitions.h"
 #include "node/ordered/quarantine.h"
 #include "node/ordered/read.h"
+#include "node/ordered/script_kill.h"
 #include "node/ordered/voter_recovery.h"
 #include "node/ordered/watches.h"
 #include "node/ordered/write.h"
@@ -46,6 +47,7 @@ struct OrderedModule {
   KeyspaceReader keyspace_reader;
   OrderedRead::Deps reads;
   OrderedWrite::Deps writes;
+  ScriptKill::Deps kills;
   WriteReplies write_replies;
   Leadership leadership;
   VoterRecovery voter_recovery;

@@ -19,12 +19,22 @@ Partition::Partition(PartitionId id, const Deps& deps)
       proposer_(deps.runtime, deps.version, group_),
       read_index_(deps.runtime),
       cold_(deps.runtime, state_, proposer_.outbox(), deps.listener),
+      worker_(deps.runtime, state_, cold_),
+      evaluator_(deps.runtime, state_, group_, worker_),
       events_(id, deps.observers),
-      applier_(state_, proposer_, cold_, deps.listener),
+      applier_({state_, proposer_, cold_, worker_, evaluator_.long_replies(), deps.listener}),
       checkpointer_(deps.runtime, deps.disk, deps.memory, state_),
       snapshots_(deps.runtime, deps.memory, state_),
       integrity_(id, {deps.runtime, deps.disk, deps.memory, deps.membership, deps.version}),
       log_(group_, state_, checkpointer_, snapshots_, integrity_) {}
+
+void Partition::abandon_work() {
+  if (worker_.is_busy()) {
+    applier_.detach();
+    state_.machine->set_listener(nullptr);
+    worker_.finish();
+  }
+}
 
 Result<void> Partition::open(const store::Store& store, const raft::Config& fallback, Now now) {
   raft::Restored restored;
@@ -61,12 +71,22 @@ void Partition::step(SnapshotDone done, Now now) {
   raft().step(std::move(done.chunk), group_.log_now(now));
 }
 
-bool Partition::fetched(const FetchDone& done) {
+void Partition::fetched(const FetchDone& done) {
   if (done.job.id == BackgroundScan::kFetchId) {
-    integrity_.on_fetched(*state_.machine, done);
-    return true;
+    scanned_ = done;
+  } else {
+    cold_.on_fetched(done, snapshots_.is_installing());
   }
-  return cold_.on_fetched(done, snapshots_.is_installing());
+  restore_fetched();
+}
+
+void Partition::restore_fetched() {
+  if (scanned_ && !is_locked()) {
+    integrity_.on_fetched(*state_.machine, *std::exchange(scanned_, std::nullopt));
+  }
+  if (cold_.has_arrived() && !is_locked()) {
+    worker_.start(Worker::Task::kRestore, [this] { cold_.restore_arrived(); });
+  }
 }
 
 void Partition::moving(NodeId peer, Instant since, Now now) {
@@ -81,11 +101,20 @@ void Partition::tick(Now now) {
 
 void Partition::drain(Output& out, store::Batch& batch, Now now) {
   group_.advance_clock(now);
-  proposer_.drain(out, now);
+  const auto done_before = outbox().done();
+  if (worker_.is_busy() && !evaluator_.is_evaluating()) {
+    state_.machine->set_listener(events_.listener());
+  }
+  worker_.resume();
+  restore_fetched();
+  propose(out, now);
   read_index_.start_rounds(group_, now);
-  propose_expiry(now);
-  integrity_.lead(raft(), group_.log_now(now));
   group_.drain(effects_, now);
+  if (std::any_of(effects_.snapshot_writes.begin(), effects_.snapshot_writes.end(),
+                  [](const raft::SnapshotWrite& write) { return write.last; })) {
+    worker_.finish();  // a checkpoint must not reach the disk after the snapshot
+  }
+  submit_checkpoint(batch);
   install_new_state();  // before the next snapshot, whose first chunk may be among the effects
   log_.collect(effects_, out, batch, now);
   if (effects_.role_changed) {
@@ -93,21 +122,50 @@ void Partition::drain(Output& out, store::Batch& batch, Now now) {
                                                    id().value(), raft::to_string(raft().role()),
                                                    raft().term().value(), raft().leader().value()));
   }
-  const auto done_before = outbox().done();
-  apply(now);
-  check_integrity(out, batch, now);
+  apply();
+  if (!is_locked()) {
+    check_integrity(out, batch, now);
+  }
   proposer_.on_applied(done_before, now);
   if (group_.others_miss_leader(effects_, now)) {
     deps_.on_leader_unreachable(id());
   }
-  const auto applied = machine().applied();
-  read_index_.finish_rounds(effects_, applied);
-  if (checkpointer_.checkpoint(batch, integrity_.may_checkpoint(applied), now)) {
-    log_.add_checkpoint(applied);
+  read_index_.on_applied(machine().applied());
+  read_index_.finish_rounds(effects_, machine().applied());
+  checkpoint(batch, now);
+  wake_at_ = std::min({effects_.wake_at, proposer_.wake_at()});
+  if (!is_locked()) {
+    wake_at_ = state_.machine->free_some() || applier_.has_work() || cold_.has_arrived()
+                   ? now.mono
+                   : std::min(wake_at_, checkpointer_.wake_at());
   }
-  wake_at_ = state_.machine->free_some() || applier_.has_work()
-                 ? now.mono
-                 : std::min({effects_.wake_at, proposer_.wake_at(), checkpointer_.wake_at()});
+  if (!integrity_.quarantined()) {
+    wake_at_ = std::min(wake_at_, evaluator_.wake_at());
+  }
+}
+
+void Partition::checkpoint(store::Batch& batch, Now now) {
+  if (is_locked() || !checkpointer_.is_due(now)) {
+    return;
+  }
+  const bool allowed = integrity_.may_checkpoint(machine().applied());
+  worker_.start(Worker::Task::kCheckpoint, [this, allowed, now] {
+    store::Batch own;
+    if (checkpointer_.checkpoint(own, allowed, now)) {
+      checkpoint_ = std::move(own);
+    }
+  });
+  submit_checkpoint(batch);
+}
+
+void Partition::submit_checkpoint(store::Batch& batch) {
+  if (checkpoint_) {
+    auto& operations = checkpoint_->operations;
+    std::move(operations.begin(), operations.end(), std::back_inserter(batch.operations));
+    batch.sync = batch.sync || checkpoint_->sync;
+    checkpoint_.reset();
+    log_.add_checkpoint(machine().applied());
+  }
 }
 
 std::size_t Partition::memory_bytes() const {
@@ -123,7 +181,20 @@ void Partition::fetch(Output& out) {
 bool Partition::evict(std::size_t rows) {
   const bool written = !checkpointer_.is_writing() || KVORUM_MUTANT(kEvictEarly);
   return id() != kMetaPartition && written && !snapshots_.is_installing() &&
-         !cold_.blocks_apply() && state_.machine->evict(rows);
+         !cold_.blocks_apply() && !is_locked() && state_.machine->evict(rows);
+}
+
+void Partition::propose(Output& out, Now now) {
+  proposer_.drain(evaluator_, out, now);
+  if (!integrity_.quarantined()) {
+    evaluator_.drain(out, now);
+  }
+  if (!evaluator_.has_queue() && !is_locked()) {
+    propose_expiry(now);
+  }
+  if (!evaluator_.is_evaluating()) {
+    integrity_.lead(raft(), group_.log_now(now));
+  }
 }
 
 void Partition::propose_expiry(Now now) {
@@ -138,12 +209,14 @@ void Partition::propose_expiry(Now now) {
 
 void Partition::install_new_state() {
   if (const auto& installed = effects_.installed) {
+    worker_.finish();
     state_.config = installed->config;
     deps_.runtime.log(LogLevel::kInfo, fmt::format("partition {}: installed a snapshot at {}",
                                                    id().value(), installed->index.value()));
     replace_state(snapshots_.take(installed->index), {});
   }
   if (auto repaired = integrity_.take_repaired()) {
+    worker_.finish();
     CHECK(raft::decode(repaired->record.config, state_.config), "the repair has validated it");
     replace_state(std::move(repaired->machine), std::move(repaired->backlog));
   }
@@ -160,21 +233,26 @@ void Partition::replace_state(std::unique_ptr<kv::Machine> machine, std::deque<E
   events_.on_state_replaced();
 }
 
-void Partition::apply(Now now) {
+void Partition::apply() {
   applier_.on_committed(effects_.apply);
-  if (!applier_.has_work() || integrity_.quarantined()) {
+  if (!applier_.has_work() || integrity_.quarantined() || !worker_.is_free()) {
     return;
   }
   state_.machine->set_listener(events_.listener());
-  applier_.apply([this, at = now.mono](const Entry& entry) {
-    checkpointer_.on_applied(entry);
-    const bool checkpoints = integrity_.on_applied(entry, machine(), at);
-    if (checkpoints) {
-      checkpointer_.hurry(at);
-    }
-    return !checkpoints;
+  worker_.start(Worker::Task::kApply, [this] {
+    applier_.apply([this](const Entry& entry) {
+      const auto at = deps_.runtime.now().mono;
+      checkpointer_.on_applied(entry);
+      if (state_.machine->take_digest_mismatch()) {
+        integrity_.on_effects_differ(entry.index);
+      }
+      const bool checkpoints = integrity_.on_applied(entry, machine(), at);
+      if (checkpoints) {
+        checkpointer_.hurry(at);
+      }
+      return !checkpoints;
+    });
   });
-  read_index_.on_applied(machine().applied());
 }
 
 void Partition::check_integrity(Output& out, store::Batch& batch, Now now) {

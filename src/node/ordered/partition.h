@@ -54,6 +54,9 @@ class Partition {
   };
 
   Partition(PartitionId id, const Deps& deps);
+  ~Partition() { abandon_work(); }
+  // Ends suspended work without reporting it to anybody.
+  void abandon_work();
   // `fallback` is the configuration if the store does not have the partition.
   Result<void> open(const store::Store& store, const raft::Config& fallback, Now now);
 
@@ -61,13 +64,15 @@ class Partition {
   raft::Raft& raft() const { return group_.raft(); }
   const kv::Machine& machine() const { return *state_.machine; }
   // Long work is suspended in the middle of a command: the keys may not be read.
-  bool is_locked() const { return false; }
+  bool is_locked() const { return machine().is_locked(); }
   const LogClock& clock() const { return group_.clock(); }
   Outbox& outbox() { return proposer_.outbox(); }
   RaftGroup& group() { return group_; }
   Proposer& proposer() { return proposer_; }
   ReadIndex& read_index() { return read_index_; }
   ColdFetcher& cold() { return cold_; }
+  Worker& worker() { return worker_; }
+  Evaluator& evaluator() { return evaluator_; }
   const Applier& applier() const { return applier_; }
   const Checkpointer& checkpointer() const { return checkpointer_; }
   Integrity& integrity() { return integrity_; }
@@ -78,19 +83,23 @@ class Partition {
   // Starts a checkpoint of everything applied so far, without waiting for the interval.
   void request_checkpoint(Instant now);
   // For KV.FAULT CORRUPT.
-  bool corrupt(ByteView key, bool silently) { return state_.machine->corrupt(key, silently); }
+  bool corrupt(ByteView key, bool silently) {
+    return !is_locked() && state_.machine->corrupt(key, silently);
+  }
 
   void step(const raft::Message& message, Now now);
   void step(LoadDone done, Now now) { raft().step(std::move(done.loaded), group_.log_now(now)); }
   void step(SnapshotDone done, Now now);
-  // Returns false if the disk lacks a value.
-  bool fetched(const FetchDone& done);
+  void fetched(const FetchDone& done);
   void moving(NodeId peer, Instant since, Now now);
   void tick(Now now);
 
-  bool needs_drain() const { return proposer_.needs_drain() || read_index_.is_round_due(); }
+  bool needs_drain() const {
+    return proposer_.needs_drain() || read_index_.is_round_due() ||
+           (evaluator_.needs_drain() && !integrity_.quarantined());
+  }
   void drain(Output& out, store::Batch& batch, Now now);
-  Instant wake_at() const { return wake_at_; }
+  Instant wake_at() const { return worker_.is_runnable() ? deps_.runtime.now().mono : wake_at_; }
 
   std::size_t memory_bytes() const;
   void fetch(Output& out);
@@ -103,7 +112,12 @@ class Partition {
   // From a finished snapshot or repair.
   void install_new_state();
   void replace_state(std::unique_ptr<kv::Machine> machine, std::deque<Entry> backlog);
-  void apply(Now now);
+  void propose(Output& out, Now now);
+  void restore_fetched();
+  void apply();
+  void checkpoint(store::Batch& batch, Now now);
+  // Moves a finished checkpoint to the batch.
+  void submit_checkpoint(store::Batch& batch);
   void check_integrity(Output& out, store::Batch& batch, Now now);
 
   const Deps& deps_;
@@ -112,13 +126,17 @@ class Partition {
   Proposer proposer_;
   ReadIndex read_index_;
   ColdFetcher cold_;
+  Worker worker_;
+  Evaluator evaluator_;
   KeyEvents events_;
   Applier applier_;
   Checkpointer checkpointer_;
   SnapshotReceiver snapshots_;
   Integrity integrity_;
   LogWriter log_;
-  raft::Output effects_;  // reused by each drain()
+  std::optional<FetchDone> scanned_;        // waits for the lock
+  std::optional<store::Batch> checkpoint_;  // finished by the worker
+  raft::Output effects_;                    // reused by each drain()
   Instant wake_at_ = Instant::max();
 };
 

@@ -29,9 +29,9 @@ constexpr int kResendMost = 8;
 void Proposer::on_forward(const Forward& forward) {
   // Anyone may be asked by mistake; a node that does not lead drops it and the sender sends again.
   if (group_.raft().role() == raft::Role::kLeader) {
-    forwarded_.push_back(forward);
-    if (auto accepted = reject_unsupported(*forward.runs)) {
-      forwarded_.back().runs = share(std::move(*accepted));
+    auto& taken = forwarded_.emplace_back(Forwarded{forward.runs, forward.from});
+    if (auto accepted = reject_unsupported(*forward.runs, taken.needs_evaluation)) {
+      taken.runs = share(std::move(*accepted));
     }
   }
 }
@@ -68,14 +68,23 @@ bool Proposer::needs_drain() const {
   return (runs && group_.raft().leader()) || moved || !forwarded_.empty();
 }
 
-void Proposer::drain(Output& out, Now now) {
+void Proposer::follow_leader() {
   const auto leader = group_.raft().leader();
   if (leader != sent_to_ || group_.raft().term() != sent_in_) {
     sent_to_ = leader;
     sent_in_ = group_.raft().term();
     resend_ = true;
     resend_wait_ = Duration();
+    if (leader && std::exchange(led_in_, sent_in_) != sent_in_) {
+      outbox_.on_leader_changed();
+    }
   }
+  resend_ = outbox_.withdraw() || resend_;
+}
+
+void Proposer::drain(Evaluator& evaluator, Output& out, Now now) {
+  follow_leader();
+  const auto leader = sent_to_;
   if (!leader) {
     resend_at_ = Instant::max();
     forwarded_.clear();
@@ -104,16 +113,14 @@ void Proposer::drain(Output& out, Now now) {
   for (auto run = runs.end() - static_cast<std::ptrdiff_t>(fresh); run != runs.end(); ++run) {
     if (!leads) {
       out.forwards.push_back({group_.id(), runtime_.self(), leader, run->bytes});
-    } else if (!group_.raft().propose(EntryType::kCommands, run->bytes, NodeId(),
-                                      group_.log_now(now))) {
+    } else if (!evaluator.submit(run->bytes, leader, run->needs_evaluation, now)) {
       break;
     }
     --fresh;
   }
   unsent_runs_ = fresh;
   for (auto& forward : forwarded_) {
-    if (!group_.raft().propose(EntryType::kCommands, std::move(forward.runs), forward.from,
-                               group_.log_now(now))) {
+    if (!evaluator.submit(std::move(forward.runs), forward.from, forward.needs_evaluation, now)) {
       break;  // its node sends it again
     }
   }

@@ -8,6 +8,7 @@
 
 #include "model/forward.h"
 #include "node/cluster/version_gate.h"
+#include "node/ordered/evaluator.h"
 #include "node/ordered/raft_group.h"
 #include "node/outbox.h"
 #include "node/output.h"
@@ -34,10 +35,17 @@ class Proposer {
   void tick(Now now);
 
   bool needs_drain() const;
-  void drain(Output& out, Now now);
+  void drain(Evaluator& evaluator, Output& out, Now now);
   Instant wake_at() const { return std::min(resend_at_, gather_until_); }
 
  private:
+  struct Forwarded {
+    SharedBytes runs;
+    NodeId from;
+    bool needs_evaluation = false;
+  };
+
+  void follow_leader();
   // Whether the open run waits for more commands.
   bool holds_back() const;
 
@@ -52,9 +60,10 @@ class Proposer {
   bool resend_ = false;
   Instant resend_at_ = Instant::max();
   Duration resend_wait_{};  // doubles with each resend that had no effect
-  std::vector<Forward> forwarded_;
+  std::vector<Forwarded> forwarded_;
   NodeId sent_to_;
   Term sent_in_;
+  Term led_in_;  // the last term with a known leader
 };
 
 }  // namespace kvorum::node

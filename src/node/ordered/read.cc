@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "base/mutant.h"
+#include "kv/evaluation/effects.h"
+#include "kv/kept_reply.h"
 #include "model/entry.h"
 #include "model/level.h"
 #include "model/partitions.h"
@@ -25,8 +27,8 @@ Duration bound_of(const Level& met) {
 
 bool OrderedRead::reply_at_once(Session& session, const Command& command) {
   const bool waits = !session.queue.empty() || names_many(command) || !waits_for_nothing(session) ||
-                     !fetch_values(session, command);
-  if (waits && !(kind == kKind && KVORUM_MUTANT(kOverrunOrder))) {
+                     kv::may_take_long(command) || !fetch_values(session, command);
+  if (waits && !(KVORUM_MUTANT(kOverrunOrder) && kind == kKind && !target_.is_locked())) {
     return false;
   }
   reply(session, command);
@@ -44,9 +46,8 @@ Result<void> OrderedRead::start(Session& session, const Command& command) {
     const auto kept = decoded(saved_command);
     walk_.reset(new Scan{Walk(kept, {terms_.partition}), {}, {}, {}});
   } else if (!everywhere()) {
-    deps_.partitions.at(terms_.partition)
-        .cold()
-        .fetch_values(command, ConnId());  // else they come while it waits
+    target_.cold().prefetch(command);
+    task_ = kv::may_take_long(command) ? target_.worker().make_read(command, session.id) : nullptr;
   }
   // A linearizable read is not served by a write that was sent before it came, nor a bounded one by
   // a write that is older than its bound: the write's node may learn of its commit when others have
@@ -72,7 +73,7 @@ Result<void> OrderedRead::start(Session& session, const Command& command) {
     }
     return {};
   }
-  auto& target = deps_.partitions.at(terms_.partition);
+  auto& target = target_;
   const bool here = !session.seen_index || session.seen_partition == target.id();
   if (met.kind != LevelKind::kLinearizable && here) {
     at_least_ = session.seen_index;
@@ -94,17 +95,60 @@ bool OrderedRead::ready(Session& session) {
   if (!is_new_enough(session)) {
     return false;
   }
-  return walk_ != nullptr ? continue_scan(session.id) && stream(session)
-                          : (deps_.runtime.options().memory_budget == 0 ||
-                             fetch_values(session, decoded(saved_command)));
+  if (task_ != nullptr) {
+    return continue_task(session);
+  }
+  if (walk_ != nullptr) {
+    return continue_scan(session.id) && stream(session);
+  }
+  return deps_.runtime.options().memory_budget == 0 ? await_unlocked(session)
+                                                    : fetch_values(session, decoded(saved_command));
+}
+
+bool OrderedRead::await_unlocked(const Session& session) {
+  if (!everywhere()) {
+    return !target_.is_locked() || KVORUM_MUTANT(kReadUncommitted) ||
+           target_.worker().await_unlocked(session.id);
+  }
+  const auto ids = partitions_of(*deps_.keyspaces.of(session));
+  return std::all_of(ids.begin(), ids.end(), [&](PartitionId id) {
+    return deps_.partitions.at(id).worker().await_unlocked(session.id);
+  });
+}
+
+bool OrderedRead::continue_task(Session& session) {
+  if (!deps_.sessions.has_room(session) ||
+      !target_.worker().try_read(task_, target_.clock().at(deps_.runtime.now().mono))) {
+    return false;
+  }
+  const bool done = stream_task(session);
+  if (!done) {
+    deps_.runtime.yield(session.id);
+  }
+  return done;
+}
+
+bool OrderedRead::stream_task(Session& session) {
+  if (task_->unsent.size() <= kReplyPartBytes) {
+    return true;
+  }
+  auto& reply = deps_.sessions.reply(session);
+  if (!task_->is_streaming() && terms_.with_receipt) {
+    reply.array(2);
+  }
+  task_->unsent = kv::replay_some(task_->unsent, kReplyPartBytes, reply);
+  return task_->unsent.empty();
 }
 
 std::optional<Error> OrderedRead::cancel(Session& session) {
-  if (walk_ != nullptr && walk_->streaming) {
+  if (is_streaming()) {
     return std::nullopt;
   }
   if (const auto serves = deps_.quarantine.check(terms_.partition, everywhere()); !serves) {
     return serves.error();
+  }
+  if (target_.is_locked() && target_.raft().leader()) {
+    return Error{ErrorCode::kTimeout, "the database is busy with a long command"};
   }
   if (is_new_enough(session) && walk_ != nullptr) {
     return too_many_rows();
@@ -118,21 +162,18 @@ std::optional<Error> OrderedRead::cancel(Session& session) {
 
 void OrderedRead::on_write_cancelled(const Session& session) {
   behind_write_ = false;
-  barrier_ = deps_.partitions.at(terms_.partition)
-                 .read_index()
-                 .request(session.id, deps_.runtime.now().mono);
+  barrier_ = target_.read_index().request(session.id, deps_.runtime.now().mono);
 }
 
 bool OrderedRead::is_new_enough(const Session& session) const {
-  const bool replying = walk_ != nullptr && walk_->streaming;
-  if (!replying && !deps_.quarantine.check(terms_.partition, everywhere())) {
+  if (!is_streaming() && !deps_.quarantine.check(terms_.partition, everywhere())) {
     return false;
   }
   if (behind_write_) {
     return true;  // that write has been answered, else it would still be ahead
   }
   if (!everywhere()) {
-    auto& target = deps_.partitions.at(terms_.partition);
+    auto& target = target_;
     return target.read_index().confirmed() >= barrier_ && target.machine().applied() >= at_least_;
   }
   const auto ids = partitions_of(*deps_.keyspaces.of(session));
@@ -147,7 +188,7 @@ bool OrderedRead::waits_for_nothing(const Session& session) {
   if (everywhere() || met.kind == LevelKind::kLinearizable) {
     return false;
   }
-  auto& target = deps_.partitions.at(terms_.partition);
+  auto& target = target_;
   const bool lags =
       session.seen_partition == target.id() && target.machine().applied() < session.seen_index;
   if (met.kind == LevelKind::kPrefix) {
@@ -162,8 +203,8 @@ bool OrderedRead::waits_for_nothing(const Session& session) {
 
 bool OrderedRead::fetch_values(const Session& session, const Command& command) {
   // Of those over all partitions KV.DUMP alone shows values, and is refused.
-  return deps_.runtime.options().memory_budget == 0 || everywhere() ||
-         deps_.partitions.at(terms_.partition).cold().fetch_values(command, session.id);
+  return await_unlocked(session) && (deps_.runtime.options().memory_budget == 0 || everywhere() ||
+                                     target_.cold().fetch_values(command, session.id));
 }
 
 bool OrderedRead::continue_scan(ConnId conn) {
@@ -175,6 +216,9 @@ bool OrderedRead::continue_scan(ConnId conn) {
     const auto& machine = target.machine();
     if (seen >= static_cast<std::size_t>(kv::kScanRows)) {
       deps_.runtime.yield(conn);
+      return false;
+    }
+    if (!target.worker().await_unlocked(conn)) {
       return false;
     }
     if (walking.held != target.id()) {
@@ -220,11 +264,11 @@ bool OrderedRead::stream(Session& session) {
 }
 
 void OrderedRead::reply(Session& session, const Command& command) {
-  auto& target = deps_.partitions.at(terms_.partition);
+  auto& target = target_;
   auto& reply = deps_.sessions.reply(session);
   // It has not begun if the write behind the read comes first.
   auto* const walk = walk_ != nullptr && walk_->held ? walk_.get() : nullptr;
-  const bool streaming = walk != nullptr && walk->streaming;
+  const bool streaming = is_streaming();
   if (terms_.with_receipt && !streaming) {
     reply.array(2);
   }
@@ -233,6 +277,9 @@ void OrderedRead::reply(Session& session, const Command& command) {
   deps_.watches.check(session);
   if (command.op == Op::kWatch) {
     deps_.watches.watch(session, command, reply);
+  } else if (task_ != nullptr) {
+    kv::replay_own(task_->unsent, reply);
+    deps_.authorizer.log_script_denials(session, task_->result.denials);
   } else if (walk != nullptr) {
     const bool too_long = !streaming && deps_.memory.is_too_long(walk->walk.bytes());
     too_long ? reply.error(MemoryBudget::too_long()) : walk->walk.reply(reply);
@@ -241,15 +288,16 @@ void OrderedRead::reply(Session& session, const Command& command) {
   } else if (command.op == Op::kScan && keyspace->partitions > 1) {
     deps_.keyspace_reader.scan(*keyspace, target, command, reply);
   } else {
-    deps_.authorizer.clear_script_denials();
     found = target.machine().read(command, {target.clock().at(deps_.runtime.now().mono)}, reply);
-    deps_.authorizer.log_script_denials(session);
     if (command.op == Op::kGet) {
       hit = found.version != Version();
     }
   }
   finish(session, command, found,
-         walk != nullptr && !everywhere() ? walk->index : target.machine().applied(), target);
+         task_ != nullptr                   ? task_->index
+         : walk != nullptr && !everywhere() ? walk->index
+                                            : target.machine().applied(),
+         target);
 }
 
 void OrderedRead::finish(Session& session, const Command& command, const kv::RowRead& found,
@@ -285,7 +333,7 @@ void OrderedRead::finish(Session& session, const Command& command, const kv::Row
 }
 
 bool WatchRequest::ready(Session& session) {
-  return is_new_enough(session) &&
+  return is_new_enough(session) && await_unlocked(session) &&
          deps_.watches.prepare(session, decoded(saved_command), starts_tracking_);
 }
 

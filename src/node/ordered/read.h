@@ -50,7 +50,9 @@ class OrderedRead : public DataRequest {
 
   // `everywhere`: it reads all partitions of the keyspace.
   OrderedRead(const Deps& deps, const Terms& terms, bool everywhere)
-      : DataRequest(kKind, Access::kRead, terms), deps_(deps) {
+      : DataRequest(kKind, Access::kRead, terms),
+        deps_(deps),
+        target_(deps.partitions.at(terms.partition)) {
     if (!everywhere) {
       partition = terms.partition;
     }
@@ -67,17 +69,28 @@ class OrderedRead : public DataRequest {
   std::optional<Error> on_keyspace_dropped(Session&, bool) override {
     return deps_.keyspaces.missing();
   }
-  bool is_streaming() const final { return walk_ != nullptr && walk_->streaming; }
+  bool is_streaming() const final {
+    return (walk_ != nullptr && walk_->streaming) || (task_ != nullptr && task_->is_streaming());
+  }
 
   // Whether the write ahead of it stands in for a ReadIndex round.
   bool is_behind_write() const { return behind_write_; }
   void on_write_cancelled(const Session& session);
+  // Null unless it may take long.
+  const std::shared_ptr<ReadTask>& task() const { return task_; }
+  // Writes the next part of the finished task's reply. Returns true when only reply() is left to
+  // do.
+  bool stream_task(Session& session);
 
  protected:
   // For WATCH, which is neither pipelined nor counted as a read.
   OrderedRead(const Deps& deps, const Terms& terms)
-      : DataRequest(Kind::kOther, Access::kNone, terms), deps_(deps) {}
+      : DataRequest(Kind::kOther, Access::kNone, terms),
+        deps_(deps),
+        target_(deps.partitions.at(terms.partition)) {}
   bool is_new_enough(const Session& session) const;
+  // If one of its partitions is locked, the session is woken once it no longer is.
+  bool await_unlocked(const Session& session);
 
   const Deps& deps_;
 
@@ -95,6 +108,7 @@ class OrderedRead : public DataRequest {
   bool waits_for_nothing(const Session& session);
   // Whether the values are in memory. If not, the session is woken once they are.
   bool fetch_values(const Session& session, const Command& command);
+  bool continue_task(Session& session);
   // Reads the next slice, and returns true after the last. Each partition is read atomically.
   bool continue_scan(ConnId conn);
   // Writes the next part of a long reply. Returns true when only reply() is left to do.
@@ -104,11 +118,13 @@ class OrderedRead : public DataRequest {
   void finish(Session& session, const Command& command, const kv::RowRead& found, Index index,
               Partition& target);
 
+  Partition& target_;  // the request is replaced before its keyspace is dropped
   bool behind_write_ = false;
   std::uint64_t barrier_ = 0;            // the ReadIndex round that it waits for
   std::vector<std::uint64_t> barriers_;  // one for each partition, if it reads all
   Index at_least_;                       // the applied index that it waits for
   std::unique_ptr<Scan> walk_;
+  std::shared_ptr<ReadTask> task_;
 };
 
 // WATCH waits like a linearizable read of all partitions.

@@ -92,7 +92,8 @@ void VoterRecovery::reconfigure() {
       } else {
         continue;
       }
-      if (partition->raft().propose(EntryType::kConfig, share(raft::encode(config)), NodeId(),
+      if (partition->evaluator().is_evaluating() ||
+          partition->raft().propose(EntryType::kConfig, share(raft::encode(config)), NodeId(),
                                     partition->group().log_now(deps_.runtime.now()))) {
         break;
       }

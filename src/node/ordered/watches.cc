@@ -54,7 +54,8 @@ void Watches::watch(Session& session, const Command& command, ReplyWriter& reply
 void Watches::check(Session& session) {
   for (auto& one : session.transaction.watched) {
     const auto* partition = partitions_.find(one.partition);
-    if (partition == nullptr || partition->machine().version_of(one.key) != one.version) {
+    if (partition == nullptr ||
+        (!partition->is_locked() && partition->machine().version_of(one.key) != one.version)) {
       one.version = Watched::kChanged;
     }
   }

@@ -1,6 +1,7 @@
 #include "node/ordered/write.h"
 
 #include "base/mutant.h"
+#include "kv/kept_reply.h"
 #include "model/partitions.h"
 #include "node/cluster/keyspace_change.h"
 #include "node/commands/arguments.h"
@@ -19,18 +20,23 @@ bool OrderedWrite::may_follow(Session& session, const Request&) {
   if (!partition || partition != session.started_in) {
     return false;
   }
+  if (!target_.worker().await_unlocked(session.id)) {
+    return false;
+  }
   const auto owed = count_reads_ahead(session);
   return owed == 0 || (owed <= kOwedBytes && deps_.sessions.has_room(session));
 }
 
 Result<void> OrderedWrite::start(Session& session, const Command& command) {
   for (const auto id : targets(session)) {
-    auto& target = deps_.partitions.at(id);
-    if (const auto bytes = partition ? target.machine().value_bytes(command) : 0; bytes > 0) {
+    auto& target = partition ? target_ : deps_.partitions.at(id);
+    if (const auto bytes =
+            partition && !target.is_locked() ? target.machine().value_bytes(command) : 0;
+        bytes > 0) {
       session.queue[session.started - 1].owed = bytes;
       session.owed += bytes;
     }
-    target.cold().fetch_values(command, ConnId());  // else they come while it waits
+    target.cold().prefetch(command);
     seals_ = target.outbox().seals();
     target.outbox().push(command, session.id);
     ++outstanding_;
@@ -38,7 +44,24 @@ Result<void> OrderedWrite::start(Session& session, const Command& command) {
   return {};
 }
 
+void OrderedWrite::reply(Session& session) {
+  auto& writer = deps_.sessions.reply(session);
+  kv::replay_own(std::exchange(*unsent_, {}), writer);
+  if (terms_.with_receipt) {
+    deps_.sessions.reply_receipt(receipt(), writer);
+  }
+}
+
+bool OrderedWrite::stream(Session& session, ByteView& unsent) {
+  unsent_ = &unsent;
+  unsent = kv::replay_some(unsent, kReplyPartBytes, deps_.sessions.reply(session));
+  return !unsent.empty();
+}
+
 std::optional<Error> OrderedWrite::cancel(Session& session) {
+  if (is_streaming()) {
+    return std::nullopt;
+  }
   const auto partitions = targets(session);
   bool never_sent = outstanding_ == partitions.size();
   for (const auto id : partitions) {

@@ -30,7 +30,10 @@ class OrderedWrite final : public DataRequest {
   };
 
   OrderedWrite(const Deps& deps, const Terms& terms, Scope scope)
-      : DataRequest(kKind, Access::kWrite, terms), deps_(deps), scope_(scope) {
+      : DataRequest(kKind, Access::kWrite, terms),
+        deps_(deps),
+        target_(deps.partitions.at(terms.partition)),
+        scope_(scope) {
     if (scope == Scope::kPartition) {
       partition = terms.partition;
     }
@@ -41,12 +44,16 @@ class OrderedWrite final : public DataRequest {
   bool may_follow(Session& session, const Request&) override;
   Result<void> start(Session& session, const Command& command) override;
   bool ready(Session&) override { return false; }
-  void reply(Session&) override {}
+  // Only completes a reply that is being streamed.
+  void reply(Session& session) override;
+  bool is_streaming() const override { return unsent_ != nullptr; }
+  // Writes the next part, and returns whether more is left.
+  bool stream(Session& session, ByteView& unsent);
   // The reads that relied on this write need a ReadIndex round of their own now.
   std::optional<Error> cancel(Session& session) override;
   std::optional<Error> on_keyspace_dropped(Session& session, bool started) override;
 
-  bool is_sent() const { return seals_ != deps_.partitions.at(terms_.partition).outbox().seals(); }
+  bool is_sent() const { return seals_ != target_.outbox().seals(); }
   // The partitions that have not applied it.
   std::size_t outstanding() const { return outstanding_; }
   // Returns whether that was the last partition.
@@ -58,9 +65,11 @@ class OrderedWrite final : public DataRequest {
   std::size_t count_reads_ahead(Session& session);
 
   const Deps& deps_;
+  Partition& target_;  // the request is replaced before its keyspace is dropped
   Scope scope_;
   std::uint64_t seals_ = 0;  // Outbox::seals() when it was added
   std::size_t outstanding_ = 0;
+  ByteView* unsent_ = nullptr;
 };
 
 }  // namespace kvorum::node

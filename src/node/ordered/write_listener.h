@@ -8,6 +8,7 @@
 #include "model/entry.h"
 #include "model/reply.h"
 #include "node/options.h"
+#include "node/ordered/read_task.h"
 
 namespace kvorum::node {
 
@@ -27,12 +28,19 @@ class WriteListener {
   using VisitRead = std::function<void(const Command& read, std::size_t writes)>;
 
   virtual ~WriteListener() = default;
-  // The connection's next write is about to take effect. Returns where its reply goes.
+  // Answers the reads ahead of the connection's next write. If it returns one, that read has to
+  // run, or a part of its reply was written; call again afterwards.
+  virtual std::shared_ptr<ReadTask> reply_ahead(ConnId) { return nullptr; }
+  // Returns where the reply of the connection's next write goes.
   virtual ReplyWriter& before_write(ConnId conn) = 0;
+  // Writes the next part of a long reply, and returns whether more is left. `unsent` has to last
+  // until after_write().
+  virtual bool stream_reply(ConnId, ByteView& /*unsent*/) { return false; }
+  virtual void log_denials(ConnId, ByteView /*denials*/) {}
   virtual void after_write(ConnId conn, const Applied& applied) = 0;
   // The write took effect inside a snapshot, which has no replies.
   virtual void write_missed(ConnId conn) = 0;
-  // Visits the connection's started reads, which may be answered between its writes.
+  // Visits the connection's started reads that cannot fetch cold data themselves.
   virtual void each_read(ConnId conn, const VisitRead& visit) = 0;
 };
 

@@ -11,6 +11,38 @@
 
 namespace kvorum::node {
 
+std::shared_ptr<ReadTask> WriteReplies::reply_ahead(ConnId conn) {
+  auto* session = deps_.sessions.find(conn);
+  while (session != nullptr && !session->queue.empty()) {
+    auto* read = session->queue.front().as<OrderedRead>();
+    if (read == nullptr && !session->queue.front().is_part()) {
+      deps_.watches.check(*session);
+      break;
+    }
+    if (read != nullptr && read->task() != nullptr &&
+        !(read->task()->is_done() && read->stream_task(*session))) {
+      return read->task();
+    }
+    deps_.pipeline.reply_first(*session);
+  }
+  return nullptr;
+}
+
+bool WriteReplies::stream_reply(ConnId conn, ByteView& unsent) {
+  auto* session = deps_.sessions.find(conn);
+  if (session == nullptr) {
+    return false;
+  }
+  auto* write = session->queue.front().as<OrderedWrite>();
+  return write != nullptr && write->outstanding() == 1 && write->stream(*session, unsent);
+}
+
+void WriteReplies::log_denials(ConnId conn, ByteView denials) {
+  if (const auto* session = deps_.sessions.find(conn)) {
+    deps_.authorizer.log_script_denials(*session, denials);
+  }
+}
+
 ReplyWriter& WriteReplies::before_write(ConnId conn) {
   auto* session = deps_.sessions.find(conn);
   if (session == nullptr) {
@@ -75,7 +107,8 @@ void WriteReplies::after_write(ConnId conn, const Applied& applied) {
   const auto is_part = [session] {
     return !session->queue.empty() && session->queue.front().is_part();
   };
-  while ((is_part() || (next_read() != nullptr && next_read()->is_behind_write())) &&
+  while ((is_part() || (next_read() != nullptr && next_read()->is_behind_write() &&
+                        next_read()->task() == nullptr)) &&
          deps_.sessions.has_room(*session)) {
     deps_.pipeline.reply_first(*session);
   }
@@ -121,7 +154,9 @@ void WriteReplies::each_read(ConnId conn, const VisitRead& visit) {
   std::size_t writes = 0;
   for (std::size_t i = 0; session != nullptr && i < session->started; ++i) {
     if (const auto* read = session->queue[i].as<OrderedRead>()) {
-      visit(decoded(read->saved_command), writes);
+      if (read->task() == nullptr) {
+        visit(decoded(read->saved_command), writes);
+      }
     } else if (!session->queue[i].is_part()) {  // MULTI and queued commands are not in the log
       ++writes;
     }

@@ -14,15 +14,17 @@ bool LocalReader::holds(const Keyspace& keyspace, PartitionId partition) const {
 
 bool LocalReader::fetch_value(PartitionId id, const Command& search, ConnId conn) {
   auto* partition = partitions_.find(id);
-  return partition != nullptr ? partition->cold().fetch_values(search, conn)
+  return partition != nullptr ? partition->worker().await_unlocked(conn) &&
+                                    partition->cold().fetch_values(search, conn)
                               : leaderless_.fetch_values(id, search.args[0], conn);
 }
 
 void LocalReader::on_fetched(const FetchDone& done) {
-  auto* partition = partitions_.find(done.job.partition);
+  if (auto* partition = partitions_.find(done.job.partition)) {
+    return partition->fetched(done);
+  }
   std::vector<ConnId> woken;
-  const bool whole = partition != nullptr ? partition->fetched(done)
-                                          : leaderless_.fetched(done, clock_.now(), woken);
+  const bool whole = leaderless_.fetched(done, clock_.now(), woken);
   for (const auto conn : woken) {
     runtime_.wake(conn);
   }

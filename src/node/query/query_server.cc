@@ -10,6 +10,7 @@
 #include "node/cluster/peer_request.h"
 #include "node/options.h"
 #include "node/ordered/integrity_message.h"
+#include "node/ordered/script_kill.h"
 
 namespace kvorum::node {
 
@@ -20,6 +21,12 @@ void QueryServer::on_query(const Query& query) {
     }
     return;
   }
+  auto* const target =
+      query.partitions.size() == 1 ? deps_.partitions.find(query.partitions[0]) : nullptr;
+  if (LongReplies::is_message(query)) {
+    return target == nullptr ? void() : target->evaluator().long_replies().on_message(query);
+  }
+  holds_locked_ = holds_locked_ || (target != nullptr && target->is_locked());
   if (!fetch_value(query) || !has_metadata(query)) {
     return held_queries_.push_back(query);
   }
@@ -34,6 +41,12 @@ void QueryServer::on_query(const Query& query) {
 void QueryServer::retry_held() {
   for (const auto& query : std::exchange(held_queries_, {})) {
     on_query(query);
+  }
+}
+
+void QueryServer::retry_locked() {
+  if (std::exchange(holds_locked_, false)) {
+    retry_held();
   }
 }
 
@@ -89,6 +102,10 @@ Result<std::optional<Bytes>> QueryServer::evaluate(const Query& query) {
   if (decoded && command.op == Op::kTell && command.args.size() == 1) {
     log_message(deps_.runtime, query.from, command);
     recorder.integer(deps_.runtime.now().wall.value());
+    return recorded;
+  }
+  if (decoded && command.op == Op::kKillScript) {
+    recorder.integer(kill_scripts(deps_.partitions) ? 1 : 0);
     return recorded;
   }
   if (decoded && command.op == Op::kHear) {

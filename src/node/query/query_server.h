@@ -39,6 +39,8 @@ class QueryServer {
   void on_query(const Query& query);
   // Retries the queries that wait for a value from disk, or for newer metadata.
   void retry_held();
+  // The same, if one of them has met a locked partition.
+  void retry_locked();
   // Scans one slice for each query that reads many keys.
   void continue_scans();
   bool has_scans() const { return !asked_walks_.empty(); }
@@ -53,6 +55,7 @@ class QueryServer {
   void send_answer(const Query& query, Result<Bytes> recorded);
 
   Deps deps_;
+  bool holds_locked_ = false;
   std::vector<Query> held_queries_;
   std::vector<AskedWalk> asked_walks_;
 };

@@ -180,7 +180,7 @@ Result<void> ScatterRead::ask_partitions(ConnId conn, const Keyspace& keyspace,
 
 bool ScatterRead::fetch_value(const Session& session) {
   const auto command = decoded(saved_command);
-  return deps_.runtime.options().memory_budget == 0 || command.op != Op::kSearch ||
+  return command.op != Op::kSearch ||
          deps_.reader.fetch_value(terms_.partition, command, session.id);
 }
 

@@ -28,7 +28,7 @@ class Repair : public ::testing::Test {
     other_ = follower_ % 3 + 1;
     ASSERT_EQ(ask(leader_, "MSET a good b good"), "OK");
     for (int i = 0; i < 8; ++i) {  // several chunks
-      ASSERT_EQ(ask(leader_, fmt::format("SETRANGE big{} 100000 x", i)), "100001");
+      ASSERT_EQ(ask(leader_, fmt::format("SET big{} {}", i, Bytes(100001, 'x'))), "OK");
     }
     cluster_->run_for(4s);
   }

@@ -1,0 +1,224 @@
+// Runs a batch as applying it would, replaces its evaluated commands by their effects, and undoes
+// everything.
+#include "kv/evaluation/batch.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/work.h"
+#include "kv/commands/execute.h"
+#include "kv/evaluation/runner.h"
+#include "kv/kept_reply.h"
+#include "kv/opcodes.h"
+#include "model/calls.h"
+
+namespace kvorum::kv {
+namespace {
+
+// A batch takes no further command once its results, or its undo data, have this size.
+constexpr std::size_t kMaxBatchBytes = std::size_t{8} << 20;
+// Commands whose keys are fetched, or keys that are expired, at a time.
+constexpr std::size_t kFetchAhead = 256;
+
+// Whether the savepoints of a batch cover all that a replayable command can change.
+bool can_be_undone(const Command& command) {
+  return !any_command(command, [](const Command& one) {
+    return cmd::is_call(one.op)
+               ? is_script(one)
+               : one.op == Op::kFlush ||
+                     (is_write(one.op) && one.op > Op::kCall && one.op != Op::kExecWatched &&
+                      one.op != Op::kUserClient && one.op != Op::kUserOnce);
+  });
+}
+
+class BatchEvaluation {
+ public:
+  BatchEvaluation(Machine::State& state, Supervisor& supervisor, Index index, WallMs stamp)
+      : state_(state), supervisor_(supervisor), runner_(state, supervisor, stamp), index_(index) {
+    state_.table.set_listener(nullptr);
+    state_.log_time = stamp;
+  }
+
+  std::vector<EvaluatedRun> run(const std::vector<SharedBytes>& runs) {
+    std::vector<EvaluatedRun> results;
+    state_.table.deletions().begin_entry(index_);
+    expire_keys();
+    for (std::size_t i = 0; i < runs.size() && !is_over(); ++i) {
+      results.push_back(evaluate_run(*runs[i], i + 1 == runs.size()));
+      index_ = results.back().payload.empty() ? index_ : index_.next();
+    }
+    undo_.roll_back();
+    state_.log_time = log_time_;
+    state_.table.set_listener(listener_);
+    if (runner_.is_aborted()) {
+      results.clear();
+    }
+    return results;
+  }
+
+ private:
+  bool is_over() const {
+    return runner_.is_aborted() || closed_ || runner_.has_flushed() ||
+           (bytes_ > 0 && (supervisor_.is_batch_over() || bytes_ > kMaxBatchBytes ||
+                           memory_bytes() > memory_before_ + kMaxBatchBytes));
+  }
+  std::size_t memory_bytes() const {
+    return state_.table.memory_bytes() + state_.table.undo_bytes();
+  }
+
+  void expire_keys() {
+    while (!runner_.is_aborted()) {
+      const auto keys = state_.table.due_keys(state_.log_time, kFetchAhead);
+      if (keys.empty()) {
+        return;
+      }
+      runner_.rehearse({.op = Op::kDel, .args = {keys.begin(), keys.end()}}, Version());
+    }
+  }
+
+  EvaluatedRun evaluate_run(ByteView encoded, bool is_last) {
+    EvaluatedRun result;
+    Reader reader(encoded);
+    auto head = decode_run_head(reader).value_or(RunHead{});
+    state_.table.deletions().begin_entry(index_);
+    state_.close_idle_clients();
+    const auto next = state_.next_of(head.client);
+    if (head.first_seq > next) {  // applying this head tells the sender of the gap
+      head.count = head.bytes = 0;
+      encode(head, result.payload);
+      return result;
+    }
+    const auto commands = decode_from(next, head, reader.take(head.bytes));
+    if (commands.empty()) {
+      return result;
+    }
+    // Nothing depends on the replayable commands at the end of a batch.
+    auto end = commands.size();
+    while (is_last && end > 0 && !needs_evaluation(commands[end - 1])) {
+      --end;
+    }
+    result.payload.resize(kRunHeadBytes);
+    std::size_t done = 0;
+    for (; done < end && (done == 0 || !is_over()); ++done) {
+      if (done % kFetchAhead == 0) {
+        prefetch(std::span(commands).subspan(done, std::min(kFetchAhead, end - done)));
+      }
+      const auto before = result.payload.size();
+      add(commands[done], next + done, Version::at(index_, static_cast<std::uint16_t>(done)),
+          result);
+      bytes_ += result.payload.size() - before;
+    }
+    for (const bool fits = done == end && bytes_ <= kMaxBatchBytes;
+         fits && done < commands.size();) {
+      encode(commands[done++], result.payload);
+    }
+    result.complete = done == commands.size();
+    state_.nodes.touch(head.client, state_.log_time).next = next + done;
+    Bytes new_head;
+    encode(RunHead{head.client, next, static_cast<std::uint32_t>(done),
+                   static_cast<std::uint32_t>(result.payload.size() - kRunHeadBytes), head.version},
+           new_head);
+    result.payload.replace(0, kRunHeadBytes, new_head);
+    return result;
+  }
+
+  // The commands from sequence number `first` on.
+  static std::vector<Command> decode_from(std::uint64_t first, const RunHead& head, ByteView body) {
+    std::vector<Command> commands;
+    commands.reserve(head.count);
+    Reader reader(body);
+    for (std::uint32_t i = 0; i < head.count; ++i) {
+      if (!decode(reader, commands.emplace_back())) {
+        return {};
+      }
+      if (head.first_seq + i < first) {
+        commands.pop_back();
+      }
+    }
+    return commands;
+  }
+
+  void prefetch(std::span<const Command> commands) {
+    if (state_.table.cold() > 0 && std::all_of(commands.begin(), commands.end(), well_formed)) {
+      runner_.fetch_keys(commands);
+    }
+  }
+
+  void add(const Command& command, std::uint64_t seq, Version version, EvaluatedRun& result) {
+    if (!well_formed(command)) {
+      encode(command, result.payload);  // applying refuses it
+    } else if (!needs_evaluation(command)) {
+      closed_ = !can_be_undone(command);
+      if (!closed_) {
+        rehearse(command, version);
+      }
+      encode(command, result.payload);
+    } else if (is_once(command.op)) {
+      add_once(command, version, result.payload);
+    } else {
+      auto effects = runner_.evaluate(command, version);
+      Bytes lost;
+      if (effects.reply.size() > kMaxLoggedReplyBytes) {
+        bytes_ += effects.reply.size();
+        result.long_replies.push_back({seq, Bytes(effects.reply)});
+        ReplyRecorder(lost).error(
+            {ErrorCode::kUnknown, "the command took effect, but its long reply was lost"});
+        effects.reply = lost;
+      }
+      work::charge_bytes(effects.commands.size());
+      encode(effects.command(), result.payload);
+    }
+  }
+
+  void rehearse(const Command& command, Version version) {
+    if (!is_once(command.op) && !opens_or_closes_client(command.op)) {
+      runner_.rehearse(command, version);
+      return;
+    }
+    state_.execute_for_client(command, {version, nobody_}, [&](const Command& inner) {
+      return Bytes(runner_.rehearse(inner, version));
+    });
+  }
+
+  // If KV.ONCE answers without running the command, it will do the same when it is applied.
+  void add_once(const Command& command, Version version, Bytes& out) {
+    Effects effects;
+    Bytes unknown;
+    ReplyRecorder(unknown).error({ErrorCode::kUnknown, {}});
+    effects.reply = unknown;
+    state_.execute_for_client(command, {version, nobody_}, [&](const Command& inner) {
+      effects = runner_.evaluate(inner, version);
+      return Bytes(effects.reply);
+    });
+    Bytes wrapper;
+    encode(effects.command(), wrapper);
+    auto logged = command;
+    logged.args[0] = wrapper;
+    encode(logged, out);
+  }
+
+  Machine::State& state_;
+  Supervisor& supervisor_;
+  Runner runner_;
+  Index index_;  // of the entry that is being made
+  std::size_t bytes_ = 0;
+  bool closed_ = false;
+  NoReply nobody_;
+
+  // What is put back at the end.
+  KeyListener* listener_ = state_.table.listener();
+  WallMs log_time_ = state_.log_time;
+  std::size_t memory_before_ = memory_bytes();
+  Undo undo_{state_.table};
+  ClientTable<NodeClient>::Savepoint nodes_{state_.nodes};
+  ClientTable<OnceClient>::Savepoint once_clients_{state_.once_clients};
+};
+
+}  // namespace
+
+std::vector<EvaluatedRun> Machine::evaluate(const EvaluationBatch& batch, Supervisor& supervisor) {
+  const auto stamp = std::max(batch.stamp, state_->log_time);
+  return BatchEvaluation(*state_, supervisor, batch.first_index, stamp).run(batch.runs);
+}
+
+}  // namespace kvorum::kv

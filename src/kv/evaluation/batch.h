@@ -1,0 +1,33 @@
+// The input and the result of Machine::evaluate().
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/ids.h"
+#include "base/time.h"
+
+namespace kvorum::kv {
+
+// A longer reply does not go into the log, unless KV.ONCE has to keep it.
+inline constexpr std::size_t kMaxLoggedReplyBytes = std::size_t{256} << 10;
+
+struct EvaluationBatch {
+  std::vector<SharedBytes> runs;  // one encoded run each (model/command.h)
+  Index first_index;              // of the entries that the results will be
+  WallMs stamp;                   // of all of them
+};
+
+struct EvaluatedRun {
+  struct LongReply {
+    std::uint64_t seq = 0;
+    Bytes recorded;
+  };
+
+  Bytes payload;         // of the next entry; empty if all its commands are applied already
+  bool complete = true;  // false: the batch ended inside the run, so it must be evaluated again
+  std::vector<LongReply> long_replies;
+};
+
+}  // namespace kvorum::kv

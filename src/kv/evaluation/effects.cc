@@ -1,0 +1,108 @@
+#include "kv/evaluation/effects.h"
+
+#include "base/mutant.h"
+#include "base/work.h"
+#include "kv/commands/call.h"
+#include "kv/commands/execute.h"
+#include "kv/kept_reply.h"
+#include "kv/opcodes.h"
+#include "kv/state.h"
+
+namespace kvorum::kv {
+namespace {
+
+constexpr std::size_t kMaxShortReadArgs = 256;
+
+void store_collection(const Command& command, Machine::State& state, Machine::State::Place place) {
+  const CallStep step{command,       state.table,    &state.table, state.options.max_value_bytes,
+                      place.version, state.log_time, place.reply,  state.scripts};
+  replace(step, command.args[0], Packed(static_cast<Type>(command.number), command.args[1]));
+}
+
+void apply_effect(const Command& effect, Machine::State& state, Version version) {
+  NoReply nobody;
+  if (!well_formed(effect) || is_transaction(effect.op) || is_once(effect.op)) {
+    return;
+  }
+  switch (effect.op) {
+    case Op::kStore:
+      return store_collection(effect, state, {version, nobody});
+    case Op::kCacheScript:
+      if (state.scripts.find(effect.args[0]) == nullptr) {
+        state.scripts.keep(Bytes(effect.args[0]), effect.args[1], version);
+      }
+      return;
+    case Op::kScriptTime:
+      state.scripts.next_moment(state.log_time);
+      return;
+    default:
+      state.execute(effect, KeyRef(effect.args.empty() ? ByteView() : effect.args[0]),
+                    {version, nobody});
+  }
+}
+
+}  // namespace
+
+Command Effects::command() const {
+  return {Op::kEffects,
+          static_cast<std::uint16_t>(tracks_deletions ? kIfPresent : 0),
+          static_cast<std::int64_t>(digest_before),
+          static_cast<std::int64_t>(digest_after),
+          {"", commands, reply, denials}};
+}
+
+std::optional<Effects> Effects::of(const Command& command) {
+  if (is_once(command.op) && well_formed(command)) {
+    Reader reader(command.args[0]);
+    Command inner;
+    return decode(reader, inner) && !is_once(inner.op) ? of(inner) : std::nullopt;
+  }
+  if (command.op != Op::kEffects || command.args.size() != 4) {
+    return std::nullopt;
+  }
+  return Effects{command.args[1],
+                 command.args[2],
+                 command.args[3],
+                 static_cast<std::uint64_t>(command.number),
+                 static_cast<std::uint64_t>(command.number2),
+                 command.has(kIfPresent)};
+}
+
+bool needs_evaluation(const Command& command) {
+  return any_command(command, [](const Command& one) {
+    return one.has(kVersion6) && cmd::spec_of(one).has(cmd::kEvaluated);
+  });
+}
+
+bool holds_script(const Command& command) { return any_command(command, is_script); }
+
+bool may_take_long(const Command& read) {
+  if (read.op == Op::kAsk) {
+    return !cmd::spec_of(read).has(cmd::kFast) || read.args.size() > kMaxShortReadArgs;
+  }
+  return read.op == Op::kExecRead;
+}
+
+void Machine::State::apply_effects(const Command& wrapper, Place place) {
+  const auto effects = *Effects::of(wrapper);
+  const bool matched_before = table.digest() == effects.digest_before;
+  if (effects.tracks_deletions) {
+    table.deletions().start_tracking();
+  }
+  for (int pass = KVORUM_MUTANT(kEffectsTwice) ? 2 : 1; pass > 0; --pass) {
+    each_command(wrapper, [&](const Command& effect) {
+      work::charge(kCommandNs);
+      apply_effect(effect, *this, place.version);
+      return true;
+    });
+  }
+  const bool in_trial = scripts.missing != nullptr;
+  if (!in_trial && (!matched_before || table.digest() != effects.digest_after)) {
+    digest_mismatch = true;
+  }
+  if (!replay(effects.reply, place.reply)) {
+    place.reply.error({ErrorCode::kUnknown, {}});
+  }
+}
+
+}  // namespace kvorum::kv

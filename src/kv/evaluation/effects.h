@@ -1,0 +1,32 @@
+// The commands that only the leader runs, and the form in which the log carries their results.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "model/command.h"
+
+namespace kvorum::kv {
+
+// Op::kEffects. Its layout is that of a transaction without conditions.
+struct Effects {
+  ByteView commands = {};  // encoded, all replayable
+  ByteView reply = {};     // recorded (kv/kept_reply.h)
+  ByteView denials = {};   // for the ACL log of the node that was asked (Options::take_denials)
+  std::uint64_t digest_before = 0;
+  std::uint64_t digest_after = 0;
+  bool tracks_deletions = false;  // it stands for an Op::kExecWatched
+
+  Command command() const;
+  // Of an Op::kEffects, also inside KV.ONCE.
+  static std::optional<Effects> of(const Command& command);
+};
+
+// Whether the command, or one inside it, must be evaluated and may never be logged as it is.
+bool needs_evaluation(const Command& command);
+// Whether the command, or one inside it, runs a script.
+bool holds_script(const Command& command);
+// Whether a read can take long enough to need Machine::read_supervised().
+bool may_take_long(const Command& read);
+
+}  // namespace kvorum::kv

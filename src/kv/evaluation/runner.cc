@@ -1,0 +1,251 @@
+#include "kv/evaluation/runner.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "base/work.h"
+#include "kv/commands/execute.h"
+#include "kv/evaluation/script_host.h"
+#include "kv/kept_reply.h"
+#include "kv/memory_limit.h"
+#include "model/keys.h"
+
+namespace kvorum::kv {
+namespace {
+
+// Effects and reply of one command, unless one value may be larger. Either fits a peer frame.
+constexpr std::size_t kMaxResultBytes = std::size_t{64} << 20;
+constexpr std::size_t kResultOverheadBytes = std::size_t{1} << 20;
+
+bool is_call_of(const Command& command, Call call) {
+  return command.op == Op::kCall && command.number == static_cast<std::int64_t>(call);
+}
+
+void encode_stored(const Command& cause, const Table& table, ByteView key, Bytes& out) {
+  const auto* row = table.find(key);
+  if (row == nullptr) {
+    return encode(Command{.op = Op::kDel, .args = {key}}, out);
+  }
+  const auto elements = table.elements(*row);
+  auto packed = Packed::emptied(elements);
+  packed.reserve(table.value_bytes(*row) + Elements::kHeadBytes);
+  for (const auto& element : elements) {
+    packed.append(element);
+  }
+  const auto type = static_cast<std::int64_t>(row->type());
+  encode(Command{Op::kStore, cause.flags, type, cause.number, {key, packed.bytes()}}, out);
+}
+
+}  // namespace
+
+Runner::Runner(Machine::State& state, Supervisor& supervisor, WallMs now)
+    : state_(state),
+      supervisor_(supervisor),
+      now_(now),
+      table_(&state.table),
+      script_time_(state.scripts.moment()) {}
+
+void Runner::begin(Version version) {
+  supervisor_.begin_command();
+  version_ = version;
+  memory_before_ = memory_bytes();
+  reply_.clear();
+  effects_.clear();
+  script_effects_.clear();
+  denials_.clear();
+  failure_.reset();
+}
+
+Effects Runner::evaluate(const Command& command, Version version) {
+  begin(version);
+  const auto digest_before = table_->digest();
+  const bool tracks = command.op == Op::kExecWatched;
+  if (tracks) {
+    table_->deletions().start_tracking();
+  }
+  Undo undo(*table_);
+  run(command, reply_);
+  if (!within_limits()) {
+    undo.roll_back();
+    table_ = &state_.table;
+    effects_.clear();
+    reply_.clear();
+    ReplyRecorder(reply_).error(*failure_);
+  }
+  effects_ += script_effects_;
+  return {effects_, reply_, denials_, digest_before, table_->digest(), tracks};
+}
+
+void Runner::read(const Command& command, LongRead& result) {
+  begin(Version());
+  holds_script(command) ? run(command, reply_) : run_with_cold_data(command, reply_);
+  if (failure_) {
+    reply_.clear();
+    ReplyRecorder(reply_).error(*failure_);
+  }
+  result = {std::move(reply_), std::move(denials_)};
+}
+
+ByteView Runner::rehearse(const Command& command, Version version) {
+  begin(version);
+  work::charge(kCommandNs);
+  run_with_cold_data(command, reply_);
+  return reply_;
+}
+
+void Runner::fetch_keys(std::span<const Command> commands) {
+  std::vector<ColdRow> missing;
+  while (table_->cold() > 0) {
+    missing.clear();
+    for (const auto& command : commands) {
+      add_replaced(command, *table_, missing);
+    }
+    if (missing.empty() || !fetch(missing)) {
+      return;
+    }
+  }
+}
+
+void Runner::run(const Command& command, Bytes& out) {
+  work::charge(kCommandNs);
+  if (is_transaction(command.op)) {
+    run_transaction(command, out);
+  } else if (is_script(command)) {
+    NoReply nobody;
+    const MemoryScope limits_its_calls(command, *table_, nobody);
+    ScriptHost(*this, command).run(out);
+  } else if (command.op == Op::kFlush) {
+    flushed_ = std::make_unique<Table>(state_.options.chunk_bytes, state_.options.max_value_bytes);
+    table_ = flushed_.get();
+    memory_before_ = 0;
+    encode(command, effects_);
+    ReplyRecorder(out).status("OK");
+  } else if (is_write(command.op)) {
+    run_recorded(command, out);
+  } else {
+    run_with_cold_data(command, out);
+  }
+}
+
+void Runner::run_transaction(const Command& transaction, Bytes& out) {
+  ReplyRecorder reply(out);
+  if (!may_transact(transaction)) {
+    return reply.error({ErrorCode::kGeneric, "malformed command"});
+  }
+  if (!conditions_hold(transaction, *table_)) {
+    return reply.nil_array();
+  }
+  reply.array(static_cast<std::size_t>(transaction.number));
+  each_command(transaction, [&](const Command& command) {
+    run(command, out);
+    return within_limits();
+  });
+}
+
+void Runner::run_recorded(const Command& command, Bytes& out) {
+  const auto start = out.size();
+  const auto digest = table_->digest();
+  std::optional<Undo> changes;
+  if (cmd::spec_of(command).has(cmd::kEvaluated)) {
+    changes.emplace(*table_);
+  }
+  run_with_cold_data(command, out);
+  const auto reply = ByteView(out).substr(start);
+  if (aborted_ || (is_recorded_error(reply) && table_->digest() == digest)) {
+    return;
+  }
+  changes ? record_result(command, reply, *changes) : encode(command, effects_);
+}
+
+// Replicas must not repeat what depends on the processor or on its math library.
+void Runner::record_result(const Command& command, ByteView reply, const Undo& changes) {
+  const auto key = command.args[0];
+  if (command.op == Op::kIncrByFloat) {
+    const auto tag = std::to_string(table_->find(key)->tag());
+    encode(Command{.op = Op::kSet, .flags = kKeepTtl, .args = {key, recorded_bulk(reply), tag}},
+           effects_);
+  } else if (is_call_of(command, Call::hincrbyfloat)) {
+    auto set = command;
+    set.number = static_cast<std::int64_t>(Call::hset);
+    set.args[2] = recorded_bulk(reply);
+    encode(set, effects_);
+  } else if (is_call_of(command, Call::sort) || is_call_of(command, Call::geosearchstore)) {
+    changes.each_key([&](ByteView stored) { encode_stored(command, *table_, stored, effects_); });
+  } else {
+    encode(command, effects_);
+  }
+}
+
+// Which chunks a command needs shows only when it runs, so it is repeated until it lacks none.
+void Runner::run_with_cold_data(const Command& command, Bytes& out) {
+  if (table_->cold() == 0) {
+    return execute(command, out);
+  }
+  const auto start = out.size();
+  std::vector<ColdRow> missing;
+  for (fetch_keys({&command, 1}); !aborted_; fetch(missing)) {
+    missing.clear();
+    Undo undo(*table_);
+    const Trial trial(*table_, state_.scripts, missing);
+    execute(command, out);
+    if (missing.empty()) {
+      return;
+    }
+    undo.roll_back();
+    out.resize(start);
+  }
+}
+
+void Runner::execute(const Command& command, Bytes& out) {
+  ReplyRecorder reply(out);
+  if (!is_write(command.op)) {
+    kv::read(command, {*table_, now_, reply, state_.scripts});
+  } else if (is_transaction(command.op)) {
+    state_.transact(command, {version_, reply});
+  } else {
+    const KeyRef first(command.args.empty() ? ByteView() : command.args[0]);
+    write(command,
+          {*table_, state_.options.max_value_bytes, now_, version_, reply, first, state_.scripts});
+  }
+}
+
+bool Runner::fetch(const std::vector<ColdRow>& rows) {
+  if (aborted_ || !supervisor_.fetch(rows)) {
+    aborted_ = true;
+    failure_ = Error{ErrorCode::kTimeout, "a value that it needs could not be read from disk"};
+  }
+  return !aborted_;
+}
+
+bool Runner::within_limits() {
+  if (failure_) {
+    return false;
+  }
+  const auto& options = state_.options;
+  const auto result = effects_.size() + script_effects_.size() + reply_.size();
+  const auto max_result = std::max(kMaxResultBytes, options.max_value_bytes) + kResultOverheadBytes;
+  if (version_ != Version() && result > max_result) {
+    failure_ = Error{ErrorCode::kGeneric,
+                     fmt::format("the writes and the reply of this command exceed {} bytes; "
+                                 "nothing was done",
+                                 max_result - kResultOverheadBytes)};
+  } else if (const auto used = memory_bytes() + result;
+             used > memory_before_ && used - memory_before_ > options.command_memory_bytes) {
+    failure_ = over_memory_limit(options.command_memory_bytes);
+  }
+  return !failure_;
+}
+
+LongRead Machine::read_supervised(const Command& command, const ReadContext& context,
+                                  Supervisor& supervisor) {
+  LongRead result;
+  if (is_write(command.op) || !well_formed(command)) {
+    ReplyRecorder(result.reply).error({ErrorCode::kGeneric, "malformed command"});
+  } else {
+    Runner(*state_, supervisor, std::max(context.now, state_->log_time)).read(command, result);
+  }
+  return result;
+}
+
+}  // namespace kvorum::kv

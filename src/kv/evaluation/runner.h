@@ -1,0 +1,70 @@
+// Runs commands for an evaluation or a long read: fetches the cold data that they need, runs their
+// scripts, and records their writes as replayable effects.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "kv/evaluation/effects.h"
+#include "kv/evaluation/supervisor.h"
+#include "kv/state.h"
+
+namespace kvorum::kv {
+
+class Runner {
+ public:
+  Runner(Machine::State& state, Supervisor& supervisor, WallMs now);
+
+  // Returned views last until the next call. A command that passes a limit is undone, and its reply
+  // is the error.
+  Effects evaluate(const Command& command, Version version);
+  void read(const Command& command, LongRead& result);
+  // Runs a replayable command exactly as applying it will.
+  ByteView rehearse(const Command& command, Version version);
+  // Makes sure that the keys which the commands name are in memory.
+  void fetch_keys(std::span<const Command> commands);
+
+  // Cold data was not delivered, so the results are void.
+  bool is_aborted() const { return aborted_; }
+  // After FLUSHDB the runner works on an empty table of its own.
+  bool has_flushed() const { return flushed_ != nullptr; }
+
+ private:
+  friend class ScriptHost;
+
+  void begin(Version version);
+  // These append the reply to `out`.
+  void run(const Command& command, Bytes& out);
+  void run_transaction(const Command& transaction, Bytes& out);
+  void run_recorded(const Command& command, Bytes& out);
+  void run_with_cold_data(const Command& command, Bytes& out);
+  void execute(const Command& command, Bytes& out);
+  void record_result(const Command& command, ByteView reply, const Undo& changes);
+  bool fetch(const std::vector<ColdRow>& rows);
+  // Sets `failure_` if the command has passed a limit. Returns whether it may go on.
+  bool within_limits();
+  std::size_t memory_bytes() const { return table_->memory_bytes() + table_->undo_bytes(); }
+
+  Machine::State& state_;
+  Supervisor& supervisor_;
+  WallMs now_;
+  Table* table_;
+  std::unique_ptr<Table> flushed_;
+  bool aborted_ = false;
+  // Script state that the effects so far will have changed.
+  std::map<Bytes, SharedBytes> cached_scripts_;
+  std::int64_t script_time_;
+
+  // Of the current command.
+  Version version_;  // 0: it is a read
+  std::size_t memory_before_ = 0;
+  Bytes reply_;
+  Bytes effects_;
+  Bytes script_effects_;  // those on script state, which stay if the command fails
+  Bytes denials_;
+  std::optional<Error> failure_;
+};
+
+}  // namespace kvorum::kv

@@ -1,0 +1,249 @@
+#include "kv/evaluation/script_host.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "base/ascii.h"
+#include "base/mutant.h"
+#include "base/sha1.h"
+#include "base/work.h"
+#include "kv/commands/execute.h"
+#include "kv/kept_reply.h"
+#include "kv/number.h"
+#include "model/keys.h"
+
+namespace kvorum::kv {
+namespace {
+
+constexpr std::size_t kMaxDenialBytes = 4096;  // of one command
+constexpr std::int64_t kScriptStartNs = 1000;
+
+}  // namespace
+
+ScriptHost::ScriptHost(Runner& runner, const Command& command)
+    : runner_(runner),
+      scripts_(runner.state_.scripts),
+      command_(command),
+      may_write_(is_write(command.op)),
+      random_(runner.version_.packed ^ static_cast<std::uint64_t>(command.number2)) {
+  if (scripts_.translate) {
+    translate_ = scripts_.translate(command.has(kOfUser) ? command.args.back() : ByteView(),
+                                    scripts_.max_value_bytes);
+  }
+}
+
+void ScriptHost::run(Bytes& out) {
+  work::charge(kScriptStartNs);
+  const auto start = out.size();
+  const auto done = find_source().and_then([&](const Source& source) {
+    return count_keys(source).and_then([&](std::size_t keys) { return run(source, keys, out); });
+  });
+  if (!done) {
+    out.resize(start);
+    ReplyRecorder(out).error(done.error());
+  }
+}
+
+Result<ScriptHost::Source> ScriptHost::find_source() {
+  const auto call = static_cast<Call>(command_.number);
+  if (call == Call::fcall || call == Call::fcall_ro) {
+    return find_function();
+  }
+  if (call == Call::eval || call == Call::eval_ro) {
+    return take_text();
+  }
+  Source source{lower(command_.args[0]), nullptr};
+  const auto cached = runner_.cached_scripts_.find(source.id);
+  source.text =
+      cached != runner_.cached_scripts_.end() ? cached->second : scripts_.resolve(source.id);
+  if (source.text == nullptr) {
+    return fail(ErrorCode::kNoScript);
+  }
+  return source;
+}
+
+Result<ScriptHost::Source> ScriptHost::find_function() {
+  const auto name = command_.args[0];
+  const auto* const library = scripts_.resolve_function(name);
+  if (library == nullptr) {
+    return fail(ErrorCode::kGeneric, "Function not found");
+  }
+  const auto& functions = library->content.functions;
+  const bool writes = std::any_of(functions.begin(), functions.end(), [&](const auto& function) {
+    return function.name == name && !function.has("no-writes");
+  });
+  if (writes && !may_write_) {
+    return fail(ErrorCode::kGeneric,
+                "Can not execute a script with write flag using *_ro command.");
+  }
+  may_write_ = writes;
+  return Source{library->id, library->text, name};
+}
+
+// EVAL adds its text to the script cache, even if the run fails.
+Result<ScriptHost::Source> ScriptHost::take_text() {
+  const auto text = command_.args[0];
+  work::charge_bytes(2 * text.size());
+  Source source{sha1_hex(text), nullptr};
+  source.text = scripts_.find(source.id);
+  if (source.text != nullptr) {
+    return source;
+  }
+  source.text = share(Bytes(text));
+  if (!may_write_ || text.size() > Scripts::kLongest ||
+      runner_.cached_scripts_.contains(source.id)) {
+    return source;
+  }
+  if (auto error = script::check(source.id, text); !error.empty()) {
+    return tl::unexpected(Error{ErrorCode::kScript, std::move(error)});
+  }
+  runner_.cached_scripts_.emplace(source.id, source.text);
+  encode(Command{.op = Op::kCacheScript, .args = {source.id, text}}, runner_.script_effects_);
+  return source;
+}
+
+Result<std::size_t> ScriptHost::count_keys(const Source& source) const {
+  const auto keys = parse_integer(command_.args[1]);
+  if (!keys) {
+    return source.function.empty() ? fail(ErrorCode::kNotInteger)
+                                   : fail(ErrorCode::kGeneric, "Bad number of keys provided");
+  }
+  if (*keys < 0) {
+    return fail(ErrorCode::kGeneric, "Number of keys can't be negative");
+  }
+  if (static_cast<std::uint64_t>(*keys) > given_args(command_) - 2) {
+    return fail(ErrorCode::kGeneric, "Number of keys can't be greater than number of args");
+  }
+  return static_cast<std::size_t>(*keys);
+}
+
+Result<void> ScriptHost::run(const Source& source, std::size_t keys, Bytes& out) {
+  const auto args = key_args(command_).subspan(2);
+  const auto effects_before = runner_.effects_.size();
+  const auto& options = runner_.state_.options;
+  Undo undo(*runner_.table_);
+  ReplyRecorder reply(out);
+  runner_.supervisor_.set_in_script(true);
+  auto outcome = script::run({source.id, *source.text, source.function, args.first(keys),
+                              args.subspan(keys), random_.next()},
+                             std::min(options.script_memory_bytes, options.command_memory_bytes),
+                             *this, reply);
+  runner_.supervisor_.set_in_script(false);
+  if (outcome.end == script::End::kReplied) {
+    return {};
+  }
+  if (!KVORUM_MUTANT(kKeepFailed)) {
+    undo.roll_back();
+    runner_.effects_.resize(effects_before);
+  }
+  return tl::unexpected(
+      interruption_.value_or(Error{ErrorCode::kScript, std::move(outcome.error)}));
+}
+
+Result<Command> ScriptHost::translate(std::span<const ByteView> args, bool logs_denial) {
+  if (!translate_) {
+    return fail(ErrorCode::kGeneric, "scripts have no commands here");
+  }
+  const auto& take_denials = runner_.state_.options.take_denials;
+  if (!command_.has(kOfUser) || !take_denials) {
+    return translate_(args);
+  }
+  take_denials();  // those of replayed entries
+  auto command = translate_(args);
+  if (const auto denial = take_denials();
+      logs_denial && runner_.denials_.size() < kMaxDenialBytes) {
+    runner_.denials_ += denial;
+  }
+  return command;
+}
+
+Result<void> ScriptHost::prepare(Command& command) {
+  if (is_write(command.op) && !may_write_) {
+    return fail(ErrorCode::kGeneric, "Write commands are not allowed from read-only scripts.");
+  }
+  if (partitions_in_reach(command_) > 1) {
+    bool here = command.op != Op::kKeys && command.op != Op::kScan && command.op != Op::kDbSize;
+    each_key(command, [&](ByteView key) {
+      here = here && reaches(command_, scripts_.partition, slot_of(key));
+    });
+    if (!here) {
+      return fail(ErrorCode::kCrossSlot);
+    }
+  }
+  mark_version6(command);
+  if (cmd::is_call(command.op)) {
+    command.flags |= kMayBeLarge;
+    // The calls of a script share one version, so each needs a seed of its own.
+    command.number2 =
+        finds_keys(command) ? command_.number2 : static_cast<std::uint32_t>(random_.next());
+  }
+  return {};
+}
+
+bool ScriptHost::call(std::span<const ByteView> args, ReplyWriter& reply) {
+  Bytes recorded;
+  ReplyRecorder recorder(recorded);
+  auto command = translate(args, true);
+  if (!command) {
+    recorder.error(command.error());
+  } else if (const auto prepared = prepare(*command); !prepared) {
+    recorder.error(prepared.error());
+  } else if (command->op == Op::kSay && command->args.empty()) {
+    reply_time(recorder);
+  } else if (command->op == Op::kKeys || command->op == Op::kScan) {
+    walk_keys(*command, args, recorder);
+  } else {
+    runner_.run(*command, recorded);
+  }
+  work::charge_bytes(recorded.size());
+  if (must_stop()) {
+    return false;
+  }
+  replay_own(recorded, reply);
+  return true;
+}
+
+// A SCAN from the start without COUNT returns all keys at once.
+void ScriptHost::walk_keys(const Command& command, std::span<const ByteView> args,
+                           ReplyWriter& reply) {
+  bool in_pages = command.op == Op::kScan && command.number != 0;
+  for (std::size_t i = 2; i < args.size(); i += 2) {
+    in_pages = in_pages || same_word(args[i], "COUNT");
+  }
+  const ReadStep step{*runner_.table_, runner_.now_, reply, scripts_};
+  in_pages ? read_full_page(command, step) : read_sorted_keys(command, step);
+}
+
+// Each script that writes sees a later time than the one before it: some use it as a name.
+void ScriptHost::reply_time(ReplyWriter& reply) {
+  if (!time_) {
+    time_ = 1000 * runner_.now_.value();
+    if (is_write(command_.op)) {
+      time_ = runner_.script_time_ = std::max(*time_, runner_.script_time_ + 1);
+      encode(Command{.op = Op::kScriptTime, .args = {}}, runner_.script_effects_);
+    }
+  }
+  constexpr std::int64_t kSecond = 1'000'000;
+  reply.array(2);
+  reply.bulk(std::to_string(*time_ / kSecond));
+  reply.bulk(std::to_string(*time_ % kSecond));
+}
+
+Result<bool> ScriptHost::may_run(std::span<const ByteView> args) {
+  if (cmd::find_command(args[0]) == nullptr) {
+    return fail(ErrorCode::kGeneric, "Invalid command passed to redis.acl_check_cmd()");
+  }
+  // A script has its caller's permissions only for the commands that it could call.
+  return !command_.has(kOfUser) || translate(args, false).has_value();
+}
+
+bool ScriptHost::must_stop() {
+  if (!interruption_) {
+    interruption_ =
+        runner_.within_limits() ? runner_.supervisor_.script_interruption() : runner_.failure_;
+  }
+  return interruption_.has_value();
+}
+
+}  // namespace kvorum::kv

@@ -1,0 +1,54 @@
+// One run of EVAL, FCALL or one of their variants: finds the script and serves its calls.
+#pragma once
+
+#include <optional>
+#include <span>
+
+#include "base/prng.h"
+#include "kv/evaluation/runner.h"
+#include "script/script.h"
+
+namespace kvorum::kv {
+
+class ScriptHost final : private script::Host {
+ public:
+  ScriptHost(Runner& runner, const Command& command);
+  // Appends the reply. A script that fails is undone.
+  void run(Bytes& out);
+
+ private:
+  // Owns its text, because a script can be deleted while it is suspended.
+  struct Source {
+    Bytes id;
+    SharedBytes text;
+    ByteView function = {};
+  };
+
+  Result<Source> find_source();
+  Result<Source> find_function();
+  Result<Source> take_text();
+  Result<std::size_t> count_keys(const Source& source) const;
+  Result<void> run(const Source& source, std::size_t keys, Bytes& out);
+  Result<Command> translate(std::span<const ByteView> args, bool logs_denial);
+  Result<void> prepare(Command& command);
+  void walk_keys(const Command& command, std::span<const ByteView> args, ReplyWriter& reply);
+  void reply_time(ReplyWriter& reply);
+
+  // script::Host
+  bool call(std::span<const ByteView> args, ReplyWriter& reply) override;
+  Result<bool> may_run(std::span<const ByteView> args) override;
+  void log(int level, ByteView message) override { runner_.supervisor_.log(level, message); }
+  void forbid_writes() override { may_write_ = false; }
+  bool must_stop() override;
+
+  Runner& runner_;
+  Scripts& scripts_;
+  const Command& command_;
+  bool may_write_;
+  Prng random_;
+  Translate translate_;
+  std::optional<std::int64_t> time_;  // constant while the script runs
+  std::optional<Error> interruption_;
+};
+
+}  // namespace kvorum::kv

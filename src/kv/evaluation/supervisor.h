@@ -1,0 +1,28 @@
+// What an evaluation or a long read needs from the node that runs it.
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "base/error.h"
+#include "kv/machine.h"
+
+namespace kvorum::kv {
+
+class Supervisor {
+ public:
+  virtual ~Supervisor() = default;
+  // Suspends the caller until some cold data is restored; the caller then looks again at what it
+  // lacks. False: the work has to end without it.
+  virtual bool fetch(const std::vector<ColdRow>& rows) = 0;
+  // The time limit of scripts counts from here.
+  virtual void begin_command() = 0;
+  virtual void set_in_script(bool in_script) = 0;
+  // Why the running script has to stop, if it has to.
+  virtual std::optional<Error> script_interruption() const = 0;
+  // Whether an evaluation should take no further command.
+  virtual bool is_batch_over() const = 0;
+  virtual void log(int level, ByteView message) = 0;
+};
+
+}  // namespace kvorum::kv

@@ -1,0 +1,63 @@
+#include <gmock/gmock.h>
+
+#include "kv/kept_reply.h"
+#include "node/ordered/long_replies.h"
+#include "node/outbox.h"
+
+namespace kvorum::node::evaluation_parts_test {
+namespace {
+
+using testing::ElementsAre;
+
+struct Withdrawal : testing::Test {
+  Withdrawal() {
+    const Command evaluated{.op = Op::kIncrByFloat, .flags = kVersion6, .args = {"k", "1"}};
+    outbox.push(evaluated, ConnId(1));
+    outbox.push({.op = Op::kDel, .args = {"k"}}, ConnId(2));
+    outbox.push(evaluated, ConnId(3));
+    outbox.seal(kNewestVersion);
+  }
+  std::vector<Op> resent() {
+    outbox.withdraw();
+    Reader reader(*outbox.runs().at(0).bytes);
+    EXPECT_EQ(decode_run_head(reader).value().first_seq, 1U);
+    std::vector<Op> ops;
+    for (Command command; !reader.done() && decode(reader, command);) {
+      ops.push_back(command.op);
+    }
+    return ops;
+  }
+  Outbox outbox{ClientId(7)};
+};
+
+TEST_F(Withdrawal, AnEvaluatedCommandReachesAtMostTwoLeaders) {
+  outbox.on_leader_changed();
+  EXPECT_THAT(resent(), ElementsAre(Op::kIncrByFloat, Op::kDel, Op::kIncrByFloat));
+  outbox.on_leader_changed();
+  EXPECT_THAT(resent(), ElementsAre(Op::kRefuse, Op::kDel, Op::kRefuse));
+  EXPECT_FALSE(outbox.runs().at(0).needs_evaluation);
+}
+
+TEST_F(Withdrawal, ADeadlineWithdrawsOnlyItsOwnCommand) {
+  outbox.abandon(ConnId(2));
+  outbox.abandon(ConnId(3));
+  EXPECT_THAT(resent(), ElementsAre(Op::kIncrByFloat, Op::kDel, Op::kRefuse));
+}
+
+TEST(LongReplies, AReplyServesOnlyTheEntryOfItsTerm) {
+  Bytes recorded;
+  kv::ReplyRecorder(recorded).bulk("long");
+  LongReplies replies;
+  for (const std::uint64_t seq : {1, 2}) {
+    Query query;
+    query.command = LongReplies::message({Index(5), Term(2), seq}, recorded);
+    replies.on_message(query);
+  }
+  EXPECT_FALSE(replies.take({Index(5), Term(3), 1}));
+  EXPECT_EQ(replies.take({Index(5), Term(2), 1}), recorded);
+  replies.on_applied(Index(5));
+  EXPECT_FALSE(replies.take({Index(5), Term(2), 2}));
+}
+
+}  // namespace
+}  // namespace kvorum::node::evaluation_parts_test

@@ -1,0 +1,70 @@
+// The leader's way from runs to log entries. A run with evaluated commands waits until the whole
+// log is applied, is evaluated, and is proposed as its effects; later runs wait behind it.
+#pragma once
+
+#include <vector>
+
+#include "kv/evaluation/batch.h"
+#include "node/ordered/applied_state.h"
+#include "node/ordered/long_replies.h"
+#include "node/ordered/raft_group.h"
+#include "node/ordered/worker.h"
+#include "node/output.h"
+#include "node/runtime.h"
+
+namespace kvorum::node {
+
+class Evaluator {
+ public:
+  static constexpr std::size_t kMaxQueuedBytes = std::size_t{64} << 20;
+
+  Evaluator(Runtime& runtime, AppliedState& state, RaftGroup& group, Worker& worker)
+      : runtime_(runtime), state_(state), group_(group), worker_(worker) {}
+
+  // Proposes the run, or queues it. False: it was not taken, and has to be submitted again.
+  bool submit(SharedBytes run, NodeId from, bool needs_evaluation, Now now);
+  // An entry proposed now would void the evaluation in progress.
+  bool is_evaluating() const { return batch_.has_value(); }
+  bool has_queue() const { return !queue_.empty(); }
+  LongReplies& long_replies() { return long_replies_; }
+
+  bool needs_drain() const { return has_queue() && may_start(); }
+  void drain(Output& out, Now now);
+  Instant wake_at() const { return retry_at_.value_or(Instant::max()); }
+
+ private:
+  struct Queued {
+    SharedBytes run;
+    NodeId from;
+    bool needs_evaluation = false;
+    ClientId client;
+    std::uint64_t first_seq = 0;
+  };
+
+  // Drops the queue and the evaluation of a term that has ended; the senders resend.
+  void follow_term();
+  bool may_start() const;
+  void start(Now now);
+  void propose_results(Output& out, Now now);
+  void propose_replayable(Now now);
+  bool propose(EntryType type, SharedBytes payload, NodeId from, Now log_now);
+  void send_long_replies(kv::EvaluatedRun& result, NodeId to, Output& out);
+  void dequeue(std::size_t count);
+
+  Runtime& runtime_;
+  AppliedState& state_;
+  RaftGroup& group_;
+  Worker& worker_;
+  LongReplies long_replies_;
+  Term term_;  // in which this node leads; 0 if it does not
+  std::vector<Queued> queue_;
+  std::size_t queued_bytes_ = 0;
+  std::optional<Instant> retry_at_;  // after Raft has refused an entry
+  bool expiry_proposed_ = false;     // for the next batch
+
+  std::optional<kv::EvaluationBatch> batch_;  // of the first runs in the queue
+  Term batch_term_;
+  std::optional<std::vector<kv::EvaluatedRun>> results_;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,62 @@
+#include "node/ordered/long_replies.h"
+
+#include <utility>
+
+#include "kv/kept_reply.h"
+#include "model/command.h"
+
+namespace kvorum::node {
+
+Bytes LongReplies::message(const Name& name, ByteView recorded) {
+  Bytes header;
+  put_varint(header, name.index.value());
+  put_varint(header, name.term.value());
+  put_varint(header, name.seq);
+  Bytes encoded;
+  encode(Command{.op = Op::kLongReply, .args = {header, recorded}}, encoded);
+  return encoded;
+}
+
+bool LongReplies::is_message(const Query& query) {
+  return query.partitions.size() == 1 &&
+         query.command.starts_with(static_cast<char>(Op::kLongReply));
+}
+
+void LongReplies::add(const Name& name, Bytes recorded) {
+  if (bytes_ < kMaxBytes && !replies_.contains(name)) {
+    bytes_ += recorded.size();
+    replies_.emplace(name, std::move(recorded));
+  }
+}
+
+void LongReplies::on_message(const Query& query) {
+  Reader reader(query.command);
+  Command command;
+  NoReply nobody;
+  if (!decode(reader, command) || command.args.size() != 2 ||
+      !kv::replay(command.args[1], nobody)) {
+    return;
+  }
+  Reader header(command.args[0]);
+  const Name name{Index(header.varint()), Term(header.varint()), header.varint()};
+  if (header.done()) {
+    add(name, Bytes(command.args[1]));
+  }
+}
+
+std::optional<Bytes> LongReplies::take(const Name& name) {
+  auto found = replies_.extract(name);
+  if (!found) {
+    return std::nullopt;
+  }
+  bytes_ -= found.mapped().size();
+  return std::move(found.mapped());
+}
+
+void LongReplies::on_applied(Index index) {
+  while (!replies_.empty() && replies_.begin()->first.index <= index) {
+    take(Name(replies_.begin()->first));
+  }
+}
+
+}  // namespace kvorum::node

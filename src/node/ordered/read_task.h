@@ -1,0 +1,32 @@
+// A read that runs on its partition's fiber, and whose reply is written in parts.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+
+#include "kv/machine.h"
+#include "node/options.h"
+
+namespace kvorum::node {
+
+// How much of a recorded reply is written in one event-loop iteration.
+inline constexpr std::size_t kReplyPartBytes = std::size_t{256} << 10;
+
+// The request and the fiber share it, because either can end first.
+struct ReadTask {
+  enum class State : std::uint8_t { kWaiting, kRunning, kDone };
+
+  Bytes command;
+  ConnId conn;
+  std::shared_ptr<const void> token;  // lets the worker count its reads
+  State state = State::kWaiting;
+  int attempts = 0;
+  kv::LongRead result = {};
+  Index index = {};      // the applied index that it saw
+  ByteView unsent = {};  // of the reply
+
+  bool is_done() const { return state == State::kDone; }
+  bool is_streaming() const { return unsent.size() < result.reply.size(); }
+};
+
+}  // namespace kvorum::node

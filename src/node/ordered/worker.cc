@@ -1,0 +1,162 @@
+#include "node/ordered/worker.h"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "base/shown_text.h"
+#include "kv/evaluation/effects.h"
+#include "model/meta.h"
+#include "node/commands/arguments.h"
+
+namespace kvorum::node {
+namespace {
+
+// An evaluation takes no further command after this time, so that its clients get their replies.
+constexpr Duration kMaxBatchTime = 10ms;
+// SCRIPT KILL spares a short script that merely happens to be suspended.
+constexpr Duration kKillableAfter = 100ms;
+// A read that still lacks cold data then keeps the lock, so that nothing is evicted in between.
+constexpr int kUnlockedFetches = 3;
+constexpr std::size_t kMaxScriptLogLines = 1000;  // of one command
+constexpr std::size_t kMaxScriptLogBytes = 1024;  // of one line
+
+}  // namespace
+
+bool Worker::await_unlocked(ConnId conn) {
+  if (!state_.machine->is_locked()) {
+    return true;
+  }
+  if (conn && (waiters_.empty() || waiters_.back() != conn)) {
+    waiters_.push_back(conn);
+  }
+  return false;
+}
+
+void Worker::start(Task task, std::function<void()> work) {
+  task_ = task;
+  started_ = runtime_.now().mono;
+  before_ = state_.machine->summary();
+  yielded_ = cancelled_ = false;
+  // Every module reads group 0 at any time, so it is never locked.
+  const auto slice = state_.id == kMetaPartition ? Duration::max() : runtime_.options().work_slice;
+  end_slice(fiber_.start(std::move(work), slice.count()));
+}
+
+void Worker::resume() {
+  if (is_busy() && ran_in_ != runtime_.iteration()) {
+    state_.machine->unlock();
+    end_slice(fiber_.resume());
+  }
+}
+
+void Worker::finish() {
+  cancelled_ = true;
+  while (is_busy()) {
+    state_.machine->unlock();
+    end_slice(fiber_.resume());
+  }
+}
+
+void Worker::end_slice(bool done) {
+  ran_in_ = runtime_.iteration();
+  if (!done) {
+    yielded_ = true;
+    return state_.machine->lock(before_);
+  }
+  if (yielded_) {
+    paused_in_ = task_ == Task::kRead || task_ == Task::kRestore ? paused_in_ : ran_in_;
+    for (const auto conn : std::exchange(waiters_, {})) {
+      runtime_.wake(conn);
+    }
+  }
+}
+
+bool Worker::kill_script() {
+  const bool runs = command_.in_script && runtime_.now().mono - command_.started >= kKillableAfter;
+  command_.killed = command_.killed || runs;
+  return runs;
+}
+
+std::shared_ptr<ReadTask> Worker::make_read(const Command& command, ConnId conn) const {
+  auto read = std::make_shared<ReadTask>(ReadTask{{}, conn, read_token_});
+  encode(command, read->command);
+  return read;
+}
+
+bool Worker::try_read(const std::shared_ptr<ReadTask>& read, WallMs log_time) {
+  if (read->state == ReadTask::State::kWaiting && !is_busy()) {
+    start(Task::kRead, [this, read, log_time] {
+      const bool restarts =
+          read->attempts++ < kUnlockedFetches && !kv::holds_script(decoded(read->command));
+      restartable_ = restarts ? read.get() : nullptr;
+      run_read(*read, log_time);
+      restartable_ = nullptr;
+    });
+  }
+  if (!read->is_done()) {
+    await_unlocked(read->conn);
+  }
+  return read->is_done();
+}
+
+void Worker::run_read(ReadTask& read, WallMs log_time) {
+  read.state = ReadTask::State::kRunning;
+  auto result = state_.machine->read_supervised(decoded(read.command), {log_time}, *this);
+  if (read.state == ReadTask::State::kRunning) {
+    read.state = ReadTask::State::kDone;
+    read.result = std::move(result);
+    read.unsent = read.result.reply;
+    read.index = state_.machine->applied();
+  }
+}
+
+bool Worker::fetch(const std::vector<kv::ColdRow>& rows) {
+  if (restartable_ != nullptr) {
+    restartable_->state = ReadTask::State::kWaiting;
+    cold_.request(rows, restartable_->conn);
+    return false;
+  }
+  cold_.request(rows, ConnId());
+  waits_for_disk_ = true;
+  while (!cancelled_ && !cold_.has_arrived()) {
+    Fiber::suspend();
+  }
+  waits_for_disk_ = false;
+  return !cancelled_ && cold_.restore_arrived();
+}
+
+void Worker::begin_command() { command_ = {runtime_.now().mono}; }
+
+std::optional<Error> Worker::script_interruption() const {
+  if (cancelled_) {
+    return Error{ErrorCode::kTimeout, "the script was interrupted; nothing was done"};
+  }
+  if (command_.killed) {
+    return Error{ErrorCode::kGeneric, "Script killed by user with SCRIPT KILL; nothing was done"};
+  }
+  if (const auto limit = runtime_.options().script_timeout;
+      runtime_.now().mono - command_.started >= limit) {
+    return Error{ErrorCode::kGeneric,
+                 fmt::format("the script ran for more than {} ms (script_timeout_ms); nothing was "
+                             "done",
+                             limit / 1ms)};
+  }
+  return std::nullopt;
+}
+
+bool Worker::is_batch_over() const {
+  return cancelled_ || runtime_.now().mono - started_ >= kMaxBatchTime;
+}
+
+// The levels are redis.LOG_DEBUG, LOG_VERBOSE, LOG_NOTICE and LOG_WARNING.
+void Worker::log(int level, ByteView message) {
+  if (command_.log_lines++ < kMaxScriptLogLines) {
+    runtime_.log(level >= 3   ? LogLevel::kWarn
+                 : level == 2 ? LogLevel::kInfo
+                              : LogLevel::kDebug,
+                 "script: " + printable(message.substr(0, kMaxScriptLogBytes)));
+  }
+}
+
+}  // namespace kvorum::node

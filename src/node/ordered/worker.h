@@ -1,0 +1,93 @@
+// Runs a partition's work on a fiber, one task at a time and one slice in each event-loop
+// iteration. While a task is suspended, the partition's state machine is locked.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "base/fiber.h"
+#include "kv/evaluation/supervisor.h"
+#include "node/ordered/applied_state.h"
+#include "node/ordered/cold_fetcher.h"
+#include "node/ordered/read_task.h"
+#include "node/runtime.h"
+
+namespace kvorum::node {
+
+class Worker final : public kv::Supervisor {
+ public:
+  enum class Task : std::uint8_t { kApply, kEvaluate, kRead, kRestore, kCheckpoint };
+
+  Worker(Runtime& runtime, AppliedState& state, ColdFetcher& cold)
+      : runtime_(runtime), state_(state), cold_(cold) {}
+
+  bool is_busy() const { return fiber_.is_active(); }
+  // False for the rest of the iteration in which a long write ended, so that reads get their turn.
+  bool is_free() const { return !is_busy() && paused_in_ != runtime_.iteration(); }
+  // Whether the next iteration should follow at once.
+  bool is_runnable() const { return is_busy() ? !waits_for_disk_ || cancelled_ : !is_free(); }
+  // Whether the keys may be read. If not, the connection is woken once they may.
+  bool await_unlocked(ConnId conn);
+
+  // Runs the first slice. The worker must not be busy.
+  void start(Task task, std::function<void()> work);
+  // Runs the next slice, unless one has run in this iteration.
+  void resume();
+  // Makes the task end early: its scripts stop, and it gets no more cold data.
+  void cancel() { cancelled_ = true; }
+  // Cancels the task and runs it to its end.
+  void finish();
+  // For SCRIPT KILL. Returns whether a script has been running for long enough to be meant.
+  bool kill_script();
+
+  std::shared_ptr<ReadTask> make_read(const Command& command, ConnId conn) const;
+  bool has_reads() const { return read_token_.use_count() > 1; }
+  // Returns whether the read is done. If not, its connection is woken to try again.
+  bool try_read(const std::shared_ptr<ReadTask>& read, WallMs log_time);
+
+  // For the task itself.
+  bool has_yielded() const { return yielded_; }
+  void run_read(ReadTask& read, WallMs log_time);
+
+  // kv::Supervisor
+  bool fetch(const std::vector<kv::ColdRow>& rows) override;
+  void begin_command() override;
+  void set_in_script(bool in_script) override { command_.in_script = in_script; }
+  std::optional<Error> script_interruption() const override;
+  bool is_batch_over() const override;
+  void log(int level, ByteView message) override;
+
+ private:
+  struct RunningCommand {
+    Instant started;
+    bool in_script = false;
+    bool killed = false;
+    std::size_t log_lines = 0;
+  };
+
+  void end_slice(bool done);
+
+  Runtime& runtime_;
+  AppliedState& state_;
+  ColdFetcher& cold_;
+  Fiber fiber_;
+  std::uint64_t ran_in_ = 0;  // iterations
+  std::uint64_t paused_in_ = 0;
+  std::vector<ConnId> waiters_;
+  std::shared_ptr<const void> read_token_ = std::make_shared<char>();
+
+  // Of the current task.
+  Task task_ = Task::kApply;
+  Instant started_;
+  kv::Machine::Summary before_;
+  bool yielded_ = false;
+  bool cancelled_ = false;
+  bool waits_for_disk_ = false;
+  ReadTask* restartable_ = nullptr;  // a read that ends instead of waiting for the disk
+  RunningCommand command_;
+};
+
+}  // namespace kvorum::node
