@@ -100,7 +100,7 @@ inline Spec spec_from(const std::string& line) {
   Spec spec{command->op, {std::istream_iterator<Bytes>(stream), std::istream_iterator<Bytes>()}};
   if (cmd::is_call(spec.op)) {
     spec.flags = kMayBeLarge;
-    spec.number = std::ranges::find(cmd::kByCall, command) - cmd::kByCall.begin();
+    spec.number = command->preset_number;
   }
   return spec;
 }

@@ -172,6 +172,7 @@ Result<void> ScriptHost::prepare(Command& command) {
     }
   }
   mark_version6(command);
+  limit_memory(command, runner_.state_.options.command_memory_bytes);
   if (cmd::is_call(command.op)) {
     command.flags |= kMayBeLarge;
     // The calls of a script share one version, so each needs a seed of its own.

@@ -68,6 +68,7 @@ void PartitionLifecycle::close_dropped() {
   for (const auto& [id, partition] : deps_.partitions) {
     if (deps_.metadata.is_dropped(id)) {
       deps_.runtime.log(LogLevel::kInfo, fmt::format("partition {}: dropped", id.value()));
+      partition->discard_keys();
       dropped_.push_back(id);
     }
   }

@@ -49,6 +49,13 @@ Result<void> Partition::open(const store::Store& store, const raft::Config& fall
       });
 }
 
+void Partition::discard_keys() {
+  if (!is_locked()) {
+    auto empty = std::make_unique<kv::Machine>(id(), deps_.runtime.options().kv);
+    deps_.memory.discard(std::exchange(state_.machine, std::move(empty)));
+  }
+}
+
 void Partition::request_checkpoint(Instant now) {
   checkpointer_.require();
   wake_at_ = now;

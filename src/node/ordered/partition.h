@@ -59,6 +59,8 @@ class Partition {
   void abandon_work();
   // `fallback` is the configuration if the store does not have the partition.
   Result<void> open(const store::Store& store, const raft::Config& fallback, Now now);
+  // Before it is dropped: lets its keys be freed in slices.
+  void discard_keys();
 
   PartitionId id() const { return state_.id; }
   raft::Raft& raft() const { return group_.raft(); }
