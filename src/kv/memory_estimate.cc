@@ -96,11 +96,7 @@ class Estimator {
 
   void use(std::size_t working) { need_.working = std::max(need_.working, working); }
   void reply_all(Size size) { need_.output += size.bytes + size.elements * kReplyElementBytes; }
-  void reply_string(ByteView key) {
-    const auto size = size_of(key);
-    read(key, size.is_string ? kAllElements : 0);
-    need_.output += size.string_bytes();
-  }
+  void reply_string(ByteView key) { need_.output += read(key, 0).string_bytes(); }
 
   void add(const Command& command) {
     if (!needs_values(command)) {

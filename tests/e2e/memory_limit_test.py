@@ -29,6 +29,7 @@ class CommandLimitTest(ClusterTest):
                             ["EVAL", "return #redis.call('SRANDMEMBER', 's', -40000)", 0]):
                 with self.assertRaisesRegex(RespError, REFUSAL):
                     client.ask(*command)
+            self.assertTrue(client.ask("MGET", "k", "s", "k", "k") == [value, None, value, value])
             client.ask("MULTI")
             for i in range(200):
                 client.ask("COPY", "k", i)

@@ -23,11 +23,19 @@ Duration bound_of(const Level& met) {
                                          : Duration();
 }
 
+bool needs_fiber(const Partition& partition, const Command& command) {
+  constexpr std::size_t kMaxShortReplyBytes = std::size_t{4} << 20;
+  return kv::may_take_long(command) ||
+         (command.op == Op::kMGet && command.args.size() > 1 &&
+          (partition.is_locked() ||
+           partition.machine().value_bytes(command) > kMaxShortReplyBytes));
+}
+
 }  // namespace
 
 bool OrderedRead::reply_at_once(Session& session, const Command& command) {
   const bool waits = !session.queue.empty() || names_many(command) || !waits_for_nothing(session) ||
-                     kv::may_take_long(command) || !fetch_values(session, command);
+                     needs_fiber(target_, command) || !fetch_values(session, command);
   if (waits && !(KVORUM_MUTANT(kOverrunOrder) && kind == kKind && !target_.is_locked())) {
     return false;
   }
@@ -47,7 +55,8 @@ Result<void> OrderedRead::start(Session& session, const Command& command) {
     walk_.reset(new Scan{Walk(kept, {terms_.partition}), {}, {}, {}});
   } else if (!everywhere()) {
     target_.cold().prefetch(command);
-    task_ = kv::may_take_long(command) ? target_.worker().make_read(command, session.id) : nullptr;
+    task_ =
+        needs_fiber(target_, command) ? target_.worker().make_read(command, session.id) : nullptr;
   }
   // A linearizable read is not served by a write that was sent before it came, nor a bounded one by
   // a write that is older than its bound: the write's node may learn of its commit when others have
