@@ -2,10 +2,10 @@
 """Commands, transactions and scripts on three nodes of ours beside Redis with two replicas, in
 turn, round by round; prints a table of rates and ratios.
 
-usage: commands.py [--rounds N]
+usage: commands.py [--rounds N] [--against PROGRAM] [COMMAND ...]
 
 50 connections, one command in a packet and sixteen. Hash and sets have up to 100,000 elements.
-KVORUM_BIN is the program.
+KVORUM_BIN is the program. With --against, another build of kvorum takes the place of Redis.
 """
 
 import argparse
@@ -35,6 +35,7 @@ return hits <= tonumber(ARGV[1]) and 1 or 0"""
 TRANSACTION = "MULTI of 5 SETs"
 WORKS: dict[str, list[str]] = {
     "SET": ["SET", f"key:{ANY}", "value"],
+    "GET": ["GET", f"key:{ANY}"],
     "INCR": ["INCR", f"counter:{ANY}"],
     "HSET": ["HSET", "hash", f"field:{ANY}", "value"],
     "HGET": ["HGET", "hash", f"field:{ANY}"],
@@ -118,31 +119,54 @@ def redis() -> Iterator[int]:
         yield port
 
 
+@contextlib.contextmanager
+def other_build(program: str) -> Iterator[int]:
+    """Three nodes of that program: the port of their leader."""
+    port = int(free_base_port(3))
+    with tempfile.TemporaryDirectory() as folder:
+        def cluster(*args: str) -> None:
+            subprocess.run([program, "cluster", *args, "--data", f"{folder}/data"], check=True,
+                           stdout=subprocess.DEVNULL)
+
+        cluster("start", "--nodes", "3", "--base-port", str(port), "--detach")
+        try:
+            with Connection(port) as connection:
+                wait_for(lambda: connection.ask("SCRIPT", "LOAD", LIMITER), "the version")
+                connection.ask("KV.LEAD")
+            yield port
+        finally:
+            cluster("stop")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(usage=__doc__)
     parser.add_argument("--rounds", type=int, default=3)
-    rounds = parser.parse_args().rounds
+    parser.add_argument("--against")
+    parser.add_argument("commands", nargs="*")
+    args = parser.parse_args()
+    works = [work for work in WORKS if work.startswith(tuple(args.commands or [""]))]
+    peer = "other build" if args.against else "Redis"
     found: dict[tuple[str, int, str], list[float]] = {}
     cluster = Cluster(3)
     try:
         wait_for(lambda: all(cluster.status(node)["cluster-version"] != "1"
                              for node in (1, 2, 3)), "the version")
-        with redis() as redis_port:
-            ports = {"ours": cluster.port(cluster.leader()), "Redis": redis_port}
+        with other_build(args.against) if args.against else redis() as peer_port:
+            ports = {"ours": cluster.port(cluster.leader()), peer: peer_port}
             for port in ports.values():
                 with Connection(port) as connection:
                     connection.ask("SCRIPT", "LOAD", LIMITER)
-            for _ in range(rounds):
+            for _ in range(args.rounds):
                 for depth in REQUESTS:
-                    for work in WORKS:
+                    for work in works:
                         for name, port in ports.items():
                             rates = found.setdefault((work, depth, name), [])
                             rates.append(rate(port, work, depth))
     finally:
         cluster.destroy()
-    print("| | " + " | ".join(f"ours, P={depth} | Redis | ratio" for depth in REQUESTS) + " |")
+    print("| | " + " | ".join(f"ours, P={depth} | {peer} | ratio" for depth in REQUESTS) + " |")
     print("|---|" + "---|" * (3 * len(REQUESTS)))
-    for work in WORKS:
+    for work in works:
         cells = []
         for depth in REQUESTS:
             mine, theirs = (found[work, depth, name] for name in ports)

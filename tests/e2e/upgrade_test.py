@@ -6,12 +6,43 @@ Needs the older program: KVORUM_RELEASED=path/to/kvorum. Without it there is not
 import os
 import shutil
 import subprocess
+import threading
 import unittest
 
 from cluster_test import Writer
-from harness import BINARY, Cluster, wait_for
+from harness import BINARY, Cluster, RespError, wait_for
 
 RELEASED = os.environ.get("KVORUM_RELEASED")
+
+SCRIPT = """local n = redis.call('INCR', 'runs')
+redis.call('HSET', 'results', ARGV[1], n)
+redis.call('SADD', 'pool', math.random(1000), redis.call('TIME')[2])
+redis.call('SET', 'last', redis.call('SPOP', 'pool'), 'PX', 20)
+redis.call('INCRBYFLOAT', 'sum', 0.1)
+redis.call('SETBIT', 'bits', n * 997 % 1000000, 1)
+redis.call('RPUSH', 'probes', type(redis.pcall('XADD', 'stream', '*', 'n', n)))
+if math.random(5) == 1 then error('undone') end
+return n"""
+
+
+class ScriptRunner(threading.Thread):
+    """Runs SCRIPT through one node until it is stopped, and remembers the replies."""
+
+    def __init__(self, cluster, node):
+        super().__init__(daemon=True)
+        self.cluster, self.node = cluster, node
+        self.acknowledged = {}
+        self.ending = threading.Event()
+
+    def run(self):
+        attempt = 0
+        while not self.ending.wait(0.002):
+            attempt += 1
+            name = f"{self.node}:{attempt}"
+            try:
+                self.acknowledged[name] = self.cluster.ask(self.node, "EVAL", SCRIPT, 0, name)
+            except (RespError, OSError):
+                pass
 
 
 @unittest.skipUnless(RELEASED, "KVORUM_RELEASED names no older program")
@@ -35,8 +66,8 @@ class Upgrade(unittest.TestCase):
 
     def change(self, node, program):
         self.cluster_command(program, "restart", node)
-        before = {w: len(w.acknowledged) for w in self.writers}
-        wait_for(lambda: all(len(w.acknowledged) > before[w] + 100 for w in self.writers),
+        before = {w: len(w.acknowledged) for w in self.writers + self.runners}
+        wait_for(lambda: all(len(w.acknowledged) > before[w] + 100 for w in before),
                  "writes at all nodes")
 
     def check(self):
@@ -48,9 +79,26 @@ class Upgrade(unittest.TestCase):
                         if connection.ask("GET", key) != value]
             self.assertEqual(lost, [])
 
+    def check_scripts(self):
+        for runner in self.runners:
+            runner.ending.set()
+            runner.join(30)
+            stored = self.cluster.ask(runner.node, "HMGET", "results", *runner.acknowledged)
+            self.assertEqual(stored, [str(n) for n in runner.acknowledged.values()])
+        self.assertEqual(int(self.cluster.ask(1, "GET", "runs") or 0),
+                         self.cluster.ask(1, "HLEN", "results"))
+        wait_for(lambda: len({self.cluster.ask(node, "KV.DIGEST") for node in (1, 2, 3)}) == 1,
+                 "equal digests")
+        for node in (1, 2, 3):  # a repair would have hidden a difference
+            with open(os.path.join(self.cluster.data, f"node{node}.log"), errors="replace") as log:
+                self.assertNotIn("ALARM", log.read())
+
     def test_there_and_back_and_there_again(self):
         wait_for(lambda: self.cluster.status(1).get("cluster-version") != "1", "its own version")
         before = self.cluster.status(1).get("cluster-version", "1")  # 0.1.0 reports none
+        self.runners = [ScriptRunner(self.cluster, node) for node in (1, 2, 3) if before != "1"]
+        for runner in self.runners:
+            runner.start()
         for node in (1, 2):
             self.change(node, BINARY)
         self.assertEqual(self.cluster.status(1)["cluster-version"], before)
@@ -66,6 +114,7 @@ class Upgrade(unittest.TestCase):
         wait_for(lambda: self.cluster.status(3)["cluster-version"] == "6", "the newer version")
         self.change(1, BINARY)
         self.check()
+        self.check_scripts()
         self.check_older_program_is_locked_out()
 
     def check_older_program_is_locked_out(self):
