@@ -20,6 +20,21 @@ Bytes siblings(const Reply& values) {
   return out + "]";
 }
 
+bool is_all_utf8(const Reply& reply) {
+  return is_utf8(reply.text) &&
+         std::all_of(reply.elements.begin(), reply.elements.end(), is_all_utf8);
+}
+
+// [id, [field, value, ...]]: not an object, because a field can occur twice.
+template <class Text>
+Bytes json_stream_entry(const Reply& entry, const Text& text) {
+  Bytes out = "[" + json_text(entry.elements.at(0).text) + ",[";
+  for (const auto& part : entry.elements.at(1).elements) {
+    out += (out.back() == '[' ? "" : ",") + text(part);
+  }
+  return out + "]]";
+}
+
 }  // namespace
 
 // As KV.GET tells one: a map from its type to its elements.
@@ -40,6 +55,8 @@ Bytes json_elements(const Reply& collection, bool encoded) {
       const auto& score = elements[i + 1].text;  // JSON has no infinity
       out +=
           "[" + text(elements[i]) + "," + (score.ends_with("inf") ? json_text(score) : score) + "]";
+    } else if (type == "stream") {
+      out += json_stream_entry(elements[i], text);
     } else {
       out += text(elements[i]);
     }
@@ -55,9 +72,7 @@ Bytes json_value(const Reply& value) {
   if (value.type != Reply::Type::kMap) {
     return json_field("value", value.text);
   }
-  const auto& elements = value.elements.at(1).elements;
-  const bool encoded = !std::all_of(elements.begin(), elements.end(),
-                                    [](const Reply& element) { return is_utf8(element.text); });
+  const bool encoded = !is_all_utf8(value);
   return '"' + value.elements.at(0).text + (encoded ? "_base64\":" : "\":") +
          json_elements(value, encoded);
 }

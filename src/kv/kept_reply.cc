@@ -35,6 +35,12 @@ bool replay_one(Reader& reader, ReplyWriter& reply) {
     case '2':
       reply.pair();
       break;
+    case 'm':
+      reply.nested_map(reader.varint());
+      break;
+    case 'p':
+      reply.nested_pair();
+      break;
     case '-': {
       const auto code = reader.fixed<std::uint8_t>();
       Error error{ErrorCode::kGeneric, Bytes(reader.bytes())};
@@ -97,6 +103,11 @@ void ReplyRecorder::map(std::size_t pairs) {
 
 void ReplyRecorder::set(std::size_t count) {
   out_.push_back('~');
+  put_varint(out_, count);
+}
+
+void ReplyRecorder::nested_map(std::size_t count) {
+  out_.push_back('m');
   put_varint(out_, count);
 }
 

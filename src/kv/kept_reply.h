@@ -24,6 +24,8 @@ class ReplyRecorder final : public ReplyWriter {
   void real(ByteView number) override { tagged(',', number); }
   void pairs(std::size_t count) override;
   void pair() override { out_.push_back('2'); }
+  void nested_map(std::size_t count) override;
+  void nested_pair() override { out_.push_back('p'); }
 
  private:
   void tagged(char tag, ByteView bytes);

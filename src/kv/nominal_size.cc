@@ -4,6 +4,8 @@
 #include <bit>
 #include <vector>
 
+#include "kv/storage/stream.h"
+
 namespace kvorum::kv {
 namespace {
 
@@ -29,7 +31,8 @@ std::size_t nominal_chunks(const Table& table, const Row& row) {
   // A sorted set stores each member a second time, ordered by name.
   const auto bytes = large->type() == Type::kZset ? 2 * large->value_bytes() + large->size()
                                                   : large->value_bytes();
-  return kNominalCollection + bytes +
+  const auto groups = large->type() == Type::kStream ? Stream(*large).group_bytes() : 0;
+  return kNominalCollection + bytes + groups +
          std::min(bytes / kNominalChunk + 1, large->size()) * kNominalChunkHead;
 }
 

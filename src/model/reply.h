@@ -52,6 +52,9 @@ class ReplyWriter {
   // Pairs, each begun by pair(): arrays of two in an array in RESP3, one flat array in RESP2.
   virtual void pairs(std::size_t count) { array(2 * count); }
   virtual void pair() {}
+  // Pairs, each begun by nested_pair(): a map in RESP3, arrays of two in an array in RESP2.
+  virtual void nested_map(std::size_t count) { array(count); }
+  virtual void nested_pair() { array(2); }
 
   // From now on; they outlive the writer.
   void count_errors(ErrorCounts& counts) { counts_ = &counts; }

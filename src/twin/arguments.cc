@@ -52,6 +52,12 @@ Bytes Arguments::generate(ByteView kind) {
       {"zset", [](Self a) { return a.key("zset"); }},
       {"geo", [](Self a) { return a.key(a.random_.one_in(8) ? "zset" : "geo"); }},
       {"hll", [](Self a) { return a.key("hll"); }},
+      {"stream", [](Self a) { return a.key("stream"); }},
+      // Most new entries get the IDs 1-0, 1-1 and so on, which other commands can then name.
+      {"new_id", [](Self a) { return Bytes(a.random_.one_in(300) ? "*" : "1-*"); }},
+      {"id", [](Self a) { return "1-" + a.number(0, a.random_.one_in(2) ? 15 : 80); }},
+      {"unread", [](Self) { return Bytes(">"); }},
+      {"about", [](Self) { return Bytes("~"); }},
       {"member", [](Self a) { return a.member(); }},
       {"value", [](Self a) { return a.value(); }},
       {"extreme", [](Self a) { return a.extreme(); }},
@@ -99,7 +105,8 @@ Bytes Arguments::generate(ByteView kind) {
 // Sometimes the key of another type. Strings share a slot, so that its hash table is resized.
 Bytes Arguments::key(ByteView type) {
   if (type.empty() || random_.one_in(50)) {
-    type = random_.pick({"string", "string", "hash", "set", "list", "zset", "geo", "hll"});
+    type =
+        random_.pick({"string", "string", "hash", "set", "list", "zset", "geo", "hll", "stream"});
   }
   return type == "string" ? fmt::format("{{s}}string{}", random_.below(12))
                           : fmt::format("{}{}", type, random_.below(3));

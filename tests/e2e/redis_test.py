@@ -12,6 +12,7 @@ import unittest
 
 import redis_commands as commands
 import redis_scripts as scripts
+import redis_streams as streams
 from harness import ClusterTest, Connection, encode, free_base_port, wait_for
 
 COUNT = int(os.environ.get("KVORUM_COMMANDS", "4000"))
@@ -78,6 +79,30 @@ class SameAsRedis(ClusterTest):
                        ["zset", "set", "sort"]):
             with self.subTest(groups=groups):
                 self.compare("3", groups, COUNT // 8, long=True)
+        digests = {self.cluster.ask(node, "KV.DIGEST") for node in (1, 2, 3)}
+        self.assertEqual(len(digests), 1)
+
+    def test_streams(self):
+        """Directly, in transactions and in scripts. More is compared with Redis 7.2 than 7.0."""
+        rng = random.Random(SEED)
+        with Typed(self.cluster.port(2)) as ours, Typed(self.redis_port) as theirs:
+            old_redis = "redis_version:7.0" in theirs.ask("INFO", "server")
+            for number in range(COUNT // TOGETHER):
+                batch = [streams.make(rng) for _ in range(TOGETHER)]
+                packet = rng.choice([batch, [["MULTI"], *batch, ["EXEC"]],
+                                     [streams.in_script(rng, args) for args in batch]])
+                replies = []
+                for connection in (ours, theirs):
+                    connection.ask("HELLO", "23"[number % 2])
+                    connection.ask("PING" if number % 7 else "FLUSHDB")
+                    connection.send_raw(b"".join(encode(*args) for args in packet))
+                    got = [connection.read() for _ in packet]
+                    if packet[0] == ["MULTI"]:
+                        got = got[-1][1:] if isinstance(got[-1], list) else got[1:-1]
+                    replies.append(got)
+                for args, mine, right in zip(batch, *replies, strict=True):
+                    self.assertEqual(streams.comparable(args, mine, old_redis),
+                                     streams.comparable(args, right, old_redis), args)
         digests = {self.cluster.ask(node, "KV.DIGEST") for node in (1, 2, 3)}
         self.assertEqual(len(digests), 1)
 

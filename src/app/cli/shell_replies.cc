@@ -20,7 +20,7 @@ bool is_live(const Reply& row) { return row.elements.size() > 3 && row.elements[
 // Of a dumped row: [key, value, version, deadline], or in a leaderless keyspace [key, rows]. Nil:
 // all its rows are deleted.
 Reply value_of(const Reply& row) {
-  if (row.elements[1].type != Type::kArray) {
+  if (row.elements.size() > 2 || row.elements[1].type != Type::kArray) {
     return row.elements[1];
   }
   Reply values{Type::kArray, 0, {}, {}};

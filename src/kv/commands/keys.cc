@@ -7,6 +7,7 @@
 #include "base/codec.h"
 #include "base/shown_text.h"
 #include "kv/commands/call.h"
+#include "kv/commands/stream_call.h"
 #include "kv/nominal_size.h"
 #include "kv/number.h"
 #include "kv/storage/string_value.h"
@@ -143,6 +144,8 @@ void dump(const CallStep& step) {
   Bytes dumped(1, static_cast<char>(row->type()));
   if (row->is_paged()) {
     dumped += StringValue(step.table, row).read();
+  } else if (row->type() == Type::kStream) {
+    streams::serialize(Stream(*step.table.large(*row)), dumped);
   } else if (const auto* const large = step.table.large(*row)) {
     const Elements elements(*large);
     auto whole = Packed::emptied(elements);
@@ -178,23 +181,29 @@ void restore(const CallStep& step) {
     return refuse(step, "Invalid TTL value, must be >= 0");
   }
   const auto dumped = step.arg(2);
+  const auto known_types =
+      step.command.has(kVersion6) ? kTypes : static_cast<unsigned>(Type::kStream);
   const bool whole = dumped.size() > kDumpTail;
   const auto summed = dumped.substr(0, whole ? dumped.size() - sizeof(std::uint64_t) : 0);
   Reader sum(dumped.substr(summed.size()));
   if (!whole || !summed.ends_with(kDumpMark) || sum.fixed<std::uint64_t>() != checksum(summed) ||
-      static_cast<unsigned char>(dumped[0]) >= kTypes) {
+      static_cast<unsigned char>(dumped[0]) >= known_types) {
     return refuse(step, "DUMP payload version or checksum are wrong");
   }
   const auto type = static_cast<Type>(dumped[0]);
   const auto bytes = summed.substr(1, summed.size() - 1 - kDumpMark.size());
-  const auto value = type == Type::kString ? std::nullopt : rebuilt(type, bytes);
-  if (type != Type::kString && !value) {
+  auto stream = type == Type::kStream ? streams::deserialize(*step.target, bytes) : std::nullopt;
+  const auto value =
+      type == Type::kString || type == Type::kStream ? std::nullopt : rebuilt(type, bytes);
+  if (type != Type::kString && !value && !stream) {
     return refuse(step, "Bad data format");
   }
   const WallMs deadline((options->absolute ? 0 : step.now.value()) + *ttl);
   const auto lives = *ttl > 0 ? std::optional(deadline) : std::nullopt;
   if (*ttl > 0 && deadline <= step.now) {
     erase(step, step.arg(0));
+  } else if (stream) {
+    step.target->put(spot, std::move(*stream), step.version, lives);
   } else if (!value) {
     step.target->put(spot, bytes, step.version, lives, type);
   } else if (!replace(step, step.arg(0), *value, lives)) {

@@ -1,6 +1,7 @@
 // How much of a large collection a command goes through, from its arguments alone.
 #include <algorithm>
 
+#include "base/ascii.h"
 #include "base/parse.h"
 #include "kv/commands/execute.h"
 #include "kv/number.h"
@@ -27,6 +28,17 @@ std::size_t bytes_between(const Large& large, std::int64_t first, std::int64_t l
     return std::clamp<std::int64_t>(at < 0 ? std::max(at, -size) + size : at, 0, size);
   };
   return bytes_of(large, std::max<std::int64_t>(place(last) - place(first) + 1, 0));
+}
+
+// The value of a stream command's COUNT option, without parsing the others.
+std::int64_t count_option(const Command& command, std::int64_t otherwise) {
+  std::int64_t count = 0;
+  for (std::size_t i = 0; i + 1 < command.args.size(); ++i) {
+    if (same_word(command.args[i], "COUNT")) {
+      count = std::max(count, parse_integer(command.args[i + 1]).value_or(0));
+    }
+  }
+  return count > 0 ? count : otherwise;
 }
 
 }  // namespace
@@ -92,6 +104,17 @@ std::size_t reached_bytes(const Command& command, const Large& large, Reach reac
     case Call::blmpop:
     case Call::bzmpop:
       return bytes_of(large, number(command.args.size() - 1));
+    case Call::xrange:
+    case Call::xrevrange:
+    case Call::xread:
+    case Call::xreadgroup:
+      return bytes_of(large, count_option(command, INT64_MAX));
+    case Call::xautoclaim:
+    case Call::xinfo:
+      return bytes_of(large, count_option(command, 100));
+    case Call::xadd:
+    case Call::xack:
+      return 0;
     case Call::hscan:
     case Call::sscan:
     case Call::zscan:

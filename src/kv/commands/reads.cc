@@ -5,6 +5,7 @@
 
 #include "base/work_containers.h"
 #include "kv/commands/execute.h"
+#include "kv/commands/stream_call.h"
 #include "kv/memory_limit.h"
 #include "kv/nominal_size.h"
 #include "kv/number.h"
@@ -223,6 +224,9 @@ void reply_whole(const Table& table, const Row& row, ReplyWriter& reply) {
     return reply_string(table, row, reply);
   }
   const auto elements = table.elements(row);
+  if (row.type() == Type::kStream) {
+    return streams::reply_entries(reply, Stream(*elements.large()), Span{0, elements.size()});
+  }
   const bool maps = row.type() == Type::kHash || row.type() == Type::kZset;
   maps ? reply.map(elements.size()) : reply.array(elements.size());
   for (const auto& element : elements) {

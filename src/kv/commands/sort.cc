@@ -155,7 +155,7 @@ std::optional<std::vector<Sorted>> sortable(const CallStep& step) {
   if (row == nullptr) {
     return items;
   }
-  if (row->type() == Type::kString || row->type() == Type::kHash) {
+  if (row->type() == Type::kString || row->type() == Type::kHash || row->type() == Type::kStream) {
     refuse(step, ErrorCode::kWrongType);
     return std::nullopt;
   }

@@ -184,6 +184,27 @@ void Chunks::insert(std::uint64_t place, ByteView elements) {
   edit(change);
 }
 
+void Chunks::push_back(ByteView element) {
+  const Branch* last = &top_;
+  for (auto height = height_; height > 0; --height) {
+    last = &last->node->branches.back();
+  }
+  if (!last->dirty || last->sums.bytes + element.size() > room_->most) {
+    return insert(size(), element);
+  }
+  Sums added{.elements = 1, .digest = checksum(element), .power = kFactor};
+  added.bytes = added.hot = added.dirty = element.size();
+  Branch* branch = &top_;
+  for (auto height = height_; height > 0; --height) {
+    branch->sums += added;
+    branch = &own(*branch).branches.back();
+  }
+  branch->sums += added;
+  branch->used = true;
+  auto& bytes = own(*branch).bytes;
+  splice(bytes, bytes.size(), bytes.size(), element);
+}
+
 void Chunks::erase(std::uint64_t place, std::uint64_t count) {
   while (count > 0 && has(place)) {
     Edit change;
@@ -457,6 +478,9 @@ void Chunks::write(const Put& put, const Gone& gone, std::vector<std::uint32_t>&
 
 void Chunks::write(Branch& branch, unsigned height, const Put& put,
                    std::vector<std::uint32_t>& all) {
+  if (type_ == Type::kStream && branch.sums.dirty == 0) {
+    return;
+  }
   work::charge(work::kCompareNs);
   if (height > 0) {
     for (auto& each : own(branch).branches) {

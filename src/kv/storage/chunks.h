@@ -90,6 +90,8 @@ class Chunks {
   Part part(std::uint64_t place) const;
   // Bytes of all elements before this one. Reads one chunk at most.
   std::uint64_t offset_of(std::uint64_t place) const;
+  // Available even if its chunk is cold, except in a list. There must be an element.
+  ByteView first_name() const { return first_of(top_, height_).name; }
   // The first element that `is_before` does not hold for; it holds for all in front of it, and for
   // none behind.
   struct Reached {
@@ -105,6 +107,8 @@ class Chunks {
 
   // Puts packed elements in front of the one at `place`.
   void insert(std::uint64_t place, ByteView elements);
+  // Appends one element, without reading or hashing the others in its chunk.
+  void push_back(ByteView element);
   void erase(std::uint64_t place, std::uint64_t count);
   void replace(std::uint64_t place, ByteView element);
 
@@ -112,7 +116,8 @@ class Chunks {
   void move_to(std::uint64_t collection);
 
   // For a checkpoint: calls put(number, elements) for chunks that changed, gone(number) for rows
-  // that no chunk has any more, and adds all numbers in order.
+  // that no chunk has any more, and adds all numbers in order (for a stream, only of changed
+  // chunks).
   using Put = std::function<void(std::uint32_t, ByteView)>;
   using Gone = std::function<void(std::uint32_t)>;
   void write(const Put& put, const Gone& gone, std::vector<std::uint32_t>& all);

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "kv/storage/chunks.h"
+#include "kv/storage/stream.h"
 
 namespace kvorum::kv {
 namespace {
@@ -21,7 +22,8 @@ Bytes signpost(Type type, ByteView elements) {
 
 void chill(Type type, Chunks::Branch& chunk) {
   auto kept = signpost(type, chunk.node->bytes);
-  if (4 * kept.size() > 3 * chunk.node->bytes.size()) {
+  if (4 * kept.size() > 3 * chunk.node->bytes.size() ||
+      (type == Type::kStream && is_resident_stream_chunk(read_element(type, kept, 0).name))) {
     return;
   }
   chunk.node = new Chunks::Node;

@@ -120,7 +120,7 @@ Large::Large(const ChunkRoom& room, std::uint64_t id, Type type, std::uint8_t ma
       marks_(marks),
       id_(id),
       order_(room, type, id, 1),
-      names_(room, Type::kHash, id, 2) {}
+      names_(room, type_of(2), id, 2) {}
 
 Large::Large(const ChunkRoom& room, std::uint64_t id, const Elements& from)
     : Large(room, id, from.type(), from.marks()) {
@@ -136,7 +136,10 @@ Large::Large(const ChunkRoom& room, std::uint64_t id, const Elements& from)
   }
 }
 
-std::uint64_t Large::digest() const { return order_.sums().digest + marks_ * order_.sums().power; }
+std::uint64_t Large::digest() const {
+  return type_ == Type::kStream ? stream_digest()
+                                : order_.sums().digest + marks_ * order_.sums().power;
+}
 
 std::size_t Large::memory_bytes() const {
   return sizeof(Large) + Chunks::memory_of(order_.sums()) + Chunks::memory_of(names_.sums());
@@ -276,6 +279,10 @@ void Large::move_to(std::uint64_t id) {
 Bytes Large::write(const Chunks::Put& put, const Chunks::Gone& gone) {
   auto bytes = handle();
   put_fixed(bytes, digest());
+  if (type_ == Type::kStream) {
+    write_stream(put, gone, bytes);
+    return bytes;
+  }
   for (auto* sequence : {&order_, &names_}) {
     std::vector<std::uint32_t> numbers;
     sequence->write(put, gone, numbers);
@@ -294,6 +301,10 @@ std::optional<Large> Large::load(const ChunkRoom& room, Type type, ByteView stor
   const auto id = reader.fixed<std::uint64_t>();
   const auto digest = reader.fixed<std::uint64_t>();
   Large large(room, id, type, static_cast<std::uint8_t>(marks));
+  if (type == Type::kStream) {
+    const bool intact = large.load_stream(reader, chunks) && large.digest() == digest;
+    return intact ? std::optional(std::move(large)) : std::nullopt;
+  }
   auto found = chunks.extract(id);
   if (found.empty()) {
     return std::nullopt;

@@ -2,6 +2,7 @@
 // that follows from them alone: hashes and sets go by the hashes of their names, so that a name is
 // found and a cursor of HSCAN means the same whatever came and went; lists are as they are; sorted
 // sets go by score, and a second sequence, by the hashes of the members, tells their scores.
+// For streams, see kv/storage/stream.h.
 #pragma once
 
 #include <cstdint>
@@ -13,6 +14,7 @@
 #include "base/codec.h"
 #include "kv/storage/chunks.h"
 #include "kv/storage/packed.h"
+#include "kv/storage/stream_header.h"
 
 namespace kvorum::kv {
 
@@ -72,7 +74,9 @@ class Large {
   Bytes write(const Chunks::Put& put, const Chunks::Gone& gone);
   std::vector<std::uint32_t> rows() const;  // numbers of those that the disk has of it
   // Of the elements in the chunk with that number.
-  Type type_of(std::uint32_t number) const { return number % 2 == 1 ? type_ : Type::kHash; }
+  Type type_of(std::uint32_t number) const {
+    return number % 2 == 1 || type_ == Type::kStream ? type_ : Type::kHash;
+  }
   bool restore(std::uint32_t number, const ColdRow& asked, std::optional<ByteView> stored);
   // As Chunks::evict; places go on behind those of the first sequence. 0: it went through all.
   std::uint64_t evict(std::uint64_t place, bool& any);
@@ -80,14 +84,20 @@ class Large {
 
  private:
   friend class Scrubber;
+  friend class Stream;
+  friend class StreamEditor;
   Large(const ChunkRoom& room, std::uint64_t id, Type type, std::uint8_t marks);
   std::uint64_t place_of(double score, ByteView name) const;
+  std::uint64_t stream_digest() const;
+  void write_stream(const Chunks::Put& put, const Chunks::Gone& gone, Bytes& record);
+  bool load_stream(Reader& record, LoadedChunks& chunks);
 
   Type type_;
   std::uint8_t marks_;
   std::uint64_t id_;
   Chunks order_;
   Chunks names_;  // of a sorted set: member and score, as a hash has them
+  StreamHeader stream_;
 };
 
 template <class Before>

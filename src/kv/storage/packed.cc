@@ -27,7 +27,7 @@ Element read_element(Type type, ByteView elements, std::size_t at) {
     element.score = reader.fixed<double>();
   }
   element.name = reader.bytes();
-  if (type == Type::kHash) {
+  if (type == Type::kHash || type == Type::kStream) {
     element.value = reader.bytes();
   }
   CHECK(reader.ok(), "a collection's bytes are damaged");
@@ -44,7 +44,7 @@ void put_element(Bytes& out, Type type, const Element& element) {
     put_fixed(out, element.score);
   }
   put_bytes(out, element.name);
-  if (type == Type::kHash) {
+  if (type == Type::kHash || type == Type::kStream) {
     put_bytes(out, element.value);
   }
 }

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <span>
 
+#include "base/ascii.h"
 #include "base/bytes.h"
 #include "base/parse.h"
 
@@ -17,7 +18,16 @@ namespace kvorum::cmd {
 enum KeyUse : std::uint8_t { kLookup, kReads, kWrites, kReadsWrites };
 
 struct KeySpec {
-  enum class Kind : std::uint8_t { kNone, kOne, kRest, kCounted, kOneOrAll, kAll, kSortOptions };
+  enum class Kind : std::uint8_t {
+    kNone,
+    kOne,
+    kRest,
+    kCounted,
+    kOneOrAll,
+    kAll,
+    kSortOptions,
+    kStreams
+  };
   Kind kind = Kind::kNone;
   std::uint8_t position = 0;
   KeyUse use = kLookup;
@@ -53,6 +63,21 @@ constexpr KeySpec sort_options(std::uint8_t position) {
   return {KeySpec::Kind::kSortOptions, position};
 }
 
+// The options of XREAD start at `position`. The keys are the first half of what follows STREAMS.
+constexpr KeySpec streams_from(std::uint8_t position, KeyUse use) {
+  return {KeySpec::Kind::kStreams, position, use};
+}
+
+inline std::span<const ByteView> stream_keys(std::span<const ByteView> options) {
+  for (std::size_t i = 0; i < options.size();) {
+    if (same_word(options[i], "STREAMS")) {
+      return options.subspan(i + 1, (options.size() - i - 1) / 2);
+    }
+    i += same_word(options[i], "GROUP") ? 3 : same_word(options[i], "NOACK") ? 1 : 2;
+  }
+  return {};
+}
+
 // The keys that a spec selects: every step-th element of the result. `args` excludes the command's
 // name. A key count that is no number selects nothing; one that is too large selects the rest.
 inline std::span<const ByteView> key_range(KeySpec spec, std::span<const ByteView> args) {
@@ -69,6 +94,8 @@ inline std::span<const ByteView> key_range(KeySpec spec, std::span<const ByteVie
     case KeySpec::Kind::kCounted:
       return rest.subspan(
           1, std::min(parse_number<std::size_t>(rest[0]).value_or(0), rest.size() - 1));
+    case KeySpec::Kind::kStreams:
+      return stream_keys(rest);
     default:
       return {};
   }

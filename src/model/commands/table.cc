@@ -119,6 +119,15 @@ const CommandSpec* find_command(ByteView name) {
   return nullptr;
 }
 
+const CommandSpec* find_subcommand(const CommandSpec& command, ByteView name) {
+  for (const auto& subcommand : subcommands_of(command)) {
+    if (same_word(subcommand.name.substr(command.name.size() + 1), name)) {
+      return &subcommand;
+    }
+  }
+  return nullptr;
+}
+
 const char* to_string(Group group) {
   switch (group) {
     case Group::kString:
@@ -131,6 +140,8 @@ const char* to_string(Group group) {
       return "list";
     case Group::kZset:
       return "sorted-set";
+    case Group::kStream:
+      return "stream";
     case Group::kGeo:
       return "geo";
     case Group::kScript:

@@ -45,6 +45,7 @@ enum class Group : std::uint8_t {
   kSet,
   kList,
   kZset,
+  kStream,
   kGeo,
   kScript,
   kGeneric,
@@ -76,6 +77,8 @@ enum Flag : std::uint32_t {
   kUndeclaredKeys = 1 << 14,  // may use keys that are known only when it runs
   kNoRetry = 1 << 15,         // a node command that the shell must not send twice
   kEvaluated = 1 << 16,       // the leader runs it, and logs its effects (kv/evaluation/)
+  // Its subcommand rows are complete and have arities, which the parser checks.
+  kStrictSubcommands = 1 << 24,
 };
 
 struct CommandSpec {
@@ -113,6 +116,7 @@ std::span<const CommandSpec> subcommands_of(const CommandSpec& command);
 
 // Ignores case. Null if there is no such command.
 const CommandSpec* find_command(ByteView name);
+const CommandSpec* find_subcommand(const CommandSpec& command, ByteView name);
 
 // Indexes that the compiler derives from the rows. A value without a row maps to an empty one.
 template <class Value>

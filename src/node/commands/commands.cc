@@ -438,6 +438,16 @@ Result<const CommandSpec*> look_up(std::span<const ByteView> args) {
   if (!spec->accepts(args.size())) {
     return wrong_arity(*spec);
   }
+  if (spec->has(cmd::kStrictSubcommands)) {
+    const auto* subcommand = cmd::find_subcommand(*spec, args[1]);
+    if (subcommand == nullptr) {
+      return fail(ErrorCode::kGeneric, "unknown subcommand '{}'. Try {} HELP.",
+                  printable(args[1].substr(0, kQuotedBytes)), upper_name(*spec));
+    }
+    if (!subcommand->accepts(args.size())) {
+      return wrong_arity(*subcommand);
+    }
+  }
   return spec;
 }
 
@@ -467,7 +477,8 @@ Result<Parsed> parse(std::span<const ByteView> args, const Limits& limits) {
 
 Result<Parsed> parse_in_script(std::span<const ByteView> args, std::size_t max_value_bytes) {
   const auto* spec = find_command(args[0]);
-  if (spec == nullptr) {
+  if (spec == nullptr || (spec->has(cmd::kStrictSubcommands) && args.size() > 1 &&
+                          cmd::find_subcommand(*spec, args[1]) == nullptr)) {
     return fail(ErrorCode::kGeneric, "Unknown Redis command called from script");
   }
   if (!look_up(args)) {

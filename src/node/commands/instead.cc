@@ -13,9 +13,6 @@ constexpr Instead kInstead[] = {
     {" SUBSCRIBE PSUBSCRIBE SSUBSCRIBE UNSUBSCRIBE PUNSUBSCRIBE SUNSUBSCRIBE PUBLISH SPUBLISH "
      "PUBSUB ",
      "there is no publish/subscribe; a list keeps messages until somebody asks for them"},
-    {" XACK XADD XAUTOCLAIM XCLAIM XDEL XGROUP XINFO XLEN XPENDING XRANGE XREAD XREADGROUP "
-     "XREVRANGE XSETID XTRIM ",
-     "there are no streams; a list or a sorted set keeps messages in their order"},
     {" SWAPDB MOVE ",
      "each database has a log of its own, so nothing happens in two of them at one moment; SELECT "
      "the other one instead"},

@@ -103,6 +103,11 @@ Result<void> check_leaderless(const Command& command) {
     case Op::kRandomKey:
       return fail(ErrorCode::kRefused, "a leaderless keyspace does not draw keys; use SCAN");
     default:
+      if (cmd::spec_of(command).group == cmd::Group::kStream) {
+        return fail(ErrorCode::kRefused,
+                    "streams need one order of writes, and this keyspace is leaderless: SELECT an "
+                    "ordered one (KV.KEYSPACE LIST names them)");
+      }
       if (may_block(command)) {
         return fail(ErrorCode::kRefused,
                     "blocking commands need one order of writes, which a leaderless keyspace does "

@@ -153,6 +153,8 @@ class ToLua final : public ReplyWriter {
   void real(ByteView number) override;
   void pairs(std::size_t count) override { array(resp3_ ? count : 2 * count); }
   void pair() override;
+  void nested_map(std::size_t count) override { resp3_ ? map(count) : array(count); }
+  void nested_pair() override { resp3_ ? void() : array(2); }
 
  private:
   enum class Kind : std::uint8_t { kArray, kMap, kSet };

@@ -1,0 +1,241 @@
+#include "kv/commands/stream_call.h"
+
+#include <array>
+#include <charconv>
+
+#include "base/ascii.h"
+#include "base/shown_text.h"
+#include "base/work.h"
+#include "kv/number.h"
+
+namespace kvorum::kv::streams {
+namespace {
+
+Spot find_or_create(const CallStep& step, ByteView key) {
+  auto& table = *step.target;
+  const auto spot = table.look(key);
+  if (spot.row != nullptr) {
+    return spot;
+  }
+  table.put(spot, table.make_large(Elements(Type::kStream, {})), step.version, std::nullopt);
+  return table.look(spot.ref);
+}
+
+// Whether XDEL may have left a gap at or after `id`.
+bool has_gap_from(const Stream& stream, StreamId id) {
+  const auto deleted = stream.header().max_deleted_id;
+  return stream.size() > 0 && deleted != kMinStreamId && id <= deleted &&
+         stream.first_id() <= deleted;
+}
+
+// How many entries were ever added up to `id`. That is known only at the ends of the stream.
+std::uint64_t entries_up_to(const Stream& stream, StreamId id) {
+  const auto& header = stream.header();
+  if (header.entries_added == 0 || id == header.last_id ||
+      (stream.size() == 0 && id < header.last_id)) {
+    return header.entries_added;
+  }
+  const auto first = stream.first_id();
+  if (id > first || has_gap_from(stream, first)) {
+    return ConsumerGroup::kUnknown;
+  }
+  return header.entries_added - stream.size() + (id == first ? 1 : 0);
+}
+
+}  // namespace
+
+Result<StreamId> parse_id(ByteView text, std::uint64_t default_seq) {
+  if (const auto id = parse_stream_id(text, default_seq)) {
+    return *id;
+  }
+  return fail(ErrorCode::kGeneric, "Invalid stream ID specified as stream command argument");
+}
+
+Result<StreamId> parse_bound(ByteView text, std::uint64_t default_seq) {
+  if (text == "-" || text == "+") {
+    return text == "-" ? kMinStreamId : kMaxStreamId;
+  }
+  return parse_id(text, default_seq);
+}
+
+Result<IdRange> parse_range(ByteView first, ByteView last) {
+  const bool after = first.starts_with('(');
+  const auto start = after ? parse_id(first.substr(1)) : parse_bound(first);
+  if (!start) {
+    return tl::unexpected(start.error());
+  }
+  if (after && *start == kMaxStreamId) {
+    return fail(ErrorCode::kGeneric, "invalid start ID for the interval");
+  }
+  const bool before = last.starts_with('(');
+  const auto end = before ? parse_id(last.substr(1), UINT64_MAX) : parse_bound(last, UINT64_MAX);
+  if (!end) {
+    return tl::unexpected(end.error());
+  }
+  if (before && *end == kMinStreamId) {
+    return fail(ErrorCode::kGeneric, "invalid end ID for the interval");
+  }
+  return IdRange{after ? start->next() : *start, before ? end->previous() : *end};
+}
+
+Result<std::vector<StreamId>> parse_ids(const CallStep& step, std::size_t first) {
+  std::vector<StreamId> ids;
+  for (auto i = first; i < step.count(); ++i) {
+    const auto id = parse_id(step.arg(i));
+    if (!id) {
+      return tl::unexpected(id.error());
+    }
+    ids.push_back(*id);
+  }
+  return ids;
+}
+
+Result<std::size_t> parse_count(ByteView text) {
+  if (const auto count = parse_integer(text)) {
+    return static_cast<std::size_t>(std::max<std::int64_t>(*count, 0));
+  }
+  return fail(ErrorCode::kNotInteger);
+}
+
+Result<std::optional<Stream>> find_stream(const CallStep& step, ByteView key) {
+  const auto* row = step.table.find(key);
+  if (row != nullptr && row->type() != Type::kStream) {
+    return fail(ErrorCode::kWrongType);
+  }
+  return row != nullptr ? std::optional(Stream(*step.table.large(*row))) : std::nullopt;
+}
+
+Result<Stream> existing_stream(const CallStep& step, ByteView key) {
+  return find_stream(step, key).and_then([](std::optional<Stream> stream) {
+    return stream ? Result<Stream>(*stream) : fail(ErrorCode::kNoSuchKey);
+  });
+}
+
+Result<FoundGroup> existing_group(const CallStep& step, ByteView key, ByteView group,
+                                  ByteView context) {
+  return find_stream(step, key).and_then([&](std::optional<Stream> stream) -> Result<FoundGroup> {
+    if (const auto found = stream ? stream->group(group) : std::nullopt) {
+      return FoundGroup{*stream, *found};
+    }
+    return fail(ErrorCode::kNoGroup, "No such key '{}' or consumer group '{}'{}", printable(key),
+                printable(group), context);
+  });
+}
+
+bool begin_subcommand(const CallStep& step) {
+  const auto& command = cmd::spec_of(step.command);
+  const auto* subcommand = cmd::find_subcommand(command, step.arg(0));
+  if (subcommand == nullptr || !subcommand->accepts(step.count() + 1)) {
+    step.reply.error(subcommand_syntax_error(step));
+    return false;
+  }
+  if (!same_word(step.arg(0), "HELP")) {
+    return true;
+  }
+  const auto all = cmd::subcommands_of(command);
+  step.reply.array(2 * all.size());
+  for (const auto& row : all) {
+    step.reply.status(fmt::format("{} {}", upper(command.name), row.syntax));
+    step.reply.status(fmt::format("    {}.", row.summary));
+  }
+  return false;
+}
+
+Error subcommand_syntax_error(const CallStep& step) {
+  return {ErrorCode::kGeneric,
+          fmt::format("unknown subcommand or wrong number of arguments for '{}'. Try {} HELP.",
+                      printable(step.arg(0)), upper(cmd::spec_of(step.command).name))};
+}
+
+Result<ConsumerGroup> subcommand_group(const CallStep& step, const Stream& stream) {
+  if (const auto group = stream.group(step.arg(2))) {
+    return *group;
+  }
+  return fail(ErrorCode::kNoGroup, "No such consumer group '{}' for key name '{}'",
+              printable(step.arg(2)), printable(step.arg(1)));
+}
+
+Change::Change(const CallStep& step, ByteView key, Part part)
+    : Change(step, find_or_create(step, key), part) {}
+
+Change::Change(const CallStep& step, const Spot& spot, Part part)
+    : StreamEditor(step.target->change(spot)),
+      table_(*step.target),
+      spot_(spot),
+      version_(part == kEntries ? step.version : spot.row->version()) {}
+
+Consumer touch_consumer(const CallStep& step, Change& stream, const ConsumerGroup& group,
+                        ByteView name) {
+  auto consumer = stream.consumer(group, name).value_or(Consumer{name});
+  consumer.seen_ms = step.now.value();
+  if (consumer.number == 0) {
+    stream.save(group, consumer);
+  }
+  return consumer;
+}
+
+void advance(const Stream& stream, ConsumerGroup& group, StreamId id) {
+  if (group.entries_read != ConsumerGroup::kUnknown && !has_gap_from(stream, id)) {
+    ++group.entries_read;
+  } else {
+    group.entries_read = entries_up_to(stream, id);
+  }
+  group.last_delivered = id;
+}
+
+std::optional<std::uint64_t> lag_of(const Stream& stream, const ConsumerGroup& group) {
+  const auto added = stream.header().entries_added;
+  auto read = group.entries_read;
+  if (added == 0 || read == ConsumerGroup::kUnknown || has_gap_from(stream, group.last_delivered)) {
+    read = entries_up_to(stream, group.last_delivered);
+  }
+  return read == ConsumerGroup::kUnknown ? std::nullopt : std::optional(added - read);
+}
+
+// Redis removes whole nodes, which have these limits. Replicas must agree on the result, so the
+// average size of an entry stands in for the layout in memory.
+std::size_t trim_batch(const Stream& stream) {
+  constexpr std::size_t kBatchEntries = 100;
+  constexpr std::size_t kBatchBytes = 4096;
+  return std::clamp<std::size_t>(kBatchBytes * stream.size() / (stream.entry_bytes() + 1), 1,
+                                 kBatchEntries);
+}
+
+void reply_id(ReplyWriter& reply, StreamId id) {
+  constexpr std::size_t kDigits = 20;
+  std::array<char, 2 * kDigits + 1> text{};
+  auto* end = std::to_chars(text.data(), text.data() + kDigits, id.ms).ptr;
+  *end++ = '-';
+  reply.bulk({text.data(), std::to_chars(end, end + kDigits, id.seq).ptr});
+}
+
+void reply_entry(ReplyWriter& reply, const StreamEntry& entry) {
+  reply.array(2);
+  reply_id(reply, entry.id);
+  Reader fields(entry.fields);
+  reply.array(fields.varint());
+  while (!fields.rest().empty()) {
+    reply.bulk(fields.bytes());
+  }
+}
+
+void reply_entries(ReplyWriter& reply, const Stream& stream, Span positions) {
+  reply.array(positions.size());
+  stream.each(positions, [&reply](const StreamEntry& entry) { reply_entry(reply, entry); });
+}
+
+void reply_entries(ReplyWriter& reply, const Stream& stream, const std::vector<StreamId>& ids) {
+  reply.array(ids.size());
+  for (const auto id : ids) {
+    if (const auto entry = stream.find(id)) {
+      work::charge_bytes(entry->fields.size());
+      reply_entry(reply, *entry);
+    } else {
+      reply.array(2);
+      reply_id(reply, id);
+      reply.nil_array();
+    }
+  }
+}
+
+}  // namespace kvorum::kv::streams

@@ -1,0 +1,102 @@
+// What the stream commands share. Their behavior and error texts are those of Redis 7.2.
+#pragma once
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "kv/commands/call.h"
+#include "kv/commands/stream_wait.h"
+#include "kv/storage/stream.h"
+
+namespace kvorum::kv::streams {
+
+// If the result is an error, replies with it and returns true.
+template <class Value>
+bool refused(const CallStep& step, const Result<Value>& result) {
+  if (!result) {
+    step.reply.error(result.error());
+  }
+  return !result;
+}
+
+Result<StreamId> parse_id(ByteView text, std::uint64_t default_seq = 0);
+// Also accepts "-" and "+".
+Result<StreamId> parse_bound(ByteView text, std::uint64_t default_seq = 0);
+// Also accepts "(" before an ID to exclude it.
+Result<IdRange> parse_range(ByteView first, ByteView last);
+// All arguments from `first` on.
+Result<std::vector<StreamId>> parse_ids(const CallStep& step, std::size_t first);
+// A negative count is 0.
+Result<std::size_t> parse_count(ByteView text);
+
+// Empty if the key does not exist.
+Result<std::optional<Stream>> find_stream(const CallStep& step, ByteView key);
+Result<Stream> existing_stream(const CallStep& step, ByteView key);
+struct FoundGroup {
+  Stream stream;
+  ConsumerGroup group;
+};
+// `context` is appended to the NOGROUP error.
+Result<FoundGroup> existing_group(const CallStep& step, ByteView key, ByteView group,
+                                  ByteView context = {});
+
+// For XGROUP and XINFO, whose arguments are the subcommand, the key and the group.
+// Replies to HELP and to invalid subcommands, and then returns false.
+bool begin_subcommand(const CallStep& step);
+Error subcommand_syntax_error(const CallStep& step);
+Result<ConsumerGroup> subcommand_group(const CallStep& step, const Stream& stream);
+
+// Changes the stream at a key, and creates it if necessary. No other key may change meanwhile.
+class Change : public StreamEditor {
+ public:
+  // As in Redis, WATCH ignores changes to consumer groups: the key keeps its version.
+  enum Part : std::uint8_t { kEntries, kGroups };
+
+  Change(const CallStep& step, ByteView key, Part part);
+  ~Change() { table_.changed(spot_, version_); }
+  Change(const Change&) = delete;
+  Change& operator=(const Change&) = delete;
+
+ private:
+  Change(const CallStep& step, const Spot& spot, Part part);
+
+  Table& table_;
+  Spot spot_;
+  Version version_;
+};
+
+// Finds or creates the consumer, and sets its seen time. The caller saves it.
+Consumer touch_consumer(const CallStep& step, Change& stream, const ConsumerGroup& group,
+                        ByteView name);
+
+// Moves the group to `id`, the next entry of the stream.
+void advance(const Stream& stream, ConsumerGroup& group, StreamId id);
+// How many entries the group has yet to read, if that is known.
+std::optional<std::uint64_t> lag_of(const Stream& stream, const ConsumerGroup& group);
+
+// Approximate trimming removes a multiple of this many entries.
+std::size_t trim_batch(const Stream& stream);
+
+inline Span first_n(Span positions, std::size_t count) {
+  return {positions.first, positions.first + std::min(count, positions.size())};
+}
+inline std::int64_t elapsed_ms(const CallStep& step, std::int64_t since_ms) {
+  return std::max<std::int64_t>(step.now.value() - since_ms, 0);
+}
+
+inline void reply_count(ReplyWriter& reply, std::uint64_t count) {
+  reply.integer(static_cast<std::int64_t>(count));
+}
+void reply_id(ReplyWriter& reply, StreamId id);
+void reply_entry(ReplyWriter& reply, const StreamEntry& entry);
+void reply_entries(ReplyWriter& reply, const Stream& stream, Span positions);
+// A deleted entry has nil in place of its fields.
+void reply_entries(ReplyWriter& reply, const Stream& stream, const std::vector<StreamId>& ids);
+
+// The payload of DUMP and RESTORE.
+void serialize(const Stream& stream, Bytes& out);
+std::optional<Large> deserialize(Table& table, ByteView payload);
+
+}  // namespace kvorum::kv::streams

@@ -1,0 +1,315 @@
+// The commands that add, remove and list a stream's entries.
+#include "base/ascii.h"
+#include "kv/commands/stream_call.h"
+#include "kv/number.h"
+
+namespace kvorum::kv::streams {
+namespace {
+
+constexpr std::size_t kDefaultTrimLimit = 10'000;
+
+struct Trim {
+  std::optional<std::size_t> max_length;
+  std::optional<StreamId> min_id;
+  bool approximate = false;
+  std::optional<std::size_t> limit;  // 0: none
+
+  bool has_strategy() const { return max_length || min_id; }
+};
+
+// The options of XADD and XTRIM.
+struct AddOptions {
+  Trim trim;
+  bool creates = true;
+  std::size_t end = 1;  // the first argument that is not an option
+};
+
+Result<std::size_t> parse_length(ByteView text, ByteView option) {
+  const auto number = parse_integer(text);
+  if (!number) {
+    return fail(ErrorCode::kNotInteger);
+  }
+  if (*number < 0) {
+    return fail(ErrorCode::kGeneric, "The {} argument must be >= 0.", option);
+  }
+  return static_cast<std::size_t>(*number);
+}
+
+// MAXLEN or MINID at `i`, which moves to the threshold.
+Result<void> parse_strategy(const CallStep& step, std::size_t& i, Trim& trim) {
+  if (trim.has_strategy()) {
+    return fail(ErrorCode::kGeneric,
+                "syntax error, MAXLEN and MINID options at the same time are not compatible");
+  }
+  const bool by_length = same_word(step.arg(i++), "MAXLEN");
+  if (i + 1 < step.count() && (step.arg(i) == "~" || step.arg(i) == "=")) {
+    trim.approximate = step.arg(i++) == "~";
+  }
+  if (by_length) {
+    return parse_length(step.arg(i), "MAXLEN").map([&](std::size_t n) { trim.max_length = n; });
+  }
+  return parse_id(step.arg(i)).map([&](StreamId id) { trim.min_id = id; });
+}
+
+Result<AddOptions> parse_add_options(const CallStep& step, bool adds) {
+  AddOptions options;
+  for (auto& i = options.end; i < step.count(); ++i) {
+    const bool has_value = i + 1 < step.count();
+    Result<void> parsed;
+    if (has_value && (same_word(step.arg(i), "MAXLEN") || same_word(step.arg(i), "MINID"))) {
+      parsed = parse_strategy(step, i, options.trim);
+    } else if (has_value && same_word(step.arg(i), "LIMIT")) {
+      parsed = parse_length(step.arg(++i), "LIMIT").map([&](auto n) { options.trim.limit = n; });
+    } else if (!adds) {
+      return fail(ErrorCode::kSyntax);
+    } else if (same_word(step.arg(i), "NOMKSTREAM")) {
+      options.creates = false;
+    } else {
+      break;
+    }
+    if (!parsed) {
+      return tl::unexpected(parsed.error());
+    }
+  }
+  return options;
+}
+
+Result<void> check_trim(const Trim& trim, bool adds) {
+  if (!trim.has_strategy() && trim.limit.value_or(0) > 0) {
+    return fail(ErrorCode::kGeneric,
+                "syntax error, LIMIT cannot be used without specifying a trimming strategy");
+  }
+  if (!trim.has_strategy() && !adds) {
+    return fail(ErrorCode::kGeneric, "syntax error, XTRIM must be called with a trimming strategy");
+  }
+  if (trim.limit && !trim.approximate) {
+    return fail(ErrorCode::kGeneric,
+                "syntax error, LIMIT cannot be used without the special ~ option");
+  }
+  return {};
+}
+
+std::size_t entries_to_trim(const Stream& stream, const Trim& trim) {
+  const auto size = stream.size();
+  auto count = trim.min_id ? stream.entries({*trim.min_id}).first
+                           : size - std::min(size, trim.max_length.value_or(size));
+  if (!trim.approximate) {
+    return count;
+  }
+  if (const auto limit = trim.limit.value_or(kDefaultTrimLimit); limit > 0) {
+    count = std::min(count, limit);
+  }
+  return count == size ? count : count - count % trim_batch(stream);
+}
+
+// The ID argument of XADD. An empty part is generated.
+struct RequestedId {
+  std::optional<std::uint64_t> ms;
+  std::optional<std::uint64_t> seq;
+};
+
+Result<RequestedId> parse_requested_id(ByteView text) {
+  if (text == "*") {
+    return RequestedId();
+  }
+  const auto dash = text.find('-');
+  const bool any_seq = dash != ByteView::npos && text.substr(dash) == "-*";
+  return parse_id(any_seq ? text.substr(0, dash) : text).map([any_seq](StreamId id) {
+    return RequestedId{id.ms, any_seq ? std::nullopt : std::optional(id.seq)};
+  });
+}
+
+Result<StreamId> choose_id(const RequestedId& requested, StreamId last, WallMs now) {
+  if (last == kMaxStreamId) {
+    return fail(ErrorCode::kGeneric,
+                "The stream has exhausted the last possible ID, unable to add more items");
+  }
+  if (!requested.ms) {
+    return std::max(StreamId{static_cast<std::uint64_t>(now.value()), 0}, last.next());
+  }
+  const StreamId id{*requested.ms,
+                    requested.seq.value_or(*requested.ms == last.ms ? last.seq + 1 : 0)};
+  if (id <= last) {
+    return fail(ErrorCode::kGeneric,
+                "The ID specified in XADD is equal or smaller than the target stream top item");
+  }
+  return id;
+}
+
+void reply_range(const CallStep& step, bool reversed) {
+  const auto range = parse_range(step.arg(reversed ? 2 : 1), step.arg(reversed ? 1 : 2));
+  if (refused(step, range)) {
+    return;
+  }
+  Result<std::size_t> count = SIZE_MAX;
+  for (std::size_t i = 3; count && i < step.count(); i += 2) {
+    const bool is_count = i + 1 < step.count() && same_word(step.arg(i), "COUNT");
+    count = is_count ? parse_count(step.arg(i + 1)) : fail(ErrorCode::kSyntax);
+  }
+  const auto found = find_stream(step, step.arg(0));
+  if (refused(step, count) || refused(step, found)) {
+    return;
+  }
+  const auto& stream = *found;
+  if (!stream || *count == 0) {
+    return stream ? step.reply.nil_array() : step.reply.array(0);
+  }
+  auto positions = stream->entries(*range);
+  if (!reversed) {
+    return reply_entries(step.reply, *stream, first_n(positions, *count));
+  }
+  positions.first = positions.end - std::min(*count, positions.size());
+  step.reply.array(positions.size());
+  stream->each_reversed(positions, [&](const auto& entry) { reply_entry(step.reply, entry); });
+}
+
+struct SetIdOptions {
+  std::optional<std::uint64_t> entries_added;
+  StreamId max_deleted_id;  // 0-0: unchanged
+};
+
+Result<SetIdOptions> parse_setid_options(const CallStep& step, StreamId last_id) {
+  SetIdOptions options;
+  for (std::size_t i = 2; i < step.count(); i += 2) {
+    const bool has_value = i + 1 < step.count();
+    if (has_value && same_word(step.arg(i), "ENTRIESADDED")) {
+      const auto added = parse_integer(step.arg(i + 1));
+      if (!added || *added < 0) {
+        return added ? fail(ErrorCode::kGeneric, "entries_added must be positive")
+                     : fail(ErrorCode::kNotInteger);
+      }
+      options.entries_added = static_cast<std::uint64_t>(*added);
+    } else if (has_value && same_word(step.arg(i), "MAXDELETEDID")) {
+      const auto id = parse_id(step.arg(i + 1));
+      if (!id) {
+        return tl::unexpected(id.error());
+      }
+      if (last_id < *id) {
+        return fail(ErrorCode::kGeneric,
+                    "The ID specified in XSETID is smaller than the provided max_deleted_entry_id");
+      }
+      options.max_deleted_id = *id;
+    } else {
+      return fail(ErrorCode::kSyntax);
+    }
+  }
+  return options;
+}
+
+}  // namespace
+}  // namespace kvorum::kv::streams
+
+namespace kvorum::kv::calls {
+
+void xadd(const CallStep& step) {
+  using namespace streams;
+  const auto options = parse_add_options(step, true);
+  if (refused(step, options)) {
+    return;
+  }
+  const auto rest = std::span(step.command.args.data(), step.count()).subspan(options->end);
+  const auto requested = parse_requested_id(rest.empty() ? "*" : rest.front());
+  if (refused(step, requested) || refused(step, check_trim(options->trim, true))) {
+    return;
+  }
+  if (rest.size() < 3 || rest.size() % 2 == 0) {
+    return refuse(step, "wrong number of arguments for 'xadd' command");
+  }
+  if (requested->ms == 0U && requested->seq == 0U) {
+    return refuse(step, "The ID specified in XADD must be greater than 0-0");
+  }
+  const auto found = find_stream(step, step.arg(0));
+  if (refused(step, found)) {
+    return;
+  }
+  if (!*found && !options->creates) {
+    return step.reply.nil();
+  }
+  const auto last = *found ? (*found)->header().last_id : kMinStreamId;
+  const auto id = choose_id(*requested, last, step.now);
+  if (refused(step, id)) {
+    return;
+  }
+  Change stream(step, step.arg(0), Change::kEntries);
+  stream.append({*id, pack_fields(rest.subspan(1))});
+  if (const auto count = entries_to_trim(stream, options->trim); count > 0) {
+    stream.erase_oldest(count);
+  }
+  reply_id(step.reply, *id);
+}
+
+void xtrim(const CallStep& step) {
+  using namespace streams;
+  const auto options = parse_add_options(step, false);
+  const auto found = find_stream(step, step.arg(0));
+  if (refused(step, options) || refused(step, check_trim(options->trim, false)) ||
+      refused(step, found)) {
+    return;
+  }
+  const auto count = *found ? entries_to_trim(**found, options->trim) : 0;
+  if (count > 0) {
+    Change(step, step.arg(0), Change::kEntries).erase_oldest(count);
+  }
+  reply_count(step.reply, count);
+}
+
+void xdel(const CallStep& step) {
+  using namespace streams;
+  const auto found = find_stream(step, step.arg(0));
+  if (refused(step, found)) {
+    return;
+  }
+  const auto& stream = *found;
+  if (!stream) {
+    return step.reply.integer(0);
+  }
+  const auto ids = parse_ids(step, 1);
+  if (refused(step, ids)) {
+    return;
+  }
+  std::size_t deleted = 0;
+  for (const auto id : *ids) {
+    if (stream->find(id)) {
+      Change(step, step.arg(0), Change::kEntries).erase(id);
+      ++deleted;
+    }
+  }
+  reply_count(step.reply, deleted);
+}
+
+void xlen(const CallStep& step) {
+  if (const auto entries = elements_of(step, step.arg(0), Type::kStream)) {
+    streams::reply_count(step.reply, entries->size());
+  }
+}
+
+void xrange(const CallStep& step) { streams::reply_range(step, false); }
+void xrevrange(const CallStep& step) { streams::reply_range(step, true); }
+
+void xsetid(const CallStep& step) {
+  using namespace streams;
+  const auto id = parse_id(step.arg(1));
+  const auto options = id.and_then([&](StreamId last) { return parse_setid_options(step, last); });
+  const auto stream = existing_stream(step, step.arg(0));
+  if (refused(step, options) || refused(step, stream)) {
+    return;
+  }
+  const auto header = stream->header();
+  if (*id < header.max_deleted_id) {
+    return refuse(step, "The ID specified in XSETID is smaller than current max_deleted_entry_id");
+  }
+  if (*id < header.newest_id) {
+    return refuse(step, "The ID specified in XSETID is smaller than the target stream top item");
+  }
+  const auto added = options->entries_added.value_or(header.entries_added);
+  if (added < stream->size()) {
+    return refuse(step,
+                  "The entries_added specified in XSETID is smaller than the target stream length");
+  }
+  const auto deleted =
+      options->max_deleted_id == kMinStreamId ? header.max_deleted_id : options->max_deleted_id;
+  Change(step, step.arg(0), Change::kEntries).set_history(*id, deleted, added);
+  step.reply.status("OK");
+}
+
+}  // namespace kvorum::kv::calls

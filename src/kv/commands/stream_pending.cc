@@ -1,0 +1,126 @@
+// XACK and XPENDING.
+#include "base/ascii.h"
+#include "kv/commands/stream_call.h"
+#include "kv/number.h"
+
+namespace kvorum::kv::streams {
+namespace {
+
+struct PendingQuery {
+  std::int64_t min_idle_ms = 0;
+  IdRange range;
+  std::size_t count = 0;
+  std::optional<ByteView> consumer;
+};
+
+Result<PendingQuery> parse_pending_query(const CallStep& step) {
+  if (step.count() < 5 || step.count() > 8) {
+    return fail(ErrorCode::kSyntax);
+  }
+  const bool has_idle = same_word(step.arg(2), "IDLE");
+  const auto min_idle_ms = has_idle ? parse_integer(step.arg(3)) : 0;
+  const std::size_t start = has_idle ? 4 : 2;
+  if (!min_idle_ms || step.count() < start + 3) {
+    return fail(min_idle_ms ? ErrorCode::kSyntax : ErrorCode::kNotInteger);
+  }
+  const auto count = parse_count(step.arg(start + 2));
+  const auto range = parse_range(step.arg(start), step.arg(start + 1));
+  if (!count || !range) {
+    return tl::unexpected(count ? range.error() : count.error());
+  }
+  return PendingQuery{*min_idle_ms, *range, *count,
+                      start + 3 < step.count() ? std::optional(step.arg(start + 3)) : std::nullopt};
+}
+
+void reply_pending_summary(ReplyWriter& reply, const Stream& stream, const ConsumerGroup& group) {
+  const auto all = stream.pending(group);
+  reply.array(4);
+  reply_count(reply, all.size());
+  if (all.size() == 0) {
+    reply.nil();
+    reply.nil();
+    return reply.nil_array();
+  }
+  reply_id(reply, stream.pending_at(group, all.first).id);
+  reply_id(reply, stream.pending_at(group, all.end - 1).id);
+  std::vector<std::pair<ByteView, std::size_t>> owners;
+  for (const auto& consumer : stream.consumers(group)) {
+    if (const auto count = stream.pending(group, consumer).size(); count > 0) {
+      owners.emplace_back(consumer.name, count);
+    }
+  }
+  reply.array(owners.size());
+  for (const auto& [name, count] : owners) {
+    reply.array(2);
+    reply.bulk(name);
+    reply.bulk(std::to_string(count));
+  }
+}
+
+// The trial of a read runs at an earlier time than the read. Fewer entries are idle then, so the
+// trial scans at least as far, and finds all cold chunks that the read needs.
+void reply_pending_range(const CallStep& step, const Stream& stream, const ConsumerGroup& group,
+                         const PendingQuery& query) {
+  Span positions;
+  if (!query.consumer) {
+    positions = stream.pending(group, query.range);
+  } else if (const auto consumer = stream.consumer(group, *query.consumer)) {
+    positions = stream.pending(group, *consumer, query.range);
+  }
+  std::vector<PendingEntry> found;
+  for (auto at = positions.first; at < positions.end && found.size() < query.count; ++at) {
+    const auto pending = stream.pending_at(group, at);
+    if (elapsed_ms(step, pending.delivered_ms) >= query.min_idle_ms) {
+      found.push_back(pending);
+    }
+  }
+  step.reply.array(found.size());
+  for (const auto& pending : found) {
+    step.reply.array(4);
+    reply_id(step.reply, pending.id);
+    step.reply.bulk(stream.owner(group, pending));
+    step.reply.integer(elapsed_ms(step, pending.delivered_ms));
+    reply_count(step.reply, pending.deliveries);
+  }
+}
+
+}  // namespace
+}  // namespace kvorum::kv::streams
+
+namespace kvorum::kv::calls {
+
+void xack(const CallStep& step) {
+  using namespace streams;
+  const auto found = find_stream(step, step.arg(0));
+  if (refused(step, found)) {
+    return;
+  }
+  const auto group = *found ? (*found)->group(step.arg(1)) : std::nullopt;
+  if (!group) {
+    return step.reply.integer(0);
+  }
+  const auto ids = parse_ids(step, 2);
+  if (refused(step, ids)) {
+    return;
+  }
+  Change stream(step, step.arg(0), Change::kGroups);
+  std::size_t acknowledged = 0;
+  for (const auto id : *ids) {
+    acknowledged += stream.erase_pending(*group, id) ? 1 : 0;
+  }
+  reply_count(step.reply, acknowledged);
+}
+
+void xpending(const CallStep& step) {
+  using namespace streams;
+  const bool summary = step.count() == 2;
+  const auto query = summary ? PendingQuery() : parse_pending_query(step);
+  const auto found = existing_group(step, step.arg(0), step.arg(1));
+  if (refused(step, query) || refused(step, found)) {
+    return;
+  }
+  summary ? reply_pending_summary(step.reply, found->stream, found->group)
+          : reply_pending_range(step, found->stream, found->group, *query);
+}
+
+}  // namespace kvorum::kv::calls

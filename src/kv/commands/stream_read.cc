@@ -1,0 +1,117 @@
+// XREAD and XREADGROUP.
+#include "kv/commands/stream_call.h"
+
+namespace kvorum::kv::streams {
+namespace {
+
+// One of the streams that the command names.
+struct Source {
+  ByteView key;
+  Stream stream;
+  StreamId after;  // ">" is the maximum
+  // The result: consecutive entries, or the consumer's pending ones.
+  Span entries = {};
+  std::optional<std::vector<StreamId>> history = std::nullopt;
+};
+
+Result<StreamId> parse_read_id(const CallStep& step, const StreamRead& read, std::size_t index) {
+  const auto text = step.arg(read.first_id + index);
+  if (text == "$" && read.group) {
+    return fail(ErrorCode::kGeneric,
+                "The $ ID is meaningless in the context of XREADGROUP: you want to read the "
+                "history of this consumer by specifying a proper ID, or use the > ID to get new "
+                "messages. The $ ID would just return an empty result set.");
+  }
+  if (text == ">" && !read.group) {
+    return fail(ErrorCode::kGeneric,
+                "The > ID can be specified only when calling XREADGROUP using the GROUP <group> "
+                "<consumer> option.");
+  }
+  return text == "$" || text == ">" ? kMaxStreamId : parse_id(text);
+}
+
+// Validates all keys and IDs, and returns the streams that exist. Nothing: it replied with an
+// error.
+std::optional<std::vector<Source>> find_sources(const CallStep& step, const StreamRead& read) {
+  constexpr ByteView kContext = " in XREADGROUP with GROUP option";
+  std::vector<Source> sources;
+  for (std::size_t i = 0; i < read.streams; ++i) {
+    const auto key = step.arg(read.first_key + i);
+    const auto stream = find_stream(step, key);
+    const auto id = parse_read_id(step, read, i);
+    if (refused(step, stream) ||
+        (read.group && refused(step, existing_group(step, key, *read.group, kContext))) ||
+        refused(step, id)) {
+      return std::nullopt;
+    }
+    if (*stream) {
+      sources.push_back({key, **stream, *id});
+    }
+  }
+  return sources;
+}
+
+void deliver(const CallStep& step, const StreamRead& read, Source& source) {
+  const auto now = step.now.value();
+  Change stream(step, source.key, Change::kGroups);
+  auto group = stream.group(read.group.value_or("")).value_or(ConsumerGroup());
+  auto consumer = touch_consumer(step, stream, group, read.consumer);
+  if (source.after == kMaxStreamId) {
+    source.entries = first_n(stream.entries_after(group.last_delivered), read.count);
+    stream.each(source.entries, [&](const StreamEntry& entry) {
+      advance(stream, group, entry.id);
+      if (!read.no_ack) {
+        stream.put_pending(group, {entry.id, consumer.number, now});
+        consumer.active_ms = now;
+      }
+    });
+    stream.save(group);
+  } else {
+    auto& history = source.history.emplace();
+    const auto owned = first_n(stream.pending(group, consumer, {source.after.next()}), read.count);
+    for (auto position = owned.first; position < owned.end; ++position) {
+      const auto pending = stream.pending_at(group, position);
+      history.push_back(pending.id);
+      if (stream.find(pending.id)) {
+        stream.put_pending(group, {pending.id, consumer.number, now, pending.deliveries + 1});
+      }
+    }
+  }
+  stream.save(group, consumer);
+}
+
+void read_streams(const CallStep& step) {
+  const auto read = parse_stream_read(step.command);
+  auto sources = refused(step, read) ? std::nullopt : find_sources(step, *read);
+  if (!sources) {
+    return;
+  }
+  for (auto& source : *sources) {
+    if (read->group) {
+      deliver(step, *read, source);
+    } else {
+      source.entries = first_n(source.stream.entries_after(source.after), read->count);
+    }
+  }
+  std::erase_if(*sources, [](const auto& one) { return !one.history && one.entries.size() == 0; });
+  if (sources->empty()) {
+    return step.reply.nil_array();
+  }
+  step.reply.nested_map(sources->size());
+  for (const auto& source : *sources) {
+    step.reply.nested_pair();
+    step.reply.bulk(source.key);
+    source.history ? reply_entries(step.reply, source.stream, *source.history)
+                   : reply_entries(step.reply, source.stream, source.entries);
+  }
+}
+
+}  // namespace
+}  // namespace kvorum::kv::streams
+
+namespace kvorum::kv::calls {
+
+void xread(const CallStep& step) { streams::read_streams(step); }
+void xreadgroup(const CallStep& step) { streams::read_streams(step); }
+
+}  // namespace kvorum::kv::calls

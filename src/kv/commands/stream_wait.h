@@ -1,0 +1,47 @@
+// What a node needs to let XREAD and XREADGROUP wait. The commands themselves validate BLOCK, and
+// reply with a nil array if there is nothing to read.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+
+#include "base/error.h"
+#include "kv/storage/stream_header.h"
+#include "model/command.h"
+
+namespace kvorum::kv {
+
+class Table;
+
+// "5-1", or "5" with `default_seq`.
+std::optional<StreamId> parse_stream_id(ByteView text, std::uint64_t default_seq = 0);
+Bytes format_stream_id(StreamId id);
+
+// Borrows from the command.
+struct StreamRead {
+  std::optional<std::int64_t> block_ms;  // 0: forever
+  std::optional<ByteView> group;
+  ByteView consumer;
+  std::size_t count = SIZE_MAX;
+  bool no_ack = false;
+  std::size_t streams = 0;
+  // Positions in Command::args: stream i has the key at first_key + i and the ID at first_id + i.
+  std::size_t first_key = 0;
+  std::size_t first_id = 0;
+};
+// Parses XREAD or XREADGROUP. The IDs are validated only when the command runs.
+Result<StreamRead> parse_stream_read(const Command& command);
+
+// The functions below need no cold data.
+
+// What "$" stands for: 0-0 if the key is not a stream.
+StreamId last_stream_id(const Table& table, ByteView key);
+// Whether the key is a stream with an entry above `id`.
+bool has_entries_after(const Table& table, ByteView key, StreamId id);
+
+enum class GroupState : std::uint8_t { kGone, kCaughtUp, kHasUndelivered };
+// kGone also if the key is not a stream.
+GroupState group_state(const Table& table, ByteView key, ByteView group);
+
+}  // namespace kvorum::kv

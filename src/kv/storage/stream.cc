@@ -1,0 +1,313 @@
+#include "kv/storage/stream.h"
+
+#include <bit>
+#include <initializer_list>
+
+#include "base/big_endian.h"
+#include "kv/storage/sorted_chunks.h"
+
+namespace kvorum::kv {
+namespace {
+
+// The first byte of a name in the second sequence. The resident kinds sort first.
+enum class StreamRecord : char {
+  kGroup = 'A',         // name -> number, last delivered ID, entries read
+  kConsumer = 'B',      // group, name -> number, seen time, active time
+  kConsumerName = 'C',  // group, consumer -> name
+  kPending = 'P',       // group, ID -> consumer, delivery time, deliveries
+  kOwned = 'Q',         // group, consumer, ID -> nothing
+};
+
+// Each number is its length and its significant bytes, so that bytes sort as the numbers do.
+Bytes sortable_numbers(std::initializer_list<std::uint64_t> numbers, Bytes out = {}) {
+  for (const auto number : numbers) {
+    auto length = (71 - std::countl_zero(number)) / 8;
+    out.push_back(static_cast<char>(length));
+    while (length-- > 0) {
+      out.push_back(static_cast<char>(number >> 8 * length));
+    }
+  }
+  return out;
+}
+
+std::uint64_t read_sortable(Reader& reader) { return big_endian<std::uint64_t>(reader.bytes()); }
+std::int64_t read_sortable_time(Reader& reader) {
+  return static_cast<std::int64_t>(read_sortable(reader));
+}
+StreamId read_sortable_id(Reader& reader) { return {read_sortable(reader), read_sortable(reader)}; }
+
+Bytes entry_name(StreamId id) { return sortable_numbers({id.ms, id.seq}); }
+
+Bytes record_name(StreamRecord kind, std::initializer_list<std::uint64_t> numbers = {}) {
+  return sortable_numbers(numbers, Bytes(1, static_cast<char>(kind)));
+}
+Bytes group_record(ByteView name) { return record_name(StreamRecord::kGroup).append(name); }
+Bytes consumer_record(const ConsumerGroup& group, ByteView name) {
+  return record_name(StreamRecord::kConsumer, {group.number}).append(name);
+}
+Bytes consumer_name_record(const ConsumerGroup& group, std::uint64_t consumer) {
+  return record_name(StreamRecord::kConsumerName, {group.number, consumer});
+}
+Bytes pending_record(const ConsumerGroup& group, StreamId id) {
+  return record_name(StreamRecord::kPending, {group.number, id.ms, id.seq});
+}
+Bytes owned_record(const ConsumerGroup& group, std::uint64_t consumer, StreamId id) {
+  return record_name(StreamRecord::kOwned, {group.number, consumer, id.ms, id.seq});
+}
+
+Span records_of(const Chunks& records, StreamRecord kind, const ConsumerGroup& group) {
+  const auto first = sorted_chunks::rank(records, record_name(kind, {group.number}));
+  const auto end = sorted_chunks::rank(records, record_name(kind, {group.number + 1}));
+  return {first, std::max(first, end)};
+}
+
+StreamEntry decode_stream_entry(const Element& element) {
+  Reader name(element.name);
+  return {read_sortable_id(name), element.value};
+}
+
+ConsumerGroup decode_group(ByteView name, ByteView value) {
+  Reader reader(value);
+  return {name, read_sortable(reader), read_sortable_id(reader), read_sortable(reader)};
+}
+
+Consumer decode_consumer(ByteView name, ByteView value) {
+  Reader reader(value);
+  return {name, read_sortable(reader), read_sortable_time(reader), read_sortable_time(reader)};
+}
+
+PendingEntry decode_pending(StreamId id, ByteView value) {
+  Reader reader(value);
+  return {id, read_sortable(reader), read_sortable_time(reader), read_sortable(reader)};
+}
+
+}  // namespace
+
+Bytes pack_fields(std::span<const ByteView> fields) {
+  std::size_t size = 1;
+  for (const auto field : fields) {
+    size += field.size() + 2;
+  }
+  work::charge_bytes(size);
+  Bytes packed;
+  packed.reserve(size);
+  put_varint(packed, fields.size());
+  for (const auto field : fields) {
+    put_bytes(packed, field);
+  }
+  return packed;
+}
+
+bool is_resident_stream_chunk(ByteView first_name) {
+  const auto kind = Reader(first_name).fixed<StreamRecord>();
+  return kind >= StreamRecord::kGroup && kind < StreamRecord::kPending;
+}
+
+StreamId Stream::first_id() const {
+  return size() == 0 ? kMinStreamId : decode_stream_entry({large_->order_.first_name(), {}}).id;
+}
+
+Span Stream::entries(IdRange range) const {
+  if (range.first > header().newest_id) {
+    return {size(), size()};
+  }
+  if (range.last >= header().newest_id) {
+    return {sorted_chunks::rank(large_->order_, entry_name(range.first)), size()};
+  }
+  return sorted_chunks::between(large_->order_, entry_name(range.first), entry_name(range.last));
+}
+
+Span Stream::entries_after(StreamId id) const {
+  return id == kMaxStreamId ? Span() : entries({id.next()});
+}
+
+std::optional<StreamEntry> Stream::find(StreamId id) const {
+  const auto fields = sorted_chunks::find(large_->order_, entry_name(id));
+  return fields ? std::optional(StreamEntry{id, *fields}) : std::nullopt;
+}
+
+void Stream::each(Span positions, const VisitEntry& visit) const {
+  sorted_chunks::each(large_->order_, positions,
+                      [&](const Element& element) { visit(decode_stream_entry(element)); });
+}
+
+void Stream::each_reversed(Span positions, const VisitEntry& visit) const {
+  sorted_chunks::each_reversed(large_->order_, positions, [&](const Element& element) {
+    visit(decode_stream_entry(element));
+  });
+}
+
+std::size_t Stream::group_count() const {
+  return sorted_chunks::rank(large_->names_, record_name(StreamRecord::kConsumer));
+}
+
+std::vector<ConsumerGroup> Stream::groups() const {
+  std::vector<ConsumerGroup> all;
+  sorted_chunks::each(large_->names_, {0, group_count()}, [&](const Element& record) {
+    Reader name(record.name);
+    name.fixed<StreamRecord>();
+    all.push_back(decode_group(name.rest(), record.value));
+  });
+  return all;
+}
+
+std::optional<ConsumerGroup> Stream::group(ByteView name) const {
+  const auto value = sorted_chunks::find(large_->names_, group_record(name));
+  return value ? std::optional(decode_group(name, *value)) : std::nullopt;
+}
+
+std::size_t Stream::consumer_count(const ConsumerGroup& group) const {
+  return records_of(large_->names_, StreamRecord::kConsumer, group).size();
+}
+
+std::vector<Consumer> Stream::consumers(const ConsumerGroup& group) const {
+  std::vector<Consumer> all;
+  const auto positions = records_of(large_->names_, StreamRecord::kConsumer, group);
+  sorted_chunks::each(large_->names_, positions, [&](const Element& record) {
+    Reader name(record.name);
+    name.fixed<StreamRecord>();
+    read_sortable(name);  // the group
+    all.push_back(decode_consumer(name.rest(), record.value));
+  });
+  return all;
+}
+
+std::optional<Consumer> Stream::consumer(const ConsumerGroup& group, ByteView name) const {
+  const auto value = sorted_chunks::find(large_->names_, consumer_record(group, name));
+  return value ? std::optional(decode_consumer(name, *value)) : std::nullopt;
+}
+
+ByteView Stream::owner(const ConsumerGroup& group, const PendingEntry& pending) const {
+  return sorted_chunks::find(large_->names_, consumer_name_record(group, pending.consumer))
+      .value_or(ByteView());
+}
+
+Span Stream::pending(const ConsumerGroup& group, IdRange range) const {
+  return sorted_chunks::between(large_->names_, pending_record(group, range.first),
+                                pending_record(group, range.last));
+}
+
+Span Stream::pending(const ConsumerGroup& group, const Consumer& consumer, IdRange range) const {
+  return sorted_chunks::between(large_->names_, owned_record(group, consumer.number, range.first),
+                                owned_record(group, consumer.number, range.last));
+}
+
+PendingEntry Stream::pending_at(const ConsumerGroup& group, std::size_t position) const {
+  const auto record = sorted_chunks::at(large_->names_, position);
+  Reader name(record.name);
+  const auto kind = name.fixed<StreamRecord>();
+  read_sortable(name);  // the group
+  if (kind != StreamRecord::kOwned) {
+    return decode_pending(read_sortable_id(name), record.value);
+  }
+  const PendingEntry owned = [&name] {
+    const auto consumer = read_sortable(name);
+    return PendingEntry{read_sortable_id(name), consumer};
+  }();
+  return find_pending(group, owned.id).value_or(owned);
+}
+
+std::optional<PendingEntry> Stream::find_pending(const ConsumerGroup& group, StreamId id) const {
+  const auto value = sorted_chunks::find(large_->names_, pending_record(group, id));
+  return value ? std::optional(decode_pending(id, *value)) : std::nullopt;
+}
+
+void StreamEditor::append(const StreamEntry& entry) {
+  constexpr std::size_t kMaxEntryOverhead = 24;
+  Bytes element;
+  element.reserve(entry.fields.size() + kMaxEntryOverhead);
+  put_element(element, Type::kStream, {entry_name(entry.id), entry.fields});
+  entries_.push_back(element);
+  header_.last_id = header_.newest_id = entry.id;
+  ++header_.entries_added;
+}
+
+void StreamEditor::erase(StreamId id) {
+  sorted_chunks::erase(entries_, entry_name(id));
+  header_.max_deleted_id = std::max(header_.max_deleted_id, id);
+  if (id == header_.newest_id) {
+    header_.newest_id = size() == 0
+                            ? kMinStreamId
+                            : decode_stream_entry(sorted_chunks::at(entries_, size() - 1)).id;
+  }
+}
+
+void StreamEditor::erase_oldest(std::size_t count) {
+  entries_.erase(0, count);
+  if (size() == 0) {
+    header_.newest_id = kMinStreamId;
+  }
+}
+
+void StreamEditor::set_history(StreamId last_id, StreamId max_deleted_id,
+                               std::uint64_t entries_added) {
+  header_.last_id = last_id;
+  header_.max_deleted_id = max_deleted_id;
+  header_.entries_added = entries_added;
+}
+
+void StreamEditor::save(ConsumerGroup& group) {
+  if (group.number == 0) {
+    group.number = ++header_.last_number;
+  }
+  const auto last = group.last_delivered;
+  sorted_chunks::put(groups_, group_record(group.name),
+                     sortable_numbers({group.number, last.ms, last.seq, group.entries_read}));
+}
+
+void StreamEditor::save(const ConsumerGroup& group, Consumer& consumer) {
+  if (consumer.number == 0) {
+    consumer.number = ++header_.last_number;
+    sorted_chunks::put(groups_, consumer_name_record(group, consumer.number), consumer.name);
+  }
+  sorted_chunks::put(
+      groups_, consumer_record(group, consumer.name),
+      sortable_numbers({consumer.number, static_cast<std::uint64_t>(consumer.seen_ms),
+                        static_cast<std::uint64_t>(consumer.active_ms)}));
+}
+
+void StreamEditor::erase(const ConsumerGroup& group) {
+  for (const auto kind : {StreamRecord::kOwned, StreamRecord::kPending, StreamRecord::kConsumerName,
+                          StreamRecord::kConsumer}) {
+    sorted_chunks::erase(groups_, records_of(groups_, kind, group));
+  }
+  sorted_chunks::erase(groups_, group_record(group.name));
+}
+
+std::size_t StreamEditor::erase(const ConsumerGroup& group, const Consumer& consumer) {
+  const auto owned = pending(group, consumer);
+  auto position = owned.first;
+  for (auto left = owned.size(); left > 0; --left) {
+    // Each erased record precedes the owned ones, which therefore move down by one.
+    if (!sorted_chunks::erase(groups_, pending_record(group, pending_at(group, position).id))) {
+      ++position;
+    }
+  }
+  sorted_chunks::erase(groups_, pending(group, consumer));
+  sorted_chunks::erase(groups_, consumer_name_record(group, consumer.number));
+  sorted_chunks::erase(groups_, consumer_record(group, consumer.name));
+  return owned.size();
+}
+
+void StreamEditor::put_pending(const ConsumerGroup& group, const PendingEntry& pending) {
+  const auto value = sortable_numbers(
+      {pending.consumer, static_cast<std::uint64_t>(pending.delivered_ms), pending.deliveries});
+  if (const auto previous = sorted_chunks::put(groups_, pending_record(group, pending.id), value)) {
+    const auto previous_owner = decode_pending(pending.id, *previous).consumer;
+    if (previous_owner == pending.consumer) {
+      return;
+    }
+    sorted_chunks::erase(groups_, owned_record(group, previous_owner, pending.id));
+  }
+  sorted_chunks::put(groups_, owned_record(group, pending.consumer, pending.id), {});
+}
+
+bool StreamEditor::erase_pending(const ConsumerGroup& group, StreamId id) {
+  const auto previous = sorted_chunks::erase(groups_, pending_record(group, id));
+  if (previous) {
+    sorted_chunks::erase(groups_, owned_record(group, decode_pending(id, *previous).consumer, id));
+  }
+  return previous.has_value();
+}
+
+}  // namespace kvorum::kv

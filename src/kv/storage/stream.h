@@ -1,0 +1,123 @@
+// A stream is a Large whose two sequences are ordered maps (kv/storage/sorted_chunks.h): one holds
+// the entries, the other the consumer groups. docs/store.md has the format.
+//
+// The header, groups and consumers are always in memory. Entries and pending entries can be cold.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "kv/storage/large.h"
+#include "kv/storage/stream_header.h"
+
+namespace kvorum::kv {
+
+struct StreamEntry {
+  StreamId id;
+  ByteView fields;  // see pack_fields()
+};
+// The number of fields and values, then each with its length.
+Bytes pack_fields(std::span<const ByteView> fields);
+
+struct ConsumerGroup {
+  static constexpr std::uint64_t kUnknown = UINT64_MAX;
+
+  ByteView name;
+  std::uint64_t number = 0;
+  StreamId last_delivered = {};
+  std::uint64_t entries_read = kUnknown;
+};
+
+struct Consumer {
+  ByteView name;
+  std::uint64_t number = 0;
+  std::int64_t seen_ms = 0;
+  std::int64_t active_ms = -1;  // -1: it has never received an entry
+};
+
+struct PendingEntry {
+  StreamId id;
+  std::uint64_t consumer = 0;  // its number
+  std::int64_t delivered_ms = 0;
+  std::uint64_t deliveries = 1;
+};
+
+// Both ends are included.
+struct IdRange {
+  StreamId first = kMinStreamId;
+  StreamId last = kMaxStreamId;
+};
+
+// Whether a chunk that starts with this name holds groups or consumers.
+bool is_resident_stream_chunk(ByteView first_name);
+
+// Reads a stream. Views and positions are valid until the next change, except that a name that was
+// passed in is returned as it is.
+class Stream {
+ public:
+  using VisitEntry = std::function<void(const StreamEntry&)>;
+
+  explicit Stream(const Large& large) : large_(&large) {}
+
+  const StreamHeader& header() const { return large_->stream_; }
+  std::size_t size() const { return large_->size(); }
+  std::size_t entry_bytes() const { return large_->value_bytes(); }
+  std::size_t group_bytes() const { return large_->names_.sums().bytes; }
+  StreamId first_id() const;  // 0-0 if there are no entries; needs no cold data
+
+  Span entries(IdRange range) const;
+  Span entries_after(StreamId id) const;
+  std::optional<StreamEntry> find(StreamId id) const;
+  void each(Span positions, const VisitEntry& visit) const;
+  void each_reversed(Span positions, const VisitEntry& visit) const;
+
+  // Lists are sorted by name.
+  std::size_t group_count() const;
+  std::vector<ConsumerGroup> groups() const;
+  std::optional<ConsumerGroup> group(ByteView name) const;
+  std::size_t consumer_count(const ConsumerGroup& group) const;
+  std::vector<Consumer> consumers(const ConsumerGroup& group) const;
+  std::optional<Consumer> consumer(const ConsumerGroup& group, ByteView name) const;
+  ByteView owner(const ConsumerGroup& group, const PendingEntry& pending) const;
+
+  // Positions for pending_at(), in the order of IDs.
+  Span pending(const ConsumerGroup& group, IdRange range = {}) const;
+  Span pending(const ConsumerGroup& group, const Consumer& consumer, IdRange range = {}) const;
+  PendingEntry pending_at(const ConsumerGroup& group, std::size_t position) const;
+  std::optional<PendingEntry> find_pending(const ConsumerGroup& group, StreamId id) const;
+
+ private:
+  const Large* large_;
+};
+
+class StreamEditor : public Stream {
+ public:
+  explicit StreamEditor(Large& large)
+      : Stream(large), header_(large.stream_), entries_(large.order_), groups_(large.names_) {}
+
+  void append(const StreamEntry& entry);  // its ID is above the last one
+  void erase(StreamId id);                // the entry exists
+  void erase_oldest(std::size_t count);
+  void set_history(StreamId last_id, StreamId max_deleted_id, std::uint64_t entries_added);
+
+  // Both add a group or consumer whose number is 0, and assign its number.
+  void save(ConsumerGroup& group);
+  void save(const ConsumerGroup& group, Consumer& consumer);
+  void erase(const ConsumerGroup& group);
+  // Returns how many pending entries it had.
+  std::size_t erase(const ConsumerGroup& group, const Consumer& consumer);
+
+  // Takes the entry away from its previous owner, if it has one.
+  void put_pending(const ConsumerGroup& group, const PendingEntry& pending);
+  bool erase_pending(const ConsumerGroup& group, StreamId id);
+
+ private:
+  StreamHeader& header_;
+  Chunks& entries_;
+  Chunks& groups_;
+};
+
+}  // namespace kvorum::kv

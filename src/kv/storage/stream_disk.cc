@@ -1,0 +1,52 @@
+// Checkpoints of streams. Their chunks are ordered by their contents, so the key's record does not
+// list them, and a checkpoint visits only those that changed.
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <utility>
+
+#include "base/checksum.h"
+#include "kv/storage/large.h"
+
+namespace kvorum::kv {
+
+std::uint64_t Large::stream_digest() const {
+  const struct {
+    StreamHeader header;
+    std::uint64_t entries;
+    std::uint64_t groups;
+  } parts{stream_, order_.sums().digest, names_.sums().digest};
+  const auto bytes = std::bit_cast<std::array<char, sizeof parts>>(parts);
+  return checksum({bytes.data(), bytes.size()});
+}
+
+void Large::write_stream(const Chunks::Put& put, const Chunks::Gone& gone, Bytes& record) {
+  std::vector<std::uint32_t> written;
+  order_.write(put, gone, written);
+  names_.write(put, gone, written);
+  put_fixed(record, stream_);
+}
+
+bool Large::load_stream(Reader& record, LoadedChunks& chunks) {
+  stream_ = std::bit_cast<StreamHeader>(record.fixed<std::array<char, sizeof stream_>>());
+  std::vector<Chunks::Branch> entries;
+  std::vector<Chunks::Branch> groups;
+  if (auto found = chunks.extract(id_)) {
+    for (auto& [number, chunk] : found.mapped()) {
+      if (chunk.sums.elements == 0) {
+        return false;
+      }
+      (number % 2 == 1 ? entries : groups).push_back(std::move(chunk));
+    }
+  }
+  for (auto* sequence : {&entries, &groups}) {
+    std::sort(sequence->begin(), sequence->end(), [](const auto& a, const auto& b) {
+      return Reader(a.node->bytes).bytes() < Reader(b.node->bytes).bytes();
+    });
+  }
+  order_.load(std::move(entries));
+  names_.load(std::move(groups));
+  return record.done();
+}
+
+}  // namespace kvorum::kv
