@@ -29,11 +29,13 @@ Selector common_selector(const Selector& a, const Selector& b) {
   };
   add_covered(a, b);
   add_covered(b, a);
+  common.channels = a.may_use_all_channels() ? b.channels : a.channels;
+  std::erase_if(common.channels, [&](const Bytes& rule) { return !b.may_use_channel(rule, true); });
   return common;
 }
 
 bool same_selector(const Selector& a, const Selector& b) {
-  return a.commands == b.commands &&
+  return a.commands == b.commands && a.channels == b.channels &&
          std::equal(a.keys.begin(), a.keys.end(), b.keys.begin(), b.keys.end(),
                     [](const KeyPattern& x, const KeyPattern& y) {
                       return x.text == y.text && x.rights == y.rights;

@@ -301,6 +301,13 @@ bool Selector::may_use_all(std::uint8_t rights) const {
   });
 }
 
+bool Selector::may_use_channel(ByteView name, bool is_pattern) const {
+  return may_use_all_channels() ||
+         std::any_of(channels.begin(), channels.end(), [&](const Bytes& rule) {
+           return is_pattern ? rule == name : kv::Glob(rule).matches(name);
+         });
+}
+
 bool User::may_do_all() const {
   const auto& own = selectors.front();
   return own.commands.all() && own.may_use_all(kBoth);

@@ -31,6 +31,9 @@ struct Selector {
 
   bool may_use(ByteView key, std::uint8_t rights) const;
   bool may_use_all(std::uint8_t rights) const;  // every key there is
+  // A pattern, as in PSUBSCRIBE, must equal one of the rules.
+  bool may_use_channel(ByteView name, bool is_pattern) const;
+  bool may_use_all_channels() const { return channels.size() == 1 && channels.front() == "*"; }
 };
 
 // What a user's connections may take of each node; 0: no bound.

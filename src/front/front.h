@@ -46,6 +46,8 @@ class Front {
                                               // elements go to writer(). Returns false if the
   // protocol has no such messages.
   virtual bool push(std::size_t /*elements*/) { return false; }
+  // A whole such message, given as a RESP2 array of bulk strings.
+  virtual void push_encoded(ByteView /*array*/) {}
 
   // The connection ends once what was written so far is sent.
   virtual bool finished() const { return false; }

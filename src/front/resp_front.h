@@ -34,6 +34,7 @@ class RespFront final : public Front {
     writer_.push(elements);
     return true;
   }
+  void push_encoded(ByteView array) override { writer_.push_encoded(array); }
   void set_protocol(int version) override { writer_.set_protocol(version); }
   bool within_request() const override { return parser_.buffered() > 0; }
 

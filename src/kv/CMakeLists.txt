@@ -5,6 +5,7 @@ kvorum_library(kv
           commands/bits.cc commands/call.cc commands/collection.cc commands/geo.cc commands/hash.cc
           commands/blocking_pop.cc
           commands/hll.cc commands/keys.cc commands/lcs.cc commands/list.cc commands/reach.cc
+          notifications.cc commands/pubsub.cc
           commands/reads.cc commands/scan.cc commands/script.cc commands/set.cc commands/sort.cc
           commands/strings.cc commands/transaction.cc commands/zset.cc commands/zset_combine.cc
           commands/zset_range.cc

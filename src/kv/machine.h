@@ -17,6 +17,7 @@
 #include "base/error.h"
 #include "kv/evaluation/batch.h"
 #include "kv/key_listener.h"
+#include "kv/subscribers.h"
 #include "model/command.h"
 #include "model/entry.h"
 #include "model/expiring.h"
@@ -55,6 +56,7 @@ struct Options {
   // Returns what `translate` has denied since the last call, in a form that can be concatenated.
   std::function<Bytes()> take_denials = {};
   std::size_t script_memory_bytes = std::size_t{256} << 20;  // live Lua objects of one script
+  const Subscribers* subscribers = nullptr;
 };
 
 // Who wants to know what happens while entries are applied. Called in the order of the log.

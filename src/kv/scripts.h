@@ -23,7 +23,10 @@ class Scripts {
   static constexpr std::size_t kMostLibraries = 256;
 
   Scripts(PartitionId p, const Options& options)
-      : partition(p), translate(options.translate), max_value_bytes(options.max_value_bytes) {}
+      : partition(p),
+        translate(options.translate),
+        subscribers(options.subscribers),
+        max_value_bytes(options.max_value_bytes) {}
 
   // By its SHA-1, in any case; null: not known.
   SharedBytes find(ByteView id) const;
@@ -61,6 +64,7 @@ class Scripts {
 
   PartitionId partition;
   MakeTranslate translate;
+  const Subscribers* subscribers;
   std::size_t max_value_bytes;  // of their commands
   // Of a script on trial: the cold rows that ended it.
   std::vector<ColdRow>* missing = nullptr;

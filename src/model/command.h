@@ -84,6 +84,7 @@ enum class Op : std::uint8_t {
   kIntegrity = 89,     // args header data; only between nodes (node/ordered/integrity_message.h)
   kLongReply = 90,     // args name, reply; only between nodes (node/ordered/long_replies.h)
   kKillScript = 91,    // no args; the nodes handle it
+  kRelay = 95,  // only between nodes, with its own encoding (node/pubsub/relay_format.h)
   // Only between nodes (node/blocking/messages.h); args body.
   kWaitUpdate = 102,
   kWaitNotice = 103,
@@ -108,6 +109,7 @@ inline constexpr std::uint32_t kFirstNamedVersion = 6;
 
 enum CommandFlag : std::uint16_t {
   kIfAbsent = 1 << 0,
+  kUncounted = 1 << 0,  // pub/sub calls: the reply is stored, so it must not depend on the node
   kIfPresent = 1 << 1,
   kReturnOld = 1 << 2,
   kKeepTtl = 1 << 3,

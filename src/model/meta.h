@@ -53,4 +53,7 @@ inline constexpr ByteView kFormationRowKey = "formation";
 // Row "version": the cluster's version (node/version.h) in decimal; none is 1.
 inline constexpr ByteView kVersionRowKey = "version";
 
+// What CONFIG SET has changed for the whole cluster (node/cluster/settings.h).
+inline constexpr ByteView kSettingsRowKey = "settings";
+
 }  // namespace kvorum

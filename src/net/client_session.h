@@ -50,6 +50,11 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
     auto* const out = writer();
     return out != nullptr && front_->push(elements) ? out : nullptr;
   }
+  void push_encoded(ByteView array) {
+    if (writer() != nullptr) {
+      front_->push_encoded(array);
+    }
+  }
   void omit_reply() { --requests_; }
   void set_protocol(int version) { front_->set_protocol(version); }
   void close_after_replies() { closing_ = true; }

@@ -14,6 +14,7 @@
 #include "net/loop.h"
 #include "net/peer_link.h"
 #include "net/peer_port.h"
+#include "wire/resp_writer.h"
 
 namespace kvorum::net {
 namespace {
@@ -438,6 +439,24 @@ ReplyWriter* Server::push(node::ConnId conn, std::size_t elements) {
   }
   port.mark_dirty(*session);
   return session->push(elements);
+}
+
+void Server::broadcast(std::span<const node::ConnId> conns, std::span<const ByteView> elements) {
+  constexpr std::size_t kUsualHeadBytes = 128;  // all but the payload
+  Bytes array;
+  array.reserve(kUsualHeadBytes + elements.back().size());
+  wire::RespWriter writer(array);
+  writer.array(elements.size());
+  for (const auto element : elements) {
+    writer.bulk(element);
+  }
+  for (const auto conn : conns) {
+    auto& port = impl_->clients(conn);
+    if (auto* const session = port.find(conn)) {
+      port.mark_dirty(*session);
+      session->push_encoded(array);
+    }
+  }
 }
 
 void Server::set_protocol(node::ConnId conn, int version) {

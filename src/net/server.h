@@ -102,6 +102,7 @@ class Server final : public node::Connections {
   ReplyWriter& reply(node::ConnId conn) override;
   void omit_reply(node::ConnId conn) override;
   ReplyWriter* push(node::ConnId conn, std::size_t elements) override;
+  void broadcast(std::span<const node::ConnId> conns, std::span<const ByteView> elements) override;
   void set_protocol(node::ConnId conn, int version) override;
   void close_after_replies(node::ConnId conn) override;
   void cut(node::ConnId conn) override;

@@ -35,6 +35,10 @@ kvorum_library(node
           ordered/read_index.cc ordered/repair_command.cc ordered/repair_source.cc
           ordered/repair_target.cc ordered/snapshot_receiver.cc ordered/voter_recovery.cc
           ordered/watches.cc ordered/write.cc ordered/write_replies.cc
+          cluster/settings.cc
+          pubsub/batch_stream.cc pubsub/cluster_subscribers.cc pubsub/dispatch_hooks.cc
+          pubsub/logged_messages.cc pubsub/module.cc pubsub/relay.cc pubsub/relay_format.cc
+          pubsub/requests.cc pubsub/subscriptions.cc pubsub/tracking.cc pubsub/tracking_commands.cc
           query/local_reader.cc query/module.cc query/query_server.cc query/scatter_read.cc
           resources/disk_budget.cc resources/memory_budget.cc
           session/handlers.cc session/immediate.cc session/pipeline.cc session/session.cc

@@ -43,16 +43,18 @@ Replica::Replica(Options options, Connections& connections, Now now)
       ordered_({runtime_, sessions_, pipeline_, handlers_, disk_, memory_, partitions_, partitions_,
                 cluster_, auth_}),
       blocking_({runtime_, sessions_, partitions_, cluster_, auth_, ordered_}),
+      pubsub_({runtime_, sessions_, pipeline_, handlers_, partitions_, cluster_, ordered_}),
       leaderless_({runtime_, sessions_, pipeline_, handlers_, partitions_, cluster_}),
       query_({runtime_, sessions_, memory_, partitions_, cluster_, auth_, ordered_, leaderless_}),
       dispatch_({runtime_, sessions_, pipeline_, handlers_, disk_, partitions_, cluster_, auth_,
-                 ordered_, blocking_, leaderless_, query_}),
+                 ordered_, blocking_, leaderless_, query_, pubsub_}),
       stats_({runtime_, sessions_, handlers_, disk_, memory_, partitions_, statistics_, cluster_,
-              auth_, ordered_, leaderless_, dispatch_}),
+              auth_, ordered_, leaderless_, dispatch_, pubsub_}),
       failover_({runtime_, sessions_, pipeline_, handlers_, partitions_, cluster_, auth_.authorizer,
                  dispatch_, stats_.readiness}) {
   options_.kv.translate = auth_.authorizer.script_translator();
   options_.kv.take_denials = [this] { return auth_.authorizer.take_script_denials(); };
+  options_.kv.subscribers = &pubsub_.subscribers;
   memory_.add(partitions_);
 }
 
@@ -83,7 +85,8 @@ Result<void> Replica::restore(const store::Store& store) {
           runtime_.log(LogLevel::kWarn, std::string(warning));
         }
         return ordered_.lifecycle.open_cataloged(store);
-      });
+      })
+      .map([&] { pubsub_.logged.on_start(); });
 }
 
 void Replica::connect(ConnId conn, ByteView address, Door door, Now now) {
@@ -93,6 +96,7 @@ void Replica::connect(ConnId conn, ByteView address, Door door, Now now) {
 void Replica::disconnect(ConnId conn) {
   leaderless_.coordinator.flush();
   if (auto* session = sessions_.find(conn)) {
+    pubsub_.on_disconnect(*session);
     auth_.quotas.on_disconnect(*session);
     sessions_.close(*session);
     failover_.on_disconnect(conn);
@@ -141,6 +145,7 @@ std::string Replica::objection(const PeerHello& peer) const {
 void Replica::peer_up(const PeerHello& peer, Now now) {
   runtime_.set_now(now);
   cluster_.membership.on_peer_up(peer, now.mono);
+  pubsub_.relay.on_link(peer.node, true);
   cluster_.clock.on_peer_time(peer.node, WallMs(peer.wall_ms));
   leaderless_.replica.peer(peer.node, true, peer.replica, cluster_.clock.now());
   cluster_.bootstrap.on_peer_up(peer);
@@ -154,6 +159,7 @@ void Replica::peer_up(const PeerHello& peer, Now now) {
 void Replica::peer_down(NodeId peer, Now now) {
   runtime_.set_now(now);
   cluster_.membership.on_peer_down(peer, now.mono);
+  pubsub_.relay.on_link(peer, false);
   leaderless_.replica.peer(peer, false, Incarnation(), cluster_.clock.now());
   for (const auto conn : cluster_.queries.lost(peer)) {
     runtime_.wake(conn);
@@ -195,7 +201,7 @@ void Replica::step(dynamo::Message message, Now now) {
 
 void Replica::step(const Query& query, Now now) {
   runtime_.set_now(now);
-  if (!blocking_.scheduler.on_query(query) && !failover_.on_query(query)) {
+  if (!blocking_.scheduler.on_query(query) && !failover_.on_query(query) && !pubsub_.relay.on_query(query)) {
     query_.server.on_query(query);
   }
 }
@@ -256,6 +262,7 @@ void Replica::tick(Now now) {
   cluster_.version.raise();
   if (now.mono >= sweep_at_) {
     auth_.logins.tick();
+    pubsub_.tick();
     pipeline_.cancel_overdue();
     auth_.quotas.count_unread();
     partitions_.grant_scan_step(now.mono);
@@ -278,6 +285,7 @@ void Replica::drain(Output& out, Now now) {
   failover_.drain();
   runtime_.resume_yielded();
   query_.server.continue_scans();
+  pubsub_.announce_commits();
   bool more = true;
   for (int round = 0; more && round < kRounds; ++round) {
     more = run_round(out, batch, round == 0);
@@ -300,6 +308,7 @@ void Replica::drain(Output& out, Now now) {
   memory_.drain(out);
   cluster_.faults.drain(out, now);
   cluster_.queries.drain(out);
+  pubsub_.drain(out);
   cluster_.membership.drain(out);
   statistics_.end_iteration(out);
   runtime_.drain(out);
@@ -358,11 +367,12 @@ bool Replica::run_round(Output& out, store::Batch& batch, bool first) {
     wake_users_changes(sessions_, runtime_);
   }
   query_.server.retry_locked();
+  pubsub_.deliver();
   leaderless_.coordinator.drain(out, batch);
   blocking_.drain();
   pipeline_.advance_woken();
   return leaderless_.coordinator.holds() || runtime_.has_woken() ||
-         blocking_.scheduler.needs_drain() ||
+         blocking_.scheduler.needs_drain() || pubsub_.has_pending() ||
          partitions_.any([](const Partition& partition) { return partition.needs_drain(); });
 }
 
@@ -371,7 +381,11 @@ void Replica::refresh_metadata() {
     leaderless_.replica.configure(cluster_.metadata.keyspaces(), cluster_.clock.now());
     query_.server.retry_held();
   }
+  if (cluster_.settings.refresh()) {
+    query_.server.retry_held();
+  }
   auth_.logins.refresh();
+  pubsub_.subscriptions.disconnect_unauthorized();
   cluster_.bootstrap.refresh();
   cluster_.version.refresh();
   failover_.on_metadata();

@@ -23,6 +23,7 @@
 #include "node/ordered/module.h"
 #include "node/ordered/partitions.h"
 #include "node/output.h"
+#include "node/pubsub/module.h"
 #include "node/query/module.h"
 #include "node/resources/disk_budget.h"
 #include "node/resources/memory_budget.h"
@@ -101,6 +102,7 @@ class Replica final : public Node {
   AuthModule auth_;
   OrderedModule ordered_;
   BlockingModule blocking_;
+  PubSubModule pubsub_;
   LeaderlessModule leaderless_;
   QueryModule query_;
   DispatchModule dispatch_;

@@ -79,4 +79,10 @@ void Raft::Core::on_heartbeat_reply(const Message& message) {
   }
 }
 
+void Raft::Core::announce_commit(NodeId follower) {
+  if (Peer* peer = role_ == Role::kLeader ? find_peer(follower) : nullptr) {
+    peer->notify = std::max(peer->notify, std::min(peer->match, log_.commit()));
+  }
+}
+
 }  // namespace kvorum::raft

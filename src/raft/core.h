@@ -31,6 +31,7 @@ class Raft::Core {
   // append.cc
   void step(Loaded loaded, Now now);
   bool propose(EntryType type, SharedBytes payload, NodeId notify, Now now);
+  void announce_commit(NodeId follower);
   // snapshot.cc
   void step(SnapshotChunk chunk, Now now);
   void step(const Compacted& compacted);

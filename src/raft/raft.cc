@@ -54,6 +54,7 @@ void Raft::step(const Compacted& compacted) { core_->step(compacted); }
 void Raft::step(const Trust& trust) { core_->step(trust); }
 void Raft::moving(NodeId node, Instant since, Now now) { core_->moving(node, since, now); }
 void Raft::tick(Now now) { core_->tick(now); }
+void Raft::announce_commit(NodeId follower) { core_->announce_commit(follower); }
 bool Raft::propose(EntryType type, SharedBytes payload, NodeId notify, Now now) {
   return core_->propose(type, std::move(payload), notify, now);
 }

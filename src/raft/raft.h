@@ -181,6 +181,8 @@ class Raft {
   // max(now.wall, last stamp). `notify`: a follower that waits for this entry's commit and is told
   // at once (0: nobody).
   bool propose(EntryType type, SharedBytes payload, NodeId notify, Now now);
+  // Leader: sends the current commit index to this follower without waiting for a heartbeat.
+  void announce_commit(NodeId follower);
 
   // A barrier for every read the caller holds under `tag`: comes back in Output::reads or
   // failed_reads. At a follower it asks the leader. Never before the leader committed an entry of

@@ -35,6 +35,12 @@ class RespWriter final : public ReplyWriter {
 
   // Begins a message that answers no request, so it does not count among replies().
   void push(std::size_t elements);
+  // A whole such message, given as a RESP2 array of bulk strings.
+  void push_encoded(ByteView array) {
+    const auto start = out_.size();
+    out_.append(array);
+    out_[start] = resp3_ ? '>' : '*';
+  }
 
   // Replies that are whole, elements of arrays not counted.
   std::uint64_t replies() const { return replies_; }

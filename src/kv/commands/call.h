@@ -42,6 +42,13 @@ struct CallStep {
 void refuse(const CallStep& step, ErrorCode code);
 void refuse(const CallStep& step, std::string text);
 
+// Reports a keyspace notification that does not follow from the rules in kv/notifications.cc.
+inline void notify(const CallStep& step, const KeyEvent& event) {
+  if (auto* listener = step.table.listener()) {
+    listener->on_event(event);
+  }
+}
+
 // A key's collection, to be changed and given to keep(), however it is kept.
 class Collection {
  public:

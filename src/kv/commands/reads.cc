@@ -129,6 +129,7 @@ Arity arity(Op op) {
     case Op::kWatch:
     case Op::kScriptTime:
     case Op::kLongReply:
+    case Op::kRelay:
     case Op::kKillScript:
     case Op::kForgetScripts:
       return {0, 0};

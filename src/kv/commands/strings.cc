@@ -321,9 +321,7 @@ void cas(const Command& command, const WriteStep& step) {
   step.reply.integer(equal ? 1 : 0);
 }
 
-}  // namespace
-
-void write(const Command& command, const WriteStep& step) {
+void run_write(const Command& command, const WriteStep& step) {
   std::optional<MemoryScope> memory;
   if (MemoryScope::applies(command, step.table) &&
       !memory.emplace(command, step.table, step.reply).admit(step.scripts)) {
@@ -374,6 +372,18 @@ void write(const Command& command, const WriteStep& step) {
       return drop_libraries(command, step);
     default:
       return step.reply.error({ErrorCode::kGeneric, {}});
+  }
+}
+
+}  // namespace
+
+void write(const Command& command, const WriteStep& step) {
+  if (auto* listener = step.table.listener()) {
+    listener->before_write(command, step.table);
+  }
+  run_write(command, step);
+  if (auto* listener = step.table.listener()) {
+    listener->after_write(command, step.table);
   }
 }
 

@@ -159,6 +159,9 @@ void Table::purge(WallMs now) {
     const Bytes key(deadlines_.first_row()->key());
     erase(look(key));
     ++expired_;
+    if (listener() != nullptr) {
+      listener_->on_event({kExpiredEvents, "expired", key});
+    }
     work::charge(kExpiryNs);
   }
 }

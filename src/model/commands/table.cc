@@ -148,6 +148,8 @@ const char* to_string(Group group) {
       return "scripting";
     case Group::kGeneric:
       return "generic";
+    case Group::kPubSub:
+      return "pubsub";
     case Group::kConnection:
       return "connection";
     case Group::kServer:

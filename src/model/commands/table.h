@@ -49,6 +49,7 @@ enum class Group : std::uint8_t {
   kGeo,
   kScript,
   kGeneric,
+  kPubSub,
   kConnection,
   kServer,
   kKvorum
@@ -66,6 +67,7 @@ enum Flag : std::uint32_t {
   kLoading = 1 << 5,  // answered while the node is not serving yet
   kMovableKeys = 1 << 6,
   kBlocking = 1 << 21,
+  kPubSub = 1 << 19,
   // Internal.
   kNoAuth = 1 << 7,          // needs no login and no permission
   kNodeLocal = 1 << 8,       // reaches no data, no users and no other node

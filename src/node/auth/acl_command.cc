@@ -234,6 +234,9 @@ void AclCommand::dry_run(Args args, ReplyWriter& reply) const {
     case Denial::Reason::kKey:
       return reply.bulk(
           shown("This user has no permissions to access the '{}' key", denial.object));
+    case Denial::Reason::kChannel:
+      return reply.bulk(
+          shown("This user has no permissions to access the '{}' channel", denial.object));
   }
 }
 

@@ -13,9 +13,18 @@
 #include "node/version.h"
 
 namespace kvorum::node {
+namespace {
+
+ByteView denied_object(Denial::Reason reason) {
+  return reason == Denial::Reason::kKey       ? "key"
+         : reason == Denial::Reason::kChannel ? "channel"
+                                              : "command";
+}
+
+}  // namespace
 
 Result<void> Authorizer::authorize(Session& session, const Parsed& parsed, Args args) {
-  if (session.login.may_do_all || needs_no_login(parsed.handler)) {
+  if (!needs_check(session, parsed) || needs_no_login(parsed.handler)) {
     return {};
   }
   if (session.login.crowded) {
@@ -41,9 +50,10 @@ Result<void> Authorizer::authorize(Session& session, const Parsed& parsed, Args 
   }
   const auto object = printable(denial.object.substr(0, kShownWord));
   log_denial(session, denial.reason, session.transaction.is_open() ? "multi" : "toplevel", object);
-  return denial.reason == Denial::Reason::kKey
+  return denial.reason != Denial::Reason::kCommand
              ? fail(ErrorCode::kNoPerm,
-                    "this user has no permissions to access one of the keys used as arguments")
+                    "this user has no permissions to access one of the {}s used as arguments",
+                    denied_object(denial.reason))
              : fail(ErrorCode::kNoPerm, "this user has no permissions to run the '{}' command",
                     object);
 }
@@ -111,9 +121,9 @@ void Authorizer::log_script_denials(const Session& session, ByteView taken) {
 
 void Authorizer::log_denial(const Session& session, Denial::Reason reason, ByteView context,
                             std::string object) {
-  deps_.denials.add({reason == Denial::Reason::kKey ? "key" : "command", context, std::move(object),
-                     session.login.user->name, client_line(session, deps_.runtime.now().mono), 1,
-                     deps_.runtime.now().mono, deps_.runtime.now().mono});
+  deps_.denials.add({denied_object(reason), context, std::move(object), session.login.user->name,
+                     client_line(session, deps_.runtime.now().mono), 1, deps_.runtime.now().mono,
+                     deps_.runtime.now().mono});
 }
 
 }  // namespace kvorum::node

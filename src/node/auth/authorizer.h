@@ -35,6 +35,12 @@ class Authorizer {
 
   explicit Authorizer(const Deps& deps) : deps_(deps) {}
 
+  // A user with all commands and all keys may still lack channels.
+  static bool needs_check(const Session& session, const Parsed& parsed) {
+    return !session.login.may_do_all ||
+           (parsed.spec->has(cmd::kPubSub) &&
+            !session.login.user->selectors.front().may_use_all_channels());
+  }
   // Every command of a client passes here, whatever prefix it has.
   Result<void> authorize(Session& session, const Parsed& parsed, Args args);
   // Until all nodes can check permissions inside scripts, only unrestricted users may run them.

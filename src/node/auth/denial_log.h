@@ -12,7 +12,7 @@ namespace kvorum::node {
 class DenialLog {
  public:
   struct Entry {
-    ByteView reason;   // "auth", "command" or "key"
+    ByteView reason;   // "auth", "command", "key" or "channel"
     ByteView context;  // "toplevel", "multi" (until EXEC) or "lua"
     std::string object;
     std::string user;

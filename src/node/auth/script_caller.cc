@@ -50,6 +50,17 @@ Bytes encode_rights(const access::User& user) {
   return out;
 }
 
+Bytes encode_channel_rights(const access::User& user) {
+  Bytes out;
+  for (const auto& selector : user.selectors) {
+    put_varint(out, selector.channels.size());
+    for (const auto& channel : selector.channels) {
+      put_bytes(out, channel);
+    }
+  }
+  return out;
+}
+
 access::User decode_rights(ByteView bytes) {
   Reader reader(bytes);
   access::User user;
@@ -61,6 +72,13 @@ access::User decode_rights(ByteView bytes) {
       const auto rights = reader.fixed<std::uint8_t>();
       const auto text = reader.bytes();
       selector.keys.push_back({Bytes(text), rights, kv::Glob(text)});
+    }
+  }
+  if (!reader.done()) {
+    for (auto& selector : user.selectors) {
+      for (auto channels = reader.varint(); channels > 0 && reader.ok(); --channels) {
+        selector.channels.emplace_back(reader.bytes());
+      }
     }
   }
   if (!reader.done()) {
@@ -94,6 +112,10 @@ kv::Translate script_commands(ByteView rights, std::size_t max_value_bytes,
       case Denial::Reason::kCommand:
         return fail(ErrorCode::kNoPerm,
                     "The user executing the script can't run this command or subcommand");
+      case Denial::Reason::kChannel:
+        return fail(
+            ErrorCode::kNoPerm,
+            "The user executing the script can't publish to the channel mentioned in the command");
       case Denial::Reason::kKey:
         return fail(ErrorCode::kNoPerm,
                     "The user executing the script can't access at least one of the keys mentioned "

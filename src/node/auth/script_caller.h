@@ -14,6 +14,8 @@ namespace kvorum::node {
 // Of a user who may not do everything. Commands are told by numbers that stay as they are, since
 // nodes of several versions may apply the same entry.
 Bytes encode_rights(const access::User& user);
+// From cluster version 6 on, this follows the above.
+Bytes encode_channel_rights(const access::User& user);
 // Of malformed bytes: a user who may do nothing.
 access::User decode_rights(ByteView bytes);
 

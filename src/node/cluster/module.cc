@@ -20,6 +20,7 @@ ClusterModule::ClusterModule(const Deps& deps)
       queries(deps.runtime.random().next()),
       faults(deps.runtime.options(), membership),
       changes{deps.runtime, deps.sessions, membership, metadata, deps.meta, health, queries},
+      settings(changes, version),
       keyspaces(membership, metadata, health, version, changes) {
   auto& handlers = deps.handlers;
   keyspaces.bind(handlers);

@@ -12,6 +12,7 @@
 #include "node/cluster/queries.h"
 #include "node/cluster/quorum_health.h"
 #include "node/cluster/registration.h"
+#include "node/cluster/settings.h"
 #include "node/cluster/version_gate.h"
 #include "node/runtime.h"
 #include "node/session/handlers.h"
@@ -40,6 +41,7 @@ struct ClusterModule {
   Queries queries;
   Faults faults;
   MetadataChange::Deps changes;
+  ClusterSettings settings;
   Keyspaces keyspaces;
 };
 

@@ -10,9 +10,6 @@ struct Instead {
   ByteView text;
 };
 constexpr Instead kInstead[] = {
-    {" SUBSCRIBE PSUBSCRIBE SSUBSCRIBE UNSUBSCRIBE PUNSUBSCRIBE SUNSUBSCRIBE PUBLISH SPUBLISH "
-     "PUBSUB ",
-     "there is no publish/subscribe; a list keeps messages until somebody asks for them"},
     {" SWAPDB MOVE ",
      "each database has a log of its own, so nothing happens in two of them at one moment; SELECT "
      "the other one instead"},

@@ -108,6 +108,21 @@ const ByteView* denied_key(const access::Selector& selector, const cmd::KeySpecs
   return denied;
 }
 
+// The first channel that the selector does not allow, or null.
+const ByteView* denied_channel(const access::Selector& selector, const Parsed& parsed,
+                               std::span<const ByteView> args) {
+  const bool patterns = parsed.handler == Handler::kPSubscribe;
+  const bool subscribes =
+      patterns || parsed.handler == Handler::kSubscribe || parsed.handler == Handler::kSSubscribe;
+  const std::size_t count = subscribes ? args.size() - 1 : parsed.spec->has(cmd::kWrite) ? 1 : 0;
+  for (const auto& name : args.subspan(1, count)) {
+    if (!selector.may_use_channel(name, patterns)) {
+      return &name;
+    }
+  }
+  return nullptr;
+}
+
 }  // namespace
 
 access::Categories categories_of(const CommandSpec& spec) {
@@ -141,19 +156,22 @@ Denial judge(const access::User& user, const Parsed& parsed, std::span<const Byt
   const auto place = layout.find(*parsed.spec, args);
   const auto& row = *layout.rows()[place];
   const auto& keys = row.keys[0].kind != cmd::KeySpec::Kind::kNone ? row.keys : parsed.spec->keys;
+  const bool pubsub = parsed.spec->has(cmd::kPubSub);
   const ByteView* denied = nullptr;
   for (const auto& selector : user.selectors) {
     if (!selector.commands[place]) {
       continue;
     }
-    const auto* key = denied_key(selector, keys, parsed.command, args);
+    const auto* key = pubsub ? denied_channel(selector, parsed, args)
+                             : denied_key(selector, keys, parsed.command, args);
     if (key == nullptr) {
       return {};
     }
     denied = denied == nullptr ? key : denied;
   }
-  return denied != nullptr ? Denial{Denial::Reason::kKey, *denied}
-                           : Denial{Denial::Reason::kCommand, row.name};
+  return denied != nullptr
+             ? Denial{pubsub ? Denial::Reason::kChannel : Denial::Reason::kKey, *denied}
+             : Denial{Denial::Reason::kCommand, row.name};
 }
 
 }  // namespace kvorum::node

@@ -25,9 +25,9 @@ inline bool is_node_local(Handler handler) { return cmd::spec_of(handler).has(cm
 
 // Why a request is refused.
 struct Denial {
-  enum class Reason : std::uint8_t { kNone, kCommand, kKey };
+  enum class Reason : std::uint8_t { kNone, kCommand, kKey, kChannel };
   Reason reason = Reason::kNone;
-  ByteView object;  // the command, or the key; borrowed from the request
+  ByteView object;  // the command, key or channel; borrowed from the request
 };
 
 // `args`: of the command alone, without what wraps it. Of a script its declared keys; what it does

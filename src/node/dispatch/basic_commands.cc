@@ -19,7 +19,12 @@ void reply_time(WallMs time, ReplyWriter& reply) {
 }  // namespace
 
 void bind_basic_commands(Handlers& handlers, Connections& connections, const ClusterClock& clock) {
-  handlers.on_reply(Handler::kPing, [](Session&, Args args, ReplyWriter& reply) {
+  handlers.on_reply(Handler::kPing, [](Session& session, Args args, ReplyWriter& reply) {
+    if (session.protocol == 2 && session.pubsub.is_subscribed()) {
+      reply.array(2);
+      reply.bulk("pong");
+      return reply.bulk(args.size() > 1 ? args[1] : "");
+    }
     args.size() > 1 ? reply.bulk(args[1]) : reply.status("PONG");
   });
   handlers.on_reply(Handler::kEcho,

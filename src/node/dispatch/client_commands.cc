@@ -27,8 +27,9 @@ void reset_settings(Session& session) {
   session.protocol = 2;
 }
 
-constexpr ByteView kClientWords[] = {"GETNAME", "HELP",     "ID",       "INFO", "LIST",   "SETNAME",
-                                     "SETINFO", "NO-EVICT", "NO-TOUCH", "KILL", "UNBLOCK"};
+constexpr ByteView kClientWords[] = {"GETNAME", "HELP",     "ID",           "INFO",     "LIST",
+                                     "SETNAME", "SETINFO",  "NO-EVICT",     "NO-TOUCH", "KILL",
+                                     "UNBLOCK", "TRACKING", "TRACKINGINFO", "CACHING",  "GETREDIR"};
 constexpr ByteView kClientHelp[] = {
     "CLIENT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
     "GETNAME",
@@ -47,6 +48,12 @@ constexpr ByteView kClientHelp[] = {
     "    Receive a MOVING push message before this node stops.",
     "SETNAME <name>",
     "    Assign a name to the current connection.",
+    "TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> ...] [OPTIN|OPTOUT] [NOLOOP]",
+    "    Send invalidations for client-side caching.",
+    "CACHING (YES|NO)",
+    "    Choose whether the next command is tracked, in OPTIN or OPTOUT mode.",
+    "TRACKINGINFO|GETREDIR",
+    "    Return this connection's tracking options, or the target of its REDIRECT.",
     "SETINFO <option> <value>",
     "    Accepted, without effect.",
     "NO-EVICT|NO-TOUCH (ON|OFF)",
@@ -55,16 +62,22 @@ constexpr ByteView kClientHelp[] = {
     "    Unblock a client of this node that waits in a blocking command.",
 };
 
-// Whether it is the type that all clients here have; an error: there is no such type.
-Result<bool> is_normal(ByteView type) {
-  for (const auto* other : {"MASTER", "REPLICA", "SLAVE", "PUBSUB"}) {
-    if (same_word(type, other)) {
-      return false;
-    }
+enum class ClientType : std::uint8_t { kNormal, kPubSub, kReplication };
+
+ClientType type_of(const Session& session) {
+  return session.pubsub.is_subscribed() ? ClientType::kPubSub : ClientType::kNormal;
+}
+
+Result<ClientType> parse_client_type(ByteView text) {
+  const auto type = upper(text);
+  if (type == "NORMAL" || type == "PUBSUB") {
+    return type == "NORMAL" ? ClientType::kNormal : ClientType::kPubSub;
   }
-  return same_word(type, "NORMAL") ? Result<bool>(true)
-                                   : fail(ErrorCode::kGeneric, "Unknown client type '{}'",
-                                          printable(type.substr(0, kShownWord)));
+  if (type == "MASTER" || type == "REPLICA" || type == "SLAVE") {
+    return ClientType::kReplication;
+  }
+  return fail(ErrorCode::kGeneric, "Unknown client type '{}'",
+              printable(text.substr(0, kShownWord)));
 }
 
 // What CLIENT KILL asks for.
@@ -72,11 +85,12 @@ struct Victims {
   std::optional<ConnId> id;
   std::optional<ByteView> address;
   std::optional<ByteView> user;
-  bool any = true;  // of that type
+  std::optional<ClientType> type;
   bool skip_me = true;
 
   bool has(const Session& session) const {
-    return any && (!id || *id == session.id) && (!address || *address == session.address) &&
+    return (!type || *type == type_of(session)) && (!id || *id == session.id) &&
+           (!address || *address == session.address) &&
            (!user || (session.login.user != nullptr && *user == session.login.user->name));
   }
 };
@@ -104,11 +118,11 @@ Result<Victims> read_victims(Args filters, const access::Users& users) {
       }
       victims.user = value;
     } else if (word == "TYPE") {
-      const auto normal = is_normal(value);
-      if (!normal) {
-        return tl::unexpected(normal.error());
+      const auto type = parse_client_type(value);
+      if (!type) {
+        return tl::unexpected(type.error());
       }
-      victims.any = *normal;
+      victims.type = *type;
     } else if (word == "SKIPME" && (same_word(value, "YES") || same_word(value, "NO"))) {
       victims.skip_me = same_word(value, "YES");
     } else {
@@ -204,6 +218,7 @@ void ClientCommands::client(Session& session, Args args, ReplyWriter& reply) {
 void ClientCommands::list(Args filter, ReplyWriter& reply) const {
   const auto word = filter.empty() ? std::string() : upper(filter[0]);
   std::vector<ConnId> ids;
+  std::optional<ClientType> type;
   if (word == "ID" && filter.size() > 1) {
     for (const auto text : filter.subspan(1)) {
       const auto id = parse_number<ConnId::rep>(text);
@@ -213,19 +228,18 @@ void ClientCommands::list(Args filter, ReplyWriter& reply) const {
       ids.push_back(ConnId(*id));
     }
   } else if (word == "TYPE" && filter.size() == 2) {
-    const auto normal = is_normal(filter[1]);
-    if (!normal) {
-      return reply.error(normal.error());
+    const auto parsed = parse_client_type(filter[1]);
+    if (!parsed) {
+      return reply.error(parsed.error());
     }
-    if (!*normal) {
-      return reply.bulk({});
-    }
+    type = *parsed;
   } else if (!filter.empty()) {
     return reply.error({ErrorCode::kSyntax, {}});
   }
   std::map<ConnId, std::string> lines;
   for (const auto& [id, one] : sessions_) {
-    if (ids.empty() || std::find(ids.begin(), ids.end(), id) != ids.end()) {
+    if ((!type || *type == type_of(*one)) &&
+        (ids.empty() || std::find(ids.begin(), ids.end(), id) != ids.end())) {
       lines[id] = client_line(*one, runtime_.now().mono) + '\n';
     }
   }

@@ -19,7 +19,7 @@ std::uint32_t known_since(const Command& command) {
 
 Result<Parsed> CommandBuilder::parse_checked(Session& session, Args args) {
   auto parsed = parse(args, {.value_bytes = runtime_.options().kv.max_value_bytes});
-  if (parsed && !session.login.may_do_all) {
+  if (parsed && Authorizer::needs_check(session, *parsed)) {
     if (const auto allowed = authorizer_.authorize(session, *parsed, args); !allowed) {
       return tl::unexpected(allowed.error());
     }
@@ -47,9 +47,14 @@ void CommandBuilder::limit(Command& command) const {
 }
 
 void CommandBuilder::complete(Session& session, Command& command) {
-  if (is_script(command) && !session.login.may_do_all) {
-    if (session.login.rights.empty()) {
-      session.login.rights = encode_rights(*session.login.user);
+  auto& login = session.login;
+  const bool channels = version_.allows(kPubSubSince);
+  if (is_script(command) &&
+      (!login.may_do_all || (channels && !login.user->selectors.front().may_use_all_channels()))) {
+    if (login.rights.empty() || login.rights_have_channels != channels) {
+      login.rights =
+          encode_rights(*login.user) + (channels ? encode_channel_rights(*login.user) : "");
+      login.rights_have_channels = channels;
     }
     command.flags |= kOfUser;
     command.args.push_back(session.login.rights);

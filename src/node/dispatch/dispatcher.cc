@@ -61,6 +61,15 @@ Result<void> Dispatcher::admit(Session& session, Args args, bool controls, Pendi
     return tl::unexpected(std::move(parsed.error()));
   }
   pending.brief = Brief(*parsed->spec, args);
+  if (PubSubHooks::intercepts(session, *parsed)) {
+    auto request = deps_.pubsub.intercept(session, *parsed, args, args.size() < whole);
+    if (!request || *request != nullptr) {
+      return request.map([&](RequestPtr& made) {
+        pending.request = std::move(made);
+        enqueue(session, pending, parsed->command);
+      });
+    }
+  }
   const auto handler = parsed->handler;
   const auto& transaction = session.transaction;
   if (handler == Handler::kKvOnce ||
@@ -95,6 +104,11 @@ Result<void> Dispatcher::admit_data_command(Session& session, Command& command, 
   auto request = deps_.router.route(session, command, std::move(around));
   if (!request) {
     return tl::unexpected(std::move(request.error()));
+  }
+  if (deps_.pubsub.prepares(session, command)) {
+    if (auto prepared = deps_.pubsub.prepare(session, command, **request); !prepared) {
+      return prepared;
+    }
   }
   deps_.builder.complete(session, command);
   pending.request = std::move(*request);

@@ -15,6 +15,7 @@
 #include "node/dispatch/router.h"
 #include "node/dispatch/transaction_builder.h"
 #include "node/leaderless/coordinator.h"
+#include "node/pubsub/dispatch_hooks.h"
 #include "node/session/handlers.h"
 #include "node/session/pipeline.h"
 #include "node/session/request.h"
@@ -29,6 +30,7 @@ class Dispatcher {
     Sessions& sessions;
     Pipeline& pipeline;
     Handlers& handlers;
+    PubSubHooks& pubsub;
     Quotas& quotas;
     Authorizer& authorizer;
     Coordinator& coordinator;

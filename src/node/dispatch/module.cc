@@ -15,7 +15,7 @@ DispatchModule::DispatchModule(const Deps& deps)
       builder(deps.runtime, deps.cluster.version, deps.cluster.keyspaces, deps.auth.authorizer),
       transactions(deps.cluster.metadata, deps.cluster.version, deps.cluster.keyspaces, builder),
       once(deps.runtime, deps.cluster.version, builder, transactions),
-      dispatcher({deps.sessions, deps.pipeline, deps.handlers, deps.auth.quotas,
+      dispatcher({deps.sessions, deps.pipeline, deps.handlers, deps.pubsub.hooks, deps.auth.quotas,
                   deps.auth.authorizer, deps.leaderless.coordinator, router, builder, transactions,
                   once}),
       consistency_commands({deps.runtime, deps.cluster.membership, deps.cluster.metadata,

@@ -15,6 +15,7 @@
 #include "node/leaderless/module.h"
 #include "node/ordered/module.h"
 #include "node/ordered/partitions.h"
+#include "node/pubsub/module.h"
 #include "node/query/module.h"
 #include "node/resources/disk_budget.h"
 #include "node/runtime.h"
@@ -38,6 +39,7 @@ struct DispatchModule {
     BlockingModule& blocking;
     LeaderlessModule& leaderless;
     QueryModule& query;
+    PubSubModule& pubsub;
   };
 
   explicit DispatchModule(const Deps& deps);

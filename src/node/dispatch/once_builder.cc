@@ -20,6 +20,18 @@ void add_once_user(ByteView user, Command& command) {
   command.args.push_back(user);
 }
 
+// Every replica stores the reply, so it cannot contain a node's count of subscribers.
+void encode_uncounted(Command command, Bytes& out) {
+  Bytes nested;
+  if (is_transaction(command.op)) {
+    each_command(command, [&](const Command& one) { return encode_uncounted(one, nested), true; });
+    command.args[1] = nested;
+  } else if (cmd::spec_of(command).has(cmd::kPubSub)) {
+    command.flags |= kUncounted;
+  }
+  encode(command, out);
+}
+
 }  // namespace
 
 Result<Command> OnceBuilder::build(Session& session, Args args) {
@@ -79,7 +91,7 @@ Result<Command> OnceBuilder::parse(Session& session, Args args) {
   }
   builder_.complete(session, inner->command);
   inner_.clear();
-  encode(inner->command, inner_);
+  encode_uncounted(inner->command, inner_);
   answered_ = mark;
   command.op = Op::kOnce;
   command.number = *id;

@@ -14,8 +14,9 @@ struct DispatchFixture : QueryFixture {
   }
 
   BlockingModule blocking{{runtime, sessions, partitions, cluster, auth, ordered}};
+  PubSubModule pubsub{{runtime, sessions, pipeline, handlers, partitions, cluster, ordered}};
   DispatchModule dispatch{{runtime, sessions, pipeline, handlers, disk, partitions, cluster, auth,
-                           ordered, blocking, leaderless, query}};
+                           ordered, blocking, leaderless, query, pubsub}};
 };
 
 }  // namespace kvorum::node

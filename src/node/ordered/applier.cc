@@ -77,6 +77,7 @@ ReplyWriter& Applier::before(ClientId client, std::uint64_t seq, const Command& 
     no_yield_.emplace();
     return begin_reply(seq);
   }
+  applying_ = outbox().owner(seq);
   denials_ = kv::Effects::of(command).value_or(kv::Effects{}).denials;
   return recorder_;
 }
@@ -140,7 +141,7 @@ void Applier::after(ClientId client, std::uint64_t seq, Version version) {
     write_recorded(seq, version);
   }
   if (applying_ && !detached_) {
-    deps_.listener.after_write(applying_,
+    deps_.listener.after_write(std::exchange(applying_, {}),
                                {deps_.state.id, deps_.state.machine->applied_term(), version, seq});
   }
   no_yield_.reset();

@@ -44,6 +44,8 @@ class Applier final : private kv::Observer {
   std::deque<Entry>& backlog() { return backlog_; }
   // Nothing is applied while a copy of this exists.
   std::shared_ptr<const void> hold() const { return hold_; }
+  // The connection of this node whose write is being applied, if any.
+  ConnId writer() const { return applying_; }
   // Reports the writes that the new state already contains.
   void on_state_replaced();
   // The partition is closing: nobody hears of the rest of the current entry.

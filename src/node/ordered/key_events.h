@@ -17,6 +17,11 @@ class KeyObserver {
   virtual bool observes(PartitionId partition) const = 0;
   virtual void on_key_changed(PartitionId, ByteView /*key*/) {}
   virtual void on_flush(PartitionId) {}
+  virtual void before_write(PartitionId, const Command&, const kv::Table&) {}
+  virtual void after_write(PartitionId, const Command&, const kv::Table&) {}
+  virtual void on_event(PartitionId, const kv::KeyEvent&) {}
+  virtual void on_publish(PartitionId, ByteView /*channel*/, ByteView /*payload*/,
+                          bool /*sharded*/) {}
   // A snapshot or a repair has replaced the keys; the entries in between were not reported.
   virtual void on_state_replaced(PartitionId) {}
 };
@@ -51,6 +56,30 @@ class KeyEvents final : private kv::KeyListener {
   void on_flush() override {
     for (auto* observer : active_) {
       observer->on_flush(partition_);
+    }
+  }
+
+  void before_write(const Command& command, const kv::Table& table) override {
+    for (auto* observer : active_) {
+      observer->before_write(partition_, command, table);
+    }
+  }
+
+  void after_write(const Command& command, const kv::Table& table) override {
+    for (auto* observer : active_) {
+      observer->after_write(partition_, command, table);
+    }
+  }
+
+  void on_event(const kv::KeyEvent& event) override {
+    for (auto* observer : active_) {
+      observer->on_event(partition_, event);
+    }
+  }
+
+  void on_publish(ByteView channel, ByteView payload, bool sharded) override {
+    for (auto* observer : active_) {
+      observer->on_publish(partition_, channel, payload, sharded);
     }
   }
 

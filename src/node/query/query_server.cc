@@ -8,6 +8,7 @@
 #include "model/command.h"
 #include "model/meta.h"
 #include "node/cluster/peer_request.h"
+#include "node/cluster/settings.h"
 #include "node/options.h"
 #include "node/ordered/integrity_message.h"
 #include "node/ordered/script_kill.h"
@@ -83,9 +84,12 @@ bool QueryServer::has_metadata(const Query& query) {
   if (!decode(reader, command) || command.op != Op::kHear) {
     return true;
   }
-  const bool of_users = command.args.size() == 1 && command.args[0] == kUsersRowKey;
-  if (static_cast<std::uint64_t>(command.number) <=
-      (of_users ? deps_.users.directory().durable_version() : deps_.metadata.keyspaces().version)) {
+  const auto key = command.args.size() == 1 ? command.args[0] : kKeyspacesRowKey;
+  const auto known = key == kUsersRowKey ? deps_.users.directory().durable_version()
+                     : key == kSettingsRowKey
+                         ? ClusterSettings::version_in(deps_.partitions.machine())
+                         : deps_.metadata.keyspaces().version;
+  if (static_cast<std::uint64_t>(command.number) <= known) {
     return true;
   }
   deps_.partitions.at(kMetaPartition).read_index().request(ConnId(), deps_.runtime.now().mono);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
 
 #include "model/reply.h"
 #include "node/options.h"
@@ -30,6 +31,16 @@ class Connections {
   // Begins a message that answers no request, between two replies. Returns the writer for its
   // elements, or null if the connection takes no such messages.
   virtual ReplyWriter* push(ConnId, std::size_t /*elements*/) { return nullptr; }
+  // Pushes the same bulk strings to each of these connections.
+  virtual void broadcast(std::span<const ConnId> conns, std::span<const ByteView> elements) {
+    for (const auto conn : conns) {
+      if (auto* writer = push(conn, elements.size())) {
+        for (const auto element : elements) {
+          writer->bulk(element);
+        }
+      }
+    }
+  }
   virtual void set_protocol(ConnId conn, int version) = 0;  // 2 or 3, from the next reply on
   virtual void close_after_replies(ConnId conn) = 0;        // QUIT, protocol errors
   // Whether the client has read enough of its replies to get the next one. If not, Node::room()

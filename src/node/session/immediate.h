@@ -1,6 +1,7 @@
 // Requests that wait for nothing but their turn.
 #pragma once
 
+#include <functional>
 #include <utility>
 #include <vector>
 
@@ -23,7 +24,20 @@ class Refusal final : public Request {
   bool close_;
 };
 
-// The reply to MULTI or to a command queued after it. It does not interrupt pipelining.
+// Calls a function that writes the reply.
+class LocalReply final : public Request {
+ public:
+  LocalReply(Sessions& sessions, std::function<void(ReplyWriter&)> write)
+      : Request(Kind::kImmediate), sessions_(sessions), write_(std::move(write)) {}
+  void reply(Session& session) override { write_(sessions_.reply(session)); }
+
+ private:
+  Sessions& sessions_;
+  std::function<void(ReplyWriter&)> write_;
+};
+
+// The reply to MULTI, to a command queued after it, or to CLIENT CACHING. It does not interrupt
+// pipelining.
 class TransactionPart final : public Request {
  public:
   // `status` is a literal.

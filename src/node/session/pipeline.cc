@@ -17,7 +17,7 @@ constexpr std::size_t kPartReplyBytes = 9;  // +QUEUED
 void Pipeline::enqueue(Session& session, Pending&& pending, const Command& command) {
   auto& request = *pending.request;
   if (request.reply_at_once(session, command)) {
-    return observer_.on_finished(session, pending);
+    return finish(session, pending);
   }
   const bool first = session.queue.empty();
   const bool starts = first || (session.queue.size() == session.started &&
@@ -74,7 +74,7 @@ void Pipeline::reply_first(Session& session) {
 
 void Pipeline::pop(Session& session) {
   const auto& first = session.queue.front();
-  observer_.on_finished(session, first);
+  finish(session, first);
   session.started -= first.started ? 1 : 0;
   session.owed -= first.owed;
   if (first.request->timeout) {
@@ -87,7 +87,8 @@ void Pipeline::pop(Session& session) {
 }
 
 bool Pipeline::finish_streaming(Session& session) {
-  const bool streaming = is_streaming(session);
+  // SUBSCRIBE only holds messages back: it has written nothing, and needs no keyspace.
+  const bool streaming = is_streaming(session) && !session.queue.front().setting;
   if (streaming) {
     reply_first(session);
   }
@@ -157,6 +158,34 @@ void Pipeline::push(Session& session, const PushMessage& message) {
     return sessions_.connections().cut(session.id);
   }
   held.messages.push_back(message);
+}
+
+void Pipeline::broadcast(std::span<Session* const> receivers, Args elements) {
+  direct_.clear();
+  PushMessage held{elements.size(), nullptr};
+  for (auto* session : receivers) {
+    if (!is_streaming(*session)) {
+      direct_.push_back(session->id);
+      continue;
+    }
+    if (held.recorded == nullptr) {
+      Bytes recorded;
+      kv::ReplyRecorder recorder(recorded);
+      for (const auto element : elements) {
+        recorder.bulk(element);
+      }
+      held.recorded = share(std::move(recorded));
+    }
+    push(*session, held);
+  }
+  sessions_.connections().broadcast(direct_, elements);
+}
+
+void Pipeline::finish(const Session& session, const Pending& pending) {
+  observer_.on_finished(session, pending);
+  if (pending.request->reads != nullptr) {
+    on_reads_(session, *pending.request);
+  }
 }
 
 void Pipeline::start(Session& session, Pending& pending, const Command& command) {

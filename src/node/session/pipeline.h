@@ -22,13 +22,16 @@ class RequestObserver {
 class Pipeline {
  public:
   // A client with more push messages waiting behind a long reply is disconnected.
-  static constexpr std::size_t kMaxHeldPushBytes = std::size_t{8} << 20;
+  static constexpr std::size_t kMaxHeldPushBytes = std::size_t{32} << 20;
   // Takes back each request that waited behind a setting.
   using Readmit = std::function<void(Session&, Pending&&)>;
+  // Called after the reply of a request that has Request::reads.
+  using OnReads = std::function<void(const Session&, const Request&)>;
 
   Pipeline(Runtime& runtime, Sessions& sessions, RequestObserver& observer)
       : runtime_(runtime), sessions_(sessions), observer_(observer) {}
   void on_readmit(Readmit readmit) { readmit_ = std::move(readmit); }
+  void on_reads(OnReads callback) { on_reads_ = std::move(callback); }
 
   // Appends the request, starts it if it may start, and replies if nothing is ahead of it.
   void enqueue(Session& session, Pending&& pending, const Command& command);
@@ -54,10 +57,13 @@ class Pipeline {
 
   // Sends a message that answers no request, between two replies.
   void push(Session& session, const PushMessage& message);
+  // The same for a message of bulk strings, which is encoded once for all receivers.
+  void broadcast(std::span<Session* const> receivers, Args elements);
 
  private:
   // `pending` is the first request that has not started.
   void start(Session& session, Pending& pending, const Command& command);
+  void finish(const Session& session, const Pending& pending);
   void start_next(Session& session);
   bool is_first_ready(Session& session);
   static bool is_streaming(const Session& session);
@@ -70,6 +76,8 @@ class Pipeline {
   Sessions& sessions_;
   RequestObserver& observer_;
   Readmit readmit_;
+  OnReads on_reads_;
+  std::vector<ConnId> direct_;  // reused by broadcast()
 };
 
 }  // namespace kvorum::node

@@ -23,6 +23,7 @@ class Request {
     kImmediate,
     kTransactionPart,
     kDeferred,
+    kPublish,
     kOrderedRead,
     kOrderedWrite,
     kBlocking,
@@ -30,6 +31,11 @@ class Request {
     kMetadataChange
   };
   enum class Access : std::uint8_t { kNone, kRead, kWrite };
+  // The keys that it reads, if client-side caching or key-miss events need them.
+  struct Reads {
+    Bytes keys;  // packed
+    bool tracked = false;
+  };
   static constexpr Duration kNoTimeout = Duration::max();
 
   explicit Request(Kind its_kind = Kind::kOther, Access its_access = Access::kNone)
@@ -73,6 +79,7 @@ class Request {
   const Kind kind;
   const Access access;
   std::optional<bool> hit;  // whether a GET found its key
+  std::unique_ptr<Reads> reads;
   // Requests to the same ordered partition are pipelined.
   std::optional<PartitionId> partition;
   std::optional<Duration> timeout;  // replaces Options::request_timeout

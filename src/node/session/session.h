@@ -11,6 +11,7 @@
 #include "dynamo/version.h"
 #include "model/level.h"
 #include "node/options.h"
+#include "node/session/pubsub_state.h"
 #include "node/session/request.h"
 #include "node/session/transaction.h"
 
@@ -29,6 +30,7 @@ struct Session {
   struct Login {
     const access::User* user = nullptr;  // null until it has logged in
     bool may_do_all = false;
+    bool rights_have_channels = false;
     Bytes rights;                 // the user's permissions, encoded for the first script
     Usage* usage = nullptr;       // of the user
     Usage* host_usage = nullptr;  // of the address, if that has limits
@@ -58,6 +60,7 @@ struct Session {
   std::string name;
   Login login;
   int protocol = 2;
+  PubSubState pubsub;
   KeyspaceId keyspace;
   std::optional<Level> read_level;  // not set: the keyspace's own
   std::optional<Level> write_level;

@@ -14,14 +14,17 @@
 #include "kv/number.h"
 
 namespace kvorum::node {
-namespace {
 
-struct Setting {
+struct ConfigCommand::Setting {
   ByteView name;
   std::string text;
   std::int64_t* changes = nullptr;  // null: it belongs to the start
   std::int64_t least = 0;
 };
+
+namespace {
+
+using Setting = ConfigCommand::Setting;
 
 tl::unexpected<Error> bad_setting(const Setting& setting, std::string why) {
   return fail(ErrorCode::kGeneric,
@@ -49,7 +52,7 @@ Result<void> check_setting(const Setting& setting, ByteView text) {
 }
 
 // All of them, or none.
-Result<void> set_all(std::span<const Setting> known, Args pairs) {
+Result<void> set_all(std::span<const Setting> known, Args pairs, bool dry_run) {
   for (const bool checks : {true, false}) {
     for (std::size_t i = 0; i < pairs.size(); i += 2) {
       const auto setting = std::find_if(known.begin(), known.end(), [&](const Setting& one) {
@@ -65,7 +68,7 @@ Result<void> set_all(std::span<const Setting> known, Args pairs) {
         if (auto fits = check_setting(*setting, pairs[i + 1]); !fits) {
           return fits;
         }
-      } else if (setting->changes != nullptr) {
+      } else if (setting->changes != nullptr && !dry_run) {
         *setting->changes = *kv::parse_integer(pairs[i + 1]);
       }
     }
@@ -75,21 +78,12 @@ Result<void> set_all(std::span<const Setting> known, Args pairs) {
 
 }  // namespace
 
-void ConfigCommand::run(Args args, ReplyWriter& reply) {
-  const auto word = upper(args[1]);
-  if (word == "RESETSTAT" && args.size() == 2) {
-    return reply.status("OK");
-  }
-  const bool sets = word == "SET" && args.size() >= 4 && args.size() % 2 == 0;
-  if (!sets && (word != "GET" || args.size() < 3)) {
-    return reply.error(
-        {ErrorCode::kGeneric, "CONFIG knows GET pattern ..., SET name value ... and RESETSTAT"});
-  }
+std::vector<Setting> ConfigCommand::settings() {
   auto& slow = statistics_.slow_log().settings;
   const auto changes = [](ByteView name, std::int64_t& value, std::int64_t least) {
     return Setting{name, std::to_string(value), &value, least};
   };
-  const Setting known[] = {
+  std::vector<Setting> known = {
       {"appendonly", "yes"},
       {"databases",
        std::to_string(std::max(metadata_.keyspaces().next_id.value(), KeyspaceId::rep{1}))},
@@ -103,8 +97,52 @@ void ConfigCommand::run(Args args, ReplyWriter& reply) {
       changes("slowlog-max-len", slow.most_kept, 0),
       {"timeout", "0"},
   };
+  for (const auto& definition : cluster_settings_.definitions()) {
+    known.push_back({definition.name, std::string(cluster_settings_.value_of(definition))});
+  }
+  return known;
+}
+
+Result<RequestPtr> ConfigCommand::make_request(Args args) {
+  if (!same_word(args[1], "SET") || args.size() % 2 != 0) {
+    return nullptr;
+  }
+  ClusterSettings::Values values;
+  std::vector<ByteView> local;
+  for (std::size_t i = 2; i < args.size(); i += 2) {
+    const auto* definition = cluster_settings_.find(args[i]);
+    if (definition == nullptr) {
+      local.insert(local.end(), {args[i], args[i + 1]});
+    } else if (const auto value = definition->normalize(args[i + 1])) {
+      values[Bytes(definition->name)] = *value;
+    } else {
+      return fail(ErrorCode::kGeneric, "CONFIG SET failed (possibly related to argument '{}') - {}",
+                  definition->name, value.error().detail);
+    }
+  }
+  if (values.empty()) {
+    return nullptr;
+  }
+  return set_all(settings(), local, true).and_then([&] {
+    return cluster_settings_.make_change(std::move(values), [this, packed = pack(local)] {
+      static_cast<void>(set_all(settings(), unpack(packed), false));
+    });
+  });
+}
+
+void ConfigCommand::run(Args args, ReplyWriter& reply) {
+  const auto word = upper(args[1]);
+  if (word == "RESETSTAT" && args.size() == 2) {
+    return reply.status("OK");
+  }
+  const bool sets = word == "SET" && args.size() >= 4 && args.size() % 2 == 0;
+  if (!sets && (word != "GET" || args.size() < 3)) {
+    return reply.error(
+        {ErrorCode::kGeneric, "CONFIG knows GET pattern ..., SET name value ... and RESETSTAT"});
+  }
+  const auto known = settings();
   if (sets) {
-    const auto done = set_all(known, args.subspan(2));
+    const auto done = set_all(known, args.subspan(2), false);
     return done ? reply.status("OK") : reply.error(done.error());
   }
   std::vector<const Setting*> found;

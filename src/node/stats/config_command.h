@@ -3,6 +3,7 @@
 
 #include "model/reply.h"
 #include "node/cluster/metadata.h"
+#include "node/cluster/settings.h"
 #include "node/commands/arguments.h"
 #include "node/runtime.h"
 #include "node/session/sessions.h"
@@ -13,16 +14,27 @@ namespace kvorum::node {
 class ConfigCommand {
  public:
   ConfigCommand(Runtime& runtime, Sessions& sessions, const Metadata& metadata,
-                Statistics& statistics)
-      : runtime_(runtime), sessions_(sessions), metadata_(metadata), statistics_(statistics) {}
+                Statistics& statistics, const ClusterSettings& cluster_settings)
+      : runtime_(runtime),
+        sessions_(sessions),
+        metadata_(metadata),
+        statistics_(statistics),
+        cluster_settings_(cluster_settings) {}
 
   void run(Args args, ReplyWriter& reply);
+  // For a CONFIG SET that names a cluster-wide setting. Null leaves the command to run().
+  Result<RequestPtr> make_request(Args args);
+
+  struct Setting;
 
  private:
+  std::vector<Setting> settings();
+
   Runtime& runtime_;
   Sessions& sessions_;
   const Metadata& metadata_;
   Statistics& statistics_;
+  const ClusterSettings& cluster_settings_;
 };
 
 }  // namespace kvorum::node

@@ -68,6 +68,8 @@ void Info::add_clients(const Sample& sample, std::string& text) const {
                                      [](const auto& entry) { return is_blocked(*entry.second); });
   text += fmt::format("connected_clients:{}\r\nmaxclients:{}\r\nblocked_clients:{}\r\n",
                       sample.clients.connected, sample.clients.limit, blocked);
+  text += fmt::format("pubsub_clients:{}\r\ntracking_clients:{}\r\n",
+                      deps_.pubsub.subscriptions.clients(), deps_.pubsub.tracking.clients());
 }
 
 void Info::add_memory(const Sample& sample, std::string& text) const {
@@ -110,6 +112,15 @@ void Info::add_stats(const Sample& sample, std::string& text) const {
       clients.accepted, counters.commands, clients.bytes_in, clients.bytes_out,
       clients.refused + deps_.quotas.rejected_connections(), expired, counters.hits,
       counters.misses, errors, counters.messages_sent, counters.peer_bytes, counters.syncs);
+  const auto& topics = deps_.pubsub.subscriptions.table();
+  const auto& tracking = deps_.pubsub.tracking;
+  text += fmt::format(
+      "pubsub_channels:{}\r\npubsub_patterns:{}\r\npubsubshard_channels:{}\r\n"
+      "pubsub_disconnections:{}\r\ntracking_total_keys:{}\r\ntracking_total_items:{}\r\n"
+      "tracking_total_prefixes:{}\r\n",
+      topics.of(TopicKind::kChannel).size(), topics.of(TopicKind::kPattern).size(),
+      topics.of(TopicKind::kShard).size(), deps_.pubsub.subscriptions.disconnections(),
+      tracking.table().keys(), tracking.table().items(), tracking.prefixes());
 }
 
 void Info::add_replication(const Sample&, std::string& text) const {

@@ -15,6 +15,7 @@
 #include "node/options.h"
 #include "node/ordered/partitions.h"
 #include "node/ordered/voter_recovery.h"
+#include "node/pubsub/module.h"
 #include "node/resources/memory_budget.h"
 #include "node/runtime.h"
 #include "node/session/connections.h"
@@ -41,6 +42,7 @@ class Info {
     Leaderless& leaderless;
     Statistics& statistics;
     const Readiness& readiness;
+    const PubSubModule& pubsub;
   };
 
   explicit Info(const Deps& deps) : deps_(deps) {}

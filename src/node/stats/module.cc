@@ -15,12 +15,13 @@ StatsModule::StatsModule(const Deps& deps)
       info({deps.runtime, deps.sessions, deps.memory, deps.cluster.membership,
             deps.cluster.metadata, deps.cluster.clock, deps.auth.users, deps.auth.quotas,
             deps.auth.logins, deps.partitions, deps.ordered.voter_recovery, deps.leaderless.replica,
-            deps.statistics, readiness}),
+            deps.statistics, readiness, deps.pubsub}),
       status({deps.runtime, deps.disk, deps.memory, deps.cluster.membership, deps.cluster.metadata,
               deps.cluster.clock, deps.cluster.health, deps.cluster.version, deps.auth.users,
               deps.partitions, deps.ordered.voter_recovery, deps.leaderless.replica,
               deps.leaderless.fencing}),
-      config(deps.runtime, deps.sessions, deps.cluster.metadata, deps.statistics) {
+      config(deps.runtime, deps.sessions, deps.cluster.metadata, deps.statistics,
+             deps.cluster.settings) {
   auto& handlers = deps.handlers;
   handlers.on_reply(Handler::kInfo, [this](Session&, Args args, ReplyWriter& reply) {
     reply.bulk(info.text(args.subspan(1)));
@@ -32,6 +33,14 @@ StatsModule::StatsModule(const Deps& deps)
   });
   handlers.on_reply(Handler::kConfig,
                     [this](Session&, Args args, ReplyWriter& reply) { config.run(args, reply); });
+  handlers.on_request(
+      Handler::kConfig, [this, &users = deps.auth.users](Args args) -> Result<RequestPtr> {
+        auto change = config.make_request(args);
+        if (change && *change != nullptr && !users.directory().is_known()) {
+          return fail(ErrorCode::kLoading, "this node has not received the cluster's users yet");
+        }
+        return change;
+      });
   for (const auto handler : {Handler::kSlowLog, Handler::kLatency}) {
     handlers.on_reply(handler,
                       [&log = deps.statistics.slow_log()](Session&, Args args, ReplyWriter& reply) {

@@ -7,6 +7,7 @@
 #include "node/leaderless/module.h"
 #include "node/ordered/module.h"
 #include "node/ordered/partitions.h"
+#include "node/pubsub/module.h"
 #include "node/resources/disk_budget.h"
 #include "node/resources/memory_budget.h"
 #include "node/runtime.h"
@@ -34,6 +35,7 @@ struct StatsModule {
     OrderedModule& ordered;
     LeaderlessModule& leaderless;
     DispatchModule& dispatch;
+    PubSubModule& pubsub;
   };
 
   explicit StatsModule(const Deps& deps);

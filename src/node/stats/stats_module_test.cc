@@ -33,7 +33,7 @@ TEST_F(StatisticsTest, CountsHitsAndMeasuresUntilEndOfIteration) {
 struct StatsModuleTest : DispatchFixture {
   Statistics statistics{runtime, sessions};
   StatsModule stats{{runtime, sessions, handlers, disk, memory, partitions, statistics, cluster,
-                     auth, ordered, leaderless, dispatch}};
+                     auth, ordered, leaderless, dispatch, pubsub}};
 };
 
 TEST_F(StatsModuleTest, ReadinessDependsOnLevelAndDiskSpace) {

@@ -1,0 +1,105 @@
+#include "node/cluster/settings.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "base/ascii.h"
+#include "base/codec.h"
+#include "model/meta.h"
+
+namespace kvorum::node {
+namespace {
+
+// Names that this program does not know are preserved.
+struct StoredSettings {
+  explicit StoredSettings(const kv::Machine& group0)
+      : raw(group0.get(kSettingsRowKey).value_or("")) {
+    Reader reader(raw);
+    version = reader.varint();
+    while (!reader.rest().empty()) {
+      const auto name = reader.bytes();
+      values.emplace(name, reader.bytes());
+    }
+  }
+
+  Bytes raw;
+  std::uint64_t version = 0;
+  ClusterSettings::Values values;
+};
+
+class SettingsChange final : public MetadataChange {
+ public:
+  SettingsChange(const Deps& deps, ClusterSettings::Values values, std::function<void()> on_stored)
+      : MetadataChange(deps, kSettingsRowKey, {}),
+        values_(std::move(values)),
+        on_stored_(std::move(on_stored)) {}
+
+  Result<void> start(Session& session, const Command&) override {
+    StoredSettings stored(deps_.meta.machine());
+    auto merged = values_;
+    merged.merge(stored.values);
+    Bytes next;
+    put_varint(next, stored.version + 1);
+    for (const auto& [name, value] : merged) {
+      put_bytes(next, name);
+      put_bytes(next, value);
+    }
+    Command command;
+    command.op = Op::kCas;
+    command.flags = stored.raw.empty() ? kExpectAbsent : 0;
+    command.args = {kSettingsRowKey, stored.raw, next};
+    propose(session, command, stored.version + 1);
+    return {};
+  }
+
+  void reply(Session& session) override {
+    deps_.queries.take(session.id);
+    on_stored_();
+    deps_.sessions.reply(session).status("OK");
+  }
+
+ private:
+  ClusterSettings::Values values_;
+  std::function<void()> on_stored_;
+};
+
+}  // namespace
+
+const ClusterSettings::Definition* ClusterSettings::find(ByteView name) const {
+  const auto found = std::find_if(definitions_.begin(), definitions_.end(),
+                                  [name](const auto& one) { return same_word(one.name, name); });
+  return found == definitions_.end() ? nullptr : &*found;
+}
+
+ByteView ClusterSettings::value_of(const Definition& definition) const {
+  const auto found = values_.find(definition.name);
+  return found == values_.end() ? definition.default_value : ByteView(found->second);
+}
+
+bool ClusterSettings::refresh() {
+  StoredSettings stored(changes_.meta.machine());
+  if (stored.version == version_ && stored.values == values_) {
+    return false;
+  }
+  version_ = stored.version;
+  values_ = std::move(stored.values);
+  for (const auto& definition : definitions_) {
+    definition.apply(value_of(definition));
+  }
+  return true;
+}
+
+std::uint64_t ClusterSettings::version_in(const kv::Machine& group0) {
+  return StoredSettings(group0).version;
+}
+
+Result<RequestPtr> ClusterSettings::make_change(Values values,
+                                                std::function<void()> on_stored) const {
+  if (!gate_.allows(kSettingsSince)) {
+    return fail(ErrorCode::kRefused, "this setting is available once all nodes run this version");
+  }
+  return std::make_unique<SettingsChange>(changes_, std::move(values), std::move(on_stored));
+}
+
+}  // namespace kvorum::node

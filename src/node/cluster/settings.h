@@ -1,0 +1,51 @@
+// Settings that CONFIG SET changes durably for the whole cluster. They share one key of group 0.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <vector>
+
+#include "node/cluster/metadata_change.h"
+#include "node/cluster/version_gate.h"
+
+namespace kvorum::node {
+
+class ClusterSettings {
+ public:
+  struct Definition {
+    ByteView name;  // lower case
+    ByteView default_value;
+    // Validates a client's value, and returns the form to store.
+    std::function<Result<Bytes>(ByteView)> normalize;
+    // Receives the value whenever the stored settings have changed.
+    std::function<void(ByteView)> apply;
+  };
+  using Values = std::map<Bytes, Bytes, std::less<>>;
+
+  ClusterSettings(const MetadataChange::Deps& changes, const VersionGate& gate)
+      : changes_(changes), gate_(gate) {}
+
+  void define(Definition definition) { definitions_.push_back(std::move(definition)); }
+  const std::vector<Definition>& definitions() const { return definitions_; }
+  // Ignores case. Null if there is no such setting.
+  const Definition* find(ByteView name) const;
+  ByteView value_of(const Definition& definition) const;
+
+  // Adopts what group 0 has applied. Returns whether that differs.
+  bool refresh();
+  // The number of changes that group 0 has applied.
+  static std::uint64_t version_in(const kv::Machine& group0);
+  // The request stores the normalized values, waits for the reachable nodes, calls `on_stored` and
+  // replies OK.
+  Result<RequestPtr> make_change(Values values, std::function<void()> on_stored) const;
+
+ private:
+  const MetadataChange::Deps& changes_;
+  const VersionGate& gate_;
+  std::vector<Definition> definitions_;
+  std::uint64_t version_ = 0;
+  Values values_;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,130 @@
+#include "node/pubsub/dispatch_hooks.h"
+
+#include <memory>
+#include <utility>
+
+#include "base/ascii.h"
+#include "model/keys.h"
+#include "node/session/immediate.h"
+
+namespace kvorum::node {
+namespace {
+
+Result<void> check_subscribed_mode(const Session& session, const Parsed& parsed, Args args) {
+  const auto handler = parsed.handler;
+  if (session.protocol != 2 || !session.pubsub.is_subscribed() || handler == Handler::kPing ||
+      handler == Handler::kQuit || handler == Handler::kReset ||
+      (handler != Handler::kData && parsed.spec->has(cmd::kPubSub))) {
+    return {};
+  }
+  auto name = parsed.spec->name;
+  for (const auto& row : cmd::subcommands_of(*parsed.spec)) {
+    if (args.size() > 1 && same_word(row.name.substr(parsed.spec->name.size() + 1), args[1])) {
+      name = row.name;
+    }
+  }
+  return fail(ErrorCode::kGeneric,
+              "Can't execute '{}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET "
+              "are allowed in this context",
+              name);
+}
+
+// A script counts as reading the keys that it declares.
+void add_read_keys(const Command& command, std::vector<ByteView>& keys) {
+  if (is_once(command.op)) {
+    add_read_keys(decoded(command.args[0]), keys);
+  } else if (is_transaction(command.op)) {
+    each_command(command, [&](const Command& inner) { return add_read_keys(inner, keys), true; });
+  } else if ((!is_write(command.op) && command.op != Op::kWatch) || is_script(command)) {
+    each_key(command, [&](ByteView key) { keys.push_back(key); });
+  }
+}
+
+}  // namespace
+
+Result<RequestPtr> PubSubHooks::intercept(Session& session, const Parsed& parsed, Args args,
+                                          bool wrapped) {
+  if (auto allowed = check_subscribed_mode(session, parsed, args); !allowed) {
+    return tl::unexpected(std::move(allowed.error()));
+  }
+  if (parsed.handler != Handler::kClient && parsed.handler != Handler::kMulti) {
+    auto& mode = session.pubsub.tracking;
+    mode.caching = std::exchange(mode.caching_next, false);
+  }
+  if (wrapped) {
+    return nullptr;
+  }
+  if (parsed.handler == Handler::kClient) {
+    return deps_.tracking_commands.run(session, args);
+  }
+  if (parsed.handler == Handler::kReset) {
+    deps_.requests.local.remove_all(session);
+    deps_.tracking.disable(session);
+  }
+  if (!parsed.spec->has(cmd::kPubSub)) {
+    return nullptr;
+  }
+  if (!deps_.version.allows(kPubSubSince)) {
+    return fail(ErrorCode::kRefused, "pub/sub is available once all nodes run this version");
+  }
+  if (parsed.handler != Handler::kData) {
+    return nullptr;
+  }
+  if (is_write(parsed.command.op)) {
+    return std::make_unique<PublishRequest>(deps_.requests);
+  }
+  return std::make_unique<LocalReply>(deps_.requests.sessions,
+                                      [this, packed = pack(args.subspan(1))](ReplyWriter& reply) {
+                                        deps_.subscribers.describe(unpack(packed), reply);
+                                      });
+}
+
+Result<void> PubSubHooks::prepare(Session& session, const Command& command, Request& request) {
+  const auto& mode = session.pubsub.tracking;
+  const bool tracked = mode.on && (mode.opt_in ? mode.caching : !(mode.opt_out && mode.caching));
+  std::vector<ByteView> keys;
+  if (tracked || deps_.requests.logged.reports_misses()) {
+    add_read_keys(command, keys);
+  }
+  if (!request.partition) {
+    return tracked && !keys.empty() ? deps_.tracking_commands.check_keyspace(session)
+                                    : Result<void>();
+  }
+  if (!keys.empty()) {
+    request.reads = std::make_unique<Request::Reads>(Request::Reads{pack(keys), tracked});
+  }
+  if (may_publish(command)) {
+    auto& relay = deps_.requests.relay;
+    const auto previous = std::exchange(session.pubsub.published_in, request.partition);
+    if (previous && previous != request.partition && relay.has_subscribers() &&
+        deps_.version.allows(kPubSubSince)) {
+      deps_.pipeline.enqueue(
+          session, {std::make_unique<PublishBarrier>(relay), deps_.requests.runtime.now().mono},
+          {});
+    }
+  }
+  return {};
+}
+
+void PubSubHooks::on_replied(const Session& session, const Request& request) {
+  const auto* partition = deps_.requests.partitions.find(*request.partition);
+  if (partition == nullptr) {
+    return;
+  }
+  const auto& machine = partition->machine();
+  const bool outdated = partition->is_locked() || machine.applied() != session.receipt.index;
+  const auto keys = unpack(request.reads->keys);
+  if (request.reads->tracked) {
+    deps_.tracking.on_read(session, partition->id(), keys, outdated);
+  }
+  auto& logged = deps_.requests.logged;
+  if (logged.reports_misses() && !outdated && request.access == Request::Access::kRead) {
+    for (const auto key : keys) {
+      if (machine.version_of(key) == Version()) {
+        logged.on_miss(partition->id(), key);
+      }
+    }
+  }
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,53 @@
+// What pub/sub and tracking add to the dispatch of a command.
+#pragma once
+
+#include "node/cluster/version_gate.h"
+#include "node/pubsub/cluster_subscribers.h"
+#include "node/pubsub/requests.h"
+#include "node/pubsub/tracking.h"
+#include "node/pubsub/tracking_commands.h"
+#include "node/session/pipeline.h"
+
+namespace kvorum::node {
+
+class PubSubHooks {
+ public:
+  struct Deps {
+    const PubSubDeps& requests;
+    Pipeline& pipeline;
+    const VersionGate& version;
+    const ClusterSubscribers& subscribers;
+    Tracking& tracking;
+    TrackingCommands& tracking_commands;
+  };
+
+  explicit PubSubHooks(const Deps& deps) : deps_(deps) {}
+
+  static bool intercepts(const Session& session, const Parsed& parsed) {
+    return parsed.spec->has(cmd::kPubSub) || parsed.handler == Handler::kClient ||
+           session.pubsub.tracking.on || session.pubsub.is_subscribed();
+  }
+  // Returns the command's request, or null if it takes the ordinary path. `wrapped`: it has a
+  // prefix such as KV.AT.
+  Result<RequestPtr> intercept(Session& session, const Parsed& parsed, Args args, bool wrapped);
+
+  bool prepares(const Session& session, const Command& command) const {
+    return session.pubsub.tracking.on || deps_.requests.logged.reports_misses() ||
+           may_publish(command);
+  }
+  // For a data command, before it is queued.
+  Result<void> prepare(Session& session, const Command& command, Request& request);
+  // For a request with `reads`, after its reply.
+  void on_replied(const Session& session, const Request& request);
+
+ private:
+  static bool may_publish(const Command& command) {
+    return command.op == Op::kCall
+               ? (cmd::spec_of(command).flags & (cmd::kRunsScript | cmd::kPubSub)) != 0
+               : is_once(command.op) || (is_transaction(command.op) && is_write(command.op));
+  }
+
+  Deps deps_;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,36 @@
+// Finds out whether this node still follows the logs, by a periodic ReadIndex round.
+#pragma once
+
+#include <cstdint>
+#include <map>
+
+#include "node/ordered/partition.h"
+
+namespace kvorum::node {
+
+class LagMonitor {
+ public:
+  static constexpr Duration kInterval = 500ms;
+
+  // Starts a round if one is due. Returns how long the current round has been unconfirmed.
+  Duration poll(Partition& partition, Instant now) {
+    auto& round = rounds_[partition.id()];
+    if (partition.read_index().confirmed() < round.number) {
+      return now - round.started;
+    }
+    if (round.number == 0 || now - round.started >= kInterval) {
+      round = {partition.read_index().request(ConnId(), now), now};
+    }
+    return {};
+  }
+
+ private:
+  struct Round {
+    std::uint64_t number = 0;
+    Instant started;
+  };
+
+  std::map<PartitionId, Round> rounds_;
+};
+
+}  // namespace kvorum::node

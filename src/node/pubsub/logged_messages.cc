@@ -1,0 +1,134 @@
+#include "node/pubsub/logged_messages.h"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "model/meta.h"
+
+namespace kvorum::node {
+
+template <class Visit>
+void LoggedMessages::each_notification(PartitionId partition, const kv::KeyEvent& event,
+                                       Visit visit) const {
+  const auto* keyspace = is_enabled(event.type) ? metadata_.keyspace_of(partition) : nullptr;
+  if (keyspace == nullptr) {
+    return;
+  }
+  if ((classes_ & kv::kKeyspaceChannel) != 0) {
+    const auto channel = fmt::format("__keyspace@{}__:{}", keyspace->id.value(), event.key);
+    visit(Publication{TopicKind::kChannel, channel, event.name});
+  }
+  if ((classes_ & kv::kEventChannel) != 0) {
+    const auto channel = fmt::format("__keyevent@{}__:{}", keyspace->id.value(), event.name);
+    visit(Publication{TopicKind::kChannel, channel, event.key});
+  }
+}
+
+void LoggedMessages::on_start() {
+  for (const auto& [id, partition] : partitions_) {
+    replay_until_[id] = partition->raft().last_index();
+  }
+}
+
+void LoggedMessages::on_miss(PartitionId partition, ByteView key) {
+  each_notification(partition, {kv::kMissEvents, "keymiss", key}, [&](const Publication& message) {
+    relay_.publish(message);
+    enqueue(message);
+  });
+}
+
+void LoggedMessages::flush() {
+  if (!loss_reason_.empty()) {
+    local_.disconnect_all(std::exchange(loss_reason_, {}));
+  }
+  if (pending_.empty()) {
+    return;
+  }
+  const auto records = std::exchange(pending_, {});
+  RelayRecord record;
+  for (Reader reader(records); decode(reader, record);) {
+    local_.deliver({record.kind, record.name, record.payload});
+  }
+}
+
+bool LoggedMessages::has_delivered(PartitionId id, Index index) const {
+  const auto* partition = partitions_.find(id);
+  if (partition == nullptr) {
+    return metadata_.is_dropped(id);
+  }
+  const auto applied = partition->machine().applied();
+  return applied > index || (applied == index && !partition->is_locked());
+}
+
+bool LoggedMessages::observes(PartitionId partition) const {
+  return partition != kMetaPartition &&
+         (local_.clients() > 0 || relay_.has_subscribers() || writes_.contains(partition));
+}
+
+void LoggedMessages::on_publish(PartitionId partition, ByteView channel, ByteView payload,
+                                bool sharded) {
+  add(partition, {sharded ? TopicKind::kShard : TopicKind::kChannel, channel, payload});
+}
+
+void LoggedMessages::before_write(PartitionId partition, const Command& command,
+                                  const kv::Table& table) {
+  if (is_enabled(kv::kWriteEvents)) {
+    writes_.insert_or_assign(partition, kv::WriteEvents(command, table, classes_));
+  }
+}
+
+void LoggedMessages::on_key_changed(PartitionId partition, ByteView key) {
+  if (const auto write = writes_.find(partition); write != writes_.end()) {
+    write->second.on_key_changed(key);
+  }
+}
+
+void LoggedMessages::after_write(PartitionId partition, const Command& command,
+                                 const kv::Table& table) {
+  if (auto write = writes_.extract(partition)) {
+    for (const auto& event : write.mapped().finish(command, table)) {
+      on_event(partition, event);
+    }
+  }
+}
+
+void LoggedMessages::on_event(PartitionId partition, const kv::KeyEvent& event) {
+  if (const auto write = writes_.find(partition); write != writes_.end()) {
+    return write->second.on_event(event);
+  }
+  each_notification(partition, event, [&](const Publication& message) { add(partition, message); });
+}
+
+void LoggedMessages::on_state_replaced(PartitionId partition) {
+  writes_.erase(partition);
+  if (partition != kMetaPartition) {
+    loss_reason_ = "a snapshot replaced log entries that may have held messages";
+  }
+}
+
+void LoggedMessages::add(PartitionId partition, const Publication& message) {
+  const auto index = partitions_.at(partition).machine().applied();
+  relay_.on_logged(message, partition, index);
+  if (local_.count(message) == 0) {
+    return;
+  }
+  if (const auto replay = replay_until_.find(partition);
+      replay != replay_until_.end() && index <= replay->second) {
+    // A new leader may have overwritten that index with a new message.
+    loss_reason_ = "they subscribed before this node had replayed its log";
+  } else {
+    enqueue(message);
+  }
+}
+
+void LoggedMessages::enqueue(const Publication& message) {
+  if (pending_.size() > kMaxPendingBytes) {
+    loss_reason_ = "too many messages were published at once";
+    return;
+  }
+  encode(RelayRecord{RelayRecord::Type::kMessage, message.kind, message.channel, message.payload},
+         pending_);
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,67 @@
+// Messages that come from applied log entries: PUBLISH in transactions and scripts, and keyspace
+// notifications. Each node delivers them to its own subscribers.
+#pragma once
+
+#include <cstdint>
+#include <map>
+
+#include "kv/notifications.h"
+#include "node/cluster/metadata.h"
+#include "node/ordered/key_events.h"
+#include "node/ordered/partitions.h"
+#include "node/pubsub/relay.h"
+#include "node/pubsub/subscriptions.h"
+
+namespace kvorum::node {
+
+class LoggedMessages final : public KeyObserver {
+ public:
+  // Between two calls of flush(). Beyond it the subscribers are disconnected.
+  static constexpr std::size_t kMaxPendingBytes = std::size_t{128} << 20;
+
+  LoggedMessages(const Metadata& metadata, Partitions& partitions, Subscriptions& local,
+                 Relay& relay)
+      : metadata_(metadata), partitions_(partitions), local_(local), relay_(relay) {}
+
+  // What the logs hold now may have been delivered before the restart.
+  void on_start();
+  void configure(kv::EventClasses classes) { classes_ = classes; }
+  bool reports_misses() const { return is_enabled(kv::kMissEvents); }
+  // Only the node that served the read knows of it, so this event goes through the relay.
+  void on_miss(PartitionId partition, ByteView key);
+  void flush();
+  bool has_pending() const { return !pending_.empty(); }
+  // Call it after flush().
+  bool has_delivered(PartitionId id, Index index) const;
+
+  // KeyObserver
+  bool observes(PartitionId partition) const override;
+  void on_publish(PartitionId partition, ByteView channel, ByteView payload, bool sharded) override;
+  void before_write(PartitionId partition, const Command& command, const kv::Table& table) override;
+  void on_key_changed(PartitionId partition, ByteView key) override;
+  void after_write(PartitionId partition, const Command& command, const kv::Table& table) override;
+  void on_event(PartitionId partition, const kv::KeyEvent& event) override;
+  void on_state_replaced(PartitionId partition) override;
+
+ private:
+  bool is_enabled(kv::EventClasses classes) const {
+    return (classes_ & classes) != 0 &&
+           (classes_ & (kv::kKeyspaceChannel | kv::kEventChannel)) != 0;
+  }
+  template <class Visit>
+  void each_notification(PartitionId partition, const kv::KeyEvent& event, Visit visit) const;
+  void add(PartitionId partition, const Publication& message);
+  void enqueue(const Publication& message);
+
+  const Metadata& metadata_;
+  Partitions& partitions_;
+  Subscriptions& local_;
+  Relay& relay_;
+  kv::EventClasses classes_ = 0;
+  std::map<PartitionId, Index> replay_until_;
+  std::map<PartitionId, kv::WriteEvents> writes_;  // in progress; a long one can be suspended
+  Bytes pending_;                                  // RelayRecords
+  ByteView loss_reason_;                           // a literal; empty if nothing was lost
+};
+
+}  // namespace kvorum::node

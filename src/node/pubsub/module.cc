@@ -1,0 +1,94 @@
+#include "node/pubsub/module.h"
+
+#include <functional>
+#include <memory>
+#include <utility>
+
+#include "model/meta.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr struct {
+  Handler handler;
+  TopicKind kind;
+  bool subscribes;
+} kSubscribeForms[] = {{Handler::kSubscribe, TopicKind::kChannel, true},
+                       {Handler::kUnsubscribe, TopicKind::kChannel, false},
+                       {Handler::kPSubscribe, TopicKind::kPattern, true},
+                       {Handler::kPUnsubscribe, TopicKind::kPattern, false},
+                       {Handler::kSSubscribe, TopicKind::kShard, true},
+                       {Handler::kSUnsubscribe, TopicKind::kShard, false}};
+
+}  // namespace
+
+PubSubModule::PubSubModule(const Deps& deps)
+    : subscriptions(deps.runtime, deps.sessions, deps.pipeline),
+      relay(deps.runtime, deps.cluster.membership, subscriptions,
+            [this](PartitionId id, Index index) { return logged.has_delivered(id, index); }),
+      subscribers(subscriptions, relay),
+      logged(deps.cluster.metadata, deps.partitions, subscriptions, relay),
+      tracking(deps.sessions, deps.pipeline, deps.partitions),
+      tracking_commands(deps.sessions, deps.cluster.keyspaces, tracking),
+      requests{deps.runtime, deps.sessions, deps.partitions, subscriptions, relay, logged},
+      hooks({requests, deps.pipeline, deps.cluster.version, subscribers, tracking,
+             tracking_commands}),
+      deps_(deps) {
+  deps.ordered.partition_deps.observers.push_back(&logged);
+  deps.ordered.partition_deps.observers.push_back(&tracking);
+  deps.pipeline.on_reads(std::bind_front(&PubSubHooks::on_replied, &hooks));
+  for (const auto form : kSubscribeForms) {
+    deps.handlers.on_request(form.handler, [this, form](Args args) -> RequestPtr {
+      return std::make_unique<SubscribeRequest>(requests, form.kind, form.subscribes, args);
+    });
+  }
+  deps.cluster.settings.define(
+      {"notify-keyspace-events", "",
+       [](ByteView text) { return kv::parse_event_classes(text).map(kv::event_classes_text); },
+       [this](ByteView text) { logged.configure(kv::parse_event_classes(text).value_or(0)); }});
+}
+
+void PubSubModule::on_disconnect(Session& session) {
+  subscriptions.remove_all(session);
+  tracking.disable(session);
+}
+
+void PubSubModule::tick() {
+  const auto now = deps_.runtime.now().mono;
+  if (deps_.cluster.version.allows(kPubSubSince)) {
+    relay.tick();
+  }
+  if (tracking.clients() > 0) {
+    tracking.check_lag(lag_monitor_, now);
+  }
+  if (subscriptions.clients() > 0 || isolated_) {
+    subscriptions.disconnect_slow();
+    const auto lag = lag_monitor_.poll(deps_.partitions.at(kMetaPartition), now);
+    if (!std::exchange(isolated_, lag >= kIsolationTimeout) && isolated_) {
+      subscriptions.disconnect_all("this node cannot reach a quorum");
+    }
+  }
+}
+
+void PubSubModule::announce_commits() {
+  relay.each_listener([this](NodeId node) {
+    for (const auto& [id, partition] : deps_.partitions) {
+      partition->raft().announce_commit(node);
+    }
+  });
+}
+
+void PubSubModule::deliver() {
+  logged.flush();
+  relay.process();
+  tracking.flush();
+}
+
+void PubSubModule::drain(Output& out) {
+  if (deps_.cluster.version.allows(kPubSubSince)) {
+    relay.set_tracking(tracking.clients() > 0);
+    relay.drain(out);
+  }
+}
+
+}  // namespace kvorum::node

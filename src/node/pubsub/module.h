@@ -1,0 +1,54 @@
+// Builds the parts of pubsub/, and passes the node's events to them.
+#pragma once
+
+#include "node/cluster/module.h"
+#include "node/ordered/module.h"
+#include "node/pubsub/dispatch_hooks.h"
+#include "node/pubsub/lag_monitor.h"
+
+namespace kvorum::node {
+
+class PubSubModule {
+ public:
+  // Subscribers are disconnected when their node has had no quorum for this long.
+  static constexpr Duration kIsolationTimeout = 5s;
+
+  struct Deps {
+    Runtime& runtime;
+    Sessions& sessions;
+    Pipeline& pipeline;
+    Handlers& handlers;
+    Partitions& partitions;
+    ClusterModule& cluster;
+    OrderedModule& ordered;
+  };
+
+  explicit PubSubModule(const Deps& deps);
+  PubSubModule(const PubSubModule&) = delete;  // its parts refer to one another
+
+  void on_disconnect(Session& session);
+  // Every 100 ms.
+  void tick();
+  // Before the partitions are drained: listening followers should not wait for a heartbeat.
+  void announce_commits();
+  // After the partitions are drained: writes messages and invalidations to the clients.
+  void deliver();
+  bool has_pending() const { return logged.has_pending() || tracking.has_pending(); }
+  void drain(Output& out);
+
+  Subscriptions subscriptions;
+  Relay relay;
+  ClusterSubscribers subscribers;
+  LoggedMessages logged;
+  Tracking tracking;
+  TrackingCommands tracking_commands;
+  PubSubDeps requests;
+  PubSubHooks hooks;
+
+ private:
+  Deps deps_;
+  LagMonitor lag_monitor_;
+  bool isolated_ = false;
+};
+
+}  // namespace kvorum::node

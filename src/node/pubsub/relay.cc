@@ -1,0 +1,282 @@
+#include "node/pubsub/relay.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace kvorum::node {
+
+using RecordType = RelayRecord::Type;
+
+Relay::Relay(Runtime& runtime, const Membership& membership, Subscriptions& local,
+             HasDelivered has_delivered)
+    : runtime_(runtime),
+      membership_(membership),
+      local_(local),
+      has_delivered_(std::move(has_delivered)) {
+  local_.on_change(std::bind_front(&Relay::announce, this));
+  for (const auto node : membership_.nodes()) {
+    if (node != runtime_.self()) {
+      resume(peers_[node]);
+    }
+  }
+}
+
+Relay::Sent Relay::publish(const Publication& message) {
+  Sent sent;
+  for (auto& [node, peer] : peers_) {
+    const auto subscribers = count(peer.counts, message);
+    if (subscribers == 0 && peer.has_counts) {
+      peer.skipped = true;
+      continue;
+    }
+    send_barriers(peer);
+    send_ordered(peer, {RecordType::kMessage, message.kind, message.channel, message.payload});
+    if (peer.reachable) {
+      sent.subscribers += subscribers;
+      sent.queued = true;
+    }
+  }
+  return sent;
+}
+
+void Relay::on_logged(const Publication& message, PartitionId partition, Index index) {
+  for (auto& [node, peer] : peers_) {
+    if (!peer.has_counts || count(peer.counts, message) > 0) {
+      peer.barriers[partition] = index;
+    }
+  }
+}
+
+void Relay::send_barriers() {
+  for (auto& [node, peer] : peers_) {
+    send_barriers(peer);
+  }
+}
+
+void Relay::set_tracking(bool tracking) {
+  if (std::exchange(tracking_, tracking) == tracking) {
+    return;
+  }
+  for (auto& [node, peer] : peers_) {
+    if (peer.reachable) {
+      append(peer, {.type = RecordType::kTracking, .number = tracking});
+    }
+  }
+}
+
+Relay::Ticket Relay::wait(ConnId conn) {
+  if (waiters_.empty() || waiters_.back() != std::pair(ticket_, conn)) {
+    waiters_.emplace_back(ticket_, conn);
+  }
+  return ticket_;
+}
+
+bool Relay::is_settled(Ticket ticket) const {
+  return std::all_of(peers_.begin(), peers_.end(), [ticket](const auto& entry) {
+    const auto& batches = entry.second.sender.unacknowledged();
+    return !entry.second.reachable || batches.empty() || batches.front().ticket > ticket;
+  });
+}
+
+bool Relay::is_congested() const {
+  return std::any_of(peers_.begin(), peers_.end(), [](const auto& entry) {
+    return entry.second.sender.bytes() > BatchSender::kWindowBytes;
+  });
+}
+
+bool Relay::has_subscribers() const {
+  return std::any_of(peers_.begin(), peers_.end(), [](const auto& entry) {
+    return !entry.second.has_counts || !entry.second.counts.empty();
+  });
+}
+
+std::uint64_t Relay::count(const Counts& counts, const Publication& message) {
+  std::uint64_t total = 0;
+  counts.match(message, [&](TopicKind, ByteView, std::uint64_t more) { total += more; });
+  return total;
+}
+
+void Relay::on_link(NodeId node, bool up) {
+  if (const auto found = peers_.find(node); found != peers_.end()) {
+    up ? resume(found->second) : give_up(found->second);
+  }
+}
+
+bool Relay::on_query(const Query& query) {
+  const auto frame = decode_relay_frame(query.command);
+  const auto found = peers_.find(query.from);
+  if (!frame || found == peers_.end() || frame->process == found->second.previous_process) {
+    return frame.has_value();
+  }
+  auto& peer = found->second;
+  if (frame->process != peer.process) {
+    peer.previous_process = std::exchange(peer.process, frame->process);
+    peer.receiver = {};
+    peer.seen_losses = 0;
+    peer.has_counts = false;
+    peer.counts = {};
+  }
+  if (frame->losses > peer.seen_losses) {
+    peer.seen_losses = frame->losses;
+    local_.disconnect_all(fmt::format("messages from node {} were lost", query.from.value()));
+  }
+  if (frame->acked_process == runtime_.client_id().value()) {
+    peer.sender.on_acknowledged(frame->acked);
+    if (!peer.reachable && peer.sender.unacknowledged().empty()) {
+      resume(peer);
+    }
+  }
+  peer.receiver.skip_to(frame->first);
+  if (frame->seq != 0) {
+    peer.receiver.add(frame->seq, frame->records);
+    peer.owes_ack = true;
+  }
+  return true;
+}
+
+void Relay::tick() {
+  for (auto& [node, peer] : peers_) {
+    if (!peer.sender.tick()) {
+      give_up(peer);
+    }
+  }
+}
+
+void Relay::process() {
+  for (auto& [node, peer] : peers_) {
+    if (!peer.receiver.empty() && peer.receiver.consume([this, &from = peer](ByteView records) {
+          return consume(from, records);
+        })) {
+      peer.owes_ack = true;
+    }
+  }
+  for (; !waiters_.empty() && is_settled(waiters_.front().first); waiters_.pop_front()) {
+    runtime_.wake(waiters_.front().second);
+  }
+}
+
+void Relay::drain(Output& out) {
+  ++ticket_;
+  for (auto& entry : peers_) {
+    auto& peer = entry.second;
+    if ((peer.sender.unacknowledged().empty() && !peer.owes_ack) ||
+        !membership_.is_up(entry.first)) {
+      continue;
+    }
+    const auto send = [&](std::uint64_t seq, ByteView records) {
+      const RelayFrame frame{runtime_.client_id().value(),
+                             peer.sender.first(),
+                             peer.losses,
+                             peer.process,
+                             peer.receiver.completed(),
+                             seq,
+                             records};
+      out.queries.push_back({runtime_.self(), entry.first, 0, KeyspaceId(), {}, encode(frame)});
+      peer.owes_ack = false;
+    };
+    peer.sender.drain(std::cref(send));
+    if (peer.owes_ack) {
+      send(0, {});
+    }
+  }
+}
+
+BatchSender::Batch& Relay::append(Peer& peer, const RelayRecord& record) {
+  auto& batch = peer.sender.open(ticket_);
+  encode(record, batch.records);
+  return batch;
+}
+
+void Relay::announce(TopicKind kind, ByteView name, std::size_t subscribers, bool added) {
+  for (auto& [node, peer] : peers_) {
+    if (peer.reachable) {
+      append(peer, {RecordType::kCount, kind, name, {}, subscribers}).has_subscriptions |= added;
+    } else {
+      peer.unannounced |= added;
+    }
+  }
+}
+
+void Relay::send_ordered(Peer& peer, const RelayRecord& record) {
+  if (peer.sender.bytes() > kMaxBacklogBytes) {
+    give_up(peer);
+  }
+  if (peer.reachable) {
+    append(peer, record).has_messages = true;
+  } else {
+    ++peer.losses;
+  }
+}
+
+void Relay::send_barriers(Peer& peer) {
+  for (const auto& [partition, index] : peer.barriers) {
+    send_ordered(
+        peer,
+        {.type = RecordType::kBarrier, .number = index.value(), .partition = partition.value()});
+  }
+  peer.barriers.clear();
+}
+
+void Relay::give_up(Peer& peer) {
+  for (const auto& batch : peer.sender.unacknowledged()) {
+    peer.losses += batch.has_messages ? 1 : 0;
+    peer.unannounced |= batch.has_subscriptions;
+  }
+  peer.reachable = false;
+  peer.sender.abandon();
+  peer.sender.open(ticket_);  // an empty batch serves as a probe
+}
+
+// All counts go into one batch, so that the peer never routes by a part of them.
+void Relay::resume(Peer& peer) {
+  if (!std::exchange(peer.reachable, true)) {
+    peer.sender.abandon();
+  }
+  auto& batch = append(peer, {.type = RecordType::kReset, .number = peer.unannounced});
+  batch.has_subscriptions |= std::exchange(peer.unannounced, false);
+  encode(RelayRecord{.type = RecordType::kTracking, .number = tracking_}, batch.records);
+  for (const auto kind : kTopicKinds) {
+    for (const auto& [name, entry] : local_.table().of(kind)) {
+      encode(RelayRecord{RecordType::kCount, kind, name, {}, entry.value.size()}, batch.records);
+    }
+  }
+}
+
+ByteView Relay::consume(Peer& peer, ByteView records) {
+  RelayRecord record;
+  for (Reader reader(records); decode(reader, record); records = reader.rest()) {
+    switch (record.type) {
+      case RecordType::kMessage:
+        local_.deliver({record.kind, record.name, record.payload});
+        break;
+      case RecordType::kCount:
+        if (record.number == 0) {
+          peer.counts.erase(record.kind, record.name);
+        } else {
+          peer.counts.find_or_add(record.kind, record.name) = record.number;
+        }
+        break;
+      case RecordType::kReset:
+        peer.has_counts = true;
+        peer.counts = {};
+        if (record.number != 0 && peer.skipped) {
+          ++peer.losses;
+          peer.sender.open(ticket_);  // resent until the peer has seen the new number
+        }
+        break;
+      case RecordType::kTracking:
+        peer.tracking = record.number != 0;
+        break;
+      case RecordType::kBarrier:
+        if (local_.clients() > 0 &&
+            !has_delivered_(PartitionId(record.partition), Index(record.number))) {
+          return records;
+        }
+        break;
+    }
+  }
+  return {};
+}
+
+}  // namespace kvorum::node

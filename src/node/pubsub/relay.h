@@ -1,0 +1,122 @@
+// Pub/sub between nodes. Each node announces its subscriber counts to all others, and sends each
+// message to the nodes that have a subscriber for it.
+//
+// A peer whose link is down, or that acknowledges nothing, is *unreachable*: nobody waits for it,
+// and nothing is kept for it. When it returns it gets all counts again, and learns whether it has
+// missed a message.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <utility>
+
+#include "model/query.h"
+#include "node/cluster/membership.h"
+#include "node/output.h"
+#include "node/pubsub/batch_stream.h"
+#include "node/pubsub/relay_format.h"
+#include "node/pubsub/subscriptions.h"
+#include "node/runtime.h"
+
+namespace kvorum::node {
+
+class Relay {
+ public:
+  // A peer with more unacknowledged bytes is treated as unreachable.
+  static constexpr std::size_t kMaxBacklogBytes = std::size_t{256} << 20;
+
+  using Counts = TopicTable<std::uint64_t>;
+  using Ticket = std::uint64_t;
+  // Whether this node has delivered the messages in that partition's log up to that index.
+  using HasDelivered = std::function<bool(PartitionId, Index)>;
+  struct Sent {
+    std::uint64_t subscribers = 0;
+    bool queued = false;  // for at least one peer
+  };
+
+  Relay(Runtime& runtime, const Membership& membership, Subscriptions& local,
+        HasDelivered has_delivered);
+
+  Sent publish(const Publication& message);
+  // Peers deliver this message from their own logs. Later messages must not overtake it.
+  void on_logged(const Publication& message, PartitionId partition, Index index);
+  // Asks the peers to acknowledge once they have delivered those messages.
+  void send_barriers();
+  void set_tracking(bool tracking);
+
+  // The ticket is settled, and the connection woken, when the reachable peers have acknowledged
+  // everything that is queued now.
+  Ticket wait(ConnId conn);
+  bool is_settled(Ticket ticket) const;
+  bool is_congested() const;
+
+  bool has_subscribers() const;
+  // Calls visit(counts) for each reachable peer.
+  template <class Visit>
+  void each_reachable(Visit visit) const {
+    for (const auto& [node, peer] : peers_) {
+      if (peer.reachable) {
+        visit(peer.counts);
+      }
+    }
+  }
+  // Calls visit(node) for each peer that has subscribers or tracking clients.
+  template <class Visit>
+  void each_listener(Visit visit) const {
+    for (const auto& [node, peer] : peers_) {
+      if (peer.tracking || !peer.counts.empty()) {
+        visit(node);
+      }
+    }
+  }
+  static std::uint64_t count(const Counts& counts, const Publication& message);
+
+  void on_link(NodeId node, bool up);
+  // Returns false if the query is not for this module.
+  bool on_query(const Query& query);
+  void tick();
+  // Delivers what has arrived, and wakes the connections whose tickets are settled.
+  void process();
+  void drain(Output& out);
+
+ private:
+  struct Peer {
+    BatchSender sender;
+    bool reachable = true;  // also at start, so that the first clients wait for the links
+    std::uint64_t losses = 0;
+    bool skipped = false;      // a message was not sent because `counts` had no subscriber
+    bool unannounced = false;  // a subscription was confirmed without this peer
+    std::map<PartitionId, Index> barriers;  // not sent yet
+
+    BatchReceiver receiver;
+    std::uint64_t process = 0;
+    std::uint64_t previous_process = 0;
+    std::uint64_t seen_losses = 0;
+    bool owes_ack = false;
+    bool has_counts = false;  // until then it gets every message
+    Counts counts;
+    bool tracking = false;
+  };
+
+  BatchSender::Batch& append(Peer& peer, const RelayRecord& record);
+  void announce(TopicKind kind, ByteView name, std::size_t subscribers, bool added);
+  void send_ordered(Peer& peer, const RelayRecord& record);
+  void send_barriers(Peer& peer);
+  void give_up(Peer& peer);
+  void resume(Peer& peer);
+  // Returns the records that wait at a barrier.
+  ByteView consume(Peer& peer, ByteView records);
+
+  Runtime& runtime_;
+  const Membership& membership_;
+  Subscriptions& local_;
+  HasDelivered has_delivered_;
+  std::map<NodeId, Peer> peers_;
+  bool tracking_ = false;
+  Ticket ticket_ = 1;  // of this iteration
+  std::deque<std::pair<Ticket, ConnId>> waiters_;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,57 @@
+#include "node/pubsub/relay_format.h"
+
+#include "model/command.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr std::uint64_t RelayFrame::*kRelayHeader[] = {
+    &RelayFrame::process,       &RelayFrame::first, &RelayFrame::losses,
+    &RelayFrame::acked_process, &RelayFrame::acked, &RelayFrame::seq};
+
+}  // namespace
+
+Bytes encode(const RelayFrame& frame) {
+  Bytes out;
+  put_fixed(out, Op::kRelay);
+  for (const auto field : kRelayHeader) {
+    put_varint(out, frame.*field);
+  }
+  out.append(frame.records);
+  return out;
+}
+
+std::optional<RelayFrame> decode_relay_frame(ByteView command) {
+  Reader reader(command);
+  if (reader.fixed<Op>() != Op::kRelay) {
+    return std::nullopt;
+  }
+  RelayFrame frame;
+  for (const auto field : kRelayHeader) {
+    frame.*field = reader.varint();
+  }
+  frame.records = reader.rest();
+  return reader.ok() ? std::optional(frame) : std::nullopt;
+}
+
+void encode(const RelayRecord& record, Bytes& out) {
+  put_varint(out, static_cast<std::uint8_t>(record.type));
+  put_varint(out, index_of(record.kind));
+  put_bytes(out, record.name);
+  put_bytes(out, record.payload);
+  put_varint(out, record.number);
+  put_varint(out, record.partition);
+}
+
+bool decode(Reader& reader, RelayRecord& record) {
+  record.type = reader.fixed<RelayRecord::Type>();
+  record.kind = reader.fixed<TopicKind>();
+  record.name = reader.bytes();
+  record.payload = reader.bytes();
+  record.number = reader.varint();
+  record.partition = static_cast<std::uint32_t>(reader.varint());
+  return reader.ok() && record.type <= RelayRecord::Type::kBarrier &&
+         record.kind <= TopicKind::kShard;
+}
+
+}  // namespace kvorum::node

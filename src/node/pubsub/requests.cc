@@ -1,0 +1,122 @@
+#include "node/pubsub/requests.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "base/ascii.h"
+#include "model/calls.h"
+#include "node/session/handlers.h"
+
+namespace kvorum::node {
+
+Result<void> PublishRequest::start(Session& session, const Command& command) {
+  const bool sharded = static_cast<Call>(command.number) == Call::spublish;
+  const Publication message{sharded ? TopicKind::kShard : TopicKind::kChannel, command.args[0],
+                            command.args[1]};
+  deps_.logged.flush();
+  const auto sent = deps_.relay.publish(message);
+  receivers_ = static_cast<std::int64_t>(sent.subscribers + deps_.local.deliver(message));
+  ticket_ = sent.queued ? deps_.relay.wait(session.id) : 0;
+  return {};
+}
+
+Result<void> PublishBarrier::start(Session& session, const Command&) {
+  relay_.send_barriers();
+  ticket_ = relay_.wait(session.id);
+  return {};
+}
+
+SubscribeRequest::SubscribeRequest(const PubSubDeps& deps, TopicKind topic_kind, bool subscribes,
+                                   Args args)
+    : deps_(deps),
+      topic_kind_(topic_kind),
+      subscribes_(subscribes),
+      command_name_(lower(args[0])),
+      names_(args.begin() + 1, args.end()) {
+  timeout = kCatchUpTimeout;
+}
+
+Result<void> SubscribeRequest::start(Session& session, const Command&) {
+  const auto now = deps_.runtime.now().mono;
+  const bool just_started = now - deps_.runtime.started() < kCatchUpTimeout;
+  for (const auto& [id, partition] : deps_.partitions) {
+    auto& read_index = partition->read_index();
+    const bool may_lag = read_index.confirmed() == 0 || partition->lag() > 0 ||
+                         partition->machine().applied() < partition->raft().last_index();
+    if (may_lag && (partition->raft().leader() || just_started)) {
+      rounds_.emplace_back(id, read_index.request(session.id, now));
+    }
+  }
+  return {};
+}
+
+bool SubscribeRequest::ready(Session& session) {
+  if (ticket_ == 0 && has_caught_up()) {
+    change(session);
+    ticket_ = deps_.relay.wait(session.id);
+    timeout = kNoTimeout;
+  }
+  return ticket_ != 0 && deps_.relay.is_settled(ticket_);
+}
+
+void SubscribeRequest::reply(Session& session) {
+  if (over_limit_) {
+    return refuse(deps_.sessions.reply(session),
+                  fmt::format("too many subscriptions: their names may take {} bytes per node",
+                              Subscriptions::kMaxNameBytes));
+  }
+  auto& connections = deps_.sessions.connections();
+  for (std::size_t i = 0; i < counts_.size(); ++i) {
+    if (auto* writer = connections.push(session.id, 3)) {
+      writer->bulk(command_name_);
+      names_.empty() ? writer->nil() : writer->bulk(names_[i]);
+      writer->integer(counts_[i]);
+    }
+  }
+  connections.omit_reply(session.id);
+  deps_.local.confirm(session);
+}
+
+// Pub/sub needs no quorum.
+std::optional<Error> SubscribeRequest::cancel(Session&) {
+  rounds_.clear();
+  return std::nullopt;
+}
+
+bool SubscribeRequest::has_caught_up() const {
+  return std::all_of(rounds_.begin(), rounds_.end(), [this](const auto& round) {
+    auto* partition = deps_.partitions.find(round.first);
+    return partition == nullptr || partition->read_index().confirmed() >= round.second;
+  });
+}
+
+void SubscribeRequest::change(Session& session) {
+  deps_.logged.flush();
+  over_limit_ = subscribes_ && !deps_.local.has_room_for(topic_kind_, names_);
+  if (over_limit_) {
+    return;
+  }
+  if (names_.empty()) {
+    names_ = deps_.local.names_of(session, topic_kind_);
+  }
+  for (const auto& name : names_) {
+    // The permissions may have changed since the command was checked.
+    if (subscribes_ && !Subscriptions::is_authorized(session, topic_kind_, name)) {
+      return deps_.sessions.connections().cut(session.id);
+    }
+    subscribes_ ? deps_.local.add(session, topic_kind_, name)
+                : deps_.local.remove(session, topic_kind_, name);
+    counts_.push_back(subscription_count(session));
+  }
+  if (names_.empty()) {
+    counts_.push_back(subscription_count(session));
+  }
+}
+
+std::int64_t SubscribeRequest::subscription_count(const Session& session) const {
+  const auto& [channels, patterns, shard_channels] = session.pubsub.subscriptions;
+  return topic_kind_ == TopicKind::kShard ? shard_channels : channels + patterns;
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,91 @@
+// The pub/sub requests that wait for other nodes.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "node/ordered/partitions.h"
+#include "node/pubsub/logged_messages.h"
+#include "node/pubsub/relay.h"
+#include "node/pubsub/subscriptions.h"
+#include "node/session/request.h"
+
+namespace kvorum::node {
+
+// Shared by all of these requests, which it outlives.
+struct PubSubDeps {
+  Runtime& runtime;
+  Sessions& sessions;
+  Partitions& partitions;
+  Subscriptions& local;
+  Relay& relay;
+  LoggedMessages& logged;
+};
+
+// PUBLISH outside transactions and scripts. It replies once the nodes with subscribers have the
+// message, so nothing that the client does afterwards can overtake it.
+class PublishRequest final : public Request {
+ public:
+  explicit PublishRequest(const PubSubDeps& deps) : Request(Kind::kPublish), deps_(deps) {
+    timeout = kNoTimeout;  // the relay has its own
+  }
+  bool may_follow(Session&, const Request& ahead) override {
+    return ahead.kind == Kind::kPublish && !deps_.relay.is_congested();
+  }
+  Result<void> start(Session& session, const Command& command) override;
+  bool ready(Session&) override { return ticket_ == 0 || deps_.relay.is_settled(ticket_); }
+  void reply(Session& session) override { deps_.sessions.reply(session).integer(receivers_); }
+
+ private:
+  const PubSubDeps& deps_;
+  Relay::Ticket ticket_ = 0;
+  std::int64_t receivers_ = 0;
+};
+
+// Not a client's request, and has no reply. It goes between two writes of a connection that may
+// publish in different partitions, because other nodes apply those in any order.
+class PublishBarrier final : public Request {
+ public:
+  explicit PublishBarrier(Relay& relay) : relay_(relay) { timeout = kNoTimeout; }
+  Result<void> start(Session& session, const Command&) override;
+  bool ready(Session&) override { return relay_.is_settled(ticket_); }
+  void reply(Session&) override {}
+
+ private:
+  Relay& relay_;
+  Relay::Ticket ticket_ = 0;
+};
+
+// All forms of SUBSCRIBE and UNSUBSCRIBE. It lets the logs catch up, so that earlier messages count
+// as earlier; then changes the subscriptions; and replies once the other nodes know.
+class SubscribeRequest final : public Request {
+ public:
+  static constexpr Duration kCatchUpTimeout = 1s;
+
+  SubscribeRequest(const PubSubDeps& deps, TopicKind topic_kind, bool subscribes, Args args);
+  Result<void> start(Session& session, const Command&) override;
+  bool ready(Session& session) override;
+  void reply(Session& session) override;
+  std::optional<Error> cancel(Session&) override;
+  // Holds messages back until the client has its confirmation.
+  bool is_streaming() const override { return ticket_ != 0; }
+
+ private:
+  bool has_caught_up() const;
+  void change(Session& session);
+  std::int64_t subscription_count(const Session& session) const;
+
+  const PubSubDeps& deps_;
+  TopicKind topic_kind_;
+  bool subscribes_;
+  Bytes command_name_;
+  std::vector<Bytes> names_;
+  std::vector<std::int64_t> counts_;                           // after each name
+  std::vector<std::pair<PartitionId, std::uint64_t>> rounds_;  // of ReadIndex
+  Relay::Ticket ticket_ = 0;
+  bool over_limit_ = false;
+};
+
+}  // namespace kvorum::node

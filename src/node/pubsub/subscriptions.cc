@@ -1,0 +1,157 @@
+#include "node/pubsub/subscriptions.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace kvorum::node {
+
+std::vector<Bytes> Subscriptions::names_of(const Session& session, TopicKind kind) const {
+  const auto found = subscribers_.find(session.id);
+  if (found == subscribers_.end()) {
+    return {};
+  }
+  const auto& names = found->second.names[index_of(kind)];
+  return {names.begin(), names.end()};
+}
+
+std::size_t Subscriptions::count(const Publication& message) const {
+  std::size_t total = 0;
+  table_.match(message, [&](TopicKind, ByteView, const auto& list) { total += list.size(); });
+  return total;
+}
+
+bool Subscriptions::has_room_for(TopicKind kind, const std::vector<Bytes>& names) const {
+  auto bytes = name_bytes_;
+  for (const auto& name : names) {
+    bytes += table_.find(kind, name) == nullptr ? name.size() + kNameOverheadBytes : 0;
+  }
+  return bytes <= kMaxNameBytes;
+}
+
+void Subscriptions::add(Session& session, TopicKind kind, const Bytes& name) {
+  auto& subscriber = subscribers_[session.id];
+  subscriber.session = &session;
+  if (!subscriber.names[index_of(kind)].insert(name).second) {
+    return;
+  }
+  ++session.pubsub.subscriptions[index_of(kind)];
+  auto& receivers = table_.find_or_add(kind, name);
+  name_bytes_ += receivers.empty() ? name.size() + kNameOverheadBytes : 0;
+  receivers.push_back(&session);
+  on_change_(kind, name, receivers.size(), true);
+}
+
+void Subscriptions::confirm(const Session& session) {
+  if (const auto found = subscribers_.find(session.id); found != subscribers_.end()) {
+    found->second.confirmed = true;
+  }
+}
+
+void Subscriptions::remove(Session& session, TopicKind kind, const Bytes& name) {
+  const auto found = subscribers_.find(session.id);
+  if (found == subscribers_.end() || found->second.names[index_of(kind)].erase(name) == 0) {
+    return;
+  }
+  --session.pubsub.subscriptions[index_of(kind)];
+  if (!session.pubsub.is_subscribed()) {
+    subscribers_.erase(found);
+  }
+  auto& receivers = table_.find_or_add(kind, name);
+  std::erase(receivers, &session);
+  on_change_(kind, name, receivers.size(), false);
+  if (receivers.empty()) {
+    name_bytes_ -= name.size() + kNameOverheadBytes;
+    table_.erase(kind, name);
+  }
+}
+
+void Subscriptions::remove_all(Session& session) {
+  for (const auto kind : kTopicKinds) {
+    for (const auto& name : names_of(session, kind)) {
+      remove(session, kind, name);
+    }
+  }
+}
+
+std::size_t Subscriptions::deliver(const Publication& message) {
+  std::size_t total = 0;
+  table_.match(message, [&](TopicKind kind, ByteView name, const auto& receivers) {
+    total += receivers.size();
+    if (kind == TopicKind::kPattern) {
+      const ByteView elements[] = {"pmessage", name, message.channel, message.payload};
+      pipeline_.broadcast(receivers, elements);
+    } else {
+      const ByteView elements[] = {kind == TopicKind::kShard ? "smessage" : "message", name,
+                                   message.payload};
+      pipeline_.broadcast(receivers, elements);
+    }
+  });
+  return total;
+}
+
+void Subscriptions::disconnect_all(ByteView reason) {
+  disconnect_if(reason, [](const Subscriber& one) { return one.confirmed; });
+}
+
+void Subscriptions::disconnect_unauthorized() {
+  disconnect_if("their channel permissions were revoked", [](const Subscriber& one) {
+    for (const auto kind : kTopicKinds) {
+      for (const auto& name : one.names[index_of(kind)]) {
+        if (!is_authorized(*one.session, kind, name)) {
+          return true;
+        }
+      }
+    }
+    return false;
+  });
+}
+
+void Subscriptions::disconnect_slow() {
+  auto& connections = sessions_.connections();
+  std::vector<std::size_t> backlogs;
+  for (const auto& [conn, subscriber] : subscribers_) {
+    if (const auto bytes = connections.unread(conn); bytes > 0) {
+      backlogs.push_back(bytes);
+    }
+  }
+  std::sort(backlogs.begin(), backlogs.end());
+  std::size_t total = 0;
+  for (const auto bytes : backlogs) {
+    total += bytes;
+    if (bytes > kMaxUnreadBytes || total > kMaxTotalUnreadBytes) {
+      return disconnect_if("they left too many messages unread", [&](const Subscriber& one) {
+        return connections.unread(one.session->id) >= bytes;
+      });
+    }
+  }
+}
+
+bool Subscriptions::is_authorized(const Session& session, TopicKind kind, ByteView name) {
+  const auto* user = session.login.user;
+  return user != nullptr &&
+         std::any_of(user->selectors.begin(), user->selectors.end(), [&](const auto& selector) {
+           return selector.may_use_channel(name, kind == TopicKind::kPattern);
+         });
+}
+
+void Subscriptions::disconnect_if(ByteView reason,
+                                  const std::function<bool(const Subscriber&)>& matches) {
+  std::vector<Session*> selected;
+  for (const auto& [conn, subscriber] : subscribers_) {
+    if (matches(subscriber)) {
+      selected.push_back(subscriber.session);
+    }
+  }
+  for (auto* session : selected) {
+    remove_all(*session);
+    sessions_.connections().cut(session->id);
+  }
+  if (!selected.empty()) {
+    disconnections_ += selected.size();
+    runtime_.log(LogLevel::kWarn,
+                 fmt::format("disconnected {} subscriber(s): {}", selected.size(), reason));
+  }
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,76 @@
+// The subscriptions of this node's clients, and the delivery of messages to them.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "node/pubsub/topics.h"
+#include "node/runtime.h"
+#include "node/session/pipeline.h"
+#include "node/session/sessions.h"
+
+namespace kvorum::node {
+
+class Subscriptions {
+ public:
+  // For all names on one node, so that they fit into one frame to a peer.
+  static constexpr std::size_t kMaxNameBytes = std::size_t{32} << 20;
+  static constexpr std::size_t kNameOverheadBytes = 32;
+  // Output that one subscriber, and all of them together, may leave unread.
+  static constexpr std::size_t kMaxUnreadBytes = std::size_t{32} << 20;
+  static constexpr std::size_t kMaxTotalUnreadBytes = std::size_t{512} << 20;
+
+  using Table = TopicTable<std::vector<Session*>>;
+  using OnChange = std::function<void(TopicKind, ByteView name, std::size_t count, bool added)>;
+
+  Subscriptions(Runtime& runtime, Sessions& sessions, Pipeline& pipeline)
+      : runtime_(runtime), sessions_(sessions), pipeline_(pipeline) {}
+  void on_change(OnChange callback) { on_change_ = std::move(callback); }
+
+  const Table& table() const { return table_; }
+  std::size_t clients() const { return subscribers_.size(); }
+  std::uint64_t disconnections() const { return disconnections_; }
+  std::vector<Bytes> names_of(const Session& session, TopicKind kind) const;
+  std::size_t count(const Publication& message) const;
+
+  static bool is_authorized(const Session& session, TopicKind kind, ByteView name);
+  bool has_room_for(TopicKind kind, const std::vector<Bytes>& names) const;
+  void add(Session& session, TopicKind kind, const Bytes& name);
+  // The client has been told that it is subscribed, so it expects every later message.
+  void confirm(const Session& session);
+  void remove(Session& session, TopicKind kind, const Bytes& name);
+  void remove_all(Session& session);
+
+  // Returns the number of deliveries.
+  std::size_t deliver(const Publication& message);
+
+  // Disconnects the confirmed subscribers, because they may have missed messages.
+  void disconnect_all(ByteView reason);
+  void disconnect_unauthorized();
+  void disconnect_slow();
+
+ private:
+  struct Subscriber {
+    Session* session = nullptr;
+    std::array<std::set<Bytes>, kTopicKinds.size()> names;
+    bool confirmed = false;
+  };
+
+  void disconnect_if(ByteView reason, const std::function<bool(const Subscriber&)>& matches);
+
+  Runtime& runtime_;
+  Sessions& sessions_;
+  Pipeline& pipeline_;
+  OnChange on_change_;
+  Table table_;
+  std::map<ConnId, Subscriber> subscribers_;
+  std::size_t name_bytes_ = 0;
+  std::uint64_t disconnections_ = 0;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,231 @@
+#include "node/pubsub/tracking.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/mutant.h"
+#include "kv/kept_reply.h"
+#include "model/meta.h"
+
+namespace kvorum::node {
+namespace {
+
+bool may_see_key(const Session& session, ByteView key) {
+  const auto* user = session.login.user;
+  return session.login.may_do_all ||
+         (user != nullptr &&
+          std::any_of(user->selectors.begin(), user->selectors.end(),
+                      [key](const access::Selector& one) { return one.may_use(key, 0); }));
+}
+
+bool ignores_writer(const Session& session, ConnId writer) {
+  return session.pubsub.tracking.no_loop && writer == session.id;
+}
+
+}  // namespace
+
+void Tracking::enable(const Session& session, const std::vector<ByteView>& prefixes) {
+  auto& client = clients_[session.id];
+  for (const auto prefix : prefixes) {
+    client.prefixes.emplace(prefix);
+    prefixes_[Bytes(prefix)].clients.insert(session.id);
+  }
+}
+
+void Tracking::disable(Session& session) {
+  const auto client = clients_.extract(session.id);
+  if (!client) {
+    return;
+  }
+  session.pubsub.tracking = {};
+  for (const auto& name : client.mapped().prefixes) {
+    const auto prefix = prefixes_.find(name);
+    prefix->second.clients.erase(session.id);
+    if (prefix->second.clients.empty()) {
+      prefixes_.erase(prefix);
+    }
+  }
+  if (clients_.empty()) {
+    table_ = {};
+    monitored_.clear();
+  }
+}
+
+std::vector<ByteView> Tracking::prefixes_of(const Session& session) const {
+  const auto client = clients_.find(session.id);
+  if (client == clients_.end()) {
+    return {};
+  }
+  return {client->second.prefixes.begin(), client->second.prefixes.end()};
+}
+
+void Tracking::on_read(const Session& session, PartitionId partition, Args keys, bool outdated) {
+  const auto found = clients_.find(session.id);
+  if (found == clients_.end()) {
+    return;
+  }
+  monitored_.insert(partition);
+  const auto& prefixes = found->second.prefixes;
+  const auto written = std::exchange(found->second.written, {});
+  for (const auto key : keys) {
+    if (session.pubsub.tracking.broadcast) {
+      if (outdated && std::any_of(prefixes.begin(), prefixes.end(),
+                                  [key](const Bytes& one) { return key.starts_with(one); })) {
+        invalidate(key, {session.id}, ConnId());
+      }
+    } else if (outdated || written.contains(key)) {
+      invalidate(key, {session.id}, ConnId());
+    } else {
+      table_.add(key, session.id);
+    }
+  }
+  while (table_.is_over_limit()) {
+    const auto key = table_.oldest();
+    invalidate(key, table_.take(key), ConnId());
+  }
+}
+
+void Tracking::check_lag(LagMonitor& monitor, Instant now) {
+  bool lost = std::any_of(monitored_.begin(), monitored_.end(),
+                          [this](PartitionId id) { return partitions_.find(id) == nullptr; });
+  for (const auto& [id, partition] : partitions_) {
+    // A broadcast client may fill its cache through other connections.
+    if (monitored_.contains(id) || (!prefixes_.empty() && id != kMetaPartition)) {
+      if (monitor.poll(*partition, now) < kMaxLag) {
+        monitored_.insert(id);
+      } else {
+        lost = lost || monitored_.contains(id);
+      }
+    }
+  }
+  if (lost) {
+    invalidate_all();
+  }
+}
+
+void Tracking::flush() {
+  if (!has_pending()) {
+    return;
+  }
+  pending_bytes_ = 0;
+  for (const auto& [key, readers, writer] : std::exchange(pending_, {})) {
+    const ByteView keys[] = {key};
+    for (const auto conn : readers) {
+      auto* session = sessions_.find(conn);
+      if (session != nullptr && session->pubsub.tracking.on && !ignores_writer(*session, writer)) {
+        send(*session, keys);
+      }
+    }
+  }
+  for (auto& [name, prefix] : prefixes_) {
+    if (!prefix.changed.empty()) {
+      flush_prefix(prefix);
+      prefix.changed.clear();
+    }
+  }
+  if (std::exchange(invalidate_all_, false)) {
+    for (const auto& [conn, client] : clients_) {
+      send(sessions_.at(conn), {});
+    }
+  }
+}
+
+bool Tracking::observes(PartitionId partition) const {
+  return !clients_.empty() && partition != kMetaPartition;
+}
+
+void Tracking::on_key_changed(PartitionId partition, ByteView key) {
+  const auto writer = partitions_.at(partition).applier().writer();
+  if (!writer && KVORUM_MUTANT(kMissInvalidation)) {
+    return;
+  }
+  invalidate(key, table_.take(key), writer);
+  for (auto& [name, prefix] : prefixes_) {
+    if (!invalidate_all_ && key.starts_with(name)) {
+      auto& only_writer = prefix.changed.emplace(key, writer).first->second;
+      only_writer = only_writer == writer ? writer : ConnId();
+      count_pending(key);
+    }
+  }
+  if (const auto client = clients_.find(writer); client != clients_.end()) {
+    const auto& session = sessions_.at(writer);
+    const auto* reads =
+        session.queue.empty() ? nullptr : session.queue.front().request->reads.get();
+    if (reads != nullptr && reads->tracked && !session.pubsub.tracking.no_loop) {
+      client->second.written.emplace(key);
+    }
+  }
+}
+
+void Tracking::on_state_replaced(PartitionId partition) {
+  if (observes(partition)) {
+    invalidate_all();
+  }
+}
+
+void Tracking::invalidate(ByteView key, TrackingTable::Readers readers, ConnId writer) {
+  if (!readers.empty() && !invalidate_all_) {
+    pending_.push_back({Bytes(key), std::move(readers), writer});
+    count_pending(key);
+  }
+}
+
+void Tracking::invalidate_all() {
+  invalidate_all_ = true;
+  table_ = {};
+  monitored_.clear();
+}
+
+void Tracking::count_pending(ByteView key) {
+  pending_bytes_ += key.size() + sizeof(Invalidation);
+  if (pending_bytes_ > kMaxPendingBytes) {
+    invalidate_all();
+  }
+}
+
+void Tracking::flush_prefix(const Prefix& prefix) {
+  std::vector<ByteView> keys;
+  for (const auto conn : prefix.clients) {
+    auto& session = sessions_.at(conn);
+    keys.clear();
+    for (const auto& [key, writer] : prefix.changed) {
+      if (!ignores_writer(session, writer) && may_see_key(session, key)) {
+        keys.emplace_back(key);
+      }
+    }
+    if (!keys.empty()) {
+      send(session, keys);
+    }
+  }
+}
+
+void Tracking::send(Session& session, Args keys) {
+  auto& mode = session.pubsub.tracking;
+  auto* target = mode.redirect ? sessions_.find(mode.redirect) : &session;
+  Bytes recorded;
+  kv::ReplyRecorder recorder(recorded);
+  if (target == nullptr) {
+    mode.broken_redirect = true;
+    if (session.protocol == 3) {
+      recorder.bulk("tracking-redir-broken");
+      recorder.integer(static_cast<std::int64_t>(mode.redirect.value()));
+      pipeline_.push(session, {2, share(std::move(recorded))});
+    }
+    return;
+  }
+  if (target->protocol == 3) {
+    recorder.bulk("invalidate");
+  } else if (mode.redirect && target->pubsub.is_subscribed()) {
+    recorder.bulk("message");
+    recorder.bulk("__redis__:invalidate");
+  } else {
+    return;  // RESP2 cannot mix messages with replies
+  }
+  keys.empty() ? recorder.nil() : recorder.array(keys.size());
+  for (const auto key : keys) {
+    recorder.bulk(key);
+  }
+  pipeline_.push(*target, {target->protocol == 3 ? 2U : 3U, share(std::move(recorded))});
+}
+
+}  // namespace kvorum::node

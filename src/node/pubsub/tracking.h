@@ -1,0 +1,85 @@
+// Client-side caching: sends invalidations to this node's clients when it applies changes.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <vector>
+
+#include "node/ordered/key_events.h"
+#include "node/ordered/partitions.h"
+#include "node/pubsub/lag_monitor.h"
+#include "node/pubsub/tracking_table.h"
+#include "node/session/pipeline.h"
+#include "node/session/sessions.h"
+
+namespace kvorum::node {
+
+class Tracking final : public KeyObserver {
+ public:
+  // Everything is invalidated if a partition cannot confirm its leader for this long.
+  static constexpr Duration kMaxLag = 1500ms;
+  // Changed keys between two calls of flush(). Beyond it everything is invalidated.
+  static constexpr std::size_t kMaxPendingBytes = std::size_t{16} << 20;
+
+  Tracking(Sessions& sessions, Pipeline& pipeline, Partitions& partitions)
+      : sessions_(sessions), pipeline_(pipeline), partitions_(partitions) {}
+
+  // The mode is in `session.pubsub.tracking`. Prefixes are added to those that it has.
+  void enable(const Session& session, const std::vector<ByteView>& prefixes);
+  void disable(Session& session);
+  std::vector<ByteView> prefixes_of(const Session& session) const;
+
+  // Call it when the reply has been written, so that no invalidation overtakes it. `outdated`: the
+  // partition has changed since the reply was computed.
+  void on_read(const Session& session, PartitionId partition, Args keys, bool outdated);
+  void check_lag(LagMonitor& monitor, Instant now);
+  void flush();
+  bool has_pending() const { return pending_bytes_ > 0 || invalidate_all_; }
+
+  std::size_t clients() const { return clients_.size(); }
+  std::size_t prefixes() const { return prefixes_.size(); }
+  const TrackingTable& table() const { return table_; }
+
+  // KeyObserver
+  bool observes(PartitionId partition) const override;
+  void on_key_changed(PartitionId partition, ByteView key) override;
+  void on_flush(PartitionId) override { invalidate_all(); }
+  void on_state_replaced(PartitionId partition) override;
+
+ private:
+  struct Client {
+    std::set<Bytes> prefixes;
+    // Changed by its running transaction or script, which may have read them before.
+    std::set<Bytes, std::less<>> written;
+  };
+  struct Prefix {
+    std::set<ConnId> clients;
+    std::map<Bytes, ConnId> changed;  // with the writer, if there was only one
+  };
+  struct Invalidation {
+    Bytes key;
+    TrackingTable::Readers readers;
+    ConnId writer;
+  };
+
+  void invalidate(ByteView key, TrackingTable::Readers readers, ConnId writer);
+  void invalidate_all();
+  void count_pending(ByteView key);
+  void flush_prefix(const Prefix& prefix);
+  // No keys stands for all keys.
+  void send(Session& session, Args keys);
+
+  Sessions& sessions_;
+  Pipeline& pipeline_;
+  Partitions& partitions_;
+  std::map<ConnId, Client> clients_;
+  TrackingTable table_;
+  std::map<Bytes, Prefix> prefixes_;
+  std::set<PartitionId> monitored_;  // clients may have cached keys of these
+  std::vector<Invalidation> pending_;
+  std::size_t pending_bytes_ = 0;
+  bool invalidate_all_ = false;
+};
+
+}  // namespace kvorum::node
