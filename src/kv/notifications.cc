@@ -37,6 +37,10 @@ constexpr EventRule kEventRules[] = {
     {Call::pfmerge, kStringEvents, "pfadd"},
     {Call::hmset, kHashEvents, "hset"},
     {Call::hsetnx, kHashEvents, "hset"},
+    {Call::blpop, kListEvents, "lpop"},
+    {Call::brpop, kListEvents, "rpop"},
+    {Call::bzpopmin, kZsetEvents, "zpopmin"},
+    {Call::bzpopmax, kZsetEvents, "zpopmax"},
     {Call::lpushx, kListEvents, "lpush"},
     {Call::rpushx, kListEvents, "rpush"},
     {Call::sort, kListEvents, "sortstore", EventRule::kStores},
@@ -79,12 +83,16 @@ ByteView default_event_name(const Command& command) {
   const auto pops_from = [&](ByteView end) {
     std::size_t keys = 0;
     each_key(command, [&](ByteView) { ++keys; });
-    return same_word(args[1 + keys], end);
+    return same_word(args[(cmd::spec_of(command).has(cmd::kBlocking) ? 2 : 1) + keys], end);
   };
   switch (static_cast<Call>(command.number)) {
+    case Call::hset:
+      return command.has(kFloatResult) ? "hincrbyfloat" : "hset";
     case Call::lmpop:
+    case Call::blmpop:
       return pops_from("LEFT") ? "lpop" : "rpop";
     case Call::zmpop:
+    case Call::bzmpop:
       return pops_from("MIN") ? "zpopmin" : "zpopmax";
     case Call::zadd:
       for (std::size_t i = 1; !parse_double(args[i]); ++i) {
@@ -181,12 +189,14 @@ void WriteEvents::add_for_op(const Command& command, ByteView key, const Table& 
       return add(kStringEvents, "incrby", key);
     case Op::kIncrByFloat:
       return add(kStringEvents, "incrbyfloat", key);
+    case Op::kStore:
+      return add_for_call({.op = Op::kCall, .number = command.number2, .args = {}}, key, table);
     case Op::kExpire:
     case Op::kPersist:
     case Op::kGetEx:
       return add(kGenericEvents, sets_ttl ? "expire" : "persist", key);
     default:
-      add(kStringEvents, "set", key);
+      add(kStringEvents, command.has(kFloatResult) ? "incrbyfloat" : "set", key);
       if (sets_ttl) {
         add(kGenericEvents, "expire", key);
       }
@@ -212,7 +222,9 @@ bool WriteEvents::add_for_move(const Command& command, const Table& table) {
     return false;
   }
   const auto& args = command.args;
-  switch (const auto call = static_cast<Call>(command.number)) {
+  const auto call = static_cast<Call>(command.number);
+  const bool names_ends = call == Call::lmove || call == Call::blmove;
+  switch (call) {
     case Call::rename:
     case Call::renamenx:
       events_ = {{kNewKeyEvents, "new", args[1]},
@@ -220,11 +232,11 @@ bool WriteEvents::add_for_move(const Command& command, const Table& table) {
                  {kGenericEvents, "rename_to", args[1]}};
       return true;
     case Call::lmove:
+    case Call::blmove:
     case Call::rpoplpush:
-      add(kListEvents, call == Call::lmove && same_word(args[3], "RIGHT") ? "rpush" : "lpush",
-          args[1]);
-      add(kListEvents, call == Call::lmove && same_word(args[2], "LEFT") ? "lpop" : "rpop",
-          args[0]);
+    case Call::brpoplpush:
+      add(kListEvents, names_ends && same_word(args[3], "RIGHT") ? "rpush" : "lpush", args[1]);
+      add(kListEvents, names_ends && same_word(args[2], "LEFT") ? "lpop" : "rpop", args[0]);
       add_if_deleted(args[0], table);
       return true;
     case Call::smove:

@@ -84,7 +84,7 @@ enum class Op : std::uint8_t {
   kIntegrity = 89,     // args header data; only between nodes (node/ordered/integrity_message.h)
   kLongReply = 90,     // args name, reply; only between nodes (node/ordered/long_replies.h)
   kKillScript = 91,    // no args; the nodes handle it
-  kRelay = 95,  // only between nodes, with its own encoding (node/pubsub/relay_format.h)
+  kRelay = 95,         // only between nodes, with its own encoding (node/pubsub/relay_format.h)
   // Only between nodes (node/blocking/messages.h); args body.
   kWaitUpdate = 102,
   kWaitNotice = 103,
@@ -125,6 +125,7 @@ enum CommandFlag : std::uint16_t {
   // Made under cluster version 6 or later: it uses that version's script engine, representations
   // and limits. See mark_version6().
   kVersion6 = 1 << 13,
+  kFloatResult = 1 << 15,     // SET or HSET as the effect of a floating-point increment
   kHasMemoryLimit = 1 << 14,  // only in the encoding: Command::memory_limit_kb follows the flags
 };
 

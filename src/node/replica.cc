@@ -201,7 +201,8 @@ void Replica::step(dynamo::Message message, Now now) {
 
 void Replica::step(const Query& query, Now now) {
   runtime_.set_now(now);
-  if (!blocking_.scheduler.on_query(query) && !failover_.on_query(query) && !pubsub_.relay.on_query(query)) {
+  if (!blocking_.scheduler.on_query(query) && !failover_.on_query(query) &&
+      !pubsub_.relay.on_query(query)) {
     query_.server.on_query(query);
   }
 }

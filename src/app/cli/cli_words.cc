@@ -19,9 +19,10 @@ constexpr ByteView kLevelWords[] = {"linearizable", "sequential", "prefix", "bou
                                     "causal",       "eventual",   "quorum", "one",      "all"};
 constexpr ByteView kShellGroup = "shell";
 constexpr node::Group kGroups[] = {
-    node::Group::kString,  node::Group::kHash,   node::Group::kSet,        node::Group::kList,
-    node::Group::kZset,    node::Group::kStream, node::Group::kGeo,        node::Group::kScript,
-    node::Group::kGeneric, node::Group::kPubSub, node::Group::kKvorum, node::Group::kConnection, node::Group::kServer};
+    node::Group::kString,  node::Group::kHash,   node::Group::kSet,    node::Group::kList,
+    node::Group::kZset,    node::Group::kStream, node::Group::kGeo,    node::Group::kScript,
+    node::Group::kGeneric, node::Group::kPubSub, node::Group::kKvorum, node::Group::kConnection,
+    node::Group::kServer};
 
 const node::CommandSpec* innermost(std::span<const ByteView> args) {
   args = node::unwrapped(args);

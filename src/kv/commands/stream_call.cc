@@ -170,6 +170,7 @@ Consumer touch_consumer(const CallStep& step, Change& stream, const ConsumerGrou
   consumer.seen_ms = step.now.value();
   if (consumer.number == 0) {
     stream.save(group, consumer);
+    notify(step, {kStreamEvents, "xgroup-createconsumer", stream.key()});
   }
   return consumer;
 }

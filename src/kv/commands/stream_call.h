@@ -8,6 +8,7 @@
 
 #include "kv/commands/call.h"
 #include "kv/commands/stream_wait.h"
+#include "kv/memory_limit.h"
 #include "kv/storage/stream.h"
 
 namespace kvorum::kv::streams {
@@ -58,6 +59,7 @@ class Change : public StreamEditor {
   ~Change() { table_.changed(spot_, version_); }
   Change(const Change&) = delete;
   Change& operator=(const Change&) = delete;
+  ByteView key() const { return spot_.ref.key; }
 
  private:
   Change(const CallStep& step, const Spot& spot, Part part);
@@ -88,6 +90,16 @@ inline std::int64_t elapsed_ms(const CallStep& step, std::int64_t since_ms) {
 
 inline void reply_count(ReplyWriter& reply, std::uint64_t count) {
   reply.integer(static_cast<std::int64_t>(count));
+}
+// Checks the memory for a reply with these entries. If it returns false, it has replied.
+inline bool reserve_entries(const CallStep& step, ByteView key, Span positions) {
+  return reserve_range(step.table, step.table.elements(*step.table.find(key)), positions,
+                       RangeUse::kReply);
+}
+// The reply size of so many entries of average size.
+inline std::size_t estimate_entries(const CallStep& step, ByteView key, std::size_t count) {
+  const auto& large = *step.table.large(*step.table.find(key));
+  return count * (large.value_bytes() / std::max<std::size_t>(large.size(), 1) + kWorkElementBytes);
 }
 void reply_id(ReplyWriter& reply, StreamId id);
 void reply_entry(ReplyWriter& reply, const StreamEntry& entry);

@@ -155,10 +155,14 @@ void reply_range(const CallStep& step, bool reversed) {
     return stream ? step.reply.nil_array() : step.reply.array(0);
   }
   auto positions = stream->entries(*range);
-  if (!reversed) {
-    return reply_entries(step.reply, *stream, first_n(positions, *count));
+  positions = reversed ? Span{positions.end - std::min(*count, positions.size()), positions.end}
+                       : first_n(positions, *count);
+  if (!reserve_entries(step, step.arg(0), positions)) {
+    return;
   }
-  positions.first = positions.end - std::min(*count, positions.size());
+  if (!reversed) {
+    return reply_entries(step.reply, *stream, positions);
+  }
   step.reply.array(positions.size());
   stream->each_reversed(positions, [&](const auto& entry) { reply_entry(step.reply, entry); });
 }
@@ -232,8 +236,10 @@ void xadd(const CallStep& step) {
   }
   Change stream(step, step.arg(0), Change::kEntries);
   stream.append({*id, pack_fields(rest.subspan(1))});
+  notify(step, {kStreamEvents, "xadd", step.arg(0)});
   if (const auto count = entries_to_trim(stream, options->trim); count > 0) {
     stream.erase_oldest(count);
+    notify(step, {kStreamEvents, "xtrim", step.arg(0)});
   }
   reply_id(step.reply, *id);
 }
@@ -249,6 +255,7 @@ void xtrim(const CallStep& step) {
   const auto count = *found ? entries_to_trim(**found, options->trim) : 0;
   if (count > 0) {
     Change(step, step.arg(0), Change::kEntries).erase_oldest(count);
+    notify(step, {kStreamEvents, "xtrim", step.arg(0)});
   }
   reply_count(step.reply, count);
 }
@@ -273,6 +280,9 @@ void xdel(const CallStep& step) {
       Change(step, step.arg(0), Change::kEntries).erase(id);
       ++deleted;
     }
+  }
+  if (deleted > 0) {
+    notify(step, {kStreamEvents, "xdel", step.arg(0)});
   }
   reply_count(step.reply, deleted);
 }
@@ -309,6 +319,7 @@ void xsetid(const CallStep& step) {
   const auto deleted =
       options->max_deleted_id == kMinStreamId ? header.max_deleted_id : options->max_deleted_id;
   Change(step, step.arg(0), Change::kEntries).set_history(*id, deleted, added);
+  notify(step, {kStreamEvents, "xsetid", step.arg(0)});
   step.reply.status("OK");
 }
 

@@ -42,6 +42,7 @@ void create_group(const CallStep& step, const std::optional<Stream>& stream,
   }
   ConsumerGroup group{step.arg(2), 0, *id, options.entries_read};
   Change(step, step.arg(1), Change::kGroups).save(group);
+  notify(step, {kStreamEvents, "xgroup-create", step.arg(1)});
   step.reply.status("OK");
 }
 
@@ -49,6 +50,7 @@ void destroy_group(const CallStep& step, const Stream& stream) {
   const auto group = stream.group(step.arg(2));
   if (group) {
     Change(step, step.arg(1), Change::kGroups).erase(*group);
+    notify(step, {kStreamEvents, "xgroup-destroy", step.arg(1)});
   }
   step.reply.integer(group ? 1 : 0);
 }
@@ -62,6 +64,7 @@ void set_group_id(const CallStep& step, const Stream& stream, ConsumerGroup grou
   group.last_delivered = *id;
   group.entries_read = options.entries_read;
   Change(step, step.arg(1), Change::kGroups).save(group);
+  notify(step, {kStreamEvents, "xgroup-setid", step.arg(1)});
   step.reply.status("OK");
 }
 
@@ -80,6 +83,7 @@ void delete_consumer(const CallStep& step, const Stream& stream, const ConsumerG
     return step.reply.integer(0);
   }
   reply_count(step.reply, Change(step, step.arg(1), Change::kGroups).erase(group, *consumer));
+  notify(step, {kStreamEvents, "xgroup-delconsumer", step.arg(1)});
 }
 
 }  // namespace

@@ -117,6 +117,9 @@ void reply_full(const CallStep& step, const Stream& stream) {
   }
   const auto count =
       *asked == 0 ? SIZE_MAX : static_cast<std::size_t>(*asked < 0 ? kDefaultFullCount : *asked);
+  if (!reserve_entries(step, step.arg(1), first_n({0, stream.size()}, count))) {
+    return;
+  }
   reply.map(9);
   reply_header(reply, stream);
   reply_entries(field(reply, "entries"), stream, first_n({0, stream.size()}, count));

@@ -80,10 +80,30 @@ void deliver(const CallStep& step, const StreamRead& read, Source& source) {
   stream.save(group, consumer);
 }
 
+std::size_t count_result(const StreamRead& read, const Source& source) {
+  const auto& stream = source.stream;
+  const auto group = read.group ? stream.group(*read.group) : std::nullopt;
+  if (!group || source.after == kMaxStreamId) {
+    return stream.entries_after(group ? group->last_delivered : source.after).size();
+  }
+  const auto consumer = stream.consumer(*group, read.consumer);
+  return consumer ? stream.pending(*group, *consumer, {source.after.next()}).size() : 0;
+}
+
+// If it returns false, it has replied.
+bool reserve_result(const CallStep& step, const StreamRead& read,
+                    const std::vector<Source>& sources) {
+  std::size_t bytes = 0;
+  for (const auto& source : sources) {
+    bytes += estimate_entries(step, source.key, std::min(read.count, count_result(read, source)));
+  }
+  return reserve_memory(step.table, {.output = bytes});
+}
+
 void read_streams(const CallStep& step) {
   const auto read = parse_stream_read(step.command);
   auto sources = refused(step, read) ? std::nullopt : find_sources(step, *read);
-  if (!sources) {
+  if (!sources || !reserve_result(step, *read, *sources)) {
     return;
   }
   for (auto& source : *sources) {

@@ -16,7 +16,13 @@ constexpr std::size_t kMaxShortReadArgs = 256;
 void store_collection(const Command& command, Machine::State& state, Machine::State::Place place) {
   const CallStep step{command,       state.table,    &state.table, state.options.max_value_bytes,
                       place.version, state.log_time, place.reply,  state.scripts};
+  if (auto* listener = state.table.listener()) {
+    listener->before_write(command, state.table);
+  }
   replace(step, command.args[0], Packed(static_cast<Type>(command.number), command.args[1]));
+  if (auto* listener = state.table.listener()) {
+    listener->after_write(command, state.table);
+  }
 }
 
 void apply_effect(const Command& effect, Machine::State& state, Version version) {

@@ -163,11 +163,14 @@ void Runner::record_result(const Command& command, ByteView reply, const Undo& c
   const auto key = command.args[0];
   if (command.op == Op::kIncrByFloat) {
     const auto tag = std::to_string(table_->find(key)->tag());
-    encode(Command{.op = Op::kSet, .flags = kKeepTtl, .args = {key, recorded_bulk(reply), tag}},
+    encode(Command{.op = Op::kSet,
+                   .flags = kKeepTtl | kFloatResult,
+                   .args = {key, recorded_bulk(reply), tag}},
            effects_);
   } else if (is_call_of(command, Call::hincrbyfloat)) {
     auto set = command;
     set.number = static_cast<std::int64_t>(Call::hset);
+    set.flags |= kFloatResult;
     set.args[2] = recorded_bulk(reply);
     encode(set, effects_);
   } else if (is_call_of(command, Call::sort) || is_call_of(command, Call::geosearchstore)) {

@@ -239,8 +239,8 @@ void Large::erase(const Element& element) {
 }
 
 void Large::erase(Span places) {
-  constexpr std::size_t kMany = 4;  // members that stay for each one that goes
-  const bool many = kMany * places.size() > size() - places.size() && cold() == 0;
+  constexpr std::size_t kKeptPerErased = 4;  // members that stay for each one that goes
+  const bool many = kKeptPerErased * places.size() > size() - places.size() && cold() == 0;
   if (type_ == Type::kZset && many) {  // sooner than finding each
     order_.erase(places.first, places.size());
     names_.erase(0, names_.size());

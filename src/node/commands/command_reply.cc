@@ -22,7 +22,8 @@ struct FlagName {
 constexpr FlagName kFlagNames[] = {
     {cmd::kWrite, "write"},       {cmd::kReadOnly, "readonly"}, {cmd::kDenyOom, "denyoom"},
     {cmd::kBlocking, "blocking"}, {cmd::kFast, "fast"},         {cmd::kAdmin, "admin"},
-    {cmd::kLoading, "loading"},   {cmd::kLoading, "stale"},     {cmd::kMovableKeys, "movablekeys"}, {cmd::kPubSub, "pubsub"},
+    {cmd::kLoading, "loading"},   {cmd::kLoading, "stale"},     {cmd::kMovableKeys, "movablekeys"},
+    {cmd::kPubSub, "pubsub"},
 };
 
 void reply_flags(const CommandSpec& spec, ReplyWriter& reply) {
