@@ -56,13 +56,15 @@ class Database {
  public:
   explicit Database(int size) : long_value_(size * kStringBytesPerElement, 'x') {
     for (int i = 0; i < size; ++i) {
-      for (const auto* line :
-           {"set key# 1", "hset base:hash m# #", "sadd base:set m#", "rpush base:list m#",
-            "zadd base:zset # m#", "zadd base:lex 0 m#", "geoadd base:geo #e-4 45 m#"}) {
+      for (const auto* line : {"set key# 1", "hset base:hash m# #", "sadd base:set m#",
+                               "rpush base:list m#", "zadd base:zset # m#", "zadd base:lex 0 m#",
+                               "geoadd base:geo #e-4 45 m#", "xadd base:stream #-1 f v"}) {
         run(split(line, i));
       }
     }
     run({"hset", "base:wide", "long", long_value_});
+    run(split("xgroup CREATE base:stream g 0"));
+    run(split("xreadgroup GROUP g c STREAMS base:stream >"));
     run(split("sadd few m1 other"));
     run(split("dump base:hash"));
     dumped_ = sink_.last;

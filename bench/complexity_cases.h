@@ -25,7 +25,8 @@ inline constexpr auto kLinear = Growth::kLinear;
 
 // These call other commands, or do not read or write keys one by one.
 inline constexpr std::string_view kNotMeasured =
-    "eval eval_ro evalsha evalsha_ro fcall fcall_ro script function flushdb flushall";
+    "eval eval_ro evalsha evalsha_ro fcall fcall_ro script function flushdb flushall "
+    "publish spublish pubsub";
 
 inline constexpr Case kCases[] = {
     {"get mget getdel incr decr del unlink kv.get kv.search", "key#"},
@@ -128,6 +129,23 @@ inline constexpr Case kCases[] = {
     {"zintercard", "2 zset lex LIMIT 3"},
     {"zunion zinter zdiff", "2 zset lex", kLinear},
     {"zunionstore", "out 2 zset few", kLinear},
+
+    {"xadd", "stream * f v"},
+    {"xlen", "stream"},
+    {"xrange", "stream 500 + COUNT 5"},
+    {"xrevrange", "stream + - COUNT 5"},
+    {"xread", "COUNT 5 STREAMS stream 500"},
+    {"xdel", "stream #-1"},
+    {"xtrim", "stream MINID #"},
+    {"xsetid", "stream 9999999#"},
+    {"xgroup", "CREATECONSUMER stream g c#"},
+    {"xreadgroup", "GROUP g c COUNT 1 STREAMS stream >", kLog, "xadd stream * f v"},
+    {"xack", "stream g #-1"},
+    {"xpending", "stream g"},
+    {"xpending", "stream g 500 + 5 c"},
+    {"xclaim", "stream g d 0 #-1"},
+    {"xautoclaim", "stream g d 0 # COUNT 5"},
+    {"xinfo", "GROUPS stream"},
 
     {"geoadd", "geo 1.# 45 new#"},
     {"geopos geohash geodist", "geo m# m500"},

@@ -21,12 +21,13 @@ TEST(SeedRun, SwarmFindsNothing) {
   }
 }
 
-TEST(SeedRun, JobQueuesSurviveCrashesAndLostMessages) {
+TEST(SeedRun, JobQueuesAndPubSubSurviveCrashesAndLostMessages) {
   sim::Options options;
   options.nodes = 3;
   options.clients = 1;
   options.think_us = 100'000;
   options.consumers = 6;
+  options.subscribers = 3;
   options.crash_ms = 1500;
   options.loss_ppm = 10'000;
   options.faults_end_ms = 8000;
@@ -34,6 +35,7 @@ TEST(SeedRun, JobQueuesSurviveCrashesAndLostMessages) {
     const auto run = run_seed(options, 10s);
     EXPECT_EQ(run.finding, Finding::kOk) << "seed " << options.seed << ": " << run.why;
     EXPECT_GT(run.outcome.counts.at("jobs delivered"), 50U);
+    EXPECT_GT(run.outcome.counts.at("messages delivered"), 50U);
   }
 }
 

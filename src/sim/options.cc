@@ -52,6 +52,7 @@ constexpr OptionInfo kTable[] = {
     {"give_up_ms", &Options::give_up_ms, 1, kHour},
     {"hang_up_ppm", &Options::hang_up_ppm, 0, kMillion},
     {"consumers", &Options::consumers, 0, 4096},
+    {"subscribers", &Options::subscribers, 0, 4096},
     {"free_clients", &Options::free_clients, 0, 4096},
     {"free_operations", &Options::free_operations, 0, 100 * kMillion},
     {"free_keys", &Options::free_keys, 1, 1000},
@@ -341,6 +342,7 @@ Options draw(std::uint64_t seed) {
   Draw disks(chance_of(seed, "disk options"));
   draw_disks(disks, options);
   options.consumers = Draw(chance_of(seed, "queues")).maybe(15, {2, 6, 12});
+  options.subscribers = Draw(chance_of(seed, "pub/sub")).maybe(15, {2, 5});
   options.exec_percent = Draw(chance_of(seed, "transactions")).maybe(30, {10, 40});
   options.script_percent = Draw(chance_of(seed, "scripts")).maybe(30, {5, 30});
   // Short slices, so that faults meet work that is suspended.

@@ -58,6 +58,7 @@ struct Options {
 
   // Blocking consumers of job queues, which run for as long as the other clients do.
   std::int64_t consumers = 0;
+  std::int64_t subscribers = 0;  // pub/sub clients, which also use client-side caching
 
   // The load on leaderless keyspaces, by clients of their own.
   std::int64_t free_clients = 0;

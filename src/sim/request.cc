@@ -238,7 +238,8 @@ Request RequestMaker::other(Prng& prng) {
   Request request;
   request.answer = Answer::kNotRecorded;
   request.args = choices[prng.below(std::size(choices))];
-  if (prng.chance(1, 200) && options_.consumers == 0) {  // it would delete their jobs
+  if (prng.chance(1, 200) &&
+      options_.consumers + options_.subscribers == 0) {  // they need their keys
     request.args = {"FLUSHDB"};
     request.flushes = true;
   }

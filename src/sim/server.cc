@@ -222,6 +222,12 @@ ReplyWriter& Server::reply(ConnId conn) {
   return found.writer;
 }
 
+ReplyWriter* Server::push(ConnId conn, std::size_t elements) {
+  auto& writer = reply(conn);
+  conns_.at(conn)->writer.push(elements);
+  return &writer;
+}
+
 void Server::set_protocol(ConnId conn, int version) {
   conns_.at(conn)->writer.set_protocol(version);
 }

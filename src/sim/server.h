@@ -128,6 +128,7 @@ class Server final : private node::Connections {
 
   // node::Connections
   ReplyWriter& reply(ConnId conn) override;
+  ReplyWriter* push(ConnId conn, std::size_t elements) override;
   void set_protocol(ConnId conn, int version) override;
   void close_after_replies(ConnId conn) override;
   void pause(bool on) override { hold_clients_ = on; }

@@ -10,6 +10,7 @@
 #include "sim/cluster.h"
 #include "sim/free_load.h"
 #include "sim/nemesis.h"
+#include "sim/pubsub_load.h"
 #include "sim/queue_load.h"
 #include "sim/versions.h"
 #include "sim/workload.h"
@@ -36,6 +37,8 @@ class World final : private Audience {
                   [this](const std::string& why) { fail("replies", why); }),
         queues_(options_, cluster_.events(), cluster_,
                 [this](const std::string& why) { fail("replies", why); }),
+        pubsub_(options_, cluster_.events(), cluster_,
+                [this](const std::string& why) { fail("pub/sub", why); }),
         free_load_(
             options_, cluster_.events(), cluster_.trace(), cluster_,
             [this](const std::string& why) { fail("replies", why); },
@@ -55,11 +58,17 @@ class World final : private Audience {
     if (QueueLoad::owns(conn)) {
       return queues_.reply(conn, bytes);
     }
+    if (PubSubLoad::owns(conn)) {
+      return pubsub_.reply(conn, bytes);
+    }
     FreeLoad::owns(conn) ? free_load_.reply(conn, bytes) : workload_.reply(conn, bytes);
   }
   void hung_up(std::uint64_t conn) override {
     if (QueueLoad::owns(conn)) {
       return queues_.hung_up(conn);
+    }
+    if (PubSubLoad::owns(conn)) {
+      return pubsub_.hung_up(conn);
     }
     FreeLoad::owns(conn) ? free_load_.hung_up(conn) : workload_.hung_up(conn);
   }
@@ -87,6 +96,7 @@ class World final : private Audience {
   Nemesis nemesis_;
   Workload workload_;
   QueueLoad queues_;
+  PubSubLoad pubsub_;
   FreeLoad free_load_;
   Versions versions_;
 };
@@ -107,6 +117,7 @@ bool World::run_until(Instant end, const std::function<bool()>& done) {
 std::string World::unrest() const {
   auto why = queues_.unfinished();
   why = why.empty() ? cluster_.unrest() : why;
+  why = why.empty() ? pubsub_.unfinished() : why;
   return why.empty() ? versions_.unrest() : why;
 }
 
@@ -142,6 +153,7 @@ Outcome World::run() {
   start_all();
   workload_.start();
   queues_.start();
+  pubsub_.start();
   free_load_.start();
   nemesis_.begin();
   const auto faults_end = Instant(milliseconds(options_.faults_end_ms));
@@ -151,6 +163,7 @@ Outcome World::run() {
   run_until(cluster_.now() + kDrainTime, [this] { return idle(); });
   workload_.stop();
   queues_.stop();
+  pubsub_.stop();
   free_load_.stop();
   const auto rests = [this] { return idle() && unrest().empty(); };
   if (!run_until(cluster_.now() + kPatience, rests)) {
@@ -179,6 +192,7 @@ void World::tell(Outcome& outcome) {
   outcome.counts = nemesis_.counts();
   outcome.queue_history = queues_.take_history();
   outcome.counts["jobs delivered"] = queues_.delivered();
+  outcome.counts["messages delivered"] = pubsub_.delivered();
   outcome.counts["requests"] = workload_.requests();
   outcome.counts["unknown outcomes"] = workload_.unknown();
   outcome.counts["repeated writes"] = workload_.repeated();

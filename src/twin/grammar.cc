@@ -178,6 +178,8 @@ constexpr Template kCommands[] = {
     {"georadius georadius_ro", "geo degrees degrees count unit details", 10},
     {"georadiusbymember georadiusbymember_ro", "geo member count unit details", 10},
 
+    {"publish spublish", "key key"},
+    {"pubsub", "NUMPAT"},
     {"eval", "script calls", 250},
     {"eval_ro", "script calls", 60},
     {"evalsha evalsha_ro", "sha calls", 40},

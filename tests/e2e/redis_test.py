@@ -39,7 +39,7 @@ class Typed(Connection):
         return int(rest) if kind == ":" else (kind, rest)
 
 
-class SameAsRedis(ClusterTest):
+class BesideRedis(ClusterTest):
     def setUp(self):
         super().setUp()
         folder = tempfile.mkdtemp(prefix="kvorum-redis-")
@@ -56,6 +56,8 @@ class SameAsRedis(ClusterTest):
         with Connection(self.redis_port) as connection:
             return connection.ask("PING")
 
+
+class SameAsRedis(BesideRedis):
     def test_random_commands(self):
         for protocol in ("2", "3"):
             for groups in (["string", "hash", "generic"], ["set", "generic"], ["list", "generic"],

@@ -41,6 +41,24 @@ std::int64_t count_option(const Command& command, std::int64_t otherwise) {
   return count > 0 ? count : otherwise;
 }
 
+std::size_t reached_by_others(const Command& command, const Large& large) {
+  switch (static_cast<Call>(command.number)) {
+    case Call::xrange:
+    case Call::xrevrange:
+    case Call::xread:
+    case Call::xreadgroup:
+      return bytes_of(large, count_option(command, INT64_MAX));
+    case Call::xautoclaim:
+    case Call::xinfo:
+      return bytes_of(large, count_option(command, 100));
+    case Call::xadd:
+    case Call::xack:
+      return 0;
+    default:
+      return bytes_of(large, static_cast<std::int64_t>(command.args.size()));
+  }
+}
+
 }  // namespace
 
 std::size_t reached_bytes(const Command& command, const Large& large, Reach reach) {
@@ -104,23 +122,12 @@ std::size_t reached_bytes(const Command& command, const Large& large, Reach reac
     case Call::blmpop:
     case Call::bzmpop:
       return bytes_of(large, number(command.args.size() - 1));
-    case Call::xrange:
-    case Call::xrevrange:
-    case Call::xread:
-    case Call::xreadgroup:
-      return bytes_of(large, count_option(command, INT64_MAX));
-    case Call::xautoclaim:
-    case Call::xinfo:
-      return bytes_of(large, count_option(command, 100));
-    case Call::xadd:
-    case Call::xack:
-      return 0;
     case Call::hscan:
     case Call::sscan:
     case Call::zscan:
       return bytes_of(large, kScanRows);
     default:
-      return bytes_of(large, static_cast<std::int64_t>(command.args.size()));
+      return reached_by_others(command, large);
   }
 }
 

@@ -1,0 +1,197 @@
+#include "sim/pubsub_load.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "base/parse.h"
+#include "sim/chance.h"
+#include "wire/resp.h"
+
+namespace kvorum::sim {
+namespace {
+
+constexpr std::uint32_t kPublishers = 2;
+constexpr Duration kPubSubPause = 100ms;  // mean
+constexpr const char* kCachedKey = "cached";
+
+}  // namespace
+
+void PubSubLoad::start() {
+  const auto count = options_.subscribers == 0 ? 0 : kPublishers + bound_of(options_.subscribers);
+  for (std::uint32_t i = 0; i < count; ++i) {
+    clients_.push_back({i < kPublishers, chance_of(options_.seed, "pub/sub client", i)});
+    act(clients_.back());
+  }
+}
+
+void PubSubLoad::act(Client& client) {
+  events_.after(1ms + draw_exponential(client.random, kPubSubPause),
+                [this, &client] { act(client); });
+  const auto& conn = client.conn;
+  if (conn.id == 0) {
+    return stopping_ ? void() : connect(client);
+  }
+  if (conn.awaited > 0 || stopping_ || conn.cached) {
+    return access_.request(conn.id, {});  // like TCP keepalive
+  }
+  client.publishes ? publish(client) : send(client, {{"GET", kCachedKey}});
+}
+
+void PubSubLoad::connect(Client& client) {
+  auto& random = client.random;
+  if (!access_.connect(
+          NodeId(1 + static_cast<std::uint32_t>(random.below(bound_of(options_.nodes)))),
+          next_conn_)) {
+    return;
+  }
+  client.conn.id = next_conn_++;
+  if (!client.publishes) {
+    send(client,
+         {{"HELLO", "3"},
+          random.chance(1, 2) ? Args{"CLIENT", "TRACKING", "ON"}
+                              : Args{"CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", kCachedKey},
+          random.chance(1, 2) ? Args{"SUBSCRIBE", "news"} : Args{"PSUBSCRIBE", "n*s"}});
+  }
+}
+
+void PubSubLoad::publish(Client& client) {
+  const auto form = client.random.below(5);
+  if (form == 0) {
+    return send(client, {{"INCR", kCachedKey}});
+  }
+  const auto text = fmt::to_string(messages_.size());
+  const auto key = fmt::format("route{}", client.random.below(4));  // selects the partition
+  client.conn.message = messages_.size();
+  messages_.push_back({client.conn.id, form <= 2});
+  if (form == 1) {
+    send(client, {{"MULTI"}, {"DEL", key}, {"PUBLISH", "news", text}, {"EXEC"}});
+  } else if (form == 2) {
+    send(client, {{"EVAL", "return redis.call('PUBLISH', 'news', ARGV[1])", "1", key, text}});
+  } else {
+    send(client, {{"PUBLISH", "news", text}});
+  }
+}
+
+void PubSubLoad::send(Client& client, const std::vector<Args>& commands) {
+  Bytes bytes;
+  for (const auto& args : commands) {
+    wire::append_request(std::vector<ByteView>(args.begin(), args.end()), bytes);
+  }
+  client.conn.awaited += commands.size();
+  access_.request(client.conn.id, std::move(bytes));
+}
+
+void PubSubLoad::reply(std::uint64_t conn, ByteView bytes) {
+  for (auto& client : clients_) {
+    if (client.conn.id == conn) {
+      client.conn.parser->feed(bytes);
+    }
+    while (client.conn.id == conn) {
+      const auto parsed = client.conn.parser->next();
+      if (!parsed) {
+        return fail_("a pub/sub client got malformed bytes");
+      }
+      const auto& next = *parsed;
+      if (!next) {
+        return;
+      }
+      if (!client.publishes) {
+        on_received(client.conn, *next);
+      } else if (--client.conn.awaited == 0) {
+        on_published(client.conn, *next);
+        if (!stopping_ && client.random.chance(1, 2)) {
+          publish(client);
+        }
+      }
+    }
+  }
+}
+
+void PubSubLoad::hung_up(std::uint64_t conn) {
+  for (auto& client : clients_) {
+    if (client.conn.id == conn) {
+      client.conn = {};
+    }
+  }
+}
+
+void PubSubLoad::on_published(Connection& conn, const wire::Reply& reply) {
+  const auto number = std::exchange(conn.message, std::nullopt);
+  if (!number) {
+    counter_ = std::max(counter_, reply.integer);
+    return;
+  }
+  const auto& result = reply.elements.empty() ? reply : reply.elements.back();
+  messages_[*number].acknowledged = !result.is_error();
+  messages_[*number].refused = result.is_error() && !result.text.starts_with("UNKNOWN");
+  check_refused(*number);
+}
+
+void PubSubLoad::on_received(Connection& conn, const wire::Reply& reply) {
+  const auto push = reply.type == wire::Reply::Type::kPush ? reply.elements.at(0).text : "";
+  if (push == "invalidate") {
+    conn.cached.reset();
+  } else if (push.ends_with("message")) {
+    const auto number = parse_number<std::size_t>(reply.elements.back().text).value_or(SIZE_MAX);
+    if (number >= messages_.size() || !conn.first) {
+      return fail_("a client got a message that it should not get");
+    }
+    if (!conn.received.emplace(number, ++delivered_).second) {
+      return fail_(fmt::format("a subscriber got message {} twice", number));
+    }
+    messages_[number].delivered = true;
+    check_refused(number);
+  } else if (--conn.awaited; push.ends_with("subscribe")) {
+    conn.first = messages_.size();
+  } else if (conn.first && !reply.is_error()) {
+    conn.cached = parse_number<std::int64_t>(reply.text).value_or(0);
+  } else if (!conn.first && reply.is_error()) {
+    access_.disconnect(conn.id);
+    conn = {};
+  }
+}
+
+void PubSubLoad::check_refused(std::size_t number) {
+  if (messages_[number].refused && messages_[number].delivered) {
+    fail_(fmt::format("message {} was refused and delivered", number));
+  }
+}
+
+std::string PubSubLoad::unfinished() const {
+  for (const auto& client : clients_) {
+    if (auto lack = lack_of(client.conn); !lack.empty()) {
+      return lack;
+    }
+  }
+  return {};
+}
+
+std::string PubSubLoad::lack_of(const Connection& conn) const {
+  if (conn.awaited > 0) {
+    return "a pub/sub client still waits for a reply";
+  }
+  if (conn.cached && *conn.cached < counter_) {
+    return fmt::format("a client still caches {} after {} was written", *conn.cached, counter_);
+  }
+  std::map<std::uint64_t, std::size_t> last_arrival;  // by publisher
+  for (auto number = conn.first.value_or(SIZE_MAX); number < messages_.size(); ++number) {
+    const auto& message = messages_[number];
+    // Only the publisher's node knows that it has given up on a peer, and it may have crashed.
+    const bool alive = std::any_of(clients_.begin(), clients_.end(),
+                                   [&](const Client& one) { return one.conn.id == message.conn; });
+    if (!message.acknowledged || (!alive && !message.logged)) {
+      continue;
+    }
+    const auto found = conn.received.find(number);
+    if (found == conn.received.end()) {
+      return fmt::format("a subscriber lacks message {} and is still connected", number);
+    }
+    if (alive && std::exchange(last_arrival[message.conn], found->second) > found->second) {
+      return fmt::format("message {} overtook an earlier one of its publisher", number);
+    }
+  }
+  return {};
+}
+
+}  // namespace kvorum::sim
