@@ -311,6 +311,7 @@ void Machine::each(const std::function<void(ByteView, ByteView)>& visit) const {
 
 std::uint64_t Machine::next_of(ClientId client) const { return state_->next_of(client); }
 
+const Table& Machine::table() const { return state_->table; }
 Index Machine::applied() const { return locked_ ? locked_->applied : state_->applied; }
 Term Machine::applied_term() const { return locked_ ? locked_->term : state_->term; }
 WallMs Machine::log_time() const { return locked_ ? locked_->log_time : state_->log_time; }

@@ -26,6 +26,8 @@
 
 namespace kvorum::kv {
 
+class Table;
+
 // Rows that one kScan or kDump looks at, however many it is asked for, so that no read takes long.
 inline constexpr std::int64_t kScanRows = 4096;
 
@@ -173,6 +175,7 @@ class Machine {
   std::size_t value_bytes(const Command& command) const;
   // Whether its reply or result would now be larger than that.
   bool exceeds(const Command& command, std::size_t bytes) const;
+  const Table& table() const;
   // Of the live row; packed 0: there is none.
   Version version_of(ByteView key) const;
   // Whether EXEC can detect that an absent key was created and deleted (kv/storage/deletions.h).

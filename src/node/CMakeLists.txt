@@ -6,7 +6,7 @@ kvorum_library(node
           auth/users_change.cc
           blocking/blocking_command.cc blocking/leader_link.cc blocking/messages.cc
           blocking/module.cc blocking/request.cc blocking/scheduler.cc blocking/wait_queue.cc
-          blocking/waiters.cc
+          blocking/stream_command.cc blocking/waiters.cc
           cluster/bootstrap.cc cluster/clock.cc cluster/faults.cc cluster/forming.cc
           cluster/identity.cc cluster/keyspace_change.cc cluster/keyspaces.cc cluster/log_clock.cc
           cluster/membership.cc cluster/metadata.cc cluster/metadata_change.cc cluster/module.cc

@@ -13,7 +13,7 @@ namespace kvorum::sim {
 struct JobQueue {
   using Args = std::vector<std::string>;
   enum class Kind : std::uint8_t { kList, kSortedSet, kMovingList, kStreamGroup };
-  static constexpr std::uint64_t kKinds = 3;
+  static constexpr std::uint64_t kKinds = 4;
 
   Args enqueue(std::uint64_t job) const;
   Args dequeue(Prng& random, std::uint64_t timeout_ms) const;

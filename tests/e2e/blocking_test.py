@@ -29,6 +29,13 @@ class Blocking(ClusterTest):
         self.assertEqual(last.read(), ["q", "a"])
         self.assertEqual(self.cluster.ask(1, "LRANGE", "q", 0, -1), ["b"])
 
+    def test_scripts_do_not_block_and_wake_waiters(self):
+        waiter = self.send(2, "XREAD", "BLOCK", 0, "STREAMS", "s", "$")
+        self.wait_blocked(2, 1)
+        script = "redis.call('XADD', 's', 1, 'f', 'v') return redis.call('BLPOP', 'q', 0)"
+        self.assertIsNone(self.cluster.ask(3, "EVAL", script, 0))
+        self.assertEqual(waiter.read(), [["s", [["1-0", ["f", "v"]]]]])
+
     def test_waiters_outlive_an_orderly_stop_of_the_leader(self):
         leader = self.cluster.leader()
         follower = leader % 3 + 1

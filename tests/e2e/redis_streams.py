@@ -27,6 +27,8 @@ TEMPLATES = COMMON * 5 + [
     "XREVRANGE key end start", "XREVRANGE key end start COUNT count",
     "XREAD STREAMS key after", "XREAD COUNT count STREAMS key key after after",
     "XREAD BLOCK -1 STREAMS key 0", "XREAD NOACK STREAMS key 0",
+    "XREAD BLOCK 1 STREAMS key key after after",
+    "XREADGROUP GROUP group consumer COUNT count BLOCK 1 STREAMS key >",
     "XREADGROUP GROUP group consumer COUNT count STREAMS key key after >",
     "XREADGROUP GROUP group consumer STREAMS key after",
     "XREADGROUP GROUP group consumer COUNT 1 NOACK STREAMS key >", "XACK key group id id id",

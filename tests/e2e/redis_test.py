@@ -47,7 +47,7 @@ class BesideRedis(ClusterTest):
         self.redis_port = free_base_port(1)
         redis = subprocess.Popen(
             ["redis-server", "--port", str(self.redis_port), "--bind", "127.0.0.1", "--dir", folder,
-             "--save", ""], stdout=subprocess.DEVNULL)
+             "--save", "", "--hz", "500"], stdout=subprocess.DEVNULL)  # hz: for short timeouts
         self.addCleanup(redis.wait)
         self.addCleanup(redis.terminate)
         wait_for(self.answers, "redis-server")
@@ -69,8 +69,6 @@ class SameAsRedis(BesideRedis):
         self.assertEqual(len(digests), 1)
 
     def test_blocking_commands(self):
-        with Connection(self.redis_port) as redis:
-            redis.ask("CONFIG", "SET", "hz", "500")  # how often it checks timeouts
         for protocol in ("2", "3"):
             with self.subTest(protocol=protocol):
                 self.compare(protocol, ["blocking"], COUNT // 8)

@@ -90,11 +90,9 @@ void pop_without_waiting(const CallStep& step, Call call, void (*plain)(const Ca
     return step.reply.error(pop.error());
   }
   const auto run_plain = [&](std::span<const ByteView> args, ReplyWriter& reply) {
-    const Command command{Op::kCall,
-                          step.command.flags,
-                          static_cast<std::int64_t>(call),
-                          0,
-                          {args.begin(), args.end()}};
+    auto command = step.command;
+    command.number = static_cast<std::int64_t>(call);
+    command.args.assign(args.begin(), args.end());
     plain({command, step.table, step.target, step.max_value_bytes, step.version, step.now, reply,
            step.scripts});
   };

@@ -10,12 +10,6 @@
 namespace kvorum::kv {
 namespace {
 
-std::optional<Stream> stream_at(const Table& table, ByteView key) {
-  const auto* row = table.find(key);
-  return row != nullptr && row->type() == Type::kStream ? std::optional(Stream(*table.large(*row)))
-                                                        : std::nullopt;
-}
-
 std::optional<std::uint64_t> parse_id_part(ByteView text) {
   return parse_number<std::uint64_t>(text.substr(text.starts_with('+') ? 1 : 0));
 }
@@ -91,6 +85,12 @@ Result<StreamRead> parse_stream_read(const Command& command) {
     }
   }
   return fail(ErrorCode::kSyntax);
+}
+
+std::optional<Stream> stream_at(const Table& table, ByteView key) {
+  const auto* row = table.find(key);
+  return row != nullptr && row->type() == Type::kStream ? std::optional(Stream(*table.large(*row)))
+                                                        : std::nullopt;
 }
 
 StreamId last_stream_id(const Table& table, ByteView key) {

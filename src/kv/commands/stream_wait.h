@@ -7,7 +7,7 @@
 #include <optional>
 
 #include "base/error.h"
-#include "kv/storage/stream_header.h"
+#include "kv/storage/stream.h"
 #include "model/command.h"
 
 namespace kvorum::kv {
@@ -35,6 +35,7 @@ Result<StreamRead> parse_stream_read(const Command& command);
 
 // The functions below need no cold data.
 
+std::optional<Stream> stream_at(const Table& table, ByteView key);
 // What "$" stands for: 0-0 if the key is not a stream.
 StreamId last_stream_id(const Table& table, ByteView key);
 // Whether the key is a stream with an entry above `id`.

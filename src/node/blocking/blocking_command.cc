@@ -4,8 +4,8 @@
 
 #include "kv/commands/blocking_pop.h"
 #include "kv/kept_reply.h"
-#include "model/calls.h"
 #include "node/blocking/reply_values.h"
+#include "node/blocking/stream_command.h"
 
 namespace kvorum::node {
 namespace {
@@ -16,7 +16,7 @@ constexpr std::size_t kPutBackBytes = std::size_t{256} << 10;
 // The reply of LLEN or ZCARD. Empty while the value is on disk.
 std::optional<ReplyValues> read_length(Partition& partition, const WaitSource& source) {
   const auto call = source.kind == WaitSource::Kind::kList ? Call::llen : Call::zcard;
-  const Command length{Op::kAsk, kVersion6, static_cast<std::int64_t>(call), 0, {source.key}};
+  const auto length = make_call(call, {source.key});
   if (!partition.cold().fetch_values(length, ConnId())) {
     return std::nullopt;
   }
@@ -72,8 +72,7 @@ class PopCommand final : public BlockingCommand {
     const auto call = pop_.sorted ? Call::zadd : pop_.front ? Call::lpush : Call::rpush;
     std::vector<Bytes> commands;
     for (auto left = popped.strings.size(); left > 1;) {
-      Command push{Op::kCall, kMayBeLarge | kVersion6, static_cast<std::int64_t>(call), 0, {}};
-      push.args.emplace_back(popped.strings.front());
+      auto push = make_call(call, {popped.strings.front()});
       if (pop_.sorted) {
         push.args.emplace_back("NX");  // a member that was added again keeps its newer score
       }
@@ -96,14 +95,29 @@ class PopCommand final : public BlockingCommand {
 }  // namespace
 
 Result<std::unique_ptr<BlockingCommand>> BlockingCommand::parse(const Command& command) {
+  if (cmd::spec_of(command).group == cmd::Group::kStream) {
+    return parse_stream_command(command);
+  }
   return kv::parse_blocking_pop(command).map(
       [&](const kv::BlockingPop& pop) -> std::unique_ptr<BlockingCommand> {
         return std::make_unique<PopCommand>(command, pop);
       });
 }
 
+Command make_call(Call call, std::initializer_list<ByteView> args) {
+  Command command;
+  command.op = cmd::kByCall.at(static_cast<std::size_t>(call))->op;
+  command.flags = kMayBeLarge | kVersion6;
+  command.number = static_cast<std::int64_t>(call);
+  command.args = args;
+  return command;
+}
+
 std::optional<std::size_t> supply_of(Partition& partition, const WaitSource& source,
                                      std::size_t limit) {
+  if (source.kind == WaitSource::Kind::kStream || source.kind == WaitSource::Kind::kStreamGroup) {
+    return stream_supply(partition, source, limit);
+  }
   const auto length = read_length(partition, source);
   if (!length) {
     return std::nullopt;

@@ -6,7 +6,7 @@
 #include <optional>
 #include <vector>
 
-#include "model/command.h"
+#include "model/calls.h"
 #include "node/blocking/messages.h"
 #include "node/commands/arguments.h"
 #include "node/ordered/partition.h"
@@ -29,13 +29,15 @@ class BlockingCommand {
   virtual ~BlockingCommand() = default;
 
   Command command() const { return decoded(encoded_); }
+  bool is_read() const { return demand_.count == 0; }
+  // A read has no sources before the first inspect().
   const Demand& demand() const { return demand_; }
   std::int64_t timeout_ms() const { return timeout_ms_; }  // 0: none
 
   // The partition must be unlocked, and at least as new as the command.
   virtual Readiness inspect(Partition& partition) = 0;
   // The command restricted to one source, so that it takes nothing that is reserved for others.
-  virtual Command for_source(std::size_t source) const = 0;
+  virtual Command for_source(std::size_t /*source*/) const { return command(); }
   // The encoded commands that put back the elements of a recorded reply.
   virtual std::vector<Bytes> put_back(ByteView /*reply*/) const { return {}; }
 
@@ -44,6 +46,8 @@ class BlockingCommand {
   Demand demand_;
   std::int64_t timeout_ms_ = 0;
 };
+
+Command make_call(Call call, std::initializer_list<ByteView> args);
 
 // WaitQueue::Supply for an unlocked partition.
 std::optional<std::size_t> supply_of(Partition& partition, const WaitSource& source,

@@ -6,8 +6,13 @@ BlockingModule::BlockingModule(const Deps& deps)
     : scheduler(deps.runtime, deps.cluster.membership, deps.cluster.queries, deps.partitions),
       waiters({deps.runtime, deps.sessions, deps.cluster.health, deps.auth.authorizer,
                deps.partitions, deps.ordered.quarantine, scheduler}),
-      requests{deps.runtime,           deps.sessions,   deps.cluster.metadata,
-               deps.cluster.keyspaces, deps.partitions, waiters} {
+      requests{deps.runtime,
+               deps.sessions,
+               deps.cluster.metadata,
+               deps.cluster.keyspaces,
+               deps.partitions,
+               deps.ordered.reads,
+               waiters} {
   deps.ordered.partition_deps.observers.push_back(&scheduler);
   deps.ordered.write_replies.set_detached_listener(waiters);
 }

@@ -5,6 +5,21 @@
 #include "kv/kept_reply.h"
 
 namespace kvorum::node {
+namespace {
+
+// A read whose ReadIndex round is already over.
+class ConfirmedRead final : public OrderedRead {
+ public:
+  ConfirmedRead(const Deps& deps, const Terms& terms, Session& session, const Command& command)
+      : OrderedRead(deps, terms, false) {
+    terms_.met.kind = LevelKind::kPrefix;
+    const auto started = start(session, command);
+    CHECK(started.has_value());
+    terms_ = terms;
+  }
+};
+
+}  // namespace
 
 Result<RequestPtr> BlockingRequest::make(const Deps& deps, const Terms& terms,
                                          const Command& command) {
@@ -34,10 +49,16 @@ bool BlockingRequest::ready(Session& session) {
   if (session.ends) {
     unblock(Error{ErrorCode::kNoAuth, {}});
   }
-  return waiter_->has_result();
+  if (read_ == nullptr && waiter_->may_read) {
+    start_read(session);
+  }
+  return read_ != nullptr ? read_->ready(session) : waiter_->has_result();
 }
 
 void BlockingRequest::reply(Session& session) {
+  if (read_ != nullptr) {
+    return read_->reply(session);
+  }
   auto& writer = deps_.sessions.reply(session);
   fill_receipt(session);
   if (waiter_->error) {
@@ -56,8 +77,12 @@ void BlockingRequest::reply(Session& session) {
   waiter_ = nullptr;
 }
 
+void BlockingRequest::on_disconnect(Session& session) {
+  read_ != nullptr ? read_->on_disconnect(session) : deps_.waiters.release(*waiter_, false);
+}
+
 std::optional<Error> BlockingRequest::on_keyspace_dropped(Session& session, bool started) {
-  if (!started) {
+  if (!started || read_ != nullptr) {
     return deps_.keyspaces.missing();
   }
   const bool nothing_done = waiter_->is_waiting();
@@ -73,6 +98,14 @@ bool BlockingRequest::is_blocked() const {
 
 bool BlockingRequest::unblock(const std::optional<Error>& error) {
   return waiter_ != nullptr && deps_.waiters.interrupt(*waiter_, error);
+}
+
+void BlockingRequest::start_read(Session& session) {
+  read_ =
+      std::make_unique<ConfirmedRead>(deps_.reads, terms_, session, waiter_->command->command());
+  deps_.waiters.release(*std::exchange(waiter_, nullptr), true);
+  discount_wait(session);
+  timeout.reset();
 }
 
 void BlockingRequest::fill_receipt(Session& session) const {

@@ -8,6 +8,7 @@
 #include "node/blocking/waiters.h"
 #include "node/cluster/keyspaces.h"
 #include "node/cluster/metadata.h"
+#include "node/ordered/read.h"
 #include "node/session/request.h"
 
 namespace kvorum::node {
@@ -21,6 +22,7 @@ class BlockingRequest final : public DataRequest {
     const Metadata& metadata;
     const Keyspaces& keyspaces;
     Partitions& partitions;
+    const OrderedRead::Deps& reads;
     Waiters& waiters;
   };
 
@@ -32,12 +34,15 @@ class BlockingRequest final : public DataRequest {
   Result<void> start(Session& session, const Command&) override;
   bool ready(Session& session) override;
   void reply(Session& session) override;
-  void on_disconnect(Session&) override { deps_.waiters.release(*waiter_, false); }
+  std::optional<Error> cancel(Session& session) override { return read_->cancel(session); }
+  bool is_streaming() const override { return read_ != nullptr && read_->is_streaming(); }
+  void on_disconnect(Session& session) override;
   std::optional<Error> on_keyspace_dropped(Session& session, bool started) override;
   bool is_blocked() const override;
   bool unblock(const std::optional<Error>& error) override;
 
  private:
+  void start_read(Session& session);
   void fill_receipt(Session& session) const;
   // Keeps the wait out of the slow log and the latency statistics.
   void discount_wait(Session& session) const;
@@ -45,6 +50,7 @@ class BlockingRequest final : public DataRequest {
   const Deps& deps_;
   std::unique_ptr<BlockingCommand> command_;  // until it starts
   Waiter* waiter_ = nullptr;                  // from then on
+  RequestPtr read_;  // takes over from the waiter when XREAD has something to read
 };
 
 }  // namespace kvorum::node

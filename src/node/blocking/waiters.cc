@@ -28,6 +28,8 @@ Waiter& Waiters::start(ConnId conn, PartitionId partition,
   }
   if (stopping_) {
     close(waiter);
+  } else if (waiter.command->is_read()) {
+    confirm(waiter);
   } else if (has_backlog(waiter)) {
     pop(waiter, waiter.command->command());
   } else {
@@ -86,8 +88,10 @@ void Waiters::drain() {
 ReplyWriter& Waiters::before_write(ConnId owner) { return waiters_.at(waiter_of(owner)).recorder; }
 
 void Waiters::after_write(ConnId owner, const Applied& applied) {
-  waiters_.at(waiter_of(owner)).applied = applied;
-  written_.push_back(waiter_of(owner));
+  auto& waiter = waiters_.at(waiter_of(owner));
+  CHECK(!waiter.reply.empty(), "the reply of a detached write was dropped");
+  waiter.applied = applied;
+  written_.push_back(waiter.id);
 }
 
 void Waiters::write_missed(ConnId owner) {
@@ -137,7 +141,14 @@ void Waiters::inspect_confirmed() {
 void Waiters::inspect(Waiter& waiter, Partition& partition) {
   using Readiness = BlockingCommand::Readiness;
   const auto readiness = waiter.command->inspect(partition);
-  if (readiness == Readiness::kMustRun) {
+  if (waiter.command->is_read() && readiness == Readiness::kMustRun) {
+    waiter.may_read = true;
+    finish(waiter);
+  } else if (waiter.command->is_read()) {
+    waiter.saw_empty = true;
+    enqueue(waiter);
+    block(waiter);
+  } else if (readiness == Readiness::kMustRun) {
     pop(waiter, waiter.command->command());
   } else if (readiness != Readiness::kUnknown) {
     waiter.saw_empty = waiter.saw_empty || readiness == Readiness::kEmpty;
@@ -163,7 +174,11 @@ void Waiters::on_grant(Waiter& waiter, std::size_t source) {
   if (const auto allowed = authorize(waiter); !allowed) {
     return finish(waiter, allowed.error());
   }
-  pop(waiter, waiter.command->for_source(source));
+  if (!waiter.command->is_read()) {
+    pop(waiter, waiter.command->for_source(source));
+  } else if (waiter.phase == Waiter::Phase::kBlocked) {
+    confirm(waiter);  // until this replica has the entries too
+  }
 }
 
 // The user's permissions may have changed during the wait.

@@ -50,7 +50,8 @@ struct Waiter {
   std::uint64_t seals = 0;    // Outbox::seals() when its pop was added
   bool saw_empty = false;     // at some time after its arrival, so nil is a linearizable reply
 
-  Bytes reply;  // recorded; empty for a timeout
+  bool may_read = false;  // the result of XREAD: the local replica has its reply
+  Bytes reply;            // recorded; empty for a timeout
   kv::ReplyRecorder recorder{reply};
   std::optional<WriteListener::Applied> applied;
   std::optional<Error> error;

@@ -211,6 +211,55 @@ TEST_F(BlockingTest, TransactionsDoNotBlockAndLaterCommandsWait) {
   EXPECT_THAT(TestClient(cluster, follower).ask("BLPOP q 0"), HasSubstr("one order of writes"));
 }
 
+TEST_F(BlockingTest, ALongReplyIsDeliveredWhole) {
+  const std::string element(3 << 20, 'x');
+  const auto client = block(follower, "BLPOP q 0");
+  ask("RPUSH q " + element);
+  EXPECT_TRUE(reply(client) == R"(["q" ")" + element + R"("])");
+}
+
+TEST_F(BlockingTest, XreadWakesAllReadersAndOutlivesItsStream) {
+  ask("XADD s 1 f old");
+  const auto readers = {block(follower, "XREAD BLOCK 0 STREAMS none s $ $"),
+                        block(leader, "XREAD BLOCK 9000 STREAMS s 1")};
+  const auto ahead = block(other, "XREAD BLOCK 500 STREAMS s 5");
+  ask("DEL s");
+  ask("XADD s 2 f new");
+  for (const auto reader : readers) {
+    EXPECT_EQ(reply(reader), R"([["s" [["2-0" ["f" "new"]]]]])");
+  }
+  EXPECT_EQ(reply(ahead), "nil");
+  EXPECT_THAT(cluster.ask(other, "XREAD BLOCK 0 STREAMS s 0"), HasSubstr("new"));
+  EXPECT_THAT(ask("XREAD BLOCK 0 STREAMS s x"), HasSubstr("Invalid stream ID"));
+  ask("SET s text");
+  EXPECT_THAT(ask("XREAD BLOCK 0 STREAMS s $"), StartsWith("-WRONGTYPE"));
+}
+
+TEST_F(BlockingTest, AGroupServesItsConsumersInOrder) {
+  ask("XGROUP CREATE s g $ MKSTREAM");
+  const auto first = block(follower, "XREADGROUP GROUP g a COUNT 1 BLOCK 0 STREAMS s >");
+  const auto second = block(leader, "XREADGROUP GROUP g b BLOCK 0 STREAMS s >");
+  EXPECT_THAT(ask("XINFO GROUPS s"), HasSubstr(R"("consumers" 2)"));
+  cluster.run_for(4s);  // until the next digest check
+  const auto before = log_size();
+  EXPECT_EQ(ask("XREADGROUP GROUP g a BLOCK 10 STREAMS s >"), "nil");
+  EXPECT_EQ(log_size(), before);
+  ask("XADD s 1 f v");
+  EXPECT_THAT(reply(first), HasSubstr("1-0"));
+  ask("XADD s 2 f v");
+  EXPECT_THAT(reply(second), HasSubstr("2-0"));
+  EXPECT_THAT(ask("XREADGROUP GROUP g a BLOCK 0 STREAMS s 0"), HasSubstr("1-0"));
+}
+
+TEST_F(BlockingTest, ConsumersFailWhenTheirGroupIsGone) {
+  for (const auto* removal : {"XGROUP DESTROY s g", "DEL s", "FLUSHDB", "PEXPIRE s 5"}) {
+    ask("XGROUP CREATE s g $ MKSTREAM");
+    const auto client = block(follower, "XREADGROUP GROUP g a BLOCK 0 STREAMS s >");
+    ask(removal);
+    EXPECT_THAT(reply(client), StartsWith("-NOGROUP")) << removal;
+  }
+}
+
 TEST_F(BlockingTest, ClientUnblockEndsTheWait) {
   for (const auto& [reason, expected] : {std::pair("", "nil"), {"ERROR", "-UNBLOCKED client"}}) {
     const auto client = block(leader, "BLPOP q 0");

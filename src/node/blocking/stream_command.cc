@@ -1,0 +1,124 @@
+#include "node/blocking/stream_command.h"
+
+#include <algorithm>
+
+#include "kv/commands/stream_wait.h"
+#include "model/calls.h"
+
+namespace kvorum::node {
+namespace {
+
+class StreamReadCommand final : public BlockingCommand {
+ public:
+  StreamReadCommand(const Command& command, const kv::StreamRead& read)
+      : BlockingCommand(command), first_key_(read.first_key), streams_(read.streams) {
+    demand_.count = 0;
+    timeout_ms_ = read.block_ms.value_or(0);
+  }
+
+  Readiness inspect(Partition& partition) override {
+    if (demand_.sources.empty() && !resolve_ids(partition.machine())) {
+      return Readiness::kMustRun;
+    }
+    const bool any = std::any_of(
+        demand_.sources.begin(), demand_.sources.end(),
+        [&](const WaitSource& source) { return stream_supply(partition, source, 1) > 0U; });
+    return any ? Readiness::kMustRun : Readiness::kEmpty;
+  }
+
+ private:
+  // Replaces each "$" by the stream's last ID. Returns false if the command will fail.
+  bool resolve_ids(const kv::Machine& machine) {
+    auto resolved = command();
+    demand_.sources.reserve(streams_);  // `resolved` borrows from them
+    for (auto at = first_key_; at < first_key_ + streams_; ++at) {
+      const auto key = resolved.args[at];
+      auto& text = resolved.args[at + streams_];
+      const auto stream = kv::stream_at(machine.table(), key);
+      const auto id =
+          text == "$" ? kv::last_stream_id(machine.table(), key) : kv::parse_stream_id(text);
+      if (!id || (!stream && machine.version_of(key) != Version())) {
+        return false;
+      }
+      demand_.sources.push_back({Bytes(key), WaitSource::Kind::kStream, kv::format_stream_id(*id)});
+      text = demand_.sources.back().detail;
+    }
+    encoded_ = encoded(resolved);
+    return true;
+  }
+
+  std::size_t first_key_;
+  std::size_t streams_;
+};
+
+class GroupReadCommand final : public BlockingCommand {
+ public:
+  GroupReadCommand(const Command& command, const kv::StreamRead& read)
+      : BlockingCommand(command), consumer_(read.consumer) {
+    for (const auto key : key_args(command).subspan(read.first_key, read.streams)) {
+      demand_.sources.push_back(
+          {Bytes(key), WaitSource::Kind::kStreamGroup, Bytes(read.group.value_or(""))});
+    }
+    demand_.count = std::min(read.count, Demand::kMaxCount);
+    timeout_ms_ = read.block_ms.value_or(0);
+  }
+
+  Readiness inspect(Partition& partition) override {
+    auto readiness = Readiness::kEmpty;
+    for (const auto& source : demand_.sources) {
+      const auto stream = kv::stream_at(partition.machine().table(), source.key);
+      const auto group = stream ? stream->group(source.detail) : std::nullopt;
+      if (!stream || !group || !stream->consumer(*group, consumer_)) {
+        return Readiness::kMustRun;  // it fails, or creates the consumer
+      }
+      if (stream->header().newest_id > group->last_delivered) {
+        readiness = Readiness::kAvailable;
+      }
+    }
+    return readiness;
+  }
+
+ private:
+  Bytes consumer_;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<BlockingCommand>> parse_stream_command(const Command& command) {
+  return kv::parse_stream_read(command).map(
+      [&](const kv::StreamRead& read) -> std::unique_ptr<BlockingCommand> {
+        if (read.block_ms && !read.group) {
+          return std::make_unique<StreamReadCommand>(command, read);
+        }
+        const auto ids = key_args(command).subspan(read.first_id);
+        const bool waits =
+            read.block_ms && std::all_of(ids.begin(), ids.end(), [](auto id) { return id == ">"; });
+        return waits ? std::make_unique<GroupReadCommand>(command, read) : nullptr;
+      });
+}
+
+std::optional<std::size_t> stream_supply(Partition& partition, const WaitSource& source,
+                                         std::size_t limit) {
+  const auto& table = partition.machine().table();
+  if (source.kind == WaitSource::Kind::kStream) {
+    const auto seen = kv::parse_stream_id(source.detail);
+    return seen && kv::has_entries_after(table, source.key, *seen) ? limit : 0;
+  }
+  if (kv::group_state(table, source.key, source.detail) == kv::GroupState::kCaughtUp) {
+    return 0;
+  }
+  const auto stream = kv::stream_at(table, source.key);
+  const auto group = stream ? stream->group(source.detail) : std::nullopt;
+  if (!stream || !group || limit == 1) {
+    return limit;
+  }
+  // Counting needs the same chunk as this read.
+  const auto last = kv::format_stream_id(group->last_delivered);
+  const auto next = make_call(Call::xread, {"COUNT", "1", "STREAMS", source.key, last});
+  if (!partition.cold().fetch_values(next, ConnId())) {
+    return std::nullopt;
+  }
+  return stream->entries_after(group->last_delivered).size();
+}
+
+}  // namespace kvorum::node
