@@ -79,8 +79,9 @@ class SameAsRedis(BesideRedis):
                 self.both(scenario)
 
 
-# SPOP is random. Redis 7.0 creates consumers at other moments than 7.2 does.
-NOT_COMPARED = {"SPOP", "XREADGROUP", "XCLAIM", "XAUTOCLAIM"}
+# SPOP is random, LTRIM and SETBIT differ when they change nothing (docs/pubsub.md), and the others
+# changed between Redis 7.0 and 7.2.
+NOT_COMPARED = {"SPOP", "LTRIM", "SETBIT", "XSETID", "XREADGROUP", "XCLAIM", "XAUTOCLAIM"}
 
 
 def push_or_none(reply):

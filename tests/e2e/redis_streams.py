@@ -100,6 +100,8 @@ def stable_info(reply: Any, old_redis: bool) -> Any:
     for name, value in fields.items():
         if name in ("inactive", "active-time"):
             stable += [] if old_redis else [name, value == -1]
+        elif name in ("lag", "entries-read") and old_redis:  # it miscounts after a trim
+            stable += [name]
         elif name == "pending" and isinstance(value, list):
             stable += [name, without_times(value)]
         elif name in UNSTABLE_FIELDS or (old_redis and name == "consumers" and type(value) is int):

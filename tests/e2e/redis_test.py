@@ -89,6 +89,8 @@ class SameAsRedis(BesideRedis):
             old_redis = "redis_version:7.0" in theirs.ask("INFO", "server")
             for number in range(COUNT // TOGETHER):
                 batch = [streams.make(rng) for _ in range(TOGETHER)]
+                if old_redis:  # it accepts an ID below a deleted one
+                    batch = [args for args in batch if args[0] != "XSETID"]
                 packet = rng.choice([batch, [["MULTI"], *batch, ["EXEC"]],
                                      [streams.in_script(rng, args) for args in batch]])
                 replies = []

@@ -15,7 +15,7 @@ API_PAGE = os.path.join(ROOT, "docs", "api.md")
 ERROR = re.compile(r'KVORUM_ERROR\(k\w+, "(\w+)", (kDefinite|kUnknown),\s*"([^"]*)"')
 GROUPS = {"string": "Texts and numbers", "hash": "Hashes", "set": "Sets", "list": "Lists",
           "sorted-set": "Sorted sets", "geo": "Places", "scripting": "Scripts", "generic": "Keys",
-          "kvorum": "kvorum's own",
+          "stream": "Stream commands", "pubsub": "Pub/sub", "kvorum": "kvorum's own",
           "connection": "Connections", "server": "Servers"}
 
 

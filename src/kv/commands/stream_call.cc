@@ -24,8 +24,7 @@ Spot find_or_create(const CallStep& step, ByteView key) {
 // Whether XDEL may have left a gap at or after `id`.
 bool has_gap_from(const Stream& stream, StreamId id) {
   const auto deleted = stream.header().max_deleted_id;
-  return stream.size() > 0 && deleted != kMinStreamId && id <= deleted &&
-         stream.first_id() <= deleted;
+  return stream.size() > 0 && deleted != kMinStreamId && id <= deleted;
 }
 
 // How many entries were ever added up to `id`. That is known only at the ends of the stream.
@@ -176,7 +175,8 @@ Consumer touch_consumer(const CallStep& step, Change& stream, const ConsumerGrou
 }
 
 void advance(const Stream& stream, ConsumerGroup& group, StreamId id) {
-  if (group.entries_read != ConsumerGroup::kUnknown && !has_gap_from(stream, id)) {
+  if (group.entries_read != ConsumerGroup::kUnknown && group.last_delivered >= stream.first_id() &&
+      !has_gap_from(stream, group.last_delivered)) {
     ++group.entries_read;
   } else {
     group.entries_read = entries_up_to(stream, id);
@@ -185,9 +185,14 @@ void advance(const Stream& stream, ConsumerGroup& group, StreamId id) {
 }
 
 std::optional<std::uint64_t> lag_of(const Stream& stream, const ConsumerGroup& group) {
+  // Trimming has overtaken the group, so everything that is left is unread.
+  if (stream.size() == 0 ||
+      std::max(group.last_delivered, stream.header().max_deleted_id) < stream.first_id()) {
+    return stream.size();
+  }
   const auto added = stream.header().entries_added;
   auto read = group.entries_read;
-  if (added == 0 || read == ConsumerGroup::kUnknown || has_gap_from(stream, group.last_delivered)) {
+  if (read == ConsumerGroup::kUnknown || has_gap_from(stream, group.last_delivered)) {
     read = entries_up_to(stream, group.last_delivered);
   }
   return read == ConsumerGroup::kUnknown ? std::nullopt : std::optional(added - read);
