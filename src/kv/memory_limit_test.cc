@@ -165,6 +165,26 @@ TEST_P(MemoryLimit, AllowsSmallPartsOfLargeKeys) {
   }
 }
 
+TEST_P(MemoryLimit, CoversStreams) {
+  for (int i = 1; i <= 40; ++i) {
+    log_.apply(spec_from(fmt::format("XADD x {}-0 f {}", i, Bytes(10'000, 'v'))));
+  }
+  log_.apply(spec_from("XGROUP CREATE x g 0"));
+  log_.apply(spec_from("XREADGROUP GROUP g c COUNT 20 STREAMS x >"));
+  const auto digest = machine_.digest();
+  for (const auto& line :
+       std::vector<Bytes>{"XRANGE x - +", "XREVRANGE x + - COUNT 11",
+                          "XREAD COUNT 6 STREAMS x x 0 0", "XREADGROUP GROUP g c STREAMS x >",
+                          "XREADGROUP GROUP g c STREAMS x 0", "XAUTOCLAIM x g d 0 0",
+                          "XCLAIM x g d 0" + repeat(" 1-0", 11), "XINFO STREAM x FULL COUNT 0"}) {
+    EXPECT_EQ(apply(encoded(line)).substr(0, 100), kRefusal) << line;
+  }
+  EXPECT_EQ(machine_.digest(), digest);
+  EXPECT_THAT(apply(encoded("XREVRANGE x + - COUNT 9")), testing::StartsWith("[[\"40-0"));
+  EXPECT_THAT(apply(encoded("XREADGROUP GROUP g c COUNT 9 STREAMS x >")),
+              testing::HasSubstr("29-0"));
+}
+
 TEST_P(MemoryLimit, OldEntriesHaveNoLimit) { EXPECT_EQ(apply(encoded("COPY l d", 0)), ":1"); }
 
 TEST_P(MemoryLimit, TransactionIsRefusedAsAWhole) {

@@ -88,18 +88,30 @@ inline std::int64_t elapsed_ms(const CallStep& step, std::int64_t since_ms) {
   return std::max<std::int64_t>(step.now.value() - since_ms, 0);
 }
 
+// Adds up the entries of a reply, and reserves memory for them (kv/memory_limit.h). If add()
+// returns false, the command has been answered.
+class ReplySize {
+ public:
+  explicit ReplySize(const CallStep& step) : table_(step.table) {}
+
+  bool add(std::size_t entries, std::size_t bytes = 0) {
+    bytes_ += bytes + entries * kEntryOverheadBytes;
+    return reserve_memory(table_, {.output = bytes_});
+  }
+  bool add(const Stream& stream, Span positions) {
+    return positions.size() == 0 || add(positions.size(), stream.entry_bytes(positions));
+  }
+  bool add(const Stream& stream, StreamId id) { return add(stream, stream.entries({id, id})); }
+
+ private:
+  static constexpr std::size_t kEntryOverheadBytes = 4 * kReplyElementBytes;
+
+  const Table& table_;
+  std::size_t bytes_ = 0;
+};
+
 inline void reply_count(ReplyWriter& reply, std::uint64_t count) {
   reply.integer(static_cast<std::int64_t>(count));
-}
-// Checks the memory for a reply with these entries. If it returns false, it has replied.
-inline bool reserve_entries(const CallStep& step, ByteView key, Span positions) {
-  return reserve_range(step.table, step.table.elements(*step.table.find(key)), positions,
-                       RangeUse::kReply);
-}
-// The reply size of so many entries of average size.
-inline std::size_t estimate_entries(const CallStep& step, ByteView key, std::size_t count) {
-  const auto& large = *step.table.large(*step.table.find(key));
-  return count * (large.value_bytes() / std::max<std::size_t>(large.size(), 1) + kWorkElementBytes);
 }
 void reply_id(ReplyWriter& reply, StreamId id);
 void reply_entry(ReplyWriter& reply, const StreamEntry& entry);

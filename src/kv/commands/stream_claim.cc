@@ -109,6 +109,20 @@ void reply_ids(ReplyWriter& reply, const std::vector<StreamId>& ids) {
   }
 }
 
+bool reserve_listed(const CallStep& step, const Stream& stream, const ClaimOptions& options) {
+  ReplySize size(step);
+  return std::all_of(options.ids.begin(), options.ids.end(),
+                     [&](StreamId id) { return size.add(stream, id); });
+}
+
+// Which entries a scan claims shows only as it changes them, so this uses their average size.
+bool reserve_scanned(const CallStep& step, const FoundGroup& found, const ClaimOptions& options) {
+  const auto& stream = found.stream;
+  const auto count = std::min(options.count, stream.pending(found.group, options.range).size());
+  const auto average = stream.entry_bytes() / std::max<std::size_t>(stream.size(), 1);
+  return ReplySize(step).add(count, std::min(count, stream.size()) * average);
+}
+
 // Transfers pending entries to the command's consumer.
 class Claimer {
  public:
@@ -193,7 +207,8 @@ void xclaim(const CallStep& step) {
   using namespace streams;
   const auto found = existing_group(step, step.arg(0), step.arg(1));
   const auto options = parse_claim(step);
-  if (!refused(step, found) && !refused(step, options)) {
+  if (!refused(step, found) && !refused(step, options) &&
+      reserve_listed(step, found->stream, *options)) {
     Claimer(step, found->group, *options).claim_listed();
   }
 }
@@ -202,7 +217,7 @@ void xautoclaim(const CallStep& step) {
   using namespace streams;
   const auto options = parse_autoclaim(step);
   const auto found = existing_group(step, step.arg(0), step.arg(1));
-  if (!refused(step, options) && !refused(step, found)) {
+  if (!refused(step, options) && !refused(step, found) && reserve_scanned(step, *found, *options)) {
     Claimer(step, found->group, *options).claim_by_scan();
   }
 }

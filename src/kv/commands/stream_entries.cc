@@ -157,7 +157,7 @@ void reply_range(const CallStep& step, bool reversed) {
   auto positions = stream->entries(*range);
   positions = reversed ? Span{positions.end - std::min(*count, positions.size()), positions.end}
                        : first_n(positions, *count);
-  if (!reserve_entries(step, step.arg(0), positions)) {
+  if (!ReplySize(step).add(*stream, positions)) {
     return;
   }
   if (!reversed) {

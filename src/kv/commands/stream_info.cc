@@ -117,7 +117,7 @@ void reply_full(const CallStep& step, const Stream& stream) {
   }
   const auto count =
       *asked == 0 ? SIZE_MAX : static_cast<std::size_t>(*asked < 0 ? kDefaultFullCount : *asked);
-  if (!reserve_entries(step, step.arg(1), first_n({0, stream.size()}, count))) {
+  if (!ReplySize(step).add(stream, first_n({0, stream.size()}, count))) {
     return;
   }
   reply.map(9);

@@ -67,6 +67,9 @@ void reply_pending_range(const CallStep& step, const Stream& stream, const Consu
   } else if (const auto consumer = stream.consumer(group, *query.consumer)) {
     positions = stream.pending(group, *consumer, query.range);
   }
+  if (!ReplySize(step).add(std::min(positions.size(), query.count))) {
+    return;
+  }
   std::vector<PendingEntry> found;
   for (auto at = positions.first; at < positions.end && found.size() < query.count; ++at) {
     const auto pending = stream.pending_at(group, at);

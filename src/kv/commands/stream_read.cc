@@ -80,30 +80,32 @@ void deliver(const CallStep& step, const StreamRead& read, Source& source) {
   stream.save(group, consumer);
 }
 
-std::size_t count_result(const StreamRead& read, const Source& source) {
+// Before anything is delivered.
+bool add_size(const StreamRead& read, const Source& source, ReplySize& size) {
   const auto& stream = source.stream;
   const auto group = read.group ? stream.group(*read.group) : std::nullopt;
   if (!group || source.after == kMaxStreamId) {
-    return stream.entries_after(group ? group->last_delivered : source.after).size();
+    const auto after = group ? group->last_delivered : source.after;
+    return size.add(stream, first_n(stream.entries_after(after), read.count));
   }
   const auto consumer = stream.consumer(*group, read.consumer);
-  return consumer ? stream.pending(*group, *consumer, {source.after.next()}).size() : 0;
-}
-
-// If it returns false, it has replied.
-bool reserve_result(const CallStep& step, const StreamRead& read,
-                    const std::vector<Source>& sources) {
-  std::size_t bytes = 0;
-  for (const auto& source : sources) {
-    bytes += estimate_entries(step, source.key, std::min(read.count, count_result(read, source)));
+  const auto owned =
+      consumer ? first_n(stream.pending(*group, *consumer, {source.after.next()}), read.count)
+               : Span();
+  for (auto position = owned.first; position < owned.end; ++position) {
+    if (!size.add(stream, stream.pending_at(*group, position).id)) {
+      return false;
+    }
   }
-  return reserve_memory(step.table, {.output = bytes});
+  return true;
 }
 
 void read_streams(const CallStep& step) {
   const auto read = parse_stream_read(step.command);
   auto sources = refused(step, read) ? std::nullopt : find_sources(step, *read);
-  if (!sources || !reserve_result(step, *read, *sources)) {
+  ReplySize size(step);
+  if (!sources || !std::all_of(sources->begin(), sources->end(),
+                               [&](const Source& one) { return add_size(*read, one, size); })) {
     return;
   }
   for (auto& source : *sources) {

@@ -65,6 +65,9 @@ class Stream {
   const StreamHeader& header() const { return large_->stream_; }
   std::size_t size() const { return large_->size(); }
   std::size_t entry_bytes() const { return large_->value_bytes(); }
+  std::size_t entry_bytes(Span positions) const {
+    return large_->offset_of(positions.end) - large_->offset_of(positions.first);
+  }
   std::size_t group_bytes() const { return large_->names_.sums().bytes; }
   StreamId first_id() const;  // 0-0 if there are no entries; needs no cold data
 
