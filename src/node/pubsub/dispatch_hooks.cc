@@ -86,7 +86,7 @@ Result<void> PubSubHooks::prepare(Session& session, const Command& command, Requ
   if (tracked || deps_.requests.logged.reports_misses()) {
     add_read_keys(command, keys);
   }
-  if (!request.partition) {
+  if (!request.partition && request.kind != Request::Kind::kBlocking) {
     return tracked && !keys.empty() ? deps_.tracking_commands.check_keyspace(session)
                                     : Result<void>();
   }
@@ -107,7 +107,7 @@ Result<void> PubSubHooks::prepare(Session& session, const Command& command, Requ
 }
 
 void PubSubHooks::on_replied(const Session& session, const Request& request) {
-  const auto* partition = deps_.requests.partitions.find(*request.partition);
+  const auto* partition = deps_.requests.partitions.find(request.receipt().partition);
   if (partition == nullptr) {
     return;
   }

@@ -235,6 +235,15 @@ TEST_F(BlockingTest, XreadWakesAllReadersAndOutlivesItsStream) {
   EXPECT_THAT(ask("XREAD BLOCK 0 STREAMS s $"), StartsWith("-WRONGTYPE"));
 }
 
+TEST_F(BlockingTest, ClientTrackingCoversXread) {
+  ask("XADD s 1 f v");
+  TestClient client(cluster, follower, "main");
+  client.packet({"HELLO 3", "CLIENT TRACKING ON", "XREAD BLOCK 0 STREAMS s 0"});
+  ask("XADD s 2 f v");
+  cluster.run_for(200ms);
+  EXPECT_THAT(client.last(), HasSubstr("invalidate"));
+}
+
 TEST_F(BlockingTest, AGroupServesItsConsumersInOrder) {
   ask("XGROUP CREATE s g $ MKSTREAM");
   const auto first = block(follower, "XREADGROUP GROUP g a COUNT 1 BLOCK 0 STREAMS s >");
