@@ -1,5 +1,6 @@
 kvorum_library(kv
   SOURCES clients.cc glob.cc kept_reply.cc machine.cc nominal_size.cc number.cc opcodes.cc
+          script_catalog.cc
           scripts.cc trial.cc
           memory_estimate.cc memory_limit.cc
           commands/bits.cc commands/call.cc commands/collection.cc commands/geo.cc commands/hash.cc
@@ -21,6 +22,7 @@ kvorum_library(kv
   DEPS base model script store
   TESTS apply_test.cc clients_test.cc model_test.cc
         memory_limit_test.cc yield_test.cc
+        script_catalog_test.cc
         commands/collections_test.cc commands/scan_test.cc commands/script_test.cc
         commands/stream_test.cc
         commands/strings_test.cc

@@ -324,6 +324,7 @@ bool Machine::take_digest_mismatch() { return std::exchange(state_->digest_misma
 std::size_t Machine::count_due(WallMs now, std::size_t limit) const {
   return state_->table.due_keys(now, limit).size();
 }
+const Scripts& Machine::scripts() const { return state_->scripts; }
 std::uint64_t Machine::script_steps() const { return state_->scripts.steps; }
 Generation Machine::generation() const { return state_->generation; }
 

@@ -41,6 +41,9 @@ using MakeTranslate = std::function<Translate(ByteView rights, std::size_t max_v
 inline constexpr std::size_t kMinCommandValues = 4;
 Error over_memory_limit(std::size_t limit);
 
+class ScriptDirectory;
+class Scripts;
+
 struct Options {
   std::size_t max_value_bytes = std::size_t{16}
                                 << 20;  // decides what is applied: alike on all nodes
@@ -54,7 +57,8 @@ struct Options {
   std::size_t once_bytes = std::size_t{1} << 20;  // and their bytes
   std::int64_t client_idle_ms = 600'000;  // log time after which an idle KV.ONCE client is closed
   std::size_t free_slice = 4096;  // rows of a dropped generation freed per call of free_some()
-  MakeTranslate translate = {};   // without it scripts have no commands
+  const ScriptDirectory* script_directory = nullptr;  // without it a partition sees only its own
+  MakeTranslate translate = {};                       // without it scripts have no commands
   // Returns what `translate` has denied since the last call, in a form that can be concatenated.
   std::function<Bytes()> take_denials = {};
   std::size_t script_memory_bytes = std::size_t{256} << 20;  // live Lua objects of one script
@@ -252,6 +256,8 @@ class Machine {
   void try_out(const Entry& entry, const EachRead& each_read, std::vector<ColdRow>& missing);
   // Steps that scripts have taken since it was made.
   std::uint64_t script_steps() const;
+  // May be read while long work is suspended.
+  const Scripts& scripts() const;
   // Gives a row its value back, from what the store has under its key. A row that changed since it
   // was missing, or is no longer cold, stays as it is. False: damage, the store has not the row
   // that this one is.

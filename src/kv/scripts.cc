@@ -11,7 +11,8 @@
 namespace kvorum::kv {
 
 SharedBytes Scripts::find(ByteView id) const {
-  const auto found = texts_.find(lower(id));
+  const bool is_lower = std::all_of(id.begin(), id.end(), [](char c) { return lower(c) == c; });
+  const auto found = is_lower ? texts_.find(id) : texts_.find(lower(id));
   return found == texts_.end() ? nullptr : found->second.text;
 }
 
@@ -29,6 +30,7 @@ void Scripts::keep(const Bytes& id, ByteView text, Version version) {
   }
   bytes_ += text.size();
   texts_[id] = {version, share(Bytes(text))};
+  last_kept_ = version.index();
 }
 
 void Scripts::forget_texts() {
@@ -39,14 +41,8 @@ void Scripts::forget_texts() {
 }
 
 const Scripts::Library* Scripts::find_function(ByteView name) const {
-  for (const auto& [unused, library] : libraries_) {
-    for (const auto& function : library.content.functions) {
-      if (function.name == name) {
-        return &library;
-      }
-    }
-  }
-  return nullptr;
+  const auto found = library_of_function_.find(name);
+  return found == library_of_function_.end() ? nullptr : &libraries_.at(*found->second);
 }
 
 Result<Bytes> Scripts::add_library(ByteView text, bool may_replace) {
@@ -58,20 +54,38 @@ Result<Bytes> Scripts::add_library(ByteView text, bool may_replace) {
   if (!content) {
     return tl::unexpected(content.error());
   }
-  auto name = content->name;
+  return add_library({id, text, std::move(*content)}, may_replace);
+}
+
+Result<Bytes> Scripts::add_library(CheckedLibrary library, bool may_replace) {
+  auto name = library.content.name;
   if (libraries_.contains(name) && !may_replace) {
     return fail(ErrorCode::kGeneric, "Library '{}' already exists", name);
   }
   if (!libraries_.contains(name) && libraries_.size() >= kMostLibraries) {
     return fail(ErrorCode::kGeneric, "there are {} libraries: no more fit", kMostLibraries);
   }
-  for (const auto& function : content->functions) {
+  for (const auto& function : library.content.functions) {
     if (const auto* in = find_function(function.name); in != nullptr && in->content.name != name) {
       return fail(ErrorCode::kGeneric, "Function {} already exists", function.name);
     }
   }
-  libraries_[name] = {std::move(id), share(Bytes(text)), std::move(*content)};
+  erase_library(name);
+  const auto shared_name = share(Bytes(name));
+  for (const auto& function : library.content.functions) {
+    library_of_function_[function.name] = shared_name;
+  }
+  libraries_[name] = {Bytes(library.id), share(Bytes(library.text)), std::move(library.content)};
   return name;
+}
+
+void Scripts::erase_library(ByteView name) {
+  if (const auto found = libraries_.find(name); found != libraries_.end()) {
+    for (const auto& function : found->second.content.functions) {
+      library_of_function_.erase(function.name);
+    }
+    libraries_.erase(found);
+  }
 }
 
 bool Scripts::drop_library(ByteView name) {
@@ -80,13 +94,83 @@ bool Scripts::drop_library(ByteView name) {
     return false;
   }
   gone_.push_back(kLibrary + found->first);
-  libraries_.erase(found);
+  erase_library(name);
   return true;
 }
 
 void Scripts::drop_libraries() {
   while (!libraries_.empty()) {
     drop_library(Bytes(libraries_.begin()->first));
+  }
+}
+
+bool Scripts::is_current() const {
+  return directory_ == nullptr || (directory_->covers(partition) &&
+                                   directory_->catalog().catalog_.revision >= catalog_.revision);
+}
+
+template <class Visit>
+void Scripts::search(Visit visit) const {
+  if (!visit(*this) && directory_ != nullptr && !visit(directory_->catalog())) {
+    directory_->each_partition(visit);
+  }
+}
+
+SharedBytes Scripts::resolve(ByteView id) const {
+  // This node's replica of another partition may not have applied the last SCRIPT FLUSH yet.
+  const auto awaits_flush = [this](const Scripts& other) {
+    const auto& catalog = directory_->catalog().catalog_;
+    return other.catalog_.revision < catalog.flushed_at &&
+           other.partition.value() < catalog.flushed_below;
+  };
+  SharedBytes text;
+  search([&](const Scripts& scripts) {
+    text = &scripts == this || !awaits_flush(scripts) ? scripts.find(id) : nullptr;
+    return text != nullptr;
+  });
+  return text;
+}
+
+const Scripts::Library* Scripts::resolve_function(ByteView name) const {
+  const Library* found = nullptr;
+  search([&](const Scripts& scripts) {
+    const auto* const library = scripts.find_function(name);
+    found = library != nullptr && !scripts.is_retired(library->content.name) ? library : nullptr;
+    return found != nullptr;
+  });
+  return found;
+}
+
+std::map<ByteView, const Scripts::Library*> Scripts::resolve_libraries() const {
+  std::map<ByteView, const Library*> all;
+  search([&](const Scripts& scripts) {
+    for (const auto& [name, library] : scripts.libraries_) {
+      if (!scripts.is_retired(name)) {
+        all.emplace(name, &library);
+      }
+    }
+    return false;
+  });
+  return all;
+}
+
+bool Scripts::is_retired(const Bytes& name) const {
+  return directory_ != nullptr && this != &directory_->catalog() &&
+         directory_->catalog().catalog_.retired.contains(name);
+}
+
+CatalogState& Scripts::next_revision() {
+  catalog_dirty_ = true;
+  ++catalog_.revision;
+  return catalog_;
+}
+
+void Scripts::fence(std::int64_t revision, std::int64_t flushed_at) {
+  catalog_dirty_ = true;
+  catalog_.revision = std::max(catalog_.revision, revision);
+  if (flushed_at > catalog_.flushed_at) {
+    catalog_.flushed_at = flushed_at;
+    forget_texts();
   }
 }
 
@@ -97,10 +181,14 @@ std::int64_t Scripts::next_moment(WallMs log_time) {
 }
 
 bool Scripts::has(ByteView row_key) {
-  return row_key.starts_with(kText) || row_key.starts_with(kLibrary) || row_key == kMoment;
+  return row_key.starts_with(kText) || row_key.starts_with(kLibrary) || row_key == kMoment ||
+         row_key == kCatalog;
 }
 
 bool Scripts::load(ByteView row_key, ByteView value) {
+  if (row_key == kCatalog) {
+    return catalog_.decode(value);
+  }
   Reader reader(value);
   if (row_key == kMoment) {
     moment_ = reader.fixed<std::int64_t>();
@@ -113,10 +201,12 @@ bool Scripts::load(ByteView row_key, ByteView value) {
     return true;
   }
   if (row_key.starts_with(kLibrary)) {
-    libraries_.erase(name);
-    const auto added = add_library(value, false);
+    erase_library(name);
+    const auto checked = CheckedLibrary::decode(value);
+    const auto added = checked ? add_library(*checked, false) : add_library(value, false);
     if (added) {
       libraries_[name].dirty = false;
+      libraries_[name].stored_with_metadata = checked.has_value();
     }
     return added && *added == name;
   }
@@ -129,6 +219,7 @@ bool Scripts::load(ByteView row_key, ByteView value) {
 
 void Scripts::all_dirty() {
   gone_.clear();
+  catalog_dirty_ = catalog_.revision != 0;
   moment_dirty_ = true;
   for (auto& [id, text] : texts_) {
     text.dirty = true;
@@ -154,24 +245,30 @@ void drop_libraries(const Command& command, const WriteStep& step) {
 
 void list_libraries(const Command& command, const ReadStep& step) {
   const Glob glob(command.args.empty() ? ByteView("*") : command.args[0]);
-  std::vector<const Scripts::Library*> shown;
-  for (const auto& [name, library] : step.scripts.libraries()) {
-    if (glob.matches(name)) {
-      shown.push_back(&library);
+  // Copies, because matching and replying may yield while other partitions change.
+  std::vector<Scripts::Library> shown;
+  if (command.has(kVersion6)) {
+    for (const auto& [name, library] : step.scripts.resolve_libraries()) {
+      shown.push_back(*library);
+    }
+  } else {
+    for (const auto& [name, library] : step.scripts.libraries()) {
+      shown.push_back(library);
     }
   }
+  std::erase_if(shown, [&](const auto& library) { return !glob.matches(library.content.name); });
   auto& reply = step.reply;
   reply.array(shown.size());
-  for (const auto* library : shown) {
+  for (const auto& library : shown) {
     const bool with_text = command.has(kIfPresent);
     reply.map(with_text ? 4 : 3);
     reply.bulk("library_name");
-    reply.bulk(library->content.name);
+    reply.bulk(library.content.name);
     reply.bulk("engine");
     reply.bulk("LUA");
     reply.bulk("functions");
-    reply.array(library->content.functions.size());
-    for (const auto& function : library->content.functions) {
+    reply.array(library.content.functions.size());
+    for (const auto& function : library.content.functions) {
       reply.map(3);
       reply.bulk("name");
       reply.bulk(function.name);
@@ -185,7 +282,7 @@ void list_libraries(const Command& command, const ReadStep& step) {
     }
     if (with_text) {
       reply.bulk("library_code");
-      reply.bulk(*library->text);
+      reply.bulk(*library.text);
     }
   }
 }

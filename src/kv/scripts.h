@@ -9,6 +9,7 @@
 
 #include "base/bytes.h"
 #include "kv/machine.h"
+#include "kv/script_catalog.h"
 #include "model/entry.h"
 #include "script/script.h"
 
@@ -26,29 +27,44 @@ class Scripts {
       : partition(p),
         translate(options.translate),
         subscribers(options.subscribers),
-        max_value_bytes(options.max_value_bytes) {}
+        max_value_bytes(options.max_value_bytes),
+        directory_(options.script_directory) {}
 
   // By its SHA-1, in any case; null: not known.
   SharedBytes find(ByteView id) const;
   void keep(const Bytes& id, ByteView text, Version version);
   void forget_texts();
+  // The entry that last cached a text in this process.
+  Index last_kept() const { return last_kept_; }
 
   struct Library {
     Bytes id;  // SHA-1 of the text
     SharedBytes text;
     script::Library content;
     bool dirty = true;
+    bool stored_with_metadata = false;
   };
   const std::map<Bytes, Library, std::less<>>& libraries() const { return libraries_; }
   // Null: no library has it.
   const Library* find_function(ByteView name) const;
-  // What EVALSHA and FCALL run from cluster version 6 on. Copy a library's fields before yielding.
-  SharedBytes resolve(ByteView id) const { return find(id); }
-  const Library* resolve_function(ByteView name) const { return find_function(name); }
   // Answers its name.
   Result<Bytes> add_library(ByteView text, bool may_replace);
+  Result<Bytes> add_library(CheckedLibrary library, bool may_replace);
   bool drop_library(ByteView name);
   void drop_libraries();
+
+  // Lookups from cluster version 6 on: in this partition, then in the catalog, then in the other
+  // partitions. They require is_current(). Copy a library's fields before yielding.
+  bool is_current() const;
+  SharedBytes resolve(ByteView id) const;
+  const Library* resolve_function(ByteView name) const;
+  std::map<ByteView, const Library*> resolve_libraries() const;
+  // Whether this partition's library of that name was replaced or deleted through the catalog.
+  bool is_retired(const Bytes& name) const;
+
+  const CatalogState& catalog_state() const { return catalog_; }
+  CatalogState& next_revision();
+  void fence(std::int64_t revision, std::int64_t flushed_at);
 
   // Log time in microseconds. It rises with each script that asks: some use it as a name.
   std::int64_t next_moment(WallMs log_time);
@@ -56,9 +72,10 @@ class Scripts {
 
   static bool has(ByteView row_key);
   bool load(ByteView row_key, ByteView value);
-  // Calls gone(row key) and changed(row key, value).
+  // Calls gone(row key) and changed(row key, value). `with_metadata`: libraries are stored in the
+  // format of version 6, which loads without Lua.
   template <class Gone, class Changed>
-  void take_dirty(Gone gone, Changed changed);
+  void take_dirty(bool with_metadata, Gone gone, Changed changed);
   void all_dirty();
   std::uint64_t digest() const;  // scrub.cc
 
@@ -75,22 +92,33 @@ class Scripts {
   static constexpr const char* kText = "s";
   static constexpr const char* kLibrary = "f";
   static constexpr const char* kMoment = "t";
+  static constexpr const char* kCatalog = "tc";
   struct Text {
     Version version;
     SharedBytes text;
     bool dirty = true;
   };
 
+  // Visits the partitions in the order of lookup, until `visit` returns true.
+  template <class Visit>
+  void search(Visit visit) const;
+  void erase_library(ByteView name);
+
+  const ScriptDirectory* directory_;
+  CatalogState catalog_;
+  bool catalog_dirty_ = false;
   std::map<Bytes, Text, std::less<>> texts_;
   std::size_t bytes_ = 0;
+  Index last_kept_;
   std::map<Bytes, Library, std::less<>> libraries_;
+  std::map<Bytes, SharedBytes, std::less<>> library_of_function_;
   std::vector<Bytes> gone_;  // row keys that the disk may have
   std::int64_t moment_ = 0;
   bool moment_dirty_ = false;
 };
 
 template <class Gone, class Changed>
-void Scripts::take_dirty(Gone gone, Changed changed) {
+void Scripts::take_dirty(bool with_metadata, Gone gone, Changed changed) {
   for (const auto& key : std::exchange(gone_, {})) {
     gone(key);
   }
@@ -102,9 +130,15 @@ void Scripts::take_dirty(Gone gone, Changed changed) {
     }
   }
   for (auto& [name, library] : libraries_) {
-    if (std::exchange(library.dirty, false)) {
-      changed(kLibrary + name, *library.text);
+    if (std::exchange(library.dirty, false) || library.stored_with_metadata != with_metadata) {
+      library.stored_with_metadata = with_metadata;
+      changed(kLibrary + name,
+              with_metadata ? CheckedLibrary{library.id, *library.text, library.content}.encode()
+                            : *library.text);
     }
+  }
+  if (std::exchange(catalog_dirty_, false)) {
+    changed(Bytes(kCatalog), catalog_.encode());
   }
   if (std::exchange(moment_dirty_, false)) {
     Bytes value;

@@ -53,6 +53,11 @@ enum class Op : std::uint8_t {
   kUserOnce = 29,     // as kOnce
   kCacheScript = 30,  // an effect: args SHA-1, text
   kScriptTime = 31,   // an effect: a script has read TIME
+  // The script catalog (kv/script_catalog.h). `old` names a library of version 5 to retire.
+  kCatalogScript = 34,   // args SHA-1, text
+  kCatalogLibrary = 35,  // args CheckedLibrary [old]; flag kIfPresent: it may replace one
+  kCatalogRemove = 36,   // args name [old ...]; number = a Removal, number2 = the next partition
+  kCatalogFence = 37,    // number = a revision, number2 = that of a SCRIPT FLUSH, or 0
   // Reads: served from the applied state, never logged.
   kGet = 64,         // args key
   kMGet = 65,        // args key ...
@@ -97,6 +102,8 @@ constexpr bool is_once(Op op) { return op == Op::kOnce || op == Op::kUserOnce; }
 constexpr bool opens_or_closes_client(Op op) {
   return op == Op::kOpenClient || op == Op::kCloseClient || op == Op::kUserClient;
 }
+
+constexpr bool changes_scripts(Op op) { return op >= Op::kLoadScript && op <= Op::kDropLibraries; }
 
 constexpr bool is_transaction(Op op) {
   return op == Op::kExec || op == Op::kExecWatched || op == Op::kExecRead || op == Op::kEffects;
@@ -145,7 +152,8 @@ struct Command {
 inline void mark_version6(Command& command) {
   const auto op = command.op;
   if (op == Op::kCall || op == Op::kAsk || op == Op::kAppend || op == Op::kSetRange ||
-      op == Op::kIncrByFloat || op == Op::kExpire || op == Op::kPersist || op == Op::kGetEx) {
+      op == Op::kIncrByFloat || changes_scripts(op) || op == Op::kKnowsScripts ||
+      op == Op::kLibraries || op == Op::kExpire || op == Op::kPersist || op == Op::kGetEx) {
     command.flags |= kVersion6;
   }
 }

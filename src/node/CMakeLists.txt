@@ -31,6 +31,7 @@ kvorum_library(node
           ordered/evaluator.cc ordered/long_replies.cc ordered/script_kill.cc ordered/worker.cc
           ordered/keyspace_reader.cc ordered/leadership.cc ordered/lifecycle.cc
           ordered/log_writer.cc ordered/module.cc ordered/partition.cc ordered/partitions.cc
+          ordered/script_change.cc ordered/script_checker.cc ordered/script_directory.cc
           ordered/proposer.cc ordered/quarantine.cc ordered/raft_group.cc ordered/read.cc
           ordered/read_index.cc ordered/repair_command.cc ordered/repair_source.cc
           ordered/repair_target.cc ordered/snapshot_receiver.cc ordered/voter_recovery.cc
@@ -65,6 +66,7 @@ kvorum_library(node
         tests/credentials_test.cc tests/dropped_keyspace_test.cc tests/fault_test.cc
         tests/fence_test.cc tests/figures_test.cc tests/forming_test.cc tests/integrity_test.cc
         tests/keyspaces_test.cc tests/leaderless_session_test.cc tests/leaderless_test.cc
+        tests/script_catalog_test.cc
         tests/memory_test.cc tests/quota_test.cc tests/script_caller_test.cc tests/space_test.cc
         tests/test_cluster.cc tests/transaction_test.cc tests/users_test.cc tests/version_test.cc
         tests/voters_test.cc tests/walk_test.cc)

@@ -55,6 +55,7 @@ Replica::Replica(Options options, Connections& connections, Now now)
   options_.kv.translate = auth_.authorizer.script_translator();
   options_.kv.take_denials = [this] { return auth_.authorizer.take_script_denials(); };
   options_.kv.subscribers = &pubsub_.subscribers;
+  options_.kv.script_directory = &ordered_.script_directory;
   memory_.add(partitions_);
 }
 
@@ -287,6 +288,7 @@ void Replica::drain(Output& out, Now now) {
   runtime_.resume_yielded();
   query_.server.continue_scans();
   pubsub_.announce_commits();
+  ordered_.script_checker.drain();
   bool more = true;
   for (int round = 0; more && round < kRounds; ++round) {
     more = run_round(out, batch, round == 0);

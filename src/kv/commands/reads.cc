@@ -132,6 +132,7 @@ Arity arity(Op op) {
     case Op::kRelay:
     case Op::kKillScript:
     case Op::kForgetScripts:
+    case Op::kCatalogFence:
       return {0, 0};
     case Op::kScan:
     case Op::kDropLibraries:
@@ -159,6 +160,7 @@ Arity arity(Op op) {
     case Op::kSet:
     case Op::kExecRead:
       return {2, 3};
+    case Op::kCatalogScript:
     case Op::kSetNx:
     case Op::kAppend:
     case Op::kSetRange:
@@ -178,6 +180,8 @@ Arity arity(Op op) {
     case Op::kMSetNx:
       return {2, kMany, 2};
     case Op::kDel:
+    case Op::kCatalogLibrary:
+    case Op::kCatalogRemove:
     case Op::kMGet:
     case Op::kExists:
     case Op::kCall:
@@ -200,6 +204,9 @@ bool keys_fit(const Command& command) {
     case Op::kExecWatched:
     case Op::kExecRead:
     case Op::kLoadScript:
+    case Op::kCatalogScript:
+    case Op::kCatalogLibrary:
+    case Op::kCatalogRemove:
     case Op::kLoadLibrary:
     case Op::kKnowsScripts:
       return true;

@@ -361,6 +361,11 @@ void run_write(const Command& command, const WriteStep& step) {
       return cas(command, step);
     case Op::kCall:
       return call(command, step);
+    case Op::kCatalogScript:
+    case Op::kCatalogLibrary:
+    case Op::kCatalogRemove:
+    case Op::kCatalogFence:
+      return change_catalog(command, step);
     case Op::kLoadScript:
       return load_script(command.args[0], step);
     case Op::kForgetScripts:

@@ -26,6 +26,10 @@ bool may_transact(const Command& transaction) {
     work::charge(work::kElementNs);
     ++count;
     switch (command.op) {
+      case Op::kCatalogScript:
+      case Op::kCatalogLibrary:
+      case Op::kCatalogRemove:
+      case Op::kCatalogFence:
       case Op::kLoadScript:
       case Op::kForgetScripts:
       case Op::kLoadLibrary:

@@ -86,7 +86,7 @@ bool may_take_long(const Command& read) {
   if (read.op == Op::kAsk) {
     return !cmd::spec_of(read).has(cmd::kFast) || read.args.size() > kMaxShortReadArgs;
   }
-  return read.op == Op::kExecRead;
+  return read.op == Op::kKnowsScripts || read.op == Op::kLibraries || read.op == Op::kExecRead;
 }
 
 void Machine::State::apply_effects(const Command& wrapper, Place place) {

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "base/ascii.h"
 #include "base/work.h"
 #include "kv/commands/execute.h"
 #include "kv/evaluation/script_host.h"
@@ -17,6 +18,7 @@ namespace {
 // Effects and reply of one command, unless one value may be larger. Either fits a peer frame.
 constexpr std::size_t kMaxResultBytes = std::size_t{64} << 20;
 constexpr std::size_t kResultOverheadBytes = std::size_t{1} << 20;
+constexpr std::int64_t kScriptSearchNs = 10'000;  // a miss visits every partition
 
 bool is_call_of(const Command& command, Call call) {
   return command.op == Op::kCall && command.number == static_cast<std::int64_t>(call);
@@ -79,7 +81,8 @@ Effects Runner::evaluate(const Command& command, Version version) {
 
 void Runner::read(const Command& command, LongRead& result) {
   begin(Version());
-  holds_script(command) ? run(command, reply_) : run_with_cold_data(command, reply_);
+  holds_script(command) || uses_catalog(command) ? run(command, reply_)
+                                                 : run_with_cold_data(command, reply_);
   if (failure_) {
     reply_.clear();
     ReplyRecorder(reply_).error(*failure_);
@@ -111,6 +114,11 @@ void Runner::run(const Command& command, Bytes& out) {
   work::charge(kCommandNs);
   if (is_transaction(command.op)) {
     run_transaction(command, out);
+  } else if (uses_catalog(command) && !state_.scripts.is_current()) {
+    // A read between two pipelined writes cannot wait.
+    failure_ = Error{ErrorCode::kTimeout, "this node is still receiving the loaded scripts"};
+  } else if (command.op == Op::kKnowsScripts && command.has(kVersion6)) {
+    report_known_scripts(command, out);
   } else if (is_script(command)) {
     NoReply nobody;
     const MemoryScope limits_its_calls(command, *table_, nobody);
@@ -125,6 +133,15 @@ void Runner::run(const Command& command, Bytes& out) {
     run_recorded(command, out);
   } else {
     run_with_cold_data(command, out);
+  }
+}
+
+void Runner::report_known_scripts(const Command& command, Bytes& out) {
+  ReplyRecorder reply(out);
+  reply.array(command.args.size());
+  for (const auto id : command.args) {
+    work::charge(kScriptSearchNs);
+    reply.integer(cached_scripts_.contains(lower(id)) || state_.scripts.resolve(id) ? 1 : 0);
   }
 }
 

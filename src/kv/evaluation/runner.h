@@ -38,6 +38,7 @@ class Runner {
   // These append the reply to `out`.
   void run(const Command& command, Bytes& out);
   void run_transaction(const Command& transaction, Bytes& out);
+  void report_known_scripts(const Command& command, Bytes& out);
   void run_recorded(const Command& command, Bytes& out);
   void run_with_cold_data(const Command& command, Bytes& out);
   void execute(const Command& command, Bytes& out);

@@ -157,8 +157,9 @@ void Machine::take_dirty(ByteView config, store::Batch& batch) {
   };
   take_clients(kNodeType, s.nodes);
   take_clients(kOnceType, s.once_clients);
-  s.scripts.take_dirty([&](const Bytes& key) { changes.erase(key); },
-                       [&](const Bytes& key, const Bytes& value) { changes.put(key, value); });
+  s.scripts.take_dirty(
+      s.cluster_version >= kFirstNamedVersion, [&](const Bytes& key) { changes.erase(key); },
+      [&](const Bytes& key, const Bytes& value) { changes.put(key, value); });
   if (const auto deletions = s.table.deletions().take_dirty()) {
     changes.put(Deletions::kStoreKey, *deletions);
   }

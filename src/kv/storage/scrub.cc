@@ -31,6 +31,9 @@ std::uint64_t Scripts::digest() const {
     put_bytes(all, name);
     put_bytes(all, library.id);
   }
+  if (catalog_.revision != 0) {
+    all += catalog_.encode();
+  }
   return checksum(all);
 }
 

@@ -42,8 +42,8 @@ class MetadataChange : public DataRequest {
   void on_disconnect(Session& session) override { deps_.queries.take(session.id); }
 
   // Group 0 writes the result of the compare-and-set here, then calls on_applied().
-  ReplyWriter& result() { return result_; }
-  void on_applied(Session& session);
+  virtual ReplyWriter& result() { return result_; }
+  virtual void on_applied(Session& session);
   ByteView key() const { return key_; }
   bool has_written(ByteView key, std::uint64_t version) const {
     return applied_ && key_ == key && proposed_ == version;

@@ -111,6 +111,7 @@ Result<void> Dispatcher::admit_data_command(Session& session, Command& command, 
     }
   }
   deps_.builder.complete(session, command);
+  deps_.router.attach_script(session, command, **request);
   pending.request = std::move(*request);
   pending.setting = command.op == Op::kWatch;
   session.settings += pending.setting ? 1 : 0;

@@ -128,6 +128,9 @@ Result<RequestPtr> Router::route_ordered(const Keyspace& keyspace, const Command
   if (!is_write(command.op)) {
     return std::make_unique<OrderedRead>(deps_.ordered_reads, terms, everywhere);
   }
+  if (command.has(kVersion6) && changes_scripts(command.op)) {
+    return std::make_unique<ScriptChange>(deps_.script_changes, terms);
+  }
   using Scope = OrderedWrite::Scope;
   const auto scope = all_databases ? Scope::kAllDatabases
                      : everywhere  ? Scope::kKeyspace

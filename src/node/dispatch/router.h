@@ -11,6 +11,7 @@
 #include "node/leaderless/operation.h"
 #include "node/ordered/quarantine.h"
 #include "node/ordered/read.h"
+#include "node/ordered/script_change.h"
 #include "node/ordered/script_kill.h"
 #include "node/ordered/write.h"
 #include "node/query/scatter_read.h"
@@ -30,6 +31,7 @@ class Router {
     const OrderedWrite::Deps& ordered_writes;
     const ScriptKill::Deps& script_kills;
     const BlockingRequest::Deps& blocking;
+    const ScriptChange::Deps& script_changes;
     const Fencing& fencing;
     const LeaderlessOperation::Deps& operations;
     const ScatterRead::Deps& scatter_reads;
@@ -39,6 +41,11 @@ class Router {
   explicit Router(const Deps& deps) : deps_(deps) {}
 
   Result<RequestPtr> route(const Session& session, const Command& command, Wrappers&& around) const;
+  void attach_script(const Session& session, Command& command, const Request& routed) const {
+    if (command.op == Op::kCall && routed.partition) {
+      deps_.script_changes.directory.attach_text(session, command, *routed.partition);
+    }
+  }
 
  private:
   Result<RequestPtr> route_ordered(const Keyspace& keyspace, const Command& command,

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/mutant.h"
+#include "kv/scripts.h"
 
 namespace kvorum::node {
 namespace {
@@ -68,7 +69,7 @@ void Evaluator::drain(Output& out, Now now) {
 }
 
 bool Evaluator::may_start() const {
-  return !batch_ && !retry_at_ && worker_.is_free() &&
+  return !batch_ && !retry_at_ && worker_.is_free() && state_.machine->scripts().is_current() &&
          (state_.machine->applied() == group_.raft().last_index() || KVORUM_MUTANT(kEvaluateStale));
 }
 

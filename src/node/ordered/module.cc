@@ -13,6 +13,10 @@ namespace kvorum::node {
 
 OrderedModule::OrderedModule(const Deps& deps)
     : quarantine(deps.cluster.metadata, deps.partitions),
+      script_directory(deps.partitions),
+      script_checker(deps.runtime),
+      script_changes{deps.cluster.changes, deps.partitions, quarantine, script_directory,
+                     script_checker},
       watches(deps.cluster.version, deps.cluster.keyspaces, deps.partitions),
       keyspace_reader(deps.runtime, deps.partitions),
       reads{deps.runtime,

@@ -11,6 +11,7 @@
 #include "node/ordered/partitions.h"
 #include "node/ordered/quarantine.h"
 #include "node/ordered/read.h"
+#include "node/ordered/script_change.h"
 #include "node/ordered/script_kill.h"
 #include "node/ordered/voter_recovery.h"
 #include "node/ordered/watches.h"
@@ -43,6 +44,9 @@ struct OrderedModule {
   OrderedModule(const OrderedModule&) = delete;  // its parts refer to one another
 
   Quarantine quarantine;
+  ScriptDirectory script_directory;
+  ScriptChecker script_checker;
+  ScriptChange::Deps script_changes;
   Watches watches;
   KeyspaceReader keyspace_reader;
   OrderedRead::Deps reads;

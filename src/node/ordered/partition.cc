@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "kv/scripts.h"
 #include "model/meta.h"
 #include "node/options.h"
 #include "node/ordered/background_scan.h"
@@ -250,6 +251,10 @@ void Partition::apply() {
     applier_.apply([this](const Entry& entry) {
       const auto at = deps_.runtime.now().mono;
       checkpointer_.on_applied(entry);
+      if (machine().scripts().last_kept() == entry.index && raft().role() == raft::Role::kLeader) {
+        // Other databases use this script too. The round announces the commit before a heartbeat.
+        read_index_.request(ConnId(), at);
+      }
       if (state_.machine->take_digest_mismatch()) {
         integrity_.on_effects_differ(entry.index);
       }

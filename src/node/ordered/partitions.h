@@ -34,6 +34,9 @@ class Partitions final : public MetadataGroup, public MemoryUser {
   bool any(Test test) const {
     return std::any_of(begin(), end(), [&](const auto& entry) { return test(*entry.second); });
   }
+  void wake_after_apply(PartitionId id, ConnId conn) const {
+    at(id).read_index().wait_applied(at(id).machine().applied().next(), conn);
+  }
   // Size of this node's writes that are not applied yet.
   std::size_t outbox_bytes() const;
   // Lets the background scan that has been due for longest take one step.

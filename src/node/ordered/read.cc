@@ -7,8 +7,10 @@
 #include "base/mutant.h"
 #include "kv/evaluation/effects.h"
 #include "kv/kept_reply.h"
+#include "kv/scripts.h"
 #include "model/entry.h"
 #include "model/level.h"
+#include "model/meta.h"
 #include "model/partitions.h"
 #include "node/ordered/write.h"
 #include "node/session/transaction.h"
@@ -126,6 +128,11 @@ bool OrderedRead::await_unlocked(const Session& session) {
 }
 
 bool OrderedRead::continue_task(Session& session) {
+  if (!task_->is_done() && !target_.machine().scripts().is_current() &&
+      kv::uses_catalog(decoded(saved_command))) {
+    deps_.partitions.wake_after_apply(kMetaPartition, session.id);
+    return false;
+  }
   if (!deps_.sessions.has_room(session) ||
       !target_.worker().try_read(task_, target_.clock().at(deps_.runtime.now().mono))) {
     return false;
@@ -162,7 +169,7 @@ std::optional<Error> OrderedRead::cancel(Session& session) {
   if (is_new_enough(session) && walk_ != nullptr) {
     return too_many_rows();
   }
-  if (is_new_enough(session)) {
+  if (is_new_enough(session) && target_.machine().scripts().is_current()) {
     return Error{ErrorCode::kTimeout, "the disk took too long to give its value"};
   }
   const bool waits_for_session = barrier_ == 0 && at_least_;

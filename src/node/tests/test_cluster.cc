@@ -177,7 +177,9 @@ void TestCluster::deliver() {
       to.node->step(std::move(*answer), now(to));
     } else {
       const auto& message = std::get<Output::PeerMessage>(packet.body);
-      to.node->step(packet.from, message.partition, message.message, now(to));
+      if (!deaf.contains({packet.to, message.partition})) {
+        to.node->step(packet.from, message.partition, message.message, now(to));
+      }
     }
   }
 }

@@ -65,6 +65,7 @@ class TestCluster {
 
   std::set<std::uint32_t> old_programs;  // these greet as programs of that version do
   std::uint32_t old_version = 1;
+  std::set<std::pair<NodeId, PartitionId>> deaf;  // these replicas receive no Raft messages
 
   std::uint64_t turns() const { return turns_; }
   // Turns until the condition holds; false after `limit` of simulated time.

@@ -1,0 +1,140 @@
+#include "kv/script_catalog.h"
+
+#include "kv/commands/execute.h"
+#include "kv/opcodes.h"
+#include "kv/scripts.h"
+#include "model/calls.h"
+
+namespace kvorum::kv {
+namespace {
+
+constexpr std::uint8_t kCheckedLibraryFormat = 1;  // a plain text begins with '#'
+
+void catalog_script(const Command& command, const WriteStep& step) {
+  if (step.scripts.find(command.args[0]) == nullptr) {
+    step.scripts.keep(Bytes(command.args[0]), command.args[1], step.version);
+    step.scripts.next_revision();
+  }
+  step.reply.bulk(command.args[0]);
+}
+
+void catalog_library(const Command& command, const WriteStep& step) {
+  auto library = CheckedLibrary::decode(command.args[0]);
+  const auto name = library ? step.scripts.add_library(std::move(*library), command.has(kIfPresent))
+                            : fail(ErrorCode::kGeneric, "malformed command");
+  if (!name) {
+    return step.reply.error(name.error());
+  }
+  auto& state = step.scripts.next_revision();
+  if (command.args.size() > 1) {
+    state.retired.emplace(command.args[1]);
+  }
+  step.reply.bulk(*name);
+}
+
+void remove_from_catalog(const Command& command, const WriteStep& step) {
+  auto& scripts = step.scripts;
+  const auto removal = static_cast<Removal>(command.number);
+  const auto old = std::span(command.args.data(), command.args.size()).subspan(1);
+  if (removal == Removal::kLibrary && !scripts.drop_library(command.args[0]) &&
+      (old.empty() || scripts.catalog_state().retired.contains(Bytes(old[0])))) {
+    return step.reply.error({ErrorCode::kGeneric, "Library not found"});
+  }
+  auto& state = scripts.next_revision();
+  for (const auto name : old) {
+    state.retired.emplace(name);
+  }
+  if (removal == Removal::kLibraries) {
+    scripts.drop_libraries();
+  } else if (removal == Removal::kScripts) {
+    scripts.forget_texts();
+    state.flushed_at = state.revision;
+    state.flushed_below = command.number2;
+  }
+  step.reply.status("OK");
+}
+
+}  // namespace
+
+Bytes CatalogState::encode() const {
+  Bytes out;
+  for (const auto number : {revision, flushed_at, flushed_below}) {
+    put_fixed(out, number);
+  }
+  for (const auto& name : retired) {
+    put_bytes(out, name);
+  }
+  return out;
+}
+
+bool CatalogState::decode(ByteView bytes) {
+  Reader reader(bytes);
+  for (auto* number : {&revision, &flushed_at, &flushed_below}) {
+    *number = reader.fixed<std::int64_t>();
+  }
+  while (reader.ok() && !reader.done()) {
+    retired.emplace(reader.bytes());
+  }
+  return reader.done();
+}
+
+Bytes CheckedLibrary::encode() const {
+  Bytes out;
+  put_fixed(out, kCheckedLibraryFormat);
+  put_bytes(out, id);
+  put_bytes(out, text);
+  put_bytes(out, content.name);
+  for (const auto& function : content.functions) {
+    put_bytes(out, function.name);
+    put_bytes(out, function.description);
+    put_varint(out, function.flags.size());
+    for (const auto& flag : function.flags) {
+      put_bytes(out, flag);
+    }
+  }
+  return out;
+}
+
+std::optional<CheckedLibrary> CheckedLibrary::decode(ByteView bytes) {
+  Reader reader(bytes);
+  if (reader.fixed<std::uint8_t>() != kCheckedLibraryFormat) {
+    return std::nullopt;
+  }
+  CheckedLibrary library;
+  library.id = reader.bytes();
+  library.text = reader.bytes();
+  library.content.name = reader.bytes();
+  while (reader.ok() && !reader.done()) {
+    auto& function = library.content.functions.emplace_back();
+    function.name = reader.bytes();
+    function.description = reader.bytes();
+    for (auto flags = reader.varint(); flags > 0 && reader.ok(); --flags) {
+      function.flags.emplace_back(reader.bytes());
+    }
+  }
+  return reader.done() ? std::optional(std::move(library)) : std::nullopt;
+}
+
+void change_catalog(const Command& command, const WriteStep& step) {
+  switch (command.op) {
+    case Op::kCatalogScript:
+      return catalog_script(command, step);
+    case Op::kCatalogLibrary:
+      return catalog_library(command, step);
+    case Op::kCatalogRemove:
+      return remove_from_catalog(command, step);
+    default:
+      step.scripts.fence(command.number, command.number2);
+      step.reply.status("OK");
+  }
+}
+
+bool uses_catalog(const Command& command) {
+  return any_command(command, [](const Command& one) {
+    const auto call = static_cast<Call>(one.number);
+    return one.has(kVersion6) && (one.op == Op::kKnowsScripts || one.op == Op::kLibraries ||
+                                  (is_script(one) && call != Call::eval && call != Call::eval_ro));
+  });
+}
+
+}  // namespace kvorum::kv

@@ -1,0 +1,243 @@
+#include "node/ordered/script_change.h"
+
+#include <algorithm>
+
+#include "model/meta.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr std::size_t kMaxLibraryWithMetadataBytes = 2 * kv::Scripts::kLongest;
+constexpr Duration kOtherDatabasesTimeout = 1s;
+
+}  // namespace
+
+Result<void> ScriptChange::start(Session& session, const Command& command) {
+  op_ = command.op;
+  replaces_ = command.has(kIfPresent);
+  if (op_ == Op::kLoadLibrary && command.args[0].size() > kv::Scripts::kLongest) {
+    return fail(ErrorCode::kTooLong);
+  }
+  if (op_ == Op::kLoadScript || op_ == Op::kLoadLibrary) {
+    job_ = scripts_.checker.submit({session.id, Bytes(command.args[0]), op_ == Op::kLoadLibrary});
+  } else if (!command.args.empty()) {
+    deleted_ = command.args[0];
+  }
+  if (op_ == Op::kLoadScript) {
+    return {};
+  }
+  // This node has to know all libraries of version 5. It also refuses the change, instead of
+  // leaving it half done, if a partition is unavailable.
+  for (const auto& [id, target] : scripts_.partitions) {
+    if (auto serves = scripts_.quarantine.check(id); !serves) {
+      return serves;
+    }
+    read_rounds_[id] = target->read_index().request(session.id, deps_.runtime.now().mono);
+  }
+  return {};
+}
+
+bool ScriptChange::ready(Session& session) {
+  if (phase_ == Phase::kChecking && is_checked()) {
+    phase_ = Phase::kProposed;
+    if (const auto sent = propose_change(session); !sent) {
+      recorder_.error(sent.error());
+      phase_ = Phase::kDone;
+    }
+  }
+  // By then the partitions of all keyspaces that were created before the change are open.
+  if (phase_ == Phase::kApplied && deps_.metadata.seen() != deps_.meta.machine().applied()) {
+    deps_.runtime.yield(session.id);
+  } else if (phase_ == Phase::kApplied) {
+    propose_fences();
+    // The last one wakes this request, so that it notices when its own keyspace is done.
+    std::stable_partition(unfenced_.begin(), unfenced_.end(),
+                          [this](PartitionId id) { return !is_own(id); });
+    phase_ = Phase::kFencing;
+  }
+  if (phase_ == Phase::kFencing) {
+    std::erase_if(unfenced_, [this](PartitionId id) { return is_fenced(id); });
+    if (unfenced_.empty()) {
+      phase_ = Phase::kDone;
+    } else {
+      scripts_.partitions.wake_after_apply(unfenced_.back(), session.id);
+      if (may_stop_waiting()) {
+        timeout = kOtherDatabasesTimeout;
+      }
+    }
+  }
+  return phase_ == Phase::kDone;
+}
+
+bool ScriptChange::is_checked() {
+  while (!read_rounds_.empty()) {
+    const auto [id, round] = *read_rounds_.begin();
+    auto* const target = scripts_.partitions.find(id);
+    if (target != nullptr && target->read_index().confirmed() < round) {
+      return false;
+    }
+    read_rounds_.erase(id);
+  }
+  return job_ == nullptr || job_->result.has_value();
+}
+
+Result<void> ScriptChange::propose_change(const Session& session) {
+  if (job_ == nullptr) {
+    propose_removal(session);
+  } else if (!*job_->result) {
+    return tl::unexpected(job_->result->error());
+  } else if (job_->is_library) {
+    return propose_library(session);
+  } else if (job_->text.size() > kv::Scripts::kLongest) {  // valid, but never cached
+    recorder_.bulk(job_->id);
+    phase_ = Phase::kDone;
+  } else {
+    deps_.meta.propose({.op = Op::kCatalogScript, .args = {job_->id, job_->text}}, session.id);
+  }
+  return {};
+}
+
+Result<void> ScriptChange::propose_library(const Session& session) {
+  const auto& content = **job_->result;
+  const auto encoded = kv::CheckedLibrary{job_->id, job_->text, content}.encode();
+  if (encoded.size() > kMaxLibraryWithMetadataBytes) {
+    return fail(ErrorCode::kTooLong);
+  }
+  Command command{.op = Op::kCatalogLibrary, .args = {encoded}};
+  command.flags = replaces_ ? kIfPresent : 0;
+  const auto old = old_libraries();
+  if (old.contains(content.name)) {
+    if (!replaces_) {
+      return fail(ErrorCode::kGeneric, "Library '{}' already exists", content.name);
+    }
+    command.args.emplace_back(content.name);
+  }
+  // An old library of this database would hide the new function.
+  if (const auto* const own = scripts_.partitions.find(terms_.partition)) {
+    for (const auto& function : content.functions) {
+      const auto* const other = own->machine().scripts().find_function(function.name);
+      if (other != nullptr && other->content.name != content.name &&
+          old.contains(other->content.name)) {
+        return fail(ErrorCode::kGeneric, "Function {} already exists", function.name);
+      }
+    }
+  }
+  deps_.meta.propose(command, session.id);
+  return {};
+}
+
+void ScriptChange::propose_removal(const Session& session) {
+  const auto removal = op_ == Op::kForgetScripts ? kv::Removal::kScripts
+                       : deleted_                ? kv::Removal::kLibrary
+                                                 : kv::Removal::kLibraries;
+  Command command{.op = Op::kCatalogRemove,
+                  .number = static_cast<std::int64_t>(removal),
+                  .number2 = deps_.metadata.keyspaces().next_partition.value(),
+                  .args = {deleted_ ? ByteView(*deleted_) : ByteView()}};
+  const auto old = old_libraries();
+  for (const auto& name : old) {
+    if (removal == kv::Removal::kLibraries || name == deleted_) {
+      command.args.emplace_back(name);
+    }
+  }
+  deps_.meta.propose(command, session.id);
+}
+
+std::set<Bytes> ScriptChange::old_libraries() const {
+  std::set<Bytes> names;
+  scripts_.directory.each_partition([&](const kv::Scripts& scripts) {
+    for (const auto& [name, library] : scripts.libraries()) {
+      if (!scripts.is_retired(name)) {
+        names.insert(name);
+      }
+    }
+    return false;
+  });
+  return names;
+}
+
+void ScriptChange::on_applied(Session& session) {
+  phase_ = Phase::kApplied;
+  deps_.runtime.wake(session.id);
+}
+
+// Also after an error: a client that reads "already exists" expects its next FCALL to work.
+void ScriptChange::propose_fences() {
+  const auto& catalog = scripts_.directory.catalog().catalog_state();
+  index_ = deps_.meta.machine().applied();
+  fence_.op = Op::kCatalogFence;
+  fence_.number = catalog.revision;
+  fence_.number2 = op_ == Op::kForgetScripts ? catalog.flushed_at : 0;
+  for (const auto& [id, target] : scripts_.partitions) {
+    if (is_fenced(id)) {
+      continue;
+    }
+    target->outbox().push(fence_, ConnId());
+    unfenced_.push_back(id);
+    for (const auto& [name, library] : target->machine().scripts().libraries()) {
+      if (catalog.retired.contains(name)) {
+        target->outbox().push({.op = Op::kDropLibraries, .args = {name}}, ConnId());
+      }
+    }
+  }
+}
+
+bool ScriptChange::is_fenced(PartitionId id) const {
+  const auto* const target = scripts_.partitions.find(id);
+  if (target == nullptr || id == kMetaPartition) {
+    return true;
+  }
+  const auto& state = target->machine().scripts().catalog_state();
+  return state.revision >= fence_.number && state.flushed_at >= fence_.number2;
+}
+
+bool ScriptChange::is_own(PartitionId id) const {
+  const auto* const own = deps_.metadata.keyspace_of(terms_.partition);
+  return own != nullptr && own->has(id);
+}
+
+// Another database that is unavailable does not fail SCRIPT LOAD. At worst it replies NOSCRIPT.
+bool ScriptChange::may_stop_waiting() const {
+  return op_ == Op::kLoadScript && !is_own(unfenced_.back());
+}
+
+std::optional<Error> ScriptChange::cancel(Session& session) {
+  if (phase_ == Phase::kChecking) {
+    return read_rounds_.empty()
+               ? Error{ErrorCode::kTimeout, "compiling took too long; nothing was done"}
+               : deps_.health.no_leader();
+  }
+  if (phase_ == Phase::kProposed) {
+    return MetadataChange::cancel(session);
+  }
+  if (ready(session)) {
+    return std::nullopt;
+  }
+  if (phase_ == Phase::kFencing && may_stop_waiting()) {
+    phase_ = Phase::kDone;
+    return std::nullopt;
+  }
+  return Error{ErrorCode::kUnknown,
+               "not all databases have confirmed the change; repeat the command"};
+}
+
+void ScriptChange::reply(Session& session) {
+  session.receipt = receipt();
+  session.receipt.path = Path::kLog;
+  session.receipt.replicas = static_cast<std::uint8_t>(deps_.metadata.voters().size() / 2 + 1);
+  session.receipt.durable = deps_.runtime.options().durable;
+  if (index_) {
+    session.seen_partition = session.receipt.partition = kMetaPartition;
+    session.seen_index = session.receipt.index = index_;
+  }
+  auto& reply = deps_.sessions.reply(session);
+  if (terms_.with_receipt) {
+    reply.array(2);
+  }
+  kv::replay_own(reply_, reply);
+  if (terms_.with_receipt) {
+    deps_.sessions.reply_receipt(session.receipt, reply);
+  }
+}
+
+}  // namespace kvorum::node

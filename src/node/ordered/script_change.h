@@ -1,0 +1,67 @@
+// SCRIPT LOAD and FLUSH, and FUNCTION LOAD, DELETE and FLUSH, from cluster version 6 on. The
+// request checks its text, changes the catalog, and fences all ordered partitions
+// (kv/script_catalog.h).
+#pragma once
+
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "kv/kept_reply.h"
+#include "node/cluster/metadata_change.h"
+#include "node/ordered/quarantine.h"
+#include "node/ordered/script_checker.h"
+#include "node/ordered/script_directory.h"
+
+namespace kvorum::node {
+
+class ScriptChange final : public MetadataChange {
+ public:
+  // Shared by all requests of this type, which it outlives.
+  struct Deps {
+    const MetadataChange::Deps& cluster;
+    Partitions& partitions;
+    const Quarantine& quarantine;
+    const ScriptDirectory& directory;
+    ScriptChecker& checker;
+  };
+
+  ScriptChange(const Deps& deps, const Terms& terms)
+      : MetadataChange(deps.cluster, {}, terms), scripts_(deps) {}
+
+  Result<void> start(Session& session, const Command& command) override;
+  bool ready(Session& session) override;
+  void reply(Session& session) override;
+  std::optional<Error> cancel(Session& session) override;
+  ReplyWriter& result() override { return recorder_; }
+  void on_applied(Session& session) override;
+
+ private:
+  enum class Phase : std::uint8_t { kChecking, kProposed, kApplied, kFencing, kDone };
+
+  bool is_checked();
+  Result<void> propose_change(const Session& session);
+  Result<void> propose_library(const Session& session);
+  void propose_removal(const Session& session);
+  // The libraries that version 5 stored and that are still in use.
+  std::set<Bytes> old_libraries() const;
+  void propose_fences();
+  bool is_own(PartitionId id) const;
+  bool may_stop_waiting() const;
+  bool is_fenced(PartitionId id) const;
+
+  const Deps& scripts_;
+  Phase phase_ = Phase::kChecking;
+  Op op_ = Op::kNoop;
+  bool replaces_ = false;
+  std::optional<Bytes> deleted_;  // the argument of FUNCTION DELETE
+  std::shared_ptr<const ScriptChecker::Job> job_;
+  std::map<PartitionId, std::uint64_t> read_rounds_;
+  Index index_;  // of group 0, at or after the change
+  Command fence_;
+  std::vector<PartitionId> unfenced_;
+  Bytes reply_;
+  kv::ReplyRecorder recorder_{reply_};
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,49 @@
+#include "node/ordered/script_directory.h"
+
+#include "model/calls.h"
+#include "model/keyspace.h"
+#include "model/meta.h"
+
+namespace kvorum::node {
+
+bool ScriptDirectory::covers(PartitionId partition) const {
+  auto& group0 = partitions_.at(kMetaPartition);
+  if (group0.integrity().quarantined()) {
+    next_partition_ = PartitionId();
+  } else if (partition >= next_partition_ && !group0.is_locked()) {
+    const auto stored = group0.machine().get(kKeyspacesRowKey);
+    if (const auto table = stored ? decode_keyspaces(*stored) : std::nullopt) {
+      next_partition_ = table->next_partition;
+    }
+  }
+  return partition < next_partition_;
+}
+
+void ScriptDirectory::each_partition(const std::function<bool(const kv::Scripts&)>& visit) const {
+  partitions_.any([&](Partition& partition) {
+    return partition.id() != kMetaPartition && !partition.integrity().quarantined() &&
+           visit(partition.machine().scripts());
+  });
+}
+
+void ScriptDirectory::attach_text(const Session& session, Command& command,
+                                  PartitionId target) const {
+  if (command.op != Op::kCall || command.number != static_cast<std::int64_t>(Call::evalsha) ||
+      !command.has(kVersion6) || catalog().find(command.args[0]) != nullptr) {
+    return;
+  }
+  const auto& scripts = partitions_.at(target).machine().scripts();
+  if (scripts.find(command.args[0]) != nullptr || !scripts.is_current()) {
+    return;
+  }
+  const auto may_flush = [](const Pending& ahead) {
+    return ahead.request->kind == Request::Kind::kMetadataChange;
+  };
+  const auto text = scripts.resolve(command.args[0]);
+  if (text != nullptr && std::none_of(session.queue.begin(), session.queue.end(), may_flush)) {
+    command.number = static_cast<std::int64_t>(Call::eval);
+    command.args[0] = *text;
+  }
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,28 @@
+// Lets each partition find the script catalog and the scripts of the other partitions.
+#pragma once
+
+#include "kv/scripts.h"
+#include "node/ordered/partitions.h"
+#include "node/session/session.h"
+
+namespace kvorum::node {
+
+class ScriptDirectory final : public kv::ScriptDirectory {
+ public:
+  explicit ScriptDirectory(const Partitions& partitions) : partitions_(partitions) {}
+
+  const kv::Scripts& catalog() const override { return partitions_.machine().scripts(); }
+  bool covers(PartitionId partition) const override;
+  void each_partition(const std::function<bool(const kv::Scripts&)>& visit) const override;
+
+  // Turns EVALSHA into EVAL if only another partition has cached the script: the leader of `target`
+  // may not have applied that yet. The command borrows the text until the next entry is applied.
+  void attach_text(const Session& session, Command& command, PartitionId target) const;
+
+ private:
+  const Partitions& partitions_;
+  // From group 0's applied state. After a restart, Metadata can be ahead of that.
+  mutable PartitionId next_partition_;
+};
+
+}  // namespace kvorum::node

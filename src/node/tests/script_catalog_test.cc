@@ -1,0 +1,193 @@
+// Scripts and functions across databases and nodes.
+#include <gmock/gmock.h>
+
+#include "base/sha1.h"
+#include "model/meta.h"
+#include "node/tests/test_client.h"
+
+namespace kvorum::node::script_catalog_test {
+namespace {
+
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::StartsWith;
+
+constexpr const char* kNotFound = "-ERR Function not found";
+
+std::string library(int result, const std::string& name = "lib",
+                    const std::string& function = "f") {
+  return fmt::format(
+      "#!lua name={}\nredis.register_function{{function_name='{}', flags={{'no-writes'}}, "
+      "callback=function() return {} end}}",
+      name, function, result);
+}
+
+class SharedScripts : public testing::Test {
+ protected:
+  void start(std::uint32_t version = kNewestVersion) {
+    cluster_.old_programs = {3};
+    cluster_.old_version = version;
+    for (const std::uint32_t id : {1, 2, 3}) {
+      cluster_.crash(id);
+      cluster_.start(id);
+    }
+    cluster_.wait_leader();
+    for (const std::uint32_t id : {1, 2, 3}) {
+      ASSERT_TRUE(cluster_.run_until([&] {
+        return status_word(cluster_.ask(id, "KV.STATUS"), "cluster-version") ==
+               std::to_string(version);
+      }));
+    }
+  }
+
+  void create(const std::string& name) {
+    ASSERT_EQ(cluster_.ask(1, "KV.KEYSPACE CREATE " + name + " ordered partitions=2"), "OK");
+  }
+
+  std::string ask(std::uint32_t node, const std::string& keyspace, const std::string& line,
+                  const std::string& text = {}) {
+    const TestClient client(cluster_, node, keyspace);
+    auto args = words(line);
+    if (!text.empty()) {
+      args.push_back(text);
+    }
+    const auto before = client.count();
+    cluster_.send(node, client.conn(), args);
+    return cluster_.run_until([&] { return client.count() > before; }) ? client.last() : "no reply";
+  }
+
+  // Keeps a partition's messages from a node, and waits until the others have a leader.
+  void deafen(std::uint32_t node, PartitionId partition) {
+    cluster_.deaf.emplace(NodeId(node), partition);
+    cluster_.run_for(3s);
+  }
+
+  TestCluster cluster_{3};
+  const std::string id_ = sha1_hex("return(8)");
+};
+
+TEST_F(SharedScripts, LoadsReachAllKeyspacesAndSurviveRestarts) {
+  start();
+  create("other");
+  EXPECT_EQ(ask(1, "main", "FUNCTION LOAD", library(7)), "\"lib\"");
+  EXPECT_EQ(ask(2, "main", "SCRIPT LOAD return(8)"), '"' + id_ + '"');
+  create("later");
+  for (const std::uint32_t node : {1, 2, 3}) {
+    for (const auto* keyspace : {"main", "other", "later"}) {
+      EXPECT_THAT(
+          TestClient(cluster_, node, keyspace)
+              .packet({"FCALL f 1 a", "FCALL_RO f 1 b", "EVALSHA " + id_ + " 1 b",
+                       "EVALSHA_RO " + id_ + " 1 a", "SCRIPT EXISTS x " + id_, "FUNCTION LIST"}),
+          ElementsAre("7", "7", "8", "8", "[0 1]", HasSubstr("lib")));
+    }
+    start();
+  }
+  EXPECT_EQ(ask(2, "later", "FUNCTION LOAD", library(1)), "-ERR Library 'lib' already exists");
+  EXPECT_THAT(ask(2, "later", "SCRIPT LOAD ("), StartsWith("-ERR Error compiling"));
+  EXPECT_EQ(ask(3, "other", "FUNCTION DELETE lib"), "OK");
+  EXPECT_EQ(ask(1, "main", "FCALL f 0"), kNotFound);
+  EXPECT_EQ(ask(3, "main", "FUNCTION DELETE lib"), "-ERR Library not found");
+}
+
+TEST_F(SharedScripts, EvalCachesForAllKeyspacesUntilAFlush) {
+  start();
+  create("other");
+  for (int round = 0; round < 2; ++round) {
+    EXPECT_EQ(TestClient(cluster_, 1, "other")
+                  .packet({"MULTI", "EVAL return(8) 0", "SCRIPT EXISTS " + id_, "EXEC"})
+                  .back(),
+              "[8 [1]]");
+    EXPECT_THAT(TestClient(cluster_, 1, "main")
+                    .packet({"EVALSHA_RO " + id_ + " 0", "EVALSHA " + id_ + " 0", "SCRIPT FLUSH",
+                             "EVALSHA " + id_ + " 0"}),
+                ElementsAre("8", "8", "OK", StartsWith("-NOSCRIPT")));
+    EXPECT_EQ(ask(2, "other", "SCRIPT EXISTS " + id_), "[0]");
+  }
+}
+
+TEST_F(SharedScripts, EvalIsKnownAtOtherNodesBeforeTheNextHeartbeat) {
+  start();
+  create("other");
+  for (std::uint32_t i = 0; i < 9; ++i) {
+    const auto text = fmt::format("return({})", i);
+    ask(1 + i / 3, "other", "EVAL " + text + " 0");
+    EXPECT_EQ(ask(1 + i % 3, "main", "EVALSHA_RO " + sha1_hex(text) + " 0"), std::to_string(i));
+  }
+}
+
+TEST_F(SharedScripts, EvalshaWorksAtALeaderThatHasNotSeenTheEval) {
+  start();
+  create("other");
+  ASSERT_TRUE(cluster_.run_until([&] { return ask(3, "other", "KV.LEAD") == "OK"; }));
+  deafen(3, PartitionId(1));
+  EXPECT_EQ(ask(1, "main", "EVAL return(8) 0"), "8");
+  EXPECT_EQ(ask(1, "other", "EVALSHA " + id_ + " 0"), "8");
+}
+
+TEST_F(SharedScripts, ALeaderWithAnOldCatalogWaitsInsteadOfRunningAReplacedFunction) {
+  start();
+  ask(1, "main", "FUNCTION LOAD", library(1));
+  const auto leader = cluster_.wait_leader();
+  const auto other = leader % 3 + 1;
+  TestClient reader(cluster_, leader, "main");
+  TestClient writer(cluster_, other, "main");
+  deafen(leader, kMetaPartition);
+  ASSERT_EQ(ask(other, "main", "FUNCTION LOAD REPLACE", library(2)), "\"lib\"");
+  ASSERT_EQ(cluster_.leader(), leader);
+  EXPECT_THAT(reader.packet({"SET k 1", "FCALL_RO f 0", "SET k 2"}),
+              ElementsAre("OK", StartsWith("-TIMEOUT"), "OK"));
+  reader.send("FCALL_RO f 0");
+  writer.send("FCALL f 0");
+  cluster_.run_for(200ms);
+  cluster_.deaf.clear();
+  cluster_.run_until([&] { return reader.last() != "OK" && writer.last() != "OK"; });
+  EXPECT_EQ(reader.last(), "2");
+  EXPECT_EQ(writer.last(), "2");
+}
+
+TEST_F(SharedScripts, AnUnavailableDatabaseRefusesFunctionChangesButNotScriptLoads) {
+  start();
+  create("other");
+  deafen(2, PartitionId(1));
+  deafen(3, PartitionId(1));
+  EXPECT_EQ(ask(1, "other", "SCRIPT LOAD return(8)"), '"' + id_ + '"');
+  EXPECT_THAT(ask(1, "main", "SCRIPT LOAD return(8)"), StartsWith("-UNKNOWN"));
+  EXPECT_THAT(ask(1, "other", "FUNCTION LOAD", library(1)), StartsWith("-NO"));
+  EXPECT_EQ(ask(1, "other", "FCALL f 0"), kNotFound);
+}
+
+TEST_F(SharedScripts, OldLibrariesKeepPriorityUntilReplacedOrDeleted) {
+  start(5);
+  create("other");
+  ask(1, "main", "FUNCTION LOAD", library(1));
+  ask(1, "other", "FUNCTION LOAD", library(2));
+  ask(1, "other", "FUNCTION LOAD", library(3, "second", "g"));
+  ask(1, "other", "FUNCTION LOAD", library(4, "third", "h"));
+  EXPECT_EQ(ask(1, "main", "FCALL g 0"), kNotFound);
+  start();
+  EXPECT_EQ(ask(2, "main", "FCALL f 0"), "1");
+  EXPECT_EQ(ask(2, "other", "FCALL f 0"), "2");
+  EXPECT_EQ(ask(2, "main", "FCALL g 0"), "3");
+  EXPECT_EQ(ask(2, "main", "FUNCTION LOAD", library(5)), "-ERR Library 'lib' already exists");
+  EXPECT_EQ(ask(2, "main", "FUNCTION LOAD", library(5, "new")), "-ERR Function f already exists");
+  EXPECT_EQ(ask(2, "main", "FUNCTION LOAD REPLACE", library(5)), "\"lib\"");
+  EXPECT_EQ(ask(3, "other", "FCALL f 0"), "5");
+  EXPECT_EQ(ask(2, "main", "FUNCTION DELETE second"), "OK");
+  EXPECT_EQ(ask(3, "other", "FCALL g 0"), kNotFound);
+  EXPECT_EQ(ask(3, "other", "FCALL h 0"), "4");
+  EXPECT_EQ(ask(2, "main", "FUNCTION FLUSH"), "OK");
+  EXPECT_EQ(ask(3, "other", "FUNCTION LIST"), "[]");
+}
+
+TEST_F(SharedScripts, AnEndlessLibraryBlocksNobody) {
+  start();
+  const TestClient loader(cluster_, 1, "main");
+  cluster_.send(1, loader.conn(), {"FUNCTION", "LOAD", "#!lua name=l\nwhile true do end"});
+  EXPECT_EQ(cluster_.ask(1, "SET k 1"), "OK");
+  EXPECT_EQ(loader.last(), "OK");
+  cluster_.run_until([&] { return loader.last() != "OK"; });
+  EXPECT_EQ(loader.last(), "-ERR the script is too long");
+}
+
+}  // namespace
+}  // namespace kvorum::node::script_catalog_test
