@@ -57,6 +57,7 @@ kvorum_library(node
         leaderless/journal_test.cc leaderless/leaderless_module_test.cc leaderless/slots_test.cc
         ordered/integrity_parts_test.cc ordered/partition_test.cc
         ordered/evaluation_parts_test.cc tests/evaluation_test.cc
+        pubsub/pubsub_parts_test.cc tests/command_table_test.cc
         query/query_server_test.cc
         resources/budgets_test.cc
         session/pipeline_test.cc session/test_connections.cc

@@ -352,7 +352,9 @@ TEST(CommandReply, GetKeysFindsMovableKeys) {
 
 // The longest request of the form "name 1 2 3 ..." that parses, with up to four optional arguments.
 std::string sample_request(const CommandSpec& spec) {
-  std::string line(spec.name), longest;
+  const auto& row = spec.has(cmd::kStrictSubcommands) ? cmd::subcommands_of(spec).front() : spec;
+  std::string line(row.name), longest;
+  std::replace(line.begin(), line.end(), '|', ' ');
   for (int i = 1; i <= std::abs(spec.arity) + 4; ++i) {
     longest = parse(words(line), {}) ? line : longest;
     line += ' ' + std::to_string(i);

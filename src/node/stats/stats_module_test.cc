@@ -44,21 +44,5 @@ TEST_F(StatsModuleTest, ReadinessDependsOnLevelAndDiskSpace) {
   EXPECT_STREQ(stats.readiness.state(true), "disk-full");
 }
 
-// This module is the last to bind its handlers.
-TEST_F(StatsModuleTest, EveryCommandInTableGetsOneReply) {
-  for (const auto& spec : command_table()) {
-    auto& client = open_session();
-    auth.logins.on_connect(client);
-    std::vector<ByteView> args(std::abs(spec.arity), "1");
-    args[0] = spec.name;
-    dispatch.dispatcher.dispatch(client, args, now().mono);
-    elapse(options.request_timeout);
-    blocking.drain();
-    pipeline.advance_woken();
-    pipeline.cancel_overdue();
-    EXPECT_EQ(connections.replies[client.id].size(), 1U) << spec.name;
-  }
-}
-
 }  // namespace
 }  // namespace kvorum::node::stats_module_test
