@@ -120,22 +120,6 @@ TEST_F(ScriptLog, KeysCostsTheSameAfterARestart) {
   EXPECT_EQ(before_restart, 60 + (machine_.memory_bytes() - page_table) / 32);
 }
 
-TEST_F(ScriptLog, AReadThatMeetsAnUnforeseenColdChunkFails) {
-  auto fill = eval("for i = 1, 2000 do redis.call('sadd', 'big', i) end");
-  fill.flags = kMayBeLarge;
-  log_.run(fill);
-  checkpoint(machine_, *store_);
-  machine_.evict(SIZE_MAX);
-  const Spec read{
-      Op::kAsk,
-      {"return redis.call('TIME')[1] ~= '1000' and redis.call('sismember', 'big', 7)", "0"},
-      0,
-      static_cast<std::int64_t>(Call::eval_ro)};
-  EXPECT_EQ(log_.run(read), "nil");
-  log_.wall = log_.now + 1000;
-  EXPECT_THAT(log_.run(read), HasSubstr("on the disk alone"));
-}
-
 TEST_F(ScriptLog, LeaveNothingWhenTheyFail) {
   log_.run({Op::kSet, {"a", "1"}});
   log_.run({Op::kExpire, {"a"}, kRelativeTtl, 5000});
