@@ -18,8 +18,9 @@ DRAIN_TIMEOUT = 180
 
 
 def run(name: str, system: SentinelCluster | RedisWithSentinel, jobs: int) -> dict[str, int]:
-    schedule = ((3, 6, "partitioned", system.isolate, system.heal),
-                (24, 5, "killed", system.crash, system.revive))
+    # The partition is long enough for a second election after a split vote among the Sentinels.
+    schedule = ((2, 11, "partitioned", system.isolate, system.heal),
+                (26, 5, "killed", system.crash, system.revive))
     system.primary()
     arguments = [jobs, PRODUCER_SECONDS, *map(system.sentinel_port, NODES)]
     application = subprocess.Popen([*command_for("lost_jobs.js"), *map(str, arguments)], text=True,
