@@ -1,5 +1,6 @@
 #include "base/fiber.h"
 
+#include <algorithm>
 #include <boost/context/detail/fcontext.hpp>
 #include <boost/context/protected_fixedsize_stack.hpp>
 #include <exception>
@@ -95,6 +96,7 @@ bool Fiber::resume() {
   running_stack = outer;
   work::credit_ns = outer_credit;
   if (stack_->function) {
+    stack_->slice_ns = std::min(stack_->slice_ns, kLaterSliceNs);
     return false;
   }
   spare_stack = std::move(stack_);

@@ -11,6 +11,7 @@ namespace kvorum {
 class Fiber {
  public:
   static constexpr std::int64_t kSliceNs = 2'000'000;
+  static constexpr std::int64_t kLaterSliceNs = 400'000;
   // Address space; pages are taken as they are used. A guard page lies below.
   static constexpr std::size_t kStackBytes = std::size_t{8} << 20;
 
@@ -22,6 +23,7 @@ class Fiber {
 
   // Both run one slice, and return whether the function has returned. It must not throw.
   bool start(std::function<void()> function, std::int64_t slice_ns = kSliceNs);
+  // Work that has turned out to be long gets shorter slices: its cost is often underestimated.
   bool resume();
   // Started, and has not returned.
   bool is_active() const { return stack_ != nullptr; }

@@ -8,6 +8,7 @@
 #include "base/parse.h"
 #include "base/work.h"
 #include "kv/commands/execute.h"
+#include "kv/evaluation/effects.h"
 #include "kv/kept_reply.h"
 #include "kv/opcodes.h"
 #include "kv/state.h"
@@ -121,6 +122,9 @@ bool Machine::State::prepare(ByteView body, std::uint32_t count) {
     }
     if (!command.args.empty() && !is_once(command.op) && !is_transaction(command.op)) {
       first = KeyRef(command.args[0]);
+      table.rows().prefetch_bucket(first.slot, first.hash);
+    } else if (command.op == Op::kEffects) {
+      first = KeyRef(likely_key(command));
       table.rows().prefetch_bucket(first.slot, first.hash);
     }
   }

@@ -144,6 +144,7 @@ std::string Replica::objection(const PeerHello& peer) const {
 }
 
 void Replica::peer_up(const PeerHello& peer, Now now) {
+  drains_all_ = true;
   runtime_.set_now(now);
   cluster_.membership.on_peer_up(peer, now.mono);
   pubsub_.relay.on_link(peer.node, true);
@@ -158,6 +159,7 @@ void Replica::peer_up(const PeerHello& peer, Now now) {
 }
 
 void Replica::peer_down(NodeId peer, Now now) {
+  drains_all_ = true;
   runtime_.set_now(now);
   cluster_.membership.on_peer_down(peer, now.mono);
   pubsub_.relay.on_link(peer, false);
@@ -204,6 +206,7 @@ void Replica::step(const Query& query, Now now) {
   runtime_.set_now(now);
   if (!blocking_.scheduler.on_query(query) && !failover_.on_query(query) &&
       !pubsub_.relay.on_query(query)) {
+    drains_all_ = true;
     query_.server.on_query(query);
   }
 }
@@ -227,10 +230,11 @@ void Replica::fault_answered(const FaultAnswer& answer, Now now) {
 }
 
 void Replica::step(DiskDone done, Now now) {
+  drains_all_ = drains_all_ || !std::holds_alternative<WriteDone>(done);
   runtime_.set_now(now);
   if (const auto* written = std::get_if<WriteDone>(&done)) {
     for (const auto& [id, partition] : partitions_) {
-      partition->log().persisted(written->ticket, now);
+      partition->persisted(written->ticket, now);
     }
     leaderless_.replica.persisted(written->ticket, cluster_.clock.now());
   } else if (const auto* space = std::get_if<DiskSpace>(&done)) {
@@ -250,6 +254,7 @@ void Replica::step(DiskDone done, Now now) {
 }
 
 void Replica::tick(Now now) {
+  drains_all_ = true;
   runtime_.set_now(now);
   for (const auto& [id, partition] : partitions_) {
     partition->tick(now);
@@ -293,6 +298,7 @@ void Replica::drain(Output& out, Now now) {
   for (int round = 0; more && round < kRounds; ++round) {
     more = run_round(out, batch, round == 0);
   }
+  drains_all_ = false;
   ordered_.lifecycle.persist(batch);
   cluster_.bootstrap.vouch(out);
   cluster_.bootstrap.persist(batch);
@@ -318,6 +324,7 @@ void Replica::drain(Output& out, Now now) {
 }
 
 void Replica::begin_shutdown(Now now) {
+  drains_all_ = true;
   runtime_.set_now(now);
   failover_.begin_shutdown([this] {
     leaderless_.coordinator.flush();
@@ -350,7 +357,8 @@ bool Replica::writes(PartitionId id) const {
 bool Replica::run_round(Output& out, store::Batch& batch, bool first) {
   leaderless_.coordinator.flush();
   for (const auto& [id, partition] : partitions_) {
-    if (first || partition->needs_drain()) {
+    if ((first && (drains_all_ || partition->is_active(runtime_.now().mono))) ||
+        partition->needs_drain()) {
       partition->drain(out, batch, runtime_.now());
     }
   }

@@ -108,6 +108,8 @@ class Replica final : public Node {
   DispatchModule dispatch_;
   StatsModule stats_;
   FailoverModule failover_;
+  // Idle partitions are skipped unless an input may concern any of them, as each tick does.
+  bool drains_all_ = true;
   std::uint64_t next_ticket_ = 1;
   Instant sweep_at_ = runtime_.started();
   Instant monitor_at_ = runtime_.started();

@@ -138,7 +138,17 @@ class BatchEvaluation {
     return commands;
   }
 
+  // From disk, and into the processor's cache.
   void prefetch(std::span<const Command> commands) {
+    std::vector<KeyRef> keys;
+    keys.reserve(commands.size());
+    for (const auto& command : commands) {
+      const auto& key = keys.emplace_back(likely_key(command));
+      state_.table.rows().prefetch_bucket(key.slot, key.hash);
+    }
+    for (const auto& key : keys) {
+      state_.table.rows().prefetch_row(key.slot, key.hash);
+    }
     if (state_.table.cold() > 0 && std::all_of(commands.begin(), commands.end(), well_formed)) {
       runner_.fetch_keys(commands);
     }

@@ -82,6 +82,16 @@ bool needs_evaluation(const Command& command) {
 
 bool holds_script(const Command& command) { return any_command(command, is_script); }
 
+ByteView likely_key(const Command& command) {
+  if (command.op == Op::kEffects && command.args.size() > 1) {
+    Reader reader(command.args[1]);
+    Command first;
+    return decode(reader, first) && first.op != Op::kEffects ? likely_key(first) : ByteView();
+  }
+  const std::size_t at = is_script(command) ? 2 : 0;
+  return at < command.args.size() && !is_once(command.op) ? command.args[at] : ByteView();
+}
+
 bool may_take_long(const Command& read) {
   if (read.op == Op::kAsk) {
     return !cmd::spec_of(read).has(cmd::kFast) || read.args.size() > kMaxShortReadArgs;

@@ -26,6 +26,8 @@ struct Effects {
 bool needs_evaluation(const Command& command);
 // Whether the command, or one inside it, runs a script.
 bool holds_script(const Command& command);
+// A key that the command, its script or its effects will probably use; only for prefetching.
+ByteView likely_key(const Command& command);
 // Whether a read can take long enough to need Machine::read_supervised().
 bool may_take_long(const Command& read);
 

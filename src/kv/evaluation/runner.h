@@ -57,6 +57,7 @@ class Runner {
   // Script state that the effects so far will have changed.
   std::map<Bytes, SharedBytes> cached_scripts_;
   std::int64_t script_time_;
+  std::pair<Bytes, SharedBytes> last_script_;  // of EVALSHA; a batch mostly repeats it
 
   // Of the current command.
   Version version_;  // 0: it is a read

@@ -53,6 +53,10 @@ Result<ScriptHost::Source> ScriptHost::find_source() {
   if (call == Call::eval || call == Call::eval_ro) {
     return take_text();
   }
+  auto& [last_id, last_text] = runner_.last_script_;
+  if (last_text != nullptr && last_id == command_.args[0]) {
+    return Source{last_id, last_text};
+  }
   Source source{lower(command_.args[0]), nullptr};
   const auto cached = runner_.cached_scripts_.find(source.id);
   source.text =
@@ -60,6 +64,7 @@ Result<ScriptHost::Source> ScriptHost::find_source() {
   if (source.text == nullptr) {
     return fail(ErrorCode::kNoScript);
   }
+  runner_.last_script_ = {source.id, source.text};
   return source;
 }
 

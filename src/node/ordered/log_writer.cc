@@ -80,7 +80,8 @@ void LogWriter::ticketed(std::uint64_t ticket) {
   }
 }
 
-void LogWriter::persisted(std::uint64_t ticket, Now now) {
+bool LogWriter::persisted(std::uint64_t ticket, Now now) {
+  const auto waiting = flights_.size();
   while (!flights_.empty() && flights_.front().ticket != 0 && flights_.front().ticket <= ticket) {
     auto flight = std::move(flights_.front());
     flights_.pop_front();
@@ -104,6 +105,7 @@ void LogWriter::persisted(std::uint64_t ticket, Now now) {
       group_.raft().step(*flight.compacted);
     }
   }
+  return flights_.size() < waiting;
 }
 
 }  // namespace kvorum::node

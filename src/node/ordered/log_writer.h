@@ -37,7 +37,8 @@ class LogWriter {
   // The current batch went to the disk under this node-wide ticket.
   void ticketed(std::uint64_t ticket);
   // All batches up to this ticket are on disk.
-  void persisted(std::uint64_t ticket, Now now);
+  // Returns whether anything had waited for that ticket.
+  bool persisted(std::uint64_t ticket, Now now);
 
  private:
   // What waits for one batch.

@@ -63,6 +63,7 @@ void Partition::request_checkpoint(Instant now) {
 }
 
 void Partition::step(const raft::Message& message, Now now) {
+  had_input_ = true;
   group_.observe(message, now);
   if (message.entries.empty() || integrity_.accepts_entries()) {
     raft().step(message, group_.log_now(now));
@@ -107,7 +108,16 @@ void Partition::tick(Now now) {
   raft().tick(group_.log_now(now));
 }
 
+bool Partition::is_active(Instant now) const {
+  if (had_input_ || worker_.is_busy() || now >= wake_at_) {
+    return true;
+  }
+  const auto deadline = machine().next_deadline();
+  return deadline && *deadline <= clock().at(now);
+}
+
 void Partition::drain(Output& out, store::Batch& batch, Now now) {
+  had_input_ = worker_.is_busy();  // what waits for this task runs in the next iteration
   group_.advance_clock(now);
   const auto done_before = outbox().done();
   if (worker_.is_busy() && !evaluator_.is_evaluating()) {

@@ -94,12 +94,15 @@ class Partition {
   void step(SnapshotDone done, Now now);
   void fetched(const FetchDone& done);
   void moving(NodeId peer, Instant since, Now now);
+  void persisted(std::uint64_t ticket, Now now) { had_input_ |= log_.persisted(ticket, now); }
   void tick(Now now);
 
   bool needs_drain() const {
     return proposer_.needs_drain() || read_index_.is_round_due() ||
            (evaluator_.needs_drain() && !integrity_.quarantined());
   }
+  // Whether it has had an input since the last drain(), or has something due.
+  bool is_active(Instant now) const;
   void drain(Output& out, store::Batch& batch, Now now);
   Instant wake_at() const { return worker_.is_runnable() ? deps_.runtime.now().mono : wake_at_; }
 
@@ -139,6 +142,7 @@ class Partition {
   std::optional<FetchDone> scanned_;        // waits for the lock
   std::optional<store::Batch> checkpoint_;  // finished by the worker
   raft::Output effects_;                    // reused by each drain()
+  bool had_input_ = true;
   Instant wake_at_ = Instant::max();
 };
 

@@ -8,6 +8,7 @@
 #include "kv/evaluation/effects.h"
 #include "kv/kept_reply.h"
 #include "kv/scripts.h"
+#include "model/calls.h"
 #include "model/entry.h"
 #include "model/level.h"
 #include "model/meta.h"
@@ -31,6 +32,29 @@ bool needs_fiber(const Partition& partition, const Command& command) {
          (command.op == Op::kMGet && command.args.size() > 1 &&
           (partition.is_locked() ||
            partition.machine().value_bytes(command) > kMaxShortReplyBytes));
+}
+
+// The most common reads that can be long, and whose size is known beforehand. Short ones save the
+// cost of a task.
+bool is_short_range(const Partition& partition, const Command& command) {
+  constexpr std::size_t kMaxShortRangeBytes = std::size_t{32} << 10;
+  constexpr Call kRanges[] = {Call::lrange, Call::zrange, Call::zrevrange, Call::hgetall,
+                              Call::smembers};
+  return command.op == Op::kAsk && !partition.is_locked() &&
+         std::count(std::begin(kRanges), std::end(kRanges), static_cast<Call>(command.number)) >
+             0 &&
+         partition.machine().value_bytes(command) <= kMaxShortRangeBytes;
+}
+
+// Of the request that is being started. A long pipeline counts as having one.
+bool follows_write(const Session& session) {
+  constexpr std::size_t kMaxSearched = 64;
+  for (std::size_t i = 0; i < session.started; ++i) {
+    if (i == kMaxSearched || session.queue[i].as<OrderedWrite>() != nullptr) {
+      return true;
+    }
+  }
+  return false;
 }
 
 }  // namespace
@@ -57,8 +81,11 @@ Result<void> OrderedRead::start(Session& session, const Command& command) {
     walk_.reset(new Scan{Walk(kept, {terms_.partition}), {}, {}, {}});
   } else if (!everywhere()) {
     target_.cold().prefetch(command);
-    task_ =
-        needs_fiber(target_, command) ? target_.worker().make_read(command, session.id) : nullptr;
+    const bool ranges = is_short_range(target_, command) && !follows_write(session);
+    short_at_ = ranges ? target_.machine().applied() : Index();
+    task_ = !ranges && needs_fiber(target_, command)
+                ? target_.worker().make_read(command, session.id)
+                : nullptr;
   }
   // A linearizable read is not served by a write that was sent before it came, nor a bounded one by
   // a write that is older than its bound: the write's node may learn of its commit when others have
@@ -105,6 +132,12 @@ Result<void> OrderedRead::start(Session& session, const Command& command) {
 bool OrderedRead::ready(Session& session) {
   if (!is_new_enough(session)) {
     return false;
+  }
+  if (short_at_ && short_at_ != target_.machine().applied()) {
+    if (const auto command = decoded(saved_command); !is_short_range(target_, command)) {
+      task_ = target_.worker().make_read(command, session.id);
+      short_at_ = Index();
+    }
   }
   if (task_ != nullptr) {
     return continue_task(session);

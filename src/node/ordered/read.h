@@ -123,6 +123,7 @@ class OrderedRead : public DataRequest {
   std::uint64_t barrier_ = 0;            // the ReadIndex round that it waits for
   std::vector<std::uint64_t> barriers_;  // one for each partition, if it reads all
   Index at_least_;                       // the applied index that it waits for
+  Index short_at_;  // the applied index at which its range was too short for a task
   std::unique_ptr<Scan> walk_;
   std::shared_ptr<ReadTask> task_;
 };
