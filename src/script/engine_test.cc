@@ -177,8 +177,8 @@ TEST(Engine, LimitsLiveMemoryBuffersAndReplies) {
         "return many", "for i = 1, #many do many[i] = {ok = s} end return many",
         "redis.call(unpack(many))", "struct.pack(('s'):rep(1000), unpack(many))",
         "load(function() return s end)", "loadstring(('f=function()end '):rep(4e4))",
-        "local t = {} for i = 1, 1e9 do t[i] = coroutine.wrap(function(...) coroutine.yield() end) "
-        "t[i](unpack(many)) end"}) {
+        ("local t = {} for i = 1, 1e9 do "
+         "t[i] = coroutine.wrap(function(...) coroutine.yield() end) t[i](unpack(many)) end")}) {
     EXPECT_THAT(
         eval(Bytes("local s, many, tree = ('x'):rep(1e5), {}, {'0123456789012345678901234'} "
                    "for i = 1, 1000 do many[i] = s end for i = 1, 60 do tree = {tree, tree} end ") +

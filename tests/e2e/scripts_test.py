@@ -22,14 +22,14 @@ class RealScripts(ClusterTest):
               redis.call('ZADD', 'due', i, i)
             end
             redis.call('SETBIT', 'bloom', 20000000, 1)""")
-        self.assertEqual(self.run_script("""
+        counts = self.run_script("""
             for _, id in ipairs(redis.call('ZRANGE', 'due', 0, -1)) do
               redis.call('HSET', 'job:' .. id, 'delay', 0)
               redis.call('LPUSH', 'waiting', id)
               redis.call('SETBIT', 'bloom', id * 9973, 1)
             end
-            return {redis.call('LLEN', 'waiting'), redis.call('BITCOUNT', 'bloom')}"""),
-            [1000, 1001])
+            return {redis.call('LLEN', 'waiting'), redis.call('BITCOUNT', 'bloom')}""")
+        self.assertEqual(counts, [1000, 1001])
         self.assertEqual(len({self.cluster.ask(node, "KV.DIGEST") for node in (1, 2, 3)}), 1)
 
     def test_a_limit_on_address_space_is_enough(self):
