@@ -1,5 +1,6 @@
 #include "base/checksum.h"
 
+#define XXH_INLINE_ALL  // most inputs are short keys, for which a call into the library counts
 #include <xxhash.h>
 
 #include <array>

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <iterator>
+#include <memory>
 #include <utility>
 
 #include "base/bytes.h"
@@ -87,9 +88,29 @@ struct Hash {
   }
 };
 
+// Touches a large block in steps. Random insertions would take all its page faults in one slice.
+template <class Item>
+struct Allocator : std::allocator<Item> {
+  Allocator() = default;
+  template <class Other>
+  Allocator(const Allocator<Other>&) {}  // NOLINT(google-explicit-constructor)
+
+  Item* allocate(std::size_t count) {
+    constexpr std::size_t kPageBytes = 4096;
+    auto* const items = std::allocator<Item>::allocate(count);
+    const auto bytes = count * sizeof(Item);
+    for (std::size_t at = 0; bytes > kCopyStepBytes && at < bytes; at += kPageBytes) {
+      reinterpret_cast<volatile char*>(items)[at] = 0;
+      charge_bytes(kPageBytes);
+    }
+    return items;
+  }
+};
+
 template <class Key, class Value>
-using Map = boost::unordered_flat_map<Key, Value, Hash>;
+using Map = boost::unordered_flat_map<Key, Value, Hash, std::equal_to<Key>,
+                                      Allocator<std::pair<const Key, Value>>>;
 template <class Key>
-using Set = boost::unordered_flat_set<Key, Hash>;
+using Set = boost::unordered_flat_set<Key, Hash, std::equal_to<Key>, Allocator<Key>>;
 
 }  // namespace kvorum::work

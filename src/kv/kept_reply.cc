@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/error.h"
+#include "base/work_containers.h"
 
 namespace kvorum::kv {
 namespace {
@@ -76,11 +77,15 @@ bool replay_all(ByteView recorded, ReplyWriter& reply) {
 }  // namespace
 
 void ReplyRecorder::tagged(char tag, ByteView bytes) {
+  // The margin is for the short elements that follow, which do not make room themselves.
+  constexpr std::size_t kMarginBytes = 256;
+  work::make_room(out_, bytes.size() + kMarginBytes);
   out_.push_back(tag);
   put_bytes(out_, bytes);
 }
 
 void ReplyRecorder::integer(std::int64_t value) {
+  work::make_room(out_, 1 + sizeof value);
   out_.push_back(':');
   put_fixed(out_, value);
 }

@@ -23,8 +23,6 @@ namespace {
 constexpr std::size_t kNodeClients = 1024;
 // KV.ONCE clients that may be open at a time; above: kBusy.
 constexpr std::size_t kMaxOnceClients = 16384;
-// How many commands ahead a row is asked for: the time of a cache miss is that of a few commands.
-constexpr std::size_t kPrefetch = 4;
 // Of prepared commands, what is kept for the next run.
 constexpr std::size_t kKeptPrepared = 1024;
 constexpr std::size_t kKeptArgs = 64;
@@ -107,7 +105,7 @@ bool Machine::State::prepare(ByteView body, std::uint32_t count) {
     if (i == prepared.size()) {
       prepared.emplace_back();
     }
-    auto& [command, first] = prepared[i];
+    auto& command = prepared[i];
     if (command.args.capacity() > kKeptArgs) {
       command = Command();
     }
@@ -120,15 +118,16 @@ bool Machine::State::prepare(ByteView body, std::uint32_t count) {
     if (cluster_version < kNewestVersion) {
       cluster_version = std::max(cluster_version, version_needed(command));
     }
-    if (!command.args.empty() && !is_once(command.op) && !is_transaction(command.op)) {
-      first = KeyRef(command.args[0]);
-      table.rows().prefetch_bucket(first.slot, first.hash);
-    } else if (command.op == Op::kEffects) {
-      first = KeyRef(likely_key(command));
-      table.rows().prefetch_bucket(first.slot, first.hash);
-    }
   }
   return reader.done();
+}
+
+void Machine::State::prefetch(std::span<const Command> commands) {
+  first_keys.clear();
+  for (const auto& command : commands) {
+    first_keys.emplace_back(likely_key(command));
+  }
+  table.prefetch(first_keys);
 }
 
 // False: nothing of it was applied.
@@ -144,15 +143,15 @@ bool Machine::State::apply_run(const RunHead& head, Version first, Observer& obs
   }
   nodes.touch(head.client, log_time).next = head.first_seq + head.count;
   for (std::size_t i = skip; i < head.count; ++i) {
-    if (i + kPrefetch < head.count) {
-      const auto& ahead = prepared[i + kPrefetch].first;
-      table.rows().prefetch_row(ahead.slot, ahead.hash);
+    const auto at = (i - skip) % Table::kPrefetchKeys;
+    if (at == 0) {
+      prefetch(std::span(prepared).subspan(i, std::min(Table::kPrefetchKeys, head.count - i)));
     }
     const Version version{first.packed + i};
     const auto seq = head.first_seq + i;
-    const auto& command = prepared[i].command;
+    const auto& command = prepared[i];
     work::charge(kCommandNs);
-    execute(command, prepared[i].first, {version, observer.before(head.client, seq, command)});
+    execute(command, first_keys[at], {version, observer.before(head.client, seq, command)});
     observer.after(head.client, seq, version);
   }
   return true;

@@ -96,6 +96,7 @@ struct ColdRow {
   Bytes key;
   Version version;
   std::uint64_t place = 0;
+  std::uint64_t bytes = 0;  // of the value
 };
 
 struct ScrubStep {
@@ -175,7 +176,8 @@ class Machine {
   // Direct look at one row's value, without reply, for the node's own metadata. Empty optional:
   // absent or expired.
   std::optional<Bytes> get(ByteView key) const;
-  // Bytes of the values that the command's reply would tell of now.
+  // Bytes of the values that the command's reply would tell of now. For a write, it may leave out
+  // short ones.
   std::size_t value_bytes(const Command& command) const;
   // Whether its reply or result would now be larger than that.
   bool exceeds(const Command& command, std::size_t bytes) const;

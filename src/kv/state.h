@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "kv/clients.h"
@@ -25,15 +26,11 @@ struct Machine::State {
     ReplyWriter& reply;
   };
 
-  // A command of the run at work, with the place of its first key.
-  struct Prepared {
-    Command command;
-    KeyRef first{ByteView()};
-  };
-
   std::uint64_t next_of(ClientId client) const;
   void apply_runs(ByteView payload, Index index, Observer& observer);
   bool prepare(ByteView body, std::uint32_t count);
+  // Sets first_keys, and brings their rows into the processor's cache.
+  void prefetch(std::span<const Command> commands);
   bool apply_run(const RunHead& head, Version first, Observer& observer);
   void execute(const Command& command, const KeyRef& first, Place place);
   void flush();
@@ -62,7 +59,8 @@ struct Machine::State {
   std::uint32_t cluster_version = 0;  // see Machine::Record
   Generation generation{1};
   std::optional<Generation> dropped;  // the first generation dropped since the last take_dirty()
-  std::vector<Prepared> prepared;     // reused from run to run
+  std::vector<Command> prepared;      // reused from run to run
+  std::vector<KeyRef> first_keys;     // of the next few of them
   std::vector<Rows> garbage;          // what FLUSHDB left behind, freed in slices
   Scripts scripts;
   Scrubber scrubber;

@@ -1,5 +1,6 @@
 #include "node/outbox.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/check.h"
@@ -118,6 +119,16 @@ ConnId Outbox::owner(std::uint64_t seq) const {
     }
   }
   return ConnId();
+}
+
+std::optional<std::uint64_t> Outbox::first_of(ConnId owner) const {
+  for (const auto& run : runs_) {
+    if (const auto at = std::find(run.owners.begin(), run.owners.end(), owner);
+        at != run.owners.end()) {
+      return run.first_seq + static_cast<std::uint64_t>(at - run.owners.begin());
+    }
+  }
+  return std::nullopt;
 }
 
 void Outbox::applied(std::uint64_t seq, std::vector<ConnId>& missed) {

@@ -51,6 +51,8 @@ class Outbox {
 
   // Who waits for command `seq`; 0 if nobody.
   ConnId owner(std::uint64_t seq) const;
+  // The number of the connection's first sent command.
+  std::optional<std::uint64_t> first_of(ConnId owner) const;
   // Commands up to and including `seq` were applied. Owners whose command was passed over unseen
   // (its effect came with a snapshot) are appended to `missed`.
   void applied(std::uint64_t seq, std::vector<ConnId>& missed);

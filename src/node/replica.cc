@@ -241,8 +241,8 @@ void Replica::step(DiskDone done, Now now) {
     disk_.on_space(space->space);
   } else if (const auto* failed = std::get_if<DiskFailed>(&done)) {
     runtime_.stop("disk: " + to_string(failed->error));
-  } else if (const auto* fetched = std::get_if<FetchDone>(&done)) {
-    query_.reader.on_fetched(*fetched);
+  } else if (auto* fetched = std::get_if<FetchDone>(&done)) {
+    query_.reader.on_fetched(std::move(*fetched));
     query_.server.retry_held();
   } else if (auto* loaded = std::get_if<LoadDone>(&done)) {
     if (auto* partition = partitions_.find(loaded->partition)) {

@@ -325,7 +325,10 @@ std::size_t value_bytes(const Command& command, const Table& table, Reach reach)
     case Op::kCall:
     case Op::kAsk: {
       std::size_t sum = 0;
-      each_key(command, [&](ByteView key) { sum += bytes_of(key); });
+      const bool may_skip = command.op == Op::kCall && reach == Reach::kAnswer;
+      each_key(command, [&](ByteView key) {
+        sum += may_skip && !table.may_be_long(key) ? 0 : bytes_of(key);
+      });
       return sum;
     }
     case Op::kExec:

@@ -4,6 +4,8 @@
 namespace kvorum::kv::streams {
 namespace {
 
+constexpr std::size_t kDeliveryBatch = 1024;  // entries that become pending in one step
+
 // One of the streams that the command names.
 struct Source {
   ByteView key;
@@ -58,13 +60,18 @@ void deliver(const CallStep& step, const StreamRead& read, Source& source) {
   auto consumer = touch_consumer(step, stream, group, read.consumer);
   if (source.after == kMaxStreamId) {
     source.entries = first_n(stream.entries_after(group.last_delivered), read.count);
-    stream.each(source.entries, [&](const StreamEntry& entry) {
-      advance(stream, group, entry.id);
+    std::vector<StreamId> ids;
+    for (auto left = source.entries; left.size() > 0; left.first += ids.size()) {
+      ids.clear();
+      stream.each(first_n(left, kDeliveryBatch), [&](const StreamEntry& entry) {
+        advance(stream, group, entry.id);
+        ids.push_back(entry.id);
+      });
       if (!read.no_ack) {
-        stream.put_pending(group, {entry.id, consumer.number, now});
+        stream.put_pending(group, ids, consumer, now);
         consumer.active_ms = now;
       }
-    });
+    }
     stream.save(group);
   } else {
     auto& history = source.history.emplace();

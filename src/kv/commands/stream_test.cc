@@ -176,6 +176,17 @@ TEST_F(StreamTest, LongScansFetchTheirChunksInAFewRounds) {
   }
 }
 
+TEST_F(StreamTest, ADeliveryTakesOverWhatIsPendingAndAddsTheRest) {
+  fill(3000);
+  run("XGROUP SETID s g 1500");
+  run("XREADGROUP GROUP g a COUNT 2 STREAMS s >");
+  run("XGROUP SETID s g 0");
+  run("XREADGROUP GROUP g b STREAMS s >");
+  EXPECT_EQ(run("XPENDING s g"), R"([:3000, "1-0", "3000-0", [["b", "3000"]]])");
+  EXPECT_EQ(run("XACK s g 1 1024 1025 1501 3000"), ":5");
+  EXPECT_EQ(run("XGROUP DELCONSUMER s g b"), ":2995");
+}
+
 TEST_F(StreamTest, GroupsAndTheLastIdStayInMemory) {
   fill(100);
   for (int i = 0; i < 50; ++i) {

@@ -100,9 +100,7 @@ class BatchEvaluation {
     result.payload.resize(kRunHeadBytes);
     std::size_t done = 0;
     for (; done < end && (done == 0 || !is_over()); ++done) {
-      if (done % kFetchAhead == 0) {
-        prefetch(std::span(commands).subspan(done, std::min(kFetchAhead, end - done)));
-      }
+      prefetch(std::span(commands).first(end), done);
       const auto before = result.payload.size();
       add(commands[done], next + done, Version::at(index_, static_cast<std::uint16_t>(done)),
           result);
@@ -138,19 +136,17 @@ class BatchEvaluation {
     return commands;
   }
 
-  // From disk, and into the processor's cache.
-  void prefetch(std::span<const Command> commands) {
-    std::vector<KeyRef> keys;
-    keys.reserve(commands.size());
-    for (const auto& command : commands) {
-      const auto& key = keys.emplace_back(likely_key(command));
-      state_.table.rows().prefetch_bucket(key.slot, key.hash);
+  // From disk, and into the processor's cache, for the next few of these commands.
+  void prefetch(std::span<const Command> commands, std::size_t done) {
+    const auto next = [&](std::size_t most) {
+      return commands.subspan(done, std::min(most, commands.size() - done));
+    };
+    if (done % Table::kPrefetchKeys == 0) {
+      state_.prefetch(next(Table::kPrefetchKeys));
     }
-    for (const auto& key : keys) {
-      state_.table.rows().prefetch_row(key.slot, key.hash);
-    }
-    if (state_.table.cold() > 0 && std::all_of(commands.begin(), commands.end(), well_formed)) {
-      runner_.fetch_keys(commands);
+    if (done % kFetchAhead == 0 && state_.table.cold() > 0 &&
+        std::ranges::all_of(next(kFetchAhead), well_formed)) {
+      runner_.fetch_keys(next(kFetchAhead));
     }
   }
 

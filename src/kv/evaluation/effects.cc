@@ -89,7 +89,9 @@ ByteView likely_key(const Command& command) {
     return decode(reader, first) && first.op != Op::kEffects ? likely_key(first) : ByteView();
   }
   const std::size_t at = is_script(command) ? 2 : 0;
-  return at < command.args.size() && !is_once(command.op) ? command.args[at] : ByteView();
+  const bool has_key =
+      at < command.args.size() && !is_once(command.op) && !is_transaction(command.op);
+  return has_key ? command.args[at] : ByteView();
 }
 
 bool may_take_long(const Command& read) {

@@ -105,8 +105,8 @@ ByteView Chunks::view(const Branch& chunk, std::uint64_t first) const {
     return chunk.node->bytes;
   }
   CHECK(room_->missing != nullptr, "the elements of a cold chunk are not in memory");
-  room_->missing->push_back(
-      {chunk_key(collection_, chunk.number), Version{chunk.sums.digest}, first});
+  work::push_back(*room_->missing, {chunk_key(collection_, chunk.number),
+                                    Version{chunk.sums.digest}, first, chunk.sums.bytes});
   const auto size = read_element(type_, kZeros, 0).end * chunk.sums.elements;
   CHECK_LE(size, kZeros.size());
   return ByteView(kZeros).substr(0, size);

@@ -4,6 +4,7 @@
 #include <cstddef>
 
 #include "base/check.h"
+#include "base/work_containers.h"
 
 namespace kvorum::kv {
 
@@ -12,6 +13,7 @@ void Deadlines::set(Row* row, WallMs deadline) {
   expiring_.add(deadline);
   if (at == Row::kNoTimer) {
     CHECK_LT(heap_.size(), Row::kNoTimer);
+    work::make_room(heap_);
     heap_.push_back({});
     return up(heap_.size() - 1, {deadline, row});
   }
@@ -53,11 +55,6 @@ void Deadlines::moved(Row* row) {
 void Deadlines::clear() {
   heap_ = {};
   expiring_ = {};
-}
-
-std::optional<WallMs> Deadlines::of(const Row& row) const {
-  const auto at = row.timer();
-  return at == Row::kNoTimer ? std::nullopt : std::optional(heap_[at].deadline);
 }
 
 std::optional<WallMs> Deadlines::first() const {

@@ -20,7 +20,15 @@ class Deadlines {
   void moved(Row* row);   // the row lies elsewhere now
   void clear();
 
-  std::optional<WallMs> of(const Row& row) const;
+  std::optional<WallMs> of(const Row& row) const {
+    const auto at = row.timer();
+    return at == Row::kNoTimer ? std::nullopt : std::optional(heap_[at].deadline);
+  }
+  void prefetch(const Row& row) const {
+    if (const auto at = row.timer(); at != Row::kNoTimer) {
+      bring_near(&heap_[at]);
+    }
+  }
   std::optional<WallMs> first() const;
   Row* first_row() const { return heap_.front().row; }
   // The keys of at most `limit` rows that are due, in no particular order.

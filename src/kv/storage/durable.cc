@@ -291,7 +291,7 @@ void add_missing(const Command& command, const Table& table, bool all, std::vect
   }
   const auto note_cold = [&out](const Row& row, Slot slot) {
     if (row.cold()) {
-      out.push_back({row_key(row, slot), row.version()});
+      work::push_back(out, {row_key(row, slot), row.version(), 0, row.value_size()});
     }
   };
   if (command.op == Op::kDump) {

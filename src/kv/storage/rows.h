@@ -176,22 +176,20 @@ class Rows {
 
   // Null: no such row. Rows that are gone are found too.
   Link find(const KeyRef& ref) const;
-  // Bring what find() will touch into the cache: first the bucket, some work later the row.
+  // Bring what find() will touch into the cache. Each step reads what the one before has asked for.
+  void prefetch_slot(Slot slot) const { bring_near(&table(slot)); }
   void prefetch_bucket(Slot slot, std::uint64_t hash) const {
     const auto& in = table(slot);
     if (in.buckets != nullptr) {
       bring_near(&in.buckets[in.bucket_of(hash)]);
     }
   }
-  void prefetch_row(Slot slot, std::uint64_t hash) const {
+  // These return the row that they asked for: the bucket's first, or the next one. Null: none.
+  const Row* prefetch_row(Slot slot, std::uint64_t hash) const {
     const auto& in = table(slot);
-    if (in.buckets != nullptr) {
-      // An integer, as there may be no row, and nothing behind it.
-      const auto row = reinterpret_cast<std::uintptr_t>(in.buckets[in.bucket_of(hash)]);
-      bring_near(reinterpret_cast<const void*>(row));
-      bring_near(reinterpret_cast<const void*>(row + 64));
-    }
+    return in.buckets != nullptr ? prefetched(in.buckets[in.bucket_of(hash)]) : nullptr;
   }
+  static const Row* prefetch_next(const Row& row) { return prefetched(row.next_); }
   // Adds an empty row with room for a value of that size. The key must not be there.
   Link insert(const KeyRef& ref, std::size_t value_size, Room room);
   // Gives the row a value of that size, and that room. The first `keep` bytes of the value stay,
@@ -251,6 +249,13 @@ class Rows {
   }
   const SlotTable& table(Slot slot) const { return table_at(slot.value()); }
   SlotTable& table(Slot slot);
+  static const Row* prefetched(const Row* row) {
+    // An integer, as there may be no row, and nothing behind it.
+    const auto address = reinterpret_cast<std::uintptr_t>(row);
+    bring_near(reinterpret_cast<const void*>(address));
+    bring_near(reinterpret_cast<const void*>(address + 64));
+    return row;
+  }
   void resize(SlotTable& table, unsigned bits);
   void shrink(SlotTable& table);
   void unlink(SlotTable& table, Link link);

@@ -69,6 +69,13 @@ std::optional<Bytes> erase(Chunks& map, ByteView name) {
   return previous;
 }
 
+void insert(Chunks& map, ByteView elements) {
+  if (const auto location = locate(map, read_element(Type::kStream, elements, 0).name);
+      !location.cold) {
+    map.insert(location.position, elements);
+  }
+}
+
 void erase(Chunks& map, Span positions) { map.erase(positions.first, positions.size()); }
 
 }  // namespace kvorum::kv::sorted_chunks

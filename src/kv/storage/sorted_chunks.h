@@ -25,6 +25,8 @@ Element at(const Chunks& map, std::size_t position);
 // Both return the previous value.
 std::optional<Bytes> put(Chunks& map, ByteView name, ByteView value);
 std::optional<Bytes> erase(Chunks& map, ByteView name);
+// Adds packed elements in ascending order. The map has no name from their first to their last.
+void insert(Chunks& map, ByteView elements);
 // Reads only the chunks at both ends.
 void erase(Chunks& map, Span positions);
 

@@ -1,7 +1,9 @@
 #include "kv/storage/stream.h"
 
+#include <algorithm>
 #include <bit>
 #include <initializer_list>
+#include <iterator>
 
 #include "base/big_endian.h"
 #include "kv/storage/sorted_chunks.h"
@@ -300,6 +302,31 @@ void StreamEditor::put_pending(const ConsumerGroup& group, const PendingEntry& p
     sorted_chunks::erase(groups_, owned_record(group, previous_owner, pending.id));
   }
   sorted_chunks::put(groups_, owned_record(group, pending.consumer, pending.id), {});
+}
+
+void StreamEditor::put_pending(const ConsumerGroup& group, std::span<const StreamId> ids,
+                               const Consumer& consumer, std::int64_t now_ms) {
+  // In a trial, cold entries have the minimum ID. Others are pending only after XGROUP SETID.
+  std::vector<StreamId> known;
+  std::remove_copy(ids.begin(), ids.end(), std::back_inserter(known), kMinStreamId);
+  if (known.empty()) {
+    return;
+  }
+  if (pending(group, {known.front(), known.back()}).size() > 0) {
+    for (const auto id : known) {
+      put_pending(group, {id, consumer.number, now_ms});
+    }
+    return;
+  }
+  const auto value = sortable_numbers({consumer.number, static_cast<std::uint64_t>(now_ms), 1});
+  Bytes records;
+  Bytes owned;
+  for (const auto id : known) {
+    put_element(records, Type::kStream, {pending_record(group, id), value});
+    put_element(owned, Type::kStream, {owned_record(group, consumer.number, id), {}});
+  }
+  sorted_chunks::insert(groups_, records);
+  sorted_chunks::insert(groups_, owned);
 }
 
 bool StreamEditor::erase_pending(const ConsumerGroup& group, StreamId id) {

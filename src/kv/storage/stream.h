@@ -115,6 +115,9 @@ class StreamEditor : public Stream {
 
   // Takes the entry away from its previous owner, if it has one.
   void put_pending(const ConsumerGroup& group, const PendingEntry& pending);
+  // The same for a first delivery of these entries, whose IDs ascend.
+  void put_pending(const ConsumerGroup& group, std::span<const StreamId> ids,
+                   const Consumer& consumer, std::int64_t now_ms);
   bool erase_pending(const ConsumerGroup& group, StreamId id);
 
  private:

@@ -1,12 +1,13 @@
 #include "kv/storage/table.h"
 
 #include <algorithm>
+#include <array>
 #include <cstring>
 #include <utility>
 
 #include "base/check.h"
 #include "base/checksum.h"
-#include "base/work.h"
+#include "base/work_containers.h"
 
 namespace kvorum::kv {
 namespace {
@@ -51,7 +52,40 @@ Spot Table::look(const KeyRef& key) const {
   return spot;
 }
 
-void Table::note_before(const Spot& spot) const {
+void Table::prefetch(std::span<const KeyRef> keys) const {
+  constexpr int kChainDepth = 3;
+  for (const auto& key : keys) {
+    rows_.prefetch_slot(key.slot);
+  }
+  for (const auto& key : keys) {
+    rows_.prefetch_bucket(key.slot, key.hash);
+  }
+  std::array<const Row*, kPrefetchKeys> rows{};
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    rows.at(i) = rows_.prefetch_row(keys[i].slot, keys[i].hash);
+  }
+  for (int depth = 0; depth < kChainDepth; ++depth) {
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+      const auto* const row = std::exchange(rows[i], nullptr);
+      if (row != nullptr && row->key() == keys[i].key) {
+        deadlines_.prefetch(*row);
+      } else if (row != nullptr) {
+        rows[i] = Rows::prefetch_next(*row);
+      }
+    }
+  }
+}
+
+void Table::note_length(const KeyRef& ref, const Row& row) {
+  const bool is_handle =
+      row.stored_type() != Type::kString && Large::id_of(row.stored_type(), row.value());
+  if (row.value_size() > kShortValueBytes || is_handle) {
+    long_keys_.set(ref.hash % long_keys_.size());
+  }
+}
+
+void Table::note_before(const Spot& spot) {
+  work::make_room(dirty_);  // mark() also runs in destructors, which cannot be suspended
   if (undo_ != nullptr) {
     undo_->note(spot);
   }
@@ -199,6 +233,7 @@ bool Table::load(ByteView key, const StoredRow& stored, bool cold) {
   row.set_type(stored.type);
   row.set_version(stored.version);
   digest_ += fingerprint(row);
+  note_length(spot.ref, row);
   if (cold && large(row) == nullptr && Rows::worth_chilling(row)) {
     chill(rows_.find(spot.ref));
   }
@@ -260,6 +295,7 @@ Rows Table::drop() {
   digest_ = scrub_digest_ = 0;
   dirty_.clear();
   dirty_bytes_ = dirty_chunk_bytes_ = 0;
+  long_keys_.reset();
   hand_ = laps_ = 0;
   larges_.merge(detached_);
   dropped_.push_back(std::exchange(larges_, {}));
@@ -278,6 +314,7 @@ std::size_t Table::undo_bytes() const { return undo_ != nullptr ? undo_->bytes()
 void Table::after_change(const KeyRef& ref, Row& row, Version version, std::size_t bytes_before) {
   row.set_version(version);
   add_to_digest(ref, fingerprint(row));
+  note_length(ref, row);
   mark(ref, row, bytes_before);
 }
 

@@ -2,8 +2,10 @@
 // the disk does not know yet. Every change goes through here.
 #pragma once
 
+#include <bitset>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <unordered_map>
 #include <utility>
 #include <vector>
@@ -53,6 +55,13 @@ class Table {
   Spot look(ByteView key) const { return look(KeyRef(key)); }
   Spot look(const KeyRef& key) const;
   std::optional<WallMs> deadline(const Row& row) const { return deadlines_.of(row); }
+  // Brings the rows and deadlines of at most kPrefetchKeys keys into the processor's cache. Their
+  // cache misses overlap, whereas those of one lookup follow one another.
+  static constexpr std::size_t kPrefetchKeys = 32;
+  void prefetch(std::span<const KeyRef> keys) const;
+  // False only if the key is absent or has at most kShortValueBytes. Causes no cache miss.
+  static constexpr std::size_t kShortValueBytes = 256;
+  bool may_be_long(ByteView key) const { return long_keys_[checksum(key) % long_keys_.size()]; }
 
   void put(const Spot& spot, ByteView value, Version version, std::optional<WallMs> deadline,
            Type type = Type::kString, std::uint32_t tag = 0);
@@ -62,7 +71,9 @@ class Table {
   // Bytes of the row's value, wherever they are.
   std::size_t value_bytes(const Row& row) const;
   // Null: its value lies in the row.
-  const Large* large(const Row& row) const;
+  const Large* large(const Row& row) const {
+    return row.stored_type() == Type::kString ? nullptr : large_of_collection(row);
+  }
   bool is_large(ByteView bytes) const { return bytes.size() > 4 * room_.most; }
   Large make_large(const Elements& from) { return {room_, ++last_id_, from}; }
   Large copy_of(const Large& large);
@@ -154,7 +165,9 @@ class Table {
   };
 
   std::uint64_t fingerprint(const Row& row) const;
-  void note_before(const Spot& spot) const;
+  const Large* large_of_collection(const Row& row) const;
+  void note_before(const Spot& spot);
+  void note_length(const KeyRef& ref, const Row& row);
   // Brackets of a change to a row that a reader sees before, or after it.
   void before_change(const Spot& spot) { add_to_digest(spot.ref, -fingerprint(*spot.row)); }
   void after_change(const KeyRef& ref, Row& row, Version version, std::size_t bytes_before);
@@ -184,6 +197,7 @@ class Table {
   std::vector<DirtyRef> dirty_;
   std::size_t dirty_bytes_ = 0;
   std::size_t dirty_chunk_bytes_ = 0;
+  std::bitset<4096> long_keys_;  // by hash; a bit stays set until drop()
   std::uint64_t expired_ = 0;
   std::uint64_t hand_ = 0;  // of the clock: a position among the rows
   unsigned laps_ = 0;       // times that it came round since it last found a row to make cold

@@ -17,7 +17,7 @@ std::optional<std::uint64_t> id_in(const Row& row) {
 
 }  // namespace
 
-const Large* Table::large(const Row& row) const {
+const Large* Table::large_of_collection(const Row& row) const {
   const auto id = id_in(row);
   return id ? &larges_.at(*id) : nullptr;
 }

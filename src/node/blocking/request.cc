@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "kv/kept_reply.h"
+#include "node/ordered/streamed_reply.h"
 
 namespace kvorum::node {
 namespace {
@@ -49,15 +50,18 @@ bool BlockingRequest::ready(Session& session) {
   if (session.ends) {
     unblock(Error{ErrorCode::kNoAuth, {}});
   }
-  if (read_ == nullptr && waiter_->may_read) {
+  if (successor_ == nullptr && waiter_->may_read) {
     start_read(session);
+  } else if (successor_ == nullptr && waiter_->has_result() && !waiter_->error &&
+             waiter_->reply.size() > kReplyPartBytes && deps_.sessions.has_room(session)) {
+    start_streaming(session);
   }
-  return read_ != nullptr ? read_->ready(session) : waiter_->has_result();
+  return successor_ != nullptr ? successor_->ready(session) : waiter_->has_result();
 }
 
 void BlockingRequest::reply(Session& session) {
-  if (read_ != nullptr) {
-    return read_->reply(session);
+  if (successor_ != nullptr) {
+    return successor_->reply(session);
   }
   auto& writer = deps_.sessions.reply(session);
   fill_receipt(session);
@@ -78,11 +82,12 @@ void BlockingRequest::reply(Session& session) {
 }
 
 void BlockingRequest::on_disconnect(Session& session) {
-  read_ != nullptr ? read_->on_disconnect(session) : deps_.waiters.release(*waiter_, false);
+  successor_ != nullptr ? successor_->on_disconnect(session)
+                        : deps_.waiters.release(*waiter_, false);
 }
 
 std::optional<Error> BlockingRequest::on_keyspace_dropped(Session& session, bool started) {
-  if (!started || read_ != nullptr) {
+  if (!started || successor_ != nullptr) {
     return deps_.keyspaces.missing();
   }
   const bool nothing_done = waiter_->is_waiting();
@@ -101,11 +106,22 @@ bool BlockingRequest::unblock(const std::optional<Error>& error) {
 }
 
 void BlockingRequest::start_read(Session& session) {
-  read_ =
+  successor_ =
       std::make_unique<ConfirmedRead>(deps_.reads, terms_, session, waiter_->command->command());
   deps_.waiters.release(*std::exchange(waiter_, nullptr), true);
   discount_wait(session);
   timeout.reset();
+}
+
+void BlockingRequest::start_streaming(Session& session) {
+  fill_receipt(session);
+  if (terms_.with_receipt) {
+    deps_.sessions.reply(session).array(2);
+  }
+  successor_ = std::make_unique<StreamedReply>(deps_.runtime, deps_.sessions, terms_,
+                                               std::move(waiter_->reply));
+  deps_.waiters.release(*std::exchange(waiter_, nullptr), true);
+  discount_wait(session);
 }
 
 void BlockingRequest::fill_receipt(Session& session) const {

@@ -34,8 +34,8 @@ class BlockingRequest final : public DataRequest {
   Result<void> start(Session& session, const Command&) override;
   bool ready(Session& session) override;
   void reply(Session& session) override;
-  std::optional<Error> cancel(Session& session) override { return read_->cancel(session); }
-  bool is_streaming() const override { return read_ != nullptr && read_->is_streaming(); }
+  std::optional<Error> cancel(Session& session) override { return successor_->cancel(session); }
+  bool is_streaming() const override { return successor_ != nullptr && successor_->is_streaming(); }
   void on_disconnect(Session& session) override;
   std::optional<Error> on_keyspace_dropped(Session& session, bool started) override;
   bool is_blocked() const override;
@@ -43,6 +43,7 @@ class BlockingRequest final : public DataRequest {
 
  private:
   void start_read(Session& session);
+  void start_streaming(Session& session);
   void fill_receipt(Session& session) const;
   // Keeps the wait out of the slow log and the latency statistics.
   void discount_wait(Session& session) const;
@@ -50,7 +51,8 @@ class BlockingRequest final : public DataRequest {
   const Deps& deps_;
   std::unique_ptr<BlockingCommand> command_;  // until it starts
   Waiter* waiter_ = nullptr;                  // from then on
-  RequestPtr read_;  // takes over from the waiter when XREAD has something to read
+  // Takes over from the waiter when XREAD has something to read, or when the reply is long.
+  RequestPtr successor_;
 };
 
 }  // namespace kvorum::node

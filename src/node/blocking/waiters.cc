@@ -87,8 +87,11 @@ void Waiters::drain() {
 
 ReplyWriter& Waiters::before_write(ConnId owner) { return waiters_.at(waiter_of(owner)).recorder; }
 
-void Waiters::after_write(ConnId owner, const Applied& applied) {
+void Waiters::after_write(ConnId owner, const Applied& applied, Bytes long_reply) {
   auto& waiter = waiters_.at(waiter_of(owner));
+  if (!long_reply.empty()) {
+    waiter.reply = std::move(long_reply);
+  }
   CHECK(!waiter.reply.empty(), "the reply of a detached write was dropped");
   waiter.applied = applied;
   written_.push_back(waiter.id);
@@ -230,6 +233,9 @@ void Waiters::on_timer(Waiter& waiter) {
     waiter.saw_empty ? finish(waiter) : confirm(waiter);
   } else if (waiter.phase == Waiter::Phase::kConfirming || (waiter.conn && withdraw(waiter))) {
     finish(waiter, unavailable(waiter.partition));
+  } else if (const auto progress =
+                 deps_.partitions.at(waiter.partition).progress_of(outbox_owner(waiter))) {
+    enter(waiter, waiter.phase, *progress + deps_.runtime.options().request_timeout);
   } else {
     waiter.error = Error{ErrorCode::kUnknown, {}};
     deps_.runtime.wake(waiter.conn);

@@ -86,7 +86,7 @@ class Waiters final : public WriteListener {
   bool empty() const { return waiters_.empty(); }
 
   ReplyWriter& before_write(ConnId owner) override;
-  void after_write(ConnId owner, const Applied& applied) override;
+  void after_write(ConnId owner, const Applied& applied, Bytes long_reply) override;
   void write_missed(ConnId owner) override;
   void each_read(ConnId, const VisitRead&) override {}
 

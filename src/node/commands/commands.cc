@@ -481,11 +481,11 @@ Result<Parsed> parse_in_script(std::span<const ByteView> args, std::size_t max_v
                           cmd::find_subcommand(*spec, args[1]) == nullptr)) {
     return fail(ErrorCode::kGeneric, "Unknown Redis command called from script");
   }
-  if (!look_up(args)) {
-    return fail(ErrorCode::kGeneric, "Wrong number of args calling Redis command from script");
-  }
   auto parsed = parse(args, {.value_bytes = max_value_bytes});
   if (!parsed) {
+    if (!look_up(args)) {
+      return fail(ErrorCode::kGeneric, "Wrong number of args calling Redis command from script");
+    }
     return tl::unexpected(parsed.error());
   }
   if (spec->script_id == 0 || spec->has(cmd::kRunsScript)) {

@@ -1,5 +1,6 @@
 #include "node/ordered/applier.h"
 
+#include <algorithm>
 #include <iterator>
 #include <utility>
 
@@ -50,6 +51,20 @@ void Applier::apply(const OnApplied& on_applied) {
     goes_on = !detached_ && on_applied(entry) && !deps_.worker.has_yielded();
     backlog_.pop_front();
   }
+}
+
+bool Applier::is_committed(std::uint64_t seq) const {
+  const auto client = deps_.proposer.outbox().client();
+  return std::any_of(backlog_.begin(), backlog_.end(), [&](const Entry& entry) {
+    Reader reader(entry.type == EntryType::kCommands ? ByteView(*entry.payload) : ByteView());
+    while (const auto head = decode_run_head(reader)) {
+      reader.take(head->bytes);
+      if (head->client == client && seq - head->first_seq < head->count) {
+        return true;
+      }
+    }
+    return false;
+  });
 }
 
 void Applier::on_state_replaced() {
@@ -107,42 +122,36 @@ ReplyWriter& Applier::begin_reply(std::uint64_t seq) {
   return applying_ ? deps_.listener.before_write(applying_) : no_reply_;
 }
 
-void Applier::write_recorded(std::uint64_t seq, Version version) {
+Bytes Applier::write_recorded(std::uint64_t seq, Version version) {
   if (auto reply =
           deps_.long_replies.take({version.index(), deps_.state.machine->applied_term(), seq})) {
     recorded_ = std::move(*reply);
   }
-  unsent_ = recorded_;
   no_yield_.emplace();
   auto& writer = begin_reply(seq);
   if (!denials_.empty()) {
     deps_.listener.log_denials(applying_, denials_);
   }
-  if (unsent_.size() <= kReplyPartBytes || !deps_.listener.stream_reply(applying_, unsent_)) {
-    kv::replay_own(unsent_, writer);
-  } else {
-    do {
-      no_yield_.reset();
-      work::charge(Fiber::kSliceNs);
-      no_yield_.emplace();
-    } while (!detached_ && deps_.listener.stream_reply(applying_, unsent_));
+  if (recorded_.size() > kReplyPartBytes) {
+    return std::exchange(recorded_, {});
   }
+  kv::replay_own(recorded_, writer);
   recorded_.clear();
   if (recorded_.capacity() > kKeptReplyBytes) {
     recorded_.shrink_to_fit();
   }
+  return {};
 }
 
 void Applier::after(ClientId client, std::uint64_t seq, Version version) {
   if (client != outbox().client() || detached_) {
     return;
   }
-  if (!no_yield_) {
-    write_recorded(seq, version);
-  }
-  if (applying_ && !detached_) {
+  auto long_reply = no_yield_ ? Bytes() : write_recorded(seq, version);
+  if (applying_) {
     deps_.listener.after_write(std::exchange(applying_, {}),
-                               {deps_.state.id, deps_.state.machine->applied_term(), version, seq});
+                               {deps_.state.id, deps_.state.machine->applied_term(), version, seq},
+                               std::move(long_reply));
   }
   no_yield_.reset();
 }

@@ -42,6 +42,8 @@ class Applier final : private kv::Observer {
   bool has_work() const { return !backlog_.empty() && !deps_.cold.blocks_apply(); }
   // Committed and not applied.
   std::deque<Entry>& backlog() { return backlog_; }
+  // Whether this node's command with that number is in the backlog.
+  bool is_committed(std::uint64_t seq) const;
   // Nothing is applied while a copy of this exists.
   std::shared_ptr<const void> hold() const { return hold_; }
   // The connection of this node whose write is being applied, if any.
@@ -61,7 +63,8 @@ class Applier final : private kv::Observer {
   void reply_ahead(std::uint64_t seq);
   // Takes the command out of the outbox, and returns where its reply goes.
   ReplyWriter& begin_reply(std::uint64_t seq);
-  void write_recorded(std::uint64_t seq, Version version);
+  // Returns the reply instead if it is long.
+  Bytes write_recorded(std::uint64_t seq, Version version);
 
   Deps deps_;
   bool detached_ = false;
@@ -75,7 +78,6 @@ class Applier final : private kv::Observer {
   ByteView denials_;
   Bytes recorded_;
   kv::ReplyRecorder recorder_{recorded_};
-  ByteView unsent_;
   NoReply no_reply_;
 };
 

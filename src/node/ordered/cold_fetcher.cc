@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <numeric>
 #include <utility>
 
 #include "base/codec.h"
@@ -11,33 +12,41 @@
 namespace kvorum::node {
 namespace {
 
-constexpr std::size_t kFetchRows = 4096;  // rows that later entries may add to a fetch
+// Limits of one part of a fetch. Later entries add rows only up to that number.
+constexpr std::size_t kFetchRows = 4096;
+constexpr std::size_t kFetchBytes = std::size_t{4} << 20;
+constexpr std::int64_t kRequestNs = 300;
 constexpr std::int64_t kRestoreNs = 3000;
-bool by_key(const kv::ColdRow& a, const kv::ColdRow& b) { return a.key < b.key; }
 
 }  // namespace
 
 bool ColdFetcher::fetch_values(const Command& command, ConnId conn) {
-  const auto before = wanted_.size();
-  state_.machine->missing(command, wanted_);
-  if (wanted_.size() == before) {
-    return true;
-  }
-  if (conn) {
-    value_waiters_.push_back(conn);
-  }
-  return false;
+  std::vector<kv::ColdRow> missing;
+  state_.machine->missing(command, missing);
+  request(missing, conn);
+  return missing.empty();
 }
 
 void ColdFetcher::prefetch(const Command& command) {
-  if (!state_.machine->is_locked()) {
-    state_.machine->missing_keys(command, wanted_);
+  if (!state_.machine->is_locked() && state_.machine->cold() > 0) {
+    std::vector<kv::ColdRow> missing;
+    state_.machine->missing_keys(command, missing);
+    request(missing, ConnId());
   }
 }
 
+// The rows are collected first, so that a suspension does not divide them between two fetches.
 void ColdFetcher::request(const std::vector<kv::ColdRow>& rows, ConnId conn) {
-  wanted_.insert(wanted_.end(), rows.begin(), rows.end());
-  if (conn) {
+  RowSet distinct;
+  for (const auto& row : rows) {
+    work::charge(kRequestNs);
+    distinct.insert(distinct.end(), row);
+  }
+  if (distinct.size() > wanted_.size()) {
+    distinct.swap(wanted_);
+  }
+  wanted_.merge(distinct);
+  if (conn && !rows.empty()) {
     value_waiters_.push_back(conn);
   }
 }
@@ -57,31 +66,38 @@ bool ColdFetcher::prepare(const std::deque<Entry>& entries) {
   if (missing.empty()) {
     try_out(entry, missing);
   }
-  apply_waits_ = !missing.empty();
-  for (std::size_t i = 1; apply_waits_ && i < entries.size() && missing.size() < kFetchRows; ++i) {
+  const bool waits = !missing.empty();
+  for (std::size_t i = 1; waits && i < entries.size() && missing.size() < kFetchRows; ++i) {
     state_.machine->missing(entries[i], missing);
   }
   request(missing, ConnId());
-  return !apply_waits_;
+  apply_waits_ = waits;
+  return !waits;
 }
 
 void ColdFetcher::drain(Output& out) {
-  if (wanted_.empty() || fetching_) {
+  if (!part_.empty() || (remaining_.empty() && wanted_.empty())) {
     return;
   }
-  std::sort(wanted_.begin(), wanted_.end(), by_key);
-  const auto same =
-      std::unique(wanted_.begin(), wanted_.end(),
-                  [](const kv::ColdRow& a, const kv::ColdRow& b) { return a.key == b.key; });
-  wanted_.erase(same, wanted_.end());
-  fetches_ += wanted_.size();
-  asked_ = std::exchange(wanted_, {});
+  if (remaining_.empty()) {
+    remaining_.swap(wanted_);
+  }
   FetchJob job{state_.id, state_.machine->generation(), 0, {}};
-  for (const auto& row : asked_) {
+  for (std::size_t bytes = 0;
+       !remaining_.empty() && part_.size() < kFetchRows && bytes < kFetchBytes;) {
+    const auto& row = part_.emplace_back(std::move(remaining_.extract(remaining_.begin()).value()));
+    bytes += row.bytes;
     job.keys.push_back(row.key);
   }
+  fetches_ += part_.size();
   out.fetches.push_back(std::move(job));
-  fetching_ = true;
+}
+
+bool ColdFetcher::is_one_part(const std::vector<kv::ColdRow>& rows) {
+  const auto add = [](std::uint64_t sum, const kv::ColdRow& row) { return sum + row.bytes; };
+  return rows.size() <= 1 ||
+         (rows.size() <= kFetchRows &&
+          std::accumulate(rows.begin(), rows.end() - 1, std::uint64_t{0}, add) < kFetchBytes);
 }
 
 void ColdFetcher::on_fetched(FetchDone done, bool installing) {
@@ -93,19 +109,22 @@ void ColdFetcher::on_fetched(FetchDone done, bool installing) {
 
 bool ColdFetcher::restore_arrived() {
   const auto done = *std::exchange(arrived_, std::nullopt);
-  fetching_ = apply_waits_ = false;
-  const auto asked = std::exchange(asked_, {});
-  // Who still misses one of these asks again.
-  std::erase_if(wanted_, [&asked](const kv::ColdRow& row) {
-    return std::binary_search(asked.begin(), asked.end(), row, by_key);
-  });
-  wake_value_waiters();
+  const auto asked = std::exchange(part_, {});
+  for (const auto& row : asked) {
+    wanted_.erase(row);  // whoever still misses it asks again
+  }
+  partly_restored_ = !remaining_.empty();
+  if (!partly_restored_) {
+    apply_waits_ = false;
+    wake_value_waiters();
+  }
   if (done.job.generation != state_.machine->generation()) {
     return true;  // of rows that are gone, or will be before anybody reads them
   }
   bool whole = true;
   for (std::size_t i = 0; i < done.values.size(); ++i) {
     work::charge(kRestoreNs);
+    work::charge_bytes(asked[i].bytes);
     whole = state_.machine->restore(asked[i], done.values[i]) && whole;
   }
   if (!whole) {
@@ -116,8 +135,9 @@ bool ColdFetcher::restore_arrived() {
 }
 
 void ColdFetcher::on_state_replaced() {
-  apply_waits_ = false;
+  apply_waits_ = partly_restored_ = false;
   wanted_.clear();
+  remaining_.clear();
   wake_value_waiters();
 }
 

@@ -5,6 +5,7 @@
 #include <deque>
 #include <functional>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "kv/machine.h"
@@ -35,18 +36,26 @@ class ColdFetcher {
   bool prepare(const std::deque<Entry>& entries);
   bool blocks_apply() const { return apply_waits_; }
 
-  // One fetch is in flight at a time.
+  // One fetch is in flight at a time. A long one is read and restored in parts.
   void drain(Output& out);
+  static bool is_one_part(const std::vector<kv::ColdRow>& rows);
   // `installing`: a snapshot is replacing the state, so the values are of no use.
   void on_fetched(FetchDone done, bool installing);
   bool has_arrived() const { return arrived_.has_value(); }
   // Only between commands. If the disk lacks a value, it stops the node and returns false.
   bool restore_arrived();
+  // If so, nothing may be evicted: whoever waits needs all parts at once.
+  bool is_partly_restored() const { return partly_restored_; }
   void on_state_replaced();
   // Keys requested from the disk since the start.
   std::uint64_t fetches() const { return fetches_; }
 
  private:
+  struct ByKey {
+    bool operator()(const kv::ColdRow& a, const kv::ColdRow& b) const { return a.key < b.key; }
+  };
+  using RowSet = std::set<kv::ColdRow, ByKey>;
+
   // Runs the entry and undoes it, to find values that depend on its earlier commands.
   void try_out(const Entry& entry, std::vector<kv::ColdRow>& missing);
   // Visits the connections that wait for the entry, some more than once.
@@ -58,11 +67,12 @@ class ColdFetcher {
   const Outbox& outbox_;
   WriteListener& listener_;
   bool apply_waits_ = false;
-  std::vector<kv::ColdRow> wanted_;  // for the next fetch, with duplicates
-  std::vector<kv::ColdRow> asked_;   // in the current fetch
+  bool partly_restored_ = false;
+  RowSet wanted_;                  // for the next fetch
+  RowSet remaining_;               // of the current fetch
+  std::vector<kv::ColdRow> part_;  // in flight, or arrived
   std::vector<ConnId> value_waiters_;
   std::optional<FetchDone> arrived_;
-  bool fetching_ = false;
   std::uint64_t fetches_ = 0;
 };
 

@@ -57,6 +57,16 @@ void Partition::discard_keys() {
   }
 }
 
+std::optional<Instant> Partition::progress_of(ConnId owner) {
+  const auto at = worker_.applied_at();
+  if (integrity_.quarantined() ||
+      deps_.runtime.now().mono - at >= deps_.runtime.options().request_timeout) {
+    return std::nullopt;
+  }
+  const auto seq = outbox().first_of(owner);
+  return seq && applier_.is_committed(*seq) ? std::optional(at) : std::nullopt;
+}
+
 void Partition::request_checkpoint(Instant now) {
   checkpointer_.require();
   wake_at_ = now;
@@ -80,11 +90,11 @@ void Partition::step(SnapshotDone done, Now now) {
   raft().step(std::move(done.chunk), group_.log_now(now));
 }
 
-void Partition::fetched(const FetchDone& done) {
+void Partition::fetched(FetchDone done) {
   if (done.job.id == BackgroundScan::kFetchId) {
-    scanned_ = done;
+    scanned_ = std::move(done);
   } else {
-    cold_.on_fetched(done, snapshots_.is_installing());
+    cold_.on_fetched(std::move(done), snapshots_.is_installing());
   }
   restore_fetched();
 }
@@ -199,7 +209,8 @@ void Partition::fetch(Output& out) {
 bool Partition::evict(std::size_t rows) {
   const bool written = !checkpointer_.is_writing() || KVORUM_MUTANT(kEvictEarly);
   return id() != kMetaPartition && written && !snapshots_.is_installing() &&
-         !cold_.blocks_apply() && !is_locked() && state_.machine->evict(rows);
+         !cold_.blocks_apply() && !cold_.is_partly_restored() && !is_locked() &&
+         state_.machine->evict(rows);
 }
 
 void Partition::propose(Output& out, Now now) {

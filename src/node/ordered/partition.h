@@ -82,6 +82,9 @@ class Partition {
 
   // Committed entries that are not applied, as far as this node knows.
   std::uint64_t lag() const { return group_.known_commit().value() - machine().applied().value(); }
+  // The timeout of a committed write counts from the last progress in applying. Returns that time
+  // if the owner's first write is committed and has not timed out by this rule.
+  std::optional<Instant> progress_of(ConnId owner);
   // Starts a checkpoint of everything applied so far, without waiting for the interval.
   void request_checkpoint(Instant now);
   // For KV.FAULT CORRUPT.
@@ -92,7 +95,7 @@ class Partition {
   void step(const raft::Message& message, Now now);
   void step(LoadDone done, Now now) { raft().step(std::move(done.loaded), group_.log_now(now)); }
   void step(SnapshotDone done, Now now);
-  void fetched(const FetchDone& done);
+  void fetched(FetchDone done);
   void moving(NodeId peer, Instant since, Now now);
   void persisted(std::uint64_t ticket, Now now) { had_input_ |= log_.persisted(ticket, now); }
   void tick(Now now);

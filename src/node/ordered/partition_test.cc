@@ -118,7 +118,9 @@ TEST_F(CheckpointerTest, DiscardedStateIsFreedInSlices) {
 struct FakeListener final : WriteListener {
   explicit FakeListener(Connections& clients) : connections(clients) {}
   ReplyWriter& before_write(ConnId conn) override { return connections.reply(conn); }
-  void after_write(ConnId, const Applied& applied) override { sequence.push_back(applied.seq); }
+  void after_write(ConnId, const Applied& applied, Bytes) override {
+    sequence.push_back(applied.seq);
+  }
   void write_missed(ConnId) override { ADD_FAILURE() << "no snapshot was installed"; }
   void each_read(ConnId, const VisitRead&) override {}
   Connections& connections;

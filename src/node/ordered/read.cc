@@ -196,6 +196,12 @@ std::optional<Error> OrderedRead::cancel(Session& session) {
   if (const auto serves = deps_.quarantine.check(terms_.partition, everywhere()); !serves) {
     return serves.error();
   }
+  if (const auto progress = target_.worker().progressed_at();
+      task_ != nullptr && task_->state == ReadTask::State::kRunning &&
+      deps_.runtime.now().mono - progress < deps_.runtime.options().request_timeout) {
+    session.stalled = progress;
+    return std::nullopt;
+  }
   if (target_.is_locked() && target_.raft().leader()) {
     return Error{ErrorCode::kTimeout, "the database is busy with a long command"};
   }

@@ -16,7 +16,8 @@ namespace {
 constexpr Duration kMaxBatchTime = 10ms;
 // SCRIPT KILL spares a short script that merely happens to be suspended.
 constexpr Duration kKillableAfter = 100ms;
-// A read that still lacks cold data then keeps the lock, so that nothing is evicted in between.
+// A read that still lacks cold data then keeps the lock, so that nothing is evicted in between. So
+// does one that lacks much.
 constexpr int kUnlockedFetches = 3;
 constexpr std::size_t kMaxScriptLogLines = 1000;  // of one command
 constexpr std::size_t kMaxScriptLogBytes = 1024;  // of one line
@@ -60,6 +61,9 @@ void Worker::finish() {
 
 void Worker::end_slice(bool done) {
   ran_in_ = runtime_.iteration();
+  if (!waits_for_disk_) {
+    note_progress();
+  }
   if (!done) {
     yielded_ = true;
     return state_.machine->lock(before_);
@@ -69,6 +73,13 @@ void Worker::end_slice(bool done) {
     for (const auto conn : std::exchange(waiters_, {})) {
       runtime_.wake(conn);
     }
+  }
+}
+
+void Worker::note_progress() {
+  progressed_at_ = runtime_.now().mono;
+  if (task_ == Task::kApply || task_ == Task::kRestore) {
+    applied_at_ = progressed_at_;
   }
 }
 
@@ -112,18 +123,24 @@ void Worker::run_read(ReadTask& read, WallMs log_time) {
 }
 
 bool Worker::fetch(const std::vector<kv::ColdRow>& rows) {
-  if (restartable_ != nullptr) {
+  if (restartable_ != nullptr && ColdFetcher::is_one_part(rows)) {
     restartable_->state = ReadTask::State::kWaiting;
     cold_.request(rows, restartable_->conn);
     return false;
   }
   cold_.request(rows, ConnId());
-  waits_for_disk_ = true;
-  while (!cancelled_ && !cold_.has_arrived()) {
-    Fiber::suspend();
-  }
-  waits_for_disk_ = false;
-  return !cancelled_ && cold_.restore_arrived();
+  do {
+    note_progress();
+    waits_for_disk_ = true;
+    while (!cancelled_ && !cold_.has_arrived()) {
+      Fiber::suspend();
+    }
+    waits_for_disk_ = false;
+    if (cancelled_ || !cold_.restore_arrived()) {
+      return false;
+    }
+  } while (cold_.is_partly_restored());
+  return true;
 }
 
 void Worker::begin_command() { command_ = {runtime_.now().mono}; }

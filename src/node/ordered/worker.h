@@ -29,6 +29,10 @@ class Worker final : public kv::Supervisor {
   bool is_free() const { return !is_busy() && paused_in_ != runtime_.iteration(); }
   // Whether the next iteration should follow at once.
   bool is_runnable() const { return is_busy() ? !waits_for_disk_ || cancelled_ : !is_free(); }
+  // When committed entries, or the cold data that they need, were last worked on.
+  Instant applied_at() const { return applied_at_; }
+  // When the current task last did anything but wait for the disk.
+  Instant progressed_at() const { return progressed_at_; }
   // Whether the keys may be read. If not, the connection is woken once they may.
   bool await_unlocked(ConnId conn);
 
@@ -69,6 +73,7 @@ class Worker final : public kv::Supervisor {
   };
 
   void end_slice(bool done);
+  void note_progress();
 
   Runtime& runtime_;
   AppliedState& state_;
@@ -76,6 +81,8 @@ class Worker final : public kv::Supervisor {
   Fiber fiber_;
   std::uint64_t ran_in_ = 0;  // iterations
   std::uint64_t paused_in_ = 0;
+  Instant applied_at_;
+  Instant progressed_at_;
   std::vector<ConnId> waiters_;
   std::shared_ptr<const void> read_token_ = std::make_shared<char>();
 

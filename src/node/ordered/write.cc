@@ -1,7 +1,6 @@
 #include "node/ordered/write.h"
 
 #include "base/mutant.h"
-#include "kv/kept_reply.h"
 #include "model/partitions.h"
 #include "node/cluster/keyspace_change.h"
 #include "node/commands/arguments.h"
@@ -44,22 +43,9 @@ Result<void> OrderedWrite::start(Session& session, const Command& command) {
   return {};
 }
 
-void OrderedWrite::reply(Session& session) {
-  auto& writer = deps_.sessions.reply(session);
-  kv::replay_own(std::exchange(*unsent_, {}), writer);
-  if (terms_.with_receipt) {
-    deps_.sessions.reply_receipt(receipt(), writer);
-  }
-}
-
-bool OrderedWrite::stream(Session& session, ByteView& unsent) {
-  unsent_ = &unsent;
-  unsent = kv::replay_some(unsent, kReplyPartBytes, deps_.sessions.reply(session));
-  return !unsent.empty();
-}
-
 std::optional<Error> OrderedWrite::cancel(Session& session) {
-  if (is_streaming()) {
+  if (const auto progress = partition ? target_.progress_of(session.id) : std::nullopt) {
+    session.stalled = *progress;
     return std::nullopt;
   }
   const auto partitions = targets(session);
@@ -77,8 +63,13 @@ std::optional<Error> OrderedWrite::cancel(Session& session) {
     }
     read->on_write_cancelled(session);
   }
-  return never_sent || KVORUM_MUTANT(kUnknownAsFailure) ? deps_.health.no_leader()
-                                                        : Error{ErrorCode::kUnknown, {}};
+  if (!never_sent && !KVORUM_MUTANT(kUnknownAsFailure)) {
+    return Error{ErrorCode::kUnknown, {}};
+  }
+  return target_.is_locked() && target_.raft().leader()
+             ? Error{ErrorCode::kNoLeader,
+                     "the database is busy with a long command; nothing was done"}
+             : deps_.health.no_leader();
 }
 
 std::optional<Error> OrderedWrite::on_keyspace_dropped(Session& session, bool started) {

@@ -44,11 +44,7 @@ class OrderedWrite final : public DataRequest {
   bool may_follow(Session& session, const Request&) override;
   Result<void> start(Session& session, const Command& command) override;
   bool ready(Session&) override { return false; }
-  // Only completes a reply that is being streamed.
-  void reply(Session& session) override;
-  bool is_streaming() const override { return unsent_ != nullptr; }
-  // Writes the next part, and returns whether more is left.
-  bool stream(Session& session, ByteView& unsent);
+  void reply(Session&) override {}
   // The reads that relied on this write need a ReadIndex round of their own now.
   std::optional<Error> cancel(Session& session) override;
   std::optional<Error> on_keyspace_dropped(Session& session, bool started) override;
@@ -69,7 +65,6 @@ class OrderedWrite final : public DataRequest {
   Scope scope_;
   std::uint64_t seals_ = 0;  // Outbox::seals() when it was added
   std::size_t outstanding_ = 0;
-  ByteView* unsent_ = nullptr;
 };
 
 }  // namespace kvorum::node

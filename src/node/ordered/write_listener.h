@@ -33,11 +33,10 @@ class WriteListener {
   virtual std::shared_ptr<ReadTask> reply_ahead(ConnId) { return nullptr; }
   // Returns where the reply of the connection's next write goes.
   virtual ReplyWriter& before_write(ConnId conn) = 0;
-  // Writes the next part of a long reply, and returns whether more is left. `unsent` has to last
-  // until after_write().
-  virtual bool stream_reply(ConnId, ByteView& /*unsent*/) { return false; }
   virtual void log_denials(ConnId, ByteView /*denials*/) {}
-  virtual void after_write(ConnId conn, const Applied& applied) = 0;
+  // `long_reply` is the recorded reply if that is longer than kReplyPartBytes, and was therefore
+  // not written. Otherwise it is empty.
+  virtual void after_write(ConnId conn, const Applied& applied, Bytes long_reply) = 0;
   // The write took effect inside a snapshot, which has no replies.
   virtual void write_missed(ConnId conn) = 0;
   // Visits the connection's started reads that cannot fetch cold data themselves.

@@ -7,6 +7,7 @@
 #include "node/cluster/metadata_change.h"
 #include "node/commands/arguments.h"
 #include "node/ordered/read.h"
+#include "node/ordered/streamed_reply.h"
 #include "node/ordered/write.h"
 
 namespace kvorum::node {
@@ -15,7 +16,7 @@ std::shared_ptr<ReadTask> WriteReplies::reply_ahead(ConnId conn) {
   auto* session = deps_.sessions.find(conn);
   while (session != nullptr && !session->queue.empty()) {
     auto* read = session->queue.front().as<OrderedRead>();
-    if (read == nullptr && !session->queue.front().is_part()) {
+    if (read == nullptr && !session->queue.front().is_answered()) {
       deps_.watches.check(*session);
       break;
     }
@@ -26,15 +27,6 @@ std::shared_ptr<ReadTask> WriteReplies::reply_ahead(ConnId conn) {
     deps_.pipeline.reply_first(*session);
   }
   return nullptr;
-}
-
-bool WriteReplies::stream_reply(ConnId conn, ByteView& unsent) {
-  auto* session = deps_.sessions.find(conn);
-  if (session == nullptr) {
-    return false;
-  }
-  auto* write = session->queue.front().as<OrderedWrite>();
-  return write != nullptr && write->outstanding() == 1 && write->stream(*session, unsent);
 }
 
 void WriteReplies::log_denials(ConnId conn, ByteView denials) {
@@ -49,7 +41,7 @@ ReplyWriter& WriteReplies::before_write(ConnId conn) {
     return is_detached(conn) ? detached_->before_write(conn) : no_reply_;
   }
   while (!session->queue.empty() && (session->queue.front().as<OrderedRead>() != nullptr ||
-                                     session->queue.front().is_part())) {
+                                     session->queue.front().is_answered())) {
     deps_.pipeline.reply_first(*session);
   }
   CHECK(!session->queue.empty(), "a write is applied for a connection that waits for nothing");
@@ -70,10 +62,11 @@ ReplyWriter& WriteReplies::before_write(ConnId conn) {
   return reply;
 }
 
-void WriteReplies::after_write(ConnId conn, const Applied& applied) {
+void WriteReplies::after_write(ConnId conn, const Applied& applied, Bytes long_reply) {
   auto* session = deps_.sessions.find(conn);
   if (session == nullptr) {
-    return is_detached(conn) ? detached_->after_write(conn, applied) : void();
+    return is_detached(conn) ? detached_->after_write(conn, applied, std::move(long_reply))
+                             : void();
   }
   auto& first = session->queue.front();
   if (auto* change = first.as<MetadataChange>()) {
@@ -97,6 +90,13 @@ void WriteReplies::after_write(ConnId conn, const Applied& applied) {
   receipt.seq = applied.seq;
   session->seen_partition = applied.partition;
   session->seen_index = applied.version.index();
+  if (!long_reply.empty()) {
+    auto streamed = std::make_unique<StreamedReply>(deps_.runtime, deps_.sessions, write.terms(),
+                                                    std::move(long_reply));
+    streamed->reads = std::move(write.reads);
+    first.request = std::move(streamed);
+    return deps_.runtime.wake(conn);
+  }
   if (write.terms().with_receipt) {
     deps_.sessions.reply_receipt(receipt, deps_.sessions.reply(*session));
   }
@@ -124,8 +124,9 @@ void WriteReplies::write_missed(ConnId conn) {
     return is_detached(conn) ? detached_->write_missed(conn) : void();
   }
   // What waits ahead of the write must not see it.
-  while (session->queue.front().as<OrderedRead>() != nullptr || session->queue.front().is_part()) {
-    if (session->queue.front().is_part()) {
+  while (session->queue.front().as<OrderedRead>() != nullptr ||
+         session->queue.front().is_answered()) {
+    if (session->queue.front().is_answered()) {
       deps_.pipeline.reply_first(*session);
       continue;
     }
@@ -157,7 +158,7 @@ void WriteReplies::each_read(ConnId conn, const VisitRead& visit) {
       if (read->task() == nullptr) {
         visit(decoded(read->saved_command), writes);
       }
-    } else if (!session->queue[i].is_part()) {  // MULTI and queued commands are not in the log
+    } else if (!session->queue[i].is_answered()) {
       ++writes;
     }
   }

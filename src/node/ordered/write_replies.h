@@ -28,10 +28,9 @@ class WriteReplies final : public WriteListener {
   void set_detached_listener(WriteListener& listener) { detached_ = &listener; }
 
   std::shared_ptr<ReadTask> reply_ahead(ConnId conn) override;
-  bool stream_reply(ConnId conn, ByteView& unsent) override;
   void log_denials(ConnId conn, ByteView denials) override;
   ReplyWriter& before_write(ConnId conn) override;
-  void after_write(ConnId conn, const Applied& applied) override;
+  void after_write(ConnId conn, const Applied& applied, Bytes long_reply) override;
   void write_missed(ConnId conn) override;
   void each_read(ConnId conn, const VisitRead& visit) override;
 

@@ -19,9 +19,9 @@ bool LocalReader::fetch_value(PartitionId id, const Command& search, ConnId conn
                               : leaderless_.fetch_values(id, search.args[0], conn);
 }
 
-void LocalReader::on_fetched(const FetchDone& done) {
+void LocalReader::on_fetched(FetchDone done) {
   if (auto* partition = partitions_.find(done.job.partition)) {
-    return partition->fetched(done);
+    return partition->fetched(std::move(done));
   }
   std::vector<ConnId> woken;
   const bool whole = leaderless_.fetched(done, clock_.now(), woken);

@@ -31,7 +31,7 @@ class LocalReader {
   // Whether the value of KV.SEARCH's key is in memory. If not, `conn` is woken once it is.
   bool fetch_value(PartitionId id, const Command& search, ConnId conn);
   // Stops the node if the disk lacks a value.
-  void on_fetched(const FetchDone& done);
+  void on_fetched(FetchDone done);
   // This node must hold the partitions.
   void read(const Keyspace& keyspace, const std::vector<PartitionId>& partitions,
             const Command& command, ReplyWriter& reply);

@@ -26,6 +26,7 @@ class Request {
     kPublish,
     kOrderedRead,
     kOrderedWrite,
+    kStreamedReply,
     kBlocking,
     kLeaderless,
     kMetadataChange
@@ -97,6 +98,8 @@ struct Pending {
   Brief brief = {};
 
   bool is_part() const { return request->kind == Request::Kind::kTransactionPart; }
+  // Whether all that is left to do is to write its reply.
+  bool is_answered() const { return is_part() || request->kind == Request::Kind::kStreamedReply; }
   template <class Type>
   Type* as() const {
     return request->kind == Type::kKind ? static_cast<Type*>(request.get()) : nullptr;

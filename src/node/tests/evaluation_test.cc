@@ -163,6 +163,31 @@ TEST_F(Evaluation, ALongReplyBypassesTheLog) {
       10'000U);
 }
 
+TEST_F(Evaluation, TheLongReplyOfAWriteWaitsForItsClientAndHoldsUpNobodyElse) {
+  for (const auto* pop : {"LPOP l 20", "BLMPOP 0 1 l LEFT COUNT 20", "KV.RECEIPT LPOP l 20"}) {
+    eval("for i = 1, 20 do redis.call('RPUSH', 'l', string.rep('x', 1e5)) end");
+    const Sent sent{follower_, cluster_.connect(follower_), 3};
+    auto& full = cluster_.node(follower_).connections->full;
+    full.insert(sent.conn);
+    for (const auto* line : {pop, "LLEN l", "SET k v"}) {
+      cluster_.send(sent.node, sent.conn, words(line));
+    }
+    cluster_.run_for(8s);
+    EXPECT_EQ(ask("LLEN l"), "0");
+    EXPECT_THAT(cluster_.replies(sent.node, sent.conn), testing::IsEmpty()) << pop;
+    full.erase(sent.conn);
+    cluster_.node(follower_).node->room(sent.conn, cluster_.now());
+    EXPECT_THAT(await(sent), ElementsAre(testing::SizeIs(testing::Gt(2'000'000)), "0", "OK"));
+  }
+}
+
+TEST_F(Evaluation, LongRepliesKeepTheirOrderInAPipeline) {
+  const Line script{"EVAL", "return {redis.call('INCR', 'n'), string.rep('x', 3e5), 'end'}", "0"};
+  const auto is_long = testing::AllOf(HasSubstr("end"), testing::SizeIs(testing::Gt(300'000)));
+  EXPECT_THAT(ask({script, words("GET n"), script, words("INCR n"), script, words("GET n")}),
+              ElementsAre(is_long, "\"1\"", is_long, "3", is_long, "\"4\""));
+}
+
 TEST_F(Evaluation, AScriptThatWritesTooMuchChangesNothing) {
   EXPECT_THAT(eval("local v = string.rep('x', 1e6) for i = 1, 100 do redis.pcall('SET', i, v) end"),
               HasSubstr("bytes of memory"));
@@ -199,6 +224,13 @@ TEST_F(Evaluation, GeoScoresTravelAsValues) {
   EXPECT_THAT(*entries.value().at(0).payload, Not(HasSubstr("STOREDIST")));
 }
 
+TEST_F(Evaluation, AWriteThatTimesOutBehindLongScriptsNamesThem) {
+  send(leader_, std::vector<Line>(8, {"EVAL", kEndless, "0"}));
+  ASSERT_TRUE(await_lock(leader_));
+  EXPECT_THAT(await(send(leader_, {{"SET", "other", "v"}}))[0], HasSubstr("busy with a long"));
+  cluster_.run_for(5s);
+}
+
 class ColdEvaluation : public Evaluation {
  protected:
   ColdEvaluation() : Evaluation(1) {}
@@ -212,6 +244,73 @@ TEST_F(ColdEvaluation, AScriptRunsOnceHoweverManyColdValuesItReads) {
             "60300");
   const auto& log = cluster_.node(leader_).notes;
   EXPECT_EQ(log.find("script: ran"), log.rfind("script: ran"));
+}
+
+class ColdStream : public ColdEvaluation {
+ protected:
+  static constexpr std::size_t kEntries = 30;
+
+  ColdStream() {
+    ask("XGROUP CREATE s g 0 MKSTREAM");
+    for (std::size_t i = 0; i < kEntries; ++i) {
+      ask({{"XADD", "s", "*", "f", std::string(1 << 19, 'x')}});
+    }
+    EXPECT_TRUE(cluster_.run_until([&] { return machine(follower_).cold() == kEntries; }));
+    disk().fetches_held = true;
+  }
+  TestNode& disk() { return cluster_.node(follower_); }
+
+  // Lets the disk answer one job every `pause`. Returns how many keys each job had.
+  std::vector<std::size_t> serve_slowly(const Sent& sent, Duration pause) {
+    std::vector<std::size_t> parts;
+    while (cluster_.replies(sent.node, sent.conn).empty() && parts.size() < 100) {
+      cluster_.run_for(pause);
+      std::vector<DiskDone> done;
+      disk().fetcher->run(std::exchange(disk().fetches, {}), done);
+      for (auto& one : done) {
+        if (const auto& job = std::get<FetchDone>(one).job; job.id == 0) {
+          parts.push_back(job.keys.size());
+        }
+        disk().node->step(std::move(one), cluster_.now());
+      }
+    }
+    disk().fetches_held = false;
+    return parts;
+  }
+};
+
+TEST_F(ColdStream, ALongFetchIsDividedAndReadsEachChunkOnce) {
+  const auto sent = send(follower_, {words("XREADGROUP GROUP g c STREAMS s >")});
+  EXPECT_THAT(serve_slowly(sent, 100ms), ElementsAre(8, 8, 8, 6));
+  EXPECT_GT(await(sent)[0].size(), kEntries << 19);
+}
+
+TEST_F(ColdStream, ACommittedWriteOutlastsTheTimeoutWhileItsDataArrives) {
+  const auto start = cluster_.now().mono;
+  const auto sent = send(follower_, {words("XREADGROUP GROUP g c STREAMS s >"), words("INCR n")});
+  serve_slowly(sent, 1450ms);
+  EXPECT_GT(cluster_.now().mono - start, Options().request_timeout);
+  const auto replies = await(sent);
+  EXPECT_GT(replies[0].size(), kEntries << 19) << replies[0];
+  EXPECT_EQ(replies[1], "1");
+}
+
+TEST_F(ColdStream, ABlockingPopOutlastsItToo) {
+  const auto sent = send(follower_, {words("XREADGROUP GROUP g c BLOCK 0 STREAMS s >")});
+  serve_slowly(sent, 1450ms);
+  EXPECT_GT(await(sent)[0].size(), kEntries << 19);
+}
+
+TEST_F(ColdStream, ARunningReadOutlastsItToo) {
+  const auto sent = send(follower_, {words("XRANGE s - +")});
+  EXPECT_THAT(serve_slowly(sent, 1450ms), ElementsAre(8, 8, 8, 6));
+  EXPECT_GT(await(sent)[0].size(), kEntries << 19);
+}
+
+TEST_F(ColdStream, RequestsTimeOutIfTheDiskDoesNotAnswer) {
+  EXPECT_THAT(ask("XRANGE s - +"), HasSubstr("TIMEOUT"));
+  EXPECT_THAT(ask("XREADGROUP GROUP g c STREAMS s >"), HasSubstr("UNKNOWN"));
+  disk().fetches_held = false;
 }
 
 }  // namespace

@@ -1,0 +1,54 @@
+// Takes the place of an applied write whose reply is long, and writes that reply in parts as the
+// client reads it.
+#pragma once
+
+#include <utility>
+
+#include "kv/kept_reply.h"
+#include "node/ordered/read_task.h"
+#include "node/runtime.h"
+#include "node/session/request.h"
+#include "node/session/sessions.h"
+
+namespace kvorum::node {
+
+class StreamedReply final : public DataRequest {
+ public:
+  // The session already has the write's receipt.
+  StreamedReply(Runtime& runtime, Sessions& sessions, const Terms& terms, Bytes recorded)
+      : DataRequest(Kind::kStreamedReply, Access::kWrite, terms),
+        runtime_(runtime),
+        sessions_(sessions),
+        recorded_(std::move(recorded)) {
+    partition = terms.partition;
+  }
+
+  bool is_streaming() const override { return true; }
+
+  bool ready(Session& session) override {
+    if (unsent_.empty() || !sessions_.has_room(session)) {
+      return unsent_.empty();
+    }
+    unsent_ = kv::replay_some(unsent_, kReplyPartBytes, sessions_.reply(session));
+    if (!unsent_.empty()) {
+      runtime_.yield(session.id);
+    }
+    return unsent_.empty();
+  }
+
+  void reply(Session& session) override {
+    auto& writer = sessions_.reply(session);
+    kv::replay_own(unsent_, writer);
+    if (terms_.with_receipt) {
+      sessions_.reply_receipt(session.receipt, writer);
+    }
+  }
+
+ private:
+  Runtime& runtime_;
+  Sessions& sessions_;
+  Bytes recorded_;
+  ByteView unsent_ = recorded_;
+};
+
+}  // namespace kvorum::node
