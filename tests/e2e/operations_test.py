@@ -1,4 +1,4 @@
-"""docs/operations.md names all that there is to set and to see: compared with a running node."""
+"""docs/operations.md and docs/monitoring.md list every setting, status field and metric."""
 
 import os
 import re
@@ -16,9 +16,9 @@ def read(name):
         return file.read()
 
 
-def table_words(heading):
+def table_words(page, heading):
     """What stands in backquotes in the tables below that heading."""
-    section = read("operations.md").split(f"\n## {heading}\n")[1].split("\n## ")[0]
+    section = read(page).split(f"\n## {heading}\n")[1].split("\n## ")[0]
     rows = [line for line in section.splitlines() if line.startswith("|")]
     return {word for row in rows for word in re.findall(r"`(\w[\w-]*)[^`]*`", row)}
 
@@ -27,13 +27,13 @@ class Page(ClusterTest):
     def test_configuration(self):
         keys = set(re.findall(r"^(?:# )?(\w+) = ", read("cluster.example.toml"), re.M))
         self.assertGreater(len(keys), 15)
-        self.assertEqual(keys - table_words("Configuration"), set())
+        self.assertEqual(keys - table_words("operations.md", "Configuration"), set())
 
     def test_status(self):
         self.cluster.ask(1, "SET", "k", "v")
         told = set(re.findall(r"([\w-]+):", self.cluster.ask(self.cluster.leader(), "KV.STATUS")))
         self.assertIn("lag", told)
-        self.assertEqual(told - table_words("What a node says of itself"), set())
+        self.assertEqual(told - table_words("monitoring.md", "Node status"), set())
 
     def http(self, node, path):
         """The status and the text."""
@@ -52,7 +52,7 @@ class Page(ClusterTest):
                    "aof_rewrite_in_progress", "evicted_keys", "role", "connected_slaves",
                    "used_cpu_sys", "used_cpu_user"}
         self.assertIn("lag", told)
-        self.assertEqual(told - obvious - table_words("INFO"), set())
+        self.assertEqual(told - obvious - table_words("monitoring.md", "INFO"), set())
 
     def test_readiness(self):
         self.assertEqual(self.http(1, "/readyz"), (200, '{"reads":"ready","writes":"ready"}\n'))
@@ -72,7 +72,7 @@ class Page(ClusterTest):
         with self.assertRaises(RespError):
             self.cluster.ask(leader, "GET")
         names = set(re.findall(r"^# TYPE (\w+)", self.http(leader, "/metrics")[1], re.M))
-        named = {word for word in table_words("Metrics") if "_" in word}
+        named = {word for word in table_words("monitoring.md", "Prometheus metrics") if "_" in word}
         self.assertEqual(names, named)
 
 
