@@ -1,4 +1,4 @@
-"""docs/tour.md up to the lab: its commands, and what their comments say of the outcome."""
+"""docs/tour.md up to "Scenarios": its commands, and what their comments say of the outcome."""
 
 import os
 import re
@@ -18,7 +18,7 @@ class Tour(ClusterTest):
 
     def commands(self):
         with open(PAGE, encoding="utf-8") as file:
-            page = file.read().split("\n## The lab\n")[0]
+            page = file.read().split("\n## Scenarios\n")[0]
         for line in re.findall(r"^    (.+)", page, re.M):
             for node in (1, 2, 3):
                 line = line.replace(f"700{node}", str(self.cluster.port(node)))
