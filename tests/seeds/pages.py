@@ -13,10 +13,10 @@ from lab import ROOT, ROWS
 ROWS_PAGE = os.path.join(ROOT, "docs", "older-systems.md")
 API_PAGE = os.path.join(ROOT, "docs", "api.md")
 ERROR = re.compile(r'KVORUM_ERROR\(k\w+, "(\w+)", (kDefinite|kUnknown),\s*"([^"]*)"')
-GROUPS = {"string": "Texts and numbers", "hash": "Hashes", "set": "Sets", "list": "Lists",
-          "sorted-set": "Sorted sets", "geo": "Places", "scripting": "Scripts", "generic": "Keys",
-          "stream": "Stream commands", "pubsub": "Pub/sub", "kvorum": "kvorum's own",
-          "connection": "Connections", "server": "Servers"}
+GROUPS = {"string": "Strings", "hash": "Hashes", "set": "Sets", "list": "Lists",
+          "sorted-set": "Sorted sets", "geo": "Geospatial", "scripting": "Scripts",
+          "generic": "Keys", "stream": "Stream commands", "pubsub": "Pub/sub",
+          "kvorum": "kvorum extensions", "connection": "Connections", "server": "Servers"}
 
 
 def read(path):
