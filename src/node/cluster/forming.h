@@ -1,5 +1,5 @@
 // How a cluster begins, and how its nodes tell one another from those of another cluster
-// (docs/architecture.md, Forming).
+// (docs/architecture.md, Bootstrap).
 #pragma once
 
 #include <string>
