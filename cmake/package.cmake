@@ -8,7 +8,8 @@ install(FILES packaging/kvorum.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-co
         RENAME kvorum)
 install(FILES docs/cluster.example.toml README.md CHANGELOG.md LICENSE
         DESTINATION ${CMAKE_INSTALL_DOCDIR})
-install(FILES packaging/kvorum.service DESTINATION lib/systemd/system)
+install(FILES packaging/kvorum.service packaging/kvorum-backup.service packaging/kvorum-backup.timer
+        DESTINATION lib/systemd/system)
 
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGING_INSTALL_PREFIX /usr)

@@ -48,6 +48,11 @@ until_says() { # what, port, command
 systemctl enable --now kvorum
 until_says OK 7001 set greeting hello
 
+: the backup timer is off, and its service makes a backup
+test "$(systemctl is-enabled kvorum-backup.timer)" = disabled
+systemctl start kvorum-backup.service
+kvorum backup --verify /var/lib/kvorum-backup/*day.backup
+
 : removed, it leaves its data, and has them when it is installed again
 dpkg --remove kvorum
 test ! -e /usr/bin/kvorum

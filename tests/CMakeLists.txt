@@ -3,7 +3,7 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 # `./dev test` runs the first list; the tests labelled `more` belong to `./dev test processes`.
 set(everyday cluster cut clients check leaderless http shell saved session text forming manual redis
-    blocking pubsub scripts
+    blocking pubsub scripts backup
     users tls rights)
 set(more clock fault sim run target seeds fronts quiz bench memory operations connect tour
     memory_limit

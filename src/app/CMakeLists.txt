@@ -16,6 +16,8 @@ kvorum_library(app
           server/fronts.cc server/memory_share.cc server/process_figures.cc server/server.cc
           server/udp_feed.cc
           sim/sim.cc sim/sim_report.cc
+          backup/backup.cc backup/backup_input.cc backup/output_file.cc backup/restore.cc
+          backup/restore_target.cc server/data_directory.cc
   DEPS base model access wire front node store net client sim check lab load
   LIBS OpenSSL::SSL fmt spdlog::spdlog edit
   TESTS config_test.cc

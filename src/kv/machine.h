@@ -240,6 +240,8 @@ class Machine {
   // if that is worth it.
   bool load_row(ByteView key, ByteView value, bool cold = false);
   bool load_record(const Record& record);
+  // Whether the store's key is that of a client's key, and not of a chunk or other state.
+  static bool is_client_key(ByteView stored_key);
 
   // Rows colder than memory (docs/architecture.md): their keys, versions, deadlines and digests are
   // here, their values on the disk alone. Whoever applies or reads asks first what is missing.

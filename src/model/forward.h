@@ -34,6 +34,7 @@ struct PeerHello {
   Term term;                    // of which it knows this term
   bool votes = true;            // false: its disk was empty, and it has no vote yet
   std::vector<NodeId> members;  // ascending; empty: of a program that tells none
+  std::uint64_t backup = 0;     // that its data was restored from; 0: none
   Incarnation namesake;         // that is up as the receiver's node id, as the sender sees it
 };
 

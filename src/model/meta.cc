@@ -70,4 +70,14 @@ std::optional<std::vector<NodeId>> decode_nodes(ByteView value) {
   return nodes;
 }
 
+Bytes encode(const Origin& origin) {
+  return fmt::format("{:016x} {}", origin.backup, origin.index.value());
+}
+
+Origin decode_origin(ByteView value) {
+  const auto backup = parse_number<std::uint64_t>(next_word(value), 16);
+  const auto index = parse_number<std::uint64_t>(next_word(value));
+  return backup && index ? Origin{*backup, Index(*index)} : Origin();
+}
+
 }  // namespace kvorum

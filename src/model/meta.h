@@ -53,6 +53,15 @@ inline constexpr ByteView kFormationRowKey = "formation";
 // Row "version": the cluster's version (node/version.h) in decimal; none is 1.
 inline constexpr ByteView kVersionRowKey = "version";
 
+// Only in a cluster that was restored: "<backup> <index>", the first in hex.
+inline constexpr ByteView kOriginRowKey = "origin";
+struct Origin {
+  std::uint64_t backup = 0;  // its id; 0: the cluster began empty
+  Index index;               // where the log of group 0 began
+};
+Bytes encode(const Origin& origin);
+Origin decode_origin(ByteView value);
+
 // What CONFIG SET has changed for the whole cluster (node/cluster/settings.h).
 inline constexpr ByteView kSettingsRowKey = "settings";
 

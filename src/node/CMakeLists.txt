@@ -46,6 +46,9 @@ kvorum_library(node
           session/sessions.cc session/transaction.cc session/walk.cc
           stats/config_command.cc stats/info.cc stats/latency.cc stats/module.cc stats/readiness.cc
           stats/slow_log.cc stats/statistics.cc stats/status.cc
+          backup/backup.cc backup/checker.cc backup/cut.cc backup/format.cc
+          backup/leaderless_copy.cc backup/module.cc backup/replica_pages.cc backup/restorer.cc
+          leaderless/stored_records.cc ordered/marker_gate.cc
   DEPS base model access raft dynamo kv store
   TESTS auth/auth_module_test.cc auth/cluster_password_test.cc auth/login_log_test.cc
         auth/user_directory_test.cc
@@ -70,4 +73,5 @@ kvorum_library(node
         tests/script_catalog_test.cc
         tests/memory_test.cc tests/quota_test.cc tests/script_caller_test.cc tests/space_test.cc
         tests/test_cluster.cc tests/transaction_test.cc tests/users_test.cc tests/version_test.cc
-        tests/voters_test.cc tests/walk_test.cc)
+        tests/voters_test.cc tests/walk_test.cc
+        backup/format_test.cc tests/backup_test.cc)

@@ -5,6 +5,33 @@
 #include "kv/machine.h"
 
 namespace kvorum::node {
+namespace {
+
+// Appends keys and values until `out` has a chunk's size. Returns how many were keys of clients.
+std::uint64_t read_chunk(store::RowCursor& rows, Bytes& out) {
+  std::uint64_t keys = 0;
+  for (; rows.valid() && out.size() < Disk::kChunkBytes; rows.next()) {
+    put_bytes(out, rows.key());
+    put_bytes(out, rows.value());
+    keys += kv::Machine::is_client_key(rows.key()) ? 1 : 0;
+  }
+  return keys;
+}
+
+DiskDone read_cursor(CursorJob job) {
+  CursorDone done{std::move(job)};
+  auto& cursor = done.job.cursor;
+  done.keys = read_chunk(*cursor, done.records);
+  if (const auto status = cursor->status(); !status) {
+    return DiskFailed{status.error()};
+  }
+  if (!cursor->valid()) {
+    cursor.reset();
+  }
+  return done;
+}
+
+}  // namespace
 
 void Disk::run(std::vector<DiskJob> jobs, std::vector<DiskDone>& done) {
   for (auto& job : jobs) {
@@ -18,6 +45,12 @@ void Disk::run(std::vector<DiskJob> jobs, std::vector<DiskDone>& done) {
       load(*load_job, done);
     } else if (auto* fetch_job = std::get_if<FetchJob>(&job)) {
       fetch(std::move(*fetch_job), done);
+    } else if (auto* cursor_job = std::get_if<CursorJob>(&job)) {
+      if (cursor_job->cursor == nullptr) {
+        open_cursor(std::move(*cursor_job), done);
+      } else if (cursor_job->id != CursorJob::kClose) {
+        done.push_back(read_cursor(std::move(*cursor_job)));
+      }
     } else {
       write_pending(done);
       read_snapshot(std::get<SnapshotJob>(job), done);
@@ -104,6 +137,18 @@ void Disk::fetch(FetchJob job, std::vector<DiskDone>& done) {
   done.push_back(FetchDone{std::move(job), std::move(*values)});
 }
 
+void Disk::open_cursor(CursorJob job, std::vector<DiskDone>& done) {
+  const auto stored = store_.partition_record(job.partition);
+  if (!stored) {
+    done.push_back(DiskFailed{stored.error()});
+    return;
+  }
+  if (const auto record = *stored ? kv::Machine::decode(**stored) : std::nullopt) {
+    job.cursor = store_.rows(job.partition, record->generation);
+  }
+  done.push_back(CursorDone{std::move(job)});
+}
+
 // A chunk is the partition record, then rows as key, value, key, value.
 void Disk::read_snapshot(const SnapshotJob& job, std::vector<DiskDone>& done) {
   const auto key = std::tuple(job.partition, job.request.to, job.for_repair);
@@ -140,10 +185,7 @@ void Disk::read_snapshot(const SnapshotJob& job, std::vector<DiskDone>& done) {
   auto& rows = *sending.rows;
   out.chunk.meta = sending.meta;
   put_bytes(out.chunk.data, rows.partition_record().value_or(Bytes()));
-  for (; rows.valid() && out.chunk.data.size() < kChunkBytes; rows.next()) {
-    put_bytes(out.chunk.data, rows.key());
-    put_bytes(out.chunk.data, rows.value());
-  }
+  read_chunk(rows, out.chunk.data);
   if (const auto status = rows.status(); !status) {
     done.push_back(DiskFailed{status.error()});
     return;

@@ -40,8 +40,17 @@ struct FetchJob {  // in no order with the others, so that it waits for no sync:
   std::uint64_t id = 0;  // the asker's
   std::vector<Bytes> keys;
 };
+// Without a cursor, opens one on the partition's checkpoint, before any later write. With one,
+// reads its next records, in no order with the other jobs.
+struct CursorJob {
+  static constexpr std::uint64_t kClose = 0;  // as an id: closes the cursor, without an answer
+
+  std::uint64_t id = 0;  // the asker's
+  PartitionId partition;
+  std::shared_ptr<store::RowCursor> cursor = nullptr;
+};
 struct RetryJob {};  // while space is low: look again, and try the waiting writes again
-using DiskJob = std::variant<WriteJob, LoadJob, SnapshotJob, FetchJob, RetryJob>;
+using DiskJob = std::variant<WriteJob, LoadJob, SnapshotJob, FetchJob, CursorJob, RetryJob>;
 
 struct WriteDone {
   std::uint64_t ticket = 0;  // all writes up to this one are done
@@ -66,7 +75,13 @@ struct FetchDone {
   FetchJob job;
   std::vector<std::optional<Bytes>> values;  // as the store has them; empty: no such row
 };
-using DiskDone = std::variant<WriteDone, DiskSpace, DiskFailed, LoadDone, SnapshotDone, FetchDone>;
+struct CursorDone {
+  CursorJob job;           // without a cursor after the last record, or if there is no checkpoint
+  Bytes records = {};      // keys and values, each preceded by its length
+  std::uint64_t keys = 0;  // those of clients among them
+};
+using DiskDone =
+    std::variant<WriteDone, DiskSpace, DiskFailed, LoadDone, SnapshotDone, FetchDone, CursorDone>;
 
 class Disk {
  public:
@@ -86,6 +101,7 @@ class Disk {
   void tell_space(const store::Space& space, std::vector<DiskDone>& done);
   void load(const LoadJob& job, std::vector<DiskDone>& done);
   void fetch(FetchJob job, std::vector<DiskDone>& done);
+  void open_cursor(CursorJob job, std::vector<DiskDone>& done);
   void read_snapshot(const SnapshotJob& job, std::vector<DiskDone>& done);
 
   struct Sending {

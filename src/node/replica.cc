@@ -46,6 +46,7 @@ Replica::Replica(Options options, Connections& connections, Now now)
       pubsub_({runtime_, sessions_, pipeline_, handlers_, partitions_, cluster_, ordered_}),
       leaderless_({runtime_, sessions_, pipeline_, handlers_, partitions_, cluster_}),
       query_({runtime_, sessions_, memory_, partitions_, cluster_, auth_, ordered_, leaderless_}),
+      backup_({runtime_, sessions_, handlers_, partitions_, cluster_, ordered_, leaderless_}),
       dispatch_({runtime_, sessions_, pipeline_, handlers_, disk_, partitions_, cluster_, auth_,
                  ordered_, blocking_, leaderless_, query_, pubsub_}),
       stats_({runtime_, sessions_, handlers_, disk_, memory_, partitions_, statistics_, cluster_,
@@ -101,6 +102,7 @@ void Replica::disconnect(ConnId conn) {
     auth_.quotas.on_disconnect(*session);
     sessions_.close(*session);
     failover_.on_disconnect(conn);
+    backup_.on_disconnect(conn);
   }
 }
 
@@ -205,7 +207,7 @@ void Replica::step(dynamo::Message message, Now now) {
 void Replica::step(const Query& query, Now now) {
   runtime_.set_now(now);
   if (!blocking_.scheduler.on_query(query) && !failover_.on_query(query) &&
-      !pubsub_.relay.on_query(query)) {
+      !pubsub_.relay.on_query(query) && !backup_.on_query(query)) {
     drains_all_ = true;
     query_.server.on_query(query);
   }
@@ -244,6 +246,9 @@ void Replica::step(DiskDone done, Now now) {
   } else if (auto* fetched = std::get_if<FetchDone>(&done)) {
     query_.reader.on_fetched(std::move(*fetched));
     query_.server.retry_held();
+    backup_.on_fetched();
+  } else if (auto* read = std::get_if<CursorDone>(&done)) {
+    backup_.on_cursor(std::move(*read));
   } else if (auto* loaded = std::get_if<LoadDone>(&done)) {
     if (auto* partition = partitions_.find(loaded->partition)) {
       partition->step(std::move(*loaded), now);
@@ -313,7 +318,8 @@ void Replica::drain(Output& out, Now now) {
   for (const auto& [id, partition] : partitions_) {
     out.wake_at = std::min(out.wake_at, partition->wake_at());
   }
-  out.wake_at = std::min({out.wake_at, blocking_.wake_at(), failover_.wake_at()});
+  out.wake_at =
+      std::min({out.wake_at, blocking_.wake_at(), failover_.wake_at(), backup_.wake_at()});
   memory_.drain(out);
   cluster_.faults.drain(out, now);
   cluster_.queries.drain(out);
@@ -382,6 +388,7 @@ bool Replica::run_round(Output& out, store::Batch& batch, bool first) {
   leaderless_.coordinator.drain(out, batch);
   blocking_.drain();
   pipeline_.advance_woken();
+  backup_.drain(out);
   return leaderless_.coordinator.holds() || runtime_.has_woken() ||
          blocking_.scheduler.needs_drain() || pubsub_.has_pending() ||
          partitions_.any([](const Partition& partition) { return partition.needs_drain(); });

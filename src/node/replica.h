@@ -11,6 +11,7 @@
 #include "model/forward.h"
 #include "model/query.h"
 #include "node/auth/module.h"
+#include "node/backup/module.h"
 #include "node/blocking/module.h"
 #include "node/cluster/module.h"
 #include "node/commands/arguments.h"
@@ -105,6 +106,7 @@ class Replica final : public Node {
   PubSubModule pubsub_;
   LeaderlessModule leaderless_;
   QueryModule query_;
+  BackupModule backup_;
   DispatchModule dispatch_;
   StatsModule stats_;
   FailoverModule failover_;

@@ -176,6 +176,7 @@ Result<Frame> get_hello(const pb::Head& head, ByteView body) {
   out.term = Term(hello.term());
   out.votes = !hello.voteless();
   out.members = get_nodes(hello.members());
+  out.backup = hello.backup();
   out.namesake = Incarnation(hello.namesake());
   return out;
 }
@@ -274,6 +275,7 @@ void encode_hello(const PeerHello& hello, Bytes& out) {
   fields.set_term(hello.term.value());
   fields.set_voteless(!hello.votes);
   put_nodes(hello.members, *fields.mutable_members());
+  fields.set_backup(hello.backup);
   fields.set_namesake(hello.namesake.value());
   fields.set_format(kPeerFormat);
   fields.set_max_value_bytes(hello.max_value_bytes);

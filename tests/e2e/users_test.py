@@ -19,9 +19,10 @@ from harness import (BINARY, Cluster, ClusterTest, Connection, RespError, free_b
 import redis  # where the harness told Python to look, too
 
 PASSWORD = "correct horse"
-# They need a right to all keys here, or to read what they write. What SORT's options need shows in
-# Redis only when it runs.
-STRICTER = ("FLUSHDB", "FLUSHALL", "SORT", "SORT_RO", "PFADD", "PFMERGE", "GEOADD", "BITOP")
+# They need a right to all keys here, or both to read and to write their keys. What SORT's options
+# need shows in Redis only when it runs.
+STRICTER = ("FLUSHDB", "FLUSHALL", "SORT", "SORT_RO", "PFADD", "PFMERGE", "GEOADD", "BITOP",
+            "BITFIELD", "GEOSEARCHSTORE")
 # They have no STORE here.
 ONLY_READ = ("georadius", "georadiusbymember")
 

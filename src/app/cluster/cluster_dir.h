@@ -43,6 +43,9 @@ class ClusterDir {
   // After a first start that failed before the node stored anything.
   void unmark_if_empty(NodeId node) const;
 
+  // After a restore, which begins a new cluster.
+  Result<void> unmark_all() const { return write_formed({}); }
+
   // The node's server process, if it runs.
   std::optional<Process> find(NodeId node) const;
   Result<Process> start(NodeId node, Orphan orphan) const;

@@ -28,6 +28,11 @@ struct StartOptions {
   bool detach = false;
 };
 
+Result<ClusterConfig> new_config(const StartOptions& options);
+// A cluster that was formed keeps what it was formed with.
+Result<void> check_unchanged(const StartOptions& options, const ClusterConfig& config,
+                             const std::string& path);
+
 int cluster_start(const StartOptions& options);
 int cluster_stop(const std::string& data);
 int cluster_status(const std::string& data);

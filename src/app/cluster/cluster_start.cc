@@ -74,56 +74,6 @@ ClusterConfig without_taken_sentinel_ports(ClusterConfig config) {
   return config;
 }
 
-Result<ClusterConfig> new_config(const StartOptions& options) {
-  ClusterConfig config;
-  const auto nodes = options.nodes.value_or(kDefaultNodes);
-  const auto base = options.base_port.value_or(kDefaultBasePort);
-  auto offset = kHttpOffset;
-  for (std::size_t i = 0; i < kProtocolCount; ++i) {
-    offset = options.speaks[i] ? std::max(offset, kProtocols[i].offset) : offset;
-  }
-  const auto highest = base + nodes - 1 + offset;
-  if (highest > 65535) {
-    return fail(ErrorCode::kConfig,
-                "--base-port {} leaves no room for {} nodes: the highest port "
-                "would be {}",
-                base, nodes, highest);
-  }
-  config.cluster = ClusterId(draw());
-  config.databases = options.databases.value_or(config.databases);
-  config.store = options.store.value_or(config.store);
-  config.memory_budget_bytes = options.memory_budget_bytes;
-  if (config.memory_budget_bytes.value_or(0) > 0 && config.store == "mem") {
-    return fail(ErrorCode::kConfig,
-                "--memory-budget needs --store rocks: where else should rows go?");
-  }
-  config.level = options.main.level.value_or(config.level);
-  config.http_origins = options.http_origins.value_or(config.http_origins);
-  auto password = wanted_password(options);
-  if (!password) {
-    return tl::unexpected(std::move(password.error()));
-  }
-  config.password = std::move(*password);
-  auto main = describe_main(options.main, nodes);
-  if (!main) {
-    return tl::unexpected(std::move(main.error()));
-  }
-  config.main = std::move(*main);
-  for (std::uint32_t i = 0; i < nodes; ++i) {
-    const auto port = [first = base + i](std::uint32_t above) {
-      return static_cast<std::uint16_t>(first + above);
-    };
-    auto& node = config.nodes.emplace_back(NodeConfig{.id = NodeId(i + 1),
-                                                      .resp_port = port(0),
-                                                      .peer_port = port(kPeerOffset),
-                                                      .http_port = port(kHttpOffset)});
-    for (std::size_t j = 0; j < kProtocolCount; ++j) {
-      node.more_ports[j] = options.speaks[j] ? port(kProtocols[j].offset) : std::uint16_t{0};
-    }
-  }
-  return assign_sentinel_ports(options.sentinel_port, config.nodes).map([&] { return config; });
-}
-
 // Origins as browsers send them; those that none sends as they are.
 std::vector<std::string> as_sent(std::vector<std::string> origins) {
   for (auto& origin : origins) {
@@ -144,74 +94,6 @@ Result<void> check_password(const StartOptions& options, const ClusterConfig& co
                     "--requirepass: the cluster that exists began with another password, or with "
                     "none (see {}); ACL SETUSER default changes it",
                     path);
-}
-
-// A cluster that was formed keeps what it was formed with.
-Result<void> check_unchanged(const StartOptions& options, const ClusterConfig& config,
-                             const std::string& path) {
-  const auto differs = [&](const char* flag, const auto& wanted, const auto& is) -> Result<void> {
-    if (!wanted || *wanted == is) {
-      return {};
-    }
-    return fail(ErrorCode::kConfig, "{} {} differs from the cluster that exists ({}; see {})", flag,
-                *wanted, is, path);
-  };
-  const auto same = differs("--nodes", options.nodes, config.nodes.size());
-  const auto same_port = differs("--base-port", options.base_port, config.nodes[0].resp_port);
-  const auto same_databases = differs("--databases", options.databases, config.databases);
-  const auto same_store = differs("--store", options.store, config.store);
-  const auto same_budget = differs("--memory-budget", options.memory_budget_bytes,
-                                   config.memory_budget_bytes.value_or(0));
-  const auto same_level = differs("--level", options.main.level, config.level);
-  const bool same_origins =
-      !options.http_origins || as_sent(*options.http_origins) == as_sent(config.http_origins);
-  if (!same_origins) {
-    return fail(ErrorCode::kConfig, "--http-origin differs from the cluster that exists (see {})",
-                path);
-  }
-  if (auto same_password = check_password(options, config, path); !same_password) {
-    return same_password;
-  }
-  for (const auto& check : {same, same_port, same_databases, same_store, same_budget, same_level}) {
-    if (!check) {
-      return check;
-    }
-  }
-  for (std::size_t i = 0; i < kProtocolCount; ++i) {
-    const auto& nodes = config.nodes;
-    if (options.speaks[i] && std::any_of(nodes.begin(), nodes.end(), [i](const NodeConfig& node) {
-          return node.more_ports[i] == 0;
-        })) {
-      return fail(ErrorCode::kConfig,
-                  "{} needs a port of each node: name them in {}, as docs/cluster.example.toml "
-                  "shows",
-                  kProtocols[i].flag, path);
-    }
-  }
-  if (options.sentinel_port != 0 && config.nodes[0].sentinel_port == 0) {
-    return fail(ErrorCode::kConfig,
-                "--sentinel: the cluster exists; add sentinel_port to each node in {}", path);
-  }
-  auto wanted = options.main;
-  wanted.level = config.level;
-  if (const auto possible = describe_main(wanted, config.nodes.size()); !possible) {
-    return tl::unexpected(possible.error());
-  }
-  const auto& main = config.main;
-  const auto same_partitions = differs("--partitions", wanted.partitions, main.partitions);
-  const auto same_n = differs("-N", wanted.n, main.n);
-  const auto same_w = differs("-W", wanted.w, main.w);
-  const auto same_r = differs("-R", wanted.r, main.r);
-  const auto same_conflict =
-      differs("--conflict", wanted.conflict, std::string(to_string(main.conflict)));
-  const auto same_durability = differs("--durability", wanted.durability, durability_word(main));
-  for (const auto& check :
-       {same_partitions, same_n, same_w, same_r, same_conflict, same_durability}) {
-    if (!check) {
-      return check;
-    }
-  }
-  return {};
 }
 
 std::string list_ids(const std::vector<Member>& members) {
@@ -282,6 +164,123 @@ int stay(const ClusterDir& dir, const ClusterConfig& config, std::vector<Member>
 }
 
 }  // namespace
+
+Result<ClusterConfig> new_config(const StartOptions& options) {
+  ClusterConfig config;
+  const auto nodes = options.nodes.value_or(kDefaultNodes);
+  const auto base = options.base_port.value_or(kDefaultBasePort);
+  auto offset = kHttpOffset;
+  for (std::size_t i = 0; i < kProtocolCount; ++i) {
+    offset = options.speaks[i] ? std::max(offset, kProtocols[i].offset) : offset;
+  }
+  const auto highest = base + nodes - 1 + offset;
+  if (highest > 65535) {
+    return fail(ErrorCode::kConfig,
+                "--base-port {} leaves no room for {} nodes: the highest port "
+                "would be {}",
+                base, nodes, highest);
+  }
+  config.cluster = ClusterId(draw());
+  config.databases = options.databases.value_or(config.databases);
+  config.store = options.store.value_or(config.store);
+  config.memory_budget_bytes = options.memory_budget_bytes;
+  if (config.memory_budget_bytes.value_or(0) > 0 && config.store == "mem") {
+    return fail(ErrorCode::kConfig,
+                "--memory-budget needs --store rocks: where else should rows go?");
+  }
+  config.level = options.main.level.value_or(config.level);
+  config.http_origins = options.http_origins.value_or(config.http_origins);
+  auto password = wanted_password(options);
+  if (!password) {
+    return tl::unexpected(std::move(password.error()));
+  }
+  config.password = std::move(*password);
+  auto main = describe_main(options.main, nodes);
+  if (!main) {
+    return tl::unexpected(std::move(main.error()));
+  }
+  config.main = std::move(*main);
+  for (std::uint32_t i = 0; i < nodes; ++i) {
+    const auto port = [first = base + i](std::uint32_t above) {
+      return static_cast<std::uint16_t>(first + above);
+    };
+    auto& node = config.nodes.emplace_back(NodeConfig{.id = NodeId(i + 1),
+                                                      .resp_port = port(0),
+                                                      .peer_port = port(kPeerOffset),
+                                                      .http_port = port(kHttpOffset)});
+    for (std::size_t j = 0; j < kProtocolCount; ++j) {
+      node.more_ports[j] = options.speaks[j] ? port(kProtocols[j].offset) : std::uint16_t{0};
+    }
+  }
+  return assign_sentinel_ports(options.sentinel_port, config.nodes).map([&] { return config; });
+}
+
+Result<void> check_unchanged(const StartOptions& options, const ClusterConfig& config,
+                             const std::string& path) {
+  const auto differs = [&](const char* flag, const auto& wanted, const auto& is) -> Result<void> {
+    if (!wanted || *wanted == is) {
+      return {};
+    }
+    return fail(ErrorCode::kConfig, "{} {} differs from the cluster that exists ({}; see {})", flag,
+                *wanted, is, path);
+  };
+  const auto same = differs("--nodes", options.nodes, config.nodes.size());
+  const auto same_port = differs("--base-port", options.base_port, config.nodes[0].resp_port);
+  const auto same_databases = differs("--databases", options.databases, config.databases);
+  const auto same_store = differs("--store", options.store, config.store);
+  const auto same_budget = differs("--memory-budget", options.memory_budget_bytes,
+                                   config.memory_budget_bytes.value_or(0));
+  const auto same_level = differs("--level", options.main.level, config.level);
+  const bool same_origins =
+      !options.http_origins || as_sent(*options.http_origins) == as_sent(config.http_origins);
+  if (!same_origins) {
+    return fail(ErrorCode::kConfig, "--http-origin differs from the cluster that exists (see {})",
+                path);
+  }
+  if (auto same_password = check_password(options, config, path); !same_password) {
+    return same_password;
+  }
+  for (const auto& check : {same, same_port, same_databases, same_store, same_budget, same_level}) {
+    if (!check) {
+      return check;
+    }
+  }
+  for (std::size_t i = 0; i < kProtocolCount; ++i) {
+    const auto& nodes = config.nodes;
+    if (options.speaks[i] && std::any_of(nodes.begin(), nodes.end(), [i](const NodeConfig& node) {
+          return node.more_ports[i] == 0;
+        })) {
+      return fail(ErrorCode::kConfig,
+                  "{} needs a port of each node: name them in {}, as docs/cluster.example.toml "
+                  "shows",
+                  kProtocols[i].flag, path);
+    }
+  }
+  if (options.sentinel_port != 0 && config.nodes[0].sentinel_port == 0) {
+    return fail(ErrorCode::kConfig,
+                "--sentinel: the cluster exists; add sentinel_port to each node in {}", path);
+  }
+  auto wanted = options.main;
+  wanted.level = config.level;
+  if (const auto possible = describe_main(wanted, config.nodes.size()); !possible) {
+    return tl::unexpected(possible.error());
+  }
+  const auto& main = config.main;
+  const auto same_partitions = differs("--partitions", wanted.partitions, main.partitions);
+  const auto same_n = differs("-N", wanted.n, main.n);
+  const auto same_w = differs("-W", wanted.w, main.w);
+  const auto same_r = differs("-R", wanted.r, main.r);
+  const auto same_conflict =
+      differs("--conflict", wanted.conflict, std::string(to_string(main.conflict)));
+  const auto same_durability = differs("--durability", wanted.durability, durability_word(main));
+  for (const auto& check :
+       {same_partitions, same_n, same_w, same_r, same_conflict, same_durability}) {
+    if (!check) {
+      return check;
+    }
+  }
+  return {};
+}
 
 int cluster_start(const StartOptions& options) {
   ClusterDir dir(options.data);

@@ -9,18 +9,17 @@
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
-#include <filesystem>
 #include <functional>
 #include <memory>
 #include <optional>
 #include <set>
 #include <string>
-#include <system_error>
 #include <vector>
 
 #include "app/cluster/process.h"
 #include "app/config.h"
 #include "app/draw.h"
+#include "app/server/data_directory.h"
 #include "app/server/fronts.h"
 #include "app/server/memory_share.h"
 #include "app/server/process_figures.h"
@@ -31,14 +30,10 @@
 #include "node/cluster/identity.h"
 #include "node/disk.h"
 #include "node/node.h"
-#include "node/resources/memory_plan.h"
 #include "store/store.h"
 
 namespace kvorum::app {
 namespace {
-
-// Of the reserve, what merges and checkpoints leave alone; as much is taken beforehand.
-constexpr std::uint64_t kOwnReserveBytes = std::uint64_t{16} << 20;
 
 struct ServerFlags {
   std::uint32_t node = 0;
@@ -81,28 +76,6 @@ Result<void> check_ports(const ServerFlags& flags, const NodeConfig& node) {
     }
   }
   return {};
-}
-
-Result<std::unique_ptr<store::Store>> open_store(const ServerFlags& flags,
-                                                 const ClusterConfig& config) {
-  if (config.store == "mem") {
-    return store::open_mem();
-  }
-  std::error_code error;
-  std::filesystem::create_directories(flags.data, error);
-  if (error) {
-    return fail(ErrorCode::kIo, "{}: {}", flags.data, error.message());
-  }
-  store::RocksOptions options;
-  options.path = flags.data;
-  options.create = true;
-  // Clients are refused at the reserve; what the node writes by itself may use all of it.
-  options.low_bytes = config.reserve_bytes;
-  options.reserve_bytes = std::min<std::uint64_t>(config.reserve_bytes / 4, kOwnReserveBytes);
-  options.held_bytes = options.reserve_bytes;
-  options.rotate_bytes = node::plan_memory(config.memory_budget_bytes.value_or(0)).memtable_bytes;
-  options.notice = [](const std::string& text) { spdlog::warn("{}", text); };
-  return store::open_rocks(options);
 }
 
 node::Options node_options(const ClusterConfig& config, const NodeConfig& self,
@@ -182,7 +155,7 @@ std::function<node::ProcessFigures()> figures_of_process(const std::string& data
 
 // Serves until a signal; the error is what kept it from serving.
 Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, const NodeConfig& self) {
-  auto store = open_store(flags, config);
+  auto store = config.store == "mem" ? store::open_mem() : open_data_directory(flags.data, config);
   if (!store) {
     return tl::unexpected(std::move(store.error()));
   }

@@ -121,6 +121,7 @@ Arity arity(Op op) {
     case Op::kDigest:
     case Op::kTell:  // no machine's business
     case Op::kNodeHeartbeat:
+    case Op::kBackup:
     case Op::kLead:
     case Op::kHear:
     case Op::kWaitUpdate:

@@ -227,6 +227,8 @@ bool Machine::load_row(ByteView key, ByteView value, bool cold) {
   return key.front() == kOnceType && state_->once_clients.load(id, value);
 }
 
+bool Machine::is_client_key(ByteView stored_key) { return stored_key.starts_with(kRowType); }
+
 std::size_t Machine::cold() const { return state_->table.cold(); }
 bool Machine::evict(std::size_t count) { return state_->table.evict(count); }
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "access/users.h"
+#include "base/ascii.h"
 #include "base/shown_text.h"
 #include "node/auth/users_change.h"
 #include "node/commands/command_table.h"
@@ -70,6 +71,7 @@ void Authorizer::audit(const Session& session, Handler handler, Args args) {
   const bool told =
       handler == Handler::kData || is_users_change(handler, args) || handler == Handler::kKvLead ||
       handler == Handler::kKvRepair ||
+      (handler == Handler::kKvBackup && same_word(args[1], "START")) ||
       ((handler == Handler::kKvKeyspace || handler == Handler::kKvFault) && args.size() > 2);
   if (!told) {
     return;

@@ -33,6 +33,13 @@ class ClusterPassword {
   // its file has none, or already had a different one when it joined.
   Bytes required_at(const PasswordSetting& setting) const;
 
+  // For a cluster of other nodes, which have reported nothing yet.
+  ClusterPassword without_nodes() const {
+    auto kept = *this;
+    kept.files_.clear();
+    return kept;
+  }
+
   friend bool operator==(const ClusterPassword&, const ClusterPassword&) = default;
 
  private:

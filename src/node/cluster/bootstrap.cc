@@ -31,10 +31,26 @@ Result<void> Bootstrap::open(const store::Store& store) {
     return tl::unexpected(formation.error());
   }
   formation_ = *formation;
-  return check_members(store, membership_.nodes());
+  return check_restored(store).and_then([&] { return check_members(store, membership_.nodes()); });
 }
 
-bool Bootstrap::is_blank() const { return !meta_.raft().last_index(); }
+Origin Bootstrap::origin() const {
+  return decode_origin(meta_.machine().get(kOriginRowKey).value_or(Bytes()));
+}
+
+bool Bootstrap::is_blank() const { return meta_.raft().last_index() == origin().index; }
+
+bool Bootstrap::is_done() const {
+  return metadata_.is_formed() && (!metadata_.registered().empty() || origin().backup == 0);
+}
+
+// An empty node may join a restored cluster, but not take part in its bootstrap.
+bool Bootstrap::has_other_origin(const PeerHello& peer) const {
+  const auto backup = origin().backup;
+  const bool accepts = formation_ && (peer.formation || (peer.blank && peer.backup == 0));
+  const bool joins = peer.formation && is_blank() && backup == 0;
+  return peer.backup != backup && !accepts && !joins;
+}
 
 std::vector<NodeId> Bootstrap::missing_nodes() const {
   std::vector<NodeId> nodes;
@@ -73,7 +89,7 @@ std::vector<Bytes> Bootstrap::founders(const std::optional<Bytes>& password) {
   if (tellers) {
     rows.insert(rows.end(), {Bytes(kFormationRowKey), new_formation_id()});
   }
-  if (tellers && all) {
+  if (tellers && all && origin().backup == 0) {
     rows.insert(rows.end(), {Bytes(kVersionRowKey), std::to_string(oldest)});
     if (password && oldest >= kClusterPasswordSince) {
       rows.insert(rows.end(), {Bytes(kPasswordKey), *password});
@@ -89,6 +105,7 @@ void Bootstrap::fill_handshake(PeerHello& hello) const {
   hello.term = group.term();
   hello.votes = may_vote();
   hello.members = membership_.nodes();
+  hello.backup = origin().backup;
 }
 
 std::string Bootstrap::objection(const PeerHello& peer) const {
@@ -97,6 +114,14 @@ std::string Bootstrap::objection(const PeerHello& peer) const {
         "it belongs to another cluster of this name: that was formed as {:016x}, and this one as "
         "{:016x}; one of the two data directories is in the wrong place",
         peer.formation.value(), formation_.value());
+  }
+  if (has_other_origin(peer)) {
+    const auto name = [](std::uint64_t backup) {
+      return backup == 0 ? "no backup" : fmt::format("backup {:016x}", backup);
+    };
+    return fmt::format(
+        "it was restored from {}, and this node from {}: restore the same file on every node",
+        name(peer.backup), name(origin().backup));
   }
   if (!peer.members.empty() && peer.members != membership_.nodes()) {
     return fmt::format(
@@ -118,7 +143,7 @@ void Bootstrap::on_peer_up(const PeerHello& peer) {
 }
 
 void Bootstrap::tick() {
-  if (!is_blank() || formation_ || !runtime_.options().init) {
+  if (formation_ || !is_blank() || !runtime_.options().init) {
     forming_at_ = Instant::max();
     return;
   }

@@ -4,6 +4,8 @@
 // configured node has reported an empty one, and nodes that lost their disks cannot form a second
 // cluster. The first entry holds the formation id and all incarnations. A node that meets a formed
 // cluster joins it, whatever its flags.
+//
+// Nodes that were restored from a backup bootstrap in the same way, as long as it was the same one.
 #pragma once
 
 #include <optional>
@@ -29,8 +31,10 @@ class Bootstrap {
 
   Formation formation() const { return formation_; }
   bool may_vote() const { return may_vote_; }
-  // Whether the log of group 0 is empty.
+  // Whether the log of group 0 is empty, or has nothing but a restored backup.
   bool is_blank() const;
+  // Whether the first entry is applied.
+  bool is_done() const;
   // The nodes that have yet to report an empty group 0.
   std::vector<NodeId> missing_nodes() const;
   Bytes new_formation_id();
@@ -56,6 +60,8 @@ class Bootstrap {
   void persist(store::Batch& batch);
 
  private:
+  Origin origin() const;
+  bool has_other_origin(const PeerHello& peer) const;
   bool is_left_out(NodeId node) const;
   void set_vote(bool may_vote);
 

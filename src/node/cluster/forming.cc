@@ -12,6 +12,7 @@ namespace kvorum::node {
 namespace {
 
 constexpr ByteView kFormationRecord = "formation";
+constexpr ByteView kRestoringRecord = "restoring";
 
 }  // namespace
 
@@ -35,6 +36,21 @@ store::Operation put_formation(Formation formation) {
   Bytes record;
   put_fixed(record, formation.value());
   return store::PutRecord{Bytes(kFormationRecord), std::move(record)};
+}
+
+store::Operation put_restoring(bool restoring) {
+  return store::PutRecord{Bytes(kRestoringRecord), restoring ? "1" : "0"};
+}
+
+Result<void> check_restored(const store::Store& store) {
+  return store.record(kRestoringRecord).and_then([](const auto& record) -> Result<void> {
+    if (record == "1") {
+      return fail(ErrorCode::kConfig,
+                  "a restore into this data directory did not finish: empty the directory and "
+                  "restore again");
+    }
+    return {};
+  });
 }
 
 Result<void> check_members(const store::Store& store, const std::vector<NodeId>& members) {

@@ -15,6 +15,11 @@ namespace kvorum::node {
 Result<Formation> read_formation(const store::Store& store);
 store::Operation put_formation(Formation formation);
 
+// Set while a backup is being restored into the store.
+store::Operation put_restoring(bool restoring);
+// kConfig: that did not finish.
+Result<void> check_restored(const store::Store& store);
+
 // kConfig: group 0 on this disk was made of other nodes than `members`.
 Result<void> check_members(const store::Store& store, const std::vector<NodeId>& members);
 

@@ -1,6 +1,7 @@
 #include "node/cluster/metadata.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 namespace kvorum::node {
@@ -67,6 +68,14 @@ bool Metadata::is_leaderless(PartitionId id) const {
 
 bool Metadata::votes(NodeId node) const {
   return std::find(voters_.begin(), voters_.end(), node) != voters_.end();
+}
+
+raft::Config Metadata::first_configuration(const std::vector<NodeId>& members) const {
+  raft::Config config;
+  config.voters = voters_;
+  std::ranges::copy_if(members, std::back_inserter(config.learners),
+                       [this](NodeId node) { return !votes(node); });
+  return config;
 }
 
 Incarnation Metadata::disk_of(NodeId node) const {

@@ -10,6 +10,7 @@
 #include "kv/machine.h"
 #include "model/keyspace.h"
 #include "model/meta.h"
+#include "raft/message.h"
 
 namespace kvorum::node {
 
@@ -35,6 +36,8 @@ class Metadata {
 
   const std::vector<NodeId>& voters() const { return voters_; }  // of data partitions
   bool votes(NodeId node) const;
+  // Of a new group: these voters, and the other members as learners.
+  raft::Config first_configuration(const std::vector<NodeId>& members) const;
   // The first incarnation of each node.
   const std::map<NodeId, Incarnation>& registered() const { return registered_; }
   // That is to vote for the node; 0: none is known yet.

@@ -22,9 +22,21 @@ bool Registration::begin_attempt(bool replica_registered) {
   return meta_.raft().leader() && !meta_.has_proposals();
 }
 
+KeyspaceTable Registration::first_keyspaces() const {
+  KeyspaceTable table;
+  table.version = 1;
+  for (std::uint32_t number = 0; number < runtime_.options().databases; ++number) {
+    auto database = runtime_.options().main;
+    database.name = database_name(number);
+    table.add(std::move(database));
+  }
+  table.add(*parse_keyspace("fast", {"leaderless"}, membership_.nodes().size()));
+  return table;
+}
+
 void Registration::propose(const std::optional<Bytes>& password) {
   Command command;
-  if (!is_registered() && metadata_.is_formed()) {  // who forms the cluster is in its first entry
+  if (!is_registered() && bootstrap_.is_done()) {  // who forms the cluster is in its first entry
     const auto key = member_row_key(runtime_.self());
     const auto value = encode(runtime_.options().incarnation);
     command.op = Op::kSetNx;
@@ -32,17 +44,11 @@ void Registration::propose(const std::optional<Bytes>& password) {
     meta_.propose(command, ConnId());
   }
   if (forms()) {
-    KeyspaceTable table;
-    table.version = 1;
-    for (std::uint32_t number = 0; number < runtime_.options().databases; ++number) {
-      auto database = runtime_.options().main;
-      database.name = database_name(number);
-      table.add(std::move(database));
-    }
-    table.add(*parse_keyspace("fast", {"leaderless"}, membership_.nodes().size()));
     auto rows = bootstrap_.founders(password);
-    rows.insert(rows.end(), {Bytes(kKeyspacesRowKey), encode(table), Bytes(kVotersRowKey),
-                             encode(metadata_.voters())});
+    if (!metadata_.is_formed()) {  // else they came from a backup
+      rows.insert(rows.end(), {Bytes(kKeyspacesRowKey), encode(first_keyspaces())});
+    }
+    rows.insert(rows.end(), {Bytes(kVotersRowKey), encode(metadata_.voters())});
     command.op = Op::kMSetNx;
     command.args.assign(rows.begin(), rows.end());
     meta_.propose(command, ConnId());

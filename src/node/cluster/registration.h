@@ -34,10 +34,9 @@ class Registration {
   Instant wake_at() const { return retry_at_; }
 
  private:
+  KeyspaceTable first_keyspaces() const;
   bool is_registered() const { return metadata_.registered().contains(runtime_.self()); }
-  bool forms() const {
-    return !metadata_.is_formed() && meta_.raft().role() == raft::Role::kLeader;
-  }
+  bool forms() const { return !bootstrap_.is_done() && meta_.raft().role() == raft::Role::kLeader; }
 
   Runtime& runtime_;
   Membership& membership_;

@@ -116,7 +116,8 @@ constexpr Case kData[] = {
     {"SCAN 17 COUNT 100 MATCH a*", Op::kScan, "a*", 0, 17, 100},
     {"SCAN 0 TYPE string", Op::kScan, "", 1, 0, 10},
     {"SCAN 0 TYPE hash MATCH *", Op::kScan, "*", 2, 0, 10},
-    {"SCAN 0 TYPE stream MATCH *", Op::kScan, "[]", 0, 0, 10},
+    {"SCAN 0 TYPE stream MATCH *", Op::kScan, "*", 6, 0, 10},
+    {"SCAN 0 TYPE graph MATCH *", Op::kScan, "[]", 0, 0, 10},
     {"KEYS *", Op::kKeys, "*"},
     {"DBSIZE", Op::kDbSize, ""},
     {"RANDOMKEY", Op::kRandomKey, ""},
@@ -369,7 +370,7 @@ std::vector<ByteView> keys_checked_by_acl(const Parsed& parsed, std::span<const 
   std::vector<ByteView> keys;
   while (keys.size() < args.size()) {
     const auto [reason, key] = judge(user, parsed, args);
-    if (reason == Denial::Reason::kNone || key == "*") {
+    if (reason != Denial::Reason::kKey || key == "*") {
       break;
     }
     keys.push_back(key);

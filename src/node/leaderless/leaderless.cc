@@ -11,30 +11,11 @@
 #include "base/prng.h"
 #include "model/partitions.h"
 #include "node/commands/commands.h"
+#include "node/leaderless/stored_records.h"
 #include "node/output.h"
 
 namespace kvorum::node {
 namespace {
-
-constexpr ByteView kTableName = "keyspaces";
-
-Bytes cut_name(PartitionId partition) { return fmt::format("cut/{}", partition.value()); }
-
-Bytes encode_cut(const dynamo::CutWrite& cut) {
-  Bytes out;
-  put_fixed(out, cut.generation.value());
-  put_fixed(out, static_cast<std::uint8_t>(cut.refilled));
-  encode(cut.cut, out);
-  encode(cut.known, out);
-  return out;
-}
-
-bool decode_cut(ByteView bytes, dynamo::CutWrite& cut) {
-  Reader reader(bytes);
-  cut.generation = Generation(reader.fixed<std::uint64_t>());
-  cut.refilled = reader.fixed<std::uint8_t>() != 0;
-  return decode(reader, cut.cut) && decode(reader, cut.known) && reader.done();
-}
 
 dynamo::Options core_options(const Options& from, ReplicaId self, ClientId life) {
   dynamo::Options options;
@@ -63,16 +44,12 @@ Result<void> Leaderless::open(const store::Store& store, Now now) {
   }
   core_ = std::make_unique<dynamo::Core>(core_options(options_, record_.self, life), record_.bounds,
                                          now);
-  const auto stored = store.record(kTableName);
-  if (!stored) {
-    return tl::unexpected(stored.error());
-  }
-  if (!*stored) {
-    return {};
-  }
-  auto table = decode_keyspaces(**stored);
+  auto table = read_keyspaces(store);
   if (!table) {
-    return fail(ErrorCode::kCorrupt, "the copy of the table of keyspaces is damaged");
+    return tl::unexpected(table.error());
+  }
+  if (table->version == 0) {
+    return {};
   }
   table_ = std::move(*table);
   for (const auto& keyspace : table_.keyspaces) {
@@ -100,15 +77,15 @@ Result<void> Leaderless::load_rows(const store::Store& store, const Keyspace& ke
     if (!loaded) {
       return loaded;
     }
-    const auto record = store.record(cut_name(id));
-    if (!record) {
-      return tl::unexpected(record.error());
+    auto cut = read_cut(store, id);
+    if (!cut) {
+      return tl::unexpected(cut.error());
     }
-    dynamo::CutWrite cut;
-    cut.partition = id;
-    const bool decoded = !*record || decode_cut(**record, cut);
-    cut.refilled = cut.refilled && record_.in_order;
-    if (!decoded || (*record && !core_->load_cut(cut))) {
+    if (!*cut) {
+      continue;
+    }
+    (*cut)->refilled = (*cut)->refilled && record_.in_order;
+    if (!core_->load_cut(**cut)) {
       return fail(ErrorCode::kCorrupt, "the cut of partition {} is damaged", id.value());
     }
   }
@@ -191,7 +168,7 @@ void Leaderless::drain(Output& out, store::Batch& batch,
 void Leaderless::write(store::Batch& batch) {
   auto& operations = batch.operations;
   if (std::exchange(table_dirty_, false)) {
-    operations.push_back(store::PutRecord{Bytes(kTableName), encode(table_)});
+    operations.push_back(put_keyspaces(table_));
   }
   for (const auto& [partition, generation, whole] : std::exchange(dropped_, {})) {
     if (whole) {
@@ -216,7 +193,7 @@ void Leaderless::write(store::Batch& batch) {
     put.clear();
   }
   for (const auto& cut : turn_.cuts) {
-    operations.push_back(store::PutRecord{cut_name(cut.partition), encode_cut(cut)});
+    operations.push_back(put_cut(cut));
   }
   batch.sync = batch.sync || turn_.must_sync;
   const bool waits = turn_.ticket != 0 || !turn_.send_after_persist.empty() || last || fresh;
@@ -333,7 +310,7 @@ bool Leaderless::write_start(store::Batch& batch) {
   each_partition([&batch](PartitionId id) {
     dynamo::CutWrite none;
     none.partition = id;
-    batch.operations.push_back(store::PutRecord{cut_name(id), encode_cut(none)});
+    batch.operations.push_back(put_cut(none));
   });
   batch.sync = true;
   return true;

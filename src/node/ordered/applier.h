@@ -14,6 +14,7 @@
 #include "node/options.h"
 #include "node/ordered/applied_state.h"
 #include "node/ordered/cold_fetcher.h"
+#include "node/ordered/marker_gate.h"
 #include "node/ordered/proposer.h"
 #include "node/ordered/write_listener.h"
 
@@ -31,6 +32,8 @@ class Applier final : private kv::Observer {
     Worker& worker;
     LongReplies& long_replies;
     WriteListener& listener;
+    const Runtime& runtime;
+    const MarkerGate& gate;
   };
 
   explicit Applier(const Deps& deps) : deps_(deps) {}
@@ -39,7 +42,16 @@ class Applier final : private kv::Observer {
   void on_committed(std::vector<Entry>& entries);
   // Runs as a task of the worker.
   void apply(const OnApplied& on_applied);
-  bool has_work() const { return !backlog_.empty() && !deps_.cold.blocks_apply(); }
+  bool has_work() const { return !backlog_.empty() && !deps_.cold.blocks_apply() && !is_paused(); }
+  // The backup marker that is to be applied next, if any.
+  std::optional<BackupMarker> next_marker() const {
+    return backlog_.empty() ? std::nullopt : BackupMarker::of(backlog_.front());
+  }
+  Instant paused_until() const {
+    const auto marker = next_marker();
+    return marker ? deps_.gate.closed_until(deps_.state.id, *marker) : Instant::min();
+  }
+  bool is_paused() const { return deps_.runtime.now().mono < paused_until(); }
   // Committed and not applied.
   std::deque<Entry>& backlog() { return backlog_; }
   // Whether this node's command with that number is in the backlog.

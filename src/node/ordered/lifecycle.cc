@@ -17,7 +17,7 @@ Result<void> PartitionLifecycle::open(PartitionId id, const store::Store& store,
     return {};
   }
   auto partition = std::make_unique<Partition>(id, deps_.partition_deps);
-  auto config = configuration();
+  auto config = deps_.metadata.first_configuration(deps_.membership.nodes());
   config.disks = disks;
   if (auto opened = partition->open(store, config, deps_.runtime.now()); !opened) {
     return opened;
@@ -81,17 +81,6 @@ void PartitionLifecycle::persist(store::Batch& batch) {
   for (const auto id : std::exchange(dropped_, {})) {
     batch.operations.push_back(store::DropPartition{id});
   }
-}
-
-raft::Config PartitionLifecycle::configuration() const {
-  raft::Config config;
-  config.voters = deps_.metadata.voters();
-  for (const auto node : deps_.membership.nodes()) {
-    if (!deps_.metadata.votes(node)) {
-      config.learners.push_back(node);
-    }
-  }
-  return config;
 }
 
 }  // namespace kvorum::node

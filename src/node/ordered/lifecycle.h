@@ -46,8 +46,6 @@ class PartitionLifecycle {
   void persist(store::Batch& batch);
 
  private:
-  raft::Config configuration() const;
-
   Deps deps_;
   std::vector<PartitionId> dropped_;  // still on disk
 };

@@ -39,11 +39,16 @@ OrderedModule::OrderedModule(const Deps& deps)
                   deps.cluster.queries, deps.cluster.keyspaces, deps.partitions, quarantine}),
       voter_recovery({deps.runtime, deps.cluster.membership, deps.cluster.metadata, deps.meta,
                       deps.cluster.version, deps.partitions}),
-      partition_deps{
-          deps.runtime,       deps.disk,
-          deps.memory,        deps.cluster.membership,
-          deps.cluster.clock, deps.cluster.version,
-          write_replies,      [this](PartitionId id) { leadership.on_leader_unreachable(id); }},
+      marker_gate(deps.runtime),
+      partition_deps{deps.runtime,
+                     deps.disk,
+                     deps.memory,
+                     deps.cluster.membership,
+                     deps.cluster.clock,
+                     deps.cluster.version,
+                     write_replies,
+                     marker_gate,
+                     [this](PartitionId id) { leadership.on_leader_unreachable(id); }},
       lifecycle({deps.runtime, deps.sessions, deps.pipeline, deps.cluster.membership,
                  deps.cluster.metadata, deps.cluster.bootstrap, deps.partitions, partition_deps}) {
   auto& handlers = deps.handlers;

@@ -55,6 +55,7 @@ struct OrderedModule {
   WriteReplies write_replies;
   Leadership leadership;
   VoterRecovery voter_recovery;
+  MarkerGate marker_gate;
   Partition::Deps partition_deps;
   PartitionLifecycle lifecycle;
 };

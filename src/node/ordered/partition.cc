@@ -23,7 +23,8 @@ Partition::Partition(PartitionId id, const Deps& deps)
       worker_(deps.runtime, state_, cold_),
       evaluator_(deps.runtime, state_, group_, worker_),
       events_(id, deps.observers),
-      applier_({state_, proposer_, cold_, worker_, evaluator_.long_replies(), deps.listener}),
+      applier_({state_, proposer_, cold_, worker_, evaluator_.long_replies(), deps.listener,
+                deps.runtime, deps.marker_gate}),
       checkpointer_(deps.runtime, deps.disk, deps.memory, state_),
       snapshots_(deps.runtime, deps.memory, state_),
       integrity_(id, {deps.runtime, deps.disk, deps.memory, deps.membership, deps.version}),
@@ -70,6 +71,16 @@ std::optional<Instant> Partition::progress_of(ConnId owner) {
 void Partition::request_checkpoint(Instant now) {
   checkpointer_.require();
   wake_at_ = now;
+}
+
+void Partition::log_marker(const BackupMarker& marker) {
+  marker_ = marker;
+  wake_at_ = deps_.runtime.now().mono;
+}
+
+bool Partition::waits_at_marker(std::uint64_t id) const {
+  const auto marker = applier_.next_marker();
+  return marker && marker->id == id && !is_locked();
 }
 
 void Partition::step(const raft::Message& message, Now now) {
@@ -170,6 +181,8 @@ void Partition::drain(Output& out, store::Batch& batch, Now now) {
   if (!integrity_.quarantined()) {
     wake_at_ = std::min(wake_at_, evaluator_.wake_at());
   }
+  paused_ = applier_.is_paused();
+  wake_at_ = paused_ ? std::min(wake_at_, applier_.paused_until()) : wake_at_;
 }
 
 void Partition::checkpoint(store::Batch& batch, Now now) {
@@ -223,6 +236,9 @@ void Partition::propose(Output& out, Now now) {
   }
   if (!evaluator_.is_evaluating()) {
     integrity_.lead(raft(), group_.log_now(now));
+    if (const auto marker = std::exchange(marker_, std::nullopt)) {
+      raft().propose(EntryType::kEmpty, share(marker->encode()), NodeId(), group_.log_now(now));
+    }
   }
 }
 
@@ -262,7 +278,21 @@ void Partition::replace_state(std::unique_ptr<kv::Machine> machine, std::deque<E
   events_.on_state_replaced();
 }
 
+void Partition::note_markers() {
+  for (const auto& entry : effects_.apply) {
+    if (const auto marker = BackupMarker::of(entry)) {
+      deps_.marker_gate.on_committed(id(), *marker);
+      if (raft().role() == raft::Role::kLeader) {
+        // The followers pause until they hear of the commit. The round does not wait for a
+        // heartbeat.
+        read_index_.request(ConnId(), deps_.runtime.now().mono);
+      }
+    }
+  }
+}
+
 void Partition::apply() {
+  note_markers();
   applier_.on_committed(effects_.apply);
   if (!applier_.has_work() || integrity_.quarantined() || !worker_.is_free()) {
     return;

@@ -48,6 +48,7 @@ class Partition {
     ClusterClock& clock;
     const VersionGate& version;
     WriteListener& listener;
+    MarkerGate& marker_gate;
     // This node hears the partition's leader, and others do not.
     std::function<void(PartitionId)> on_leader_unreachable;
     KeyObservers observers = {};
@@ -87,6 +88,10 @@ class Partition {
   std::optional<Instant> progress_of(ConnId owner);
   // Starts a checkpoint of everything applied so far, without waiting for the interval.
   void request_checkpoint(Instant now);
+  // Proposes the marker if this node leads the partition.
+  void log_marker(const BackupMarker& marker);
+  // Whether exactly the entries before that marker are applied.
+  bool waits_at_marker(std::uint64_t id) const;
   // For KV.FAULT CORRUPT.
   bool corrupt(ByteView key, bool silently) {
     return !is_locked() && state_.machine->corrupt(key, silently);
@@ -102,6 +107,7 @@ class Partition {
 
   bool needs_drain() const {
     return proposer_.needs_drain() || read_index_.is_round_due() ||
+           (paused_ && !applier_.is_paused()) ||
            (evaluator_.needs_drain() && !integrity_.quarantined());
   }
   // Whether it has had an input since the last drain(), or has something due.
@@ -122,6 +128,7 @@ class Partition {
   void replace_state(std::unique_ptr<kv::Machine> machine, std::deque<Entry> backlog);
   void propose(Output& out, Now now);
   void restore_fetched();
+  void note_markers();
   void apply();
   void checkpoint(store::Batch& batch, Now now);
   // Moves a finished checkpoint to the batch.
@@ -145,6 +152,8 @@ class Partition {
   std::optional<FetchDone> scanned_;        // waits for the lock
   std::optional<store::Batch> checkpoint_;  // finished by the worker
   raft::Output effects_;                    // reused by each drain()
+  std::optional<BackupMarker> marker_;      // waits for the end of an evaluation
+  bool paused_ = false;                     // at a marker, as of the last drain()
   bool had_input_ = true;
   Instant wake_at_ = Instant::max();
 };

@@ -158,8 +158,9 @@ struct PartitionTest : ClusterFixture {
   DiskBudget disk{runtime};
   MemoryBudget memory{runtime};
   FakeListener listener{connections};
-  Partition::Deps deps{runtime,         disk,     memory, cluster.membership, cluster.clock,
-                       cluster.version, listener, {}};
+  MarkerGate gate{runtime};
+  Partition::Deps deps{runtime,  disk, memory, cluster.membership, cluster.clock, cluster.version,
+                       listener, gate, {}};
   std::optional<Partition> partition;
   std::uint64_t ticket = 0;
 };

@@ -1,0 +1,125 @@
+#!/usr/bin/env python3
+"""Time and memory of a backup beside `redis-cli --rdb`, and the write rate during backups.
+
+usage: backup.py [KEYS ...]
+
+Keys have 16 bytes, and values 64 random hex digits. KVORUM_BIN is the program.
+"""
+
+import contextlib
+import csv
+import os
+import pathlib
+import re
+import statistics
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+
+from systems import Ours, Redis
+from harness import BINARY, Connection
+
+FILL = """for i = ARGV[1], ARGV[2] - 1 do
+  redis.call('SET', string.format('key:%012d', i), (redis.sha1hex(i) .. redis.sha1hex(-i)):sub(17))
+end"""
+FILL_BATCH = 20_000
+WRITES = 100_000
+ROUNDS = 3
+
+
+def fill(port: int, keys: int) -> None:
+    with Connection(port, 120) as connection:
+        for first in range(0, keys, FILL_BATCH):
+            connection.ask("EVAL", FILL, 0, first, min(first + FILL_BATCH, keys))
+
+
+def resident_mb(pid: int) -> float:
+    """With its children; a page that they share counts once."""
+    try:
+        rollup = pathlib.Path(f"/proc/{pid}/smaps_rollup").read_text()
+        children = pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
+    except OSError:
+        return 0
+    own = sum(map(int, re.findall(r"^Pss_Anon: +(\d+)", rollup, re.M))) / 1024
+    return own + sum(resident_mb(int(child)) for child in children)
+
+
+def measure(command: list[str], server: int | None = None) -> str:
+    """Table cells: the seconds, the command's peak memory, and the server's growth."""
+    before = peak = resident_mb(server) if server else 0
+    start = time.monotonic()
+    process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    done = threading.Event()
+
+    def watch() -> None:
+        nonlocal peak
+        while server and not done.wait(0.2):
+            peak = max(peak, resident_mb(server))
+
+    watcher = threading.Thread(target=watch)
+    watcher.start()
+    _, status, usage = os.wait4(process.pid, 0)
+    seconds = time.monotonic() - start
+    done.set()
+    watcher.join()
+    if status != 0:
+        sys.exit(f"failed: {' '.join(command)}")
+    return f"{seconds:.1f} | {usage.ru_maxrss / 1024:.0f} | {f'{peak - before:.0f}' * bool(server)}"
+
+
+def write_rate(port: int, keys: int) -> float:
+    report = subprocess.check_output(
+        ["redis-benchmark", "-p", str(port), "-t", "set", "-c", "50", "-d", "64", "-r", str(keys),
+         "-n", str(WRITES), "--csv"], text=True, stderr=subprocess.DEVNULL)
+    return float(next(csv.DictReader(report.splitlines()))["rps"])
+
+
+def write_ratio(port: int, keys: int, backup: list[str]) -> float:
+    """The rate while one backup follows another, relative to the rate just before."""
+    alone = write_rate(port, keys)
+    done = threading.Event()
+
+    def repeat() -> None:
+        while not done.is_set():
+            subprocess.run(backup, check=True, stderr=subprocess.DEVNULL)
+
+    thread = threading.Thread(target=repeat)
+    thread.start()
+    beside = write_rate(port, keys)
+    done.set()
+    thread.join()
+    return beside / alone
+
+
+def main() -> None:
+    print("| keys | command | seconds | its peak memory, MB | the server's growth, MB |")
+    print("|---:|---|---:|---:|---:|")
+    for keys in map(int, sys.argv[1:] or ["1000000"]):
+        with tempfile.TemporaryDirectory() as folder:
+            file = f"{folder}/backup"
+            with contextlib.closing(Ours()) as ours:
+                leader = ours.leader()
+                follower = leader % 3 + 1
+                fill(ours.port(leader), keys)
+                backup = [BINARY, "backup", "-p", str(ours.port(follower)), "--out", file]
+                print(f"| {keys:,} | `kvorum backup` | "
+                      f"{measure(backup, ours.cluster.pid(follower))} |", flush=True)
+                ratios = [write_ratio(ours.port(leader), keys, backup) for _ in range(ROUNDS)]
+            for name, flags in (("backup --verify", []),
+                                ("restore", ["--nodes", "1", "--data", f"{folder}/new"])):
+                print(f"| | `kvorum {name}` | {measure([BINARY, *name.split(), file, *flags])} |")
+            with contextlib.closing(Redis(0)) as redis:
+                port = redis.port(redis.leader())
+                fill(port, keys)
+                with Connection(port) as connection:
+                    pid = int(re.findall(r"process_id:(\d+)", connection.ask("INFO"))[0])
+                print("| | `redis-cli --rdb` | "
+                      f"{measure(['redis-cli', '-p', str(port), '--rdb', file], pid)} |")
+            print(f"| | write rate during backups: {statistics.median(ratios):.2f} "
+                  f"({min(ratios):.2f} to {max(ratios):.2f}) | | | |", flush=True)
+
+
+if __name__ == "__main__":
+    main()

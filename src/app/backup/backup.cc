@@ -1,0 +1,128 @@
+// kvorum backup
+#include <fmt/format.h>
+
+#include <CLI/CLI.hpp>
+#include <array>
+#include <memory>
+#include <utility>
+
+#include "app/backup/backup_input.h"
+#include "app/backup/output_file.h"
+#include "app/config.h"
+#include "app/verbs.h"
+#include "client/client.h"
+#include "client/login.h"
+#include "node/backup/checker.h"
+
+namespace kvorum::app {
+namespace {
+
+constexpr Duration kBackupReplyTimeout = 60s;  // longer than a node tries to take its cut
+
+struct BackupFlags {
+  client::Endpoint endpoint;
+  std::string config;
+  std::string out;
+  std::string verify;
+};
+
+class NodeSource {
+ public:
+  explicit NodeSource(const client::Endpoint& endpoint)
+      : client_({.endpoints = {endpoint}, .request_timeout = kBackupReplyTimeout}) {}
+
+  Result<Bytes> next() {
+    const std::array<ByteView, 2> request{"KV.BACKUP", started_ ? "NEXT" : "START"};
+    auto reply = client_.call(request, client::Repeat::kNever);
+    client_.stay(true);
+    if (!reply && started_) {
+      return fail(ErrorCode::kIo, "the connection to {} broke", to_string(client_.endpoint()));
+    }
+    if (!reply) {
+      return tl::unexpected(reply.error());
+    }
+    if (reply->is_error()) {
+      const bool is_old = reply->text.starts_with("ERR unknown command");
+      return fail(ErrorCode::kIo, "{}: {}", to_string(client_.endpoint()),
+                  is_old ? "this server is not kvorum 0.3.0 or later" : reply->text);
+    }
+    started_ = true;
+    return std::move(reply->text);
+  }
+
+ private:
+  client::Client client_;
+  bool started_ = false;
+};
+
+// As in `kvorum cli`, the nodes' own certificate file serves if the environment names none.
+Result<void> trust_cluster(const std::string& config_path) {
+  const auto config = load_config(config_path.empty() ? "./kvorum-data/cluster.toml" : config_path);
+  if (config && !config->tls.empty()) {
+    client::believe(config->tls);
+  }
+  return config || config_path.empty() ? Result<void>()
+                                       : fail(ErrorCode::kConfig, "{}", config.error().detail);
+}
+
+int take_backup(const BackupFlags& flags) {
+  OutputFile file;
+  NodeSource node(flags.endpoint);
+  BackupInput input;
+  const auto download = [&] {
+    return node.next().and_then(
+        [&](Bytes bytes) { return file.write(bytes).map([&] { return std::move(bytes); }); });
+  };
+  const auto taken =
+      trust_cluster(flags.config)
+          .and_then([&] { return file.open(flags.out); })
+          .and_then([&] {
+            return input.read(download, [](const node::BackupFrame&) { return Result<void>(); });
+          })
+          .and_then([&] { return file.commit(); });
+  if (!taken) {
+    return complain(backup_exit_code(taken.error()), "no backup was made: " + taken.error().detail);
+  }
+  input.print_warnings();
+  fmt::print(stderr, "Backed up {}\n", input.summary());
+  return kOk;
+}
+
+int verify_backup(const std::string& path) {
+  BackupInput input;
+  node::BackupChecker checker;
+  const auto verified = open_backup_file(path).and_then([&](const BackupInput::Source& source) {
+    return input.read(source, [&](const node::BackupFrame& frame) { return checker.add(frame); });
+  });
+  if (!verified) {
+    return complain(backup_exit_code(verified.error()), verified.error().detail);
+  }
+  input.print_warnings();
+  fmt::print("The backup is intact: {}\n", input.summary());
+  return kOk;
+}
+
+}  // namespace
+
+void add_backup_verb(CLI::App& app, int& exit_code) {
+  const auto flags = std::make_shared<BackupFlags>();
+  auto* backup = app.add_subcommand("backup", "Back up a running cluster, or verify a backup");
+  backup->set_help_flag("--help", "Print this help message and exit");  // -h is the host
+  backup->add_option("-h,--host", flags->endpoint.host, "The address of any node")
+      ->capture_default_str();
+  backup->add_option("-p,--port", flags->endpoint.port, "Its port for Redis clients")
+      ->check(CLI::Range(1, 65535))
+      ->capture_default_str();
+  backup->add_option("--config", flags->config, "A cluster.toml whose TLS certificates to use");
+  auto* out = backup->add_option("--out", flags->out,
+                                 "Write the backup to this file; - is standard output");
+  backup->add_option("--verify", flags->verify, "Check this backup instead; - is standard input")
+      ->excludes(out);
+  backup->callback([flags, &exit_code] {
+    exit_code = !flags->verify.empty() ? verify_backup(flags->verify)
+                : !flags->out.empty()  ? take_backup(*flags)
+                                       : complain(kBadInput, "give --out FILE or --verify FILE");
+  });
+}
+
+}  // namespace kvorum::app

@@ -1,0 +1,138 @@
+#include "app/backup/backup_input.h"
+
+#include <fcntl.h>
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <csignal>
+#include <cstring>
+
+#include "app/verbs.h"
+
+namespace kvorum::app {
+namespace {
+
+constexpr std::size_t kBackupReadBytes = std::size_t{1} << 20;
+constexpr auto kProgressInterval = 100ms;
+constexpr std::size_t kProgressColumns = 30;
+
+volatile std::sig_atomic_t backup_interrupted = 0;
+
+// Without SA_RESTART, so that a read or write on a pipe returns.
+void catch_interruptions() {
+  struct sigaction action {};
+  action.sa_handler = [](int) { backup_interrupted = 1; };
+  for (const int number : {SIGINT, SIGTERM, SIGHUP}) {
+    struct sigaction before {};
+    if (::sigaction(number, nullptr, &before) == 0 && before.sa_handler != SIG_IGN) {
+      ::sigaction(number, &action, nullptr);
+    }
+  }
+}
+
+std::string with_commas(std::uint64_t number) {
+  auto text = std::to_string(number);
+  for (auto at = text.size(); at > 3; at -= 3) {
+    text.insert(at - 3, ",");
+  }
+  return text;
+}
+
+std::string megabytes(std::uint64_t bytes) {
+  return fmt::format("{:.1f} MB", static_cast<double>(bytes) / (1 << 20));
+}
+
+}  // namespace
+
+Result<void> BackupInput::read(const Source& source, const Consumer& consumer) {
+  catch_interruptions();
+  Result<void> result;
+  for (bool ended = false; result && !ended && backup_interrupted == 0;) {
+    result = source().and_then([&](const Bytes& bytes) {
+      ended = bytes.empty();
+      return ended ? decoder_.finish() : add(bytes, consumer);
+    });
+    draw_progress();
+  }
+  if (has_drawn_) {
+    fmt::print(stderr, "\r\033[K");
+  }
+  return backup_interrupted != 0 ? fail(ErrorCode::kIo, "interrupted") : result;
+}
+
+Result<void> BackupInput::add(ByteView bytes, const Consumer& consumer) {
+  bytes_ += bytes.size();
+  decoder_.feed(bytes);
+  while (true) {
+    const auto frame = decoder_.next();
+    if (!frame || !*frame) {
+      return frame.map([](const auto&) {});
+    }
+    note(**frame);
+    if (auto consumed = consumer(**frame); !consumed) {
+      return consumed;
+    }
+  }
+}
+
+void BackupInput::note(const node::BackupFrame& frame) {
+  if (const auto* header = std::get_if<node::BackupHeader>(&frame)) {
+    header_ = *header;
+  } else if (const auto* records = std::get_if<node::BackupRecords>(&frame)) {
+    keys_ += records->keys;
+  } else if (const auto* warning = std::get_if<node::BackupWarning>(&frame)) {
+    warnings_.emplace_back(warning->text);
+  }
+}
+
+void BackupInput::draw_progress() {
+  if (Clock::now() - drawn_at_ < kProgressInterval || ::isatty(STDERR_FILENO) != 1) {
+    return;
+  }
+  drawn_at_ = Clock::now();
+  has_drawn_ = true;
+  const auto total = std::max({header_.estimated_keys, keys_, std::uint64_t{1}});
+  const auto filled = static_cast<std::size_t>(kProgressColumns * keys_ / total);
+  fmt::print(stderr, "\r[{:<{}}] {:3}%  {} keys, {}\033[K", std::string(filled, '#'),
+             kProgressColumns, 100 * keys_ / total, with_commas(keys_), megabytes(bytes_));
+}
+
+std::string BackupInput::summary() const {
+  return fmt::format("{} key{} in {} keyspaces ({}), taken from cluster {:016x} at {:%F %T} UTC",
+                     with_commas(keys_), keys_ == 1 ? "" : "s", header_.keyspaces.keyspaces.size(),
+                     megabytes(bytes_), header_.cluster.value(),
+                     fmt::gmtime(static_cast<std::time_t>(header_.time.value() / 1000)));
+}
+
+void BackupInput::print_warnings() const {
+  for (const auto& warning : warnings_) {
+    complain(kOk, "warning: " + warning);
+  }
+}
+
+Result<BackupInput::Source> open_backup_file(const std::string& path) {
+  // It stays open until the program ends.
+  const int file = path == "-" ? STDIN_FILENO : ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  if (file < 0) {
+    return fail(ErrorCode::kConfig, "{}: {}", path, std::strerror(errno));
+  }
+  return [file, path]() -> Result<Bytes> {
+    Bytes bytes(kBackupReadBytes, '\0');
+    const auto count = ::read(file, bytes.data(), bytes.size());
+    if (count < 0) {
+      return fail(errno == EISDIR ? ErrorCode::kConfig : ErrorCode::kIo, "{}: {}", path,
+                  std::strerror(errno));
+    }
+    bytes.resize(static_cast<std::size_t>(count));
+    return bytes;
+  };
+}
+
+int backup_exit_code(const Error& error) {
+  return error.code == ErrorCode::kConfig ? kBadInput : kFailed;
+}
+
+}  // namespace kvorum::app

@@ -1,0 +1,50 @@
+// Reads a backup from a file or a node, and reports progress and contents on standard error.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "node/backup/format.h"
+
+namespace kvorum::app {
+
+class BackupInput {
+ public:
+  // Returns the next bytes of the backup, and none at its end.
+  using Source = std::function<Result<Bytes>()>;
+  using Consumer = std::function<Result<void>(const node::BackupFrame&)>;
+
+  // Returns once the whole backup has passed its checksums. SIGINT and SIGTERM end it with an
+  // error.
+  Result<void> read(const Source& source, const Consumer& consumer);
+
+  // "1,234 keys in 3 keyspaces (5.6 MB), taken at ..."
+  std::string summary() const;
+  void print_warnings() const;
+
+ private:
+  using Clock = std::chrono::steady_clock;
+
+  Result<void> add(ByteView bytes, const Consumer& consumer);
+  void note(const node::BackupFrame& frame);
+  void draw_progress();
+
+  node::BackupDecoder decoder_;
+  node::BackupHeader header_;
+  std::uint64_t keys_ = 0;
+  std::uint64_t bytes_ = 0;
+  std::vector<std::string> warnings_;
+  Clock::time_point drawn_at_ = Clock::now();
+  bool has_drawn_ = false;
+};
+
+// "-" is standard input.
+Result<BackupInput::Source> open_backup_file(const std::string& path);
+
+// The exit code for an error of BackupInput::read().
+int backup_exit_code(const Error& error);
+
+}  // namespace kvorum::app

@@ -1,0 +1,185 @@
+#include "app/backup/restore_target.h"
+
+#include <fmt/format.h>
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <utility>
+
+#include "app/cli/shell_line.h"
+#include "app/draw.h"
+#include "app/server/data_directory.h"
+#include "app/units.h"
+#include "app/verbs.h"
+#include "node/cluster/identity.h"
+
+namespace kvorum::app {
+namespace {
+
+// A file system's root has lost+found.
+std::vector<std::filesystem::path> directory_contents(const std::filesystem::path& directory) {
+  std::vector<std::filesystem::path> paths;
+  std::error_code unreadable;
+  for (const auto& entry : std::filesystem::directory_iterator(directory, unreadable)) {
+    if (entry.path().filename() != "lost+found") {
+      paths.push_back(entry.path());
+    }
+  }
+  return paths;
+}
+
+}  // namespace
+
+void add_target_flags(CLI::App* verb, TargetFlags& flags) {
+  auto& cluster = flags.cluster;
+  auto* data = verb->add_option("--data", cluster.data,
+                                "The directory of the new cluster (default ./kvorum-data); with "
+                                "--node, that node's data directory");
+  cluster.data = "./kvorum-data";
+  auto* config = verb->add_option("--config", flags.config,
+                                  "For a cluster on several hosts: its cluster.toml");
+  auto* node = verb->add_option("--node", flags.node, "With --config: the node of this host");
+  config->needs(node, data);
+  node->needs(config);
+  verb->add_option("--nodes", cluster.nodes, "The number of nodes (default: as in the original)")
+      ->check(CLI::Range(1U, kMaxNodes))
+      ->excludes(config);
+  verb->add_option("--base-port", cluster.base_port, "As for `kvorum cluster start` (default 7001)")
+      ->check(CLI::Range(1U, 65535U))
+      ->excludes(config);
+  verb->add_option("--sentinel", cluster.sentinel_port, "As for `kvorum cluster start`")
+      ->check(CLI::Range(0U, 65535U))
+      ->excludes(config);
+  add_memory_budget(verb, cluster.memory_budget_bytes);
+  verb->get_option("--memory-budget")->excludes(config);
+}
+
+RestoreTarget::~RestoreTarget() {
+  stores_.clear();
+  std::error_code ignored;
+  for (const auto& directory : filled_) {
+    for (const auto& path : directory_contents(directory)) {
+      std::filesystem::remove_all(path, ignored);
+    }
+  }
+  std::for_each(created_.rbegin(), created_.rend(),
+                [&ignored](const auto& directory) { std::filesystem::remove(directory, ignored); });
+}
+
+Result<void> RestoreTarget::add(const node::BackupFrame& frame) {
+  if (const auto* header = std::get_if<node::BackupHeader>(&frame)) {
+    if (auto opened = open(*header); !opened) {
+      return opened;
+    }
+  }
+  return restorer_ ? restorer_->add(frame) : Result<void>();
+}
+
+Result<ClusterConfig> RestoreTarget::choose_config(const node::BackupHeader& header) const {
+  const auto& wanted = flags_.cluster;
+  if (is_one_node()) {
+    return load_config(flags_.config);
+  }
+  if (dir_.has_config()) {
+    return dir_.config();
+  }
+  auto options = wanted;
+  options.nodes = options.nodes.value_or(header.nodes);
+  options.databases = static_cast<std::uint32_t>(std::max<std::ptrdiff_t>(
+      std::ranges::count_if(header.keyspaces.keyspaces, &Keyspace::is_database), 1));
+  return new_config(options).map([&header](ClusterConfig config) {
+    config.max_value_bytes = header.max_value_bytes;
+    return config;
+  });
+}
+
+std::map<NodeId, std::filesystem::path> RestoreTarget::directories() const {
+  if (is_one_node()) {
+    return {{NodeId(flags_.node), std::filesystem::absolute(flags_.cluster.data)}};
+  }
+  std::map<NodeId, std::filesystem::path> all;
+  for (const auto& node : config_.nodes) {
+    all.emplace(node.id, dir_.data_path(node.id));
+  }
+  return all;
+}
+
+Result<void> RestoreTarget::open(const node::BackupHeader& header) {
+  auto config = choose_config(header);
+  if (!config) {
+    return fail(ErrorCode::kConfig, "{}", config.error().detail);
+  }
+  config_ = std::move(*config);
+  if (is_one_node() && config_.find(NodeId(flags_.node)) == nullptr) {
+    return fail(ErrorCode::kConfig, "{} names no node {}", flags_.config, flags_.node);
+  }
+  if (config_.store == "mem") {
+    return fail(ErrorCode::kConfig, "the configuration has store = \"mem\", which reads no disk");
+  }
+  for (const auto& [node, directory] : directories()) {
+    if (!directory_contents(directory).empty()) {
+      return fail(ErrorCode::kConfig, "{} is not empty; a restore never overwrites data",
+                  directory.string());
+    }
+  }
+  if (!is_one_node() && dir_.has_config()) {
+    if (auto same = check_unchanged(flags_.cluster, config_, dir_.config_path()); !same) {
+      return same;
+    }
+  }
+  for (const auto& [node, directory] : directories()) {
+    if (auto opened = open_store(node, directory); !opened) {
+      return opened;
+    }
+  }
+  std::vector<NodeId> members;
+  for (const auto& node : config_.nodes) {
+    members.push_back(node.id);
+  }
+  restorer_.emplace(std::move(members), store_of_);
+  return {};
+}
+
+Result<void> RestoreTarget::open_store(NodeId node, const std::filesystem::path& directory) {
+  const auto known = static_cast<std::ptrdiff_t>(created_.size());
+  std::error_code error;
+  for (auto path = directory; !std::filesystem::exists(path, error) && !error;
+       path = path.parent_path()) {
+    created_.insert(created_.begin() + known, path);
+  }
+  auto store = open_data_directory(directory.string(), config_);
+  if (!store) {
+    return tl::unexpected(store.error());
+  }
+  filled_.push_back(directory);  // not before: another process may have locked it
+  store_of_[node] = stores_.emplace_back(std::move(*store)).get();
+  return node::identify(*store_of_[node], config_.cluster, node, Incarnation(draw()))
+      .map([](const node::Identity&) {});
+}
+
+Result<void> RestoreTarget::finish() {
+  auto finished = restorer_ ? restorer_->finish() : Result<void>();
+  stores_.clear();
+  if (finished && !is_one_node()) {
+    finished = dir_.has_config() ? Result<void>() : dir_.write_config(config_);
+    finished = finished.and_then([this] { return dir_.unmark_all(); });
+  }
+  if (finished) {
+    created_.clear();
+    filled_.clear();
+  }
+  return finished;
+}
+
+void RestoreTarget::print_next_steps() const {
+  for (const auto& change : restorer_ ? restorer_->changes() : std::vector<std::string>()) {
+    complain(kOk, "note: " + change);
+  }
+  if (is_one_node()) {
+    fmt::print("Restore the same file on every other node, then start them all with --init.\n");
+  } else {
+    fmt::print("Start it with: {} cluster start{}\n", program_word(), data_flag(dir_.shown()));
+  }
+}
+
+}  // namespace kvorum::app

@@ -1,0 +1,38 @@
+#include "app/server/data_directory.h"
+
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <system_error>
+
+#include "node/resources/memory_plan.h"
+
+namespace kvorum::app {
+namespace {
+
+// Of the reserve, what merges and checkpoints leave alone; as much is taken beforehand.
+constexpr std::uint64_t kOwnReserveBytes = std::uint64_t{16} << 20;
+
+}  // namespace
+
+Result<std::unique_ptr<store::Store>> open_data_directory(const std::string& path,
+                                                          const ClusterConfig& config) {
+  std::error_code error;
+  std::filesystem::create_directories(path, error);
+  if (error) {
+    return fail(ErrorCode::kIo, "{}: {}", path, error.message());
+  }
+  store::RocksOptions options;
+  options.path = path;
+  options.create = true;
+  // Clients are refused at the reserve; what the node writes by itself may use all of it.
+  options.low_bytes = config.reserve_bytes;
+  options.reserve_bytes = std::min<std::uint64_t>(config.reserve_bytes / 4, kOwnReserveBytes);
+  options.held_bytes = options.reserve_bytes;
+  options.rotate_bytes = node::plan_memory(config.memory_budget_bytes.value_or(0)).memtable_bytes;
+  options.notice = [](const std::string& text) { spdlog::warn("{}", text); };
+  return store::open_rocks(options);
+}
+
+}  // namespace kvorum::app

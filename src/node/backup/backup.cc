@@ -1,0 +1,132 @@
+#include "node/backup/backup.h"
+
+#include <utility>
+
+#include "model/partitions.h"
+
+namespace kvorum::node {
+
+Backup::Backup(const Deps& deps, ConnId conn)
+    : deps_(deps),
+      conn_(conn),
+      cut_({deps.runtime, deps.cluster.metadata, deps.cluster.queries, deps.partitions,
+            deps.gate}) {}
+
+Result<std::optional<Bytes>> Backup::next_piece() {
+  if (phase_ == Phase::kCutting) {
+    const auto& outcome = cut_.outcome();
+    if (!outcome) {
+      return std::nullopt;
+    }
+    if (!*outcome) {
+      return tl::unexpected(outcome->error());
+    }
+    encoder_.add(header(), piece_);
+    leaderless_.emplace(LeaderlessCopy::Deps{deps_.runtime, deps_.cluster, deps_.pages},
+                        cut_.keyspaces(), conn_);
+    phase_ = Phase::kOrdered;
+  }
+  if (piece_.empty() && phase_ == Phase::kOrdered) {
+    read_ordered();
+  }
+  if (piece_.empty() && phase_ == Phase::kLeaderless) {
+    if (const auto read = read_leaderless(); !read) {
+      return tl::unexpected(read.error());
+    }
+  }
+  if (piece_.empty() && phase_ != Phase::kEnded) {
+    return std::nullopt;
+  }
+  return std::exchange(piece_, {});
+}
+
+BackupHeader Backup::header() {
+  const auto nodes = deps_.cluster.membership.nodes().size();
+  std::uint64_t keys = 0;
+  for (const auto& [id, captured] : cut_.captured()) {
+    keys += id == kMetaPartition ? 0 : captured.keys;
+  }
+  for (const auto& keyspace : cut_.keyspaces().keyspaces) {
+    for (const auto id : partitions_of(keyspace)) {
+      if (const auto* table = keyspace.leaderless() ? deps_.leaderless.core().table(id) : nullptr) {
+        keys += (table->rows() - table->tombstones()) * nodes / keyspace.n;
+      }
+    }
+  }
+  return {.id = cut_.id(),
+          .cluster_version = deps_.cluster.version.current(),
+          .time = deps_.cluster.clock.now().wall,
+          .cluster = deps_.runtime.options().cluster,
+          .nodes = static_cast<std::uint32_t>(nodes),
+          .max_value_bytes = deps_.runtime.options().kv.max_value_bytes,
+          .estimated_keys = keys,
+          .keyspaces = cut_.keyspaces()};
+}
+
+void Backup::read_ordered() {
+  if (cut_.captured().empty()) {
+    phase_ = Phase::kLeaderless;
+  } else if (!std::exchange(reading_, true)) {
+    auto& [id, captured] = *cut_.captured().begin();
+    read_ = {cut_.id(), id, std::move(captured.cursor)};
+  }
+}
+
+void Backup::on_cursor(CursorDone done) {
+  if (phase_ == Phase::kCutting) {
+    return cut_.on_cursor(std::move(done));
+  }
+  if (done.job.id != cut_.id()) {
+    return;
+  }
+  const auto id = done.job.partition;
+  auto& captured = cut_.captured().at(id);
+  if (std::exchange(begun_, id) != id) {
+    encoder_.add(BackupPartition{id, captured.record, captured.state_digest}, piece_);
+  }
+  encoder_.add(BackupRecords{id, id == kMetaPartition ? 0 : done.keys, done.records}, piece_);
+  captured.cursor = std::move(done.job.cursor);
+  if (captured.cursor == nullptr) {
+    cut_.captured().erase(id);
+  }
+  reading_ = false;
+  deps_.runtime.wake(conn_);
+}
+
+Result<void> Backup::read_leaderless() {
+  if (!leaderless_ || leaderless_->is_done()) {
+    for (const auto& text : leaderless_ ? leaderless_->warnings() : std::vector<std::string>()) {
+      encoder_.add(BackupWarning{text}, piece_);
+    }
+    encoder_.add(BackupEnd{}, piece_);
+    phase_ = Phase::kEnded;
+    return {};
+  }
+  return leaderless_->next_page().map([this](const std::optional<LeaderlessCopy::Page>& page) {
+    if (page) {
+      encoder_.add(BackupRecords{page->partition, page->merged.keys, page->merged.records}, piece_);
+    }
+  });
+}
+
+void Backup::drain(Output& out) {
+  if (!cut_.outcome()) {
+    cut_.drain(out);
+    if (cut_.outcome()) {
+      deps_.runtime.wake(conn_);
+    }
+  }
+  if (auto job = std::exchange(read_, std::nullopt)) {
+    out.fetches.emplace_back(std::move(*job));
+  }
+}
+
+void Backup::close(Output& out) {
+  for (auto& [id, captured] : cut_.captured()) {
+    if (captured.cursor != nullptr) {
+      out.fetches.emplace_back(CursorJob{CursorJob::kClose, id, std::move(captured.cursor)});
+    }
+  }
+}
+
+}  // namespace kvorum::node

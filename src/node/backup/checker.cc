@@ -1,0 +1,77 @@
+#include "node/backup/checker.h"
+
+#include <utility>
+
+#include "dynamo/version.h"
+#include "model/meta.h"
+#include "model/partitions.h"
+
+namespace kvorum::node {
+
+Result<void> BackupChecker::add(const BackupFrame& frame) {
+  if (const auto* records = std::get_if<BackupRecords>(&frame)) {
+    return add_records(*records);
+  }
+  if (auto ended = end_partition(); !ended) {
+    return ended;
+  }
+  if (const auto* header = std::get_if<BackupHeader>(&frame)) {
+    begin(*header);
+  } else if (const auto* partition = std::get_if<BackupPartition>(&frame)) {
+    if (awaited_.erase(partition->id) == 0) {
+      return fail(ErrorCode::kCorrupt, "the backup has an unexpected partition {}",
+                  partition->id.value());
+    }
+    partition_ = *partition;
+    machine_ = std::make_unique<kv::Machine>(partition->id, options_);
+  } else if (!awaited_.empty()) {
+    return fail(ErrorCode::kCorrupt, "the backup lacks partition {}", awaited_.begin()->value());
+  }
+  return {};
+}
+
+void BackupChecker::begin(const BackupHeader& header) {
+  options_.max_value_bytes = header.max_value_bytes;
+  awaited_.insert(kMetaPartition);
+  for (const auto& keyspace : header.keyspaces.keyspaces) {
+    const auto partitions = partitions_of(keyspace);
+    (keyspace.leaderless() ? leaderless_ : awaited_).insert(partitions.begin(), partitions.end());
+  }
+}
+
+Result<void> BackupChecker::add_records(const BackupRecords& records) {
+  const auto is_leaderless_record = [](ByteView, ByteView value) {
+    Reader reader(value);
+    dynamo::Row row;
+    return decode(reader, row) && reader.done();
+  };
+  const auto load = [this](ByteView key, ByteView value) {
+    return machine_->load_row(key, value, partition_.id != kMetaPartition);
+  };
+  const bool whole = leaderless_.contains(records.partition)
+                         ? each_record(records.records, is_leaderless_record)
+                         : machine_ != nullptr && records.partition == partition_.id &&
+                               each_record(records.records, load);
+  if (!whole) {
+    return fail(ErrorCode::kCorrupt, "the backup has a malformed record in partition {}",
+                records.partition.value());
+  }
+  return {};
+}
+
+Result<void> BackupChecker::end_partition() {
+  const auto machine = std::move(machine_);
+  if (machine == nullptr) {
+    return {};
+  }
+  if (!machine->load_record(partition_.record) ||
+      machine->state_digest() != partition_.state_digest) {
+    return fail(ErrorCode::kCorrupt,
+                "the data of partition {} does not match its digest: the node that took the backup "
+                "had a damaged replica",
+                partition_.id.value());
+  }
+  return on_partition_ ? on_partition_(partition_, *machine) : Result<void>();
+}
+
+}  // namespace kvorum::node

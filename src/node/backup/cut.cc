@@ -1,0 +1,158 @@
+#include "node/backup/cut.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "model/partitions.h"
+#include "node/backup/messages.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr Duration kFirstMarkerPause = 250ms;  // doubles with each attempt
+constexpr Duration kCaptureTimeout = 3s;       // below the default request timeout
+constexpr Duration kAttemptInterval = 1s;
+constexpr Duration kCutTimeout = 20s;
+
+// The other nodes measure the pause with their own clocks, which may run faster.
+Duration safe_part(Duration pause) { return pause / 5 * 4; }
+
+}  // namespace
+
+BackupCut::BackupCut(const Deps& deps)
+    : deps_(deps),
+      deadline_(deps.runtime.now().mono + kCutTimeout),
+      retry_at_(deps.runtime.now().mono) {}
+
+void BackupCut::drain(Output& out) {
+  if (!outcome_ && marker_.id == 0 && deps_.runtime.now().mono >= retry_at_) {
+    begin_attempt();
+  }
+  if (outcome_ || marker_.id == 0) {
+    return;
+  }
+  check_markers();
+  capture(out);
+  if (marker_.id != 0 && committed_ && pending_.empty() && cursors_ == captured_.size()) {
+    outcome_.emplace();
+  }
+}
+
+Instant BackupCut::wake_at() const {
+  return outcome_          ? Instant::max()
+         : marker_.id == 0 ? retry_at_
+         : committed_      ? started_ + kCaptureTimeout
+                           : started_ + safe_part(marker_.pause);
+}
+
+void BackupCut::begin_attempt() {
+  keyspaces_ = deps_.metadata.keyspaces();
+  std::set<PartitionId> ids{kMetaPartition};
+  for (const auto& keyspace : keyspaces_.keyspaces) {
+    if (!keyspace.leaderless()) {
+      ids.insert(partitions_of(keyspace).begin(), partitions_of(keyspace).end());
+    }
+  }
+  for (const auto id : ids) {
+    auto& partition = deps_.partitions.at(id);
+    if (partition.integrity().has_alarm()) {
+      outcome_ =
+          fail(ErrorCode::kRefused,
+               "this node's replica of partition {} may be damaged; use another node", id.value());
+      return;
+    }
+    if (!partition.raft().leader()) {
+      return fail_attempt(fmt::format("partition {} has no leader", id.value()));
+    }
+  }
+  started_ = deps_.runtime.now().mono;
+  marker_ = {deps_.runtime.random().next() | 1, static_cast<std::uint32_t>(ids.size()),
+             std::clamp(2 * marker_.pause, kFirstMarkerPause, BackupMarker::kMaxPause)};
+  const auto payload = marker_.encode();
+  for (const auto id : ids) {
+    auto& partition = deps_.partitions.at(id);
+    if (const auto leader = partition.raft().leader(); leader == deps_.runtime.self()) {
+      partition.log_marker(marker_);
+    } else {
+      deps_.queries.tell(
+          BackupMessage{.partition = id, .marker = payload}.to_query(deps_.runtime.self(), leader));
+    }
+    pending_.emplace(id, false);
+  }
+  deps_.gate.hold(marker_.id, std::move(ids), started_ + kCaptureTimeout);
+}
+
+// No node has stopped waiting yet if less than the pause has passed since the markers were sent.
+void BackupCut::check_markers() {
+  const auto elapsed = deps_.runtime.now().mono - started_;
+  if (!committed_ && elapsed >= safe_part(marker_.pause)) {
+    fail_attempt("a partition was too slow to commit, or busy with a long command");
+  } else if (elapsed >= kCaptureTimeout) {
+    fail_attempt("this node was too slow to apply its log and write a checkpoint");
+  } else {
+    committed_ = committed_ || deps_.gate.is_complete(marker_.id);
+  }
+}
+
+void BackupCut::capture(Output& out) {
+  for (auto next = pending_.begin(); next != pending_.end();) {
+    const auto current = next++;
+    auto* const partition = deps_.partitions.find(current->first);
+    const bool arrived = partition != nullptr && partition->waits_at_marker(marker_.id);
+    if (partition == nullptr || (arrived && current->first == kMetaPartition &&
+                                 deps_.metadata.keyspaces().version != keyspaces_.version)) {
+      return fail_attempt("the keyspaces changed meanwhile");
+    }
+    if (!arrived) {
+      continue;
+    }
+    const auto& machine = partition->machine();
+    if (partition->checkpointer().durable_applied() == machine.applied()) {
+      auto& captured = captured_[current->first];
+      captured.record.applied = machine.applied();
+      captured.state_digest = machine.state_digest();
+      captured.keys = machine.size();
+      out.disk.emplace_back(CursorJob{marker_.id, current->first});
+      deps_.gate.release(current->first);
+      pending_.erase(current);
+    } else if (!std::exchange(current->second, true)) {
+      partition->request_checkpoint(deps_.runtime.now().mono);
+    }
+  }
+}
+
+void BackupCut::on_cursor(CursorDone done) {
+  if (done.job.id != marker_.id) {
+    return;
+  }
+  auto& captured = captured_.at(done.job.partition);
+  const auto& cursor = done.job.cursor;
+  const auto record = cursor != nullptr && cursor->partition_record()
+                          ? kv::Machine::decode(*cursor->partition_record())
+                          : std::nullopt;
+  if (!record || record->applied != captured.record.applied) {
+    return fail_attempt("a snapshot replaced this node's data meanwhile");
+  }
+  captured.record = *record;
+  captured.record.config.clear();
+  captured.cursor = std::move(done.job.cursor);
+  ++cursors_;
+}
+
+void BackupCut::fail_attempt(const std::string& reason) {
+  deps_.gate.release_all();
+  marker_.id = 0;
+  committed_ = false;
+  pending_.clear();
+  captured_.clear();
+  cursors_ = 0;
+  retry_at_ = deps_.runtime.now().mono + kAttemptInterval;
+  if (retry_at_ > deadline_) {
+    outcome_ = fail(ErrorCode::kTimeout, "no consistent cut could be taken in {} s: {}",
+                    kCutTimeout / 1s, reason);
+  }
+}
+
+}  // namespace kvorum::node

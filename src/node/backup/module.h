@@ -1,0 +1,52 @@
+// KV.BACKUP, and this node's part in the backups of others.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "node/backup/backup.h"
+#include "node/cluster/module.h"
+#include "node/leaderless/module.h"
+#include "node/ordered/module.h"
+#include "node/session/handlers.h"
+
+namespace kvorum::node {
+
+class BackupModule {
+ public:
+  struct Deps {
+    Runtime& runtime;
+    Sessions& sessions;
+    Handlers& handlers;
+    Partitions& partitions;
+    ClusterModule& cluster;
+    OrderedModule& ordered;
+    LeaderlessModule& leaderless;
+  };
+
+  explicit BackupModule(const Deps& deps);
+  BackupModule(const BackupModule&) = delete;  // its parts refer to one another
+
+  // Returns false if the query is for another module.
+  bool on_query(const Query& query);
+  void on_cursor(CursorDone done);
+  void on_fetched() { pages_.on_fetched(); }
+  void on_disconnect(ConnId conn);
+  void drain(Output& out);
+  Instant wake_at() const;
+
+ private:
+  class PieceRequest;
+
+  Result<void> start(ConnId conn);
+  Result<std::optional<Bytes>> next_piece(ConnId conn);
+  void end(ByteView outcome);
+
+  Deps deps_;
+  PageReader pages_;
+  std::unique_ptr<Backup> backup_;  // one at a time
+  Instant expires_;
+  std::vector<std::unique_ptr<Backup>> ended_;  // until the next drain()
+};
+
+}  // namespace kvorum::node

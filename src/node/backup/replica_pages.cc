@@ -1,0 +1,153 @@
+#include "node/backup/replica_pages.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "dynamo/table.h"
+#include "node/backup/format.h"
+#include "node/backup/messages.h"
+
+namespace kvorum::node {
+namespace {
+
+// A page ends at the first hash after either limit.
+constexpr std::size_t kReplicaPageBytes = std::size_t{256} << 10;
+constexpr std::size_t kReplicaPageRecords = 1024;
+
+struct PageItems {
+  std::vector<dynamo::Table::Item> items;
+  std::optional<std::uint64_t> next_hash;
+};
+
+PageItems page_items(const dynamo::Table& table, std::uint64_t first_hash) {
+  PageItems page;
+  std::size_t bytes = 0;
+  for (auto range = dynamo::Table::range_of(first_hash, dynamo::Table::kDepth);
+       dynamo::Table::has(range); ++range.number) {
+    for (const auto& print : table.prints(range)) {
+      if (print.hash < first_hash ||
+          (!page.items.empty() && page.items.back().hash == print.hash)) {
+        continue;
+      }
+      if (bytes >= kReplicaPageBytes || page.items.size() >= kReplicaPageRecords) {
+        page.next_hash = print.hash;
+        return page;
+      }
+      table.each_of(print.hash, [&](const dynamo::Table::Item& item) {
+        page.items.push_back(item);
+        bytes += item.key.size() + item.bytes;
+      });
+    }
+  }
+  return page;
+}
+
+}  // namespace
+
+Bytes ReplicaPage::encode() const {
+  Bytes out;
+  put_fixed(out, next_hash.value_or(0));  // a next page never begins at 0
+  put_fixed(out, static_cast<std::uint8_t>(refilling));
+  return out + records;
+}
+
+std::optional<ReplicaPage> ReplicaPage::decode(ByteView bytes) {
+  Reader reader(bytes);
+  const auto next = reader.fixed<std::uint64_t>();
+  const ReplicaPage page{next != 0 ? std::optional(next) : std::nullopt,
+                         reader.fixed<std::uint8_t>() != 0, Bytes(reader.rest())};
+  return reader.ok() ? std::optional(page) : std::nullopt;
+}
+
+Result<MergedPage> merge_pages(std::span<const ReplicaPage> pages, Conflict conflict, WallMs now) {
+  MergedPage merged;
+  for (const auto& page : pages) {
+    if (page.next_hash && (!merged.next_hash || page.next_hash < merged.next_hash)) {
+      merged.next_hash = page.next_hash;
+    }
+  }
+  std::map<ByteView, dynamo::Row> rows;
+  const auto add = [&](ByteView key, ByteView value) {
+    Reader reader(value);
+    dynamo::Row row;
+    const bool whole = decode(reader, row) && reader.done();
+    if (whole && (!merged.next_hash || dynamo::Table::hash_of(key) < *merged.next_hash)) {
+      dynamo::merge(rows[key], row);
+    }
+    return whole;
+  };
+  if (!std::ranges::all_of(pages,
+                           [&](const auto& page) { return each_record(page.records, add); })) {
+    return fail(ErrorCode::kCorrupt, "a replica sent a malformed record");
+  }
+  Bytes value;
+  for (auto& [key, row] : rows) {
+    std::vector<dynamo::Sibling> losers;
+    dynamo::settle(row, conflict, losers);
+    auto& siblings = row.siblings;
+    siblings.erase(std::remove_if(siblings.begin(), siblings.end(),
+                                  [now](const auto& sibling) { return sibling.gone(now); }),
+                   siblings.end());
+    if (!siblings.empty()) {
+      value.clear();
+      encode(row, value);
+      put_bytes(merged.records, key);
+      put_bytes(merged.records, value);
+      ++merged.keys;
+    }
+  }
+  return merged;
+}
+
+Result<std::optional<ReplicaPage>> PageReader::read(PartitionId partition, std::uint64_t first_hash,
+                                                    ConnId conn, bool again) {
+  const auto& core = leaderless_.core();
+  if (const auto sure = fencing_.check_doubt(); !sure) {
+    return tl::unexpected(sure.error());
+  }
+  if (!core.holds(partition)) {
+    return fail(ErrorCode::kNoQuorum, "it has no replica of partition {}", partition.value());
+  }
+  auto [items, next_hash] = page_items(*core.table(partition), first_hash);
+  const auto cold = std::ranges::find(items, true, &dynamo::Table::Item::cold);
+  if (cold != items.end() && (!again || cold->hash == items.front().hash)) {
+    for (const auto& item : items) {
+      leaderless_.fetch_values(partition, item.key, &item == &*cold ? conn : ConnId());
+    }
+    return std::nullopt;
+  }
+  ReplicaPage page{cold != items.end() ? cold->hash : next_hash, !core.refilled(partition), {}};
+  for (const auto& item : items) {
+    if (!page.next_hash || item.hash < *page.next_hash) {
+      put_bytes(page.records, item.key);
+      put_bytes(page.records, item.row);
+    }
+  }
+  return page;
+}
+
+void PageReader::serve(const Query& query, bool again) {
+  const auto message = BackupMessage::of(query).value_or(BackupMessage());
+  auto page = read(message.partition, message.first_hash, ConnId(), again);
+  if (page && !*page) {
+    return held_.push_back(query);
+  }
+  Answer answer{self_, query.from, query.id, std::nullopt, page ? (*page)->encode() : Bytes()};
+  if (answer.reply.size() > Answer::kMaxBytes) {
+    page = fail(ErrorCode::kTooLong, "a record is larger than {} bytes", Answer::kMaxBytes);
+  }
+  if (!page) {
+    answer.refused = page.error().code;
+    answer.reply = page.error().detail;
+  }
+  queries_.reply(std::move(answer));
+}
+
+void PageReader::on_fetched() {
+  for (const auto& query : std::exchange(held_, {})) {
+    serve(query, true);
+  }
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,57 @@
+// Reads the replicas of a leaderless partition in pages, by key hash, and merges them.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "model/query.h"
+#include "node/cluster/queries.h"
+#include "node/leaderless/fencing.h"
+#include "node/leaderless/leaderless.h"
+
+namespace kvorum::node {
+
+struct ReplicaPage {
+  std::optional<std::uint64_t> next_hash;  // where the next page begins; nothing after the last
+  bool refilling = false;                  // the replica may lack records
+  Bytes records;                           // as in BackupRecords
+
+  Bytes encode() const;
+  static std::optional<ReplicaPage> decode(ByteView bytes);
+};
+
+struct MergedPage {
+  std::optional<std::uint64_t> next_hash;
+  std::uint64_t keys = 0;
+  Bytes records;
+};
+
+// Covers the hashes that all pages cover. Leaves out what is deleted or has expired by `now`.
+Result<MergedPage> merge_pages(std::span<const ReplicaPage> pages, Conflict conflict, WallMs now);
+
+// This node's replicas.
+class PageReader {
+ public:
+  PageReader(Leaderless& leaderless, const Fencing& fencing, Queries& queries, NodeId self)
+      : leaderless_(leaderless), fencing_(fencing), queries_(queries), self_(self) {}
+
+  // Returns nothing while values are being fetched; `conn` is then woken. `again`: it has waited
+  // before, and returns the records up to the first cold one, so that eviction cannot starve it.
+  Result<std::optional<ReplicaPage>> read(PartitionId partition, std::uint64_t first_hash,
+                                          ConnId conn, bool again);
+
+  // The same for another node.
+  void serve(const Query& query, bool again = false);
+  void on_fetched();
+
+ private:
+  Leaderless& leaderless_;
+  const Fencing& fencing_;
+  Queries& queries_;
+  NodeId self_;
+  std::vector<Query> held_;  // until values arrive
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,212 @@
+#include "node/backup/restorer.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <functional>
+#include <utility>
+
+#include "dynamo/version.h"
+#include "model/meta.h"
+#include "model/partitions.h"
+#include "node/auth/cluster_password.h"
+#include "node/cluster/forming.h"
+#include "node/cluster/metadata.h"
+#include "node/cluster/version_marker.h"
+#include "node/leaderless/stored_records.h"
+
+namespace kvorum::node {
+namespace {
+
+// The other keys of group 0 describe the old cluster's nodes.
+constexpr std::array kRestoredKeys = {kUsersRowKey, kSettingsRowKey, kVersionRowKey};
+constexpr ClientId kRestoreClient{1};
+
+class Unobserved final : public kv::Observer {
+  ReplyWriter& before(ClientId, std::uint64_t, const Command&) override { return no_reply_; }
+  void after(ClientId, std::uint64_t, Version) override {}
+  void refused(ClientId, std::uint64_t) override {}
+
+  NoReply no_reply_;
+};
+
+void apply_next(kv::Machine& machine, const std::vector<Command>& commands) {
+  Bytes body;
+  for (const auto& command : commands) {
+    encode(command, body);
+  }
+  Bytes run;
+  encode(
+      RunHead{kRestoreClient, machine.next_of(kRestoreClient),
+              static_cast<std::uint32_t>(commands.size()), static_cast<std::uint32_t>(body.size())},
+      run);
+  Unobserved nobody;
+  machine.apply({machine.applied_term(), machine.applied().next(), EntryType::kCommands,
+                 machine.log_time(), share(run + body)},
+                nobody);
+}
+
+}  // namespace
+
+Restorer::Restorer(std::vector<NodeId> members, std::map<NodeId, store::Store*> stores)
+    : members_(std::move(members)),
+      stores_(std::move(stores)),
+      checker_(std::bind_front(&Restorer::write_partition, this)) {}
+
+Result<void> Restorer::add(const BackupFrame& frame) {
+  if (auto checked = checker_.add(frame); !checked) {
+    return checked;
+  }
+  if (const auto* header = std::get_if<BackupHeader>(&frame)) {
+    return begin(*header);
+  }
+  if (const auto* partition = std::get_if<BackupPartition>(&frame)) {
+    generation_ = partition->record.generation;
+  }
+  const auto* records = std::get_if<BackupRecords>(&frame);
+  return records != nullptr ? write_records(*records) : Result<void>();
+}
+
+Result<void> Restorer::begin(const BackupHeader& header) {
+  header_ = header;
+  for (auto& keyspace : header_.keyspaces.keyspaces) {
+    keyspace.disks.clear();
+    if (keyspace.leaderless()) {
+      fit_replicas(keyspace);
+    }
+  }
+  store::Batch batch;
+  batch.operations.push_back(put_restoring(true));
+  add_version_marker(header.cluster_version, batch);
+  return write(batch, members_);
+}
+
+// A keyspace that was on every node of a small cluster gets the default number of replicas.
+void Restorer::fit_replicas(Keyspace& keyspace) {
+  const auto wanted = keyspace.n == header_.nodes ? std::max(keyspace.n, Keyspace().n) : keyspace.n;
+  const auto n = static_cast<std::uint8_t>(std::min<std::size_t>(wanted, members_.size()));
+  if (n != keyspace.n) {
+    const auto before = fmt::format("n={} w={} r={}", keyspace.n, keyspace.w, keyspace.r);
+    keyspace.n = n;
+    keyspace.w = std::min(keyspace.w, n);
+    keyspace.r = std::min(keyspace.r, n);
+    changes_.push_back(fmt::format("keyspace '{}' has n={} w={} r={} instead of {}", keyspace.name,
+                                   n, keyspace.w, keyspace.r, before));
+  }
+}
+
+Result<void> Restorer::write_records(const BackupRecords& records) {
+  for (const auto& keyspace : header_.keyspaces.keyspaces) {
+    if (keyspace.leaderless() && keyspace.has(records.partition)) {
+      return write_leaderless(keyspace, records);
+    }
+  }
+  store::RowChanges changes;
+  changes.reserve(records.records.size());
+  each_record(records.records, [&changes](ByteView key, ByteView value) {
+    changes.put(key, value);
+    return true;
+  });
+  store::Batch batch;
+  batch.operations.emplace_back(
+      store::ChangeRows{records.partition, generation_, std::move(changes)});
+  return write(batch, members_);
+}
+
+// The old versions name replicas that no longer exist. The new ones are those of an earlier
+// incarnation of the partition's first replica, whose writes all replicas have.
+Result<void> Restorer::write_leaderless(const Keyspace& keyspace, const BackupRecords& records) {
+  const auto replicas = keyspace.replicas(records.partition, members_);
+  const ReplicaId origin{replicas.front(), Incarnation(header_.id)};
+  store::RowChanges changes;
+  Bytes encoded;
+  each_record(records.records, [&](ByteView key, ByteView value) {
+    Reader reader(value);
+    dynamo::Row row;
+    decode(reader, row);
+    row.context.clear();
+    for (auto& sibling : row.siblings) {
+      sibling.dot = {origin, ++last_dot_};
+      row.context.add(sibling.dot);
+    }
+    encoded.clear();
+    encode(row, encoded);
+    changes.put(key, encoded);
+    return true;
+  });
+  store::Batch batch;
+  batch.operations.emplace_back(
+      store::ChangeRows{records.partition, keyspace.generation, std::move(changes)});
+  return write(batch, replicas);
+}
+
+Result<void> Restorer::write_partition(const BackupPartition& partition, kv::Machine& machine) {
+  if (partition.id == kMetaPartition) {
+    rewrite_metadata(machine);
+  }
+  Metadata metadata;
+  metadata.begin({}, members_);
+  store::Batch batch;
+  machine.take_dirty(raft::encode(metadata.first_configuration(members_)), batch);
+  const auto term = machine.applied_term();
+  batch.operations.emplace_back(store::ResetLog{partition.id, machine.applied(), term});
+  batch.operations.emplace_back(
+      store::PutHardState{partition.id, {term, NodeId(), machine.applied()}});
+  return write(batch, members_);
+}
+
+void Restorer::rewrite_metadata(kv::Machine& group0) const {
+  std::vector<Bytes> obsolete;
+  group0.each([&obsolete](ByteView key, ByteView) {
+    if (std::ranges::count(kRestoredKeys, key) == 0) {
+      obsolete.emplace_back(key);
+    }
+  });
+  const auto keyspaces = encode(header_.keyspaces);
+  const auto origin = encode(Origin{header_.id, group0.applied().next()});
+  Command set{.op = Op::kMSet, .args = {kKeyspacesRowKey, keyspaces, kOriginRowKey, origin}};
+  const auto stored_password = group0.get(kPasswordKey);
+  const auto password =
+      ClusterPassword::decode(stored_password.value_or(Bytes())).without_nodes().encode();
+  if (stored_password) {
+    set.args.insert(set.args.end(), {kPasswordKey, password});
+  }
+  apply_next(group0, {{.op = Op::kDel, .args = {obsolete.begin(), obsolete.end()}}, set});
+}
+
+Result<void> Restorer::finish() {
+  dynamo::CutWrite cut;
+  for (const auto node : members_) {
+    if (last_dot_ > 0) {
+      cut.known.add({{node, Incarnation(header_.id)}, last_dot_});
+    }
+  }
+  store::Batch batch;
+  for (const auto& keyspace : header_.keyspaces.keyspaces) {
+    for (const auto id : partitions_of(keyspace)) {
+      if (keyspace.leaderless()) {
+        cut.partition = id;
+        cut.generation = keyspace.generation;
+        batch.operations.push_back(put_cut(cut));
+      }
+    }
+  }
+  batch.operations.push_back(put_keyspaces(header_.keyspaces));
+  batch.operations.push_back(put_restoring(false));
+  batch.sync = true;
+  return write(batch, members_);
+}
+
+Result<void> Restorer::write(const store::Batch& batch, const std::vector<NodeId>& nodes) {
+  for (const auto node : nodes) {
+    if (const auto store = stores_.find(node); store != stores_.end()) {
+      if (auto written = store->second->write({&batch}); !written) {
+        return written;
+      }
+    }
+  }
+  return {};
+}
+
+}  // namespace kvorum::node

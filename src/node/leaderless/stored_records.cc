@@ -1,0 +1,60 @@
+#include "node/leaderless/stored_records.h"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "base/codec.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr ByteView kTableName = "keyspaces";
+
+Bytes cut_name(PartitionId partition) { return fmt::format("cut/{}", partition.value()); }
+
+}  // namespace
+
+Result<KeyspaceTable> read_keyspaces(const store::Store& store) {
+  return store.record(kTableName).and_then([](const auto& stored) -> Result<KeyspaceTable> {
+    auto table = stored ? decode_keyspaces(*stored) : KeyspaceTable();
+    if (!table) {
+      return fail(ErrorCode::kCorrupt, "the copy of the table of keyspaces is damaged");
+    }
+    return std::move(*table);
+  });
+}
+
+store::Operation put_keyspaces(const KeyspaceTable& table) {
+  return store::PutRecord{Bytes(kTableName), encode(table)};
+}
+
+Result<std::optional<dynamo::CutWrite>> read_cut(const store::Store& store, PartitionId partition) {
+  const auto record = store.record(cut_name(partition));
+  if (!record) {
+    return tl::unexpected(record.error());
+  }
+  if (!*record) {
+    return std::nullopt;
+  }
+  Reader reader(**record);
+  dynamo::CutWrite cut;
+  cut.partition = partition;
+  cut.generation = Generation(reader.fixed<std::uint64_t>());
+  cut.refilled = reader.fixed<std::uint8_t>() != 0;
+  if (!decode(reader, cut.cut) || !decode(reader, cut.known) || !reader.done()) {
+    return fail(ErrorCode::kCorrupt, "the cut of partition {} is damaged", partition.value());
+  }
+  return cut;
+}
+
+store::Operation put_cut(const dynamo::CutWrite& cut) {
+  Bytes out;
+  put_fixed(out, cut.generation.value());
+  put_fixed(out, static_cast<std::uint8_t>(cut.refilled));
+  encode(cut.cut, out);
+  encode(cut.known, out);
+  return store::PutRecord{cut_name(cut.partition), std::move(out)};
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,17 @@
+// The named records of the store that leaderless partitions need beside their keys.
+#pragma once
+
+#include "dynamo/core.h"
+#include "model/keyspace.h"
+#include "store/store.h"
+
+namespace kvorum::node {
+
+// A copy of the keyspace table, since group 0's own may lag behind. Empty if there is none.
+Result<KeyspaceTable> read_keyspaces(const store::Store& store);
+store::Operation put_keyspaces(const KeyspaceTable& table);
+
+Result<std::optional<dynamo::CutWrite>> read_cut(const store::Store& store, PartitionId partition);
+store::Operation put_cut(const dynamo::CutWrite& cut);
+
+}  // namespace kvorum::node

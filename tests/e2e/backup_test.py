@@ -1,0 +1,150 @@
+"""kvorum backup and kvorum restore, with real processes and files."""
+
+import os
+import pathlib
+import random
+import re
+import signal
+import subprocess
+import threading
+import unittest
+
+from harness import (BINARY, ClusterTest, Connection, encode, free_base_port, run, wait_for)
+
+PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs" / "backup.md"
+ACCOUNTS = 50
+
+
+class Backups(ClusterTest):
+    extra = ("--databases", 3)
+
+    def setUp(self):
+        super().setUp()
+        self.folder = pathlib.Path(self.cluster.dir)
+        self.file = self.folder / "backup"
+        self.new = self.folder / "new"
+
+    def back_up(self, node=2):
+        return run("backup", "-p", self.cluster.port(node), "--out", self.file)
+
+    def start_restored(self, nodes):
+        port = free_base_port(nodes)
+        run("restore", self.file, "--data", self.new, "--nodes", nodes, "--base-port", port)
+        self.addCleanup(run, "cluster", "stop", "--data", self.new)
+        run("cluster", "start", "--data", self.new, "--detach")
+        return self.enterContext(Connection(port + nodes - 1))
+
+    def transfer(self, node, stop):
+        with self.cluster.connect(node) as client:
+            while not stop.is_set():
+                amount = random.randrange(1, 10)
+                source, target = random.sample(range(ACCOUNTS), 2)
+                client.send_raw(encode("MULTI") + encode("DECRBY", source, amount)
+                                + encode("INCRBY", target, amount) + encode("EXEC"))
+                for _ in range(4):
+                    client.read()
+
+    def count_in_turn(self, stop):
+        """Raises database 1's counter and then database 2's, through different nodes."""
+        with self.cluster.connect(1) as first, self.cluster.connect(3) as second:
+            first.ask("SELECT", 1)
+            second.ask("SELECT", 2)
+            while not stop.is_set():
+                first.ask("INCR", "n")
+                second.ask("INCR", "n")
+
+    def test_a_backup_under_load_is_a_consistent_cut(self):
+        self.cluster.ask(1, "MSET", *(word for i in range(ACCOUNTS) for word in (i, 100)))
+        stop = threading.Event()
+        threads = [threading.Thread(target=self.transfer, args=(node, stop)) for node in (1, 3)]
+        threads.append(threading.Thread(target=self.count_in_turn, args=(stop,)))
+        for thread in threads:
+            thread.start()
+        try:
+            with self.cluster.connect(2) as client:
+                client.ask("SELECT", 2)
+                wait_for(lambda: int(client.ask("GET", "n") or 0) > 20, "the load")
+            self.back_up()
+        finally:
+            stop.set()
+            for thread in threads:
+                thread.join()
+        client = self.start_restored(5)
+        balances = [int(balance) for balance in client.ask("MGET", *range(ACCOUNTS))]
+        self.assertEqual(sum(balances), 100 * ACCOUNTS)
+        self.assertNotEqual(set(balances), {100})
+        first, second = (client.ask("SELECT", db) and int(client.ask("GET", "n")) for db in (1, 2))
+        self.assertGreater(second, 20)
+        self.assertIn(first - second, (0, 1))
+
+    def test_bad_input_changes_nothing(self):
+        self.cluster.ask(1, "SET", "k", "x" * 100_000)
+        self.back_up()
+        self.assertEqual(self.file.stat().st_mode & 0o777, 0o600)
+        whole = self.file.read_bytes()
+        for contents, cause in ((whole[:-1], "incomplete"), (b"", "incomplete"),
+                                (whole.replace(b"xx", b"xy", 1), "damaged"),
+                                (b"REDIS0011" + whole, "not a kvorum backup")):
+            self.file.write_bytes(contents)
+            for command in (("backup", "--verify", self.file),
+                            ("restore", self.file, "--data", self.new / "below")):
+                done = run(*command, check=False)
+                self.assertEqual(done.returncode, 1)
+                self.assertIn(cause, done.stderr)
+            self.assertFalse(self.new.exists())
+        self.file.write_bytes(whole)
+        done = run("restore", self.file, "--data", self.cluster.data, check=False)
+        self.assertEqual(done.returncode, 2)
+        self.assertIn("never overwrites", done.stderr)
+        self.assertEqual(self.cluster.ask(1, "STRLEN", "k"), 100_000)
+
+    def test_an_interrupted_backup_leaves_the_previous_file(self):
+        self.file.write_text("previous")
+        for node in (1, 3):
+            self.cluster.kill(node)
+        backup = subprocess.Popen(
+            [BINARY, "backup", "-p", str(self.cluster.port(2)), "--out", self.file],
+            stderr=subprocess.PIPE, text=True)
+        wait_for(lambda: "backup started" in (self.folder / "data/node2.log").read_text(), "it")
+        backup.send_signal(signal.SIGTERM)
+        self.assertIn("no backup was made", backup.communicate()[1])
+        self.assertEqual(backup.returncode, 1)
+        self.assertEqual([path.read_text() for path in self.folder.glob("backup*")], ["previous"])
+
+    def test_each_host_restores_its_own_node_and_the_password_survives(self):
+        self.cluster.ask(1, "SET", "k", "v")
+        self.cluster.ask(1, "ACL", "SETUSER", "default", "resetpass", ">secret")
+        done = run("backup", "-p", self.cluster.port(1), "--out", self.file, check=False)
+        self.assertIn("NOAUTH", done.stderr)
+        run("backup", "-p", self.cluster.port(1), "--out", self.file,
+            env={**os.environ, "KVORUM_PASSWORD": "secret"})
+        port, config = free_base_port(), self.folder / "new.toml"
+        config.write_text('cluster = "00000000000000aa"\n' + "".join(
+            f"[[node]]\nid = {10 + i}\nresp_port = {port + i}\npeer_port = {port + 1000 + i}\n"
+            for i in range(3)))
+        for node in (10, 11, 12):
+            flags = ["--config", config, "--node", str(node), "--data", self.new / str(node)]
+            run("restore", self.file, *flags)
+            server = subprocess.Popen([BINARY, "server", "--init", *flags],
+                                      stderr=subprocess.DEVNULL)
+            self.addCleanup(server.wait)
+            self.addCleanup(server.kill)
+        client = self.enterContext(wait_for(lambda: Connection(port + 2), "node 12"))
+        wait_for(lambda: client.ask("AUTH", "secret"), "the users")
+        self.assertEqual(wait_for(lambda: client.ask("GET", "k"), "a leader"), "v")
+
+    def test_the_commands_of_the_manual(self):
+        self.cluster.ask(1, "SET", "greeting", "hello")
+        port = free_base_port(5)
+        script = "".join(re.findall(r"```sh\n(.*?)```", PAGE.read_text(), re.S))
+        script = script.replace("7001", str(self.cluster.port(1))).replace("7101", str(port))
+        self.addCleanup(run, "cluster", "stop", "--data", self.folder / "restored", check=False)
+        path = os.path.dirname(os.path.abspath(BINARY)) + os.pathsep + os.environ["PATH"]
+        said = subprocess.check_output(["bash", "-eo", "pipefail", "-c", script], text=True,
+                                       cwd=self.folder, env={**os.environ, "PATH": path})
+        self.assertEqual(said.count("The backup is intact: 1 key"), 2)
+        self.assertIn("\nhello\n", said)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
