@@ -8,7 +8,6 @@ Keys have 16 bytes, and values 64 random hex digits. KVORUM_BIN is the program.
 
 import contextlib
 import csv
-import os
 import pathlib
 import re
 import statistics
@@ -25,8 +24,8 @@ FILL = """for i = ARGV[1], ARGV[2] - 1 do
   redis.call('SET', string.format('key:%012d', i), (redis.sha1hex(i) .. redis.sha1hex(-i)):sub(17))
 end"""
 FILL_BATCH = 20_000
-WRITES = 100_000
-ROUNDS = 3
+WRITES = 150_000
+ROUNDS = 5
 
 
 def fill(port: int, keys: int) -> None:
@@ -48,25 +47,20 @@ def resident_mb(pid: int) -> float:
 
 def measure(command: list[str], server: int | None = None) -> str:
     """Table cells: the seconds, the command's peak memory, and the server's growth."""
-    before = peak = resident_mb(server) if server else 0
+    before = server_peak = resident_mb(server) if server else 0
     start = time.monotonic()
-    process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    done = threading.Event()
-
-    def watch() -> None:
-        nonlocal peak
-        while server and not done.wait(0.2):
-            peak = max(peak, resident_mb(server))
-
-    watcher = threading.Thread(target=watch)
-    watcher.start()
-    _, status, usage = os.wait4(process.pid, 0)
+    peak = 0.0
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
+        while process.poll() is None:
+            status = pathlib.Path(f"/proc/{process.pid}/status").read_text()
+            peak = max([peak, *(int(kb) / 1024 for kb in re.findall(r"VmHWM:\s+(\d+)", status))])
+            server_peak = max(server_peak, resident_mb(server) if server else 0)
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                process.wait(0.1)
     seconds = time.monotonic() - start
-    done.set()
-    watcher.join()
-    if status != 0:
+    if process.returncode != 0:
         sys.exit(f"failed: {' '.join(command)}")
-    return f"{seconds:.1f} | {usage.ru_maxrss / 1024:.0f} | {f'{peak - before:.0f}' * bool(server)}"
+    return f"{seconds:.1f} | {peak:.0f} | {f'{server_peak - before:.0f}' if server else ''}"
 
 
 def write_rate(port: int, keys: int) -> float:

@@ -1,6 +1,7 @@
 #include "kv/machine.h"
 
 #include <algorithm>
+#include <boost/container/static_vector.hpp>
 #include <utility>
 
 #include "base/check.h"
@@ -278,6 +279,14 @@ RowRead Machine::read(const Command& command, const ReadContext& context,
   }
   return kv::read(command,
                   {state_->table, std::max(context.now, state_->log_time), reply, state_->scripts});
+}
+
+void Machine::prefetch(std::span<const Bytes> keys) const {
+  boost::container::static_vector<KeyRef, Table::kPrefetchKeys> refs;
+  for (const auto& key : keys) {
+    refs.emplace_back(key);
+  }
+  state_->table.prefetch({refs.data(), refs.size()});
 }
 
 std::size_t Machine::value_bytes(const Command& command) const {

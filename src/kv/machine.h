@@ -173,6 +173,9 @@ class Machine {
   LongRead read_supervised(const Command& command, const ReadContext& context,
                            Supervisor& supervisor);
 
+  // Brings these keys' rows into the processor's cache. At most Table::kPrefetchKeys.
+  void prefetch(std::span<const Bytes> keys) const;
+
   // Direct look at one row's value, without reply, for the node's own metadata. Empty optional:
   // absent or expired.
   std::optional<Bytes> get(ByteView key) const;

@@ -420,6 +420,7 @@ void Replica::submit(store::Batch batch, Output& out) {
   }
   const auto ticket = next_ticket_++;
   statistics_.on_write(batch);
+  backup_.on_disk_write();
   out.disk.push_back(WriteJob{ticket, std::move(batch)});
   for (auto& [id, partition] : partitions_) {
     if (partition->log().waits_for_disk()) {

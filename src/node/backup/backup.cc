@@ -1,10 +1,17 @@
 #include "node/backup/backup.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "model/partitions.h"
 
 namespace kvorum::node {
+namespace {
+
+constexpr int kRestFactor = 6;  // times as long as the last piece took
+constexpr Duration kMaxRest = 50ms;
+
+}  // namespace
 
 Backup::Backup(const Deps& deps, ConnId conn)
     : deps_(deps),
@@ -13,6 +20,21 @@ Backup::Backup(const Deps& deps, ConnId conn)
             deps.gate}) {}
 
 Result<std::optional<Bytes>> Backup::next_piece() {
+  const auto now = deps_.runtime.now().mono;
+  resting_ = now < rest_until_;
+  if (resting_) {
+    return std::nullopt;
+  }
+  const auto begun = piece_begun_.value_or(now);
+  auto piece = make_piece();
+  piece_begun_ = piece && *piece ? std::nullopt : std::optional(begun);
+  if (!piece_begun_ && std::exchange(saw_write_, false)) {
+    rest_until_ = now + std::min(kRestFactor * (now - begun), kMaxRest);
+  }
+  return piece;
+}
+
+Result<std::optional<Bytes>> Backup::make_piece() {
   if (phase_ == Phase::kCutting) {
     const auto& outcome = cut_.outcome();
     if (!outcome) {
@@ -110,6 +132,10 @@ Result<void> Backup::read_leaderless() {
 }
 
 void Backup::drain(Output& out) {
+  if (resting_ && deps_.runtime.now().mono >= rest_until_) {
+    resting_ = false;
+    deps_.runtime.wake(conn_);
+  }
   if (!cut_.outcome()) {
     cut_.drain(out);
     if (cut_.outcome()) {

@@ -28,13 +28,16 @@ class Backup {
 
   void drain(Output& out);
   void on_cursor(CursorDone done);
-  Instant wake_at() const { return cut_.wake_at(); }
+  // While the node writes to its disk, the backup rests between two pieces.
+  void on_disk_write() { saw_write_ = true; }
+  Instant wake_at() const { return resting_ ? rest_until_ : cut_.wake_at(); }
   // Hands the open cursors to the disk, because closing one can delete files.
   void close(Output& out);
 
  private:
   enum class Phase : std::uint8_t { kCutting, kOrdered, kLeaderless, kEnded };
 
+  Result<std::optional<Bytes>> make_piece();
   BackupHeader header();
   void read_ordered();
   Result<void> read_leaderless();
@@ -49,6 +52,11 @@ class Backup {
   std::optional<PartitionId> begun_;  // the last partition whose first frame is written
   std::optional<CursorJob> read_;     // to be sent to the disk
   bool reading_ = false;
+
+  std::optional<Instant> piece_begun_;
+  Instant rest_until_;
+  bool resting_ = false;  // a request waits for that time
+  bool saw_write_ = false;
 };
 
 }  // namespace kvorum::node

@@ -133,6 +133,12 @@ void BackupModule::on_cursor(CursorDone done) {
   }
 }
 
+void BackupModule::on_disk_write() {
+  if (backup_ != nullptr) {
+    backup_->on_disk_write();
+  }
+}
+
 void BackupModule::on_disconnect(ConnId conn) {
   if (backup_ != nullptr && backup_->conn() == conn) {
     end("cancelled: its client disconnected");

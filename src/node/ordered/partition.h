@@ -24,6 +24,7 @@
 #include "node/ordered/proposer.h"
 #include "node/ordered/raft_group.h"
 #include "node/ordered/read_index.h"
+#include "node/ordered/read_prefetcher.h"
 #include "node/ordered/snapshot_receiver.h"
 #include "node/ordered/write_listener.h"
 #include "node/outbox.h"
@@ -73,6 +74,7 @@ class Partition {
   RaftGroup& group() { return group_; }
   Proposer& proposer() { return proposer_; }
   ReadIndex& read_index() { return read_index_; }
+  void expect_read(ByteView key) { prefetcher_.add(machine(), key); }
   ColdFetcher& cold() { return cold_; }
   Worker& worker() { return worker_; }
   Evaluator& evaluator() { return evaluator_; }
@@ -140,6 +142,7 @@ class Partition {
   RaftGroup group_;
   Proposer proposer_;
   ReadIndex read_index_;
+  ReadPrefetcher prefetcher_;
   ColdFetcher cold_;
   Worker worker_;
   Evaluator evaluator_;

@@ -80,6 +80,9 @@ Result<void> OrderedRead::start(Session& session, const Command& command) {
     const auto kept = decoded(saved_command);
     walk_.reset(new Scan{Walk(kept, {terms_.partition}), {}, {}, {}});
   } else if (!everywhere()) {
+    if (command.op == Op::kGet) {
+      target_.expect_read(command.args[0]);
+    }
     target_.cold().prefetch(command);
     const bool ranges = is_short_range(target_, command) && !follows_write(session);
     short_at_ = ranges ? target_.machine().applied() : Index();
