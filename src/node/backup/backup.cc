@@ -8,7 +8,7 @@
 namespace kvorum::node {
 namespace {
 
-constexpr int kRestFactor = 6;  // times as long as the last piece took
+constexpr int kRestFactor = 9;  // times as long as the last piece took
 constexpr Duration kMaxRest = 50ms;
 
 }  // namespace
