@@ -337,6 +337,33 @@ TEST_F(Cold, AFlushOvertakesWhatTheDiskWasAsked) {
   EXPECT_EQ(cluster.at(1, "k1"), lengthy("new"));
 }
 
+// Node 1 has restarted, so it asks another replica. Its row leaves memory, and the third replica
+// restarts, which makes the read begin again.
+TEST_F(Cold, AnAnswerToAnEarlierAttemptDoesNotEndAReadThatWaitsForItsValue) {
+  auto setup = cold();
+  setup.w = 3;
+  Cluster cluster(setup);
+  fill(cluster, 1);
+  cluster.crash(1, kAll);
+  cluster.start(1);
+  cluster.node(1).disk_paused = true;
+  const auto ticket = cluster.get(1, "k0");
+  while (!cluster.node(1).missing.empty()) {
+    cluster.read_disk(1);
+  }
+  const auto asks = of_type(cluster.network(), MessageType::kRead);
+  ASSERT_EQ(asks.size(), 1u);
+  cluster.core(1).evict(kPartition, kAll);
+  ASSERT_EQ(cluster.core(1).stats().cold, 1u);
+  const unsigned third = asks.front().to == NodeId(2) ? 3 : 2;
+  cluster.crash(third, kAll);
+  cluster.start(third);
+  cluster.settle();
+  cluster.node(1).disk_paused = false;
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.result(1, ticket) != nullptr; }));
+  EXPECT_EQ(cluster.show(1, *cluster.result(1, ticket)), lengthy("v0"));
+}
+
 TEST_F(Cold, WhatWaitsWhenTheNodeStopsIsNotTakenAnyMore) {
   for (const bool stops : {false, true}) {
     Cluster cluster(cold());

@@ -55,7 +55,7 @@ void Reads::Read::begin_anew() {
   cover.clear();
 }
 
-Reads::Read& Reads::add(std::uint64_t id, const ReadRequest& request) {
+Reads::Read& Reads::add(std::uint64_t id, const ReadRequest& request, Instant deadline) {
   auto& read = reads_[id];
   if (spare_.empty()) {
     read = std::make_unique<Read>();
@@ -64,6 +64,7 @@ Reads::Read& Reads::add(std::uint64_t id, const ReadRequest& request) {
     spare_.pop_back();
   }
   read->request = request;
+  read->deadline = deadline;
   return *read;
 }
 
@@ -111,7 +112,7 @@ void Reads::read(const ReadRequest& request) {
     return read_light(*partition, request);
   }
   const std::uint64_t id = self_.timers.set();
-  Read& read = add(id, request);
+  Read& read = add(id, request, self_.now.mono + self_.options.request_timeout);
   read.request.r = r;
   if (waits) {
     wait_for_values(*partition, id, read);
@@ -176,7 +177,8 @@ void Reads::begin(std::uint64_t id, Read& read, bool all) {
   self_.timers.hedge(id);
 }
 
-// Those that wait for values begin when those come.
+// Each gets a new id: answers, acknowledgements and hedges of the earlier attempt refer to the row
+// that it began with, and must not find it. Reads that wait for values begin when those come.
 void Reads::begin_anew(PartitionId partition) {
   std::vector<std::uint64_t> ids;
   for (const auto& [id, read] : reads_) {  // tidy: allow pure, sorted below
@@ -185,23 +187,26 @@ void Reads::begin_anew(PartitionId partition) {
     }
   }
   std::sort(ids.begin(), ids.end());
-  for (const std::uint64_t id : ids) {
-    Read& read = *reads_.find(id)->second;
-    read.begin_anew();
-    begin(id, read, false);
+  for (const std::uint64_t earlier : ids) {
+    const auto at = reads_.find(earlier);
+    auto read = std::move(at->second);
+    reads_.erase(at);
+    read->begin_anew();
+    const auto id = self_.timers.set(read->deadline);
+    begin(id, *(reads_[id] = std::move(read)), false);
   }
 }
 
 void Reads::begin(const std::vector<Light>& lights) {
   for (const Light& light : lights) {
     const auto id = self_.timers.set(light.deadline);
-    begin(id, add(id, light.request), false);
+    begin(id, add(id, light.request, light.deadline), false);
   }
 }
 
 void Reads::read_for(std::unique_ptr<Write> write, const ReadRequest& request) {
   const auto id = self_.timers.set(write->deadline);
-  Read& read = add(id, request);
+  Read& read = add(id, request, write->deadline);
   read.write = std::move(write);
   begin(id, read, false);
 }

@@ -62,7 +62,7 @@ std::uint64_t Reads::grow(PartitionId partition, const Asker& asker, ByteView ke
                           Instant deadline) {
   --lights_;
   const auto id = self_.timers.set(deadline);
-  add(id, {asker.id, partition, Bytes(key), 2});
+  add(id, {asker.id, partition, Bytes(key), 2}, deadline);
   return id;
 }
 

@@ -57,6 +57,7 @@ class Reads {
   };
   struct Read {
     ReadRequest request;
+    Instant deadline;
     Row ours;  // as it was when the read began; none where this node holds no replica
     std::uint64_t print = 0;  // of it
     boost::container::small_vector<Answer, 3> answers;
@@ -93,7 +94,7 @@ class Reads {
   using AskedById = boost::unordered_flat_map<std::uint64_t, Asked>;
 
   // get.cc
-  Read& add(std::uint64_t id, const ReadRequest& request);
+  Read& add(std::uint64_t id, const ReadRequest& request, Instant deadline);
   void end(ReadsById::iterator at);
   void begin(std::uint64_t id, Read& read, bool all);
   void wait_for_values(Partition& partition, std::uint64_t id, const Read& read);

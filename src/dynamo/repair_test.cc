@@ -319,5 +319,24 @@ TEST(Incarnation, OneThatLostItsWriteDoesNotBuryItWithTheNext) {
   EXPECT_EQ(cluster.at(2, "k"), "new|old");
 }
 
+TEST(ReadRepair, AnAnswerToAnEarlierAttemptSaysNothingOfANewerRow) {
+  Cluster cluster({});
+  cluster.run_for(1s);
+  cluster.put_now(1, "k", "old", 3);
+  const auto ticket = cluster.get(1, "k", 3);
+  ASSERT_EQ(of_type(cluster.network(), MessageType::kRead, 2).size(), 1u);
+  cluster.put(1, "k", "new");
+  cluster.depart();
+  cluster.lose(MessageType::kRows, 2);
+  cluster.crash(3, 1000);
+  cluster.start(3);  // the read begins again, with the new row
+  while (cluster.result(1, ticket) == nullptr && cluster.depart()) {
+    cluster.deliver_at(0);
+  }
+  ASSERT_NE(cluster.result(1, ticket), nullptr);
+  EXPECT_EQ(cluster.show(1, *cluster.result(1, ticket)), "new");
+  EXPECT_EQ(cluster.at(2, "k"), "new");
+}
+
 }  // namespace
 }  // namespace kvorum::dynamo::test

@@ -21,6 +21,12 @@ constexpr std::array<ByteView, 12> kExpected = {"UNKNOWN",   "DISKFULL",  "NOLEA
                                                 "STALE",     "BUSY",      "LOADING",  "TOKEN",
                                                 "CROSSSLOT", "EXECABORT", "NOSCRIPT", "REFUSED"};
 
+// Any script can exceed its time limit, because its node can be paused while it runs.
+bool is_expected(ByteView error) {
+  return std::ranges::find(kExpected, error.substr(0, error.find(' '))) != kExpected.end() ||
+         error.find("(script_timeout_ms)") != ByteView::npos;
+}
+
 enum class Purpose : std::uint8_t { kLoad, kOpen, kToken, kResume };
 
 }  // namespace
@@ -322,10 +328,8 @@ void Workload::answered(Client& client, const wire::Reply& reply) {
   }
   auto waiting = std::move(client.waiting.front());
   client.waiting.pop_front();
-  const auto code = ByteView(reply.text).substr(0, reply.text.find(' '));
   const bool recorded = waiting.open.request.answer != Answer::kNotRecorded;
-  if (recorded && reply.is_error() &&
-      std::find(kExpected.begin(), kExpected.end(), code) == kExpected.end()) {
+  if (recorded && reply.is_error() && !is_expected(reply.text)) {
     return fail_(fmt::format("{} {} was answered -{}", waiting.open.request.args.front(),
                              waiting.open.request.record.key, reply.text));
   }
@@ -357,7 +361,7 @@ void Workload::answered(Client& client, const wire::Reply& reply) {
     client.again = std::move(waiting);
     return;
   }
-  if (code == "LOADING") {
+  if (reply.is_error() && reply.text.starts_with("LOADING")) {
     --issued_;  // the cluster is still forming
   }
   // A definite error says nothing of the tries before it.
