@@ -38,9 +38,15 @@ ReplyWriter* ClientSession::writer() {
   if (closed_ || closing_ || overflow_ || cut_) {
     return nullptr;
   }
-  // Asked before each reply, so that no turn's answers take more memory than the bound and one
-  // reply.
-  overflow_ = out_.unsent() > port_.options().output_limit_bytes;
+  // Asked before each reply, which bounds the memory of a turn's replies. The short replies that
+  // follow a long one in a pipeline get some room beyond it.
+  const auto& options = port_.options();
+  if (out_.unsent() <= options.output_limit_bytes) {
+    overflow_at_.reset();
+  } else if (!overflow_at_) {
+    overflow_at_ = out_.unsent() + options.output_pause_bytes;
+  }
+  overflow_ = overflow_at_ && out_.unsent() > *overflow_at_;
   return overflow_ ? nullptr : &front_->writer();
 }
 

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 
 #include "front/front.h"
 #include "net/client_backlog.h"
@@ -104,12 +105,13 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   Instant deadlocked_since_ = Instant::max();
   bool pipeline_rejected_ = false;  // an error follows the replies to what the front already has
 
-  std::uint64_t requests_ = 0;         // given to the node, except those with an omitted reply
-  std::uint64_t flushed_replies_ = 0;  // at the last flush
-  std::size_t flushed_unsent_ = 0;     // bytes left over by the last flush
-  std::size_t watched_unsent_ = 0;     // when check_slow() was last due, or asked for
-  std::uint64_t window_ = kFirstOpen;  // how many requests may be open
-  std::uint64_t turn_ = 0;             // in which it was last served
+  std::uint64_t requests_ = 0;              // given to the node, except those with an omitted reply
+  std::uint64_t flushed_replies_ = 0;       // at the last flush
+  std::size_t flushed_unsent_ = 0;          // bytes left over by the last flush
+  std::size_t watched_unsent_ = 0;          // when check_slow() was last due, or asked for
+  std::optional<std::size_t> overflow_at_;  // unsent bytes; set while above output_limit_bytes
+  std::uint64_t window_ = kFirstOpen;       // how many requests may be open
+  std::uint64_t turn_ = 0;                  // in which it was last served
   std::uint64_t left_this_turn_ = kRequestsPerTurn;
   Instant quiet_since_;          // nothing is owed to the client, and no request became whole
   bool within_request_ = false;  // all that time

@@ -302,6 +302,18 @@ TEST(Client, FurtherRepliesOverTheBoundCutOffAtOnce) {
   EXPECT_NE(log.wait_for("cut off"), "");
 }
 
+TEST(Client, ShortRepliesBehindOneOverTheBoundArrive) {
+  auto options = test_options();
+  options.output_limit_bytes = 1'000'000;
+  TestServer server(options);
+  server.start();
+  TestClient client(server.client_port());
+  client.send(command({"BIG", "20000000"}) + command({"BIG", "9"}) + command({"BIG", "7"}));
+  EXPECT_EQ(client.receive().text.size(), 20'000'000u);
+  EXPECT_EQ(client.receive().text.size(), 9u);
+  EXPECT_EQ(client.receive().text.size(), 7u);
+}
+
 TEST(Client, OneThatAsksForMuchAtOnceGetsIt) {
   auto options = test_options();
   options.output_limit_bytes = 10'000'000;

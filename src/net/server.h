@@ -56,8 +56,8 @@ struct ServerOptions {
   wire::RequestLimits requests;
   std::size_t output_pause_bytes = std::size_t{1}
                                    << 20;  // unsent replies; above: its requests wait
-  // Above, a client is cut off when it reads nothing for so long; at once when there comes a reply
-  // that cannot wait, as those of writes, which are few and short (node/ordered/write.h).
+  // Above, a client is cut off when it reads nothing for so long; at once when replies that cannot
+  // wait, as those of writes (node/ordered/write.h), add more than output_pause_bytes.
   std::size_t output_limit_bytes = std::size_t{64} << 20;
   Duration output_patience = 10s;
   // Requests buffered for a client that is not reading its replies. At the limit the server stops
