@@ -1,5 +1,6 @@
 """kvorum backup and kvorum restore, with real processes and files."""
 
+import gzip
 import os
 import pathlib
 import random
@@ -84,7 +85,8 @@ class Backups(ClusterTest):
         whole = self.file.read_bytes()
         for contents, cause in ((whole[:-1], "incomplete"), (b"", "incomplete"),
                                 (whole.replace(b"xx", b"xy", 1), "damaged"),
-                                (b"REDIS0011" + whole, "not a kvorum backup")):
+                                (b"REDIS0011" + whole, "not a kvorum backup"),
+                                (gzip.compress(whole), "decompress it")):
             self.file.write_bytes(contents)
             for command in (("backup", "--verify", self.file),
                             ("restore", self.file, "--data", self.new / "below")):
@@ -93,9 +95,18 @@ class Backups(ClusterTest):
                 self.assertIn(cause, done.stderr)
             self.assertFalse(self.new.exists())
         self.file.write_bytes(whole)
-        done = run("restore", self.file, "--data", self.cluster.data, check=False)
-        self.assertEqual(done.returncode, 2)
-        self.assertIn("never overwrites", done.stderr)
+        original = pathlib.Path(self.cluster.data) / "cluster.toml"
+        for flags, cause in ((("--data", self.cluster.data), "never overwrites"),
+                             (("--data", self.file), "a file is in the way"),
+                             (("--data", self.new, "--config", original, "--node", 1),
+                              "the id of the cluster")):
+            done = run("restore", self.file, *flags, check=False)
+            self.assertEqual(done.returncode, 2)
+            self.assertIn(cause, done.stderr)
+        limited = subprocess.run(["prlimit", "--fsize=50000", BINARY, "restore", self.file,
+                                  "--data", self.new], capture_output=True, check=False)
+        self.assertEqual(limited.returncode, 1, limited.stderr)
+        self.assertFalse(self.new.exists())
         self.assertEqual(self.cluster.ask(1, "STRLEN", "k"), 100_000)
 
     def test_an_interrupted_backup_leaves_the_previous_file(self):
@@ -118,6 +129,12 @@ class Backups(ClusterTest):
         self.assertIn("NOAUTH", done.stderr)
         run("backup", "-p", self.cluster.port(1), "--out", self.file,
             env={**os.environ, "KVORUM_PASSWORD": "secret"})
+        local = self.folder / "local"
+        run("restore", self.file, "--data", local, "--nodes", 1, "--base-port", free_base_port(1))
+        for login in ({}, {"KVORUM_PASSWORD": "wrong"}):
+            done = run("cluster", "start", "--data", local, "--detach", check=False,
+                       env={**os.environ, **login})
+            self.assertIn("needs the cluster's password in KVORUM_PASSWORD", done.stderr)
         port, config = free_base_port(), self.folder / "new.toml"
         config.write_text('cluster = "00000000000000aa"\n' + "".join(
             f"[[node]]\nid = {10 + i}\nresp_port = {port + i}\npeer_port = {port + 1000 + i}\n"

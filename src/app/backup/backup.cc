@@ -26,6 +26,13 @@ struct BackupFlags {
   std::string verify;
 };
 
+std::string explained(const std::string& error) {
+  if (error.starts_with("ERR unknown command")) {
+    return "this server is not kvorum 0.3.0 or later";
+  }
+  return error.starts_with("NOAUTH") ? error + " Set KVORUM_PASSWORD." : error;
+}
+
 class NodeSource {
  public:
   explicit NodeSource(const client::Endpoint& endpoint)
@@ -39,12 +46,13 @@ class NodeSource {
       return fail(ErrorCode::kIo, "the connection to {} broke", to_string(client_.endpoint()));
     }
     if (!reply) {
-      return tl::unexpected(reply.error());
+      const auto address = to_string(client_.endpoint());
+      const auto& cause = reply.error().detail;
+      return fail(ErrorCode::kIo, "{}{}",
+                  cause.find(address) == std::string::npos ? address + ": " : "", cause);
     }
     if (reply->is_error()) {
-      const bool is_old = reply->text.starts_with("ERR unknown command");
-      return fail(ErrorCode::kIo, "{}: {}", to_string(client_.endpoint()),
-                  is_old ? "this server is not kvorum 0.3.0 or later" : reply->text);
+      return fail(ErrorCode::kIo, "{}: {}", to_string(client_.endpoint()), explained(reply->text));
     }
     started_ = true;
     return std::move(reply->text);

@@ -23,6 +23,7 @@ volatile std::sig_atomic_t backup_interrupted = 0;
 
 // Without SA_RESTART, so that a read or write on a pipe returns.
 void catch_interruptions() {
+  std::signal(SIGXFSZ, SIG_IGN);  // the write fails instead
   struct sigaction action {};
   action.sa_handler = [](int) { backup_interrupted = 1; };
   for (const int number : {SIGINT, SIGTERM, SIGHUP}) {
@@ -41,8 +42,10 @@ std::string with_commas(std::uint64_t number) {
   return text;
 }
 
-std::string megabytes(std::uint64_t bytes) {
-  return fmt::format("{:.1f} MB", static_cast<double>(bytes) / (1 << 20));
+std::string size_text(std::uint64_t bytes) {
+  const auto kilobytes = static_cast<double>(bytes) / 1024;
+  return kilobytes < 1024 ? fmt::format("{:.1f} KB", kilobytes)
+                          : fmt::format("{:.1f} MB", kilobytes / 1024);
 }
 
 }  // namespace
@@ -97,13 +100,13 @@ void BackupInput::draw_progress() {
   const auto total = std::max({header_.estimated_keys, keys_, std::uint64_t{1}});
   const auto filled = static_cast<std::size_t>(kProgressColumns * keys_ / total);
   fmt::print(stderr, "\r[{:<{}}] {:3}%  {} keys, {}\033[K", std::string(filled, '#'),
-             kProgressColumns, 100 * keys_ / total, with_commas(keys_), megabytes(bytes_));
+             kProgressColumns, 100 * keys_ / total, with_commas(keys_), size_text(bytes_));
 }
 
 std::string BackupInput::summary() const {
   return fmt::format("{} key{} in {} keyspaces ({}), taken from cluster {:016x} at {:%F %T} UTC",
                      with_commas(keys_), keys_ == 1 ? "" : "s", header_.keyspaces.keyspaces.size(),
-                     megabytes(bytes_), header_.cluster.value(),
+                     size_text(bytes_), header_.cluster.value(),
                      fmt::gmtime(static_cast<std::time_t>(header_.time.value() / 1000)));
 }
 

@@ -32,7 +32,6 @@ tl::unexpected<Error> OutputFile::failure(ErrorCode code) const {
 Result<void> OutputFile::open(const std::string& path) {
   namespace fs = std::filesystem;
   std::signal(SIGPIPE, SIG_IGN);
-  std::signal(SIGXFSZ, SIG_IGN);
   shown_ = path == "-" ? "standard output" : path;
   std::error_code ignored;
   if (path == "-") {

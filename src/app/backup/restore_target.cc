@@ -28,6 +28,12 @@ std::vector<std::filesystem::path> directory_contents(const std::filesystem::pat
   return paths;
 }
 
+bool is_below_a_file(const std::filesystem::path& directory) {
+  std::error_code error;
+  return !std::filesystem::is_directory(directory / ".", error) &&
+         error == std::errc::not_a_directory;
+}
+
 }  // namespace
 
 void add_target_flags(CLI::App* verb, TargetFlags& flags) {
@@ -117,10 +123,21 @@ Result<void> RestoreTarget::open(const node::BackupHeader& header) {
     return fail(ErrorCode::kConfig, "the configuration has store = \"mem\", which reads no disk");
   }
   for (const auto& [node, directory] : directories()) {
+    if (is_below_a_file(directory)) {
+      return fail(ErrorCode::kConfig, "{} cannot be a directory: a file is in the way",
+                  directory.string());
+    }
     if (!directory_contents(directory).empty()) {
       return fail(ErrorCode::kConfig, "{} is not empty; a restore never overwrites data",
                   directory.string());
     }
+  }
+  // With the original's id, a restored node would look like one of the original's members.
+  if (is_one_node() && config_.cluster == header.cluster) {
+    return fail(ErrorCode::kConfig,
+                "{} has the id of the cluster that was backed up; a restore creates a new cluster, "
+                "so change `cluster` on every host",
+                flags_.config);
   }
   if (!is_one_node() && dir_.has_config()) {
     if (auto same = check_unchanged(flags_.cluster, config_, dir_.config_path()); !same) {
@@ -148,10 +165,12 @@ Result<void> RestoreTarget::open_store(NodeId node, const std::filesystem::path&
     created_.insert(created_.begin() + known, path);
   }
   auto store = open_data_directory(directory.string(), config_);
+  if (store || !store.error().detail.starts_with("another process")) {
+    filled_.push_back(directory);
+  }
   if (!store) {
     return tl::unexpected(store.error());
   }
-  filled_.push_back(directory);  // not before: another process may have locked it
   store_of_[node] = stores_.emplace_back(std::move(*store)).get();
   return node::identify(*store_of_[node], config_.cluster, node, Incarnation(draw()))
       .map([](const node::Identity&) {});
@@ -179,6 +198,7 @@ void RestoreTarget::print_next_steps() const {
     fmt::print("Restore the same file on every other node, then start them all with --init.\n");
   } else {
     fmt::print("Start it with: {} cluster start{}\n", program_word(), data_flag(dir_.shown()));
+    fmt::print("If the original needed a password, set KVORUM_PASSWORD to it first.\n");
   }
 }
 

@@ -21,6 +21,7 @@ using Clock = std::chrono::steady_clock;
 constexpr Duration kRetryPause = 20ms;  // between looks at a node that does not answer yet
 constexpr Duration kConnectTimeout = 1s;
 constexpr Duration kAnswerTimeout = 10s;
+constexpr Duration kLoginPatience = 5s;  // a node may not have applied the latest ACL change yet
 
 sigset_t held_set() {
   sigset_t set;
@@ -31,32 +32,31 @@ sigset_t held_set() {
   return set;
 }
 
-// Empty: not yet.
-std::optional<std::string> answer(const NodeConfig& node, const std::vector<ByteView>& request) {
+Result<std::string> answer(const NodeConfig& node, const std::vector<ByteView>& request) {
   client::Client client({.endpoints = {endpoint_of(node)},
                          .connect_timeout = kConnectTimeout,
                          .request_timeout = kAnswerTimeout});
-  const auto reply = client.call(request, client::Repeat::kHarmless);
-  if (!reply || reply->is_error()) {
-    return std::nullopt;
-  }
-  return reply->text;
+  return client.call(request, client::Repeat::kHarmless).and_then([](const auto& reply) {
+    return reply.is_error() ? fail(ErrorCode::kGeneric, "{}", reply.text)
+                            : Result<std::string>(reply.text);
+  });
+}
+
+bool is_login_failure(const Error& error) {
+  return error.detail.starts_with("NOAUTH") || error.detail.find("WRONGPASS") != std::string::npos;
 }
 
 // An ordered keyspace serves `quorum` as linearizable, so the question fits both cores.
-bool is_ready(const NodeConfig& node, Readiness readiness) {
-  if (!answer(node, {"KV.READY"})) {
-    return false;
+Result<bool> is_ready(const NodeConfig& node, Readiness readiness) {
+  const auto ready = answer(node, {"KV.READY"});
+  if (!ready || readiness == Readiness::kAnswers) {
+    return ready.map([](const auto&) { return true; });
   }
-  if (readiness == Readiness::kAnswers) {
-    return true;
-  }
-  const auto status = answer(node, {"KV.STATUS"});
-  if (!status || status->find("link:down") != std::string::npos) {
-    return false;
-  }
-  return client::status_word(*status, "role") == "learner" ||
-         answer(node, {"KV.AT", "quorum", "GET", "kvorum:ready"}).has_value();
+  return answer(node, {"KV.STATUS"}).map([&node](const std::string& status) {
+    return status.find("link:down") == std::string::npos &&
+           (client::status_word(status, "role") == "learner" ||
+            answer(node, {"KV.AT", "quorum", "GET", "kvorum:ready"}).has_value());
+  });
 }
 
 }  // namespace
@@ -103,9 +103,22 @@ void stop_all(const std::vector<Member>& members) {
 Result<void> await(const ClusterDir& dir, const Member& member, Readiness readiness,
                    Clock::time_point deadline) {
   const auto id = member.config.id;
+  auto rejected_since = Clock::time_point::max();
   while (!member.process.wait(Duration(0))) {
-    if (is_ready(member.config, readiness)) {
+    const auto ready = is_ready(member.config, readiness);
+    if (ready.value_or(false)) {
       return {};
+    }
+    if (!ready && is_login_failure(ready.error())) {
+      rejected_since = std::min(rejected_since, Clock::now());
+    } else if (ready || ready.error().code == ErrorCode::kGeneric) {
+      // Not after a timeout: the node delays logins that keep failing.
+      rejected_since = Clock::time_point::max();
+    }
+    if (rejected_since <= Clock::now() - kLoginPatience) {
+      return fail(ErrorCode::kGeneric,
+                  "node {} rejects the login; it needs the cluster's password in KVORUM_PASSWORD",
+                  id.value());
     }
     if (held_signal(Duration(0)) != 0) {
       return fail(ErrorCode::kGeneric, "interrupted");

@@ -131,7 +131,8 @@ void BackupDecoder::feed(ByteView bytes) {
 
 Result<bool> BackupDecoder::read_signature() {
   if (!kSignature.starts_with(ByteView(buffer_).substr(0, kSignature.size()))) {
-    return fail(ErrorCode::kCorrupt, "this is not a kvorum backup");
+    return fail(ErrorCode::kCorrupt, "this is not a kvorum backup{}",
+                buffer_.starts_with("\x1f\x8b") ? ", but a gzip file: decompress it first" : "");
   }
   Reader reader(buffer_);
   reader.take(kSignature.size());

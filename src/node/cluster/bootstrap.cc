@@ -31,7 +31,7 @@ Result<void> Bootstrap::open(const store::Store& store) {
     return tl::unexpected(formation.error());
   }
   formation_ = *formation;
-  return check_restored(store).and_then([&] { return check_members(store, membership_.nodes()); });
+  return check_members(store, membership_.nodes());
 }
 
 Origin Bootstrap::origin() const {
@@ -40,8 +40,10 @@ Origin Bootstrap::origin() const {
 
 bool Bootstrap::is_blank() const { return meta_.raft().last_index() == origin().index; }
 
+bool Bootstrap::is_restored() const { return origin().backup != 0; }
+
 bool Bootstrap::is_done() const {
-  return metadata_.is_formed() && (!metadata_.registered().empty() || origin().backup == 0);
+  return metadata_.is_formed() && (!metadata_.registered().empty() || !is_restored());
 }
 
 // An empty node may join a restored cluster, but not take part in its bootstrap.
@@ -89,7 +91,7 @@ std::vector<Bytes> Bootstrap::founders(const std::optional<Bytes>& password) {
   if (tellers) {
     rows.insert(rows.end(), {Bytes(kFormationRowKey), new_formation_id()});
   }
-  if (tellers && all && origin().backup == 0) {
+  if (tellers && all && !is_restored()) {
     rows.insert(rows.end(), {Bytes(kVersionRowKey), std::to_string(oldest)});
     if (password && oldest >= kClusterPasswordSince) {
       rows.insert(rows.end(), {Bytes(kPasswordKey), *password});

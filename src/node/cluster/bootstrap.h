@@ -33,6 +33,7 @@ class Bootstrap {
   bool may_vote() const { return may_vote_; }
   // Whether the log of group 0 is empty, or has nothing but a restored backup.
   bool is_blank() const;
+  bool is_restored() const;
   // Whether the first entry is applied.
   bool is_done() const;
   // The nodes that have yet to report an empty group 0.

@@ -1,6 +1,7 @@
 #include "node/cluster/identity.h"
 
 #include "base/codec.h"
+#include "node/cluster/forming.h"
 
 namespace kvorum::node {
 namespace {
@@ -61,7 +62,8 @@ store::Operation put_identity(const Identity& identity) {
 
 Result<Identity> identify(store::Store& store, ClusterId cluster, NodeId node,
                           Incarnation incarnation) {
-  auto identity = read_or_form(store, cluster, node, incarnation);
+  auto identity = check_restored(store).and_then(
+      [&] { return read_or_form(store, cluster, node, incarnation); });
   if (!identity) {
     return identity;
   }

@@ -46,12 +46,15 @@ std::string QuorumHealth::diagnosis() const {
              "a cluster that it can join";
     }
     const auto nodes = bootstrap_.missing_nodes();
-    return nodes.empty() ? std::string()
-                         : fmt::format(
-                               "the cluster is not formed yet: {} must greet with an empty "
-                               "data directory first. One that is lost can be left out: "
-                               "--init --without {}",
-                               name_nodes(nodes), nodes.front().value());
+    return nodes.empty()
+               ? std::string()
+               : fmt::format(
+                     "the cluster is not formed yet: {} must greet with {} "
+                     "first. One that is lost can be left out: "
+                     "--init --without {}",
+                     name_nodes(nodes),
+                     bootstrap_.is_restored() ? "the same backup" : "an empty data directory",
+                     nodes.front().value());
   }
   const auto& group = meta_.raft();
   const auto& voters = group.config().voters;

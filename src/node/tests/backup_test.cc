@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 
 #include "node/backup/restorer.h"
+#include "node/cluster/identity.h"
 #include "node/tests/test_cluster.h"
 
 namespace kvorum::node::backup_test {
@@ -249,11 +250,7 @@ TEST_F(Backups, OnlyNodesOfTheSameBackupBootstrapTogether) {
 TEST_F(Backups, AnUnfinishedRestoreDoesNotStart) {
   const auto file = download(cluster_, 1);
   restore_node(cluster_, 1, 3, file, false);
-  Options options;
-  options.self = NodeId(1);
-  options.members = {NodeId(1), NodeId(2), NodeId(3)};
-  TextConnections connections;
-  const auto opened = Node::open(options, *cluster_.node(1).store, connections, cluster_.now());
+  const auto opened = identify(*cluster_.node(1).store, ClusterId(8), NodeId(1), Incarnation(1));
   ASSERT_FALSE(opened);
   EXPECT_THAT(opened.error().detail, HasSubstr("did not finish"));
 }
