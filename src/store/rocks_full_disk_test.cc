@@ -144,6 +144,14 @@ TEST_F(FullDisk, AtNoByteFreeDeletionsMakeRoom) {
   put_with_patience(rows / 4, rows);  // a merge of half of them would not fit beside them
 }
 
+TEST_F(FullDisk, ObsoleteTablesAreDeletedWithoutAnotherWrite) {
+  const auto obsolete = options_.path + "/000002.sst";
+  ASSERT_TRUE(rocksdb::WriteStringToFile(disk_.get(), Bytes(30'000'000, 'o'), obsolete).ok());
+  fill(1'000'000);
+  wait_until([this] { return !store_->space().low; });
+  EXPECT_TRUE(disk_->FileExists(obsolete, {}, nullptr).IsNotFound());
+}
+
 // Also while RocksDB flushes, and waits for room.
 TEST_F(FullDisk, AStoreThatWaitsForRoomCanBeClosed) {
   fill(1'000'000);

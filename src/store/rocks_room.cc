@@ -18,6 +18,14 @@ constexpr std::uint64_t kMorePart = 8;
 // before it takes all, and the next merge has less to read.
 constexpr int kMergedWhenScarce = 2;
 
+// RocksDB deletes the inputs of a merge when it ends. If another thread refers to them at that
+// moment, they stay until the next flush or merge, which a full disk may never have.
+void delete_obsolete_tables(rocksdb::DB& db) {
+  if (db.DisableFileDeletions().ok()) {
+    db.EnableFileDeletions(false).PermitUncheckedError();  // scans the directory
+  }
+}
+
 }  // namespace
 
 // At a start, before anything is written.
@@ -147,7 +155,10 @@ void RocksStore::reclaim() {
   if (logs || rows) {
     static_cast<void>(rotate());  // an error stays, and is the next write's
   } else if (merges_may_shrink_) {
-    quiet_looks_ = waited ? 0 : quiet_looks_;
+    if (waited) {
+      quiet_looks_ = 0;
+      delete_obsolete_tables(*db_);
+    }
     // Also the levels that no new table makes RocksDB merge.
     rocksdb::experimental::SuggestCompactRange(db_.get(), families_[kData], nullptr, nullptr)
         .PermitUncheckedError();
