@@ -16,6 +16,7 @@ import sys
 import tempfile
 import threading
 import time
+from typing import Any
 
 from systems import Ours, Redis
 from harness import BINARY, Connection
@@ -101,10 +102,12 @@ def main() -> None:
                 print(f"| {keys:,} | `kvorum backup` | "
                       f"{measure(backup, ours.cluster.pid(follower))} |", flush=True)
                 ratios = [write_ratio(ours.port(leader), keys, backup) for _ in range(ROUNDS)]
-            for name, flags in (("backup --verify", []),
-                                ("restore", ["--nodes", "1", "--data", f"{folder}/new"])):
-                print(f"| | `kvorum {name}` | {measure([BINARY, *name.split(), file, *flags])} |")
-            with contextlib.closing(Redis(0)) as redis:
+            verify = [BINARY, "backup", "--verify", file]
+            print(f"| | `kvorum backup --verify` | {measure(verify)} |")
+            restore = [BINARY, "restore", file, "--nodes", "1", "--data", f"{folder}/new"]
+            print(f"| | `kvorum restore` | {measure(restore)} |")
+            redis: Any = Redis(0)
+            with contextlib.closing(redis):
                 port = redis.port(redis.leader())
                 fill(port, keys)
                 with Connection(port) as connection:

@@ -107,8 +107,8 @@ void LeaderlessCopy::add_page(const Keyspace& keyspace, NodeId node, ReplicaPage
   pages_.push_back(std::move(page));
 }
 
-void LeaderlessCopy::note_missing(const Keyspace& keyspace, NodeId node, std::string reason) {
-  missing_.try_emplace({keyspace.name, node}, std::move(reason));
+void LeaderlessCopy::note_missing(const Keyspace& keyspace, NodeId node, ByteView reason) {
+  missing_.try_emplace({keyspace.name, node}, reason);
 }
 
 std::vector<std::string> LeaderlessCopy::warnings() const {

@@ -41,7 +41,7 @@ class LeaderlessCopy {
   bool read_own_replica(const Keyspace& keyspace);
   Result<void> take_answers(const Keyspace& keyspace);
   void add_page(const Keyspace& keyspace, NodeId node, ReplicaPage page);
-  void note_missing(const Keyspace& keyspace, NodeId node, std::string reason);
+  void note_missing(const Keyspace& keyspace, NodeId node, ByteView reason);
 
   Deps deps_;
   ConnId conn_;
