@@ -342,8 +342,7 @@ class FailOver(ShellTest):
             shell.type(line)
         self.assertEqual(shell.answered(3), "OK")
         self.cluster.kill(2)
-        for line in ("put w 2", "put w 3", "EXEC", "get w"):
-            shell.type(line)
+        shell.type("put w 2\nput w 3\nEXEC\nget w")  # in one write: the shell exits at the first
         code, out, err = shell.end()
         self.assertEqual((code, out), (1, ["OK", "OK", "OK"]))
         self.assertRegex(err[0], "^line 4: .*the connection is gone, and with it what was begun")
