@@ -129,6 +129,7 @@ class Refused(unittest.TestCase):
         self.addCleanup(process.kill)
         connection = wait_for(lambda: Connection(base), "the server")
         with connection:
+            wait_for(lambda: connection.ask("SET", "k", "v"), "the cluster to form")
             for words in (("status",), ("reset",), ("cut", "1", "2")):
                 with self.assertRaisesRegex(RespError, "^ERR KV.FAULT is refused.*--faults"):
                     connection.ask("KV.FAULT", *words)
