@@ -3,13 +3,15 @@ find_package(spdlog REQUIRED)
 configure_file(version.h.in ${CMAKE_CURRENT_BINARY_DIR}/generated/app/version.h)
 
 kvorum_library(app
-  SOURCES config.cc endpoint.cc files.cc protocols.cc units.cc
+  SOURCES config.cc endpoint.cc files.cc protocols.cc trust.cc units.cc
           bench/bench.cc
           check/check.cc check/check_run.cc
           cli/cli.cc cli/cli_format.cc cli/cli_sender.cc cli/cli_session.cc cli/cli_shell.cc
           cli/cli_words.cc cli/shell_line.cc cli/shell_replies.cc cli/shell_words.cc
           cluster/cluster.cc cluster/cluster_dir.cc cluster/cluster_ops.cc cluster/cluster_run.cc
           cluster/cluster_start.cc cluster/process.cc
+          cluster/cluster_members.cc members/admin.cc members/members.cc members/recover.cc
+          members/recovery_report.cc server/joiner.cc
           init/certificates.cc init/init.cc
           run/order_log.cc run/process_stage.cc run/run.cc run/run_compare.cc run/run_folder.cc
           run/run_play.cc run/target_stage.cc

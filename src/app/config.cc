@@ -176,7 +176,7 @@ MaybeError read_node(const toml::value& value, const std::string& file_name, Nod
   }
   Section section(value, "[[node]]", file_name);
   std::uint32_t id = 0;
-  section.number("id", 1, kMaxNodes, id);
+  section.number("id", 1, kMaxNodeId, id);
   section.text("host", node.host);
   if (!is_host(node.host)) {
     section.complain_at(section.line_of("host"),
@@ -497,16 +497,35 @@ std::string format_config(const ClusterConfig& config) {
                        main.w, main.r, to_string(main.conflict), durability_word(main));
   }
   for (const auto& node : config.nodes) {
-    out += fmt::format(
-        "\n[[node]]\nid = {}\nhost = \"{}\"\nresp_port = {}\npeer_port = {}\nhttp_port = {}\n",
-        node.id.value(), node.host, node.resp_port, node.peer_port, node.http_port);
-    out += node.sentinel_port == 0 ? "" : fmt::format("sentinel_port = {}\n", node.sentinel_port);
-    for (std::size_t i = 0; i < kProtocolCount; ++i) {
-      const auto port = node.more_ports[i];
-      out += port == 0 ? "" : fmt::format("{} = {}\n", kProtocols[i].setting, port);
-    }
+    out += format_node(node);
   }
   return out;
+}
+
+std::string format_node(const NodeConfig& node) {
+  auto out = fmt::format(
+      "\n[[node]]\nid = {}\nhost = \"{}\"\nresp_port = {}\npeer_port = {}\nhttp_port = {}\n",
+      node.id.value(), node.host, node.resp_port, node.peer_port, node.http_port);
+  out += node.sentinel_port == 0 ? "" : fmt::format("sentinel_port = {}\n", node.sentinel_port);
+  for (std::size_t i = 0; i < kProtocolCount; ++i) {
+    const auto port = node.more_ports[i];
+    out += port == 0 ? "" : fmt::format("{} = {}\n", kProtocols[i].setting, port);
+  }
+  return out;
+}
+
+std::optional<NodeConfig> with_client_port(NodeConfig node, int resp_port) {
+  const int distance = resp_port - node.resp_port;
+  bool fits = true;
+  const auto shift = [&](std::uint16_t& port) {
+    fits = fits && (port == 0 || (port + distance > 0 && port + distance <= UINT16_MAX));
+    port = static_cast<std::uint16_t>(port == 0 ? 0 : port + distance);
+  };
+  for (auto* port : {&node.resp_port, &node.peer_port, &node.http_port, &node.sentinel_port}) {
+    shift(*port);
+  }
+  std::ranges::for_each(node.more_ports, shift);
+  return fits ? std::optional(node) : std::nullopt;
 }
 
 }  // namespace kvorum::app

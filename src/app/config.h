@@ -38,6 +38,9 @@ struct NodeConfig {
   }
 };
 
+// The same node with all its ports shifted alike. Nothing: one would be out of range.
+std::optional<NodeConfig> with_client_port(NodeConfig node, int resp_port);
+
 struct ClusterConfig {
   ClusterId cluster;
   Keyspace main = main_keyspace();
@@ -87,5 +90,6 @@ Result<ClusterConfig> load_config(const std::string& path);
 
 // What parse_config() reads back.
 std::string format_config(const ClusterConfig& config);
+std::string format_node(const NodeConfig& node);
 
 }  // namespace kvorum::app

@@ -155,7 +155,7 @@ TEST(Config, ErrorsNameLineAndKey) {
       {with("[[node]]", "partitoins = 4\n[[node]]"),
        "c.toml:2: unknown key 'partitoins' in the cluster's settings"},
       {with("id = 2", "id = \"2\""), "c.toml:3: id must be a whole number"},
-      {with("id = 2", "id = 0"), "c.toml:3: id must be from 1 to 99"},
+      {with("id = 2", "id = 0"), "c.toml:3: id must be from 1 to 999"},
       {with("7002", "70000"), "c.toml:4: resp_port must be from 1 to 65535"},
       {with("resp_port = 7002\n", ""), "c.toml:2: key 'resp_port' is missing in [[node]]"},
       {with("\"localhost\"", "7"), "c.toml:8: host must be a text in quotes"},

@@ -1,5 +1,9 @@
 #include "app/files.h"
 
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
 #include <cerrno>
 #include <cstring>
 #include <fstream>
@@ -28,6 +32,26 @@ Result<void> write_secret(const std::filesystem::path& path, const std::string& 
   std::filesystem::permissions(path, perms::owner_read | perms::owner_write, failed);
   return failed ? fail(ErrorCode::kIo, "{}: {}", path.string(), failed.message())
                 : write_file(path, text);
+}
+
+Result<void> replace_file(const std::filesystem::path& path, const std::string& text) {
+  const auto fresh = path.string() + ".new";
+  struct stat old {};
+  const mode_t mode = ::stat(path.c_str(), &old) == 0 ? old.st_mode & ACCESSPERMS : 0644;
+  const int file = ::open(fresh.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode);
+  bool written =
+      file >= 0 && ::write(file, text.data(), text.size()) == static_cast<ssize_t>(text.size());
+  written = written && ::fsync(file) == 0;
+  written = (file < 0 || ::close(file) == 0) && written;
+  written = written && ::rename(fresh.c_str(), path.c_str()) == 0;
+  const int folder = ::open(path.parent_path().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  written = written && folder >= 0 && ::fsync(folder) == 0;
+  const int why = errno;
+  if (folder >= 0) {
+    ::close(folder);
+  }
+  return written ? Result<void>()
+                 : fail(ErrorCode::kIo, "{}: {}", path.string(), std::strerror(why));
 }
 
 Result<std::string> read_file(const std::filesystem::path& path) {

@@ -12,6 +12,8 @@ namespace kvorum::app {
 Result<void> write_file(const std::filesystem::path& path, const std::string& text);
 // Nobody but this user may read it.
 Result<void> write_secret(const std::filesystem::path& path, const std::string& text);
+// Whole or not at all, also after a crash: a new file, synced, takes the old one's place.
+Result<void> replace_file(const std::filesystem::path& path, const std::string& text);
 // As text_in() has it; kConfig for what is no text.
 Result<std::string> read_file(const std::filesystem::path& path);
 

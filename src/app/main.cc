@@ -64,6 +64,8 @@ int run(int argc, char** argv) {
   add_init_verb(app, exit_code);
   add_server_verb(app, exit_code);
   add_cluster_verb(app, exit_code);
+  add_members_verb(app, exit_code);
+  add_recover_verb(app, exit_code);
   add_cli_verb(app, exit_code);
   add_backup_verb(app, exit_code);
   add_restore_verb(app, exit_code);

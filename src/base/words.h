@@ -6,6 +6,13 @@
 
 namespace kvorum {
 
+// Takes the text before `end` off the front, and `end` too.
+inline ByteView take_until(ByteView& text, char end) {
+  const auto piece = text.substr(0, text.find(end));
+  text.remove_prefix(piece.size() < text.size() ? piece.size() + 1 : text.size());
+  return piece;
+}
+
 // What stands between single blanks.
 inline std::vector<ByteView> split_words(ByteView text) {
   std::vector<ByteView> words;

@@ -61,8 +61,9 @@ void Reads::hear_answer(Partition& partition, const Asker& asker, ByteView key, 
   const bool left_out = !differs && said.message.keys.has(key);
   auto id = asker.id;
   if (asker.light) {
-    const bool same =
-        !differs && !left_out && partition.counts(2, said.message.refilling, said.message.sure_of);
+    const bool same = !differs && !left_out &&
+                      partition.counts(2, partition.config.replicas.size(), said.message.refilling,
+                                       said.message.sure_of);
     const auto grown = hear_light(partition, asker, key, deadline, {from, same, differs});
     if (!grown) {
       return;
@@ -91,53 +92,67 @@ void Reads::hear_answer(Partition& partition, const Asker& asker, ByteView key, 
   read.answers.push_back(std::move(answer));
   if (read.request.since) {
     read.cover.merge(said.message.cover);
+    read.copied = std::max(read.copied, said.message.copied);
   }
   if (!judge(partition, id, read)) {
     ask_more(partition, id, read, false);
   }
 }
 
-std::size_t Reads::count_good(const Partition& partition, const Read& read) {
-  return static_cast<std::size_t>(
-      std::count_if(read.answers.begin(), read.answers.end(), [&](const Answer& answer) {
-        return partition.counts(read.request.r, answer.refilling, answer.sure_of);
-      }));
+Reads::Tally Reads::tally(const Partition& partition, const Read& read, const Owners::Set& set) {
+  Tally counted{needed(read.request, set)};
+  for (const Answer& answer : read.answers) {
+    if (has_node(set, answer.node)) {
+      ++counted.answered;
+      counted.good +=
+          partition.counts(counted.needed, set.size(), answer.refilling, answer.sure_of) ? 1 : 0;
+      counted.sure += is_sure(counted.needed, answer.refilling, answer.sure_of) ? 1 : 0;
+    }
+  }
+  return counted;
 }
 
 // Whether the read has enough answers, and went on with them, or ended. When nobody is left to be
 // asked, one who may lack what it had counts as well, unless R + W > N is promised and somebody who
 // may have it is down.
 bool Reads::judge(Partition& partition, std::uint64_t id, Read& read) {
-  const std::size_t r = read.request.r;
-  const auto& answers = read.answers;
-  const auto replicas = partition.config.replicas.size();
-  if (count_good(partition, read) < r) {
-    const auto up = partition.count_up();
-    if (answers.size() < r || answers.size() < up) {
-      return false;
-    }
-    if (answers.size() < replicas && !partition.counts(r, false, 0)) {
-      finish(read, Ended::kRefused,
-             {ErrorCode::kNoQuorum,
-              fmt::format("{} of {} replicas are up, r={}, and some may have lost rows in a crash, "
-                          "which only the others can give back",
-                          up, replicas, r)});
-      end(reads_.find(id));
+  std::optional<Error> refusal;
+  bool refilling = false;
+  const bool enough = partition.owners.every_quorum([&](const Owners::Set& set) {
+    const auto [r, answered, good, sure] = tally(partition, read, set);
+    refilling = refilling || (sure < r && answered < set.size());
+    if (good >= r) {
       return true;
     }
+    const auto up = partition.count_up(set);
+    if (answered < r || answered < up) {
+      return false;
+    }
+    if (answered < set.size() && !partition.counts(r, set.size(), false, 0)) {
+      refusal = {ErrorCode::kNoQuorum,
+                 fmt::format("{} of {} replicas are up, r={}, and some may have lost rows in a "
+                             "crash, which only the others can give back",
+                             up, set.size(), r)};
+    }
+    return true;
+  });
+  if (!enough) {
+    return false;
+  }
+  if (refusal) {
+    finish(read, Ended::kRefused, std::move(*refusal));
+    end(reads_.find(id));
+    return true;
   }
   if (lacks_seen(partition, read)) {
-    if (answers.size() < partition.count_up()) {
+    if (read.answers.size() < partition.count_up(partition.owners.readable())) {
       return false;
     }
     refuse_stale(partition, read);
     end(reads_.find(id));
     return true;
   }
-  const auto sure = std::count_if(answers.begin(), answers.end(), [r](const Answer& answer) {
-    return is_sure(r, answer.refilling, answer.sure_of);
-  });
-  read.refilling = static_cast<std::size_t>(sure) < r && answers.size() < replicas;
+  read.refilling = refilling;
   complete(partition, id, read);
   return true;
 }

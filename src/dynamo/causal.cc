@@ -22,7 +22,7 @@ bool Partition::is_behind(const WriteRequest& request) const {
   const auto lacks = [&](const std::optional<Context>& wanted) {
     return wanted && !has_seen(*wanted);
   };
-  return mine && !KVORUM_MUTANT(kBuryUnseen) &&
+  return coordinates && !KVORUM_MUTANT(kBuryUnseen) &&
          (lacks(request.since) || (config.causal && lacks(request.seen)));
 }
 
@@ -38,8 +38,17 @@ void Writes::catch_up(const Partition& partition, std::unique_ptr<Write> write) 
 
 // Of what a client says that it has seen, what can be versions of the partition's keys. The rest is
 // in our row, if it was in the row that the client saw.
-void Partition::leave_own(Context& context) const {
-  context.leave_out([&](const Context::Seen& entry) { return !has_replica(entry.replica.node); });
+void Partition::leave_own(Context& context, const Row& row) const {
+  Context own;
+  for (Context::Seen entry : context.seen()) {
+    if (!needs_cover(entry.replica.node, move.copied)) {
+      entry.counter = std::min(entry.counter, row.context.of(entry.replica));
+    }
+    if (entry.counter != 0) {
+      own.append(entry);
+    }
+  }
+  context = std::move(own);
 }
 
 // Replicas that are no more: all that is left of them has reached every replica of each partition.
@@ -78,6 +87,10 @@ void Partitions::note_read(const Row& row, bool causal, WallMs now, Token& token
   token.note(row, now);
   if (causal) {
     token.seen.merge(row.context);
+  }
+  if (!self_.retired.empty()) {
+    token.seen.leave_out(
+        [this](const Context::Seen& entry) { return has_node(self_.retired, entry.replica.node); });
   }
   if (closed_.empty()) {
     return;

@@ -31,6 +31,7 @@ bool Core::load_row(PartitionId partition, ByteView key, ByteView value, bool on
 }
 bool Core::load_cut(const CutWrite& cut) { return impl_->load_cut(cut); }
 void Core::attend(bool ever) { impl_->attend(ever); }
+void Core::retire(std::vector<NodeId> nodes) { impl_->self.retired = std::move(nodes); }
 void Core::peer(NodeId node, bool up, Incarnation incarnation, Now now) {
   impl_->at(now).peer(node, up, incarnation);
 }
@@ -107,9 +108,21 @@ bool Core::restore(const Missing& missing, const std::vector<std::optional<Bytes
 }
 
 bool Core::holds(PartitionId partition) const { return table(partition) != nullptr; }
+bool Core::has_data(PartitionId partition) const {
+  const Partition* found = impl_->partitions.find(partition);
+  return found != nullptr && found->mine && has_node(found->owners.readable(), impl_->self.id.node);
+}
+bool Core::coordinates(PartitionId partition) const {
+  const Partition* found = impl_->partitions.find(partition);
+  return found != nullptr && found->coordinates;
+}
+std::uint64_t Core::copied(PartitionId partition) const {
+  const Partition* found = impl_->partitions.find(partition);
+  return found != nullptr ? found->move.copied_on_disk : 0;
+}
 bool Core::refilled(PartitionId partition) const {
   const Partition* found = impl_->partitions.find(partition);
-  return found != nullptr && found->refilled;
+  return found != nullptr && !found->is_refilling();
 }
 Context Core::cover(PartitionId partition) const {
   const Partition* found = impl_->partitions.find(partition);
@@ -140,7 +153,7 @@ Stats Core::stats() const {
   for (const auto& [id, partition] : impl_->partitions) {
     stats.rows += partition.table.rows();
     stats.tombstones += partition.table.tombstones();
-    stats.refilling += partition.mine && !partition.refilled ? 1 : 0;
+    stats.refilling += partition.mine && partition.is_refilling() ? 1 : 0;
     stats.cold += partition.table.cold();
   }
   return stats;

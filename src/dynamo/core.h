@@ -66,6 +66,8 @@
 // it all. A write gets a stamp above the session's, and so wins over all that it has seen. In
 // causal keyspaces its row names all that, too (causal.cc).
 //
+// Moves. A partition changes its replicas in phases (model/placement.h; owners.h, move.cc).
+//
 // Rows colder than memory. The host may let values leave memory of rows that the disk has as they
 // are (on_disk(), evict()). Who needs such a value waits for it: a read or a write of ours, a
 // message, a hint, a round of anti-entropy; the host asks for what is missing (take_missing()) and
@@ -105,8 +107,9 @@ struct Options {
   Duration sync_idle_interval = 10s;  // ... that did not
   // Of sums, prints and rows, both ways, in the rounds that this node begins.
   std::size_t sync_bytes_per_s = std::size_t{4} << 20;
-  std::size_t hints = 100'000;                 // keys kept for all peers together
-  Duration hint_life = std::chrono::hours(3);  // then anti-entropy must do
+  std::size_t move_bytes_per_s = std::size_t{16} << 20;  // the same while a partition moves
+  std::size_t hints = 100'000;                           // keys kept for all peers together
+  Duration hint_life = std::chrono::hours(3);            // then anti-entropy must do
   std::int64_t max_clock_skew_ms = 500;
   std::size_t sibling_cap = 64;
   std::size_t ledger = 10'000;  // losers of concurrent writes kept, oldest dropped first
@@ -124,6 +127,12 @@ struct PartitionConfig {
   Duration interval = 100ms;  // of writes to disk where it is not
   bool causal = false;        // rows name what their writers had seen
   bool everywhere = false;    // every node holds a replica, so nobody stands in for one
+  // As in Placement (model/placement.h).
+  std::uint64_t placement = 0;
+  MovePhase phase = MovePhase::kStable;
+  std::uint64_t complete = 0;
+  std::vector<NodeId> others = {};
+  std::vector<NodeId> skipped = {};
 };
 
 // What the disk held.
@@ -147,7 +156,8 @@ struct WriteRequest {
   HybridTime after = {};  // its stamp is later
   // What its session has seen: the coordinator's row must have it, too.
   std::optional<Context> since = std::nullopt;
-  std::uint32_t tag = 0;  // of the value (model/command.h)
+  std::uint32_t tag = 0;        // of the value (model/command.h)
+  Share share = Share::kCount;  // others take the place of `w`
 };
 struct ReadRequest {
   std::uint64_t ticket = 0;
@@ -155,6 +165,7 @@ struct ReadRequest {
   Bytes key;
   std::uint8_t r = 1;
   std::optional<Context> since = std::nullopt;  // what its session has seen: no less is answered
+  Share share = Share::kCount;                  // others take the place of `r`
 };
 
 enum class Ended : std::uint8_t {
@@ -203,7 +214,8 @@ struct CutWrite {  // persisted with the rows that it let go, and with those tha
   Generation generation;
   Context cut;
   Context known;
-  bool refilled = false;  // sure of its rows, whatever R is
+  bool refilled = false;     // sure of its rows, whatever R is
+  std::uint64_t copied = 0;  // move.cc
 };
 
 struct Output {
@@ -252,6 +264,8 @@ class Core {
   // From now on this node is there when a partition or a generation begins, so that none of its
   // rows can have been lost here before. `ever`: so it was with those that it has.
   void attend(bool ever);
+  // These nodes have left the cluster, and all their writes have moved. Sessions forget them.
+  void retire(std::vector<NodeId> nodes);
   // What the disk held, before the first input; an empty value: the row is gone. False: malformed.
   // `on_disk`, `cold`: table.h.
   bool load_row(PartitionId partition, ByteView key, ByteView value, bool on_disk, bool cold);
@@ -303,7 +317,11 @@ class Core {
   // was.
   bool restore(const Missing& missing, const std::vector<std::optional<Bytes>>& rows, Now now);
 
-  bool holds(PartitionId partition) const;  // whether this node is one of its replicas
+  bool holds(PartitionId partition) const;        // whether this node is one of its replicas
+  bool has_data(PartitionId partition) const;     // ... and past the first copy of a move
+  bool coordinates(PartitionId partition) const;  // ... and makes versions itself
+  // The last placement whose anti-entropy rounds this replica has completed and has on disk.
+  std::uint64_t copied(PartitionId partition) const;
   bool refilled(PartitionId partition) const;
   Context cover(PartitionId partition) const;
   // Rows of this replica, tombstones included, cold ones without their values. Deterministic order.

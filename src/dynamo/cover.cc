@@ -21,18 +21,20 @@
 namespace kvorum::dynamo {
 
 std::uint64_t Partition::cover_of(ReplicaId replica) const {
-  if (replica == self->id) {
+  if (replica == self->id && claims_own()) {
     return self->clock.counter();
   }
   const auto shown = seen.of(replica);
-  const Chain* chain = self->peers.chain(replica);
+  const Chain* chain = follows_chains() ? self->peers.chain(replica) : nullptr;
   return chain != nullptr && chain->last != 0 && shown >= chain->from ? std::max(shown, chain->upto)
                                                                       : shown;
 }
 
 Context Partition::cover() const {
   Context all = seen;
-  all.add({self->id, self->clock.counter()});
+  if (claims_own()) {
+    all.add({self->id, self->clock.counter()});
+  }
   for (const auto& [node, pair] : pairs) {
     if (const auto incarnation = self->peers.incarnation(node)) {
       const ReplicaId replica{node, *incarnation};
@@ -44,72 +46,77 @@ Context Partition::cover() const {
   return all;
 }
 
-// Of other nodes than the partition's replicas a session has seen other partitions.
+// Of other nodes than the partition's replicas a session has seen other partitions, or what has
+// moved here (move.cc).
 bool Partition::has_seen(const Context& since) const {
-  return std::all_of(since.seen().begin(), since.seen().end(), [&](const Context::Seen& wanted) {
-    return cover_of(wanted.replica) >= wanted.counter || KVORUM_MUTANT(kForgetSession) ||
-           !has_replica(wanted.replica.node);
-  });
+  return !lacks_moved() &&
+         std::all_of(since.seen().begin(), since.seen().end(), [&](const Context::Seen& wanted) {
+           return cover_of(wanted.replica) >= wanted.counter || KVORUM_MUTANT(kForgetSession) ||
+                  !needs_cover(wanted.replica.node, move.copied);
+         });
 }
 
-// What its session has seen and none of those who answered has for certain: where its maker stands
-// among the replicas.
+// The makers of what its session has seen and none of those who answered has for certain.
 template <class Visit>
 void Reads::each_lacking(const Partition& partition, const Read& read, const Visit& visit) {
-  const auto& replicas = partition.config.replicas;
   if (!read.request.since || KVORUM_MUTANT(kForgetSession)) {
     return;
   }
   for (const auto& [replica, counter] : read.request.since->seen()) {
-    const auto at = std::find(replicas.begin(), replicas.end(), replica.node);
-    if (at != replicas.end() && read.cover.of(replica) < counter) {
-      visit(static_cast<std::size_t>(at - replicas.begin()), replica);
+    if (partition.needs_cover(replica.node, read.copied) && read.cover.of(replica) < counter) {
+      visit(replica);
     }
   }
 }
 
 bool Reads::lacks_seen(const Partition& partition, const Read& read) {
-  bool lacks = false;
-  each_lacking(partition, read, [&lacks](std::size_t, ReplicaId) { lacks = true; });
+  bool lacks = read.request.since && read.copied < partition.config.complete;
+  each_lacking(partition, read, [&lacks](ReplicaId) { lacks = true; });
   return lacks && !(KVORUM_MUTANT(kTrustTwo) && read.answers.size() > 1);
 }
 
 // Whom to ask next, if all who were asked have answered, and it was not enough: a maker of what is
 // missing, or anybody.
-std::optional<std::size_t> Reads::first_lacking(const Partition& partition,
-                                                const Read& read) const {
-  if (read.answers.empty() || read.answers.size() < read.asked.size()) {
+std::optional<NodeId> Reads::first_lacking(const Partition& partition, const Read& read) const {
+  if (read.answers.empty() || read.answers.size() < read.asked.size() ||
+      !lacks_seen(partition, read)) {
     return std::nullopt;
   }
-  std::optional<std::size_t> first;
+  std::optional<NodeId> first;
   bool makers = false;
-  each_lacking(partition, read, [&](std::size_t at, ReplicaId maker) {
+  each_lacking(partition, read, [&](ReplicaId maker) {
     const NodeId node = maker.node;
     const bool can_tell = self_.peers.is_up(node) && !read.has_answered(node);
     if (!first || (can_tell && !makers)) {
-      first = at;
+      first = node;
       makers = can_tell;
     }
   });
-  return first;
+  return first.value_or(partition.config.replicas.front());
 }
 
 // All within reach have answered, and do not have what its session has seen.
 void Reads::refuse_stale(const Partition& partition, Read& read) {
   std::string makers;
   // Whether nobody is left who may have it: each replica has answered, or was given up.
-  const auto& replicas = partition.config.replicas;
+  const auto& replicas = partition.owners.readable();
   const bool lost = std::all_of(replicas.begin(), replicas.end(), [&](NodeId node) {
     return read.has_answered(node) || !partition.waits_for(node);
   });
   auto code = lost ? ErrorCode::kLost : ErrorCode::kStale;
-  each_lacking(partition, read, [&](std::size_t, ReplicaId maker) {
+  each_lacking(partition, read, [&](ReplicaId maker) {
     makers += fmt::format("{}{}", makers.empty() ? "" : ", ", maker.node.value());
     const bool present = maker == self_.id || self_.peers.is_current(maker);
-    if (present && read.has_answered(maker.node)) {
+    if (present && read.has_answered(maker.node) && partition.config.phase == MovePhase::kStable) {
       code = ErrorCode::kToken;  // who made it would know
     }
   });
+  if (makers.empty()) {
+    return finish(read, Ended::kRefused,
+                  {ErrorCode::kStale,
+                   "no replica within reach has all data from before the last rebalancing; repeat "
+                   "it later"});
+  }
   const auto* why =
       code == ErrorCode::kToken
           ? "this session names writes of node {} that never were: its token is wrong; begin "

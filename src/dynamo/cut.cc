@@ -14,6 +14,9 @@ bool Partition::is_fenced(ReplicaId replica) const {
 // Whether the cut needs this node's word. One that we have not met since our start is fenced if any
 // incarnation of it is: group 0 takes that back when another one is registered.
 bool Partition::waits_for(NodeId node) const {
+  if (has_node(config.skipped, node) && !self->peers.is_up(node)) {
+    return false;
+  }
   if (const auto incarnation = self->peers.incarnation(node)) {
     return !is_fenced({node, *incarnation});
   }
@@ -25,8 +28,9 @@ bool Partition::waits_for(NodeId node) const {
 void Partition::note_actors(const Context& context) {
   bool added = false;
   for (const auto& [replica, counter] : context.seen()) {
-    if (config.causal && !has_replica(replica.node)) {
-      known.add({replica, counter});  // it makes no versions here (causal.cc)
+    if (!has_replica(replica.node)) {
+      // It makes no versions here (causal.cc), or no more (move.cc).
+      (lacks_moved() ? move.foreign : known).add({replica, counter});
       continue;
     }
     const auto at = std::lower_bound(
@@ -42,13 +46,12 @@ void Partition::note_actors(const Context& context) {
   }
 }
 
-// Who makes no more dots: our own earlier incarnations, fenced ones, and nodes that are no
-// replicas.
+// Who makes no more dots: our own earlier incarnations, and fenced ones.
 void Partition::judge_actors() {
   for (Actor& actor : actors) {
     const NodeId node = actor.replica.node;
-    const bool gone = (node == self->id.node && actor.replica != self->id) ||
-                      is_fenced(actor.replica) || !has_replica(node);
+    const bool gone =
+        (node == self->id.node && actor.replica != self->id) || is_fenced(actor.replica);
     if (gone && !actor.gone) {
       actor.gone = self->now.mono;
     }
@@ -89,14 +92,17 @@ void Partition::close_actors() {
 }
 
 void Partition::judge_refilled() {
-  const auto finished = [](const auto& item) { return item.second.finished.has_value(); };
-  if (refilled || (!pairs.empty() && std::none_of(pairs.begin(), pairs.end(), finished)) ||
-      !std::all_of(pairs.begin(), pairs.end(), [&](const auto& item) {
-        return finished(item) || !self->peers.is_up(item.first);
-      })) {
-    return;
+  bool alone = true;
+  bool any = false;
+  bool all = true;
+  for (const auto& [node, pair] : pairs) {
+    if (owners.in_a_quorum(node)) {
+      alone = false;
+      any = any || pair.finished;
+      all = all && (pair.finished || !self->peers.is_up(node));
+    }
   }
-  refilled = true;
+  refilled = refilled || alone || (any && all);
 }
 
 // For which reads our rows count, where R + W > N is promised (core.h).
@@ -105,7 +111,7 @@ void Partition::judge_sure() {
     return;
   }
   const bool all = std::all_of(pairs.begin(), pairs.end(), [&](const auto& item) {
-    return item.second.sure_of || !waits_for(item.first);
+    return item.second.sure_of || !waits_for(item.first) || !owners.in_a_quorum(item.first);
   });
   if (all) {
     sure_of = kAnyRead;
@@ -113,9 +119,11 @@ void Partition::judge_sure() {
     return;
   }
   const auto may_be_sure_of = [&](int r) {
-    return r <= std::count_if(pairs.begin(), pairs.end(), [r](const auto& item) {
-             return item.second.sure_of && *item.second.sure_of >= r;
-           });
+    return owners.every_quorum([&](const Owners::Set& set) {
+      return r <= std::count_if(pairs.begin(), pairs.end(), [&](const auto& item) {
+               return has_node(set, item.first) && item.second.sure_of && *item.second.sure_of >= r;
+             });
+    });
   };
   while (may_be_sure_of(sure_of + 1)) {
     ++sure_of;
@@ -148,7 +156,7 @@ void Partition::learn(const Context& theirs) {
 
 // What we know is to be told: to the disk first, for all partitions together, as that is a sync.
 void Partition::mark_known() {
-  if (config.causal) {  // contexts name what we made in other partitions
+  if (config.causal && claims_own()) {  // contexts name what we made in other partitions
     known.add({self->id, self->clock.last_dot()});
   }
   if (known != told) {
@@ -181,7 +189,7 @@ void Partition::raise_cut() {
 
 // Not while rows may be missing here, nor while somebody's last dots may be anywhere.
 bool Partition::may_drop() const {
-  return refilled && actors.size() < kActors &&
+  return !is_refilling() && actors.size() < kActors &&
          std::all_of(actors.begin(), actors.end(), [&](const Actor& actor) {
            return !actor.gone || cut.of(actor.replica) == kClosed;
          });
@@ -228,6 +236,9 @@ void Partition::scan() {
         gone.push_back(key);
       } else {
         scan_again = true;
+        if (config.placement != 0) {
+          note_actors(row.context);  // some may have left since
+        }
       }
       return true;
     });

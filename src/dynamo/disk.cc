@@ -35,8 +35,8 @@ void Disk::write(Partition& partition, Output& out, Batch& batch) {
     // Synced, because what we have told makes others drop tombstones.
     out.must_sync = true;
     out.cuts.push_back({config.id, config.generation, partition.cut, partition.known,
-                        partition.sure_of == kAnyRead});
-    batch.known.emplace_back(config.id, config.generation, partition.known);
+                        partition.sure_of == kAnyRead, partition.move.copied});
+    batch.known.emplace_back(config.id, config.generation, partition.known, partition.move.copied);
   }
 }
 

@@ -21,7 +21,7 @@ class Disk {
     std::uint64_t ticket = 0;
     std::vector<std::uint64_t> requests;  // whose own copy it has
     std::optional<Bounds> bounds;
-    std::vector<std::tuple<PartitionId, Generation, Context>> known;
+    std::vector<std::tuple<PartitionId, Generation, Context, std::uint64_t>> known;  // and `copied`
   };
 
   explicit Disk(const Self& self);

@@ -139,9 +139,14 @@ bool decode(ByteView bytes, Incarnation& receiver, Result& result) {
 
 void Writes::forward(const Partition& partition, std::unique_ptr<Write> write) {
   Nodes up;
-  for (const NodeId node : partition.config.replicas) {
-    if (node != self_.id.node && self_.peers.is_up(node)) {
-      up.push_back(node);
+  // One that stays in a move coordinates whichever phase it knows of.
+  for (const bool must_stay : {true, false}) {
+    const bool found = !up.empty();
+    for (const NodeId node : partition.owners.coordinators()) {
+      if (!found && node != self_.id.node && self_.peers.is_up(node) &&
+          (!must_stay || partition.owners.stays(node))) {
+        up.push_back(node);
+      }
     }
   }
   if (up.empty()) {
@@ -154,6 +159,7 @@ void Writes::forward(const Partition& partition, std::unique_ptr<Write> write) {
   // In one space with the dots, so that it is never used again, whatever crashes.
   message.id = self_.clock.number_write();
   message.command = encode(*self_.peers.incarnation(to), write->request);
+  message.share = write->request.share;
   write->forwarded = true;
   self_.timers.set_for(message.id);
   writes_.emplace(message.id, std::move(write));
@@ -186,6 +192,7 @@ void Writes::on_write(const Message& message) {
       !is_fresh({message.from, message.incarnation}, message.id)) {
     return;  // its sender will say unknown, which is true
   }
+  write->request.share = message.share;
   write->asker = {message.from, message.incarnation};
   write->asker_id = message.id;
   write->deadline = self_.now.mono + self_.options.request_timeout;
@@ -212,9 +219,37 @@ void Writes::on_write_done(const Message& message) {
       receiver != self_.id.incarnation) {
     return;  // an earlier incarnation's counter may have been at the same number
   }
-  result.ticket = at->second->request.ticket;
+  const auto write = std::move(at->second);
   writes_.erase(at);
-  self_.results.push_back(std::move(result));
+  result.ticket = write->request.ticket;
+  if (write->asker.node == NodeId()) {
+    self_.results.push_back(std::move(result));
+  } else {  // its sender took this node for a coordinator
+    write->result = std::move(result);
+    answer(*write);
+  }
+}
+
+void Writes::defer(const Message& message) {
+  if (deferred_.empty() || deferred_bytes_ + message.command.size() <= kParkedBytes) {
+    deferred_bytes_ += message.command.size();
+    deferred_.emplace_back(self_.now.mono + self_.options.request_timeout, message);
+  }
+}
+
+std::vector<Message> Writes::take_deferred(PartitionId partition) {
+  std::vector<Message> messages;
+  for (auto& [deadline, message] : std::exchange(deferred_, {})) {
+    if (deadline > self_.now.mono && message.partition != partition) {
+      deferred_.emplace_back(deadline, std::move(message));
+      continue;
+    }
+    deferred_bytes_ -= message.command.size();
+    if (deadline > self_.now.mono) {
+      messages.push_back(std::move(message));
+    }
+  }
+  return messages;
 }
 
 }  // namespace kvorum::dynamo

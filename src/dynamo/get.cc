@@ -14,8 +14,8 @@ Reads::Reads(Self& self, Partitions& partitions, Writes& writes)
 
 const Row* Reads::read_here(PartitionId id, ByteView key, bool values, const Context* since) {
   Partition* partition = partitions_.find(id);
-  if (partition == nullptr || !partition->mine ||
-      !is_sure(1, !partition->refilled, partition->sure_of) ||
+  if (partition == nullptr || !partition->coordinates || partition->owners.is_joint() ||
+      !is_sure(1, partition->is_refilling(), partition->sure_of) ||
       (since != nullptr && !partition->has_seen(*since))) {
     return nullptr;
   }
@@ -53,6 +53,7 @@ void Reads::Read::begin_anew() {
   writes_back = false;
   have.clear();
   cover.clear();
+  copied = 0;
 }
 
 Reads::Read& Reads::add(std::uint64_t id, const ReadRequest& request, Instant deadline) {
@@ -78,19 +79,41 @@ void Reads::end(ReadsById::iterator at) {
   }
 }
 
+std::size_t Reads::needed(const ReadRequest& request, const Owners::Set& set) {
+  const auto r = quorum_of(request.r, request.share, set.size());
+  return KVORUM_MUTANT(kReadFew) && r > 1 ? r - 1 : r;
+}
+
+bool Reads::suffices_alone(const Partition& partition, const ReadRequest& request) const {
+  const auto is_enough = [&](const Owners::Set& set) {
+    return needed(request, set) == 1 && has_node(set, self_.id.node) &&
+           partition.counts(1, set.size(), partition.is_refilling(), partition.sure_of);
+  };
+  return partition.mine && partition.owners.every_quorum(is_enough) &&
+         (!request.since || partition.has_seen(*request.since));
+}
+
 void Reads::read(const ReadRequest& request) {
   Partition* partition = partitions_.find(request.partition);
   if (partition == nullptr) {
     return refuse(request, {ErrorCode::kNoKeyspace, "no such partition"});
   }
-  const auto replicas = partition->config.replicas.size();
-  if (request.r < 1 || request.r > replicas) {
-    return refuse(request,
-                  {ErrorCode::kLevel, fmt::format("r={} of {} replicas", request.r, replicas)});
+  const auto& owners = partition->owners;
+  if (request.r < 1 || (request.share == Share::kCount && request.r > owners.largest_quorum())) {
+    return refuse(request, {ErrorCode::kLevel, fmt::format("r={} of {} replicas", request.r,
+                                                           owners.largest_quorum())});
   }
-  if (const auto up = partition->count_up(); up < request.r) {
-    return refuse(request, {ErrorCode::kNoQuorum, fmt::format("{} of {} replicas are up, r={}", up,
-                                                              replicas, request.r)});
+  const bool possible = owners.every_quorum([&](const Owners::Set& set) {
+    const auto r = quorum_of(request.r, request.share, set.size());
+    const auto up = partition->count_up(set);
+    if (up < r) {
+      refuse(request, {ErrorCode::kNoQuorum,
+                       fmt::format("{} of {} replicas are up, r={}", up, set.size(), r)});
+    }
+    return up >= r;
+  });
+  if (!possible) {
+    return;
   }
   if (open() + writes_.open() >= kRequests) {
     return refuse(request, {ErrorCode::kBusy, {}});
@@ -99,21 +122,19 @@ void Reads::read(const ReadRequest& request) {
   const auto& waited_for = partition->cold.read;
   const bool waits = partition->table.is_cold(request.key) ||
                      (!waited_for.empty() && waited_for.contains(Table::hash_of(request.key)));
-  const bool few = KVORUM_MUTANT(kReadFew) && request.r > 1;
-  const auto r = static_cast<std::uint8_t>(request.r - (few ? 1 : 0));
-  const bool ready =
-      !waits && partition->mine && partition->counts(r, !partition->refilled, partition->sure_of);
-  if (ready && r == 1 && (!request.since || partition->has_seen(*request.since))) {
+  if (!waits && suffices_alone(*partition, request)) {
     Read read;
     read.request = request;
     return answer_alone(*partition, read);
   }
-  if (ready && r == 2 && !request.since) {
+  const auto& replicas = partition->config.replicas;
+  if (!waits && partition->coordinates && !owners.is_joint() && !request.since &&
+      needed(request, replicas) == 2 &&
+      partition->counts(2, replicas.size(), partition->is_refilling(), partition->sure_of)) {
     return read_light(*partition, request);
   }
   const std::uint64_t id = self_.timers.set();
   Read& read = add(id, request, self_.now.mono + self_.options.request_timeout);
-  read.request.r = r;
   if (waits) {
     wait_for_values(*partition, id, read);
   } else {
@@ -133,9 +154,9 @@ void Reads::answer_alone(Partition& partition, Read& read) {
   read.ours = row != nullptr ? *row : Row();
   read.print = partition.table.print(read.request.key);
   print_to_others(partition, read.request.key, read.print, {self_.id.node});
-  read.answers.push_back(
-      {self_.id.node, partition.shared_cut(), !partition.refilled, partition.sure_of, nullptr});
-  read.refilling = !is_sure(1, !partition.refilled, partition.sure_of);
+  read.answers.push_back({self_.id.node, partition.shared_cut(), partition.is_refilling(),
+                          partition.sure_of, nullptr});
+  read.refilling = !is_sure(1, partition.is_refilling(), partition.sure_of);
   finish(read, Ended::kDone);
 }
 
@@ -148,10 +169,11 @@ void Reads::look_here(Partition& partition, Read& read) {
   }
   if (read.request.since) {
     read.cover = partition.cover();
+    read.copied = partition.move.copied;
   }
   read.asked.push_back(self_.id.node);
-  read.answers.push_back(
-      {self_.id.node, partition.shared_cut(), !partition.refilled, partition.sure_of, nullptr});
+  read.answers.push_back({self_.id.node, partition.shared_cut(), partition.is_refilling(),
+                          partition.sure_of, nullptr});
 }
 
 // `all`: asks all other replicas at once, and not as many as are needed.
@@ -160,14 +182,12 @@ void Reads::begin(std::uint64_t id, Read& read, bool all) {
   if (partition.table.is_cold(read.request.key)) {
     return wait_for_values(partition, id, read);
   }
-  if (read.request.r == 1 && partition.mine &&
-      partition.counts(1, !partition.refilled, partition.sure_of) &&
-      (!read.request.since || partition.has_seen(*read.request.since))) {
+  if (suffices_alone(partition, read.request)) {
     answer_alone(partition, read);
     end(reads_.find(id));
     return;
   }
-  if (partition.mine) {
+  if (partition.mine && has_node(partition.owners.readable(), self_.id.node)) {
     look_here(partition, read);
     if (judge(partition, id, read)) {
       return;
@@ -235,7 +255,8 @@ bool Reads::ack(std::uint64_t id, NodeId node) {
   if (std::find(read.have.begin(), read.have.end(), node) == read.have.end()) {
     read.have.push_back(node);
   }
-  if (read.writes_back && read.have.size() >= read.request.r) {
+  const Partition* partition = partitions_.find(read.request.partition);
+  if (read.writes_back && partition != nullptr && is_written_back(*partition, read)) {
     finish(read, Ended::kDone);
     end(at);
   }
@@ -306,25 +327,50 @@ void Reads::ask_more(Partition& partition, std::uint64_t id, Read& read, bool al
   if (read.writes_back) {
     return;
   }
-  auto good = read.asked.size() - (read.answers.size() - count_good(partition, read));
-  const auto& replicas = partition.config.replicas;
   const auto lacking = first_lacking(partition, read);
-  const auto first = lacking.value_or(first_asked(replicas));
-  // One more, if all that were asked lack what its session has seen.
-  const auto wanted = std::max<std::size_t>(read.request.r, lacking ? good + 1 : 0);
-  for (std::size_t i = 0; i < replicas.size() && (all || good < wanted); ++i) {
-    const NodeId node = replicas[(first + i) % replicas.size()];
+  const auto first_of = [&](const Owners::Set& set) {
+    const auto usual = first_asked(set);
+    const auto at = std::find(set.begin(), set.end(), lacking.value_or(NodeId()));
+    return at == set.end() ? usual : static_cast<std::size_t>(at - set.begin());
+  };
+  const auto& readable = partition.owners.readable();
+  if (all) {
+    ask_from(partition, id, read, readable, first_of(readable), std::nullopt);
+    return;
+  }
+  std::size_t asked = 0;
+  partition.owners.each_quorum([&](const Owners::Set& set) {
+    const auto counted = tally(partition, read, set);
+    const auto in_set = [&set](NodeId node) { return has_node(set, node); };
+    const auto good = static_cast<std::size_t>(std::ranges::count_if(read.asked, in_set)) -
+                      (counted.answered - counted.good);
+    asked += ask_from(partition, id, read, set, first_of(set),
+                      counted.needed - std::min(good, counted.needed));
+  });
+  if (lacking && asked == 0) {  // all that were asked lack what its session has seen
+    ask_from(partition, id, read, readable, first_of(readable), 1);
+  }
+}
+
+// So many that were not asked yet; without a count, all that have not answered. Returns how many.
+std::size_t Reads::ask_from(Partition& partition, std::uint64_t id, Read& read,
+                            const Owners::Set& set, std::size_t first,
+                            std::optional<std::size_t> count) {
+  std::size_t done = 0;
+  for (std::size_t i = 0; i < set.size() && done < count.value_or(set.size()); ++i) {
+    const NodeId node = set[(first + i) % set.size()];
     const bool asked = std::find(read.asked.begin(), read.asked.end(), node) != read.asked.end();
     if (node != self_.id.node && self_.peers.is_up(node) &&
-        !(all ? read.has_answered(node) : asked)) {
+        !(count ? asked : read.has_answered(node))) {
       if (!asked) {
         read.asked.push_back(node);
       }
-      ++good;
+      ++done;
       ask(partition, node, {id, read.print, false, read.request.since.has_value()},
           read.request.key);
     }
   }
+  return done;
 }
 
 void Reads::ask(Partition& partition, NodeId node, const Asker& asker, ByteView key) {

@@ -31,6 +31,51 @@ void Hints::keep(NodeId node, const Partition& partition, ByteView key, Bytes ro
   hint.row = std::move(row);
 }
 
+void Hints::readdress(const Partition& partition) {
+  const auto& replicas = partition.config.replicas;
+  const auto heir = std::ranges::find_if(replicas, [&](NodeId node) {
+    return node != self_.id.node && !has_node(partition.config.skipped, node);
+  });
+  std::vector<std::pair<Bytes, Bytes>> rows;
+  for (auto& [node, hints] : hints_) {
+    auto at = hints.lower_bound({partition.config.id, Bytes()});
+    while (!partition.has_replica(node) && at != hints.end() &&
+           at->first.first == partition.config.id) {
+      const auto& [key, hint] = *at++;
+      if (!hint.row.empty() && hint.generation == partition.config.generation) {
+        rows.emplace_back(key.second, hint.row);
+      }
+      forget(node, Key(key));
+    }
+  }
+  if (heir != replicas.end() && !rows.empty()) {
+    for (const auto& [key, row] : rows) {
+      keep_row(*heir, partition, key, row);
+    }
+    send(*heir);
+  }
+}
+
+bool Hints::keep_row(NodeId node, const Partition& partition, ByteView key, ByteView bytes) {
+  Row row;
+  Reader reader(bytes);
+  if (!decode(reader, row) || !reader.done()) {
+    return false;
+  }
+  auto& hints = hints_[node];
+  if (const auto at = hints.find({partition.config.id, Bytes(key)});
+      at != hints.end() && !at->second.row.empty()) {
+    Row held;
+    Reader before(at->second.row);
+    CHECK(decode(before, held));
+    merge(row, held);
+  }
+  Bytes merged;
+  encode(row, merged);
+  keep(node, partition, key, std::move(merged));
+  return true;
+}
+
 // The acknowledgement says that we keep the rows, in memory.
 void Hints::on_rows(const Message& message) {
   const Partition& partition = *partitions_.find(message.partition);
@@ -39,22 +84,9 @@ void Hints::on_rows(const Message& message) {
   }
   const auto dropped = self_.stats.hints_dropped;
   for (const auto& [key, bytes] : message.rows) {
-    Row row;
-    Reader reader(bytes);
-    if (!decode(reader, row) || !reader.done()) {
+    if (!keep_row(message.hint_for, partition, key, bytes)) {
       return;
     }
-    auto& hints = hints_[message.hint_for];
-    Row held;
-    if (const auto at = hints.find({partition.config.id, Bytes(key)});
-        at != hints.end() && !at->second.row.empty()) {
-      Reader before(at->second.row);
-      CHECK(decode(before, held));
-      merge(row, held);
-    }
-    Bytes merged;
-    encode(row, merged);
-    keep(message.hint_for, partition, key, std::move(merged));
   }
   if (dropped == self_.stats.hints_dropped && message.id != 0) {
     Message done = partition.make(MessageType::kRowsDone, message.from);

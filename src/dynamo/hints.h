@@ -22,6 +22,8 @@ class Hints {
   // `row`: a stand-in's; empty: our own table has it.
   void keep(NodeId node, const Partition& partition, ByteView key, Bytes row);
   void on_rows(const Message& message);  // we stand in for somebody
+  // The placement has changed. What a stand-in keeps for a node that has left goes to a replica.
+  void readdress(const Partition& partition);
   // The next of them, if the node is up and has acknowledged the last.
   void send(NodeId node);
   void on_rows_done(NodeId node, std::uint64_t id);
@@ -41,6 +43,8 @@ class Hints {
     Instant deadline;
     std::vector<Key> keys;
   };
+  // Merges it with the one that is kept already. False: it is malformed.
+  bool keep_row(NodeId node, const Partition& partition, ByteView key, ByteView bytes);
   void forget(NodeId node, const Key& key);
 
   Self& self_;

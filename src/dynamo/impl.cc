@@ -14,45 +14,66 @@ Core::Impl::Impl(const Options& options, const Bounds& bounds, Now now)
 
 void Core::Impl::configure(const PartitionConfig& config) {
   const auto [partition, added] = partitions.add(config.id);
-  const auto generation = std::exchange(partition->config, config).generation;
+  const auto before = std::exchange(partition->config, config);
+  const auto owners = std::exchange(partition->owners, Owners(config));
   const bool was_mine = partition->mine;
   const bool fenced = partition->is_fenced(self.id);
   const bool mine = partition->has_replica(self.id.node) && !fenced;
-  const bool drops = generation != config.generation || (was_mine && !mine);
+  const bool moves = !added && before.placement != config.placement;
+  const bool gains = moves && mine && !was_mine;
+  const bool drops = before.generation != config.generation || (was_mine && !mine) || gains;
   std::vector<Reads::Light> lights;
-  if (added || drops) {
+  if (added || drops || moves) {
     lights = reads.take_lights(*partition);
+  }
+  if (added || drops) {
+    const auto copied = was_mine && mine ? partition->move.copied : 0;
     partition->reset();
+    partition->move.copied = copied;
     // Whoever was there when a generation began has all of it.
-    partition->refilled = mine && (attends_ || (!added && was_mine));
-    partition->sure_of = mine && attends_ ? kAnyRead : 0;
-    partition->write_cut = partition->sure_of == kAnyRead;
+    const bool attends = attends_ && !gains;
+    partition->refilled = mine && (attends || (!added && was_mine));
+    partition->sure_of = mine && attends ? kAnyRead : 0;
+    partition->write_cut = partition->sure_of == kAnyRead || copied != 0;
   }
   if (fenced) {
     self.say(fmt::format("partition {}: this replica is fenced; it needs another incarnation",
                          config.id.value()));
   }
   partition->mine = mine;
-  std::map<NodeId, Pair> pairs;
-  for (const NodeId node : config.replicas) {
-    if (mine && node != self.id.node) {
-      pairs[node] = partition->pairs[node];
-      if (pairs[node].next_at == Instant()) {
-        rounds.schedule(pairs[node], Duration());
-      }
-    }
+  partition->coordinates = mine && has_node(config.replicas, self.id.node);
+  if ((added || drops) && partition->claims_own()) {
+    // All own dots so far are in our rows, as there are none, or as those are still to be loaded.
+    partition->known.add({self.id, self.clock.counter()});
   }
-  partition->pairs = std::move(pairs);
+  rounds.pair_up(*partition);
+  if (moves) {
+    on_move(*partition, owners);
+  }
   partition->judge_actors();
   if (mine) {
     partition->judge_refilled();
     partition->judge_sure();
+    partition->judge_copied(0);
     partition->plan_scan(self.options.sync_idle_interval);
   }
-  if (drops && !KVORUM_MUTANT(kReadAcrossFlush)) {
+  if ((drops && !KVORUM_MUTANT(kReadAcrossFlush)) || moves) {
     reads.begin_anew(config.id);
   }
   reads.begin(lights);
+  for (const Message& message : writes.take_deferred(config.id)) {
+    take(message);
+  }
+}
+
+void Core::Impl::on_move(Partition& partition, const Owners& before) {
+  partition.forget_former_owners();
+  hints.readdress(partition);
+  for (const NodeId node : partition.owners.all()) {
+    if (node != self.id.node && !has_node(before.all(), node)) {
+      self.outbox.skip_rows(node);  // it was not sent this partition's
+    }
+  }
 }
 
 void Core::Impl::remove(PartitionId id) {
@@ -89,6 +110,7 @@ bool Core::Impl::load_cut(const CutWrite& cut) {
   partition->refilled = partition->refilled || cut.refilled;
   partition->sure_of = cut.refilled ? kAnyRead : partition->sure_of;
   partition->write_cut = true;  // that nothing was lost may hold no more
+  partition->move.copied = std::max(partition->move.copied, cut.copied);
   partition->known.merge(cut.known);
   add_all(cut.known, partition->seen);
   partition->told = cut.known;
@@ -153,6 +175,13 @@ void Core::Impl::take(const Message& message) {
   if (partition == nullptr || partition->config.generation != message.generation) {
     return;
   }
+  // Further apart is only a message that was long on its way, or a node that replays old
+  // placements.
+  const auto placement = partition->config.placement;
+  if ((message.placement + 1 < placement || message.placement > placement + 1) &&
+      !KVORUM_MUTANT(kBetweenPlacements)) {
+    return;
+  }
   const bool for_anyone = message.type == MessageType::kRowsDone ||
                           message.type == MessageType::kReadDone || message.hint;
   if (!for_anyone && !partition->mine) {
@@ -169,7 +198,8 @@ void Core::Impl::take(const Message& message) {
       partitions.follow(message);
       return reads.on_read_done(message);
     case MessageType::kWrite:
-      return writes.on_write(message);
+      return message.placement > placement && !partition->coordinates ? writes.defer(message)
+                                                                      : writes.on_write(message);
     case MessageType::kPrints:
       return on_prints(*partition, message);
     case MessageType::kPrintsDone:
@@ -234,7 +264,7 @@ void Core::Impl::on_read(Partition& partition, const Message& message) {
   Message answer = partition.make(MessageType::kReadDone, message.from);
   answer.id = message.id;
   answer.cut = partition.cut;
-  answer.refilling = !partition.refilled;
+  answer.refilling = partition.is_refilling();
   if (message.wants_cover) {
     answer.cover = partition.cover();
     answer.place.number = 1;  // Outbox::number_rows()
@@ -289,10 +319,11 @@ void Core::Impl::persisted(std::uint64_t ticket) {
     if (batch->bounds) {
       self.clock.persisted(*batch->bounds);
     }
-    for (const auto& [id, generation, known] : batch->known) {
+    for (const auto& [id, generation, known, copied] : batch->known) {
       Partition* partition = partitions.find(id);
-      if (partition != nullptr && partition->config.generation == generation) {
+      if (partition != nullptr && partition->mine && partition->config.generation == generation) {
         partition->told.merge(known);
+        partition->move.copied_on_disk = copied;
         partition->raise_cut();
       }
     }

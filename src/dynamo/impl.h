@@ -45,6 +45,7 @@ class Core::Impl {
   Reads reads{self, partitions, writes};
 
  private:
+  void on_move(Partition& partition, const Owners& before);
   void on_rows(Partition& partition, const Message& message);
   void on_rows_done(const Message& message);
   void on_read(Partition& partition, const Message& message);

@@ -17,7 +17,7 @@ void Reads::read_light(Partition& partition, const ReadRequest& request) {
   }
   ++lights_;
   const auto print = partition.table.print(request.key);
-  ask(partition, replicas[at], {request.ticket, print, true}, request.key);
+  ask(partition, replicas[at], {request.ticket, print, true, false, request.share}, request.key);
 }
 
 // What another node says of it. With the number of a read like any other: that goes on, with what
@@ -62,7 +62,7 @@ std::uint64_t Reads::grow(PartitionId partition, const Asker& asker, ByteView ke
                           Instant deadline) {
   --lights_;
   const auto id = self_.timers.set(deadline);
-  add(id, {asker.id, partition, Bytes(key), 2}, deadline);
+  add(id, {asker.id, partition, Bytes(key), 2, std::nullopt, asker.share}, deadline);
   return id;
 }
 
@@ -94,7 +94,8 @@ std::vector<Reads::Light> Reads::take_lights(Partition& partition) {
     auto key = keys.begin();
     for (const Asker& asker : askers) {
       if (asker.light) {
-        lights.push_back({{asker.id, partition.config.id, Bytes(*key), 2}, deadline});
+        lights.push_back(
+            {{asker.id, partition.config.id, Bytes(*key), 2, std::nullopt, asker.share}, deadline});
       }
       ++key;
     }

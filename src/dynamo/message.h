@@ -72,6 +72,9 @@ struct Message {
   bool refilling = false;  // kReadDone: the sender may lack what it had before it lost data
   std::uint8_t sure_of = kAnyRead;  // kReadDone, kSync, kSyncDone: the largest R of reads for which
                                     // its rows count (core.h)
+  std::uint64_t placement = 0;      // its number at the sender
+  std::uint64_t copied = 0;         // the sender's (move.cc)
+  Share share = Share::kCount;      // kWrite
 
   friend bool operator==(const Message&, const Message&) = default;
 };

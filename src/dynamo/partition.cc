@@ -12,19 +12,14 @@ namespace kvorum::dynamo {
 void Partition::reset() {
   Partition fresh(*self);
   fresh.config = std::move(config);
+  fresh.owners = std::move(owners);
   fresh.cold = std::move(cold);  // who waits goes on when the fetch is done
   *this = std::move(fresh);
-  // All own dots so far are in our rows, as there are none, or as those are still to be loaded.
-  known.add({self->id, self->clock.counter()});
 }
 
-bool Partition::has_replica(NodeId node) const {
-  const auto& replicas = config.replicas;
-  return std::find(replicas.begin(), replicas.end(), node) != replicas.end();
-}
+bool Partition::has_replica(NodeId node) const { return has_node(owners.all(), node); }
 
-std::size_t Partition::count_up() const {
-  const auto& nodes = config.replicas;
+std::size_t Partition::count_up(const Owners::Set& nodes) const {
   return static_cast<std::size_t>(std::count_if(nodes.begin(), nodes.end(), [&](NodeId node) {
     return node == self->id.node ? mine : self->peers.is_up(node);
   }));
@@ -35,9 +30,10 @@ bool is_sure(std::size_t r, bool refilling, std::uint8_t sure_of) {
 }
 
 // R + W > N is promised of every read with R > 1, and with R = 1 where each write waits for all.
-bool Partition::counts(std::size_t r, bool is_refilling, std::uint8_t up_to) const {
-  const bool promised = r > 1 || config.w >= config.replicas.size();
-  return promised ? is_sure(r, is_refilling, up_to) : !is_refilling;
+bool Partition::counts(std::size_t r, std::size_t replicas, bool refills,
+                       std::uint8_t up_to) const {
+  const bool promised = r > 1 || config.w >= replicas;
+  return promised ? is_sure(r, refills, up_to) : !refills;
 }
 
 void Partition::store(ByteView key, const Row& row) {
@@ -166,6 +162,8 @@ Message Partition::make(MessageType type, NodeId to) const {
   message.generation = config.generation;
   message.incarnation = self->id.incarnation;
   message.sure_of = sure_of;
+  message.placement = config.placement;
+  message.copied = move.copied;
   return message;
 }
 

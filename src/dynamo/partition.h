@@ -13,6 +13,7 @@
 
 #include "dynamo/core.h"
 #include "dynamo/limits.h"
+#include "dynamo/owners.h"
 #include "dynamo/self.h"
 
 namespace kvorum::dynamo {
@@ -30,7 +31,8 @@ struct Asker {              // who asks another node for a key
   std::uint64_t id = 0;     // of the read, 0: nobody any more; of a light one: the caller's ticket
   std::uint64_t print = 0;  // of our row
   bool light = false;
-  bool session = false;  // ... and for what the other node has
+  bool session = false;         // ... and for what the other node has
+  Share share = Share::kCount;  // of a light one
 };
 struct AskBatch {
   NodeId to;
@@ -67,6 +69,12 @@ struct Pair {  // anti-entropy with another replica
   std::optional<Instant> finished;      // when the last finished round began, in its present
                                         // incarnation
   std::optional<std::uint8_t> sure_of;  // the most that it was, in any, when such a round began
+  std::uint64_t placement = 0;          // the newest one under which such a round began
+};
+struct MoveState {  // move.cc
+  std::uint64_t copied = 0;
+  std::uint64_t copied_on_disk = 0;
+  Context foreign;  // counters of nodes that are no owners, until they can go into `known`
 };
 struct Actor {  // who made dots of this partition
   ReplicaId replica;
@@ -94,9 +102,10 @@ struct Partition {
 
   // partition.cc
   bool has_replica(NodeId node) const;
-  std::size_t count_up() const;
-  // Whether the answer to a read of a replica that says so counts.
-  bool counts(std::size_t r, bool is_refilling, std::uint8_t up_to) const;
+  std::size_t count_up(const Owners::Set& nodes) const;
+  bool is_refilling() const { return !refilled || lacks_moved(); }
+  // Whether the answer to a read of r of so many replicas counts, from one that says so.
+  bool counts(std::size_t r, std::size_t replicas, bool refills, std::uint8_t up_to) const;
   void store(ByteView key, const Row& row);
   Absorbed absorb(ByteView key, Row& from);
   Taken take_row(ByteView key, ByteView bytes);
@@ -122,8 +131,21 @@ struct Partition {
 
   // causal.cc
   bool is_behind(const WriteRequest& request) const;
-  void leave_own(Context& context) const;
+  void leave_own(Context& context, const Row& row) const;
   void add_dropped(const Context& by, Row& row) const;
+
+  // move.cc
+  bool lacks_moved() const { return move.copied < config.complete; }
+  bool claims_own() const;
+  bool follows_chains() const;
+  // Whether a session that has seen writes of `maker` needs a cover of them, from replicas that
+  // have copied that placement.
+  bool needs_cover(NodeId maker, std::uint64_t copied) const;
+  bool is_source(NodeId node) const;
+  bool owes_round(NodeId node, const Pair& pair) const;
+  void judge_copied(std::uint64_t shown);  // by the other side of a finished round
+  void adopt_foreign();
+  void forget_former_owners();
 
   // cut.cc
   bool is_fenced(ReplicaId replica) const;
@@ -143,8 +165,11 @@ struct Partition {
 
   Self* self;
   PartitionConfig config;
+  Owners owners;
+  MoveState move;
   Table table;
   bool mine = false;         // this node is one of its replicas
+  bool coordinates = false;  // ... and makes versions
   bool refilled = false;     // ... and answers reads like any other
   std::uint8_t sure_of = 0;  // ... where R + W > N is promised: up to this R
   Context known;

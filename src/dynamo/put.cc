@@ -9,6 +9,29 @@
 #include "dynamo/writes.h"
 
 namespace kvorum::dynamo {
+namespace {
+
+std::size_t acks_needed(const Partition& partition, const WriteRequest& request,
+                        const Owners::Set& set) {
+  const std::size_t least = request.share == Share::kCount ? 1 : partition.config.w;
+  return std::max(quorum_of(request.w, request.share, set.size()), std::min(least, set.size()));
+}
+
+}  // namespace
+
+// Those who store nothing of the partition are stand-ins, or have given it up since.
+bool Writes::has_quorum(const Partition& partition, const WriteRequest& request,
+                        const Nodes& acked) {
+  const auto is_met = [&](const Owners::Set& set) {
+    std::size_t count = KVORUM_MUTANT(kAckEarly) && request.w > 1 && acked.size() > 0 ? 1 : 0;
+    for (const NodeId node : acked) {
+      count += has_node(set, node) || (request.sloppy && !partition.has_replica(node)) ? 1 : 0;
+    }
+    return count >= acks_needed(partition, request, set);
+  };
+  return KVORUM_MUTANT(kOneQuorum) ? is_met(partition.config.replicas)
+                                   : partition.owners.every_quorum(is_met);
+}
 
 void Writes::write(WriteRequest request) {
   auto write = std::make_unique<Write>();
@@ -19,8 +42,9 @@ void Writes::write(WriteRequest request) {
 
 const Result* Writes::write_here(const WriteRequest& request) {
   Partition* partition = partitions_.find(request.partition);
-  if (partition == nullptr || !partition->mine || partition->config.fsync || request.w != 1 ||
-      !waiting_.empty() || why_refused(*partition, request)) {
+  if (partition == nullptr || !partition->coordinates || partition->config.fsync ||
+      request.w != 1 || !waiting_.empty() || !has_quorum(*partition, request, {self_.id.node}) ||
+      why_refused(*partition, request)) {
     return nullptr;
   }
   if (partition->is_behind(request) || partition->lacks_values(request)) {
@@ -107,25 +131,28 @@ void Writes::go_on(std::unique_ptr<Write> write) {
 
 std::optional<Error> Writes::why_refused(const Partition& partition,
                                          const WriteRequest& request) const {
-  const auto replicas = partition.config.replicas.size();
+  const auto replicas = partition.owners.largest_quorum();
   if (open() + reads_.open() >= kRequests) {
     return Error{ErrorCode::kBusy, {}};
   }
-  if (request.w < 1 || request.w > replicas) {
+  if (request.w < 1 || (request.share == Share::kCount && request.w > replicas)) {
     return Error{ErrorCode::kLevel, fmt::format("w={} of {} replicas", request.w, replicas)};
   }
-  const auto up = partition.count_up();
   const auto others = request.sloppy ? stand_ins(partition, request.key).size() : 0;
-  if (up == 0 || up + others < request.w) {
-    return Error{ErrorCode::kNoQuorum,
-                 fmt::format("{} of {} replicas are up, w={}{}", up, replicas, request.w,
-                             request.sloppy ? fmt::format(" with {} stand-ins", others) : "")};
-  }
-  return std::nullopt;
+  std::optional<Error> why;
+  partition.owners.each_quorum([&](const Owners::Set& set) {
+    const auto up = partition.count_up(set);
+    if (const auto w = acks_needed(partition, request, set); up == 0 || up + others < w) {
+      why = {ErrorCode::kNoQuorum,
+             fmt::format("{} of {} replicas are up, w={}{}", up, set.size(), w,
+                         request.sloppy ? fmt::format(" with {} stand-ins", others) : "")};
+    }
+  });
+  return why;
 }
 
 void Writes::stamp(Partition& partition, std::unique_ptr<Write> write) {
-  if (!partition.mine) {
+  if (!partition.coordinates) {
     return forward(partition, std::move(write));
   }
   const WriteRequest& request = write->request;
@@ -133,13 +160,13 @@ void Writes::stamp(Partition& partition, std::unique_ptr<Write> write) {
     self_.say(fmt::format("a write was refused: {}", why->detail));
     return refuse(*write, std::move(*why));
   }
-  const bool waits = partition.config.fsync || request.w > 1;
+  const bool waits = partition.config.fsync || !has_quorum(partition, request, {self_.id.node});
   std::swap(write->result.row, self_.merged);
   const std::uint64_t id = waits ? self_.timers.set() : 0;
   spread(partition, request, id);
   if (write->asker.node != NodeId()) {
     // It holds no replica, so its next read may ask any of them: they had better have this by then.
-    for (const NodeId node : partition.config.replicas) {
+    for (const NodeId node : partition.owners.all()) {
       self_.outbox.leaves_now(node);
     }
   }
@@ -166,7 +193,7 @@ std::optional<Error> Writes::apply(Partition& partition, const WriteRequest& req
   }
   Context seen = request.seen ? *request.seen : row.context;
   if (partition.config.causal && request.seen) {
-    partition.leave_own(seen);
+    partition.leave_own(seen, row);
   }
   if (std::max(seen.of(self_.id), row.context.of(self_.id)) > self_.clock.counter()) {
     return Error{ErrorCode::kGeneric, "its context names writes of this node that never were"};
@@ -211,7 +238,7 @@ void Writes::spread(Partition& partition, const WriteRequest& request, std::uint
   const ByteView row = partition.table.packed(request.key);
   const Nodes others = request.sloppy ? stand_ins(partition, request.key) : Nodes();
   auto next = others.begin();
-  for (const NodeId node : partition.config.replicas) {
+  for (const NodeId node : partition.owners.all()) {
     if (node == self_.id.node) {
       continue;
     }
@@ -245,7 +272,7 @@ bool Writes::send_again(std::uint64_t id) {
     return true;
   }
   const ByteView row = partition->table.packed(key);
-  for (const NodeId node : partition->config.replicas) {
+  for (const NodeId node : partition->owners.all()) {
     if (node != self_.id.node && self_.peers.is_up(node) &&
         std::find(write.acked.begin(), write.acked.end(), node) == write.acked.end()) {
       partition->queue_row(node, key, row, id);
@@ -269,7 +296,8 @@ Nodes Writes::stand_ins(const Partition& partition, ByteView key) const {
     const auto turn = Table::hash_of(key) % free.size();
     std::rotate(free.begin(), free.begin() + static_cast<std::ptrdiff_t>(turn), free.end());
   }
-  free.resize(std::min(free.size(), partition.config.replicas.size() - partition.count_up()));
+  const auto& owners = partition.owners.all();
+  free.resize(std::min(free.size(), owners.size() - partition.count_up(owners)));
   return free;
 }
 
@@ -283,8 +311,9 @@ bool Writes::ack(std::uint64_t id, NodeId node) {
     return true;
   }
   write.acked.push_back(node);
-  const std::size_t early = KVORUM_MUTANT(kAckEarly) ? 1 : 0;
-  if (write.acked.size() + early >= write.request.w) {
+  const Partition* partition = partitions_.find(write.request.partition);
+  if (partition != nullptr ? has_quorum(*partition, write.request, write.acked)
+                           : write.acked.size() >= write.request.w) {
     finish(write, Ended::kDone);
     writes_.erase(at);
   }
@@ -313,7 +342,8 @@ void Writes::finish(Write& write, Ended ended, Error error) {
   result.acks = write.acked.size();
   result.coordinator = self_.id.node;
   if (const Partition* partition = partitions_.find(write.request.partition)) {
-    result.stand_ins = std::any_of(write.acked.begin(), write.acked.end(),
+    result.stand_ins = write.request.sloppy &&
+                       std::any_of(write.acked.begin(), write.acked.end(),
                                    [&](NodeId node) { return !partition->has_replica(node); });
   }
   if (write.asker.node == NodeId()) {

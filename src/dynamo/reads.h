@@ -67,6 +67,7 @@ class Reads {
     std::optional<Row> merged;     // where answers differ
     Nodes have;                    // replicas that hold `merged`
     Context cover;                 // a session's: of those who answered
+    std::uint64_t copied = 0;      // ... and the most that they have (move.cc)
     std::unique_ptr<Write> write;  // that waits for what it finds; else it is our caller's
 
     void begin_anew();  // as nothing but a request, or a write's
@@ -90,6 +91,12 @@ class Reads {
     bool same = false;     // it has what we had, and lacks nothing
     bool differs = false;  // ... another row, which it sent
   };
+  struct Tally {  // of the answers from one set of replicas
+    std::size_t needed = 0;
+    std::size_t answered = 0;
+    std::size_t good = 0;  // these count
+    std::size_t sure = 0;  // ... also where R + W > N is promised
+  };
   using ReadsById = boost::unordered_flat_map<std::uint64_t, std::unique_ptr<Read>>;
   using AskedById = boost::unordered_flat_map<std::uint64_t, Asked>;
 
@@ -107,7 +114,12 @@ class Reads {
   bool lacks_values(Partition& partition, const Asked& asked, const Message& message);
   void hear_answer(Partition& partition, const Asker& asker, ByteView key, Instant deadline,
                    const Said& said);
-  static std::size_t count_good(const Partition& partition, const Read& read);
+  static std::size_t needed(const ReadRequest& request, const Owners::Set& set);
+  bool suffices_alone(const Partition& partition, const ReadRequest& request) const;
+  std::size_t ask_from(Partition& partition, std::uint64_t id, Read& read, const Owners::Set& set,
+                       std::size_t first, std::optional<std::size_t> count);
+  static Tally tally(const Partition& partition, const Read& read, const Owners::Set& set);
+  static bool is_written_back(const Partition& partition, const Read& read);
   bool judge(Partition& partition, std::uint64_t id, Read& read);
   static void drop_dead(const Read& read, Row& row);
   void complete(Partition& partition, std::uint64_t id, Read& read);
@@ -117,7 +129,7 @@ class Reads {
   template <class Visit>
   static void each_lacking(const Partition& partition, const Read& read, const Visit& visit);
   static bool lacks_seen(const Partition& partition, const Read& read);
-  std::optional<std::size_t> first_lacking(const Partition& partition, const Read& read) const;
+  std::optional<NodeId> first_lacking(const Partition& partition, const Read& read) const;
   void refuse_stale(const Partition& partition, Read& read);
 
   // light.cc

@@ -1,5 +1,6 @@
 // Read repair: rows to those who lack them, before an answer or behind it.
 #include <algorithm>
+#include <utility>
 
 #include "base/mutant.h"
 #include "dynamo/reads.h"
@@ -13,7 +14,8 @@ bool Reads::write_back(std::uint64_t id, Read& read, Partition& partition, const
   Bytes row;
   encode(whole, row);
   Nodes answered;
-  const bool waits = read.request.r > 1;
+  const bool waits =
+      partition.owners.is_joint() || needed(read.request, partition.config.replicas) > 1;
   for (const Answer& answer : read.answers) {
     answered.push_back(answer.node);
     if (read.row_of(answer) == *read.merged) {
@@ -40,8 +42,16 @@ bool Reads::write_back(std::uint64_t id, Read& read, Partition& partition, const
     const auto print = merged.context.empty() ? 0 : fingerprint(key, merged);
     print_to_others(partition, key, print, answered);
   }
-  read.writes_back = waits && read.have.size() < read.request.r && !KVORUM_MUTANT(kNoWriteBack);
+  read.writes_back = waits && !is_written_back(partition, read) && !KVORUM_MUTANT(kNoWriteBack);
   return !read.writes_back;
+}
+
+bool Reads::is_written_back(const Partition& partition, const Read& read) {
+  return partition.owners.every_quorum([&](const Owners::Set& set) {
+    const auto in_set = [&set](NodeId node) { return has_node(set, node); };
+    return std::cmp_greater_equal(std::ranges::count_if(read.have, in_set),
+                                  needed(read.request, set));
+  });
 }
 
 // Behind a read: do the replicas that were not asked have the same?
@@ -51,7 +61,7 @@ void Reads::print_to_others(Partition& partition, ByteView key, std::uint64_t pr
     printed_.clear();
     printed_until_ = self_.now.mono + 1s;
   }
-  if (answered.size() == partition.config.replicas.size() || prints_of_turn_ >= kPrintsPerTurn ||
+  if (answered.size() == partition.owners.readable().size() || prints_of_turn_ >= kPrintsPerTurn ||
       printed_.size() >= kPrintsPerSecond) {
     return;
   }
@@ -60,7 +70,7 @@ void Reads::print_to_others(Partition& partition, ByteView key, std::uint64_t pr
     return;
   }
   ++prints_of_turn_;
-  for (const NodeId node : partition.config.replicas) {
+  for (const NodeId node : partition.owners.readable()) {
     if (self_.peers.is_up(node) &&
         std::find(answered.begin(), answered.end(), node) == answered.end()) {
       auto& batches = partition.prints;

@@ -36,6 +36,33 @@ void Rounds::schedule(Pair& pair, Duration wait) {
   next_at_ = std::min(next_at_, pair.next_at);
 }
 
+void Rounds::pair_up(Partition& partition) {
+  std::map<NodeId, Pair> pairs;
+  for (const NodeId node : partition.owners.all()) {
+    if (partition.mine && node != self_.id.node) {
+      Pair& pair = pairs[node] = partition.pairs[node];
+      if (pair.next_at == Instant() || partition.owes_round(node, pair)) {
+        schedule(pair, Duration());
+      }
+    }
+  }
+  partition.pairs = std::move(pairs);
+  if (!partition.mine) {  // what they have found is gone
+    std::erase_if(rounds_,
+                  [&](const auto& item) { return item.second.partition == partition.config.id; });
+    next_at_ = self_.now.mono;
+  }
+}
+
+// A new replica pulls its first copy, from one node at a time, so that no row is sent twice.
+bool Rounds::may_begin(const Partition& partition, NodeId peer) const {
+  const auto& readable = partition.owners.readable();
+  return has_node(readable, peer) && (has_node(readable, self_.id.node) ||
+                                      std::ranges::none_of(partition.pairs, [](const auto& item) {
+                                        return item.second.active;
+                                      }));
+}
+
 Rounds::Round* Rounds::find(const Message& answer) {
   const auto at = rounds_.find(answer.id);
   return at != rounds_.end() && at->second.peer == answer.from && at->second.waits ? &at->second
@@ -77,7 +104,9 @@ void Rounds::run() {
     if (rounds_.size() >= kRounds) {
       break;  // when one ends, the others are looked at again
     }
-    begin(*partitions_.find(id), node);
+    if (Partition& partition = *partitions_.find(id); may_begin(partition, node)) {
+      begin(partition, node);
+    }
   }
 }
 
@@ -90,6 +119,8 @@ void Rounds::begin(Partition& partition, NodeId peer) {
   round.partition = partition.config.id;
   round.generation = partition.config.generation;
   round.peer = peer;
+  round.placement = partition.config.placement;
+  round.moves = partition.config.phase != MovePhase::kStable;
   round.begun = self_.now.mono;
   round.deadline = self_.now.mono + self_.options.request_timeout;
   round.sums.push_back({});
@@ -144,7 +175,7 @@ void Rounds::advance(Round& round) {
   round.waits = true;
   round.deadline = self_.now.mono + self_.options.request_timeout;
   self_.stats.sync_bytes_sent += size_of(message);
-  spend(size_of(message));
+  spend(round, size_of(message));
   self_.outbox.send(std::move(message));
 }
 
@@ -179,8 +210,10 @@ void Rounds::take_pushes(Partition& partition, Round& round, Message& message) {
 }
 
 // Bytes of a round of ours, either way.
-void Rounds::spend(std::size_t bytes) {
-  const auto rate = std::max<std::size_t>(self_.options.sync_bytes_per_s, 1);
+void Rounds::spend(const Round& round, std::size_t bytes) {
+  const auto& options = self_.options;
+  const auto rate =
+      std::max<std::size_t>(round.moves ? options.move_bytes_per_s : options.sync_bytes_per_s, 1);
   paid_until_ = std::max(paid_until_, self_.now.mono) + Duration(1s) / rate * bytes;
 }
 
@@ -201,20 +234,26 @@ void Rounds::end(std::uint64_t id, bool finished) {
   // The answers were another incarnation's, or it has gone since: what it said holds no more.
   if (!finished || partition->config.generation != round.generation ||
       !self_.peers.is_current({round.peer, round.incarnation})) {
-    pair.failures = std::min(pair.failures + 1, kMaxFailures);
+    pair.failures =
+        partition->owes_round(round.peer, pair) ? 0 : std::min(pair.failures + 1, kMaxFailures);
     return schedule(pair, self_.options.sync_interval * (1 << pair.failures));
   }
   pair.failures = 0;
   ++self_.stats.sync_rounds;
   partition->replace_actors({round.peer, round.incarnation}, round.begun);
-  finish(*partition, pair, {round.begun, round.known, round.cover, round.cut, round.sure_of});
-  schedule(pair, round.differed ? self_.options.sync_interval : self_.options.sync_idle_interval);
+  finish(*partition, pair,
+         {round.begun, round.known, round.cover, round.cut, round.sure_of, round.copied,
+          round.placement});
+  schedule(pair, partition->owes_round(round.peer, pair) ? Duration()
+                 : round.differed                        ? self_.options.sync_interval
+                                                         : self_.options.sync_idle_interval);
 }
 
 // We have now all that the other side had when the round began.
 void Rounds::finish(Partition& partition, Pair& pair, const Shown& shown) {
   pair.finished = shown.begun;
   pair.sure_of = std::max(pair.sure_of.value_or(0), shown.sure_of);
+  pair.placement = std::max(pair.placement, std::min(shown.placement, partition.config.placement));
   partition.seen.merge(shown.cover);
   if (KVORUM_MUTANT(kCoverAll)) {
     for (auto& [id, other] : partitions_) {
@@ -222,9 +261,10 @@ void Rounds::finish(Partition& partition, Pair& pair, const Shown& shown) {
     }
   }
   partition.learn(shown.known);
-  if (partition.config.causal && !partition.refilled) {
+  if (partition.config.causal && partition.is_refilling()) {
     add_all(shown.cut, partition.dropped);  // while we were not there
   }
+  partition.judge_copied(shown.copied);
   partition.close_actors();
   partition.mark_known();
   partition.judge_refilled();
@@ -265,8 +305,9 @@ void Rounds::on_sync(const Message& message) {
       self_.peers.is_current({message.from, message.incarnation})) {
     // As good as a round of our own.
     finish(partition, pair->second,
-           {self_.now.mono, message.known, message.cover, message.cut, message.sure_of});
-    if (!pair->second.active) {
+           {self_.now.mono, message.known, message.cover, message.cut, message.sure_of,
+            message.copied, message.placement});
+    if (!pair->second.active && !partition.owes_round(message.from, pair->second)) {
       schedule(pair->second, self_.options.sync_idle_interval);
     }
   }
@@ -290,10 +331,11 @@ void Rounds::on_sync_done(const Message& message) {
     round->cover = message.cover;
     round->cut = message.cut;
     round->sure_of = message.sure_of;
+    round->copied = message.copied;
   }
   partition.hear(message);
   round->waits = false;
-  spend(size_of(message));
+  spend(*round, size_of(message));
   for (const auto& [range, sum] : message.sums) {
     if (!Table::has(range) || partition.table.sum(range) == sum) {
       continue;
@@ -379,7 +421,7 @@ Instant Rounds::wake_at() const {
 void Rounds::pull(const Message& message, Round& round) {
   Partition& partition = *partitions_.find(message.partition);
   if (message.prints.size() >= round.asked) {
-    spend(size_of(message));
+    spend(round, size_of(message));
     return end(round.id, false);
   }
   std::vector<std::pair<Bytes, Bytes>> pushes;
@@ -394,7 +436,7 @@ void Rounds::pull(const Message& message, Round& round) {
   if (cold) {
     return partition.park(message);
   }
-  spend(size_of(message));
+  spend(round, size_of(message));
   round.waits = false;
   std::move(pushes.begin(), pushes.end(), std::back_inserter(round.pushes));
   round.pulls.insert(round.pulls.begin(), message.prints.begin(), message.prints.end());

@@ -30,6 +30,8 @@ class Rounds {
       : self_(self), partitions_(partitions), next_at_(self.now.mono), paid_until_(self.now.mono) {}
 
   void schedule(Pair& pair, Duration wait);
+  // Gives the partition a pair for each other holder, and hurries those that a move waits for.
+  void pair_up(Partition& partition);
   void run();
   void resume(PartitionId partition);  // values that its rounds have waited for are here
   void on_sync(const Message& message);
@@ -56,7 +58,10 @@ class Rounds {
     Context cover;
     Context cut;
     std::uint8_t sure_of = 0;
-    std::vector<Range> sums;  // to be compared
+    std::uint64_t copied = 0;
+    std::uint64_t placement = 0;  // ours, when the round began
+    bool moves = false;           // ... and whether that was a move's
+    std::vector<Range> sums;      // to be compared
     std::deque<Range> lists;
     std::deque<KeyPrint> pulls;
     std::deque<std::pair<Bytes, Bytes>> pushes;  // key, row; empty: as it stands when it is sent
@@ -68,6 +73,8 @@ class Rounds {
     const Context& cover;
     const Context& cut;
     std::uint8_t sure_of = 0;
+    std::uint64_t copied = 0;
+    std::uint64_t placement = 0;  // that was committed by then
   };
 
   void begin(Partition& partition, NodeId peer);
@@ -79,7 +86,8 @@ class Rounds {
                            const std::map<std::uint64_t, std::uint64_t>& theirs, Round& round);
   void pull(const Message& message, Round& round);
   Round* find(const Message& answer);
-  void spend(std::size_t bytes);
+  void spend(const Round& round, std::size_t bytes);
+  bool may_begin(const Partition& partition, NodeId peer) const;
 
   Self& self_;
   Partitions& partitions_;

@@ -54,6 +54,9 @@ class Writes {
   // forward.cc
   void on_write(const Message& message);
   void on_write_done(const Message& message);
+  // Its sender knows that this node coordinates from the next placement on.
+  void defer(const Message& message);
+  std::vector<Message> take_deferred(PartitionId partition);
 
  private:
   struct Forwarder {  // numbers of forwarded writes that were taken, as a window
@@ -62,6 +65,8 @@ class Writes {
   };
   void begin(std::unique_ptr<Write> write);
   std::optional<Error> why_refused(const Partition& partition, const WriteRequest& request) const;
+  static bool has_quorum(const Partition& partition, const WriteRequest& request,
+                         const Nodes& acked);
   void stamp(Partition& partition, std::unique_ptr<Write> write);
   std::optional<Error> apply(Partition& partition, const WriteRequest& request, const Row* held,
                              Result& result);
@@ -81,6 +86,8 @@ class Writes {
   boost::unordered_flat_map<std::uint64_t, std::unique_ptr<Write>> writes_;
   std::deque<std::unique_ptr<Write>> waiting_;
   std::map<ReplicaId, Forwarder> forwarders_;
+  std::deque<std::pair<Instant, Message>> deferred_;  // until when
+  std::size_t deferred_bytes_ = 0;
   Result written_;  // what write_here() tells of
 };
 

@@ -96,6 +96,7 @@ enum class Op : std::uint8_t {
 
   kNodeHeartbeat = 107,  // args fields; only between nodes (node/failover/monitor.h)
   kBackup = 108,         // only between nodes (node/backup/messages.h)
+  kMembers = 109,        // only between nodes (node/members/messages.h)
 };
 
 constexpr bool is_write(Op op) { return static_cast<std::uint8_t>(op) < 64; }

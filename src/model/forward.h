@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/ids.h"
+#include "model/members.h"
 
 namespace kvorum {
 
@@ -36,6 +37,8 @@ struct PeerHello {
   std::vector<NodeId> members;  // ascending; empty: of a program that tells none
   std::uint64_t backup = 0;     // that its data was restored from; 0: none
   Incarnation namesake;         // that is up as the receiver's node id, as the sender sees it
+  MemberList list;              // the newest one that the sender knows
+  NodeAddress address;          // the sender's; empty: of a program that tells none
 };
 
 }  // namespace kvorum

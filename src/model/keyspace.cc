@@ -7,6 +7,7 @@
 
 #include "base/checksum.h"
 #include "base/parse.h"
+#include "base/words.h"
 
 namespace kvorum {
 namespace {
@@ -15,13 +16,6 @@ constexpr std::size_t kMaxName = 64;
 // Divisible by every number of members up to four, and by six: all hold as many.
 constexpr std::uint32_t kLeaderlessPartitions = 12;
 constexpr ByteView kCausalWord = "level=causal";
-
-// The next piece of a line, taken off its front; empty at the end.
-ByteView next_piece(ByteView& text, char end) {
-  const auto piece = text.substr(0, text.find(end));
-  text.remove_prefix(std::min(piece.size() + 1, text.size()));
-  return piece;
-}
 
 bool is_name(ByteView name) {
   const auto is_letter = [](char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z'); };
@@ -53,8 +47,8 @@ bool take_durability(ByteView word, std::uint32_t& flush_ms) {
 // "2:00000000000000ab 5:..."
 bool take_disks(ByteView words, std::map<NodeId, Incarnation>& disks) {
   while (!words.empty()) {
-    auto word = next_piece(words, ' ');
-    const auto node = parse_number<std::uint32_t>(next_piece(word, ':'));
+    auto word = take_until(words, ' ');
+    const auto node = parse_number<std::uint32_t>(take_until(word, ':'));
     const auto disk = parse_number<std::uint64_t>(word, 16);
     if (!node || !disk || !disks.emplace(NodeId(*node), Incarnation(*disk)).second) {
       return false;
@@ -64,15 +58,15 @@ bool take_disks(ByteView words, std::map<NodeId, Incarnation>& disks) {
 }
 
 std::optional<Keyspace> decode_keyspace(ByteView line) {
-  const auto number = [&] { return parse_number<std::uint32_t>(next_piece(line, ' ')); };
+  const auto number = [&] { return parse_number<std::uint32_t>(take_until(line, ' ')); };
   const auto count = [&](std::uint8_t& into) {
-    return take<std::uint8_t>(parse_number<std::uint8_t>(next_piece(line, ' ')), 1,
+    return take<std::uint8_t>(parse_number<std::uint8_t>(take_until(line, ' ')), 1,
                               Keyspace::kMaxReplicas, into);
   };
   Keyspace keyspace;
   const auto id = number();
-  keyspace.name = next_piece(line, ' ');
-  const auto core = next_piece(line, ' ');
+  keyspace.name = take_until(line, ' ');
+  const auto core = take_until(line, ' ');
   const auto first = number();
   if (!id || !first || !is_name(keyspace.name) ||
       !take<std::uint32_t>(number(), 1, Keyspace::kMaxPartitions, keyspace.partitions)) {
@@ -87,9 +81,9 @@ std::optional<Keyspace> decode_keyspace(ByteView line) {
   if (core != "leaderless" || !count(keyspace.n) || !count(keyspace.w) || !count(keyspace.r)) {
     return std::nullopt;
   }
-  const auto conflict = parse_conflict(next_piece(line, ' '));
-  const bool durable = take_durability(next_piece(line, ' '), keyspace.flush_ms);
-  const auto generation = parse_number<std::uint64_t>(next_piece(line, ' '));
+  const auto conflict = parse_conflict(take_until(line, ' '));
+  const bool durable = take_durability(take_until(line, ' '), keyspace.flush_ms);
+  const auto generation = parse_number<std::uint64_t>(take_until(line, ' '));
   keyspace.causal = line == kCausalWord;
   if (!conflict || !durable || !generation || (!line.empty() && !keyspace.causal)) {
     return std::nullopt;
@@ -97,6 +91,21 @@ std::optional<Keyspace> decode_keyspace(ByteView line) {
   keyspace.conflict = *conflict;
   keyspace.generation = Generation(*generation);
   return keyspace;
+}
+
+// A line that adds to the keyspace before it.
+bool decode_addition(ByteView line, Keyspace& keyspace) {
+  if (keyspace.leaderless()) {
+    auto placement = decode_placement(line, keyspace.partitions);
+    keyspace.placement = placement.value_or(Placement());
+    return placement.has_value();
+  }
+  take_until(line, ' ');
+  const auto voters = split_nodes(take_until(line, ' '));
+  const auto learners = split_nodes(line);
+  keyspace.voters = voters.value_or(keyspace.voters);
+  keyspace.learners = learners.value_or(keyspace.learners);
+  return voters && learners;
 }
 
 // One word of KV.KEYSPACE CREATE. False: there is no such word, or not with that value.
@@ -166,13 +175,26 @@ bool Keyspace::is_database() const {
 }
 
 std::vector<NodeId> Keyspace::replicas(PartitionId partition,
-                                       const std::vector<NodeId>& members) const {
-  std::vector<NodeId> nodes;
+                                       const std::vector<NodeId>& founders) const {
   const auto first = partition.value() - first_partition.value();
-  for (std::size_t i = 0; i < n && i < members.size(); ++i) {
-    nodes.push_back(members[(first + i) % members.size()]);
+  if (!placement.replicas.empty()) {
+    return placement.replicas.at(first);
+  }
+  std::vector<NodeId> nodes;
+  for (std::size_t i = 0; i < n && i < founders.size(); ++i) {
+    nodes.push_back(founders[(first + i) % founders.size()]);
   }
   return nodes;
+}
+
+void Keyspace::place_on(const std::vector<NodeId>& nodes) {
+  Placement::Sets sets;
+  for (std::uint32_t i = 0; i < partitions; ++i) {
+    sets.push_back(replicas(PartitionId(first_partition.value() + i), nodes));
+  }
+  placement.replicas = std::move(sets);
+  placement.nodes = nodes;
+  placement.wanted_n = std::max(placement.wanted_n, n);
 }
 
 Keyspace main_keyspace() {
@@ -198,7 +220,7 @@ const Keyspace* KeyspaceTable::find(ByteView name_or_number) const {
   return at == keyspaces.end() ? nullptr : &*at;
 }
 
-void KeyspaceTable::add(Keyspace keyspace) {
+Keyspace& KeyspaceTable::add(Keyspace keyspace) {
   std::optional<KeyspaceId> id;
   for (std::uint32_t number = 1; number < kMostDatabases; ++number) {
     if (keyspace.name == database_name(number) && find(KeyspaceId(number)) == nullptr) {
@@ -213,7 +235,7 @@ void KeyspaceTable::add(Keyspace keyspace) {
   next_partition = PartitionId(next_partition.value() + keyspace.partitions);
   const auto behind = std::find_if(keyspaces.begin(), keyspaces.end(),
                                    [&](const Keyspace& other) { return other.id > keyspace.id; });
-  keyspaces.insert(behind, std::move(keyspace));
+  return *keyspaces.insert(behind, std::move(keyspace));
 }
 
 Bytes encode(const KeyspaceTable& table) {
@@ -233,29 +255,42 @@ Bytes encode(const KeyspaceTable& table) {
       out += fmt::format(" {}:{:016x}", node.value(), disk.value());
     }
     out += '\n';
+    if (!keyspace.placement.replicas.empty()) {
+      out += encode(keyspace.placement);
+    }
+    if (!keyspace.voters.empty()) {
+      out +=
+          fmt::format("group {} {}\n", join_nodes(keyspace.voters), join_nodes(keyspace.learners));
+    }
   }
-  return out;
+  return table.members.version == 0 ? out : out + encode(table.members);
 }
 
 std::optional<KeyspaceTable> decode_keyspaces(ByteView value) {
   KeyspaceTable table;
-  auto head = next_piece(value, '\n');
-  const auto version = parse_number<std::uint64_t>(next_piece(head, ' '));
-  const auto next_id = parse_number<std::uint32_t>(next_piece(head, ' '));
-  const auto next_partition = parse_number<std::uint32_t>(next_piece(head, ' '));
+  auto head = take_until(value, '\n');
+  const auto version = parse_number<std::uint64_t>(take_until(head, ' '));
+  const auto next_id = parse_number<std::uint32_t>(take_until(head, ' '));
+  const auto next_partition = parse_number<std::uint32_t>(take_until(head, ' '));
   if (!version || !next_id || !next_partition || !head.empty()) {
     return std::nullopt;
   }
   table.version = *version;
   table.next_id = KeyspaceId(*next_id);
   table.next_partition = PartitionId(*next_partition);
-  while (!value.empty()) {
-    auto keyspace = decode_keyspace(next_piece(value, '\n'));
-    if (!keyspace) {
+  while (!value.empty() && !value.starts_with("members ")) {
+    auto keyspace = decode_keyspace(take_until(value, '\n'));
+    const bool goes_on = value.starts_with("placement ") || value.starts_with("group ");
+    if (!keyspace || (goes_on && !decode_addition(take_until(value, '\n'), *keyspace))) {
       return std::nullopt;
     }
     table.keyspaces.push_back(std::move(*keyspace));
   }
+  auto members = value.empty() ? MemberList() : decode_members(value);
+  if (!members) {
+    return std::nullopt;
+  }
+  table.members = std::move(*members);
   return table;
 }
 

@@ -12,6 +12,8 @@
 #include "base/checksum.h"
 #include "base/error.h"
 #include "base/ids.h"
+#include "model/members.h"
+#include "model/placement.h"
 
 namespace kvorum {
 
@@ -45,7 +47,11 @@ struct Keyspace {
   std::uint32_t partitions = 1;
   // Ordered ones: whose votes count when it begins, of nodes that had lost their first disks.
   std::map<NodeId, Incarnation> disks;
+  // Ordered ones: the members when it was created. Empty: the cluster's founders.
+  std::vector<NodeId> voters;
+  std::vector<NodeId> learners;
   // The rest: leaderless ones alone.
+  Placement placement;
   std::uint8_t n = 3;  // replicas of each partition
   std::uint8_t w = 1;  // acks of a write that names no number, and the least of any
   std::uint8_t r = 1;  // answers of a read that names no number
@@ -64,9 +70,11 @@ struct Keyspace {
   bool has(PartitionId partition) const {
     return partition >= first_partition && partition.value() - first_partition.value() < partitions;
   }
-  // Leaderless: who holds a partition, in the ring's order. The i-th begins at the i-th member, so
-  // that all members hold as many, give or take n.
-  std::vector<NodeId> replicas(PartitionId partition, const std::vector<NodeId>& members) const;
+  // Leaderless: who holds a partition. Until the placement is stored, the i-th partition begins at
+  // the i-th of the cluster's founders, so that all hold as many, give or take n.
+  std::vector<NodeId> replicas(PartitionId partition, const std::vector<NodeId>& founders) const;
+  // Stores that first placement, on these nodes.
+  void place_on(const std::vector<NodeId>& nodes);
   friend bool operator==(const Keyspace&, const Keyspace&) = default;
 };
 
@@ -85,11 +93,13 @@ struct KeyspaceTable {
   KeyspaceId next_id;
   PartitionId next_partition{1};
   std::vector<Keyspace> keyspaces;  // ascending by id
+  // In the same key, so that no keyspace is ever created on a node that has been removed.
+  MemberList members;
 
   const Keyspace* find(KeyspaceId id) const;
   const Keyspace* find(ByteView name_or_number) const;
   // Gives it its number, which is the one in its name if that is free, and its partitions.
-  void add(Keyspace keyspace);
+  Keyspace& add(Keyspace keyspace);
   friend bool operator==(const KeyspaceTable&, const KeyspaceTable&) = default;
 };
 

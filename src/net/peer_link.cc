@@ -8,7 +8,7 @@
 
 namespace kvorum::net {
 
-std::string mismatch(const ServerOptions& ours, const node::Node& node, const PeerHello& theirs) {
+std::string meet(const ServerOptions& ours, node::Node& node, const PeerHello& theirs, Loop& loop) {
   if (theirs.cluster != ours.cluster) {
     return fmt::format("it is of another cluster, {:016x}", theirs.cluster.value());
   }
@@ -21,6 +21,8 @@ std::string mismatch(const ServerOptions& ours, const node::Node& node, const Pe
         "another node {} is up, with a data directory of its own: each needs its own id",
         ours.self.value());
   }
+  node.meet(theirs);
+  loop.schedule_turn();
   return node.objection(theirs);
 }
 
@@ -28,6 +30,7 @@ PeerLink::PeerLink(Loop& loop, const ServerOptions& options, const Peer& peer)
     : loop_(loop),
       options_(options),
       peer_(peer),
+      addresses_{peer.address},
       channel_(Socket(loop.io())),
       resolver_(loop.io()),
       timer_(loop.io()),
@@ -39,6 +42,26 @@ void PeerLink::start(node::Node& node, std::function<PeerHello()> self) {
   node_ = &node;
   self_ = std::move(self);
   dial();
+}
+
+void PeerLink::set_addresses(std::vector<Address> addresses) {
+  if (addresses.empty() || addresses == addresses_) {
+    return;
+  }
+  addresses_ = std::move(addresses);
+  next_address_ = 0;
+  if (state_ != State::kUp) {
+    peer_.address = addresses_.front();
+    if (node_ != nullptr) {
+      backoff_ = options_.min_redial;
+      dial();
+    }
+  }
+}
+
+void PeerLink::retire() {
+  retired_ = true;
+  fall("it has left the cluster");
 }
 
 void PeerLink::nudge() {
@@ -65,9 +88,10 @@ void PeerLink::set_faults(const std::vector<node::FaultRule>& rules) {
 }
 
 void PeerLink::dial() {
-  if (faults_.cut()) {
+  if (faults_.cut() || retired_) {
     return;  // set_faults() dials when it is healed
   }
+  peer_.address = addresses_[next_address_];
   state_ = State::kDialling;
   const auto attempt = ++attempt_;
   timer_.expires_after(options_.handshake_timeout);
@@ -152,7 +176,7 @@ void PeerLink::on_read(std::size_t count) {
 }
 
 void PeerLink::on_hello(const PeerHello& hello) {
-  if (const auto why = mismatch(options_, *node_, hello); !why.empty()) {
+  if (const auto why = meet(options_, *node_, hello, loop_); !why.empty()) {
     return fall(why);
   }
   if (hello.node != peer_.node) {
@@ -180,7 +204,8 @@ void PeerLink::fall(const std::string& why) {
   resolver_.cancel();
   out_.clear();
   faults_.out().clear();
-  if (was_up || log_limit_.allow(Loop::now().mono)) {
+  next_address_ = was_up ? 0 : (next_address_ + 1) % addresses_.size();
+  if (!retired_ && (was_up || log_limit_.allow(Loop::now().mono))) {
     spdlog::warn("link to node {} at {}:{} {}: {}{}", peer_.node.value(), peer_.address.host,
                  peer_.address.port, was_up ? "broke" : "failed", why, log_limit_.more());
   }

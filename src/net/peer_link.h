@@ -26,8 +26,8 @@
 
 namespace kvorum::net {
 
-// Why two nodes must not talk, as both see it; empty if they may.
-std::string mismatch(const ServerOptions& ours, const node::Node& node, const PeerHello& theirs);
+// Shows the node a handshake. Returns why the two must not talk, as both see it; empty if they may.
+std::string meet(const ServerOptions& ours, node::Node& node, const PeerHello& theirs, Loop& loop);
 
 class PeerLink {
  public:
@@ -35,7 +35,8 @@ class PeerLink {
 
   NodeId node() const { return peer_.node; }
   const Address& address() const { return peer_.address; }
-  void set_address(const Address& address) { peer_.address = address; }
+  // They are tried in turn. A link that is up stays.
+  void set_addresses(std::vector<Address> addresses);
 
   // `self` makes the hello to send.
   void start(node::Node& node, std::function<PeerHello()> self);
@@ -45,6 +46,8 @@ class PeerLink {
   void nudge();
   // The node objects to the peer from now on.
   void part();
+  // The peer has left the cluster: the link is never dialled again.
+  void retire();
 
   // Queue for the end of the turn. Dropped while the link is down or its queue is full: Raft sends
   // again.
@@ -88,7 +91,10 @@ class PeerLink {
 
   Loop& loop_;
   const ServerOptions& options_;
-  Peer peer_;
+  Peer peer_;  // with the address in use
+  std::vector<Address> addresses_;
+  std::size_t next_address_ = 0;
+  bool retired_ = false;
   std::shared_ptr<const Tls> tls_;
   node::Node* node_ = nullptr;
   std::function<PeerHello()> self_;

@@ -130,7 +130,8 @@ void PeerSession::tell_moving(bool begins) {
 // Until the node has been told of this very incarnation (by our own link's handshake) it could
 // mistake a peer that lost its disk for the one that it knew.
 bool PeerSession::is_known() const {
-  return node_ && port_.link(node_)->incarnation() == incarnation_;
+  const auto* const link = node_ ? port_.link(node_) : nullptr;
+  return link != nullptr && link->incarnation() == incarnation_;
 }
 
 bool PeerSession::on_frame(wire::Frame& frame, std::size_t bytes) {
@@ -232,7 +233,7 @@ bool PeerSession::on_hello(const PeerHello& hello) {
   }
   const bool up = link != nullptr && link->is_up();
   answer_hello(up ? *link->incarnation() : Incarnation());
-  auto why = mismatch(port_.options(), port_.node(), hello);
+  auto why = meet(port_.options(), port_.node(), hello, port_.loop());
   if (why.empty() && hello.node == port_.options().self) {
     why = "it says that it is this node";
   } else if (why.empty() && link == nullptr) {

@@ -14,6 +14,7 @@
 #include "net/loop.h"
 #include "net/peer_link.h"
 #include "net/peer_port.h"
+#include "net/prober.h"
 #include "wire/resp_writer.h"
 
 namespace kvorum::net {
@@ -59,6 +60,7 @@ class Server::Impl {
  private:
   void turn();
   void apply_faults();
+  void apply_peers(const std::vector<node::PeerRoute>& routes);
   void send_messages();
   void arm_timer(Instant wake_at);
   void on_timer();
@@ -73,6 +75,7 @@ class Server::Impl {
   std::vector<std::unique_ptr<ClientPort>> clients_;  // RESP's, then those of options_.fronts
   PeerPort peers_;
   std::vector<std::unique_ptr<PeerLink>> links_;
+  std::vector<std::unique_ptr<PeerLink>> retired_;  // handlers may still refer to them
   FaultCaller fault_caller_;
   std::shared_ptr<const Tls> tls_;
   asio::signal_set signals_;
@@ -231,12 +234,26 @@ void Server::Impl::turn() {
   disk_->push(out_.disk);
   fetcher_->push(out_.fetches);
   apply_faults();
+  for (const auto& target : out_.probes) {
+    probe(loop_, {target.host, target.port}, nullptr, options_.handshake_timeout,
+          [this, conn = target.conn](const std::string& failure) {
+            node_->probed(conn, failure, Loop::now());
+            loop_.schedule_turn();
+          });
+  }
   // Before sending, so that an older program receives no entry of a newer cluster version.
   for (const auto id : out_.parted) {
     link(id)->part();
     peers_.close(id);
   }
   send_messages();
+  if (out_.peers) {
+    apply_peers(*out_.peers);
+  }
+  if (out_.removed && !shutting_down_) {
+    spdlog::warn("this node was removed from the cluster");
+    begin_shutdown();
+  }
   if (out_.greet_again) {
     peers_.close_all();
   }
@@ -248,6 +265,32 @@ void Server::Impl::turn() {
                                     [](const auto& port) { return port->all_sent(); });
   if (shutting_down_ && node_->idle() && all_sent) {
     loop_.io().stop();
+  }
+}
+
+void Server::Impl::apply_peers(const std::vector<node::PeerRoute>& routes) {
+  for (auto& old : links_) {
+    if (std::ranges::count(routes, old->node(), &node::PeerRoute::node) == 0) {
+      peers_.close(old->node());
+      old->retire();
+      retired_.push_back(std::move(old));
+    }
+  }
+  std::erase(links_, nullptr);
+  for (const auto& route : routes) {
+    std::vector<Address> addresses;
+    for (const auto& address : route.addresses) {
+      addresses.push_back({address.host, address.peer_port});
+    }
+    if (auto* const known = link(route.node)) {
+      known->set_addresses(std::move(addresses));
+      continue;
+    }
+    auto& added =
+        *links_.emplace_back(std::make_unique<PeerLink>(loop_, options_, Peer{route.node, {}}));
+    added.set_addresses(std::move(addresses));
+    added.set_tls(tls_);
+    added.start(*node_, [this] { return hello(); });
   }
 }
 
@@ -415,7 +458,7 @@ std::uint16_t Server::peer_port() const { return impl_->peers().port(); }
 void Server::set_peer_address(NodeId peer, Address address) {
   auto* const link = impl_->link(peer);
   CHECK(link != nullptr, "node {} is no peer", peer.value());
-  link->set_address(address);
+  link->set_addresses({std::move(address)});
 }
 
 int Server::run(node::Node& node, node::Disk& disk) { return impl_->run(node, disk); }

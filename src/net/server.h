@@ -26,6 +26,8 @@ struct Address {
   std::string host =
       "127.0.0.1";  // a name or an IP address; nothing but the loopback unless told otherwise
   std::uint16_t port = 0;  // 0: any free one
+
+  friend bool operator==(const Address&, const Address&) = default;
 };
 
 struct Peer {
@@ -48,7 +50,7 @@ struct ServerOptions {
   Incarnation incarnation;
   Address clients;                // where RESP clients connect
   Address peer_listener;          // where the other nodes connect
-  std::vector<Peer> peers;        // the other nodes; `self` is skipped if it is among them
+  std::vector<Peer> peers;        // the other nodes at the start; `self` is skipped
   std::vector<FrontPort> fronts;  // at most ClientPort::kMaxPorts - 1
   TlsOptions tls;                 // of all ports; no file: none
 

@@ -49,6 +49,10 @@ kvorum_library(node
           backup/backup.cc backup/checker.cc backup/cut.cc backup/format.cc
           backup/leaderless_copy.cc backup/module.cc backup/replica_pages.cc backup/restorer.cc
           leaderless/stored_records.cc ordered/marker_gate.cc
+          auth/password_reset.cc ordered/leader_balancer.cc ordered/reconfigurer.cc
+          members/controller.cc members/member_change.cc members/member_plan.cc
+          members/members_command.cc members/messages.cc members/module.cc members/observer.cc
+          members/placement_plan.cc members/recovery.cc members/recovery_plan.cc
   DEPS base model access raft dynamo kv store
   TESTS auth/auth_module_test.cc auth/cluster_password_test.cc auth/login_log_test.cc
         auth/user_directory_test.cc

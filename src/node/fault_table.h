@@ -45,6 +45,8 @@ class FaultTable {
   FaultTable(NodeId self, std::span<const NodeId> members)
       : self_(self), members_(members.begin(), members.end()) {}
 
+  void set_members(const std::vector<NodeId>& members) { members_ = members; }
+
   // Puts, heals or releases on all of this node's links that the command covers. False: it covers
   // none.
   bool apply(const FaultCommand& command, std::uint64_t default_seed, Instant now);

@@ -59,6 +59,10 @@ class Node {
   // the log says it. Empty: it may.
   virtual void greet(PeerHello& hello) const = 0;
   virtual std::string objection(const PeerHello& peer) const = 0;
+  // Every handshake, before objection(): it may bring a newer member list, or a new address.
+  virtual void meet(const PeerHello&) {}
+  // `failure` is empty if the connection was opened.
+  virtual void probed(ConnId, const std::string& /*failure*/, Now) {}
   virtual void peer_up(const PeerHello& peer, Now now) = 0;
   virtual void peer_down(NodeId peer, Now now) = 0;
   // Bytes of a long message from it, or to it, move, and have since `since`. Short ones wait behind

@@ -44,19 +44,12 @@ constexpr bool takes_passwords(Door door) {
   return door == Door::kLogin || door == Door::kSentinel;
 }
 
-// Where Redis clients reach a node.
-struct ClientEndpoint {
-  std::string host;
-  std::uint16_t port = 0;
-  std::string text() const { return host + ':' + std::to_string(port); }
-};
-
 struct Options {
   ClusterId cluster;
   NodeId self;
   Incarnation incarnation;
   std::uint64_t boot = 1;       // persisted before the node starts, so never used twice
-  std::vector<NodeId> members;  // of cluster.toml, ascending
+  std::vector<NodeId> members;  // of cluster.toml, ascending; a stored list overrides them
   Keyspace main =
       main_keyspace();  // its core, counts and partitions, when this node writes the first metadata
   std::uint32_t databases = 1;  // keyspaces like `main`, it included, that the cluster begins with
@@ -98,9 +91,11 @@ struct Options {
   std::uint16_t resp_port = 0;  // for INFO
   bool faults = false;          // KV.FAULT is allowed
   bool durable = true;          // the store survives a power cut; false with --store mem
-  std::map<NodeId, ClientEndpoint> endpoints;  // of all members
-  std::uint16_t sentinel_port = 0;             // 0: none
-  std::string sentinel_name;                   // the master name that Sentinel clients ask for
+  std::map<NodeId, NodeAddress> addresses;  // of cluster.toml
+  bool peers_on_network = false;            // other machines may reach its peer port
+  std::string shared_config;                // cluster.toml for a node that joins
+  std::uint16_t sentinel_port = 0;          // 0: none
+  std::string sentinel_name;                // the master name that Sentinel clients ask for
   // How long answers took is measured by it. Empty: by the time of their turn.
   std::function<Instant()> clock;
   // For INFO; called on the node's thread. Empty where there is no process: INFO lacks its figures

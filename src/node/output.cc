@@ -12,6 +12,9 @@ void Output::clear() {
   answers.clear();
   greet_again = false;
   parted.clear();
+  peers.reset();
+  probes.clear();
+  removed = false;
   fault_rules.reset();
   fault_calls.clear();
   log.clear();

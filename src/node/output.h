@@ -37,6 +37,21 @@ struct FaultAnswer {
   std::string why;
 };
 
+// Where another node is reached: each address is tried in turn.
+struct PeerRoute {
+  NodeId node;
+  std::vector<NodeAddress> addresses;
+
+  friend bool operator==(const PeerRoute&, const PeerRoute&) = default;
+};
+
+// Whether a TCP connection can be opened. Each is answered once, by Node::probed().
+struct Probe {
+  ConnId conn;
+  std::string host;
+  std::uint16_t port = 0;
+};
+
 // The caller clears and reuses it.
 struct Output {
   struct PeerMessage {
@@ -54,7 +69,10 @@ struct Output {
   std::optional<std::vector<FaultRule>> fault_rules;  // the ones in force from now on
   std::vector<FaultCall> fault_calls;
   bool greet_again = false;  // replica() is another one: peers must shake hands with this node anew
-  std::vector<NodeId> parted;  // there is an objection to them now: both links end
+  std::vector<NodeId> parted;                   // there is an objection to them now: both links end
+  std::optional<std::vector<PeerRoute>> peers;  // all other nodes from now on
+  std::vector<Probe> probes;
+  bool removed = false;  // from the cluster: shut down as on SIGTERM
   std::vector<LogLine> log;
   Instant wake_at = Instant::max();
   std::string

@@ -47,10 +47,11 @@ Replica::Replica(Options options, Connections& connections, Now now)
       leaderless_({runtime_, sessions_, pipeline_, handlers_, partitions_, cluster_}),
       query_({runtime_, sessions_, memory_, partitions_, cluster_, auth_, ordered_, leaderless_}),
       backup_({runtime_, sessions_, handlers_, partitions_, cluster_, ordered_, leaderless_}),
+      members_({runtime_, handlers_, partitions_, cluster_, leaderless_}),
       dispatch_({runtime_, sessions_, pipeline_, handlers_, disk_, partitions_, cluster_, auth_,
                  ordered_, blocking_, leaderless_, query_, pubsub_}),
       stats_({runtime_, sessions_, handlers_, disk_, memory_, partitions_, statistics_, cluster_,
-              auth_, ordered_, leaderless_, dispatch_, pubsub_}),
+              auth_, ordered_, leaderless_, members_, dispatch_, pubsub_}),
       failover_({runtime_, sessions_, pipeline_, handlers_, partitions_, cluster_, auth_.authorizer,
                  dispatch_, stats_.readiness}) {
   options_.kv.translate = auth_.authorizer.script_translator();
@@ -67,14 +68,17 @@ Replica::~Replica() {
 }
 
 Result<void> Replica::restore(const store::Store& store) {
-  cluster_.metadata.begin({}, cluster_.membership.nodes());
   return cluster_.version.open(store)
-      .and_then([&] { return cluster_.bootstrap.open(store); })
-      .and_then([&] { return ordered_.lifecycle.open(kMetaPartition, store, {}); })
+      .and_then([&] { return cluster_.membership.open(store); })
+      .and_then([&] {
+        cluster_.metadata.begin({}, cluster_.membership.founders());
+        return cluster_.bootstrap.open(store);
+      })
+      .and_then([&] { return ordered_.lifecycle.open(kMetaPartition, store); })
       .and_then([&] { return leaderless_.replica.open(store, cluster_.clock.now()); })
       .and_then([&] {
         memory_.add(leaderless_.replica);
-        cluster_.metadata.begin(leaderless_.replica.table(), cluster_.membership.nodes());
+        cluster_.metadata.begin(leaderless_.replica.table(), cluster_.membership.founders());
         leaderless_.fencing.on_start();
         return auth_.users.open(store);
       })
@@ -145,6 +149,16 @@ std::string Replica::objection(const PeerHello& peer) const {
   return why.empty() ? cluster_.version.objection(peer) : why;
 }
 
+void Replica::meet(const PeerHello& peer) {
+  cluster_.bootstrap.meet(peer);
+  refresh_members();
+}
+
+void Replica::probed(ConnId conn, const std::string& failure, Now now) {
+  runtime_.set_now(now);
+  members_.command.on_probed(conn, failure);
+}
+
 void Replica::peer_up(const PeerHello& peer, Now now) {
   drains_all_ = true;
   runtime_.set_now(now);
@@ -182,7 +196,8 @@ void Replica::moving(NodeId peer, Instant since, Now now) {
 void Replica::step(NodeId from, PartitionId id, const raft::Message& message, Now now) {
   runtime_.set_now(now);
   auto* partition = partitions_.find(id);
-  if (partition != nullptr && message.from == from && disk_.reserve(message)) {
+  if (partition != nullptr && message.from == from && !members_.recovery.is_frozen() &&
+      disk_.reserve(message)) {
     if (message.wall != WallMs()) {
       cluster_.clock.on_peer_time(from, message.wall);
     }
@@ -209,7 +224,9 @@ void Replica::step(const Query& query, Now now) {
   if (!blocking_.scheduler.on_query(query) && !failover_.on_query(query) &&
       !pubsub_.relay.on_query(query) && !backup_.on_query(query)) {
     drains_all_ = true;
-    query_.server.on_query(query);
+    if (!members_.on_query(query)) {
+      query_.server.on_query(query);
+    }
   }
 }
 
@@ -239,6 +256,7 @@ void Replica::step(DiskDone done, Now now) {
       partition->persisted(written->ticket, now);
     }
     leaderless_.replica.persisted(written->ticket, cluster_.clock.now());
+    members_.recovery.persisted(written->ticket);
   } else if (const auto* space = std::get_if<DiskSpace>(&done)) {
     disk_.on_space(space->space);
   } else if (const auto* failed = std::get_if<DiskFailed>(&done)) {
@@ -278,6 +296,8 @@ void Replica::tick(Now now) {
     pipeline_.cancel_overdue();
     auth_.quotas.count_unread();
     partitions_.grant_scan_step(now.mono);
+    ordered_.reconfigurer.tick();
+    members_.controller.tick();
     sweep_at_ = now.mono + kSweepInterval;
   }
   leaderless_.fencing.tick();
@@ -285,7 +305,7 @@ void Replica::tick(Now now) {
     cluster_.clock.check_skew();
     cluster_.health.log_changes();
     ordered_.voter_recovery.request_vote();
-    ordered_.voter_recovery.reconfigure();
+    ordered_.balancer.tick();
     leaderless_.fencing.fence_silent();
     monitor_at_ = now.mono + kMonitorInterval;
   }
@@ -307,6 +327,8 @@ void Replica::drain(Output& out, Now now) {
   ordered_.lifecycle.persist(batch);
   cluster_.bootstrap.vouch(out);
   cluster_.bootstrap.persist(batch);
+  cluster_.membership.persist(batch);
+  auth_.users.persist(batch);
   cluster_.version.persist(batch);
   submit(std::move(batch), out);
   disk_.drain(out);
@@ -322,6 +344,7 @@ void Replica::drain(Output& out, Now now) {
       std::min({out.wake_at, blocking_.wake_at(), failover_.wake_at(), backup_.wake_at()});
   memory_.drain(out);
   cluster_.faults.drain(out, now);
+  members_.command.drain(out);
   cluster_.queries.drain(out);
   pubsub_.drain(out);
   cluster_.membership.drain(out);
@@ -395,10 +418,12 @@ bool Replica::run_round(Output& out, store::Batch& batch, bool first) {
 }
 
 void Replica::refresh_metadata() {
-  if (cluster_.metadata.refresh(partitions_.machine(), cluster_.membership.nodes())) {
+  if (cluster_.metadata.refresh(partitions_.machine(), cluster_.membership.founders())) {
+    cluster_.membership.adopt(cluster_.metadata.keyspaces().members);
     leaderless_.replica.configure(cluster_.metadata.keyspaces(), cluster_.clock.now());
     query_.server.retry_held();
   }
+  refresh_members();
   if (cluster_.settings.refresh()) {
     query_.server.retry_held();
   }
@@ -410,8 +435,17 @@ void Replica::refresh_metadata() {
   leaderless_.fencing.refresh();
 }
 
+void Replica::refresh_members() {
+  if (cluster_.membership.take_change()) {
+    cluster_.faults.on_members();
+    pubsub_.relay.on_members();
+  }
+}
+
 void Replica::submit(store::Batch batch, Output& out) {
-  bool waits = !batch.empty() || leaderless_.replica.waits_for_disk();
+  const bool recovers = members_.recovery.waits_for_disk();
+  batch.sync = batch.sync || recovers;
+  bool waits = !batch.empty() || leaderless_.replica.waits_for_disk() || recovers;
   for (auto& [id, partition] : partitions_) {
     waits = waits || partition->log().waits_for_disk();
   }
@@ -429,6 +463,9 @@ void Replica::submit(store::Batch batch, Output& out) {
   }
   if (leaderless_.replica.waits_for_disk()) {
     leaderless_.replica.ticketed(ticket);
+  }
+  if (recovers) {
+    members_.recovery.ticketed(ticket);
   }
 }
 

@@ -19,6 +19,7 @@
 #include "node/dispatch/module.h"
 #include "node/failover/module.h"
 #include "node/leaderless/module.h"
+#include "node/members/module.h"
 #include "node/node.h"
 #include "node/options.h"
 #include "node/ordered/module.h"
@@ -58,6 +59,8 @@ class Replica final : public Node {
   Incarnation replica() const override { return leaderless_.replica.replica(); }
   void greet(PeerHello& hello) const override;
   std::string objection(const PeerHello& peer) const override;
+  void meet(const PeerHello& peer) override;
+  void probed(ConnId conn, const std::string& failure, Now now) override;
   void peer_up(const PeerHello& peer, Now now) override;
   void peer_down(NodeId peer, Now now) override;
   void moving(NodeId peer, Instant since, Now now) override;
@@ -87,6 +90,7 @@ class Replica final : public Node {
   bool run_round(Output& out, store::Batch& batch, bool first);
   // Has each module adopt what group 0 has applied.
   void refresh_metadata();
+  void refresh_members();
   // Sends the iteration's disk work as one job under one ticket.
   void submit(store::Batch batch, Output& out);
 
@@ -107,6 +111,7 @@ class Replica final : public Node {
   LeaderlessModule leaderless_;
   QueryModule query_;
   BackupModule backup_;
+  MembersModule members_;
   DispatchModule dispatch_;
   StatsModule stats_;
   FailoverModule failover_;

@@ -15,6 +15,7 @@ inline constexpr std::uint32_t kFirstVersion = 1;  // of programs that say none
 using kvorum::kNewestVersion;
 
 // The cluster version that introduced each feature.
+inline constexpr std::uint32_t kVoterRecoverySince = 2;
 inline constexpr std::uint32_t kTransactionsSince = 3;
 inline constexpr std::uint32_t kLargeSince = 5;    // collections in chunks
 inline constexpr std::uint32_t kUsersSince = 4;    // in the metadata
@@ -31,6 +32,7 @@ inline constexpr std::uint32_t kSentinelSince = 6;
 inline constexpr std::uint32_t kDigestCheckSince = 6;
 inline constexpr std::uint32_t kEvaluationSince = 6;
 inline constexpr std::uint32_t kBackupSince = 6;
+inline constexpr std::uint32_t kMembershipSince = 6;
 
 // What this disk knows of its cluster's version. kFormat: newer than this program.
 Result<std::uint32_t> read_version(const store::Store& store);

@@ -43,6 +43,7 @@ class Raft::Core {
   void transfer(NodeId target, Now now);
   void stand(Now now);
   void skip(Term term, Now now);
+  void take_over(const Config& config, Term term, Now now);
   void moving(NodeId node, Instant since, Now now);
 
   std::size_t trim_window(std::size_t max_bytes) {

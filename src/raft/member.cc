@@ -3,14 +3,12 @@
 
 #include "base/codec.h"
 #include "base/mutant.h"
+#include "model/members.h"
 #include "raft/core.h"
 
 namespace kvorum::raft {
 
 namespace {
-
-constexpr std::uint64_t kMaxMembers =
-    64;  // of each list; a frame of nonsense must not make us allocate
 
 void put_ids(Bytes& out, const std::vector<NodeId>& ids) {
   put_varint(out, ids.size());
@@ -148,6 +146,14 @@ bool Raft::Core::may_propose_config(ByteView payload) const {
     return holds(config().voters, id) && config().disk(id) != to.disk(id);
   });
   return changed.size() <= 1 && !swaps;
+}
+
+void Raft::Core::take_over(const Config& config, Term term, Now now) {
+  CHECK(config.voters == std::vector{options_.self}, "one node takes over");
+  now_ = now;
+  become_follower(std::max(term, term_.next()), NodeId());
+  append_own(EntryType::kConfig, share(encode(config)));
+  become_candidate(true);
 }
 
 // Thesis, 4.1: a configuration rules from when it is in the log, committed or not.

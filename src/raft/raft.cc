@@ -62,6 +62,9 @@ void Raft::read_barrier(std::uint64_t tag, Now now) { core_->read_barrier(tag, n
 void Raft::transfer(NodeId target, Now now) { core_->transfer(target, now); }
 void Raft::stand(Now now) { core_->stand(now); }
 void Raft::skip(Term term, Now now) { core_->skip(term, now); }
+void Raft::take_over(const Config& config, Term term, Now now) {
+  core_->take_over(config, term, now);
+}
 void Raft::drain(Output& out, Now now) { core_->drain(out, now); }
 std::size_t Raft::trim_window(std::size_t max_bytes) { return core_->trim_window(max_bytes); }
 void Raft::set_tracing(bool on) { core_->set_tracing(on); }
@@ -70,6 +73,7 @@ Term Raft::term() const { return core_->term(); }
 NodeId Raft::leader() const { return core_->leader(); }
 Index Raft::commit() const { return core_->log().commit(); }
 Index Raft::last_index() const { return core_->log().last(); }
+Term Raft::last_term() const { return core_->log().end().term; }
 Index Raft::applied() const { return core_->log().applied(); }
 WallMs Raft::last_stamp() const { return core_->last_stamp(); }
 const Config& Raft::config() const { return core_->config(); }
@@ -151,12 +155,13 @@ bool Raft::Core::admit(const Message& message) {
     return false;
   }
   // A leader proves itself by its term; its configuration may be ahead of ours (Raft paper, section
-  // 6).
-  if (!is_member(message.from) && !is_from_leader(message.type)) {
+  // 6). So may that of a candidate that was promoted, which names its disk.
+  const bool asks = message.type == MessageType::kVote || message.type == MessageType::kPreVote;
+  if (!is_member(message.from) && !is_from_leader(message.type) && !(asks && message.disk)) {
     trace("drops a message from the stranger n{}", message.from.value());
     return false;
   }
-  if (message.type == MessageType::kVote || message.type == MessageType::kPreVote) {
+  if (asks) {
     if (!message.force && leader_is_alive()) {
       trace("ignores n{}, which would stand for term {}: the leader lives", message.from.value(),
             message.term.value());

@@ -194,6 +194,11 @@ class Raft {
   // Votes in no term up to this one: a disk that was lost may have held such a vote.
   void skip(Term term, Now now);
 
+  // After the loss of a majority: appends a configuration in which this node alone votes, and
+  // stands for election. Safe only if no other node uses, or will ever use, a term from `term` on
+  // for another leader. Entries that only the lost nodes had are gone.
+  void take_over(const Config& config, Term term, Now now);
+
   // Leader: hand over to a voter, or to the most up-to-date one (target 0). Gives up after one
   // election time-out.
   void transfer(NodeId target, Now now);
@@ -209,6 +214,7 @@ class Raft {
   NodeId leader() const;  // 0: none known
   Index commit() const;
   Index last_index() const;
+  Term last_term() const;
   Index applied() const;      // handed out through Output::apply
   WallMs last_stamp() const;  // the highest in the log
   const Config& config() const;

@@ -2,7 +2,7 @@ kvorum_library(sim
   SOURCES cluster.cc corners.cc disk.cc events.cc free_draw.cc free_load.cc held.cc link_faults.cc
           pubsub_load.cc queue_commands.cc queue_load.cc
           nemesis.cc network.cc options.cc request.cc server.cc sim.cc trace.cc versions.cc
-          versions_read.cc watch.cc workload.cc
+          operator.cc versions_move.cc versions_read.cc watch.cc workload.cc
   DEPS base model wire dynamo node store
   TESTS sim_test.cc
   TEST_DEPS check kv raft)

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "model/meta.h"
+#include "node/members/member_plan.h"
 #include "sim/chance.h"
 
 namespace kvorum::sim {
@@ -33,7 +35,7 @@ Cluster::Cluster(const Options& options, const Trace::Sink& sink, Audience& audi
 
 void Cluster::start(NodeId node) {
   auto& server = *servers_.at(node);
-  if (server.running()) {
+  if (server.running() || !server.in_service()) {
     return;
   }
   server.start();
@@ -53,6 +55,17 @@ void Cluster::kill(NodeId node) {
   }
 }
 
+void Cluster::destroy(NodeId node) {
+  auto& server = *servers_.at(node);
+  trace_.event(events_.now(), "destroy", node.value());
+  if (server.running()) {
+    server.crash(true);
+    network_.crashed(node, true);
+  }
+  server.retire();
+  audience_.retired(server);
+}
+
 void Cluster::stop(NodeId node) {
   freeze(node, false);
   servers_.at(node)->stop();
@@ -63,13 +76,25 @@ void Cluster::freeze(NodeId node, bool on) { servers_.at(node)->freeze(on); }
 void Cluster::on_turn(NodeId node, const node::Output& out) {
   const auto& server = *servers_.at(node);
   if (!server.lists_alone()) {
+    learn_members(server);
     watch_.turn(server, out, events_.now());
     audience_.turned(server);
   }
 }
 
+void Cluster::learn_members(const Server& server) {
+  const auto& group0 = *server.node().machine(kMetaPartition);
+  if (const auto written = group0.version_of(kKeyspacesRowKey); written > table_written_) {
+    table_written_ = written;
+    table_ = decode_keyspaces(group0.get(kKeyspacesRowKey).value_or(Bytes())).value_or(table_);
+  }
+}
+
 void Cluster::exited(NodeId node, bool disk_damaged) {
   network_.crashed(node, false);
+  if (!servers_.at(node)->in_service()) {
+    audience_.retired(*servers_.at(node));
+  }
   audience_.exited(node, disk_damaged);
 }
 
@@ -151,11 +176,21 @@ void Cluster::hang_up(ConnId conn) {
   });
 }
 
+bool Cluster::votes(NodeId node) const {
+  return members().version == 0 ? node.value() <= kMaxVoters : has_node(members().voters(), node);
+}
+
 std::string Cluster::unrest() const {
   for (const auto& [id, server] : servers_) {
-    if (!server->running()) {
+    if (server->in_service() && !server->running()) {
       return fmt::format("node {} is down", id.value());
     }
+    if (server->in_service() && members().is_removed(id)) {
+      return fmt::format("node {} was removed, and runs", id.value());
+    }
+  }
+  if (members().version != 0 && node::is_changing(table_)) {
+    return "the membership still changes: " + encode(table_);
   }
   for (std::uint32_t i = 0; i <= ordered_partitions(options_); ++i) {
     if (auto why = unrest(PartitionId(i)); !why.empty()) {
@@ -169,6 +204,9 @@ std::string Cluster::unrest(PartitionId id) const {
   std::size_t leaders = 0;
   const kv::Machine* first = nullptr;
   for (const auto& [node, server] : servers_) {
+    if (!server->in_service()) {
+      continue;
+    }
     const auto* group = server->node().group(id);
     const auto* machine = server->node().machine(id);
     if (group == nullptr) {
@@ -177,8 +215,9 @@ std::string Cluster::unrest(PartitionId id) const {
     if (server->node().writes(id)) {
       return fmt::format("node {} waits for its writes of partition {}", node.value(), id.value());
     }
-    if (node.value() <= kMaxVoters && !group->votes()) {
-      return fmt::format("node {} has no vote in partition {}", node.value(), id.value());
+    if (votes(node) != group->votes()) {
+      return fmt::format("node {} has {} vote in partition {}", node.value(),
+                         group->votes() ? "a" : "no", id.value());
     }
     leaders += group->role() == raft::Role::kLeader ? 1 : 0;
     first = first == nullptr ? machine : first;

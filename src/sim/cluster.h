@@ -36,6 +36,8 @@ class Audience {
   virtual void turned(const Server&) {}
   // By itself, after a stop or for what it found.
   virtual void exited(NodeId, bool /*disk_damaged*/) {}
+  // It will never run again.
+  virtual void retired(const Server&) {}
 };
 
 class Cluster final : public Access, private Hosts, private ServerHost {
@@ -50,7 +52,8 @@ class Cluster final : public Access, private Hosts, private ServerHost {
   // Of nodes. Those that are up already stay so, and those that are down.
   void start(NodeId node);
   void kill(NodeId node);
-  void stop(NodeId node);  // takes its time: over when it no longer runs
+  void destroy(NodeId node);  // for good
+  void stop(NodeId node);     // takes its time: over when it no longer runs
   void freeze(NodeId node, bool on);
   bool running(NodeId node) const override { return servers_.at(node)->running(); }
   void fault(const FaultCommand& command) { network_.fault(command); }
@@ -62,6 +65,9 @@ class Cluster final : public Access, private Hosts, private ServerHost {
 
   // Of the newest term that somebody leads.
   std::optional<NodeId> leader(PartitionId partition) const;
+  // The newest list that any node has applied.
+  const MemberList& members() const { return table_.members; }
+  bool votes(NodeId node) const;  // by that list
   // Why it is not at rest; empty: all nodes run, and those of a group have applied the same.
   std::string unrest() const;
 
@@ -81,9 +87,9 @@ class Cluster final : public Access, private Hosts, private ServerHost {
 
  private:
   // Hosts
-  bool may_talk(NodeId a, NodeId b) const override {
-    return servers_.at(a)->may_talk_to(*servers_.at(b)) &&
-           servers_.at(b)->may_talk_to(*servers_.at(a));
+  bool may_talk(NodeId a, NodeId b) override {
+    const bool accepts = servers_.at(b)->meet(*servers_.at(a));
+    return servers_.at(a)->meet(*servers_.at(b)) && accepts;
   }
   Bytes hello(NodeId node) const override {
     Bytes frame;
@@ -108,6 +114,7 @@ class Cluster final : public Access, private Hosts, private ServerHost {
   void hang_up(ConnId conn) override;
   void exited(NodeId node, bool disk_damaged) override;
 
+  void learn_members(const Server& server);
   std::string unrest(PartitionId id) const;
 
   struct Route {
@@ -125,6 +132,8 @@ class Cluster final : public Access, private Hosts, private ServerHost {
   Network network_;
   Watch watch_;
   std::map<std::uint64_t, Route> routes_;
+  KeyspaceTable table_;
+  Version table_written_;
   Failure failure_ = Failure::kNone;
   std::string kind_;
   std::string why_;

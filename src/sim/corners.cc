@@ -45,6 +45,10 @@ constexpr std::string_view kCorners[] = {
     // Causal clients find keys whose tombstones were dropped.
     {"free_clients=4 free_keys=8 free_think_us=100000 talk_percent=100 session_deletes=1 "
      "sync_ms=20 hint_life_ms=200"},
+    // Partitions move while some nodes are late to hear of it, and rows are late to arrive.
+    {"nodes=8 spares=5 member_ms=200 free_clients=16 free_operations=8000 free_keys=8 "
+     "free_think_us=20000 read_percent=20 give_up_ms=300 sync_ms=100 loss_ppm=20000 "
+     "clog_ms=100 cut_ms=1500 fault_for_ms=500"},
 };
 
 }  // namespace

@@ -153,6 +153,9 @@ FreeLoad::Request FreeLoad::write(Client& client, Prng& prng, std::string level,
     write.key = fmt::format("k{}", prng.below(bound_of(options_.free_keys)));
     write.value = unique(client);
     write.w = w;
+    write.share = request.level == "quorum" ? Share::kMajority
+                  : request.level == "all"  ? Share::kAll
+                                            : Share::kCount;
   };
   add();
   auto& first = request.writes.front();

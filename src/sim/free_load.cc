@@ -326,7 +326,9 @@ void FreeLoad::answered(Client& client, const Request& request, const wire::Repl
   }
   client.ends_session = client.ends_session || code == "LOST" ||
                         (code == "STALE" && client.talks() && client.moves.chance(1, 10));
-  const bool too_early = code == "LEVEL" && client.moves_on();  // not all nodes have met
+  // Not all nodes have met, or there are fewer replicas than it asks for.
+  const bool too_early =
+      code == "LEVEL" && (client.moves_on() || options_.spares > 0 || options_.member_ms > 0);
   if (error && !too_early &&
       std::find(kFreeExpected.begin(), kFreeExpected.end(), code) == kFreeExpected.end()) {
     std::string asked;

@@ -31,6 +31,7 @@ struct FreeWrite {
   bool deletes = false;
   std::size_t w = 1;
   std::optional<dynamo::Context> seen;  // what the client said that it had seen
+  Share share = Share::kCount;          // `w` is that of three replicas
 };
 
 // What a server's answer says of it.

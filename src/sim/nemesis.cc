@@ -20,14 +20,14 @@ constexpr std::uint64_t kMostRoom = 10'000;  // bytes on a full disk
 
 }  // namespace
 
-Nemesis::Nemesis(const Options& options, EventQueue& events, Network& network, Servers& servers,
-                 Trace& trace, Start start)
-    : options_(options),
-      events_(events),
-      network_(network),
-      servers_(servers),
-      trace_(trace),
-      start_(std::move(start)) {}
+Nemesis::Nemesis(Cluster& cluster, std::function<bool()> allows_disk_loss)
+    : cluster_(cluster),
+      options_(cluster.options()),
+      events_(cluster.events()),
+      network_(cluster.network()),
+      servers_(cluster.servers()),
+      trace_(cluster.trace()),
+      allows_disk_loss_(std::move(allows_disk_loss)) {}
 
 void Nemesis::begin() {
   every(options_.crash_ms, "crash", &Nemesis::crash);
@@ -76,7 +76,7 @@ void Nemesis::end() {
     server->clock().set_offset(0);
     server->heal_disk();
     if (!server->running()) {
-      start_(id);
+      cluster_.start(id);
     }
   }
 }
@@ -125,7 +125,7 @@ void Nemesis::count(const char* name, NodeId node) {
 void Nemesis::restart_later(NodeId node, Duration after) {
   events_.after(over_ ? Duration(1ms) : after, [this, node] {
     if (!servers_.at(node)->running()) {
-      start_(node);
+      cluster_.start(node);
     }
   });
 }
@@ -247,6 +247,9 @@ void Nemesis::fill_disk(Prng& prng) {
 
 // It lost no disk, or votes again in every group.
 bool Nemesis::is_whole(const Server& server) const {
+  if (!server.in_service()) {
+    return true;
+  }
   if (!server.wiped() || server.damaged()) {
     return !server.damaged();
   }
@@ -268,18 +271,24 @@ bool Nemesis::is_whole(const Server& server) const {
     const bool votes = std::find(voters.begin(), voters.end(), server.id()) != voters.end();
     if (group.config_index() > group.commit() ||
         (votes ? group.config().disk(server.id()) != server.incarnation()
-               : server.id().value() <= kMaxVoters)) {
+               : cluster_.votes(server.id()))) {
       return false;
     }
   }
   return true;
 }
 
+bool Nemesis::all_whole() const {
+  return std::ranges::all_of(servers_,
+                             [this](const auto& entry) { return is_whole(*entry.second); });
+}
+
 bool Nemesis::all_know_one_another() const {
   return std::all_of(servers_.begin(), servers_.end(), [](const auto& entry) {
     const auto& server = *entry.second;
-    return server.running() &&
-           server.node().machine(kMetaPartition)->get(kFormationRowKey).has_value();
+    return !server.in_service() ||
+           (server.running() &&
+            server.node().machine(kMetaPartition)->get(kFormationRowKey).has_value());
   });
 }
 
@@ -290,7 +299,10 @@ bool Nemesis::may_lose_disk(const Server& server) {
   for (const auto& [id, other] : servers_) {
     lost += id != server.id() && !is_whole(*other) ? 1 : 0;
   }
-  return formed_ && lost <= (std::min(servers_.size(), kMaxVoters) - 1) / 2 && !server.damaged();
+  const auto voters = std::min<std::size_t>(founders_of(options_), kMaxVoters);
+  const bool affordable =
+      options_.member_ms > 0 ? lost == 1 && allows_disk_loss_() : lost <= (voters - 1) / 2;
+  return formed_ && affordable && !server.damaged();
 }
 
 void Nemesis::lose_disk(Prng& prng) {
@@ -328,7 +340,8 @@ void Nemesis::damage_disk(Prng& prng) {
 // they must not begin anew; later their own disks are found again.
 void Nemesis::unmount(Prng& prng) {
   const auto voters = std::min(servers_.size(), kMaxVoters);
-  if (voters < 2 || !all_know_one_another() || !unmounted_.empty()) {
+  if (voters < 2 || options_.spares > 0 || options_.member_ms > 0 || !all_know_one_another() ||
+      !unmounted_.empty()) {
     return;
   }
   const auto first = prng.below(voters);

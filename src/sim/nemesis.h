@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/prng.h"
+#include "sim/cluster.h"
 #include "sim/events.h"
 #include "sim/network.h"
 #include "sim/options.h"
@@ -21,10 +22,9 @@ namespace kvorum::sim {
 class Nemesis {
  public:
   using Servers = std::map<NodeId, std::unique_ptr<Server>>;
-  using Start = std::function<void(NodeId)>;
 
-  Nemesis(const Options& options, EventQueue& events, Network& network, Servers& servers,
-          Trace& trace, Start start);
+  // `allows_disk_loss`: whether a run with membership changes can afford one now.
+  Nemesis(Cluster& cluster, std::function<bool()> allows_disk_loss);
 
   void begin();
   // Ends every fault and starts every server; no more will come.
@@ -33,6 +33,7 @@ class Nemesis {
   // is damaged.
   void exited(NodeId node, bool disk_damaged);
 
+  bool all_whole() const;
   const std::map<std::string, std::uint64_t>& counts() const { return counts_; }
 
  private:
@@ -70,12 +71,13 @@ class Nemesis {
   void mount();
   bool is_whole(const Server& server) const;
 
+  Cluster& cluster_;
   const Options& options_;
   EventQueue& events_;
   Network& network_;
   Servers& servers_;
   Trace& trace_;
-  Start start_;
+  std::function<bool()> allows_disk_loss_;
   std::vector<std::unique_ptr<Kind>> kinds_;
   std::map<NodeId, Prng> restarts_;  // of servers that went down by themselves
   std::vector<NodeId> unmounted_;

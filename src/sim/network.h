@@ -23,8 +23,8 @@ class Hosts {
  public:
   virtual ~Hosts() = default;
   virtual bool running(NodeId node) const = 0;
-  virtual bool may_talk(NodeId a, NodeId b) const = 0;  // as their handshakes tell them
-  virtual Bytes hello(NodeId node) const = 0;           // its handshake frame
+  virtual bool may_talk(NodeId a, NodeId b) = 0;  // as their handshakes tell them
+  virtual Bytes hello(NodeId node) const = 0;     // its handshake frame
   virtual void connected(NodeId node, NodeId peer, Bytes hello) = 0;
   virtual void disconnected(NodeId node, NodeId peer) = 0;
   virtual void packet(NodeId from, NodeId to, Bytes frames) = 0;

@@ -19,6 +19,8 @@ constexpr std::int64_t kHour = 3'600'000;  // in ms
 
 constexpr OptionInfo kTable[] = {
     {"nodes", &Options::nodes, 1, 9},
+    {"spares", &Options::spares, 0, 8},
+    {"member_ms", &Options::member_ms, 0, kHour},
     {"partitions", &Options::partitions, 1, 64},
     {"election_ms", &Options::election_ms, 10, 60'000},
     {"heartbeat_ms", &Options::heartbeat_ms, 1, 10'000},
@@ -300,7 +302,29 @@ void draw_disks(Draw& draw, Options& options) {
   }
 }
 
+// The clients are slow enough to outlive several changes.
+void draw_members(Draw& draw, Options& options) {
+  options.member_ms = draw.maybe(30, {300, 1'500});
+  if (options.member_ms == 0) {
+    return;
+  }
+  options.spares = std::min(draw.of({2, 3, 4}), 9 - options.nodes);
+  options.nodes += options.spares;
+  options.other_list = options.unmount_ms = 0;
+  options.faults_end_ms = 20'000;
+  options.think_us = std::max<std::int64_t>(options.think_us, 20'000);
+  options.free_clients = std::max<std::int64_t>(options.free_clients, 4);
+  options.free_operations = 2'000;
+  options.free_think_us = 5'000 * options.free_clients;
+}
+
 }  // namespace
+
+std::uint32_t founders_of(const Options& options) {
+  return static_cast<std::uint32_t>(std::max<std::int64_t>(options.nodes - options.spares, 1));
+}
+
+NodeAddress address_of(NodeId node) { return {fmt::format("node{}", node.value()), 7001, 8001}; }
 
 std::uint32_t ordered_partitions(const Options& options) {
   if (options.main) {
@@ -356,6 +380,8 @@ Options draw(std::uint64_t seed) {
   // To a judge of sessions, "absent" may come from any delete: seldom does it see through many.
   options.session_deletes = Draw(chance_of(seed, "deletes in sessions")).maybe(20, {1});
   options.disk_full_ms = Draw(chance_of(seed, "full disks")).maybe(20, {500, 3'000});
+  Draw members(chance_of(seed, "membership"));
+  draw_members(members, options);
   return options;
 }
 

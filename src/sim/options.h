@@ -19,6 +19,8 @@ struct Options {
 
   // The cluster.
   std::int64_t nodes = 5;
+  std::int64_t spares = 0;     // of those machines: no members at first
+  std::int64_t member_ms = 0;  // mean time between two membership changes; 0: none
   std::int64_t partitions = 1;
   std::int64_t election_ms = 300;
   std::int64_t heartbeat_ms = 50;
@@ -116,7 +118,9 @@ struct OptionInfo {
 };
 std::span<const OptionInfo> option_table();
 
-inline constexpr std::size_t kMaxVoters = 5;  // of a group, as in node/
+// The nodes that the cluster begins with are the first so many.
+std::uint32_t founders_of(const Options& options);
+NodeAddress address_of(NodeId node);
 
 // Of `main`; 0 if it is leaderless.
 std::uint32_t ordered_partitions(const Options& options);

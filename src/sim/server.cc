@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "node/cluster/membership.h"
 #include "sim/chance.h"
 
 namespace kvorum::sim {
@@ -26,9 +27,10 @@ node::Options node_options(const Options& from, NodeId self, const node::Identit
   options.incarnation = identity.incarnation;
   options.boot = identity.boot;
   options.may_vote = identity.may_vote;
-  for (std::uint32_t id = 1; id <= from.nodes; ++id) {
+  for (std::uint32_t id = 1; id <= founders_of(from); ++id) {
     options.members.emplace_back(id);
   }
+  options.addresses[self] = address_of(self);
   options.main.partitions = static_cast<std::uint32_t>(from.partitions);
   options.main = from.main.value_or(options.main);
   options.read_level = from.read_level;
@@ -80,7 +82,8 @@ Server::Server(NodeId id, const Options& options, EventQueue& events, Trace& tra
       trace_(trace),
       host_(host),
       chances_(options.seed, id),
-      store_(std::make_unique<SimStore>()) {
+      store_(std::make_unique<SimStore>()),
+      in_service_(id.value() <= founders_of(options)) {
   auto clocks = chance_of(options.seed, "clock", id.value());
   const auto spread = [&clocks](std::int64_t limit) {
     return static_cast<std::int64_t>(clocks.below(2 * static_cast<std::uint64_t>(limit) + 1)) -
@@ -93,6 +96,11 @@ Server::Server(NodeId id, const Options& options, EventQueue& events, Trace& tra
 
 Server::~Server() = default;
 
+void Server::admit(MemberList list) {
+  joined_ = std::move(list);
+  in_service_ = true;
+}
+
 void Server::start() {
   CHECK(!running(), "the server runs already");
   trace_.event(events_.now(), "start", id_.value());
@@ -100,13 +108,23 @@ void Server::start() {
     trace_.text(events_.now(), "refuses", id_.value(), to_string(whole.error()));
     return host_.exited(id_, true);
   }
+  if (joined_.version != 0 && node::read_members(*store_).value_or(MemberList()).version == 0) {
+    store::Batch batch;
+    batch.operations.push_back(node::put_members(joined_));
+    CHECK(store_->write({&batch}).has_value(), "a store in memory cannot refuse a member list");
+  }
   const auto identity = node::identify(*store_, kCluster, id_, incarnation_);
   CHECK(identity.has_value(), "a store in memory cannot refuse an identity");
   auto options = node_options(options_, id_, *identity, chances_.boots.next());
   if (lists_alone_) {
     options.members = {id_};
   }
+  options.init = options_.spares == 0 || (joined_.version == 0 && !wiped());
   auto opened = node::Node::open(options, *store_, *this, clock_.now(events_.now()));
+  if (!opened && opened.error().code == ErrorCode::kIdentity) {
+    retire();
+    return host_.exited(id_, false);
+  }
   CHECK(opened.has_value(), "{}", to_string(opened.error()));
   node_ = std::move(*opened);
   const auto deliver = [this](std::vector<node::DiskDone> done) {
@@ -207,6 +225,16 @@ PeerHello Server::hello() const {
   return hello;
 }
 
+bool Server::meet(const Server& peer) {
+  const auto greeting = peer.hello();
+  const auto known = hello().list.version;
+  node_->meet(greeting);
+  if (greeting.list.version > known) {
+    schedule(std::max(events_.now() + kWakeUp, busy_until_));
+  }
+  return node_->objection(greeting).empty();
+}
+
 void Server::connected(NodeId peer, Bytes hello) { take(PeerUp{peer, std::move(hello)}); }
 void Server::disconnected(NodeId peer) { take(PeerDown{peer}); }
 void Server::packet(NodeId from, Bytes frames) { take(Packet{from, std::move(frames)}); }
@@ -293,16 +321,12 @@ void Server::turn() {
   disk_->push(out_.disk);
   fetcher_->push(out_.fetches);
   send_messages();
-  for (std::uint32_t id = 1; out_.greet_again && id <= options_.nodes; ++id) {
-    if (NodeId(id) != id_) {
-      host_.reset(NodeId(id), id_);
-    }
-  }
-  for (const auto id : out_.parted) {
-    host_.reset(id, id_);
-    host_.reset(id_, id);
-  }
+  reset_links();
   flush();
+  if (out_.removed) {
+    removed_ = true;
+    stop();
+  }
   const auto cost = (kTurnCost + kInputCost * static_cast<std::int64_t>(inputs.size())) * factor_;
   const bool yielded = out_.wake_at <= now.mono && has_suspended_work(*node_, options_);
   busy_until_ = events_.now() + cost + (yielded ? kSliceCost : Duration());
@@ -316,6 +340,21 @@ void Server::turn() {
     inbox_ = std::move(inputs);  // keeps its memory
   }
   schedule(std::max(more ? events_.now() : std::min(wake_at_, stop_at_), busy_until_));
+}
+
+void Server::reset_links() {
+  for (std::uint32_t number = 1; number <= options_.nodes; ++number) {
+    const NodeId id(number);
+    const bool parts =
+        std::ranges::count(out_.parted, id) > 0 ||
+        (out_.peers && std::ranges::count(*out_.peers, id, &node::PeerRoute::node) == 0);
+    if (id != id_ && (parts || out_.greet_again)) {
+      host_.reset(id, id_);
+    }
+    if (id != id_ && parts) {
+      host_.reset(id_, id);
+    }
+  }
 }
 
 // What is ready together need not be read together: now and then the peers' bytes or the clients'
@@ -339,6 +378,7 @@ void Server::defer_some(std::vector<Input>& inputs) {
 
 void Server::exit(bool disk_damaged) {
   crash(false);
+  in_service_ = in_service_ && !removed_;
   host_.exited(id_, disk_damaged);
 }
 

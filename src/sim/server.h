@@ -44,6 +44,11 @@ class Server final : private node::Connections {
   Server(const Server&) = delete;
   Server& operator=(const Server&) = delete;
 
+  // A spare machine is not, until it is admitted; nor is one that was removed from the cluster.
+  bool in_service() const { return in_service_; }
+  void admit(MemberList list);
+  void retire() { in_service_ = false; }
+
   void start();
   // With `power` the machine's end, which its clients are not told of; else the process's.
   void crash(bool power);
@@ -79,7 +84,8 @@ class Server final : private node::Connections {
   // Before wipe() or unmount(); null: there was none.
   const SimStore* lost_store() const { return shelved_ ? shelved_.get() : lost_.get(); }
   PeerHello hello() const;
-  bool may_talk_to(const Server& peer) const { return node_->objection(peer.hello()).empty(); }
+  // Shows it the handshake of the peer. False: it objects.
+  bool meet(const Server& peer);
 
   void connected(NodeId peer, Bytes hello);
   void disconnected(NodeId peer);
@@ -142,6 +148,7 @@ class Server final : private node::Connections {
   void feed_packet(NodeId from, ByteView frames, Now now);
   void feed_request(ConnId conn, ByteView bytes, Now now);
   void send_messages();
+  void reset_links();
   void flush();
   void exit(bool disk_damaged);
 
@@ -157,6 +164,9 @@ class Server final : private node::Connections {
   std::unique_ptr<SimStore> shelved_;
   Incarnation shelved_incarnation_;
   bool lists_alone_ = false;
+  bool in_service_;
+  bool removed_ = false;
+  MemberList joined_;  // what it was admitted with, and starts from with an empty disk
   std::unique_ptr<SimDisk> disk_;
   std::unique_ptr<SimDisk> fetcher_;  // on the same store
   std::unique_ptr<node::Node> node_;

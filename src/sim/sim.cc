@@ -10,6 +10,7 @@
 #include "sim/cluster.h"
 #include "sim/free_load.h"
 #include "sim/nemesis.h"
+#include "sim/operator.h"
 #include "sim/pubsub_load.h"
 #include "sim/queue_load.h"
 #include "sim/versions.h"
@@ -31,8 +32,8 @@ class World final : private Audience {
   World(const Options& options, const Trace::Sink& sink)
       : options_(options),
         cluster_(options_, sink, *this),
-        nemesis_(options_, cluster_.events(), cluster_.network(), cluster_.servers(),
-                 cluster_.trace(), [this](NodeId id) { cluster_.start(id); }),
+        nemesis_(cluster_, [this] { return operator_.allows_disk_loss(); }),
+        operator_(cluster_, [this] { return nemesis_.all_whole(); }),
         workload_(options_, cluster_.events(), cluster_.trace(), cluster_,
                   [this](const std::string& why) { fail("replies", why); }),
         queues_(options_, cluster_.events(), cluster_,
@@ -55,6 +56,9 @@ class World final : private Audience {
  private:
   // Audience
   void reply(std::uint64_t conn, ByteView bytes) override {
+    if (Operator::owns(conn)) {
+      return operator_.reply(conn, bytes);
+    }
     if (QueueLoad::owns(conn)) {
       return queues_.reply(conn, bytes);
     }
@@ -64,6 +68,9 @@ class World final : private Audience {
     FreeLoad::owns(conn) ? free_load_.reply(conn, bytes) : workload_.reply(conn, bytes);
   }
   void hung_up(std::uint64_t conn) override {
+    if (Operator::owns(conn)) {
+      return operator_.hung_up(conn);
+    }
     if (QueueLoad::owns(conn)) {
       return queues_.hung_up(conn);
     }
@@ -73,13 +80,14 @@ class World final : private Audience {
     FreeLoad::owns(conn) ? free_load_.hung_up(conn) : workload_.hung_up(conn);
   }
   void answered(std::uint64_t conn, ByteView bytes) override {
-    if (FreeLoad::owns(conn)) {
+    if (FreeLoad::owns(conn) && !Operator::owns(conn)) {
       free_load_.leaves(conn, bytes);
     }
   }
   void started(const Server& server) override { versions_.started(server); }
   void turned(const Server& server) override { versions_.turn(server, cluster_.now()); }
   void exited(NodeId node, bool disk_damaged) override { nemesis_.exited(node, disk_damaged); }
+  void retired(const Server& server) override { versions_.retired(server); }
 
   void fail(const char* invariant, const std::string& why) {
     cluster_.fail(Failure::kSafety, invariant, why);
@@ -94,6 +102,7 @@ class World final : private Audience {
   const Options options_;
   Cluster cluster_;
   Nemesis nemesis_;
+  Operator operator_;
   Workload workload_;
   QueueLoad queues_;
   PubSubLoad pubsub_;
@@ -116,6 +125,7 @@ bool World::run_until(Instant end, const std::function<bool()>& done) {
 // Why the cluster is not at rest; empty: it is.
 std::string World::unrest() const {
   auto why = queues_.unfinished();
+  why = why.empty() && !operator_.idle() ? "a membership change is still refused" : why;
   why = why.empty() ? cluster_.unrest() : why;
   why = why.empty() ? pubsub_.unfinished() : why;
   return why.empty() ? versions_.unrest() : why;
@@ -147,7 +157,7 @@ void World::start_all() {
 }
 
 Outcome World::run() {
-  if (options_.other_list != 0 && options_.nodes > 1) {
+  if (options_.other_list != 0 && options_.nodes > 1 && options_.spares == 0) {
     form_apart();
   }
   start_all();
@@ -156,9 +166,11 @@ Outcome World::run() {
   pubsub_.start();
   free_load_.start();
   nemesis_.begin();
+  operator_.begin();
   const auto faults_end = Instant(milliseconds(options_.faults_end_ms));
   run_until(faults_end, [this] { return idle(); });
   nemesis_.end();
+  operator_.end();
   workload_.calm();
   run_until(cluster_.now() + kDrainTime, [this] { return idle(); });
   workload_.stop();
@@ -188,8 +200,13 @@ void World::tell(Outcome& outcome) {
   outcome.why = cluster_.why();
   outcome.history = workload_.take_history();
   auto more = free_load_.take_history();
+  std::erase_if(more, [this](const HistoryRecord& record) {
+    const auto keyspace = record.key.substr(0, record.key.find('/'));
+    return FreeLoad::in_session(keyspace) && versions_.is_bereft(keyspace);
+  });
   std::move(more.begin(), more.end(), std::back_inserter(outcome.history));
   outcome.counts = nemesis_.counts();
+  outcome.counts.insert(operator_.counts().begin(), operator_.counts().end());
   outcome.queue_history = queues_.take_history();
   outcome.counts["jobs delivered"] = queues_.delivered();
   outcome.counts["messages delivered"] = pubsub_.delivered();

@@ -38,7 +38,7 @@ bool decodes(ByteView bytes, dynamo::Row& row) {
 
 Versions::Versions(const Servers& servers, const Options& options, Fail fail)
     : servers_(servers), options_(options), fail_(std::move(fail)) {
-  for (std::uint32_t id = 1; id <= options.nodes; ++id) {
+  for (std::uint32_t id = 1; id <= founders_of(options); ++id) {
     members_.emplace_back(id);
   }
 }
@@ -86,6 +86,7 @@ void Versions::learn_keyspaces(const Server& server) {
       keys_[key->partition].push_back(std::move(key));
     }
   }
+  note_placements();
 }
 
 void Versions::started(const Server& server) {
@@ -104,6 +105,10 @@ void Versions::begin_life(const Server& server, bool same_disk) {
   for (auto& [partition, keys] : keys_) {
     const auto* table = server.node().leaderless()->table(partition);
     for (auto& key : keys) {
+      if (table == nullptr && same_disk && table_.find(key->keyspace)->placement.number != 0) {
+        hand_over(server.id(), *key);
+        continue;
+      }
       const auto* row = table == nullptr ? nullptr : table->find(key->name);
       came_back(server, *key, row == nullptr ? dynamo::Row() : whole(*row), same_disk);
     }
@@ -124,6 +129,7 @@ void Versions::came_back(const Server& server, Key& key, const dynamo::Row& row,
                         server.id().value(), told(dot)));
     }
     made_.at(dot).on_disk_of.erase(server.id());
+    made_.at(dot).dropped_in_crash = true;
     const bool elsewhere = std::any_of(key.at.begin(), key.at.end(), [&](const auto& item) {
       return item.first != server.id() && item.second.context.covers(dot);
     });
@@ -145,6 +151,8 @@ void Versions::turn(const Server& server, Instant now) {
   for (const auto& [partition, keys] : keys_) {
     if (const auto* table = server.node().leaderless()->table(partition)) {
       look(server, partition, *table);
+    } else {
+      std::ranges::for_each(keys, [&](const auto& key) { hand_over(server.id(), *key); });
     }
   }
   look_at_swept(server);
@@ -179,10 +187,12 @@ void Versions::look_at_swept(const Server& server) {
   const auto* keyspace = table_.find(ByteView(FreeLoad::kSwept));
   const auto* table =
       keyspace == nullptr ? nullptr : server.node().leaderless()->table(keyspace->first_partition);
+  auto& life = lives_[server.id()];
   if (table == nullptr) {
+    life.swept.clear();
+    life.swept_away.clear();
     return;
   }
-  auto& life = lives_[server.id()];
   std::set<Dot> held;
   for (std::int64_t i = 0; i < 2 * options_.free_keys; ++i) {
     const auto* row = table->find(name_of(i));
@@ -191,7 +201,7 @@ void Versions::look_at_swept(const Server& server) {
       if (!sibling.deleted) {
         held.insert(sibling.dot);
       }
-      if (!sibling.deleted && life.let_go.contains(sibling.dot)) {
+      if (!sibling.deleted && life.swept_away.contains(sibling.dot)) {
         fail_("what is gone stays gone",
               fmt::format("{} of {} in {} is back at node {}", told(sibling.dot), name_of(i),
                           keyspace->name, server.id().value()));
@@ -199,7 +209,7 @@ void Versions::look_at_swept(const Server& server) {
     }
   }
   std::set_difference(life.swept.begin(), life.swept.end(), held.begin(), held.end(),
-                      std::inserter(life.let_go, life.let_go.end()));
+                      std::inserter(life.swept_away, life.swept_away.end()));
   life.swept = std::move(held);
 }
 
@@ -332,7 +342,7 @@ void Versions::note_seen(NodeId node, Key& key, const dynamo::Row& row) {
     if (row.context.covers(dot)) {
       seen_by.insert(node);
     }
-    return seen_by.size() >= replicas;
+    return seen_by.size() >= replicas && options_.member_ms == 0;
   });
 }
 
@@ -369,6 +379,9 @@ void Versions::acknowledged(const FreeWrite& write, const FreeAck& ack, Instant 
   }
   check_quorum(write, made->second, *dot);
   note_held(made->second, write.w, now);
+  made->second.w = write.w;
+  made->second.share = write.share;
+  check_placed(*dot);
 }
 
 bool Versions::stands_somewhere(const Key& key, const Dot& dot) const {
@@ -396,7 +409,8 @@ void Versions::check_stands(const FreeWrite& write, const Made& made, const Dot&
 }
 
 void Versions::check_quorum(const FreeWrite& write, Made& made, const Dot& dot) {
-  if (made.seen_by.size() < write.w) {
+  const auto w = fewest_acks(write, *made.key);
+  if (made.seen_by.size() < w) {
     fail_("W replicas have it",
           fmt::format("{} is acknowledged with w={}; {} replicas have seen it", told(dot), write.w,
                       made.seen_by.size()));
@@ -406,7 +420,7 @@ void Versions::check_quorum(const FreeWrite& write, Made& made, const Dot& dot) 
   }
   const auto& keyspace = *table_.find(made.key->keyspace);
   std::size_t disks = 0;
-  for (const auto node : keyspace.replicas(made.key->partition, members_)) {
+  for (const auto node : made.seen_by) {
     if (made.dropped_by.contains(node)) {
       ++disks;  // its disk had it before
       continue;
@@ -432,7 +446,7 @@ void Versions::check_quorum(const FreeWrite& write, Made& made, const Dot& dot) 
       ++disks;  // an acknowledgement may be older than the loss of the disk that it spoke of
     }
   }
-  if (disks < write.w) {
+  if (disks < w) {
     fail_("durable acknowledgements",
           fmt::format("{} is acknowledged with w={}, on {} disks", told(dot), write.w, disks));
   }
@@ -515,7 +529,8 @@ void Versions::judge() {
   std::set<Dot> present;
   for (const auto& [partition, keys] : keys_) {
     for (const auto& [id, server] : servers_) {
-      if (const auto* table = server->node().leaderless()->table(partition)) {
+      if (const auto* table =
+              server->running() ? server->node().leaderless()->table(partition) : nullptr) {
         look(*server, partition, *table);
       }
     }

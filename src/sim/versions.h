@@ -29,7 +29,7 @@ namespace kvorum::sim {
 // rows; what was acknowledged is there, or was replaced by a write that had seen it, or lost by the
 // keyspace's rule and stands in a ledger; what an acknowledged write replaced is not there. Exempt
 // are writes that at some moment no replica had any more; for reads, those that one has dropped,
-// too.
+// too. While partitions move: an acknowledged write has its quorum in the sets that reads ask.
 class Versions {
  public:
   using Fail = std::function<void(const char* invariant, const std::string& why)>;
@@ -39,6 +39,9 @@ class Versions {
 
   void started(const Server& server);  // with what its disk has kept
   void turn(const Server& server, Instant now);
+  void retired(const Server& server);
+  // Whether a version that only a removed node had is gone. Sessions are not told of that.
+  bool is_bereft(const std::string& keyspace) const { return bereft_.contains(keyspace); }
   std::uint64_t fenced() const { return fenced_; }    // and started over
   std::uint64_t fetches() const { return fetches_; }  // of rows whose values had left memory
   void acknowledged(const FreeWrite& write, const FreeAck& ack, Instant now);
@@ -79,6 +82,13 @@ class Versions {
     std::set<NodeId> dropped_by;             // with its row, as all had passed it
     bool let_go = false;                     // ... by one of them
     std::map<std::size_t, Instant> held_by;  // so many, as far as clients know, from then on
+    std::size_t w = 0;                       // as acknowledged by replicas alone; 0: not so
+    Share share = Share::kCount;
+    bool dropped_in_crash = false;  // by some replica
+  };
+  struct Moves {                    // of a keyspace
+    std::vector<Placement> recent;  // the newest one, and the one before it
+    std::size_t fewest = SIZE_MAX;  // replicas that it ever had
   };
   struct Life {  // of a node
     Incarnation disk;
@@ -87,6 +97,7 @@ class Versions {
     std::uint64_t fetches = 0;
     std::set<Dot> let_go;
     std::set<Dot> swept;  // versions that it holds of the keyspace that is flushed
+    std::set<Dot> swept_away;
   };
 
   void learn_keyspaces(const Server& server);
@@ -112,6 +123,11 @@ class Versions {
   bool tells_of(const Key& key, const FreeRead& read, const Made& made) const;
   bool explained(const Dot& dot) const;
   std::string told(const Dot& dot) const;
+  // versions_move.cc
+  void note_placements();
+  void check_placed(const Dot& dot);
+  std::size_t fewest_acks(const FreeWrite& write, const Key& key) const;
+  void hand_over(NodeId node, Key& key);  // the partition has moved away from it
 
   const Servers& servers_;
   const Options& options_;
@@ -131,6 +147,9 @@ class Versions {
   std::set<Dot> losers_;
   std::set<Dot> lost_;
   std::set<Dot> acked_;
+  std::map<KeyspaceId, Moves> moves_;
+  std::set<NodeId> given_up_;  // by some move
+  std::set<std::string> bereft_;
   std::uint64_t fenced_ = 0;
   std::uint64_t fetches_ = 0;
 };

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <tuple>
+#include <utility>
 
 #include "model/meta.h"
 #include "sim/versions.h"
@@ -52,11 +53,13 @@ void Versions::answered(const FreeRead& read, Instant now) {
   }
   auto& key = *found->second;
   check_absent(key, read);
-  const auto replicas = table_.find(key.keyspace)->n;
+  const auto& keyspace = *table_.find(key.keyspace);
+  // Clients count as if there were as many replicas as there may come to be.
+  const auto replicas = options_.nodes < 3 ? options_.nodes : std::max(keyspace.n, Keyspace().n);
   for (const auto& dot : key.told) {
     const auto& made = made_.at(dot);
     for (const auto& [count, since] : made.held_by) {
-      if (!made.let_go && since < read.sent && count + read.r > replicas &&
+      if (!made.let_go && since < read.sent && std::cmp_greater(count + read.r, replicas) &&
           !tells_of(key, read, made) && stands_somewhere(key, dot)) {
         fail_("R + W > N",
               fmt::format("a read of {} with r={} tells nothing of {}, of which {} replicas were "

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "base/checksum.h"
 #include "node/ordered/integrity.h"
 
@@ -267,6 +269,7 @@ void Watch::check_commit(const Server& server, PartitionId id) {
     }
   }
   log.commit = std::max(log.commit, commit);
+  log.voters = group.config().voters;
 }
 
 void Watch::decide(const Server& server, PartitionId id, Index index, Term term) {
@@ -288,17 +291,19 @@ void Watch::decide(const Server& server, PartitionId id, Index index, Term term)
   }
   decided.push_back({term});
   ++committed_;
-  std::size_t holders = 0;
-  const auto& voters = server.node().group(id)->config().voters;
-  for (const auto voter : voters) {
+  const auto holds = [&](NodeId voter) {
     const auto& other = *servers_.at(voter);
     // An acknowledgement may be older than the loss of the disk that it spoke of.
     const auto* lost = other.lost_store();
-    const bool held = on_disk(other.store().durable(), id, index, term) ||
-                      (lost != nullptr && on_disk(lost->durable(), id, index, term));
-    holders += held ? 1 : 0;
-  }
-  if (2 * holders <= voters.size()) {
+    return on_disk(other.store().durable(), id, index, term) ||
+           (lost != nullptr && on_disk(lost->durable(), id, index, term));
+  };
+  // The turn that committed it may also have begun the next configuration.
+  const auto& voters = server.node().group(id)->config().voters;
+  const auto& before = logs_[{server.id(), id}].voters;
+  const auto holders = std::ranges::count_if(voters, holds);
+  if (2 * holders <= std::ssize(voters) &&
+      2 * std::ranges::count_if(before, holds) <= std::ssize(before)) {
     fail_("durable commitment",
           fmt::format("entry {} of partition {} is committed by node {} on {} of {} disks",
                       index.value(), id.value(), server.id().value(), holders, voters.size()));

@@ -41,8 +41,9 @@ class Watch {
   struct Log {  // of one node: terms of what it holds in memory
     Index base;
     Term base_term;
-    std::vector<Term> terms;  // of base + 1, ...
-    Index commit;             // seen so far
+    std::vector<Term> terms;     // of base + 1, ...
+    Index commit;                // seen so far
+    std::vector<NodeId> voters;  // after its last turn
     Index applied;
     Term led;  // at the end of its last turn; 0: it did not lead
     // Highest term in which it voted or acknowledged; outlives the process, not the disk.

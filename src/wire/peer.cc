@@ -178,6 +178,13 @@ Result<Frame> get_hello(const pb::Head& head, ByteView body) {
   out.members = get_nodes(hello.members());
   out.backup = hello.backup();
   out.namesake = Incarnation(hello.namesake());
+  out.address = {hello.host(), static_cast<std::uint16_t>(hello.client_port()),
+                 static_cast<std::uint16_t>(hello.peer_port())};
+  auto list = hello.member_list().empty() ? MemberList() : decode_members(hello.member_list());
+  if (!list) {
+    return fail(ErrorCode::kProtocol, "malformed hello");
+  }
+  out.list = std::move(*list);
   return out;
 }
 
@@ -277,6 +284,12 @@ void encode_hello(const PeerHello& hello, Bytes& out) {
   put_nodes(hello.members, *fields.mutable_members());
   fields.set_backup(hello.backup);
   fields.set_namesake(hello.namesake.value());
+  if (hello.list.version != 0) {
+    fields.set_member_list(encode(hello.list));
+  }
+  fields.set_host(hello.address.host);
+  fields.set_client_port(hello.address.client_port);
+  fields.set_peer_port(hello.address.peer_port);
   fields.set_format(kPeerFormat);
   fields.set_max_value_bytes(hello.max_value_bytes);
   const auto start = out.size();

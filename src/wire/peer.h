@@ -32,7 +32,7 @@ inline constexpr std::size_t kMaxFrameBytes = std::size_t{640} << 20;
 // Of each kind in a leaderless message: an empty row takes 2 bytes in a frame, and 32 times that in
 // memory.
 inline constexpr std::size_t kMaxDynamoItems = std::size_t{1} << 20;
-inline constexpr std::size_t kMaxHelloBytes = 1024;  // of a frame before the handshake
+inline constexpr std::size_t kMaxHelloBytes = 32768;  // of a frame before the handshake
 
 // Append one frame. False: it would pass kMaxFrameBytes, and nothing was appended.
 bool encode_message(PartitionId partition, const raft::Message& message, Bytes& out);

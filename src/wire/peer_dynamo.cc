@@ -53,6 +53,9 @@ pb::Head make_head(const dynamo::Message& message) {
   fields.set_number(message.place.number);
   fields.set_previous(message.place.previous);
   fields.set_upto(message.place.upto);
+  fields.set_placement(message.placement);
+  fields.set_copied(message.copied);
+  fields.set_share(static_cast<std::uint32_t>(message.share));
   return head;
 }
 
@@ -174,6 +177,12 @@ Result<Frame> get_dynamo(const pb::Head& head, ByteView body) {
       fields.unsure_from() - 1U < dynamo::kAnyRead ? fields.unsure_from() - 1U : dynamo::kAnyRead);
   message.wants_cover = fields.wants_cover();
   message.place = {fields.number(), fields.previous(), fields.upto()};
+  message.placement = fields.placement();
+  message.copied = fields.copied();
+  if (fields.share() > static_cast<std::uint32_t>(Share::kAll)) {
+    return fail(ErrorCode::kProtocol, "malformed leaderless message");
+  }
+  message.share = static_cast<Share>(fields.share());
   Reader cover(fields.cover());
   if (!fields.cover().empty() && (!decode(cover, message.cover) || !cover.done())) {
     return fail(ErrorCode::kProtocol, "malformed leaderless message");

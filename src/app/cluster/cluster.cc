@@ -15,6 +15,7 @@ struct ClusterFlags {
   std::string data = "./kvorum-data";
   std::string node;
   bool hard = false;
+  bool force = false;
 };
 
 std::string check_level(const std::string& word) {
@@ -116,6 +117,18 @@ void add_cluster_verb(CLI::App& app, int& exit_code) {
       cluster->add_subcommand("status", "Show every node: up or down, role, leader, term");
   add_data(status, *flags);
   status->callback([flags, &exit_code] { exit_code = cluster_status(flags->data); });
+
+  auto* add = cluster->add_subcommand("add", "Add a node, and wait until it has its data");
+  add_data(add, *flags);
+  add->callback([flags, &exit_code] { exit_code = cluster_add(flags->data); });
+
+  auto* remove = cluster->add_subcommand("remove", "Move a node's data away, and remove it");
+  remove->add_option("node", flags->node, "Its number, or `leader`")->required();
+  remove->add_flag("--force", flags->force,
+                   "Even if it is down, which loses the leaderless writes that it alone has");
+  add_data(remove, *flags);
+  remove->callback(
+      [flags, &exit_code] { exit_code = cluster_remove(flags->data, flags->node, flags->force); });
 
   auto* kill = cluster->add_subcommand("kill", "Stop one node");
   kill->add_option("node", flags->node, "Its number, or `leader`")->required();

@@ -4,6 +4,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <csignal>
 #include <cstring>
@@ -12,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "app/files.h"
 #include "base/parse.h"
 #include "client/login.h"
 
@@ -22,23 +24,13 @@ namespace fs = std::filesystem;
 
 constexpr std::streamoff kLogTail = 4096;
 
-// Whole or not at all, also after a crash: a new file, synced, takes the old one's place.
-Result<void> replace_file(const fs::path& path, const std::string& text) {
-  const auto fresh = path.string() + ".new";
-  const int file = ::open(fresh.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
-  bool written =
-      file >= 0 && ::write(file, text.data(), text.size()) == static_cast<ssize_t>(text.size());
-  written = written && ::fsync(file) == 0;
-  written = (file < 0 || ::close(file) == 0) && written;
-  written = written && ::rename(fresh.c_str(), path.c_str()) == 0;
-  const int folder = ::open(path.parent_path().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  written = written && folder >= 0 && ::fsync(folder) == 0;
-  const int why = errno;
-  if (folder >= 0) {
-    ::close(folder);
+void erase_node_table(std::string& text, NodeId node) {
+  constexpr std::string_view kHeader = "\n[[node]]";
+  const auto key = text.find("\nid = " + std::to_string(node.value()) + '\n');
+  const auto begin = key == std::string::npos ? key : text.rfind(kHeader, key);
+  if (begin != std::string::npos) {
+    text.erase(begin, text.find(kHeader, key) - begin);
   }
-  return written ? Result<void>()
-                 : fail(ErrorCode::kIo, "{}: {}", path.string(), std::strerror(why));
 }
 
 }  // namespace
@@ -63,6 +55,34 @@ Result<ClusterConfig> ClusterDir::config() const {
 
 Result<void> ClusterDir::write_config(const ClusterConfig& config) const {
   return replace_file(config_path(), format_config(config));
+}
+
+Result<void> ClusterDir::append_node(const NodeConfig& node) const {
+  return read_file(config_path()).and_then([&](const std::string& text) {
+    return replace_file(config_path(), text + format_node(node));
+  });
+}
+
+// The rest of the file stays as it was written, unless `main` has more replicas than nodes are
+// left.
+Result<void> ClusterDir::erase_nodes(const std::vector<NodeId>& nodes) const {
+  auto config = load_config(config_path());
+  auto text = config.and_then([this](const ClusterConfig&) { return read_file(config_path()); });
+  if (!text) {
+    return tl::unexpected(text.error());
+  }
+  for (const auto node : nodes) {
+    erase_node_table(*text, node);
+  }
+  std::erase_if(config->nodes, [&](const NodeConfig& one) { return has_node(nodes, one.id); });
+  if (const auto edited = parse_config(*text, config_path());
+      edited && edited->nodes.size() == config->nodes.size()) {
+    return replace_file(config_path(), *text);
+  }
+  for (auto* count : {&config->main.n, &config->main.w, &config->main.r}) {
+    *count = std::min(*count, static_cast<std::uint8_t>(config->nodes.size()));
+  }
+  return write_config(*config);
 }
 
 Result<void> ClusterDir::lock(bool create) {
@@ -143,7 +163,7 @@ std::optional<Process> ClusterDir::find(NodeId node) const {
   return Process::find(pid, {"--data", data_path(node)});
 }
 
-Result<Process> ClusterDir::start(NodeId node, Orphan orphan) const {
+Result<Process> ClusterDir::start(NodeId node, Orphan orphan, const std::string& join) const {
   std::vector<std::string> command = {
       own_path(), "server",      "--node", std::to_string(node.value()),
       "--config", config_path(), "--data", data_path(node),
@@ -154,6 +174,9 @@ Result<Process> ClusterDir::start(NodeId node, Orphan orphan) const {
   }
   if (*first_start) {
     command.push_back("--init");
+  }
+  if (!join.empty()) {
+    command.insert(command.end(), {"--join", join});
   }
   auto process = Process::spawn(command, log_path(node), orphan);
   if (process) {

@@ -6,6 +6,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "app/cluster/process.h"
 #include "app/config.h"
@@ -27,6 +28,8 @@ class ClusterDir {
   }
   Result<ClusterConfig> config() const;
   Result<void> write_config(const ClusterConfig& config) const;
+  Result<void> append_node(const NodeConfig& node) const;
+  Result<void> erase_nodes(const std::vector<NodeId>& nodes) const;
 
   // Creates the directory if asked to. Fails while another `kvorum cluster` command changes the
   // same cluster; goes on until this object is destroyed or unlock() is called.
@@ -48,7 +51,8 @@ class ClusterDir {
 
   // The node's server process, if it runs.
   std::optional<Process> find(NodeId node) const;
-  Result<Process> start(NodeId node, Orphan orphan) const;
+  // `join`: the address of a member, for a node that is not one yet.
+  Result<Process> start(NodeId node, Orphan orphan, const std::string& join = {}) const;
 
   // The end of the node's log: why it stopped.
   std::string last_log_line(NodeId node) const;

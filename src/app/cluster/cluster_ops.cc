@@ -3,30 +3,22 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <csignal>
+#include <iterator>
 #include <utility>
 
 #include "app/cli/shell_line.h"
 #include "app/cluster/cluster_run.h"
+#include "app/members/admin.h"
 #include "app/verbs.h"
 #include "base/parse.h"
 #include "base/shown_text.h"
 #include "client/status.h"
+#include "node/cluster/forming.h"
 
 namespace kvorum::app {
 namespace {
-
-// The cluster's configuration, locked for a change.
-Result<ClusterConfig> open_for_change(ClusterDir& dir) {
-  auto config = dir.config();
-  if (!config) {
-    return config;
-  }
-  if (auto locked = dir.lock(false); !locked) {
-    return tl::unexpected(std::move(locked.error()));
-  }
-  return config;
-}
 
 // The node that leads in the highest term: an older leader may not know yet that it is none.
 Result<NodeId> find_leader(const ClusterDir& dir, const ClusterConfig& config) {
@@ -49,34 +41,6 @@ Result<NodeId> find_leader(const ClusterDir& dir, const ClusterConfig& config) {
   return *leader;
 }
 
-// By its number, or `leader`, to be changed.
-Result<NodeConfig> open_node(ClusterDir& dir, const std::string& word) {
-  const auto config = open_for_change(dir);
-  if (!config) {
-    return tl::unexpected(config.error());
-  }
-  const auto number = parse_number<std::uint32_t>(word);
-  auto id = number ? Result<NodeId>(NodeId(*number)) : NodeId(0);
-  if (word == "leader") {
-    id = find_leader(dir, *config);
-  }
-  if (!id) {
-    return tl::unexpected(std::move(id.error()));
-  }
-  const auto* node = config->find(*id);
-  if (node == nullptr) {
-    return fail(ErrorCode::kConfig,
-                "there is no node {}; the cluster has nodes {} to {}, and `leader` means the one "
-                "that leads",
-                word, config->nodes.front().id.value(), config->nodes.back().id.value());
-  }
-  return *node;
-}
-
-int exit_code_of(const Error& error) {
-  return error.code == ErrorCode::kConfig ? kBadInput : kFailed;
-}
-
 void print_row(const NodeConfig& node, const std::optional<Process>& process) {
   const auto pid = process ? std::to_string(process->pid()) : "-";
   const auto status = process ? ask_status(node) : fail(ErrorCode::kGeneric, "down");
@@ -94,11 +58,46 @@ void print_row(const NodeConfig& node, const std::optional<Process>& process) {
 
 }  // namespace
 
+Result<ClusterConfig> open_for_change(ClusterDir& dir) {
+  auto config = dir.config();
+  if (!config) {
+    return config;
+  }
+  if (auto locked = dir.lock(false); !locked) {
+    return tl::unexpected(std::move(locked.error()));
+  }
+  return config;
+}
+
+Result<NodeConfig> open_node(ClusterDir& dir, const std::string& word) {
+  const auto config = open_for_change(dir);
+  if (!config) {
+    return tl::unexpected(config.error());
+  }
+  const auto number = parse_number<std::uint32_t>(word);
+  auto id = number ? Result<NodeId>(NodeId(*number)) : NodeId(0);
+  if (word == "leader") {
+    id = find_leader(dir, *config);
+  }
+  if (!id) {
+    return tl::unexpected(std::move(id.error()));
+  }
+  const auto* node = config->find(*id);
+  if (node == nullptr) {
+    std::vector<NodeId> ids;
+    std::ranges::transform(config->nodes, std::back_inserter(ids), &NodeConfig::id);
+    return fail(ErrorCode::kConfig,
+                "there is no node {}; the cluster has {}, and `leader` means the one that leads",
+                word, node::name_nodes(ids));
+  }
+  return *node;
+}
+
 int cluster_stop(const std::string& data) {
   ClusterDir dir(data);
   const auto config = open_for_change(dir);
   if (!config) {
-    return complain(exit_code_of(config.error()), config.error().detail);
+    return report(config.error());
   }
   const auto members = running(dir, *config);
   stop_all(members);
@@ -129,7 +128,7 @@ int cluster_kill(const std::string& data, const std::string& word, bool hard) {
   ClusterDir dir(data);
   const auto node = open_node(dir, word);
   if (!node) {
-    return complain(exit_code_of(node.error()), node.error().detail);
+    return report(node.error());
   }
   const auto id = node->id;
   const auto process = dir.find(id);
@@ -148,7 +147,7 @@ int cluster_restart(const std::string& data, const std::string& word) {
   ClusterDir dir(data);
   const auto node = open_node(dir, word);
   if (!node) {
-    return complain(exit_code_of(node.error()), node.error().detail);
+    return report(node.error());
   }
   const auto id = node->id;
   if (const auto process = dir.find(id)) {
@@ -159,17 +158,8 @@ int cluster_restart(const std::string& data, const std::string& word) {
                                   id.value(), program_word(), id.value(), data_flag(data)));
     }
   }
-  if (const auto taken = taken_port(*node)) {
-    return complain(kFailed, *taken);
-  }
   hold_signals();
-  auto process = dir.start(id, Orphan::kLives);
-  if (!process) {
-    return complain(kFailed, process.error().detail);
-  }
-  const Member member{*node, std::move(*process)};
-  const auto deadline = std::chrono::steady_clock::now() + kStartPatience;
-  if (const auto up = await(dir, member, Readiness::kAnswers, deadline); !up) {
+  if (const auto up = start_node(dir, *node, {}); !up) {
     return complain(kFailed, up.error().detail);
   }
   fmt::print("node {} runs: redis-cli {}\n", id.value(),

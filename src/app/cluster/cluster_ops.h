@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "app/cluster/cluster_dir.h"
 #include "app/config.h"
 #include "base/ids.h"
 
@@ -33,6 +34,13 @@ Result<ClusterConfig> new_config(const StartOptions& options);
 Result<void> check_unchanged(const StartOptions& options, const ClusterConfig& config,
                              const std::string& path);
 
+// The cluster's configuration, locked for a change.
+Result<ClusterConfig> open_for_change(ClusterDir& dir);
+// By its number, or `leader`, to be changed.
+Result<NodeConfig> open_node(ClusterDir& dir, const std::string& word);
+
+int cluster_add(const std::string& data);
+int cluster_remove(const std::string& data, const std::string& node, bool force);
 int cluster_start(const StartOptions& options);
 int cluster_stop(const std::string& data);
 int cluster_status(const std::string& data);

@@ -42,10 +42,6 @@ Result<std::string> answer(const NodeConfig& node, const std::vector<ByteView>& 
   });
 }
 
-bool is_login_failure(const Error& error) {
-  return error.detail.starts_with("NOAUTH") || error.detail.find("WRONGPASS") != std::string::npos;
-}
-
 // An ordered keyspace serves `quorum` as linearizable, so the question fits both cores.
 Result<bool> is_ready(const NodeConfig& node, Readiness readiness) {
   const auto ready = answer(node, {"KV.READY"});
@@ -60,6 +56,10 @@ Result<bool> is_ready(const NodeConfig& node, Readiness readiness) {
 }
 
 }  // namespace
+
+bool is_login_failure(const Error& error) {
+  return error.detail.starts_with("NOAUTH") || error.detail.find("WRONGPASS") != std::string::npos;
+}
 
 client::Endpoint endpoint_of(const NodeConfig& node) { return {node.host, node.resp_port}; }
 
@@ -132,6 +132,17 @@ Result<void> await(const ClusterDir& dir, const Member& member, Readiness readin
   const auto why = dir.last_log_line(id);
   return fail(ErrorCode::kGeneric, "node {} stopped: {}", id.value(),
               why.empty() ? "it left no word in " + dir.log_path(id) : why);
+}
+
+Result<void> start_node(const ClusterDir& dir, const NodeConfig& node, const std::string& join) {
+  if (const auto taken = taken_port(node)) {
+    return fail(ErrorCode::kIo, "{}", *taken);
+  }
+  return dir.start(node.id, Orphan::kLives, join).and_then([&](Process process) {
+    // A join may wait as long for its turn.
+    const auto deadline = Clock::now() + kStartPatience * (join.empty() ? 1 : 2);
+    return await(dir, {node, std::move(process)}, Readiness::kAnswers, deadline);
+  });
 }
 
 Result<std::vector<Member>> start_all(const ClusterDir& dir, const ClusterConfig& config,

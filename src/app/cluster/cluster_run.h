@@ -20,6 +20,7 @@ struct Member {
   Process process;
 };
 
+bool is_login_failure(const Error& error);
 client::Endpoint endpoint_of(const NodeConfig& node);
 
 // One line that names the first of the node's ports that somebody listens on.
@@ -40,6 +41,9 @@ enum class Readiness : std::uint8_t { kAnswers, kServes };
 Result<void> await(const ClusterDir& dir, const Member& member, Readiness readiness,
                    std::chrono::steady_clock::time_point deadline);
 
+// Starts one that outlives this process, and waits until it answers. `join` is that of
+// ClusterDir::start().
+Result<void> start_node(const ClusterDir& dir, const NodeConfig& node, const std::string& join);
 // Starts every node; stops them again if one does not come to serve.
 Result<std::vector<Member>> start_all(const ClusterDir& dir, const ClusterConfig& config,
                                       Orphan orphan);

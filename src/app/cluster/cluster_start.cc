@@ -149,7 +149,7 @@ int stay(const ClusterDir& dir, const ClusterConfig& config, std::vector<Member>
       std::fflush(stdout);
     }
     std::erase_if(members, [](const Member& member) { return member.process.wait(Duration(0)); });
-    auto now = running(dir, config);
+    auto now = running(dir, dir.config().value_or(config));
     if (number != 0) {
       fmt::print("stopping {} nodes\n", now.size());
       stop_all(now);
@@ -159,7 +159,7 @@ int stay(const ClusterDir& dir, const ClusterConfig& config, std::vector<Member>
       fmt::print("no node is left\n");
       return kOk;
     }
-    members = std::move(now);  // those that `cluster restart` started, too
+    members = std::move(now);  // those that `cluster restart` and `cluster add` started, too
   }
 }
 
@@ -225,7 +225,8 @@ Result<void> check_unchanged(const StartOptions& options, const ClusterConfig& c
                 *wanted, is, path);
   };
   const auto same = differs("--nodes", options.nodes, config.nodes.size());
-  const auto same_port = differs("--base-port", options.base_port, config.nodes[0].resp_port);
+  const auto same_port = differs("--base-port", options.base_port,
+                                 config.nodes[0].resp_port + 1 - config.nodes[0].id.value());
   const auto same_databases = differs("--databases", options.databases, config.databases);
   const auto same_store = differs("--store", options.store, config.store);
   const auto same_budget = differs("--memory-budget", options.memory_budget_bytes,

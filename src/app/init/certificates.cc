@@ -8,6 +8,7 @@
 #include <openssl/rand.h>
 #include <openssl/x509v3.h>
 
+#include <array>
 #include <cstring>
 #include <memory>
 
@@ -45,7 +46,7 @@ void add_extension(X509* certificate, X509* issuer, int name, const std::string&
 }
 
 // `issuer`: null for one that signs itself.
-Signed sign(const Signed* issuer, const std::string& cluster, const std::string& name,
+Signed sign(const Signed* issuer, const std::string& organization, const std::string& name,
             const std::string& usage, const std::string& other_names) {
   Signed made{Key(EVP_EC_gen("P-256")), Certificate(X509_new())};
   CHECK(made.key != nullptr && made.certificate != nullptr);
@@ -59,7 +60,7 @@ Signed sign(const Signed* issuer, const std::string& cluster, const std::string&
   X509_gmtime_adj(X509_getm_notAfter(certificate), kTenYears);
   X509_set_pubkey(certificate, made.key.get());
   auto* const subject = X509_get_subject_name(certificate);
-  for (const auto& [field, text] : {std::pair("O", "kvorum " + cluster), std::pair("CN", name)}) {
+  for (const auto& [field, text] : {std::pair("O", organization), std::pair("CN", name)}) {
     CHECK_EQ(
         X509_NAME_add_entry_by_txt(subject, field, MBSTRING_UTF8,
                                    reinterpret_cast<const unsigned char*>(text.c_str()), -1, -1, 0),
@@ -109,15 +110,43 @@ std::string names_of(const std::vector<std::string>& hosts) {
   return names;
 }
 
+std::string node_pem(const Signed& authority, const std::string& organization,
+                     const std::vector<std::string>& hosts) {
+  const auto node =
+      sign(&authority, organization, "node", "serverAuth,clientAuth", names_of(hosts));
+  return certificate_of(node) + key_of(node) + certificate_of(authority);
+}
+
 }  // namespace
 
 Certificates make_certificates(const std::string& cluster, const std::vector<std::string>& hosts) {
-  const auto authority = sign(nullptr, cluster, "authority", "critical,keyCertSign,cRLSign", "");
-  const auto node = sign(&authority, cluster, "node", "serverAuth,clientAuth", names_of(hosts));
-  const auto client = sign(&authority, cluster, "client", "clientAuth", "");
-  const auto believed = certificate_of(authority);
-  return {believed, key_of(authority), certificate_of(node) + key_of(node) + believed,
+  const auto organization = "kvorum " + cluster;
+  const auto authority =
+      sign(nullptr, organization, "authority", "critical,keyCertSign,cRLSign", "");
+  const auto client = sign(&authority, organization, "client", "clientAuth", "");
+  return {certificate_of(authority), key_of(authority), node_pem(authority, organization, hosts),
           certificate_of(client) + key_of(client)};
+}
+
+Result<std::string> make_node_certificate(const std::string& authority_pem,
+                                          const std::string& key_pem,
+                                          const std::vector<std::string>& hosts) {
+  const Memory certificate(BIO_new_mem_buf(authority_pem.c_str(), -1));
+  const Memory key(BIO_new_mem_buf(key_pem.c_str(), -1));
+  const Signed authority{
+      Key(PEM_read_bio_PrivateKey(key.get(), nullptr, nullptr, nullptr)),
+      Certificate(PEM_read_bio_X509(certificate.get(), nullptr, nullptr, nullptr))};
+  std::array<char, 128> organization{};
+  if (authority.key == nullptr || authority.certificate == nullptr ||
+      X509_check_private_key(authority.certificate.get(), authority.key.get()) != 1 ||
+      X509_NAME_get_text_by_NID(X509_get_subject_name(authority.certificate.get()),
+                                NID_organizationName, organization.data(),
+                                organization.size()) <= 0 ||
+      !std::string_view(organization.data()).starts_with("kvorum ")) {
+    return fail(ErrorCode::kConfig,
+                "authority.pem and authority.key are not a pair that `kvorum init` has made");
+  }
+  return node_pem(authority, organization.data(), hosts);
 }
 
 }  // namespace kvorum::app

@@ -4,6 +4,8 @@
 #include <string>
 #include <vector>
 
+#include "base/error.h"
+
 namespace kvorum::app {
 
 // All are PEM.
@@ -16,5 +18,9 @@ struct Certificates {
 
 // The nodes' names hosts, and localhost.
 Certificates make_certificates(const std::string& cluster, const std::vector<std::string>& hosts);
+// Another Certificates::node of that CA, for other hosts.
+Result<std::string> make_node_certificate(const std::string& authority_pem,
+                                          const std::string& key_pem,
+                                          const std::vector<std::string>& hosts);
 
 }  // namespace kvorum::app

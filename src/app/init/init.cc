@@ -6,14 +6,12 @@
 #include <map>
 #include <memory>
 
-#include "access/password.h"
-#include "access/users.h"
 #include "app/config.h"
 #include "app/draw.h"
 #include "app/files.h"
 #include "app/init/certificates.h"
+#include "app/init/password.h"
 #include "app/verbs.h"
-#include "client/login.h"
 
 namespace kvorum::app {
 namespace {
@@ -21,11 +19,11 @@ namespace {
 constexpr std::uint16_t kRespPort = 7001;
 constexpr std::uint16_t kPeerPort = 8001;
 constexpr std::uint16_t kHttpPort = 9001;
-constexpr std::size_t kPasswordBits = 256;
 
 struct InitFlags {
   std::vector<std::string> hosts;
   std::string folder;
+  bool add = false;
 };
 
 // Nodes of one host have ports one behind the other.
@@ -45,19 +43,6 @@ std::vector<NodeConfig> nodes_of(const std::vector<std::string>& hosts) {
                      .sentinel_port = port(kDefaultSentinelPort)});
   }
   return nodes;
-}
-
-// The environment's password, or a new one, which is told.
-Result<std::string> choose_password(std::string& told) {
-  const auto login = client::find_login();
-  if (!login) {
-    return tl::unexpected(login.error());
-  }
-  if (*login) {
-    return access::hash_password((*login)->password);
-  }
-  told = access::draw_secret(kPasswordBits);
-  return access::hash_password(told);
 }
 
 int run_init(const InitFlags& flags) {
@@ -103,6 +88,30 @@ int run_init(const InitFlags& flags) {
   return kOk;
 }
 
+int add_hosts(const InitFlags& flags) {
+  const std::filesystem::path folder(flags.folder);
+  ClusterConfig names;
+  names.cluster = ClusterId(1);
+  names.nodes = nodes_of(flags.hosts);
+  if (!parse_config(format_config(names), "") || flags.hosts.front().starts_with('.')) {
+    return complain(kBadInput, "a host is a name or an address alone, such as 10.0.0.5");
+  }
+  const auto pem = read_file(folder / "authority.pem").and_then([&](const std::string& authority) {
+    return read_file(folder / "authority.key").and_then([&](const std::string& key) {
+      return make_node_certificate(authority, key, flags.hosts);
+    });
+  });
+  const auto path = folder / flags.hosts.front() / "nodes.pem";
+  if (const auto written = pem.and_then([&](const auto& text) { return write_secret(path, text); });
+      !written) {
+    return complain(pem ? kFailed : kBadInput, written.error().detail);
+  }
+  fmt::print(
+      "Install {} on the new machine, beside a copy of cluster.toml, and start it with --join.\n",
+      path.string());
+  return kOk;
+}
+
 }  // namespace
 
 void add_init_verb(CLI::App& app, int& exit_code) {
@@ -113,8 +122,12 @@ void add_init_verb(CLI::App& app, int& exit_code) {
   init->add_option("hosts", flags->hosts, "Where each node is reached: a name or an address")
       ->required();
   init->add_option("--folder", flags->folder, "Where the files go")->default_str("./kvorum-data");
+  init->add_flag(
+      "--add", flags->add,
+      "Issue the certificate of one more machine of the cluster in --folder, with these names");
   flags->folder = "./kvorum-data";
-  init->callback([flags, &exit_code] { exit_code = run_init(*flags); });
+  init->callback(
+      [flags, &exit_code] { exit_code = flags->add ? add_hosts(*flags) : run_init(*flags); });
 }
 
 }  // namespace kvorum::app

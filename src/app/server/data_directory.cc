@@ -16,6 +16,11 @@ constexpr std::uint64_t kOwnReserveBytes = std::uint64_t{16} << 20;
 
 }  // namespace
 
+bool is_data_directory(const std::string& path) {
+  std::error_code unreadable;
+  return std::filesystem::exists(std::filesystem::path(path) / "CURRENT", unreadable);
+}
+
 Result<std::unique_ptr<store::Store>> open_data_directory(const std::string& path,
                                                           const ClusterConfig& config) {
   std::error_code error;

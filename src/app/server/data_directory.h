@@ -9,6 +9,9 @@
 
 namespace kvorum::app {
 
+// Whether a node has stored anything there.
+bool is_data_directory(const std::string& path);
+
 // Creates it if it does not exist.
 Result<std::unique_ptr<store::Store>> open_data_directory(const std::string& path,
                                                           const ClusterConfig& config);

@@ -21,6 +21,7 @@
 #include "app/draw.h"
 #include "app/server/data_directory.h"
 #include "app/server/fronts.h"
+#include "app/server/joiner.h"
 #include "app/server/memory_share.h"
 #include "app/server/process_figures.h"
 #include "app/units.h"
@@ -28,6 +29,7 @@
 #include "app/version.h"
 #include "net/loop.h"
 #include "node/cluster/identity.h"
+#include "node/cluster/membership.h"
 #include "node/disk.h"
 #include "node/node.h"
 #include "store/store.h"
@@ -52,6 +54,7 @@ struct ServerFlags {
   bool init = false;
   std::vector<std::uint32_t> without;
   bool faults = false;
+  JoinFlags join;
 };
 
 void set_up_log(const std::string& level) {
@@ -88,8 +91,9 @@ node::Options node_options(const ClusterConfig& config, const NodeConfig& self,
   options.boot = identity.boot;
   for (const auto& node : config.nodes) {
     options.members.push_back(node.id);
-    options.endpoints[node.id] = {node.host, node.resp_port};
+    options.addresses[node.id] = {node.host, node.resp_port, node.peer_port};
   }
+  options.addresses[self.id] = {self.host, self.resp_port, self.peer_port};
   options.main = config.main;
   options.databases = config.databases;
   options.seed = draw();
@@ -153,12 +157,27 @@ std::function<node::ProcessFigures()> figures_of_process(const std::string& data
   };
 }
 
-// Serves until a signal; the error is what kept it from serving.
-Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, const NodeConfig& self) {
-  auto store = config.store == "mem" ? store::open_mem() : open_data_directory(flags.data, config);
+void warn_of_strangers(const store::Store& store, const ClusterConfig& config) {
+  const auto list = node::read_members(store).value_or(MemberList());
+  for (const auto& node : config.nodes) {
+    if (list.version != 0 && list.find(node.id) == nullptr && !list.is_removed(node.id)) {
+      spdlog::warn("node {} of the configuration is not a member, until it starts with --join",
+                   node.id.value());
+    }
+  }
+}
+
+// Serves until a signal; the error is what kept it from serving. `shared` is what nodes that join
+// get of the configuration.
+Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeConfig& self,
+                  const ClusterConfig& shared, Joiner* joiner) {
+  auto store = joiner != nullptr       ? joiner->open(config, self, flags.bind_peers)
+               : config.store == "mem" ? store::open_mem()
+                                       : open_data_directory(flags.data, config);
   if (!store) {
     return tl::unexpected(std::move(store.error()));
   }
+  warn_of_strangers(**store, config);
   const auto identity = node::identify(**store, config.cluster, self.id, Incarnation(draw()));
   if (!identity) {
     return tl::unexpected(identity.error());
@@ -169,7 +188,9 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, const N
   }
   auto options = node_options(config, self, *identity);
   options.faults = flags.faults;
-  options.init = flags.init;
+  options.init = flags.init && joiner == nullptr;
+  options.shared_config = shared_config(shared, self);
+  options.peers_on_network = !is_loopback(flags.bind_peers);
   for (const auto node : flags.without) {
     options.without.emplace_back(node);
   }
@@ -179,7 +200,7 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, const N
   options.on_network = !is_loopback(flags.bind) || !is_loopback(flags.bind_http);
   const bool authenticates_peers =
       config.tls_required && (!config.tls.empty() || !config.peer_secret.empty());
-  options.open_peer_port = !is_loopback(flags.bind_peers) && !authenticates_peers;
+  options.open_peer_port = options.peers_on_network && !authenticates_peers;
   auto node = node::Node::open(options, **store, **server, net::Loop::now());
   if (!node) {
     return tl::unexpected(std::move(node.error()));
@@ -215,8 +236,8 @@ Result<void> check_without(const ServerFlags& flags, const ClusterConfig& config
 
 void set_automatic_limits(ClusterConfig& config, const NodeConfig& self) {
   const auto allowed = allowed_memory();
-  const auto here =
-      static_cast<std::size_t>(std::ranges::count(config.nodes, self.host, &NodeConfig::host));
+  const auto here = static_cast<std::size_t>(
+      std::max<std::ptrdiff_t>(std::ranges::count(config.nodes, self.host, &NodeConfig::host), 1));
   if (!config.memory_budget_bytes && config.store != "mem") {
     config.memory_budget_bytes = memory_share(allowed, here);
   }
@@ -226,10 +247,30 @@ void set_automatic_limits(ClusterConfig& config, const NodeConfig& self) {
   }
 }
 
-int run_server(ServerFlags flags) {
-  auto config = load_config(flags.config);
+Result<NodeConfig> find_self(const ServerFlags& flags, const ClusterConfig& config) {
+  const auto* found = config.find(NodeId(flags.node));
+  if (found == nullptr) {
+    return fail(ErrorCode::kConfig, "{} names no node {}", flags.config, flags.node);
+  }
+  return check_without(flags, config).map([found] { return *found; });
+}
+
+void choose_ports(ServerFlags& flags, NodeConfig& self) {
+  for (std::size_t i = 0; i < kProtocolCount; ++i) {
+    self.more_ports[i] = flags.more_ports[i].value_or(self.more_ports[i]);
+  }
+  self.sentinel_port = flags.sentinel_port.value_or(self.sentinel_port);
+  if (flags.bind.empty()) {
+    flags.bind = self.host == "::1" || !flags.join.target.empty() ? self.host : "127.0.0.1";
+  }
+  flags.bind_peers = flags.bind_peers.empty() ? flags.bind : flags.bind_peers;
+  flags.bind_http = flags.bind_http.empty() ? flags.bind : flags.bind_http;
+}
+
+int run_server(ServerFlags flags, Joiner* joiner) {
+  auto config = joiner != nullptr ? joiner->load_settings(flags.config) : load_config(flags.config);
   if (!config) {
-    return complain(kBadInput, config.error().detail);
+    return report(config.error());
   }
   config->store = flags.store.empty() ? config->store : flags.store;
   if (flags.memory_budget_bytes) {
@@ -238,28 +279,18 @@ int run_server(ServerFlags flags) {
   if (config->memory_budget_bytes.value_or(0) > 0 && config->store == "mem") {
     return complain(kBadInput, "a memory budget needs --store rocks: where else should rows go?");
   }
-  const auto* found = config->find(NodeId(flags.node));
-  if (found == nullptr) {
-    return complain(kBadInput, fmt::format("{} names no node {}", flags.config, flags.node));
-  }
-  if (const auto checked = check_without(flags, *config); !checked) {
-    return complain(kBadInput, checked.error().detail);
+  const auto found = joiner != nullptr ? joiner->describe_self(*config) : find_self(flags, *config);
+  if (!found) {
+    return complain(kBadInput, found.error().detail);
   }
   auto self = *found;
+  const auto shared = *config;
   set_automatic_limits(*config, self);
-  for (std::size_t i = 0; i < kProtocolCount; ++i) {
-    self.more_ports[i] = flags.more_ports[i].value_or(self.more_ports[i]);
-  }
-  if (flags.bind.empty()) {
-    flags.bind = self.host == "::1" ? "::1" : "127.0.0.1";
-  }
-  flags.bind_peers = flags.bind_peers.empty() ? flags.bind : flags.bind_peers;
-  flags.bind_http = flags.bind_http.empty() ? flags.bind : flags.bind_http;
+  choose_ports(flags, self);
   if (const auto free = check_ports(flags, self); !free) {
     return complain(kFailed, free.error().detail);
   }
   set_up_log(flags.log_level.empty() ? config->log_level : flags.log_level);
-  self.sentinel_port = flags.sentinel_port.value_or(self.sentinel_port);
   // New installations get this port by default, perhaps beside a Redis Sentinel that has it.
   if (self.sentinel_port != 0 && !port_is_free(flags.bind, self.sentinel_port) &&
       errno == EADDRINUSE) {
@@ -269,7 +300,7 @@ int run_server(ServerFlags flags) {
         self.sentinel_port, flags.config);
     self.sentinel_port = 0;
   }
-  const auto ended = serve(flags, *config, self);
+  const auto ended = serve(flags, *config, self, shared, joiner);
   if (!ended) {
     spdlog::shutdown();
     const auto& error = ended.error();
@@ -279,15 +310,44 @@ int run_server(ServerFlags flags) {
   return *ended == 0 ? kOk : kFailed;
 }
 
+int start_server(const ServerFlags& flags) {
+  if (flags.join.target.empty()) {
+    return flags.node == 0 || flags.config.empty()
+               ? complain(kBadInput, fmt::format("--{} is required (try `kvorum server --help`)",
+                                                 flags.node == 0 ? "node" : "config"))
+               : run_server(flags, nullptr);
+  }
+  Joiner joiner(flags.join, NodeId(flags.node), flags.data,
+                flags.bind_peers.empty() ? flags.bind : flags.bind_peers);
+  return run_server(flags, &joiner);
+}
+
+void add_join_flags(CLI::App* server, JoinFlags& flags) {
+  auto* join = server->add_option(
+      "--join", flags.target,
+      "HOST:PORT of any member: join its cluster if the data directory is empty. Then --node and "
+      "--config are optional");
+  server
+      ->add_option("--host", flags.host,
+                   "With --join: the name or address at which the others reach this node (default: "
+                   "that of --bind, or the one from which it reaches the member)")
+      ->needs(join);
+  server
+      ->add_option("--port", flags.port,
+                   "With --join: the port for Redis clients (default: the member's). The other "
+                   "ports are shifted alike")
+      ->check(CLI::Range(1U, 65535U))
+      ->needs(join);
+}
+
 }  // namespace
 
 void add_server_verb(CLI::App& app, int& exit_code) {
   const auto flags = std::make_shared<ServerFlags>();
   auto* server = app.add_subcommand("server", "Run one replica");
-  server->add_option("--node", flags->node, "Its id in the configuration")->required();
-  server
-      ->add_option("--config", flags->config, "cluster.toml; docs/cluster.example.toml explains it")
-      ->required();
+  server->add_option("--node", flags->node, "Its id in the configuration");
+  server->add_option("--config", flags->config,
+                     "cluster.toml; docs/cluster.example.toml explains it");
   server->add_option("--data", flags->data, "Its data directory, made if it is not there")
       ->required();
   auto* init = server->add_flag(
@@ -300,6 +360,7 @@ void add_server_verb(CLI::App& app, int& exit_code) {
           "With --init: form the cluster without waiting for this node, which is lost. May "
           "be repeated")
       ->needs(init);
+  add_join_flags(server, flags->join);
   server->add_option("--store", flags->store, "rocks or mem; overrides the configuration")
       ->check(CLI::IsMember({"rocks", "mem"}));
   add_memory_budget(server, flags->memory_budget_bytes);
@@ -316,7 +377,7 @@ void add_server_verb(CLI::App& app, int& exit_code) {
                    "Serve the Sentinel protocol on this port; 0: none. Overrides the configuration")
       ->check(CLI::Range(0u, 65535u));
   server->add_option("--bind", flags->bind,
-                     "Address to listen on; the loopback address if not named");
+                     "Address to listen on (default: the loopback address; with --join, --host)");
   server->add_option("--bind-peers", flags->bind_peers,
                      "Address to listen on for the other nodes; that of --bind if not named");
   server->add_option("--bind-http", flags->bind_http,
@@ -328,7 +389,7 @@ void add_server_verb(CLI::App& app, int& exit_code) {
       ->add_option("--log-level", flags->log_level,
                    "debug, info, warn or error; overrides the configuration")
       ->check(CLI::IsMember({"debug", "info", "warn", "error"}));
-  server->callback([flags, &exit_code] { exit_code = run_server(*flags); });
+  server->callback([flags, &exit_code] { exit_code = start_server(*flags); });
 }
 
 }  // namespace kvorum::app

@@ -122,6 +122,7 @@ Arity arity(Op op) {
     case Op::kTell:  // no machine's business
     case Op::kNodeHeartbeat:
     case Op::kBackup:
+    case Op::kMembers:
     case Op::kLead:
     case Op::kHear:
     case Op::kWaitUpdate:

@@ -4,7 +4,9 @@
 
 #include "access/intersect.h"
 #include "base/check.h"
+#include "model/keyspace.h"
 #include "model/meta.h"
+#include "node/auth/password_reset.h"
 
 namespace kvorum::node {
 namespace {
@@ -18,6 +20,11 @@ UserDirectory::UserDirectory(const access::Catalog& catalog, NodeId self, Bytes 
 
 Result<void> UserDirectory::restore(const store::Store& store, const kv::Machine& meta,
                                     bool joined) {
+  auto reset = read_password_reset(store);
+  if (!reset) {
+    return tl::unexpected(reset.error());
+  }
+  reset_ = std::move(*reset);
   known_ = joined;
   setting_.joining = !joined;
   read_applied(meta);
@@ -92,6 +99,10 @@ bool UserDirectory::refresh(const kv::Machine& meta, bool joined) {
     unresolved_.reset();
   }
   read_applied(meta);
+  if (has_reset() && applied_->version != 0 &&
+      encode(with_password_reset(catalog_, *applied_, reset_)) == encode(*applied_)) {
+    reset_.clear();
+  }
   enforce();
   return true;
 }
@@ -112,7 +123,12 @@ void UserDirectory::read_applied(const kv::Machine& meta) {
   }
   applied_ = std::make_shared<const access::Users>(users_for(password_record_));
   const auto password = ClusterPassword::decode(password_record_);
-  if (const auto next = password.with(setting_); next != password) {
+  auto next = password.with(setting_);
+  const auto table = decode_keyspaces(meta.get(kKeyspacesRowKey).value_or(Bytes()));
+  for (const auto node : table ? table->members.removed : std::vector<NodeId>()) {
+    next = next.with({node, {}, true});  // its file must not keep an old password in force
+  }
+  if (next != password) {
     password_update_ = next.encode();
   }
 }
@@ -126,6 +142,10 @@ void UserDirectory::enforce() {
   enforced_ = unresolved_ ? std::make_shared<const access::Users>(
                                 access::intersect(*applied_, unresolved_->allowed))
                           : applied_;
+  if (has_reset()) {
+    enforced_ =
+        std::make_shared<const access::Users>(with_password_reset(catalog_, *enforced_, reset_));
+  }
 }
 
 bool UserDirectory::overrides_file() const {
@@ -136,6 +156,18 @@ bool UserDirectory::overrides_file() const {
 bool UserDirectory::on_checkpoint(Index durable) {
   return durable >= users_written_.index() &&
          std::exchange(durable_version_, applied_->version) != applied_->version;
+}
+
+void UserDirectory::propose_reset(Outbox& outbox) const {
+  auto users = with_password_reset(catalog_, *applied_, reset_);
+  ++users.version;
+  const auto before = encode(*applied_);
+  const auto after = encode(users);
+  Command command;
+  command.op = Op::kCas;
+  command.flags = applied_->version == 0 ? kExpectAbsent : 0;
+  command.args = {kUsersRowKey, before, after};
+  outbox.push(command, ConnId());
 }
 
 void UserDirectory::propose_password_update(Outbox& outbox) const {

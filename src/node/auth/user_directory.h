@@ -43,6 +43,10 @@ class UserDirectory {
   const std::optional<Bytes>& password_update() const { return password_update_; }
   void propose_password_update(Outbox& outbox) const;
 
+  // Whether a password reset (password_reset.h) is enforced here, and not in group 0 yet.
+  bool has_reset() const { return !reset_.empty(); }
+  void propose_reset(Outbox& outbox) const;
+
  private:
   struct Unresolved {
     access::Users allowed;  // by all of the changes
@@ -58,6 +62,7 @@ class UserDirectory {
 
   const access::Catalog& catalog_;
   PasswordSetting setting_;
+  Bytes reset_;
   bool known_ = false;
   Version users_written_;
   Version password_written_;

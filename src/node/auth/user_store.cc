@@ -9,6 +9,7 @@
 #include "model/entry.h"
 #include "model/keyspace.h"
 #include "model/meta.h"
+#include "node/auth/password_reset.h"
 #include "node/options.h"
 #include "node/version.h"
 
@@ -30,6 +31,7 @@ constexpr ByteView kFileOverridden =
 Result<void> UserStore::open(const store::Store& store) {
   auto restored = directory_.restore(store, meta_.machine(), has_joined());
   enforced_ = directory_.enforced();
+  reset_on_disk_ = directory_.has_reset();
   return restored;
 }
 
@@ -50,7 +52,21 @@ bool UserStore::synchronize() {
       !meta_.has_proposals()) {
     directory_.propose_password_update(meta_.outbox());
   }
+  if (directory_.has_reset() && directory_.is_known() && version_.allows(kUsersSince) &&
+      !meta_.has_proposals()) {
+    directory_.propose_reset(meta_.outbox());
+  }
   return directory_.on_checkpoint(meta_.durable_applied());
+}
+
+void UserStore::persist(store::Batch& batch) {
+  if (reset_on_disk_ && !directory_.has_reset() &&
+      directory_.durable_version() == directory_.applied().version) {
+    reset_on_disk_ = false;
+    batch.operations.push_back(put_password_reset({}));
+    batch.sync = true;
+    runtime_.log(LogLevel::kWarn, "the password of the user 'default' was reset on all nodes");
+  }
 }
 
 bool UserStore::is_open_to_network() const {

@@ -36,6 +36,8 @@ class UserStore {
   void invalidate() { directory_.invalidate(); }
   // Reports this node's `requirepass` to group 0. Returns whether a user change became durable.
   bool synchronize();
+  // Deletes a password reset that group 0 has applied.
+  void persist(store::Batch& batch);
 
   bool is_open_to_network() const;
   std::vector<ByteView> security_warnings() const;
@@ -52,6 +54,7 @@ class UserStore {
   const VersionGate& version_;
   UserDirectory directory_{catalog(), runtime_.self(), runtime_.options().password};
   std::shared_ptr<const access::Users> enforced_;
+  bool reset_on_disk_ = false;
 };
 
 }  // namespace kvorum::node

@@ -51,7 +51,7 @@ void LeaderlessCopy::ask_replicas(const Keyspace& keyspace) {
   const auto& membership = deps_.cluster.membership;
   const auto self = deps_.runtime.self();
   const BackupMessage message{BackupMessage::Type::kReadPage, remaining_.front(), first_hash_};
-  for (const auto node : keyspace.replicas(message.partition, membership.nodes())) {
+  for (const auto node : keyspace.replicas(message.partition, membership.founders())) {
     if (node == self) {
       reads_own_ = true;
     } else if (silent_.contains(node) || !membership.is_up(node)) {
@@ -91,7 +91,8 @@ Result<void> LeaderlessCopy::take_answers(const Keyspace& keyspace) {
     }
   }
   if (pages_.empty()) {
-    const auto replicas = keyspace.replicas(remaining_.front(), deps_.cluster.membership.nodes());
+    const auto replicas =
+        keyspace.replicas(remaining_.front(), deps_.cluster.membership.founders());
     return fail(ErrorCode::kNoQuorum,
                 "no replica of a partition of keyspace '{}' could be read from {}: {}",
                 keyspace.name, name_nodes(replicas),

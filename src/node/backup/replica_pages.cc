@@ -106,7 +106,7 @@ Result<std::optional<ReplicaPage>> PageReader::read(PartitionId partition, std::
   if (const auto sure = fencing_.check_doubt(); !sure) {
     return tl::unexpected(sure.error());
   }
-  if (!core.holds(partition)) {
+  if (!core.has_data(partition)) {
     return fail(ErrorCode::kNoQuorum, "it has no replica of partition {}", partition.value());
   }
   auto [items, next_hash] = page_items(*core.table(partition), first_hash);

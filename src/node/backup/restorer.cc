@@ -70,8 +70,11 @@ Result<void> Restorer::add(const BackupFrame& frame) {
 
 Result<void> Restorer::begin(const BackupHeader& header) {
   header_ = header;
+  header_.keyspaces.members = {};
   for (auto& keyspace : header_.keyspaces.keyspaces) {
     keyspace.disks.clear();
+    keyspace.voters.clear();
+    keyspace.learners.clear();
     if (keyspace.leaderless()) {
       fit_replicas(keyspace);
     }
@@ -84,7 +87,9 @@ Result<void> Restorer::begin(const BackupHeader& header) {
 
 // A keyspace that was on every node of a small cluster gets the default number of replicas.
 void Restorer::fit_replicas(Keyspace& keyspace) {
-  const auto wanted = keyspace.n == header_.nodes ? std::max(keyspace.n, Keyspace().n) : keyspace.n;
+  const auto wanted =
+      std::max(std::exchange(keyspace.placement, {}).wanted_n,
+               keyspace.n == header_.nodes ? std::max(keyspace.n, Keyspace().n) : keyspace.n);
   const auto n = static_cast<std::uint8_t>(std::min<std::size_t>(wanted, members_.size()));
   if (n != keyspace.n) {
     const auto before = fmt::format("n={} w={} r={}", keyspace.n, keyspace.w, keyspace.r);
@@ -145,10 +150,8 @@ Result<void> Restorer::write_partition(const BackupPartition& partition, kv::Mac
   if (partition.id == kMetaPartition) {
     rewrite_metadata(machine);
   }
-  Metadata metadata;
-  metadata.begin({}, members_);
   store::Batch batch;
-  machine.take_dirty(raft::encode(metadata.first_configuration(members_)), batch);
+  machine.take_dirty(raft::encode(first_configuration(members_, nullptr)), batch);
   const auto term = machine.applied_term();
   batch.operations.emplace_back(store::ResetLog{partition.id, machine.applied(), term});
   batch.operations.emplace_back(

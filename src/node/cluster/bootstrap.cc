@@ -19,6 +19,9 @@
 namespace kvorum::node {
 namespace {
 
+// A file that names one node may be that of a cluster that has grown, and whose other nodes redial.
+constexpr Duration kWaitForJoiners = 2s;
+
 bool asks_for_vote(const raft::Message& message) {
   return message.type == raft::MessageType::kPreVote || message.type == raft::MessageType::kVote;
 }
@@ -31,7 +34,8 @@ Result<void> Bootstrap::open(const store::Store& store) {
     return tl::unexpected(formation.error());
   }
   formation_ = *formation;
-  return check_members(store, membership_.nodes());
+  return membership_.list().version == 0 ? check_members(store, membership_.nodes())
+                                         : Result<void>();
 }
 
 Origin Bootstrap::origin() const {
@@ -108,13 +112,36 @@ void Bootstrap::fill_handshake(PeerHello& hello) const {
   hello.votes = may_vote();
   hello.members = membership_.nodes();
   hello.backup = origin().backup;
+  hello.list = membership_.list();
+  hello.address = membership_.own_address();
+}
+
+// An empty node has opened group 0 with the nodes of its file. If they are not the founders, only
+// the configuration changes in the log can correct that.
+void Bootstrap::meet(const PeerHello& peer) {
+  const auto self = runtime_.self();
+  const bool names_this = peer.list.find(self) != nullptr || peer.list.is_removed(self);
+  const bool joins = !formation_ && is_blank() && !may_vote() && !has_other_origin(peer) &&
+                     (peer.list.has_changed() || peer.list.founders == membership_.nodes());
+  if (peer.formation && (peer.formation == formation_ || joins) && names_this) {
+    membership_.adopt(peer.list);
+  }
+  if (objection(peer).empty()) {
+    membership_.on_address(peer.node, peer.address);
+  }
+}
+
+void Bootstrap::renew(Formation formation) {
+  formation_ = formation;
+  formation_due_ = true;
 }
 
 std::string Bootstrap::objection(const PeerHello& peer) const {
   if (peer.formation && formation_ && peer.formation != formation_) {
     return fmt::format(
         "it belongs to another cluster of this name: that was formed as {:016x}, and this one as "
-        "{:016x}; one of the two data directories is in the wrong place",
+        "{:016x}; one of the two data directories is in the wrong place, or from before `kvorum "
+        "recover`",
         peer.formation.value(), formation_.value());
   }
   if (has_other_origin(peer)) {
@@ -125,10 +152,21 @@ std::string Bootstrap::objection(const PeerHello& peer) const {
         "it was restored from {}, and this node from {}: restore the same file on every node",
         name(peer.backup), name(origin().backup));
   }
+  const auto& list = membership_.list();
+  if (list.is_removed(peer.node)) {
+    return fmt::format("node {} was removed from the cluster", peer.node.value());
+  }
+  if (list.has_changed() || peer.list.has_changed()) {
+    const bool knows_this = peer.list.version <= list.version;  // else meet() would have adopted it
+    return knows_this && membership_.contains(peer.node)
+               ? std::string()
+               : fmt::format("node {} is not a member of the cluster: start it with --join",
+                             (knows_this ? peer.node : runtime_.self()).value());
+  }
   if (!peer.members.empty() && peer.members != membership_.nodes()) {
     return fmt::format(
         "its configuration names nodes {}, and this node's {}: give every node the same [[node]] "
-        "list",
+        "list, or start a new node with --join",
         encode(peer.members), encode(membership_.nodes()));
   }
   return {};
@@ -152,6 +190,10 @@ void Bootstrap::tick() {
   auto& group = meta_.raft();
   if (!may_vote()) {
     if (!missing_nodes().empty() && !KVORUM_MUTANT(kFormAlone)) {
+      return;
+    }
+    if (membership_.nodes().size() == 1 && runtime_.options().peers_on_network &&
+        runtime_.now().mono < runtime_.started() + kWaitForJoiners) {
       return;
     }
     // A node that lost its disk since may have voted up to there.

@@ -43,6 +43,10 @@ class Bootstrap {
   std::vector<Bytes> founders(const std::optional<Bytes>& password);
 
   void fill_handshake(PeerHello& hello) const;
+  // Adopts the member list of a peer of this cluster, and its address.
+  void meet(const PeerHello& peer);
+  // For a recovery: from now on, nodes with the old bootstrap id are another cluster's.
+  void renew(Formation formation);
   // Why the peer belongs to another cluster; empty if it does not.
   std::string objection(const PeerHello& peer) const;
   void on_peer_up(const PeerHello& peer);

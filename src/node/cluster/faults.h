@@ -44,6 +44,7 @@ class Faults {
   // settled by it.
   std::optional<ConnId> answered(const FaultAnswer& answer);
 
+  void on_members() { table_.set_members(membership_.nodes()); }
   void drain(Output& out, Now now);
 
  private:

@@ -31,16 +31,13 @@ std::optional<Identity> decode(ByteView bytes) {
 
 Result<Identity> read_or_form(const store::Store& store, ClusterId cluster, NodeId node,
                               Incarnation incarnation) {
-  const auto record = store.record(kIdentityRecord);
-  if (!record) {
-    return tl::unexpected(record.error());
+  const auto stored = read_identity(store);
+  if (!stored) {
+    return tl::unexpected(stored.error());
   }
-  if (!*record) {
-    return Identity{cluster, node, incarnation, false, 0};
-  }
-  const auto identity = decode(**record);
+  const auto& identity = *stored;
   if (!identity) {
-    return fail(ErrorCode::kCorrupt, "the data directory's identity record is damaged");
+    return Identity{cluster, node, incarnation, false, 0};
   }
   if (identity->cluster != cluster) {
     return fail(ErrorCode::kIdentity,
@@ -55,6 +52,17 @@ Result<Identity> read_or_form(const store::Store& store, ClusterId cluster, Node
 }
 
 }  // namespace
+
+Result<std::optional<Identity>> read_identity(const store::Store& store) {
+  return store.record(kIdentityRecord)
+      .and_then([](const auto& record) -> Result<std::optional<Identity>> {
+        const auto identity = record ? decode(*record) : std::nullopt;
+        if (record && !identity) {
+          return fail(ErrorCode::kCorrupt, "the data directory's identity record is damaged");
+        }
+        return identity;
+      });
+}
 
 store::Operation put_identity(const Identity& identity) {
   return store::PutRecord{Bytes(kIdentityRecord), encode(identity)};

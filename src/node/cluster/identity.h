@@ -23,6 +23,8 @@ struct Identity {
 // cluster's or node's directory.
 Result<Identity> identify(store::Store& store, ClusterId cluster, NodeId node,
                           Incarnation incarnation);
+// Nothing: the store is empty.
+Result<std::optional<Identity>> read_identity(const store::Store& store);
 store::Operation put_identity(const Identity& identity);
 
 }  // namespace kvorum::node

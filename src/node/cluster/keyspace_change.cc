@@ -59,6 +59,25 @@ void KeyspaceChange::reply(Session& session) {
   }
 }
 
+Result<void> KeyspaceChange::assign_nodes(Keyspace& keyspace, const MemberList& list) const {
+  if (!keyspace.leaderless()) {
+    keyspace.disks = deps_.metadata.later_disks();
+    keyspace.voters = list.voters();
+    for (const auto& member : list.members) {
+      if (!member.voter && member.state != MemberState::kLost) {
+        keyspace.learners.push_back(member.id);
+      }
+    }
+  } else if (list.version != 0) {
+    const auto nodes = list.in_state(MemberState::kActive);
+    if (keyspace.n > nodes.size()) {
+      return fail(ErrorCode::kGeneric, "n={}: there are {} nodes", keyspace.n, nodes.size());
+    }
+    keyspace.place_on(nodes);
+  }
+  return {};
+}
+
 Result<KeyspaceTable> KeyspaceChange::next_table() const {
   if (!deps_.metadata.is_formed()) {
     return tl::unexpected(deps_.health.not_formed());
@@ -82,11 +101,7 @@ Result<KeyspaceTable> KeyspaceChange::next_table() const {
             keyspace.id.value(), keyspace.name, keyspace.name);
       }
     }
-    table.add(keyspace_);
-    if (!keyspace_.leaderless()) {
-      table.keyspaces.back().disks = deps_.metadata.later_disks();
-    }
-    return table;
+    return assign_nodes(table.add(keyspace_), table.members).map([&] { return table; });
   }
   if (found == nullptr) {
     return fail(ErrorCode::kNoKeyspace);

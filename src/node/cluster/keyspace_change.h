@@ -27,6 +27,7 @@ class KeyspaceChange final : public MetadataChange {
 
  private:
   Result<KeyspaceTable> next_table() const;
+  Result<void> assign_nodes(Keyspace& keyspace, const MemberList& list) const;
 
   Action action_;
   Keyspace keyspace_;

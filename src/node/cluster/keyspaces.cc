@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -55,10 +56,16 @@ void Keyspaces::select(Session& session, Args args, ReplyWriter& reply) {
 Result<RequestPtr> Keyspaces::make_change(Args args) const {
   const auto word = upper(args[1]);
   if (word == "CREATE" && args.size() > 2) {
-    auto keyspace =
-        parse_keyspace(args[2], {args.begin() + 3, args.end()}, membership_.nodes().size());
+    const auto& list = metadata_.keyspaces().members;
+    auto keyspace = parse_keyspace(args[2], {args.begin() + 3, args.end()},
+                                   list.version == 0 ? membership_.nodes().size()
+                                                     : list.in_state(MemberState::kActive).size());
     if (!keyspace) {
       return tl::unexpected(keyspace.error());
+    }
+    const auto names_count = [](ByteView option) { return option.find('=') == 1; };
+    if (keyspace->leaderless() && std::none_of(args.begin() + 3, args.end(), names_count)) {
+      keyspace->placement.wanted_n = Keyspace().n;  // a small cluster may grow
     }
     if (keyspace->causal && !version_.allows(kCausalSince)) {
       return fail(ErrorCode::kRefused, "'causal' has to wait until all nodes run this version");

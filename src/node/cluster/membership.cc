@@ -3,9 +3,88 @@
 #include <algorithm>
 
 namespace kvorum::node {
+namespace {
+
+constexpr ByteView kMembersRecord = "members";
+
+}  // namespace
+
+Result<MemberList> read_members(const store::Store& store) {
+  return store.record(kMembersRecord).and_then([](const auto& stored) -> Result<MemberList> {
+    auto list = stored ? decode_members(*stored) : MemberList();
+    if (!list) {
+      return fail(ErrorCode::kCorrupt, "the data directory's record of the members is damaged");
+    }
+    return std::move(*list);
+  });
+}
+
+store::Operation put_members(const MemberList& list) {
+  return store::PutRecord{Bytes(kMembersRecord), encode(list)};
+}
+
+Result<void> Membership::open(const store::Store& store) {
+  return read_members(store).and_then([this](const MemberList& list) -> Result<void> {
+    adopt(list);
+    list_due_ = false;
+    if (is_removed()) {
+      return fail(ErrorCode::kIdentity,
+                  "node {} was removed from the cluster. To add this machine again, empty its data "
+                  "directory and start it with --join and another node id",
+                  options_.self.value());
+    }
+    return {};
+  });
+}
 
 bool Membership::contains(NodeId node) const {
   return std::binary_search(nodes_.begin(), nodes_.end(), node);
+}
+
+MemberState Membership::own_state() const {
+  if (const auto* member = list_.find(options_.self)) {
+    return member->state;
+  }
+  return list_.version == 0 ? MemberState::kActive : MemberState::kLost;
+}
+
+// A single node's file may name the loopback address, though others have joined it over the
+// network.
+NodeAddress Membership::own_address() const {
+  const auto configured = options_.addresses.find(options_.self);
+  auto address = configured == options_.addresses.end() ? NodeAddress() : configured->second;
+  const auto* member = list_.find(options_.self);
+  if (member != nullptr && address.is_loopback() && !member->address.is_loopback() &&
+      options_.peers_on_network) {
+    address.host = member->address.host;
+  }
+  return address;
+}
+
+NodeAddress Membership::address(NodeId node) const {
+  const auto routes = node == options_.self ? std::vector{own_address()} : routes_to(node);
+  return routes.empty() ? NodeAddress() : routes.front();
+}
+
+// This node's file may name a proxy or a translated address, so it holds until the other node
+// moves.
+std::vector<NodeAddress> Membership::routes_to(NodeId node) const {
+  std::vector<NodeAddress> routes;
+  const auto add = [&](const std::map<NodeId, NodeAddress>& known) {
+    const auto found = known.find(node);
+    if (found != known.end() && std::ranges::count(routes, found->second) == 0 &&
+        (routes.empty() || !found->second.is_loopback() || own_address().is_loopback())) {
+      routes.push_back(found->second);
+    }
+  };
+  add(announced_);
+  const auto* member = list_.find(node);
+  if (!options_.addresses.contains(node) || member == nullptr || member->moved ||
+      !has_node(list_.founders, node)) {
+    add(stored_);
+  }
+  add(options_.addresses);
+  return routes;
 }
 
 bool Membership::is_up(NodeId node) const {
@@ -15,7 +94,34 @@ bool Membership::is_up(NodeId node) const {
 
 bool Membership::reaches_all() const {
   return std::all_of(nodes_.begin(), nodes_.end(),
-                     [this](NodeId node) { return node == self_ || is_up(node); });
+                     [this](NodeId node) { return node == options_.self || is_up(node); });
+}
+
+void Membership::adopt(const MemberList& list) {
+  if (list.version <= list_.version) {
+    return;
+  }
+  list_ = list;
+  nodes_ = {options_.self};
+  for (const auto& member : list_.members) {
+    if (member.id != options_.self && member.state != MemberState::kLost) {
+      nodes_.push_back(member.id);
+    }
+    if (std::exchange(stored_[member.id], member.address) != member.address) {
+      announced_.erase(member.id);
+    }
+  }
+  std::ranges::sort(nodes_);
+  std::erase_if(peers_,
+                [this](const auto& entry) { return !entry.second.up && !contains(entry.first); });
+  changed_ = list_due_ = routes_due_ = true;
+}
+
+void Membership::on_address(NodeId node, const NodeAddress& address) {
+  const auto* member = list_.find(node);
+  if (member != nullptr && !address.host.empty() && address != member->address && !is_up(node)) {
+    routes_due_ = std::exchange(announced_[node], address) != address || routes_due_;
+  }
 }
 
 void Membership::on_peer_up(const PeerHello& hello, Instant now) {
@@ -28,11 +134,31 @@ void Membership::on_peer_up(const PeerHello& hello, Instant now) {
 void Membership::on_peer_down(NodeId node, Instant now) {
   peers_[node].up = false;
   peers_[node].down_since = now;
+  if (!contains(node)) {
+    peers_.erase(node);
+  }
+}
+
+void Membership::persist(store::Batch& batch) {
+  if (std::exchange(list_due_, false)) {
+    batch.operations.push_back(put_members(list_));
+    batch.sync = true;
+  }
 }
 
 void Membership::drain(Output& out) {
   out.greet_again = std::exchange(repeat_handshakes_, false);
   out.parted.swap(to_disconnect_);
+  if (!std::exchange(routes_due_, false)) {
+    return;
+  }
+  out.removed = is_removed();
+  out.peers.emplace();
+  for (const auto node : nodes_) {
+    if (node != options_.self) {
+      out.peers->push_back({node, routes_to(node)});
+    }
+  }
 }
 
 }  // namespace kvorum::node

@@ -1,5 +1,6 @@
-// The nodes of the cluster and the state of the links to them. Every module takes the node list
-// from here.
+// The nodes of the cluster, their addresses and the state of the links to them. Every module takes
+// the node list from here. It is that of cluster.toml until group 0 stores one; from then on it is
+// the newest stored list that this node has applied or received in a handshake.
 #pragma once
 
 #include <map>
@@ -7,9 +8,16 @@
 #include <vector>
 
 #include "model/forward.h"
+#include "model/members.h"
+#include "node/options.h"
 #include "node/output.h"
+#include "store/store.h"
 
 namespace kvorum::node {
+
+// The list that a data directory remembers; its version is 0 if there is none.
+Result<MemberList> read_members(const store::Store& store);
+store::Operation put_members(const MemberList& list);
 
 class Membership {
  public:
@@ -20,30 +28,61 @@ class Membership {
     Instant down_since;
   };
 
-  // `nodes` is in ascending order and includes `self`.
-  Membership(NodeId self, std::vector<NodeId> nodes) : self_(self), nodes_(std::move(nodes)) {}
+  explicit Membership(const Options& options) : options_(options), nodes_(options.members) {}
+  // Fails if this node has been removed.
+  Result<void> open(const store::Store& store);
 
+  // Ascending; always with this node, and without lost ones.
   const std::vector<NodeId>& nodes() const { return nodes_; }
+  const std::vector<NodeId>& founders() const {
+    return list_.version == 0 ? nodes_ : list_.founders;
+  }
+  const MemberList& list() const { return list_; }
   bool contains(NodeId node) const;
+  MemberState own_state() const;
+  bool is_removed() const { return own_state() >= MemberState::kStopping; }
+  // Session tokens carry it. It changes with a recovery, which may have lost what they name.
+  ClusterId token_id() const {
+    return ClusterId(options_.cluster.value() ^ list_.recovery.value());
+  }
+  // The best one known, also of a node that was removed while this one ran.
+  NodeAddress address(NodeId node) const;
+  NodeAddress own_address() const;
+
   // The other nodes whose link has gone up or down since the start.
   const std::map<NodeId, Peer>& peers() const { return peers_; }
   bool is_up(NodeId node) const;
   bool reaches_all() const;
 
+  // Ignores a list that is not newer.
+  void adopt(const MemberList& list);
+  // Whether nodes() may have changed since the last call.
+  bool take_change() { return std::exchange(changed_, false); }
+  // A member whose link is down says where it is.
+  void on_address(NodeId node, const NodeAddress& address);
   void on_peer_up(const PeerHello& hello, Instant now);
   void on_peer_down(NodeId node, Instant now);
 
   // Both take effect with the next drain().
   void disconnect(NodeId node) { to_disconnect_.push_back(node); }
   void repeat_handshakes() { repeat_handshakes_ = true; }
+  void persist(store::Batch& batch);
   void drain(Output& out);
 
  private:
-  NodeId self_;
+  std::vector<NodeAddress> routes_to(NodeId node) const;
+
+  const Options& options_;
   std::vector<NodeId> nodes_;
+  MemberList list_;
+  std::map<NodeId, NodeAddress> stored_;     // by this list or an earlier one
+  std::map<NodeId, NodeAddress> announced_;  // in handshakes, and not stored yet
   std::map<NodeId, Peer> peers_;
   std::vector<NodeId> to_disconnect_;
   bool repeat_handshakes_ = false;
+  bool changed_ = false;
+  bool list_due_ = false;    // not on disk yet
+  bool routes_due_ = false;  // not handed out yet
 };
 
 }  // namespace kvorum::node

@@ -7,10 +7,6 @@
 namespace kvorum::node {
 namespace {
 
-// Of a group; other nodes learn. Five survive two deaths, and each more would make every write wait
-// for more disks.
-constexpr std::size_t kMaxVoters = 5;
-
 template <class Value, class Decode>
 void read_row(const kv::Machine& rows, ByteView key, Decode decode, Value& known) {
   const auto row = rows.get(key);
@@ -21,33 +17,58 @@ void read_row(const kv::Machine& rows, ByteView key, Decode decode, Value& known
 
 }  // namespace
 
-void Metadata::begin(KeyspaceTable keyspaces, const std::vector<NodeId>& members) {
-  keyspaces_ = std::move(keyspaces);
-  voters_.assign(members.begin(), members.begin() + std::min(members.size(), kMaxVoters));
+raft::Config first_configuration(const std::vector<NodeId>& founders, const Keyspace* keyspace) {
+  raft::Config config;
+  const auto learners = founders.begin() + std::min(founders.size(), kMaxVoters);
+  config.voters.assign(founders.begin(), learners);
+  config.learners.assign(learners, founders.end());
+  if (keyspace != nullptr) {
+    config.disks = keyspace->disks;
+    if (!keyspace->voters.empty()) {
+      config.voters = keyspace->voters;
+      config.learners = keyspace->learners;
+    }
+  }
+  return config;
 }
 
-bool Metadata::refresh(const kv::Machine& rows, const std::vector<NodeId>& members) {
+void Metadata::begin(KeyspaceTable keyspaces, const std::vector<NodeId>& founders) {
+  keyspaces_ = std::move(keyspaces);
+  voters_ = keyspaces_.members.version != 0 ? keyspaces_.members.voters()
+                                            : first_configuration(founders, nullptr).voters;
+}
+
+bool Metadata::refresh(const kv::Machine& rows, const std::vector<NodeId>& founders) {
   seen_ = rows.applied();
-  read_row(rows, kVotersRowKey, decode_nodes, voters_);
-  for (const auto node : members) {
-    const auto read = [&](const Bytes& key, auto decode, auto& known) {
-      const auto row = rows.get(key);
-      if (const auto value = row ? decode(*row) : std::nullopt) {
-        known[node] = *value;
-      }
-    };
-    read(member_row_key(node), decode_incarnation, registered_);
-    read(disk_row_key(node), decode_incarnation, asked_);
-    read(replica_row_key(node), decode_replica, replicas_);
-  }
   KeyspaceTable table;
   read_row(rows, kKeyspacesRowKey, decode_keyspaces, table);
-  if (const bool invalid = std::exchange(invalid_, false);
-      invalid ? table.version == 0 : table.version <= keyspaces_.version) {
-    return false;
+  const bool changed =
+      std::exchange(invalid_, false) ? table.version != 0 : table.version > keyspaces_.version;
+  if (changed) {
+    keyspaces_ = std::move(table);
   }
-  keyspaces_ = std::move(table);
-  return true;
+  const auto& list = keyspaces_.members;
+  if (list.version == 0) {
+    read_row(rows, kVotersRowKey, decode_nodes, voters_);
+    std::ranges::for_each(founders, [&](NodeId node) { read_node(rows, node); });
+    return changed;
+  }
+  voters_ = list.voters();
+  std::ranges::for_each(list.members, [&](const ClusterMember& one) { read_node(rows, one.id); });
+  std::erase_if(replicas_, [&](const auto& entry) { return list.is_removed(entry.first); });
+  return changed;
+}
+
+void Metadata::read_node(const kv::Machine& rows, NodeId node) {
+  const auto read = [&](const Bytes& key, auto decode, auto& known) {
+    const auto row = rows.get(key);
+    if (const auto value = row ? decode(*row) : std::nullopt) {
+      known[node] = *value;
+    }
+  };
+  read(member_row_key(node), decode_incarnation, registered_);
+  read(disk_row_key(node), decode_incarnation, asked_);
+  read(replica_row_key(node), decode_replica, replicas_);
 }
 
 const Keyspace* Metadata::keyspace_of(PartitionId id) const {
@@ -68,14 +89,6 @@ bool Metadata::is_leaderless(PartitionId id) const {
 
 bool Metadata::votes(NodeId node) const {
   return std::find(voters_.begin(), voters_.end(), node) != voters_.end();
-}
-
-raft::Config Metadata::first_configuration(const std::vector<NodeId>& members) const {
-  raft::Config config;
-  config.voters = voters_;
-  std::ranges::copy_if(members, std::back_inserter(config.learners),
-                       [this](NodeId node) { return !votes(node); });
-  return config;
 }
 
 Incarnation Metadata::disk_of(NodeId node) const {

@@ -14,12 +14,15 @@
 
 namespace kvorum::node {
 
+// What a group begins with on every node. `keyspace` is null for group 0.
+raft::Config first_configuration(const std::vector<NodeId>& founders, const Keyspace* keyspace);
+
 class Metadata {
  public:
   // Before group 0 says otherwise.
-  void begin(KeyspaceTable keyspaces, const std::vector<NodeId>& members);
+  void begin(KeyspaceTable keyspaces, const std::vector<NodeId>& founders);
   // Reads the rows; what is not there stays as it is known. True: the keyspaces have changed.
-  bool refresh(const kv::Machine& rows, const std::vector<NodeId>& members);
+  bool refresh(const kv::Machine& rows, const std::vector<NodeId>& founders);
   Index seen() const { return seen_; }  // the applied index of that
   // The copy may come from damaged data: the next refresh() replaces it, whatever its version.
   void invalidate() {
@@ -34,14 +37,13 @@ class Metadata {
   bool is_dropped(PartitionId id) const;
   bool is_leaderless(PartitionId id) const;
 
-  const std::vector<NodeId>& voters() const { return voters_; }  // of data partitions
+  const std::vector<NodeId>& voters() const { return voters_; }  // that all groups work towards
   bool votes(NodeId node) const;
-  // Of a new group: these voters, and the other members as learners.
-  raft::Config first_configuration(const std::vector<NodeId>& members) const;
   // The first incarnation of each node.
   const std::map<NodeId, Incarnation>& registered() const { return registered_; }
   // That is to vote for the node; 0: none is known yet.
   Incarnation disk_of(NodeId node) const;
+  bool has_changed_disk(NodeId node) const { return asked_.contains(node); }
   // Whose votes count from the beginning in a group that is made now.
   std::map<NodeId, Incarnation> later_disks() const;
 
@@ -49,6 +51,8 @@ class Metadata {
   const Keyspace* keyspace_of(PartitionId id) const;
 
  private:
+  void read_node(const kv::Machine& rows, NodeId node);
+
   Index seen_;
   bool invalid_ = false;
   KeyspaceTable keyspaces_;

@@ -15,12 +15,10 @@ std::optional<Error> MetadataChange::cancel(Session& session) {
 }
 
 void MetadataChange::on_applied(Session& session) {
-  deps_.runtime.wake(session.id);
   if (!result_.took_effect()) {
-    session.queue.front().started = false;
-    --session.started;
-    return;
+    return start_again(session);
   }
+  deps_.runtime.wake(session.id);
   // A write that begins after the answer must not be of what is gone, or meet nodes that lack what
   // is new: all that are up have heard of it by then.
   applied_ = true;
@@ -38,6 +36,12 @@ void MetadataChange::on_applied(Session& session) {
                         Query{deps_.runtime.self(), node, 0, KeyspaceId(), {}, encoded});
     }
   }
+}
+
+void MetadataChange::start_again(Session& session) {
+  deps_.runtime.wake(session.id);
+  session.queue.front().started = false;
+  --session.started;
 }
 
 void MetadataChange::propose(const Session& session, const Command& command,

@@ -11,7 +11,7 @@
 namespace kvorum::node {
 
 ClusterModule::ClusterModule(const Deps& deps)
-    : membership(deps.runtime.self(), deps.runtime.options().members),
+    : membership(deps.runtime.options()),
       clock(deps.runtime, metadata, deps.meta),
       bootstrap(deps.runtime, membership, metadata, deps.meta),
       health(deps.runtime, membership, metadata, deps.meta, bootstrap),

@@ -22,10 +22,14 @@ Answer refusal(const Query& query, ErrorCode code, ByteView why) {
 }  // namespace
 
 void Queries::ask(ConnId conn, Query query) {
+  outgoing_.push_back(ask_self(conn, std::move(query)));
+}
+
+Query Queries::ask_self(ConnId conn, Query query) {
   query.id = next_id_++;
   conns_.emplace(query.id, conn);
-  outgoing_.push_back(query);
-  open_[conn].push_back({std::move(query), std::nullopt});
+  open_[conn].push_back({query, std::nullopt});
+  return query;
 }
 
 bool Queries::settled(ConnId conn) const {

@@ -26,7 +26,9 @@ class Queries {
 
   // Gives it its id and sends it with the next drain().
   void ask(ConnId conn, Query query);
-  // The same for nobody: the answer is not waited for.
+  // Returns it with its id instead, for this node to pass the answer to answered().
+  Query ask_self(ConnId conn, Query query);
+  // For nobody: the answer is not waited for.
   void tell(Query query) {
     query.id = next_id_++;
     outgoing_.push_back(std::move(query));

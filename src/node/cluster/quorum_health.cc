@@ -76,7 +76,7 @@ std::string QuorumHealth::diagnosis() const {
   }
   return fmt::format(
       "{} came with an empty data directory and no vote, so no majority of the {} voters has the "
-      "data: bring back the old directories",
+      "data: bring back the old directories, or run `kvorum recover`",
       name_nodes(empty), voters.size());
 }
 

@@ -30,24 +30,32 @@ std::string VersionGate::objection(const PeerHello& peer) const {
 }
 
 void VersionGate::raise() {
-  if (current_ == kNewestVersion || meta_.raft().role() != raft::Role::kLeader ||
-      !metadata_.is_formed() || meta_.has_proposals() ||
-      metadata_.registered().size() < membership_.nodes().size()) {
-    return;
-  }
-  auto oldest = kNewestVersion;
-  for (const auto node : membership_.nodes()) {
-    const auto peer = membership_.peers().find(node);
-    if (node != runtime_.self()) {
-      oldest =
-          std::min(oldest, membership_.is_up(node) ? peer->second.hello.program : kFirstVersion);
+  if (current_ < kNewestVersion && meta_.raft().role() == raft::Role::kLeader &&
+      metadata_.is_formed() && !meta_.has_proposals()) {
+    if (const auto version = possible_without({}); version > current_) {
+      propose(version, ConnId());
     }
   }
-  if (oldest <= current_) {
-    return;
+}
+
+std::uint32_t VersionGate::possible_without(const std::vector<NodeId>& nodes) const {
+  auto oldest = kNewestVersion;
+  for (const auto node : membership_.nodes()) {
+    if (has_node(nodes, node)) {
+      continue;
+    }
+    const bool is_self = node == runtime_.self();
+    if (!metadata_.registered().contains(node) || (!is_self && !membership_.is_up(node))) {
+      return current_;
+    }
+    oldest = is_self ? oldest : std::min(oldest, membership_.peers().at(node).hello.program);
   }
+  return oldest;
+}
+
+void VersionGate::propose(std::uint32_t version, ConnId owner) {
   const auto before = std::to_string(current_);
-  const auto after = std::to_string(oldest);
+  const auto after = std::to_string(version);
   const auto formation = bootstrap_.new_formation_id();
   Command command;
   if (current_ > kFirstVersion) {
@@ -60,7 +68,7 @@ void VersionGate::raise() {
     command.op = Op::kMSetNx;
     command.args = {kVersionRowKey, after, kFormationRowKey, formation};
   }
-  meta_.propose(command, ConnId());
+  meta_.propose(command, owner);
 }
 
 void VersionGate::refresh() {

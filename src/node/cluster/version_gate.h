@@ -34,6 +34,10 @@ class VersionGate {
 
   // The leader of group 0 proposes a newer version once all nodes are up and can read it.
   void raise();
+  // The newest version that the cluster could have now if these nodes were removed.
+  std::uint32_t possible_without(const std::vector<NodeId>& nodes) const;
+  // `owner` is the connection that waits for the result, or none.
+  void propose(std::uint32_t version, ConnId owner);
   // Adopts the version that group 0 has applied.
   void refresh();
   // Adds the version marker to the first batch that needs it.

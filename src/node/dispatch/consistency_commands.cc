@@ -84,7 +84,7 @@ void ConsistencyCommands::session_token(Session& session, Args args, ReplyWriter
     const auto* keyspace = deps_.keyspaces.of(session);
     return reply.bulk(keyspace != nullptr && keyspace->leaderless()
                           ? deps_.tokens.format(session)
-                          : to_string(SessionToken{deps_.runtime.options().cluster,
+                          : to_string(SessionToken{deps_.membership.token_id(),
                                                    session.seen_partition, session.seen_index}));
   }
   const bool fresh = same_word(args[1], "NEW");
@@ -110,8 +110,9 @@ void ConsistencyCommands::session_token(Session& session, Args args, ReplyWriter
   if (!token) {
     return reply.error(token.error());
   }
-  if (token->cluster != deps_.runtime.options().cluster) {
-    return reply.error({ErrorCode::kToken, "that session token is another cluster's"});
+  if (token->cluster != deps_.membership.token_id()) {
+    return reply.error(
+        {ErrorCode::kToken, "that session token is another cluster's, or from before a recovery"});
   }
   if (token->index && deps_.partitions.find(token->partition) == nullptr) {
     return reply.error(
@@ -141,7 +142,7 @@ void ConsistencyCommands::where(const Session& session, Args args, ReplyWriter& 
     }
   };
   if (keyspace->leaderless()) {
-    const auto replicas = keyspace->replicas(id, deps_.membership.nodes());
+    const auto replicas = keyspace->replicas(id, deps_.membership.founders());
     reply.map(3);
     reply.bulk("slot");
     reply.integer(slot.value());

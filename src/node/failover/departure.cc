@@ -75,7 +75,7 @@ void Departure::notify(NodeId target) {
     // Clients ignore a sequence number that they have seen, even if another node sent it.
     out.integer(runtime_.now().wall.value());
     out.integer(kMovingTimeout / 1s);
-    wants_endpoint ? out.bulk(runtime_.options().endpoints.at(target).text()) : out.nil();
+    wants_endpoint ? out.bulk(membership_.address(target).client_text()) : out.nil();
     pipeline_.push(sessions_.at(conn), {4, std::make_shared<const Bytes>(std::move(recorded))});
   }
 }

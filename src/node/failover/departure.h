@@ -20,11 +20,12 @@ class Departure {
   static constexpr Duration kHandoverTimeout = 1s;
   static constexpr Duration kMovingTimeout = 3s;
 
-  Departure(Runtime& runtime, Sessions& sessions, Pipeline& pipeline, const NodeMonitor& monitor,
-            const Primary& primary)
+  Departure(Runtime& runtime, Sessions& sessions, Pipeline& pipeline, const Membership& membership,
+            const NodeMonitor& monitor, const Primary& primary)
       : runtime_(runtime),
         sessions_(sessions),
         pipeline_(pipeline),
+        membership_(membership),
         monitor_(monitor),
         primary_(primary) {}
 
@@ -46,6 +47,7 @@ class Departure {
   Runtime& runtime_;
   Sessions& sessions_;
   Pipeline& pipeline_;
+  const Membership& membership_;
   const NodeMonitor& monitor_;
   const Primary& primary_;
   std::map<ConnId, bool> wants_endpoint_;  // of each connection that asked for notifications

@@ -105,7 +105,7 @@ void SentinelEvents::announce_node(NodeId node) {
   if (std::exchange(announced.sentinel_port, port) != port && port != 0 && node != options.self) {
     publish("+sentinel",
             fmt::format("sentinel {} {} {} @ {} {}", sentinel_id(options.cluster, node),
-                        options.endpoints.at(node).host, port, options.sentinel_name,
+                        membership_.address(node).host, port, options.sentinel_name,
                         address(announced_primary_)));
   }
 }
@@ -144,16 +144,16 @@ void SentinelEvents::publish(ByteView channel, ByteView message, Instant happene
 }
 
 std::string SentinelEvents::address(NodeId node) const {
-  const auto& endpoint = runtime_.options().endpoints.at(node);
-  return fmt::format("{} {}", endpoint.host, endpoint.port);
+  const auto endpoint = membership_.address(node);
+  return fmt::format("{} {}", endpoint.host, endpoint.client_port);
 }
 
 std::string SentinelEvents::instance(NodeId node) const {
   const auto& options = runtime_.options();
   return node == announced_primary_
              ? fmt::format("master {} {}", options.sentinel_name, address(node))
-             : fmt::format("slave {} {} @ {} {}", options.endpoints.at(node).text(), address(node),
-                           options.sentinel_name, address(announced_primary_));
+             : fmt::format("slave {} {} @ {} {}", membership_.address(node).client_text(),
+                           address(node), options.sentinel_name, address(announced_primary_));
 }
 
 }  // namespace kvorum::node

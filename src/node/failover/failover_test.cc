@@ -20,7 +20,7 @@ struct ConfiguredCluster : ClusterFixture {
     options.sentinel_port = 26379;
     options.sentinel_name = "m";
     for (const auto node : options.members) {
-      options.endpoints[node] = {"h" + std::to_string(node.value()), 7001};
+      options.addresses[node] = {"h" + std::to_string(node.value()), 7001};
     }
   }
 };

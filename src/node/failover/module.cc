@@ -12,7 +12,8 @@ FailoverModule::FailoverModule(const Deps& deps)
       command_(deps.runtime, deps.cluster, monitor_, primary_),
       port_({deps.runtime, deps.sessions, deps.authorizer, monitor_, primary_, events_, command_}),
       stranded_(deps.runtime, deps.sessions, deps.cluster.keyspaces, monitor_, primary_),
-      departure_(deps.runtime, deps.sessions, deps.pipeline, monitor_, primary_) {
+      departure_(deps.runtime, deps.sessions, deps.pipeline, deps.cluster.membership, monitor_,
+                 primary_) {
   deps.dispatch.dispatcher.on_sentinel_port(std::bind_front(&SentinelPort::make_request, &port_));
   deps.dispatch.client_commands.on_maint_notifications(
       std::bind_front(&Departure::configure, &departure_));

@@ -96,10 +96,10 @@ void SentinelCommand::run_named(ByteView subcommand, bool confirmed, ReplyWriter
   } else if (!confirmed) {
     reply.error(no_primary());
   } else if (subcommand == "get-master-addr-by-name") {
-    const auto& endpoint = runtime_.options().endpoints.at(primary_.node());
+    const auto endpoint = cluster_.membership.address(primary_.node());
     reply.array(2);
     reply.bulk(endpoint.host);
-    reply.bulk(std::to_string(endpoint.port));
+    reply.bulk(std::to_string(endpoint.client_port));
   } else if (subcommand == "master") {
     write(master(), reply);
   } else if (subcommand == "failover") {
@@ -139,8 +139,8 @@ std::string SentinelCommand::info(Args sections) const {
     if (known) {
       text += fmt::format("master0:name={},status={},address={},slaves={},sentinels={}\r\n",
                           options.sentinel_name, primary_.is_usable() ? "ok" : "sdown",
-                          options.endpoints.at(primary_.node()).text(), replicas().size(),
-                          other_sentinels().size() + 1);
+                          cluster_.membership.address(primary_.node()).client_text(),
+                          replicas().size(), other_sentinels().size() + 1);
     }
   }
   return text;
@@ -157,7 +157,7 @@ SentinelCommand::Fields SentinelCommand::instance(NodeId node, std::string name,
                                                   std::string flags) const {
   const auto& options = runtime_.options();
   return {{"name", std::move(name)},
-          {"ip", options.endpoints.at(node).host},
+          {"ip", cluster_.membership.address(node).host},
           {"port", std::to_string(port)},
           {"runid", sentinel_id(options.cluster, node)},
           {"flags", std::move(flags)},
@@ -167,7 +167,8 @@ SentinelCommand::Fields SentinelCommand::instance(NodeId node, std::string name,
 SentinelCommand::Fields SentinelCommand::master() const {
   const auto& options = runtime_.options();
   const auto node = primary_.node();
-  auto fields = instance(node, options.sentinel_name, options.endpoints.at(node).port, "master");
+  auto fields = instance(node, options.sentinel_name, cluster_.membership.address(node).client_port,
+                         "master");
   fields.emplace_back("role-reported", "master");
   fields.emplace_back("config-epoch", std::to_string(primary_.epoch()));
   fields.emplace_back("num-slaves", std::to_string(cluster_.membership.nodes().size() - 1));
@@ -177,19 +178,19 @@ SentinelCommand::Fields SentinelCommand::master() const {
 }
 
 std::vector<SentinelCommand::Fields> SentinelCommand::replicas() const {
-  const auto& endpoints = runtime_.options().endpoints;
   std::vector<Fields> all;
   for (const auto node : cluster_.membership.nodes()) {
     if (node == primary_.node()) {
       continue;
     }
     const bool down = monitor_.health(node) >= NodeHealth::kUnavailable;
-    auto& fields =
-        all.emplace_back(instance(node, endpoints.at(node).text(), endpoints.at(node).port,
-                                  down ? "s_down,slave,disconnected" : "slave"));
+    auto& fields = all.emplace_back(instance(node, cluster_.membership.address(node).client_text(),
+                                             cluster_.membership.address(node).client_port,
+                                             down ? "s_down,slave,disconnected" : "slave"));
     fields.emplace_back("master-link-status", down ? "err" : "ok");
-    fields.emplace_back("master-host", endpoints.at(primary_.node()).host);
-    fields.emplace_back("master-port", std::to_string(endpoints.at(primary_.node()).port));
+    fields.emplace_back("master-host", cluster_.membership.address(primary_.node()).host);
+    fields.emplace_back("master-port",
+                        std::to_string(cluster_.membership.address(primary_.node()).client_port));
   }
   return all;
 }

@@ -23,6 +23,7 @@ void set_request(const Command& command, ByteView key, ByteView value, const Cou
   request.tag = command.op == Op::kSet ? tag_of(command) : 0;
   request.deleted = command.op == Op::kDel;
   request.w = counts.w;
+  request.share = counts.share;
   request.sloppy = counts.sloppy;
   request.after = counts.since != nullptr ? counts.since->stamp : HybridTime();
   if (counts.since != nullptr && counts.catches_up) {
@@ -86,12 +87,13 @@ std::uint64_t CoreRequests::begin(ConnId conn, const Keyspace& keyspace, const C
       parts_.emplace(ticket, Part{id, i});
     }
     const auto partition = keyspace.partition_of(slot_of(key));
-    request.remote = request.remote || !core_->holds(partition);
+    request.remote = request.remote || !core_->coordinates(partition);
     if (!is_write(command.op)) {
       read_.ticket = ticket;
       read_.partition = partition;
       read_.key = key;
       read_.r = counts.r;
+      read_.share = counts.share;
       read_.since.reset();
       if (counts.since != nullptr) {
         read_.since = counts.since->seen;

@@ -28,6 +28,7 @@ struct Counts {
   // In a session, what that has seen: no read answers less, and a write comes behind it.
   const dynamo::Token* since = nullptr;
   bool catches_up = false;  // ... once its replica has all of it
+  Share share = Share::kCount;
 };
 
 class CoreRequests {

@@ -100,12 +100,25 @@ void Leaderless::configure(const Keyspace& keyspace, Now now) {
   config.interval = keyspace.flush_ms * 1ms;
   config.w = keyspace.w;
   config.causal = keyspace.causal;
-  config.everywhere = keyspace.n == membership_.nodes().size();
+  const auto& placement = keyspace.placement;
+  config.everywhere = keyspace.n == membership_.nodes().size() && !placement.is_moving();
   config.fenced = fenced_;
+  config.placement = placement.number;
+  config.phase = placement.phase;
+  config.complete = placement.complete;
+  config.skipped = placement.skipped;
+  core_->retire(table_.members.removed);
   for (const auto id : partitions_of(keyspace)) {
     config.id = id;
-    config.replicas = keyspace.replicas(id, membership_.nodes());
+    config.replicas = keyspace.replicas(id, membership_.founders());
+    if (placement.is_moving()) {
+      config.others = placement.others[id.value() - keyspace.first_partition.value()];
+    }
+    const bool held = core_->holds(id);
     core_->configure(config, now);
+    if (held && !core_->holds(id)) {
+      dropped_.push_back({id, keyspace.generation, false, true});
+    }
   }
 }
 
@@ -127,8 +140,12 @@ void Leaderless::configure(const KeyspaceTable& table, Now now) {
   }
   for (const auto& keyspace : table_.keyspaces) {
     const auto* before = old.find(keyspace.id);
-    if (keyspace.leaderless() && (before == nullptr || *before != keyspace)) {
+    if (keyspace.leaderless() && (before == nullptr || *before != keyspace ||
+                                  old.members.version != table_.members.version)) {
       configure(keyspace, now);
+    }
+    if (keyspace.placement.number != (before == nullptr ? 0 : before->placement.number)) {
+      placed_in_ = table_.version;
     }
   }
 }
@@ -167,14 +184,18 @@ void Leaderless::drain(Output& out, store::Batch& batch,
 
 void Leaderless::write(store::Batch& batch) {
   auto& operations = batch.operations;
+  const bool places = table_dirty_ && !has_stored_placements();
   if (std::exchange(table_dirty_, false)) {
     operations.push_back(put_keyspaces(table_));
   }
-  for (const auto& [partition, generation, whole] : std::exchange(dropped_, {})) {
+  for (const auto& [partition, generation, whole, moved] : std::exchange(dropped_, {})) {
     if (whole) {
       journal_.drop(partition, batch);
     } else {
       journal_.drop_rows(partition, generation, batch);
+    }
+    if (moved) {
+      operations.push_back(forget_cut(partition));
     }
   }
   const bool fresh = write_start(batch);
@@ -195,8 +216,9 @@ void Leaderless::write(store::Batch& batch) {
   for (const auto& cut : turn_.cuts) {
     operations.push_back(put_cut(cut));
   }
-  batch.sync = batch.sync || turn_.must_sync;
-  const bool waits = turn_.ticket != 0 || !turn_.send_after_persist.empty() || last || fresh;
+  batch.sync = batch.sync || turn_.must_sync || places;
+  const bool waits =
+      turn_.ticket != 0 || !turn_.send_after_persist.empty() || last || fresh || places;
   if (!waits && put.empty()) {
     return;
   }
@@ -210,6 +232,7 @@ void Leaderless::write(store::Batch& batch) {
     }
     pending_->put.emplace_back(partition, row);
   }
+  pending_->table = places ? table_.version : pending_->table;
   pending_->last = pending_->last || last;
   pending_->fresh = pending_->fresh || fresh;
   std::move(turn_.send_after_persist.begin(), turn_.send_after_persist.end(),
@@ -233,6 +256,7 @@ void Leaderless::persisted(std::uint64_t ticket, Now now) {
     for (const auto& [partition, row] : flight.put) {
       core_->on_disk(partition, row);
     }
+    synced_table_ = std::max(synced_table_, flight.table);
     stopped_ = stopped_ || flight.last;
     dropping_ = dropping_ && !flight.fresh;
   }
@@ -298,20 +322,16 @@ void Leaderless::start_over(Incarnation fenced, Now now) {
   }
   pending_.reset();
   persisted_sends_.clear();
-  start_dirty_ = dropping_ = true;
+  start_dirty_ = dropping_ = table_dirty_ = true;
 }
 
-// The rows are dropped by the same batch; cuts of no generation are not read.
+// The rows are dropped by the same batch.
 bool Leaderless::write_start(store::Batch& batch) {
   if (!std::exchange(start_dirty_, false)) {
     return false;
   }
   put_record(batch);
-  each_partition([&batch](PartitionId id) {
-    dynamo::CutWrite none;
-    none.partition = id;
-    batch.operations.push_back(put_cut(none));
-  });
+  each_partition([&batch](PartitionId id) { batch.operations.push_back(forget_cut(id)); });
   batch.sync = true;
   return true;
 }

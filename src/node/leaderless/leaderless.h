@@ -42,6 +42,7 @@ Result<Counts> leaderless_counts(const Keyspace& keyspace, const std::optional<L
 struct LeaderlessFlight {
   std::uint64_t ticket = 0;       // the node's
   std::uint64_t core_ticket = 0;  // 0: none
+  std::uint64_t table = 0;        // the version of the one that it syncs
   std::vector<dynamo::Message> messages;
   std::vector<std::pair<PartitionId, dynamo::KeyPrint>> put;  // rows that it writes
   bool last = false;                                          // of an orderly stop
@@ -58,6 +59,8 @@ class Leaderless final : public MemoryUser {
   const KeyspaceTable& table() const { return table_; }
   // A newer table: opens, changes and drops partitions.
   void configure(const KeyspaceTable& table, Now now);
+  // Whether a crash cannot bring back an older placement than that table's.
+  bool has_stored_placements() const { return synced_table_ >= placed_in_; }
   // Replicas of other nodes that are not waited for, nor listened to.
   void fence(std::vector<ReplicaId> fenced, Now now);
   // This replica was fenced, or its rows are those of the one that was: drops all of them, here and
@@ -129,10 +132,13 @@ class Leaderless final : public MemoryUser {
   dynamo::Output turn_;
   KeyspaceTable table_;
   bool table_dirty_ = false;
+  std::uint64_t placed_in_ = 0;  // the version that last changed a placement
+  std::uint64_t synced_table_ = 0;
   struct Dropped {  // to be taken off the disk
     PartitionId partition;
     Generation generation;
     bool whole = false;  // the partition, not only its rows
+    bool moved = false;  // to other nodes
   };
   std::vector<Dropped> dropped_;
   Journal journal_;

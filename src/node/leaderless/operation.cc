@@ -21,6 +21,13 @@ void encode_for_answer(const Command& command, Bytes& out) {
   encode(bare, out);
 }
 
+Share share_of(const std::optional<Level>& asked) {
+  if (asked && asked->kind == LevelKind::kQuorum && asked->w == 0 && asked->r == 0) {
+    return Share::kMajority;
+  }
+  return asked && asked->kind == LevelKind::kAll ? Share::kAll : Share::kCount;
+}
+
 }  // namespace
 
 bool LeaderlessOperation::reply_at_once(Session& session, const Command& command) {
@@ -54,7 +61,7 @@ void LeaderlessOperation::reply(Session& session) {
   if (terms_.with_receipt) {
     reply.array(2);
   }
-  fill_receipt(session, request.results, keyspace == nullptr ? Keyspace() : *keyspace);
+  fill_receipt(session, request.results, keyspace != nullptr && keyspace->flush_ms == 0);
   if (const auto failed = failure_of(command, request.results)) {
     session.receipt.outcome = outcome_of(failed->code);
     session.receipt.path = Path::kNone;
@@ -91,12 +98,18 @@ std::optional<Error> LeaderlessOperation::on_keyspace_dropped(Session&, bool sta
 
 Counts LeaderlessOperation::counts(const Session& session) const {
   const auto& met = terms_.met;
-  return {met.w, met.r, met.sloppy, terms_.in_session ? &session.leaderless.token : nullptr,
-          terms_.catches_up};
+  return {met.w,
+          met.r,
+          met.sloppy,
+          terms_.in_session ? &session.leaderless.token : nullptr,
+          terms_.catches_up,
+          share_of(terms_.asked)};
 }
 
 bool LeaderlessOperation::read_at_once(Session& session, const Command& command) {
-  if (terms_.met.r != 1 || command.args.size() != 1) {
+  // A placement that came after the level was resolved may have more replicas.
+  if (terms_.met.r != 1 || command.args.size() != 1 ||
+      (deps_.keyspaces.of(session)->n > 1 && share_of(terms_.asked) != Share::kCount)) {
     return false;
   }
   const bool values = command.op == Op::kGet || command.op == Op::kMGet ||
@@ -147,7 +160,7 @@ bool LeaderlessOperation::write_at_once(Session& session, const Command& command
   if (terms_.with_receipt) {
     reply.array(2);
   }
-  fill_receipt(session, {result, 1}, *deps_.keyspaces.of(session));
+  fill_receipt(session, {result, 1}, deps_.keyspaces.of(session)->flush_ms == 0);
   reply_written(command, {result, 1}, reply);
   if (terms_.with_receipt) {
     deps_.tokens.reply_receipt(session, reply);
@@ -156,14 +169,14 @@ bool LeaderlessOperation::write_at_once(Session& session, const Command& command
 }
 
 void LeaderlessOperation::fill_receipt(Session& session, std::span<const dynamo::Result> results,
-                                       const Keyspace& keyspace) {
+                                       bool fsynced) {
   const auto& result = results.front();
   auto& receipt = session.receipt;
   receipt = this->receipt();
   receipt.leaderless = true;
   receipt.path = Path::kCoordinator;
   receipt.coordinator = result.coordinator;
-  receipt.durable = deps_.runtime.options().durable && keyspace.flush_ms == 0;
+  receipt.durable = deps_.runtime.options().durable && fsynced;
   receipt.wrote = writes() && result.dot.counter != 0;
   const auto now = deps_.tokens.time_of(session, terms_);
   const auto live = look(result.row, now);

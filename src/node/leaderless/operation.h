@@ -60,8 +60,7 @@ class LeaderlessOperation final : public DataRequest {
   // Succeeds if the read needs neither another replica nor the disk.
   bool read_at_once(Session& session, const Command& command);
   bool write_at_once(Session& session, const Command& command);
-  void fill_receipt(Session& session, std::span<const dynamo::Result> results,
-                    const Keyspace& keyspace);
+  void fill_receipt(Session& session, std::span<const dynamo::Result> results, bool fsynced);
 
   const Deps& deps_;
   std::uint64_t id_ = 0;  // in CoreRequests

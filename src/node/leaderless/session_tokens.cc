@@ -37,7 +37,7 @@ void SessionTokens::on_read(Session& session, const Terms& terms, const dynamo::
 }
 
 std::string SessionTokens::format(const Session& session) const {
-  auto text = fmt::format("{}{:016x}-{}", kLeaderlessToken, runtime_.options().cluster.value(),
+  auto text = fmt::format("{}{:016x}-{}", kLeaderlessToken, membership_.token_id().value(),
                           dynamo::to_text(session.leaderless.token));
   return text + fmt::format("-{:08x}", sum_of(text));
 }
@@ -50,8 +50,9 @@ Result<dynamo::Token> SessionTokens::parse(ByteView whole) const {
   if (!cluster || text.size() <= kClusterDigits || text[kClusterDigits] != '-') {
     return fail(ErrorCode::kToken, "that is no session token");
   }
-  if (ClusterId(*cluster) != runtime_.options().cluster) {
-    return fail(ErrorCode::kToken, "that session token is another cluster's");
+  if (ClusterId(*cluster) != membership_.token_id()) {
+    return fail(ErrorCode::kToken,
+                "that session token is another cluster's, or from before a recovery");
   }
   const auto end = std::max(whole.rfind('-'), kLeaderlessToken.size() + kClusterDigits + 1);
   const auto sum = parse_number<std::uint32_t>(whole.substr(std::min(end + 1, whole.size())), 16);
@@ -63,10 +64,12 @@ Result<dynamo::Token> SessionTokens::parse(ByteView whole) const {
   if (token && token->stamp.packed > kLastStamp) {
     return fail(ErrorCode::kToken, "that session token is from the future");
   }
-  const bool known = !token || std::all_of(token->seen.seen().begin(), token->seen.seen().end(),
-                                           [&](const dynamo::Context::Seen& seen) {
-                                             return membership_.contains(seen.replica.node);
-                                           });
+  const bool known =
+      !token || std::all_of(token->seen.seen().begin(), token->seen.seen().end(),
+                            [&](const dynamo::Context::Seen& seen) {
+                              return membership_.contains(seen.replica.node) ||
+                                     membership_.list().is_removed(seen.replica.node);
+                            });
   return known ? token : fail(ErrorCode::kToken, "that session token names unknown nodes");
 }
 

@@ -42,7 +42,9 @@ Result<std::optional<dynamo::CutWrite>> read_cut(const store::Store& store, Part
   cut.partition = partition;
   cut.generation = Generation(reader.fixed<std::uint64_t>());
   cut.refilled = reader.fixed<std::uint8_t>() != 0;
-  if (!decode(reader, cut.cut) || !decode(reader, cut.known) || !reader.done()) {
+  const bool whole = decode(reader, cut.cut) && decode(reader, cut.known);
+  cut.copied = reader.rest().empty() ? 0 : reader.varint();
+  if (!whole || !reader.done()) {
     return fail(ErrorCode::kCorrupt, "the cut of partition {} is damaged", partition.value());
   }
   return cut;
@@ -54,7 +56,17 @@ store::Operation put_cut(const dynamo::CutWrite& cut) {
   put_fixed(out, static_cast<std::uint8_t>(cut.refilled));
   encode(cut.cut, out);
   encode(cut.known, out);
+  if (cut.copied != 0) {
+    put_varint(out, cut.copied);
+  }
   return store::PutRecord{cut_name(cut.partition), std::move(out)};
+}
+
+// Cuts of no generation are not read.
+store::Operation forget_cut(PartitionId partition) {
+  dynamo::CutWrite none;
+  none.partition = partition;
+  return put_cut(none);
 }
 
 }  // namespace kvorum::node

@@ -13,5 +13,6 @@ store::Operation put_keyspaces(const KeyspaceTable& table);
 
 Result<std::optional<dynamo::CutWrite>> read_cut(const store::Store& store, PartitionId partition);
 store::Operation put_cut(const dynamo::CutWrite& cut);
+store::Operation forget_cut(PartitionId partition);
 
 }  // namespace kvorum::node

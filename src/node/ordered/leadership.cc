@@ -33,6 +33,7 @@ Result<void> Leadership::request_keyspace(const Session& session) {
     if (!leader) {
       return fail(ErrorCode::kNoLeader);
     }
+    deps_.balancer.pin(id);
     if (leader != deps_.runtime.self()) {
       leaders[leader].push_back(id);
     }
@@ -65,6 +66,7 @@ void Leadership::on_leader_unreachable(PartitionId id) {
   command.op = Op::kLead;
   Bytes encoded;
   encode(command, encoded);
+  deps_.balancer.pin(id);
   deps_.queries.tell(Query{deps_.runtime.self(), leader, 0, of->id, {id}, std::move(encoded)});
 }
 

@@ -11,6 +11,7 @@
 #include "node/cluster/metadata.h"
 #include "node/cluster/peer_request.h"
 #include "node/cluster/queries.h"
+#include "node/ordered/leader_balancer.h"
 #include "node/ordered/partitions.h"
 #include "node/ordered/quarantine.h"
 #include "node/runtime.h"
@@ -29,6 +30,7 @@ class Leadership {
     const Keyspaces& keyspaces;
     Partitions& partitions;
     const Quarantine& quarantine;
+    LeaderBalancer& balancer;
   };
 
   explicit Leadership(const Deps& deps) : deps_(deps) {}

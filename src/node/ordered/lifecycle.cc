@@ -11,14 +11,13 @@
 
 namespace kvorum::node {
 
-Result<void> PartitionLifecycle::open(PartitionId id, const store::Store& store,
-                                      const std::map<NodeId, Incarnation>& disks) {
+Result<void> PartitionLifecycle::open(PartitionId id, const store::Store& store) {
   if (deps_.partitions.find(id) != nullptr) {
     return {};
   }
   auto partition = std::make_unique<Partition>(id, deps_.partition_deps);
-  auto config = deps_.metadata.first_configuration(deps_.membership.nodes());
-  config.disks = disks;
+  const auto config =
+      first_configuration(deps_.membership.founders(), deps_.metadata.keyspace_of(id));
   if (auto opened = partition->open(store, config, deps_.runtime.now()); !opened) {
     return opened;
   }
@@ -36,7 +35,7 @@ Result<void> PartitionLifecycle::open_stored(const store::Store& store) {
     if (deps_.metadata.is_dropped(id)) {
       dropped_.push_back(id);
     } else if (!deps_.metadata.is_leaderless(id)) {
-      if (auto opened = open(id, store, {}); !opened) {
+      if (auto opened = open(id, store); !opened) {
         return opened;
       }
     }
@@ -50,7 +49,7 @@ Result<void> PartitionLifecycle::open_cataloged(const store::Store& store) {
       continue;
     }
     for (const auto id : partitions_of(keyspace)) {
-      if (auto added = open(id, store, keyspace.disks); !added) {
+      if (auto added = open(id, store); !added) {
         return added;
       }
     }

@@ -1,7 +1,6 @@
 // Opens and drops ordered partitions as the keyspace catalog changes.
 #pragma once
 
-#include <map>
 #include <vector>
 
 #include "node/cluster/bootstrap.h"
@@ -32,9 +31,7 @@ class PartitionLifecycle {
 
   explicit PartitionLifecycle(const Deps& deps) : deps_(deps) {}
 
-  // `disks` names the voters' incarnations where they differ from the registered ones.
-  Result<void> open(PartitionId id, const store::Store& store,
-                    const std::map<NodeId, Incarnation>& disks);
+  Result<void> open(PartitionId id, const store::Store& store);
   // Opens all that the disk holds, since the stored catalog may be older than they are.
   Result<void> open_stored(const store::Store& store);
   // Opens those that the catalog names.

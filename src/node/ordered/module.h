@@ -53,6 +53,8 @@ struct OrderedModule {
   OrderedWrite::Deps writes;
   ScriptKill::Deps kills;
   WriteReplies write_replies;
+  Reconfigurer reconfigurer;
+  LeaderBalancer balancer;
   Leadership leadership;
   VoterRecovery voter_recovery;
   MarkerGate marker_gate;

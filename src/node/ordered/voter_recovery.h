@@ -1,5 +1,6 @@
 // A node that lost its disk returns as a new incarnation without a vote. It requests the vote in
-// group 0, and then the leader of each group makes two configuration changes:
+// group 0, and then the leader of each group makes two configuration changes
+// (reconfigurer.h):
 //
 //   1. The node becomes a learner. The others commit this alone, so they hold everything that the
 //      old disk had acknowledged.
@@ -33,8 +34,6 @@ class VoterRecovery {
   bool is_voteless() const;
   // Once a majority of the other voters has been connected for a while.
   void request_vote();
-  // Proposes the next change in each group that this node leads.
-  void reconfigure();
 
  private:
   Deps deps_;

@@ -15,9 +15,16 @@ Relay::Relay(Runtime& runtime, const Membership& membership, Subscriptions& loca
       local_(local),
       has_delivered_(std::move(has_delivered)) {
   local_.on_change(std::bind_front(&Relay::announce, this));
+  on_members();
+}
+
+// Only at the start do clients wait for links that are not up.
+void Relay::on_members() {
+  std::erase_if(peers_, [this](const auto& entry) { return !membership_.contains(entry.first); });
   for (const auto node : membership_.nodes()) {
-    if (node != runtime_.self()) {
-      resume(peers_[node]);
+    if (node != runtime_.self() && !peers_.contains(node)) {
+      auto& peer = peers_[node];
+      runtime_.iteration() == 1 || membership_.is_up(node) ? resume(peer) : give_up(peer);
     }
   }
 }

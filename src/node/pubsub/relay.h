@@ -73,6 +73,7 @@ class Relay {
   }
   static std::uint64_t count(const Counts& counts, const Publication& message);
 
+  void on_members();
   void on_link(NodeId node, bool up);
   // Returns false if the query is not for this module.
   bool on_query(const Query& query);

@@ -8,8 +8,19 @@
 namespace kvorum::node {
 
 bool LocalReader::holds(const Keyspace& keyspace, PartitionId partition) const {
-  return keyspace.leaderless() ? leaderless_.core().holds(partition)
+  return keyspace.leaderless() ? leaderless_.core().has_data(partition)
                                : partitions_.find(partition) != nullptr;
+}
+
+Result<void> LocalReader::check_held(const Keyspace& keyspace,
+                                     const std::vector<PartitionId>& partitions) const {
+  for (const auto partition : partitions) {
+    if (!holds(keyspace, partition)) {
+      return fail(ErrorCode::kStale, "partition {} moved while it was read; repeat the command",
+                  partition.value());
+    }
+  }
+  return {};
 }
 
 bool LocalReader::fetch_value(PartitionId id, const Command& search, ConnId conn) {

@@ -28,6 +28,9 @@ class LocalReader {
         leaderless_(leaderless) {}
 
   bool holds(const Keyspace& keyspace, PartitionId partition) const;
+  // After a read that took several iterations.
+  Result<void> check_held(const Keyspace& keyspace,
+                          const std::vector<PartitionId>& partitions) const;
   // Whether the value of KV.SEARCH's key is in memory. If not, `conn` is woken once it is.
   bool fetch_value(PartitionId id, const Command& search, ConnId conn);
   // Stops the node if the disk lacks a value.

@@ -58,6 +58,9 @@ void QueryServer::continue_scans() {
       send_answer(asked.query, tl::unexpected(deps_.keyspaces.missing()));
     } else if (!deps_.reader.continue_scan(ConnId(), *keyspace, asked.walk)) {
       return false;
+    } else if (const auto held = deps_.reader.check_held(*keyspace, asked.query.partitions);
+               !held) {
+      send_answer(asked.query, tl::unexpected(held.error()));
     } else if (deps_.memory.is_too_long(asked.walk.bytes())) {
       send_answer(asked.query, tl::unexpected(MemoryBudget::too_long()));
     } else {

@@ -56,11 +56,11 @@ Result<void> ScatterRead::start(Session& session, const Command& command) {
     encode(command, saved_command);
   }
   const auto& keyspace = *deps_.keyspaces.of(session);
+  local_ = looked_at(keyspace, command);
+  std::erase_if(local_,
+                [&](PartitionId partition) { return !deps_.reader.holds(keyspace, partition); });
   if (is_walk(command.op) || command.op == Op::kDbSize) {
-    auto here = looked_at(keyspace, command);
-    std::erase_if(here,
-                  [&](PartitionId partition) { return !deps_.reader.holds(keyspace, partition); });
-    walk_ = std::make_unique<Walk>(command, std::move(here));
+    walk_ = std::make_unique<Walk>(command, local_);
   }
   if (command.op == Op::kDump || command.op == Op::kDigest) {
     return {};
@@ -146,7 +146,7 @@ std::optional<Error> ScatterRead::on_keyspace_dropped(Session& session, bool sta
 }
 
 std::vector<NodeId> ScatterRead::holders(const Keyspace& keyspace, PartitionId partition) const {
-  return keyspace.leaderless() ? keyspace.replicas(partition, deps_.membership.nodes())
+  return keyspace.leaderless() ? keyspace.replicas(partition, deps_.membership.founders())
                                : deps_.membership.nodes();
 }
 
@@ -219,6 +219,9 @@ std::optional<Error> ScatterRead::reply_merged(const Keyspace& keyspace,
     if (one.answer->refused) {
       return error_of(*one.answer);
     }
+  }
+  if (const auto held = deps_.reader.check_held(keyspace, local_); !held) {
+    return held.error();
   }
   if (walk_ != nullptr && deps_.memory.is_too_long(walk_->bytes())) {
     return MemoryBudget::too_long();

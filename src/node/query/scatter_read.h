@@ -61,7 +61,8 @@ class ScatterRead final : public DataRequest {
                                     const Command& command, ReplyWriter& reply);
 
   const Deps& deps_;
-  std::unique_ptr<Walk> walk_;  // over the local partitions
+  std::vector<PartitionId> local_;
+  std::unique_ptr<Walk> walk_;  // over those
 };
 
 }  // namespace kvorum::node

@@ -19,7 +19,7 @@ StatsModule::StatsModule(const Deps& deps)
       status({deps.runtime, deps.disk, deps.memory, deps.cluster.membership, deps.cluster.metadata,
               deps.cluster.clock, deps.cluster.health, deps.cluster.version, deps.auth.users,
               deps.partitions, deps.ordered.voter_recovery, deps.leaderless.replica,
-              deps.leaderless.fencing}),
+              deps.leaderless.fencing, deps.members.command}),
       config(deps.runtime, deps.sessions, deps.cluster.metadata, deps.statistics,
              deps.cluster.settings) {
   auto& handlers = deps.handlers;

@@ -5,6 +5,7 @@
 #include "node/cluster/module.h"
 #include "node/dispatch/module.h"
 #include "node/leaderless/module.h"
+#include "node/members/module.h"
 #include "node/ordered/module.h"
 #include "node/ordered/partitions.h"
 #include "node/pubsub/module.h"
@@ -34,6 +35,7 @@ struct StatsModule {
     AuthModule& auth;
     OrderedModule& ordered;
     LeaderlessModule& leaderless;
+    MembersModule& members;
     DispatchModule& dispatch;
     PubSubModule& pubsub;
   };

@@ -17,6 +17,9 @@ const char* Readiness::state(bool write) const {
   if (keyspace == nullptr || !deps_.users.directory().is_known()) {
     return "not-formed";
   }
+  if (const auto own = deps_.membership.own_state(); own != MemberState::kActive) {
+    return own == MemberState::kJoining ? "joining" : "leaving";
+  }
   if (write && deps_.disk.is_low()) {
     return "disk-full";
   }
@@ -38,7 +41,7 @@ const char* Readiness::leaderless_state(const Keyspace& keyspace, bool write) co
     return "in-doubt";
   }
   for (const auto id : partitions_of(keyspace)) {
-    const auto replicas = keyspace.replicas(id, deps_.membership.nodes());
+    const auto replicas = keyspace.replicas(id, deps_.membership.founders());
     const auto up = std::count_if(replicas.begin(), replicas.end(), [this](NodeId node) {
       return node == deps_.runtime.self() || deps_.membership.is_up(node);
     });

@@ -42,7 +42,7 @@ std::string Status::text() const {
       stats.hints_dropped, stats.read_repairs, stats.sync_rounds, stats.sync_rows_sent,
       stats.sync_bytes_sent, stats.old_news, stats.refilling,
       deps_.fencing.in_doubt() ? " in-doubt:yes" : "");
-  return text + peer_lines(raft) + notes();
+  return text + peer_lines(raft) + deps_.members.status_lines() + notes();
 }
 
 std::string Status::peer_lines(const raft::Raft& raft) const {

@@ -12,6 +12,7 @@
 #include "node/cluster/version_gate.h"
 #include "node/leaderless/fencing.h"
 #include "node/leaderless/leaderless.h"
+#include "node/members/members_command.h"
 #include "node/ordered/partitions.h"
 #include "node/ordered/voter_recovery.h"
 #include "node/resources/disk_budget.h"
@@ -37,6 +38,7 @@ class Status {
     const VoterRecovery& voter_recovery;
     Leaderless& leaderless;
     const Fencing& fencing;
+    const MembersCommand& members;
   };
 
   explicit Status(const Deps& deps) : deps_(deps) {}

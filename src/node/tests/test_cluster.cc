@@ -72,6 +72,8 @@ void TestCluster::link(NodeId a, NodeId b) {
   const auto one = hello(a);
   const auto other = hello(b);
   auto& node = nodes_.at(a);
+  node.node->meet(other);
+  nodes_.at(b).node->meet(one);
   if (node.node->objection(other).empty() && nodes_.at(b).node->objection(one).empty()) {
     node.node->peer_up(other, now(node));
   }

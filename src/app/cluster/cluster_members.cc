@@ -1,0 +1,112 @@
+// kvorum cluster add and remove
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "app/cli/shell_line.h"
+#include "app/cluster/cluster_ops.h"
+#include "app/cluster/cluster_run.h"
+#include "app/members/admin.h"
+#include "app/verbs.h"
+
+namespace kvorum::app {
+namespace {
+
+// Connects to a running node other than `except`, if there is one.
+Result<Admin> connect_to_cluster(const ClusterDir& dir, const ClusterConfig& config,
+                                 NodeId except) {
+  auto nodes = running(dir, config);
+  if (nodes.empty()) {
+    return fail(ErrorCode::kGeneric, "the cluster in {} is not running", dir.shown());
+  }
+  std::ranges::stable_partition(nodes,
+                                [except](const Member& one) { return one.config.id != except; });
+  return Admin(endpoint_of(nodes.front().config));
+}
+
+// Its ports are as far from those of the last node as its id is.
+Result<NodeConfig> next_node(const ClusterConfig& config, NodeId id) {
+  const auto& last = config.nodes.back();
+  const int distance = static_cast<int>(id.value()) - static_cast<int>(last.id.value());
+  auto node = with_client_port(last, last.resp_port + distance);
+  if (!node) {
+    return fail(ErrorCode::kGeneric, "there is no room for another node's ports below 65536");
+  }
+  node->id = id;
+  const auto is_taken = [&](std::uint16_t port) {
+    return !port_is_free(node->host, port) ||
+           std::ranges::count(config.nodes, port, &NodeConfig::sentinel_port) > 0;
+  };
+  while (node->sentinel_port != 0 && is_taken(node->sentinel_port)) {
+    ++node->sentinel_port;
+  }
+  const auto taken = taken_port(*node);
+  return taken ? fail(ErrorCode::kGeneric, "{}", *taken) : Result<NodeConfig>(*node);
+}
+
+Result<void> add_node(const ClusterDir& dir, const ClusterConfig& config, Admin& admin) {
+  const auto node = admin.members().and_then([&](const MemberTable& table) {
+    return next_node(config, std::max(table.next_id, config.nodes.back().id.next()));
+  });
+  if (!node) {
+    return tl::unexpected(node.error());
+  }
+  const auto id = node->id;
+  auto started =
+      dir.mark_formed(id).and_then([&](bool) { return dir.append_node(*node); }).and_then([&] {
+        return start_node(dir, *node, to_string(admin.endpoint()));
+      });
+  if (!started) {
+    if (const auto table = admin.members(); table && table->find(id) == nullptr) {
+      dir.erase_nodes({id});
+    }
+    return started;
+  }
+  return admin.wait_until_settled(id).map([&](const MemberTable&) {
+    fmt::print("node {} has joined: redis-cli {}{}\n", id.value(),
+               address_flags(node->host, node->resp_port), tls_flags(config.tls));
+  });
+}
+
+Result<void> remove_node(const ClusterDir& dir, Admin& admin, NodeId id, bool force) {
+  return admin.remove(id, force)
+      .and_then([&] { return admin.wait_until_settled(id, true); })
+      .and_then([&](const MemberTable&) {
+        if (auto process = dir.find(id)) {
+          std::vector<Member> stopping;
+          stopping.push_back({NodeConfig{.id = id}, std::move(*process)});
+          stop_all(stopping);
+        }
+        return dir.erase_nodes({id});
+      })
+      .map([&] {
+        fmt::print("node {} is removed; its data directory {} is no longer needed\n", id.value(),
+                   dir.data_path(id));
+      });
+}
+
+}  // namespace
+
+int cluster_add(const std::string& data) {
+  ClusterDir dir(data);
+  hold_signals();
+  const auto added = open_for_change(dir).and_then([&](const ClusterConfig& config) {
+    return connect_to_cluster(dir, config, NodeId()).and_then([&](Admin admin) {
+      return add_node(dir, config, admin);
+    });
+  });
+  return added ? kOk : report(added.error());
+}
+
+int cluster_remove(const std::string& data, const std::string& word, bool force) {
+  ClusterDir dir(data);
+  const auto removed = open_node(dir, word).and_then([&](const NodeConfig& node) {
+    return dir.config()
+        .and_then(
+            [&](const ClusterConfig& config) { return connect_to_cluster(dir, config, node.id); })
+        .and_then([&](Admin admin) { return remove_node(dir, admin, node.id, force); });
+  });
+  return removed ? kOk : report(removed.error());
+}
+
+}  // namespace kvorum::app

@@ -1,0 +1,201 @@
+#include "app/members/admin.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <array>
+#include <iostream>
+#include <thread>
+
+#include "app/cluster/cluster_run.h"
+#include "app/verbs.h"
+#include "base/parse.h"
+
+namespace kvorum::app {
+namespace {
+
+constexpr Duration kPollInterval = 100ms;
+constexpr Duration kProgressInterval = 1s;
+constexpr Duration kSilenceTimeout = 30s;
+constexpr std::array<ByteView, 4> kTransientErrors = {"BUSY", "NOLEADER", "UNKNOWN", "LOADING"};
+
+const wire::Reply& field_of(const wire::Reply& map, ByteView name) {
+  static const wire::Reply kAbsent;
+  for (std::size_t i = 0; i + 1 < map.elements.size(); i += 2) {
+    if (map.elements[i].text == name) {
+      return map.elements[i + 1];
+    }
+  }
+  return kAbsent;
+}
+
+NodeId node_field(const wire::Reply& map, ByteView name) {
+  return NodeId(static_cast<NodeId::rep>(field_of(map, name).integer));
+}
+
+std::uint16_t port_field(const wire::Reply& map, ByteView name) {
+  return static_cast<std::uint16_t>(field_of(map, name).integer);
+}
+
+Error error_of_reply(const std::string& text) {
+  const auto code = text.substr(0, text.find(' '));
+  const auto detail = text.substr(std::min(code.size() + 1, text.size()));
+  if (text.starts_with("ERR unknown command")) {
+    return {ErrorCode::kGeneric, "this server is not kvorum 0.3.0 or later"};
+  }
+  if (code == "NOAUTH") {
+    return {ErrorCode::kNoAuth,
+            "the cluster needs an administrator's password: set KVORUM_PASSWORD"};
+  }
+  return {std::ranges::count(kTransientErrors, code) > 0 ? ErrorCode::kBusy
+          : code == "REFUSED" && text.ends_with("FORCE") ? ErrorCode::kRefused
+                                                         : ErrorCode::kGeneric,
+          detail};
+}
+
+std::string progress_text(const MemberTable& table) {
+  std::string text;
+  for (const auto& member : table.members) {
+    if (member.state != "active") {
+      text += fmt::format("node {} is {}{}; ", member.id.value(), member.state,
+                          member.up || member.state == "lost" ? "" : " and down");
+    }
+  }
+  for (const auto& move : table.moves) {
+    const auto awaited = split_nodes(move.waiting_for).value_or(std::vector<NodeId>());
+    const auto* first = awaited.empty() ? nullptr : table.find(awaited.front());
+    text +=
+        fmt::format("keyspace '{}': {}{}{}; ", move.keyspace, move.phase,
+                    move.total == 0 ? "" : fmt::format(" {}/{}", move.done, move.total),
+                    first == nullptr || first->up
+                        ? ""
+                        : fmt::format(", waiting for node {}, which is down", first->id.value()));
+  }
+  return text.empty() ? "the voters are changing" : text.substr(0, text.size() - 2);
+}
+
+}  // namespace
+
+const MemberTable::Row* MemberTable::find(NodeId id) const {
+  const auto found = std::ranges::find(members, id, &Row::id);
+  return found == members.end() ? nullptr : &*found;
+}
+
+Result<wire::Reply> Admin::call(const std::vector<std::string>& args) {
+  auto reply =
+      client_.call(std::vector<ByteView>(args.begin(), args.end()), client::Repeat::kHarmless);
+  if (!reply) {
+    const auto address = to_string(client_.endpoint());
+    const auto& cause = reply.error().detail;
+    return fail(ErrorCode::kIo, "{}{}",
+                cause.find(address) == std::string::npos ? address + ": " : "", cause);
+  }
+  return reply->is_error() ? tl::unexpected(error_of_reply(reply->text)) : reply;
+}
+
+Result<MemberTable> Admin::members() {
+  return call({"KV.MEMBERS", "LIST"}).map([](const wire::Reply& reply) {
+    MemberTable table;
+    table.node = node_field(reply, "node");
+    table.formation = Formation(
+        parse_number<std::uint64_t>(field_of(reply, "bootstrap-id").text, 16).value_or(0));
+    table.settled = field_of(reply, "settled").integer != 0;
+    table.next_id = node_field(reply, "next-id");
+    for (const auto& row : field_of(reply, "members").elements) {
+      table.members.push_back(
+          {node_field(row, "id"),
+           {field_of(row, "host").text, port_field(row, "port"), port_field(row, "peer-port")},
+           field_of(row, "state").text,
+           field_of(row, "role").text,
+           field_of(row, "link").text == "up"});
+    }
+    for (const auto& row : field_of(reply, "rebalancing").elements) {
+      table.moves.push_back({field_of(row, "keyspace").text, field_of(row, "phase").text,
+                             field_of(row, "done").integer, field_of(row, "total").integer,
+                             field_of(row, "waiting-for").text});
+    }
+    return table;
+  });
+}
+
+Result<MemberTable> Admin::wait_until_settled(NodeId node, bool gone) {
+  using Clock = std::chrono::steady_clock;
+  auto heard = Clock::now();
+  auto shown_at = heard;
+  std::string shown;
+  for (;; std::this_thread::sleep_for(kPollInterval)) {
+    auto table = members();
+    if (held_signal(Duration(0)) != 0) {
+      return fail(ErrorCode::kGeneric, "interrupted; the change goes on");
+    }
+    if (!table) {
+      if (Clock::now() - heard > kSilenceTimeout || table.error().code == ErrorCode::kNoAuth) {
+        return table;
+      }
+      continue;
+    }
+    heard = Clock::now();
+    if (table->settled && (!node || (table->find(node) == nullptr) == gone)) {
+      return table;
+    }
+    if (node && !gone && table->find(node) == nullptr && node < table->next_id) {
+      return fail(ErrorCode::kGeneric, "node {} was removed", node.value());
+    }
+    for (const auto& member : table->members) {
+      client_.add({{member.address.host, member.address.client_port}});
+    }
+    if (auto text = progress_text(*table); text != shown && heard - shown_at >= kProgressInterval) {
+      fmt::print(stderr, "waiting: {}\n", printable(text));
+      shown = std::move(text);
+      shown_at = heard;
+    }
+  }
+}
+
+Result<void> Admin::remove(NodeId node, bool force) {
+  std::vector<std::string> args{"KV.MEMBERS", "REMOVE", std::to_string(node.value())};
+  auto removed = call(args);
+  if (!removed && removed.error().code == ErrorCode::kRefused) {
+    const auto warning = fmt::format(
+        "node {} is down. Removing it now loses the writes to leaderless keyspaces that it alone "
+        "has",
+        node.value());
+    if (force) {
+      complain(kOk, "warning: " + warning);
+    } else if (::isatty(STDIN_FILENO) == 0 || !confirm(warning + ". Remove it?")) {
+      return fail(ErrorCode::kGeneric, "{}. Start it first, or add --force", warning);
+    }
+    args.emplace_back("FORCE");
+    removed = call(args);
+  }
+  return removed.map([](const wire::Reply&) {});
+}
+
+void add_admin_flags(CLI::App* verb, AdminFlags& flags) {
+  verb->set_help_flag("--help", "Print this help message and exit");  // -h is the host
+  verb->add_option("-h,--host", flags.endpoint.host, "The address of any node")
+      ->capture_default_str();
+  verb->add_option("-p,--port", flags.endpoint.port, "Its port for Redis clients")
+      ->check(CLI::Range(1, 65535))
+      ->capture_default_str();
+  verb->add_option("--config", flags.config, "A cluster.toml whose TLS certificates to use");
+}
+
+bool confirm(const std::string& question) {
+  fmt::print("{} Type yes to continue: ", question);
+  std::fflush(stdout);
+  std::string answer;
+  std::cin >> answer;
+  if (::isatty(STDIN_FILENO) == 0) {
+    fmt::print("\n");
+  }
+  return answer == "yes";
+}
+
+int report(const Error& error) {
+  return complain(error.code == ErrorCode::kConfig ? kBadInput : kFailed, error.detail);
+}
+
+}  // namespace kvorum::app

@@ -1,0 +1,78 @@
+// A connection to a cluster for `kvorum members`, `kvorum recover` and a node that joins.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/error.h"
+#include "client/client.h"
+#include "model/members.h"
+
+namespace CLI {
+class App;
+}
+
+namespace kvorum::app {
+
+// The reply of KV.MEMBERS LIST.
+struct MemberTable {
+  struct Row {
+    NodeId id;
+    NodeAddress address;
+    std::string state;
+    std::string role;
+    bool up = false;
+  };
+  struct Move {
+    std::string keyspace;
+    std::string phase;
+    std::int64_t done = 0;
+    std::int64_t total = 0;
+    std::string waiting_for;
+  };
+
+  NodeId node;  // that answered
+  Formation formation;
+  bool settled = false;
+  NodeId next_id;
+  std::vector<Row> members;
+  std::vector<Move> moves;
+
+  const Row* find(NodeId id) const;
+};
+
+class Admin {
+ public:
+  explicit Admin(client::Options options) : client_(std::move(options)) {}
+  explicit Admin(const client::Endpoint& endpoint) : Admin(client::Options{{endpoint}}) {}
+
+  // An error reply is an error. kBusy: it may succeed later; kRefused: it needs FORCE; kIo: no node
+  // answered. Every command of this class may be sent twice.
+  Result<wire::Reply> call(const std::vector<std::string>& args);
+  Result<MemberTable> members();
+  // Also says on standard error what it waits for. It goes on with other members if this node
+  // stops. `node`: first it waits until that one is active, or with `gone` until it is not listed.
+  Result<MemberTable> wait_until_settled(NodeId node = {}, bool gone = false);
+  // Asks on standard input before it forces the removal of a node that is down, unless `force`.
+  Result<void> remove(NodeId node, bool force);
+  const client::Endpoint& endpoint() const { return client_.endpoint(); }
+
+ private:
+  client::Client client_;
+};
+
+// -h, -p and --config
+struct AdminFlags {
+  client::Endpoint endpoint;
+  std::string config;
+};
+void add_admin_flags(CLI::App* verb, AdminFlags& flags);
+
+// Prints the question, and returns whether the answer on standard input is "yes".
+bool confirm(const std::string& question);
+// kBadInput for kConfig, else kFailed.
+int report(const Error& error);
+
+}  // namespace kvorum::app

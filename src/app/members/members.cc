@@ -1,0 +1,121 @@
+// kvorum members
+#include <fmt/format.h>
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <memory>
+#include <thread>
+
+#include "app/members/admin.h"
+#include "app/trust.h"
+#include "app/verbs.h"
+
+namespace kvorum::app {
+namespace {
+
+constexpr Duration kJoinPollInterval = 100ms;
+
+struct MembersFlags {
+  AdminFlags admin;
+  std::uint32_t node = 0;
+  std::uint32_t successor = 0;
+  bool force = false;
+  bool no_wait = false;
+};
+
+void print_members(const MemberTable& table) {
+  std::size_t width = std::string_view("address").size();
+  for (const auto& member : table.members) {
+    width = std::max(width, member.address.client_text().size());
+  }
+  const auto print_row = [width](const auto&... cells) {
+    fmt::print(fmt::runtime(fmt::format("{{:<5}} {{:<{}}}  {{:<9}} {{:<8}} {{}}\n", width)),
+               cells...);
+  };
+  print_row("node", "address", "state", "role", "link");
+  for (const auto& member : table.members) {
+    print_row(member.id.value(), printable(member.address.client_text()), member.state, member.role,
+              member.up ? "up" : "down");
+  }
+  for (const auto& move : table.moves) {
+    fmt::print("rebalancing '{}': phase {}, {} of {} replicas done{}\n", move.keyspace, move.phase,
+               move.done, move.total,
+               move.waiting_for == "-" ? "" : ", waiting for node " + move.waiting_for);
+  }
+}
+
+Result<void> remove_node(Admin& admin, const MembersFlags& flags) {
+  const NodeId node(flags.node);
+  if (auto removed = admin.remove(node, flags.force); !removed || flags.no_wait) {
+    return removed.map([&] { fmt::print("node {} is being removed\n", flags.node); });
+  }
+  return admin.wait_until_settled(node, true).map([&](const MemberTable& table) {
+    fmt::print("node {} is removed\n", flags.node);
+    print_members(table);
+  });
+}
+
+// The old node stays until the new one has caught up.
+Result<void> replace_node(Admin& admin, const MembersFlags& flags) {
+  if (flags.node == flags.successor) {
+    return fail(ErrorCode::kConfig, "a node cannot replace itself; the new one needs another id");
+  }
+  for (bool told = false;; std::this_thread::sleep_for(kJoinPollInterval)) {
+    const auto table = admin.members();
+    if (!table) {
+      return tl::unexpected(table.error());
+    }
+    const auto* successor = table->find(NodeId(flags.successor));
+    if (successor == nullptr || (successor->state != "joining" && successor->state != "active")) {
+      return fail(ErrorCode::kGeneric,
+                  "node {} is not a member: start it with `kvorum server --join` first",
+                  flags.successor);
+    }
+    if (successor->state == "active") {
+      return successor->up ? remove_node(admin, flags)
+                           : fail(ErrorCode::kGeneric, "node {} is down", flags.successor);
+    }
+    if (!std::exchange(told, true)) {
+      fmt::print(stderr, "waiting: node {} is joining\n", flags.successor);
+    }
+  }
+}
+
+}  // namespace
+
+void add_members_verb(CLI::App& app, int& exit_code) {
+  const auto flags = std::make_shared<MembersFlags>();
+  auto* members = app.add_subcommand("members", "List, remove and replace the nodes of a cluster");
+  add_admin_flags(members, flags->admin);
+  members->require_subcommand(0, 1)->fallthrough();
+  members->add_subcommand("list", "Show every node, and what is being rebalanced (the default)");
+  auto* wait = members->add_subcommand("wait", "Return when no change is in progress");
+  auto* remove = members->add_subcommand("remove", "Move a node's data and vote away, and stop it");
+  auto* replace =
+      members->add_subcommand("replace", "Remove a node once a new one has joined and caught up");
+  for (auto* verb : {remove, replace}) {
+    verb->add_option("node", flags->node, "The id of the node to remove")
+        ->required()
+        ->check(CLI::Range(1U, kMaxNodeId));
+    verb->add_flag(
+        "--force", flags->force,
+        "Remove it even if it is down, and lose the leaderless writes that it alone has");
+    verb->add_flag("--no-wait", flags->no_wait, "Return once the removal has begun");
+  }
+  replace->add_option("new-node", flags->successor, "The id of a node that was started with --join")
+      ->required()
+      ->check(CLI::Range(1U, kMaxNodeId));
+  members->callback([flags, wait, remove, replace, &exit_code] {
+    Admin admin(flags->admin.endpoint);
+    const auto done = trust_cluster(flags->admin.config).and_then([&] {
+      if (remove->parsed() || replace->parsed()) {
+        return remove->parsed() ? remove_node(admin, *flags) : replace_node(admin, *flags);
+      }
+      auto table = admin.members();
+      return (table && wait->parsed() ? admin.wait_until_settled() : table).map(print_members);
+    });
+    exit_code = done ? kOk : report(done.error());
+  });
+}
+
+}  // namespace kvorum::app

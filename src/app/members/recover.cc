@@ -1,0 +1,284 @@
+// kvorum recover (node/members/recovery.h has the nodes' part)
+#include <fmt/format.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <chrono>
+#include <memory>
+#include <thread>
+
+#include "app/cli/shell_line.h"
+#include "app/cluster/cluster_run.h"
+#include "app/draw.h"
+#include "app/init/password.h"
+#include "app/members/admin.h"
+#include "app/members/recovery_report.h"
+#include "app/server/data_directory.h"
+#include "app/trust.h"
+#include "app/verbs.h"
+#include "node/auth/password_reset.h"
+#include "node/cluster/forming.h"
+
+namespace kvorum::app {
+namespace {
+
+using Surveys = std::vector<node::Survey>;
+
+constexpr Duration kSurveyInterval = 100ms;
+constexpr Duration kLinkTimeout = 2s;  // nodes redial at least once a second
+constexpr Duration kElectionTimeout = 30s;
+
+struct RecoverFlags {
+  AdminFlags admin;
+  std::string data;
+  bool yes = false;
+  bool reset_password = false;
+};
+
+Result<Surveys> run_step(Admin& admin, std::vector<std::string> args) {
+  args.insert(args.begin(), "KV.RECOVER");
+  return admin.call(args).and_then([](const wire::Reply& reply) -> Result<Surveys> {
+    Surveys surveys;
+    for (const auto& element : reply.elements) {
+      auto survey = node::Survey::decode(element.text);
+      if (!survey) {
+        return fail(ErrorCode::kProtocol, "a node runs another release; install the same on all");
+      }
+      surveys.push_back(std::move(*survey));
+    }
+    return surveys.empty() ? fail(ErrorCode::kProtocol, "no node answered")
+                           : Result<Surveys>(surveys);
+  });
+}
+
+bool is_serving(const Surveys& surveys) {
+  return std::ranges::all_of(surveys, [](const node::Survey& survey) {
+    return std::ranges::all_of(survey.groups,
+                               [](const auto& one) { return one.second.has_leader; });
+  });
+}
+
+Result<void> check_links(const Surveys& surveys, const node::RecoveryPlan& plan) {
+  for (const auto& survey : surveys) {
+    for (const auto node : survey.links) {
+      if (!has_node(plan.survivors, node)) {
+        return fail(
+            ErrorCode::kGeneric,
+            "node {} is not lost: node {} is in contact with it. Repair the network between "
+            "the nodes",
+            node.value(), survey.node.value());
+      }
+    }
+    if (survey.links.size() + 1 < plan.survivors.size()) {
+      return fail(ErrorCode::kGeneric, "node {} is not in contact with all of {}",
+                  survey.node.value(), node::name_nodes(plan.survivors));
+    }
+  }
+  return {};
+}
+
+// One that answers from here may be on the other side of a network partition.
+Result<void> check_silent(const MemberList& list, const std::vector<NodeId>& lost) {
+  for (const auto& member : list.members) {
+    if (!has_node(lost, member.id) || member.state == MemberState::kLost) {
+      continue;
+    }
+    const auto& address = member.address;
+    Admin node(client::Options{{{address.host, address.client_port}}, kLinkTimeout, kLinkTimeout});
+    if (const auto ready = node.call({"KV.READY"});
+        ready || ready.error().code != ErrorCode::kIo || is_login_failure(ready.error())) {
+      return fail(ErrorCode::kGeneric,
+                  "node {} is not lost: it answers at {}. Repair the network between the nodes, or "
+                  "stop it for good",
+                  member.id.value(), address.client_text());
+    }
+  }
+  return {};
+}
+
+Result<Surveys> survey_for_recovery(Admin& admin) {
+  return run_step(admin, {"SURVEY"}).and_then([](const Surveys& surveys) -> Result<Surveys> {
+    const auto plan = node::RecoveryPlan::of(surveys);
+    const auto list = node::newest_table(surveys).members;
+    const auto voters = list.voters();
+    const auto survives = [&plan](NodeId node) { return has_node(plan.survivors, node); };
+    if (plan.heirs.empty() && 2 * std::ranges::count_if(voters, survives) > std::ssize(voters)) {
+      return fail(ErrorCode::kGeneric,
+                  "the cluster has a majority, so there is nothing to recover. `kvorum members "
+                  "remove` removes a node that is lost");
+    }
+    return check_links(surveys, plan)
+        .and_then([&] { return check_silent(list, plan.lost); })
+        .map([&] { return surveys; });
+  });
+}
+
+Result<void> await_leaders(Admin& admin, Formation id) {
+  const auto deadline = std::chrono::steady_clock::now() + kElectionTimeout;
+  for (; std::chrono::steady_clock::now() < deadline;
+       std::this_thread::sleep_for(kSurveyInterval)) {
+    const auto surveys = run_step(admin, {"SURVEY"});
+    const auto knows = [id](const node::Survey& one) { return one.table.members.recovery == id; };
+    if (surveys && is_serving(*surveys) && std::ranges::all_of(*surveys, knows)) {
+      return {};
+    }
+  }
+  return fail(ErrorCode::kGeneric, "not all partitions have a leader");
+}
+
+// Returns the nodes that are no longer members.
+Result<std::vector<NodeId>> recover(Admin& admin, bool yes) {
+  const auto shown = admin.members().and_then([&](const MemberTable&) {
+    std::this_thread::sleep_for(kLinkTimeout);  // a survivor may have just been started
+    return survey_for_recovery(admin);
+  });
+  if (!shown) {
+    return tl::unexpected(shown.error());
+  }
+  const auto plan = node::RecoveryPlan::of(*shown);
+  fmt::print("{}", describe_recovery(*shown, plan));
+  if (!yes && !confirm("\nRecover the cluster?")) {
+    return fail(ErrorCode::kGeneric, "nothing was changed");
+  }
+  const auto checked = survey_for_recovery(admin);
+  if (!checked || node::RecoveryPlan::of(*checked).survivors != plan.survivors) {
+    return fail(ErrorCode::kGeneric, "{}; nothing was changed",
+                checked ? "other nodes are up by now" : checked.error().detail);
+  }
+  const Formation formation(draw() | 1);
+  const auto id = fmt::format("{:016x}", formation.value());
+  const auto done =
+      run_step(admin, {"PREPARE", id, join_nodes(plan.survivors)})
+          .and_then([&](const Surveys& frozen) {
+            return run_step(admin, {"COMMIT", id, node::RecoveryPlan::of(frozen).encode()});
+          })
+          .and_then([&](const Surveys&) { return await_leaders(admin, formation); });
+  if (!done) {
+    return fail(ErrorCode::kGeneric, "the recovery is incomplete: {}. Run it again",
+                done.error().detail);
+  }
+  fmt::print("The cluster serves again, with {}.\n", node::name_nodes(plan.survivors));
+  return plan.lost;
+}
+
+// The nodes that still have their data are the survivors.
+Result<void> recover_local_cluster(const RecoverFlags& flags) {
+  ClusterDir dir(flags.data);
+  const auto config = dir.config();
+  if (auto locked = config.and_then([&](const ClusterConfig&) { return dir.lock(false); });
+      !locked) {
+    return locked;
+  }
+  const NodeConfig* first = nullptr;
+  for (const auto& node : config->nodes) {
+    if (!is_data_directory(dir.data_path(node.id))) {
+      continue;
+    }
+    if (const auto up = dir.find(node.id) ? Result<void>() : start_node(dir, node, {}); !up) {
+      complain(kOk, "warning: " + up.error().detail);
+    } else if (first == nullptr) {
+      first = &node;
+    }
+  }
+  if (first == nullptr) {
+    return fail(ErrorCode::kGeneric, "no node in {} has usable data; restore a backup",
+                dir.shown());
+  }
+  Admin admin(endpoint_of(*first));
+  return recover(admin, flags.yes)
+      .and_then([&](const std::vector<NodeId>& lost) { return dir.erase_nodes(lost); })
+      .map([&] {
+        fmt::print("Add nodes with: {} cluster add{}\n", program_word(), data_flag(dir.shown()));
+      });
+}
+
+// A node's own directory, or that of a stopped node of a local cluster.
+Result<std::string> directory_to_reset(const std::string& data) {
+  const ClusterDir dir(data);
+  if (is_data_directory(data)) {
+    return data;
+  }
+  if (!dir.has_config()) {
+    return fail(ErrorCode::kConfig, "{} is not a data directory", data);
+  }
+  return dir.config().and_then([&](const ClusterConfig& config) -> Result<std::string> {
+    for (const auto& node : config.nodes) {
+      if (is_data_directory(dir.data_path(node.id)) && !dir.find(node.id)) {
+        return dir.data_path(node.id);
+      }
+    }
+    return fail(ErrorCode::kGeneric, "stop one node first: {} cluster kill {}{}", program_word(),
+                config.nodes.front().id.value(), data_flag(data));
+  });
+}
+
+Result<void> reset_password(const std::string& path) {
+  struct stat status {};
+  if (::stat(path.c_str(), &status) == 0 && status.st_uid != ::geteuid()) {
+    return fail(ErrorCode::kGeneric,
+                "{} belongs to another user, whose node could not use the files that this command "
+                "creates: run it as that user",
+                path);
+  }
+  std::string generated;
+  return choose_password(generated).and_then([&](const std::string& hash) {
+    return open_data_directory(path, ClusterConfig()).and_then([&](const auto& store) {
+      store::Batch batch;
+      batch.operations.push_back(node::put_password_reset(hash));
+      batch.sync = true;
+      return store->write({&batch}).map([&] {
+        fmt::print("New password of the user default: {}\n",
+                   generated.empty() ? "the one in the environment" : generated);
+        fmt::print("It takes effect when the node of {} next starts.\n", path);
+      });
+    });
+  });
+}
+
+Result<void> run_recover(const RecoverFlags& flags) {
+  if (flags.reset_password) {
+    return directory_to_reset(flags.data).and_then(reset_password);
+  }
+  if (!flags.data.empty()) {
+    return is_data_directory(flags.data)
+               ? fail(ErrorCode::kConfig,
+                      "{} is the directory of one node. Start all surviving nodes, and name one "
+                      "with -h and -p",
+                      flags.data)
+               : recover_local_cluster(flags);
+  }
+  Admin admin(flags.admin.endpoint);
+  return trust_cluster(flags.admin.config)
+      .and_then([&] { return recover(admin, flags.yes); })
+      .map([&](const std::vector<NodeId>&) {
+        fmt::print("Add nodes with: kvorum server --join {} --data DIR\n",
+                   to_string(admin.endpoint()));
+      });
+}
+
+}  // namespace
+
+void add_recover_verb(CLI::App& app, int& exit_code) {
+  const auto flags = std::make_shared<RecoverFlags>();
+  auto* verb = app.add_subcommand(
+      "recover", "Bring a cluster back after a majority is lost for good, or reset its password");
+  add_admin_flags(verb, flags->admin);
+  auto* data = verb->add_option("--data", flags->data,
+                                "The directory of a `kvorum cluster`, instead of -h and -p; for "
+                                "--reset-password also that of a stopped node")
+                   ->excludes("--host", "--port");
+  auto* yes = verb->add_flag("--yes", flags->yes, "Do not ask for confirmation");
+  verb->add_flag("--reset-password", flags->reset_password,
+                 "Give the user default all permissions and a new password: that of "
+                 "KVORUM_PASSWORD, or a random one")
+      ->needs(data)
+      ->excludes(yes);
+  verb->callback([flags, &exit_code] {
+    const auto done = run_recover(*flags);
+    exit_code = done ? kOk : report(done.error());
+  });
+}
+
+}  // namespace kvorum::app

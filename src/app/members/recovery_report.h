@@ -1,0 +1,15 @@
+// What `kvorum recover` shows before it asks.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "node/members/recovery_plan.h"
+
+namespace kvorum::app {
+
+// What each survivor has, and what may be lost.
+std::string describe_recovery(const std::vector<node::Survey>& surveys,
+                              const node::RecoveryPlan& plan);
+
+}  // namespace kvorum::app

@@ -1,0 +1,284 @@
+#include "app/server/joiner.h"
+
+#include <fmt/format.h>
+#include <spdlog/spdlog.h>
+
+#include <boost/asio/ip/udp.hpp>
+#include <chrono>
+#include <filesystem>
+#include <thread>
+#include <utility>
+
+#include "app/endpoint.h"
+#include "app/files.h"
+#include "app/server/data_directory.h"
+#include "base/shown_text.h"
+#include "client/login.h"
+#include "net/listener.h"
+#include "net/prober.h"
+#include "node/cluster/forming.h"
+#include "node/cluster/identity.h"
+#include "node/cluster/membership.h"
+
+namespace kvorum::app {
+namespace {
+
+constexpr Duration kProbeTimeout = 2s;
+constexpr Duration kCheckTimeout = 500ms;  // of a start that needs no answer
+constexpr Duration kAdmissionTimeout = 30s;
+constexpr Duration kAdmissionPause = 200ms;
+
+// The address from which this machine would reach the target. It sends nothing.
+std::optional<std::string> local_address_towards(const client::Endpoint& target) {
+  using Udp = net::asio::ip::udp;
+  net::Loop loop;
+  net::ErrorOf failed;
+  const auto found =
+      Udp::resolver(loop.io()).resolve(target.host, std::to_string(target.port), failed);
+  Udp::socket socket(loop.io());
+  if (failed || socket.connect(found.begin()->endpoint(), failed)) {
+    return std::nullopt;
+  }
+  const auto local = socket.local_endpoint(failed).address();
+  return local.is_loopback() ? "127.0.0.1" : local.to_string();
+}
+
+// Repeats the attempt while the cluster is busy with another change, or has no leader.
+template <class Attempt>
+auto with_retries(const Attempt& attempt) {
+  const auto deadline = std::chrono::steady_clock::now() + kAdmissionTimeout;
+  std::string logged;
+  while (true) {
+    auto result = attempt();
+    if (result || result.error().code != ErrorCode::kBusy ||
+        std::chrono::steady_clock::now() >= deadline) {
+      return result;
+    }
+    if (std::exchange(logged, result.error().detail) != result.error().detail) {
+      fmt::print(stderr, "kvorum: waiting to join: {}\n", printable(logged));
+    }
+    std::this_thread::sleep_for(kAdmissionPause);
+  }
+}
+
+}  // namespace
+
+std::string shared_config(ClusterConfig config, const NodeConfig& self) {
+  config.level = config.main.leaderless() ? ClusterConfig().level : config.level;
+  config.main = main_keyspace();  // these matter only at bootstrap
+  config.password.clear();        // group 0 has it
+  config.nodes = {self};
+  return format_config(config);
+}
+
+Joiner::Joiner(JoinFlags flags, NodeId node, std::string data, std::string bind)
+    : flags_(std::move(flags)),
+      node_(node),
+      data_(std::move(data)),
+      bind_(std::move(bind)),
+      target_(parse_endpoint(flags_.target, client::Endpoint().port, "--join")),
+      admin_(target_.value_or(client::Endpoint())) {}
+
+Result<ClusterConfig> Joiner::fetch_settings() {
+  return with_retries([this] {
+           return admin_.call({"KV.MEMBERS", "SETTINGS"});
+         })
+      .map_error([this](const Error& error) {
+        return Error{ErrorCode::kIo,
+                     fmt::format("cannot join {}: {}", flags_.target, error.detail)};
+      })
+      .and_then(
+          [this](const wire::Reply& reply) { return parse_config(reply.text, flags_.target); });
+}
+
+Result<ClusterConfig> Joiner::load_settings(const std::string& path) {
+  std::error_code unreadable;
+  const bool saved = std::filesystem::exists(settings_path(), unreadable);
+  if (!target_) {
+    return tl::unexpected(target_.error());
+  }
+  if (path.empty() && saved && !is_data_directory(data_)) {
+    return fail(ErrorCode::kConfig, "{} is in use, and not by one node; choose an empty directory",
+                data_);
+  }
+  has_own_settings_ = !path.empty();
+  const bool fetches = path.empty() && !saved;
+  auto config = fetches ? fetch_settings() : load_config(path.empty() ? settings_path() : path);
+  if (config && fetches) {
+    fetched_ = *config;
+  }
+  if (fetched_ && !(config->tls.empty() && config->peer_secret.empty())) {
+    return fail(
+        ErrorCode::kConfig,
+        "the cluster authenticates its nodes: give --config a cluster.toml with this node's "
+        "`{}` file",
+        config->tls.empty() ? "peer_secret" : "tls");
+  }
+  if (config && !config->tls.empty()) {
+    client::believe(config->tls);
+  }
+  return config;
+}
+
+// A node that the file does not list has the ports of its first node, shifted by --port.
+Result<NodeConfig> Joiner::describe_self(const ClusterConfig& config) const {
+  const auto* listed = !has_own_settings_ ? nullptr : config.find(node_);
+  const auto& pattern = listed != nullptr ? *listed : config.nodes.front();
+  auto shifted = with_client_port(pattern, flags_.port.value_or(pattern.resp_port));
+  if (!shifted) {
+    return fail(ErrorCode::kConfig, "--port {} leaves no room for the node's other ports",
+                flags_.port.value_or(0));
+  }
+  auto self = *shifted;
+  self.id = node_;
+  const bool binds_one = !bind_.empty() && bind_ != "0.0.0.0" && bind_ != "::";
+  if (!flags_.host.empty()) {
+    self.host = flags_.host;
+  } else if (listed == nullptr) {
+    self.host = binds_one ? bind_ : local_address_towards(*target_).value_or(self.host);
+  }
+  return self;
+}
+
+// The target may be down, or long gone. Only a cluster of one must not start beside it.
+Result<void> Joiner::check_same_cluster(const store::Store& store,
+                                        const ClusterConfig& config) const {
+  const auto formation = node::read_formation(store).value_or(Formation());
+  const auto list = node::read_members(store).value_or(MemberList());
+  const auto theirs = Admin(client::Options{{*target_}, kCheckTimeout, kCheckTimeout}).members();
+  const bool alone = list.version == 0 ? config.nodes.size() == 1
+                                       : list.members.size() == 1 && !list.has_changed();
+  if (theirs ? formation && theirs->formation && theirs->formation != formation : alone) {
+    return fail(ErrorCode::kIdentity,
+                "{} holds a node of {}. A node joins with an empty data directory", data_,
+                theirs ? "another cluster, or from before a recovery" : "a cluster of its own");
+  }
+  return {};
+}
+
+Result<void> Joiner::check_settings(const ClusterConfig& config) {
+  return fetch_settings().and_then([&](const ClusterConfig& theirs) -> Result<void> {
+    if (theirs.cluster != config.cluster) {
+      return fail(ErrorCode::kConfig,
+                  "{} belongs to cluster {:016x}, and the configuration names {:016x}: copy "
+                  "cluster.toml from a member",
+                  flags_.target, theirs.cluster.value(), config.cluster.value());
+    }
+    if (theirs.max_value_bytes != config.max_value_bytes) {
+      return fail(ErrorCode::kConfig, "the cluster's max_value_bytes is {}, and this node's {}",
+                  theirs.max_value_bytes, config.max_value_bytes);
+    }
+    const bool secured = !config.tls.empty() || !config.peer_secret.empty();
+    if (!secured && theirs.tls_required && !(theirs.tls.empty() && theirs.peer_secret.empty())) {
+      return fail(ErrorCode::kConfig, "the cluster authenticates its nodes: set `{}`",
+                  theirs.peer_secret.empty() ? "tls" : "peer_secret");
+    }
+    return {};
+  });
+}
+
+Result<void> Joiner::check_members_reachable(const ClusterConfig& config) {
+  const net::TlsOptions options{config.tls, config.clients_prove, config.peer_secret, true};
+  const auto tls = options.is_on() && config.tls_required ? net::Tls::load(options) : nullptr;
+  const auto table = tls.and_then([this](const auto&) { return admin_.members(); });
+  if (!table) {
+    return tl::unexpected(table.error());
+  }
+  for (const auto& member : table->members) {
+    const bool via_target = member.id == table->node && member.address.is_loopback();
+    const net::Address address{via_target ? target_->host : member.address.host,
+                               member.address.peer_port};
+    if (const auto failure = member.up ? net::probe_now(address, tls->get(), kProbeTimeout) : "";
+        !failure.empty()) {
+      return fail(ErrorCode::kIo, "cannot connect to the peer port of node {} at {}:{}: {}",
+                  member.id.value(), address.host, address.port, failure);
+    }
+  }
+  return {};
+}
+
+// The connection must arrive here, and not at another machine with that address.
+Result<void> Joiner::check_reachable(const NodeConfig& self, const std::string& bind_peers) {
+  net::Loop loop;
+  net::Listener listener(loop);
+  const auto probed = listener.open({bind_peers, self.peer_port}).and_then([&] {
+    return admin_.call({"KV.MEMBERS", "PROBE", self.host, std::to_string(self.peer_port)});
+  });
+  if (!probed) {
+    return fail(ErrorCode::kIo, "{}; check --host, --bind and the firewall", probed.error().detail);
+  }
+  bool arrived = false;
+  listener.start([&](const net::Socket&) {
+    arrived = true;
+    loop.io().stop();
+  });
+  loop.io().run_for(kProbeTimeout);
+  return arrived ? Result<void>()
+                 : fail(ErrorCode::kIo,
+                        "the cluster reaches another process at {}:{}, not this node; check --host",
+                        self.host, self.peer_port);
+}
+
+Result<MemberList> Joiner::request_admission(NodeConfig& self) {
+  std::vector<std::string> args{"KV.MEMBERS",
+                                "ADD",
+                                self.host,
+                                std::to_string(self.resp_port),
+                                std::to_string(self.peer_port),
+                                "VIA",
+                                target_->host};
+  if (self.id) {
+    args.insert(args.end(), {"ID", std::to_string(self.id.value())});
+  }
+  return with_retries([&] { return admin_.call(args); })
+      .and_then([&](const wire::Reply& reply) -> Result<MemberList> {
+        auto list =
+            reply.elements.size() == 2 ? decode_members(reply.elements[1].text) : std::nullopt;
+        if (!list) {
+          return fail(ErrorCode::kProtocol, "{} runs another release", flags_.target);
+        }
+        self.id = NodeId(static_cast<NodeId::rep>(reply.elements[0].integer));
+        return std::move(*list);
+      });
+}
+
+// The identity is written last, so an interrupted join is repeated, and gets the same id.
+Result<void> Joiner::join(store::Store& store, bool on_disk, NodeConfig& self) {
+  return request_admission(self).and_then([&](const MemberList& list) {
+    spdlog::info("joining the cluster as node {}, at {}:{}", self.id.value(), self.host,
+                 self.resp_port);
+    store::Batch batch;
+    batch.operations.push_back(node::put_members(list));
+    return (fetched_ && on_disk ? replace_file(settings_path(), shared_config(*fetched_, self))
+                                : Result<void>())
+        .and_then([&] { return store.write({&batch}); });
+  });
+}
+
+Result<std::unique_ptr<store::Store>> Joiner::open(const ClusterConfig& config, NodeConfig& self,
+                                                   const std::string& bind_peers) {
+  const bool on_disk = config.store != "mem";
+  const bool used = on_disk && is_data_directory(data_);
+  Result<std::unique_ptr<store::Store>> store = used ? open_data_directory(data_, config) : nullptr;
+  const auto identity = store.and_then([](const auto& opened) {
+    return opened != nullptr ? node::read_identity(*opened) : std::optional<node::Identity>();
+  });
+  auto admitted = identity.and_then([&](const std::optional<node::Identity>& known) {
+    if (known) {
+      self.id = self.id ? self.id : known->node;
+      return check_same_cluster(**store, config);
+    }
+    return check_settings(config)
+        .and_then([&] { return check_members_reachable(config); })
+        .and_then([&] { return check_reachable(self, bind_peers); })
+        .and_then([&] {
+          if (!used) {
+            store = on_disk ? open_data_directory(data_, config) : store::open_mem();
+          }
+          return store.and_then([&](const auto& opened) { return join(*opened, on_disk, self); });
+        });
+  });
+  return admitted ? std::move(store) : tl::unexpected(std::move(admitted.error()));
+}
+
+}  // namespace kvorum::app

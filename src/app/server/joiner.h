@@ -1,0 +1,58 @@
+// kvorum server --join: the first start asks the cluster to add this node, and later ones only
+// check that the data directory belongs to it.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "app/config.h"
+#include "app/members/admin.h"
+#include "store/store.h"
+
+namespace kvorum::app {
+
+struct JoinFlags {
+  std::string target;  // HOST:PORT of any member; empty: no --join
+  std::string host;    // where the others reach this node
+  std::optional<std::uint16_t> port;
+};
+
+// The cluster.toml that `self` gives a node that joins through it.
+std::string shared_config(ClusterConfig config, const NodeConfig& self);
+
+class Joiner {
+ public:
+  // `node` is 0 if the cluster is to choose it, and `bind` empty if it is not given.
+  Joiner(JoinFlags flags, NodeId node, std::string data, std::string bind);
+
+  // The settings of `path`, of the data directory or of the cluster, in this order of preference.
+  Result<ClusterConfig> load_settings(const std::string& path);
+  // Its id may be 0 until open().
+  Result<NodeConfig> describe_self(const ClusterConfig& config) const;
+  // Opens the data directory as that of a member, and gives `self` its id.
+  Result<std::unique_ptr<store::Store>> open(const ClusterConfig& config, NodeConfig& self,
+                                             const std::string& bind_peers);
+
+ private:
+  Result<ClusterConfig> fetch_settings();
+  Result<void> check_same_cluster(const store::Store& store, const ClusterConfig& config) const;
+  Result<void> check_settings(const ClusterConfig& config);
+  Result<void> check_members_reachable(const ClusterConfig& config);
+  Result<void> check_reachable(const NodeConfig& self, const std::string& bind_peers);
+  Result<MemberList> request_admission(NodeConfig& self);
+  Result<void> join(store::Store& store, bool on_disk, NodeConfig& self);
+  std::string settings_path() const { return data_ + "/cluster.toml"; }
+
+  JoinFlags flags_;
+  NodeId node_;
+  std::string data_;
+  std::string bind_;
+  Result<client::Endpoint> target_;
+  Admin admin_;
+  bool has_own_settings_ = false;         // from --config
+  std::optional<ClusterConfig> fetched_;  // from the cluster, to be saved
+};
+
+}  // namespace kvorum::app

@@ -1,0 +1,81 @@
+#include "model/placement.h"
+
+#include <fmt/format.h>
+
+#include <array>
+#include <utility>
+
+#include "base/parse.h"
+#include "base/words.h"
+#include "model/members.h"
+
+namespace kvorum {
+namespace {
+
+constexpr std::array kPhaseNames = {"stable", "copy", "joint", "sync", "switch", "drain"};
+
+// "1,2,3;2,3,4"
+std::string join_sets(const Placement::Sets& sets) {
+  std::string text;
+  for (const auto& set : sets) {
+    text += (text.empty() ? "" : ";") + join_nodes(set);
+  }
+  return text;
+}
+
+bool split_sets(ByteView text, std::size_t count, Placement::Sets& sets) {
+  while (!text.empty()) {
+    auto set = split_nodes(take_until(text, ';'));
+    if (!set || set->empty()) {
+      return false;
+    }
+    sets.push_back(std::move(*set));
+  }
+  return sets.size() == count;
+}
+
+}  // namespace
+
+const char* to_string(MovePhase phase) { return kPhaseNames.at(static_cast<std::size_t>(phase)); }
+
+bool Placement::names(NodeId node) const {
+  const auto has = [node](const std::vector<NodeId>& set) { return has_node(set, node); };
+  return std::ranges::any_of(replicas, has) || std::ranges::any_of(others, has);
+}
+
+Bytes encode(const Placement& placement) {
+  return fmt::format("placement {} {} {} {} {} {} {}{}{}\n", placement.number,
+                     to_string(placement.phase), placement.complete, placement.wanted_n,
+                     join_nodes(placement.nodes), join_nodes(placement.skipped),
+                     join_sets(placement.replicas), placement.is_moving() ? " " : "",
+                     join_sets(placement.others));
+}
+
+std::optional<Placement> decode_placement(ByteView line, std::size_t partitions) {
+  const auto words = split_words(line);
+  if (words.size() < 8 || words.size() > 9) {
+    return std::nullopt;
+  }
+  const auto number = parse_number<std::uint64_t>(words[1]);
+  const auto phase = std::ranges::find(kPhaseNames, words[2]);
+  const auto complete = parse_number<std::uint64_t>(words[3]);
+  const auto wanted_n = parse_number<std::uint8_t>(words[4]);
+  auto nodes = split_nodes(words[5]);
+  auto skipped = split_nodes(words[6]);
+  if (!number || phase == kPhaseNames.end() || !complete || !wanted_n || !nodes || !skipped) {
+    return std::nullopt;
+  }
+  Placement placement;
+  placement.number = *number;
+  placement.phase = static_cast<MovePhase>(phase - kPhaseNames.begin());
+  placement.complete = *complete;
+  placement.wanted_n = *wanted_n;
+  placement.nodes = std::move(*nodes);
+  placement.skipped = std::move(*skipped);
+  const bool whole = split_sets(words[7], partitions, placement.replicas) &&
+                     split_sets(words.size() > 8 ? words[8] : ByteView(),
+                                placement.is_moving() ? partitions : 0, placement.others);
+  return whole ? std::optional(std::move(placement)) : std::nullopt;
+}
+
+}  // namespace kvorum

@@ -1,0 +1,58 @@
+// Which nodes hold the partitions of a leaderless keyspace, and how that changes
+// (docs/leaderless.md, Rebalancing).
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/ids.h"
+
+namespace kvorum {
+
+// A move goes through these in order. Each ends when all nodes know it, and each holder has since
+// completed an anti-entropy round with the others. So two nodes are never more than a phase apart.
+enum class MovePhase : std::uint8_t {
+  kStable,
+  kCopy,    // the new replicas receive the data; quorums are of the old ones
+  kJoint,   // quorums are of both sets
+  kSync,    // the same; its rounds find every write that was acknowledged by the old set alone
+  kSwitch,  // quorums are of the new set, whose members begin to coordinate writes
+  kDrain,   // the same; its rounds find every write that an old replica has coordinated
+};
+const char* to_string(MovePhase phase);
+
+// How a consistency level depends on the number of replicas, which a move may change.
+enum class Share : std::uint8_t { kCount, kMajority, kAll };
+
+inline std::size_t quorum_of(std::size_t count, Share share, std::size_t replicas) {
+  return share == Share::kCount      ? std::min(count, replicas)
+         : share == Share::kMajority ? replicas / 2 + 1
+                                     : replicas;
+}
+
+struct Placement {
+  using Sets = std::vector<std::vector<NodeId>>;  // one for each partition
+
+  std::uint64_t number = 0;  // rises with each phase
+  MovePhase phase = MovePhase::kStable;
+  std::uint64_t complete = 0;   // the last number whose rounds all holders have completed
+  std::uint8_t wanted_n = 0;    // replicas, once the cluster has that many nodes
+  std::vector<NodeId> nodes;    // the active members that it was planned for
+  std::vector<NodeId> skipped;  // lost or fenced, and not waited for by this move
+  Sets replicas;                // the old ones until kSwitch, then the new ones; empty: not stored
+  Sets others;                  // during a move: the other set
+
+  bool is_moving() const { return phase != MovePhase::kStable; }
+  bool names(NodeId node) const;
+  friend bool operator==(const Placement&, const Placement&) = default;
+};
+
+// One line, which begins with "placement".
+Bytes encode(const Placement& placement);
+std::optional<Placement> decode_placement(ByteView line, std::size_t partitions);
+
+}  // namespace kvorum

@@ -1,0 +1,24 @@
+// What one node knows of the others when it decides on a change.
+#pragma once
+
+#include <map>
+#include <vector>
+
+#include "model/members.h"
+#include "node/members/messages.h"
+
+namespace kvorum::node {
+
+struct ClusterView {
+  NodeId self;
+  std::vector<NodeId> up;        // this node, and those whose link is up
+  std::vector<NodeId> voteless;  // up with another disk than the one that votes for them
+  std::vector<NodeId> replicas;  // have registered a leaderless replica
+  std::vector<NodeId> fenced;    // ... which is fenced
+  // The different sets of voters that the groups have now.
+  std::vector<std::vector<NodeId>> configurations;
+  bool groups_settled = false;  // all are open here, and their configurations committed
+  std::map<NodeId, MemberReport> reports;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,138 @@
+#include "node/members/controller.h"
+
+#include <fmt/format.h>
+
+#include "model/meta.h"
+#include "node/members/member_plan.h"
+#include "node/members/placement_plan.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr Duration kStopTimeout = 15s;
+
+}  // namespace
+
+TableUpdate::TableUpdate(const KeyspaceTable& before, KeyspaceTable& after)
+    : expected(encode(before)) {
+  after.version = before.version + 1;
+  after.members.version += after.members != before.members ? 1 : 0;
+  value = encode(after);
+}
+
+Command TableUpdate::command() const {
+  return {.op = Op::kCas, .args = {kKeyspacesRowKey, expected, value}};
+}
+
+void MemberController::tick() {
+  log_changes();
+  const auto& known = deps_.cluster.metadata.keyspaces();
+  const bool stored = known.members.version != 0;
+  const bool changing = stored && is_changing(known);
+  if (changing) {
+    deps_.observer.send_report();
+  }
+  if (!deps_.meta.raft().leader() || deps_.meta.has_proposals() ||
+      !deps_.cluster.bootstrap.is_done()) {
+    return;
+  }
+  if (loss_) {
+    return record_loss();
+  }
+  const bool leads = deps_.meta.raft().role() == raft::Role::kLeader &&
+                     deps_.cluster.version.allows(kMembershipSince) && (changing || !stored);
+  if (leads || has_new_address()) {
+    auto table = known;
+    if (has_new_address()) {
+      auto& own = *table.members.find(deps_.runtime.self());
+      own.address = deps_.cluster.membership.own_address();
+      own.moved = true;
+    } else {
+      lead(table);
+    }
+    propose(table);
+  }
+}
+
+// Not while it replays old lists.
+bool MemberController::has_new_address() const {
+  const auto& list = deps_.cluster.metadata.keyspaces().members;
+  const auto* own = list.find(deps_.runtime.self());
+  return own != nullptr && list.version == deps_.cluster.membership.list().version &&
+         own->address != deps_.cluster.membership.own_address();
+}
+
+void MemberController::lead(KeyspaceTable& table) {
+  if (table.members.version == 0) {
+    return store_founders(table, deps_.cluster.membership);
+  }
+  const auto now = deps_.runtime.now().mono;
+  if (table.members.in_state(MemberState::kStopping).empty()) {
+    stopping_since_.reset();
+  } else if (!stopping_since_) {
+    stopping_since_ = now;
+  }
+  const auto view = deps_.observer.view();
+  advance_members(table, view, stopping_since_.value_or(now) + kStopTimeout <= now);
+  for (auto& keyspace : table.keyspaces) {
+    if (keyspace.leaderless()) {
+      advance_placement(keyspace, table.members, view);
+    }
+  }
+}
+
+// A handshake may have brought a newer list than any surviving log has.
+void MemberController::record_loss() {
+  auto& cluster = deps_.cluster;
+  auto table = cluster.metadata.keyspaces();
+  if (!loss_ || table.members.recovery == loss_->id) {
+    return loss_.reset();
+  }
+  if (!cluster.version.allows(kMembershipSince)) {
+    if (cluster.version.possible_without(loss_->nodes) >= kMembershipSince) {
+      cluster.version.propose(kNewestVersion, ConnId());
+    }
+    return;
+  }
+  if (cluster.membership.list().version > table.members.version) {
+    table.members = cluster.membership.list();
+  } else if (table.members.version == 0) {
+    store_founders(table, cluster.membership);
+  }
+  declare_lost(table.members, loss_->nodes, deps_.observer.view());
+  table.members.recovery = loss_->id;
+  const auto id = fmt::format("{:016x}", loss_->id.value());
+  deps_.meta.propose({.op = Op::kSet, .args = {kFormationRowKey, id}}, ConnId());
+  propose(table);
+}
+
+void MemberController::propose(KeyspaceTable& table) {
+  if (const auto& known = deps_.cluster.metadata.keyspaces(); table != known) {
+    deps_.meta.propose(TableUpdate(known, table).command(), ConnId());
+  }
+}
+
+void MemberController::log_changes() {
+  const auto& list = deps_.cluster.membership.list();
+  if (list.version == logged_.version) {
+    return;
+  }
+  const auto before = std::exchange(logged_, list);
+  for (const auto& member : list.members) {
+    const auto* was = before.find(member.id);
+    if (before.version != 0 && (was == nullptr || *was != member)) {
+      deps_.runtime.log(LogLevel::kInfo,
+                        fmt::format("members: node {} at {} is {}, as a {}", member.id.value(),
+                                    member.address.client_text(), to_string(member.state),
+                                    member.voter ? "voter" : "learner"));
+    }
+  }
+  for (const auto& member : before.members) {
+    if (list.find(member.id) == nullptr) {
+      deps_.runtime.log(LogLevel::kInfo,
+                        fmt::format("members: node {} is removed", member.id.value()));
+    }
+  }
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,58 @@
+// The changes of the member list and of placements that no client asks for. The leader of group 0
+// takes each join, removal and move to its next step, and every node stores its own address. All
+// state is in group 0, so a new leader continues where the last one stopped.
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "node/cluster/metadata_group.h"
+#include "node/cluster/module.h"
+#include "node/members/observer.h"
+#include "node/runtime.h"
+
+namespace kvorum::node {
+
+// The compare-and-set that replaces `before`. It raises the versions in `after`.
+struct TableUpdate {
+  TableUpdate(const KeyspaceTable& before, KeyspaceTable& after);
+  Command command() const;
+
+  Bytes expected;
+  Bytes value;
+};
+
+class MemberController {
+ public:
+  struct Deps {
+    Runtime& runtime;
+    ClusterModule& cluster;
+    MetadataGroup& meta;
+    ClusterObserver& observer;
+  };
+
+  explicit MemberController(const Deps& deps) : deps_(deps) {}
+
+  void tick();
+  // After a recovery: these are to be declared lost as soon as group 0 has a leader.
+  void on_recovery(Formation id, std::vector<NodeId> lost) { loss_ = {id, std::move(lost)}; }
+
+ private:
+  struct Loss {
+    Formation id;
+    std::vector<NodeId> nodes;
+  };
+
+  void lead(KeyspaceTable& table);
+  void record_loss();
+  bool has_new_address() const;
+  void propose(KeyspaceTable& table);
+  void log_changes();
+
+  Deps deps_;
+  std::optional<Loss> loss_;
+  std::optional<Instant> stopping_since_;
+  MemberList logged_;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,66 @@
+#include "node/members/member_change.h"
+
+#include "node/members/controller.h"
+
+namespace kvorum::node {
+
+Result<void> MemberChange::start(Session& session, const Command&) {
+  if (!deps_.metadata.is_formed()) {
+    return tl::unexpected(deps_.health.not_formed());
+  }
+  const auto view = observer_.view();
+  auto table = deps_.metadata.keyspaces();
+  if (table.members.version == 0) {
+    store_founders(table, deps_.membership);
+  }
+  const auto* removal = std::get_if<Removal>(&action_);
+  auto changed = removal != nullptr
+                     ? remove_member(table, removal->node, removal->force, view)
+                     : add_member(table, std::get<Applicant>(action_), view).map([this](NodeId id) {
+                         added_ = id;
+                       });
+  if (!changed) {
+    return changed;
+  }
+  if (!version_.allows(kMembershipSince)) {
+    return raise_version(session, view);
+  }
+  const TableUpdate update(deps_.metadata.keyspaces(), table);
+  propose(session, update.command(), table.version);
+  return {};
+}
+
+Result<void> MemberChange::raise_version(const Session& session, const ClusterView& view) {
+  const auto* removal = std::get_if<Removal>(&action_);
+  std::vector<NodeId> without;
+  if (removal != nullptr && !has_node(view.up, removal->node)) {
+    without.push_back(removal->node);
+  }
+  if (version_.possible_without(without) < kMembershipSince) {
+    return fail(ErrorCode::kRefused,
+                "membership changes need cluster version {}: start all nodes with this release, or "
+                "remove the one that is down",
+                kMembershipSince);
+  }
+  raises_version_ = true;
+  version_.propose(kNewestVersion, session.id);
+  return {};
+}
+
+void MemberChange::on_applied(Session& session) {
+  std::exchange(raises_version_, false) ? start_again(session)
+                                        : MetadataChange::on_applied(session);
+}
+
+void MemberChange::reply(Session& session) {
+  deps_.queries.take(session.id);
+  auto& reply = deps_.sessions.reply(session);
+  if (!added_) {
+    return reply.status("OK");
+  }
+  reply.array(2);
+  reply.integer(added_.value());
+  reply.bulk(encode(deps_.metadata.keyspaces().members));
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,45 @@
+// KV.MEMBERS ADD and REMOVE. They reply once group 0 has the change and all reachable nodes know
+// it; MemberController carries it out.
+#pragma once
+
+#include <utility>
+#include <variant>
+
+#include "node/cluster/metadata_change.h"
+#include "node/cluster/version_gate.h"
+#include "node/members/member_plan.h"
+#include "node/members/observer.h"
+
+namespace kvorum::node {
+
+class MemberChange final : public MetadataChange {
+ public:
+  struct Removal {
+    NodeId node;
+    bool force = false;
+  };
+  using Action = std::variant<Applicant, Removal>;
+
+  MemberChange(const Deps& deps, VersionGate& version, const ClusterObserver& observer,
+               Action action)
+      : MetadataChange(deps, kKeyspacesRowKey, {}),
+        version_(version),
+        observer_(observer),
+        action_(std::move(action)) {}
+
+  Result<void> start(Session& session, const Command&) override;
+  void on_applied(Session& session) override;
+  void reply(Session& session) override;
+
+ private:
+  // Removing the one node that holds the cluster version back raises it first.
+  Result<void> raise_version(const Session& session, const ClusterView& view);
+
+  VersionGate& version_;
+  const ClusterObserver& observer_;
+  Action action_;
+  bool raises_version_ = false;
+  NodeId added_;
+};
+
+}  // namespace kvorum::node

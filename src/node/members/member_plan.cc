@@ -1,0 +1,278 @@
+#include "node/members/member_plan.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "node/cluster/forming.h"
+
+namespace kvorum::node {
+namespace {
+
+bool can_vote(NodeId node, const ClusterView& view) {
+  return has_node(view.up, node) && !has_node(view.voteless, node);
+}
+
+template <class Test>
+bool holds_for_most(const std::vector<NodeId>& nodes, const Test& test) {
+  return 2 * std::ranges::count_if(nodes, test) > std::ssize(nodes);
+}
+
+// Learners that are up come first.
+void fill_voters(MemberList& list, const ClusterView& view) {
+  for (const bool only_up : {true, false}) {
+    for (auto& member : list.members) {
+      if (member.state == MemberState::kActive && list.voters().size() < kMaxVoters &&
+          (!only_up || can_vote(member.id, view))) {
+        member.voter = true;
+      }
+    }
+  }
+}
+
+bool holds_leaderless_data(const KeyspaceTable& table, NodeId node) {
+  return std::ranges::any_of(table.keyspaces,
+                             [node](const Keyspace& one) { return one.placement.names(node); });
+}
+
+Result<void> check_no_other_change(const MemberList& list, NodeId node) {
+  for (const auto& member : list.members) {
+    if (member.id != node && member.state != MemberState::kActive &&
+        member.state != MemberState::kLost) {
+      return fail(ErrorCode::kBusy, "one change at a time: node {} at {} is still {}",
+                  member.id.value(), member.address.client_text(), to_string(member.state));
+    }
+  }
+  return {};
+}
+
+// The member that the applicant is, if any.
+Result<ClusterMember*> find_applicant(MemberList& list, const Applicant& applicant) {
+  const auto& wanted = applicant.address;
+  for (auto& member : list.members) {
+    const auto& used = member.address;
+    if (member.state == MemberState::kLost || used.host != wanted.host ||
+        (used.client_port != wanted.client_port && used.peer_port != wanted.peer_port)) {
+      continue;
+    }
+    if (used != wanted || (applicant.id && applicant.id != member.id)) {
+      return fail(ErrorCode::kGeneric, "{} is the address of node {}", used.client_text(),
+                  member.id.value());
+    }
+    return &member;
+  }
+  if (list.is_removed(applicant.id)) {
+    return fail(ErrorCode::kGeneric,
+                "node {} was removed, and ids are never used again; {} is free",
+                applicant.id.value(), list.next_id().value());
+  }
+  if (const auto* member = list.find(applicant.id)) {
+    return fail(ErrorCode::kGeneric, "id {} belongs to the node at {}; {} is free",
+                applicant.id.value(), member->address.client_text(), list.next_id().value());
+  }
+  return nullptr;
+}
+
+// A loopback address is of use only if all nodes have one.
+Result<void> check_network(MemberList& list, const Applicant& applicant, NodeId self) {
+  const bool local = applicant.address.is_loopback();
+  for (auto& member : list.members) {
+    if (member.state == MemberState::kLost || member.address.is_loopback() == local) {
+      continue;
+    }
+    if (local) {
+      return fail(ErrorCode::kGeneric, "node {} at {} cannot reach the loopback address {}",
+                  member.id.value(), member.address.host, applicant.address.host);
+    }
+    if (member.id != self || applicant.via.empty() || NodeAddress{applicant.via}.is_loopback()) {
+      return fail(ErrorCode::kGeneric,
+                  "node {} has the loopback address {}, which {} cannot reach: change its `host` "
+                  "and restart it",
+                  member.id.value(), member.address.host, applicant.address.host);
+    }
+    member.address.host = applicant.via;
+    member.moved = true;
+  }
+  return {};
+}
+
+Result<void> check_quorum_without(const MemberList& after, NodeId node, const ClusterView& view) {
+  const auto counts = [&](NodeId voter) { return voter != node && can_vote(voter, view); };
+  auto sets = has_node(view.up, node) ? std::vector<std::vector<NodeId>>() : view.configurations;
+  sets.push_back(after.voters());
+  for (auto voters : sets) {
+    if (!holds_for_most(voters, counts)) {
+      std::erase_if(voters, counts);
+      return fail(ErrorCode::kNoQuorum,
+                  "without node {} there is no majority, because {} cannot vote now. If a majority "
+                  "is lost for good, run `kvorum recover`",
+                  node.value(), name_nodes(voters));
+    }
+  }
+  return {};
+}
+
+Result<void> check_levels(const KeyspaceTable& table, std::size_t nodes) {
+  for (const auto& keyspace : table.keyspaces) {
+    if (keyspace.leaderless() && std::max(keyspace.w, keyspace.r) > nodes) {
+      return fail(ErrorCode::kLevel,
+                  "keyspace '{}' has w={} r={}, and only {} would be left: add a node first",
+                  keyspace.name, keyspace.w, keyspace.r, nodes);
+    }
+  }
+  return {};
+}
+
+// It has caught up, and a majority of the voters, itself included, has links with it both ways.
+bool may_activate(const MemberList& list, NodeId node, const ClusterView& view) {
+  const auto reaches = [&view](NodeId from, NodeId to) {
+    const auto report = view.reports.find(from);
+    return from == to || (report != view.reports.end() && has_node(report->second.links, to));
+  };
+  auto voters = list.voters();
+  voters.push_back(node);
+  const auto report = view.reports.find(node);
+  return report != view.reports.end() && report->second.caught_up &&
+         has_node(view.replicas, node) && holds_for_most(voters, [&](NodeId voter) {
+           return reaches(voter, node) && reaches(node, voter);
+         });
+}
+
+bool is_released(const KeyspaceTable& table, NodeId node, const ClusterView& view) {
+  return view.groups_settled && !holds_leaderless_data(table, node) &&
+         std::ranges::none_of(view.configurations,
+                              [node](const auto& voters) { return has_node(voters, node); });
+}
+
+}  // namespace
+
+void store_founders(KeyspaceTable& table, const Membership& membership) {
+  auto& list = table.members;
+  list.founders = membership.nodes();
+  for (const auto node : list.founders) {
+    const auto peer = membership.peers().find(node);
+    const bool told = peer != membership.peers().end() && !peer->second.hello.address.host.empty();
+    list.members.push_back({node, told ? peer->second.hello.address : membership.address(node),
+                            MemberState::kActive, list.members.size() < kMaxVoters});
+  }
+  for (auto& keyspace : table.keyspaces) {
+    if (!keyspace.leaderless()) {
+      continue;
+    }
+    // One that is on every node of a small cluster gets the default number of replicas as it grows.
+    if (keyspace.n == list.founders.size() && keyspace.w == 1 && keyspace.r == 1) {
+      keyspace.placement.wanted_n = Keyspace().n;
+    }
+    keyspace.place_on(list.founders);
+  }
+}
+
+Result<NodeId> add_member(KeyspaceTable& table, const Applicant& applicant,
+                          const ClusterView& view) {
+  auto& list = table.members;
+  const auto known = find_applicant(list, applicant);
+  if (!known) {
+    return tl::unexpected(known.error());
+  }
+  if (const auto* member = *known) {
+    if (has_node(view.up, member->id) || member->state > MemberState::kActive) {
+      return fail(ErrorCode::kBusy, "{} is the address of node {}, which is {}",
+                  member->address.client_text(), member->id.value(),
+                  member->state > MemberState::kActive ? "being removed" : "running");
+    }
+    return member->id;
+  }
+  const auto id = applicant.id ? applicant.id : list.next_id();
+  if (id.value() > kMaxNodeId || list.members.size() >= kMaxMembers) {
+    return fail(ErrorCode::kGeneric, "a cluster has at most {} nodes, with ids up to {}",
+                kMaxMembers, kMaxNodeId);
+  }
+  return check_network(list, applicant, view.self)
+      .and_then([&] { return check_no_other_change(list, id); })
+      .map([&] {
+        list.members.insert(std::ranges::lower_bound(list.members, id, {}, &ClusterMember::id),
+                            {id, applicant.address, MemberState::kJoining});
+        return id;
+      });
+}
+
+Result<void> remove_member(KeyspaceTable& table, NodeId node, bool force, const ClusterView& view) {
+  auto& list = table.members;
+  auto* member = list.find(node);
+  if (member == nullptr && !list.is_removed(node)) {
+    return fail(ErrorCode::kGeneric, "there is no node {}", node.value());
+  }
+  const bool up = has_node(view.up, node);
+  if (member == nullptr || member->state >= MemberState::kStopping ||
+      (member->state == MemberState::kLeaving && up)) {
+    return {};
+  }
+  const bool was_active = member->state == MemberState::kActive;
+  member->state = up ? MemberState::kLeaving : MemberState::kLost;
+  member->voter = false;
+  const auto remaining = list.in_state(MemberState::kActive).size();
+  if (remaining == 0) {
+    return fail(ErrorCode::kGeneric, "node {} is the last voter", node.value());
+  }
+  fill_voters(list, view);
+  return check_quorum_without(list, node, view)
+      .and_then([&] { return up ? check_no_other_change(list, node) : Result<void>(); })
+      .and_then([&] { return was_active ? check_levels(table, remaining) : Result<void>(); })
+      .and_then([&]() -> Result<void> {
+        if (!up && !force && holds_leaderless_data(table, node) && has_node(view.replicas, node) &&
+            !has_node(view.fenced, node)) {
+          return fail(ErrorCode::kRefused,
+                      "node {} is down. Removing it now loses the writes to leaderless keyspaces "
+                      "that it alone has. Start it first, or use FORCE",
+                      node.value());
+        }
+        return {};
+      });
+}
+
+void declare_lost(MemberList& list, const std::vector<NodeId>& nodes, const ClusterView& view) {
+  for (auto& member : list.members) {
+    if (has_node(nodes, member.id)) {
+      member.state = MemberState::kLost;
+      member.voter = false;
+    }
+  }
+  const bool none_left = list.in_state(MemberState::kActive).empty();
+  for (auto& member : list.members) {
+    if (none_left && member.state < MemberState::kStopping) {
+      member.state = MemberState::kActive;
+    }
+  }
+  fill_voters(list, view);
+}
+
+void advance_members(KeyspaceTable& table, const ClusterView& view, bool overdue) {
+  auto& list = table.members;
+  std::vector<NodeId> gone;
+  for (auto& member : list.members) {
+    const auto id = member.id;
+    if (member.state == MemberState::kJoining && may_activate(list, id, view)) {
+      member.state = MemberState::kActive;
+      fill_voters(list, view);
+    } else if (member.state == MemberState::kLeaving && is_released(table, id, view)) {
+      member.state = MemberState::kStopping;
+    } else if (member.state == MemberState::kStopping
+                   ? overdue || !has_node(view.up, id)
+                   : member.state == MemberState::kLost && is_released(table, id, view)) {
+      gone.push_back(id);
+    }
+  }
+  std::erase_if(list.members, [&](const ClusterMember& one) { return has_node(gone, one.id); });
+  list.removed.insert(list.removed.end(), gone.begin(), gone.end());
+}
+
+bool is_changing(const KeyspaceTable& table) {
+  const auto active = table.members.in_state(MemberState::kActive);
+  return active.size() != table.members.members.size() ||
+         std::ranges::any_of(table.keyspaces, [&](const Keyspace& keyspace) {
+           return keyspace.leaderless() &&
+                  (keyspace.placement.is_moving() || keyspace.placement.nodes != active);
+         });
+}
+
+}  // namespace kvorum::node

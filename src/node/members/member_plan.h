@@ -1,0 +1,39 @@
+// The changes of the member list, as functions of the keyspace table. Whoever calls one stores the
+// result with a compare-and-set.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/error.h"
+#include "model/keyspace.h"
+#include "node/cluster/membership.h"
+#include "node/members/cluster_view.h"
+
+namespace kvorum::node {
+
+struct Applicant {
+  NodeAddress address;
+  NodeId id = {};        // 0: the next free one
+  std::string via = {};  // the host at which it reached this node
+};
+
+// Stores the founders and their leaderless placement in a table that has no member list yet.
+void store_founders(KeyspaceTable& table, const Membership& membership);
+
+// Returns the applicant's id. One with the address of a member that is down is that member.
+// kBusy: it may succeed later.
+Result<NodeId> add_member(KeyspaceTable& table, const Applicant& applicant,
+                          const ClusterView& view);
+// `force` accepts the loss of leaderless writes that only a node that is down has.
+Result<void> remove_member(KeyspaceTable& table, NodeId node, bool force, const ClusterView& view);
+// For a recovery, without any check.
+void declare_lost(MemberList& list, const std::vector<NodeId>& nodes, const ClusterView& view);
+
+// Takes each member that joins or leaves to its next state, if it is ready for that.
+// `overdue`: stopping nodes are no longer waited for.
+void advance_members(KeyspaceTable& table, const ClusterView& view, bool overdue);
+// Whether advance_members() or advance_placement() has anything left to do.
+bool is_changing(const KeyspaceTable& table);
+
+}  // namespace kvorum::node

@@ -1,0 +1,239 @@
+#include "node/members/members_command.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <memory>
+
+#include "base/ascii.h"
+#include "base/parse.h"
+#include "node/members/member_change.h"
+#include "node/members/placement_plan.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr std::size_t kMaxHostBytes = 253;
+
+Result<NodeId> parse_node_id(ByteView word) {
+  const auto id = parse_number<std::uint32_t>(word);
+  if (!id || *id == 0 || *id > kMaxNodeId) {
+    return fail(ErrorCode::kGeneric, "a node id is a number from 1 to {}", kMaxNodeId);
+  }
+  return NodeId(*id);
+}
+
+Result<NodeAddress> parse_node_address(ByteView host, ByteView client_port, ByteView peer_port) {
+  const auto is_host_character = [](char c) {
+    return (c >= '0' && c <= '9') || (lower(c) >= 'a' && lower(c) <= 'z') ||
+           ByteView(".-_:%").find(c) != ByteView::npos;
+  };
+  if (host.empty() || host.size() > kMaxHostBytes || host.front() == '-' || host == "0.0.0.0" ||
+      host == "::" || !std::ranges::all_of(host, is_host_character)) {
+    return fail(ErrorCode::kGeneric, "the host must be a name or the address of one machine");
+  }
+  NodeAddress address{Bytes(host), parse_number<std::uint16_t>(client_port).value_or(0),
+                      parse_number<std::uint16_t>(peer_port).value_or(0)};
+  if (address.client_port == 0 || address.peer_port == 0) {
+    return fail(ErrorCode::kGeneric, "a port is a number from 1 to 65535");
+  }
+  return address;
+}
+
+// host port peer-port [ID node] [VIA host]
+Result<MemberChange::Action> parse_applicant(Args args) {
+  auto address = parse_node_address(args[0], args[1], args[2]);
+  if (!address) {
+    return tl::unexpected(address.error());
+  }
+  Applicant applicant{std::move(*address)};
+  for (std::size_t i = 3; i + 1 < args.size(); i += 2) {
+    const auto parsed =
+        same_word(args[i], "ID")
+            ? parse_node_id(args[i + 1]).map([&](NodeId id) { applicant.id = id; })
+        : same_word(args[i], "VIA")
+            ? parse_node_address(args[i + 1], "1", "1").map([&](const NodeAddress& via) {
+                applicant.via = via.host;
+              })
+            : fail(ErrorCode::kSyntax);
+    if (!parsed) {
+      return tl::unexpected(parsed.error());
+    }
+  }
+  return applicant;
+}
+
+void put_field(ReplyWriter& reply, ByteView name, ByteView value) {
+  reply.bulk(name);
+  reply.bulk(value);
+}
+
+void put_field(ReplyWriter& reply, ByteView name, std::uint64_t value) {
+  reply.bulk(name);
+  reply.integer(static_cast<std::int64_t>(value));
+}
+
+std::vector<const Keyspace*> unsettled_keyspaces(const KeyspaceTable& table) {
+  const auto active = table.members.in_state(MemberState::kActive);
+  std::vector<const Keyspace*> found;
+  for (const auto& keyspace : table.keyspaces) {
+    if (keyspace.leaderless() &&
+        (keyspace.placement.is_moving() || keyspace.placement.nodes != active)) {
+      found.push_back(&keyspace);
+    }
+  }
+  return found;
+}
+
+const char* phase_name(const Keyspace& keyspace) {
+  return keyspace.placement.is_moving() ? to_string(keyspace.placement.phase) : "pending";
+}
+
+// The nodes that are down explain a wait best.
+std::string awaited(const MoveProgress& progress, const ClusterView& view) {
+  auto nodes = progress.unaware;
+  nodes.insert(nodes.end(), progress.busy.begin(), progress.busy.end());
+  const auto is_up = [&view](NodeId node) { return has_node(view.up, node); };
+  if (!std::ranges::all_of(nodes, is_up)) {
+    std::erase_if(nodes, is_up);
+  }
+  std::ranges::sort(nodes);
+  return join_nodes(nodes);
+}
+
+}  // namespace
+
+class MembersCommand::ProbeRequest final : public Request {
+ public:
+  ProbeRequest(MembersCommand& command, NodeAddress address)
+      : command_(command), address_(std::move(address)) {}
+
+  Result<void> start(Session& session, const Command&) override {
+    command_.probes_[session.id].reset();
+    command_.outgoing_.push_back({session.id, address_.host, address_.peer_port});
+    return {};
+  }
+  bool ready(Session& session) override { return command_.probes_.at(session.id).has_value(); }
+  void reply(Session& session) override {
+    const auto failure = command_.probes_.extract(session.id).mapped().value_or("no answer");
+    auto& reply = command_.cluster_.changes.sessions.reply(session);
+    failure.empty() ? reply.status("OK")
+                    : refuse(reply, fmt::format("node {} cannot connect to {}:{}: {}",
+                                                command_.cluster_.changes.runtime.self().value(),
+                                                address_.host, address_.peer_port, failure));
+  }
+  void on_disconnect(Session& session) override { command_.probes_.erase(session.id); }
+
+ private:
+  MembersCommand& command_;
+  NodeAddress address_;
+};
+
+Result<RequestPtr> MembersCommand::make_request(Args args) {
+  const auto word = args.size() > 1 ? upper(args[1]) : std::string();
+  const auto change = [this](MemberChange::Action action) -> RequestPtr {
+    return std::make_unique<MemberChange>(cluster_.changes, cluster_.version, observer_,
+                                          std::move(action));
+  };
+  if (word == "ADD" && args.size() >= 5 && args.size() % 2 == 1) {
+    return parse_applicant(args.subspan(2)).map(change);
+  }
+  const bool force = args.size() == 4 && same_word(args[3], "FORCE");
+  if (word == "REMOVE" && (args.size() == 3 || force)) {
+    return parse_node_id(args[2]).map([&](NodeId node) {
+      return change(MemberChange::Removal{node, force});
+    });
+  }
+  if (word == "PROBE" && args.size() == 4) {
+    return parse_node_address(args[2], args[3], args[3]).map([this](NodeAddress to) -> RequestPtr {
+      return std::make_unique<ProbeRequest>(*this, std::move(to));
+    });
+  }
+  return nullptr;
+}
+
+void MembersCommand::reply(Args args, ReplyWriter& reply) const {
+  if (args.size() == 1 || (args.size() == 2 && same_word(args[1], "LIST"))) {
+    return list(reply);
+  }
+  if (args.size() == 2 && same_word(args[1], "SETTINGS")) {
+    return reply.bulk(cluster_.changes.runtime.options().shared_config);
+  }
+  reply.error({ErrorCode::kSyntax, {}});
+}
+
+void MembersCommand::list(ReplyWriter& reply) const {
+  const auto view = observer_.view();
+  auto table = cluster_.metadata.keyspaces();
+  if (table.members.version == 0) {
+    store_founders(table, cluster_.membership);
+  }
+  const auto& list = table.members;
+  const bool settled = !is_changing(table) && view.groups_settled &&
+                       view.configurations.size() == 1 &&
+                       view.configurations.front() == list.voters();
+  reply.map(6);
+  put_field(reply, "node", view.self.value());
+  put_field(reply, "bootstrap-id", fmt::format("{:016x}", cluster_.bootstrap.formation().value()));
+  put_field(reply, "settled", settled ? 1 : 0);
+  put_field(reply, "next-id", list.next_id().value());
+  reply.bulk("members");
+  reply.array(list.members.size());
+  for (const auto& member : list.members) {
+    const auto has_vote = [&](const auto& voters) { return has_node(voters, member.id); };
+    const bool votes =
+        std::ranges::all_of(view.configurations, has_vote) && !has_node(view.voteless, member.id);
+    reply.map(7);
+    put_field(reply, "id", member.id.value());
+    put_field(reply, "host", member.address.host);
+    put_field(reply, "port", member.address.client_port);
+    put_field(reply, "peer-port", member.address.peer_port);
+    put_field(reply, "state", to_string(member.state));
+    put_field(reply, "role", votes ? "voter" : "learner");
+    put_field(reply, "link", has_node(view.up, member.id) ? "up" : "down");
+  }
+  const auto moving = unsettled_keyspaces(table);
+  reply.bulk("rebalancing");
+  reply.array(moving.size());
+  for (const auto* keyspace : moving) {
+    const auto progress = progress_of(*keyspace, list, view);
+    reply.map(5);
+    put_field(reply, "keyspace", keyspace->name);
+    put_field(reply, "phase", phase_name(*keyspace));
+    put_field(reply, "done", progress.copied);
+    put_field(reply, "total", progress.total);
+    put_field(reply, "waiting-for", awaited(progress, view));
+  }
+}
+
+std::string MembersCommand::status_lines() const {
+  const auto& table = cluster_.metadata.keyspaces();
+  if (table.members.version == 0 || !is_changing(table)) {
+    return {};
+  }
+  std::string text;
+  for (const auto& member : table.members.members) {
+    if (member.state != MemberState::kActive) {
+      text += fmt::format("member:{} state:{}\n", member.id.value(), to_string(member.state));
+    }
+  }
+  const auto view = observer_.view();
+  for (const auto* keyspace : unsettled_keyspaces(table)) {
+    const auto progress = progress_of(*keyspace, table.members, view);
+    text += fmt::format("rebalancing:{} phase:{} done:{} total:{} waiting-for:{}\n", keyspace->name,
+                        phase_name(*keyspace), progress.copied, progress.total,
+                        awaited(progress, view));
+  }
+  return text;
+}
+
+void MembersCommand::on_probed(ConnId conn, const std::string& failure) {
+  if (const auto probe = probes_.find(conn); probe != probes_.end()) {
+    probe->second = failure;
+    cluster_.changes.runtime.wake(conn);
+  }
+}
+
+void MembersCommand::drain(Output& out) { out.probes = std::exchange(outgoing_, {}); }
+
+}  // namespace kvorum::node

@@ -1,0 +1,55 @@
+#include "node/members/messages.h"
+
+#include "base/codec.h"
+#include "model/command.h"
+#include "model/members.h"
+#include "node/commands/arguments.h"
+
+namespace kvorum::node {
+
+Bytes MemberReport::encode() const {
+  Bytes out;
+  put_varint(out, caught_up ? 1 : 0);
+  put_bytes(out, join_nodes(links));
+  for (const auto& [partition, move] : moves) {
+    put_varint(out, partition.value());
+    put_varint(out, move.placement);
+    put_varint(out, move.copied);
+  }
+  return out;
+}
+
+std::optional<MemberReport> MemberReport::decode(ByteView bytes) {
+  Reader reader(bytes);
+  MemberReport report;
+  report.caught_up = reader.varint() != 0;
+  const auto links = split_nodes(reader.bytes());
+  report.links = links.value_or(report.links);
+  while (!reader.rest().empty()) {
+    auto& move = report.moves[PartitionId(static_cast<PartitionId::rep>(reader.varint()))];
+    move = {reader.varint(), reader.varint()};
+  }
+  return links && reader.done() ? std::optional(std::move(report)) : std::nullopt;
+}
+
+Query MembersMessage::to_query(NodeId from, NodeId to) const {
+  const Command command{Op::kMembers,
+                        0,
+                        static_cast<std::int64_t>(type),
+                        static_cast<std::int64_t>(recovery.value()),
+                        {body}};
+  return {from, to, 0, KeyspaceId(), {}, encoded(command)};
+}
+
+std::optional<MembersMessage> MembersMessage::of(const Query& query) {
+  Reader reader(query.command);
+  Command command;
+  if (Reader(query.command).fixed<Op>() != Op::kMembers || !kvorum::decode(reader, command) ||
+      command.args.size() != 1) {
+    return std::nullopt;
+  }
+  return MembersMessage{static_cast<Type>(command.number),
+                        Formation(static_cast<std::uint64_t>(command.number2)), command.args[0]};
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,31 @@
+#include "node/members/module.h"
+
+#include <functional>
+
+namespace kvorum::node {
+
+MembersModule::MembersModule(const Deps& deps)
+    : observer({deps.runtime, deps.cluster, deps.partitions, deps.leaderless.replica}),
+      controller({deps.runtime, deps.cluster, deps.partitions, observer}),
+      command(deps.cluster, observer),
+      recovery({deps.runtime, deps.cluster, deps.partitions, controller}) {
+  auto& handlers = deps.handlers;
+  handlers.on_request(Handler::kKvMembers,
+                      std::bind_front(&MembersCommand::make_request, &command));
+  handlers.on_reply(Handler::kKvMembers, [this](Session&, Args args, ReplyWriter& reply) {
+    command.reply(args, reply);
+  });
+  handlers.on_request(Handler::kKvRecover, std::bind_front(&Recovery::make_request, &recovery));
+}
+
+bool MembersModule::on_query(const Query& query) {
+  const auto message = MembersMessage::of(query);
+  if (message && message->type == MembersMessage::Type::kReport) {
+    observer.on_report(query.from, message->body);
+  } else if (message) {
+    recovery.on_query(query);
+  }
+  return message.has_value();
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,37 @@
+// Builds the parts of members/.
+#pragma once
+
+#include "node/cluster/module.h"
+#include "node/leaderless/module.h"
+#include "node/members/controller.h"
+#include "node/members/members_command.h"
+#include "node/members/observer.h"
+#include "node/members/recovery.h"
+#include "node/ordered/partitions.h"
+#include "node/runtime.h"
+#include "node/session/handlers.h"
+
+namespace kvorum::node {
+
+struct MembersModule {
+  struct Deps {
+    Runtime& runtime;
+    Handlers& handlers;
+    Partitions& partitions;
+    ClusterModule& cluster;
+    LeaderlessModule& leaderless;
+  };
+
+  explicit MembersModule(const Deps& deps);
+  MembersModule(const MembersModule&) = delete;  // its parts refer to one another
+
+  // Returns false if the query is not for this module.
+  bool on_query(const Query& query);
+
+  ClusterObserver observer;
+  MemberController controller;
+  MembersCommand command;
+  Recovery recovery;
+};
+
+}  // namespace kvorum::node

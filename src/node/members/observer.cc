@@ -1,0 +1,95 @@
+#include "node/members/observer.h"
+
+#include <algorithm>
+
+#include "model/partitions.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr Duration kReportLife = 2s;
+constexpr std::uint64_t kMaxJoinLag = 256;  // entries
+
+}  // namespace
+
+void ClusterObserver::send_report() {
+  const auto report = own_report();
+  const auto body = report.encode();
+  for (const auto node : report.links) {
+    deps_.cluster.queries.tell(MembersMessage{MembersMessage::Type::kReport, {}, body}.to_query(
+        deps_.runtime.self(), node));
+  }
+}
+
+void ClusterObserver::on_report(NodeId from, ByteView encoded) {
+  if (auto report = MemberReport::decode(encoded)) {
+    reports_[from] = {std::move(*report), deps_.runtime.now().mono};
+  }
+}
+
+std::vector<NodeId> ClusterObserver::linked_nodes() const {
+  auto nodes = deps_.cluster.membership.nodes();
+  std::erase_if(nodes, [this](NodeId node) { return !deps_.cluster.membership.is_up(node); });
+  return nodes;
+}
+
+bool ClusterObserver::has_all_groups() const {
+  return std::ranges::all_of(
+      deps_.cluster.metadata.keyspaces().keyspaces, [this](const Keyspace& keyspace) {
+        return keyspace.leaderless() || deps_.partitions.find(keyspace.first_partition) != nullptr;
+      });
+}
+
+MemberReport ClusterObserver::own_report() const {
+  MemberReport report;
+  report.links = linked_nodes();
+  report.caught_up = has_all_groups() && !deps_.partitions.any([this](const Partition& partition) {
+    const auto& group = partition.raft();
+    const auto self = deps_.runtime.self();
+    return !group.leader() || partition.lag() > kMaxJoinLag ||
+           partition.machine().applied() < group.config_index() ||
+           (!has_node(group.config().learners, self) && !has_node(group.config().voters, self));
+  });
+  for (const auto& keyspace : deps_.leaderless.table().keyspaces) {
+    if (!keyspace.leaderless() || !deps_.leaderless.has_stored_placements()) {
+      continue;
+    }
+    auto& move = report.moves[keyspace.first_partition];
+    move.placement = keyspace.placement.number;
+    for (const auto id : partitions_of(keyspace)) {
+      move.copied += deps_.leaderless.core().copied(id) == move.placement ? 1 : 0;
+    }
+  }
+  return report;
+}
+
+ClusterView ClusterObserver::view() const {
+  ClusterView view;
+  view.self = deps_.runtime.self();
+  view.up = linked_nodes();
+  view.up.push_back(view.self);
+  view.voteless = deps_.cluster.health.voteless();
+  for (const auto& [node, replica] : deps_.cluster.metadata.replicas()) {
+    view.replicas.push_back(node);
+    if (replica.fenced) {
+      view.fenced.push_back(node);
+    }
+  }
+  view.groups_settled = has_all_groups();
+  for (const auto& [id, partition] : deps_.partitions) {
+    const auto& group = partition->raft();
+    view.groups_settled = view.groups_settled && group.config_index() <= group.commit();
+    if (std::ranges::count(view.configurations, group.config().voters) == 0) {
+      view.configurations.push_back(group.config().voters);
+    }
+  }
+  for (const auto& [node, received] : reports_) {
+    if (deps_.runtime.now().mono < received.at + kReportLife) {
+      view.reports[node] = received.report;
+    }
+  }
+  view.reports[view.self] = own_report();
+  return view;
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,43 @@
+// Gathers the ClusterView: sends this node's MemberReport, and keeps those of the others.
+#pragma once
+
+#include <map>
+
+#include "node/cluster/module.h"
+#include "node/leaderless/leaderless.h"
+#include "node/members/cluster_view.h"
+#include "node/ordered/partitions.h"
+#include "node/runtime.h"
+
+namespace kvorum::node {
+
+class ClusterObserver {
+ public:
+  struct Deps {
+    Runtime& runtime;
+    ClusterModule& cluster;
+    Partitions& partitions;
+    const Leaderless& leaderless;
+  };
+
+  explicit ClusterObserver(const Deps& deps) : deps_(deps) {}
+
+  void send_report();
+  void on_report(NodeId from, ByteView encoded);
+  ClusterView view() const;
+
+ private:
+  struct Received {
+    MemberReport report;
+    Instant at;
+  };
+
+  MemberReport own_report() const;
+  std::vector<NodeId> linked_nodes() const;
+  bool has_all_groups() const;
+
+  Deps deps_;
+  std::map<NodeId, Received> reports_;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,201 @@
+#include "node/members/placement_plan.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "base/mutant.h"
+
+namespace kvorum::node {
+namespace {
+
+using NodeSet = std::vector<NodeId>;
+using ReplicaCounts = std::map<NodeId, std::size_t>;
+
+// Takes one replica from the node that holds most to the one that holds fewest, if that helps.
+bool shift_one(Placement::Sets& sets, ReplicaCounts& load, NodeId most, NodeId fewest) {
+  const auto set = std::ranges::find_if(
+      sets, [&](const NodeSet& one) { return has_node(one, most) && !has_node(one, fewest); });
+  if (load[most] <= load[fewest] + 1 || set == sets.end()) {
+    return false;
+  }
+  std::ranges::replace(*set, most, fewest);
+  --load[most];
+  ++load[fewest];
+  return true;
+}
+
+NodeSet skipped_members(const MemberList& list, const ClusterView& view) {
+  NodeSet nodes;
+  for (const auto& member : list.members) {
+    if (member.state == MemberState::kLost || has_node(view.fenced, member.id)) {
+      nodes.push_back(member.id);
+    }
+  }
+  return nodes;
+}
+
+bool all_among(const NodeSet& set, const NodeSet& nodes) {
+  return std::ranges::all_of(set, [&](NodeId node) { return has_node(nodes, node); });
+}
+
+// Whether the data would go to a node that cannot take it, or be left with none that has it.
+bool is_doomed(const Placement& placement, const NodeSet& skipped) {
+  for (std::size_t i = 0; i < placement.replicas.size(); ++i) {
+    const auto& old = placement.replicas[i];
+    const auto& next = placement.others[i];
+    const auto is_new_and_skipped = [&](NodeId node) {
+      return has_node(skipped, node) && !has_node(old, node);
+    };
+    if (std::ranges::any_of(next, is_new_and_skipped) ||
+        (all_among(next, skipped) && !all_among(old, skipped))) {
+      return true;
+    }
+  }
+  return false;
+}
+
+void begin_move(Keyspace& keyspace, const MemberList& list, const NodeSet& skipped) {
+  auto& placement = keyspace.placement;
+  const auto active = list.in_state(MemberState::kActive);
+  if (placement.nodes == active) {
+    return;
+  }
+  const auto n = std::min<std::size_t>(placement.wanted_n, active.size());
+  auto target = spread_replicas(placement.replicas, n, active, skipped);
+  if (!target) {
+    return;
+  }
+  auto next = placement;
+  next.nodes = active;
+  if (*target != placement.replicas) {
+    next.others = std::move(*target);
+    next.skipped = skipped;
+    next.phase = MovePhase::kCopy;
+    ++next.number;
+  }
+  if (!next.is_moving() || !is_doomed(next, skipped)) {
+    placement = std::move(next);
+  }
+}
+
+// The rounds that a phase relies on must begin after all nodes have stopped listening to the nodes
+// that it skips, so the phase before it is repeated.
+void change_skipped(Placement& placement, const NodeSet& skipped) {
+  const bool switched = placement.phase >= MovePhase::kSwitch;
+  if (!switched && is_doomed(placement, skipped)) {
+    placement.nodes.clear();  // the old replicas stay, until the next plan
+    placement.phase = MovePhase::kSwitch;
+  } else if (placement.phase == MovePhase::kSync || placement.phase == MovePhase::kDrain) {
+    placement.phase = switched ? MovePhase::kSwitch : MovePhase::kJoint;
+  }
+  for (std::size_t i = 0; switched && i < placement.replicas.size(); ++i) {
+    if (all_among(placement.replicas[i], skipped) && !all_among(placement.others[i], skipped)) {
+      std::swap(placement.replicas[i], placement.others[i]);  // only the old ones have data left
+      placement.nodes.clear();
+    }
+  }
+  placement.skipped = skipped;
+  ++placement.number;
+}
+
+void end_phase(Keyspace& keyspace) {
+  auto& placement = keyspace.placement;
+  placement.complete = placement.number++;
+  if (placement.phase == MovePhase::kDrain) {
+    placement.phase = MovePhase::kStable;
+    placement.others.clear();
+    placement.skipped.clear();
+    return;
+  }
+  placement.phase = static_cast<MovePhase>(static_cast<int>(placement.phase) + 1);
+  if (placement.phase == MovePhase::kSwitch) {
+    std::swap(placement.replicas, placement.others);
+    keyspace.n = static_cast<std::uint8_t>(placement.replicas.front().size());
+  }
+}
+
+}  // namespace
+
+std::optional<Placement::Sets> spread_replicas(Placement::Sets sets, std::size_t n,
+                                               const NodeSet& nodes, const NodeSet& full) {
+  ReplicaCounts load;
+  const auto load_of = [&load](NodeId node) { return load[node]; };
+  for (auto& set : sets) {
+    std::erase_if(set, [&](NodeId node) { return !has_node(nodes, node); });
+    std::ranges::for_each(set, [&](NodeId node) { ++load[node]; });
+  }
+  auto open = nodes;
+  std::erase_if(open, [&](NodeId node) { return has_node(full, node); });
+  for (auto& set : sets) {
+    while (set.size() > n) {
+      const auto most = std::ranges::max_element(set, {}, load_of);
+      --load[*most];
+      set.erase(most);
+    }
+    while (set.size() < n) {
+      auto free = open;
+      std::erase_if(free, [&](NodeId node) { return has_node(set, node); });
+      if (free.empty()) {
+        return std::nullopt;
+      }
+      ++load[set.emplace_back(std::ranges::min(free, {}, load_of))];
+    }
+  }
+  while (!open.empty() && shift_one(sets, load, std::ranges::max(open, {}, load_of),
+                                    std::ranges::min(open, {}, load_of))) {
+  }
+  return sets;
+}
+
+MoveProgress progress_of(const Keyspace& keyspace, const MemberList& list,
+                         const ClusterView& view) {
+  const auto& placement = keyspace.placement;
+  const auto skipped = skipped_members(list, view);
+  MoveProgress progress;
+  for (const auto& member : list.members) {
+    const auto id = member.id;
+    std::uint64_t held = 0;
+    for (std::size_t i = 0; i < placement.others.size(); ++i) {
+      held += has_node(placement.replicas[i], id) || has_node(placement.others[i], id) ? 1 : 0;
+    }
+    // A node serves nothing before it has registered.
+    if (has_node(skipped, id) || member.state == MemberState::kStopping ||
+        (held == 0 && !has_node(view.replicas, id))) {
+      continue;
+    }
+    MemberReport::Move move;
+    if (const auto report = view.reports.find(id);
+        report != view.reports.end() && report->second.moves.contains(keyspace.first_partition)) {
+      move = report->second.moves.at(keyspace.first_partition);
+    }
+    const bool knows = move.placement == placement.number;
+    progress.total += held;
+    progress.copied += knows ? move.copied : 0;
+    if (!knows) {
+      progress.unaware.push_back(id);
+    } else if (move.copied < held) {
+      progress.busy.push_back(id);
+    }
+  }
+  return progress;
+}
+
+void advance_placement(Keyspace& keyspace, const MemberList& list, const ClusterView& view) {
+  const auto progress = progress_of(keyspace, list, view);
+  const auto skipped = skipped_members(list, view);
+  // The planted bug waits for a majority alone.
+  if (KVORUM_MUTANT(kBetweenPlacements) ? 2 * progress.unaware.size() >= list.members.size()
+                                        : !progress.unaware.empty()) {
+    return;
+  }
+  if (!keyspace.placement.is_moving()) {
+    begin_move(keyspace, list, skipped);
+  } else if (keyspace.placement.skipped != skipped) {
+    change_skipped(keyspace.placement, skipped);
+  } else if (progress.busy.empty()) {
+    end_phase(keyspace);
+  }
+}
+
+}  // namespace kvorum::node

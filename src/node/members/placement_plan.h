@@ -1,0 +1,30 @@
+// Where the partitions of a leaderless keyspace go when the members change, and when a move enters
+// its next phase (model/placement.h).
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "model/keyspace.h"
+#include "node/members/cluster_view.h"
+
+namespace kvorum::node {
+
+// Gives each partition `n` of `nodes`, so that all hold about as many and few partitions move.
+// `full` nodes keep what they have and get no more. Nothing: there are too few others.
+std::optional<Placement::Sets> spread_replicas(Placement::Sets sets, std::size_t n,
+                                               const std::vector<NodeId>& nodes,
+                                               const std::vector<NodeId>& full);
+
+struct MoveProgress {
+  std::uint64_t copied = 0;  // replicas of partitions that have completed this phase
+  std::uint64_t total = 0;
+  std::vector<NodeId> unaware;  // have not confirmed the placement
+  std::vector<NodeId> busy;     // have, and not completed the phase
+};
+MoveProgress progress_of(const Keyspace& keyspace, const MemberList& list, const ClusterView& view);
+
+// Begins a move, or takes it to its next phase, if the nodes are ready for that.
+void advance_placement(Keyspace& keyspace, const MemberList& list, const ClusterView& view);
+
+}  // namespace kvorum::node

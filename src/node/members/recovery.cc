@@ -1,0 +1,177 @@
+#include "node/members/recovery.h"
+
+#include <fmt/format.h>
+
+#include <memory>
+
+#include "base/ascii.h"
+#include "base/parse.h"
+#include "node/cluster/forming.h"
+#include "node/cluster/peer_request.h"
+#include "node/members/member_plan.h"
+
+namespace kvorum::node {
+
+// Replies with the Survey of each node.
+class Recovery::StepRequest final : public PeerRequest {
+ public:
+  StepRequest(Recovery& recovery, const MembersMessage& message, std::vector<NodeId> nodes)
+      : PeerRequest(recovery.deps_.cluster.queries),
+        recovery_(recovery),
+        query_(message.to_query(recovery.deps_.runtime.self(), NodeId())),
+        nodes_(std::move(nodes)) {}
+
+  Result<void> start(Session& session, const Command&) override {
+    const auto& membership = recovery_.deps_.cluster.membership;
+    const auto is_down = [&](NodeId node) {
+      return node != query_.from && !membership.is_up(node);
+    };
+    if (nodes_.empty()) {
+      nodes_ = membership.nodes();
+      std::erase_if(nodes_, is_down);
+    } else if (!has_node(nodes_, query_.from) || std::ranges::any_of(nodes_, is_down)) {
+      return fail(ErrorCode::kNoQuorum, "this node is not in contact with all of {}",
+                  name_nodes(nodes_));
+    }
+    for (const auto node : nodes_) {
+      query_.to = node;
+      node == query_.from ? recovery_.on_query(queries_.ask_self(session.id, query_))
+                          : queries_.ask(session.id, query_);
+    }
+    return {};
+  }
+
+  void reply(Session& session) override {
+    const auto asked = queries_.take(session.id);
+    auto& reply = recovery_.deps_.cluster.changes.sessions.reply(session);
+    for (const auto& [query, answer] : asked) {
+      if (!answer || answer->refused) {
+        return refuse(
+            reply, fmt::format("node {}: {}", query.to.value(), answer ? answer->reply : "silent"));
+      }
+    }
+    reply.array(asked.size());
+    for (const auto& one : asked) {
+      reply.bulk(one.answer ? one.answer->reply : Bytes());
+    }
+  }
+
+ private:
+  Recovery& recovery_;
+  Query query_;
+  std::vector<NodeId> nodes_;  // empty: all that can be reached
+};
+
+Result<RequestPtr> Recovery::make_request(Args args) {
+  using Type = MembersMessage::Type;
+  if (args.size() == 2 && same_word(args[1], "SURVEY")) {
+    return std::make_unique<StepRequest>(*this, MembersMessage{Type::kSurvey, {}},
+                                         std::vector<NodeId>());
+  }
+  const auto id = args.size() == 4 ? parse_number<std::uint64_t>(args[2], 16).value_or(0) : 0;
+  std::optional<std::vector<NodeId>> nodes;
+  const bool prepares = same_word(args[1], "PREPARE");
+  if (id != 0 && prepares) {
+    nodes = split_nodes(args[3]);
+  } else if (id != 0 && same_word(args[1], "COMMIT")) {
+    nodes = RecoveryPlan::decode(args[3]).value_or(RecoveryPlan()).survivors;
+  }
+  if (!nodes || nodes->empty()) {
+    return fail(ErrorCode::kSyntax);
+  }
+  const MembersMessage message{prepares ? Type::kPrepare : Type::kCommit, Formation(id), args[3]};
+  return std::make_unique<StepRequest>(*this, message, std::move(*nodes));
+}
+
+void Recovery::on_query(const Query& query) {
+  const auto message = MembersMessage::of(query).value_or(MembersMessage());
+  if (message.type != MembersMessage::Type::kPrepare) {
+    return answer(query,
+                  message.type == MembersMessage::Type::kCommit ? commit(message) : Result<void>());
+  }
+  if (const auto prepared = prepare(message); !prepared) {
+    return answer(query, prepared);
+  }
+  waiting_.push_back(query);
+  ticket_.reset();
+}
+
+void Recovery::persisted(std::uint64_t ticket) {
+  if (ticket_ && *ticket_ <= ticket) {
+    ticket_.reset();
+    for (const auto& query : std::exchange(waiting_, {})) {
+      answer(query, {});
+    }
+  }
+}
+
+void Recovery::answer(const Query& query, const Result<void>& done) {
+  Answer answer{query.to, query.from, query.id, std::nullopt,
+                done ? survey().encode() : done.error().detail};
+  if (!done) {
+    answer.refused = done.error().code;
+  }
+  if (query.from != deps_.runtime.self()) {
+    deps_.cluster.queries.reply(std::move(answer));
+  } else if (const auto conn = deps_.cluster.queries.answered(std::move(answer))) {
+    deps_.runtime.wake(*conn);
+  }
+}
+
+Survey Recovery::survey() const {
+  const auto& membership = deps_.cluster.membership;
+  Survey survey{deps_.runtime.self(), membership.nodes(), deps_.cluster.metadata.keyspaces(), {}};
+  std::erase_if(survey.links, [&](NodeId node) { return !membership.is_up(node); });
+  if (membership.list().version != 0) {
+    survey.table.members = membership.list();
+  } else {
+    store_founders(survey.table, membership);
+    survey.table.members.version = 1;
+  }
+  for (const auto& [id, partition] : deps_.partitions) {
+    const auto& group = partition->raft();
+    survey.groups[id] = {group.term(),         group.last_term(), group.last_index(),
+                         group.commit(),       group.votes(),     group.leader() != NodeId(),
+                         group.config().voters};
+  }
+  return survey;
+}
+
+// Only what the survivors themselves can see is checked here; the tool also looks for the others.
+Result<void> Recovery::prepare(const MembersMessage& message) {
+  auto& membership = deps_.cluster.membership;
+  const auto survivors = split_nodes(message.body).value_or(std::vector<NodeId>());
+  for (const auto node : membership.nodes()) {
+    if (!has_node(survivors, node) && membership.is_up(node)) {
+      return fail(ErrorCode::kRefused, "node {} answers, so it is not lost", node.value());
+    }
+  }
+  prepared_ = message.recovery;
+  deps_.cluster.bootstrap.renew(message.recovery);
+  deps_.runtime.log(LogLevel::kWarn,
+                    fmt::format("recovery {:016x}: the cluster continues with {} alone",
+                                message.recovery.value(), name_nodes(survivors)));
+  return {};
+}
+
+Result<void> Recovery::commit(const MembersMessage& message) {
+  const auto plan = RecoveryPlan::decode(message.body);
+  if (!plan || prepared_ != message.recovery) {
+    return fail(ErrorCode::kRefused, "it was not prepared for this recovery, or has restarted");
+  }
+  prepared_.reset();
+  const auto self = deps_.runtime.self();
+  raft::Config config{{self}, {}, plan->survivors, {{self, deps_.runtime.options().incarnation}}};
+  std::erase(config.learners, self);
+  for (const auto& [id, heir] : plan->heirs) {
+    if (auto* partition = deps_.partitions.find(id)) {
+      const auto now = partition->group().log_now(deps_.runtime.now());
+      heir == self ? partition->raft().take_over(config, plan->term, now)
+                   : partition->raft().skip(plan->term.prev(), now);
+    }
+  }
+  deps_.controller.on_recovery(message.recovery, plan->lost);
+  return {};
+}
+
+}  // namespace kvorum::node

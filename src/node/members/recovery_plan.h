@@ -1,0 +1,52 @@
+// What each survivor has after a majority is lost, and which of them each group continues from.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "model/keyspace.h"
+
+namespace kvorum::node {
+
+struct Survey {
+  struct Group {
+    Term term;
+    Term last_term;
+    Index last_index;
+    Index commit;
+    bool votes = false;  // this node, with this disk
+    bool has_leader = false;
+    std::vector<NodeId> voters;
+
+    friend bool operator==(const Group&, const Group&) = default;
+  };
+
+  NodeId node;
+  std::vector<NodeId> links;  // that are up
+  KeyspaceTable table;        // with the newest member list that the node knows
+  std::map<PartitionId, Group> groups;
+
+  Bytes encode() const;
+  static std::optional<Survey> decode(ByteView bytes);
+  friend bool operator==(const Survey&, const Survey&) = default;
+};
+
+struct RecoveryPlan {
+  Term term;  // above those of all survivors
+  std::vector<NodeId> survivors;
+  std::vector<NodeId> lost;
+  // The node with the best log, for each group in which the survivors are no majority.
+  std::map<PartitionId, NodeId> heirs;
+
+  // `surveys` is not empty.
+  static RecoveryPlan of(const std::vector<Survey>& surveys);
+  Bytes encode() const;
+  static std::optional<RecoveryPlan> decode(ByteView bytes);
+  friend bool operator==(const RecoveryPlan&, const RecoveryPlan&) = default;
+};
+
+// The newest keyspaces and the newest member list.
+KeyspaceTable newest_table(const std::vector<Survey>& surveys);
+
+}  // namespace kvorum::node

@@ -1,0 +1,80 @@
+#include "node/ordered/leader_balancer.h"
+
+#include <algorithm>
+
+#include "model/partitions.h"
+
+namespace kvorum::node {
+namespace {
+
+// Of a leadership and of a link. Longer than a node takes to stop after it has given up its groups.
+constexpr Duration kSettleTime = 5s;
+
+}  // namespace
+
+void LeaderBalancer::pin(PartitionId id) {
+  tenures_[id].pinned_through = deps_.partitions.at(id).raft().term().next();
+}
+
+void LeaderBalancer::tick() {
+  std::erase_if(tenures_,
+                [this](const auto& entry) { return deps_.metadata.is_dropped(entry.first); });
+  for (const auto& keyspace : deps_.metadata.keyspaces().keyspaces) {
+    if (!keyspace.leaderless() && keyspace.partitions > 1) {
+      balance(keyspace);
+    }
+  }
+}
+
+void LeaderBalancer::balance(const Keyspace& keyspace) {
+  const auto self = deps_.runtime.self();
+  const auto now = deps_.runtime.now().mono;
+  std::map<NodeId, std::size_t> led;
+  for (const auto node : deps_.metadata.voters()) {
+    if (node == self || (deps_.membership.is_up(node) &&
+                         deps_.membership.peers().at(node).up_since + kSettleTime <= now)) {
+      led[node] = 0;
+    }
+  }
+  bool all_led = true;
+  for (const auto id : partitions_of(keyspace)) {
+    const auto& group = deps_.partitions.at(id).raft();
+    if (auto& tenure = tenures_[id]; std::exchange(tenure.term, group.term()) != group.term()) {
+      tenure.since = now;
+    }
+    const auto leader = led.find(group.leader());
+    all_led = all_led && leader != led.end();
+    if (leader != led.end()) {
+      ++leader->second;
+    }
+  }
+  const auto count = [](const auto& entry) { return entry.second; };
+  if (!all_led || std::ranges::max_element(led, {}, count)->first != self) {
+    return;
+  }
+  for (const auto id : partitions_of(keyspace)) {
+    auto& [target, fewest] = *std::ranges::min_element(led, {}, count);
+    if (led[self] > fewest + 1 && transfer(id, target)) {
+      --led[self];
+      ++fewest;
+    }
+  }
+}
+
+bool LeaderBalancer::transfer(PartitionId id, NodeId target) {
+  auto& partition = deps_.partitions.at(id);
+  auto& group = partition.raft();
+  const auto& tenure = tenures_.at(id);
+  const bool may = tenure.since + kSettleTime <= deps_.runtime.now().mono &&
+                   group.term() > tenure.pinned_through && !partition.is_locked() &&
+                   std::ranges::any_of(group.progress(), [&](const raft::Progress& peer) {
+                     return peer.node == target && peer.voter && peer.trusted &&
+                            deps_.reconfigurer.is_caught_up(group, peer);
+                   });
+  if (may) {
+    group.transfer(target, deps_.runtime.now());
+  }
+  return may;
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,130 @@
+#include "node/ordered/reconfigurer.h"
+
+#include <algorithm>
+#include <iterator>
+
+#include "base/mutant.h"
+#include "model/entry.h"
+
+namespace kvorum::node {
+namespace {
+
+constexpr std::uint64_t kMaxVoterLag = 256;  // entries
+
+raft::Config demoted(raft::Config config, NodeId node) {
+  config.disks.erase(node);
+  std::erase(config.voters, node);
+  config.learners.insert(std::ranges::lower_bound(config.learners, node), node);
+  return config;
+}
+
+raft::Config promoted(raft::Config config, NodeId node, Incarnation disk) {
+  config.disks[node] = disk;
+  std::erase(config.learners, node);
+  config.voters.insert(std::ranges::lower_bound(config.voters, node), node);
+  return config;
+}
+
+}  // namespace
+
+void Reconfigurer::tick() {
+  if (!deps_.version.allows(kVoterRecoverySince)) {
+    return;
+  }
+  const auto& list = deps_.membership.list();
+  voters_ = list.version != 0 ? list.voters() : deps_.metadata.voters();
+  for (const auto& [id, partition] : deps_.partitions) {
+    auto& group = partition->raft();
+    if (group.role() != raft::Role::kLeader || group.config_index() > group.commit() ||
+        partition->evaluator().is_evaluating()) {
+      continue;
+    }
+    const auto peers = group.progress();
+    auto next = with_learners(group.config());
+    next = next ? next : with_voter(group, peers);
+    next = next ? next : without_voter(group, peers);
+    if (next) {
+      group.propose(EntryType::kConfig, share(raft::encode(*next)), NodeId(),
+                    partition->group().log_now(deps_.runtime.now()));
+    }
+  }
+}
+
+bool Reconfigurer::answers(const raft::Progress& peer) const {
+  return deps_.membership.is_up(peer.node) && !peer.lost_data &&
+         deps_.runtime.now().mono - peer.last_heard < deps_.runtime.options().election_timeout;
+}
+
+bool Reconfigurer::is_caught_up(const raft::Raft& group, const raft::Progress& peer) const {
+  return answers(peer) && peer.match >= group.config_index() &&
+         peer.match + kMaxVoterLag >= group.commit() &&
+         deps_.membership.peers().at(peer.node).hello.incarnation ==
+             deps_.metadata.disk_of(peer.node);
+}
+
+// Every member that does not vote is a learner.
+std::optional<raft::Config> Reconfigurer::with_learners(const raft::Config& config) const {
+  std::vector<NodeId> learners;
+  std::ranges::set_difference(deps_.membership.nodes(), config.voters,
+                              std::back_inserter(learners));
+  if (deps_.membership.list().version == 0 || learners == config.learners) {
+    return std::nullopt;
+  }
+  auto next = config;
+  next.learners = std::move(learners);
+  return next;
+}
+
+std::optional<raft::Config> Reconfigurer::with_voter(const raft::Raft& group,
+                                                     const Peers& peers) const {
+  const auto& config = group.config();
+  for (const auto& peer : peers) {
+    const auto disk = deps_.metadata.disk_of(peer.node);
+    const auto first = deps_.metadata.registered().find(peer.node);
+    if (first == deps_.metadata.registered().end() || !has_node(voters_, peer.node)) {
+      continue;
+    }
+    const auto named = config.disk(peer.node);
+    if (peer.voter && (named ? named : first->second) != disk) {
+      return demoted(config, peer.node);  // it returns with its new disk
+    }
+    if (!peer.voter && is_caught_up(group, peer) && !KVORUM_MUTANT(kKeepLearner)) {
+      return promoted(config, peer.node, disk);
+    }
+  }
+  return std::nullopt;
+}
+
+std::optional<raft::Config> Reconfigurer::without_voter(raft::Raft& group,
+                                                        const Peers& peers) const {
+  const auto counts = [this](const raft::Progress& peer) {
+    return peer.voter && peer.trusted && answers(peer);
+  };
+  const auto is_wanted = [this](const raft::Progress& peer) {
+    return has_node(voters_, peer.node);
+  };
+  const auto& config = group.config();
+  const auto live = 1 + static_cast<std::size_t>(std::ranges::count_if(peers, counts));
+  const bool awaits_promotion = std::ranges::any_of(peers, [&](const raft::Progress& peer) {
+    return !peer.voter && is_wanted(peer) && answers(peer);
+  });
+  for (const bool silent_first : {true, false}) {
+    for (const auto& peer : peers) {
+      if (peer.voter && !is_wanted(peer) && counts(peer) != silent_first &&
+          (silent_first || (!awaits_promotion && 2 * (live - 1) > config.voters.size() - 1))) {
+        return demoted(config, peer.node);
+      }
+    }
+  }
+  if (!has_node(voters_, deps_.runtime.self())) {
+    const auto heir = std::ranges::find_if(peers, [&](const raft::Progress& peer) {
+      return counts(peer) && is_wanted(peer) && is_caught_up(group, peer);
+    });
+    if (heir != peers.end()) {
+      group.transfer(heir->node, deps_.runtime.now());
+    }
+  }
+  return std::nullopt;
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,47 @@
+// Brings each group that this node leads to the configuration that group 0 asks for, one voter at a
+// time. A node is promoted when it has caught up, and demoted only if a majority of the remaining
+// voters answers. A leader that is to be demoted transfers leadership first.
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "node/cluster/membership.h"
+#include "node/cluster/metadata.h"
+#include "node/cluster/version_gate.h"
+#include "node/ordered/partitions.h"
+#include "node/runtime.h"
+#include "raft/raft.h"
+
+namespace kvorum::node {
+
+class Reconfigurer {
+ public:
+  struct Deps {
+    Runtime& runtime;
+    const Membership& membership;
+    const Metadata& metadata;
+    const VersionGate& version;
+    Partitions& partitions;
+  };
+
+  explicit Reconfigurer(const Deps& deps) : deps_(deps) {}
+
+  // Proposes the next change in each group.
+  void tick();
+  // Whether the follower answers, with the disk that is to vote for it, and lags little.
+  bool is_caught_up(const raft::Raft& group, const raft::Progress& peer) const;
+
+ private:
+  using Peers = std::vector<raft::Progress>;
+
+  std::optional<raft::Config> with_learners(const raft::Config& config) const;
+  std::optional<raft::Config> with_voter(const raft::Raft& group, const Peers& peers) const;
+  std::optional<raft::Config> without_voter(raft::Raft& group, const Peers& peers) const;
+  bool answers(const raft::Progress& peer) const;
+
+  Deps deps_;
+  std::vector<NodeId> voters_;  // wanted, as of this tick
+};
+
+}  // namespace kvorum::node

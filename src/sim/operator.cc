@@ -1,0 +1,162 @@
+#include "sim/operator.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "sim/chance.h"
+#include "wire/resp.h"
+
+namespace kvorum::sim {
+namespace {
+
+constexpr Duration kCommandTimeout = 2s;
+constexpr Duration kCommandPause = 30ms;
+
+}  // namespace
+
+Operator::Operator(Cluster& cluster, Test all_whole)
+    : cluster_(cluster),
+      all_whole_(std::move(all_whole)),
+      prng_(chance_of(cluster.options().seed, "operator")),
+      next_spare_(founders_of(cluster.options()) + 1) {}
+
+void Operator::begin() {
+  if (cluster_.options().member_ms > 0) {
+    wait();
+  }
+}
+
+void Operator::wait() {
+  const std::chrono::milliseconds mean(cluster_.options().member_ms);
+  cluster_.events().after(draw_exponential(prng_, mean), [this] {
+    if (over_) {
+      return;
+    }
+    if (steps_.empty()) {
+      plan();
+      steps_.empty() ? void() : send();
+    }
+    wait();
+  });
+}
+
+bool Operator::has_three_voters() const {
+  const auto partitions = ordered_partitions(cluster_.options());
+  for (const auto& [id, server] : cluster_.servers()) {
+    for (std::uint32_t i = 0; server->running() && i <= partitions; ++i) {
+      const auto* group = server->node().group(PartitionId(i));
+      if (group != nullptr && group->config().voters.size() < 3) {
+        return false;
+      }
+    }
+  }
+  return true;
+}
+
+bool Operator::allows_disk_loss() const {
+  const auto& list = cluster_.members();
+  return std::ranges::all_of(steps_,
+                             [](const Step& step) { return step.kind == Step::Kind::kAdd; }) &&
+         list.in_state(MemberState::kLost).empty() && list.voters().size() >= 3 &&
+         has_three_voters();
+}
+
+void Operator::plan() {
+  const auto& list = cluster_.members();
+  auto active = list.in_state(MemberState::kActive);
+  if (active.empty() || active.size() != list.members.size()) {
+    return;
+  }
+  const bool has_spare = next_spare_.value() <= cluster_.servers().size();
+  const bool may_remove = active.size() > 1 && all_whole_();
+  const auto victim = active[prng_.below(active.size())];
+  const auto kind = prng_.below(5);
+  const bool destroys = may_remove && kind % 2 == 1 && allows_disk_loss();
+  const bool adds = has_spare && (kind < 3 || !may_remove);
+  if (destroys) {
+    ++counts_["members destroyed"];
+    cluster_.destroy(victim);
+    steps_.push_back({Step::Kind::kForce, victim});
+  } else if (may_remove && (kind >= 3 || !has_spare)) {
+    steps_.push_back({Step::Kind::kRemove, victim});
+  }
+  if (adds) {
+    const Step add{Step::Kind::kAdd, std::exchange(next_spare_, next_spare_.next())};
+    prng_.chance(1, 2) ? steps_.push_front(add) : steps_.push_back(add);
+  }
+}
+
+void Operator::send() {
+  const auto node = NodeId(1 + static_cast<std::uint32_t>(prng_.below(cluster_.servers().size())));
+  if (!cluster_.connect(node, next_conn_)) {
+    return retry();
+  }
+  conn_ = next_conn_++;
+  parser_.emplace();
+  const auto& step = steps_.front();
+  const auto id = fmt::to_string(step.node.value());
+  const auto address = address_of(step.node);
+  std::vector<std::string> args{"KV.MEMBERS", "REMOVE", id};
+  if (step.kind == Step::Kind::kAdd) {
+    args = {"KV.MEMBERS",
+            "ADD",
+            address.host,
+            fmt::to_string(address.client_port),
+            fmt::to_string(address.peer_port),
+            "ID",
+            id};
+  } else if (step.kind == Step::Kind::kForce) {
+    args.emplace_back("FORCE");
+  }
+  Bytes bytes;
+  wire::append_request(std::vector<ByteView>(args.begin(), args.end()), bytes);
+  cluster_.request(conn_, std::move(bytes));
+  cluster_.events().after(kCommandTimeout, [this, conn = conn_] {
+    if (conn_ == conn) {
+      cluster_.disconnect(conn);
+      retry();
+    }
+  });
+}
+
+void Operator::retry() {
+  conn_ = 0;
+  cluster_.events().after(kCommandPause, [this] { send(); });
+}
+
+void Operator::hung_up(std::uint64_t conn) {
+  if (conn == conn_) {
+    retry();
+  }
+}
+
+void Operator::reply(std::uint64_t conn, ByteView bytes) {
+  if (conn != conn_ || !parser_) {
+    return;
+  }
+  parser_->feed(bytes);
+  const auto reply = parser_->next().value_or(std::nullopt);
+  if (!reply) {
+    return;
+  }
+  cluster_.disconnect(conn);
+  if (reply->is_error()) {
+    cluster_.trace().text(cluster_.now(), "operator", 0, reply->text);
+    return retry();
+  }
+  const auto step = steps_.front();
+  steps_.pop_front();
+  ++counts_[step.kind == Step::Kind::kAdd ? "members added" : "members removed"];
+  if (step.kind == Step::Kind::kAdd) {
+    cluster_.servers().at(step.node)->admit(
+        decode_members(reply->elements.at(1).text).value_or(MemberList()));
+    cluster_.start(step.node);
+  }
+  conn_ = 0;
+  steps_.empty() ? void() : retry();
+}
+
+}  // namespace kvorum::sim
