@@ -10,6 +10,8 @@ set(more clock fault sim run target seeds fronts quiz bench memory operations co
     released upgrade disk pipeline repair)
 list(APPEND everyday sentinel)
 list(APPEND more sentinel_clients)
+list(APPEND everyday members)
+list(APPEND more hosts)
 
 add_library(glibc_malloc MODULE e2e/glibc_malloc.cc)  # for e2e/clock
 add_dependencies(unit_tests glibc_malloc)
@@ -23,6 +25,8 @@ foreach(name ${everyday} ${more})
     set_tests_properties(e2e/${name} PROPERTIES LABELS more)
   endif()
 endforeach()
+
+set_tests_properties(e2e/hosts PROPERTIES SKIP_RETURN_CODE 77)  # without user namespaces
 
 # One test per application, since a full backlog takes minutes. Only the smoke test is everyday.
 foreach(name smoke bullmq bull sidekiq celery rq channels socket_io)

@@ -78,4 +78,5 @@ kvorum_library(node
         tests/memory_test.cc tests/quota_test.cc tests/script_caller_test.cc tests/space_test.cc
         tests/test_cluster.cc tests/transaction_test.cc tests/users_test.cc tests/version_test.cc
         tests/voters_test.cc tests/walk_test.cc
-        backup/format_test.cc tests/backup_test.cc)
+        backup/format_test.cc tests/backup_test.cc
+        members/plan_test.cc tests/members_test.cc)

@@ -209,7 +209,7 @@ TEST(Store, AWriteMeetsTheDamageInTheEnd) {
 // Two hosts that only count what they are told.
 struct TwoHosts final : Hosts {
   bool running(NodeId node) const override { return !down.contains(node); }
-  bool may_talk(NodeId, NodeId) const override { return true; }
+  bool may_talk(NodeId, NodeId) override { return true; }
   Bytes hello(NodeId) const override { return {}; }
   void connected(NodeId, NodeId, Bytes) override { ++connects; }
   void disconnected(NodeId, NodeId) override { ++disconnects; }

@@ -2,6 +2,7 @@
 
 import fcntl
 import os
+import re
 import shutil
 import signal
 import socket
@@ -26,8 +27,8 @@ class RespError(Exception):
 class Connection:
     """A blocking RESP2 client: RespError for error replies, OSError when the connection breaks."""
 
-    def __init__(self, port, timeout=15.0):
-        self.sock = socket.create_connection(("127.0.0.1", port), timeout=timeout)
+    def __init__(self, port, timeout=15.0, host="127.0.0.1"):
+        self.sock = socket.create_connection((host, port), timeout=timeout)
         self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.file = self.sock.makefile("rb")
 
@@ -133,6 +134,13 @@ def node_clients():
             subprocess.run(["npm", "ci", "--no-audit", "--no-fund", "--silent"], cwd=folder,
                            check=True)
     return folder
+
+
+def manual_commands(page, heading):
+    """The `kvorum` command lines in one section of a page in docs/."""
+    with open(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../docs", page)) as file:
+        section = re.split(r"^#+ ", file.read().split(f"# {heading}\n")[1], flags=re.M)[0]
+    return re.findall(r"^ {4,}((?:\S+ )*kvorum\b.*)$", section, re.M)
 
 
 def run(*args, check=True, **kwargs):

@@ -143,6 +143,9 @@ Result<MemberTable> Admin::wait_until_settled(NodeId node, bool gone) {
     if (node && !gone && table->find(node) == nullptr && node < table->next_id) {
       return fail(ErrorCode::kGeneric, "node {} was removed", node.value());
     }
+    if (const auto* row = table->find(forced_); row != nullptr && row->state == "leaving" && !row->up) {
+      remove(forced_, true);  // a refusal shows as a wait, and is tried again
+    }
     for (const auto& member : table->members) {
       client_.add({{member.address.host, member.address.client_port}});
     }
@@ -156,6 +159,7 @@ Result<MemberTable> Admin::wait_until_settled(NodeId node, bool gone) {
 
 Result<void> Admin::remove(NodeId node, bool force) {
   std::vector<std::string> args{"KV.MEMBERS", "REMOVE", std::to_string(node.value())};
+  forced_ = force ? node : NodeId();
   auto removed = call(args);
   if (!removed && removed.error().code == ErrorCode::kRefused) {
     const auto warning = fmt::format(

@@ -61,6 +61,7 @@ class Admin {
 
  private:
   client::Client client_;
+  NodeId forced_;  // may go down while it leaves
 };
 
 // -h, -p and --config

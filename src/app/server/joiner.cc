@@ -258,6 +258,8 @@ Result<void> Joiner::join(store::Store& store, bool on_disk, NodeConfig& self) {
 Result<std::unique_ptr<store::Store>> Joiner::open(const ClusterConfig& config, NodeConfig& self,
                                                    const std::string& bind_peers) {
   const bool on_disk = config.store != "mem";
+  std::error_code ignored;
+  const bool existed = std::filesystem::exists(data_, ignored) || ignored;
   const bool used = on_disk && is_data_directory(data_);
   Result<std::unique_ptr<store::Store>> store = used ? open_data_directory(data_, config) : nullptr;
   const auto identity = store.and_then([](const auto& opened) {
@@ -278,7 +280,14 @@ Result<std::unique_ptr<store::Store>> Joiner::open(const ClusterConfig& config, 
           return store.and_then([&](const auto& opened) { return join(*opened, on_disk, self); });
         });
   });
-  return admitted ? std::move(store) : tl::unexpected(std::move(admitted.error()));
+  if (admitted) {
+    return store;
+  }
+  store = nullptr;
+  if (!existed && is_data_directory(data_)) {
+    std::filesystem::remove_all(data_, ignored);
+  }
+  return tl::unexpected(std::move(admitted.error()));
 }
 
 }  // namespace kvorum::app

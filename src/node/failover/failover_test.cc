@@ -94,7 +94,7 @@ struct FailoverTest : ConfiguredCluster {
   SentinelCommand command{runtime, cluster, monitor, primary};
   SentinelPort port{{runtime, sessions, auth.authorizer, monitor, primary, events, command}};
   StrandedClients stranded{runtime, sessions, cluster.keyspaces, monitor, primary};
-  Departure departure{runtime, sessions, pipeline, monitor, primary};
+  Departure departure{runtime, sessions, pipeline, cluster.membership, monitor, primary};
 };
 
 TEST_F(FailoverTest, KeepsAHealthyPrimaryThatIsNotTheLeader) {

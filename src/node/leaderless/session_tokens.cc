@@ -70,7 +70,10 @@ Result<dynamo::Token> SessionTokens::parse(ByteView whole) const {
                               return membership_.contains(seen.replica.node) ||
                                      membership_.list().is_removed(seen.replica.node);
                             });
-  return known ? token : fail(ErrorCode::kToken, "that session token names unknown nodes");
+  // A node that is cut off may not have heard of those that joined.
+  return known ? token
+               : fail(membership_.reaches_all() ? ErrorCode::kToken : ErrorCode::kStale,
+                      "that session token names unknown nodes");
 }
 
 void SessionTokens::reply_receipt(const Session& session, ReplyWriter& reply) const {

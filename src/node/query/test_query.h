@@ -9,7 +9,7 @@ namespace kvorum::node {
 struct QueryFixture : ClusterFixture {
   void SetUp() override {
     form();
-    ASSERT_TRUE(ordered.lifecycle.open(kMetaPartition, *storage, {}));
+    ASSERT_TRUE(ordered.lifecycle.open(kMetaPartition, *storage));
     ASSERT_TRUE(ordered.lifecycle.open_cataloged(*storage));
     ASSERT_TRUE(leaderless.replica.open(*storage, now()));
     leaderless.replica.configure(cluster.metadata.keyspaces(), now());

@@ -32,8 +32,9 @@ TEST_F(StatisticsTest, CountsHitsAndMeasuresUntilEndOfIteration) {
 
 struct StatsModuleTest : DispatchFixture {
   Statistics statistics{runtime, sessions};
+  MembersModule members{{runtime, handlers, partitions, cluster, leaderless}};
   StatsModule stats{{runtime, sessions, handlers, disk, memory, partitions, statistics, cluster,
-                     auth, ordered, leaderless, dispatch, pubsub}};
+                     auth, ordered, leaderless, members, dispatch, pubsub}};
 };
 
 TEST_F(StatsModuleTest, ReadinessDependsOnLevelAndDiskSpace) {

@@ -3,13 +3,14 @@
 #include <sstream>
 
 #include "base/check.h"
+#include "node/cluster/membership.h"
 
 namespace kvorum::node {
 
 TestCluster::TestCluster(std::size_t nodes, std::uint64_t seed, std::function<void(Options&)> tune)
     : prng_(seed), tune_(std::move(tune)) {
   for (std::uint32_t i = 1; i <= nodes; ++i) {
-    auto& node = nodes_[NodeId(i)];
+    auto& node = nodes_[founders_.emplace_back(i)];
     node.id = NodeId(i);
     node.store = store::open_mem();
     node.incarnation = Incarnation(prng_.next() | 1);
@@ -17,6 +18,17 @@ TestCluster::TestCluster(std::size_t nodes, std::uint64_t seed, std::function<vo
   for (std::uint32_t i = 1; i <= nodes; ++i) {
     start(i);
   }
+}
+
+void TestCluster::admit(std::uint32_t id, const MemberList& list) {
+  auto& node = nodes_[NodeId(id)];
+  node.id = NodeId(id);
+  node.store = store::open_mem();
+  node.incarnation = Incarnation(prng_.next() | 1);
+  store::Batch batch;
+  batch.operations.push_back(put_members(list));
+  CHECK(node.store->write({&batch}).has_value());
+  start(id, false);
 }
 
 void TestCluster::start(std::uint32_t id, bool init) {
@@ -30,9 +42,7 @@ void TestCluster::start(std::uint32_t id, bool init) {
   options.boot = identity->boot;
   options.may_vote = identity->may_vote;
   options.init = init;
-  for (const auto& [member, unused] : nodes_) {
-    options.members.push_back(member);
-  }
+  options.members = founders_;
   options.seed = prng_.next();
   if (tune_) {
     tune_(options);
@@ -165,6 +175,9 @@ bool TestCluster::run_jobs(TestNode& node, Disk& disk, std::vector<DiskJob>& job
 void TestCluster::deliver() {
   for (auto packets = std::exchange(packets_, {}); !packets.empty(); packets.pop_front()) {
     auto& packet = packets.front();
+    if (!nodes_.contains(packet.to)) {
+      continue;  // added, and not started yet
+    }
     auto& to = nodes_.at(packet.to);
     if (!to.node || !connected(packet.from, packet.to) || prng_.chance(drop_percent_, 100)) {
       continue;

@@ -44,6 +44,7 @@ class TestCluster {
   Now now(const TestNode& node) const { return {now_.mono, now_.wall + node.clock_ms}; }
 
   void start(std::uint32_t id, bool init = true);
+  void admit(std::uint32_t id, const MemberList& list);  // starts a node that KV.MEMBERS has added
   void crash(std::uint32_t id);  // loses what its disk had not run
   void wipe(std::uint32_t id);   // crash, and the store is empty
   void cut(std::uint32_t a, std::uint32_t b);
@@ -89,6 +90,7 @@ class TestCluster {
     std::variant<Output::PeerMessage, Forward, dynamo::Message, Query, Answer> body;
   };
 
+  std::vector<NodeId> founders_;
   std::map<NodeId, TestNode> nodes_;
   std::map<NodeId, std::uint64_t> next_conn_;
   std::set<std::pair<NodeId, NodeId>> cut_;

@@ -1,0 +1,195 @@
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <map>
+
+#include "node/members/member_plan.h"
+#include "node/members/placement_plan.h"
+#include "node/members/recovery_plan.h"
+
+namespace kvorum::node {
+namespace {
+
+std::vector<NodeId> node_ids(ByteView text) { return split_nodes(text).value_or(std::vector<NodeId>()); }
+
+NodeAddress address_of(std::uint32_t id) { return {"host" + std::to_string(id), 7001, 8001}; }
+
+// A table of founders that are all up and answer every placement at once.
+struct PlanTest : testing::Test {
+  void found(ByteView founders, const std::vector<ByteView>& words = {"leaderless"}) {
+    options.self = view.self = NodeId(1);
+    options.members = view.up = view.replicas = node_ids(founders);
+    for (const auto node : options.members) {
+      options.addresses[node] = address_of(node.value());
+    }
+    table.add(*parse_keyspace("fast", words, options.members.size()));
+    store_founders(table, Membership(options));
+    table.members.version = 1;
+    view.configurations = {table.members.voters()};
+    view.groups_settled = true;
+  }
+  Keyspace& fast() { return table.keyspaces.front(); }
+  void report(std::uint64_t copied = Keyspace::kMaxPartitions) {
+    for (const auto node : view.up) {
+      view.reports[node] = {true, view.up, {{fast().first_partition, {fast().placement.number, copied}}}};
+    }
+  }
+  MovePhase step() {
+    report();
+    advance_members(table, view, false);
+    advance_placement(fast(), table.members, view);
+    EXPECT_EQ(decode_keyspaces(encode(table)), table);
+    return fast().placement.phase;
+  }
+  void join(std::uint32_t id) {
+    ASSERT_EQ(add_member(table, {address_of(id)}, view), NodeId(id));
+    view.up.emplace_back(id);
+    view.replicas.emplace_back(id);
+  }
+  void finish_move() {
+    while (step() != MovePhase::kStable) {
+    }
+  }
+  std::string refusal(std::uint32_t id, bool force = false) const {
+    auto copy = table;
+    const auto removed = remove_member(copy, NodeId(id), force, view);
+    return removed ? "" : removed.error().detail;
+  }
+
+  Options options;
+  KeyspaceTable table;
+  ClusterView view;
+};
+
+TEST_F(PlanTest, AJoinMovesOnlyWhatTheNewNodeGets) {
+  found("1,2,3");
+  const auto before = fast().placement.replicas;
+  join(4);
+  finish_move();
+  std::map<NodeId, int> held;
+  for (std::size_t i = 0; i < before.size(); ++i) {
+    for (const auto node : fast().placement.replicas[i]) {
+      ++held[node];
+      EXPECT_TRUE(node == NodeId(4) || has_node(before[i], node));
+    }
+  }
+  EXPECT_EQ(held, (std::map<NodeId, int>{{NodeId(1), 9}, {NodeId(2), 9}, {NodeId(3), 9}, {NodeId(4), 9}}));
+  EXPECT_FALSE(is_changing(table));
+}
+
+TEST_F(PlanTest, APhaseEndsOnlyWhenAllNodesKnowItAndHaveCopied) {
+  found("1,2,3");
+  join(4);
+  for (const auto phase : {MovePhase::kCopy, MovePhase::kJoint, MovePhase::kSync, MovePhase::kSwitch,
+                           MovePhase::kDrain}) {
+    ASSERT_EQ(step(), phase);
+    const auto waiting = fast();
+    advance_placement(fast(), table.members, view);  // the reports are of the phase before
+    report(8);
+    advance_placement(fast(), table.members, view);
+    EXPECT_EQ(fast(), waiting);
+  }
+  EXPECT_EQ(step(), MovePhase::kStable);
+}
+
+TEST_F(PlanTest, DataStaysWithItsOwnerIfTheNewOneIsLost) {
+  found("1,2,3", {"leaderless", "n=1"});
+  const auto before = fast().placement.replicas;
+  join(4);
+  while (step() != MovePhase::kSync) {
+  }
+  std::erase(view.up, NodeId(4));
+  ASSERT_TRUE(remove_member(table, NodeId(4), true, view));
+  finish_move();
+  EXPECT_EQ(fast().placement.replicas, before);
+}
+
+TEST_F(PlanTest, DataReturnsToItsOldOwnerIfTheNewOneIsLostAfterTheSwitch) {
+  found("1,2,3", {"leaderless", "n=1"});
+  const auto before = fast().placement.replicas;
+  join(4);
+  while (step() != MovePhase::kDrain) {
+  }
+  std::erase(view.up, NodeId(4));
+  ASSERT_TRUE(remove_member(table, NodeId(4), true, view));
+  finish_move();
+  EXPECT_EQ(fast().placement.replicas, before);
+}
+
+TEST_F(PlanTest, ReplicasFollowTheSizeOfASmallCluster) {
+  found("1");
+  for (const std::uint32_t id : {2, 3, 4}) {
+    join(id);
+    finish_move();
+    EXPECT_EQ(fast().n, std::min(id, 3U));
+  }
+}
+
+TEST_F(PlanTest, AJoinerVotesOnceAMajorityReachesIt) {
+  found("1,2,3");
+  join(4);
+  report();
+  view.reports[NodeId(2)].links = view.reports[NodeId(3)].links = node_ids("1,2,3");
+  advance_members(table, view, false);
+  EXPECT_EQ(table.members.voters(), node_ids("1,2,3"));
+  view.reports[NodeId(2)].links = view.up;
+  advance_members(table, view, false);
+  EXPECT_EQ(table.members.voters(), node_ids("1,2,3,4"));
+}
+
+TEST_F(PlanTest, ALearnerTakesTheVoteOfALeavingNode) {
+  found("1,2,3,4,5,6,7");
+  std::erase(view.up, NodeId(6));
+  ASSERT_TRUE(remove_member(table, NodeId(2), false, view));
+  EXPECT_EQ(table.members.voters(), node_ids("1,3,4,5,7"));
+}
+
+TEST_F(PlanTest, OneChangeAtATimeButForNodesThatAreDown) {
+  found("1,2,3,4,5");
+  join(6);
+  EXPECT_EQ(add_member(table, {address_of(7)}, view).error().code, ErrorCode::kBusy);
+  EXPECT_EQ(refusal(2), "one change at a time: node 6 at host6:7001 is still joining");
+  EXPECT_EQ(refusal(6), "");
+  std::erase(view.up, NodeId(2));
+  EXPECT_EQ(refusal(2, true), "");
+}
+
+TEST_F(PlanTest, ALevelThatNeedsTheNodeKeepsIt) {
+  found("1,2,3", {"leaderless", "w=3"});
+  EXPECT_EQ(refusal(3), "keyspace 'fast' has w=3 r=1, and only 2 would be left: add a node first");
+}
+
+TEST_F(PlanTest, OneOfTwoCannotBeRemovedWhileItIsDown) {
+  found("1,2");
+  std::erase(view.up, NodeId(2));
+  EXPECT_TRUE(refusal(2, true).starts_with("without node 2 there is no majority"));
+}
+
+TEST_F(PlanTest, AnAddressIdentifiesAMemberThatIsDownAndIdsAreNotReused) {
+  found("1,2,3");
+  EXPECT_EQ(add_member(table, {address_of(3)}, view).error().code, ErrorCode::kBusy);
+  std::erase(view.up, NodeId(3));
+  EXPECT_EQ(add_member(table, {address_of(3)}, view), NodeId(3));
+  ASSERT_TRUE(remove_member(table, NodeId(3), true, view));
+  EXPECT_FALSE(add_member(table, {address_of(9), NodeId(3)}, view));
+  EXPECT_EQ(add_member(table, {address_of(3)}, view), NodeId(4));
+}
+
+TEST_F(PlanTest, EachGroupWithoutAMajorityContinuesFromItsBestLog) {
+  found("1,2,3,4,5");
+  const auto group = [](int term, int index, ByteView voters) {
+    return Survey::Group{Term(9), Term(term), Index(index), Index(), true, false, node_ids(voters)};
+  };
+  const std::vector<Survey> surveys{{NodeId(1), node_ids("2"), table,
+       {{PartitionId(0), group(2, 50, "1,2,3,4,5")}, {PartitionId(1), group(2, 7, "1,2,3,4,5")}, {PartitionId(2), group(1, 1, "1,2,3")}}},
+      {NodeId(2), node_ids("1"), table,
+       {{PartitionId(0), group(3, 40, "1,2,3,4,5")}, {PartitionId(1), group(2, 6, "1,2,3,4,5")}, {PartitionId(2), group(1, 1, "1,2,3")}}}};
+  const auto plan = RecoveryPlan::of(surveys);
+  EXPECT_EQ(plan, (RecoveryPlan{Term(10), node_ids("1,2"), node_ids("3,4,5"),
+                                {{PartitionId(0), NodeId(2)}, {PartitionId(1), NodeId(1)}}}));
+  EXPECT_EQ(RecoveryPlan::decode(plan.encode()), plan);
+  EXPECT_EQ(Survey::decode(surveys[0].encode()), surveys[0]);
+}
+
+}  // namespace
+}  // namespace kvorum::node

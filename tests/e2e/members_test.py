@@ -1,0 +1,182 @@
+#!/usr/bin/env python3
+"""`kvorum cluster add` and `remove`, `kvorum members` and `kvorum recover` on one machine."""
+
+import os
+import re
+import shlex
+import shutil
+import subprocess
+import unittest
+
+from harness import (BINARY, Cluster, ClusterTest, RespError, free_base_port, manual_commands, run,
+                     wait_for)
+from hosts import fields
+
+
+def failure(*args, **options):
+    done = run(*args, check=False, stdin=subprocess.DEVNULL, **options)
+    assert done.returncode != 0, done.stdout
+    return done.stderr
+
+
+def fill(cluster, node, keyspace, count):
+    with cluster.connect(node) as connection:
+        connection.ask("SELECT", keyspace)
+        for i in range(count):
+            connection.send("KV.AT", "quorum", "SET", f"k{i}", i)
+        assert [connection.read() for _ in range(count)] == ["OK"] * count
+
+
+def read_all(cluster, node, keyspace, count, level="quorum"):
+    with cluster.connect(node) as connection:
+        connection.ask("SELECT", keyspace)
+        for i in range(count):
+            connection.send("KV.AT", level, "GET", f"k{i}")
+        return [connection.read() for _ in range(count)]
+
+
+def numbers(count):
+    return [str(i) for i in range(count)]
+
+
+class Membership(ClusterTest):
+    def local(self, line, **options):
+        return run(*shlex.split(line)[1:], "--data", self.cluster.data, **options).stdout
+
+    def test_the_manual_adds_and_removes_a_node_and_the_data_follows(self):
+        cluster = self.cluster
+        cluster.nodes = 4
+        fill(cluster, 1, "fast", 500)
+        add, remove = manual_commands("membership.md", "On one machine")
+        self.assertIn("node 4 has joined", self.local(add))
+        self.assertIn("node 2 is removed", self.local(remove))
+        self.assertIsNone(cluster.pid(2))
+        run("cluster", "stop", "--data", cluster.data)
+        run("cluster", "start", "--data", cluster.data, "--detach")
+        for node in (1, 3, 4):
+            self.assertIn(" rows:500 ", cluster.ask(node, "KV.STATUS"))
+        self.assertEqual(read_all(cluster, 4, "fast", 500, "one"), numbers(500))
+
+    def test_a_typo_never_costs_the_quorum(self):
+        cluster = self.cluster
+        members = ("members", "-p", cluster.port(1))
+        wait_for(lambda: fields(cluster.ask(1, "KV.MEMBERS"))["settled"], "the member list")
+        cluster.kill(3)
+        wait_for(lambda: "down" in run(*members).stdout, "the link to go down")
+        self.assertIn("there is no node 4", failure(*members, "remove", 4))
+        self.assertIn("without node 2 there is no majority", failure(*members, "remove", 2))
+        self.assertIn("node 5 is not a member", failure(*members, "replace", 3, 5))
+        self.assertIn("loses the writes", failure(*members, "remove", 3))
+        self.assertEqual(run(*members).stdout.count("active"), 3)
+        self.assertIn("loses the writes", run(*members, "remove", 3, "--force").stderr)
+        run(*members, "remove", 3)  # it is done already
+        run(*members, "remove", 2)
+        self.assertIn("node 1 is the last voter", failure(*members, "remove", 1))
+        self.assertEqual(cluster.ask(1, "SET", "k", "v"), "OK")
+        run("cluster", "restart", 3, "--data", cluster.data, check=False)
+        wait_for(lambda: cluster.pid(3) is None, "the removed node to stop by itself")
+
+    def test_removing_a_node_that_never_came_lifts_the_version_block(self):
+        cluster = self.cluster
+        cluster.stop()
+        for node in (1, 2):
+            data = os.path.join(cluster.data, f"node{node}")
+            shutil.rmtree(data)
+            server = subprocess.Popen(
+                [BINARY, "server", "--node", str(node), "--data", data, "--init", "--without", "3",
+                 "--config", os.path.join(cluster.data, "cluster.toml")], stderr=subprocess.DEVNULL)
+            self.addCleanup(server.wait)
+            self.addCleanup(server.kill)
+        wait_for(lambda: cluster.ask(1, "SET", "k", "v") and cluster.ask(2, "GET", "k"), "writes")
+        self.assertEqual(cluster.status(1)["cluster-version"], "1")
+        run("members", "-p", cluster.port(1), "remove", 3)
+        self.assertEqual(cluster.ask(2, "RPUSH", "list", "a"), 1)
+
+    def test_the_leaders_of_a_keyspace_spread_over_a_new_node(self):
+        cluster = self.cluster
+        cluster.nodes = 4
+        cluster.ask(1, "KV.KEYSPACE", "CREATE", "wide", "ordered", "partitions=8")
+        run("cluster", "add", "--data", cluster.data)
+
+        def leaders():
+            found = re.findall(r"^partition:(\d+) leader:(\d+)", cluster.ask(4, "KV.STATUS"), re.M)
+            return sorted(int(leader) for partition, leader in found if int(partition) > 1)
+        wait_for(lambda: leaders() == [1, 1, 2, 2, 3, 3, 4, 4], "two leaders on each node")
+
+
+class Recovery(unittest.TestCase):
+    def cluster(self, nodes, *extra):
+        cluster = Cluster(nodes, *extra)
+        self.addCleanup(cluster.destroy)
+        return cluster
+
+    def lose(self, cluster, *nodes):
+        for node in nodes:
+            cluster.kill(node)
+            shutil.rmtree(os.path.join(cluster.data, f"node{node}"))
+
+    def test_each_partition_continues_from_the_best_log_of_all_survivors(self):
+        cluster = self.cluster(5)
+        cluster.ask(1, "KV.KEYSPACE", "CREATE", "other", "ordered")
+        cluster.kill(2)
+        fill(cluster, 1, "main", 200)  # only node 1 survives with these
+        run("cluster", "kill", 1, "--data", cluster.data)
+        self.lose(cluster, 3, 4, 5)
+        line, = manual_commands("recovery.md", "On one machine")
+        shown = run(*shlex.split(line)[1:], "--data", cluster.data, input="yes\n").stdout
+        self.assertRegex(shown, r"main +\d+ +\d+ +node 1\n")
+        self.assertIn("ALL DATA of 2 of the 12 partitions of keyspace 'fast'", shown)
+        self.assertEqual(read_all(cluster, 2, "main", 200), numbers(200))
+        cluster.nodes = 6
+        self.assertIn("node 6 has joined", run("cluster", "add", "--data", cluster.data).stdout)
+        cluster.kill(1)
+        wait_for(lambda: read_all(cluster, 6, "main", 200) == numbers(200), "a new leader")
+
+    def test_a_lost_password_is_reset_from_a_data_directory(self):
+        cluster = self.cluster(3)
+        with cluster.connect(1) as connection:
+            connection.ask("SET", "k", "v")
+            connection.ask("ACL", "SETUSER", "app", "on", ">app", "~*", "+get")
+            connection.ask("ACL", "SETUSER", "default", "resetpass", ">forgotten", "-@admin")
+        self.assertIn("stop one node", failure("recover", "--reset-password", "--data", cluster.data))
+        data = os.path.join(cluster.data, "node2")
+        self.assertIn("another process", failure("recover", "--reset-password", "--data", data))
+        cluster.kill(2)
+        line = manual_commands("recovery.md", "Resetting a lost password")[1]
+        arguments = shlex.split(line.replace("/var/lib/kvorum", data))
+        password = re.search(r"default: (\S+)", run(*arguments[arguments.index("recover"):]).stdout)[1]
+        environment = {**os.environ, "KVORUM_PASSWORD": password}
+        run("cluster", "restart", 2, "--data", cluster.data, env=environment)
+
+        def ask(node, user, secret, *args):
+            with cluster.connect(node) as connection:
+                connection.ask("AUTH", user, secret)
+                return connection.ask(*args)
+        wait_for(lambda: ask(3, "default", password, "ACL", "USERS") == ["app", "default"], "reset")
+        self.assertEqual(ask(1, "app", "app", "GET", "k"), "v")
+        wait_for(lambda: ask(1, "default", password, "ACL", "SETUSER", "default", "resetpass",
+                             ">newer"), "another password")
+        environment["KVORUM_PASSWORD"] = "newer"
+        run("cluster", "restart", 2, "--data", cluster.data, env=environment)
+        with self.assertRaisesRegex(RespError, "WRONGPASS"):
+            ask(2, "default", password, "PING")
+
+    def test_password_and_majority_can_be_lost_together(self):
+        cluster = self.cluster(3)
+        cluster.ask(1, "SET", "k", "v")
+        cluster.ask(1, "ACL", "SETUSER", "default", "resetpass", ">forgotten")
+        self.lose(cluster, 2, 3)
+        cluster.kill(1)
+        environment = {**os.environ, "KVORUM_PASSWORD": "new"}
+        run("recover", "--reset-password", "--data", cluster.data, env=environment)
+        run("recover", "--yes", "--data", cluster.data, env=environment)
+        self.assertIn("v", run("cli", "-p", cluster.port(1), "GET", "k", env=environment).stdout)
+
+    def test_bad_arguments(self):
+        self.assertIn("not a data directory", failure("recover", "--reset-password", "--data", "/"))
+        self.assertIn("Connection refused", failure("recover", "-p", free_base_port()))
+        self.assertIn("--config is required", failure("server", "--node", 1, "--data", "/none"))
+
+
+if __name__ == "__main__":
+    unittest.main()
