@@ -123,7 +123,8 @@ class Recovery(unittest.TestCase):
         run("cluster", "kill", 1, "--data", cluster.data)
         self.lose(cluster, 3, 4, 5)
         line, = manual_commands("recovery.md", "On one machine")
-        shown = run(*shlex.split(line)[1:], "--data", cluster.data, input="yes\n").stdout
+        shown = run(*shlex.split(line.replace("./kvorum-data", cluster.data))[1:],
+                    input="yes\n").stdout
         self.assertRegex(shown, r"main +\d+ +\d+ +node 1\n")
         self.assertIn("ALL DATA of 2 of the 12 partitions of keyspace 'fast'", shown)
         self.assertEqual(read_all(cluster, 2, "main", 200), numbers(200))

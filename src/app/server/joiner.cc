@@ -27,6 +27,7 @@ constexpr Duration kProbeTimeout = 2s;
 constexpr Duration kCheckTimeout = 500ms;  // of a start that needs no answer
 constexpr Duration kAdmissionTimeout = 30s;
 constexpr Duration kAdmissionPause = 200ms;
+constexpr Duration kDetectionTimeout = 6s;  // until the members notice a machine that has died
 
 // The address from which this machine would reach the target. It sends nothing.
 std::optional<std::string> local_address_towards(const client::Endpoint& target) {
@@ -59,6 +60,18 @@ auto with_retries(const Attempt& attempt) {
     }
     std::this_thread::sleep_for(kAdmissionPause);
   }
+}
+
+bool goes_down(Admin& admin, NodeId node) {
+  const auto deadline = std::chrono::steady_clock::now() + kDetectionTimeout;
+  while (std::chrono::steady_clock::now() < deadline) {
+    const auto table = admin.members();
+    if (const auto* row = table ? table->find(node) : nullptr; table && (!row || !row->up)) {
+      return true;
+    }
+    std::this_thread::sleep_for(kAdmissionPause);
+  }
+  return false;
 }
 
 }  // namespace
@@ -189,7 +202,7 @@ Result<void> Joiner::check_members_reachable(const ClusterConfig& config) {
     const net::Address address{via_target ? target_->host : member.address.host,
                                member.address.peer_port};
     if (const auto failure = member.up ? net::probe_now(address, tls->get(), kProbeTimeout) : "";
-        !failure.empty()) {
+        !failure.empty() && !goes_down(admin_, member.id)) {
       return fail(ErrorCode::kIo, "cannot connect to the peer port of node {} at {}:{}: {}",
                   member.id.value(), address.host, address.port, failure);
     }

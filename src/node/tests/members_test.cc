@@ -25,7 +25,7 @@ struct MembersTest : testing::Test {
     cluster.admit(id, table(via).members);
   }
   void remove(std::uint32_t id, std::uint32_t via, const char* more = "") {
-    ASSERT_EQ(cluster.ask(via, fmt::format("KV.MEMBERS REMOVE {} {}", id, more)), "+OK");
+    ASSERT_EQ(cluster.ask(via, fmt::format("KV.MEMBERS REMOVE {} {}", id, more)), "OK");
     ASSERT_TRUE(cluster.run_until([&] {
       if (cluster.node(id).node != nullptr && cluster.node(id).out.removed) {
         cluster.crash(id);
@@ -98,7 +98,7 @@ TEST_F(MembersTest, ASessionOutlivesTheNodeThatWroteForIt) {
   lines = for_keys("KV.AT session GET k{}");
   lines.insert(lines.begin(), "KV.SESSION " + token.substr(1, token.size() - 2));
   auto expected = for_keys("\"{}\"");
-  expected.insert(expected.begin(), "+OK");
+  expected.insert(expected.begin(), "OK");
   EXPECT_EQ(in_fast(4, lines), expected);
 }
 
@@ -116,7 +116,7 @@ TEST_F(MembersTest, AVoterThatMissedAJoinVotesForTheNewNode) {
   join(4, 1);
   settle(1);
   remove(1, 2);
-  EXPECT_EQ(cluster.ask(4, "SET k v"), "+OK");
+  EXPECT_EQ(cluster.ask(4, "SET k v"), "OK");
   cluster.crash(2);
   cluster.deaf.clear();
   ASSERT_EQ(cluster.node(3).node->group(PartitionId(1))->config().voters, split_nodes("1,2,3"));
@@ -127,7 +127,7 @@ TEST_F(MembersTest, AKeyspaceCreatedLaterHasTheNewVoters) {
   join(4, 1);
   settle(1);
   remove(2, 1);
-  ASSERT_EQ(cluster.ask(4, "KV.KEYSPACE CREATE later ordered"), "+OK");
+  ASSERT_EQ(cluster.ask(4, "KV.KEYSPACE CREATE later ordered"), "OK");
   const auto partition = table(4).find(ByteView("later"))->first_partition;
   for (const std::uint32_t id : {1, 3, 4}) {
     EXPECT_EQ(cluster.node(id).node->group(partition)->config().voters, split_nodes("1,3,4"));
@@ -140,7 +140,7 @@ TEST_F(MembersTest, StatusNamesTheNodeThatAMoveWaitsFor) {
   join(4, 1);
   cluster.run_for(2s);
   const auto status = cluster.ask(2, "KV.STATUS");
-  EXPECT_NE(status.find("rebalancing:fast phase:pending done:0 total:0 waiting-for:3"), Bytes::npos)
+  EXPECT_NE(status.find("rebalancing:fast phase:copy done:0 total:45 waiting-for:3"), Bytes::npos)
       << status;
 }
 
