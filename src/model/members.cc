@@ -17,7 +17,7 @@ constexpr ByteView kNone = "-";
 
 std::optional<ClusterMember> decode_member(ByteView line) {
   const auto words = split_words(line);
-  if (words.size() != 8 || words[0] != "member") {
+  if (words.size() != 9 || words[0] != "member") {
     return std::nullopt;
   }
   const auto id = parse_number<std::uint32_t>(words[1]);
@@ -31,7 +31,8 @@ std::optional<ClusterMember> decode_member(ByteView line) {
                        {Bytes(words[4] == kNone ? ByteView() : words[4]), *client_port, *peer_port},
                        static_cast<MemberState>(state - kStateNames.begin()),
                        words[3] == "voter",
-                       words[7] == "moved"};
+                       words[7] == "moved",
+ words[8] == "forced"};
 }
 
 }  // namespace
@@ -95,10 +96,10 @@ Bytes encode(const MemberList& list) {
                           join_nodes(list.removed), list.recovery.value());
   for (const auto& member : list.members) {
     const auto& address = member.address;
-    out += fmt::format("member {} {} {} {} {} {} {}\n", member.id.value(), to_string(member.state),
+    out += fmt::format("member {} {} {} {} {} {} {} {}\n", member.id.value(), to_string(member.state),
                        member.voter ? "voter" : "learner",
                        address.host.empty() ? kNone : ByteView(address.host), address.client_port,
-                       address.peer_port, member.moved ? "moved" : kNone);
+                       address.peer_port, member.moved ? "moved" : kNone, member.forced ? "forced" : kNone);
   }
   return out;
 }

@@ -14,6 +14,7 @@ namespace {
 
 constexpr Duration kClientDelayMin = std::chrono::microseconds(5);  // longer than any burst lasts
 constexpr Duration kClientDelayMean = std::chrono::microseconds(20);
+constexpr Duration kClientKeepAlive = 10s;  // until a client notices a machine that never returns
 
 }  // namespace
 
@@ -64,6 +65,13 @@ void Cluster::destroy(NodeId node) {
   }
   server.retire();
   audience_.retired(server);
+  events_.after(kClientKeepAlive, [this, node] {
+    for (const auto& [conn, route] : routes_) {
+      if (route.node == node) {
+        hang_up(ConnId(conn));
+      }
+    }
+  });
 }
 
 void Cluster::stop(NodeId node) {

@@ -148,9 +148,6 @@ void Operator::reply(std::uint64_t conn, ByteView bytes) {
     return retry();
   }
   const auto step = steps_.front();
-  if (step.kind == Step::Kind::kForce && !cluster_.members().is_removed(step.node)) {
-    return retry();  // its link still looked up, so it was asked to leave
-  }
   steps_.pop_front();
   ++counts_[step.kind == Step::Kind::kAdd ? "members added" : "members removed"];
   if (step.kind == Step::Kind::kAdd) {

@@ -143,9 +143,6 @@ Result<MemberTable> Admin::wait_until_settled(NodeId node, bool gone) {
     if (node && !gone && table->find(node) == nullptr && node < table->next_id) {
       return fail(ErrorCode::kGeneric, "node {} was removed", node.value());
     }
-    if (const auto* row = table->find(forced_); row != nullptr && row->state == "leaving" && !row->up) {
-      remove(forced_, true);  // a refusal shows as a wait, and is tried again
-    }
     for (const auto& member : table->members) {
       client_.add({{member.address.host, member.address.client_port}});
     }
@@ -159,7 +156,6 @@ Result<MemberTable> Admin::wait_until_settled(NodeId node, bool gone) {
 
 Result<void> Admin::remove(NodeId node, bool force) {
   std::vector<std::string> args{"KV.MEMBERS", "REMOVE", std::to_string(node.value())};
-  forced_ = force ? node : NodeId();
   auto removed = call(args);
   if (!removed && removed.error().code == ErrorCode::kRefused) {
     const auto warning = fmt::format(
@@ -171,6 +167,9 @@ Result<void> Admin::remove(NodeId node, bool force) {
     } else if (::isatty(STDIN_FILENO) == 0 || !confirm(warning + ". Remove it?")) {
       return fail(ErrorCode::kGeneric, "{}. Start it first, or add --force", warning);
     }
+    force = true;
+  }
+  if (force && (removed || removed.error().code == ErrorCode::kRefused)) {
     args.emplace_back("FORCE");
     removed = call(args);
   }

@@ -61,7 +61,6 @@ class Admin {
 
  private:
   client::Client client_;
-  NodeId forced_;  // may go down while it leaves
 };
 
 // -h, -p and --config

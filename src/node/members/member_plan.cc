@@ -203,8 +203,11 @@ Result<void> remove_member(KeyspaceTable& table, NodeId node, bool force, const 
     return fail(ErrorCode::kGeneric, "there is no node {}", node.value());
   }
   const bool up = has_node(view.up, node);
-  if (member == nullptr || member->state >= MemberState::kStopping ||
-      (member->state == MemberState::kLeaving && up)) {
+  if (member == nullptr || member->state >= MemberState::kStopping) {
+    return {};
+  }
+  member->forced = member->forced || force;
+  if (member->state == MemberState::kLeaving && up) {
     return {};
   }
   const bool was_active = member->state == MemberState::kActive;
@@ -248,6 +251,11 @@ void declare_lost(MemberList& list, const std::vector<NodeId>& nodes, const Clus
 
 void advance_members(KeyspaceTable& table, const ClusterView& view, bool overdue) {
   auto& list = table.members;
+  for (const auto node : list.in_state(MemberState::kLeaving)) {
+    if (auto next = table; list.find(node)->forced && remove_member(next, node, true, view)) {
+      list = next.members;
+    }
+  }
   std::vector<NodeId> gone;
   for (auto& member : list.members) {
     const auto id = member.id;

@@ -154,6 +154,19 @@ TEST_F(PlanTest, OneChangeAtATimeButForNodesThatAreDown) {
   EXPECT_EQ(refusal(2, true), "");
 }
 
+TEST_F(PlanTest, ALeavingNodeThatGoesDownIsLostOnlyIfItsRemovalWasForced) {
+  for (const bool force : {false, true}) {
+    table = {};
+    found("1,2,3,4");
+    ASSERT_TRUE(remove_member(table, NodeId(2), force, view));
+    advance_members(table, view, false);
+    EXPECT_EQ(table.members.find(NodeId(2))->state, MemberState::kLeaving);
+    std::erase(view.up, NodeId(2));
+    advance_members(table, view, false);
+    EXPECT_EQ(table.members.is_removed(NodeId(2)), force);
+  }
+}
+
 TEST_F(PlanTest, ALevelThatNeedsTheNodeKeepsIt) {
   found("1,2,3", {"leaderless", "w=3"});
   EXPECT_EQ(refusal(3), "keyspace 'fast' has w=3 r=1, and only 2 would be left: add a node first");
