@@ -1,0 +1,84 @@
+// The constants of RDB, the format of Redis' snapshot files and DUMP payloads.
+#pragma once
+
+#include <boost/crc.hpp>
+#include <cstdint>
+
+#include "base/bytes.h"
+
+namespace kvorum::rdb {
+
+// Redis and Valkey share the versions up to 11. Valkey's own begin at 80.
+inline constexpr unsigned kNewestRedisVersion = 14;
+inline constexpr unsigned kValkeyVersion = 80;
+
+constexpr bool is_known_version(unsigned version) {
+  return (version >= 1 && version <= kNewestRedisVersion) || version == kValkeyVersion;
+}
+
+// The byte before a key, or at the start of a payload.
+enum class Encoding : std::uint8_t {
+  kString = 0,
+  kList = 1,
+  kSet = 2,
+  kZsetWithTextScores = 3,
+  kHash = 4,
+  kZset = 5,
+  kModule = 7,
+  kListZiplist = 10,
+  kSetIntset = 11,
+  kZsetZiplist = 12,
+  kHashZiplist = 13,
+  kListOfZiplists = 14,
+  kStream = 15,
+  kHashListpack = 16,
+  kZsetListpack = 17,
+  kListOfListpacks = 18,
+  kStreamWithCounters = 19,
+  kSetListpack = 20,
+  kStreamWithActiveTimes = 21,
+  kValkeyHashWithTtls = 22,
+  kHashWithTtls = 24,
+  kHashListpackWithTtls = 25,
+  kStreamWithProducers = 26,
+  kStreamWithReleased = 27,
+  kArray = 28,
+};
+
+// The records of a file that are not keys.
+enum class Opcode : std::uint8_t {
+  kSlotSizes = 244,
+  kLibrary = 245,
+  kModuleData = 247,
+  kIdleTime = 248,
+  kFrequency = 249,
+  kProperty = 250,
+  kTableSizes = 251,
+  kDeadlineMs = 252,
+  kDeadlineSeconds = 253,
+  kDatabase = 254,
+  kEnd = 255,
+};
+
+// The first byte of a length that follows in 4 or 8 big-endian bytes.
+inline constexpr std::uint8_t kLength32 = 0x80;
+inline constexpr std::uint8_t kLength64 = 0x81;
+
+// The flags of a stream entry.
+inline constexpr std::int64_t kEntryDeleted = 1;
+inline constexpr std::int64_t kEntryHasNodeFields = 2;
+
+// A snapshot of unknown length is sent between two copies of a random delimiter.
+inline constexpr std::size_t kDelimiterBytes = 40;
+
+// CRC-64 with the Jones polynomial.
+class Checksum {
+ public:
+  void add(ByteView bytes) { crc_.process_bytes(bytes.data(), bytes.size()); }
+  std::uint64_t value() const { return crc_.checksum(); }
+
+ private:
+  boost::crc_optimal<64, 0xad93d23594c935a9, 0, 0, true, true> crc_;
+};
+
+}  // namespace kvorum::rdb

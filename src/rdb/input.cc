@@ -1,0 +1,124 @@
+#include "rdb/input.h"
+
+#include <lzf.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/big_endian.h"
+#include "base/work.h"
+#include "rdb/format.h"
+
+namespace kvorum::rdb {
+namespace {
+
+// The first byte of a string that is not stored as a length and its bytes.
+enum StringForm : std::uint8_t { kInt8 = 0xc0, kInt16, kInt32, kCompressed };
+
+constexpr std::uint64_t kMaxLzfExpansion = 88;  // a reference of 3 bytes stands for up to 264
+constexpr std::uint64_t kMaxCheckedStringBytes = std::uint64_t{16} << 20;
+constexpr std::int64_t kStringNs = 40;
+
+}  // namespace
+
+void Input::stop(Error error) {
+  if (ok()) {
+    error_ = std::move(error);
+  }
+}
+
+ByteView Input::take(std::uint64_t count) {
+  if (ok() && count > rest_.size()) {
+    truncated_ = true;
+    reject("the data ends too early");
+  }
+  if (ok() && unreported_ >= kProgressBytes && options_.on_progress) {
+    unreported_ = 0;
+    options_.on_progress(rest_).map_error([this](const Error& error) { stop(error); });
+  }
+  if (!ok()) {
+    return {};
+  }
+  const auto taken = rest_.substr(0, count);
+  rest_.remove_prefix(count);
+  unreported_ += count;
+  return taken;
+}
+
+std::uint64_t Input::length_after(std::uint8_t first) {
+  if (first < 0x40) {
+    return first;
+  }
+  if (first < kLength32) {
+    return (first & 0x3fU) << 8 | fixed<std::uint8_t>();
+  }
+  if (first > kLength64) {
+    reject("a length is malformed");
+  }
+  return big_endian<std::uint64_t>(take(first == kLength32 ? 4 : 8));
+}
+
+ByteView Input::string(Bytes& buffer) {
+  switch (const auto first = fixed<std::uint8_t>()) {
+    case kInt8:
+      return buffer = std::to_string(fixed<std::int8_t>());
+    case kInt16:
+      return buffer = std::to_string(fixed<std::int16_t>());
+    case kInt32:
+      return buffer = std::to_string(fixed<std::int32_t>());
+    case kCompressed: {
+      const auto stored = length();
+      const auto size = length();
+      return decompress(take(stored), size, buffer);
+    }
+    default:
+      return take(length_after(first));
+  }
+}
+
+std::uint64_t Input::skip_string() {
+  Bytes buffer;
+  if (!rest_.starts_with(static_cast<char>(kCompressed))) {
+    return string(buffer).size();
+  }
+  take(1);
+  const auto stored = length();
+  const auto size = length();
+  const auto compressed = take(stored);
+  const bool plausible = size / kMaxLzfExpansion <= compressed.size();
+  return plausible && size > kMaxCheckedStringBytes ? size
+                                                    : decompress(compressed, size, buffer).size();
+}
+
+ByteView Input::decompress(ByteView compressed, std::uint64_t size, Bytes& buffer) {
+  if (size == 0 || compressed.empty() || size / kMaxLzfExpansion > compressed.size() ||
+      std::max<std::uint64_t>(size, compressed.size()) > UINT32_MAX) {
+    reject("a compressed string has an impossible size");
+  } else if (size > options_.max_value_bytes) {
+    stop({ErrorCode::kTooLong, {}});
+  }
+  if (!ok()) {
+    return {};
+  }
+  buffer.resize(size);
+  if (lzf_decompress(compressed.data(), static_cast<unsigned>(compressed.size()), buffer.data(),
+                     static_cast<unsigned>(size)) != size) {
+    reject("a compressed string is malformed");
+    return {};
+  }
+  work::charge_bytes(2 * size);
+  return buffer;
+}
+
+void Input::count(ValueInfo& value, std::uint64_t bytes) {
+  work::charge(kStringNs);
+  work::charge_bytes(bytes);
+  value.bytes += bytes;
+  value.longest = std::max(value.longest, bytes);
+  // Empty strings take memory too, so each element counts as at least one byte.
+  if (std::max(value.bytes, value.elements) > options_.max_value_bytes) {
+    stop({ErrorCode::kTooLong, {}});
+  }
+}
+
+}  // namespace kvorum::rdb

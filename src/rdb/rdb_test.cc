@@ -1,0 +1,205 @@
+// Encodings that Debian's Redis does not write, and damaged input. tests/e2e/import_test.py and
+// export_test.py check the others against a real server.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <string>
+
+#include "rdb/file_reader.h"
+#include "rdb/payload.h"
+#include "rdb/stream_writer.h"
+#include "rdb/writer.h"
+
+namespace kvorum::rdb {
+namespace {
+
+using ::testing::HasSubstr;
+using namespace std::string_literals;
+
+Bytes string_of(ByteView text) {
+  Bytes out;
+  put_string(out, text);
+  return out;
+}
+
+Bytes packed(ByteView header, std::uint16_t count, ByteView cells) {
+  Bytes out;
+  put_fixed(out, static_cast<std::uint32_t>(4 + header.size() + 2 + cells.size() + 1));
+  out += header;
+  put_fixed(out, count);
+  return string_of(out.append(cells) + '\xff');
+}
+Bytes listpack(std::uint16_t count, ByteView cells) { return packed({}, count, cells); }
+Bytes ziplist(std::uint16_t count, ByteView cells) { return packed("\0\0\0\0"s, count, cells); }
+
+// The elements and what is unsupported, or the error.
+std::string decoded(Encoding encoding, const Bytes& bytes, unsigned version = 14,
+                    const ReadOptions& options = {}) {
+  std::string text;
+  const auto on_item = [&text](const Item& item) {
+    text += fmt::format("{}{}{}{} ", item.name, item.value.empty() ? "" : "=", item.value,
+                        item.score == 0 ? "" : fmt::format("@{}", item.score));
+  };
+  const auto info = read_value({encoding, version, bytes}, options, {.on_item = on_item});
+  return info ? text + info->unsupported : "error: " + to_string(info.error());
+}
+
+Bytes sample_stream() {
+  Bytes out;
+  StreamWriter writer(out, Encoding::kStreamWithActiveTimes);
+  writer.add({5, 9}, std::vector<ByteView>{"a", "1"});
+  writer.add({6, 0}, std::vector<ByteView>{"a", "2", "b", ""});
+  writer.finish({{7, 0}, {7, 0}, 3, {{"g", {6, 0}, 2, {{"c", 10, 8, {{{5, 9}, 8, 2}}}}}}});
+  return out;
+}
+
+Bytes file_of(const Bytes& records, ByteView signature = kFileSignature) {
+  auto file = Bytes(signature) + records + '\xff';
+  Checksum checksum;
+  checksum.add(file);
+  put_fixed(file, checksum.value());
+  return file;
+}
+
+std::string keys_of(const Bytes& file) {
+  std::string text;
+  const auto on_key = [&text](const Key& key) {
+    text += fmt::format("{}/{}/{} ", key.database, key.name, key.deadline_ms.value_or(0));
+    return Result<void>();
+  };
+  const auto checked = check_file(file, {}, {.on_key = on_key});
+  return checked ? text : "error: " + checked.error().detail;
+}
+
+TEST(Rdb, TheChecksumIsTheJonesCrc) {
+  Checksum checksum;
+  checksum.add("1234");
+  checksum.add("56789");
+  EXPECT_EQ(checksum.value(), 0xe9c6d914c4b8d9caU);
+}
+
+TEST(Rdb, ZiplistsHaveStringsAndIntegersOfEveryWidth) {
+  const auto cells = "\0\1a"s + "\3\xf3" + "\2\xfe\xff" + "\3\xc0\0\x80"s + "\4\xf0\0\0\x80"s +
+                     "\5\xd0\0\0\0\1"s + "\xfe\6\0\0\0\xe0\0\0\0\0\0\0\0\x80"s + "\0\x40\1b"s +
+                     "\0\x80\0\0\0\1c"s;
+  EXPECT_EQ(decoded(Encoding::kListOfZiplists, "\1" + ziplist(9, cells)),
+            "a 2 -1 -32768 -8388608 16777216 -9223372036854775808 b c ");
+  EXPECT_EQ(decoded(Encoding::kZsetZiplist, ziplist(2, "\0\1m\3\4-inf"s)), "m@-inf ");
+  EXPECT_EQ(decoded(Encoding::kHashZiplist, ziplist(2, "\0\1f\3\xf2"s)), "f=1 ");
+}
+
+TEST(Rdb, APackedSequenceMustMatchItsHeader) {
+  EXPECT_EQ(decoded(Encoding::kSetListpack, listpack(2, "\x81x\2\7\1")), "x 7 ");
+  EXPECT_EQ(decoded(Encoding::kSetListpack, listpack(UINT16_MAX, "\x81x\2")), "x ");
+  for (const auto& bad : {listpack(3, "\x81x\2\7\1"), listpack(1, "\x81x\2\7\1"),
+                          listpack(1, "\x81x\3"), listpack(1, "\x85x\2"), listpack(1, "")}) {
+    EXPECT_THAT(decoded(Encoding::kSetListpack, bad), HasSubstr("a listpack is malformed"));
+  }
+  EXPECT_THAT(decoded(Encoding::kHashListpack, listpack(1, "\7\1")), HasSubstr("malformed"));
+  EXPECT_THAT(decoded(Encoding::kZsetListpack, listpack(2, "\7\1\x83nan\4")), HasSubstr("score"));
+}
+
+TEST(Rdb, FieldTtlsAreReportedInEachDialect) {
+  const auto time = "\1\0\0\0\0\0\0\0"s;
+  const auto field = string_of("f") + string_of("v");
+  EXPECT_EQ(decoded(Encoding::kHashWithTtls, time + "\1\1" + field), "f=v hash field TTLs");
+  EXPECT_EQ(decoded(Encoding::kHashWithTtls, time + "\1\0"s + field), "f=v ");
+  EXPECT_EQ(decoded(Encoding::kHashListpackWithTtls, time + listpack(3, "\1\1\2\1\3\1")),
+            "1=2 hash field TTLs");
+  const auto valkey = "\1" + field + time;
+  EXPECT_EQ(decoded(Encoding::kValkeyHashWithTtls, valkey, kValkeyVersion), "f=v hash field TTLs");
+  EXPECT_THAT(decoded(Encoding::kValkeyHashWithTtls, valkey), HasSubstr("type 22 is unknown"));
+}
+
+TEST(Rdb, ForeignTypesAreSkippedAndNamed) {
+  EXPECT_EQ(decoded(Encoding::kModule, "\x81\0\x10\x83\x10\x51\x87\x20\1\2\7\5\1x\0"s),
+            "the module type ABCDEFGHI");
+  EXPECT_EQ(decoded(Encoding::kArray, "\2\1\5\0\3\1x\7\1"s + "12345678"), "the array type");
+}
+
+TEST(Rdb, CompressedStringsAreLimitedBeforeTheyAreExpanded) {
+  const auto ten = "\xc3\5\x0a\0x\xe0\0\0"s;
+  EXPECT_EQ(decoded(Encoding::kString, ten), "xxxxxxxxxx ");
+  EXPECT_THAT(decoded(Encoding::kString, ten, 14, {.max_value_bytes = 9}), HasSubstr("exceeds"));
+  EXPECT_THAT(decoded(Encoding::kList, "\2" + ten + ten, 14, {.max_value_bytes = 19}),
+              HasSubstr("exceeds"));
+  EXPECT_THAT(decoded(Encoding::kString, "\xc3\1\x80\x7f\0\0\0x"s), HasSubstr("impossible size"));
+}
+
+TEST(Rdb, AStreamIsReadAsItWasWritten) {
+  std::string entries;
+  const auto on_entry = [&entries](EntryId id, std::span<const ByteView> fields) {
+    entries += fmt::format("{}-{} {};", id.ms, id.seq, fmt::join(fields, ","));
+  };
+  const auto info = read_value({Encoding::kStreamWithActiveTimes, 11, sample_stream()}, {},
+                               {.on_entry = on_entry});
+  ASSERT_TRUE(info);
+  EXPECT_EQ(entries, "5-9 a,1;6-0 a,2,b,;");
+  EXPECT_EQ(info->stream.entries_added, 3U);
+  const auto& consumer = info->stream.groups.at(0).consumers.at(0);
+  EXPECT_EQ(consumer.active_ms, 8);
+  EXPECT_EQ(consumer.pending.at(0).deliveries, 2U);
+}
+
+TEST(Rdb, BothFormsOfABackLengthAreReadAndTheShorterIsWritten) {
+  const Bytes text(16378, 'w');
+  const auto cell = "\xf0\xfa\x3f\0\0"s + text;
+  for (const auto& back_length : {"\x7f\xff"s, "\0\xff\xff"s}) {
+    EXPECT_EQ(decoded(Encoding::kSetListpack, listpack(1, cell + back_length)), text + ' ');
+  }
+  Bytes out;
+  StreamWriter writer(out, Encoding::kStreamWithCounters);
+  writer.add({1, 1}, std::vector<ByteView>{"f", text});
+  writer.finish({});
+  EXPECT_THAT(out, HasSubstr(cell + "\x7f\xff"));
+}
+
+TEST(Rdb, ReleasedPendingEntriesGetTheUnnamedConsumer) {
+  auto stream = sample_stream();
+  const auto id = stream.substr(stream.size() - sizeof(EntryId));
+  stream.replace(stream.size() - id.size() - 1, Bytes::npos, 1, '\0');
+  EXPECT_THAT(decoded(Encoding::kStreamWithActiveTimes, stream), HasSubstr("stream is malformed"));
+  const auto info =
+      read_value({Encoding::kStreamWithReleased, 14, stream + "\1" + id + Bytes(5, 0)}, {});
+  ASSERT_TRUE(info);
+  EXPECT_EQ(info->stream.groups.at(0).consumers.at(1).name, "");
+  EXPECT_EQ(info->stream.groups.at(0).consumers.at(1).pending.size(), 1U);
+}
+
+TEST(Rdb, DeadlinesAndDatabasesApplyToTheKeysThatFollow) {
+  const auto key = [](ByteView name) { return '\0' + string_of(name) + "\xc0\1"; };
+  const auto records =
+      "\xfd\2\0\0\0\xf8\5\xf9\5"s + key("a") + "\xfe\3\xfb\1\1\xf4\1\1\1" + key("b");
+  EXPECT_EQ(keys_of(file_of(records)), "0/a/2000 3/b/0 ");
+  EXPECT_EQ(keys_of(file_of(records, "VALKEY080") + Bytes(kDelimiterBytes, 'f')),
+            "0/a/2000 3/b/0 ");
+  EXPECT_THAT(keys_of(file_of(records, "REDIS0015")), HasSubstr("version 15 is not supported"));
+  EXPECT_THAT(keys_of(file_of(records) + "*1\r\n"), HasSubstr("append-only file"));
+}
+
+TEST(Rdb, EveryTruncationAndEveryChangedByteIsAnError) {
+  const auto file = file_of("\x15" + string_of("s") + sample_stream());
+  ASSERT_EQ(keys_of(file), "0/s/0 ");
+  for (std::size_t at = 0; at < file.size(); ++at) {
+    EXPECT_THAT(keys_of(file.substr(0, at)), HasSubstr(at < 9 ? "not an RDB" : "truncated")) << at;
+    auto changed = file;
+    changed[at] ^= 0x10;
+    EXPECT_THAT(keys_of(changed), HasSubstr("error: ")) << at;
+  }
+}
+
+TEST(Rdb, APayloadNeedsItsChecksumAndAKnownVersion) {
+  auto payload = '\0' + string_of("v");
+  auto newer = payload + "\x0f\0"s;
+  seal_payload(payload);
+  EXPECT_EQ(open_payload(payload).value().bytes, "\1v");
+  payload[2] = 'w';
+  EXPECT_FALSE(open_payload(payload));
+  Checksum checksum;
+  checksum.add(newer);
+  put_fixed(newer, checksum.value());
+  EXPECT_FALSE(open_payload(newer));
+}
+
+}  // namespace
+}  // namespace kvorum::rdb

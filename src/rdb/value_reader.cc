@@ -1,0 +1,256 @@
+#include "rdb/value_reader.h"
+
+#include <charconv>
+#include <cmath>
+#include <utility>
+
+#include "rdb/cells.h"
+#include "rdb/stream_reader.h"
+
+namespace kvorum::rdb {
+namespace {
+
+constexpr ByteView kFieldTtls = "hash field TTLs";
+
+// NaN if it is not a number.
+double parse_score(ByteView text) {
+  double score = 0;
+  const auto* const end = text.data() + text.size();
+  const auto parsed = std::from_chars(text.data(), end, score);
+  return parsed.ec == std::errc() && parsed.ptr == end ? score : NAN;
+}
+
+class ValueReader {
+ public:
+  ValueReader(Input& input, const Visitor& visitor) : in_(input), visitor_(visitor) {}
+
+  ValueInfo read(Encoding encoding, unsigned version) && {
+    // Redis and Valkey assign the numbers from 22 on independently.
+    const bool is_own = encoding < Encoding::kValkeyHashWithTtls ||
+                        (encoding == Encoding::kValkeyHashWithTtls) == (version == kValkeyVersion);
+    if (!is_own || !(read_plain(encoding) || read_packed(encoding) || read_other(encoding))) {
+      in_.stop({ErrorCode::kFormat,
+                fmt::format("record type {} is unknown", static_cast<unsigned>(encoding))});
+    }
+    return std::move(info_);
+  }
+
+ private:
+  // These three return false if the encoding is not one of theirs.
+  bool read_plain(Encoding encoding) {
+    switch (encoding) {
+      case Encoding::kList:
+      case Encoding::kSet:
+        return repeat(encoding == Encoding::kList ? Kind::kList : Kind::kSet,
+                      [this] { emit({in_.string(name_)}); });
+      case Encoding::kZset:
+        return repeat(Kind::kZset, [this] { emit({in_.string(name_), {}, in_.fixed<double>()}); });
+      case Encoding::kZsetWithTextScores:
+        return repeat(Kind::kZset, [this] { emit({in_.string(name_), {}, read_text_score()}); });
+      case Encoding::kHash:
+        return repeat(Kind::kHash, [this] { read_field(); });
+      case Encoding::kHashWithTtls:
+        in_.fixed<std::int64_t>();  // the earliest deadline
+        return repeat(Kind::kHash, [this] {
+          note_field_ttl(in_.length() != 0);
+          read_field();
+        });
+      case Encoding::kValkeyHashWithTtls:
+        return repeat(Kind::kHash, [this] {
+          read_field();
+          note_field_ttl(in_.fixed<std::int64_t>() != -1);
+        });
+      default:
+        return false;
+    }
+  }
+
+  bool read_packed(Encoding encoding) {
+    switch (encoding) {
+      case Encoding::kListZiplist:
+        return read_cells(Kind::kList, Layout::kZiplist);
+      case Encoding::kListOfZiplists:
+        return repeat(Kind::kList, [this] { read_cells(Kind::kList, Layout::kZiplist); });
+      case Encoding::kListOfListpacks:
+        return repeat(Kind::kList, [this] { read_list_node(); });
+      case Encoding::kSetIntset:
+        return read_cells(Kind::kSet, Layout::kIntset);
+      case Encoding::kSetListpack:
+        return read_cells(Kind::kSet, Layout::kListpack);
+      case Encoding::kZsetZiplist:
+        return read_cells(Kind::kZset, Layout::kZiplist);
+      case Encoding::kZsetListpack:
+        return read_cells(Kind::kZset, Layout::kListpack);
+      case Encoding::kHashZiplist:
+        return read_cells(Kind::kHash, Layout::kZiplist);
+      case Encoding::kHashListpack:
+        return read_cells(Kind::kHash, Layout::kListpack);
+      case Encoding::kHashListpackWithTtls:
+        in_.fixed<std::int64_t>();  // the earliest deadline
+        return read_cells(Kind::kHash, Layout::kListpack, true);
+      default:
+        return false;
+    }
+  }
+
+  bool read_other(Encoding encoding) {
+    switch (encoding) {
+      case Encoding::kString:
+        read_string();
+        return true;
+      case Encoding::kStream:
+      case Encoding::kStreamWithCounters:
+      case Encoding::kStreamWithActiveTimes:
+      case Encoding::kStreamWithProducers:
+      case Encoding::kStreamWithReleased:
+        info_ = read_stream(in_, encoding, visitor_);
+        return true;
+      case Encoding::kModule:
+        info_.kind = Kind::kForeign;
+        info_.unsupported = "the module type " + skip_module_data(in_);
+        return true;
+      case Encoding::kArray:
+        skip_array();
+        return true;
+      default:
+        return false;
+    }
+  }
+
+  template <class ReadOne>
+  bool repeat(Kind kind, const ReadOne& read_one) {
+    info_.kind = kind;
+    for (auto left = in_.length(); left > 0 && in_.ok(); --left) {
+      read_one();
+    }
+    return true;
+  }
+
+  void emit(const Item& item) {
+    ++info_.elements;
+    in_.count(info_, item.name.size());
+    in_.count(info_, item.value.size());
+    if (std::isnan(item.score)) {
+      in_.reject("a score is not a number");
+    }
+    if (in_.ok() && visitor_.on_item) {
+      visitor_.on_item(item);
+    }
+  }
+
+  void read_string() {
+    if (visitor_.on_item) {
+      return emit({in_.string(name_)});
+    }
+    info_.elements = 1;
+    in_.count(info_, in_.skip_string());
+  }
+
+  void read_field() { emit({in_.string(name_), in_.string(value_)}); }
+
+  void note_field_ttl(bool has_ttl) {
+    if (has_ttl) {
+      info_.unsupported = kFieldTtls;
+    }
+  }
+
+  double read_text_score() {
+    const auto size = in_.fixed<std::uint8_t>();
+    return size == 255   ? -INFINITY
+           : size == 254 ? INFINITY
+           : size == 253 ? NAN
+                         : parse_score(in_.take(size));
+  }
+
+  void read_list_node() {
+    constexpr std::uint64_t kOneElement = 1;
+    constexpr std::uint64_t kPacked = 2;
+    const auto form = in_.length();
+    if (form == kOneElement) {
+      emit({in_.string(name_)});
+    } else if (form == kPacked) {
+      read_cells(Kind::kList, Layout::kListpack);
+    } else {
+      in_.reject("a list node is malformed");
+    }
+  }
+
+  bool read_cells(Kind kind, Layout layout, bool with_ttls = false) {
+    info_.kind = kind;
+    for (CellReader cells(in_, layout); cells.has_more();) {
+      const auto name = cells.next();
+      const auto second = kind == Kind::kHash || kind == Kind::kZset ? cells.next() : Cell();
+      note_field_ttl(with_ttls && cells.next_number() != 0);
+      emit(kind == Kind::kZset ? Item{name.text(), {}, parse_score(second.text())}
+                               : Item{name.text(), second.text()});
+    }
+    return true;
+  }
+
+  void skip_array() {
+    enum Tag : std::uint64_t { kText, kInteger, kFloat, kShortText };
+    info_.kind = Kind::kForeign;
+    info_.unsupported = "the array type";
+    auto left = in_.length();
+    if (in_.length() != 0) {
+      in_.length();  // the position of the next insertion
+    }
+    for (; left > 0 && in_.ok(); --left) {
+      in_.length();  // the index
+      const auto tag = in_.length();
+      if (tag == kText || tag == kShortText) {
+        in_.skip_string();
+      } else if (tag == kInteger || tag == kFloat) {
+        in_.take(8);
+      } else {
+        in_.reject("an array element is malformed");
+      }
+    }
+  }
+
+  Input& in_;
+  const Visitor& visitor_;
+  ValueInfo info_;
+  Bytes name_;
+  Bytes value_;
+};
+
+}  // namespace
+
+ValueInfo read_value(Input& input, Encoding encoding, unsigned version, const Visitor& visitor) {
+  return ValueReader(input, visitor).read(encoding, version);
+}
+
+Result<ValueInfo> read_value(const EncodedValue& value, const ReadOptions& options,
+                             const Visitor& visitor) {
+  Input input(value.bytes, options);
+  auto info = read_value(input, value.encoding, value.version, visitor);
+  if (!input.rest().empty()) {
+    input.reject("there are bytes after the value");
+  }
+  return input.ok() ? Result<ValueInfo>(std::move(info)) : tl::unexpected(input.error());
+}
+
+std::string skip_module_data(Input& input) {
+  enum Field : std::uint64_t { kEnd, kSigned, kUnsigned, kFloat, kDouble, kText };
+  constexpr ByteView kLetters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+  const auto id = input.length();  // nine letters of 6 bits, then a version of 10 bits
+  std::string name;
+  for (int shift = 58; shift >= 10; shift -= 6) {
+    name += kLetters[id >> shift & 63];
+  }
+  for (auto field = input.length(); field != kEnd; field = input.length()) {
+    if (field == kSigned || field == kUnsigned) {
+      input.length();
+    } else if (field == kFloat || field == kDouble) {
+      input.take(field == kFloat ? 4 : 8);
+    } else if (field == kText) {
+      input.skip_string();
+    } else {
+      input.reject("the data of a module is malformed");
+    }
+  }
+  return name;
+}
+
+}  // namespace kvorum::rdb

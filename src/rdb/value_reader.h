@@ -1,0 +1,30 @@
+// Decodes one value. Except for a stream's consumer groups, it holds one element or one packed
+// string at a time.
+#pragma once
+
+#include <string>
+
+#include "rdb/format.h"
+#include "rdb/input.h"
+#include "rdb/value.h"
+
+namespace kvorum::rdb {
+
+// A value's bytes, and what is needed to decode them.
+struct EncodedValue {
+  Encoding encoding = Encoding::kString;
+  unsigned version = 0;
+  ByteView bytes;
+};
+
+// Errors are kCorrupt, kFormat for an unknown encoding, and those of the options. The visitor may
+// have been called before an error. Duplicate members are not detected.
+Result<ValueInfo> read_value(const EncodedValue& value, const ReadOptions& options,
+                             const Visitor& visitor = {});
+// The same for a value whose end is not known. Errors are left in the input.
+ValueInfo read_value(Input& input, Encoding encoding, unsigned version, const Visitor& visitor);
+
+// Skips what a module has written, and returns the name of its data type.
+std::string skip_module_data(Input& input);
+
+}  // namespace kvorum::rdb

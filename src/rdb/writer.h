@@ -1,0 +1,24 @@
+// Appends the parts of an RDB file or payload. Nothing is compressed, so the output depends only on
+// the arguments.
+#pragma once
+
+#include <cstdint>
+
+#include "base/bytes.h"
+#include "rdb/format.h"
+#include "rdb/value.h"
+
+namespace kvorum::rdb {
+
+// Version 10 is the oldest that has functions. Redis 7.0 and later, and Valkey, read it.
+inline constexpr ByteView kFileSignature = "REDIS0010";
+
+void put_length(Bytes& out, std::uint64_t length);
+void put_string(Bytes& out, ByteView text);
+
+// The encoding that put_item() or StreamWriter writes for a kind other than kForeign.
+Encoding plain_encoding(Kind kind);
+// A collection is its number of items, and then the items.
+void put_item(Bytes& out, Kind kind, const Item& item);
+
+}  // namespace kvorum::rdb
