@@ -12,20 +12,21 @@ kvorum_library(kv
           commands/zset_range.cc
           commands/geo_cover.cc storage/string_value.cc
           evaluation/batch.cc evaluation/effects.cc evaluation/runner.cc evaluation/script_host.cc
-          commands/stream_call.cc commands/stream_claim.cc commands/stream_dump.cc
+          commands/stream_call.cc commands/stream_claim.cc
           commands/stream_entries.cc commands/stream_group.cc commands/stream_info.cc
           commands/stream_pending.cc commands/stream_read.cc commands/stream_wait.cc
           storage/sorted_chunks.cc storage/stream.cc storage/stream_disk.cc
           storage/chunks.cc storage/chunks_disk.cc storage/deadlines.cc storage/deletions.cc
           storage/durable.cc storage/large.cc storage/packed.cc storage/rows.cc storage/scrub.cc
           storage/table.cc storage/table_large.cc
-  DEPS base model script store
+          commands/dump.cc rdb/decode.cc rdb/encode.cc rdb/export.cc
+  DEPS base model rdb script store
   TESTS apply_test.cc clients_test.cc model_test.cc
         memory_limit_test.cc yield_test.cc
         script_catalog_test.cc
         commands/collections_test.cc commands/scan_test.cc commands/script_test.cc
         commands/stream_test.cc
         commands/strings_test.cc
-        commands/cost_test.cc
+        commands/cost_test.cc commands/dump_test.cc
         storage/cold_test.cc storage/deletions_test.cc storage/durable_test.cc
         storage/large_test.cc storage/scrub_test.cc)

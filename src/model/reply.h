@@ -56,6 +56,9 @@ class ReplyWriter {
   virtual void nested_map(std::size_t count) { array(count); }
   virtual void nested_pair() { array(2); }
 
+  // Bytes that are not a RESP value: the snapshot that SYNC sends. Other protocols have no SYNC.
+  virtual void unframed(ByteView) {}
+
   // From now on; they outlive the writer.
   void count_errors(ErrorCounts& counts) { counts_ = &counts; }
 

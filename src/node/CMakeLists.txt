@@ -48,8 +48,9 @@ kvorum_library(node
           stats/slow_log.cc stats/statistics.cc stats/status.cc
           backup/backup.cc backup/checker.cc backup/cut.cc backup/format.cc
           backup/leaderless_copy.cc backup/module.cc backup/replica_pages.cc backup/restorer.cc
+          backup/rdb_layout.cc backup/sync_request.cc
           leaderless/stored_records.cc ordered/marker_gate.cc
-  DEPS base model access raft dynamo kv store
+  DEPS base model access raft dynamo rdb kv store
   TESTS auth/auth_module_test.cc auth/cluster_password_test.cc auth/login_log_test.cc
         auth/user_directory_test.cc
         blocking/wait_queue_test.cc tests/blocking_test.cc

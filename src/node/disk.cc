@@ -21,7 +21,11 @@ std::uint64_t read_chunk(store::RowCursor& rows, Bytes& out) {
 DiskDone read_cursor(CursorJob job) {
   CursorDone done{std::move(job)};
   auto& cursor = done.job.cursor;
-  done.keys = read_chunk(*cursor, done.records);
+  if (done.job.as_rdb) {
+    done.exported = kv::export_keys(*cursor, *done.job.as_rdb, done.records);
+  } else {
+    done.keys = read_chunk(*cursor, done.records);
+  }
   if (const auto status = cursor->status(); !status) {
     return DiskFailed{status.error()};
   }

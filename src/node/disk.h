@@ -14,6 +14,7 @@
 
 #include "base/error.h"
 #include "kv/machine.h"
+#include "kv/rdb/export.h"
 #include "raft/raft.h"
 #include "store/store.h"
 
@@ -48,6 +49,7 @@ struct CursorJob {
   std::uint64_t id = 0;  // the asker's
   PartitionId partition;
   std::shared_ptr<store::RowCursor> cursor = nullptr;
+  std::optional<kv::ExportLimits> as_rdb = std::nullopt;  // reads the keys as RDB records instead
 };
 struct RetryJob {};  // while space is low: look again, and try the waiting writes again
 using DiskJob = std::variant<WriteJob, LoadJob, SnapshotJob, FetchJob, CursorJob, RetryJob>;
@@ -79,6 +81,7 @@ struct CursorDone {
   CursorJob job;           // without a cursor after the last record, or if there is no checkpoint
   Bytes records = {};      // keys and values, each preceded by its length
   std::uint64_t keys = 0;  // those of clients among them
+  Result<void> exported = {};
 };
 using DiskDone =
     std::variant<WriteDone, DiskSpace, DiskFailed, LoadDone, SnapshotDone, FetchDone, CursorDone>;

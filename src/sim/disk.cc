@@ -20,6 +20,7 @@ class DamagedCursor final : public store::RowCursor {
   ByteView key() const override { return {}; }
   ByteView value() const override { return {}; }
   void next() override {}
+  void seek(ByteView) override {}
   Result<void> status() const override { return tl::unexpected(damage_error()); }
 
  private:

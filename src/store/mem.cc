@@ -46,6 +46,7 @@ class MemCursor final : public RowCursor {
   ByteView key() const override { return at_->first; }
   ByteView value() const override { return at_->second; }
   void next() override { ++at_; }
+  void seek(ByteView key) override { at_ = rows_->lower_bound(Bytes(key)); }
   Result<void> status() const override { return {}; }
 
  private:

@@ -51,6 +51,11 @@ class RocksCursor final : public RowCursor {
   ByteView key() const override { return view(iterator_->key()).substr(keys::kRowPrefixBytes); }
   ByteView value() const override { return view(iterator_->value()); }
   void next() override { iterator_->Next(); }
+  void seek(ByteView key) override {
+    if (iterator_->status().ok()) {  // seeking would clear an error
+      iterator_->Seek(Bytes(begin_).append(key));
+    }
+  }
   Result<void> status() const override {
     if (!record_status_.ok() && !record_status_.IsNotFound()) {
       return failed(record_status_, "reading a partition record");

@@ -100,6 +100,7 @@ class RowCursor {
   virtual ByteView key() const = 0;    // good until next()
   virtual ByteView value() const = 0;  // good until next()
   virtual void next() = 0;
+  virtual void seek(ByteView key) = 0;      // to the first row whose key is not below this one
   virtual Result<void> status() const = 0;  // damage met while reading
 };
 

@@ -6,6 +6,7 @@
 #include <cstring>
 #include <iterator>
 
+#include "base/ascii.h"
 #include "base/shown_text.h"
 #include "wire/inline_args.h"
 
@@ -43,6 +44,7 @@ void RequestParser::reset() {
   pieces_.clear();
   at_ = 0;
   seen_ = 0;
+  exempt_bytes_ = 0;
   args_left_ = -1;
   bulk_size_ = -1;
   drain_left_ = 0;
@@ -155,13 +157,21 @@ RequestParser::Step RequestParser::read_bulk_size() {
   }
   at_ = end;
   bulk_size_ = size;
-  if (static_cast<std::uint64_t>(size) > limits_.bulk_bytes) {
+  if (static_cast<std::uint64_t>(size) <= limits_.payload_bytes && is_at_payload()) {
+    exempt_bytes_ = static_cast<std::size_t>(size);
+  } else if (static_cast<std::uint64_t>(size) > limits_.bulk_bytes) {
     refuse(Error{ErrorCode::kTooLong, {}});
   } else if (at_ + static_cast<std::uint64_t>(size) + pieces_.size() * kPieceBytes >
-             limits_.request_bytes) {
+             limits_.request_bytes + exempt_bytes_) {
     refuse(Error{ErrorCode::kTooLong, "request exceeds maximum allowed size"});
   }
   return Step::kGoOn;
+}
+
+// RESTORE key ttl payload
+bool RequestParser::is_at_payload() const {
+  return pieces_.size() == 3 &&
+         same_word(buffer_.rest().substr(pieces_[0].offset, pieces_[0].size), "RESTORE");
 }
 
 // From here on the request's bytes are dropped as they come. Its first error is the one that is

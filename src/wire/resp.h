@@ -25,6 +25,8 @@ struct RequestLimits {
                             << 20;  // of one argument or one request. More: protocol error
   std::size_t request_bytes = std::size_t{64}
                               << 20;  // held in memory for one request. More: drained and refused
+  // The payload of RESTORE may have this size, whatever bulk_bytes and request_bytes allow.
+  std::size_t payload_bytes = 0;
 };
 
 class RequestParser {
@@ -65,6 +67,7 @@ class RequestParser {
   Status next_multibulk(bool& empty);
   Step read_count();
   Step read_bulk_size();
+  bool is_at_payload() const;
   Step read_bulk();
   Step drain();
   Line read_number(std::size_t from, std::int64_t& value, std::size_t& end) const;
@@ -86,6 +89,7 @@ class RequestParser {
   std::vector<Piece> pieces_;
   std::size_t at_ = 0;            // read up to here, from the request's first byte still held
   std::uint64_t seen_ = 0;        // bytes of the request's arguments so far, drained ones included
+  std::size_t exempt_bytes_ = 0;  // of a payload, which request_bytes does not count
   std::int64_t args_left_ = -1;   // -1: the count is not read yet
   std::int64_t bulk_size_ = -1;   // -1: the size line of the next argument is not read yet
   std::uint64_t drain_left_ = 0;  // bytes to skip, the closing CR LF included

@@ -204,6 +204,18 @@ TEST(Request, ATooLongArgumentIsDrainedAndRefusedInItsPlace) {
               ElementsAre("fatal: ERR Protocol error: too big request"));
 }
 
+TEST(Request, OnlyThePayloadOfRestoreMayExceedTheOtherLimits) {
+  const RequestLimits limits{.bulk_bytes = 10, .request_bytes = 200, .payload_bytes = 300};
+  const Bytes payload(300, 'p');
+  const auto refused = "refused: ERR string exceeds maximum allowed size (proto-max-bulk-len)";
+  EXPECT_THAT(
+      parse(command({"restore", "k", "0", payload, "REPLACE"}) +
+                command({"RESTORE", "k", "0", payload + "p"}) +
+                command({"RESTORE", payload, "0", "p"}) + command({"HSET", "k", "f", payload}),
+            limits, 7),
+      ElementsAre("restore|k|0|" + payload + "|REPLACE", refused, refused, refused));
+}
+
 TEST(Request, ADrainedArgumentIsNotHeld) {
   RequestParser parser({.bulk_bytes = 10, .drain_bytes = std::size_t{1} << 20});
   const Bytes head = "*2\r\n$3\r\nSET\r\n$1000000\r\n";

@@ -32,6 +32,7 @@ class RespWriter final : public ReplyWriter {
       array(2);
     }
   }
+  void unframed(ByteView bytes) override { out_.append(bytes); }
 
   // Begins a message that answers no request, so it does not count among replies().
   void push(std::size_t elements);

@@ -26,6 +26,7 @@
 #include "app/units.h"
 #include "app/verbs.h"
 #include "app/version.h"
+#include "kv/rdb/limits.h"
 #include "net/loop.h"
 #include "node/cluster/identity.h"
 #include "node/disk.h"
@@ -78,6 +79,12 @@ Result<void> check_ports(const ServerFlags& flags, const NodeConfig& node) {
   return {};
 }
 
+std::size_t command_memory_bytes(const ClusterConfig& config) {
+  return std::max<std::size_t>(
+      config.command_memory_bytes.value_or(kv::Options().command_memory_bytes),
+      kv::kMinCommandValues * config.max_value_bytes);
+}
+
 node::Options node_options(const ClusterConfig& config, const NodeConfig& self,
                            const node::Identity& identity) {
   using std::chrono::milliseconds;
@@ -104,9 +111,7 @@ node::Options node_options(const ClusterConfig& config, const NodeConfig& self,
       config.script_memory_bytes.value_or(options.kv.script_memory_bytes);
   options.memory_budget = config.memory_budget_bytes.value_or(0);
   options.kv.max_value_bytes = config.max_value_bytes;
-  options.kv.command_memory_bytes =
-      std::max<std::size_t>(config.command_memory_bytes.value_or(options.kv.command_memory_bytes),
-                            kv::kMinCommandValues * config.max_value_bytes);
+  options.kv.command_memory_bytes = command_memory_bytes(config);
   if (!config.main.leaderless()) {
     options.read_level = *parse_level(config.level);  // the configuration was checked
   }
@@ -134,6 +139,7 @@ net::ServerOptions server_options(const ServerFlags& flags, const ClusterConfig&
   options.max_pipeline_bytes = config.max_pipeline_bytes.value_or(options.max_pipeline_bytes);
   auto& requests = options.requests;
   requests.bulk_bytes = config.max_value_bytes;
+  requests.payload_bytes = kv::max_payload_bytes(command_memory_bytes(config));
   requests.request_bytes =
       std::max<std::size_t>(requests.request_bytes, config.max_value_bytes + kRequestOverhead);
   options.tls = {config.tls, config.clients_prove, config.peer_secret, config.tls_required};

@@ -24,6 +24,9 @@ Spec call(Call which, const std::string& arguments) {
 class CostTest : public ::testing::Test {
  protected:
   std::string run(Spec spec, int flags = kMayBeLarge | kVersion6) {
+    if (spec.op == Op::kAsk) {
+      spec.flags |= flags;  // they select the format of DUMP; a read makes no pages
+    }
     const auto expected = reference_log_.run(spec);
     spec.flags |= flags;
     fetched_ = trials_ = 0;

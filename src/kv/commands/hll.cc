@@ -1,6 +1,8 @@
 // PFADD, PFCOUNT, PFMERGE: how many different elements, by the HyperLogLog that Redis has (Ertl:
 // New cardinality estimation algorithms for HyperLogLog sketches, arXiv:1702.01284). A string of 16
 // bytes and 16,384 registers of 6 bits, which Redis reads as one of its own.
+#include "kv/commands/hll.h"
+
 #include <algorithm>
 #include <array>
 #include <cmath>
@@ -47,6 +49,10 @@ constexpr ByteView kDenseMagic("HYLL\0", 5);
 
 bool is_dense(ByteView sketch) {
   return sketch.size() == kSketchBytes && sketch.starts_with(kDenseMagic);
+}
+
+bool is_sparse(ByteView sketch) {
+  return sketch.size() >= kSketchHead && sketch.starts_with("HYLL\1");
 }
 
 Bytes dense_header() {
@@ -131,7 +137,7 @@ bool add_key(const CallStep& step, ByteView key, Registers& registers) {
     add_sketch(sketch, registers);
     return true;
   }
-  if (sketch.size() < kSketchHead || !sketch.starts_with("HYLL\1")) {
+  if (!is_sparse(sketch)) {
     step.reply.error({ErrorCode::kWrongType, "Key is not a valid HyperLogLog string value."});
     return false;
   }
@@ -201,7 +207,22 @@ void store_sketch(const CallStep& step, ByteView key, ByteView sketch) {
                    spot.row != nullptr ? step.table.deadline(*spot.row) : std::nullopt);
 }
 
+std::optional<Registers> registers_of(ByteView sketch) {
+  Registers registers{};
+  if (is_dense(sketch)) {
+    add_sketch(sketch, registers);
+  } else if (!is_sparse(sketch) || !add_runs(sketch.substr(kSketchHead), registers)) {
+    return std::nullopt;
+  }
+  return registers;
+}
+
 }  // namespace
+
+bool is_same_sketch(ByteView first, ByteView second) {
+  const auto registers = registers_of(first);
+  return registers && registers == registers_of(second);
+}
 
 namespace calls {
 

@@ -119,8 +119,4 @@ void reply_entries(ReplyWriter& reply, const Stream& stream, Span positions);
 // A deleted entry has nil in place of its fields.
 void reply_entries(ReplyWriter& reply, const Stream& stream, const std::vector<StreamId>& ids);
 
-// The payload of DUMP and RESTORE.
-void serialize(const Stream& stream, Bytes& out);
-std::optional<Large> deserialize(Table& table, ByteView payload);
-
 }  // namespace kvorum::kv::streams

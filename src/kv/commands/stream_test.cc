@@ -5,11 +5,11 @@
 
 #include <sstream>
 
-#include "base/checksum.h"
 #include "kv/commands/stream_wait.h"
 #include "kv/storage/table.h"
 #include "kv/test_log.h"
 #include "model/keys.h"
+#include "rdb/payload.h"
 
 namespace kvorum::kv::stream_test {
 namespace {
@@ -238,13 +238,13 @@ TEST_F(StreamTest, RestoreRejectsADamagedPayloadOrBuildsAValidStream) {
   fill(3);
   run("XREADGROUP GROUP g a STREAMS s >");
   const auto intact = dump("s");
-  const auto body = intact.substr(0, intact.size() - sizeof(std::uint64_t));
+  const auto body = intact.substr(0, intact.size() - sizeof(std::uint16_t) - sizeof(std::uint64_t));
   std::size_t rejected = 0;
   for (std::size_t at = 1; at < body.size(); ++at) {
     for (const char byte : {'\0', '\2', '\xff'}) {
       auto payload = body;
       payload[at] = byte;
-      put_fixed(payload, checksum(payload));
+      rdb::seal_payload(payload);
       if (run(restore(payload)) != "+OK") {
         ++rejected;
         continue;

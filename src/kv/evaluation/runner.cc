@@ -15,7 +15,8 @@
 namespace kvorum::kv {
 namespace {
 
-// Effects and reply of one command, unless one value may be larger. Either fits a peer frame.
+// Effects and reply of one command, unless one value or payload may be larger. Either fits a peer
+// frame.
 constexpr std::size_t kMaxResultBytes = std::size_t{64} << 20;
 constexpr std::size_t kResultOverheadBytes = std::size_t{1} << 20;
 constexpr std::int64_t kScriptSearchNs = 10'000;  // a miss visits every partition
@@ -66,6 +67,7 @@ Effects Runner::evaluate(const Command& command, Version version) {
   if (tracks) {
     table_->deletions().start_tracking();
   }
+  payload_bytes_ = is_call_of(command, Call::restore) ? command.args[2].size() : 0;
   Undo undo(*table_);
   run(command, reply_);
   if (!within_limits()) {
@@ -244,7 +246,8 @@ bool Runner::within_limits() {
   }
   const auto& options = state_.options;
   const auto result = effects_.size() + script_effects_.size() + reply_.size();
-  const auto max_result = std::max(kMaxResultBytes, options.max_value_bytes) + kResultOverheadBytes;
+  const auto max_result =
+      std::max({kMaxResultBytes, options.max_value_bytes, payload_bytes_}) + kResultOverheadBytes;
   if (version_ != Version() && result > max_result) {
     failure_ = Error{ErrorCode::kGeneric,
                      fmt::format("the writes and the reply of this command exceed {} bytes; "

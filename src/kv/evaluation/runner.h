@@ -60,7 +60,8 @@ class Runner {
   std::pair<Bytes, SharedBytes> last_script_;  // of EVALSHA; a batch mostly repeats it
 
   // Of the current command.
-  Version version_;  // 0: it is a read
+  Version version_;                // 0: it is a read
+  std::size_t payload_bytes_ = 0;  // of a RESTORE, which is its own effect
   std::size_t memory_before_ = 0;
   Bytes reply_;
   Bytes effects_;

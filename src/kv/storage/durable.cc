@@ -28,12 +28,12 @@
 #include "kv/commands/execute.h"
 #include "kv/memory_limit.h"
 #include "kv/state.h"
+#include "kv/storage/stored_row.h"
 #include "model/keys.h"
 
 namespace kvorum::kv {
 namespace {
 
-constexpr char kRowType = 'r';
 constexpr char kNodeType = 'c';
 constexpr char kOnceType = 'o';
 constexpr std::uint8_t kRecordFormat = 1;
@@ -72,6 +72,21 @@ Bytes row_head(const Row& row, std::optional<WallMs> deadline) {
   return bytes;
 }
 
+bool load_table_row(Table& table, ByteView key, ByteView bytes, bool cold) {
+  if (key.size() < kRowKeyHead || key.size() - kRowKeyHead >= Row::kMaxKeyBytes ||
+      bytes.size() >= Row::kMaxBytes ||
+      big_endian<std::uint16_t>(key.substr(1)) != slot_of(key.substr(kRowKeyHead)).value()) {
+    return false;
+  }
+  auto row = decode_row(bytes);
+  if (row && KVORUM_MUTANT(kForgetTtl)) {
+    row->deadline.reset();
+  }
+  return row && table.load(key.substr(kRowKeyHead), *row, cold);
+}
+
+}  // namespace
+
 std::optional<StoredRow> decode_row(ByteView bytes) {
   Reader reader(bytes);
   StoredRow row;
@@ -89,23 +104,6 @@ std::optional<StoredRow> decode_row(ByteView bytes) {
   return reader.ok() && (type < kTypes || row.type == kPagedString) ? std::optional(row)
                                                                     : std::nullopt;
 }
-
-constexpr std::size_t kRowKeyHead = 3;
-
-bool load_table_row(Table& table, ByteView key, ByteView bytes, bool cold) {
-  if (key.size() < kRowKeyHead || key.size() - kRowKeyHead >= Row::kMaxKeyBytes ||
-      bytes.size() >= Row::kMaxBytes ||
-      big_endian<std::uint16_t>(key.substr(1)) != slot_of(key.substr(kRowKeyHead)).value()) {
-    return false;
-  }
-  auto row = decode_row(bytes);
-  if (row && KVORUM_MUTANT(kForgetTtl)) {
-    row->deadline.reset();
-  }
-  return row && table.load(key.substr(kRowKeyHead), *row, cold);
-}
-
-}  // namespace
 
 std::size_t Machine::dirty_bytes() const { return state_->table.dirty_bytes(); }
 std::size_t Machine::dirty_chunk_bytes() const { return state_->table.dirty_chunk_bytes(); }

@@ -70,7 +70,7 @@ Denial Authorizer::denial_for(const access::User& user, const Parsed& parsed, Ar
 void Authorizer::audit(const Session& session, Handler handler, Args args) {
   const bool told =
       handler == Handler::kData || is_users_change(handler, args) || handler == Handler::kKvLead ||
-      handler == Handler::kKvRepair ||
+      handler == Handler::kKvRepair || handler == Handler::kSync ||
       (handler == Handler::kKvBackup && same_word(args[1], "START")) ||
       ((handler == Handler::kKvKeyspace || handler == Handler::kKvFault) && args.size() > 2);
   if (!told) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "model/partitions.h"
+#include "node/backup/rdb_layout.h"
 
 namespace kvorum::node {
 namespace {
@@ -13,9 +14,10 @@ constexpr Duration kMaxRest = 50ms;
 
 }  // namespace
 
-Backup::Backup(const Deps& deps, ConnId conn)
+Backup::Backup(const Deps& deps, ConnId conn, Format format)
     : deps_(deps),
       conn_(conn),
+      format_(format),
       cut_({deps.runtime, deps.cluster.metadata, deps.cluster.queries, deps.partitions,
             deps.gate}) {}
 
@@ -40,16 +42,16 @@ Result<std::optional<Bytes>> Backup::make_piece() {
     if (!outcome) {
       return std::nullopt;
     }
-    if (!*outcome) {
-      return tl::unexpected(outcome->error());
+    if (const auto begun = outcome->and_then([this] { return begin_file(); }); !begun) {
+      return tl::unexpected(begun.error());
     }
-    encoder_.add(header(), piece_);
-    leaderless_.emplace(LeaderlessCopy::Deps{deps_.runtime, deps_.cluster, deps_.pages},
-                        cut_.keyspaces(), conn_);
     phase_ = Phase::kOrdered;
   }
+  if (!exported_) {
+    return tl::unexpected(exported_.error());
+  }
   if (piece_.empty() && phase_ == Phase::kOrdered) {
-    read_ordered();
+    format_ == Format::kRdb ? read_ordered_as_rdb() : read_ordered();
   }
   if (piece_.empty() && phase_ == Phase::kLeaderless) {
     if (const auto read = read_leaderless(); !read) {
@@ -60,6 +62,17 @@ Result<std::optional<Bytes>> Backup::make_piece() {
     return std::nullopt;
   }
   return std::exchange(piece_, {});
+}
+
+Result<void> Backup::begin_file() {
+  if (format_ == Format::kRdb) {
+    return rdb_header(cut_.keyspaces(), deps_.partitions.at(kMetaPartition).machine().scripts())
+        .map([this](Bytes bytes) { piece_ = std::move(bytes); });
+  }
+  encoder_.add(header(), piece_);
+  leaderless_.emplace(LeaderlessCopy::Deps{deps_.runtime, deps_.cluster, deps_.pages},
+                      cut_.keyspaces(), conn_);
+  return {};
 }
 
 BackupHeader Backup::header() {
@@ -94,6 +107,26 @@ void Backup::read_ordered() {
   }
 }
 
+void Backup::read_ordered_as_rdb() {
+  if (reading_) {
+    return;
+  }
+  for (auto& [id, captured] : cut_.captured()) {
+    if (auto select = rdb_partition_header(cut_.keyspaces(), id)) {
+      if (std::exchange(begun_, id) != id) {
+        piece_ = std::move(*select);
+        return;
+      }
+      const kv::ExportLimits limits{Disk::kChunkBytes,
+                                    deps_.runtime.options().kv.command_memory_bytes};
+      read_ = {cut_.id(), id, std::move(captured.cursor), limits};
+      reading_ = true;
+      return;
+    }
+  }
+  phase_ = Phase::kEnded;
+}
+
 void Backup::on_cursor(CursorDone done) {
   if (phase_ == Phase::kCutting) {
     return cut_.on_cursor(std::move(done));
@@ -103,10 +136,15 @@ void Backup::on_cursor(CursorDone done) {
   }
   const auto id = done.job.partition;
   auto& captured = cut_.captured().at(id);
-  if (std::exchange(begun_, id) != id) {
-    encoder_.add(BackupPartition{id, captured.record, captured.state_digest}, piece_);
+  if (format_ == Format::kRdb) {
+    piece_ = std::move(done.records);
+    exported_ = std::move(done.exported);
+  } else {
+    if (std::exchange(begun_, id) != id) {
+      encoder_.add(BackupPartition{id, captured.record, captured.state_digest}, piece_);
+    }
+    encoder_.add(BackupRecords{id, id == kMetaPartition ? 0 : done.keys, done.records}, piece_);
   }
-  encoder_.add(BackupRecords{id, id == kMetaPartition ? 0 : done.keys, done.records}, piece_);
   captured.cursor = std::move(done.job.cursor);
   if (captured.cursor == nullptr) {
     cut_.captured().erase(id);

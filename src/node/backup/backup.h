@@ -20,7 +20,10 @@ class Backup {
     PageReader& pages;
   };
 
-  Backup(const Deps& deps, ConnId conn);
+  // An RDB file lacks its end record and checksum, which SyncRequest adds.
+  enum class Format : std::uint8_t { kBackup, kRdb };
+
+  Backup(const Deps& deps, ConnId conn, Format format);
 
   ConnId conn() const { return conn_; }
   // Returns nothing while it waits; the connection is then woken. The last piece is empty.
@@ -38,12 +41,15 @@ class Backup {
   enum class Phase : std::uint8_t { kCutting, kOrdered, kLeaderless, kEnded };
 
   Result<std::optional<Bytes>> make_piece();
+  Result<void> begin_file();
   BackupHeader header();
   void read_ordered();
+  void read_ordered_as_rdb();
   Result<void> read_leaderless();
 
   Deps deps_;
   ConnId conn_;
+  Format format_;
   Phase phase_ = Phase::kCutting;
   BackupCut cut_;
   std::optional<LeaderlessCopy> leaderless_;
@@ -52,6 +58,7 @@ class Backup {
   std::optional<PartitionId> begun_;  // the last partition whose first frame is written
   std::optional<CursorJob> read_;     // to be sent to the disk
   bool reading_ = false;
+  Result<void> exported_;
 
   std::optional<Instant> piece_begun_;
   Instant rest_until_;

@@ -3,10 +3,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "base/ascii.h"
+#include "base/shown_text.h"
 #include "node/backup/messages.h"
+#include "node/backup/sync_request.h"
 #include "node/version.h"
 
 namespace kvorum::node {
@@ -28,7 +31,7 @@ class BackupModule::PieceRequest final : public Request {
   }
 
   Result<void> start(Session& session, const Command&) override {
-    return starts_ ? module_.start(session.id) : Result<void>();
+    return starts_ ? module_.start(session.id, Backup::Format::kBackup) : Result<void>();
   }
   bool ready(Session& session) override {
     if (piece_ && !*piece_) {
@@ -67,9 +70,45 @@ BackupModule::BackupModule(const Deps& deps)
     }
     return std::make_unique<PieceRequest>(*this, starts);
   });
+  deps.handlers.on_reply(Handler::kReplconf, std::bind_front(&BackupModule::configure_sync, this));
+  deps.handlers.on_request(Handler::kSync, [this](Args) -> Result<RequestPtr> {
+    return std::make_unique<SyncRequest>(
+        deps_.runtime, deps_.sessions,
+        SyncRequest::Source{std::bind_front(&BackupModule::start_sync, this),
+                            std::bind_front(&BackupModule::next_piece, this)});
+  });
 }
 
-Result<void> BackupModule::start(ConnId conn) {
+void BackupModule::configure_sync(const Session& session, Args args, ReplyWriter& reply) {
+  if (args.size() % 2 == 0) {
+    return reply.error({ErrorCode::kSyntax, {}});
+  }
+  bool rdb_only = false;
+  for (std::size_t i = 1; i < args.size(); i += 2) {
+    if (same_word(args[i], "rdb-only") && args[i + 1] == "1") {
+      rdb_only = true;
+    } else if (!same_word(args[i], "capa")) {
+      return refuse(reply, fmt::format("REPLCONF {} {} is not supported", shown(args[i]),
+                                       shown(args[i + 1])));
+    }
+  }
+  if (rdb_only) {
+    wants_rdb_only_.insert(session.id);
+  }
+  reply.status("OK");
+}
+
+// A replica would load the file, and then wait for writes that never come.
+Result<void> BackupModule::start_sync(ConnId conn) {
+  if (!wants_rdb_only_.contains(conn)) {
+    return fail(ErrorCode::kGeneric,
+                "kvorum has no Redis replicas; export its data with redis-cli --rdb, from Redis "
+                "6.2 or later");
+  }
+  return start(conn, Backup::Format::kRdb);
+}
+
+Result<void> BackupModule::start(ConnId conn, Backup::Format format) {
   if (!deps_.cluster.metadata.is_formed()) {
     return tl::unexpected(deps_.cluster.health.not_formed());
   }
@@ -85,7 +124,8 @@ Result<void> BackupModule::start(ConnId conn) {
   backup_ = std::make_unique<Backup>(
       Backup::Deps{deps_.runtime, deps_.cluster, deps_.partitions, deps_.ordered.marker_gate,
                    deps_.leaderless.replica, pages_},
-      conn);
+      conn, format);
+  expires_ = deps_.runtime.now().mono + kBackupIdleTimeout;
   deps_.runtime.log(LogLevel::kInfo, "backup started");
   return {};
 }
@@ -140,6 +180,7 @@ void BackupModule::on_disk_write() {
 }
 
 void BackupModule::on_disconnect(ConnId conn) {
+  wants_rdb_only_.erase(conn);
   if (backup_ != nullptr && backup_->conn() == conn) {
     end("cancelled: its client disconnected");
   }

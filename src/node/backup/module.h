@@ -1,7 +1,8 @@
-// KV.BACKUP, and this node's part in the backups of others.
+// KV.BACKUP and SYNC, and this node's part in the backups of others.
 #pragma once
 
 #include <memory>
+#include <set>
 #include <vector>
 
 #include "node/backup/backup.h"
@@ -39,7 +40,9 @@ class BackupModule {
  private:
   class PieceRequest;
 
-  Result<void> start(ConnId conn);
+  void configure_sync(const Session& session, Args args, ReplyWriter& reply);
+  Result<void> start_sync(ConnId conn);
+  Result<void> start(ConnId conn, Backup::Format format);
   Result<std::optional<Bytes>> next_piece(ConnId conn);
   void end(ByteView outcome);
 
@@ -47,6 +50,7 @@ class BackupModule {
   PageReader pages_;
   std::unique_ptr<Backup> backup_;  // one at a time
   Instant expires_;
+  std::set<ConnId> wants_rdb_only_;
   std::vector<std::unique_ptr<Backup>> ended_;  // until the next drain()
 };
 

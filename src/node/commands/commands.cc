@@ -10,6 +10,7 @@
 #include "base/shown_text.h"
 #include "kv/number.h"
 #include "kv/storage/packed.h"
+#include "model/calls.h"
 #include "node/commands/command_table.h"
 #include "node/commands/instead.h"
 
@@ -413,9 +414,15 @@ Result<void> decode(const CommandSpec& spec, Args args, const Limits& limits, Co
   return fail(ErrorCode::kSyntax);
 }
 
+bool is_restore_payload(const Command& command, const ByteView& arg) {
+  return command.op == Op::kCall && command.number == static_cast<std::int64_t>(Call::restore) &&
+         &arg == &command.args[2];
+}
+
 Result<void> check_sizes(const Command& command, const Limits& limits) {
-  for (const auto arg : command.args) {
-    if (arg.size() > limits.value_bytes) {
+  for (const auto& arg : command.args) {
+    if (arg.size() > limits.value_bytes &&
+        !(arg.size() <= limits.payload_bytes && is_restore_payload(command, arg))) {
       return fail(ErrorCode::kTooLong);
     }
   }

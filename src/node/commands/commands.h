@@ -22,6 +22,7 @@ using cmd::Handler;
 struct Limits {
   std::size_t key_bytes = 65536;
   std::size_t value_bytes = std::size_t{16} << 20;
+  std::size_t payload_bytes = 0;  // of RESTORE, if it may be larger than a value
 };
 
 struct Parsed {

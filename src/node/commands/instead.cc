@@ -15,6 +15,7 @@ constexpr Instead kInstead[] = {
      "the other one instead"},
     {" WAITAOF ", "a write is on its replicas' disks once it is acknowledged; see WAIT"},
     {" SAVE BGSAVE BGREWRITEAOF LASTSAVE ", "nodes write to their disks by themselves"},
+    {" PSYNC ", "kvorum has no Redis replicas; export its data with redis-cli --rdb"},
     {" CLUSTER READONLY READWRITE ASKING ",
      "any node takes any request; connect as to a single server"},
     {" SENTINEL ", "send it to the Sentinel port, which is sentinel_port in cluster.toml"},

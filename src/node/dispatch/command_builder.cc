@@ -2,6 +2,7 @@
 
 #include <cstdint>
 
+#include "kv/rdb/limits.h"
 #include "model/calls.h"
 #include "model/keys.h"
 #include "node/auth/script_caller.h"
@@ -18,7 +19,11 @@ std::uint32_t known_since(const Command& command) {
 }  // namespace
 
 Result<Parsed> CommandBuilder::parse_checked(Session& session, Args args) {
-  auto parsed = parse(args, {.value_bytes = runtime_.options().kv.max_value_bytes});
+  const auto& options = runtime_.options().kv;
+  const auto payload_bytes =
+      version_.allows(kEvaluationSince) ? kv::max_payload_bytes(options.command_memory_bytes) : 0;
+  auto parsed =
+      parse(args, {.value_bytes = options.max_value_bytes, .payload_bytes = payload_bytes});
   if (parsed && Authorizer::needs_check(session, *parsed)) {
     if (const auto allowed = authorizer_.authorize(session, *parsed, args); !allowed) {
       return tl::unexpected(allowed.error());

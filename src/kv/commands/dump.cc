@@ -1,0 +1,242 @@
+// DUMP and RESTORE. From cluster version 6 on, payloads have Redis' format. Before, DUMP returned
+// the legacy format: the type, the value as kvorum packs it, "kv1" and a checksum. RESTORE takes
+// both.
+#include <cmath>
+#include <limits>
+
+#include "base/ascii.h"
+#include "base/checksum.h"
+#include "base/codec.h"
+#include "kv/commands/call.h"
+#include "kv/rdb/decode.h"
+#include "kv/rdb/encode.h"
+#include "kv/rdb/limits.h"
+#include "kv/storage/string_value.h"
+#include "rdb/payload.h"
+#include "rdb/writer.h"
+
+namespace kvorum::kv::calls {
+namespace {
+
+constexpr ByteView kLegacyMark = "kv1";
+constexpr std::size_t kLegacyTail = kLegacyMark.size() + sizeof(std::uint64_t);
+
+Bytes legacy_payload(const Table& table, const Row& row) {
+  Bytes dumped(1, static_cast<char>(row.type()));
+  if (row.is_paged()) {
+    dumped += StringValue(table, &row).read();
+  } else if (const auto* const large = table.large(row)) {
+    const Elements elements(*large);
+    auto whole = Packed::emptied(elements);
+    whole.reserve(large->value_bytes() + Elements::kHeadBytes);
+    for (const auto& element : elements) {
+      whole.append(element);
+    }
+    dumped.reserve(1 + whole.bytes().size() + kLegacyTail);
+    work::in_steps(whole.bytes(), [&dumped](ByteView piece) { dumped += piece; });
+  } else {
+    dumped += row.value();
+  }
+  dumped += kLegacyMark;
+  put_fixed(dumped, checksum(dumped));
+  return dumped;
+}
+
+Bytes rdb_payload(const Table& table, const Row& row) {
+  const auto kind = rdb_kind(row.type());
+  Bytes payload;
+  put_fixed(payload, rdb::plain_encoding(kind));
+  if (row.stored_type() == Type::kString) {
+    rdb::put_string(payload, row.value());
+  } else {
+    put_rdb_value(payload, kind, table.elements(row));
+  }
+  rdb::seal_payload(payload);
+  return payload;
+}
+
+// DUMP reserves this too, so that it returns nothing that RESTORE would refuse. Strings need no
+// reservation, because the limit is at least four times their size.
+bool reserve_restore(const CallStep& step, std::size_t elements, std::size_t bytes) {
+  return reserve_memory(step.table,
+                        {.working = elements * kWorkElementBytes + 2 * bytes, .output = bytes});
+}
+
+// Empty if the elements are malformed.
+std::optional<Packed> legacy_collection(Type type, ByteView bytes) {
+  Reader reader(bytes);
+  const auto count = reader.fixed<std::uint32_t>();
+  reader.fixed<std::uint8_t>();
+  Packed value(type);
+  work::Set<ByteView> names;
+  double last = -INFINITY;
+  for (std::uint32_t i = 0; i < count && reader.ok(); ++i) {
+    const auto score = type == Type::kZset ? reader.fixed<double>() : 0;
+    const auto name = reader.bytes();
+    if (type == Type::kZset) {
+      if (!(score >= last)) {
+        return std::nullopt;
+      }
+      last = score;
+      value.append(Element{name, {}, score});
+    } else {
+      value.append(name, type == Type::kHash ? reader.bytes() : ByteView());
+    }
+    if (type != Type::kList && !names.insert(name).second) {
+      return std::nullopt;
+    }
+  }
+  return reader.done() && count > 0 ? std::optional(std::move(value)) : std::nullopt;
+}
+
+// Without its checksum and mark. Empty if it is not an intact legacy payload.
+std::optional<ByteView> open_legacy_payload(ByteView payload) {
+  if (payload.size() <= kLegacyTail) {
+    return std::nullopt;
+  }
+  const auto summed = payload.substr(0, payload.size() - sizeof(std::uint64_t));
+  const bool intact =
+      summed.ends_with(kLegacyMark) &&
+      Reader(payload.substr(summed.size())).fixed<std::uint64_t>() == checksum(summed) &&
+      static_cast<Type>(payload.front()) < Type::kStream;
+  return intact ? std::optional(payload.substr(0, payload.size() - kLegacyTail)) : std::nullopt;
+}
+
+// These three return nothing after they have sent an error.
+std::optional<RestoredValue> decode_legacy_payload(const CallStep& step, ByteView body) {
+  const auto type = static_cast<Type>(body.front());
+  const auto bytes = body.substr(1);
+  if (type != Type::kString) {
+    if (auto collection = legacy_collection(type, bytes)) {
+      return std::move(*collection);
+    }
+    refuse(step, "Bad data format");
+  } else if (step.command.has(kVersion6) && bytes.size() > step.max_value_bytes) {
+    refuse(step, ErrorCode::kTooLong);
+  } else {
+    return Bytes(bytes);
+  }
+  return std::nullopt;
+}
+
+std::optional<RestoredValue> decode_rdb_payload(const CallStep& step,
+                                                const rdb::EncodedValue& value) {
+  const auto limit_kb = step.command.memory_limit_kb;
+  const auto limit = limit_kb != 0 ? std::size_t{limit_kb} << 10 : kMaxPayloadBytes;
+  const auto info = rdb::read_value(value, {.max_value_bytes = limit});
+  if (!info) {
+    info.error().code == ErrorCode::kTooLong ? step.reply.error(over_memory_limit(limit))
+                                             : refuse(step, "Bad data format");
+  } else if (!info->unsupported.empty()) {
+    refuse(step, "kvorum does not support " + info->unsupported);
+  } else if (info->longest > step.max_value_bytes) {
+    refuse(step, ErrorCode::kTooLong);
+  } else if (info->kind == rdb::Kind::kString ||
+             reserve_restore(step, info->elements, info->bytes)) {
+    if (auto decoded = decode_rdb_value(*step.target, value, *info)) {
+      return decoded;
+    }
+    refuse(step, "Bad data format");
+  }
+  return std::nullopt;
+}
+
+std::optional<RestoredValue> decode_payload(const CallStep& step, ByteView payload) {
+  if (const auto body = open_legacy_payload(payload)) {
+    return decode_legacy_payload(step, *body);
+  }
+  if (const auto value = step.command.has(kVersion6) ? rdb::open_payload(payload) : std::nullopt) {
+    return decode_rdb_payload(step, *value);
+  }
+  refuse(step, "DUMP payload version or checksum are wrong");
+  return std::nullopt;
+}
+
+struct RestoreOptions {
+  bool replaces = false;
+  bool absolute = false;
+};
+
+// Nothing: that was answered.
+std::optional<RestoreOptions> restore_options(const CallStep& step) {
+  RestoreOptions options;
+  for (std::size_t i = 3; i < step.count(); ++i) {
+    const bool idle = same_word(step.arg(i), "IDLETIME");
+    if (same_word(step.arg(i), "REPLACE")) {
+      options.replaces = true;
+    } else if (same_word(step.arg(i), "ABSTTL")) {
+      options.absolute = true;
+    } else if ((idle || same_word(step.arg(i), "FREQ")) && i + 1 < step.count()) {
+      const auto number = integer(step, ++i);
+      if (!number) {
+        return std::nullopt;
+      }
+      if (*number < 0 || (!idle && *number > 255)) {
+        refuse(step, idle ? "Invalid IDLETIME value, must be >= 0"
+                          : "Invalid FREQ value, must be >= 0 and <= 255");
+        return std::nullopt;
+      }
+    } else {
+      refuse(step, ErrorCode::kSyntax);
+      return std::nullopt;
+    }
+  }
+  return options;
+}
+
+}  // namespace
+
+void dump(const CallStep& step) {
+  const auto* row = step.table.find(step.arg(0));
+  if (row == nullptr) {
+    return step.reply.nil();
+  }
+  // Only version 6 has streams.
+  const bool legacy = !step.command.has(kVersion6) && row->type() != Type::kStream;
+  const auto payload = legacy ? legacy_payload(step.table, *row) : rdb_payload(step.table, *row);
+  if (!legacy && payload.size() > kMaxPayloadBytes) {
+    return refuse(step, fmt::format("the payload would exceed {} bytes", kMaxPayloadBytes));
+  }
+  if (legacy || row->type() == Type::kString ||
+      reserve_restore(step, step.table.elements(*row).size(),
+                      std::max(payload.size(), step.table.value_bytes(*row)))) {
+    work::charge_bytes(payload.size());
+    step.reply.bulk(payload);
+  }
+}
+
+void restore(const CallStep& step) {
+  const auto options = restore_options(step);
+  if (!options) {
+    return;
+  }
+  const auto spot = step.target->look(step.arg(0));
+  if (spot.row != nullptr && !options->replaces) {
+    return step.reply.error({ErrorCode::kBusyKey, {}});
+  }
+  const auto ttl = integer(step, 1);
+  if (!ttl) {
+    return;
+  }
+  if (*ttl < 0 || *ttl > std::numeric_limits<std::int64_t>::max() / 2) {
+    return refuse(step, "Invalid TTL value, must be >= 0");
+  }
+  auto value = decode_payload(step, step.arg(2));
+  if (!value) {
+    return;
+  }
+  const WallMs deadline((options->absolute ? 0 : step.now.value()) + *ttl);
+  const auto lives = *ttl > 0 ? std::optional(deadline) : std::nullopt;
+  if (*ttl > 0 && deadline <= step.now) {
+    erase(step, step.arg(0));
+  } else if (auto* stream = std::get_if<Large>(&*value)) {
+    step.target->put(spot, std::move(*stream), step.version, lives);
+  } else if (const auto* text = std::get_if<Bytes>(&*value)) {
+    step.target->put(spot, *text, step.version, lives);
+  } else if (!replace(step, step.arg(0), std::get<Packed>(*value), lives)) {
+    return;
+  }
+  step.reply.status("OK");
+}
+
+}  // namespace kvorum::kv::calls

@@ -1,0 +1,13 @@
+// HyperLogLog strings, outside of commands.
+#pragma once
+
+#include "base/bytes.h"
+
+namespace kvorum::kv {
+
+inline constexpr ByteView kSketchMagic = "HYLL";
+
+// Whether both are valid and have the same registers, in the dense or the sparse representation.
+bool is_same_sketch(ByteView first, ByteView second);
+
+}  // namespace kvorum::kv

@@ -1,0 +1,103 @@
+#include "kv/rdb/export.h"
+
+#include <algorithm>
+
+#include "base/shown_text.h"
+#include "kv/rdb/encode.h"
+#include "kv/storage/stored_row.h"
+#include "rdb/writer.h"
+
+namespace kvorum::kv {
+namespace {
+
+tl::unexpected<Error> malformed_key(ByteView key) {
+  return fail(ErrorCode::kCorrupt, "the stored data of key {} is malformed", shown(key));
+}
+
+// Moves the cursor.
+Result<LoadedChunks> read_chunks(store::RowCursor& cursor, std::uint64_t id, ByteView key,
+                                 std::size_t max_bytes) {
+  LoadedChunks chunks;
+  std::size_t bytes = 0;
+  for (cursor.seek(chunk_key(id, 0)); cursor.valid(); cursor.next()) {
+    const auto place = place_of_chunk(cursor.key());
+    if (!place || place->collection != id) {
+      break;
+    }
+    const auto stored = cursor.value();
+    if (stored.empty() || static_cast<unsigned char>(stored.front()) >= kTypes) {
+      return malformed_key(key);
+    }
+    if ((bytes += stored.size()) > max_bytes) {
+      return fail(ErrorCode::kTooLong, "key {} is larger than half of command_memory_bytes",
+                  shown(key));
+    }
+    chunks[id].emplace_back(place->number, Chunks::load(static_cast<Type>(stored.front()),
+                                                        place->number, stored.substr(1), false));
+  }
+  return chunks;
+}
+
+Result<void> export_large(store::RowCursor& cursor, const StoredRow& row, std::uint64_t id,
+                          std::size_t max_bytes, Bytes& out) {
+  const Bytes position(cursor.key());
+  const Bytes record(row.value);
+  const auto key = ByteView(position).substr(kRowKeyHead);
+  auto chunks = read_chunks(cursor, id, key, max_bytes);
+  if (!chunks) {
+    return tl::unexpected(chunks.error());
+  }
+  const ChunkRoom room;
+  const auto large =
+      Large::load(room, row.type == kPagedString ? Type::kList : row.type, record, *chunks);
+  if (!large) {
+    return malformed_key(key);
+  }
+  put_rdb_value(out, rdb_kind(row.type), Elements(*large));
+  cursor.seek(position);
+  return {};
+}
+
+Result<void> export_key(store::RowCursor& cursor, const ExportLimits& limits, Bytes& out) {
+  const auto key = cursor.key().substr(std::min(kRowKeyHead, cursor.key().size()));
+  const auto row = decode_row(cursor.value());
+  if (!row) {
+    return malformed_key(key);
+  }
+  if (row->deadline) {
+    put_fixed(out, rdb::Opcode::kDeadlineMs);
+    put_fixed(out, row->deadline->value());
+  }
+  const auto kind = rdb_kind(row->type);
+  put_fixed(out, rdb::plain_encoding(kind));
+  rdb::put_string(out, key);
+  if (const auto id = Large::id_of(row->type, row->value)) {
+    return export_large(cursor, *row, *id, limits.memory_bytes / 2, out);
+  }
+  if (row->type == kPagedString || row->type == Type::kStream) {
+    return malformed_key(key);
+  }
+  row->type == Type::kString ? rdb::put_string(out, row->value)
+                             : put_rdb_value(out, kind, Elements(row->type, row->value));
+  return {};
+}
+
+}  // namespace
+
+Result<void> export_keys(store::RowCursor& cursor, const ExportLimits& limits, Bytes& out) {
+  const ByteView prefix(&kRowType, 1);
+  if (cursor.valid() && cursor.key() < prefix) {
+    cursor.seek(prefix);
+  }
+  for (; cursor.valid() && out.size() < limits.piece_bytes; cursor.next()) {
+    if (!cursor.key().starts_with(prefix)) {
+      continue;
+    }
+    if (auto exported = export_key(cursor, limits, out); !exported) {
+      return exported;
+    }
+  }
+  return {};
+}
+
+}  // namespace kvorum::kv

@@ -1,0 +1,21 @@
+// Converts the keys of a stored checkpoint to the records of an RDB file.
+#pragma once
+
+#include <cstddef>
+
+#include "base/error.h"
+#include "store/store.h"
+
+namespace kvorum::kv {
+
+struct ExportLimits {
+  std::size_t piece_bytes = 0;
+  // A large collection is converted in memory, which takes twice its size.
+  std::size_t memory_bytes = 0;
+};
+
+// Appends keys until `out` has the size of a piece. After the last key the cursor is invalid.
+// Errors of the store are left in the cursor.
+Result<void> export_keys(store::RowCursor& cursor, const ExportLimits& limits, Bytes& out);
+
+}  // namespace kvorum::kv

@@ -1,0 +1,18 @@
+// A key's record in the store. kv/storage/durable.cc describes the layout.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+
+#include "kv/storage/table.h"
+
+namespace kvorum::kv {
+
+// In the store, this byte and the slot precede the key.
+inline constexpr char kRowType = 'r';
+inline constexpr std::size_t kRowKeyHead = 3;
+
+// Borrows the bytes. Empty if they are malformed.
+std::optional<StoredRow> decode_row(ByteView bytes);
+
+}  // namespace kvorum::kv

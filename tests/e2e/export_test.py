@@ -1,0 +1,69 @@
+"""The way back to Redis: DUMP, RESTORE and redis-cli --rdb."""
+
+import os
+import subprocess
+import unittest
+
+from harness import ClusterTest, RespError, encode, wait_for
+from redis_source import LIBRARY, Redis, differences, fill, send_all
+
+
+def copy_keys(source, target):
+    for database in (2, 0):
+        source.ask("SELECT", database)
+        target.ask("SELECT", database)
+        for key in source.ask("KEYS", "*"):
+            ttl = max(source.ask("PTTL", key), 0)
+            target.ask("RESTORE", key, ttl, source.ask("DUMP", key), "REPLACE")
+
+
+class Export(ClusterTest):
+    extra = ("--databases", 3)
+
+    def setUp(self):
+        super().setUp()
+        self.kvorum = self.enterContext(self.cluster.connect(1))
+
+    def test_dump_and_restore_exchange_every_type_with_redis(self):
+        redis = Redis(self)
+        fill(redis.client)
+        copy_keys(redis.client, self.kvorum)
+        self.assertEqual(differences(redis.client, self.kvorum), [])
+
+        redis.ask("FLUSHALL")
+        self.kvorum.ask("FLUSHALL")
+        fill(self.kvorum)
+        copy_keys(self.kvorum, redis.client)
+        self.assertEqual(differences(redis.client, self.kvorum), [])
+
+        send_all(self.kvorum, [("HSET", "big", i, bytes(1 << 20)) for i in range(17)])
+        self.kvorum.ask("RESTORE", "copy", 0, self.kvorum.ask("DUMP", "big"))
+        self.assertEqual(self.cluster.ask(3, "HLEN", "copy"), 17)
+
+    def test_redis_loads_the_file_that_redis_cli_gets(self):
+        fill(self.kvorum)
+        send_all(self.kvorum, [("SET", "long", os.urandom(2 << 20)), ("FUNCTION", "LOAD", LIBRARY),
+                               ("SELECT", "fast"), ("SET", "leaderless", 1), ("SELECT", 0)])
+        file = os.path.join(self.cluster.dir, "export.rdb")
+        done = subprocess.run(["redis-cli", "-p", str(self.cluster.port(2)), "--rdb", file],
+                              capture_output=True, text=True, check=True)
+        self.assertNotIn("error", done.stderr.lower())
+        redis = Redis(self, snapshot=file)
+        self.assertEqual(differences(redis.client, self.kvorum), [])
+        self.assertEqual(redis.ask("INFO", "keyspace").count("keys="), 2)
+        self.assertEqual(redis.ask("FCALL", "hello", 0), "hi")
+        self.assertEqual(redis.ask("PEXPIRETIME", "list"), self.kvorum.ask("PEXPIRETIME", "list"))
+
+        with self.assertRaisesRegex(RespError, "no Redis replicas"):
+            self.kvorum.ask("SYNC")
+        send_all(self.kvorum, [("SET", i, bytes(4 << 20)) for i in range(5)])
+        with self.cluster.connect(2) as stalled:
+            stalled.send_raw(encode("REPLCONF", "rdb-only", 1) + encode("SYNC"))
+            self.assertEqual(stalled.file.read(10), b"+OK\r\n$EOF:")
+            with self.assertRaisesRegex(RespError, "already taking a backup"):
+                self.cluster.ask(2, "KV.BACKUP", "START")
+        wait_for(lambda: self.cluster.ask(2, "KV.BACKUP", "START"), "the export to be cancelled")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
