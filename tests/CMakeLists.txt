@@ -8,7 +8,7 @@ set(everyday cluster cut clients check leaderless http shell saved session text 
 set(more clock fault sim run target seeds fronts quiz bench memory operations connect tour
     memory_limit
     released upgrade disk pipeline repair)
-list(APPEND everyday sentinel)
+list(APPEND everyday sentinel import export)
 list(APPEND more sentinel_clients)
 
 add_library(glibc_malloc MODULE e2e/glibc_malloc.cc)  # for e2e/clock

@@ -18,11 +18,16 @@ kvorum_library(app
           sim/sim.cc sim/sim_report.cc
           backup/backup.cc backup/backup_input.cc backup/output_file.cc backup/restore.cc
           backup/restore_target.cc server/data_directory.cc
-  DEPS base model access wire front node store net client sim check lab load
+          trust.cc import/console.cc import/deadlines.cc import/follower.cc import/import.cc
+          import/job.cc import/loader.cc import/replayer.cc import/replica_link.cc
+          import/snapshot.cc import/source_url.cc import/stream_spool.cc import/target.cc
+          import/target_info.cc import/temp_file.cc import/translation.cc import/verifier.cc
+  DEPS base model access wire front rdb kv node store net client sim check lab load
   LIBS OpenSSL::SSL fmt spdlog::spdlog edit
   TESTS config_test.cc
         cli/cli_test.cc cli/shell_test.cc
         cluster/cluster_test.cc
+        import/import_test.cc
         server/memory_share_test.cc)
 target_include_directories(kvorum_app PUBLIC ${CMAKE_CURRENT_BINARY_DIR}/generated)
 

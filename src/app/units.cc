@@ -1,5 +1,7 @@
 #include "app/units.h"
 
+#include <fmt/format.h>
+
 #include <CLI/CLI.hpp>
 #include <charconv>
 #include <initializer_list>
@@ -59,6 +61,20 @@ void add_memory_budget(CLI::App* verb, std::optional<std::uint64_t>& out) {
           "with "
           "much data, a share of what the machine or its control group allows")
       ->type_name("SIZE");
+}
+
+std::string with_commas(std::uint64_t number) {
+  auto text = std::to_string(number);
+  for (auto at = text.size(); at > 3; at -= 3) {
+    text.insert(at - 3, ",");
+  }
+  return text;
+}
+
+std::string size_text(std::uint64_t bytes) {
+  const auto kilobytes = static_cast<double>(bytes) / 1024;
+  return kilobytes < 1024 ? fmt::format("{:.1f} KB", kilobytes)
+                          : fmt::format("{:.1f} MB", kilobytes / 1024);
 }
 
 }  // namespace kvorum::app

@@ -22,6 +22,7 @@ void add_server_verb(CLI::App& app, int& exit_code);
 void add_cluster_verb(CLI::App& app, int& exit_code);
 void add_backup_verb(CLI::App& app, int& exit_code);
 void add_restore_verb(CLI::App& app, int& exit_code);
+void add_import_verb(CLI::App& app, int& exit_code);
 void add_cli_verb(CLI::App& app, int& exit_code);
 void add_sim_verb(CLI::App& app, int& exit_code);
 void add_check_verb(CLI::App& app, int& exit_code);

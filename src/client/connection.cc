@@ -80,6 +80,13 @@ Connection& Connection::operator=(Connection&&) noexcept = default;
 const Endpoint& Connection::endpoint() const { return state_->endpoint; }
 
 Result<Connection> Connection::open(const Endpoint& endpoint, Duration timeout) {
+  return open(endpoint, find_trust(), timeout).and_then([timeout](Connection connection) {
+    return connection.log_in(timeout).map([&connection] { return std::move(connection); });
+  });
+}
+
+Result<Connection> Connection::open(const Endpoint& endpoint, const std::optional<Trust>& trust,
+                                    Duration timeout) {
   auto state = std::make_unique<State>(endpoint);
   error_code error;
   // Not under the time-out: the system's resolver has its own.
@@ -96,37 +103,41 @@ Result<Connection> Connection::open(const Endpoint& endpoint, Duration timeout) 
   }
   state->socket.set_option(tcp::no_delay(true), error);
   Connection connection(std::move(state));
-  auto begun = connection.secure(timeout);
-  begun = begun ? connection.log_in(timeout) : begun;
+  auto begun = trust ? connection.secure(*trust, timeout) : Result<void>();
   if (!begun) {
     return tl::unexpected(std::move(begun.error()));
   }
   return connection;
 }
 
-Result<void> Connection::secure(Duration timeout) {
-  const auto trust = find_trust();
-  if (!trust) {
-    return {};
-  }
+Result<void> Connection::secure(const Trust& trust, Duration timeout) {
   auto& context = state_->trust.emplace(asio::ssl::context::tls_client);
   error_code error;
-  context.load_verify_file(trust->authority, error);
-  if (error) {
-    return fail(ErrorCode::kIo, "KVORUM_CACERT: {}: {}", trust->authority, error.message());
+  if (trust.authority.empty()) {
+    context.set_default_verify_paths(error);
+  } else {
+    context.load_verify_file(trust.authority, error);
   }
-  if (!trust->certificate.empty()) {
-    context.use_certificate_chain_file(trust->certificate, error);
+  if (error) {
+    return fail(ErrorCode::kIo, "{}: {}: {}", trust.authority_setting, trust.authority,
+                error.message());
+  }
+  if (!trust.certificate.empty()) {
+    context.use_certificate_chain_file(trust.certificate, error);
     if (!error) {
-      context.use_private_key_file(trust->certificate, asio::ssl::context::pem, error);
+      context.use_private_key_file(trust.certificate, asio::ssl::context::pem, error);
     }
     if (error) {
-      return fail(ErrorCode::kIo, "KVORUM_CERT: {}: {}", trust->certificate, error.message());
+      return fail(ErrorCode::kIo, "{}: {}: {}", trust.certificate_setting, trust.certificate,
+                  error.message());
     }
   }
   auto& tls = state_->tls.emplace(state_->socket, context);
   tls.set_verify_mode(asio::ssl::verify_peer);
   tls.set_verify_callback(asio::ssl::host_name_verification(endpoint().host));
+  if (asio::ip::make_address(endpoint().host, error); error) {  // only a name may be sent as SNI
+    SSL_set_tlsext_host_name(tls.native_handle(), endpoint().host.c_str());
+  }
   tls.async_handshake(asio::ssl::stream_base::client,
                       [&error](const error_code& result) { error = result; });
   const bool in_time = state_->run(timeout);
@@ -200,6 +211,29 @@ Result<wire::Reply> Connection::receive(Duration timeout) {
     }
     state_->parser.feed(ByteView(state_->chunk.data(), count));
   }
+}
+
+Result<ByteView> Connection::receive_bytes(Duration timeout) {
+  error_code error;
+  std::size_t count = 0;
+  state_->on_stream([&](auto& stream) {
+    stream.async_read_some(asio::buffer(state_->chunk),
+                           [&](const error_code& result, std::size_t received) {
+                             error = result;
+                             count = received;
+                           });
+  });
+  state_->io.restart();
+  state_->io.run_for(timeout);
+  while (!state_->io.stopped()) {  // TLS may begin another read after a cancelled one
+    error_code ignored;
+    state_->socket.cancel(ignored);
+    state_->io.poll();
+  }
+  if (error && error != asio::error::operation_aborted) {
+    return state_->broken(true, error, "reading from");
+  }
+  return ByteView(state_->chunk.data(), count);
 }
 
 bool Connection::alive() {

@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/error.h"
 #include "base/time.h"
+#include "client/login.h"
 #include "wire/reply_parser.h"
 
 namespace kvorum::client {
@@ -28,6 +29,9 @@ class Connection {
  public:
   // With TLS and a login, where the environment says so (login.h).
   static Result<Connection> open(const Endpoint& endpoint, Duration timeout);
+  // With this TLS configuration, if any, and without a login.
+  static Result<Connection> open(const Endpoint& endpoint, const std::optional<Trust>& trust,
+                                 Duration timeout);
   ~Connection();
   Connection(Connection&&) noexcept;
   Connection& operator=(Connection&&) noexcept;
@@ -39,6 +43,10 @@ class Connection {
   // The next reply; kPush ones are handed out like any other.
   Result<wire::Reply> receive(Duration timeout);
 
+  // The next bytes, unparsed and valid until the next call. Empty if none came in time, which is
+  // not an error. No reply may be outstanding from receive().
+  Result<ByteView> receive_bytes(Duration timeout);
+
   // False once the node has closed its end: known without sending anything.
   bool alive();
 
@@ -46,7 +54,7 @@ class Connection {
 
  private:
   struct State;
-  Result<void> secure(Duration timeout);
+  Result<void> secure(const Trust& trust, Duration timeout);
   Result<void> log_in(Duration timeout);
   explicit Connection(std::unique_ptr<State> state);
 

@@ -24,8 +24,11 @@ struct Login {
 Result<std::optional<Login>> find_login();
 
 struct Trust {
-  std::string authority;    // file
+  std::string authority;    // file; empty: the system's certificate authorities
   std::string certificate;  // file; empty: none
+  // Where the files were named, for error messages.
+  const char* authority_setting = "KVORUM_CACERT";
+  const char* certificate_setting = "KVORUM_CERT";
 };
 
 // Nothing: plain text is spoken.

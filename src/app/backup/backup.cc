@@ -8,10 +8,9 @@
 
 #include "app/backup/backup_input.h"
 #include "app/backup/output_file.h"
-#include "app/config.h"
+#include "app/trust.h"
 #include "app/verbs.h"
 #include "client/client.h"
-#include "client/login.h"
 #include "node/backup/checker.h"
 
 namespace kvorum::app {
@@ -62,16 +61,6 @@ class NodeSource {
   client::Client client_;
   bool started_ = false;
 };
-
-// As in `kvorum cli`, the nodes' own certificate file serves if the environment names none.
-Result<void> trust_cluster(const std::string& config_path) {
-  const auto config = load_config(config_path.empty() ? "./kvorum-data/cluster.toml" : config_path);
-  if (config && !config->tls.empty()) {
-    client::believe(config->tls);
-  }
-  return config || config_path.empty() ? Result<void>()
-                                       : fail(ErrorCode::kConfig, "{}", config.error().detail);
-}
 
 int take_backup(const BackupFlags& flags) {
   OutputFile file;

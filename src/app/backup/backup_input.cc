@@ -10,6 +10,7 @@
 #include <csignal>
 #include <cstring>
 
+#include "app/units.h"
 #include "app/verbs.h"
 
 namespace kvorum::app {
@@ -32,20 +33,6 @@ void catch_interruptions() {
       ::sigaction(number, &action, nullptr);
     }
   }
-}
-
-std::string with_commas(std::uint64_t number) {
-  auto text = std::to_string(number);
-  for (auto at = text.size(); at > 3; at -= 3) {
-    text.insert(at - 3, ",");
-  }
-  return text;
-}
-
-std::string size_text(std::uint64_t bytes) {
-  const auto kilobytes = static_cast<double>(bytes) / 1024;
-  return kilobytes < 1024 ? fmt::format("{:.1f} KB", kilobytes)
-                          : fmt::format("{:.1f} MB", kilobytes / 1024);
 }
 
 }  // namespace

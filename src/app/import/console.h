@@ -1,0 +1,53 @@
+// What the import shows on standard error, and the signals that it receives.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <string>
+
+#include "base/bytes.h"
+#include "base/error.h"
+
+namespace kvorum::app::importer {
+
+// `database 3, key "a b"`
+std::string key_text(std::uint64_t database, ByteView key);
+// "1 key", "1,000 keys"
+std::string counted(std::uint64_t count, ByteView noun);
+
+class Console {
+ public:
+  Console();  // catches SIGINT, SIGTERM and SIGHUP
+  ~Console() { clear(); }
+  Console(const Console&) = delete;
+
+  // Redraws a progress bar on a terminal. A total of 0 is unknown.
+  void progress(ByteView phase, std::uint64_t done_bytes, std::uint64_t total_bytes);
+  // Redraws a status line on a terminal. Elsewhere it prints one now and then.
+  void status(const std::string& text);
+  void print(const std::string& line);
+  void clear();
+
+  // Lists something that is missing from the target.
+  void omit(const std::string& what, const std::string& reason);
+  std::uint64_t omissions() const { return omissions_; }
+
+  // An error once a signal has come that take_cutover_signal() has not taken.
+  Result<void> check_interrupted() const;
+  // True once, after the first SIGINT or SIGTERM.
+  bool take_cutover_signal();
+
+ private:
+  using Clock = std::chrono::steady_clock;
+
+  bool is_due(Clock::duration interval);
+  void draw(const std::string& text);
+
+  bool is_terminal_;
+  bool has_drawn_ = false;
+  Clock::time_point drawn_at_;
+  std::uint64_t omissions_ = 0;
+  int taken_signals_ = 0;
+};
+
+}  // namespace kvorum::app::importer

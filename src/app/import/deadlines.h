@@ -1,0 +1,28 @@
+// While the import follows a source, only the source may expire keys. Otherwise a key could expire
+// in the target while the command that renews its TTL is still on its way. So every deadline is
+// written thousands of years too late, and corrected at the cutover.
+#pragma once
+
+#include <cstdint>
+#include <set>
+
+#include "app/import/console.h"
+#include "app/import/target.h"
+
+namespace kvorum::app::importer {
+
+class PostponedDeadlines {
+ public:
+  // Returns the deadline to write.
+  std::int64_t postpone(std::uint64_t database, std::int64_t deadline_ms);
+  // For a key that is copied there with its deadline.
+  void include(std::uint64_t database) { databases_.insert(database); }
+
+  // Gives all keys their real deadlines. It reads every key of the databases that have any.
+  Result<void> restore(Target& target, Console& console);
+
+ private:
+  std::set<std::uint64_t> databases_;
+};
+
+}  // namespace kvorum::app::importer

@@ -1,0 +1,83 @@
+// kvorum import
+#include <CLI/CLI.hpp>
+#include <cstdlib>
+#include <memory>
+
+#include "app/import/job.h"
+#include "app/trust.h"
+#include "app/verbs.h"
+
+namespace kvorum::app {
+namespace {
+
+struct ImportFlags {
+  importer::JobOptions job;
+  std::string source;
+  std::string config;
+  client::Trust source_tls{"", "", "--source-cacert", "--source-cert"};
+};
+
+Result<importer::JobOptions> import_options(const ImportFlags& flags) {
+  auto options = flags.job;
+  if (importer::is_url(flags.source)) {
+    auto server = importer::parse_source_url(flags.source);
+    if (!server) {
+      return tl::unexpected(server.error());
+    }
+    const char* const password = std::getenv("KVORUM_SOURCE_PASSWORD");
+    if (password != nullptr && server->login.password.empty()) {
+      server->login.password = password;
+    }
+    options.server = std::move(*server);
+  } else if (options.follow) {
+    return fail(ErrorCode::kConfig, "--follow needs a redis:// or rediss:// URL as SOURCE");
+  } else {
+    options.path = flags.source;
+  }
+  if (options.server && options.server->tls) {
+    options.server->tls = flags.source_tls;
+  } else if (!flags.source_tls.authority.empty() || !flags.source_tls.certificate.empty()) {
+    return fail(ErrorCode::kConfig, "--source-cacert and --source-cert need a rediss:// URL");
+  }
+  return options;
+}
+
+int run_import(const ImportFlags& flags) {
+  auto options = trust_cluster(flags.config).and_then([&] { return import_options(flags); });
+  return options ? importer::Job(std::move(*options)).run()
+                 : complain(kBadInput, options.error().detail);
+}
+
+}  // namespace
+
+void add_import_verb(CLI::App& app, int& exit_code) {
+  const auto flags = std::make_shared<ImportFlags>();
+  auto& job = flags->job;
+  auto* verb = app.add_subcommand("import", "Copy the data of Redis or Valkey into a cluster");
+  verb->set_help_flag("--help", "Print this help message and exit");  // -h is the host
+  verb->add_option("SOURCE", flags->source,
+                   "An RDB file (- is standard input), or redis[s]://[user:password@]host[:port]")
+      ->required();
+  verb->add_option("-h,--host", job.target.host, "The address of any node")->capture_default_str();
+  verb->add_option("-p,--port", job.target.port, "Its port for Redis clients")
+      ->check(CLI::Range(1, 65535))
+      ->capture_default_str();
+  verb->add_option("--config", flags->config, "A cluster.toml whose TLS certificates to use");
+  auto* follow =
+      verb->add_flag("--follow", job.follow, "Keep applying the source's writes until Ctrl-C");
+  auto* replace =
+      verb->add_flag("--replace", job.replace,
+                     "First empty the databases and functions that the import writes to");
+  verb->add_flag("--verify", job.verify, "Compare source and target afterwards");
+  verb->add_flag("--verify-only", job.verify_only, "Compare them, and write nothing")
+      ->excludes(follow, replace);
+  verb->add_option("--source-cacert", flags->source_tls.authority,
+                   "The CA of a rediss:// source, if the system does not trust it")
+      ->check(CLI::ExistingFile);
+  verb->add_option("--source-cert", flags->source_tls.certificate,
+                   "A PEM file with a client certificate and its key, for the source")
+      ->check(CLI::ExistingFile);
+  verb->callback([flags, &exit_code] { exit_code = run_import(*flags); });
+}
+
+}  // namespace kvorum::app

@@ -1,0 +1,146 @@
+#include "app/import/loader.h"
+
+#include <utility>
+
+#include "base/shown_text.h"
+#include "kv/number.h"
+#include "rdb/payload.h"
+#include "rdb/stream_writer.h"
+
+namespace kvorum::app::importer {
+namespace {
+
+// No command creates a pending entry whose stream entry was deleted, or sets a consumer's times. So
+// the groups are restored first, as a stream without entries.
+Bytes groups_payload(const std::vector<rdb::Group>& groups) {
+  constexpr auto kEncoding = rdb::Encoding::kStreamWithActiveTimes;
+  Bytes payload;
+  put_fixed(payload, kEncoding);
+  rdb::StreamWriter(payload, kEncoding).finish({.groups = groups});
+  rdb::seal_payload(payload);
+  return payload;
+}
+
+}  // namespace
+
+Result<void> Loader::load(const Snapshot& snapshot) {
+  options_ = snapshot.read_options(console_, "Importing");
+  const rdb::FileVisitor visitor{.on_key = [this](const rdb::Key& key) { return load_key(key); },
+                                 .on_library = [this](ByteView code) { load_library(code); },
+                                 .on_module_data =
+                                     [this](ByteView name) {
+                                       console_.omit(fmt::format("the data of the module {}", name),
+                                                     "kvorum has no modules");
+                                     }};
+  const auto read = rdb::read_file(snapshot.bytes(), options_, visitor);
+  const auto drained = target_.drain();
+  return read ? drained : read;
+}
+
+void Loader::load_library(ByteView code) {
+  const Bytes first_line(code.substr(0, code.find('\n')));
+  target_.send({"FUNCTION", "LOAD", "REPLACE", code}, [this, first_line](const wire::Reply& reply) {
+    if (reply.is_error()) {
+      console_.omit("the library " + shown(first_line), reply.text);
+    } else {
+      ++counts_.libraries;
+    }
+  });
+}
+
+Result<void> Loader::load_key(const rdb::Key& key) {
+  const auto kind = key.info.kind;
+  if (key.deadline_ms && postponed_ == nullptr && *key.deadline_ms <= target_.now_ms()) {
+    ++counts_.expired;
+    return {};
+  }
+  if (const auto obstacle = info_.obstacle(key); !obstacle.empty()) {
+    console_.omit(key_text(key.database, key.name), obstacle);
+    return {};
+  }
+  if (!key.info.unsupported.empty()) {
+    console_.omit(key_text(key.database, key.name),
+                  key.info.unsupported + "; the key is imported without them");
+  }
+  ++current_;
+  target_.select(key.database);
+  const auto deadline = !key.deadline_ms ? ""
+                        : postponed_ != nullptr
+                            ? std::to_string(postponed_->postpone(key.database, *key.deadline_ms))
+                            : std::to_string(*key.deadline_ms);
+  auto written = kind == rdb::Kind::kString   ? write_string(key, deadline)
+                 : kind == rdb::Kind::kStream ? write_stream(key)
+                                              : write_collection(key);
+  if (kind != rdb::Kind::kString && !deadline.empty()) {
+    send(key, {"PEXPIREAT", key.name, deadline});
+  }
+  return written.and_then([this] { return target_.status(); });
+}
+
+void Loader::send(const rdb::Key& key, Arguments request) {
+  target_.send(request, [this, number = current_, database = key.database,
+                         name = Bytes(key.name)](const wire::Reply& reply) {
+    counts_.keys += std::exchange(last_answered_, number) != number ? 1 : 0;
+    if (reply.is_error() && std::exchange(last_refused_, number) != number) {
+      --counts_.keys;
+      console_.omit(key_text(database, name), "it is missing or incomplete: " + reply.text);
+    }
+  });
+}
+
+Result<void> Loader::write_string(const rdb::Key& key, ByteView deadline) {
+  const auto write = [&](const rdb::Item& item) {
+    deadline.empty() ? send(key, {"SET", key.name, item.name})
+                     : send(key, {"SET", key.name, item.name, "PXAT", deadline});
+  };
+  return rdb::read_value(key.value, options_, {.on_item = write}).map([](const auto&) {});
+}
+
+Result<void> Loader::write_collection(const rdb::Key& key) {
+  const auto kind = key.info.kind;
+  const ByteView command = kind == rdb::Kind::kList   ? "RPUSH"
+                           : kind == rdb::Kind::kSet  ? "SADD"
+                           : kind == rdb::Kind::kZset ? "ZADD"
+                                                      : "HSET";
+  const auto flush = [&] {
+    send(key, batch_.after({command, key.name}));
+    batch_.clear();
+  };
+  const auto add = [&](const rdb::Item& item) {
+    if (kind == rdb::Kind::kZset) {
+      batch_.add(kv::format_double(item.score));
+    }
+    batch_.add(item.name);
+    if (kind == rdb::Kind::kHash) {
+      batch_.add(item.value);
+    }
+    if (batch_.is_full()) {
+      flush();
+    }
+  };
+  const auto read = rdb::read_value(key.value, options_, {.on_item = add});
+  if (!batch_.empty()) {
+    flush();
+  }
+  return read.map([](const auto&) {});
+}
+
+Result<void> Loader::write_stream(const rdb::Key& key) {
+  const auto& state = key.info.stream;
+  if (!state.groups.empty() || key.info.elements == 0) {
+    send(key, {"RESTORE", key.name, "0", groups_payload(state.groups)});
+  }
+  std::vector<ByteView> request;
+  const auto add = [&](rdb::EntryId id, Arguments fields) {
+    const auto text = id_text(id);
+    request.assign({"XADD", key.name, text});
+    request.insert(request.end(), fields.begin(), fields.end());
+    send(key, request);
+  };
+  return rdb::read_value(key.value, options_, {.on_entry = add}).map([&](const auto&) {
+    send(key, {"XSETID", key.name, id_text(state.last_id), "ENTRIESADDED",
+               std::to_string(state.entries_added), "MAXDELETEDID", id_text(state.max_deleted_id)});
+  });
+}
+
+}  // namespace kvorum::app::importer

@@ -1,0 +1,53 @@
+// Writes a snapshot to the target. Collections are sent in batches, with ordinary commands.
+#pragma once
+
+#include <cstdint>
+
+#include "app/import/batch.h"
+#include "app/import/deadlines.h"
+#include "app/import/snapshot.h"
+#include "app/import/target_info.h"
+
+namespace kvorum::app::importer {
+
+class Loader {
+ public:
+  struct Counts {
+    std::uint64_t keys = 0;  // that the target has begun to acknowledge, and has not refused
+    std::uint64_t expired = 0;
+    std::uint64_t libraries = 0;
+  };
+
+  // `postponed` is null unless the import follows the source.
+  Loader(Target& target, const TargetInfo& info, Console& console, PostponedDeadlines* postponed)
+      : target_(target), info_(info), console_(console), postponed_(postponed) {}
+
+  // The snapshot has passed rdb::check_file().
+  Result<void> load(const Snapshot& snapshot);
+  const Counts& counts() const { return counts_; }
+
+ private:
+  void load_library(ByteView code);
+  Result<void> load_key(const rdb::Key& key);
+  Result<void> write_string(const rdb::Key& key, ByteView deadline);
+  Result<void> write_collection(const rdb::Key& key);
+  Result<void> write_stream(const rdb::Key& key);
+  void send(const rdb::Key& key, Arguments request);
+  void send(const rdb::Key& key, std::initializer_list<ByteView> request) {
+    send(key, Arguments(request));
+  }
+
+  Target& target_;
+  const TargetInfo& info_;
+  Console& console_;
+  PostponedDeadlines* postponed_;
+  rdb::ReadOptions options_;
+  Batch batch_;
+  Counts counts_;
+  // Keys are numbered from 1, so that replies can tell them apart.
+  std::uint64_t current_ = 0;
+  std::uint64_t last_answered_ = 0;
+  std::uint64_t last_refused_ = 0;
+};
+
+}  // namespace kvorum::app::importer

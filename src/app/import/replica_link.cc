@@ -1,0 +1,196 @@
+#include "app/import/replica_link.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "app/units.h"
+#include "base/parse.h"
+#include "base/shown_text.h"
+#include "rdb/format.h"
+#include "wire/resp.h"
+
+namespace kvorum::app::importer {
+namespace {
+
+constexpr Duration kSourceConnectTimeout = 10s;
+constexpr Duration kSourceSilenceTimeout = 60s;  // as a Redis replica; the source pings every 10 s
+constexpr Duration kSourcePollInterval = 100ms;
+constexpr std::size_t kMaxSyncLineBytes = 4096;
+
+}  // namespace
+
+Result<std::uint64_t> current_offset(const SourceServer& server) {
+  constexpr ByteView kField = "\nmaster_repl_offset:";
+  auto link = ReplicaLink::open(server);
+  const auto info = link.and_then([](ReplicaLink& open) {
+    return open.ask({"INFO", "replication"});
+  });
+  if (!info) {
+    return tl::unexpected(info.error());
+  }
+  const auto at = info->text.find(kField);
+  const auto rest =
+      at == Bytes::npos ? ByteView() : ByteView(info->text).substr(at + kField.size());
+  const auto offset = parse_number<std::uint64_t>(rest.substr(0, rest.find('\r')));
+  if (!offset) {
+    return link->refusal("INFO", info->is_error() ? info->text : "it has no replication offset");
+  }
+  return *offset;
+}
+
+Result<ReplicaLink> ReplicaLink::open(const SourceServer& server) {
+  auto connection = client::Connection::open(server.endpoint, server.tls, kSourceConnectTimeout);
+  if (!connection) {
+    return fail(ErrorCode::kIo, "the source: {}", connection.error().detail);
+  }
+  ReplicaLink link(std::move(*connection));
+  return link.log_in(server.login).map([&link] { return std::move(link); });
+}
+
+Result<void> ReplicaLink::send(std::initializer_list<ByteView> request) {
+  Bytes bytes;
+  wire::append_request(request, bytes);
+  return connection_.send(bytes, kSourceSilenceTimeout).map_error([](const Error& error) {
+    return Error{error.code, "the source disconnected: " + error.detail};
+  });
+}
+
+Result<wire::Reply> ReplicaLink::ask(std::initializer_list<ByteView> request) {
+  return send(request).and_then([this] {
+    return connection_.receive(kSourceConnectTimeout).map_error([](const Error& error) {
+      return Error{ErrorCode::kIo, fmt::format("the source did not reply ({}); if it uses TLS, the "
+                                               "URL must begin with rediss://",
+                                               error.detail)};
+    });
+  });
+}
+
+tl::unexpected<Error> ReplicaLink::refusal(ByteView command, ByteView error) const {
+  const auto* hint =
+      error.starts_with("NOAUTH") ? " Put the password in the URL, or in KVORUM_SOURCE_PASSWORD."
+      : command == "PSYNC"        ? ". If it allows no replicas, import an RDB file instead."
+                                  : "";
+  return fail(ErrorCode::kIo, "the source {} refused {}: {}{}", to_string(connection_.endpoint()),
+              command, error, hint);
+}
+
+Result<void> ReplicaLink::log_in(const client::Login& login) {
+  if (login.user.empty() && login.password.empty()) {
+    return {};
+  }
+  const auto reply = login.user.empty() ? ask({"AUTH", login.password})
+                                        : ask({"AUTH", login.user, login.password});
+  return reply.and_then([this](const wire::Reply& answer) {
+    return answer.is_error() ? refusal("AUTH", answer.text) : Result<void>();
+  });
+}
+
+Result<ByteView> ReplicaLink::receive() {
+  if (!unread_.empty()) {
+    returned_ = std::exchange(unread_, {});
+    return returned_;
+  }
+  auto bytes = connection_.receive_bytes(kSourcePollInterval);
+  if (!bytes) {
+    return fail(ErrorCode::kIo, "the source disconnected: {}", bytes.error().detail);
+  }
+  if (!bytes->empty()) {
+    heard_at_ = Clock::now();
+  } else if (Clock::now() - heard_at_ > kSourceSilenceTimeout) {
+    return fail(ErrorCode::kIo, "the source has sent nothing for {} s", kSourceSilenceTimeout / 1s);
+  }
+  return bytes;
+}
+
+Result<void> ReplicaLink::acknowledge(std::uint64_t offset) {
+  return send({"REPLCONF", "ACK", std::to_string(offset)});
+}
+
+Result<void> ReplicaLink::receive_more(Console& console) {
+  auto earlier = std::exchange(unread_, {});
+  return console.check_interrupted()
+      .and_then([this] { return receive(); })
+      .map([&](ByteView bytes) { unread_ = std::move(earlier.append(bytes)); });
+}
+
+// While it prepares the snapshot, the server sends empty lines.
+Result<Bytes> ReplicaLink::read_line(Console& console) {
+  while (true) {
+    unread_.erase(0, unread_.find_first_not_of('\n'));
+    if (const auto end = unread_.find("\r\n"); end != Bytes::npos) {
+      auto line = unread_.substr(0, end);
+      unread_.erase(0, end + 2);
+      return line;
+    }
+    if (unread_.size() > kMaxSyncLineBytes) {
+      return fail(ErrorCode::kIo, "the source does not speak Redis' replication protocol");
+    }
+    console.progress("Waiting for the snapshot:", 0, 0);
+    if (const auto received = receive_more(console); !received) {
+      return tl::unexpected(received.error());
+    }
+  }
+}
+
+Result<void> ReplicaLink::request_sync(bool with_stream, Console& console) {
+  // Servers refuse the options that they lack, which is harmless. Valkey sends its own RDB version
+  // only to a replica that names a release.
+  const auto line = ask({"REPLCONF", "capa", "eof", "capa", "psync2"})
+                        .and_then([&](const auto&) {
+                          return ask({"REPLCONF", "version", "9.0.0"});
+                        })
+                        .and_then([&](const auto&) {
+                          return ask({"REPLCONF", "rdb-only", with_stream ? "0" : "1"});
+                        })
+                        .and_then([&](const auto&) {
+                          return send({"PSYNC", "?", "-1"});
+                        })
+                        .and_then([&] { return read_line(console); });
+  if (!line) {
+    return tl::unexpected(line.error());
+  }
+  const auto offset = parse_number<std::uint64_t>(ByteView(*line).substr(line->rfind(' ') + 1));
+  if (!line->starts_with("+FULLRESYNC ") || !offset) {
+    return refusal("PSYNC", ByteView(*line).substr(line->starts_with('-') ? 1 : 0));
+  }
+  snapshot_offset_ = *offset;
+  return {};
+}
+
+// The header has the size, or the delimiter that follows the snapshot.
+Result<void> ReplicaLink::download(ByteView header, TempFile& file, Console& console) {
+  const auto delimiter = header.starts_with("$EOF:") ? header.substr(5) : ByteView();
+  const auto size =
+      header.starts_with('$') ? parse_number<std::uint64_t>(header.substr(1)) : std::nullopt;
+  if (!size && delimiter.size() != rdb::kDelimiterBytes) {
+    return refusal("PSYNC", header);
+  }
+  for (std::uint64_t done = 0;;) {
+    const auto end = size ? *size - done : unread_.find(delimiter);
+    const bool complete = end <= unread_.size();
+    const auto count = complete ? end : unread_.size() - std::min(unread_.size(), delimiter.size());
+    if (auto written = file.append(ByteView(unread_).substr(0, count)); !written) {
+      return written;
+    }
+    unread_.erase(0, count + (complete ? delimiter.size() : 0));
+    if (complete) {
+      return {};
+    }
+    console.progress("Downloading", done += count, size.value_or(0));
+    if (const auto received = receive_more(console); !received) {
+      return fail(ErrorCode::kIo, "{}, after {} of the snapshot", received.error().detail,
+                  size_text(done));
+    }
+  }
+}
+
+Result<Snapshot> ReplicaLink::fetch_snapshot(bool with_stream, Console& console) {
+  return TempFile::create().and_then([&](TempFile file) {
+    return request_sync(with_stream, console)
+        .and_then([&] { return read_line(console); })
+        .and_then([&](const Bytes& header) { return download(header, file, console); })
+        .and_then([&] { return Snapshot::map(file.descriptor()); });
+  });
+}
+
+}  // namespace kvorum::app::importer

@@ -1,0 +1,154 @@
+#include "app/import/target.h"
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <utility>
+
+#include "base/parse.h"
+#include "wire/resp.h"
+
+namespace kvorum::app::importer {
+namespace {
+
+constexpr Duration kTargetConnectTimeout = 10s;
+constexpr Duration kTargetReplyTimeout = 60s;
+constexpr std::size_t kBatchRequests = 1024;
+constexpr std::size_t kBatchBytes = std::size_t{256} << 10;
+constexpr std::size_t kBatchesInFlight = 4;
+
+bool concerns_only_its_command(ByteView error) {
+  constexpr std::array<ByteView, 6> kCodes = {"ERR",     "WRONGTYPE", "CROSSSLOT",
+                                              "BUSYKEY", "NOGROUP",   "BUSYGROUP"};
+  return std::ranges::count(kCodes, error.substr(0, error.find(' '))) > 0;
+}
+
+std::int64_t local_time_ms() { return std::chrono::system_clock::now().time_since_epoch() / 1ms; }
+
+}  // namespace
+
+const wire::Reply& field_of(const wire::Reply& reply, ByteView name) {
+  static const wire::Reply kNil;
+  for (std::size_t i = 0; i + 1 < reply.elements.size(); i += 2) {
+    if (reply.elements[i].text == name) {
+      return reply.elements[i + 1];
+    }
+  }
+  return kNil;
+}
+
+Result<Target> Target::open(const client::Endpoint& endpoint) {
+  auto connection = client::Connection::open(endpoint, kTargetConnectTimeout);
+  if (!connection) {
+    return fail(ErrorCode::kIo, "the target: {}", connection.error().detail);
+  }
+  Target target(std::move(*connection));
+  return target.call({"TIME"}).map([&target](const wire::Reply& time) {
+    if (const auto& parts = time.elements; parts.size() == 2) {
+      target.clock_offset_ms_ = parse_number<std::int64_t>(parts[0].text).value_or(0) * 1000 +
+                                parse_number<std::int64_t>(parts[1].text).value_or(0) / 1000 -
+                                local_time_ms();
+    }
+    return std::move(target);
+  });
+}
+
+std::int64_t Target::now_ms() const { return local_time_ms() + clock_offset_ms_; }
+
+// It waits for the reply: if SELECT failed, later writes would go to the wrong database.
+void Target::select(std::uint64_t database) {
+  if (std::exchange(database_, database) != database) {
+    status_ = call({"SELECT", std::to_string(database)}).map([](const auto&) {});
+  }
+}
+
+void Target::send(Arguments request, OnReply on_reply) {
+  enqueue(request, std::move(on_reply), false);
+}
+
+void Target::read(Arguments request, OnReply on_reply) {
+  enqueue(request, std::move(on_reply), true);
+}
+
+void Target::enqueue(Arguments request, OnReply on_reply, bool repeatable) {
+  if (!status_) {
+    return;
+  }
+  const auto before = unsent_.size();
+  wire::append_request(request, unsent_);
+  awaited_.push_back({std::move(on_reply), unsent_.size() - before,
+                      repeatable ? unsent_.substr(before) : Bytes()});
+  awaited_bytes_ += awaited_.back().bytes;
+  if (++unsent_requests_ < kBatchRequests && unsent_.size() < kBatchBytes) {
+    return;
+  }
+  flush();
+  while (status_ && (awaited_.size() > (kBatchesInFlight - 1) * kBatchRequests ||
+                     awaited_bytes_ > (kBatchesInFlight - 1) * kBatchBytes)) {
+    receive_one();
+  }
+}
+
+void Target::flush() {
+  if (status_ && !unsent_.empty()) {
+    if (const auto sent = connection_.send(unsent_, kTargetReplyTimeout); !sent) {
+      status_ = fail(ErrorCode::kIo, "the target disconnected: {}", sent.error().detail);
+    }
+  }
+  unsent_.clear();
+  unsent_requests_ = 0;
+}
+
+// False if it is not a read, or if nothing but timeouts have come for too long.
+bool Target::repeat_first() {
+  const auto now = std::chrono::steady_clock::now();
+  timing_out_since_ = timing_out_since_.value_or(now);
+  if (awaited_.front().repeatable.empty() || now - *timing_out_since_ > kTargetReplyTimeout) {
+    return false;
+  }
+  unsent_ += awaited_.front().repeatable;
+  awaited_.push_back(std::move(awaited_.front()));
+  awaited_.pop_front();
+  flush();
+  return true;
+}
+
+void Target::receive_one() {
+  const auto reply = connection_.receive(kTargetReplyTimeout);
+  if (reply && reply->is_error() && reply->text.starts_with("TIMEOUT ") && repeat_first()) {
+    return;
+  }
+  timing_out_since_.reset();
+  if (!reply) {
+    status_ = fail(ErrorCode::kIo, "the target disconnected: {}", reply.error().detail);
+  } else if (reply->is_error() && !concerns_only_its_command(reply->text)) {
+    status_ = fail(ErrorCode::kIo, "the target {} replied: {}{}", to_string(connection_.endpoint()),
+                   reply->text, reply->text.starts_with("NOAUTH") ? " Set KVORUM_PASSWORD." : "");
+  } else {
+    awaited_.front().on_reply(*reply);
+    awaited_bytes_ -= awaited_.front().bytes;
+    awaited_.pop_front();
+  }
+}
+
+Result<void> Target::drain() {
+  flush();
+  while (status_ && !awaited_.empty()) {
+    receive_one();
+  }
+  return status_;
+}
+
+Result<wire::Reply> Target::call(std::initializer_list<ByteView> request) {
+  wire::Reply result;
+  send(request, [&result](const wire::Reply& reply) { result = reply; });
+  return drain().and_then([&]() -> Result<wire::Reply> {
+    if (result.is_error()) {
+      return fail(ErrorCode::kIo, "the target {} refused {}: {}", to_string(connection_.endpoint()),
+                  *request.begin(), result.text);
+    }
+    return std::move(result);
+  });
+}
+
+}  // namespace kvorum::app::importer

@@ -1,0 +1,71 @@
+// A pipelined connection to the kvorum node that receives the import.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <initializer_list>
+#include <optional>
+#include <span>
+
+#include "client/connection.h"
+
+namespace kvorum::app::importer {
+
+using Arguments = std::span<const ByteView>;
+
+// After a broken connection, or an error that is not about one command's data, it sends nothing
+// more and status() has the error.
+class Target {
+ public:
+  // Also gets the errors that concern only its command, such as WRONGTYPE. It must not send.
+  using OnReply = std::function<void(const wire::Reply&)>;
+
+  static Result<Target> open(const client::Endpoint& endpoint);
+
+  void select(std::uint64_t database);
+  void send(Arguments request, OnReply on_reply);
+  void send(std::initializer_list<ByteView> request, OnReply on_reply) {
+    send(Arguments(request), std::move(on_reply));
+  }
+  // A read that is repeated if it times out, as it can behind many others that wait for the disk.
+  // Its reply then comes after later ones.
+  void read(Arguments request, OnReply on_reply);
+  // Waits for all replies.
+  Result<void> drain();
+  // Waits for the reply. Any error reply is a failure of this call.
+  Result<wire::Reply> call(std::initializer_list<ByteView> request);
+  const Result<void>& status() const { return status_; }
+
+  // By the node's clock.
+  std::int64_t now_ms() const;
+
+ private:
+  struct Awaited {
+    OnReply on_reply;
+    std::size_t bytes = 0;
+    Bytes repeatable;  // the request, if it is a read
+  };
+
+  explicit Target(client::Connection connection) : connection_(std::move(connection)) {}
+  void enqueue(Arguments request, OnReply on_reply, bool repeatable);
+  void flush();
+  void receive_one();
+  bool repeat_first();
+
+  client::Connection connection_;
+  Result<void> status_;
+  Bytes unsent_;
+  std::size_t unsent_requests_ = 0;
+  std::deque<Awaited> awaited_;
+  std::size_t awaited_bytes_ = 0;
+  std::uint64_t database_ = 0;
+  std::int64_t clock_offset_ms_ = 0;
+  std::optional<std::chrono::steady_clock::time_point> timing_out_since_;
+};
+
+// The value after `name` in a reply of names and values; nil if there is none.
+const wire::Reply& field_of(const wire::Reply& reply, ByteView name);
+
+}  // namespace kvorum::app::importer

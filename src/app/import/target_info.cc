@@ -1,0 +1,127 @@
+#include "app/import/target_info.h"
+
+#include "app/import/console.h"
+#include "base/parse.h"
+#include "model/keyspace.h"
+#include "node/commands/commands.h"
+
+namespace kvorum::app::importer {
+namespace {
+
+constexpr std::uint32_t kImportSince = 6;
+
+Result<void> check_cluster_version(Target& target) {
+  constexpr ByteView kField = " cluster-version:";
+  const auto status = target.call({"KV.STATUS"});
+  if (!target.status()) {
+    return target.status();
+  }
+  const auto at = status ? status->text.find(kField) : Bytes::npos;
+  const auto rest = at == Bytes::npos ? "" : status->text.substr(at + kField.size());
+  if (parse_number<std::uint32_t>(rest.substr(0, rest.find_first_of(" \r\n"))) < kImportSince) {
+    return fail(ErrorCode::kConfig,
+                "the target must be a running kvorum cluster whose nodes all have version 0.3.0 or "
+                "later");
+  }
+  return {};
+}
+
+Result<std::set<std::uint64_t>> list_databases(Target& target) {
+  const auto names = target.call({"KV.KEYSPACE", "LIST"});
+  if (!names) {
+    return tl::unexpected(names.error());
+  }
+  std::set<std::uint64_t> databases;
+  for (const auto& name : names->elements) {
+    target.send({"KV.KEYSPACE", "DESCRIBE", name.text}, [&](const wire::Reply& reply) {
+      const auto number = static_cast<std::uint32_t>(field_of(reply, "id").integer);
+      if (field_of(reply, "core").text == "ordered" && name.text == database_name(number)) {
+        databases.insert(number);
+      }
+    });
+  }
+  return target.drain().map([&databases] { return std::move(databases); });
+}
+
+tl::unexpected<Error> not_empty(const std::string& what) {
+  return fail(ErrorCode::kConfig, "the target is not empty: {}; --replace deletes them first",
+              what);
+}
+
+}  // namespace
+
+Result<void> TargetInfo::check_database(std::uint64_t database) const {
+  if (databases.contains(database)) {
+    return {};
+  }
+  if (database >= kMostDatabases) {
+    return fail(ErrorCode::kConfig, "the source uses database {}, and kvorum has only 0 to {}",
+                database, kMostDatabases - 1);
+  }
+  return fail(ErrorCode::kConfig,
+              "the source uses database {0}, and the target has no ordered database {0}{1}",
+              database,
+              database == 0   ? ""
+              : database == 1 ? "; replace the keyspace `fast` with KV.KEYSPACE DROP fast and "
+                                "KV.KEYSPACE CREATE db1"
+                              : fmt::format("; create it with KV.KEYSPACE CREATE db{}", database));
+}
+
+std::string TargetInfo::obstacle(const rdb::Key& key) const {
+  if (key.info.kind == rdb::Kind::kForeign) {
+    return "kvorum does not support " + key.info.unsupported;
+  }
+  if (const auto limit = node::Limits().key_bytes; key.name.size() > limit) {
+    return fmt::format("the key has {} bytes, and the limit is {}", key.name.size(), limit);
+  }
+  if (key.info.longest > max_value_bytes) {
+    return fmt::format("it has a string of {} bytes, and max_value_bytes is {}", key.info.longest,
+                       max_value_bytes);
+  }
+  return {};
+}
+
+Result<TargetInfo> inspect_target(Target& target) {
+  constexpr ByteView kLimit = "proto-max-bulk-len";
+  return check_cluster_version(target)
+      .and_then([&] { return list_databases(target); })
+      .and_then([&](const std::set<std::uint64_t>& databases) {
+        return target.call({"CONFIG", "GET", kLimit}).map([&](const wire::Reply& reply) {
+          return TargetInfo{databases,
+                            parse_number<std::uint64_t>(field_of(reply, kLimit).text).value_or(0)};
+        });
+      });
+}
+
+Result<void> check_empty(Target& target, const Scope& scope) {
+  for (const auto database : scope.databases) {
+    target.select(database);
+    const auto size = target.call({"DBSIZE"});
+    if (!size) {
+      return tl::unexpected(size.error());
+    }
+    if (size->integer > 0) {
+      return not_empty(fmt::format("database {} has {}", database,
+                                   counted(static_cast<std::uint64_t>(size->integer), "key")));
+    }
+  }
+  if (!scope.functions) {
+    return {};
+  }
+  return target.call({"FUNCTION", "LIST"}).and_then([](const wire::Reply& libraries) {
+    return libraries.elements.empty() ? Result<void>() : not_empty("it has functions");
+  });
+}
+
+Result<void> make_empty(Target& target, const Scope& scope) {
+  for (const auto database : scope.databases) {
+    target.select(database);
+    if (const auto flushed = target.call({"FLUSHDB"}); !flushed) {
+      return tl::unexpected(flushed.error());
+    }
+  }
+  return scope.functions ? target.call({"FUNCTION", "FLUSH"}).map([](const auto&) {})
+                         : Result<void>();
+}
+
+}  // namespace kvorum::app::importer

@@ -1,0 +1,312 @@
+"""kvorum import, from files and from a running Redis."""
+
+import os
+import pathlib
+import pty
+import random
+import signal
+import socket
+import subprocess
+import threading
+import unittest
+
+from harness import BINARY, Cluster, Connection, encode, free_base_port, run, wait_for
+from redis_source import LIBRARY, Redis, differences, fill, send_all
+
+
+def rdb_file(records, version=b"0010"):
+    """Without a checksum, as with `rdbchecksum no`."""
+    return b"REDIS" + version + records + b"\xff" + bytes(8)
+
+
+def read_raw(file):
+    """The bytes of one request or reply."""
+    line = file.readline()
+    count = int(line[1:]) if line[:1] in (b"$", b"*") else -1
+    if line[:1] == b"$" and count >= 0:
+        return line + file.read(count + 2)
+    return line + b"".join(read_raw(file) for _ in range(count))
+
+
+class ImportTest(unittest.TestCase):
+    """The tests of a class share a cluster."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = Cluster(3, "--databases", 3)
+        cls.addClassCleanup(cls.cluster.destroy)
+        cls.file = pathlib.Path(cls.cluster.dir) / "dump.rdb"
+
+    def setUp(self):
+        self.kvorum = self.enterContext(self.cluster.connect(1))
+        self.kvorum.ask("FLUSHALL")
+        self.kvorum.ask("FUNCTION", "FLUSH")
+
+    def command(self, *args):
+        return [BINARY, "import", "-p", str(self.cluster.port(2)), *map(str, args)]
+
+    def expect(self, code, text, *args, **options):
+        done = run(*self.command(*args)[1:], check=False, **options)
+        self.assertIn(text, done.stdout + done.stderr)
+        self.assertEqual(done.returncode, code, done.stderr)
+        return done
+
+    def expect_nothing_written(self, code, text, *args):
+        done = self.expect(code, text, *args)
+        self.assertRegex(done.stderr, r"\Akvorum: .* Nothing was written\.\n\Z")
+        self.assertEqual(self.kvorum.ask("DBSIZE"), 0)
+
+
+class Snapshots(ImportTest):
+    def test_every_type_arrives_from_a_file_a_pipe_and_a_server(self):
+        redis = Redis(self)
+        fill(redis.client)
+        if redis.has("FCALL"):
+            redis.ask("FUNCTION", "LOAD", LIBRARY)
+        self.expect(0, "no differences", redis.save(), "--verify")
+        self.assertEqual(differences(redis.client, self.kvorum), [])
+        if redis.has("FCALL"):
+            self.assertEqual(self.kvorum.ask("FCALL", "hello", 0), "hi")
+            self.assertEqual(self.kvorum.ask("PEXPIRETIME", "list"),
+                             redis.ask("PEXPIRETIME", "list"))
+
+        self.expect(2, "the target is not empty: database 0 has", redis.save())
+        with subprocess.Popen(["cat", redis.save()], stdout=subprocess.PIPE) as cat:
+            self.expect(0, "no differences", "-", "--replace", "--verify", stdin=cat.stdout)
+        for diskless in ("yes", "no"):
+            redis.ask("CONFIG", "SET", "repl-diskless-sync", diskless)
+            redis.ask("RPUSH", "list", diskless)
+            self.expect(0, "Imported 40 keys", redis.url, "--replace")
+            self.assertEqual(differences(redis.client, self.kvorum), [])
+
+    def test_verification_names_each_difference(self):
+        redis = Redis(self)
+        fill(redis.client)
+        self.expect(0, "Imported", redis.url)
+        changes = [("SET", "string:1", "x"), ("PERSIST", "list"), ("LSET", "list:large", 4000, 0),
+                   ("SADD", "set:16", 3), ("SMOVE", "set:64", "set:32", 1), ("DEL", "geo"),
+                   ("HSET", "hash:large", 7, "x"), ("ZADD", "zset:large", 9, 2),
+                   ("PFADD", "hll:sparse", "c"), ("XSETID", "emptied", "8-0"),
+                   ("XCLAIM", "stream", "workers", "bob", 0, "9-0")]
+        send_all(self.kvorum, changes + [("SELECT", 2), ("SET", "extra", 1)])
+        done = self.expect(1, "found 12 differences", redis.url, "--verify-only")
+        for change in changes:
+            self.assertIn(f"difference: database 0, key {change[1]}:", done.stderr)
+        self.assertIn("database 2: the target has 1 key more", done.stderr)
+
+    def test_a_bad_file_is_one_error_and_changes_nothing(self):
+        redis = Redis(self)
+        fill(redis.client)
+        intact = redis.save().read_bytes()
+        for content, text in ((intact[:-20], "truncated"), (b"", "it is empty"),
+                              (intact.replace(b"no name", b"no game"), "checksum does not match"),
+                              (b"REDIS0099" + intact[9:], "version 99 is not supported"),
+                              (intact + encode("SET", "k", "v"), "append-only file"),
+                              (rdb_file(b"\0\1k\1v\x63\1k"), "record type 99 is unknown")):
+            self.file.write_bytes(content)
+            self.expect_nothing_written(1, text, self.file)
+        self.expect_nothing_written(2, "No such file", self.file.with_name("absent"))
+        self.expect_nothing_written(2, "Is a directory", self.file.parent)
+        self.file.write_bytes(rdb_file(b"\0\1k\1v\xfe\5\0\1k\1v"))
+        self.expect_nothing_written(2, "KV.KEYSPACE CREATE db5", self.file)
+        self.expect(2, "--follow needs a redis://", self.file, "--follow")
+
+        self.kvorum.ask("SET", "precious", 1)
+        self.file.write_bytes(intact[:-1])
+        self.expect(1, "Nothing was written", self.file, "--replace")
+        self.assertEqual(self.kvorum.ask("GET", "precious"), "1")
+
+    def test_what_cannot_be_imported_is_listed_and_the_rest_is_written(self):
+        too_long = (16 << 20) + 1
+        self.file.write_bytes(rdb_file(
+            b"\7\3mod\x81\0\x10\x83\x10\x51\x87\x20\1\2\7\0"
+            + b"\x18\4hash" + bytes(8) + b"\1\1\1f\1v"
+            + b"\1\4long\2\1a\x80" + too_long.to_bytes(4, "big") + bytes(too_long)
+            + b"\xf5\x0c#!js name=js" + b"\xfd\1\0\0\0\0\3old\1v" + b"\0\4fine\1v", b"0012"))
+        done = self.expect(1, "Imported 2 keys; 1 key had expired", self.file)
+        for text in ("key mod: kvorum does not support the module type ABCDEFGHI",
+                     "key hash: hash field TTLs", "key long: it has a string of 16777217 bytes",
+                     "the library \"#!js name=js\"", "4 items listed above"):
+            self.assertIn(text, done.stderr)
+        self.assertEqual(sorted(self.kvorum.ask("KEYS", "*")), ["fine", "hash"])
+
+    def test_a_huge_collection_needs_little_memory_and_shows_progress(self):
+        count = 800
+        with self.file.open("wb") as file:
+            file.write(b"REDIS0010\1\4huge\x80" + count.to_bytes(4, "big"))
+            for _ in range(count):
+                file.write(b"\x80" + (100_000).to_bytes(4, "big") + bytes(100_000))
+            file.write(b"\xff" + bytes(8))
+        terminal, device = pty.openpty()
+        self.addCleanup(os.close, terminal)
+        shown, peak_kb = b"", 0
+        with subprocess.Popen(self.command(self.file), stdout=device, stderr=device) as process:
+            os.close(device)
+            try:
+                while True:
+                    shown += os.read(terminal, 4096)
+                    status = pathlib.Path(f"/proc/{process.pid}/status").read_text()
+                    peak_kb = max(peak_kb, int((status + "VmHWM: 0").split("VmHWM:")[1].split()[0]))
+            except OSError:  # the program has ended
+                pass
+        self.assertRegex(shown, rb"\rImporting \[#+ *\] +\d+% of 76.3 MB")
+        self.assertEqual(self.kvorum.ask("LLEN", "huge"), count)
+        self.assertTrue(0 < peak_kb < 50_000, peak_kb)
+
+    def test_a_source_with_tls_and_a_password(self):
+        key, certificate = self.file.with_name("key.pem"), self.file.with_name("cert.pem")
+        subprocess.run(["openssl", "req", "-x509", "-nodes", "-newkey", "ec", "-pkeyopt",
+                        "ec_paramgen_curve:prime256v1", "-subj", "/CN=localhost", "-addext",
+                        "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", certificate],
+                       check=True, capture_output=True)
+        both = self.file.with_name("both.pem")
+        both.write_text(certificate.read_text() + key.read_text())
+        port = free_base_port(1)
+        redis = Redis(self, "--tls-port", port, "--tls-cert-file", certificate, "--tls-key-file",
+                      key, "--tls-ca-cert-file", certificate)
+        send_all(redis.client, [("SET", "k", "v"), ("CONFIG", "SET", "requirepass", "p@ss"),
+                                ("ACL", "SETUSER", "copier", "on", ">pw", "+psync", "+replconf"),
+                                ("ACL", "SETUSER", "reader", "on", ">pw", "+get")])
+        tls = ("--source-cacert", certificate, "--source-cert", both)
+        self.expect_nothing_written(1, "certificate", f"rediss://127.0.0.1:{port}")
+        self.expect_nothing_written(1, "rediss://", f"redis://127.0.0.1:{port}")
+        self.expect_nothing_written(1, "KVORUM_SOURCE_PASSWORD", redis.url)
+        self.expect_nothing_written(1, "WRONGPASS", f"rediss://:x@127.0.0.1:{port}", *tls)
+        self.expect_nothing_written(1, "NOPERM", f"rediss://reader:pw@127.0.0.1:{port}", *tls)
+        self.expect(0, "Imported 1 key", f"rediss://copier:pw@127.0.0.1:{port}", *tls)
+        self.expect(0, "Verified 1 key", redis.url, "--verify-only",
+                    env={**os.environ, "KVORUM_SOURCE_PASSWORD": "p@ss"})
+
+    def test_a_source_that_disconnects_during_the_snapshot(self):
+        def serve(listener):
+            with listener.accept()[0] as link:
+                while b"PSYNC" not in link.recv(4096):
+                    link.sendall(b"+OK\r\n")
+                link.sendall(b"+FULLRESYNC id 0\r\n\n\n$1000\r\nREDIS0010\0\1k\1v")
+
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            threading.Thread(target=serve, args=(listener,), daemon=True).start()
+            self.expect_nothing_written(1, "the source disconnected",
+                                        f"redis://127.0.0.1:{listener.getsockname()[1]}")
+
+    def test_verification_repeats_a_read_that_timed_out(self):
+        timeouts = [b"-TIMEOUT the disk took too long\r\n"] * 2
+
+        def relay(listener):
+            with listener.accept()[0] as link, self.cluster.connect(1) as node:
+                requests = link.makefile("rb")
+                while request := read_raw(requests):
+                    if request == encode("GET", "k") and timeouts:
+                        link.sendall(timeouts.pop())
+                    else:
+                        node.send_raw(request)
+                        link.sendall(read_raw(node.file))
+
+        self.file.write_bytes(rdb_file(b"\0\1k\1v"))
+        self.kvorum.ask("SET", "k", "other")
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            threading.Thread(target=relay, args=(listener,), daemon=True).start()
+            done = run("import", self.file, "--verify-only", "-p", listener.getsockname()[1],
+                       check=False)
+        self.assertIn("key k: the value differs", done.stderr)
+        self.assertEqual(timeouts, [])
+
+
+def random_write(rng):
+    key, word = rng.randrange(20), rng.randrange(50)
+    return rng.choice([
+        ("INCR", f"n{key}"), ("SET", f"s{key}", word, "EX", 3600), ("APPEND", f"s{key}", word),
+        ("SETEX", f"s{key}", 7200, word), ("PERSIST", f"s{key}"), ("DEL", f"s{key}"),
+        ("GETEX", f"s{key}", "EX", 3600), ("INCRBYFLOAT", f"f{key}", 0.1),
+        ("RPUSH", f"l{key}", word), ("LMOVE", f"l{key}", f"l{word}", "LEFT", "RIGHT"),
+        ("EXPIRE", f"l{key}", 3600), ("SADD", f"set{key}", word), ("SPOP", f"set{key}"),
+        ("HINCRBY", f"h{key}", word, 1), ("ZINCRBY", f"z{key}", 0.3, word), ("ZPOPMIN", f"z{key}"),
+        ("PFADD", "hll:sparse", word), ("PFCOUNT", "hll:sparse"), ("PUBLISH", "news", word),
+        ("XADD", "jobs", "MAXLEN", "~", 50, "LIMIT", 500, "*", "n", word),
+        ("XREADGROUP", "GROUP", "g", "c", "COUNT", 2, "STREAMS", "jobs", ">"),
+        ("EVAL", "redis.call('INCR', KEYS[1]) redis.call('EXPIRE', KEYS[1], 3600)", 1, f"e{key}"),
+        ("MOVE", f"s{key}", 2), ("COPY", f"l{key}", f"copy{key}", "DB", 2, "REPLACE")])
+
+
+class Following(ImportTest):
+    def follow(self, redis, *flags):
+        process = self.enterContext(subprocess.Popen(
+            self.command(redis.url, "--follow", *flags), stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT, text=True))
+        self.addCleanup(process.kill)
+        for line in process.stdout:
+            if line.startswith("Following: "):
+                self.assertRegex(line, r"writes? applied, lag \d")
+                return process
+        self.fail("the import did not begin to follow")
+
+    def finish(self, process, code, text, number=signal.SIGINT):
+        if number:
+            process.send_signal(number)
+        output = process.stdout.read()
+        self.assertIn(text, output)
+        self.assertEqual(process.wait(), code, output)
+        return output
+
+    def test_a_source_under_load_is_copied_exactly(self):
+        redis = Redis(self)
+        fill(redis.client)
+        redis.ask("XGROUP", "CREATE", "jobs", "g", 0, "MKSTREAM")
+        stop, rng = threading.Event(), random.Random(1)
+
+        def write():
+            with Connection(redis.port) as client:
+                while not stop.wait(0.01):
+                    send_all(client, [random_write(rng) for _ in range(20)])
+
+        writer = threading.Thread(target=write)
+        writer.start()
+        try:
+            process = self.follow(redis, "--verify")
+        finally:
+            stop.set()
+            writer.join()
+        send_all(redis.client, [random_write(rng) for _ in range(1000)])
+        send_all(redis.client, [("MULTI",), ("SELECT", 2), ("INCR", "t"), ("SELECT", 0), ("EXEC",),
+                                ("RESTORE", "restored", 3_600_000, redis.ask("DUMP", "hash"))])
+        if redis.has("FCALL"):
+            redis.ask("FUNCTION", "LOAD", LIBRARY)
+        self.finish(process, 0, "no differences")
+        self.assertEqual(differences(redis.client, self.kvorum), [])
+
+    def test_a_ttl_that_is_renewed_while_the_import_lags_does_not_lose_the_key(self):
+        redis = Redis(self)
+        process = self.follow(redis)
+        send_all(redis.client, [("MULTI",), ("SET", "renewed", "v", "PX", 300),
+                                ("SET", "expires", "v", "PX", 300), ("EXPIRE", "renewed", 3600),
+                                ("EXEC",)])
+        wait_for(lambda: self.kvorum.ask("EXISTS", "renewed"), "the first key")
+        process.send_signal(signal.SIGSTOP)
+        send_all(redis.client, [("MULTI",), ("SET", "late", "v", "PX", 50), ("APPEND", "late", "w"),
+                                ("PERSIST", "late"), ("SET", "clock", 1, "PX", 400), ("EXEC",)])
+        wait_for(lambda: not redis.ask("EXISTS", "clock"), "the first TTLs to pass")
+        process.send_signal(signal.SIGCONT)
+        self.finish(process, 0, "the cutover is complete", signal.SIGTERM)
+        self.assertEqual(self.kvorum.ask("GET", "late"), "vw")
+        self.assertEqual(differences(redis.client, self.kvorum), [])
+
+    def test_a_write_that_kvorum_lacks_is_listed(self):
+        redis = Redis(self)
+        process = self.follow(redis)
+        send_all(redis.client, [("SWAPDB", 0, 2), ("SET", "after", 1)])
+        self.finish(process, 1, "not imported: database 0, command SWAPDB 0: ERR")
+        self.assertEqual(self.kvorum.ask("GET", "after"), "1")
+
+    def test_a_source_that_dies_leaves_a_copy_with_its_real_ttls(self):
+        redis = Redis(self)
+        process = self.follow(redis)
+        redis.ask("SET", "k", "v", "EX", 3600)
+        wait_for(lambda: self.kvorum.ask("EXISTS", "k"), "the key")
+        redis.kill()
+        output = self.finish(process, 1, "the source disconnected", None)
+        self.assertIn("The target has the snapshot and 1 later write", output)
+        self.assertIn(self.kvorum.ask("TTL", "k"), range(1, 3602))
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
