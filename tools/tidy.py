@@ -27,7 +27,7 @@ CONFINED = [
     (r"sys/socket|netinet/|arpa/", r"(src/(net|client|app)|tests|bench)/", "net, client, app"),
 ]
 
-PURE = ["base", "model", "quorum", "raft", "dynamo", "kv", "node"]
+PURE = ["base", "model", "quorum", "raft", "dynamo", "rdb", "kv", "node"]
 PURE_EXCEPT = ["src/base/check.cc", "src/base/mutant.cc"]
 GLOBAL = r"(?<![\w:])(std)?::"  # `::open(` and `std::rand(`, but not a member of ours
 BANNED = [

@@ -1,6 +1,6 @@
 #include "rdb/input.h"
 
-#include <lzf.h>
+#include <liblzf/lzf.h>
 
 #include <algorithm>
 #include <utility>

@@ -14,7 +14,7 @@ namespace kvorum::rdb {
 namespace {
 
 using ::testing::HasSubstr;
-using namespace std::string_literals;
+using std::string_literals::operator""s;
 
 Bytes string_of(ByteView text) {
   Bytes out;

@@ -73,8 +73,9 @@ TEST_F(DumpTest, EntriesOfVersion5KnowOnlyTheLegacyFormat) {
 TEST_F(DumpTest, AnInvalidValueChangesNothing) {
   run("SADD copy old");
   const auto score = "\0\0\0\0\0\0\0\0"s;
-  for (const auto& value : {"\2\2\1a\1a"s, "\4\2\1f\1v\1f\1w"s, "\5\2\1m" + score + "\1m" + score,
-                            "\1\0"s, "\1\2\1a"s, "\1\1\1a\1b"s, "\x63\0"s}) {
+  const auto same_member = fmt::format("\5\2\1m{0}\1m{0}", score);
+  for (const auto& value : {"\2\2\1a\1a"s, "\4\2\1f\1v\1f\1w"s, same_member, "\1\0"s, "\1\2\1a"s,
+                            "\1\1\1a\1b"s, "\x63\0"s}) {
     EXPECT_EQ(restore(sealed(value)), "-ERR Bad data format");
   }
   EXPECT_EQ(restore(sealed("\x18" + score + "\1\1\1f\1v")),
