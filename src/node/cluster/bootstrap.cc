@@ -121,8 +121,9 @@ void Bootstrap::fill_handshake(PeerHello& hello) const {
 void Bootstrap::meet(const PeerHello& peer) {
   const auto self = runtime_.self();
   const bool names_this = peer.list.find(self) != nullptr || peer.list.is_removed(self);
-  const bool joins = !formation_ && is_blank() && !may_vote() && !has_other_origin(peer) &&
-                     (peer.list.has_changed() || peer.list.founders == membership_.nodes());
+  const bool joins = !formation_ && is_blank() && !has_other_origin(peer) &&
+                     (peer.list.founders == membership_.nodes() ||
+                      (peer.list.has_changed() && !may_vote()));
   if (peer.formation && (peer.formation == formation_ || joins) && names_this) {
     membership_.adopt(peer.list);
   }
