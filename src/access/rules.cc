@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "access/absent_commands.h"
 #include "access/password.h"
 #include "base/ascii.h"
 #include "base/parse.h"
@@ -139,9 +140,11 @@ class RuleReader {
       selector.channels.clear();
     } else if (same_word(rule, "allcommands") || same_word(rule, "+@all")) {
       selector.commands.set();
+      selector.first_arguments.clear();
       selector.command_rules = {"+@all"};
     } else if (same_word(rule, "nocommands") || same_word(rule, "-@all")) {
       selector.commands.reset();
+      selector.first_arguments.clear();
       selector.command_rules = {"-@all"};
     } else if (rule.starts_with('~') || rule.starts_with('%')) {
       return read_keys(rule, selector);
@@ -207,6 +210,21 @@ class RuleReader {
     return {};
   }
 
+  // Returns false unless the rule is +command|argument, for a command without subcommands.
+  bool allow_first_argument(ByteView rule, Selector& selector) const {
+    const auto bar = rule.find('|');
+    const auto command = catalog_.named(rule.substr(1, bar - 1)).value_or(Commands());
+    if (rule[0] != '+' || bar >= rule.size() - 1 || bar != rule.rfind('|') || command.count() != 1) {
+      return false;
+    }
+    for (std::size_t place = 0; place < command.size(); ++place) {
+      if (command[place]) {
+        selector.first_arguments.emplace(place, lower(rule.substr(bar + 1)));
+      }
+    }
+    return true;
+  }
+
   Result<void> read_commands(ByteView rule, Selector& selector) const {
     const auto name = rule.substr(1);
     std::optional<Commands> commands;
@@ -214,14 +232,17 @@ class RuleReader {
       const auto category = parse_category(name.substr(1));
       commands = category ? std::optional(catalog_.in(*category)) : std::nullopt;
     } else {
-      commands = catalog_.named(name);
+      // MEMORY has no other subcommand, and so no entry for this one.
+      commands = catalog_.named(same_word(name, "memory|usage") ? "memory" : name);
     }
-    if (!commands && (strict_ || name.find_first_of(kBlanks) != ByteView::npos)) {
+    if (!commands && (name.find_first_of(kBlanks) != ByteView::npos ||
+                      !(is_absent_command(name) || allow_first_argument(rule, selector) || !strict_))) {
       return fail(ErrorCode::kGeneric, "Unknown command or category name in ACL");
     }
     if (commands) {
       selector.commands =
           rule[0] == '+' ? selector.commands | *commands : selector.commands & ~*commands;
+      std::erase_if(selector.first_arguments, [&](const auto& one) { return (*commands)[one.first]; });
     }
     // What the same name, or a part of it, said before is void.
     const auto word = lower(rule);
@@ -285,6 +306,12 @@ std::string selector_text(const Selector& selector) {
 }
 
 }  // namespace
+
+bool Selector::may_run(std::size_t place, std::span<const ByteView> args) const {
+  return commands[place] || std::ranges::any_of(first_arguments, [&](const auto& one) {
+           return one.first == place && args.size() > 1 && same_word(args[1], one.second);
+         });
+}
 
 bool Selector::may_use(ByteView key, std::uint8_t rights) const {
   for (const auto& one : keys) {

@@ -2,8 +2,10 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "access/catalog.h"
@@ -26,9 +28,13 @@ struct KeyPattern {
 struct Selector {
   Commands commands;
   std::vector<Bytes> command_rules = {"-@all"};  // what made `commands`, without what is undone
+  // From rules like +select|0: a command's place in the catalog, and an allowed first argument.
+  std::set<std::pair<std::size_t, Bytes>> first_arguments;
   std::vector<KeyPattern> keys;
   std::vector<Bytes> channels;  // patterns
 
+  // `args` begins with the command's name.
+  bool may_run(std::size_t place, std::span<const ByteView> args) const;
   bool may_use(ByteView key, std::uint8_t rights) const;
   bool may_use_all(std::uint8_t rights) const;  // every key there is
   // A pattern, as in PSUBSCRIBE, must equal one of the rules.

@@ -48,6 +48,10 @@ class Front {
   virtual bool push(std::size_t /*elements*/) { return false; }
   // A whole such message, given as a RESP2 array of bulk strings.
   virtual void push_encoded(ByteView /*array*/) {}
+  // A whole such message that is one line.
+  virtual void push_status(ByteView /*text*/) {}
+  // Discards so many of the next replies.
+  virtual void mute(std::uint64_t /*replies*/) {}
 
   // The connection ends once what was written so far is sent.
   virtual bool finished() const { return false; }

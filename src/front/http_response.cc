@@ -72,6 +72,7 @@ unsigned status_of(ErrorCode code) {
     case ErrorCode::kTimeout:
     case ErrorCode::kBusy:
     case ErrorCode::kDiskFull:
+    case ErrorCode::kOom:
     case ErrorCode::kStale:
     case ErrorCode::kLoading:
     case ErrorCode::kNoQuorum:

@@ -35,6 +35,8 @@ class RespFront final : public Front {
     return true;
   }
   void push_encoded(ByteView array) override { writer_.push_encoded(array); }
+  void push_status(ByteView text) override { writer_.push_status(text); }
+  void mute(std::uint64_t replies) override { writer_.mute(replies); }
   void set_protocol(int version) override { writer_.set_protocol(version); }
   bool within_request() const override { return parser_.buffered() > 0; }
 

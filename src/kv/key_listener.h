@@ -20,6 +20,7 @@ enum EventClass : EventClasses {
   kHashEvents = 1 << 4,
   kZsetEvents = 1 << 5,
   kExpiredEvents = 1 << 6,
+  kEvictedEvents = 1 << 7,
   kStreamEvents = 1 << 8,
   kNewKeyEvents = 1 << 10,
   kKeyspaceChannel = 1 << 11,

@@ -63,6 +63,8 @@ struct Options {
   std::function<Bytes()> take_denials = {};
   std::size_t script_memory_bytes = std::size_t{256} << 20;  // live Lua objects of one script
   const Subscribers* subscribers = nullptr;
+  // Whether maxmemory is reached and nothing can be evicted. Only an evaluation consults it.
+  std::function<bool()> is_out_of_memory = {};
 };
 
 // Who wants to know what happens while entries are applied. Called in the order of the log.

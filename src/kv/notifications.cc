@@ -176,6 +176,9 @@ void WriteEvents::add_if_deleted(ByteView key, const Table& table) {
 }
 
 void WriteEvents::add_for_op(const Command& command, ByteView key, const Table& table) {
+  if (command.op == Op::kDel && command.has(kEvicts)) {
+    return add(kEvictedEvents, "evicted", key);
+  }
   if (table.find(key) == nullptr) {
     return add_if_deleted(key, table);
   }

@@ -13,7 +13,7 @@ namespace kvorum::kv {
 
 inline constexpr EventClasses kWriteEvents = kGenericEvents | kStringEvents | kListEvents |
                                              kSetEvents | kHashEvents | kZsetEvents |
-                                             kStreamEvents | kNewKeyEvents;
+                                             kEvictedEvents | kStreamEvents | kNewKeyEvents;
 
 // The letters of the setting notify-keyspace-events.
 Result<EventClasses> parse_event_classes(ByteView text);

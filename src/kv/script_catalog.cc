@@ -1,5 +1,8 @@
 #include "kv/script_catalog.h"
 
+#include <map>
+#include <vector>
+
 #include "kv/commands/execute.h"
 #include "kv/opcodes.h"
 #include "kv/scripts.h"
@@ -50,6 +53,67 @@ void remove_from_catalog(const Command& command, const WriteStep& step) {
     scripts.forget_texts();
     state.flushed_at = state.revision;
     state.flushed_below = command.number2;
+  }
+  step.reply.status("OK");
+}
+
+// Whether the libraries can all be added.
+Result<void> check_restore(const std::vector<CheckedLibrary>& added, RestorePolicy policy,
+                           const Scripts& scripts) {
+  std::map<ByteView, const script::Library*> result;
+  for (const auto& library : added) {
+    const auto& name = library.content.name;
+    if (!result.emplace(name, &library.content).second ||
+        (policy == RestorePolicy::kAppend && scripts.libraries().contains(name))) {
+      return fail(ErrorCode::kGeneric, "Library {} already exists", name);
+    }
+  }
+  for (const auto& [name, library] : scripts.libraries()) {
+    if (policy != RestorePolicy::kFlush) {
+      result.emplace(name, &library.content);
+    }
+  }
+  if (result.size() > Scripts::kMostLibraries) {
+    return fail(ErrorCode::kGeneric, "at most {} libraries fit", Scripts::kMostLibraries);
+  }
+  std::set<ByteView> functions;
+  for (const auto& [name, library] : result) {
+    for (const auto& function : library->functions) {
+      if (!functions.insert(function.name).second) {
+        return fail(ErrorCode::kGeneric, "Function {} already exists", function.name);
+      }
+    }
+  }
+  return {};
+}
+
+void restore_libraries(const Command& command, const WriteStep& step) {
+  auto& scripts = step.scripts;
+  const auto policy = static_cast<RestorePolicy>(command.number);
+  std::vector<CheckedLibrary> added;
+  for (std::size_t i = 1; i < command.args.size(); ++i) {
+    auto library = CheckedLibrary::decode(command.args[i]);
+    if (!library) {
+      return step.reply.error({ErrorCode::kGeneric, "malformed command"});
+    }
+    added.push_back(std::move(*library));
+  }
+  if (const auto fits = check_restore(added, policy, scripts); !fits) {
+    return step.reply.error(fits.error());
+  }
+  if (policy == RestorePolicy::kFlush) {
+    scripts.drop_libraries();
+  }
+  for (const auto& library : added) {  // first, because a function may change its library
+    scripts.drop_library(library.content.name);
+  }
+  for (auto& library : added) {
+    const auto name = scripts.add_library(std::move(library), false);
+    CHECK(name.has_value(), "check_restore() has accepted it");
+  }
+  auto& state = scripts.next_revision();
+  for (Reader old(command.args[0]); !old.rest().empty();) {
+    state.retired.emplace(old.bytes());
   }
   step.reply.status("OK");
 }
@@ -123,6 +187,8 @@ void change_catalog(const Command& command, const WriteStep& step) {
       return catalog_library(command, step);
     case Op::kCatalogRemove:
       return remove_from_catalog(command, step);
+    case Op::kCatalogRestore:
+      return restore_libraries(command, step);
     default:
       step.scripts.fence(command.number, command.number2);
       step.reply.status("OK");

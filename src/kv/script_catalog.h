@@ -56,7 +56,7 @@ struct CheckedLibrary {
 // Op::kCatalogRemove has one of these as its number.
 enum class Removal : std::uint8_t { kScripts, kLibrary, kLibraries };
 
-// Applies one of the four Op::kCatalog commands.
+// Applies one of the Op::kCatalog commands.
 void change_catalog(const Command& command, const WriteStep& step);
 // Whether the command, or one inside it, looks a script or library up by name.
 bool uses_catalog(const Command& command);

@@ -6,6 +6,7 @@
 #include "base/sha1.h"
 #include "kv/commands/execute.h"
 #include "kv/glob.h"
+#include "rdb/payload.h"
 #include "script/v5/script.h"
 
 namespace kvorum::kv {
@@ -243,6 +244,37 @@ void drop_libraries(const Command& command, const WriteStep& step) {
   step.reply.status("OK");
 }
 
+namespace {
+
+void reply_library_payload(const std::vector<Scripts::Library>& libraries, ReplyWriter& reply) {
+  std::vector<ByteView> texts;
+  for (const auto& library : libraries) {
+    texts.emplace_back(*library.text);
+  }
+  reply.bulk(rdb::library_payload(texts));
+}
+
+// It waits for a running script of its database, so it never sees one.
+void reply_library_stats(const std::vector<Scripts::Library>& libraries, ReplyWriter& reply) {
+  std::int64_t functions = 0;
+  for (const auto& library : libraries) {
+    functions += std::ssize(library.content.functions);
+  }
+  reply.map(2);
+  reply.bulk("running_script");
+  reply.nil();
+  reply.bulk("engines");
+  reply.map(1);
+  reply.bulk("LUA");
+  reply.map(2);
+  reply.bulk("libraries_count");
+  reply.integer(std::ssize(libraries));
+  reply.bulk("functions_count");
+  reply.integer(functions);
+}
+
+}  // namespace
+
 void list_libraries(const Command& command, const ReadStep& step) {
   const Glob glob(command.args.empty() ? ByteView("*") : command.args[0]);
   // Copies, because matching and replying may yield while other partitions change.
@@ -258,6 +290,10 @@ void list_libraries(const Command& command, const ReadStep& step) {
   }
   std::erase_if(shown, [&](const auto& library) { return !glob.matches(library.content.name); });
   auto& reply = step.reply;
+  if (const auto report = static_cast<LibraryReport>(command.number); report != LibraryReport::kList) {
+    return report == LibraryReport::kDump ? reply_library_payload(shown, reply)
+                                          : reply_library_stats(shown, reply);
+  }
   reply.array(shown.size());
   for (const auto& library : shown) {
     const bool with_text = command.has(kIfPresent);

@@ -17,7 +17,7 @@ enum class Op : std::uint8_t {
   // Writes: these go through the log.
   kNoop = 0,
   kSet = 1,          // args key value [tag]; flags kIfAbsent kIfPresent kReturnOld kKeepTtl + a
-                     // deadline
+                     // deadline. With kIfEqual, the expected value follows the tag
   kMSet = 2,         // args key value ...
   kMSetNx = 3,       // args key value ...
   kDel = 4,          // args key ...
@@ -41,7 +41,7 @@ enum class Op : std::uint8_t {
   kCall = 20,  // number = a Call that writes (model/calls.h); args as the client gave them
   kLoadScript = 21,     // args text; answers its name
   kForgetScripts = 22,  // no args
-  kLoadLibrary = 23,    // args text; flag kIfPresent: it may replace one; answers its name
+  kLoadLibrary = 23,    // args text; flag kIfPresent: it may replace one; answers its name. With number = a RestorePolicy, args is a payload, and it is not logged
   kDropLibraries = 24,  // args [name]; without it all
   // Writes from here on need cluster version 6.
   kExecWatched = 25,  // kExec with a third argument: the watched keys that were absent. The first
@@ -58,6 +58,7 @@ enum class Op : std::uint8_t {
   kCatalogLibrary = 35,  // args CheckedLibrary [old]; flag kIfPresent: it may replace one
   kCatalogRemove = 36,   // args name [old ...]; number = a Removal, number2 = the next partition
   kCatalogFence = 37,    // number = a revision, number2 = that of a SCRIPT FLUSH, or 0
+  kCatalogRestore = 38,  // args old names, CheckedLibrary ...; number = a RestorePolicy
   // Reads: served from the applied state, never logged.
   kGet = 64,         // args key
   kMGet = 65,        // args key ...
@@ -85,7 +86,7 @@ enum class Op : std::uint8_t {
   kRefuse = 85,     // args text; number = an ErrorCode: answers that error
   kAsk = 86,        // as kCall, of one that reads; number2 = a draw by the node
   kKnowsScripts = 87,  // args name ...; answers an array of 1 and 0
-  kLibraries = 88,     // args [pattern]; flag kIfPresent: with their texts
+  kLibraries = 88,     // args [pattern]; flag kIfPresent: with their texts; number = a LibraryReport
   kIntegrity = 89,     // args header data; only between nodes (node/ordered/integrity_message.h)
   kLongReply = 90,     // args name, reply; only between nodes (node/ordered/long_replies.h)
   kKillScript = 91,    // no args; the nodes handle it
@@ -97,7 +98,11 @@ enum class Op : std::uint8_t {
   kNodeHeartbeat = 107,  // args fields; only between nodes (node/failover/monitor.h)
   kBackup = 108,         // only between nodes (node/backup/messages.h)
   kMembers = 109,        // only between nodes (node/members/messages.h)
+  kKeysRead = 110,  // args key hashes; only between nodes (node/eviction/access_tracker.h)
 };
+
+enum class RestorePolicy : std::uint8_t { kAppend = 1, kReplace, kFlush };  // of FUNCTION RESTORE
+enum class LibraryReport : std::uint8_t { kList, kDump, kStats };
 
 constexpr bool is_write(Op op) { return static_cast<std::uint8_t>(op) < 64; }
 constexpr bool is_once(Op op) { return op == Op::kOnce || op == Op::kUserOnce; }
@@ -123,6 +128,9 @@ enum CommandFlag : std::uint16_t {
   kReturnOld = 1 << 2,
   kKeepTtl = 1 << 3,
   kIfGreater = 1 << 4,
+  kIfEqual = 1 << 4,  // kSet
+  kEvicts = 1 << 4,  // kDel: for maxmemory
+  kHasAccess = 1 << 4,  // OBJECT IDLETIME and FREQ: number2 is the reply
   kIfLess = 1 << 5,
   kPersistTtl = 1 << 6,
   kExpectAbsent = 1 << 7,

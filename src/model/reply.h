@@ -14,7 +14,9 @@
 namespace kvorum {
 
 // How many errors clients were told, by ErrorCode.
-using ErrorCounts = std::array<std::uint64_t, kErrorCodes>;
+struct ErrorCounts : std::array<std::uint64_t, kErrorCodes> {
+  std::uint64_t total = 0;
+};
 
 struct Marks;
 struct Receipt;
@@ -39,6 +41,7 @@ class ReplyWriter {
   void error(const Error& error) {
     if (counts_ != nullptr) {
       ++(*counts_)[static_cast<std::size_t>(error.code)];
+      ++counts_->total;
     }
     put_error(error);
   }

@@ -56,6 +56,12 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
       front_->push_encoded(array);
     }
   }
+  void push_status(ByteView text) {
+    if (writer() != nullptr) {
+      front_->push_status(text);
+    }
+  }
+  void mute(std::uint64_t replies) { front_->mute(replies); }
   void omit_reply() { --requests_; }
   void set_protocol(int version) { front_->set_protocol(version); }
   void close_after_replies() { closing_ = true; }

@@ -1,7 +1,13 @@
 #include "net/listener.h"
 
 #include <spdlog/spdlog.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
 
+#include <boost/asio/local/stream_protocol.hpp>
+#include <cerrno>
+#include <filesystem>
 #include <string>
 #include <utility>
 
@@ -46,6 +52,38 @@ Result<void> Listener::open(const Address& address) {
   return {};
 }
 
+Result<void> Listener::open_unix(const std::string& path) {
+  using Local = asio::local::stream_protocol;
+  if (path.size() >= sizeof(sockaddr_un::sun_path)) {
+    return fail(ErrorCode::kConfig, "the socket path {} is too long", path);
+  }
+  const Local::endpoint endpoint(path);
+  ErrorOf failed;
+  asio::basic_stream_socket<Local, Executor>(acceptor_.get_executor()).connect(endpoint, failed);
+  if (std::error_code ignored;
+      failed == asio::error::connection_refused && std::filesystem::is_socket(path, ignored)) {
+    std::filesystem::remove(path, ignored);
+  }
+  asio::basic_socket_acceptor<Local, Executor> local(acceptor_.get_executor());
+  if (!local.open(Local(), failed) && !local.bind(endpoint, failed)) {
+    path_ = path;
+    failed.assign(::chmod(path.c_str(), S_IRWXU | S_IRWXG) == 0 ? 0 : errno,
+                  boost::system::system_category());
+  }
+  // Sessions use only the descriptor, so the protocol of its wrapper does not matter.
+  if (failed || local.listen(kBacklog, failed) || acceptor_.assign(Tcp::v4(), local.release(), failed)) {
+    return fail(ErrorCode::kConfig, "cannot listen on {}: {}", path, failed.message());
+  }
+  return {};
+}
+
+void Listener::remove_socket_file() {
+  if (!path_.empty()) {
+    ::unlink(path_.c_str());
+    path_.clear();
+  }
+}
+
 void Listener::start(std::function<void(Socket)> accept) {
   accept_ = std::move(accept);
   accept_next();
@@ -55,6 +93,7 @@ void Listener::close() {
   ErrorOf ignored;
   acceptor_.close(ignored);
   retry_.cancel();
+  remove_socket_file();
 }
 
 void Listener::accept_next() {

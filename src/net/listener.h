@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <string>
 
 #include "base/error.h"
 #include "net/log_limit.h"
@@ -14,20 +15,25 @@ namespace kvorum::net {
 class Listener {
  public:
   explicit Listener(Loop& loop) : acceptor_(loop.io()), retry_(loop.io()) {}
+  ~Listener() { remove_socket_file(); }
 
   // Binds and listens; connections wait in the system's queue until start().
   Result<void> open(const Address& address);
+  // Owner and group may connect. It replaces the socket of a process that has ended.
+  Result<void> open_unix(const std::string& path);
   void start(std::function<void(Socket)> accept);
   void close();
   std::uint16_t port() const { return port_; }
 
  private:
   void accept_next();
+  void remove_socket_file();
 
   Acceptor acceptor_;
   Timer retry_;
   LogLimit log_limit_;
   std::uint16_t port_ = 0;
+  std::string path_;
   std::function<void(Socket)> accept_;
 };
 

@@ -53,7 +53,7 @@ class Server::Impl {
   ClientPort& clients(node::ConnId conn) { return *clients_[ClientPort::number_of(conn)]; }
   const ClientPort& clients(std::size_t number) const { return *clients_[number]; }
   void pause(bool on);
-  const node::ClientFigures& figures() const { return figures_; }
+  node::ClientFigures& figures() { return figures_; }
   const PeerPort& peers() const { return peers_; }
   PeerLink* link(NodeId node);
 
@@ -500,6 +500,33 @@ void Server::broadcast(std::span<const node::ConnId> conns, std::span<const Byte
       session->push_encoded(array);
     }
   }
+}
+
+void Server::push_status(node::ConnId conn, ByteView text) {
+  auto& port = impl_->clients(conn);
+  if (auto* const session = port.find(conn)) {
+    port.mark_dirty(*session);
+    session->push_status(text);
+  }
+}
+
+void Server::mute(node::ConnId conn, std::uint64_t replies) {
+  if (auto* const session = impl_->clients(conn).find(conn)) {
+    session->mute(replies);
+  }
+}
+
+node::ClientSocket Server::socket(node::ConnId conn) {
+  const auto* const session = impl_->clients(conn).find(conn);
+  return session == nullptr ? node::ClientSocket()
+                            : node::ClientSocket{local_address(session->socket()), session->socket()};
+}
+
+std::uint64_t Server::error_replies() const { return impl_->figures().errors.total; }
+
+void Server::reset_figures() {
+  auto& figures = impl_->figures();
+  figures = {.connected = figures.connected, .limit = figures.limit};
 }
 
 void Server::set_protocol(node::ConnId conn, int version) {

@@ -42,6 +42,7 @@ struct FrontPort {
   std::string refusal;  // what a client beyond max_clients is sent
   node::Door door = node::Door::kLogin;
   std::string plain_refusal = {};  // what a client is sent that speaks no TLS where it must
+  std::string path = {};  // of a Unix socket, in place of the address; it has no TLS
 };
 
 struct ServerOptions {
@@ -105,13 +106,18 @@ class Server final : public node::Connections {
   void omit_reply(node::ConnId conn) override;
   ReplyWriter* push(node::ConnId conn, std::size_t elements) override;
   void broadcast(std::span<const node::ConnId> conns, std::span<const ByteView> elements) override;
+  void push_status(node::ConnId conn, ByteView text) override;
+  void mute(node::ConnId conn, std::uint64_t replies) override;
   void set_protocol(node::ConnId conn, int version) override;
   void close_after_replies(node::ConnId conn) override;
   void cut(node::ConnId conn) override;
   std::size_t unread(node::ConnId conn) override;
   void pause(bool on) override;
   bool has_room(node::ConnId conn) override;
+  node::ClientSocket socket(node::ConnId conn) override;
   node::ClientFigures figures() const override;
+  std::uint64_t error_replies() const override;
+  void reset_figures() override;
 
  private:
   class Impl;

@@ -4,6 +4,7 @@
 #include <netinet/tcp.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -56,10 +57,18 @@ void NativeSocket::close() {
   }
 }
 
-std::string remote_address(int socket) {
+namespace {
+
+std::string address_of(int socket, decltype(&::getsockname) get_name) {
+  sockaddr_un local{};
+  auto size = static_cast<socklen_t>(sizeof local - 1);
+  if (::getsockname(socket, reinterpret_cast<sockaddr*>(&local), &size) == 0 &&
+      local.sun_family == AF_UNIX) {
+    return std::string(static_cast<const char*>(local.sun_path)) + ":0";
+  }
   Tcp::endpoint end;
-  auto size = static_cast<socklen_t>(end.capacity());
-  if (getpeername(socket, end.data(), &size) != 0) {
+  size = static_cast<socklen_t>(end.capacity());
+  if (get_name(socket, end.data(), &size) != 0) {
     return {};
   }
   end.resize(size);
@@ -67,6 +76,11 @@ std::string remote_address(int socket) {
   return end.address().is_v6() ? fmt::format("[{}]:{}", host, end.port())
                                : fmt::format("{}:{}", host, end.port());
 }
+
+}  // namespace
+
+std::string local_address(int socket) { return address_of(socket, ::getsockname); }
+std::string remote_address(int socket) { return address_of(socket, ::getpeername); }
 
 std::size_t raise_file_limit(std::size_t wanted) {
   rlimit limit{};

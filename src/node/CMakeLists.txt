@@ -54,6 +54,9 @@ kvorum_library(node
           members/controller.cc members/member_change.cc members/member_plan.cc
           members/members_command.cc members/messages.cc members/module.cc members/observer.cc
           members/placement_plan.cc members/recovery.cc members/recovery_plan.cc
+          eviction/access_table.cc eviction/access_tracker.cc eviction/evictor.cc
+          eviction/memory_limit.cc eviction/module.cc eviction/policy.cc
+          dispatch/client_pause.cc dispatch/command_feed.cc stats/command_stats.cc
   DEPS base model access raft dynamo rdb kv store
   TESTS auth/auth_module_test.cc auth/cluster_password_test.cc auth/login_log_test.cc
         auth/user_directory_test.cc
@@ -80,4 +83,5 @@ kvorum_library(node
         tests/test_cluster.cc tests/transaction_test.cc tests/users_test.cc tests/version_test.cc
         tests/voters_test.cc tests/walk_test.cc
         backup/format_test.cc tests/backup_test.cc
-        members/plan_test.cc tests/members_test.cc)
+        members/plan_test.cc tests/members_test.cc
+        eviction/access_table_test.cc tests/eviction_test.cc)

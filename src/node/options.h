@@ -27,6 +27,7 @@ struct ProcessFigures {
   Duration cpu_user{};             // since then
   Duration cpu_system{};
   std::uint64_t resident_bytes = 0;
+  std::uint64_t peak_resident_bytes = 0;
   std::uint64_t open_files = 0;
   // Of the disk with the data. Nothing: there is none, or it can't tell.
   std::optional<std::uint64_t> free_bytes;

@@ -48,16 +48,18 @@ Replica::Replica(Options options, Connections& connections, Now now)
       query_({runtime_, sessions_, memory_, partitions_, cluster_, auth_, ordered_, leaderless_}),
       backup_({runtime_, sessions_, handlers_, partitions_, cluster_, ordered_, leaderless_}),
       members_({runtime_, handlers_, partitions_, cluster_, leaderless_}),
+      eviction_({runtime_, partitions_, cluster_, ordered_}),
       dispatch_({runtime_, sessions_, pipeline_, handlers_, disk_, partitions_, cluster_, auth_,
-                 ordered_, blocking_, leaderless_, query_, pubsub_}),
+                 ordered_, blocking_, leaderless_, query_, pubsub_, eviction_}),
       stats_({runtime_, sessions_, handlers_, disk_, memory_, partitions_, statistics_, cluster_,
-              auth_, ordered_, leaderless_, members_, dispatch_, pubsub_}),
+              auth_, ordered_, leaderless_, members_, dispatch_, pubsub_, eviction_}),
       failover_({runtime_, sessions_, pipeline_, handlers_, partitions_, cluster_, auth_.authorizer,
                  dispatch_, stats_.readiness}) {
   options_.kv.translate = auth_.authorizer.script_translator();
   options_.kv.take_denials = [this] { return auth_.authorizer.take_script_denials(); };
   options_.kv.subscribers = &pubsub_.subscribers;
   options_.kv.script_directory = &ordered_.script_directory;
+  options_.kv.is_out_of_memory = [this] { return eviction_.limit.is_exhausted(); };
   memory_.add(partitions_);
 }
 
@@ -222,7 +224,7 @@ void Replica::step(dynamo::Message message, Now now) {
 void Replica::step(const Query& query, Now now) {
   runtime_.set_now(now);
   if (!blocking_.scheduler.on_query(query) && !failover_.on_query(query) &&
-      !pubsub_.relay.on_query(query) && !backup_.on_query(query)) {
+      !pubsub_.relay.on_query(query) && !backup_.on_query(query) && !eviction_.access.on_query(query)) {
     drains_all_ = true;
     if (!members_.on_query(query)) {
       query_.server.on_query(query);
@@ -315,6 +317,7 @@ void Replica::drain(Output& out, Now now) {
   runtime_.set_now(now);
   store::Batch batch;
   failover_.drain();
+  dispatch_.pause.tick();
   runtime_.resume_yielded();
   query_.server.continue_scans();
   pubsub_.announce_commits();
@@ -341,7 +344,7 @@ void Replica::drain(Output& out, Now now) {
     out.wake_at = std::min(out.wake_at, partition->wake_at());
   }
   out.wake_at =
-      std::min({out.wake_at, blocking_.wake_at(), failover_.wake_at(), backup_.wake_at()});
+      std::min({out.wake_at, blocking_.wake_at(), failover_.wake_at(), backup_.wake_at(), dispatch_.pause.wake_at()});
   memory_.drain(out);
   cluster_.faults.drain(out, now);
   members_.command.drain(out);
@@ -410,6 +413,7 @@ bool Replica::run_round(Output& out, store::Batch& batch, bool first) {
   pubsub_.deliver();
   leaderless_.coordinator.drain(out, batch);
   blocking_.drain();
+  eviction_.drain();
   pipeline_.advance_woken();
   backup_.drain(out);
   return leaderless_.coordinator.holds() || runtime_.has_woken() ||

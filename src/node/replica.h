@@ -17,6 +17,7 @@
 #include "node/commands/arguments.h"
 #include "node/disk.h"
 #include "node/dispatch/module.h"
+#include "node/eviction/module.h"
 #include "node/failover/module.h"
 #include "node/leaderless/module.h"
 #include "node/members/module.h"
@@ -112,6 +113,7 @@ class Replica final : public Node {
   QueryModule query_;
   BackupModule backup_;
   MembersModule members_;
+  EvictionModule eviction_;
   DispatchModule dispatch_;
   StatsModule stats_;
   FailoverModule failover_;

@@ -1,6 +1,8 @@
 #include "rdb/payload.h"
 
 #include "base/work.h"
+#include "rdb/input.h"
+#include "rdb/writer.h"
 
 namespace kvorum::rdb {
 namespace {
@@ -14,11 +16,14 @@ std::uint64_t payload_checksum(ByteView bytes) {
   return checksum.value();
 }
 
-}  // namespace
+struct PayloadBody {
+  unsigned version = 0;
+  ByteView bytes;
+};
 
-std::optional<EncodedValue> open_payload(ByteView payload) {
+std::optional<PayloadBody> checked_body(ByteView payload) {
   constexpr auto kFooterBytes = sizeof(std::uint16_t) + sizeof(std::uint64_t);
-  if (payload.size() <= kFooterBytes) {
+  if (payload.size() < kFooterBytes) {
     return std::nullopt;
   }
   Reader footer(payload.substr(payload.size() - kFooterBytes));
@@ -27,8 +32,52 @@ std::optional<EncodedValue> open_payload(ByteView payload) {
   if (!is_known_version(version) || footer.fixed<std::uint64_t>() != payload_checksum(summed)) {
     return std::nullopt;
   }
-  return EncodedValue{static_cast<Encoding>(payload.front()), version,
-                      payload.substr(1, payload.size() - 1 - kFooterBytes)};
+  return PayloadBody{version, payload.substr(0, payload.size() - kFooterBytes)};
+}
+
+}  // namespace
+
+std::optional<EncodedValue> open_payload(ByteView payload) {
+  const auto body = checked_body(payload);
+  if (!body || body->bytes.empty()) {
+    return std::nullopt;
+  }
+  return EncodedValue{static_cast<Encoding>(payload.front()), body->version, body->bytes.substr(1)};
+}
+
+Bytes library_payload(const std::vector<ByteView>& texts) {
+  constexpr std::uint16_t kFirstVersionWithFunctions = 10;
+  Bytes payload;
+  for (const auto text : texts) {
+    put_fixed(payload, Opcode::kLibrary);
+    put_string(payload, text);
+  }
+  put_fixed(payload, kFirstVersionWithFunctions);
+  put_fixed(payload, payload_checksum(payload));
+  return payload;
+}
+
+Result<std::vector<Bytes>> open_library_payload(ByteView payload, std::size_t max_text_bytes) {
+  const auto body = checked_body(payload);
+  if (!body) {
+    return fail(ErrorCode::kGeneric, "payload version or checksum are wrong");
+  }
+  const ReadOptions options{max_text_bytes};
+  Input input(body->bytes, options);
+  std::vector<Bytes> texts;
+  for (ValueInfo all; !input.rest().empty();) {
+    if (input.fixed<Opcode>() != Opcode::kLibrary) {
+      return fail(ErrorCode::kGeneric, "given type is not a function");
+    }
+    Bytes buffer;
+    input.count(all, texts.emplace_back(input.string(buffer)).size());
+    if (!input.ok()) {
+      return input.error().code == ErrorCode::kTooLong
+                 ? fail(ErrorCode::kTooLong)
+                 : fail(ErrorCode::kGeneric, "can not read payload");
+    }
+  }
+  return texts;
 }
 
 void seal_payload(Bytes& payload) {

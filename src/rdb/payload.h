@@ -2,6 +2,7 @@
 #pragma once
 
 #include <optional>
+#include <vector>
 
 #include "rdb/value_reader.h"
 
@@ -12,5 +13,9 @@ std::optional<EncodedValue> open_payload(ByteView payload);
 
 // Completes a payload that has its encoding and value, with the oldest version that fits.
 void seal_payload(Bytes& payload);
+
+// The payload of FUNCTION DUMP and RESTORE, which has the texts of libraries.
+Bytes library_payload(const std::vector<ByteView>& texts);
+Result<std::vector<Bytes>> open_library_payload(ByteView payload, std::size_t max_text_bytes);
 
 }  // namespace kvorum::rdb

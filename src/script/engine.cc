@@ -89,6 +89,9 @@ class Interpreter {
     if ((*compiled)->read_only) {
       host.forbid_writes();
     }
+    if ((*compiled)->allows_oom) {
+      host.allow_oom();
+    }
     state_.begin(&host, memory_limit, true);
     auto error = protect([&] {
       if (script.function.empty()) {

@@ -34,6 +34,8 @@ class Host {
   virtual void log(int level, ByteView message) = 0;
   // The script's first line has the flag no-writes.
   virtual void forbid_writes() = 0;
+  // It has the flag allow-oom.
+  virtual void allow_oom() {}
   // Polled after every few microseconds of work.
   virtual bool must_stop() = 0;
 };

@@ -11,15 +11,15 @@ constexpr std::size_t kMaxNumberText = 24;  // type, sign, 19 digits, CR LF
 
 // A text of several lines would forge replies, so line ends in it become blanks.
 void RespWriter::line(char type, ByteView text) {
-  out_.push_back(type);
-  const auto start = out_.size();
-  out_.append(text);
+  out_->push_back(type);
+  const auto start = out_->size();
+  out_->append(text);
   if (text.find_first_of(ByteView("\r\n", 2)) != ByteView::npos) {
-    for (auto i = start; i < out_.size(); ++i) {
-      out_[i] = out_[i] == '\r' || out_[i] == '\n' ? ' ' : out_[i];
+    for (auto i = start; i < out_->size(); ++i) {
+      (*out_)[i] = (*out_)[i] == '\r' || (*out_)[i] == '\n' ? ' ' : (*out_)[i];
     }
   }
-  out_.append("\r\n", 2);
+  out_->append("\r\n", 2);
 }
 
 void RespWriter::number(char type, std::int64_t value) {
@@ -33,12 +33,12 @@ void RespWriter::number(char type, std::int64_t value) {
   }
   *end++ = '\r';
   *end++ = '\n';
-  out_.append(text, static_cast<std::size_t>(end - text));
+  out_->append(text, static_cast<std::size_t>(end - text));
 }
 
 void RespWriter::status(ByteView text) {
   if (text == "OK") {
-    out_.append("+OK\r\n", 5);
+    out_->append("+OK\r\n", 5);
   } else {
     line('+', text);
   }
@@ -52,33 +52,33 @@ void RespWriter::integer(std::int64_t value) {
 
 void RespWriter::bulk(ByteView bytes) {
   number('$', static_cast<std::int64_t>(bytes.size()));
-  if (bytes.size() > out_.capacity()) {  // else what follows a long value would move it again
+  if (bytes.size() > out_->capacity()) {  // else what follows a long value would move it again
     constexpr std::size_t kSparePart = 16;
-    out_.reserve(out_.size() + bytes.size() + bytes.size() / kSparePart);
+    out_->reserve(out_->size() + bytes.size() + bytes.size() / kSparePart);
   }
-  out_.append(bytes);
-  out_.append("\r\n", 2);
+  out_->append(bytes);
+  out_->append("\r\n", 2);
   count(0);
 }
 
 void RespWriter::bulk_parts(std::span<const ByteView> parts) {
   const auto size = total_size(parts);
   number('$', static_cast<std::int64_t>(size));
-  out_.reserve(out_.size() + size + 2);
+  out_->reserve(out_->size() + size + 2);
   for (const auto part : parts) {
-    out_.append(part);
+    out_->append(part);
   }
-  out_.append("\r\n", 2);
+  out_->append("\r\n", 2);
   count(0);
 }
 
 void RespWriter::nil() {
-  out_.append(resp3_ ? ByteView("_\r\n") : ByteView("$-1\r\n"));
+  out_->append(resp3_ ? ByteView("_\r\n") : ByteView("$-1\r\n"));
   count(0);
 }
 
 void RespWriter::nil_array() {
-  out_.append(resp3_ ? ByteView("_\r\n") : ByteView("*-1\r\n"));
+  out_->append(resp3_ ? ByteView("_\r\n") : ByteView("*-1\r\n"));
   count(0);
 }
 
@@ -105,7 +105,20 @@ void RespWriter::array(std::size_t elements) {
   count(elements);
 }
 
+void RespWriter::mute(std::uint64_t replies) {
+  Bytes().swap(discarded_);
+  muted_until_ = replies == 0 ? 0 : replies_ + replies;
+  out_ = replies == 0 ? &client_ : &discarded_;
+}
+
+void RespWriter::push_status(ByteView text) {
+  out_ = &client_;
+  --replies_;
+  status(text);
+}
+
 void RespWriter::push(std::size_t elements) {
+  out_ = &client_;
   number(resp3_ ? '>' : '*', static_cast<std::int64_t>(elements));
   --replies_;  // cancels the count at its last element
   count(elements);

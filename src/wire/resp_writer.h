@@ -9,7 +9,9 @@ namespace kvorum::wire {
 
 class RespWriter final : public ReplyWriter {
  public:
-  explicit RespWriter(Bytes& out) : out_(out) {}
+  explicit RespWriter(Bytes& out) : client_(out), out_(&out) {}
+
+  RespWriter(const RespWriter&) = delete;
 
   void set_protocol(int version) { resp3_ = version >= 3; }
 
@@ -32,16 +34,20 @@ class RespWriter final : public ReplyWriter {
       array(2);
     }
   }
-  void unframed(ByteView bytes) override { out_.append(bytes); }
+  void unframed(ByteView bytes) override { out_->append(bytes); }
 
   // Begins a message that answers no request, so it does not count among replies().
   void push(std::size_t elements);
   // A whole such message, given as a RESP2 array of bulk strings.
   void push_encoded(ByteView array) {
-    const auto start = out_.size();
-    out_.append(array);
-    out_[start] = resp3_ ? '>' : '*';
+    const auto start = client_.size();
+    client_.append(array);
+    client_[start] = resp3_ ? '>' : '*';
   }
+  // A whole such message that is one line.
+  void push_status(ByteView text);
+  // Discards so many of the next replies, which still count. Call it between two replies.
+  void mute(std::uint64_t replies);
 
   // Replies that are whole, elements of arrays not counted.
   std::uint64_t replies() const { return replies_; }
@@ -53,9 +59,15 @@ class RespWriter final : public ReplyWriter {
   void count(std::uint64_t elements) {
     pending_ = (pending_ == 0 ? 0 : pending_ - 1) + elements;
     replies_ += pending_ == 0 ? 1 : 0;
+    if (muted_until_ != 0 && pending_ == 0) [[unlikely]] {
+      mute(muted_until_ - replies_);
+    }
   }
 
-  Bytes& out_;
+  Bytes& client_;
+  Bytes discarded_;
+  Bytes* out_;  // one of these two
+  std::uint64_t muted_until_ = 0;  // a value of replies_; 0: not muted
   std::uint64_t replies_ = 0;
   std::uint64_t pending_ = 0;  // values that the open reply still lacks
   bool resp3_ = false;

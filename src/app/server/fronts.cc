@@ -116,6 +116,13 @@ std::vector<net::FrontPort> fronts_of(const ClusterConfig& config, const NodeCon
   return fronts;
 }
 
+net::FrontPort unix_socket_front(const std::string& path, const wire::RequestLimits& requests) {
+  return {.address = {},
+          .make = [requests](Bytes& out) { return std::make_unique<front::RespFront>(requests, out); },
+          .refusal = "-ERR max number of clients reached\r\n",
+          .path = path};
+}
+
 void log_fronts(const NodeConfig& node) {
   if (node.http_port != 0) {
     spdlog::info("HTTP on port {}", node.http_port);

@@ -23,6 +23,8 @@ std::vector<net::FrontPort> fronts_of(const ClusterConfig& config, const NodeCon
 // Whether nothing but this machine reaches who listens there.
 bool is_loopback(const std::string& bind);
 
+net::FrontPort unix_socket_front(const std::string& path, const wire::RequestLimits& requests);
+
 // Names the ports in the log.
 void log_fronts(const NodeConfig& node);
 

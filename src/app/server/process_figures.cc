@@ -24,6 +24,7 @@ node::ProcessFigures process_figures(std::int64_t start_seconds, const std::stri
   if (getrusage(RUSAGE_SELF, &usage) == 0) {  // of all threads
     figures.cpu_user = duration_of(usage.ru_utime);
     figures.cpu_system = duration_of(usage.ru_stime);
+    figures.peak_resident_bytes = static_cast<std::uint64_t>(usage.ru_maxrss) * 1024;
   }
   std::ifstream statm("/proc/self/statm");
   std::uint64_t total_pages = 0;

@@ -45,6 +45,7 @@ struct ServerFlags {
   std::string bind;        // empty: the loopback address
   std::string bind_peers;  // empty: as `bind`; so is the next one
   std::string bind_http;
+  std::string unix_socket;
   std::vector<std::string> http_origins;
   std::string store;      // empty: as the configuration says
   std::string log_level;  // empty: as the configuration says
@@ -149,6 +150,9 @@ net::ServerOptions server_options(const ServerFlags& flags, const ClusterConfig&
   options.tls = {config.tls, config.clients_prove, config.peer_secret, config.tls_required};
   options.fronts =
       fronts_of(config, self, {flags.bind, flags.bind_http}, flags.http_origins, requests);
+  if (!flags.unix_socket.empty()) {
+    options.fronts.push_back(unix_socket_front(flags.unix_socket, requests));
+  }
   return options;
 }
 
@@ -388,6 +392,7 @@ void add_server_verb(CLI::App& app, int& exit_code) {
                      "Address to listen on for the other nodes; that of --bind if not named");
   server->add_option("--bind-http", flags->bind_http,
                      "Address to listen on for HTTP; that of --bind if not named");
+  server->add_option("--unix-socket", flags->unix_socket, "Also serve Redis clients on this Unix socket");
   server->add_option("--http-origin", flags->http_origins,
                      "Lets web pages of this origin, like http://localhost:8080, use HTTP (/v1/kv "
                      "and the older forms); * for all. May be repeated");

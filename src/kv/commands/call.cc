@@ -221,10 +221,11 @@ namespace {
 struct ScanOptions {
   std::size_t count = 10;
   std::optional<Glob> glob;
+  bool only_names = false;
 };
 
 // Nothing: that was answered.
-std::optional<ScanOptions> scan_options(const CallStep& step) {
+std::optional<ScanOptions> scan_options(const CallStep& step, Type type) {
   ScanOptions options;
   for (std::size_t i = 2; i < step.count(); i += 2) {
     const bool more = i + 1 < step.count();
@@ -240,6 +241,13 @@ std::optional<ScanOptions> scan_options(const CallStep& step) {
       options.count = static_cast<std::size_t>(std::min(*count, kScanRows));
     } else if (more && same_word(step.arg(i), "MATCH")) {
       options.glob.emplace(step.arg(i + 1));
+    } else if (step.command.has(kVersion6) && same_word(step.arg(i), "NOVALUES")) {
+      if (type != Type::kHash) {
+        refuse(step, "NOVALUES option can only be used in HSCAN");
+        return std::nullopt;
+      }
+      options.only_names = true;
+      --i;
     } else {
       refuse(step, ErrorCode::kSyntax);
       return std::nullopt;
@@ -259,7 +267,7 @@ void scan_elements(const CallStep& step, Type type) {
   if (!elements) {
     return;
   }
-  const auto options = elements->size() > 0 ? scan_options(step) : ScanOptions();
+  const auto options = elements->size() > 0 ? scan_options(step, type) : ScanOptions();
   if (!options) {
     return;
   }
@@ -282,10 +290,10 @@ void scan_elements(const CallStep& step, Type type) {
   }
   step.reply.array(2);
   step.reply.bulk(std::to_string(next));
-  step.reply.array(type == Type::kSet ? found.size() : 2 * found.size());
+  step.reply.array(type == Type::kSet || options->only_names ? found.size() : 2 * found.size());
   for (const auto& element : found) {
     step.reply.bulk(element.name);
-    if (type == Type::kHash) {
+    if (type == Type::kHash && !options->only_names) {
       step.reply.bulk(element.value);
     } else if (type == Type::kZset) {
       step.reply.bulk(format_double(element.score));

@@ -1,12 +1,13 @@
 // PFADD, PFCOUNT, PFMERGE: how many different elements, by the HyperLogLog that Redis has (Ertl:
 // New cardinality estimation algorithms for HyperLogLog sketches, arXiv:1702.01284). A string of 16
-// bytes and 16,384 registers of 6 bits, which Redis reads as one of its own.
+// bytes and 16,384 registers of 6 bits, or runs of registers while these are short. Redis reads both as its own.
 #include "kv/commands/hll.h"
 
 #include <algorithm>
 #include <array>
 #include <cmath>
 #include <cstring>
+#include <vector>
 
 #include "kv/commands/call.h"
 #include "kv/commands/execute.h"
@@ -87,9 +88,10 @@ Bytes pack(const Registers& registers) {
   return sketch;
 }
 
-// The form that Redis gives small counts: runs of registers, 00nnnnnn and 01nnnnnn nnnnnnnn of n +
-// 1 zeros, 1rrrrrnn of n + 1 times rank r + 1. False: damage.
-bool add_runs(ByteView runs, Registers& registers) {
+// The sparse form has runs of registers: 00nnnnnn and 01nnnnnn nnnnnnnn of n + 1 zeros, 1rrrrrnn of
+// n + 1 times rank r + 1. Visits the registers that are not zero. False: damage.
+template <class Visit>
+bool each_in_runs(ByteView runs, Visit visit) {
   std::size_t at = 0;
   while (!runs.empty()) {
     const auto first = static_cast<unsigned char>(runs[0]);
@@ -102,16 +104,71 @@ bool add_runs(ByteView runs, Registers& registers) {
         1 + (is_long   ? (first & 63U) << 8 | static_cast<unsigned char>(runs[1])
              : is_zero ? first & 63U
                        : first & 3U);
-    const auto rank = static_cast<std::uint8_t>(is_zero ? 0 : (first >> 2 & 31) + 1);
     if (count > kRegisters - at) {
       return false;
     }
-    for (const auto end = at + count; at < end; ++at) {
-      registers[at] = std::max(registers[at], rank);
+    for (std::size_t i = 0; i < count && !is_zero; ++i) {
+      visit(at + i, static_cast<std::uint8_t>((first >> 2 & 31) + 1));
     }
+    at += count;
     runs.remove_prefix(is_long ? 2 : 1);
   }
   return at == kRegisters;
+}
+
+bool add_runs(ByteView runs, Registers& registers) {
+  return each_in_runs(runs, [&](std::size_t at, std::uint8_t rank) {
+    registers[at] = std::max(registers[at], rank);
+  });
+}
+
+struct Register {
+  std::size_t index = 0;
+  std::uint8_t rank = 0;
+};
+
+// `used` is ordered by index. The result is dense if the runs would be too long.
+Bytes pack_used(const std::vector<Register>& used) {
+  constexpr std::size_t kMaxSparseBytes = 3000;
+  constexpr std::uint8_t kMaxSparseRank = 32;
+  auto sketch = dense_header();
+  sketch[kDenseMagic.size() - 1] = 1;
+  std::size_t next = 0;
+  const auto skip_to = [&](std::size_t index) {
+    if (const auto zeros = index - next; zeros > 64) {
+      sketch += {static_cast<char>(0x40 | (zeros - 1) >> 8), static_cast<char>(zeros - 1)};
+    } else if (zeros > 0) {
+      sketch += static_cast<char>(zeros - 1);
+    }
+  };
+  bool fits = true;
+  for (const auto& [index, rank] : used) {
+    const auto run = 0x80U | (rank - 1U) << 2;
+    const auto last = static_cast<unsigned char>(sketch.back());
+    if (index == next && index > 0 && (last & ~3U) == run && (last & 3U) < 3) {
+      ++sketch.back();
+    } else {
+      skip_to(index);
+      sketch += static_cast<char>(run);
+    }
+    next = index + 1;
+    fits = fits && rank <= kMaxSparseRank;
+  }
+  skip_to(kRegisters);
+  if (fits && sketch.size() <= kMaxSparseBytes) {
+    return sketch;
+  }
+  Registers registers{};
+  for (const auto& [index, rank] : used) {
+    registers[index] = rank;
+  }
+  return pack(registers);
+}
+
+Register register_of(ByteView element) {
+  const auto hash = murmur(element);
+  const auto rest = hash >> kIndexBits | std::uint64_t{1} << kRankBits;
+  return {hash % kRegisters, static_cast<std::uint8_t>(std::countr_zero(rest) + 1)};
 }
 
 void add_sketch(ByteView sketch, Registers& registers) {
@@ -207,6 +264,38 @@ void store_sketch(const CallStep& step, ByteView key, ByteView sketch) {
                    spot.row != nullptr ? step.table.deadline(*spot.row) : std::nullopt);
 }
 
+// Earlier cluster versions store only dense sketches.
+bool may_stay_sparse(const CallStep& step, ByteView key) {
+  const auto* row = step.table.find(key);
+  return step.command.has(kVersion6) &&
+         (row == nullptr || (row->stored_type() == Type::kString && is_sparse(row->value())));
+}
+
+void add_to_sparse(const CallStep& step) {
+  const auto* row = step.table.find(step.arg(0));
+  std::vector<Register> used;
+  const auto collect = [&](std::size_t index, std::uint8_t rank) { used.push_back({index, rank}); };
+  if (row != nullptr && !each_in_runs(row->value().substr(kSketchHead), collect)) {
+    return refuse(step, "Corrupted HLL object detected");
+  }
+  work::charge(8 * std::ssize(used));
+  bool changes = row == nullptr;
+  for (std::size_t i = 1; i < step.count(); ++i) {
+    const auto added = register_of(step.arg(i));
+    auto at = std::ranges::lower_bound(used, added.index, {}, &Register::index);
+    if (at == used.end() || at->index != added.index) {
+      work::charge(std::ssize(used) / 4);
+      at = used.insert(at, {added.index, 0});
+    }
+    changes = changes || added.rank > at->rank;
+    at->rank = std::max(at->rank, added.rank);
+  }
+  if (changes) {
+    store_sketch(step, step.arg(0), pack_used(used));
+  }
+  step.reply.integer(changes ? 1 : 0);
+}
+
 std::optional<Registers> registers_of(ByteView sketch) {
   Registers registers{};
   if (is_dense(sketch)) {
@@ -227,17 +316,18 @@ bool is_same_sketch(ByteView first, ByteView second) {
 namespace calls {
 
 void pfadd(const CallStep& step) {
+  if (may_stay_sparse(step, step.arg(0))) {
+    return add_to_sparse(step);
+  }
   auto sketch = dense_copy(step, step.arg(0));
   if (!sketch) {
     return;
   }
   bool changes = step.table.find(step.arg(0)) == nullptr;
   for (std::size_t i = 1; i < step.count(); ++i) {
-    const auto hash = murmur(step.arg(i));
-    const auto rest = hash >> kIndexBits | std::uint64_t{1} << kRankBits;
-    const auto rank = static_cast<std::uint8_t>(std::countr_zero(rest) + 1);
-    if (const auto held = register_at(*sketch, hash % kRegisters); rank > held) {
-      flip_register_bits(*sketch, hash % kRegisters, rank ^ held);
+    const auto [index, rank] = register_of(step.arg(i));
+    if (const auto held = register_at(*sketch, index); rank > held) {
+      flip_register_bits(*sketch, index, rank ^ held);
       changes = true;
     }
   }
@@ -259,12 +349,20 @@ void pfcount(const CallStep& step) {
 
 void pfmerge(const CallStep& step) {
   Registers registers{};
+  bool sparse = true;
   for (std::size_t i = 0; i < step.count(); ++i) {
     if (!add_key(step, step.arg(i), registers)) {
       return;
     }
+    sparse = sparse && may_stay_sparse(step, step.arg(i));
   }
-  store_sketch(step, step.arg(0), pack(registers));
+  std::vector<Register> used;
+  for (std::size_t index = 0; sparse && index < kRegisters; ++index) {
+    if (registers[index] != 0) {
+      used.push_back({index, registers[index]});
+    }
+  }
+  store_sketch(step, step.arg(0), sparse ? pack_used(used) : pack(registers));
   step.reply.status("OK");
 }
 

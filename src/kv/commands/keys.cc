@@ -108,7 +108,8 @@ void copy(const CallStep& step) {
 void object(const CallStep& step) {
   const auto* row = step.table.find(step.arg(1));
   const auto word = upper(step.arg(0));
-  if (word != "ENCODING" && word != "REFCOUNT" && word != "IDLETIME") {
+  const bool asks_frequency = word == "FREQ" && step.command.has(kVersion6);
+  if (word != "ENCODING" && word != "REFCOUNT" && word != "IDLETIME" && !asks_frequency) {
     return refuse(step, fmt::format("unknown subcommand '{}'. Try ENCODING, IDLETIME or REFCOUNT.",
                                     printable(step.arg(0))));
   }
@@ -122,7 +123,13 @@ void object(const CallStep& step) {
   if (word == "ENCODING") {
     return step.reply.bulk(encoding_of(*row, step.table));
   }
-  step.reply.integer(word == "REFCOUNT" ? 1 : 0);
+  const bool is_tracked = step.command.has(kHasAccess);
+  if (asks_frequency && !is_tracked) {
+    return refuse(step,
+                  "An LFU maxmemory policy is not selected, access frequency not tracked. Scripts "
+                  "and transactions cannot read it");
+  }
+  step.reply.integer(word == "REFCOUNT" ? 1 : is_tracked ? step.command.number2 : 0);
 }
 
 }  // namespace kvorum::kv::calls

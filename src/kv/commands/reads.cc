@@ -123,6 +123,7 @@ Arity arity(Op op) {
     case Op::kNodeHeartbeat:
     case Op::kBackup:
     case Op::kMembers:
+    case Op::kKeysRead:
     case Op::kLead:
     case Op::kHear:
     case Op::kWaitUpdate:
@@ -160,6 +161,7 @@ Arity arity(Op op) {
     case Op::kUserClient:
       return {1, 1};
     case Op::kSet:
+      return {2, 4};
     case Op::kExecRead:
       return {2, 3};
     case Op::kCatalogScript:
@@ -184,6 +186,7 @@ Arity arity(Op op) {
     case Op::kDel:
     case Op::kCatalogLibrary:
     case Op::kCatalogRemove:
+    case Op::kCatalogRestore:
     case Op::kMGet:
     case Op::kExists:
     case Op::kCall:
@@ -209,6 +212,7 @@ bool keys_fit(const Command& command) {
     case Op::kCatalogScript:
     case Op::kCatalogLibrary:
     case Op::kCatalogRemove:
+    case Op::kCatalogRestore:
     case Op::kLoadLibrary:
     case Op::kKnowsScripts:
       return true;
@@ -289,7 +293,7 @@ bool needs_values(const Command& command) {
     case Op::kAsk:
       return true;
     case Op::kSet:
-      return command.has(kReturnOld);
+      return command.has(kReturnOld) || command.has(kIfEqual);
     default:
       return false;
   }

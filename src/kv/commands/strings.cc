@@ -26,7 +26,7 @@ void invalid_expire(const WriteStep& step, ByteView name) {
 bool wants_string(const Command& command) {
   switch (command.op) {
     case Op::kSet:
-      return command.has(kReturnOld);
+      return command.has(kReturnOld) || command.has(kIfEqual);
     case Op::kAppend:
     case Op::kSetRange:
     case Op::kIncrBy:
@@ -101,7 +101,10 @@ void set(const Command& command, const WriteStep& step) {
   if (command.has(kReturnOld)) {
     reply_value(step, spot.row);
   }
-  if (!has_version(command, spot.row) ||
+  const bool differs =
+      command.has(kIfEqual) &&
+      (spot.row == nullptr || StringValue(step.table, spot.row).read() != command.args.back());
+  if (differs || !has_version(command, spot.row) ||
       command.has(spot.row != nullptr ? kIfAbsent : kIfPresent)) {
     if (!command.has(kReturnOld)) {
       step.reply.nil();
@@ -364,6 +367,7 @@ void run_write(const Command& command, const WriteStep& step) {
     case Op::kCatalogScript:
     case Op::kCatalogLibrary:
     case Op::kCatalogRemove:
+    case Op::kCatalogRestore:
     case Op::kCatalogFence:
       return change_catalog(command, step);
     case Op::kLoadScript:

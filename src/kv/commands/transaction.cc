@@ -29,6 +29,7 @@ bool may_transact(const Command& transaction) {
       case Op::kCatalogScript:
       case Op::kCatalogLibrary:
       case Op::kCatalogRemove:
+      case Op::kCatalogRestore:
       case Op::kCatalogFence:
       case Op::kLoadScript:
       case Op::kForgetScripts:

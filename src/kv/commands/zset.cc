@@ -143,17 +143,31 @@ void add(const CallStep& step, const AddOptions& options, std::size_t first) {
 }
 
 void reply_rank(const CallStep& step, bool from_last) {
+  const bool with_score = step.count() == 3;
+  if (step.count() > 3) {
+    return refuse(step, fmt::format("wrong number of arguments for '{}' command",
+                                    cmd::spec_of(step.command).name));
+  }
+  if (with_score && !same_word(step.arg(2), "WITHSCORE")) {
+    return refuse(step, ErrorCode::kSyntax);
+  }
   const auto set = elements_of(step, step.arg(0), Type::kZset);
   if (!set) {
     return;
   }
   const auto found = set->find(step.arg(1));
   if (!found) {
-    return step.reply.nil();
+    return with_score ? step.reply.nil_array() : step.reply.nil();
   }
   const auto rank =
       set->lower(found->score, [&](const Element& other) { return is_ahead(other, *found); });
+  if (with_score) {
+    step.reply.array(2);
+  }
   step.reply.integer(static_cast<std::int64_t>(from_last ? set->size() - 1 - rank : rank));
+  if (with_score) {
+    step.reply.real(format_double(found->score));
+  }
 }
 
 // Takes members off one end and answers them.

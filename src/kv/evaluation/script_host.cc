@@ -83,6 +83,9 @@ Result<ScriptHost::Source> ScriptHost::find_function() {
                 "Can not execute a script with write flag using *_ro command.");
   }
   may_write_ = writes;
+  ignores_maxmemory_ = std::any_of(functions.begin(), functions.end(), [&](const auto& function) {
+    return function.name == name && function.has("allow-oom");
+  });
   return Source{library->id, library->text, name};
 }
 
@@ -166,6 +169,13 @@ Result<Command> ScriptHost::translate(std::span<const ByteView> args, bool logs_
 Result<void> ScriptHost::prepare(Command& command) {
   if (is_write(command.op) && !may_write_) {
     return fail(ErrorCode::kGeneric, "Write commands are not allowed from read-only scripts.");
+  }
+  if (is_write(command.op) && !ignores_maxmemory_) {
+    const auto& is_out_of_memory = runner_.state_.options.is_out_of_memory;
+    if (cmd::spec_of(command).has(cmd::kDenyOom) && is_out_of_memory && is_out_of_memory()) {
+      return fail(ErrorCode::kOom);
+    }
+    ignores_maxmemory_ = true;
   }
   if (partitions_in_reach(command_) > 1) {
     bool here = command.op != Op::kKeys && command.op != Op::kScan && command.op != Op::kDbSize;

@@ -39,6 +39,7 @@ class ScriptHost final : private script::Host {
   Result<bool> may_run(std::span<const ByteView> args) override;
   void log(int level, ByteView message) override { runner_.supervisor_.log(level, message); }
   void forbid_writes() override { may_write_ = false; }
+  void allow_oom() override { ignores_maxmemory_ = true; }
   bool must_stop() override;
 
   Runner& runner_;
@@ -49,6 +50,7 @@ class ScriptHost final : private script::Host {
   Translate translate_;
   std::optional<std::int64_t> time_;  // constant while the script runs
   std::optional<Error> interruption_;
+  bool ignores_maxmemory_ = false;  // as in Redis, also once the script has written
 };
 
 }  // namespace kvorum::kv

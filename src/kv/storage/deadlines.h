@@ -31,6 +31,8 @@ class Deadlines {
   }
   std::optional<WallMs> first() const;
   Row* first_row() const { return heap_.front().row; }
+  std::size_t size() const { return heap_.size(); }
+  const Row* row_at(std::size_t at) const { return heap_[at].row; }
   // The keys of at most `limit` rows that are due, in no particular order.
   std::vector<Bytes> due_keys(WallMs now, std::size_t limit) const;
   const Expiring& expiring() const { return expiring_; }

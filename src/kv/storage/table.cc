@@ -233,6 +233,7 @@ bool Table::load(ByteView key, const StoredRow& stored, bool cold) {
   row.set_type(stored.type);
   row.set_version(stored.version);
   digest_ += fingerprint(row);
+  logical_bytes_ += logical_bytes(row);
   note_length(spot.ref, row);
   if (cold && large(row) == nullptr && Rows::worth_chilling(row)) {
     chill(rows_.find(spot.ref));
@@ -292,7 +293,7 @@ Rows Table::drop() {
   }
   deletions_.record_flush();
   deadlines_.clear();
-  digest_ = scrub_digest_ = 0;
+  digest_ = scrub_digest_ = logical_bytes_ = 0;
   dirty_.clear();
   dirty_bytes_ = dirty_chunk_bytes_ = 0;
   long_keys_.reset();
@@ -314,6 +315,7 @@ std::size_t Table::undo_bytes() const { return undo_ != nullptr ? undo_->bytes()
 void Table::after_change(const KeyRef& ref, Row& row, Version version, std::size_t bytes_before) {
   row.set_version(version);
   add_to_digest(ref, fingerprint(row));
+  logical_bytes_ += logical_bytes(row);
   note_length(ref, row);
   mark(ref, row, bytes_before);
 }

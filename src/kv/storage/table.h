@@ -137,6 +137,15 @@ class Table {
   std::size_t size() const { return rows_.live(); }
   std::uint64_t digest() const { return digest_; }
   std::size_t memory_bytes() const;
+  // What maxmemory counts: keys and values, in memory or cold, and a fixed amount for each key.
+  std::uint64_t logical_bytes() const { return logical_bytes_; }
+  std::size_t logical_bytes(const Row& row) const {
+    constexpr std::size_t kKeyOverhead = 48;
+    const auto* const collection = large(row);
+    return kKeyOverhead + row.key().size() +
+           (collection != nullptr ? collection->value_bytes() : row.value_size());
+  }
+  const Deadlines& deadlines() const { return deadlines_; }
   std::size_t undo_bytes() const;  // that the Undo objects hold
   std::optional<WallMs> next_deadline() const { return deadlines_.first(); }
   const Expiring& expiring() const { return deadlines_.expiring(); }
@@ -169,7 +178,10 @@ class Table {
   void note_before(const Spot& spot);
   void note_length(const KeyRef& ref, const Row& row);
   // Brackets of a change to a row that a reader sees before, or after it.
-  void before_change(const Spot& spot) { add_to_digest(spot.ref, -fingerprint(*spot.row)); }
+  void before_change(const Spot& spot) {
+ add_to_digest(spot.ref, -fingerprint(*spot.row));
+ logical_bytes_ -= logical_bytes(*spot.row);
+}
   void after_change(const KeyRef& ref, Row& row, Version version, std::size_t bytes_before);
   void add_to_digest(const KeyRef& ref, std::uint64_t amount) {
     digest_ += amount;
@@ -192,6 +204,7 @@ class Table {
   Deadlines deadlines_;
   Deletions deletions_;
   std::uint64_t digest_ = 0;
+  std::uint64_t logical_bytes_ = 0;
   std::uint64_t scrub_position_ = 0;
   std::uint64_t scrub_digest_ = 0;  // of the rows before that position, recomputed by the scrubber
   std::vector<DirtyRef> dirty_;

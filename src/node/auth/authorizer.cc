@@ -70,7 +70,7 @@ Denial Authorizer::denial_for(const access::User& user, const Parsed& parsed, Ar
 void Authorizer::audit(const Session& session, Handler handler, Args args) {
   const bool told =
       handler == Handler::kData || is_users_change(handler, args) || handler == Handler::kKvLead ||
-      handler == Handler::kKvRepair || handler == Handler::kSync ||
+      handler == Handler::kKvRepair || handler == Handler::kSync || handler == Handler::kMonitor ||
       ((handler == Handler::kKvMembers || handler == Handler::kKvRecover) && args.size() > 2) ||
       (handler == Handler::kKvBackup && same_word(args[1], "START")) ||
       ((handler == Handler::kKvKeyspace || handler == Handler::kKvFault) && args.size() > 2);
@@ -125,7 +125,7 @@ void Authorizer::log_script_denials(const Session& session, ByteView taken) {
 void Authorizer::log_denial(const Session& session, Denial::Reason reason, ByteView context,
                             std::string object) {
   deps_.denials.add({denied_object(reason), context, std::move(object), session.login.user->name,
-                     client_line(session, deps_.runtime.now().mono), 1, deps_.runtime.now().mono,
+                     client_line(session, deps_.sessions.connections(), deps_.runtime.now().mono), 1, deps_.runtime.now().mono,
                      deps_.runtime.now().mono});
 }
 

@@ -18,6 +18,7 @@
 #include "node/commands/rights.h"
 #include "node/runtime.h"
 #include "node/session/session.h"
+#include "node/session/sessions.h"
 
 namespace kvorum::node {
 
@@ -31,6 +32,7 @@ class Authorizer {
     UserStore& users;
     Quotas& quotas;
     DenialLog& denials;
+    Sessions& sessions;
   };
 
   explicit Authorizer(const Deps& deps) : deps_(deps) {}

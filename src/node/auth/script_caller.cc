@@ -102,7 +102,7 @@ kv::Translate script_commands(ByteView rights, std::size_t max_value_bytes,
     if (!parsed) {
       return tl::unexpected(std::move(parsed.error()));
     }
-    const auto denial = judge(user, *parsed, words);
+    const auto denial = judge(user, *parsed, words, true);
     if (denial.reason != Denial::Reason::kNone && refused.size() < kKeptRefused) {
       refused.push_back({denial.reason, printable(denial.object.substr(0, kShownWord))});
     }

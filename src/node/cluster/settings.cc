@@ -96,7 +96,7 @@ std::uint64_t ClusterSettings::version_in(const kv::Machine& group0) {
 
 Result<RequestPtr> ClusterSettings::make_change(Values values,
                                                 std::function<void()> on_stored) const {
-  if (!gate_.allows(kSettingsSince)) {
+  if (!can_change()) {
     return fail(ErrorCode::kRefused, "this setting is available once all nodes run this version");
   }
   return std::make_unique<SettingsChange>(changes_, std::move(values), std::move(on_stored));

@@ -32,6 +32,7 @@ class ClusterSettings {
   const Definition* find(ByteView name) const;
   ByteView value_of(const Definition& definition) const;
 
+  bool can_change() const { return gate_.allows(kSettingsSince); }
   // Adopts what group 0 has applied. Returns whether that differs.
   bool refresh();
   // The number of changes that group 0 has applied.

@@ -171,13 +171,8 @@ Result<std::vector<ByteView>> request_keys(const CommandSpec& command, Args requ
 }
 
 void reply_get_keys(Args request, ReplyWriter& reply) {
-  constexpr std::size_t kOnceWords = 3;  // KV.ONCE client-id sequence
-  request = unwrapped(request);
+  request = innermost(request);
   const auto* spec = request.empty() ? nullptr : find_command(request[0]);
-  if (spec != nullptr && spec->handler == Handler::kKvOnce && request.size() > kOnceWords) {
-    request = request.subspan(kOnceWords);
-    spec = find_command(request[0]);
-  }
   if (spec == nullptr) {
     return reply.error({ErrorCode::kGeneric, "Invalid command specified"});
   }

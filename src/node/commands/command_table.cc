@@ -20,6 +20,15 @@ std::span<const ByteView> unwrapped(std::span<const ByteView> args) {
   return args;
 }
 
+std::span<const ByteView> innermost(std::span<const ByteView> args) {
+  constexpr std::size_t kOnceWords = 3;  // KV.ONCE client-id sequence
+  args = unwrapped(args);
+  const auto* spec = args.empty() ? nullptr : find_command(args[0]);
+  return spec != nullptr && spec->handler == Handler::kKvOnce && args.size() > kOnceWords
+             ? unwrapped(args.subspan(kOnceWords))
+             : args;
+}
+
 ByteView upper_name(const CommandSpec& spec) {
   static const auto kNames = [] {
     std::vector<std::string> names;

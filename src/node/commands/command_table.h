@@ -18,6 +18,16 @@ std::size_t wrapper_words(std::span<const ByteView> args);
 // The command inside all wrappers; a wrapper that wraps nothing is left as it is.
 std::span<const ByteView> unwrapped(std::span<const ByteView> args);
 
+// The command inside all wrappers and KV.ONCE.
+std::span<const ByteView> innermost(std::span<const ByteView> args);
+// The row of the subcommand that `args` names, or else `spec` itself.
+inline const CommandSpec& row_of(const CommandSpec& spec, std::span<const ByteView> args) {
+  const auto* const subcommand = spec.subcommand_rank != UINT8_MAX && args.size() > 1
+                                     ? cmd::find_subcommand(spec, args[1])
+                                     : nullptr;
+  return subcommand != nullptr ? *subcommand : spec;
+}
+
 // `spec` is a row of command_table().
 ByteView upper_name(const CommandSpec& spec);
 

@@ -91,8 +91,8 @@ struct WordOption {
   CommandFlag flag;
   std::uint16_t excludes;
 };
-constexpr WordOption kSetWords[] = {{"NX", kIfAbsent, kIfPresent},
-                                    {"XX", kIfPresent, kIfAbsent},
+constexpr WordOption kSetWords[] = {{"NX", kIfAbsent, kIfPresent | kIfEqual},
+                                    {"XX", kIfPresent, kIfAbsent | kIfEqual},
                                     {"GET", kReturnOld, 0},
                                     {"KEEPTTL", kKeepTtl, kAnyTtl & ~kKeepTtl}};
 constexpr WordOption kGetExWords[] = {{"PERSIST", kPersistTtl, kAnyTtl & ~kPersistTtl}};
@@ -111,6 +111,13 @@ Result<void> read_options(const CommandSpec& spec, Args options, std::span<const
       command.flags |= ttl->flag;
       unit = ttl->unit;
       time = options[++i];
+      continue;
+    }
+    if (command.op == Op::kSet && same_word(options[i], "IFEQ") && i + 1 < options.size() &&
+        (command.flags & (kIfAbsent | kIfPresent | kIfEqual)) == 0) {
+      command.flags |= kIfEqual;
+      command.args.resize(3, "0");  // the tag
+      command.args.push_back(options[++i]);
       continue;
     }
     const WordOption* found = nullptr;
@@ -293,8 +300,23 @@ Result<void> decode_cas(const CommandSpec& spec, Args args, Command& command) {
   return {};
 }
 
+// payload [APPEND|REPLACE|FLUSH]
+Result<void> decode_function_restore(Args options, Command& command) {
+  const auto word = options.size() > 1 ? upper(options[1]) : "APPEND";
+  if (word != "APPEND" && word != "REPLACE" && word != "FLUSH") {
+    return fail(ErrorCode::kGeneric,
+                "Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.");
+  }
+  command.op = Op::kLoadLibrary;
+  command.number = static_cast<std::int64_t>(word == "APPEND"    ? RestorePolicy::kAppend
+                                             : word == "REPLACE" ? RestorePolicy::kReplace
+                                                                 : RestorePolicy::kFlush);
+  command.args = {options[0]};
+  return {};
+}
+
 // FUNCTION LOAD [REPLACE] text | LIST [LIBRARYNAME pattern] [WITHCODE] | DELETE name |
-// FLUSH [ASYNC|SYNC] | KILL
+// FLUSH [ASYNC|SYNC] | DUMP | RESTORE ... | STATS | KILL
 Result<void> decode_function(Args args, Command& command) {
   const auto word = upper(args[1]);
   const auto options = args.subspan(2);
@@ -324,11 +346,21 @@ Result<void> decode_function(Args args, Command& command) {
                     printable(options[i].substr(0, kQuotedBytes)));
       }
     }
+  } else if (word == "DUMP" || word == "STATS") {
+    command.op = Op::kLibraries;
+    command.number =
+        static_cast<std::int64_t>(word == "DUMP" ? LibraryReport::kDump : LibraryReport::kStats);
+    fits = options.empty();
+  } else if (word == "RESTORE") {
+    if (one || options.size() == 2) {
+      return decode_function_restore(options, command);
+    }
+    fits = false;
   } else if (word == "KILL" && options.empty()) {
     command.op = Op::kKillScript;
   } else {
     return fail(ErrorCode::kGeneric,
-                "unknown subcommand '{}'. Try LOAD, LIST, DELETE, FLUSH or KILL.",
+                "unknown subcommand '{}'. Try LOAD, LIST, DELETE, FLUSH, DUMP, RESTORE, STATS or KILL.",
                 printable(args[1].substr(0, kQuotedBytes)));
   }
   return fits ? Result<void>()

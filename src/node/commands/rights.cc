@@ -5,6 +5,7 @@
 
 #include "base/ascii.h"
 #include "base/check.h"
+#include "model/calls.h"
 
 namespace kvorum::node {
 namespace {
@@ -84,7 +85,7 @@ const ByteView* denied_by_sort(const access::Selector& selector, std::span<const
 const ByteView* denied_key(const access::Selector& selector, const cmd::KeySpecs& specs,
                            const Command& command, std::span<const ByteView> args) {
   using Kind = cmd::KeySpec::Kind;
-  const bool returns_old = command.op == Op::kSet && command.has(kReturnOld);
+  const bool returns_old = command.op == Op::kSet && (command.has(kReturnOld) || command.has(kIfEqual));
   const ByteView* denied = nullptr;
   for (const auto& spec : specs) {
     if (spec.kind == Kind::kNone || denied != nullptr) {
@@ -106,6 +107,32 @@ const ByteView* denied_key(const access::Selector& selector, const cmd::KeySpecs
     }
   }
   return denied;
+}
+
+// The table asks for more than Redis does on the keys of these commands. Scripts keep its rules,
+// because logs of cluster version 5 are replayed with them.
+cmd::KeySpecs keys_outside_scripts(const Command& command, const cmd::KeySpecs& in_table) {
+  const auto is_change = [](ByteView word) { return same_word(word, "SET") || same_word(word, "INCRBY"); };
+  if (command.op != Op::kCall) {
+    return in_table;
+  }
+  switch (static_cast<Call>(command.number)) {
+    case Call::bitfield:
+      return std::any_of(command.args.begin() + 1, command.args.end(), is_change)
+                 ? in_table
+                 : cmd::KeySpecs{cmd::key_at(1, cmd::kReads)};
+    case Call::bitop:
+      return {cmd::key_at(2, cmd::kWrites), cmd::keys_from(3, cmd::kReads)};
+    case Call::geoadd:
+    case Call::pfadd:
+      return {cmd::key_at(1, cmd::kWrites)};
+    case Call::geosearchstore:
+      return {cmd::key_at(1, cmd::kWrites), cmd::key_at(2, cmd::kReads)};
+    case Call::pfmerge:
+      return {cmd::key_at(1, cmd::kReadsWrites), cmd::keys_from(2, cmd::kReads)};
+    default:
+      return in_table;
+  }
 }
 
 // The first channel that the selector does not allow, or null.
@@ -151,15 +178,16 @@ const access::Catalog& catalog() {
   return kCatalog;
 }
 
-Denial judge(const access::User& user, const Parsed& parsed, std::span<const ByteView> args) {
+Denial judge(const access::User& user, const Parsed& parsed, std::span<const ByteView> args, bool in_script) {
   const auto& layout = catalog_layout();
   const auto place = layout.find(*parsed.spec, args);
   const auto& row = *layout.rows()[place];
-  const auto& keys = row.keys[0].kind != cmd::KeySpec::Kind::kNone ? row.keys : parsed.spec->keys;
+  const auto& in_table = row.keys[0].kind != cmd::KeySpec::Kind::kNone ? row.keys : parsed.spec->keys;
+  const auto keys = in_script ? in_table : keys_outside_scripts(parsed.command, in_table);
   const bool pubsub = parsed.spec->has(cmd::kPubSub);
   const ByteView* denied = nullptr;
   for (const auto& selector : user.selectors) {
-    if (!selector.commands[place]) {
+    if (!selector.may_run(place, args)) {
       continue;
     }
     const auto* key = pubsub ? denied_channel(selector, parsed, args)

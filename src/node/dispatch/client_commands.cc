@@ -25,11 +25,12 @@ void reset_settings(Session& session) {
   session.read_level.reset();
   session.write_level.reset();
   session.protocol = 2;
+  session.client.replies_off = session.client.no_touch = session.client.monitors = false;
 }
 
 constexpr ByteView kClientWords[] = {"GETNAME", "HELP",     "ID",           "INFO",     "LIST",
                                      "SETNAME", "SETINFO",  "NO-EVICT",     "NO-TOUCH", "KILL",
-                                     "UNBLOCK", "TRACKING", "TRACKINGINFO", "CACHING",  "GETREDIR"};
+                                     "UNBLOCK", "TRACKING", "TRACKINGINFO", "CACHING",  "GETREDIR", "PAUSE", "UNPAUSE", "REPLY"};
 constexpr ByteView kClientHelp[] = {
     "CLIENT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
     "GETNAME",
@@ -40,7 +41,7 @@ constexpr ByteView kClientHelp[] = {
     "    Return information about the current client connection.",
     "KILL <ip:port>",
     "    End the connection from there.",
-    "KILL (ID <client-id>|ADDR <ip:port>|USER <name>|TYPE <type>|SKIPME (YES|NO)) ...",
+    "KILL (ID <client-id>|ADDR <ip:port>|LADDR <ip:port>|USER <name>|TYPE <type>|SKIPME (YES|NO)) ...",
     "    End all connections of this node that fit, but for this one unless SKIPME is NO.",
     "LIST [TYPE (NORMAL|MASTER|REPLICA|PUBSUB) | ID <client-id> [<client-id> ...]]",
     "    Return information about the client connections of this node.",
@@ -54,9 +55,17 @@ constexpr ByteView kClientHelp[] = {
     "    Choose whether the next command is tracked, in OPTIN or OPTOUT mode.",
     "TRACKINGINFO|GETREDIR",
     "    Return this connection's tracking options, or the target of its REDIRECT.",
-    "SETINFO <option> <value>",
-    "    Accepted, without effect.",
-    "NO-EVICT|NO-TOUCH (ON|OFF)",
+    "PAUSE <milliseconds> [WRITE|ALL]",
+    "    Delay the commands of this node's clients.",
+    "UNPAUSE",
+    "    End a pause.",
+    "REPLY (ON|OFF|SKIP)",
+    "    Enable or disable replies, or skip that of the next command.",
+    "SETINFO (LIB-NAME|LIB-VER) <value>",
+    "    Set the client library's name or version for CLIENT LIST.",
+    "NO-TOUCH (ON|OFF)",
+    "    Keep this connection's reads from counting for LRU and LFU eviction.",
+    "NO-EVICT (ON|OFF)",
     "    Accepted, without effect.",
     "UNBLOCK <client-id> [TIMEOUT|ERROR]",
     "    Unblock a client of this node that waits in a blocking command.",
@@ -84,13 +93,15 @@ Result<ClientType> parse_client_type(ByteView text) {
 struct Victims {
   std::optional<ConnId> id;
   std::optional<ByteView> address;
+  std::optional<ByteView> local_address;
   std::optional<ByteView> user;
   std::optional<ClientType> type;
   bool skip_me = true;
 
-  bool has(const Session& session) const {
+  bool has(const Session& session, Connections& connections) const {
     return (!type || *type == type_of(session)) && (!id || *id == session.id) &&
            (!address || *address == session.address) &&
+           (!local_address || *local_address == connections.socket(session.id).local_address) &&
            (!user || (session.login.user != nullptr && *user == session.login.user->name));
   }
 };
@@ -111,6 +122,8 @@ Result<Victims> read_victims(Args filters, const access::Users& users) {
       victims.id = ConnId(*id);
     } else if (word == "ADDR") {
       victims.address = value;
+    } else if (word == "LADDR") {
+      victims.local_address = value;
     } else if (word == "USER") {
       if (users.find(value) == nullptr) {
         return fail(ErrorCode::kGeneric, "No such user '{}'",
@@ -150,6 +163,34 @@ void unblock_client(const Sessions& sessions, Args args, ReplyWriter& reply) {
   reply.integer(unblocked ? 1 : 0);
 }
 
+void set_library_info(Session& session, ByteView option, ByteView value, ReplyWriter& reply) {
+  const bool is_name = same_word(option, "LIB-NAME");
+  const auto shown = printable(option.substr(0, kShownWord));
+  if (!is_name && !same_word(option, "LIB-VER")) {
+    return refuse(reply, fmt::format("Unrecognized option '{}'", shown));
+  }
+  if (!check_client_name(value)) {
+    return refuse(reply,
+                  fmt::format("{} cannot contain spaces, newlines or special characters.", shown));
+  }
+  (is_name ? session.client.library_name : session.client.library_version) = value;
+  reply.status("OK");
+}
+
+void set_reply_mode(Session& session, ByteView mode, Connections& connections, ReplyWriter& reply) {
+  constexpr std::uint64_t kAllReplies = INT64_MAX;
+  auto& off = session.client.replies_off;
+  if (same_word(mode, "ON") || same_word(mode, "OFF")) {
+    off = same_word(mode, "OFF");
+    connections.mute(session.id, off ? kAllReplies : 0);
+  } else if (!same_word(mode, "SKIP")) {
+    return reply.error({ErrorCode::kSyntax, {}});
+  } else if (!off) {
+    connections.mute(session.id, 2);  // its own, and the next
+  }
+  reply.status("OK");
+}
+
 }  // namespace
 
 void ClientCommands::bind(Handlers& handlers) {
@@ -161,6 +202,7 @@ void ClientCommands::reset(Session& session, Args, ReplyWriter& reply) {
   reset_settings(session);
   logins_.reset(session);
   sessions_.connections().set_protocol(session.id, 2);
+  sessions_.connections().mute(session.id, 0);
   reply.status("RESET");
 }
 
@@ -181,10 +223,20 @@ void ClientCommands::client(Session& session, Args args, ReplyWriter& reply) {
     return reply.status("OK");
   }
   if (word == "SETINFO" && count == 4) {
+    return set_library_info(session, args[2], args[3], reply);
+  }
+  if (word == "REPLY" && count == 3) {
+    return set_reply_mode(session, args[2], sessions_.connections(), reply);
+  }
+  if (word == "PAUSE" && (count == 3 || count == 4)) {
+    return pause_.begin(args.subspan(2), reply);
+  }
+  if (word == "UNPAUSE" && count == 2) {
+    pause_.end();
     return reply.status("OK");
   }
   if (word == "INFO" && count == 2) {
-    return reply.bulk(client_line(session, runtime_.now().mono) + '\n');
+    return reply.bulk(client_line(session, sessions_.connections(), runtime_.now().mono) + '\n');
   }
   if (word == "MAINT_NOTIFICATIONS") {
     return maintenance_(session, args, reply);
@@ -200,6 +252,9 @@ void ClientCommands::client(Session& session, Args args, ReplyWriter& reply) {
   }
   if ((word == "NO-EVICT" || word == "NO-TOUCH") && count == 3) {
     const auto on = upper(args[2]);
+    if (word == "NO-TOUCH" && (on == "ON" || on == "OFF")) {
+      session.client.no_touch = on == "ON";
+    }
     return on == "ON" || on == "OFF" ? reply.status("OK") : reply.error({ErrorCode::kSyntax, {}});
   }
   if (word == "HELP" && count == 2) {
@@ -240,7 +295,7 @@ void ClientCommands::list(Args filter, ReplyWriter& reply) const {
   for (const auto& [id, one] : sessions_) {
     if ((!type || *type == type_of(*one)) &&
         (ids.empty() || std::find(ids.begin(), ids.end(), id) != ids.end())) {
-      lines[id] = client_line(*one, runtime_.now().mono) + '\n';
+      lines[id] = client_line(*one, sessions_.connections(), runtime_.now().mono) + '\n';
     }
   }
   std::string text;
@@ -260,7 +315,7 @@ void ClientCommands::kill(const Session& session, Args args, ReplyWriter& reply)
   }
   std::vector<ConnId> ended;
   for (const auto& [id, one] : sessions_) {
-    if (victims->has(*one) && (id != session.id || !victims->skip_me)) {
+    if (victims->has(*one, sessions_.connections()) && (id != session.id || !victims->skip_me)) {
       ended.push_back(id);
     }
   }

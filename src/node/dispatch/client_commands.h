@@ -5,6 +5,7 @@
 #include "node/auth/logins.h"
 #include "node/auth/user_store.h"
 #include "node/commands/arguments.h"
+#include "node/dispatch/client_pause.h"
 #include "node/runtime.h"
 #include "node/session/handlers.h"
 #include "node/session/session.h"
@@ -14,8 +15,8 @@ namespace kvorum::node {
 
 class ClientCommands {
  public:
-  ClientCommands(Runtime& runtime, Sessions& sessions, UserStore& users, Logins& logins)
-      : runtime_(runtime), sessions_(sessions), users_(users), logins_(logins) {}
+  ClientCommands(Runtime& runtime, Sessions& sessions, UserStore& users, Logins& logins, ClientPause& pause)
+      : runtime_(runtime), sessions_(sessions), users_(users), logins_(logins), pause_(pause) {}
   void bind(Handlers& handlers);
   void on_maint_notifications(Handlers::Reply handler) { maintenance_ = std::move(handler); }
 
@@ -31,6 +32,7 @@ class ClientCommands {
   Sessions& sessions_;
   UserStore& users_;
   Logins& logins_;
+  ClientPause& pause_;
   Handlers::Reply maintenance_;
 };
 

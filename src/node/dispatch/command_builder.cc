@@ -13,6 +13,9 @@ namespace {
 
 // Since which version of the cluster its nodes know the command.
 std::uint32_t known_since(const Command& command) {
+  if (has_version6_option(command)) {
+    return kFirstNamedVersion;
+  }
   return command.op == Op::kSet && tag_of(command) != 0 ? kTagsSince : cmd::spec_of(command).since;
 }
 

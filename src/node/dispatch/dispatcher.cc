@@ -17,6 +17,10 @@ void Dispatcher::dispatch(Session& session, Args args, Instant arrived) {
   }
   const auto word = session.transaction.is_open() ? transaction_word(args) : ByteView();
   if (auto admitted = admit(session, args, !word.empty(), pending); !admitted) {
+    if (pending.row == nullptr) {
+      note_command(session, find_command(args[0]), args, pending);
+    }
+    pending.rejected = true;
     word == "EXEC" ? void(session.transaction = {}) : session.transaction.refuse();
     pending.request = std::make_unique<Refusal>(deps_.sessions, std::move(admitted.error()));
     enqueue(session, pending, {});
@@ -35,7 +39,39 @@ void Dispatcher::readmit(Session& session, Pending&& pending) {
   enqueue(session, pending, {});
 }
 
+Result<RequestPtr> Dispatcher::hold(const Session& session, Args args) {
+  const auto inner = innermost(args);
+  const auto* const spec = inner.empty() ? nullptr : find_command(inner[0]);
+  if (spec == nullptr || session.login.user == nullptr || session.door == Door::kSentinel) {
+    return nullptr;
+  }
+  if (auto paused = deps_.pause.is_on() ? deps_.pause.admit(session, *spec, args) : nullptr) {
+    return paused;
+  }
+  const auto* const keyspace = deps_.keyspaces.of(session);
+  if (!deps_.eviction.limit.is_reached() || keyspace == nullptr || keyspace->leaderless()) {
+    return nullptr;
+  }
+  return deps_.eviction.limit.admit(*spec, args);
+}
+
+void Dispatcher::note_command(Session& session, const CommandSpec* spec, Args args,
+                              Pending& pending) {
+  pending.row = session.client.last_command = spec == nullptr ? nullptr : &row_of(*spec, args);
+  session.client.last_active = pending.arrived;
+}
+
 Result<void> Dispatcher::admit(Session& session, Args args, bool controls, Pending& pending) {
+  if (deps_.pause.is_on() || deps_.eviction.limit.is_reached()) {
+    if (auto held = hold(session, args); !held || *held != nullptr) {
+      return held.map([&](RequestPtr& request) {
+        pending.request = std::move(request);
+        pending.setting = true;
+        ++session.settings;
+        enqueue(session, pending, {});
+      });
+    }
+  }
   if (session.login.limited && !controls) {
     if (auto charged = deps_.quotas.charge(session); !charged) {
       return charged;
@@ -47,10 +83,17 @@ Result<void> Dispatcher::admit(Session& session, Args args, bool controls, Pendi
   }
   if (session.transaction.is_open() && !controls) {
     return deps_.transactions.add(session, args).map([&] {
+      args = unwrapped(args);
+      note_command(session, find_command(args[0]), args, pending);
+      deps_.feed.publish(session, args);
       pending.request = std::make_unique<TransactionPart>(deps_.sessions, "QUEUED");
       enqueue(session, pending, {});
     });
   }
+  return admit_command(session, args, pending);
+}
+
+Result<void> Dispatcher::admit_command(Session& session, Args args, Pending& pending) {
   const auto whole = args.size();
   Wrappers around;
   if (auto unwrapped = unwrap(args, around); !unwrapped) {
@@ -61,6 +104,11 @@ Result<void> Dispatcher::admit(Session& session, Args args, bool controls, Pendi
     return tl::unexpected(std::move(parsed.error()));
   }
   pending.brief = Brief(*parsed->spec, args);
+  note_command(session, parsed->spec, args, pending);
+  if (session.client.monitors && !CommandFeed::is_allowed_in_monitor(*parsed->spec)) {
+    return fail(ErrorCode::kGeneric, "a connection in MONITOR mode cannot use data; send RESET");
+  }
+  deps_.feed.publish(session, args);
   if (PubSubHooks::intercepts(session, *parsed)) {
     auto request = deps_.pubsub.intercept(session, *parsed, args, args.size() < whole);
     if (!request || *request != nullptr) {
@@ -90,7 +138,7 @@ Result<void> Dispatcher::admit(Session& session, Args args, bool controls, Pendi
       return fail(ErrorCode::kGeneric,
                   "KV.AT, KV.CONTEXT, KV.IF and KV.RECEIPT take a command on data");
     }
-    admit_node_command(session, handler, args, pending.arrived);
+    admit_node_command(session, handler, args, pending);
     return {};
   }
   return admit_data_command(session, parsed->command, std::move(around), pending);
@@ -111,6 +159,9 @@ Result<void> Dispatcher::admit_data_command(Session& session, Command& command, 
     }
   }
   deps_.builder.complete(session, command);
+  if (const auto partition = (*request)->partition; partition && deps_.eviction.access.is_on()) {
+    deps_.eviction.access.on_command(session, *partition, *pending.brief.spec, command);
+  }
   deps_.router.attach_script(session, command, **request);
   pending.request = std::move(*request);
   pending.setting = command.op == Op::kWatch;
@@ -119,15 +170,17 @@ Result<void> Dispatcher::admit_data_command(Session& session, Command& command, 
   return {};
 }
 
-void Dispatcher::admit_node_command(Session& session, Handler handler, Args args, Instant arrived) {
+void Dispatcher::admit_node_command(Session& session, Handler handler, Args args, Pending& pending) {
+  pending.brief = {};  // the slow log is for data commands; others may have passwords
   deps_.authorizer.audit(session, handler, args);
   auto request = begin_or_end(session.transaction, handler).and_then([&] {
     return deps_.handlers.make_request(handler, args);
   });
   if (!request) {
-    return reject(session, request.error(), false, arrived);
+    pending.request = std::make_unique<Refusal>(deps_.sessions, std::move(request.error()));
+    return enqueue(session, pending, {});
   }
-  Pending pending{std::move(*request), arrived};
+  pending.request = std::move(*request);
   // What a watching connection learns before MULTI decides what its EXEC does.
   pending.setting = cmd::spec_of(handler).has(cmd::kChangesSession) ||
                     (handler == Handler::kMulti && !session.transaction.watched.empty());

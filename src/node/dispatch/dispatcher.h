@@ -10,10 +10,13 @@
 #include "node/commands/arguments.h"
 #include "node/commands/commands.h"
 #include "node/commands/prefixes.h"
+#include "node/dispatch/client_pause.h"
 #include "node/dispatch/command_builder.h"
+#include "node/dispatch/command_feed.h"
 #include "node/dispatch/once_builder.h"
 #include "node/dispatch/router.h"
 #include "node/dispatch/transaction_builder.h"
+#include "node/eviction/module.h"
 #include "node/leaderless/coordinator.h"
 #include "node/pubsub/dispatch_hooks.h"
 #include "node/session/handlers.h"
@@ -38,6 +41,10 @@ class Dispatcher {
     CommandBuilder& builder;
     TransactionBuilder& transactions;
     OnceBuilder& once;
+    const Keyspaces& keyspaces;
+    EvictionModule& eviction;
+    ClientPause& pause;
+    CommandFeed& feed;
   };
 
   // Null leaves the request to the command table.
@@ -53,12 +60,16 @@ class Dispatcher {
   void readmit(Session& session, Pending&& pending);
 
  private:
+  // During a pause or at the memory limit: the request that holds the command, or null.
+  Result<RequestPtr> hold(const Session& session, Args args);
+  void note_command(Session& session, const CommandSpec* spec, Args args, Pending& pending);
   // Enqueues the request unless it returns an error, which also aborts an open transaction.
   // `controls`: the command controls the open transaction and is not a part of it.
   Result<void> admit(Session& session, Args args, bool controls, Pending& pending);
+  Result<void> admit_command(Session& session, Args args, Pending& pending);
   Result<void> admit_data_command(Session& session, Command& command, Wrappers&& around,
                                   Pending& pending);
-  void admit_node_command(Session& session, Handler handler, Args args, Instant arrived);
+  void admit_node_command(Session& session, Handler handler, Args args, Pending& pending);
   // Moves from `pending`.
   void enqueue(Session& session, Pending& pending, const Command& command);
 

@@ -40,6 +40,7 @@ struct DispatchModule {
     LeaderlessModule& leaderless;
     QueryModule& query;
     PubSubModule& pubsub;
+    EvictionModule& eviction;
   };
 
   explicit DispatchModule(const Deps& deps);
@@ -50,6 +51,8 @@ struct DispatchModule {
   CommandBuilder builder;
   TransactionBuilder transactions;
   OnceBuilder once;
+  ClientPause pause;
+  CommandFeed feed;
   Dispatcher dispatcher;
   ConsistencyCommands consistency_commands;
   ClientCommands client_commands;

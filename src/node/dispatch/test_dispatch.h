@@ -15,8 +15,9 @@ struct DispatchFixture : QueryFixture {
 
   BlockingModule blocking{{runtime, sessions, partitions, cluster, auth, ordered}};
   PubSubModule pubsub{{runtime, sessions, pipeline, handlers, partitions, cluster, ordered}};
+  EvictionModule eviction{{runtime, partitions, cluster, ordered}};
   DispatchModule dispatch{{runtime, sessions, pipeline, handlers, disk, partitions, cluster, auth,
-                           ordered, blocking, leaderless, query, pubsub}};
+                           ordered, blocking, leaderless, query, pubsub, eviction}};
 };
 
 }  // namespace kvorum::node

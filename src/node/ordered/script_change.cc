@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "model/meta.h"
+#include "rdb/payload.h"
 
 namespace kvorum::node {
 namespace {
@@ -15,11 +16,15 @@ constexpr Duration kOtherDatabasesTimeout = 1s;
 Result<void> ScriptChange::start(Session& session, const Command& command) {
   op_ = command.op;
   replaces_ = command.has(kIfPresent);
-  if (op_ == Op::kLoadLibrary && command.args[0].size() > kv::Scripts::kLongest) {
+  if (op_ == Op::kLoadLibrary && command.number != 0) {
+    restores_ = static_cast<RestorePolicy>(command.number);
+    if (auto submitted = submit_payload(session, command.args[0]); !submitted) {
+      return submitted;
+    }
+  } else if (op_ == Op::kLoadLibrary && command.args[0].size() > kv::Scripts::kLongest) {
     return fail(ErrorCode::kTooLong);
-  }
-  if (op_ == Op::kLoadScript || op_ == Op::kLoadLibrary) {
-    job_ = scripts_.checker.submit({session.id, Bytes(command.args[0]), op_ == Op::kLoadLibrary});
+  } else if (op_ == Op::kLoadScript || op_ == Op::kLoadLibrary) {
+    jobs_ = {scripts_.checker.submit({session.id, Bytes(command.args[0]), op_ == Op::kLoadLibrary})};
   } else if (!command.args.empty()) {
     deleted_ = command.args[0];
   }
@@ -33,6 +38,23 @@ Result<void> ScriptChange::start(Session& session, const Command& command) {
       return serves;
     }
     read_rounds_[id] = target->read_index().request(session.id, deps_.runtime.now().mono);
+  }
+  return {};
+}
+
+Result<void> ScriptChange::submit_payload(const Session& session, ByteView payload) {
+  auto texts = rdb::open_library_payload(payload, deps_.runtime.options().kv.max_value_bytes);
+  if (!texts) {
+    return tl::unexpected(texts.error());
+  }
+  if (texts->size() > kv::Scripts::kMostLibraries) {
+    return fail(ErrorCode::kGeneric, "at most {} libraries fit", kv::Scripts::kMostLibraries);
+  }
+  for (auto& text : *texts) {
+    if (text.size() > kv::Scripts::kLongest) {
+      return fail(ErrorCode::kTooLong);
+    }
+    jobs_.push_back(scripts_.checker.submit({session.id, std::move(text), true}));
   }
   return {};
 }
@@ -78,28 +100,63 @@ bool ScriptChange::is_checked() {
     }
     read_rounds_.erase(id);
   }
-  return job_ == nullptr || job_->result.has_value();
+  return jobs_.empty() || jobs_.back()->result.has_value();
 }
 
 Result<void> ScriptChange::propose_change(const Session& session) {
-  if (job_ == nullptr) {
+  for (const auto& job : jobs_) {
+    if (!*job->result) {
+      return tl::unexpected(job->result->error());
+    }
+  }
+  if (op_ == Op::kLoadLibrary) {
+    return restores_ ? propose_restore(session) : propose_library(session);
+  }
+  if (jobs_.empty()) {
     propose_removal(session);
-  } else if (!*job_->result) {
-    return tl::unexpected(job_->result->error());
-  } else if (job_->is_library) {
-    return propose_library(session);
-  } else if (job_->text.size() > kv::Scripts::kLongest) {  // valid, but never cached
-    recorder_.bulk(job_->id);
+  } else if (const auto& job = *jobs_.front();
+             job.text.size() > kv::Scripts::kLongest) {  // valid, but never cached
+    recorder_.bulk(job.id);
     phase_ = Phase::kDone;
   } else {
-    deps_.meta.propose({.op = Op::kCatalogScript, .args = {job_->id, job_->text}}, session.id);
+    deps_.meta.propose({.op = Op::kCatalogScript, .args = {job.id, job.text}}, session.id);
   }
   return {};
 }
 
+Result<void> ScriptChange::propose_restore(const Session& session) {
+  const auto old = old_libraries();
+  auto retired = restores_ == RestorePolicy::kFlush ? old : std::set<Bytes>();
+  std::vector<Bytes> args(1);
+  std::size_t bytes = 0;
+  for (const auto& job : jobs_) {
+    const auto& content = **job->result;
+    bytes += args.emplace_back(kv::CheckedLibrary{job->id, job->text, content}.encode()).size();
+    if (old.contains(content.name) && restores_ == RestorePolicy::kAppend) {
+      return fail(ErrorCode::kGeneric, "Library {} already exists", content.name);
+    }
+    if (old.contains(content.name)) {
+      retired.insert(content.name);
+    }
+    if (args.back().size() > kMaxLibraryWithMetadataBytes ||
+        bytes > deps_.runtime.options().kv.max_value_bytes) {
+      return fail(ErrorCode::kTooLong);
+    }
+  }
+  for (const auto& name : retired) {
+    put_bytes(args[0], name);
+  }
+  deps_.meta.propose({.op = Op::kCatalogRestore,
+                      .number = static_cast<std::int64_t>(restores_.value_or(RestorePolicy::kAppend)),
+                      .args = {args.begin(), args.end()}},
+                     session.id);
+  return {};
+}
+
 Result<void> ScriptChange::propose_library(const Session& session) {
-  const auto& content = **job_->result;
-  const auto encoded = kv::CheckedLibrary{job_->id, job_->text, content}.encode();
+  const auto& job = *jobs_.front();
+  const auto& content = **job.result;
+  const auto encoded = kv::CheckedLibrary{job.id, job.text, content}.encode();
   if (encoded.size() > kMaxLibraryWithMetadataBytes) {
     return fail(ErrorCode::kTooLong);
   }

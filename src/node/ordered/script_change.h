@@ -1,4 +1,4 @@
-// SCRIPT LOAD and FLUSH, and FUNCTION LOAD, DELETE and FLUSH, from cluster version 6 on. The
+// SCRIPT LOAD and FLUSH, and FUNCTION LOAD, RESTORE, DELETE and FLUSH, from cluster version 6 on. The
 // request checks its text, changes the catalog, and fences all ordered partitions
 // (kv/script_catalog.h).
 #pragma once
@@ -42,6 +42,8 @@ class ScriptChange final : public MetadataChange {
   bool is_checked();
   Result<void> propose_change(const Session& session);
   Result<void> propose_library(const Session& session);
+  Result<void> submit_payload(const Session& session, ByteView payload);
+  Result<void> propose_restore(const Session& session);
   void propose_removal(const Session& session);
   // The libraries that version 5 stored and that are still in use.
   std::set<Bytes> old_libraries() const;
@@ -55,7 +57,8 @@ class ScriptChange final : public MetadataChange {
   Op op_ = Op::kNoop;
   bool replaces_ = false;
   std::optional<Bytes> deleted_;  // the argument of FUNCTION DELETE
-  std::shared_ptr<const ScriptChecker::Job> job_;
+  std::optional<RestorePolicy> restores_;
+  std::vector<std::shared_ptr<const ScriptChecker::Job>> jobs_;
   std::map<PartitionId, std::uint64_t> read_rounds_;
   Index index_;  // of group 0, at or after the change
   Command fence_;

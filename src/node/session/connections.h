@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <span>
+#include <string>
 
 #include "model/reply.h"
 #include "node/options.h"
@@ -18,6 +19,11 @@ struct ClientFigures {
   std::uint64_t bytes_in = 0;
   std::uint64_t bytes_out = 0;
   ErrorCounts errors{};  // that the node answered
+};
+
+struct ClientSocket {
+  std::string local_address;
+  int descriptor = -1;
 };
 
 class Connections {
@@ -41,6 +47,10 @@ class Connections {
       }
     }
   }
+  // Sends one line that answers no request, between two replies.
+  virtual void push_status(ConnId conn, ByteView text) { reply(conn).status(text); }
+  // Discards so many of the next replies.
+  virtual void mute(ConnId, std::uint64_t /*replies*/) {}
   virtual void set_protocol(ConnId conn, int version) = 0;  // 2 or 3, from the next reply on
   virtual void close_after_replies(ConnId conn) = 0;        // QUIT, protocol errors
   // Whether the client has read enough of its replies to get the next one. If not, Node::room()
@@ -51,7 +61,10 @@ class Connections {
   virtual std::size_t unread(ConnId) { return 0; }  // bytes of replies that wait for the client
   virtual void pause(
       bool on) = 0;  // stop (or go on) reading from all clients: the node's queues are full
+  virtual ClientSocket socket(ConnId) { return {}; }
   virtual ClientFigures figures() const { return {}; }
+  virtual std::uint64_t error_replies() const { return figures().errors.total; }
+  virtual void reset_figures() {}
 };
 
 }  // namespace kvorum::node

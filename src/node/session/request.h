@@ -96,6 +96,8 @@ struct Pending {
   bool setting = false;  // changes the meaning of later requests, as SELECT does
   std::size_t owed = 0;  // counted in Session::owed
   Brief brief = {};
+  const CommandSpec* row = nullptr;  // of its command or subcommand, if that exists
+  bool rejected = false;  // before it could run
 
   bool is_part() const { return request->kind == Request::Kind::kTransactionPart; }
   // Whether all that is left to do is to write its reply.

@@ -11,6 +11,7 @@
 #include "dynamo/version.h"
 #include "model/level.h"
 #include "node/options.h"
+#include "node/session/connections.h"
 #include "node/session/pubsub_state.h"
 #include "node/session/request.h"
 #include "node/session/transaction.h"
@@ -47,6 +48,16 @@ struct Session {
     std::size_t open_reads = 0;      // started and not done
     std::size_t open_remote = 0;     // the same, coordinated by another node
   };
+  // What CLIENT sets and reports, besides the name.
+  struct Client {
+    std::string library_name;
+    std::string library_version;
+    const CommandSpec* last_command = nullptr;
+    Instant last_active;
+    bool replies_off = false;
+    bool no_touch = false;
+    bool monitors = false;
+  };
   // Push messages that wait for the end of a long reply.
   struct HeldPushes {
     std::vector<PushMessage> messages;
@@ -58,6 +69,7 @@ struct Session {
   Door door = Door::kLogin;
   Instant since;
   std::string name;
+  Client client;
   Login login;
   int protocol = 2;
   PubSubState pubsub;
@@ -93,7 +105,7 @@ inline bool is_blocked(const Session& session) {
 }
 
 // The session's line in CLIENT LIST.
-std::string client_line(const Session& session, Instant now);
+std::string client_line(const Session& session, Connections& connections, Instant now);
 // A name must fit between the fields of that line.
 Result<void> check_client_name(ByteView name);
 

@@ -10,7 +10,7 @@ Session& Sessions::open(ConnId conn, ByteView address, Door door, Instant now) {
   session->id = conn;
   session->address = address;
   session->door = door;
-  session->since = now;
+  session->since = session->client.last_active = now;
   return *all_.emplace(conn, std::move(session)).first->second;
 }
 

@@ -89,8 +89,6 @@ std::vector<Setting> ConfigCommand::settings() {
        std::to_string(std::max(metadata_.keyspaces().next_id.value(), KeyspaceId::rep{1}))},
       changes("latency-monitor-threshold", slow.spike_ms, 0),
       {"maxclients", std::to_string(sessions_.connections().figures().limit)},
-      {"maxmemory", "0"},
-      {"maxmemory-policy", "noeviction"},
       {"proto-max-bulk-len", std::to_string(runtime_.options().kv.max_value_bytes)},
       {"save", ""},
       changes("slowlog-log-slower-than", slow.log_above_us, -1),
@@ -120,7 +118,11 @@ Result<RequestPtr> ConfigCommand::make_request(Args args) {
                   definition->name, value.error().detail);
     }
   }
-  if (values.empty()) {
+  // Released programs accept the defaults at any cluster version.
+  const auto is_current = [this](const auto& item) {
+    return cluster_settings_.value_of(*cluster_settings_.find(item.first)) == item.second;
+  };
+  if (values.empty() || (!cluster_settings_.can_change() && std::ranges::all_of(values, is_current))) {
     return nullptr;
   }
   return set_all(settings(), local, true).and_then([&] {
@@ -132,9 +134,6 @@ Result<RequestPtr> ConfigCommand::make_request(Args args) {
 
 void ConfigCommand::run(Args args, ReplyWriter& reply) {
   const auto word = upper(args[1]);
-  if (word == "RESETSTAT" && args.size() == 2) {
-    return reply.status("OK");
-  }
   const bool sets = word == "SET" && args.size() >= 4 && args.size() % 2 == 0;
   if (!sets && (word != "GET" || args.size() < 3)) {
     return reply.error(

@@ -8,6 +8,7 @@
 #include <map>
 
 #include "base/ascii.h"
+#include "base/sha1.h"
 #include "model/expiring.h"
 #include "model/partitions.h"
 
@@ -15,6 +16,15 @@ namespace kvorum::node {
 namespace {
 
 double to_seconds(Duration duration) { return std::chrono::duration<double>(duration).count(); }
+
+std::string human_size(std::uint64_t bytes) {
+  auto size = static_cast<double>(bytes);
+  const char* unit = "BKMGTPE";
+  for (; size >= 1024; size /= 1024) {
+    ++unit;
+  }
+  return fmt::format("{:.{}f}{}", size, *unit == 'B' ? 0 : 2, *unit);
+}
 
 }  // namespace
 
@@ -31,7 +41,10 @@ std::string Info::text(Args sections) const {
       {"Stats", &Info::add_stats},
       {"Replication", &Info::add_replication},
       {"CPU", &Info::add_cpu},
+      {"Modules", &Info::add_modules},
+      {"Commandstats", &Info::add_commands},
       {"Errorstats", &Info::add_errors},
+      {"Cluster", &Info::add_cluster},
       {"Keyspace", &Info::add_keyspaces},
       {"Kvorum", &Info::add_node},
   };
@@ -40,9 +53,10 @@ std::string Info::text(Args sections) const {
       deps_.sessions.connections().figures()};
   std::string text;
   for (const auto& section : kSections) {
-    const bool wanted = sections.empty() ||
-                        std::any_of(sections.begin(), sections.end(), [&section](ByteView word) {
-                          return same_word(word, "ALL") || same_word(word, "DEFAULT") ||
+    const bool is_default = section.add != &Info::add_commands;
+    const bool wanted = (sections.empty() && is_default) ||
+                        std::any_of(sections.begin(), sections.end(), [&](ByteView word) {
+                          return same_word(word, "ALL") || (is_default && same_word(word, "DEFAULT")) ||
                                  same_word(word, "EVERYTHING") || same_word(word, section.name);
                         });
     if (wanted && (section.add != &Info::add_cpu || deps_.runtime.options().process)) {
@@ -53,14 +67,29 @@ std::string Info::text(Args sections) const {
   return text;
 }
 
+void Info::reset_statistics() {
+  deps_.statistics.reset(expired_keys());
+  deps_.eviction.evictor.reset_statistics();
+}
+
+std::uint64_t Info::expired_keys() const {
+  std::uint64_t expired = 0;
+  for (const auto& [id, partition] : deps_.partitions) {
+    expired += partition->machine().expired();
+  }
+  return expired;
+}
+
 void Info::add_server(const Sample& sample, std::string& text) const {
+  const auto& runtime = deps_.runtime;
+  const auto uptime = runtime.now().mono - runtime.started();
   text += fmt::format(
       "redis_version:7.2.0\r\nkvorum_version:{}\r\nredis_mode:standalone\r\nprocess_id:{}\r\n"
-      "tcp_port:{}\r\nuptime_in_seconds:{}\r\n",
-      deps_.runtime.options().version, sample.process.id, deps_.runtime.options().resp_port,
-      std::chrono::duration_cast<std::chrono::seconds>(deps_.runtime.now().mono -
-                                                       deps_.runtime.started())
-          .count());
+      "tcp_port:{}\r\nuptime_in_seconds:{}\r\nuptime_in_days:{}\r\n"
+      "os:Linux\r\narch_bits:{}\r\nmultiplexing_api:epoll\r\nrun_id:{}\r\nserver_time_usec:{}\r\n",
+      runtime.options().version, sample.process.id, runtime.options().resp_port, uptime / 1s,
+      uptime / 24h, 8 * sizeof(void*), sha1_hex(std::to_string(runtime.client_id().value())),
+      1000 * runtime.now().wall.value());
 }
 
 void Info::add_clients(const Sample& sample, std::string& text) const {
@@ -82,11 +111,20 @@ void Info::add_memory(const Sample& sample, std::string& text) const {
   }
   const auto resident = sample.process.resident_bytes;
   text += fmt::format(
-      "used_memory:{}\r\nused_memory_rss:{}\r\nused_memory_dataset:{}\r\nmaxmemory:0\r\n"
-      "maxmemory_policy:noeviction\r\nmemory_budget:{}\r\ncold_rows:{}\r\ncold_row_fetches:{}\r\n"
+      "used_memory:{}\r\nused_memory_rss:{}\r\nused_memory_dataset:{}\r\n"
+      "memory_budget:{}\r\ncold_rows:{}\r\ncold_row_fetches:{}\r\n"
       "memory_above_budget:{:d}\r\n",
       resident, resident, deps_.memory.used(), deps_.runtime.options().memory_budget, cold, fetches,
       deps_.memory.is_exceeded());
+  const auto peak = std::max(resident, sample.process.peak_resident_bytes);
+  auto& limit = deps_.eviction.limit;
+  limit.refresh();
+  text += fmt::format(
+      "used_memory_human:{0}\r\nused_memory_rss_human:{0}\r\nused_memory_peak:{1}\r\n"
+      "used_memory_peak_human:{2}\r\nused_memory_logical:{3}\r\nmaxmemory:{4}\r\n"
+      "maxmemory_human:{5}\r\nmaxmemory_policy:{6}\r\n",
+      human_size(resident), peak, human_size(peak), limit.total().bytes, limit.bytes(),
+      human_size(limit.bytes()), limit.policy().name);
 }
 
 void Info::add_persistence(const Sample&, std::string& text) const {
@@ -100,17 +138,15 @@ void Info::add_stats(const Sample& sample, std::string& text) const {
   for (const auto count : clients.errors) {
     errors += count;
   }
-  std::uint64_t expired = 0;
-  for (const auto& [id, partition] : deps_.partitions) {
-    expired += partition->machine().expired();
-  }
+  const auto expired = std::max(expired_keys(), counters.expired_before) - counters.expired_before;
+  text += fmt::format("instantaneous_ops_per_sec:{}\r\n", deps_.statistics.commands_per_second());
   text += fmt::format(
       "total_connections_received:{}\r\ntotal_commands_processed:{}\r\n"
       "total_net_input_bytes:{}\r\ntotal_net_output_bytes:{}\r\nrejected_connections:{}\r\n"
-      "expired_keys:{}\r\nevicted_keys:0\r\nkeyspace_hits:{}\r\nkeyspace_misses:{}\r\n"
+      "expired_keys:{}\r\nevicted_keys:{}\r\nkeyspace_hits:{}\r\nkeyspace_misses:{}\r\n"
       "total_error_replies:{}\r\npeer_messages_sent:{}\r\npeer_bytes_sent:{}\r\ndisk_syncs:{}\r\n",
       clients.accepted, counters.commands, clients.bytes_in, clients.bytes_out,
-      clients.refused + deps_.quotas.rejected_connections(), expired, counters.hits,
+      clients.refused + deps_.quotas.rejected_connections(), expired, deps_.eviction.evictor.evicted(), counters.hits,
       counters.misses, errors, counters.messages_sent, counters.peer_bytes, counters.syncs);
   const auto& topics = deps_.pubsub.subscriptions.table();
   const auto& tracking = deps_.pubsub.tracking;
@@ -132,6 +168,12 @@ void Info::add_cpu(const Sample& sample, std::string& text) const {
   text += fmt::format("used_cpu_sys:{:.6f}\r\nused_cpu_user:{:.6f}\r\n",
                       to_seconds(sample.process.cpu_system), to_seconds(sample.process.cpu_user));
 }
+
+void Info::add_commands(const Sample&, std::string& text) const {
+  text += deps_.statistics.commands().text();
+}
+
+void Info::add_cluster(const Sample&, std::string& text) const { text += "cluster_enabled:0\r\n"; }
 
 void Info::add_errors(const Sample& sample, std::string& text) const {
   const auto& counts = sample.clients.errors;

@@ -11,6 +11,7 @@
 #include "node/cluster/membership.h"
 #include "node/cluster/metadata.h"
 #include "node/commands/arguments.h"
+#include "node/eviction/module.h"
 #include "node/leaderless/leaderless.h"
 #include "node/options.h"
 #include "node/ordered/partitions.h"
@@ -43,12 +44,14 @@ class Info {
     Statistics& statistics;
     const Readiness& readiness;
     const PubSubModule& pubsub;
+    EvictionModule& eviction;
   };
 
   explicit Info(const Deps& deps) : deps_(deps) {}
 
-  // All sections if none is named.
+  // The default sections if none is named.
   std::string text(Args sections) const;
+  void reset_statistics();
 
  private:
   struct Sample {
@@ -63,12 +66,16 @@ class Info {
   void add_stats(const Sample& sample, std::string& text) const;
   void add_replication(const Sample&, std::string& text) const;
   void add_cpu(const Sample& sample, std::string& text) const;
+  void add_modules(const Sample&, std::string&) const {}
+  void add_commands(const Sample&, std::string& text) const;
+  void add_cluster(const Sample&, std::string& text) const;
   // Several codes of ours may have the same word.
   void add_errors(const Sample& sample, std::string& text) const;
   // Tombstones are no keys; what has expired is one until it is forgotten.
   void add_keyspaces(const Sample&, std::string& text) const;
   void add_node(const Sample& sample, std::string& text) const;
   bool is_voter() const;
+  std::uint64_t expired_keys() const;
 
   Deps deps_;
 };

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "base/ascii.h"
 #include "model/reply.h"
 #include "node/commands/arguments.h"
 #include "node/commands/commands.h"
@@ -15,7 +16,7 @@ StatsModule::StatsModule(const Deps& deps)
       info({deps.runtime, deps.sessions, deps.memory, deps.cluster.membership,
             deps.cluster.metadata, deps.cluster.clock, deps.auth.users, deps.auth.quotas,
             deps.auth.logins, deps.partitions, deps.ordered.voter_recovery, deps.leaderless.replica,
-            deps.statistics, readiness, deps.pubsub}),
+            deps.statistics, readiness, deps.pubsub, deps.eviction}),
       status({deps.runtime, deps.disk, deps.memory, deps.cluster.membership, deps.cluster.metadata,
               deps.cluster.clock, deps.cluster.health, deps.cluster.version, deps.auth.users,
               deps.partitions, deps.ordered.voter_recovery, deps.leaderless.replica,
@@ -32,7 +33,13 @@ StatsModule::StatsModule(const Deps& deps)
     reply.bulk(fmt::format("reads:{} writes:{}", readiness.state(false), readiness.state(true)));
   });
   handlers.on_reply(Handler::kConfig,
-                    [this](Session&, Args args, ReplyWriter& reply) { config.run(args, reply); });
+                    [this](Session&, Args args, ReplyWriter& reply) {
+    if (args.size() != 2 || !same_word(args[1], "RESETSTAT")) {
+      return config.run(args, reply);
+    }
+    info.reset_statistics();
+    reply.status("OK");
+  });
   handlers.on_request(
       Handler::kConfig, [this, &users = deps.auth.users](Args args) -> Result<RequestPtr> {
         auto change = config.make_request(args);

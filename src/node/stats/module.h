@@ -38,6 +38,7 @@ struct StatsModule {
     MembersModule& members;
     DispatchModule& dispatch;
     PubSubModule& pubsub;
+    EvictionModule& eviction;
   };
 
   explicit StatsModule(const Deps& deps);

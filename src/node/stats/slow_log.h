@@ -39,6 +39,8 @@ class SlowLog {
   // The turn's answers leave at `end`.
   void end_turn(Instant end, Now now, const std::function<Client(ConnId)>& client);
 
+  void reset_histograms() { histograms_.clear(); }
+
   // SLOWLOG and LATENCY.
   void answer(std::span<const ByteView> args, ReplyWriter& reply);
 

@@ -1,5 +1,7 @@
 #include "node/stats/statistics.h"
 
+#include <utility>
+
 #include "node/options.h"
 
 namespace kvorum::node {
@@ -10,9 +12,26 @@ void Statistics::on_finished(const Session& session, const Pending& pending) {
   if (request.access != Request::Access::kNone) {
     (request.access == Request::Access::kWrite ? writes_ : reads_).answered(pending.arrived);
   }
+  const auto errors = sessions_.connections().error_replies();
+  const bool failed = std::exchange(error_replies_, errors) < errors;
+  if (pending.row != nullptr && pending.rejected) {
+    commands_.on_rejected(*pending.row);
+  } else if (pending.row != nullptr) {
+    const bool may_have_blocked = request.kind == Request::Kind::kBlocking;
+    commands_.on_answered(*pending.row, may_have_blocked ? runtime_.now().mono : pending.arrived, failed);
+  }
   if (request.hit) {
     ++(*request.hit ? counters_.hits : counters_.misses);
   }
+}
+
+void Statistics::reset(std::uint64_t expired) {
+  counters_ = {.expired_before = expired};
+  reads_ = writes_ = {};
+  commands_ = {};
+  slow_log_.reset_histograms();
+  sessions_.connections().reset_figures();
+  error_replies_ = sampled_commands_ = 0;
 }
 
 void Statistics::end_iteration(const Output& out) {
@@ -20,6 +39,12 @@ void Statistics::end_iteration(const Output& out) {
                              out.queries.size() + out.answers.size();
   const auto now = runtime_.now();
   const auto end = runtime_.options().clock ? runtime_.options().clock() : now.mono;
+  if (const auto elapsed = now.mono - sampled_at_; elapsed >= 1s) {
+    const auto commands = counters_.commands - std::exchange(sampled_commands_, counters_.commands);
+    commands_per_second_ = commands * 1000 / static_cast<std::uint64_t>(elapsed / 1ms);
+    sampled_at_ = now.mono;
+  }
+  commands_.end_iteration(end);
   reads_.end_turn(end);
   writes_.end_turn(end);
   slow_log_.end_turn(end, now, [this](ConnId conn) {

@@ -1,4 +1,4 @@
-// Counters and latencies of this node since its start.
+// Counters and latencies of this node since its start, or since CONFIG RESETSTAT.
 #pragma once
 
 #include <cstdint>
@@ -9,6 +9,7 @@
 #include "node/session/request.h"
 #include "node/session/session.h"
 #include "node/session/sessions.h"
+#include "node/stats/command_stats.h"
 #include "node/stats/latency.h"
 #include "node/stats/slow_log.h"
 #include "store/store.h"
@@ -24,6 +25,7 @@ class Statistics final : public RequestObserver {
     std::uint64_t messages_sent = 0;  // to other nodes
     std::uint64_t peer_bytes = 0;
     std::uint64_t syncs = 0;  // requested; the disk may combine several
+    std::uint64_t expired_before = 0;  // the last reset
   };
 
   Statistics(Runtime& runtime, Sessions& sessions) : runtime_(runtime), sessions_(sessions) {}
@@ -35,6 +37,11 @@ class Statistics final : public RequestObserver {
   // The replies and messages of this iteration leave now.
   void end_iteration(const Output& out);
 
+  // `expired`: the keys that have expired so far.
+  void reset(std::uint64_t expired);
+
+  const CommandStats& commands() const { return commands_; }
+  std::uint64_t commands_per_second() const { return commands_per_second_; }
   const Counters& counters() const { return counters_; }
   const Latency& reads() const { return reads_; }
   const Latency& writes() const { return writes_; }
@@ -47,6 +54,11 @@ class Statistics final : public RequestObserver {
   Latency reads_;
   Latency writes_;
   SlowLog slow_log_;
+  CommandStats commands_;
+  std::uint64_t error_replies_ = 0;  // when the last request finished
+  Instant sampled_at_ = runtime_.started();
+  std::uint64_t sampled_commands_ = 0;
+  std::uint64_t commands_per_second_ = 0;
 };
 
 }  // namespace kvorum::node

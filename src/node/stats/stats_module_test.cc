@@ -34,7 +34,7 @@ struct StatsModuleTest : DispatchFixture {
   Statistics statistics{runtime, sessions};
   MembersModule members{{runtime, handlers, partitions, cluster, leaderless}};
   StatsModule stats{{runtime, sessions, handlers, disk, memory, partitions, statistics, cluster,
-                     auth, ordered, leaderless, members, dispatch, pubsub}};
+                     auth, ordered, leaderless, members, dispatch, pubsub, eviction}};
 };
 
 TEST_F(StatsModuleTest, ReadinessDependsOnLevelAndDiskSpace) {

@@ -109,6 +109,7 @@ void read_first_line(ByteView& text, bool is_library, bool is_v5, Header& header
     while (!is_library && !word.empty() && header.error.empty()) {
       const auto flag = take(word, ',');
       header.read_only = header.read_only || flag == "no-writes";
+      header.allows_oom = header.allows_oom || flag == "allow-oom";
       if (flag != "no-writes" && flag != "allow-oom" && flag != "allow-stale" &&
           flag != "no-cluster" && flag != "allow-cross-slot-keys") {
         header.error = fmt::format("ERR Unexpected flag in script shebang: {}", flag);

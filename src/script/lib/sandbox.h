@@ -13,6 +13,7 @@ int note_place(lua_State* lua);
 struct Header {
   Bytes error;  // why the text cannot run
   bool read_only = false;
+  bool allows_oom = false;
   Library library;
 };
 // Removes and parses `#!lua name=... flags=no-writes,...`, which a library must have.

@@ -1,0 +1,35 @@
+// CLIENT PAUSE and UNPAUSE: hold back the commands of this node's clients.
+#pragma once
+
+#include <set>
+
+#include "model/reply.h"
+#include "node/commands/arguments.h"
+#include "node/runtime.h"
+#include "node/session/request.h"
+#include "node/session/session.h"
+
+namespace kvorum::node {
+
+class ClientPause {
+ public:
+  explicit ClientPause(Runtime& runtime) : runtime_(runtime) {}
+
+  // timeout [WRITE|ALL]
+  void begin(Args args, ReplyWriter& reply);
+  void end();
+  void tick();
+  Instant wake_at() const { return until_; }
+
+  bool is_on() const { return until_ != Instant::max(); }
+  // During a pause: the request that holds the command, or null if it may proceed.
+  RequestPtr admit(const Session& session, const CommandSpec& spec, Args args);
+
+ private:
+  Runtime& runtime_;
+  Instant until_ = Instant::max();
+  bool all_ = false;
+  std::set<ConnId> waiting_;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,38 @@
+// MONITOR: sends the commands that this node receives to the connections that asked for them.
+#pragma once
+
+#include <vector>
+
+#include "node/commands/arguments.h"
+#include "node/runtime.h"
+#include "node/session/session.h"
+#include "node/session/sessions.h"
+
+namespace kvorum::node {
+
+class CommandFeed {
+ public:
+  CommandFeed(Runtime& runtime, Sessions& sessions) : runtime_(runtime), sessions_(sessions) {}
+
+  // It ends when the connection closes or its flag is reset.
+  void subscribe(Session& session);
+  // No line may be sent in the middle of a long reply.
+  static bool is_allowed_in_monitor(const CommandSpec& spec) {
+    return (spec.has(cmd::kNodeLocal) && spec.handler != Handler::kMulti) || spec.has(cmd::kNoAuth) || spec.handler == Handler::kMonitor;
+  }
+  // `args` begins with the name of a command that exists.
+  void publish(const Session& sender, Args args) {
+    if (!subscribers_.empty()) {
+      send(sender, args);
+    }
+  }
+
+ private:
+  void send(const Session& sender, Args args);
+
+  Runtime& runtime_;
+  Sessions& sessions_;
+  std::vector<ConnId> subscribers_;
+};
+
+}  // namespace kvorum::node

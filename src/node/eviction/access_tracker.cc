@@ -1,0 +1,105 @@
+#include "node/eviction/access_tracker.h"
+
+#include <chrono>
+
+#include "base/ascii.h"
+#include "base/checksum.h"
+#include "base/codec.h"
+#include "model/keys.h"
+#include "model/meta.h"
+#include "node/commands/arguments.h"
+
+namespace kvorum::node {
+namespace {
+
+// Of one message. Reads beyond 400,000 a second are not reported.
+constexpr std::size_t kMaxReportBytes = 4096 * sizeof(std::uint64_t);
+
+std::uint64_t access_hash(PartitionId partition, ByteView key) {
+  return checksum(key) ^ partition.value() * std::uint64_t{0x9e3779b97f4a7c15};
+}
+
+// These look at a key without using it, as in Redis.
+bool only_inspects(const CommandSpec& spec) {
+  const auto op = spec.op;
+  return op == Op::kTtl || op == Op::kExpireTime || op == Op::kType || op == Op::kWatch ||
+         spec.name == "exists" || spec.name == "memory";
+}
+
+}  // namespace
+
+void AccessTracker::configure(const EvictionPolicy& policy) {
+  const bool by_frequency = policy.order == EvictionPolicy::Order::kLfu;
+  if (!policy.tracks_access()) {
+    table_.reset();
+  } else if (!table_ || table_->counts_uses() != by_frequency) {
+    table_.emplace(by_frequency, runtime_.random().next(), runtime_.now().mono);
+  }
+}
+
+AccessTable::Access AccessTracker::find(PartitionId partition, ByteView key) const {
+  return table_->find(access_hash(partition, key), runtime_.now().mono);
+}
+
+void AccessTracker::on_command(const Session& session, PartitionId partition,
+                               const CommandSpec& spec, Command& command) {
+  if (spec.name == "object") {
+    const auto [idle, frequency] = find(partition, command.args[1]);
+    const bool asks_frequency = same_word(command.args[0], "FREQ");
+    command.flags |= !asks_frequency || table_->counts_uses() ? kHasAccess : 0;
+    command.number2 = asks_frequency ? frequency : idle / std::chrono::seconds(1);
+    return;
+  }
+  const bool reads = !is_write(command.op) || is_transaction(command.op) || is_script(command);
+  if (!reads || only_inspects(spec) || (session.client.no_touch && spec.name != "touch")) {
+    return;
+  }
+  each_key(command, [&](ByteView key) {
+    const auto hash = access_hash(partition, key);
+    if (table_->touch(hash, runtime_.now().mono) && unsent_.size() < kMaxReportBytes) {
+      put_fixed(unsent_, hash);
+    }
+  });
+}
+
+bool AccessTracker::on_query(const Query& query) {
+  if (Reader(query.command).fixed<Op>() != Op::kKeysRead) {
+    return false;
+  }
+  Reader reader(query.command);
+  Command command;
+  if (table_ && decode(reader, command) && command.args.size() == 1) {
+    for (Reader hashes(command.args[0]); hashes.rest().size() >= sizeof(std::uint64_t);) {
+      table_->touch(hashes.fixed<std::uint64_t>(), runtime_.now().mono);
+    }
+  }
+  return true;
+}
+
+void AccessTracker::drain() {
+  const auto now = runtime_.now().mono;
+  if (unsent_.empty() || now < send_at_) {
+    return;
+  }
+  const auto report = encoded({.op = Op::kKeysRead, .args = {unsent_}});
+  for (const auto node : cluster_.membership.nodes()) {
+    if (node != runtime_.self() && cluster_.membership.is_up(node)) {
+      cluster_.queries.tell({runtime_.self(), node, 0, KeyspaceId(), {}, report});
+    }
+  }
+  unsent_.clear();
+  send_at_ = now + AccessTable::kResolution;
+}
+
+bool AccessTracker::observes(PartitionId partition) const {
+  return is_on() && partition != kMetaPartition;
+}
+
+void AccessTracker::before_write(PartitionId partition, const Command& command, const kv::Table&) {
+  if (table_ && command.op != Op::kDel) {
+    each_key(command,
+             [&](ByteView key) { table_->touch(access_hash(partition, key), runtime_.now().mono); });
+  }
+}
+
+}  // namespace kvorum::node

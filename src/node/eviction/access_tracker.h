@@ -1,0 +1,46 @@
+// Records the use of keys under an LRU or LFU policy. Every node sees all writes in the log, and
+// sends the hashes of the keys that its clients read to the others, so any node can evict.
+#pragma once
+
+#include <optional>
+
+#include "model/query.h"
+#include "node/cluster/module.h"
+#include "node/eviction/access_table.h"
+#include "node/eviction/policy.h"
+#include "node/ordered/key_events.h"
+#include "node/runtime.h"
+#include "node/session/session.h"
+
+namespace kvorum::node {
+
+class AccessTracker final : public KeyObserver {
+ public:
+  AccessTracker(Runtime& runtime, ClusterModule& cluster) : runtime_(runtime), cluster_(cluster) {}
+
+  void configure(const EvictionPolicy& policy);
+  bool is_on() const { return table_.has_value(); }
+  // The following three need is_on().
+  void expect(std::size_t keys) { table_->expect(keys); }
+  AccessTable::Access find(PartitionId partition, ByteView key) const;
+  // Records what the command reads. OBJECT IDLETIME and FREQ get their reply attached instead.
+  void on_command(const Session& session, PartitionId partition, const CommandSpec& spec,
+                  Command& command);
+
+  // Returns false if the query is not for this class.
+  bool on_query(const Query& query);
+  void drain();
+
+  // KeyObserver
+  bool observes(PartitionId partition) const override;
+  void before_write(PartitionId partition, const Command& command, const kv::Table&) override;
+
+ private:
+  Runtime& runtime_;
+  ClusterModule& cluster_;
+  std::optional<AccessTable> table_;
+  Bytes unsent_;  // hashes
+  Instant send_at_;
+};
+
+}  // namespace kvorum::node

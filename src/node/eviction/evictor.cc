@@ -1,0 +1,123 @@
+#include "node/eviction/evictor.h"
+
+#include <algorithm>
+
+#include "kv/storage/table.h"
+
+namespace kvorum::node {
+namespace {
+
+// Eviction starts below the limit, so that writes rarely have to wait for it.
+constexpr std::uint64_t kStartPercentBelow = 2;
+constexpr std::uint64_t kStopPercentBelow = 3;
+constexpr std::size_t kMaxVictims = 1024;
+constexpr std::size_t kSamplesPerVictim = 10;
+// In the outbox; no connection has this id.
+constexpr ConnId kEvictionOwner(ConnId::rep{1} << 62);
+
+}  // namespace
+
+bool Evictor::is_responsible() const {
+  const auto largest = std::ranges::max_element(limit_.by_partition(), {},
+                                                [](const auto& item) { return item.second.bytes; });
+  return partitions_.at(largest->first).raft().role() == raft::Role::kLeader;
+}
+
+bool Evictor::is_batch_pending() {
+  std::erase_if(pending_, [this](const auto& item) {
+    auto* const partition = partitions_.find(item.first);
+    return partition == nullptr || (partition->outbox().seals() != item.second &&
+                                    !partition->outbox().first_of(kEvictionOwner));
+  });
+  return !pending_.empty();
+}
+
+std::vector<const kv::Row*> Evictor::sample(Partition& partition, std::size_t count) {
+  const auto& table = partition.machine().table();
+  std::vector<const kv::Row*> rows;
+  if (limit_.policy().only_volatile) {
+    const auto& deadlines = table.deadlines();
+    const auto step = std::max<std::size_t>(deadlines.size() / count, 1);
+    for (auto at = runtime_.random().below(step); at < deadlines.size(); at += step) {
+      rows.push_back(deadlines.row_at(at));
+    }
+    return rows;
+  }
+  // The order of the rows is that of their hashes, so any stretch is a random sample.
+  const auto start = runtime_.random().below(kv::Rows::kEnd);
+  for (auto position = start; position < kv::Rows::kEnd && rows.size() < count;) {
+    table.rows().next_bucket(position, rows);
+  }
+  const auto after_start = std::ssize(rows);
+  for (std::uint64_t position = 0; position < start && rows.size() < count;) {
+    table.rows().next_bucket(position, rows);
+  }
+  rows.erase(std::remove_if(rows.begin() + after_start, rows.end(),
+                            [start](const kv::Row* row) {
+                              return kv::Rows::position(kv::KeyRef(row->key())) >= start;
+                            }),
+             rows.end());
+  std::erase_if(rows, [](const kv::Row* row) { return row->gone(); });
+  return rows;
+}
+
+Evictor::Candidate Evictor::rate(Partition& partition, const kv::Row& row) {
+  Candidate candidate{{}, &partition, &row};
+  if (limit_.policy().tracks_access()) {
+    const auto [idle, frequency] = access_.find(partition.id(), row.key());
+    candidate.worth = {frequency, -idle.count()};
+  } else if (limit_.policy().order == EvictionPolicy::Order::kTtl) {
+    candidate.worth.first = partition.machine().table().deadline(row).value_or(WallMs()).value();
+  } else {
+    candidate.worth.first = static_cast<std::int64_t>(runtime_.random().next());
+  }
+  return candidate;
+}
+
+void Evictor::drain() {
+  const auto& total = limit_.total();
+  const auto below_limit = [this](std::uint64_t percent) {
+    return limit_.bytes() - limit_.bytes() / 100 * percent;
+  };
+  if (limit_.bytes() == 0 || total.candidates == 0 ||
+      total.bytes < below_limit(kStartPercentBelow) || is_batch_pending() || !is_responsible()) {
+    return;
+  }
+  const auto excess = total.bytes - below_limit(kStopPercentBelow) + 1;
+  const auto victims = std::min<std::size_t>(excess / (total.bytes / total.keys) + 1, kMaxVictims);
+  std::vector<Candidate> candidates;
+  for (const auto& [id, usage] : limit_.by_partition()) {
+    auto& partition = partitions_.at(id);
+    if (usage.candidates > 0 && !partition.is_locked() && partition.raft().leader() &&
+        !partition.integrity().quarantined()) {
+      const auto share = victims * kSamplesPerVictim * usage.candidates / total.candidates + 1;
+      for (const auto* row : sample(partition, share)) {
+        candidates.push_back(rate(partition, *row));
+      }
+    }
+  }
+  std::ranges::stable_sort(candidates, {}, &Candidate::worth);
+  candidates.resize(std::min(candidates.size(), victims));
+  std::uint64_t freed = 0;
+  for (auto next = candidates.begin(); next != candidates.end() && freed < excess; ++next) {
+    auto& outbox = next->partition->outbox();
+    // A key that is written before this is applied has another version, and stays.
+    outbox.push({.op = Op::kDel,
+                 .flags = kIfVersion | kEvicts,
+                 .number2 = static_cast<std::int64_t>(next->row->version().packed),
+                 .args = {next->row->key()}},
+                kEvictionOwner);
+    pending_[next->partition->id()] = outbox.seals();
+    freed += next->partition->machine().table().logical_bytes(*next->row);
+  }
+}
+
+void Evictor::before_write(PartitionId, const Command& command, const kv::Table& table) {
+  if (command.op == Op::kDel && command.has(kEvicts)) {
+    const auto* const row = table.find(command.args[0]);
+    const auto chosen = static_cast<std::uint64_t>(command.number2);
+    evicted_ += row != nullptr && row->version().packed == chosen ? 1 : 0;
+  }
+}
+
+}  // namespace kvorum::node

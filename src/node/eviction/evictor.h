@@ -1,0 +1,52 @@
+// Chooses keys to evict and proposes their deletion. The leader of the largest partition does this
+// for all partitions, so that they compete for the memory as the databases of Redis do.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <vector>
+
+#include "node/eviction/access_tracker.h"
+#include "node/eviction/memory_limit.h"
+#include "node/ordered/key_events.h"
+#include "node/ordered/partitions.h"
+#include "node/runtime.h"
+
+namespace kvorum::node {
+
+class Evictor final : public KeyObserver {
+ public:
+  Evictor(Runtime& runtime, Partitions& partitions, const MemoryLimit& limit,
+          const AccessTracker& access)
+      : runtime_(runtime), partitions_(partitions), limit_(limit), access_(access) {}
+
+  // Proposes the next batch, if the last one is applied.
+  void drain();
+  std::uint64_t evicted() const { return evicted_; }  // as this node has applied them
+  void reset_statistics() { evicted_ = 0; }
+
+  // KeyObserver
+  bool observes(PartitionId) const override { return limit_.bytes() != 0; }
+  void before_write(PartitionId, const Command& command, const kv::Table& table) override;
+
+ private:
+  struct Candidate {
+    std::pair<std::int64_t, std::int64_t> worth;  // the lowest is evicted first
+    Partition* partition = nullptr;
+    const kv::Row* row = nullptr;
+  };
+
+  bool is_responsible() const;
+  bool is_batch_pending();
+  std::vector<const kv::Row*> sample(Partition& partition, std::size_t count);
+  Candidate rate(Partition& partition, const kv::Row& row);
+
+  Runtime& runtime_;
+  Partitions& partitions_;
+  const MemoryLimit& limit_;
+  const AccessTracker& access_;
+  std::map<PartitionId, std::uint64_t> pending_;  // Outbox::seals() when the batch was added
+  std::uint64_t evicted_ = 0;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,56 @@
+#include "node/eviction/memory_limit.h"
+
+#include <memory>
+#include <utility>
+
+#include "kv/storage/table.h"
+#include "model/meta.h"
+#include "node/session/held_command.h"
+
+namespace kvorum::node {
+
+void MemoryLimit::refresh() {
+  std::erase_if(by_partition_,
+                [this](const auto& item) { return partitions_.find(item.first) == nullptr; });
+  total_ = {};
+  for (const auto& [id, partition] : partitions_) {
+    if (id == kMetaPartition) {
+      continue;
+    }
+    auto& usage = by_partition_[id];
+    if (!partition->is_locked()) {
+      const auto& table = partition->machine().table();
+      const auto candidates = policy_.only_volatile ? table.deadlines().size() : table.size();
+      usage = {table.logical_bytes(), table.size(),
+               policy_.order == EvictionPolicy::Order::kNone ? 0 : candidates};
+    }
+    total_.bytes += usage.bytes;
+    total_.keys += usage.keys;
+    total_.candidates += usage.candidates;
+  }
+  if (!must_wait()) {
+    for (const auto conn : std::exchange(waiting_, {})) {
+      runtime_.wake(conn);
+    }
+  }
+}
+
+// The leader decides on a script when it sees the script's first write.
+Result<RequestPtr> MemoryLimit::admit(const CommandSpec& spec, Args args) {
+  const bool may_write_in_script = spec.has(cmd::kRunsScript) && !spec.has(cmd::kReadOnly);
+  if (may_write_in_script ? is_exhausted() : !spec.has(cmd::kDenyOom)) {
+    return nullptr;
+  }
+  if (is_exhausted()) {
+    return fail(ErrorCode::kOom);
+  }
+  const auto is_released = [this](ConnId conn) {
+    if (must_wait()) {
+      waiting_.insert(conn);
+    }
+    return !must_wait();
+  };
+  return std::make_unique<HeldCommand>(runtime_, args, is_released, Error{ErrorCode::kOom, {}});
+}
+
+}  // namespace kvorum::node

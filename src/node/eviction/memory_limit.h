@@ -1,0 +1,55 @@
+// maxmemory: the logical size of the ordered keyspaces, and what happens to writes at the limit.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <set>
+
+#include "node/eviction/policy.h"
+#include "node/ordered/partitions.h"
+#include "node/runtime.h"
+#include "node/session/request.h"
+#include "node/session/session.h"
+
+namespace kvorum::node {
+
+class MemoryLimit {
+ public:
+  struct Usage {
+    std::uint64_t bytes = 0;
+    std::size_t keys = 0;
+    std::size_t candidates = 0;  // keys that the policy may evict
+  };
+
+  MemoryLimit(Runtime& runtime, const Partitions& partitions)
+      : runtime_(runtime), partitions_(partitions) {}
+
+  void set_bytes(std::uint64_t bytes) { bytes_ = bytes; }
+  void set_policy(const EvictionPolicy& policy) { policy_ = policy; }
+  std::uint64_t bytes() const { return bytes_; }  // 0: no limit
+  const EvictionPolicy& policy() const { return policy_; }
+
+  // Measures the partitions, and resumes the writes that waited for eviction.
+  void refresh();
+  const Usage& total() const { return total_; }
+  const std::map<PartitionId, Usage>& by_partition() const { return by_partition_; }
+
+  bool is_reached() const { return bytes_ != 0 && total_.bytes >= bytes_; }
+  bool is_exhausted() const { return is_reached() && total_.candidates == 0; }
+  // For a command in an ordered keyspace while the limit is reached. Returns null to let it
+  // proceed, a request that holds it until keys are evicted, or the error kOom.
+  Result<RequestPtr> admit(const CommandSpec& spec, Args args);
+
+ private:
+  bool must_wait() const { return is_reached() && !is_exhausted(); }
+
+  Runtime& runtime_;
+  const Partitions& partitions_;
+  std::uint64_t bytes_ = 0;
+  EvictionPolicy policy_;
+  Usage total_;
+  std::map<PartitionId, Usage> by_partition_;
+  std::set<ConnId> waiting_;
+};
+
+}  // namespace kvorum::node

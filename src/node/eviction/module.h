@@ -1,0 +1,33 @@
+// Builds the parts of eviction/.
+#pragma once
+
+#include "node/cluster/module.h"
+#include "node/eviction/access_tracker.h"
+#include "node/eviction/evictor.h"
+#include "node/eviction/memory_limit.h"
+#include "node/ordered/module.h"
+#include "node/ordered/partitions.h"
+#include "node/runtime.h"
+
+namespace kvorum::node {
+
+struct EvictionModule {
+  struct Deps {
+    Runtime& runtime;
+    Partitions& partitions;
+    ClusterModule& cluster;
+    OrderedModule& ordered;
+  };
+
+  explicit EvictionModule(const Deps& deps);
+  EvictionModule(const EvictionModule&) = delete;  // its parts refer to one another
+
+  // After the partitions have applied their entries.
+  void drain();
+
+  MemoryLimit limit;
+  AccessTracker access;
+  Evictor evictor;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,170 @@
+#include <fmt/format.h>
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "kv/storage/table.h"
+#include "node/tests/test_cluster.h"
+
+namespace kvorum::node::eviction_test {
+namespace {
+
+using testing::HasSubstr;
+using testing::StartsWith;
+
+constexpr int kKeyBytes = 1000;  // logical
+constexpr int kKeysThatFit = 100;
+
+struct EvictionTest : testing::Test {
+  void limit(const std::string& policy) {
+    cluster.run_for(1s);
+    ASSERT_EQ(cluster.ask(follower, fmt::format("CONFIG SET maxmemory {} maxmemory-policy {}",
+                                                kKeysThatFit * kKeyBytes, policy)),
+              "OK");
+  }
+  static std::string key(char kind, int number) { return fmt::format("{}{:03}", kind, number); }
+  static std::string value() { return std::string(kKeyBytes - 48 - 4, 'v'); }
+  void fill(char kind, int count, const std::string& options = "") {
+    for (int i = 0; i < count; ++i) {
+      ASSERT_EQ(cluster.ask(follower, "SET " + key(kind, i) + " " + value() + options), "OK");
+      cluster.run_for(10ms);
+    }
+  }
+  int present(char kind, int count) {
+    std::string line = "EXISTS";
+    for (int i = 0; i < count; ++i) {
+      line += " " + key(kind, i);
+    }
+    return std::stoi(cluster.ask(follower, line));
+  }
+  const kv::Table& table(std::uint32_t id) {
+    return cluster.node(id).node->machine(PartitionId(1))->table();
+  }
+
+  TestCluster cluster{3};
+  std::uint32_t leader = cluster.wait_leader();
+  std::uint32_t follower = leader % 3 + 1;
+};
+
+TEST_F(EvictionTest, KeysReadOnAFollowerSurviveUnderLruAndLfu) {
+  for (const auto* policy : {"allkeys-lru", "allkeys-lfu"}) {
+    cluster.ask(leader, "FLUSHDB");
+    limit(policy);
+    fill('h', 10);
+    for (char kind = 'i'; kind < 'y'; ++kind) {
+      for (int i = 0; i < 10; ++i) {
+        cluster.ask(follower, "GET " + key('h', i));
+      }
+      fill(kind, 20);
+    }
+    EXPECT_EQ(present('h', 10), 10) << policy;
+    EXPECT_LT(present('i', 20), 3) << policy;
+    EXPECT_LE(table(leader).logical_bytes(), kKeysThatFit * kKeyBytes);
+    EXPECT_GT(table(leader).size(), 90U);
+    EXPECT_EQ(table(follower).digest(), table(leader).digest());
+  }
+}
+
+TEST_F(EvictionTest, VolatilePoliciesSpareKeysWithoutATtl) {
+  for (const auto* policy : {"volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl"}) {
+    cluster.ask(leader, "FLUSHDB");
+    limit(policy);
+    fill('p', 50);
+    fill('t', 100, " EX 1000");
+    EXPECT_EQ(present('p', 50), 50) << policy;
+    fill('q', 50);
+    EXPECT_EQ(present('t', 100), 0) << policy;
+    EXPECT_THAT(cluster.ask(follower, "SET more v"), StartsWith("-OOM")) << policy;
+  }
+}
+
+TEST_F(EvictionTest, NoevictionRefusesOnlyWhatAddsData) {
+  limit("noeviction");
+  fill('k', kKeysThatFit);
+  EXPECT_THAT(cluster.ask(leader, "LPUSH list v"), StartsWith("-OOM"));
+  const auto eval = [this](const std::string& script) {
+    const auto conn = cluster.connect(follower);
+    cluster.send(follower, conn, {"EVAL", script, "0"});
+    cluster.run_until([&] { return !cluster.replies(follower, conn).empty(); });
+    return cluster.replies(follower, conn).at(0);
+  };
+  EXPECT_THAT(eval("return redis.call('SET', 'a', 1)"), HasSubstr("OOM"));
+  EXPECT_EQ(eval("#!lua flags=allow-oom\nreturn redis.call('SET', 'a', 1)"), "OK");
+  EXPECT_EQ(eval("redis.call('DEL', 'a') return redis.call('SET', 'b', 1)"), "OK");
+  EXPECT_EQ(cluster.ask(follower, "DEL k000 k001"), "2");
+  EXPECT_EQ(cluster.ask(follower, "SET more v"), "OK");
+  EXPECT_EQ(present('k', kKeysThatFit), kKeysThatFit - 2);
+}
+
+TEST_F(EvictionTest, APipelineWaitsForEvictionAndKeepsItsOrder) {
+  fill('k', 3 * kKeysThatFit);
+  limit("allkeys-random");
+  const auto conn = cluster.connect(follower);
+  std::vector<std::string> expected;
+  for (int round = 0; round < 4; ++round) {
+    for (int i = 0; i < 150; ++i) {
+      cluster.send(follower, conn, {"SET", key(static_cast<char>('l' + round), i), value()});
+      cluster.send(follower, conn, {"ECHO", key('e', i)});
+      expected.insert(expected.end(), {"OK", '"' + key('e', i) + '"'});
+    }
+    cluster.run_for(2ms);
+  }
+  cluster.run_for(30s);
+  EXPECT_EQ(cluster.replies(follower, conn), expected);
+  EXPECT_LE(table(follower).logical_bytes(), kKeysThatFit * kKeyBytes);
+  EXPECT_THAT(cluster.ask(follower, "INFO stats"),
+              HasSubstr(fmt::format("evicted_keys:{}\r", 900 - table(follower).size())));
+}
+
+TEST_F(EvictionTest, AnIdleKeyspaceLosesItsKeysFirstAndTheLimitSurvivesAFailover) {
+  ASSERT_EQ(cluster.ask(leader, "KV.KEYSPACE CREATE idle ordered"), "OK");
+  limit("allkeys-lru");
+  const auto conn = cluster.connect(follower);
+  cluster.send(follower, conn, {"SELECT", "idle"});
+  for (int i = 0; i < 60; ++i) {
+    cluster.send(follower, conn, {"SET", key('o', i), value()});
+  }
+  cluster.run_for(2s);
+  cluster.crash(leader);
+  cluster.run_for(3s);
+  fill('k', 90);
+  EXPECT_GT(present('k', 90), 80);
+  cluster.send(follower, conn, {"DBSIZE"});
+  cluster.run_for(1s);
+  EXPECT_LT(std::stoi(cluster.replies(follower, conn).back()), 18);
+}
+
+TEST_F(EvictionTest, ObjectReportsIdleTimeAndFrequency) {
+  limit("allkeys-lru");
+  fill('k', 1);
+  cluster.run_for(7s);
+  EXPECT_EQ(cluster.ask(leader, "OBJECT IDLETIME k000"), "7");
+  cluster.ask(follower, "TOUCH k000");
+  cluster.run_for(2100ms);
+  EXPECT_EQ(cluster.ask(leader, "OBJECT IDLETIME k000"), "2");
+  EXPECT_THAT(cluster.ask(leader, "OBJECT FREQ k000"), HasSubstr("LFU"));
+  limit("allkeys-lfu");
+  fill('k', 1);
+  cluster.ask(leader, "GET k000");
+  EXPECT_EQ(cluster.ask(leader, "OBJECT FREQ k000"), "6");
+  EXPECT_EQ(cluster.ask(leader, "OBJECT FREQ absent"), "nil");
+}
+
+TEST_F(EvictionTest, TheLogicalSizeFollowsCollectionsAndRestarts) {
+  for (int i = 0; i < 20; ++i) {
+    cluster.ask(leader, fmt::format("HSET h f{} {}", i, value()));
+    cluster.ask(leader, "APPEND s " + value());
+  }
+  cluster.ask(leader, "RENAME h other");
+  cluster.run_for(20s);
+  const auto bytes = table(leader).logical_bytes();
+  EXPECT_NEAR(static_cast<double>(bytes), 40.0 * static_cast<double>(value().size()), 600);
+  cluster.crash(follower);
+  cluster.start(follower);
+  cluster.run_for(2s);
+  EXPECT_EQ(table(follower).logical_bytes(), bytes);
+  cluster.ask(leader, "DEL other s");
+  EXPECT_EQ(table(leader).logical_bytes(), 0U);
+}
+
+}  // namespace
+}  // namespace kvorum::node::eviction_test
