@@ -10,7 +10,7 @@ set(more clock fault sim run target seeds fronts quiz bench memory operations co
     released upgrade disk pipeline repair)
 list(APPEND everyday sentinel import export)
 list(APPEND more sentinel_clients)
-list(APPEND everyday members)
+list(APPEND everyday members tools)
 list(APPEND more hosts)
 
 add_library(glibc_malloc MODULE e2e/glibc_malloc.cc)  # for e2e/clock

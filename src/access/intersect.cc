@@ -12,7 +12,8 @@ Selector common_selector(const Selector& a, const Selector& b) {
   common.commands = a.commands & b.commands;
   for (const auto* selector : {&a, &b}) {
     for (const auto& [place, argument] : selector->first_arguments) {
-      if (const ByteView args[] = {{}, argument}; a.may_run(place, args) && b.may_run(place, args)) {
+      if (const ByteView args[] = {{}, argument};
+          a.may_run(place, args) && b.may_run(place, args)) {
         common.first_arguments.emplace(place, argument);
       }
     }
@@ -42,7 +43,8 @@ Selector common_selector(const Selector& a, const Selector& b) {
 }
 
 bool same_selector(const Selector& a, const Selector& b) {
-  return a.commands == b.commands && a.first_arguments == b.first_arguments && a.channels == b.channels &&
+  return a.commands == b.commands && a.first_arguments == b.first_arguments &&
+         a.channels == b.channels &&
          std::equal(a.keys.begin(), a.keys.end(), b.keys.begin(), b.keys.end(),
                     [](const KeyPattern& x, const KeyPattern& y) {
                       return x.text == y.text && x.rights == y.rights;

@@ -214,7 +214,8 @@ class RuleReader {
   bool allow_first_argument(ByteView rule, Selector& selector) const {
     const auto bar = rule.find('|');
     const auto command = catalog_.named(rule.substr(1, bar - 1)).value_or(Commands());
-    if (rule[0] != '+' || bar >= rule.size() - 1 || bar != rule.rfind('|') || command.count() != 1) {
+    if (rule[0] != '+' || bar >= rule.size() - 1 || bar != rule.rfind('|') ||
+        command.count() != 1) {
       return false;
     }
     for (std::size_t place = 0; place < command.size(); ++place) {
@@ -235,14 +236,16 @@ class RuleReader {
       // MEMORY has no other subcommand, and so no entry for this one.
       commands = catalog_.named(same_word(name, "memory|usage") ? "memory" : name);
     }
-    if (!commands && (name.find_first_of(kBlanks) != ByteView::npos ||
-                      !(is_absent_command(name) || allow_first_argument(rule, selector) || !strict_))) {
+    if (!commands &&
+        (name.find_first_of(kBlanks) != ByteView::npos ||
+         !(is_absent_command(name) || allow_first_argument(rule, selector) || !strict_))) {
       return fail(ErrorCode::kGeneric, "Unknown command or category name in ACL");
     }
     if (commands) {
       selector.commands =
           rule[0] == '+' ? selector.commands | *commands : selector.commands & ~*commands;
-      std::erase_if(selector.first_arguments, [&](const auto& one) { return (*commands)[one.first]; });
+      std::erase_if(selector.first_arguments,
+                    [&](const auto& one) { return (*commands)[one.first]; });
     }
     // What the same name, or a part of it, said before is void.
     const auto word = lower(rule);

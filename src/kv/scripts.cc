@@ -290,7 +290,8 @@ void list_libraries(const Command& command, const ReadStep& step) {
   }
   std::erase_if(shown, [&](const auto& library) { return !glob.matches(library.content.name); });
   auto& reply = step.reply;
-  if (const auto report = static_cast<LibraryReport>(command.number); report != LibraryReport::kList) {
+  if (const auto report = static_cast<LibraryReport>(command.number);
+      report != LibraryReport::kList) {
     return report == LibraryReport::kDump ? reply_library_payload(shown, reply)
                                           : reply_library_stats(shown, reply);
   }

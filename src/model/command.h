@@ -41,7 +41,8 @@ enum class Op : std::uint8_t {
   kCall = 20,  // number = a Call that writes (model/calls.h); args as the client gave them
   kLoadScript = 21,     // args text; answers its name
   kForgetScripts = 22,  // no args
-  kLoadLibrary = 23,    // args text; flag kIfPresent: it may replace one; answers its name. With number = a RestorePolicy, args is a payload, and it is not logged
+  kLoadLibrary = 23,    // args text; flag kIfPresent: it may replace one; answers its name. With
+                        // number = a RestorePolicy, args is a payload, and it is not logged
   kDropLibraries = 24,  // args [name]; without it all
   // Writes from here on need cluster version 6.
   kExecWatched = 25,  // kExec with a third argument: the watched keys that were absent. The first
@@ -86,11 +87,11 @@ enum class Op : std::uint8_t {
   kRefuse = 85,     // args text; number = an ErrorCode: answers that error
   kAsk = 86,        // as kCall, of one that reads; number2 = a draw by the node
   kKnowsScripts = 87,  // args name ...; answers an array of 1 and 0
-  kLibraries = 88,     // args [pattern]; flag kIfPresent: with their texts; number = a LibraryReport
-  kIntegrity = 89,     // args header data; only between nodes (node/ordered/integrity_message.h)
-  kLongReply = 90,     // args name, reply; only between nodes (node/ordered/long_replies.h)
-  kKillScript = 91,    // no args; the nodes handle it
-  kRelay = 95,         // only between nodes, with its own encoding (node/pubsub/relay_format.h)
+  kLibraries = 88,   // args [pattern]; flag kIfPresent: with their texts; number = a LibraryReport
+  kIntegrity = 89,   // args header data; only between nodes (node/ordered/integrity_message.h)
+  kLongReply = 90,   // args name, reply; only between nodes (node/ordered/long_replies.h)
+  kKillScript = 91,  // no args; the nodes handle it
+  kRelay = 95,       // only between nodes, with its own encoding (node/pubsub/relay_format.h)
   // Only between nodes (node/blocking/messages.h); args body.
   kWaitUpdate = 102,
   kWaitNotice = 103,
@@ -98,7 +99,7 @@ enum class Op : std::uint8_t {
   kNodeHeartbeat = 107,  // args fields; only between nodes (node/failover/monitor.h)
   kBackup = 108,         // only between nodes (node/backup/messages.h)
   kMembers = 109,        // only between nodes (node/members/messages.h)
-  kKeysRead = 110,  // args key hashes; only between nodes (node/eviction/access_tracker.h)
+  kKeysRead = 110,       // args key hashes; only between nodes (node/eviction/access_tracker.h)
 };
 
 enum class RestorePolicy : std::uint8_t { kAppend = 1, kReplace, kFlush };  // of FUNCTION RESTORE
@@ -128,8 +129,8 @@ enum CommandFlag : std::uint16_t {
   kReturnOld = 1 << 2,
   kKeepTtl = 1 << 3,
   kIfGreater = 1 << 4,
-  kIfEqual = 1 << 4,  // kSet
-  kEvicts = 1 << 4,  // kDel: for maxmemory
+  kIfEqual = 1 << 4,    // kSet
+  kEvicts = 1 << 4,     // kDel: for maxmemory
   kHasAccess = 1 << 4,  // OBJECT IDLETIME and FREQ: number2 is the reply
   kIfLess = 1 << 5,
   kPersistTtl = 1 << 6,

@@ -32,7 +32,7 @@ std::optional<ClusterMember> decode_member(ByteView line) {
                        static_cast<MemberState>(state - kStateNames.begin()),
                        words[3] == "voter",
                        words[7] == "moved",
- words[8] == "forced"};
+                       words[8] == "forced"};
 }
 
 }  // namespace
@@ -96,10 +96,11 @@ Bytes encode(const MemberList& list) {
                           join_nodes(list.removed), list.recovery.value());
   for (const auto& member : list.members) {
     const auto& address = member.address;
-    out += fmt::format("member {} {} {} {} {} {} {} {}\n", member.id.value(), to_string(member.state),
-                       member.voter ? "voter" : "learner",
+    out += fmt::format("member {} {} {} {} {} {} {} {}\n", member.id.value(),
+                       to_string(member.state), member.voter ? "voter" : "learner",
                        address.host.empty() ? kNone : ByteView(address.host), address.client_port,
-                       address.peer_port, member.moved ? "moved" : kNone, member.forced ? "forced" : kNone);
+                       address.peer_port, member.moved ? "moved" : kNone,
+                       member.forced ? "forced" : kNone);
   }
   return out;
 }

@@ -40,8 +40,8 @@ struct ClusterMember {
   NodeId id;
   NodeAddress address = {};
   MemberState state = MemberState::kActive;
-  bool voter = false;  // what the leader of each group works towards
-  bool moved = false;  // has changed its address, so configuration files may be out of date
+  bool voter = false;   // what the leader of each group works towards
+  bool moved = false;   // has changed its address, so configuration files may be out of date
   bool forced = false;  // is leaving, and is lost if it goes down meanwhile
 
   friend bool operator==(const ClusterMember&, const ClusterMember&) = default;

@@ -36,13 +36,17 @@ class ClientPort {
              node::ClientFigures& figures);
 
   // For connections from now on; null: none.
-  void set_tls(std::shared_ptr<const Tls> tls) { tls_ = front_.path.empty() ? std::move(tls) : nullptr; }
+  void set_tls(std::shared_ptr<const Tls> tls) {
+    tls_ = front_.path.empty() ? std::move(tls) : nullptr;
+  }
 
   static std::size_t number_of(node::ConnId conn) {
     return conn.value() >> kSlotBits & (kMaxPorts - 1);
   }
 
-  Result<void> open() { return front_.path.empty() ? listener_.open(front_.address) : listener_.open_unix(front_.path); }
+  Result<void> open() {
+    return front_.path.empty() ? listener_.open(front_.address) : listener_.open_unix(front_.path);
+  }
   std::uint16_t port() const { return listener_.port(); }
   void start(node::Node& node);
   // No connection and no request is taken any more; what is owed is still answered.

@@ -71,7 +71,8 @@ Result<void> Listener::open_unix(const std::string& path) {
                   boost::system::system_category());
   }
   // Sessions use only the descriptor, so the protocol of its wrapper does not matter.
-  if (failed || local.listen(kBacklog, failed) || acceptor_.assign(Tcp::v4(), local.release(), failed)) {
+  if (failed || local.listen(kBacklog, failed) ||
+      acceptor_.assign(Tcp::v4(), local.release(), failed)) {
     return fail(ErrorCode::kConfig, "cannot listen on {}: {}", path, failed.message());
   }
   return {};

@@ -518,8 +518,9 @@ void Server::mute(node::ConnId conn, std::uint64_t replies) {
 
 node::ClientSocket Server::socket(node::ConnId conn) {
   const auto* const session = impl_->clients(conn).find(conn);
-  return session == nullptr ? node::ClientSocket()
-                            : node::ClientSocket{local_address(session->socket()), session->socket()};
+  return session == nullptr
+             ? node::ClientSocket()
+             : node::ClientSocket{local_address(session->socket()), session->socket()};
 }
 
 std::uint64_t Server::error_replies() const { return impl_->figures().errors.total; }

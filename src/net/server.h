@@ -42,7 +42,7 @@ struct FrontPort {
   std::string refusal;  // what a client beyond max_clients is sent
   node::Door door = node::Door::kLogin;
   std::string plain_refusal = {};  // what a client is sent that speaks no TLS where it must
-  std::string path = {};  // of a Unix socket, in place of the address; it has no TLS
+  std::string path = {};           // of a Unix socket, in place of the address; it has no TLS
 };
 
 struct ServerOptions {

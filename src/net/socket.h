@@ -29,7 +29,8 @@ void set_client_options(Socket& socket);
 // The same, but a vanished peer is found within seconds.
 void set_peer_options(Socket& socket);
 
-// "127.0.0.1:4711"; empty if the connection is gone. Both ends of a Unix socket are "PATH:0". They take a native handle.
+// "127.0.0.1:4711"; empty if the connection is gone. Both ends of a Unix socket are "PATH:0". They
+// take a native handle.
 std::string local_address(int socket);
 std::string remote_address(int socket);
 

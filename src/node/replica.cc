@@ -224,7 +224,8 @@ void Replica::step(dynamo::Message message, Now now) {
 void Replica::step(const Query& query, Now now) {
   runtime_.set_now(now);
   if (!blocking_.scheduler.on_query(query) && !failover_.on_query(query) &&
-      !pubsub_.relay.on_query(query) && !backup_.on_query(query) && !eviction_.access.on_query(query)) {
+      !pubsub_.relay.on_query(query) && !backup_.on_query(query) &&
+      !eviction_.access.on_query(query)) {
     drains_all_ = true;
     if (!members_.on_query(query)) {
       query_.server.on_query(query);
@@ -343,8 +344,8 @@ void Replica::drain(Output& out, Now now) {
   for (const auto& [id, partition] : partitions_) {
     out.wake_at = std::min(out.wake_at, partition->wake_at());
   }
-  out.wake_at =
-      std::min({out.wake_at, blocking_.wake_at(), failover_.wake_at(), backup_.wake_at(), dispatch_.pause.wake_at()});
+  out.wake_at = std::min({out.wake_at, blocking_.wake_at(), failover_.wake_at(), backup_.wake_at(),
+                          dispatch_.pause.wake_at()});
   memory_.drain(out);
   cluster_.faults.drain(out, now);
   members_.command.drain(out);

@@ -124,9 +124,9 @@ bool World::run_until(Instant end, const std::function<bool()>& done) {
 
 // Why the cluster is not at rest; empty: it is.
 std::string World::unrest() const {
-  auto why = cluster_.unrest();
+  auto why = queues_.unfinished();  // first, because its producers keep the cluster busy
+  why = why.empty() ? cluster_.unrest() : why;
   why = why.empty() && !operator_.idle() ? "a membership change is still refused" : why;
-  why = why.empty() ? queues_.unfinished() : why;
   why = why.empty() ? pubsub_.unfinished() : why;
   return why.empty() ? versions_.unrest() : why;
 }

@@ -1,4 +1,6 @@
 // Reading and writing the store on RocksDB.
+#include <rocksdb/snapshot.h>
+
 #include <algorithm>
 #include <utility>
 #include <vector>
@@ -29,10 +31,10 @@ class RocksCursor final : public RowCursor {
               Generation generation)
       : begin_(keys::row_prefix(partition, generation)),
         end_(keys::after(begin_)),
-        end_slice_(end_) {
-    const auto* snapshot = db.GetSnapshot();
+        end_slice_(end_),
+        snapshot_(&db) {
     rocksdb::ReadOptions read;
-    read.snapshot = snapshot;
+    read.snapshot = snapshot_.snapshot();
     std::string record;
     record_status_ =
         db.Get(read, data, keys::partition_key(keys::kPartitionPrefix, partition), &record);
@@ -42,7 +44,6 @@ class RocksCursor final : public RowCursor {
     read.fill_cache = false;
     read.iterate_upper_bound = &end_slice_;
     iterator_.reset(db.NewIterator(read, data));
-    db.ReleaseSnapshot(snapshot);  // the iterator holds on to what it sees
     iterator_->Seek(begin_);
   }
 
@@ -70,6 +71,7 @@ class RocksCursor final : public RowCursor {
   Bytes begin_;
   Bytes end_;
   Slice end_slice_;
+  rocksdb::ManagedSnapshot snapshot_;  // the iterator reads it whenever it enters another table
   rocksdb::Status record_status_;
   std::optional<Bytes> record_;
   std::unique_ptr<rocksdb::Iterator> iterator_;

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <gmock/gmock.h>
 #include <rocksdb/db.h>
+#include <rocksdb/snapshot.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -580,6 +581,26 @@ TEST_F(FailingDisk, WhenSpaceIsLowLogsThatNobodyNeedsGo) {
 }
 
 // Whenever it ends, the next start does it anew.
+// RocksDB reads the cursor's snapshot again when it enters a compacted table with a range deletion.
+TEST_F(RocksTest, ACursorReadsACompactedTableWithARangeDeletion) {
+  open(true);
+  const auto prefix = rocks_keys::row_prefix(kOne, kFirst);
+  use_bare(path_, kThese, rocksdb::Env::Default(), [&](rocksdb::DB& db, const Handles& handles) {
+    for (const auto* key : {"a", "b", "c"}) {
+      ASSERT_TRUE(db.Put({}, handles[3], prefix + key, "v").ok());
+    }
+    const rocksdb::ManagedSnapshot keeps_the_deletion(&db);
+    ASSERT_TRUE(db.DeleteRange({}, handles[3], prefix + "b", prefix + "c").ok());
+    ASSERT_TRUE(db.CompactRange({}, handles[3], nullptr, nullptr).ok());
+  });
+  const auto store = open();
+  Bytes keys;
+  for (const auto cursor = store->rows(kOne, kFirst); cursor->valid(); cursor->next()) {
+    keys += cursor->key();
+  }
+  EXPECT_EQ(keys, "ac");
+}
+
 TEST_F(FailingDisk, TakingOverAnOlderFormatMayBeCutShort) {
   store_.reset();
   Prng prng(7);

@@ -66,7 +66,7 @@ class RespWriter final : public ReplyWriter {
 
   Bytes& client_;
   Bytes discarded_;
-  Bytes* out_;  // one of these two
+  Bytes* out_;                     // one of these two
   std::uint64_t muted_until_ = 0;  // a value of replies_; 0: not muted
   std::uint64_t replies_ = 0;
   std::uint64_t pending_ = 0;  // values that the open reply still lacks

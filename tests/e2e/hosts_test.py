@@ -106,10 +106,12 @@ class Membership(HostsTest):
 
     def test_a_lost_disk_comes_back_with_the_same_command_line(self):
         hosts = self.three_nodes()
-        for host, other in ((hosts[2], hosts[0]), (hosts[0], hosts[1])):
+        first_with_join = (*hosts[0].arguments, "--join", f"{hosts[1].address}:7001")
+        for host, other, arguments in ((hosts[2], hosts[0], ()), (hosts[0], hosts[1], ()),
+                                       (hosts[0], hosts[1], first_with_join)):
             host.stop()
             shutil.rmtree(host.data)
-            host.start()
+            host.start(*arguments)
             host.wait_ready()
             self.assertEqual(host.ask("GET", "k"), "v")
             wait_for(lambda other=other: [row["role"] for row in other.members().values()]
@@ -189,6 +191,13 @@ class Recovery(HostsTest):
         self.assertEqual(three.ask("GET", "k"), "w")
         self.succeeds(one, "kvorum members -h 10.0.0.1 wait")
         self.assertEqual(list(one.members()), [1, 4])
+
+    def test_it_waits_until_dead_machines_are_noticed(self):
+        one, two, three = self.three_nodes()
+        one.power_off()
+        two.power_off()
+        self.succeeds(three, "kvorum recover -h 10.0.0.3 --yes")
+        self.assertEqual(three.ask("GET", "k"), "v")
 
 
 if __name__ == "__main__":

@@ -64,7 +64,7 @@ class Membership(ClusterTest):
         cluster.kill(3)
         wait_for(lambda: "down" in run(*members).stdout, "the link to go down")
         self.assertIn("there is no node 4", failure(*members, "remove", 4))
-        self.assertIn("without node 2 there is no majority", failure(*members, "remove", 2))
+        self.assertIn("removing node 2 needs a majority", failure(*members, "remove", 2))
         self.assertIn("node 5 is not a member", failure(*members, "replace", 3, 5))
         self.assertIn("loses the writes", failure(*members, "remove", 3))
         self.assertEqual(run(*members).stdout.count("active"), 3)
@@ -132,6 +132,18 @@ class Recovery(unittest.TestCase):
         self.assertIn("node 6 has joined", run("cluster", "add", "--data", cluster.data).stdout)
         cluster.kill(1)
         wait_for(lambda: read_all(cluster, 6, "main", 200) == numbers(200), "a new leader")
+
+    def test_a_lost_node_that_returns_exits_and_keeps_its_data(self):
+        cluster = self.cluster(3)
+        cluster.ask(1, "SET", "k", "v")
+        cluster.kill(2)
+        cluster.kill(3)
+        run("recover", "-p", cluster.port(1), "--yes")
+        for _ in range(2):
+            self.assertIn("has continued without this node", failure(
+                "server", "--node", 2, "--config", os.path.join(cluster.data, "cluster.toml"),
+                "--data", os.path.join(cluster.data, "node2")))
+        self.assertEqual(cluster.ask(1, "GET", "k"), "v")
 
     def test_a_lost_password_is_reset_from_a_data_directory(self):
         cluster = self.cluster(3)

@@ -43,7 +43,7 @@ Error error_of_reply(const std::string& text) {
   const auto code = text.substr(0, text.find(' '));
   const auto detail = text.substr(std::min(code.size() + 1, text.size()));
   if (text.starts_with("ERR unknown command")) {
-    return {ErrorCode::kGeneric, "this server is not kvorum 0.3.0 or later"};
+    return {ErrorCode::kGeneric, "this is not the Redis port of kvorum 0.3.0 or later"};
   }
   if (code == "NOAUTH") {
     return {ErrorCode::kNoAuth,
@@ -179,6 +179,9 @@ Result<void> Admin::remove(NodeId node, bool force) {
 void add_admin_flags(CLI::App* verb, AdminFlags& flags) {
   verb->set_help_flag("--help", "Print this help message and exit");  // -h is the host
   verb->add_option("-h,--host", flags.endpoint.host, "The address of any node")
+      ->check([](const std::string& host) {
+        return std::ranges::count(host, ':') == 1 ? "give the port with -p" : "";
+      })
       ->capture_default_str();
   verb->add_option("-p,--port", flags.endpoint.port, "Its port for Redis clients")
       ->check(CLI::Range(1, 65535))

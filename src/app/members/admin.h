@@ -17,6 +17,9 @@ class App;
 namespace kvorum::app {
 
 // The reply of KV.MEMBERS LIST.
+// Until the members notice a machine that has lost power.
+inline constexpr Duration kDetectionTimeout = 8s;
+
 struct MemberTable {
   struct Row {
     NodeId id;

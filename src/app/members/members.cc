@@ -3,6 +3,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <chrono>
 #include <memory>
 #include <thread>
 
@@ -14,6 +15,7 @@ namespace kvorum::app {
 namespace {
 
 constexpr Duration kJoinPollInterval = 100ms;
+constexpr Duration kAppearanceTimeout = 10s;  // for a node that was started just now
 
 struct MembersFlags {
   AdminFlags admin;
@@ -38,9 +40,33 @@ void print_members(const MemberTable& table) {
               member.up ? "up" : "down");
   }
   for (const auto& move : table.moves) {
-    fmt::print("rebalancing '{}': phase {}, {} of {} replicas done{}\n", move.keyspace, move.phase,
-               move.done, move.total,
-               move.waiting_for == "-" ? "" : ", waiting for node " + move.waiting_for);
+    fmt::print(
+        "rebalancing '{}': phase {}{}{}\n", move.keyspace, move.phase,
+        move.total == 0 ? "" : fmt::format(", {} of {} replicas done", move.done, move.total),
+        move.waiting_for == "-" ? "" : ", waiting for node " + move.waiting_for);
+  }
+  int margin = 0;
+  for (const auto& member : table.members) {
+    margin += member.role != "voter" ? 0 : member.up ? 1 : -1;
+  }
+  if (margin <= 0) {
+    complain(kOk, fmt::format("warning: node {} does not reach a majority of the voters",
+                              table.node.value()));
+  }
+}
+
+Result<MemberTable> wait_for_admission(Admin& admin, NodeId node) {
+  const auto deadline = std::chrono::steady_clock::now() + kAppearanceTimeout;
+  for (;; std::this_thread::sleep_for(kJoinPollInterval)) {
+    auto table = admin.members();
+    if (!table || !node || table->find(node) != nullptr) {
+      return table;
+    }
+    if (std::chrono::steady_clock::now() >= deadline) {
+      return fail(ErrorCode::kGeneric,
+                  "node {} is not a member: start it with `kvorum server --join` first",
+                  node.value());
+    }
   }
 }
 
@@ -61,15 +87,13 @@ Result<void> replace_node(Admin& admin, const MembersFlags& flags) {
     return fail(ErrorCode::kConfig, "a node cannot replace itself; the new one needs another id");
   }
   for (bool told = false;; std::this_thread::sleep_for(kJoinPollInterval)) {
-    const auto table = admin.members();
+    const auto table = wait_for_admission(admin, NodeId(flags.successor));
     if (!table) {
       return tl::unexpected(table.error());
     }
     const auto* successor = table->find(NodeId(flags.successor));
-    if (successor == nullptr || (successor->state != "joining" && successor->state != "active")) {
-      return fail(ErrorCode::kGeneric,
-                  "node {} is not a member: start it with `kvorum server --join` first",
-                  flags.successor);
+    if (successor->state != "joining" && successor->state != "active") {
+      return fail(ErrorCode::kGeneric, "node {} is being removed", flags.successor);
     }
     if (successor->state == "active") {
       return successor->up ? remove_node(admin, flags)
@@ -90,6 +114,9 @@ void add_members_verb(CLI::App& app, int& exit_code) {
   members->require_subcommand(0, 1)->fallthrough();
   members->add_subcommand("list", "Show every node, and what is being rebalanced (the default)");
   auto* wait = members->add_subcommand("wait", "Return when no change is in progress");
+  wait->add_option("node", flags->node, "First wait until the node with this id has joined")
+      ->check(CLI::Range(1U, kMaxNodeId));
+  members->footer("To add a node, start it with `kvorum server --join HOST:PORT`.");
   auto* remove = members->add_subcommand("remove", "Move a node's data and vote away, and stop it");
   auto* replace =
       members->add_subcommand("replace", "Remove a node once a new one has joined and caught up");
@@ -111,8 +138,9 @@ void add_members_verb(CLI::App& app, int& exit_code) {
       if (remove->parsed() || replace->parsed()) {
         return remove->parsed() ? remove_node(admin, *flags) : replace_node(admin, *flags);
       }
-      auto table = admin.members();
-      return (table && wait->parsed() ? admin.wait_until_settled() : table).map(print_members);
+      const NodeId node(flags->node);
+      auto table = wait_for_admission(admin, node);
+      return (table && wait->parsed() ? admin.wait_until_settled(node) : table).map(print_members);
     });
     exit_code = done ? kOk : report(done.error());
   });

@@ -98,8 +98,20 @@ Result<void> check_silent(const MemberList& list, const std::vector<NodeId>& los
   return {};
 }
 
+// Links to a machine that has lost power seem to be up for some seconds.
+Result<Surveys> settled_survey(Admin& admin) {
+  const auto deadline = std::chrono::steady_clock::now() + kDetectionTimeout;
+  for (;; std::this_thread::sleep_for(kSurveyInterval)) {
+    auto surveys = run_step(admin, {"SURVEY"});
+    if ((surveys && check_links(*surveys, node::RecoveryPlan::of(*surveys))) ||
+        std::chrono::steady_clock::now() >= deadline) {
+      return surveys;
+    }
+  }
+}
+
 Result<Surveys> survey_for_recovery(Admin& admin) {
-  return run_step(admin, {"SURVEY"}).and_then([](const Surveys& surveys) -> Result<Surveys> {
+  return settled_survey(admin).and_then([](const Surveys& surveys) -> Result<Surveys> {
     const auto plan = node::RecoveryPlan::of(surveys);
     const auto list = node::newest_table(surveys).members;
     const auto voters = list.voters();

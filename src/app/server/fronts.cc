@@ -117,10 +117,11 @@ std::vector<net::FrontPort> fronts_of(const ClusterConfig& config, const NodeCon
 }
 
 net::FrontPort unix_socket_front(const std::string& path, const wire::RequestLimits& requests) {
-  return {.address = {},
-          .make = [requests](Bytes& out) { return std::make_unique<front::RespFront>(requests, out); },
-          .refusal = "-ERR max number of clients reached\r\n",
-          .path = path};
+  return {
+      .address = {},
+      .make = [requests](Bytes& out) { return std::make_unique<front::RespFront>(requests, out); },
+      .refusal = "-ERR max number of clients reached\r\n",
+      .path = path};
 }
 
 void log_fronts(const NodeConfig& node) {

@@ -27,7 +27,6 @@ constexpr Duration kProbeTimeout = 2s;
 constexpr Duration kCheckTimeout = 500ms;  // of a start that needs no answer
 constexpr Duration kAdmissionTimeout = 30s;
 constexpr Duration kAdmissionPause = 200ms;
-constexpr Duration kDetectionTimeout = 6s;  // until the members notice a machine that has died
 
 // The address from which this machine would reach the target. It sends nothing.
 std::optional<std::string> local_address_towards(const client::Endpoint& target) {
@@ -147,7 +146,8 @@ Result<NodeConfig> Joiner::describe_self(const ClusterConfig& config) const {
   const bool binds_one = !bind_.empty() && bind_ != "0.0.0.0" && bind_ != "::";
   if (!flags_.host.empty()) {
     self.host = flags_.host;
-  } else if (listed == nullptr) {
+  } else if (listed == nullptr ||
+             (NodeAddress{self.host}.is_loopback() && !NodeAddress{target_->host}.is_loopback())) {
     self.host = binds_one ? bind_ : local_address_towards(*target_).value_or(self.host);
   }
   return self;

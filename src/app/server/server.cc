@@ -392,7 +392,8 @@ void add_server_verb(CLI::App& app, int& exit_code) {
                      "Address to listen on for the other nodes; that of --bind if not named");
   server->add_option("--bind-http", flags->bind_http,
                      "Address to listen on for HTTP; that of --bind if not named");
-  server->add_option("--unix-socket", flags->unix_socket, "Also serve Redis clients on this Unix socket");
+  server->add_option("--unix-socket", flags->unix_socket,
+                     "Also serve Redis clients on this Unix socket");
   server->add_option("--http-origin", flags->http_origins,
                      "Lets web pages of this origin, like http://localhost:8080, use HTTP (/v1/kv "
                      "and the older forms); * for all. May be repeated");

@@ -1,6 +1,7 @@
 // PFADD, PFCOUNT, PFMERGE: how many different elements, by the HyperLogLog that Redis has (Ertl:
 // New cardinality estimation algorithms for HyperLogLog sketches, arXiv:1702.01284). A string of 16
-// bytes and 16,384 registers of 6 bits, or runs of registers while these are short. Redis reads both as its own.
+// bytes and 16,384 registers of 6 bits, or runs of registers while these are short. Redis reads
+// both as its own.
 #include "kv/commands/hll.h"
 
 #include <algorithm>

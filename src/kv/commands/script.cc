@@ -99,7 +99,8 @@ class Caller final : public script::v5::Host {
     if (has_version6_option(*command)) {
       return command->op == Op::kSet
                  ? fail(ErrorCode::kSyntax)
-                 : fail(ErrorCode::kGeneric, "Wrong number of args calling Redis command from script");
+                 : fail(ErrorCode::kGeneric,
+                        "Wrong number of args calling Redis command from script");
     }
     if (is_write(command->op) && !writes_) {
       return fail(ErrorCode::kGeneric, "Write commands are not allowed from read-only scripts.");

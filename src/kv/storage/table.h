@@ -179,9 +179,9 @@ class Table {
   void note_length(const KeyRef& ref, const Row& row);
   // Brackets of a change to a row that a reader sees before, or after it.
   void before_change(const Spot& spot) {
- add_to_digest(spot.ref, -fingerprint(*spot.row));
- logical_bytes_ -= logical_bytes(*spot.row);
-}
+    add_to_digest(spot.ref, -fingerprint(*spot.row));
+    logical_bytes_ -= logical_bytes(*spot.row);
+  }
   void after_change(const KeyRef& ref, Row& row, Version version, std::size_t bytes_before);
   void add_to_digest(const KeyRef& ref, std::uint64_t amount) {
     digest_ += amount;

@@ -125,8 +125,8 @@ void Authorizer::log_script_denials(const Session& session, ByteView taken) {
 void Authorizer::log_denial(const Session& session, Denial::Reason reason, ByteView context,
                             std::string object) {
   deps_.denials.add({denied_object(reason), context, std::move(object), session.login.user->name,
-                     client_line(session, deps_.sessions.connections(), deps_.runtime.now().mono), 1, deps_.runtime.now().mono,
-                     deps_.runtime.now().mono});
+                     client_line(session, deps_.sessions.connections(), deps_.runtime.now().mono),
+                     1, deps_.runtime.now().mono, deps_.runtime.now().mono});
 }
 
 }  // namespace kvorum::node

@@ -45,8 +45,8 @@ Result<void> Logins::log_in(Session& session, ByteView name, ByteView password, 
     login_log_.failed(name, session.address, deps_.runtime.now().mono, deps_.runtime.log_lines());
     deps_.denials.add({"auth", "toplevel", std::string(command),
                        std::string(name.substr(0, kShownWord)),
-                       client_line(session, deps_.sessions.connections(), deps_.runtime.now().mono), 1, deps_.runtime.now().mono,
-                       deps_.runtime.now().mono});
+                       client_line(session, deps_.sessions.connections(), deps_.runtime.now().mono),
+                       1, deps_.runtime.now().mono, deps_.runtime.now().mono});
     return fail(ErrorCode::kWrongPass);
   }
   if (deps_.quotas.is_full(session, *user)) {

@@ -17,7 +17,7 @@ AuthModule::AuthModule(const Deps& deps)
       quotas(deps.runtime, deps.sessions),
       logins({deps.runtime, deps.sessions, deps.pipeline, users, quotas, denials}),
       authorizer({deps.runtime, deps.cluster.metadata, deps.cluster.health, deps.cluster.version,
-                  users, quotas, denials}),
+                  users, quotas, denials, deps.sessions}),
       acl(deps.runtime, users, denials, authorizer) {
   auto& handlers = deps.handlers;
   for (const auto handler : {Handler::kAuth, Handler::kHello}) {

@@ -121,11 +121,21 @@ void Bootstrap::fill_handshake(PeerHello& hello) const {
 void Bootstrap::meet(const PeerHello& peer) {
   const auto self = runtime_.self();
   const bool names_this = peer.list.find(self) != nullptr || peer.list.is_removed(self);
-  const bool joins = !formation_ && is_blank() && !has_other_origin(peer) &&
+  // A founder may have crashed before it learned that the first entry was committed.
+  const bool joins = !formation_ && !has_other_origin(peer) &&
                      (peer.list.founders == membership_.nodes() ||
-                      (peer.list.has_changed() && !may_vote()));
+                      (is_blank() && peer.list.has_changed() && !may_vote()));
   if (peer.formation && (peer.formation == formation_ || joins) && names_this) {
     membership_.adopt(peer.list);
+  }
+  // Nothing is stored, so that its data stays usable if the recovery was a mistake.
+  if (formation_ && peer.formation != formation_ && peer.formation &&
+      peer.formation == peer.list.recovery && peer.list.is_removed(self) &&
+      peer.list.founders == membership_.founders()) {
+    runtime_.stop(fmt::format(
+        "node {} has continued without this node after `kvorum recover`. To add this machine "
+        "again, empty its data directory and start it with --join and another node id",
+        peer.node.value()));
   }
   if (objection(peer).empty()) {
     membership_.on_address(peer.node, peer.address);

@@ -359,9 +359,10 @@ Result<void> decode_function(Args args, Command& command) {
   } else if (word == "KILL" && options.empty()) {
     command.op = Op::kKillScript;
   } else {
-    return fail(ErrorCode::kGeneric,
-                "unknown subcommand '{}'. Try LOAD, LIST, DELETE, FLUSH, DUMP, RESTORE, STATS or KILL.",
-                printable(args[1].substr(0, kQuotedBytes)));
+    return fail(
+        ErrorCode::kGeneric,
+        "unknown subcommand '{}'. Try LOAD, LIST, DELETE, FLUSH, DUMP, RESTORE, STATS or KILL.",
+        printable(args[1].substr(0, kQuotedBytes)));
   }
   return fits ? Result<void>()
               : fail(ErrorCode::kGeneric, "wrong number of arguments for 'function|{}' command",

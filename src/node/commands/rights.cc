@@ -85,7 +85,8 @@ const ByteView* denied_by_sort(const access::Selector& selector, std::span<const
 const ByteView* denied_key(const access::Selector& selector, const cmd::KeySpecs& specs,
                            const Command& command, std::span<const ByteView> args) {
   using Kind = cmd::KeySpec::Kind;
-  const bool returns_old = command.op == Op::kSet && (command.has(kReturnOld) || command.has(kIfEqual));
+  const bool returns_old =
+      command.op == Op::kSet && (command.has(kReturnOld) || command.has(kIfEqual));
   const ByteView* denied = nullptr;
   for (const auto& spec : specs) {
     if (spec.kind == Kind::kNone || denied != nullptr) {
@@ -112,7 +113,9 @@ const ByteView* denied_key(const access::Selector& selector, const cmd::KeySpecs
 // The table asks for more than Redis does on the keys of these commands. Scripts keep its rules,
 // because logs of cluster version 5 are replayed with them.
 cmd::KeySpecs keys_outside_scripts(const Command& command, const cmd::KeySpecs& in_table) {
-  const auto is_change = [](ByteView word) { return same_word(word, "SET") || same_word(word, "INCRBY"); };
+  const auto is_change = [](ByteView word) {
+    return same_word(word, "SET") || same_word(word, "INCRBY");
+  };
   if (command.op != Op::kCall) {
     return in_table;
   }
@@ -178,11 +181,13 @@ const access::Catalog& catalog() {
   return kCatalog;
 }
 
-Denial judge(const access::User& user, const Parsed& parsed, std::span<const ByteView> args, bool in_script) {
+Denial judge(const access::User& user, const Parsed& parsed, std::span<const ByteView> args,
+             bool in_script) {
   const auto& layout = catalog_layout();
   const auto place = layout.find(*parsed.spec, args);
   const auto& row = *layout.rows()[place];
-  const auto& in_table = row.keys[0].kind != cmd::KeySpec::Kind::kNone ? row.keys : parsed.spec->keys;
+  const auto& in_table =
+      row.keys[0].kind != cmd::KeySpec::Kind::kNone ? row.keys : parsed.spec->keys;
   const auto keys = in_script ? in_table : keys_outside_scripts(parsed.command, in_table);
   const bool pubsub = parsed.spec->has(cmd::kPubSub);
   const ByteView* denied = nullptr;

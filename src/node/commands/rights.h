@@ -32,6 +32,7 @@ struct Denial {
 
 // `args`: of the command alone, without what wraps it. Of a script its declared keys; what it does
 // is judged when it runs (script_caller.h).
-Denial judge(const access::User& user, const Parsed& parsed, std::span<const ByteView> args, bool in_script = false);
+Denial judge(const access::User& user, const Parsed& parsed, std::span<const ByteView> args,
+             bool in_script = false);
 
 }  // namespace kvorum::node

@@ -30,7 +30,8 @@ void reset_settings(Session& session) {
 
 constexpr ByteView kClientWords[] = {"GETNAME", "HELP",     "ID",           "INFO",     "LIST",
                                      "SETNAME", "SETINFO",  "NO-EVICT",     "NO-TOUCH", "KILL",
-                                     "UNBLOCK", "TRACKING", "TRACKINGINFO", "CACHING",  "GETREDIR", "PAUSE", "UNPAUSE", "REPLY"};
+                                     "UNBLOCK", "TRACKING", "TRACKINGINFO", "CACHING",  "GETREDIR",
+                                     "PAUSE",   "UNPAUSE",  "REPLY"};
 constexpr ByteView kClientHelp[] = {
     "CLIENT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
     "GETNAME",
@@ -41,7 +42,8 @@ constexpr ByteView kClientHelp[] = {
     "    Return information about the current client connection.",
     "KILL <ip:port>",
     "    End the connection from there.",
-    "KILL (ID <client-id>|ADDR <ip:port>|LADDR <ip:port>|USER <name>|TYPE <type>|SKIPME (YES|NO)) ...",
+    "KILL (ID <client-id>|ADDR <ip:port>|LADDR <ip:port>|USER <name>|TYPE <type>|SKIPME (YES|NO)) "
+    "...",
     "    End all connections of this node that fit, but for this one unless SKIPME is NO.",
     "LIST [TYPE (NORMAL|MASTER|REPLICA|PUBSUB) | ID <client-id> [<client-id> ...]]",
     "    Return information about the client connections of this node.",

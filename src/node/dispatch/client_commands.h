@@ -15,7 +15,8 @@ namespace kvorum::node {
 
 class ClientCommands {
  public:
-  ClientCommands(Runtime& runtime, Sessions& sessions, UserStore& users, Logins& logins, ClientPause& pause)
+  ClientCommands(Runtime& runtime, Sessions& sessions, UserStore& users, Logins& logins,
+                 ClientPause& pause)
       : runtime_(runtime), sessions_(sessions), users_(users), logins_(logins), pause_(pause) {}
   void bind(Handlers& handlers);
   void on_maint_notifications(Handlers::Reply handler) { maintenance_ = std::move(handler); }

@@ -59,8 +59,8 @@ void CommandFeed::send(const Session& sender, Args args) {
       append_quoted(line, fmt::format("... ({} more arguments)", args.size() - i));
       break;
     }
-    const bool secret = spec->handler == Handler::kAuth ? i > 0
-                                                        : spec->handler == Handler::kHello && i > 1;
+    const bool secret =
+        spec->handler == Handler::kAuth ? i > 0 : spec->handler == Handler::kHello && i > 1;
     append_quoted(line, secret ? kRedacted : args[i]);
   }
   for (const auto conn : subscribers_) {

@@ -18,7 +18,8 @@ class CommandFeed {
   void subscribe(Session& session);
   // No line may be sent in the middle of a long reply.
   static bool is_allowed_in_monitor(const CommandSpec& spec) {
-    return (spec.has(cmd::kNodeLocal) && spec.handler != Handler::kMulti) || spec.has(cmd::kNoAuth) || spec.handler == Handler::kMonitor;
+    return (spec.has(cmd::kNodeLocal) && spec.handler != Handler::kMulti) ||
+           spec.has(cmd::kNoAuth) || spec.handler == Handler::kMonitor;
   }
   // `args` begins with the name of a command that exists.
   void publish(const Session& sender, Args args) {

@@ -170,7 +170,8 @@ Result<void> Dispatcher::admit_data_command(Session& session, Command& command, 
   return {};
 }
 
-void Dispatcher::admit_node_command(Session& session, Handler handler, Args args, Pending& pending) {
+void Dispatcher::admit_node_command(Session& session, Handler handler, Args args,
+                                    Pending& pending) {
   pending.brief = {};  // the slow log is for data commands; others may have passwords
   deps_.authorizer.audit(session, handler, args);
   auto request = begin_or_end(session.transaction, handler).and_then([&] {

@@ -1,5 +1,5 @@
-// When and how often keys were used, by key hash. It is a set-associative cache: a new key takes the
-// place of the least valuable one in its bucket, so deleted keys need no removal.
+// When and how often keys were used, by key hash. It is a set-associative cache: a new key takes
+// the place of the least valuable one in its bucket, so deleted keys need no removal.
 #pragma once
 
 #include <array>

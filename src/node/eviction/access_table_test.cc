@@ -37,7 +37,7 @@ TEST(AccessTableTest, FrequentKeysOutlastAScanAndDecay) {
   }
   const int frequency = table.find(hash_of(0), now + 1s).frequency;
   EXPECT_NEAR(frequency, 19, 6);
-  EXPECT_EQ(table.find(hash_of(0), now + 3min).frequency, frequency - 3);
+  EXPECT_EQ(table.find(hash_of(0), now + 180s).frequency, frequency - 3);
 }
 
 TEST(EvictionPolicyTest, ReadsTheUnitsOfRedis) {

@@ -46,7 +46,9 @@ void AccessTracker::on_command(const Session& session, PartitionId partition,
   if (spec.name == "object") {
     const auto [idle, frequency] = find(partition, command.args[1]);
     const bool asks_frequency = same_word(command.args[0], "FREQ");
-    command.flags |= !asks_frequency || table_->counts_uses() ? kHasAccess : 0;
+    if (!asks_frequency || table_->counts_uses()) {
+      command.flags |= kHasAccess;
+    }
     command.number2 = asks_frequency ? frequency : idle / std::chrono::seconds(1);
     return;
   }
@@ -97,8 +99,9 @@ bool AccessTracker::observes(PartitionId partition) const {
 
 void AccessTracker::before_write(PartitionId partition, const Command& command, const kv::Table&) {
   if (table_ && command.op != Op::kDel) {
-    each_key(command,
-             [&](ByteView key) { table_->touch(access_hash(partition, key), runtime_.now().mono); });
+    each_key(command, [&](ByteView key) {
+      table_->touch(access_hash(partition, key), runtime_.now().mono);
+    });
   }
 }
 

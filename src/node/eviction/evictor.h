@@ -6,6 +6,7 @@
 #include <map>
 #include <vector>
 
+#include "kv/storage/rows.h"
 #include "node/eviction/access_tracker.h"
 #include "node/eviction/memory_limit.h"
 #include "node/ordered/key_events.h"

@@ -12,9 +12,14 @@ namespace kvorum::node {
 Result<EvictionPolicy> parse_eviction_policy(ByteView text) {
   using enum EvictionPolicy::Order;
   constexpr EvictionPolicy kPolicies[] = {
-      {"volatile-lru", kLru, true}, {"volatile-lfu", kLfu, true}, {"volatile-random", kRandom, true},
-      {"volatile-ttl", kTtl, true}, {"allkeys-lru", kLru},        {"allkeys-lfu", kLfu},
-      {"allkeys-random", kRandom},  {},
+      {"volatile-lru", kLru, true},
+      {"volatile-lfu", kLfu, true},
+      {"volatile-random", kRandom, true},
+      {"volatile-ttl", kTtl, true},
+      {"allkeys-lru", kLru},
+      {"allkeys-lfu", kLfu},
+      {"allkeys-random", kRandom},
+      {},
   };
   std::string names;
   for (const auto& policy : kPolicies) {

@@ -57,9 +57,10 @@ Result<void> check_leaderless(const Command& command) {
   switch (command.op) {
     case Op::kSet:
       if ((command.flags & ~kLifetime) != 0) {
-        return fail(ErrorCode::kRefused,
-                    "a leaderless keyspace writes without looking: for NX, XX, IFEQ, GET, KEEPTTL and "
-                    "KV.IF SELECT an ordered one (KV.KEYSPACE LIST names them)");
+        return fail(
+            ErrorCode::kRefused,
+            "a leaderless keyspace writes without looking: for NX, XX, IFEQ, GET, KEEPTTL and "
+            "KV.IF SELECT an ordered one (KV.KEYSPACE LIST names them)");
       }
       return {};
     case Op::kDel:

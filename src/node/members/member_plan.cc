@@ -104,7 +104,7 @@ Result<void> check_quorum_without(const MemberList& after, NodeId node, const Cl
     if (!holds_for_most(voters, counts)) {
       std::erase_if(voters, counts);
       return fail(ErrorCode::kNoQuorum,
-                  "without node {} there is no majority, because {} cannot vote now. If a majority "
+                  "removing node {} needs a majority, and {} cannot vote now. If a majority "
                   "is lost for good, run `kvorum recover`",
                   node.value(), name_nodes(voters));
     }

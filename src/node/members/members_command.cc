@@ -159,7 +159,8 @@ void MembersCommand::reply(Args args, ReplyWriter& reply) const {
   if (args.size() == 2 && same_word(args[1], "SETTINGS")) {
     return reply.bulk(cluster_.changes.runtime.options().shared_config);
   }
-  reply.error({ErrorCode::kSyntax, {}});
+  reply.error(
+      {ErrorCode::kSyntax, "syntax error; try KV.MEMBERS LIST, or KV.MEMBERS REMOVE node [FORCE]"});
 }
 
 void MembersCommand::list(ReplyWriter& reply) const {

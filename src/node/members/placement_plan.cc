@@ -171,7 +171,7 @@ MoveProgress progress_of(const Keyspace& keyspace, const MemberList& list,
     }
     const bool knows = move.placement == placement.number;
     progress.total += held;
-    progress.copied += knows ? move.copied : 0;
+    progress.copied += knows ? std::min(move.copied, held) : 0;
     if (!knows) {
       progress.unaware.push_back(id);
     } else if (move.copied < held) {

@@ -10,7 +10,9 @@
 namespace kvorum::node {
 namespace {
 
-std::vector<NodeId> node_ids(ByteView text) { return split_nodes(text).value_or(std::vector<NodeId>()); }
+std::vector<NodeId> node_ids(ByteView text) {
+  return split_nodes(text).value_or(std::vector<NodeId>());
+}
 
 NodeAddress address_of(std::uint32_t id) { return {"host" + std::to_string(id), 7001, 8001}; }
 
@@ -31,7 +33,8 @@ struct PlanTest : testing::Test {
   Keyspace& fast() { return table.keyspaces.front(); }
   void report(std::uint64_t copied = Keyspace::kMaxPartitions) {
     for (const auto node : view.up) {
-      view.reports[node] = {true, view.up, {{fast().first_partition, {fast().placement.number, copied}}}};
+      view.reports[node] = {
+          true, view.up, {{fast().first_partition, {fast().placement.number, copied}}}};
     }
   }
   MovePhase step() {
@@ -73,15 +76,16 @@ TEST_F(PlanTest, AJoinMovesOnlyWhatTheNewNodeGets) {
       EXPECT_TRUE(node == NodeId(4) || has_node(before[i], node));
     }
   }
-  EXPECT_EQ(held, (std::map<NodeId, int>{{NodeId(1), 9}, {NodeId(2), 9}, {NodeId(3), 9}, {NodeId(4), 9}}));
+  EXPECT_EQ(held, (std::map<NodeId, int>{
+                      {NodeId(1), 9}, {NodeId(2), 9}, {NodeId(3), 9}, {NodeId(4), 9}}));
   EXPECT_FALSE(is_changing(table));
 }
 
 TEST_F(PlanTest, APhaseEndsOnlyWhenAllNodesKnowItAndHaveCopied) {
   found("1,2,3");
   join(4);
-  for (const auto phase : {MovePhase::kCopy, MovePhase::kJoint, MovePhase::kSync, MovePhase::kSwitch,
-                           MovePhase::kDrain}) {
+  for (const auto phase : {MovePhase::kCopy, MovePhase::kJoint, MovePhase::kSync,
+                           MovePhase::kSwitch, MovePhase::kDrain}) {
     ASSERT_EQ(step(), phase);
     const auto waiting = fast();
     advance_placement(fast(), table.members, view);  // the reports are of the phase before
@@ -175,7 +179,7 @@ TEST_F(PlanTest, ALevelThatNeedsTheNodeKeepsIt) {
 TEST_F(PlanTest, OneOfTwoCannotBeRemovedWhileItIsDown) {
   found("1,2");
   std::erase(view.up, NodeId(2));
-  EXPECT_TRUE(refusal(2, true).starts_with("without node 2 there is no majority"));
+  EXPECT_TRUE(refusal(2, true).starts_with("removing node 2 needs a majority"));
 }
 
 TEST_F(PlanTest, AnAddressIdentifiesAMemberThatIsDownAndIdsAreNotReused) {
@@ -193,12 +197,22 @@ TEST_F(PlanTest, EachGroupWithoutAMajorityContinuesFromItsBestLog) {
   const auto group = [](int term, int index, ByteView voters) {
     return Survey::Group{Term(9), Term(term), Index(index), Index(), true, false, node_ids(voters)};
   };
-  const std::vector<Survey> surveys{{NodeId(1), node_ids("2"), table,
-       {{PartitionId(0), group(2, 50, "1,2,3,4,5")}, {PartitionId(1), group(2, 7, "1,2,3,4,5")}, {PartitionId(2), group(1, 1, "1,2,3")}}},
-      {NodeId(2), node_ids("1"), table,
-       {{PartitionId(0), group(3, 40, "1,2,3,4,5")}, {PartitionId(1), group(2, 6, "1,2,3,4,5")}, {PartitionId(2), group(1, 1, "1,2,3")}}}};
+  const std::vector<Survey> surveys{{NodeId(1),
+                                     node_ids("2"),
+                                     table,
+                                     {{PartitionId(0), group(2, 50, "1,2,3,4,5")},
+                                      {PartitionId(1), group(2, 7, "1,2,3,4,5")},
+                                      {PartitionId(2), group(1, 1, "1,2,3")}}},
+                                    {NodeId(2),
+                                     node_ids("1"),
+                                     table,
+                                     {{PartitionId(0), group(3, 40, "1,2,3,4,5")},
+                                      {PartitionId(1), group(2, 6, "1,2,3,4,5")},
+                                      {PartitionId(2), group(1, 1, "1,2,3")}}}};
   const auto plan = RecoveryPlan::of(surveys);
-  EXPECT_EQ(plan, (RecoveryPlan{Term(10), node_ids("1,2"), node_ids("3,4,5"),
+  EXPECT_EQ(plan, (RecoveryPlan{Term(10),
+                                node_ids("1,2"),
+                                node_ids("3,4,5"),
                                 {{PartitionId(0), NodeId(2)}, {PartitionId(1), NodeId(1)}}}));
   EXPECT_EQ(RecoveryPlan::decode(plan.encode()), plan);
   EXPECT_EQ(Survey::decode(surveys[0].encode()), surveys[0]);

@@ -24,7 +24,8 @@ Result<void> ScriptChange::start(Session& session, const Command& command) {
   } else if (op_ == Op::kLoadLibrary && command.args[0].size() > kv::Scripts::kLongest) {
     return fail(ErrorCode::kTooLong);
   } else if (op_ == Op::kLoadScript || op_ == Op::kLoadLibrary) {
-    jobs_ = {scripts_.checker.submit({session.id, Bytes(command.args[0]), op_ == Op::kLoadLibrary})};
+    jobs_ = {
+        scripts_.checker.submit({session.id, Bytes(command.args[0]), op_ == Op::kLoadLibrary})};
   } else if (!command.args.empty()) {
     deleted_ = command.args[0];
   }
@@ -146,10 +147,11 @@ Result<void> ScriptChange::propose_restore(const Session& session) {
   for (const auto& name : retired) {
     put_bytes(args[0], name);
   }
-  deps_.meta.propose({.op = Op::kCatalogRestore,
-                      .number = static_cast<std::int64_t>(restores_.value_or(RestorePolicy::kAppend)),
-                      .args = {args.begin(), args.end()}},
-                     session.id);
+  deps_.meta.propose(
+      {.op = Op::kCatalogRestore,
+       .number = static_cast<std::int64_t>(restores_.value_or(RestorePolicy::kAppend)),
+       .args = {args.begin(), args.end()}},
+      session.id);
   return {};
 }
 

@@ -1,5 +1,5 @@
-// SCRIPT LOAD and FLUSH, and FUNCTION LOAD, RESTORE, DELETE and FLUSH, from cluster version 6 on. The
-// request checks its text, changes the catalog, and fences all ordered partitions
+// SCRIPT LOAD and FLUSH, and FUNCTION LOAD, RESTORE, DELETE and FLUSH, from cluster version 6 on.
+// The request checks its text, changes the catalog, and fences all ordered partitions
 // (kv/script_catalog.h).
 #pragma once
 

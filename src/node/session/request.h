@@ -97,7 +97,7 @@ struct Pending {
   std::size_t owed = 0;  // counted in Session::owed
   Brief brief = {};
   const CommandSpec* row = nullptr;  // of its command or subcommand, if that exists
-  bool rejected = false;  // before it could run
+  bool rejected = false;             // before it could run
 
   bool is_part() const { return request->kind == Request::Kind::kTransactionPart; }
   // Whether all that is left to do is to write its reply.

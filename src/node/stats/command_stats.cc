@@ -38,7 +38,8 @@ std::string CommandStats::text() const {
   for (const auto& [name, counters] : by_name) {
     const auto usec = std::chrono::duration<double, std::micro>(counters.time).count();
     text += fmt::format(
-        "cmdstat_{}:calls={},usec={:.0f},usec_per_call={:.2f},rejected_calls={},failed_calls={}\r\n",
+        "cmdstat_{}:calls={},usec={:.0f},usec_per_call={:.2f},rejected_calls={},failed_calls={}"
+        "\r\n",
         name, counters.calls, usec,
         counters.calls == 0 ? 0 : usec / static_cast<double>(counters.calls), counters.rejected,
         counters.failed);

@@ -122,7 +122,8 @@ Result<RequestPtr> ConfigCommand::make_request(Args args) {
   const auto is_current = [this](const auto& item) {
     return cluster_settings_.value_of(*cluster_settings_.find(item.first)) == item.second;
   };
-  if (values.empty() || (!cluster_settings_.can_change() && std::ranges::all_of(values, is_current))) {
+  if (values.empty() ||
+      (!cluster_settings_.can_change() && std::ranges::all_of(values, is_current))) {
     return nullptr;
   }
   return set_all(settings(), local, true).and_then([&] {

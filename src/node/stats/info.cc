@@ -56,7 +56,8 @@ std::string Info::text(Args sections) const {
     const bool is_default = section.add != &Info::add_commands;
     const bool wanted = (sections.empty() && is_default) ||
                         std::any_of(sections.begin(), sections.end(), [&](ByteView word) {
-                          return same_word(word, "ALL") || (is_default && same_word(word, "DEFAULT")) ||
+                          return same_word(word, "ALL") ||
+                                 (is_default && same_word(word, "DEFAULT")) ||
                                  same_word(word, "EVERYTHING") || same_word(word, section.name);
                         });
     if (wanted && (section.add != &Info::add_cpu || deps_.runtime.options().process)) {
@@ -88,8 +89,8 @@ void Info::add_server(const Sample& sample, std::string& text) const {
       "tcp_port:{}\r\nuptime_in_seconds:{}\r\nuptime_in_days:{}\r\n"
       "os:Linux\r\narch_bits:{}\r\nmultiplexing_api:epoll\r\nrun_id:{}\r\nserver_time_usec:{}\r\n",
       runtime.options().version, sample.process.id, runtime.options().resp_port, uptime / 1s,
-      uptime / 24h, 8 * sizeof(void*), sha1_hex(std::to_string(runtime.client_id().value())),
-      1000 * runtime.now().wall.value());
+      uptime / std::chrono::days(1), 8 * sizeof(void*),
+      sha1_hex(std::to_string(runtime.client_id().value())), 1000 * runtime.now().wall.value());
 }
 
 void Info::add_clients(const Sample& sample, std::string& text) const {
@@ -146,8 +147,9 @@ void Info::add_stats(const Sample& sample, std::string& text) const {
       "expired_keys:{}\r\nevicted_keys:{}\r\nkeyspace_hits:{}\r\nkeyspace_misses:{}\r\n"
       "total_error_replies:{}\r\npeer_messages_sent:{}\r\npeer_bytes_sent:{}\r\ndisk_syncs:{}\r\n",
       clients.accepted, counters.commands, clients.bytes_in, clients.bytes_out,
-      clients.refused + deps_.quotas.rejected_connections(), expired, deps_.eviction.evictor.evicted(), counters.hits,
-      counters.misses, errors, counters.messages_sent, counters.peer_bytes, counters.syncs);
+      clients.refused + deps_.quotas.rejected_connections(), expired,
+      deps_.eviction.evictor.evicted(), counters.hits, counters.misses, errors,
+      counters.messages_sent, counters.peer_bytes, counters.syncs);
   const auto& topics = deps_.pubsub.subscriptions.table();
   const auto& tracking = deps_.pubsub.tracking;
   text += fmt::format(

@@ -32,8 +32,7 @@ StatsModule::StatsModule(const Deps& deps)
   handlers.on_reply(Handler::kKvReady, [this](Session&, Args, ReplyWriter& reply) {
     reply.bulk(fmt::format("reads:{} writes:{}", readiness.state(false), readiness.state(true)));
   });
-  handlers.on_reply(Handler::kConfig,
-                    [this](Session&, Args args, ReplyWriter& reply) {
+  handlers.on_reply(Handler::kConfig, [this](Session&, Args args, ReplyWriter& reply) {
     if (args.size() != 2 || !same_word(args[1], "RESETSTAT")) {
       return config.run(args, reply);
     }

@@ -18,7 +18,8 @@ void Statistics::on_finished(const Session& session, const Pending& pending) {
     commands_.on_rejected(*pending.row);
   } else if (pending.row != nullptr) {
     const bool may_have_blocked = request.kind == Request::Kind::kBlocking;
-    commands_.on_answered(*pending.row, may_have_blocked ? runtime_.now().mono : pending.arrived, failed);
+    commands_.on_answered(*pending.row, may_have_blocked ? runtime_.now().mono : pending.arrived,
+                          failed);
   }
   if (request.hit) {
     ++(*request.hit ? counters_.hits : counters_.misses);

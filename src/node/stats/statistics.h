@@ -24,7 +24,7 @@ class Statistics final : public RequestObserver {
     std::uint64_t misses = 0;
     std::uint64_t messages_sent = 0;  // to other nodes
     std::uint64_t peer_bytes = 0;
-    std::uint64_t syncs = 0;  // requested; the disk may combine several
+    std::uint64_t syncs = 0;           // requested; the disk may combine several
     std::uint64_t expired_before = 0;  // the last reset
   };
 

@@ -8,9 +8,7 @@
 namespace kvorum::node {
 namespace {
 
-struct MembersTest : testing::Test {
-  MembersTest() { cluster.wait_leader(); }
-
+struct NewMembersTest : testing::Test {
   KeyspaceTable table(std::uint32_t at) {
     const auto row = cluster.node(at).node->machine(kMetaPartition)->get(kKeyspacesRowKey);
     return decode_keyspaces(row.value_or(Bytes())).value_or(KeyspaceTable());
@@ -59,6 +57,41 @@ struct MembersTest : testing::Test {
                         options.hint_life = 200ms;
                       }};
 };
+
+struct MembersTest : NewMembersTest {
+  MembersTest() { cluster.wait_leader(); }
+};
+
+// It has the first entry, or not even that, and does not know the bootstrap id.
+struct CrashedFounderTest : NewMembersTest, testing::WithParamInterface<bool> {};
+INSTANTIATE_TEST_SUITE_P(WithAndWithoutAnEntry, CrashedFounderTest, testing::Bool());
+
+TEST_P(CrashedFounderTest, ReturnsAfterTheMembersHaveChanged) {
+  const auto group0 = [this](std::uint32_t id) {
+    return cluster.node(id).node->group(kMetaPartition);
+  };
+  std::uint32_t first = 0;
+  ASSERT_TRUE(cluster.run_until([&] {
+    for (const std::uint32_t id : {1U, 2U, 3U}) {
+      first = group0(id)->role() == raft::Role::kLeader ? id : first;
+    }
+    return first != 0;
+  }));
+  const auto victim = first % 3 + 1;
+  if (GetParam()) {
+    cluster.node(first).disk_held = cluster.node(victim % 3 + 1).disk_held = true;
+    cluster.run_for(50ms);
+    cluster.node(first).disk_held = cluster.node(victim % 3 + 1).disk_held = false;
+  }
+  ASSERT_FALSE(cluster.hello(NodeId(victim)).formation);
+  cluster.crash(victim);
+  cluster.run_for(2s);
+  join(4, first);
+  cluster.run_for(2s);
+  cluster.start(victim);
+  settle(first);
+  EXPECT_EQ(cluster.ask(victim, "SET k v"), "OK");
+}
 
 TEST_F(MembersTest, APartitionThatReturnsToItsFormerOwnerKeepsWhatThatOneWrote) {
   in_fast(1, for_keys("KV.AT quorum SET k{0} {0}"));

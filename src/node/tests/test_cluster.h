@@ -45,8 +45,8 @@ class TestCluster {
 
   void start(std::uint32_t id, bool init = true);
   void admit(std::uint32_t id, const MemberList& list);  // starts a node that KV.MEMBERS has added
-  void crash(std::uint32_t id);  // loses what its disk had not run
-  void wipe(std::uint32_t id);   // crash, and the store is empty
+  void crash(std::uint32_t id);                          // loses what its disk had not run
+  void wipe(std::uint32_t id);                           // crash, and the store is empty
   void cut(std::uint32_t a, std::uint32_t b);
   void isolate(std::uint32_t id);
   void heal();

@@ -1,0 +1,247 @@
+#!/usr/bin/env python3
+"""What the tools of Redis rely on: MONITOR, CLIENT, INFO, functions, ACL rules, a Unix socket."""
+
+import contextlib
+import os
+import re
+import select
+import socket
+import subprocess
+import tempfile
+import unittest
+
+from harness import BINARY, Cluster, Connection, RespError, encode, free_base_port, wait_for
+
+LIBRARY = "#!lua name={0}\nredis.register_function('{1}', function() return '{0}' end)"
+
+
+def client_fields(line):
+    return dict(field.split("=", 1) for field in line.split())
+
+
+def is_silent(connection, seconds=0.2):
+    return not select.select([connection.sock], [], [], seconds)[0]
+
+
+@contextlib.contextmanager
+def redis_server():
+    port = free_base_port(1)
+    with tempfile.TemporaryDirectory() as folder, subprocess.Popen(
+            ["redis-server", "--port", str(port), "--save", "", "--dir", folder],
+            stdout=subprocess.DEVNULL) as server:
+        try:
+            with wait_for(lambda: Connection(port), "Redis") as connection:
+                yield connection
+        finally:
+            server.kill()
+
+
+class Tools(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = Cluster(3, "--databases", 16)
+        cls.addClassCleanup(cls.cluster.destroy)
+
+    def setUp(self):
+        self.client = self.connect()
+        self.client.ask("FLUSHALL")
+
+    def connect(self, node=1):
+        return self.enterContext(self.cluster.connect(node))
+
+    def test_monitor_shows_commands_but_no_secrets(self):
+        monitor = self.connect()
+        self.assertEqual(monitor.ask("MONITOR"), "OK")
+        for command in (["SELECT", 3], ["SET", 'a"b', b"\xff\n"], ["AUTH", "default", "secret"],
+                        ["CONFIG", "GET", "save"], ["ACL", "SETUSR", "u", ">secret"], ["MULTI"],
+                        ["INCR", "n"], ["EXEC"]):
+            self.client.send(*command)
+            self.client.read()
+        lines = [monitor.read() for _ in range(6)]
+        self.assertRegex(lines[1], r"^\d+\.\d{6} \[3 127\.0\.0\.1:\d+\] ")
+        self.assertEqual([line.split("] ", 1)[1] for line in lines],
+                         ['"SELECT" "3"', r'"SET" "a\"b" "\xff\n"',
+                          '"AUTH" "(redacted)" "(redacted)"', '"MULTI"', '"INCR" "n"', '"EXEC"'])
+        with self.assertRaisesRegex(RespError, "MONITOR mode"):
+            monitor.ask("GET", "k")
+        monitor.send("RESET")
+        wait_for(lambda: monitor.read() == "RESET", "the end of MONITOR")
+        self.client.ask("PING")
+        self.assertIsNone(monitor.ask("GET", "k"))
+
+    def test_client_reply_drops_replies_and_keeps_the_order(self):
+        commands = [["CLIENT", "REPLY", "OFF"], *[["INCR", "n"]] * 3000, ["NOSUCH"],
+                    ["CLIENT", "REPLY", "SKIP"], ["CLIENT", "REPLY", "ON"], ["INCR", "n"],
+                    ["CLIENT", "REPLY", "SKIP"], ["MGET", "n", "n"], ["INCR", "n"]]
+        self.client.send_raw(b"".join(encode(*command) for command in commands))
+        self.assertEqual([self.client.read() for _ in range(3)], ["OK", 3001, 3002])
+
+    def test_a_connection_without_replies_still_gets_messages(self):
+        self.client.send("CLIENT", "REPLY", "OFF")
+        self.assertEqual(self.client.ask("SUBSCRIBE", "c"), ["subscribe", "c", 1])
+        self.connect(2).ask("PUBLISH", "c", "hello")
+        self.assertEqual(self.client.read(), ["message", "c", "hello"])
+
+    def test_client_pause_holds_writes_until_it_ends(self):
+        writer = self.connect()
+        self.client.ask("CLIENT", "PAUSE", 60000, "WRITE")
+        writer.send_raw(encode("SET", "k", 1) + encode("GET", "k"))
+        self.assertTrue(is_silent(writer))
+        self.assertIsNone(self.client.ask("GET", "k"))
+        self.client.ask("CLIENT", "PAUSE", 60000)
+        self.assertIn("ready", self.client.ask("KV.READY"))
+        self.client.ask("CLIENT", "UNPAUSE")
+        self.assertEqual([writer.read(), writer.read()], ["OK", "1"])
+        self.client.ask("CLIENT", "PAUSE", 50)
+        self.assertEqual(writer.ask("INCR", "k"), 2)
+
+    def test_client_info_has_the_fields_of_redis(self):
+        self.client.ask("CLIENT", "SETINFO", "lib-name", "mine")
+        ours = client_fields(self.client.ask("CLIENT", "INFO"))
+        with redis_server() as redis:
+            self.assertLessEqual(set(client_fields(redis.ask("CLIENT", "INFO"))), set(ours))
+        address = f"127.0.0.1:{self.cluster.port(1)}"
+        self.assertEqual((ours["cmd"], ours["lib-name"], ours["laddr"]),
+                         ("client|info", "mine", address))
+        with self.assertRaisesRegex(RespError, "cannot contain spaces"):
+            self.client.ask("CLIENT", "SETINFO", "lib-ver", "1 2")
+        other = self.connect()
+        other.ask("PING")
+        self.assertEqual(self.client.ask("CLIENT", "KILL", "LADDR", address), 1)
+        self.assertRaises(OSError, other.read)
+
+    def test_command_statistics_equal_those_of_redis(self):
+        def counts(connection):
+            for command in (["CONFIG", "RESETSTAT"], ["SET", "k", "v"], ["INCR", "k"], ["GET"],
+                            ["GET", "k"], ["GET", "k"], ["CLIENT", "ID"], ["NOSUCH"]):
+                connection.send(*command)
+                connection.read()
+            text = connection.ask("INFO", "commandstats", "stats")
+            return sorted(re.findall(r"(cmdstat_\S+?calls=\d+),usec=\d+,\S+?,(\S+)", text)
+                          + re.findall(r"(total_error_replies):(\d+)", text))
+        with redis_server() as redis:
+            self.assertEqual(counts(self.client), counts(redis))
+        self.assertNotIn("cmdstat", self.client.ask("INFO"))
+
+    def test_functions_move_to_redis_and_back(self):
+        self.client.ask("FUNCTION", "FLUSH")
+        self.client.ask("FUNCTION", "LOAD", LIBRARY.format("one", "f"))
+        with redis_server() as redis:
+            redis.ask("FUNCTION", "RESTORE", self.client.ask("FUNCTION", "DUMP"))
+            redis.ask("FUNCTION", "LOAD", LIBRARY.format("two", "g") + " --" + "x" * 500)
+            payload, stats = redis.ask("FUNCTION", "DUMP"), redis.ask("FUNCTION", "STATS")
+        for error, *arguments in (("Library one already", payload), ("checksum", payload[1:]),
+                                  ("Wrong restore policy", payload, "MERGE")):
+            with self.assertRaisesRegex(RespError, error):
+                self.client.ask("FUNCTION", "RESTORE", *arguments)
+        self.client.ask("FUNCTION", "LOAD", LIBRARY.format("three", "g"))
+        with self.assertRaisesRegex(RespError, "Function g already exists"):
+            self.client.ask("FUNCTION", "RESTORE", payload, "REPLACE")
+        self.assertEqual([self.client.ask("FCALL", name, 0) for name in "fg"], ["one", "three"])
+        self.client.ask("FUNCTION", "RESTORE", payload, "FLUSH")
+        self.cluster.kill(3)
+        self.cluster.restart(3)
+        self.assertEqual(wait_for(lambda: self.cluster.ask(3, "FCALL", "g", 0), "node 3"), "two")
+        self.assertEqual(self.client.ask("FUNCTION", "STATS"), stats)
+
+    def test_acl_rules_may_name_every_command_of_redis(self):
+        self.addCleanup(self.cluster.ask, 1, "ACL", "DELUSER", "u")
+        with redis_server() as redis:
+            names = redis.ask("COMMAND", "LIST")
+        self.client.ask("ACL", "SETUSER", "u", *[f"-{name}" for name in names])
+        for typo in ("-flushal", "-config|sett", "-select|0", "+get|"):
+            with self.assertRaisesRegex(RespError, "Unknown command"):
+                self.client.ask("ACL", "SETUSER", "u", typo)
+        self.client.ask("ACL", "SETUSER", "u", "reset", "on", ">p", "%R~r", "%W~w", "+select|2",
+                        "+bitfield", "+bitop", "+set")
+        user = self.connect(2)
+        user.ask("AUTH", "u", "p")
+        self.assertEqual(user.ask("SELECT", 2), "OK")
+        self.assertEqual(user.ask("BITFIELD", "r", "GET", "u4", 0), [0])
+        self.assertEqual(user.ask("BITOP", "NOT", "w", "r"), 0)
+        for command in (["SELECT", 1], ["BITFIELD", "r", "SET", "u4", 0, 1],
+                        ["BITOP", "NOT", "r", "w"], ["SET", "w", 1, "IFEQ", "guess"]):
+            with self.assertRaisesRegex(RespError, "NOPERM"):
+                user.ask(*command)
+
+    def test_hyperloglogs_are_as_small_as_those_of_redis(self):
+        with redis_server() as redis:
+            for added in range(0, 2400, 200):
+                for server in (self.client, redis):
+                    server.ask("PFADD", "h", *range(added + 1))
+                    server.ask("PFMERGE", "m", "h")
+                for key in "hm":
+                    self.assertAlmostEqual(self.client.ask("STRLEN", key),
+                                           redis.ask("STRLEN", key), delta=8)
+                    redis.ask("SET", "ours", self.client.ask("GET", key))
+                    self.assertEqual(redis.ask("PFCOUNT", "ours"), redis.ask("PFCOUNT", key))
+        self.assertEqual(self.client.ask("STRLEN", "h"), 12304)
+
+    def test_options_of_newer_versions(self):
+        ask = self.client.ask
+        ask("ZADD", "z", 1.5, "a", 2, "b")
+        self.assertEqual(ask("ZREVRANK", "z", "a", "WITHSCORE"), [1, "1.5"])
+        ask("HSET", "h", "f", "v")
+        self.assertEqual(ask("HSCAN", "h", 0, "NOVALUES", "COUNT", 5), ["0", ["f"]])
+        self.assertIsNone(ask("SET", "k", "a", "IFEQ", ""))
+        ask("SET", "k", "a")
+        self.assertIsNone(ask("SET", "k", "b", "IFEQ", "x"))
+        self.assertEqual(ask("SET", "k", "b", "IFEQ", "a", "GET", "EX", 100), "a")
+        self.assertEqual((ask("GET", "k"), ask("TTL", "k") > 0), ("b", True))
+        for error, *command in (("syntax", "SET", "k", 1, "IFEQ", 1, "NX"),
+                                ("syntax", "ZRANK", "z", "a", "WITHSCORES"),
+                                ("WRONGTYPE", "SET", "h", 1, "IFEQ", 1),
+                                ("only be used in HSCAN", "ZSCAN", "z", 0, "NOVALUES")):
+            with self.assertRaisesRegex(RespError, error):
+                ask(*command)
+
+    def test_an_evicted_key_is_announced(self):
+        self.addCleanup(self.cluster.ask, 1, "CONFIG", "SET", "maxmemory", 0,
+                        "notify-keyspace-events", "")
+        subscriber = self.connect(2)
+        subscriber.ask("SUBSCRIBE", "__keyevent@0__:evicted")
+        self.client.ask("SET", "k", "v" * 2000)
+        self.client.ask("CONFIG", "SET", "maxmemory", "1kb", "maxmemory-policy", "allkeys-lru",
+                        "notify-keyspace-events", "Ee")
+        self.assertEqual(subscriber.read(), ["message", "__keyevent@0__:evicted", "k"])
+        self.assertEqual(self.cluster.ask(3, "CONFIG", "GET", "maxmemory"), ["maxmemory", "1024"])
+
+
+class UnixSocket(unittest.TestCase):
+    def test_it_survives_a_crash_and_is_never_taken_from_a_running_node(self):
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        path = f"{folder}/socket"
+
+        def start(name, port):
+            with open(f"{folder}/{name}.toml", "w") as file:
+                file.write(f'cluster = "1"\n[[node]]\nid = 1\nresp_port = {port}\n'
+                           f"peer_port = {port + 1000}\n")
+            server = self.enterContext(subprocess.Popen(
+                [BINARY, "server", "--node", "1", "--init", "--config", f"{folder}/{name}.toml",
+                 "--data", f"{folder}/{name}", "--unix-socket", path], stderr=subprocess.DEVNULL))
+            self.addCleanup(server.kill)
+            return server
+
+        def client_info():
+            with socket.socket(socket.AF_UNIX) as client:
+                client.connect(path)
+                client.sendall(b"CLIENT INFO\r\n")
+                return client.recv(4096).decode()
+
+        port = free_base_port(2)
+        first = start("a", port)
+        self.assertIn(f" addr={path}:0 ", wait_for(client_info, "the socket"))
+        self.assertEqual(os.stat(path).st_mode & 0o777, 0o770)
+        self.assertNotEqual(start("b", port + 1).wait(30), 0)
+        self.assertIn("cmd=client|info", client_info())
+        first.kill()
+        first.wait()
+        again = start("a", port)
+        wait_for(client_info, "the socket after a crash")
+        again.terminate()
+        self.assertEqual(again.wait(30), 0)
+        self.assertFalse(os.path.exists(path))
+
+
+if __name__ == "__main__":
+    unittest.main()
