@@ -97,8 +97,7 @@ Result<std::unique_ptr<BlockingCommand>> parse_stream_command(const Command& com
       });
 }
 
-std::optional<std::size_t> stream_supply(Partition& partition, const WaitSource& source,
-                                         std::size_t limit) {
+std::size_t stream_supply(Partition& partition, const WaitSource& source, std::size_t limit) {
   const auto& table = partition.machine().table();
   if (source.kind == WaitSource::Kind::kStream) {
     const auto seen = kv::parse_stream_id(source.detail);
@@ -116,7 +115,7 @@ std::optional<std::size_t> stream_supply(Partition& partition, const WaitSource&
   const auto last = kv::format_stream_id(group->last_delivered);
   const auto next = make_call(Call::xread, {"COUNT", "1", "STREAMS", source.key, last});
   if (!partition.cold().fetch_values(next, ConnId())) {
-    return std::nullopt;
+    return 1;  // at least; waiting for chunks could last for ever if they are evicted in turn
   }
   return stream->entries_after(group->last_delivered).size();
 }

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <memory>
-#include <optional>
 
 #include "node/blocking/blocking_command.h"
 
@@ -12,7 +11,6 @@ namespace kvorum::node {
 Result<std::unique_ptr<BlockingCommand>> parse_stream_command(const Command& command);
 
 // supply_of() for streams. A deleted group serves all of its waiters, who then get an error.
-std::optional<std::size_t> stream_supply(Partition& partition, const WaitSource& source,
-                                         std::size_t limit);
+std::size_t stream_supply(Partition& partition, const WaitSource& source, std::size_t limit);
 
 }  // namespace kvorum::node
