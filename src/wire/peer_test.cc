@@ -252,8 +252,8 @@ TEST(Peer, ALengthOutOfBoundsIsRefusedAtOnce) {
   EXPECT_FALSE(parse(out).ok);
   EXPECT_FALSE(parse(Bytes(12, '\0')).ok);
   Bytes long_hello;
-  ASSERT_TRUE(
-      encode_forward({PartitionId(1), NodeId(1), NodeId(2), share(Bytes(2000, 'x'))}, long_hello));
+  ASSERT_TRUE(encode_forward(
+      {PartitionId(1), NodeId(1), NodeId(2), share(Bytes(kMaxHelloBytes, 'x'))}, long_hello));
   EXPECT_TRUE(parse(long_hello).ok);
   EXPECT_FALSE(parse(long_hello, SIZE_MAX, kMaxHelloBytes).ok);
 }

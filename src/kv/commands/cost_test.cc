@@ -204,6 +204,7 @@ TEST_F(CostTest, CommandsThatInterpretAStringReadItsPages) {
   run(call(Call::copy, "n1 n2"));
   EXPECT_EQ(run({Op::kCas, {"n2", number, "new"}}), ":1");
   EXPECT_EQ(run({Op::kIncrByFloat, {"n1", "1"}}), "\"2\"");
+  run({Op::kSet, {"sketch", Bytes("HYLL").append(12300, '\0')}});  // dense
   run(call(Call::pfadd, "sketch a b"));
   run({Op::kSetRange, {"sketch", "H"}});
   evict_all();

@@ -71,7 +71,7 @@ Result<void> check_members(const store::Store& store, const std::vector<NodeId>&
   if (formed != members) {
     return fail(ErrorCode::kConfig,
                 "the configuration names nodes {}, and the cluster of this data directory has "
-                "nodes {}: give every node the same [[node]] list",
+                "nodes {}: give every node the same [[node]] list, and add nodes with --join",
                 encode(members), encode(formed));
   }
   return {};

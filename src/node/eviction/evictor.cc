@@ -1,6 +1,8 @@
 #include "node/eviction/evictor.h"
 
 #include <algorithm>
+#include <iterator>
+#include <utility>
 
 #include "kv/storage/table.h"
 
@@ -12,6 +14,7 @@ constexpr std::uint64_t kStartPercentBelow = 2;
 constexpr std::uint64_t kStopPercentBelow = 3;
 constexpr std::size_t kMaxVictims = 1024;
 constexpr std::size_t kSamplesPerVictim = 10;
+constexpr std::size_t kMaxVisitedRows = 65536;  // deleted rows stay until the next checkpoint
 // In the outbox; no connection has this id.
 constexpr ConnId kEvictionOwner(ConnId::rep{1} << 62);
 
@@ -45,19 +48,19 @@ std::vector<const kv::Row*> Evictor::sample(Partition& partition, std::size_t co
   }
   // The order of the rows is that of their hashes, so any stretch is a random sample.
   const auto start = runtime_.random().below(kv::Rows::kEnd);
-  for (auto position = start; position < kv::Rows::kEnd && rows.size() < count;) {
-    table.rows().next_bucket(position, rows);
+  std::size_t visited = 0;
+  std::vector<const kv::Row*> bucket;
+  for (auto [position, end] : {std::pair(start, kv::Rows::kEnd), {0, start}}) {
+    while (position < end && rows.size() < count && visited < kMaxVisitedRows) {
+      bucket.clear();
+      table.rows().next_bucket(position, bucket);
+      visited += bucket.size();
+      std::ranges::copy_if(bucket, std::back_inserter(rows), [&, end = end](const kv::Row* row) {
+        return !row->gone() &&
+               (position <= end || kv::Rows::position(kv::KeyRef(row->key())) < end);
+      });
+    }
   }
-  const auto after_start = std::ssize(rows);
-  for (std::uint64_t position = 0; position < start && rows.size() < count;) {
-    table.rows().next_bucket(position, rows);
-  }
-  rows.erase(std::remove_if(rows.begin() + after_start, rows.end(),
-                            [start](const kv::Row* row) {
-                              return kv::Rows::position(kv::KeyRef(row->key())) >= start;
-                            }),
-             rows.end());
-  std::erase_if(rows, [](const kv::Row* row) { return row->gone(); });
   return rows;
 }
 

@@ -20,7 +20,9 @@ TEST(CommandTable, EveryCommandGetsOneReply) {
   }
   cluster.run_for(6s);
   for (const auto& [name, conn] : conns) {
-    EXPECT_EQ(cluster.replies(1, conn).size(), 1U) << name;
+    if (name != "monitor") {  // which also gets the later commands
+      EXPECT_EQ(cluster.replies(1, conn).size(), 1U) << name;
+    }
   }
 }
 
