@@ -248,6 +248,7 @@ namespace {
 
 void reply_library_payload(const std::vector<Scripts::Library>& libraries, ReplyWriter& reply) {
   std::vector<ByteView> texts;
+  texts.reserve(libraries.size());
   for (const auto& library : libraries) {
     texts.emplace_back(*library.text);
   }

@@ -151,13 +151,15 @@ class Recovery(unittest.TestCase):
             connection.ask("SET", "k", "v")
             connection.ask("ACL", "SETUSER", "app", "on", ">app", "~*", "+get")
             connection.ask("ACL", "SETUSER", "default", "resetpass", ">forgotten", "-@admin")
-        self.assertIn("stop one node", failure("recover", "--reset-password", "--data", cluster.data))
+        self.assertIn("stop one node",
+                      failure("recover", "--reset-password", "--data", cluster.data))
         data = os.path.join(cluster.data, "node2")
         self.assertIn("another process", failure("recover", "--reset-password", "--data", data))
         cluster.kill(2)
         line = manual_commands("recovery.md", "Resetting a lost password")[1]
         arguments = shlex.split(line.replace("/var/lib/kvorum", data))
-        password = re.search(r"default: (\S+)", run(*arguments[arguments.index("recover"):]).stdout)[1]
+        shown = run(*arguments[arguments.index("recover"):]).stdout
+        password = re.search(r"default: (\S+)", shown)[1]
         environment = {**os.environ, "KVORUM_PASSWORD": password}
         run("cluster", "restart", 2, "--data", cluster.data, env=environment)
 

@@ -19,8 +19,8 @@ Result<Admin> connect_to_cluster(const ClusterDir& dir, const ClusterConfig& con
   if (nodes.empty()) {
     return fail(ErrorCode::kGeneric, "the cluster in {} is not running", dir.shown());
   }
-  std::ranges::stable_partition(nodes,
-                                [except](const Member& one) { return one.config.id != except; });
+  std::stable_partition(nodes.begin(), nodes.end(),
+                        [except](const Member& one) { return one.config.id != except; });
   return Admin(endpoint_of(nodes.front().config));
 }
 

@@ -17,7 +17,7 @@ namespace kvorum::app {
 namespace {
 
 constexpr Duration kPollInterval = 100ms;
-constexpr Duration kProgressInterval = 1s;
+constexpr Duration kWaitReportInterval = 1s;
 constexpr Duration kSilenceTimeout = 30s;
 constexpr std::array<ByteView, 4> kTransientErrors = {"BUSY", "NOLEADER", "UNKNOWN", "LOADING"};
 
@@ -146,7 +146,8 @@ Result<MemberTable> Admin::wait_until_settled(NodeId node, bool gone) {
     for (const auto& member : table->members) {
       client_.add({{member.address.host, member.address.client_port}});
     }
-    if (auto text = progress_text(*table); text != shown && heard - shown_at >= kProgressInterval) {
+    if (auto text = progress_text(*table);
+        text != shown && heard - shown_at >= kWaitReportInterval) {
       fmt::print(stderr, "waiting: {}\n", printable(text));
       shown = std::move(text);
       shown_at = heard;

@@ -88,8 +88,8 @@ void BackupModule::configure_sync(const Session& session, Args args, ReplyWriter
     if (same_word(args[i], "rdb-only") && args[i + 1] == "1") {
       rdb_only = true;
     } else if (!same_word(args[i], "capa")) {
-      return refuse(reply, fmt::format("REPLCONF {} {} is not supported", shown(args[i]),
-                                       shown(args[i + 1])));
+      return refuse(reply, fmt::format("REPLCONF {} {} is not supported", kvorum::shown(args[i]),
+                                       kvorum::shown(args[i + 1])));
     }
   }
   if (rdb_only) {

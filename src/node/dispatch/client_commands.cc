@@ -42,8 +42,7 @@ constexpr ByteView kClientHelp[] = {
     "    Return information about the current client connection.",
     "KILL <ip:port>",
     "    End the connection from there.",
-    "KILL (ID <client-id>|ADDR <ip:port>|LADDR <ip:port>|USER <name>|TYPE <type>|SKIPME (YES|NO)) "
-    "...",
+    "KILL (ID <id>|ADDR <ip:port>|LADDR <ip:port>|USER <name>|TYPE <type>|SKIPME (YES|NO)) ...",
     "    End all connections of this node that fit, but for this one unless SKIPME is NO.",
     "LIST [TYPE (NORMAL|MASTER|REPLICA|PUBSUB) | ID <client-id> [<client-id> ...]]",
     "    Return information about the client connections of this node.",

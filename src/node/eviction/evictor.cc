@@ -50,17 +50,19 @@ std::vector<const kv::Row*> Evictor::sample(Partition& partition, std::size_t co
   const auto start = runtime_.random().below(kv::Rows::kEnd);
   std::size_t visited = 0;
   std::vector<const kv::Row*> bucket;
-  for (auto [position, end] : {std::pair(start, kv::Rows::kEnd), {0, start}}) {
+  const auto collect = [&](std::uint64_t position, std::uint64_t end) {
     while (position < end && rows.size() < count && visited < kMaxVisitedRows) {
       bucket.clear();
       table.rows().next_bucket(position, bucket);
       visited += bucket.size();
-      std::ranges::copy_if(bucket, std::back_inserter(rows), [&, end = end](const kv::Row* row) {
+      std::ranges::copy_if(bucket, std::back_inserter(rows), [&](const kv::Row* row) {
         return !row->gone() &&
                (position <= end || kv::Rows::position(kv::KeyRef(row->key())) < end);
       });
     }
-  }
+  };
+  collect(start, kv::Rows::kEnd);
+  collect(0, start);
   return rows;
 }
 

@@ -28,6 +28,7 @@ void CommandStats::end_iteration(Instant now) {
 
 std::string CommandStats::text() const {
   std::map<ByteView, Counters> by_name;
+  // tidy: allow pure, because the rows are sorted by name
   for (const auto& [row, counters] : rows_) {
     by_name[row->name] = counters;
   }

@@ -43,6 +43,7 @@ struct NewMembersTest : testing::Test {
   }
   static std::vector<std::string> for_keys(const std::string& pattern) {
     std::vector<std::string> lines;
+    lines.reserve(kKeys);
     for (int i = 0; i < kKeys; ++i) {
       lines.push_back(fmt::format(fmt::runtime(pattern), i));
     }
