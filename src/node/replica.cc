@@ -113,8 +113,9 @@ void Replica::disconnect(ConnId conn) {
 }
 
 bool Replica::is_blocking(ConnId conn) const {
-  const auto& queue = sessions_.at(conn).queue;
-  return !queue.empty() && queue.front().request->kind == Request::Kind::kBlocking;
+  const auto& session = sessions_.at(conn);
+  return is_blocked(session) || (!session.queue.empty() &&
+                                 session.queue.front().request->kind == Request::Kind::kBlocking);
 }
 
 void Replica::request(ConnId conn, Args args, Now now) {

@@ -130,6 +130,12 @@ class Snapshots(ImportTest):
             self.assertIn(text, done.stderr)
         self.assertEqual(sorted(self.kvorum.ask("KEYS", "*")), ["fine", "hash"])
 
+    def test_keys_that_the_target_evicts_are_reported(self):
+        self.addCleanup(self.cluster.ask, 1, "CONFIG", "SET", "maxmemory", 0)
+        self.kvorum.ask("CONFIG", "SET", "maxmemory", "100kb", "maxmemory-policy", "allkeys-lru")
+        self.file.write_bytes(rdb_file(b"".join(b"\0\5%05d\1v" % key for key in range(9000))))
+        self.expect(1, "the target evicted them", self.file)
+
     def test_a_huge_collection_needs_little_memory_and_shows_progress(self):
         count = 800
         with self.file.open("wb") as file:

@@ -95,6 +95,17 @@ class Tools(unittest.TestCase):
         self.client.ask("CLIENT", "PAUSE", 50)
         self.assertEqual(writer.ask("INCR", "k"), 2)
 
+    def test_a_paused_client_that_disconnects_takes_no_element(self):
+        self.client.ask("RPUSH", "jobs", "job")
+        self.client.ask("CLIENT", "PAUSE", 60000, "WRITE")
+        self.addCleanup(self.client.ask, "CLIENT", "UNPAUSE")
+        with self.cluster.connect(1) as worker:
+            worker.send("BLPOP", "jobs", 0)
+            wait_for(lambda: "flags=b" in self.client.ask("CLIENT", "LIST"), "the worker to wait")
+        wait_for(lambda: "flags=b" not in self.client.ask("CLIENT", "LIST"), "the worker to go")
+        self.client.ask("CLIENT", "UNPAUSE")
+        self.assertEqual(self.client.ask("LPOP", "jobs"), "job")
+
     def test_client_info_has_the_fields_of_redis(self):
         self.client.ask("CLIENT", "SETINFO", "lib-name", "mine")
         ours = client_fields(self.client.ask("CLIENT", "INFO"))

@@ -18,6 +18,11 @@ constexpr ByteView kStartOver = "Run the import again with --replace.";
 
 int Job::run() {
   const auto done = run_steps();
+  if (const auto evicted = done && !options_.verify_only ? evicted_keys(*target_) : 0;
+      evicted > info_.evicted_keys) {
+    console_.omit(counted(evicted - info_.evicted_keys, "key"),
+                  "the target evicted them at its maxmemory limit");
+  }
   console_.clear();
   if (!done) {
     const auto& text = done.error().detail;

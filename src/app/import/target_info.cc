@@ -81,6 +81,14 @@ std::string TargetInfo::obstacle(const rdb::Key& key) const {
   return {};
 }
 
+std::uint64_t evicted_keys(Target& target) {
+  constexpr ByteView kField = "\nevicted_keys:";
+  const auto info = target.call({"INFO", "stats"});
+  const auto at = info ? info->text.find(kField) : Bytes::npos;
+  const auto rest = at == Bytes::npos ? "" : info->text.substr(at + kField.size());
+  return parse_number<std::uint64_t>(rest.substr(0, rest.find('\r'))).value_or(0);
+}
+
 Result<TargetInfo> inspect_target(Target& target) {
   constexpr ByteView kLimit = "proto-max-bulk-len";
   return check_cluster_version(target)
@@ -88,7 +96,8 @@ Result<TargetInfo> inspect_target(Target& target) {
       .and_then([&](const std::set<std::uint64_t>& databases) {
         return target.call({"CONFIG", "GET", kLimit}).map([&](const wire::Reply& reply) {
           return TargetInfo{databases,
-                            parse_number<std::uint64_t>(field_of(reply, kLimit).text).value_or(0)};
+                            parse_number<std::uint64_t>(field_of(reply, kLimit).text).value_or(0),
+                            evicted_keys(target)};
         });
       });
 }

@@ -13,6 +13,7 @@ namespace kvorum::app::importer {
 struct TargetInfo {
   std::set<std::uint64_t> databases;  // the ordered, numbered ones
   std::uint64_t max_value_bytes = 0;
+  std::uint64_t evicted_keys = 0;  // before the import
 
   // Errors are kConfig, and say how to create it.
   Result<void> check_database(std::uint64_t database) const;
@@ -22,6 +23,9 @@ struct TargetInfo {
 
 // Fails unless the target is a kvorum cluster of a version that has all data types.
 Result<TargetInfo> inspect_target(Target& target);
+
+// The target's count of evicted keys; 0 if it cannot be read.
+std::uint64_t evicted_keys(Target& target);
 
 // The parts of the target that an import writes to.
 struct Scope {

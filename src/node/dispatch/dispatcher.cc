@@ -162,6 +162,7 @@ Result<void> Dispatcher::admit_data_command(Session& session, Command& command, 
   if (const auto partition = (*request)->partition; partition && deps_.eviction.access.is_on()) {
     deps_.eviction.access.on_command(session, *partition, *pending.brief.spec, command);
   }
+  deps_.eviction.limit.on_dispatched(command);
   deps_.router.attach_script(session, command, **request);
   pending.request = std::move(*request);
   pending.setting = command.op == Op::kWatch;

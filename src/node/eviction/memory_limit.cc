@@ -13,6 +13,7 @@ void MemoryLimit::refresh() {
   std::erase_if(by_partition_,
                 [this](const auto& item) { return partitions_.find(item.first) == nullptr; });
   total_ = {};
+  in_flight_bytes_ = 0;
   for (const auto& [id, partition] : partitions_) {
     if (id == kMetaPartition) {
       continue;
@@ -24,6 +25,7 @@ void MemoryLimit::refresh() {
       usage = {table.logical_bytes(), table.size(),
                policy_.order == EvictionPolicy::Order::kNone ? 0 : candidates};
     }
+    in_flight_bytes_ += partition->outbox().bytes();
     total_.bytes += usage.bytes;
     total_.keys += usage.keys;
     total_.candidates += usage.candidates;
@@ -31,6 +33,14 @@ void MemoryLimit::refresh() {
   if (!must_wait()) {
     for (const auto conn : std::exchange(waiting_, {})) {
       runtime_.wake(conn);
+    }
+  }
+}
+
+void MemoryLimit::on_dispatched(const Command& command) {
+  if (bytes_ != 0 && is_write(command.op)) {
+    for (const auto arg : command.args) {
+      in_flight_bytes_ += arg.size();
     }
   }
 }

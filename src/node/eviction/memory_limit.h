@@ -34,10 +34,15 @@ class MemoryLimit {
   const Usage& total() const { return total_; }
   const std::map<PartitionId, Usage>& by_partition() const { return by_partition_; }
 
-  bool is_reached() const { return bytes_ != 0 && total_.bytes >= bytes_; }
-  bool is_exhausted() const { return is_reached() && total_.candidates == 0; }
+  // This node's writes count from when they are dispatched.
+  void on_dispatched(const Command& command);
+  bool is_reached() const { return bytes_ != 0 && total_.bytes + in_flight_bytes_ >= bytes_; }
+  bool is_exhausted() const {
+    return bytes_ != 0 && total_.bytes >= bytes_ && total_.candidates == 0;
+  }
   // For a command in an ordered keyspace while the limit is reached. Returns null to let it
-  // proceed, a request that holds it until keys are evicted, or the error kOom.
+  // proceed, a request that holds it until keys are evicted or earlier writes are applied, or the
+  // error kOom.
   Result<RequestPtr> admit(const CommandSpec& spec, Args args);
 
  private:
@@ -48,6 +53,7 @@ class MemoryLimit {
   std::uint64_t bytes_ = 0;
   EvictionPolicy policy_;
   Usage total_;
+  std::uint64_t in_flight_bytes_ = 0;
   std::map<PartitionId, Usage> by_partition_;
   std::set<ConnId> waiting_;
 };

@@ -19,7 +19,8 @@ class HeldCommand final : public Request {
   // If it returns false, it must see to it that the connection is woken.
   using IsReleased = std::function<bool(ConnId)>;
 
-  // Without `on_timeout` the command waits indefinitely.
+  // Without `on_timeout` the command waits indefinitely, and counts as blocked: it is dropped if
+  // its client disconnects.
   HeldCommand(Runtime& runtime, Args args, IsReleased is_released, std::optional<Error> on_timeout)
       : runtime_(runtime),
         command_(std::make_unique<Deferred>(args)),
@@ -29,6 +30,7 @@ class HeldCommand final : public Request {
   }
 
   bool ready(Session& session) override { return is_released_(session.id); }
+  bool is_blocked() const override { return !on_timeout_; }
   void reply(Session& session) override {
     session.queue.insert(session.queue.begin() + 1,
                          Pending{std::move(command_), runtime_.now().mono});

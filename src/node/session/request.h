@@ -65,7 +65,7 @@ class Request {
   }
   // Whether a part of a long reply has been written.
   virtual bool is_streaming() const { return false; }
-  // Whether it waits for another client's write.
+  // Whether it waits for another client's write, or for the end of a pause.
   virtual bool is_blocked() const { return false; }
   // Ends that wait with the error, or else as a timeout. Returns whether there was one.
   virtual bool unblock(const std::optional<Error>&) { return false; }

@@ -95,6 +95,17 @@ TEST_F(EvictionTest, NoevictionRefusesOnlyWhatAddsData) {
   EXPECT_EQ(present('k', kKeysThatFit), kKeysThatFit - 2);
 }
 
+TEST_F(EvictionTest, WritesInFlightCountTowardsTheLimit) {
+  limit("noeviction");
+  const auto conn = cluster.connect(follower);
+  for (int i = 0; i < 100; ++i) {
+    cluster.send(follower, conn, {"SET", key('k', i), std::string(10 * kKeyBytes, 'v')});
+  }
+  cluster.run_for(2s);
+  EXPECT_EQ(table(leader).size(), 10U);
+  EXPECT_THAT(cluster.replies(follower, conn).at(99), StartsWith("-OOM"));
+}
+
 TEST_F(EvictionTest, APipelineWaitsForEvictionAndKeepsItsOrder) {
   fill('k', 3 * kKeysThatFit);
   limit("allkeys-random");
