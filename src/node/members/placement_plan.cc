@@ -108,6 +108,9 @@ void end_phase(Keyspace& keyspace) {
     placement.skipped.clear();
     return;
   }
+  if (placement.phase == MovePhase::kCopy && KVORUM_MUTANT(kBetweenPlacements)) {
+    placement.phase = MovePhase::kSync;
+  }
   placement.phase = static_cast<MovePhase>(static_cast<int>(placement.phase) + 1);
   if (placement.phase == MovePhase::kSwitch) {
     std::swap(placement.replicas, placement.others);
@@ -184,9 +187,7 @@ MoveProgress progress_of(const Keyspace& keyspace, const MemberList& list,
 void advance_placement(Keyspace& keyspace, const MemberList& list, const ClusterView& view) {
   const auto progress = progress_of(keyspace, list, view);
   const auto skipped = skipped_members(list, view);
-  // The planted bug waits for a majority alone.
-  if (KVORUM_MUTANT(kBetweenPlacements) ? 2 * progress.unaware.size() >= list.members.size()
-                                        : !progress.unaware.empty()) {
+  if (!progress.unaware.empty()) {
     return;
   }
   if (!keyspace.placement.is_moving()) {
