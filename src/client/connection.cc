@@ -63,6 +63,17 @@ struct Connection::State {
     tls ? act(*tls) : act(socket);
   }
 
+  // Begins a read into `chunk`. Both results are set when it completes.
+  void start_read(error_code& error, std::size_t& count) {
+    on_stream([&](auto& stream) {
+      stream.async_read_some(asio::buffer(chunk),
+                             [&](const error_code& result, std::size_t received) {
+                               error = result;
+                               count = received;
+                             });
+    });
+  }
+
   Endpoint endpoint;
   asio::io_context io{1};
   tcp::socket socket;
@@ -198,13 +209,7 @@ Result<wire::Reply> Connection::receive(Duration timeout) {
     }
     error_code error;
     std::size_t count = 0;
-    state_->on_stream([&](auto& stream) {
-      stream.async_read_some(asio::buffer(state_->chunk),
-                             [&](const error_code& result, std::size_t received) {
-                               error = result;
-                               count = received;
-                             });
-    });
+    state_->start_read(error, count);
     const bool in_time = state_->run(deadline - std::chrono::steady_clock::now());
     if (!in_time || error) {
       return state_->broken(in_time, error, "reading from");
@@ -216,13 +221,7 @@ Result<wire::Reply> Connection::receive(Duration timeout) {
 Result<ByteView> Connection::receive_bytes(Duration timeout) {
   error_code error;
   std::size_t count = 0;
-  state_->on_stream([&](auto& stream) {
-    stream.async_read_some(asio::buffer(state_->chunk),
-                           [&](const error_code& result, std::size_t received) {
-                             error = result;
-                             count = received;
-                           });
-  });
+  state_->start_read(error, count);
   state_->io.restart();
   state_->io.run_for(timeout);
   while (!state_->io.stopped()) {  // TLS may begin another read after a cancelled one

@@ -39,6 +39,13 @@ void write_log(const node::LogLine& line) {
 
 }  // namespace
 
+FrontPort resp_port(Address address, const wire::RequestLimits& limits, node::Door door,
+                    std::string plain_refusal) {
+  return {std::move(address),
+          [limits](Bytes& out) { return std::make_unique<front::RespFront>(limits, out); },
+          "-ERR max number of clients reached\r\n", door, std::move(plain_refusal)};
+}
+
 class Server::Impl {
  public:
   explicit Impl(ServerOptions options);
@@ -101,13 +108,10 @@ Server::Impl::Impl(ServerOptions options)
       timer_(loop_.io()),
       patience_(loop_.io()) {
   CHECK(options_.fronts.size() < ClientPort::kMaxPorts);
-  const auto& limits = options_.requests;
-  const FrontPort resp{
-      options_.clients,
-      [&limits](Bytes& out) { return std::make_unique<front::RespFront>(limits, out); },
-      "-ERR max number of clients reached\r\n", node::Door::kLogin,
-      "-ERR this port speaks TLS alone: redis-cli needs --tls --cacert FILE, and kvorum "
-      "KVORUM_CACERT=FILE\r\n"};
+  const auto resp =
+      resp_port(options_.clients, options_.requests, node::Door::kLogin,
+                "-ERR this port speaks TLS alone: redis-cli needs --tls --cacert FILE, and kvorum "
+                "KVORUM_CACERT=FILE\r\n");
   for (std::size_t i = 0; i <= options_.fronts.size(); ++i) {
     clients_.push_back(std::make_unique<ClientPort>(
         loop_, options_, i == 0 ? resp : options_.fronts[i - 1], i, figures_));

@@ -45,6 +45,9 @@ struct FrontPort {
   std::string path = {};           // of a Unix socket, in place of the address; it has no TLS
 };
 
+FrontPort resp_port(Address address, const wire::RequestLimits& limits, node::Door door,
+                    std::string plain_refusal);
+
 struct ServerOptions {
   ClusterId cluster;
   NodeId self;

@@ -42,6 +42,7 @@ kvorum_library(node
           pubsub/requests.cc pubsub/subscriptions.cc pubsub/tracking.cc pubsub/tracking_commands.cc
           query/local_reader.cc query/module.cc query/query_server.cc query/scatter_read.cc
           resources/disk_budget.cc resources/memory_budget.cc
+          session/command_gate.cc
           session/handlers.cc session/immediate.cc session/pipeline.cc session/session.cc
           session/sessions.cc session/transaction.cc session/walk.cc
           stats/config_command.cc stats/info.cc stats/latency.cc stats/module.cc stats/readiness.cc

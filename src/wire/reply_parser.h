@@ -39,6 +39,17 @@ struct Reply {
   friend bool operator==(const Reply&, const Reply&) = default;
 };
 
+// The value after `name` in a reply of names and values; nil if there is none.
+inline const Reply& field_of(const Reply& reply, ByteView name) {
+  static const Reply kNil;
+  for (std::size_t i = 0; i + 1 < reply.elements.size(); i += 2) {
+    if (reply.elements[i].text == name) {
+      return reply.elements[i + 1];
+    }
+  }
+  return kNil;
+}
+
 struct ReplyLimits {
   std::size_t bulk_bytes = std::size_t{512} << 20;
   std::size_t elements = std::size_t{1} << 30;  // of one array; memory is taken as they come

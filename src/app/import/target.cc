@@ -27,16 +27,6 @@ std::int64_t local_time_ms() { return std::chrono::system_clock::now().time_sinc
 
 }  // namespace
 
-const wire::Reply& field_of(const wire::Reply& reply, ByteView name) {
-  static const wire::Reply kNil;
-  for (std::size_t i = 0; i + 1 < reply.elements.size(); i += 2) {
-    if (reply.elements[i].text == name) {
-      return reply.elements[i + 1];
-    }
-  }
-  return kNil;
-}
-
 Result<Target> Target::open(const client::Endpoint& endpoint) {
   auto connection = client::Connection::open(endpoint, kTargetConnectTimeout);
   if (!connection) {

@@ -65,7 +65,4 @@ class Target {
   std::optional<std::chrono::steady_clock::time_point> timing_out_since_;
 };
 
-// The value after `name` in a reply of names and values; nil if there is none.
-const wire::Reply& field_of(const wire::Reply& reply, ByteView name);
-
 }  // namespace kvorum::app::importer

@@ -21,16 +21,6 @@ constexpr Duration kWaitReportInterval = 1s;
 constexpr Duration kSilenceTimeout = 30s;
 constexpr std::array<ByteView, 4> kTransientErrors = {"BUSY", "NOLEADER", "UNKNOWN", "LOADING"};
 
-const wire::Reply& field_of(const wire::Reply& map, ByteView name) {
-  static const wire::Reply kAbsent;
-  for (std::size_t i = 0; i + 1 < map.elements.size(); i += 2) {
-    if (map.elements[i].text == name) {
-      return map.elements[i + 1];
-    }
-  }
-  return kAbsent;
-}
-
 NodeId node_field(const wire::Reply& map, ByteView name) {
   return NodeId(static_cast<NodeId::rep>(field_of(map, name).integer));
 }

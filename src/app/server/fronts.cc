@@ -11,7 +11,6 @@
 #include "app/version.h"
 #include "front/http_front.h"
 #include "front/http_origin.h"
-#include "front/resp_front.h"
 
 namespace kvorum::app {
 namespace {
@@ -106,22 +105,17 @@ std::vector<net::FrontPort> fronts_of(const ClusterConfig& config, const NodeCon
     }
   }
   if (node.sentinel_port != 0) {
-    fronts.push_back(
-        {{bind.clients, node.sentinel_port},
-         [requests](Bytes& out) { return std::make_unique<front::RespFront>(requests, out); },
-         "-ERR max number of clients reached\r\n",
-         node::Door::kSentinel,
-         "-ERR the Sentinel port requires TLS; most clients have a separate setting for it\r\n"});
+    fronts.push_back(net::resp_port(
+        {bind.clients, node.sentinel_port}, requests, node::Door::kSentinel,
+        "-ERR the Sentinel port requires TLS; most clients have a separate setting for it\r\n"));
   }
   return fronts;
 }
 
 net::FrontPort unix_socket_front(const std::string& path, const wire::RequestLimits& requests) {
-  return {
-      .address = {},
-      .make = [requests](Bytes& out) { return std::make_unique<front::RespFront>(requests, out); },
-      .refusal = "-ERR max number of clients reached\r\n",
-      .path = path};
+  auto front = net::resp_port({}, requests, node::Door::kLogin, {});
+  front.path = path;
+  return front;
 }
 
 void log_fronts(const NodeConfig& node) {

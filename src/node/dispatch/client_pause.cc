@@ -2,13 +2,10 @@
 
 #include <algorithm>
 #include <chrono>
-#include <memory>
-#include <utility>
 
 #include "base/ascii.h"
 #include "kv/number.h"
 #include "node/session/handlers.h"
-#include "node/session/held_command.h"
 
 namespace kvorum::node {
 namespace {
@@ -41,9 +38,7 @@ void ClientPause::begin(Args args, ReplyWriter& reply) {
 void ClientPause::end() {
   until_ = Instant::max();
   all_ = false;
-  for (const auto conn : std::exchange(waiting_, {})) {
-    runtime_.wake(conn);
-  }
+  gate_.wake_if_open();
 }
 
 void ClientPause::tick() {
@@ -59,13 +54,7 @@ RequestPtr ClientPause::admit(const Session& session, const CommandSpec& spec, A
   if (!writes && (!all_ || is_exempt_from_pause(spec, args))) {
     return nullptr;
   }
-  const auto is_released = [this](ConnId conn) {
-    if (is_on()) {
-      waiting_.insert(conn);
-    }
-    return !is_on();
-  };
-  return std::make_unique<HeldCommand>(runtime_, args, is_released, std::nullopt);
+  return gate_.hold(args);
 }
 
 }  // namespace kvorum::node

@@ -1,11 +1,10 @@
 // CLIENT PAUSE and UNPAUSE: hold back the commands of this node's clients.
 #pragma once
 
-#include <set>
-
 #include "model/reply.h"
 #include "node/commands/arguments.h"
 #include "node/runtime.h"
+#include "node/session/command_gate.h"
 #include "node/session/request.h"
 #include "node/session/session.h"
 
@@ -13,7 +12,10 @@ namespace kvorum::node {
 
 class ClientPause {
  public:
-  explicit ClientPause(Runtime& runtime) : runtime_(runtime) {}
+  explicit ClientPause(Runtime& runtime)
+      : runtime_(runtime),
+        gate_(
+            runtime, [this] { return is_on(); }, std::nullopt) {}
 
   // timeout [WRITE|ALL]
   void begin(Args args, ReplyWriter& reply);
@@ -29,7 +31,7 @@ class ClientPause {
   Runtime& runtime_;
   Instant until_ = Instant::max();
   bool all_ = false;
-  std::set<ConnId> waiting_;
+  CommandGate gate_;
 };
 
 }  // namespace kvorum::node

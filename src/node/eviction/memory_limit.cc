@@ -1,11 +1,7 @@
 #include "node/eviction/memory_limit.h"
 
-#include <memory>
-#include <utility>
-
 #include "kv/storage/table.h"
 #include "model/meta.h"
-#include "node/session/held_command.h"
 
 namespace kvorum::node {
 
@@ -30,11 +26,7 @@ void MemoryLimit::refresh() {
     total_.keys += usage.keys;
     total_.candidates += usage.candidates;
   }
-  if (!must_wait()) {
-    for (const auto conn : std::exchange(waiting_, {})) {
-      runtime_.wake(conn);
-    }
-  }
+  gate_.wake_if_open();
 }
 
 void MemoryLimit::on_dispatched(const Command& command) {
@@ -54,13 +46,7 @@ Result<RequestPtr> MemoryLimit::admit(const CommandSpec& spec, Args args) {
   if (is_exhausted()) {
     return fail(ErrorCode::kOom);
   }
-  const auto is_released = [this](ConnId conn) {
-    if (must_wait()) {
-      waiting_.insert(conn);
-    }
-    return !must_wait();
-  };
-  return std::make_unique<HeldCommand>(runtime_, args, is_released, Error{ErrorCode::kOom, {}});
+  return gate_.hold(args);
 }
 
 }  // namespace kvorum::node

@@ -3,13 +3,12 @@
 
 #include <cstdint>
 #include <map>
-#include <set>
 
 #include "node/eviction/policy.h"
 #include "node/ordered/partitions.h"
 #include "node/runtime.h"
+#include "node/session/command_gate.h"
 #include "node/session/request.h"
-#include "node/session/session.h"
 
 namespace kvorum::node {
 
@@ -22,7 +21,9 @@ class MemoryLimit {
   };
 
   MemoryLimit(Runtime& runtime, const Partitions& partitions)
-      : runtime_(runtime), partitions_(partitions) {}
+      : partitions_(partitions),
+        gate_(
+            runtime, [this] { return must_wait(); }, Error{ErrorCode::kOom, {}}) {}
 
   void set_bytes(std::uint64_t bytes) { bytes_ = bytes; }
   void set_policy(const EvictionPolicy& policy) { policy_ = policy; }
@@ -48,14 +49,13 @@ class MemoryLimit {
  private:
   bool must_wait() const { return is_reached() && !is_exhausted(); }
 
-  Runtime& runtime_;
   const Partitions& partitions_;
   std::uint64_t bytes_ = 0;
   EvictionPolicy policy_;
   Usage total_;
   std::uint64_t in_flight_bytes_ = 0;
   std::map<PartitionId, Usage> by_partition_;
-  std::set<ConnId> waiting_;
+  CommandGate gate_;
 };
 
 }  // namespace kvorum::node

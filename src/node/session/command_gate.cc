@@ -1,0 +1,49 @@
+#include "node/session/command_gate.h"
+
+#include <memory>
+
+#include "node/session/immediate.h"
+#include "node/session/session.h"
+
+namespace kvorum::node {
+
+class CommandGate::HeldCommand final : public Request {
+ public:
+  HeldCommand(CommandGate& gate, Args args)
+      : gate_(gate), command_(std::make_unique<Deferred>(args)) {
+    timeout = gate.on_timeout_ ? gate.runtime_.options().request_timeout : kNoTimeout;
+  }
+
+  bool ready(Session& session) override {
+    if (!gate_.is_closed_()) {
+      return true;
+    }
+    gate_.waiting_.insert(session.id);
+    return false;
+  }
+  bool is_blocked() const override { return !gate_.on_timeout_; }
+  void reply(Session& session) override {
+    session.queue.insert(session.queue.begin() + 1,
+                         Pending{std::move(command_), gate_.runtime_.now().mono});
+  }
+  std::optional<Error> cancel(Session& session) override {
+    session.transaction.refuse();
+    return gate_.on_timeout_;
+  }
+
+ private:
+  CommandGate& gate_;
+  RequestPtr command_;
+};
+
+RequestPtr CommandGate::hold(Args args) { return std::make_unique<HeldCommand>(*this, args); }
+
+void CommandGate::wake_if_open() {
+  if (!is_closed_()) {
+    for (const auto conn : std::exchange(waiting_, {})) {
+      runtime_.wake(conn);
+    }
+  }
+}
+
+}  // namespace kvorum::node

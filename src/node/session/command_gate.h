@@ -1,0 +1,36 @@
+// Holds commands, unparsed, while a condition lasts, and then has them dispatched again.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <set>
+#include <utility>
+
+#include "node/runtime.h"
+#include "node/session/request.h"
+
+namespace kvorum::node {
+
+class CommandGate {
+ public:
+  // Without `on_timeout` a command waits indefinitely, and counts as blocked: it is dropped if its
+  // client disconnects.
+  CommandGate(Runtime& runtime, std::function<bool()> is_closed, std::optional<Error> on_timeout)
+      : runtime_(runtime), is_closed_(std::move(is_closed)), on_timeout_(std::move(on_timeout)) {}
+  CommandGate(const CommandGate&) = delete;  // its requests refer to it
+
+  // Queue the request as a setting, so that the connection's later commands wait behind it.
+  RequestPtr hold(Args args);
+  // Call it whenever the condition may have ended.
+  void wake_if_open();
+
+ private:
+  class HeldCommand;
+
+  Runtime& runtime_;
+  std::function<bool()> is_closed_;
+  std::optional<Error> on_timeout_;
+  std::set<ConnId> waiting_;
+};
+
+}  // namespace kvorum::node
