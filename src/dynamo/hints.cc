@@ -128,6 +128,7 @@ void Hints::send(NodeId node) {
     }
     if (!message) {
       message = partition->make(MessageType::kRows, node);
+      message->purposes = kForHint;
     }
     bytes += row.size();
     hint.under_way = true;

@@ -225,7 +225,7 @@ void Core::Impl::on_rows(Partition& partition, const Message& message) {
     if (absorbed.answer) {
       Bytes encoded;
       encode(*absorbed.answer, encoded);
-      partition.queue_row(message.from, item.key, encoded, 0);
+      partition.queue_row(kForStaleSender, message.from, item.key, encoded, 0);
     }
     return true;
   });
@@ -300,7 +300,7 @@ void Core::Impl::on_prints_done(Partition& partition, const Message& message) {
     cold = cold || taken.cold;
     if (taken.answer) {
       ++self.stats.read_repairs;
-      partition.queue_row(message.from, key, *taken.answer, 0);
+      partition.queue_row(kForReadRepair, message.from, key, *taken.answer, 0);
     }
   }
   if (cold) {

@@ -28,6 +28,15 @@ enum class MessageType : std::uint8_t {
   kPrintsDone = 9,  // the rows of those that differ, an empty one for a key that is not there
 };
 
+// Why a kRows message carries its rows. A batch may have several purposes.
+enum Purpose : std::uint8_t {
+  kForWrite = 1 << 0,
+  kForReadRepair = 1 << 1,
+  kForHint = 1 << 2,
+  kForAntiEntropy = 1 << 3,
+  kForStaleSender = 1 << 4,  // the receiver has sent a value that was deleted since
+};
+
 // Of `sure_of`: whatever R is.
 inline constexpr std::uint8_t kAnyRead = 255;
 
@@ -75,6 +84,7 @@ struct Message {
   std::uint64_t placement = 0;      // its number at the sender
   std::uint64_t copied = 0;         // the sender's (move.cc)
   Share share = Share::kCount;      // kWrite
+  std::uint8_t purposes = 0;        // for message traces; not sent
 
   friend bool operator==(const Message&, const Message&) = default;
 };

@@ -59,6 +59,7 @@ void Outbox::close() {
 void Outbox::send_batch(const Partition& partition, RowsBatch batch) {
   Message message = partition.make(MessageType::kRows, batch.to);
   message.rows = std::move(batch.rows);
+  message.purposes = batch.purposes;
   message.hint = batch.hint_for != NodeId();
   message.hint_for = batch.hint_for;
   message.place.number = message.hint ? 0 : 1;  // number_rows()

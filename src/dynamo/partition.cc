@@ -102,6 +102,10 @@ Partition::Absorbed Partition::absorb(ByteView key, Row& from) {
       row.siblings[0].stamp.wall() == row.siblings[1].stamp.wall()) {
     row.siblings = held->siblings;
   }
+  if (KVORUM_MUTANT(kFirstStays) && held != nullptr && row.siblings.size() > 1 &&
+      config.conflict == Conflict::kLww) {
+    row.siblings = held->siblings;
+  }
   settle(row, config.conflict, losers);
   note_losers(key, row, losers);
   for (const Sibling& sibling : siblings) {
@@ -238,10 +242,11 @@ RowsBatch& Partition::batch_of(NodeId to, NodeId hint_for, std::size_t bytes) {
   return fresh;
 }
 
-void Partition::queue_row(NodeId to, ByteView key, ByteView row, std::uint64_t request,
-                          NodeId hint_for) {
+void Partition::queue_row(Purpose purpose, NodeId to, ByteView key, ByteView row,
+                          std::uint64_t request, NodeId hint_for) {
   RowsBatch& batch = batch_of(to, hint_for, key.size() + row.size());
   batch.rows.add(key, row);
+  batch.purposes |= purpose;
   if (request != 0) {
     batch.requests.push_back(request);
     self->outbox.leaves_now(to);

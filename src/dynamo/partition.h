@@ -26,6 +26,7 @@ struct RowsBatch {
   NodeId hint_for;
   RowList rows;
   std::vector<std::uint64_t> requests;  // that wait for it
+  std::uint8_t purposes = 0;
 };
 struct Asker {              // who asks another node for a key
   std::uint64_t id = 0;     // of the read, 0: nobody any more; of a light one: the caller's ticket
@@ -114,7 +115,7 @@ struct Partition {
   const boost::local_shared_ptr<const Context>& shared_cut();
   bool answer_keys(const Message& message, Message& answer);
   bool answer_hashes(const Message& message, Message& answer);
-  void queue_row(NodeId to, ByteView key, ByteView row, std::uint64_t request,
+  void queue_row(Purpose purpose, NodeId to, ByteView key, ByteView row, std::uint64_t request,
                  NodeId hint_for = NodeId());
 
   // cold.cc

@@ -243,13 +243,13 @@ void Writes::spread(Partition& partition, const WriteRequest& request, std::uint
       continue;
     }
     if (self_.peers.is_up(node)) {
-      partition.queue_row(node, request.key, row, id);
+      partition.queue_row(kForWrite, node, request.key, row, id);
       continue;
     }
     hints_.keep(node, partition, request.key, {});
     self_.outbox.skip_rows(node);
     if (next != others.end()) {
-      partition.queue_row(*next++, request.key, row, id, node);
+      partition.queue_row(kForWrite, *next++, request.key, row, id, node);
     }
   }
 }
@@ -275,7 +275,7 @@ bool Writes::send_again(std::uint64_t id) {
   for (const NodeId node : partition->owners.all()) {
     if (node != self_.id.node && self_.peers.is_up(node) &&
         std::find(write.acked.begin(), write.acked.end(), node) == write.acked.end()) {
-      partition->queue_row(node, key, row, id);
+      partition->queue_row(kForWrite, node, key, row, id);
     }
   }
   return true;

@@ -11,6 +11,9 @@ namespace kvorum::dynamo {
 // that they note them. True: the answer need not wait for them, because R have it. With R = 1
 // nobody waits.
 bool Reads::write_back(std::uint64_t id, Read& read, Partition& partition, const Row& whole) {
+  if (KVORUM_MUTANT(kNoReadRepair)) {
+    return true;
+  }
   Bytes row;
   encode(whole, row);
   Nodes answered;
@@ -24,7 +27,7 @@ bool Reads::write_back(std::uint64_t id, Read& read, Partition& partition, const
     }
     ++self_.stats.read_repairs;
     if (answer.node != self_.id.node) {
-      partition.queue_row(answer.node, read.request.key, row, waits ? id : 0);
+      partition.queue_row(kForReadRepair, answer.node, read.request.key, row, waits ? id : 0);
       continue;
     }
     Row ours = whole;

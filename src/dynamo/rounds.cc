@@ -146,6 +146,7 @@ void Rounds::advance(Round& round) {
     round.sums.clear();
   } else if (!round.pushes.empty()) {
     message.type = MessageType::kRows;
+    message.purposes = kForAntiEntropy;
     take_pushes(*partition, round, message);
     if (round.cold) {
       return;

@@ -18,6 +18,8 @@
 
 namespace kvorum::node {
 
+class Observer;
+
 using ConnId = StrongId<struct ConnIdTag, std::uint64_t>;
 
 // What the system says of this process.
@@ -102,6 +104,7 @@ struct Options {
   // For INFO; called on the node's thread. Empty where there is no process: INFO lacks its figures
   // then.
   std::function<ProcessFigures()> process;
+  Observer* observer = nullptr;  // optional; must outlive the node
 };
 
 enum class LogLevel : std::uint8_t { kDebug, kInfo, kWarn, kError };

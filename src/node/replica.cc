@@ -9,6 +9,7 @@
 #include "model/command.h"
 #include "model/meta.h"
 #include "node/auth/users_change.h"
+#include "node/observer.h"
 #include "node/ordered/partition.h"
 
 namespace kvorum::node {
@@ -61,6 +62,9 @@ Replica::Replica(Options options, Connections& connections, Now now)
   options_.kv.script_directory = &ordered_.script_directory;
   options_.kv.is_out_of_memory = [this] { return eviction_.limit.is_exhausted(); };
   memory_.add(partitions_);
+  if (options_.observer != nullptr) {
+    options_.observer->on_start();
+  }
 }
 
 Replica::~Replica() {
@@ -163,6 +167,9 @@ void Replica::probed(ConnId conn, const std::string& failure, Now now) {
 }
 
 void Replica::peer_up(const PeerHello& peer, Now now) {
+  if (options_.observer != nullptr) {
+    options_.observer->on_link(peer.node, true);
+  }
   drains_all_ = true;
   runtime_.set_now(now);
   cluster_.membership.on_peer_up(peer, now.mono);
@@ -178,6 +185,9 @@ void Replica::peer_up(const PeerHello& peer, Now now) {
 }
 
 void Replica::peer_down(NodeId peer, Now now) {
+  if (options_.observer != nullptr) {
+    options_.observer->on_link(peer, false);
+  }
   drains_all_ = true;
   runtime_.set_now(now);
   cluster_.membership.on_peer_down(peer, now.mono);
@@ -197,6 +207,9 @@ void Replica::moving(NodeId peer, Instant since, Now now) {
 }
 
 void Replica::step(NodeId from, PartitionId id, const raft::Message& message, Now now) {
+  if (options_.observer != nullptr) {
+    options_.observer->on_receive(id, message);
+  }
   runtime_.set_now(now);
   auto* partition = partitions_.find(id);
   if (partition != nullptr && message.from == from && !members_.recovery.is_frozen() &&
@@ -209,6 +222,9 @@ void Replica::step(NodeId from, PartitionId id, const raft::Message& message, No
 }
 
 void Replica::step(const Forward& forward, Now now) {
+  if (options_.observer != nullptr) {
+    options_.observer->on_receive(forward);
+  }
   runtime_.set_now(now);
   if (auto* partition = partitions_.find(forward.partition)) {
     partition->proposer().on_forward(forward);
@@ -216,6 +232,9 @@ void Replica::step(const Forward& forward, Now now) {
 }
 
 void Replica::step(dynamo::Message message, Now now) {
+  if (options_.observer != nullptr) {
+    options_.observer->on_receive(message);
+  }
   runtime_.set_now(now);
   if (disk_.reserve(message)) {
     leaderless_.replica.step(std::move(message), cluster_.clock.now());
@@ -355,6 +374,9 @@ void Replica::drain(Output& out, Now now) {
   cluster_.membership.drain(out);
   statistics_.end_iteration(out);
   runtime_.drain(out);
+  if (options_.observer != nullptr) {
+    options_.observer->on_drain(*this, out);
+  }
 }
 
 void Replica::begin_shutdown(Now now) {

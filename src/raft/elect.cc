@@ -39,7 +39,7 @@ void Raft::Core::arm_election_timer() {
 }
 
 void Raft::Core::on_election_timeout() {
-  if (can_stand()) {
+  if (can_stand() && !(KVORUM_MUTANT(kNoFailover) && leader_)) {
     become_pre_candidate();
     return;
   }
