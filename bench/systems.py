@@ -24,6 +24,8 @@ tempfile.tempdir = os.path.join(ROOT, "build")
 
 NODES = (1, 2, 3)
 VALUE = "x" * 64
+LIMITER = ("local n = redis.call('INCR', KEYS[1]) "
+           "if n == 1 then redis.call('PEXPIRE', KEYS[1], 60000) end return n")
 TXN = 100  # keys that etcd is sent at once
 
 
