@@ -1,14 +1,15 @@
 #!/usr/bin/env python3
-"""Three nodes of ours beside Redis with two replicas, three of etcd and three of ZooKeeper, on this
-machine, in turn, round by round; prints a table of ratios against our aims.
+"""Three nodes of ours beside Redis and Valkey with two replicas, three of etcd and three of
+ZooKeeper, on this machine, in turn, round by round; prints a table of ratios against our aims.
 
-usage: peers.py [--rounds N] [--json FILE] [--write]
+usage: peers.py [--valkey] [--rounds N] [--json FILE] [--write]
+  --valkey  run only the comparison with Valkey
   --rounds  of each work (5)
   --json    write every figure of the run there
   --write   write the comparison of docs/benchmarks.md and docs/levels.svg from this run
 
 A peer that is not installed is left out, and it is said how to install it. KVORUM_BIN is the
-program.
+program, and VALKEY_SERVER is valkey-server if that is not on the PATH.
 """
 
 import argparse
@@ -25,7 +26,8 @@ import time
 
 import plot
 import recovery
-from systems import NODES, PEERS, ROOT, Etcd, Ours, Redis, ZooKeeper, installed
+import valkey_loads
+from systems import LIMITER, NODES, PEERS, ROOT, Etcd, Ours, Redis, Valkey, ZooKeeper, installed
 from works import (KEYS, ZK_LOAD, Figures, Places, build_loads, levels, measure, shown, works,
                    zk_load)
 
@@ -63,11 +65,12 @@ class Row:
 
 
 class Run:
-    def __init__(self, rounds):
+    def __init__(self, rounds, peers):
         self.rounds = rounds
         self.began = time.monotonic()
         self.load_average = os.getloadavg()[0]
-        self.peers = installed(PEERS)
+        self.peers = installed(peers)
+        self.left_out = [peer.name for peer in peers if peer not in self.peers]
         self.names = [peer.name for peer in self.peers]
         self.rows = []
         self.points = {}  # of the plot: (panel, level) -> [(clients, Figures)]
@@ -92,14 +95,44 @@ class Run:
         build_loads(self.peers)
         with self.up(Ours, Etcd) as systems:
             self.measure_recovery(systems)
-        with self.up(Ours, *self.peers) as systems:
+        with self.up(Ours, Redis, Etcd, ZooKeeper) as systems:
             at = self.prepare(systems)
             self.measure_works(systems, at)
-            for name in self.names:
+            for name in set(systems) - {Ours.name}:
                 systems.pop(name).close()
             self.measure_levels(at)
         self.measure_many()
+        if Valkey in self.peers:
+            self.measure_valkey()
         self.say("done")
+
+    def measure_valkey(self):
+        """On fresh systems, at our leader."""
+        with contextlib.ExitStack() as cleanup:
+            ours = cleanup.enter_context(contextlib.closing(Ours()))
+            peers = {name: cleanup.enter_context(contextlib.closing(Valkey(flags=flags)))
+                     for name, flags in valkey_loads.FLAGS.items()}
+            ours.ready()
+            for keyspace in ("main", "fast"):
+                ours.fill(KEYS, keyspace)
+            sha = ours.cluster.ask(ours.leader(), "SCRIPT", "LOAD", LIMITER)
+            for peer in peers.values():
+                peer.fill(KEYS)
+                peer.ask("SCRIPT", "LOAD", LIMITER)
+            for load in valkey_loads.LOADS:
+                self.say(f"beside Valkey: {load.name}")
+                found = {name: [] for name in (Ours.name, *load.peers)}
+                for _ in range(self.rounds):
+                    found[Ours.name].append(measure(
+                        load.arguments(ours.port(ours.leader()), sha, int(load.eventual))))
+                    for name in load.peers:
+                        found[name].append(measure(load.arguments(peers[name].port(1), sha)))
+                for name in load.peers:
+                    sides = found[Ours.name], found[name]
+                    rates = [[one.rate for one in side] for side in sides]
+                    p50 = tuple(statistics.median(one.p50 for one in side) for side in sides)
+                    self.rows.append(Row(load.name, "/s", rates[0], name, rates[1],
+                                         load.aims.get(name), p50))
 
     def measure_recovery(self, systems):
         """Ours beside etcd, which is too slow to be given more keys."""
@@ -263,7 +296,7 @@ def circumstances(run):
         "load_average_before": run.load_average, "rounds": run.rounds,
         "seconds": round(time.monotonic() - run.began),
         "versions": {system.name: system.version() for system in (Ours, *run.peers)},
-        "left_out": [peer.name for peer in PEERS if peer not in run.peers]}
+        "left_out": run.left_out}
 
 
 def number(value, unit):
@@ -325,6 +358,8 @@ def lines_of_page(run, told):
         if work.peer and tuple(work.theirs) not in done:
             done.add(tuple(work.theirs))
             yield f"    {shown(work.theirs)}"
+    for load in valkey_loads.LOADS if Valkey in run.peers else ():
+        yield f"{shown(load.arguments('PORT', 'SHA', int(load.eventual)))}   # Valkey: {load.name}"
     yield "```"
 
 
@@ -362,9 +397,14 @@ def main():
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--json")
     parser.add_argument("--write", action="store_true")
+    parser.add_argument("--valkey", action="store_true")
     options = parser.parse_args()
-    run = Run(options.rounds)
-    run.go()
+    if options.valkey and options.write:
+        parser.error("--write replaces the whole comparison, so it cannot be used with --valkey")
+    run = Run(options.rounds, (Valkey,) if options.valkey else PEERS)
+    if options.valkey and not run.peers:
+        sys.exit(1)
+    run.measure_valkey() if options.valkey else run.go()
     told = circumstances(run)
     print(table(run.rows))
     if options.json:

@@ -161,6 +161,7 @@ class Redis(Processes):
 
     name = "Redis"
     packages = "redis-server redis-tools"
+    program = "redis-server"
 
     def __init__(self, replicas: int = 2, flags: tuple[str, ...] = ("--appendonly", "no")):
         super().__init__()
@@ -168,21 +169,21 @@ class Redis(Processes):
         for node in range(1, replicas + 2):
             self.start(node)
         wait_for(lambda: self.ask("INFO", "replication").count("state=online") == replicas,
-                 "Redis and its replicas")
+                 f"{self.name} and its replicas")
 
-    @staticmethod
-    def missing():
-        return not (shutil.which("redis-server") and shutil.which("redis-benchmark"))
+    @classmethod
+    def missing(cls) -> bool:
+        return not (shutil.which(cls.program) and shutil.which("redis-benchmark"))
 
-    @staticmethod
-    def version() -> str:
-        words = subprocess.run(["redis-server", "--version"], capture_output=True, text=True,
+    @classmethod
+    def version(cls) -> str:
+        words = subprocess.run([cls.program, "--version"], capture_output=True, text=True,
                                check=True)
         return re.search(r"v=(\S+)", words.stdout)[1]
 
     def command(self, node):
         primary = ["--replicaof", "127.0.0.1", str(self.port(1))] if node > 1 else []
-        return ["redis-server", "--port", str(self.port(node)), "--dir", self.folder(node),
+        return [self.program, "--port", str(self.port(node)), "--dir", self.folder(node),
                 *self.flags, *primary]
 
     def ask(self, *words):
@@ -205,6 +206,12 @@ class Redis(Processes):
     @staticmethod
     def leader():
         return 1
+
+
+class Valkey(Redis):
+    name = "Valkey"
+    packages = "valkey-server redis-tools, or set VALKEY_SERVER to the program"
+    program = os.environ.get("VALKEY_SERVER", "valkey-server")
 
 
 class Etcd(Processes):
@@ -330,7 +337,7 @@ class ZooKeeper(Processes):
             return connection.file.read().decode()
 
 
-PEERS = (Redis, Etcd, ZooKeeper)
+PEERS = (Redis, Valkey, Etcd, ZooKeeper)
 
 
 def installed(peers):

@@ -1,0 +1,52 @@
+"""The loads of bench/peers.py that compare three nodes with Valkey and two replicas."""
+
+import dataclasses
+
+from works import KEYS
+
+FROM_MEMORY, SYNCING = "Valkey from memory", "Valkey, appendfsync always"
+# How each of the two is started.
+FLAGS = {FROM_MEMORY: ("--appendonly", "no"),
+         SYNCING: ("--appendonly", "yes", "--appendfsync", "always")}
+
+
+@dataclasses.dataclass(frozen=True)
+class Load:
+    command: str  # a test of redis-benchmark, or "script"
+    depth: int
+    aims: dict[str, float]  # our rate divided by that peer's
+    eventual: bool = False
+
+    @property
+    def name(self) -> str:
+        command = "rate-limiter script" if self.command == "script" else self.command.upper()
+        level = "eventual" if self.eventual else "linearizable"
+        return f"{level} {command}, 50 connections, P={self.depth}"
+
+    @property
+    def peers(self) -> tuple[str, ...]:
+        """Syncing makes no difference to a read."""
+        return (FROM_MEMORY,) if self.command == "get" else (FROM_MEMORY, SYNCING)
+
+    def arguments(self, port: int | str, script_sha: str, database: int = 0) -> list[str]:
+        slow = self.command in ("script", "zadd")
+        requests = 30_000 if self.depth == 1 else 100_000 if slow else 300_000
+        what = (["evalsha", script_sha, "1", "r:__rand_int__"] if self.command == "script"
+                else ["-t", self.command])
+        return ["redis-benchmark", "-p", str(port), "-c", "50", "-P", str(self.depth), "-d", "64",
+                "-r", str(KEYS), "-n", str(requests), "--dbnum", str(database), "--csv", *what]
+
+
+LOADS = (
+    Load("set", 1, {SYNCING: 1.2}),
+    Load("set", 16, {SYNCING: 1.7}),
+    Load("get", 1, {FROM_MEMORY: 0.95}),
+    Load("get", 16, {FROM_MEMORY: 0.85}),
+    Load("hset", 16, {SYNCING: 1.0}),
+    Load("lpush", 16, {SYNCING: 1.0}),
+    Load("zadd", 16, {SYNCING: 1.0}),
+    Load("script", 16, {SYNCING: 1.0}),
+    Load("set", 1, {FROM_MEMORY: 1.0}, eventual=True),
+    Load("set", 16, {FROM_MEMORY: 1.2}, eventual=True),
+    Load("get", 16, {FROM_MEMORY: 1.1}, eventual=True),
+)
