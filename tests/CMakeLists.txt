@@ -12,6 +12,7 @@ list(APPEND everyday sentinel import export)
 list(APPEND more sentinel_clients)
 list(APPEND everyday members tools)
 list(APPEND more hosts)
+list(APPEND everyday io_threads)
 
 add_library(glibc_malloc MODULE e2e/glibc_malloc.cc)  # for e2e/clock
 add_dependencies(unit_tests glibc_malloc)
@@ -27,6 +28,14 @@ foreach(name ${everyday} ${more})
 endforeach()
 
 set_tests_properties(e2e/hosts PROPERTIES SKIP_RETURN_CODE 77)  # without user namespaces
+
+# Once more with I/O threads, which a machine with few cores does not start by default.
+foreach(name blocking pubsub tls pipeline fronts)
+  add_test(NAME e2e/io_threads/${name}
+           COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/e2e/${name}_test.py)
+  set_tests_properties(e2e/io_threads/${name} PROPERTIES TIMEOUT 900 COST 1 LABELS more
+    ENVIRONMENT "KVORUM_BIN=$<TARGET_FILE:kvorum>;PYTHONDONTWRITEBYTECODE=1;KVORUM_IO_THREADS=2")
+endforeach()
 
 # One test per application, since a full backlog takes minutes. Only the smoke test is everyday.
 foreach(name smoke bullmq bull sidekiq celery rq channels socket_io)

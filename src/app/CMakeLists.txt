@@ -16,7 +16,7 @@ kvorum_library(app
           run/order_log.cc run/process_stage.cc run/run.cc run/run_compare.cc run/run_folder.cc
           run/run_play.cc run/target_stage.cc
           server/fronts.cc server/memory_share.cc server/process_figures.cc server/server.cc
-          server/udp_feed.cc
+          server/cgroup.cc server/cpu_share.cc server/udp_feed.cc
           sim/sim.cc sim/sim_report.cc
           backup/backup.cc backup/backup_input.cc backup/output_file.cc backup/restore.cc
           backup/restore_target.cc server/data_directory.cc
@@ -30,7 +30,7 @@ kvorum_library(app
         cli/cli_test.cc cli/shell_test.cc
         cluster/cluster_test.cc
         import/import_test.cc
-        server/memory_share_test.cc)
+        server/cpu_share_test.cc server/memory_share_test.cc)
 target_include_directories(kvorum_app PUBLIC ${CMAKE_CURRENT_BINARY_DIR}/generated)
 
 add_executable(kvorum main.cc large_blocks.cc)

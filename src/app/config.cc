@@ -306,6 +306,7 @@ MaybeError read_top(const toml::value& root, const std::string& file_name, Clust
   top.number("reserve_bytes", 0, INT64_MAX, config.reserve_bytes);
   top.number("command_memory_bytes", 1, INT64_MAX, config.command_memory_bytes);
   top.number("max_pipeline_bytes", 1, INT64_MAX, config.max_pipeline_bytes);
+  top.number("io_threads", 0, kMaxIoThreads, config.io_threads);
   top.number("memory_budget_bytes", 0, INT64_MAX, config.memory_budget_bytes);
   top.choice("store", is_store, "rocks, mem", config.store);
   top.texts("http_origins", config.http_origins);
@@ -461,6 +462,9 @@ std::string format_config(const ClusterConfig& config) {
   }
   if (config.max_pipeline_bytes) {
     out += fmt::format("max_pipeline_bytes = {}\n", *config.max_pipeline_bytes);
+  }
+  if (config.io_threads) {
+    out += fmt::format("io_threads = {}\n", *config.io_threads);
   }
   if (config.memory_budget_bytes) {
     out += fmt::format("memory_budget_bytes = {}\n", *config.memory_budget_bytes);

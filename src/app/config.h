@@ -54,6 +54,7 @@ struct ClusterConfig {
   std::uint64_t reserve_bytes = std::uint64_t{64} << 20;
   std::optional<std::uint64_t> command_memory_bytes;  // none: follows the memory
   std::optional<std::uint64_t> max_pipeline_bytes;    // none: the default of net::ServerOptions
+  std::optional<std::uint64_t> io_threads;            // none: follows the cores (cpu_share.h)
   // 0: no bound. None named: a share of the machine's (memory_share.h).
   std::optional<std::uint64_t> memory_budget_bytes;
   std::string store = "rocks";  // or mem
@@ -78,6 +79,7 @@ struct ClusterConfig {
 
 inline constexpr std::uint32_t kMaxPartitions = 1024;
 inline constexpr std::uint64_t kMaxValueBytes = std::uint64_t{512} << 20;
+inline constexpr std::uint32_t kMaxIoThreads = 64;
 inline constexpr std::uint32_t kMaxNodes = 99;
 
 bool is_log_level(const std::string& word);  // debug, info, warn, error

@@ -3,6 +3,7 @@
 // requests; whoever owns the sockets (net/) sees this alone. One thread.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -12,6 +13,10 @@
 #include "base/error.h"
 #include "base/time.h"
 #include "model/reply.h"
+
+namespace kvorum::wire {
+struct ScannedRequests;
+}
 
 namespace kvorum::front {
 
@@ -33,6 +38,8 @@ class Front {
 
   // Appends bytes, borrowed until keep(). Not between next() and the use of its args().
   virtual void feed(ByteView bytes) = 0;
+  // The same, with the RESP requests that an I/O thread found in them.
+  virtual void feed_scanned(ByteView bytes, const wire::ScannedRequests&) { feed(bytes); }
   virtual void keep() = 0;
   virtual Status next() = 0;
   // Of the last kRequest, until the next call of feed(), keep() or next(). At least one argument.
@@ -61,6 +68,9 @@ class Front {
 
   // Part of a request is here, and the rest is not.
   virtual bool within_request() const = 0;
+  // After kNeedMore: if more than so many bytes of a request are buffered, drops the request, which
+  // ends in kRefused with this error. Returns whether it did.
+  virtual bool refuse_above(std::size_t /*bytes*/, const Error&) { return false; }
   // How long the client may take: within a request from its first byte, else between two.
   virtual Duration patience() const { return Duration::max(); }
   // It took longer: says so, if the protocol has words for it. The connection ends then.

@@ -12,6 +12,9 @@ class RespFront final : public Front {
   RespFront(const wire::RequestLimits& limits, Bytes& out) : parser_(limits), writer_(out) {}
 
   void feed(ByteView bytes) override { parser_.feed(bytes); }
+  void feed_scanned(ByteView bytes, const wire::ScannedRequests& scanned) override {
+    parser_.feed(bytes, scanned);
+  }
   void keep() override { parser_.keep(); }
   Status next() override {
     switch (parser_.next()) {
@@ -39,6 +42,9 @@ class RespFront final : public Front {
   void mute(std::uint64_t replies) override { writer_.mute(replies); }
   void set_protocol(int version) override { writer_.set_protocol(version); }
   bool within_request() const override { return parser_.buffered() > 0; }
+  bool refuse_above(std::size_t bytes, const Error& error) override {
+    return parser_.buffered() > bytes && parser_.refuse_incomplete(error);
+  }
 
  private:
   wire::RequestParser parser_;

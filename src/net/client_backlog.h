@@ -21,6 +21,7 @@ class ClientBacklog {
       : limit_bytes_(limit_bytes), port_bytes_(port_bytes) {}
 
   bool empty() const { return bytes_ == 0; }
+  std::size_t bytes() const { return bytes_; }
   bool is_full() const {
     return bytes_ >= limit_bytes_ || port_bytes_ / kPortLimitFactor >= limit_bytes_;
   }

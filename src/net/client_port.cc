@@ -21,8 +21,9 @@ ClientPort::ClientPort(Loop& loop, const ServerOptions& options, FrontPort front
       slow_(loop, options.output_patience, [](ClientSession& session) { session.check_slow(); }),
       patience_(loop.io()) {}
 
-void ClientPort::start(node::Node& node) {
+void ClientPort::start(node::Node& node, const IoChannels& channels) {
   node_ = &node;
+  channels_ = &channels;
   listener_.start([this](Socket socket) { accept(std::move(socket)); });
   check_patience();
 }
@@ -55,14 +56,26 @@ void ClientPort::accept(Socket socket) {
   const auto slot = free_slots_.back();
   free_slots_.pop_back();
   const node::ConnId id((++serial_ * kMaxPorts + number_) << kSlotBits | slot);
-  const auto session = std::make_shared<ClientSession>(*this, std::move(socket), id);
+  const int handle = socket.native_handle();
+  const auto session =
+      std::make_shared<ClientSession>(*this, handle, make_transport(std::move(socket), id), id);
   slots_[slot] = session;
   ++figures_.connected;
   ++figures_.accepted;
   node_->connect(id, address, front_.door, Loop::now());
-  if (!poller_.add(session->socket(), id.value())) {
+  if (channels_->empty() && !poller_.add(handle, id.value())) {
     session->close();
   }
+}
+
+std::unique_ptr<Transport> ClientPort::make_transport(Socket socket, node::ConnId id) {
+  AcceptedSocket accepted{NativeSocket(std::move(socket)), tls_, options_.tls.required,
+                          front_.is_resp};
+  if (channels_->empty()) {
+    return std::make_unique<SocketTransport>(std::move(accepted));
+  }
+  const auto& least_busy = *std::ranges::min_element(*channels_, {}, &IoChannel::connections);
+  return least_busy->adopt(std::move(accepted), id);
 }
 
 void ClientPort::on_ready(node::ConnId conn, Poller::Events events) {
@@ -88,7 +101,7 @@ void ClientPort::refuse(Socket socket, const std::string& address) {
   socket.close(ignored);
 }
 
-void ClientPort::note_tls_failure(int socket, const std::string& why) {
+void ClientPort::note_tls_failure(int socket, ByteView why) {
   if (tls_log_limit_.allow(Loop::now().mono)) {
     spdlog::warn("client {} is refused: TLS: {}{}", remote_address(socket), why,
                  tls_log_limit_.more());
@@ -165,10 +178,11 @@ void ClientPort::flush() {
   }
 }
 
-bool ClientPort::all_sent() const {
-  return std::none_of(slots_.begin(), slots_.end(), [](const auto& session) {
-    return session != nullptr && session->has_unsent();
-  });
+// Asks every session, so that they all flush at the same time.
+bool ClientPort::all_sent() {
+  return std::ranges::count_if(slots_, [](const auto& session) {
+           return session != nullptr && !session->is_flushed();
+         }) == 0;
 }
 
 // A session's output left behind the turn's back: the shutdown may be waiting for it.

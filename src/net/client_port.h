@@ -12,6 +12,7 @@
 #include "model/reply.h"
 #include "net/client_session.h"
 #include "net/expiry.h"
+#include "net/io_channel.h"
 #include "net/listener.h"
 #include "net/log_limit.h"
 #include "net/loop.h"
@@ -23,8 +24,6 @@ namespace kvorum::net {
 
 class ClientPort {
  public:
-  static constexpr std::size_t kReadBytes = ClientSession::kReadBytes;
-
   static constexpr std::size_t kMaxPorts = 8;
   // Of a ConnId: the client's slot. Above them the port's number, and a serial number, so that none
   // comes twice.
@@ -48,11 +47,13 @@ class ClientPort {
     return front_.path.empty() ? listener_.open(front_.address) : listener_.open_unix(front_.path);
   }
   std::uint16_t port() const { return listener_.port(); }
-  void start(node::Node& node);
+  // Without channels, the port polls its sockets itself.
+  void start(node::Node& node, const IoChannels& channels);
+  void on_ready(node::ConnId conn, Poller::Events events);
   // No connection and no request is taken any more; what is owed is still answered.
   void stop_accepting() { listener_.close(); }
   void stop_reading() { shutting_down_ = true; }
-  bool all_sent() const;
+  bool all_sent();
 
   // One turn: requests that waited for it, then, once the node has answered, everyone's replies.
   void begin_turn();
@@ -64,9 +65,8 @@ class ClientPort {
 
   // For sessions.
   const ServerOptions& options() const { return options_; }
-  const Tls* tls() const { return tls_.get(); }
   const std::string& plain_refusal() const { return front_.plain_refusal; }
-  void note_tls_failure(int socket, const std::string& why);
+  void note_tls_failure(int socket, ByteView why);
   std::unique_ptr<front::Front> make_front(Bytes& out) const { return front_.make(out); }
   node::Node& node() { return *node_; }
   node::ClientFigures& figures() { return figures_; }
@@ -92,9 +92,9 @@ class ClientPort {
   static constexpr std::size_t kMaxLingering = 1024;
 
   void accept(Socket socket);
+  std::unique_ptr<Transport> make_transport(Socket socket, node::ConnId id);
   void refuse(Socket socket, const std::string& address);
   static std::size_t slot_of(node::ConnId conn);
-  void on_ready(node::ConnId conn, Poller::Events events);
   void check_patience();
 
   Loop& loop_;
@@ -105,6 +105,7 @@ class ClientPort {
   Poller poller_;
   std::shared_ptr<const Tls> tls_;
   node::Node* node_ = nullptr;
+  const IoChannels* channels_ = nullptr;
   NoReply no_reply_;
   std::unique_ptr<std::array<char, kReadBytes>> read_buffer_;
 

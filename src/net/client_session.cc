@@ -1,10 +1,8 @@
 #include "net/client_session.h"
 
 #include <spdlog/spdlog.h>
-#include <sys/socket.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <utility>
 
 #include "net/client_port.h"
@@ -24,9 +22,11 @@ Error pipeline_error(std::size_t limit_bytes) {
 
 using Status = front::Front::Status;
 
-ClientSession::ClientSession(ClientPort& port, Socket socket, node::ConnId id)
+ClientSession::ClientSession(ClientPort& port, int socket, std::unique_ptr<Transport> transport,
+                             node::ConnId id)
     : port_(port),
-      socket_(std::move(socket)),
+      socket_(socket),
+      transport_(std::move(transport)),
       id_(id),
       front_(port.make_front(out_.bytes())),
       backlog_(port.options().max_pipeline_bytes, port.backlog_bytes()),
@@ -48,6 +48,14 @@ ReplyWriter* ClientSession::writer() {
   }
   overflow_ = overflow_at_ && out_.unsent() > *overflow_at_;
   return overflow_ ? nullptr : &front_->writer();
+}
+
+bool ClientSession::is_flushed() {
+  if (closed_ || out_.unsent() > 0) {
+    return closed_;
+  }
+  writing_ = !transport_->is_flushed();
+  return !writing_;
 }
 
 bool ClientSession::has_room() {
@@ -73,7 +81,11 @@ void ClientSession::parse() {
     }
     const auto status = front_->next();
     if (status == Status::kNeedMore) {
-      hungry_ = true;
+      if (unchecked_bytes_ <= kMaxUnauthenticatedBytes) {
+        hungry_ = true;
+      } else if (limit_unauthenticated()) {
+        continue;
+      }
       return;
     }
     if (status == Status::kWaits) {
@@ -97,16 +109,30 @@ void ClientSession::parse() {
   }
 }
 
-void ClientSession::take(ByteView bytes) {
+// Decides whether the parser gets more input. Returns true if it has a request to drop first.
+bool ClientSession::limit_unauthenticated() {
+  if (port_.node().is_authenticated(id_)) {
+    unchecked_bytes_ = 0;
+  } else if (open() > 0) {
+    return false;  // one of them may be an AUTH
+  } else if (front_->refuse_above(kMaxUnauthenticatedBytes, {ErrorCode::kNoAuth, {}})) {
+    return true;
+  }
+  hungry_ = true;
+  return false;
+}
+
+void ClientSession::take(ByteView bytes, const wire::ScannedRequests& scanned) {
   hungry_ = false;
-  front_->feed(bytes);
+  unchecked_bytes_ += bytes.size();
+  scanned.requests.empty() ? front_->feed(bytes) : front_->feed_scanned(bytes, scanned);
   parse();
   front_->keep();
 }
 
 void ClientSession::go_on() {
   if (closed_) {
-    return socket_.is_open() ? discard() : void();
+    return discard();
   }
   if (!hungry_) {
     parse();
@@ -140,48 +166,9 @@ bool ClientSession::close_if_abandoned() {
   if (!(hung_up_ || eof_) || closed_ || !port_.node().is_blocking(id_)) {
     return false;
   }
-  out_.send(socket_.get(), tls_.get());
+  out_.send(*transport_);
   close();
   return true;
-}
-
-// By the first byte. False: there is none yet, or the client speaks no TLS where it must, and is
-// told so.
-bool ClientSession::begin_tls() {
-  char first = 0;
-  if (const auto count = ::recv(socket_.get(), &first, 1, MSG_PEEK | MSG_DONTWAIT); count != 1) {
-    readable_ = false;
-    if (count == 0 || (errno != EAGAIN && errno != EINTR)) {
-      close();
-    }
-    return false;
-  }
-  decided_ = true;
-  if (first == kTlsHandshake) {
-    tls_ = port_.tls()->for_client(socket_.get());
-    return true;
-  }
-  if (!port_.options().tls.required) {
-    return true;
-  }
-  port_.note_tls_failure(socket_.get(), "it speaks plain text");
-  out_.bytes().append(port_.plain_refusal());
-  closing_ = true;
-  port_.mark_dirty(*this);
-  return false;
-}
-
-// As recv() does.
-ssize_t ClientSession::receive(std::array<char, kReadBytes>& buffer) {
-  if (tls_ == nullptr) {
-    return ::recv(socket_.get(), buffer.data(), buffer.size(), MSG_DONTWAIT);
-  }
-  const auto count = tls_->receive(buffer.data(), buffer.size());
-  if (count < 0 && errno == EPROTO) {
-    port_.note_tls_failure(socket_.get(), tls_->why());
-    errno = EPROTO;  // whatever the log did
-  }
-  return count;
 }
 
 // Whether the connection can make no progress until the client reads.
@@ -189,16 +176,18 @@ bool ClientSession::is_output_blocked() const {
   return writing_ && (ignores_input() || out_.unsent() > port_.options().output_pause_bytes);
 }
 
+bool ClientSession::is_backlog_full() const {
+  return backlog_.is_full() ||
+         (backlog_.bytes() > kMaxUnauthenticatedBytes && !port_.node().is_authenticated(id_));
+}
+
 bool ClientSession::wants_input() const {
   return readable_ && !eof_ &&
-         (hungry_ || (is_output_blocked() && (ignores_input() || !backlog_.is_full())));
+         (hungry_ || (is_output_blocked() && (ignores_input() || !is_backlog_full())));
 }
 
 // Within bounds, so that no client starves the others.
 void ClientSession::read() {
-  if (port_.tls() != nullptr && !decided_ && !closed_ && readable_ && !begin_tls()) {
-    return;
-  }
   for (int i = 0; !closed_ && !port_.paused(); ++i) {
     const bool from_backlog = hungry_ && !backlog_.empty();
     if (!from_backlog && !wants_input()) {
@@ -208,7 +197,7 @@ void ClientSession::read() {
       return port_.serve_next_turn(*this);
     }
     if (from_backlog) {
-      take(backlog_.pop());
+      take(backlog_.pop(), {});
       port_.mark_dirty(*this);  // after_flush() ends the connection if that was its last input
     } else {
       read_socket();
@@ -216,25 +205,33 @@ void ClientSession::read() {
   }
 }
 
-// A read that fills less than its buffer has all there is, and the next bytes will be told; but an
-// end that was told already will not be.
 void ClientSession::read_socket() {
-  auto& buffer = port_.read_buffer();
-  const auto count = receive(buffer);
-  if (count < 0) {
-    readable_ = errno == EINTR;
-    return errno != EAGAIN && errno != EINTR ? close() : void();
-  }
-  if (count == 0) {
-    eof_ = true;
-    return after_flush();
-  }
-  const ByteView bytes(buffer.data(), static_cast<std::size_t>(count));
-  // TLS gives a record at a time, whatever waits behind it.
-  readable_ = hung_up_ || (tls_ == nullptr ? bytes.size() == buffer.size() : tls_->may_have_more());
-  port_.figures().bytes_in += bytes.size();
-  if (!ignores_input()) {
-    hungry_ ? take(bytes) : backlog_.push(bytes);
+  using Kind = Received::Kind;
+  const auto received = transport_->receive(port_.read_buffer());
+  readable_ = received.more;
+  switch (received.kind) {
+    case Kind::kData:
+      readable_ = readable_ || hung_up_;  // no further event announces the end
+      port_.figures().bytes_in += received.bytes.size();
+      if (!ignores_input()) {
+        hungry_ ? take(received.bytes, received.scanned) : backlog_.push(received.bytes);
+      }
+      return;
+    case Kind::kNothing:
+      return;
+    case Kind::kEnd:
+      eof_ = true;
+      return after_flush();
+    case Kind::kTlsFailed:
+      port_.note_tls_failure(socket_, received.bytes);
+      return close();
+    case Kind::kBroken:
+      return close();
+    case Kind::kPlainText:
+      port_.note_tls_failure(socket_, "it speaks plain text");
+      out_.bytes().append(port_.plain_refusal());
+      closing_ = true;
+      return port_.mark_dirty(*this);
   }
 }
 
@@ -246,10 +243,10 @@ void ClientSession::check_deadlock(Instant now) {
     return;
   }
   port_.serve_next_turn(*this);  // other connections may have made room
-  deadlocked_since_ = backlog_.is_full() ? std::min(deadlocked_since_, now) : Instant::max();
+  deadlocked_since_ = is_backlog_full() ? std::min(deadlocked_since_, now) : Instant::max();
   if (deadlocked_since_ <= now - port_.options().output_patience) {
     spdlog::warn("client {} exceeded max_pipeline_bytes without reading its replies",
-                 remote_address(socket_.get()));
+                 remote_address(socket_));
     pipeline_rejected_ = true;
     backlog_.clear();
   }
@@ -265,7 +262,7 @@ void ClientSession::flush() {
   adapt_window();
   if (!writing_) {
     const auto unsent = out_.unsent();
-    const auto sent = out_.send(socket_.get(), tls_.get());
+    const auto sent = out_.send(*transport_);
     port_.figures().bytes_out += unsent - out_.unsent();
     if (out_.unsent() < unsent) {
       deadlocked_since_ = Instant::max();
@@ -315,7 +312,8 @@ void ClientSession::check_patience(Instant now) {
   if (closed_) {
     return;
   }
-  if (port_.tls() != nullptr && (tls_ == nullptr ? !decided_ : !tls_->is_greeted())) {
+  if (transport_->in_handshake()) {
+    quiet_since_ = port_.paused() ? now : quiet_since_;
     return now - quiet_since_ > kGreetingPatience ? close() : void();
   }
   check_deadlock(now);
@@ -333,8 +331,8 @@ void ClientSession::check_patience(Instant now) {
 }
 
 void ClientSession::cut_off() {
-  spdlog::warn("client {} is cut off: it left {} bytes of replies unread",
-               remote_address(socket_.get()), out_.unsent());
+  spdlog::warn("client {} is cut off: it left {} bytes of replies unread", remote_address(socket_),
+               out_.unsent());
   close();
 }
 
@@ -356,10 +354,9 @@ void ClientSession::after_flush() {
   if (close_if_abandoned()) {
     return;
   }
-  const bool sent = out_.unsent() == 0;
   closing_ = closing_ || front_->finished();
   if (closing_) {
-    return sent ? end_politely() : read();
+    return is_flushed() ? end_politely() : read();
   }
   if (pipeline_rejected_ && hungry_ && open() == 0) {
     front_->reject_pipeline(pipeline_error(port_.options().max_pipeline_bytes));
@@ -367,7 +364,7 @@ void ClientSession::after_flush() {
     return port_.mark_dirty(*this);
   }
   if (eof_ && hungry_ && backlog_.empty() && open() == 0) {
-    return sent ? close() : void();
+    return is_flushed() ? close() : void();
   }
   if (hungry_) {
     return read();
@@ -383,8 +380,8 @@ void ClientSession::close() {
     closed_ = true;
     port_.forget(*this);
   }
-  if (socket_.is_open()) {
-    socket_.close();
+  if (std::exchange(socket_, -1) >= 0) {
+    transport_->close();
     port_.release(*this);
   }
 }
@@ -397,25 +394,23 @@ void ClientSession::end_politely() {
   closed_ = true;
   port_.forget(*this);
   port_.close_soon(shared_from_this());
-  if (tls_ != nullptr) {
-    tls_->end();
-  }
-  ::shutdown(socket_.get(), SHUT_WR);
+  transport_->end();
   discard();
 }
 
 void ClientSession::discard() {
-  auto& buffer = port_.read_buffer();
-  for (int i = 0; i < kReadsPerTurn; ++i) {
-    const auto count = ::recv(socket_.get(), buffer.data(), buffer.size(), MSG_DONTWAIT);
-    if (count < 0 && errno == EAGAIN) {
+  for (int i = 0; socket_ >= 0; ++i) {
+    if (i == kReadsPerTurn) {
+      return port_.serve_next_turn(*this);
+    }
+    const auto received = transport_->receive(port_.read_buffer());
+    if (received.kind == Received::Kind::kNothing && !received.more) {
       return;
     }
-    if (count <= 0 && errno != EINTR) {
-      return close();
+    if (received.kind != Received::Kind::kNothing && received.kind != Received::Kind::kData) {
+      close();
     }
   }
-  port_.serve_next_turn(*this);
 }
 
 }  // namespace kvorum::net

@@ -2,7 +2,6 @@
 // per turn.
 #pragma once
 
-#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -12,7 +11,7 @@
 #include "net/client_backlog.h"
 #include "net/out_buffer.h"
 #include "net/poller.h"
-#include "net/socket.h"
+#include "net/transport.h"
 #include "node/node.h"
 
 namespace kvorum::net {
@@ -21,14 +20,17 @@ class ClientPort;
 
 class ClientSession : public std::enable_shared_from_this<ClientSession> {
  public:
-  static constexpr std::size_t kReadBytes = std::size_t{256} << 10;
+  // Of one request, or of waiting requests, from a client that has not authenticated.
+  static constexpr std::size_t kMaxUnauthenticatedBytes = std::size_t{64} << 10;
 
-  ClientSession(ClientPort& port, Socket socket, node::ConnId id);
+  ClientSession(ClientPort& port, int socket, std::unique_ptr<Transport> transport,
+                node::ConnId id);
 
   node::ConnId id() const { return id_; }
-  int socket() const { return socket_.get(); }
-  std::size_t unsent() const { return closed_ ? 0 : out_.unsent(); }
-  bool has_unsent() const { return unsent() > 0; }
+  int socket() const { return socket_; }
+  std::size_t unsent() const { return closed_ ? 0 : out_.unsent() + transport_->unsent(); }
+  // Whether the kernel has all its output. If not, flush() is called when it has more of it.
+  bool is_flushed();
 
   void on_ready(Poller::Events events);
   // Goes on where it stopped: requests that wait in memory first, then the socket.
@@ -86,9 +88,9 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   bool is_output_blocked() const;
   bool ignores_input() const { return pipeline_rejected_ || fatal_ || closing_; }
   void check_deadlock(Instant now);
-  ssize_t receive(std::array<char, kReadBytes>& buffer);
-  bool begin_tls();
-  void take(ByteView bytes);
+  bool is_backlog_full() const;
+  void take(ByteView bytes, const wire::ScannedRequests& scanned);
+  bool limit_unauthenticated();
   void parse();
   bool may_parse() const;
   std::uint64_t open() const { return requests_ - front_->replies(); }
@@ -101,8 +103,8 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   void discard();
 
   ClientPort& port_;
-  NativeSocket socket_;
-  std::unique_ptr<TlsStream> tls_;  // null: the port has none, or nothing came yet
+  int socket_;  // -1 once it is closed
+  std::unique_ptr<Transport> transport_;
   node::ConnId id_;
   OutBuffer out_{kKeptOutput};
   std::unique_ptr<front::Front> front_;
@@ -111,6 +113,7 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   Instant deadlocked_since_ = Instant::max();
   bool pipeline_rejected_ = false;  // an error follows the replies to what the front already has
 
+  std::size_t unchecked_bytes_ = 0;         // parsed since the client was last seen authenticated
   std::uint64_t requests_ = 0;              // given to the node, except those with an omitted reply
   std::uint64_t flushed_replies_ = 0;       // at the last flush
   std::size_t flushed_unsent_ = 0;          // bytes left over by the last flush
@@ -133,7 +136,6 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   bool watched_ = false;         // check_slow() is due
   bool wants_room_ = false;      // the node waits for has_room()
   bool closed_ = false;          // the node does not know it any more
-  bool decided_ = false;         // where the port has TLS: the client begins with it, or not
 };
 
 }  // namespace kvorum::net

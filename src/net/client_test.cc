@@ -17,10 +17,16 @@ namespace {
 using testing::HasSubstr;
 using testing::StartsWith;
 
+class Client : public IoThreadsTest {};
+class Shutdown : public IoThreadsTest {};
+INSTANTIATE_TEST_SUITE_P(IoThreads, Client, io_thread_counts(), testing::PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(IoThreads, Shutdown, io_thread_counts(),
+                         testing::PrintToStringParamName());
+
 std::size_t number(const Bytes& text) { return parse_number<std::size_t>(text).value_or(0); }
 
-TEST(Client, PipelinedRequestsAreAnsweredInOrder) {
-  TestServer server(test_options());
+TEST_P(Client, PipelinedRequestsAreAnsweredInOrder) {
+  TestServer server(server_options());
   server.start();
   TestClient client(server.client_port());
   client.send(command({"ECHO", "a"}) + command({"PING"}) + "ECHO 'b c'\r\n" +
@@ -31,9 +37,9 @@ TEST(Client, PipelinedRequestsAreAnsweredInOrder) {
   EXPECT_EQ(client.receive().text, "");
 }
 
-TEST(Client, PushMessagesAndOmittedRepliesDoNotStallAPipeline) {
+TEST_P(Client, PushMessagesAndOmittedRepliesDoNotStallAPipeline) {
   constexpr int kRequests = 3000;  // more than may be open at a time
-  TestServer server(test_options());
+  TestServer server(server_options());
   server.start();
   TestClient client(server.client_port());
   client.send(command({"PUSH", "in RESP2"}) + command({"HELLO", "3"}));
@@ -52,8 +58,8 @@ TEST(Client, PushMessagesAndOmittedRepliesDoNotStallAPipeline) {
   EXPECT_EQ(client.receive().text, "last");
 }
 
-TEST(Client, ARequestMayComeByteByByte) {
-  TestServer server(test_options());
+TEST_P(Client, ARequestMayComeByteByByte) {
+  TestServer server(server_options());
   server.start();
   TestClient client(server.client_port());
   for (const char c : command({"ECHO", "slow"}) + command({"PING"})) {
@@ -63,8 +69,8 @@ TEST(Client, ARequestMayComeByteByByte) {
   EXPECT_EQ(client.receive().text, "PONG");
 }
 
-TEST(Client, LargeValuesPassBothWays) {
-  TestServer server(test_options());
+TEST_P(Client, LargeValuesPassBothWays) {
+  TestServer server(server_options());
   server.start();
   TestClient client(server.client_port());
   Bytes value(5'000'000, 'v');
@@ -73,8 +79,8 @@ TEST(Client, LargeValuesPassBothWays) {
   EXPECT_EQ(client.text({"PING"}), "PONG");
 }
 
-TEST(Client, TenThousandPipelinedRequestsAreAllAnsweredAndDoNotStarveOthers) {
-  TestServer server(test_options());
+TEST_P(Client, TenThousandPipelinedRequestsAreAllAnsweredAndDoNotStarveOthers) {
+  TestServer server(server_options());
   server.start();
   TestClient client(server.client_port());
   constexpr int kCount = 10'000;
@@ -92,8 +98,8 @@ TEST(Client, TenThousandPipelinedRequestsAreAllAnsweredAndDoNotStarveOthers) {
   EXPECT_LE(most, 2048u);
 }
 
-TEST(Client, AClientThatOnlyStoppedSendingGetsItsReplies) {
-  TestServer server(test_options());
+TEST_P(Client, AClientThatOnlyStoppedSendingGetsItsReplies) {
+  TestServer server(server_options());
   server.start();
   TestClient other(server.client_port());
   {
@@ -111,16 +117,32 @@ TEST(Client, AClientThatOnlyStoppedSendingGetsItsReplies) {
   EXPECT_EQ(ask_until(other, {"CONNECTIONS"}, "1"), "1");
 }
 
-TEST(Client, QuitEndsTheConnectionAndWhatFollowsIsIgnored) {
-  TestServer server(test_options());
+TEST_P(Client, QuitEndsTheConnectionAndWhatFollowsIsIgnored) {
+  TestServer server(server_options());
   server.start();
   TestClient client(server.client_port());
   client.send(command({"ECHO", "a"}) + command({"QUIT"}) + command({"ECHO", "b"}));
   EXPECT_EQ(client.read_to_end(), "$1\r\na\r\n+OK\r\n");
 }
 
-TEST(Client, NonsenseIsAnsweredInItsPlaceAndEndsOnlyThatConnection) {
-  TestServer server(test_options());
+// The sizes are around what the socket buffers hold, so the last part waits in an I/O thread.
+TEST_P(Client, TheConnectionEndsOnlyAfterItsLastReply) {
+  TestServer server(server_options());
+  server.start();
+  for (std::size_t size = 500'000; size < 6'000'000; size += 900'000) {
+    const auto request = command({"BIG", std::to_string(size)});
+    TestClient quitting(server.client_port(), 4096);
+    quitting.send(request + command({"QUIT"}));
+    TestClient half_closing(server.client_port(), 4096);
+    half_closing.send(request);
+    half_closing.shutdown_write();
+    EXPECT_EQ(quitting.receive().text.size(), size);
+    EXPECT_EQ(half_closing.receive().text.size(), size);
+  }
+}
+
+TEST_P(Client, NonsenseIsAnsweredInItsPlaceAndEndsOnlyThatConnection) {
+  TestServer server(server_options());
   server.start();
   TestClient other(server.client_port());
   EXPECT_EQ(other.text({"PING"}), "PONG");
@@ -131,16 +153,16 @@ TEST(Client, NonsenseIsAnsweredInItsPlaceAndEndsOnlyThatConnection) {
   EXPECT_EQ(other.text({"PING"}), "PONG");
 }
 
-TEST(Client, AMegabyteWithoutALineEndIsRefused) {
-  TestServer server(test_options());
+TEST_P(Client, AMegabyteWithoutALineEndIsRefused) {
+  TestServer server(server_options());
   server.start();
   TestClient client(server.client_port());
   client.send(Bytes(std::size_t{1} << 20, 'a'));
   EXPECT_EQ(client.read_to_end(), "-ERR Protocol error: too big inline request\r\n");
 }
 
-TEST(Client, ATooLongValueIsRefusedAndTheConnectionGoesOn) {
-  auto options = test_options();
+TEST_P(Client, ATooLongValueIsRefusedAndTheConnectionGoesOn) {
+  auto options = server_options();
   options.requests.bulk_bytes = 1000;
   TestServer server(options);
   server.start();
@@ -152,8 +174,8 @@ TEST(Client, ATooLongValueIsRefusedAndTheConnectionGoesOn) {
   EXPECT_EQ(client.receive().text, "b");
 }
 
-TEST(Client, HalfACommandAndACloseLeaveNothingBehind) {
-  TestServer server(test_options());
+TEST_P(Client, HalfACommandAndACloseLeaveNothingBehind) {
+  TestServer server(server_options());
   server.start();
   TestClient other(server.client_port());
   {
@@ -164,8 +186,8 @@ TEST(Client, HalfACommandAndACloseLeaveNothingBehind) {
   EXPECT_EQ(ask_until(other, {"CONNECTIONS"}, "1"), "1");
 }
 
-TEST(Client, TheProtocolVersionHoldsFromTheNextReplyOn) {
-  TestServer server(test_options());
+TEST_P(Client, TheProtocolVersionHoldsFromTheNextReplyOn) {
+  TestServer server(server_options());
   server.start();
   TestClient client(server.client_port());
   client.send(command({"QUIT"}));
@@ -174,8 +196,8 @@ TEST(Client, TheProtocolVersionHoldsFromTheNextReplyOn) {
   EXPECT_EQ(third.call({"HELLO", "3"}).type, wire::Reply::Type::kMap);
 }
 
-TEST(Client, OneThatDoesNotReadIsNotServed) {
-  TestServer server(test_options());
+TEST_P(Client, OneThatDoesNotReadIsNotServed) {
+  TestServer server(server_options());
   server.start();
   TestClient other(server.client_port());
   TestClient client(server.client_port());
@@ -214,8 +236,8 @@ void expect_all_echoes(TestClient& client) {
   }
 }
 
-TEST(Client, MayWriteAWholePipelineAndHalfCloseBeforeItReads) {
-  TestServer server(test_options());
+TEST_P(Client, MayWriteAWholePipelineAndHalfCloseBeforeItReads) {
+  TestServer server(server_options());
   server.start();
   TestClient client(server.client_port());
   client.send(long_pipeline() + "*1\r\n$900000\r\n" + Bytes(800'000, 'x'));
@@ -224,8 +246,8 @@ TEST(Client, MayWriteAWholePipelineAndHalfCloseBeforeItReads) {
   EXPECT_EQ(client.read_to_end(), "");
 }
 
-TEST(Client, InputAfterQuitDoesNotBlockIt) {
-  TestServer server(test_options());
+TEST_P(Client, InputAfterQuitDoesNotBlockIt) {
+  TestServer server(server_options());
   server.start();
   TestClient client(server.client_port());
   client.send(command({"BIG", "10000000"}) + command({"QUIT"}) + long_pipeline());
@@ -233,8 +255,8 @@ TEST(Client, InputAfterQuitDoesNotBlockIt) {
   EXPECT_EQ(client.receive().text, "OK");
 }
 
-TEST(Client, APipelineOverTheLimitEndsInAnErrorAfterTheRepliesOfWhatRan) {
-  auto options = test_options();
+TEST_P(Client, APipelineOverTheLimitEndsInAnErrorAfterTheRepliesOfWhatRan) {
+  auto options = server_options();
   options.max_pipeline_bytes = 100'000;
   options.output_patience = 0s;
   TestServer server(options);
@@ -251,14 +273,45 @@ TEST(Client, APipelineOverTheLimitEndsInAnErrorAfterTheRepliesOfWhatRan) {
   EXPECT_EQ(number(TestClient(server.client_port()).text({"REQUESTS"})), answered + 1);
 }
 
-TEST(Client, OneThatReadsMaySendMoreThanThePipelineLimit) {
-  auto options = test_options();
+TEST_P(Client, OneThatReadsMaySendMoreThanThePipelineLimit) {
+  auto options = server_options();
   options.max_pipeline_bytes = 1;
   TestServer server(options);
   server.start();
   TestClient client(server.client_port());
   const std::jthread writer([&client] { client.send(long_pipeline()); });
   expect_all_echoes(client);
+}
+
+// The test node executes whatever it gets, so NOAUTH shows that the request did not reach it.
+TEST_P(Client, ALargeRequestOfAnUnauthenticatedOneIsDroppedAsItArrives) {
+  auto options = server_options();
+  options.requests.payload_bytes = 50'000'000;
+  TestServer server(options);
+  server.start();
+  TestClient client(server.client_port());
+  const Bytes payload(20'000'000, 'v');
+  EXPECT_EQ(client.text({"RESTORE", "key", "0", payload}), "PONG");
+  EXPECT_EQ(client.text({"LOGOUT"}), "OK");
+  EXPECT_THAT(client.text({"RESTORE", "key", "0", payload}), StartsWith("NOAUTH"));
+  Bytes many_arguments = "*200000\r\n";
+  for (int i = 0; i < 200'000; ++i) {
+    many_arguments += "$1\r\nx\r\n";
+  }
+  client.send(many_arguments);
+  EXPECT_THAT(client.receive().text, StartsWith("NOAUTH"));
+  EXPECT_EQ(client.text({"ECHO", Bytes(60'000, 'v')}).size(), 60'000U);
+}
+
+TEST_P(Client, AnUnauthenticatedOneMayNotUseThePipelineLimit) {
+  auto options = server_options();
+  options.output_patience = 0s;
+  TestServer server(options);
+  server.start();
+  TestClient client(server.client_port());
+  EXPECT_EQ(client.text({"LOGOUT"}), "OK");
+  client.send(long_pipeline());
+  EXPECT_THAT(client.read_to_end(), HasSubstr("ERR pipeline too long"));
 }
 
 TEST(ClientBacklog, ConnectionsShareTheLimitOfTheirPort) {
@@ -276,9 +329,9 @@ TEST(ClientBacklog, ConnectionsShareTheLimitOfTheirPort) {
   EXPECT_EQ(port_bytes, 3 * (busy.size() - 2));
 }
 
-TEST(Client, OneThatNeverReadsIsCutOff) {
+TEST_P(Client, OneThatNeverReadsIsCutOff) {
   LogCapture log;
-  auto options = test_options();
+  auto options = server_options();
   options.output_limit_bytes = 1'000'000;
   options.output_patience = 10ms;
   TestServer server(options);
@@ -291,9 +344,9 @@ TEST(Client, OneThatNeverReadsIsCutOff) {
   EXPECT_EQ(ask_until(other, {"CONNECTIONS"}, "1"), "1");
 }
 
-TEST(Client, FurtherRepliesOverTheBoundCutOffAtOnce) {
+TEST_P(Client, FurtherRepliesOverTheBoundCutOffAtOnce) {
   LogCapture log;
-  auto options = test_options();
+  auto options = server_options();
   options.output_limit_bytes = 1'000'000;
   TestServer server(options);
   server.start();
@@ -302,8 +355,8 @@ TEST(Client, FurtherRepliesOverTheBoundCutOffAtOnce) {
   EXPECT_NE(log.wait_for("cut off"), "");
 }
 
-TEST(Client, ShortRepliesBehindOneOverTheBoundArrive) {
-  auto options = test_options();
+TEST_P(Client, ShortRepliesBehindOneOverTheBoundArrive) {
+  auto options = server_options();
   options.output_limit_bytes = 1'000'000;
   TestServer server(options);
   server.start();
@@ -314,8 +367,8 @@ TEST(Client, ShortRepliesBehindOneOverTheBoundArrive) {
   EXPECT_EQ(client.receive().text.size(), 7u);
 }
 
-TEST(Client, OneThatAsksForMuchAtOnceGetsIt) {
-  auto options = test_options();
+TEST_P(Client, OneThatAsksForMuchAtOnceGetsIt) {
+  auto options = server_options();
   options.output_limit_bytes = 10'000'000;
   TestServer server(options);
   server.start();
@@ -339,8 +392,8 @@ TEST(Client, OneThatAsksForMuchAtOnceGetsIt) {
   }
 }
 
-TEST(Client, PausedClientsWaitAndLoseNothing) {
-  TestServer server(test_options());
+TEST_P(Client, PausedClientsWaitAndLoseNothing) {
+  TestServer server(server_options());
   server.start();
   TestClient other(server.client_port());
   TestClient client(server.client_port());
@@ -355,13 +408,13 @@ TEST(Client, PausedClientsWaitAndLoseNothing) {
   }
 }
 
-TEST(Client, ManyConnections) {
+TEST_P(Client, ManyConnections) {
   rlimit limit{};
   getrlimit(RLIMIT_NOFILE, &limit);
   limit.rlim_cur = limit.rlim_max;
   setrlimit(RLIMIT_NOFILE, &limit);
   const auto count = std::min<std::size_t>(2000, limit.rlim_max / 4);
-  TestServer server(test_options());
+  TestServer server(server_options());
   server.start();
   std::vector<std::unique_ptr<TestClient>> clients;
   for (std::size_t i = 0; i < count; ++i) {
@@ -376,8 +429,8 @@ TEST(Client, ManyConnections) {
   EXPECT_EQ(ask_until(*clients[0], {"CONNECTIONS"}, "1"), "1");
 }
 
-TEST(Client, OneTooManyIsTurnedAway) {
-  auto options = test_options();
+TEST_P(Client, OneTooManyIsTurnedAway) {
+  auto options = server_options();
   options.max_clients = 2;
   TestServer server(options);
   server.start();
@@ -425,9 +478,9 @@ TEST(Server, AnAddressThatIsNotOursIsRefused) {
   EXPECT_THAT(opened.error().detail, StartsWith("cannot listen on 192.0.2.1:0: "));
 }
 
-TEST(Server, AFatalErrorAcknowledgesNothingMore) {
+TEST_P(Shutdown, AFatalErrorAcknowledgesNothingMore) {
   LogCapture log;
-  auto server = std::make_unique<TestServer>(test_options());
+  auto server = std::make_unique<TestServer>(server_options());
   server->start();
   TestClient client(server->client_port());
   client.send(command({"ECHO", "unsure"}) + command({"FATAL"}));
@@ -437,8 +490,8 @@ TEST(Server, AFatalErrorAcknowledgesNothingMore) {
   EXPECT_EQ(client.read_to_end(), "");
 }
 
-TEST(Server, StoppingWaitsUntilOpenAnswersAreSent) {
-  auto options = test_options();
+TEST_P(Shutdown, StoppingWaitsUntilOpenAnswersAreSent) {
+  auto options = server_options();
   options.shutdown_patience = 20s;
   auto server = std::make_unique<TestServer>(options);
   server->start();
@@ -456,9 +509,9 @@ TEST(Server, StoppingWaitsUntilOpenAnswersAreSent) {
   stopping.join();
 }
 
-TEST(Server, PatienceEnds) {
+TEST_P(Shutdown, PatienceEnds) {
   LogCapture log;
-  auto options = test_options();
+  auto options = server_options();
   options.shutdown_patience = 20ms;
   TestServer server(options);
   server.start();

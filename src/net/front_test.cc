@@ -100,14 +100,16 @@ class Letters final : public front::Front {
   bool ended_ = false;
 };
 
-ServerOptions with_letters() {
-  auto options = test_options();
+class Fronts : public IoThreadsTest {};
+INSTANTIATE_TEST_SUITE_P(IoThreads, Fronts, io_thread_counts(), testing::PrintToStringParamName());
+
+ServerOptions with_letters(ServerOptions options) {
   options.fronts.push_back({{}, [](Bytes& out) { return std::make_unique<Letters>(out); }, "full"});
   return options;
 }
 
-TEST(Fronts, EachPortSpeaksItsProtocolToTheSameNode) {
-  TestServer server(with_letters());
+TEST_P(Fronts, EachPortSpeaksItsProtocolToTheSameNode) {
+  TestServer server(with_letters(server_options()));
   server.start();
   TestClient redis(server.client_port());
   TestClient letters(server.server().front_port(0));
@@ -117,16 +119,16 @@ TEST(Fronts, EachPortSpeaksItsProtocolToTheSameNode) {
   EXPECT_EQ(redis.text({"CONNECTIONS"}), "1");
 }
 
-TEST(Fronts, ARequestMayAskTheNodeInSteps) {
-  TestServer server(with_letters());
+TEST_P(Fronts, ARequestMayAskTheNodeInSteps) {
+  TestServer server(with_letters(server_options()));
   server.start();
   TestClient letters(server.server().front_port(0));
   letters.send("tteq");
   EXPECT_THAT(letters.read_to_end(), StartsWith("onetwoonetwo"));
 }
 
-TEST(Fronts, WhatIsAnsweredHereNeedsNoNode) {
-  TestServer server(with_letters());
+TEST_P(Fronts, WhatIsAnsweredHereNeedsNoNode) {
+  TestServer server(with_letters(server_options()));
   server.start();
   TestClient letters(server.server().front_port(0));
   letters.send("hhq");
@@ -135,8 +137,8 @@ TEST(Fronts, WhatIsAnsweredHereNeedsNoNode) {
             "bye");
 }
 
-TEST(Fronts, WhoTakesTooLongIsTold) {
-  TestServer server(with_letters());
+TEST_P(Fronts, WhoTakesTooLongIsTold) {
+  TestServer server(with_letters(server_options()));
   server.start();
   TestClient silent(server.server().front_port(0));
   TestClient slow(server.server().front_port(0));
@@ -147,8 +149,8 @@ TEST(Fronts, WhoTakesTooLongIsTold) {
   EXPECT_EQ(patient.text({"PING"}), "PONG");
 }
 
-TEST(Fronts, TheBoundOnClientsIsForAllPorts) {
-  auto options = with_letters();
+TEST_P(Fronts, TheBoundOnClientsIsForAllPorts) {
+  auto options = with_letters(server_options());
   options.max_clients = 1;
   TestServer server(options);
   server.start();

@@ -6,11 +6,25 @@
 #include <cerrno>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 
 #include "base/bytes.h"
 #include "net/tls.h"
+#include "net/transport.h"
 
 namespace kvorum::net {
+
+// Returns how many bytes the socket takes at once, or nothing if the connection is lost. `tls`: on
+// that socket; null: none.
+inline std::optional<std::size_t> send_some(int socket, TlsStream* tls, ByteView bytes) {
+  const auto count = tls != nullptr
+                         ? tls->send(bytes.data(), bytes.size())
+                         : ::send(socket, bytes.data(), bytes.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
+  if (count < 0 && errno != EAGAIN && errno != EINTR) {
+    return std::nullopt;
+  }
+  return count > 0 ? static_cast<std::size_t>(count) : 0;
+}
 
 class OutBuffer {
  public:
@@ -24,22 +38,10 @@ class OutBuffer {
 
   // Sends what the socket takes at once. `tls`: on that socket; null: none.
   Sent send(int socket, TlsStream* tls) {
-    if (unsent() > 0) {
-      const char* const from = bytes_.data() + sent_;
-      const auto count = tls != nullptr
-                             ? tls->send(from, unsent())
-                             : ::send(socket, from, unsent(), MSG_NOSIGNAL | MSG_DONTWAIT);
-      if (count < 0 && errno != EAGAIN && errno != EINTR) {
-        return Sent::kBroken;
-      }
-      sent_ += count > 0 ? static_cast<std::size_t>(count) : 0;
-    }
-    if (unsent() > 0) {
-      drop_sent();
-      return Sent::kSome;
-    }
-    clear();
-    return Sent::kAll;
+    return advance(unsent() == 0 ? 0 : send_some(socket, tls, ByteView(bytes_).substr(sent_)));
+  }
+  Sent send(Transport& transport) {
+    return advance(unsent() == 0 ? 0 : transport.send(ByteView(bytes_).substr(sent_)));
   }
 
   void clear() {
@@ -52,6 +54,19 @@ class OutBuffer {
   }
 
  private:
+  Sent advance(std::optional<std::size_t> count) {
+    if (!count) {
+      return Sent::kBroken;
+    }
+    sent_ += *count;
+    if (unsent() > 0) {
+      drop_sent();
+      return Sent::kSome;
+    }
+    clear();
+    return Sent::kAll;
+  }
+
   // Moving what is left costs less than what was sent before, so the sum stays linear.
   void drop_sent() {
     if (sent_ > bytes_.size() / 2) {

@@ -43,7 +43,11 @@ FrontPort resp_port(Address address, const wire::RequestLimits& limits, node::Do
                     std::string plain_refusal) {
   return {std::move(address),
           [limits](Bytes& out) { return std::make_unique<front::RespFront>(limits, out); },
-          "-ERR max number of clients reached\r\n", door, std::move(plain_refusal)};
+          "-ERR max number of clients reached\r\n",
+          door,
+          std::move(plain_refusal),
+          {},
+          true};
 }
 
 class Server::Impl {
@@ -66,6 +70,7 @@ class Server::Impl {
 
  private:
   void turn();
+  void flush_clients();
   void apply_faults();
   void apply_peers(const std::vector<node::PeerRoute>& routes);
   void send_messages();
@@ -79,6 +84,7 @@ class Server::Impl {
   ServerOptions options_;
   Loop loop_;
   node::ClientFigures figures_;
+  IoChannels channels_;
   std::vector<std::unique_ptr<ClientPort>> clients_;  // RESP's, then those of options_.fronts
   PeerPort peers_;
   std::vector<std::unique_ptr<PeerLink>> links_;
@@ -115,6 +121,12 @@ Server::Impl::Impl(ServerOptions options)
   for (std::size_t i = 0; i <= options_.fronts.size(); ++i) {
     clients_.push_back(std::make_unique<ClientPort>(
         loop_, options_, i == 0 ? resp : options_.fronts[i - 1], i, figures_));
+  }
+  for (std::size_t i = 0; i < options_.io_threads; ++i) {
+    channels_.push_back(
+        std::make_unique<IoChannel>(loop_, [this](std::uint64_t key, Poller::Events events) {
+          clients(node::ConnId(key)).on_ready(node::ConnId(key), events);
+        }));
   }
   for (const auto& peer : options_.peers) {
     if (peer.node != options_.self) {
@@ -205,8 +217,11 @@ int Server::Impl::run(node::Node& node, node::Disk& disk) {
   if (options_.handle_signals) {
     watch_signals();
   }
+  for (std::size_t i = 0; i < channels_.size(); ++i) {
+    channels_[i]->start(i + 1);
+  }
   for (const auto& port : clients_) {
-    port->start(node);
+    port->start(node, channels_);
   }
   peers_.start(
       node, [this] { return hello(); }, [this](NodeId id) { return link(id); });
@@ -215,11 +230,13 @@ int Server::Impl::run(node::Node& node, node::Disk& disk) {
   }
   loop_.schedule_turn();
   loop_.io().run();
+  std::ranges::for_each(channels_, &IoChannel::stop);
   return exit_code_;
 }
 
 // All input of this turn is with the node: collects the effects and sends them on their ways.
 void Server::Impl::turn() {
+  std::ranges::for_each(channels_, &IoChannel::begin_turn);
   for (const auto& port : clients_) {
     port->begin_turn();
   }
@@ -261,15 +278,16 @@ void Server::Impl::turn() {
   if (out_.greet_again) {
     peers_.close_all();
   }
-  for (const auto& port : clients_) {
-    port->flush();
-  }
+  flush_clients();
   arm_timer(out_.wake_at);
-  const bool all_sent = std::all_of(clients_.begin(), clients_.end(),
-                                    [](const auto& port) { return port->all_sent(); });
-  if (shutting_down_ && node_->idle() && all_sent) {
+}
+
+void Server::Impl::flush_clients() {
+  std::ranges::for_each(clients_, &ClientPort::flush);
+  if (shutting_down_ && node_->idle() && std::ranges::all_of(clients_, &ClientPort::all_sent)) {
     loop_.io().stop();
   }
+  std::ranges::for_each(channels_, &IoChannel::end_turn);
 }
 
 void Server::Impl::apply_peers(const std::vector<node::PeerRoute>& routes) {

@@ -2,7 +2,8 @@
 // nothing.
 //
 // Order of calls: open() binds the ports; Node::open() gets the server as its Connections; run()
-// serves until a signal, stop() or a fatal error. Everything but stop() belongs to one thread.
+// serves until a signal, stop() or a fatal error. Everything but stop() belongs to one thread,
+// the logic thread. I/O threads, if there are any, take over the client sockets (io_thread.h).
 #pragma once
 
 #include <cstddef>
@@ -43,6 +44,7 @@ struct FrontPort {
   node::Door door = node::Door::kLogin;
   std::string plain_refusal = {};  // what a client is sent that speaks no TLS where it must
   std::string path = {};           // of a Unix socket, in place of the address; it has no TLS
+  bool is_resp = false;            // I/O threads may scan its requests
 };
 
 FrontPort resp_port(Address address, const wire::RequestLimits& limits, node::Door door,
@@ -58,6 +60,7 @@ struct ServerOptions {
   std::vector<FrontPort> fronts;  // at most ClientPort::kMaxPorts - 1
   TlsOptions tls;                 // of all ports; no file: none
 
+  std::size_t io_threads = 0;        // 0: the thread of run() serves the client sockets itself
   std::size_t max_clients = 10'000;  // of all ports; above: an error and a closed connection
   wire::RequestLimits requests;
   std::size_t output_pause_bytes = std::size_t{1}

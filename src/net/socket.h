@@ -9,6 +9,7 @@
 #include <boost/asio/steady_timer.hpp>
 #include <cstddef>
 #include <string>
+#include <utility>
 
 #include "base/time.h"
 
@@ -39,11 +40,11 @@ class NativeSocket {
  public:
   explicit NativeSocket(Socket socket);
   ~NativeSocket() { close(); }
+  NativeSocket(NativeSocket&& other) noexcept : handle_(std::exchange(other.handle_, -1)) {}
   NativeSocket(const NativeSocket&) = delete;
   NativeSocket& operator=(const NativeSocket&) = delete;
 
   int get() const { return handle_; }
-  bool is_open() const { return handle_ >= 0; }
   void close();
 
  private:

@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <gtest/gtest.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <spdlog/sinks/base_sink.h>
 #include <spdlog/spdlog.h>
 #include <sys/socket.h>
@@ -207,6 +208,8 @@ void TestNode::answer(const Waiting& waiting, node::Output& out, Now now) {
     return reply.map(0);
   } else if (name == "HOLD") {
     held_ = true;
+  } else if (name == "LOGOUT") {
+    logged_out_ = true;
   } else if (name == "FATAL") {
     out.fatal = "the disk broke";
   } else if (name == "SEND" || name == "FORWARD" || name == "LONG" || name == "ASK") {
@@ -289,12 +292,13 @@ ServerOptions test_options(std::uint64_t cluster, std::uint32_t self) {
   return options;
 }
 
-TestServer::TestServer(const ServerOptions& options) {
+TestServer::TestServer(const ServerOptions& options, const MakeNode& make_node) {
   auto opened = Server::open(options);
   CHECK(opened.has_value(), "{}", opened ? "" : opened.error().detail);
   server_ = std::move(*opened);
-  node_ = std::make_unique<TestNode>(*server_, options.self);
   store_ = store::open_mem();
+  node_ =
+      make_node ? make_node(*server_, *store_) : std::make_unique<TestNode>(*server_, options.self);
   disk_ = std::make_unique<node::Disk>(*store_);
 }
 
@@ -335,9 +339,37 @@ TestClient::TestClient(std::uint16_t port, int receive_buffer) {
 
 TestClient::~TestClient() { ::close(socket_); }
 
+bool TestClient::wait_until(short events) {
+  pollfd wanted{socket_, events, 0};
+  return ::poll(&wanted, 1, static_cast<int>(kDeadline / 1ms)) != 0;
+}
+
+void TestClient::start_tls(const TlsClient& tls) {
+  tls_ = tls.connect(socket_, "localhost");
+  while (tls_->greet() == TlsStream::Greeting::kReads && wait_until(POLLIN)) {
+  }
+  EXPECT_TRUE(tls_->is_greeted()) << tls_->why();
+}
+
+ssize_t TestClient::receive_some(std::span<char> buffer) {
+  if (tls_ == nullptr) {
+    return ::recv(socket_, buffer.data(), buffer.size(), 0);
+  }
+  while (true) {
+    const auto count = tls_->receive(buffer.data(), buffer.size());
+    if (count >= 0 || errno != EAGAIN || !wait_until(POLLIN)) {
+      return count;
+    }
+  }
+}
+
 void TestClient::send(ByteView bytes) {
   while (!bytes.empty()) {
-    const auto sent = ::send(socket_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
+    const auto sent = tls_ != nullptr ? tls_->send(bytes.data(), bytes.size())
+                                      : ::send(socket_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
+    if (sent < 0 && tls_ != nullptr && errno == EAGAIN && wait_until(POLLOUT)) {
+      continue;
+    }
     if (sent <= 0) {
       return;  // the next receive() tells
     }
@@ -358,7 +390,7 @@ wire::Reply TestClient::receive() {
       return std::move(**reply);
     }
     char bytes[65536];
-    const auto count = ::recv(socket_, bytes, sizeof bytes, 0);
+    const auto count = receive_some(bytes);
     if (count <= 0) {
       ADD_FAILURE() << "the connection ended, or no reply came in time";
       return {};
@@ -376,7 +408,7 @@ Bytes TestClient::read_to_end() {
   Bytes all;
   while (true) {
     char bytes[65536];
-    const auto count = ::recv(socket_, bytes, sizeof bytes, 0);
+    const auto count = receive_some(bytes);
     if (count <= 0) {
       const bool timeout = errno == EAGAIN || errno == EWOULDBLOCK;
       return count == 0 ? all : all + (timeout ? "[timeout]" : "[reset]");

@@ -2,8 +2,11 @@
 // and the log.
 #pragma once
 
+#include <gtest/gtest.h>
+
 #include <cstddef>
 #include <deque>
+#include <functional>
 #include <initializer_list>
 #include <map>
 #include <memory>
@@ -29,13 +32,14 @@ namespace kvorum::net {
 //   LAST | PEERS
 //   FAULT words | FAULTS (this node's rules) | CALL node words (a fault command for that node)
 //   ("node:incarnation ...") REQUESTS (so far) | MOST (of one connection in one turn) | CONNECTIONS
-//   | SENT (bytes to other nodes)
+//   | SENT (bytes to other nodes) | LOGOUT (from now on, no client is authenticated)
 class TestNode final : public node::Node {
  public:
   TestNode(node::Connections& connections, NodeId self);
 
   void connect(node::ConnId conn, ByteView address, node::Door door, Now now) override;
   void disconnect(node::ConnId conn) override;
+  bool is_authenticated(node::ConnId) const override { return !logged_out_; }
   bool may_connect(ByteView) const override { return true; }
   void request(node::ConnId conn, std::span<const ByteView> args, Now now) override;
   void room(node::ConnId conn, Now now) override;
@@ -94,16 +98,32 @@ class TestNode final : public node::Node {
   std::size_t requests_ = 0;
   std::size_t most_ = 0;
   bool held_ = false;
+  bool logged_out_ = false;
   bool paused_ = false;
 };
 
 // Options on the loopback, any free port, with short time-outs.
 ServerOptions test_options(std::uint64_t cluster = 7, std::uint32_t self = 1);
 
-// Runs a server with a TestNode on a thread of its own.
+// For tests that run without and with I/O threads. The parameter is their number.
+class IoThreadsTest : public testing::TestWithParam<std::size_t> {
+ protected:
+  static ServerOptions server_options() {
+    auto options = test_options();
+    options.io_threads = GetParam();
+    return options;
+  }
+};
+
+inline auto io_thread_counts() { return testing::Values<std::size_t>(0, 2); }
+
+// Runs a server on a thread of its own, by default with a TestNode.
 class TestServer {
  public:
-  explicit TestServer(const ServerOptions& options);
+  using MakeNode =
+      std::function<std::unique_ptr<node::Node>(node::Connections&, const store::Store&)>;
+
+  explicit TestServer(const ServerOptions& options, const MakeNode& make_node = nullptr);
   ~TestServer();  // stops it
   TestServer(const TestServer&) = delete;
   TestServer& operator=(const TestServer&) = delete;
@@ -116,8 +136,8 @@ class TestServer {
 
  private:
   std::unique_ptr<Server> server_;
-  std::unique_ptr<TestNode> node_;
   std::unique_ptr<store::Store> store_;
+  std::unique_ptr<node::Node> node_;
   std::unique_ptr<node::Disk> disk_;
   std::thread thread_;
   int exit_code_ = -1;
@@ -155,6 +175,7 @@ class TestClient {
   TestClient(const TestClient&) = delete;
   TestClient& operator=(const TestClient&) = delete;
 
+  void start_tls(const TlsClient& tls);
   void send(ByteView bytes);
   void shutdown_write();
   wire::Reply receive();
@@ -165,7 +186,12 @@ class TestClient {
   Bytes read_to_end();
 
  private:
+  // As recv() does.
+  ssize_t receive_some(std::span<char> buffer);
+  bool wait_until(short events);
+
   int socket_ = -1;
+  std::unique_ptr<TlsStream> tls_;
   wire::ReplyParser parser_;
 };
 

@@ -46,6 +46,7 @@ class Node {
   virtual void disconnect(ConnId conn) = 0;
   // Whether the connection is in a blocking command. Then the end of its input is a disconnect.
   virtual bool is_blocking(ConnId) const { return false; }
+  virtual bool is_authenticated(ConnId) const { return true; }
   // Whether its address may have another connection.
   virtual bool may_connect(ByteView address) const = 0;
   virtual void request(ConnId conn, std::span<const ByteView> args, Now now) = 0;

@@ -122,6 +122,10 @@ bool Replica::is_blocking(ConnId conn) const {
                                  session.queue.front().request->kind == Request::Kind::kBlocking);
 }
 
+bool Replica::is_authenticated(ConnId conn) const {
+  return sessions_.at(conn).login.user != nullptr;
+}
+
 void Replica::request(ConnId conn, Args args, Now now) {
   runtime_.set_now(now);
   statistics_.on_command();

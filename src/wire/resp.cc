@@ -51,9 +51,49 @@ void RequestParser::reset() {
   refused_ = false;
 }
 
+void RequestParser::feed(ByteView bytes, const ScannedRequests& scanned) {
+  const bool between_requests = args_left_ < 0 && buffer_.rest().empty();
+  scanned_ = between_requests ? scanned : ScannedRequests();
+  buffer_.feed(bytes);
+}
+
+void RequestParser::clear() {
+  reset();
+  scanned_ = {};
+  buffer_.clear();
+  failed_ = false;
+}
+
+bool RequestParser::refuse_incomplete(Error error) {
+  if (args_left_ <= 0) {
+    return false;
+  }
+  refuse(std::move(error));
+  return true;
+}
+
+// A request that might exceed a limit is parsed again, and so are those after it.
+bool RequestParser::take_scanned() {
+  const auto& request = scanned_.requests.front();
+  if (request.arg_count > std::min(limits_.args, kKeptArgs) ||
+      request.bytes + request.arg_count * kPieceBytes >
+          std::min({limits_.bulk_bytes, limits_.request_bytes, limits_.drain_bytes})) {
+    scanned_ = {};
+    return false;
+  }
+  const auto args = scanned_.args.subspan(request.first_arg, request.arg_count);
+  args_.assign(args.begin(), args.end());
+  buffer_.consume(request.bytes);
+  scanned_.requests = scanned_.requests.subspan(1);
+  return true;
+}
+
 RequestParser::Status RequestParser::next() {
   if (failed_) {
     return Status::kFatal;
+  }
+  if (!scanned_.requests.empty() && take_scanned()) {
+    return Status::kRequest;
   }
   args_.clear();
   while (!buffer_.rest().empty()) {

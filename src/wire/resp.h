@@ -29,6 +29,18 @@ struct RequestLimits {
   std::size_t payload_bytes = 0;
 };
 
+// The complete requests at the start of some bytes (resp_scanner.h).
+struct ScannedRequests {
+  struct Request {
+    std::size_t bytes;
+    std::size_t first_arg;  // in `args`
+    std::size_t arg_count;
+  };
+
+  std::span<const Request> requests;
+  std::span<const ByteView> args;
+};
+
 class RequestParser {
  public:
   enum class Status : std::uint8_t {
@@ -42,8 +54,15 @@ class RequestParser {
 
   // Appends bytes, borrowed until keep().
   void feed(ByteView bytes) { buffer_.feed(bytes); }
+  // The same, with the result of scanning them, which saves work and changes no outcome.
+  void feed(ByteView bytes, const ScannedRequests& scanned);
   // Ends the borrowing. Not between next() and the use of its args().
-  void keep() { buffer_.keep(); }
+  void keep() {
+    scanned_ = {};
+    buffer_.keep();
+  }
+  // Forgets all input; a new stream begins.
+  void clear();
 
   Status next();
 
@@ -53,6 +72,9 @@ class RequestParser {
   const Error& error() const { return error_; }
   // Bytes held for requests that are not complete.
   std::size_t buffered() const { return buffer_.rest().size(); }
+  // After kNeedMore: drops the incomplete request, which ends in kRefused with this error. Returns
+  // false if no array has begun.
+  bool refuse_incomplete(Error error);
 
  private:
   enum class Step : std::uint8_t { kNeedMore, kGoOn, kDone, kFatal };
@@ -63,6 +85,7 @@ class RequestParser {
     std::uint32_t size;
   };
 
+  bool take_scanned();
   Status next_inline(bool& empty);
   Status next_multibulk(bool& empty);
   Step read_count();
@@ -79,6 +102,7 @@ class RequestParser {
 
   RequestLimits limits_;
   StreamBuffer buffer_;
+  ScannedRequests scanned_;  // at the start of buffer_
   std::vector<ByteView> args_;
   Bytes inline_text_;  // unquoted arguments of an inline request
   Error error_;

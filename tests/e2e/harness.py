@@ -1,5 +1,6 @@
 """Real kvorum processes for tests: a RESP client, a cluster in a temporary directory, waiting."""
 
+import contextlib
 import fcntl
 import os
 import re
@@ -121,6 +122,23 @@ def free_base_port(nodes=3):
         claim.detach()  # it stays open
         return base
     raise AssertionError("all ports for tests are taken")
+
+
+def thread_cpu_seconds(pid: int) -> tuple[float, list[float]]:
+    """The CPU time of a server's logic thread, and of each of its I/O threads."""
+    def read(thread, name):
+        with open(f"/proc/{pid}/task/{thread}/{name}") as file:
+            return file.read()
+
+    def seconds(thread):
+        return int(read(thread, "schedstat").split()[0]) / 1e9
+
+    io = []
+    for thread in sorted(os.listdir(f"/proc/{pid}/task")):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # a thread that ended
+            if read(thread, "comm").startswith("kvorum-io-"):
+                io.append(seconds(thread))
+    return seconds(pid), io
 
 
 def node_clients():

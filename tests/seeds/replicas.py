@@ -3,9 +3,10 @@
 import hashlib
 import itertools
 import os
+import pathlib
 import re
 
-from harness import free_base_port, wait_for
+from harness import free_base_port, thread_cpu_seconds, wait_for
 from lab import fast, local_rows, must, row
 
 
@@ -253,17 +254,30 @@ def leader(lab):
 
 
 @row(40, "Local reads without locks; heartbeats for membership", "wish of S3",
-     "`kvorum cluster kill 3 --hard`; `KV.STATUS`; `kvorum cluster restart 3`",
-     "`peer:3 link:down`, then `link:up`; sequential reads are served by the node asked meanwhile",
-     missing="a process serves on one core, so readers gain by more nodes and not by more cores")
+     "`kvorum cluster kill 3 --hard`; `KV.STATUS`; `io_threads = 2` in cluster.toml; "
+     "`kvorum cluster restart 3`",
+     "`peer:3 link:down`, then `link:up`; sequential reads are served by the node asked meanwhile. "
+     "Then two [I/O threads](operations.md#io-threads) share the connections of concurrent "
+     "readers, and one thread executes the reads without locks. The row checks that both threads "
+     "work; `./dev bench --io-threads` measures the gain, so far only on two cores")
 def heartbeats(lab):
     cluster = lab.cluster()
     cluster.ask(1, "SET", "k", "v")
     cluster.kill(3)
     wait_for(lambda: "peer:3 link:down" in cluster.ask(1, "KV.STATUS"), "node 3 to be missed")
     wait_for(lambda: cluster.ask(2, "KV.AT", "sequential", "GET", "k") == "v", "a local read")
+    config = pathlib.Path(cluster.data, "cluster.toml")
+    config.write_text("io_threads = 2\n" + config.read_text())
     cluster.restart(3)
     wait_for(lambda: "peer:3 link:up" in cluster.ask(1, "KV.STATUS"), "node 3 to be seen")
+    wait_for(lambda: cluster.ask(3, "KV.AT", "sequential", "GET", "k") == "v", "a read at node 3")
+    before = thread_cpu_seconds(cluster.pid(3))[1]
+    lab.run("bench", f"127.0.0.1:{cluster.port(3)}", "--reads", "100%", "--read-level",
+            "sequential", "--clients", "16", "--warm-up", "0s", "--requests", "20000", "--quiet")
+    used = [now - then for now, then in zip(thread_cpu_seconds(cluster.pid(3))[1], before,
+                                            strict=True)]
+    must(len(used) == 2 and min(used) > 0, used)
+    return "the I/O threads took " + " and ".join(f"{one * 1000:.0f} ms" for one in used)
 
 
 @row(22, "Configuration: least and most delay, then `id ip port` lines", "S1",

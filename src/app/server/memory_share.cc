@@ -1,11 +1,10 @@
 #include "app/server/memory_share.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <fstream>
 #include <sstream>
 
+#include "app/server/cgroup.h"
 #include "base/parse.h"
 
 namespace kvorum::app {
@@ -30,17 +29,6 @@ std::uint64_t read_bound(const std::string& path) {
   return parse_number<std::uint64_t>(word).value_or(UINT64_MAX);
 }
 
-// The least that the group or one around it may take. A container may see its own group alone, as
-// the outermost, and be told a path that is not there.
-std::uint64_t bound_of(const std::string& top, std::string group, const std::string& file) {
-  auto least = read_bound(top + "/" + file);
-  while (group.size() > 1) {
-    least = std::min(least, read_bound(fmt::format("{}{}/{}", top, group, file)));
-    group.resize(group.rfind('/'));
-  }
-  return least;
-}
-
 }  // namespace
 
 std::uint64_t allowed_memory(const std::string& root) {
@@ -55,21 +43,8 @@ std::uint64_t allowed_memory(const std::string& root) {
     }
   }
   auto bound = UINT64_MAX;
-  std::ifstream groups(root + "/proc/self/cgroup");  // number:controllers:path
-  for (std::string line; std::getline(groups, line);) {
-    const auto first = line.find(':');
-    const auto second = line.find(':', first + 1);
-    if (first == std::string::npos || second == std::string::npos) {
-      continue;
-    }
-    const auto controllers = line.substr(first + 1, second - first - 1);
-    const auto path = line.substr(second + 1);
-    if (controllers.empty()) {
-      bound = std::min(bound, bound_of(root + "/sys/fs/cgroup", path, "memory.max"));
-    } else if (controllers == "memory") {
-      bound =
-          std::min(bound, bound_of(root + "/sys/fs/cgroup/memory", path, "memory.limit_in_bytes"));
-    }
+  for (const auto& [path, is_v2] : cgroup_directories("memory", root)) {
+    bound = std::min(bound, read_bound(path + (is_v2 ? "/memory.max" : "/memory.limit_in_bytes")));
   }
   return machine == 0 && bound == UINT64_MAX ? 0 : std::min(machine == 0 ? bound : machine, bound);
 }

@@ -19,6 +19,7 @@
 #include "app/cluster/process.h"
 #include "app/config.h"
 #include "app/draw.h"
+#include "app/server/cpu_share.h"
 #include "app/server/data_directory.h"
 #include "app/server/fronts.h"
 #include "app/server/joiner.h"
@@ -51,6 +52,7 @@ struct ServerFlags {
   std::string log_level;  // empty: as the configuration says
   // As the configuration says, unless named.
   std::optional<std::uint64_t> memory_budget_bytes;
+  std::optional<std::uint32_t> io_threads;
   PerProtocol<std::optional<std::uint16_t>> more_ports;
   std::optional<std::uint16_t> sentinel_port;
   bool init = false;
@@ -142,6 +144,7 @@ net::ServerOptions server_options(const ServerFlags& flags, const ClusterConfig&
     options.peers.push_back({node.id, {node.host, node.peer_port}});
   }
   options.max_pipeline_bytes = config.max_pipeline_bytes.value_or(options.max_pipeline_bytes);
+  options.io_threads = config.io_threads.value_or(0);
   auto& requests = options.requests;
   requests.bulk_bytes = config.max_value_bytes;
   requests.payload_bytes = kv::max_payload_bytes(command_memory_bytes(config));
@@ -222,6 +225,9 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
     spdlog::info("memory budget {} bytes: for rows; above it their values are on disk alone",
                  options.memory_budget);
   }
+  if (config.io_threads > 0) {
+    spdlog::info("I/O threads: {}", *config.io_threads);
+  }
   log_fronts(self);
   node::Disk disk(**store);
   return (*server)->run(**node, disk);
@@ -250,6 +256,9 @@ void set_automatic_limits(ClusterConfig& config, const NodeConfig& self) {
       std::max<std::ptrdiff_t>(std::ranges::count(config.nodes, self.host, &NodeConfig::host), 1));
   if (!config.memory_budget_bytes && config.store != "mem") {
     config.memory_budget_bytes = memory_share(allowed, here);
+  }
+  if (!config.io_threads) {
+    config.io_threads = default_io_threads(cores_within_quota(affinity_cores()), here);
   }
   if (!config.command_memory_bytes && allowed != 0) {
     config.command_memory_bytes =
@@ -295,6 +304,9 @@ int run_server(ServerFlags flags, Joiner* joiner) {
   }
   auto self = *found;
   const auto shared = *config;
+  if (flags.io_threads) {
+    config->io_threads = flags.io_threads;
+  }
   set_automatic_limits(*config, self);
   choose_ports(flags, self);
   if (const auto free = check_ports(flags, self); !free) {
@@ -330,6 +342,16 @@ int start_server(const ServerFlags& flags) {
   Joiner joiner(flags.join, NodeId(flags.node), flags.data,
                 flags.bind_peers.empty() ? flags.bind : flags.bind_peers);
   return run_server(flags, &joiner);
+}
+
+void add_io_threads_flag(CLI::App* server, std::optional<std::uint32_t>& threads) {
+  server
+      ->add_option("--io-threads", threads,
+                   "Threads for client sockets and TLS, beside the one that executes commands; "
+                   "overrides the configuration. Default: half of the available cores, at most 4, "
+                   "and none with fewer than 4 cores")
+      ->envname("KVORUM_IO_THREADS")
+      ->check(CLI::Range(0U, kMaxIoThreads));
 }
 
 void add_join_flags(CLI::App* server, JoinFlags& flags) {
@@ -374,6 +396,7 @@ void add_server_verb(CLI::App& app, int& exit_code) {
   server->add_option("--store", flags->store, "rocks or mem; overrides the configuration")
       ->check(CLI::IsMember({"rocks", "mem"}));
   add_memory_budget(server, flags->memory_budget_bytes);
+  add_io_threads_flag(server, flags->io_threads);
   server->add_flag("--faults", flags->faults, "Allow KV.FAULT");
   for (std::size_t i = 0; i < kProtocolCount; ++i) {
     server

@@ -1,0 +1,193 @@
+#include "net/io_channel.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace kvorum::net {
+
+class IoChannel::Remote final : public Transport {
+ public:
+  Remote(IoChannel& channel, const AcceptedSocket& accepted, node::ConnId conn)
+      : channel_(channel),
+        socket_(accepted.socket.get()),
+        conn_(conn),
+        in_handshake_(accepted.tls != nullptr) {}
+
+  node::ConnId conn() const { return conn_; }
+  // Borrows the received bytes until keep(). Returns what the session is to be told.
+  Poller::Events on_event(const IoEvents::Event& event, const Received& received);
+  void keep() { kept_.append(std::exchange(borrowed_, {}).bytes); }
+
+  Received receive(std::span<char> buffer) override;
+  std::optional<std::size_t> send(ByteView bytes) override;
+  bool is_flushed() override;
+  std::size_t unsent() const override { return unsent_; }
+  void end() override { channel_.order(IoOrders::Kind::kEnd, socket_); }
+  void close() override;
+  bool in_handshake() const override { return in_handshake_; }
+
+ private:
+  using Kind = Received::Kind;
+
+  bool is_broken() const { return status_ == Kind::kBroken || status_ == Kind::kTlsFailed; }
+  Poller::Events on_received(const Received& received);
+  Received take_status();
+
+  IoChannel& channel_;
+  int socket_;
+  node::ConnId conn_;
+  Received borrowed_;
+  Bytes kept_;                    // input that the session did not take when it arrived
+  Kind status_ = Kind::kNothing;  // follows the input
+  Bytes tls_failure_;
+  std::size_t consumed_ = 0;   // input that is not acknowledged yet
+  std::size_t in_flight_ = 0;  // output that is not acknowledged yet
+  std::size_t unsent_ = 0;
+  bool in_handshake_;
+  bool acknowledges_all_ = false;
+};
+
+Poller::Events IoChannel::Remote::on_event(const IoEvents::Event& event, const Received& received) {
+  switch (event.kind) {
+    case IoEvents::Kind::kReceived:
+      return on_received(received);
+    case IoEvents::Kind::kSent:
+      in_flight_ -= event.size;
+      unsent_ = event.unsent;
+      return {.writable = true};
+    case IoEvents::Kind::kHungUp:
+      return {.readable = true, .hung_up = true};
+    case IoEvents::Kind::kHandshakeDone:
+      in_handshake_ = false;
+      break;
+  }
+  return {};
+}
+
+Poller::Events IoChannel::Remote::on_received(const Received& received) {
+  if (received.kind != Kind::kData) {
+    status_ = received.kind;
+    tls_failure_ = received.bytes;
+    return {.readable = true, .writable = is_broken(), .hung_up = is_broken()};
+  }
+  borrowed_ = received;
+  if (!kept_.empty()) {
+    keep();
+  }
+  return {.readable = true};
+}
+
+Received IoChannel::Remote::receive(std::span<char> buffer) {
+  auto received = std::exchange(borrowed_, {});
+  if (!kept_.empty()) {
+    CHECK(kept_.size() <= buffer.size());  // the input window is no larger
+    received = {Kind::kData, false, {buffer.data(), kept_.copy(buffer.data(), buffer.size())}};
+    Bytes().swap(kept_);
+  }
+  if (received.kind != Kind::kData) {
+    return take_status();
+  }
+  received.more = status_ != Kind::kNothing;
+  consumed_ += received.bytes.size();
+  if (consumed_ >= kAcknowledgeBytes) {
+    channel_.order(IoOrders::Kind::kConsumed, socket_, std::exchange(consumed_, 0));
+  }
+  return received;
+}
+
+// As on a socket, the end of the input and a failure are returned again and again.
+Received IoChannel::Remote::take_status() {
+  return {status_ == Kind::kPlainText ? std::exchange(status_, Kind::kNothing) : status_, false,
+          tls_failure_};
+}
+
+std::optional<std::size_t> IoChannel::Remote::send(ByteView bytes) {
+  if (is_broken()) {
+    return std::nullopt;
+  }
+  bytes = bytes.substr(0, kOutputWindowBytes - in_flight_);
+  if (!bytes.empty()) {
+    in_flight_ += bytes.size();
+    channel_.send(socket_, bytes);
+  }
+  return bytes.size();
+}
+
+bool IoChannel::Remote::is_flushed() {
+  if (in_flight_ == 0 || is_broken()) {
+    return true;
+  }
+  if (!std::exchange(acknowledges_all_, true)) {
+    channel_.order(IoOrders::Kind::kAcknowledgeAll, socket_);
+  }
+  return false;
+}
+
+void IoChannel::Remote::close() {
+  channel_.order(IoOrders::Kind::kClose, socket_);
+  channel_.remotes_[static_cast<std::size_t>(socket_)] = nullptr;
+  --channel_.connections_;
+}
+
+IoChannel::IoChannel(Loop& loop, Poller::Ready ready)
+    : loop_(loop),
+      ready_(std::move(ready)),
+      thread_(loop, [this](const IoEvents& batch) { on_events(batch); }) {}
+
+void IoChannel::start(std::size_t number) { thread_.start(fmt::format("kvorum-io-{}", number)); }
+
+std::unique_ptr<Transport> IoChannel::adopt(AcceptedSocket accepted, node::ConnId conn) {
+  auto remote = std::make_unique<Remote>(*this, accepted, conn);
+  const int socket = accepted.socket.get();
+  const auto slot = static_cast<std::size_t>(socket);
+  remotes_.resize(std::max(remotes_.size(), slot + 1));
+  remotes_[slot] = remote.get();
+  ++connections_;
+  thread_.orders().open_batch().opened.push_back({conn, std::move(accepted)});
+  order(IoOrders::Kind::kOpen, socket);
+  return remote;
+}
+
+void IoChannel::end_turn() {
+  is_turn_due_ = false;
+  thread_.orders().publish();
+}
+
+void IoChannel::order(IoOrders::Kind kind, int socket, std::size_t size) {
+  thread_.orders().open_batch().orders.push_back({kind, socket, size});
+  if (!std::exchange(is_turn_due_, true)) {
+    loop_.schedule_turn();
+  }
+}
+
+void IoChannel::send(int socket, ByteView bytes) {
+  order(IoOrders::Kind::kSend, socket, bytes.size());
+  if (thread_.orders().open_batch().bytes.append(bytes).size() >= kFullBatchBytes) {
+    thread_.orders().publish();
+  }
+}
+
+IoChannel::Remote* IoChannel::find(const IoEvents::Event& event) {
+  auto* const remote = remotes_[static_cast<std::size_t>(event.socket)];
+  return remote != nullptr && remote->conn() == event.conn ? remote : nullptr;
+}
+
+void IoChannel::on_events(const IoEvents& batch) {
+  ByteView bytes = batch.bytes;
+  for (const auto& event : batch.events) {
+    const auto size = event.kind == IoEvents::Kind::kReceived ? event.size : 0;
+    const Received received{event.received, false, bytes.substr(0, size),
+                            batch.scanner.requests(event.scanned)};
+    bytes.remove_prefix(size);
+    if (auto* const remote = find(event)) {
+      ready_(event.conn.value(), remote->on_event(event, received));
+    }
+    if (auto* const remote = find(event)) {  // the session may have closed it
+      remote->keep();
+    }
+  }
+}
+
+}  // namespace kvorum::net

@@ -1,0 +1,53 @@
+// How a ClientSession reaches its socket: directly (socket_transport.h), or through an I/O thread
+// (io_channel.h). Both behave like a non-blocking socket with edge-triggered events.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+
+#include "base/bytes.h"
+#include "wire/resp.h"
+
+namespace kvorum::net {
+
+// The most that one receive() returns.
+inline constexpr std::size_t kReadBytes = std::size_t{256} << 10;
+
+struct Received {
+  enum class Kind : std::uint8_t {
+    kData,
+    kNothing,
+    kEnd,        // the client sends no more
+    kBroken,     // the connection is lost
+    kTlsFailed,  // the same; `bytes` has the reason
+    kPlainText,  // the port requires TLS and the client does not use it; its input is discarded
+  };
+
+  Kind kind = Kind::kNothing;
+  bool more = false;    // the next call may return something without another event
+  ByteView bytes = {};  // valid until the next call, or until the event's handler returns
+  wire::ScannedRequests scanned = {};
+};
+
+class Transport {
+ public:
+  virtual ~Transport() = default;
+
+  virtual Received receive(std::span<char> buffer) = 0;
+  // Returns how many bytes it took, or nothing if the connection is lost. If it took fewer than
+  // all, a writable event follows.
+  virtual std::optional<std::size_t> send(ByteView bytes) = 0;
+  // Whether the kernel has all that send() took. If not, a writable event follows.
+  virtual bool is_flushed() { return true; }
+  // Bytes that send() took, and for which the kernel has no room.
+  virtual std::size_t unsent() const { return 0; }
+  // Closes the sending side. Further input is discarded.
+  virtual void end() = 0;
+  virtual void close() = 0;
+  // On a TLS port: the client has not completed a handshake, or begun with plain text.
+  virtual bool in_handshake() const = 0;
+};
+
+}  // namespace kvorum::net
