@@ -10,6 +10,7 @@
 #include "base/ascii.h"
 #include "base/parse.h"
 #include "model/level_table.h"
+#include "model/spelling.h"
 
 namespace kvorum {
 namespace {
@@ -93,6 +94,9 @@ std::optional<Level> parse(ByteView word) {
 Result<Level> parse_level(ByteView word) {
   const auto lower_case = lower(word.substr(0, 64));
   if (const auto level = parse(lower_case)) {
+    return *level;
+  }
+  if (const auto level = parse(standard_spelling(lower_case))) {
     return *level;
   }
   return fail(ErrorCode::kLevel, "'{}' is no level; try linearizable, sequential, prefix",

@@ -84,6 +84,16 @@ TEST(Level, WordsRoundTrip) {
   EXPECT_EQ(to_string(*parse_level("SEQUENTIAL")), "sequential");
 }
 
+TEST(Level, OtherSpellingsAreAccepted) {
+  for (const auto& [typed, name] : {std::pair("linearizability", "linearizable"),
+                                    {"Linearisable", "linearizable"},
+                                    {"sequential-consistency", "sequential"},
+                                    {"eventually consistent", "eventual"},
+                                    {"consistent_prefix", "prefix"}}) {
+    EXPECT_EQ(to_string(parse_level(typed).value()), name);
+  }
+}
+
 TEST(Level, NonsenseIsRefused) {
   for (const auto* word :
        {"", "strong", "w=", "w=0", "w=2,w=3", "x=1", "w=2,,r=1", "bounded:", "bounded:-1ms",
