@@ -9,15 +9,18 @@ kvorum_library(check
           queue.cc
           sequential.cc session.cc shrink.cc stale.cc states.cc stats.cc transactions.cc values.cc
           verdict.cc witness.cc zones.cc
+          isolation/anomaly.cc isolation/dependencies.cc isolation/graph.cc isolation/lists.cc
+          isolation/models.cc isolation/registers.cc isolation/transaction.cc
+          isolation/versions.cc isolation/write_order.cc
           load/load.cc load/csv.cc load/edn.cc load/file.cc load/items.cc load/jepsen.cc
           load/json.cc load/lines.cc
-          report/page.cc report/report.cc report/html.cc report/timeline.cc
+          report/anomaly.cc report/page.cc report/report.cc report/html.cc report/timeline.cc
   DEPS base model
   LIBS simdjson::simdjson ZLIB::ZLIB
   TESTS bounded_test.cc causal_test.cc durability_test.cc ends_test.cc histories_test.cc
         history_test.cc judge_test.cc linearizable_random_test.cc linearizable_test.cc
         load/jepsen_test.cc load/load_test.cc report/report_test.cc sequential_test.cc
-        queue_test.cc
+        isolation/anomaly_test.cc isolation/random_test.cc isolation/test_store.cc queue_test.cc
         session_test.cc test_brute.cc test_history.cc test_random.cc test_weak.cc
         transactions_test.cc witness_test.cc
   TEST_LIBS rapidcheck)

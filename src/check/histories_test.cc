@@ -37,7 +37,7 @@ TEST(Histories, AreWhatTheTableSays) {
   const auto rows = table();
   std::size_t files = 0;
   for (const auto& entry : std::filesystem::directory_iterator(kFolder)) {
-    if (entry.path().extension() != ".jsonl") {
+    if (entry.path().extension() == ".md") {
       continue;
     }
     ++files;
@@ -54,15 +54,6 @@ TEST(Histories, AreWhatTheTableSays) {
   }
   EXPECT_EQ(files, rows.size()) << "the table names a file that is not there";
   EXPECT_GT(files, 0u);
-}
-
-TEST(Histories, AWeakerModelSaysThatItJudgesPartsOfTransactions) {
-  const auto history = load({(kFolder / "half-transaction.jsonl").string()});
-  ASSERT_TRUE(history.has_value());
-  const Model sequential{ModelKind::kSequential, 0};
-  const auto note = "each part of a transaction was judged by itself";
-  EXPECT_EQ(judge_recording(*history, sequential, {}).detail, note);
-  EXPECT_EQ(judge_all(*history, {}).verdicts[1].detail, note);
 }
 
 }  // namespace

@@ -107,12 +107,11 @@ std::string who_asked(const History& history, const Operation& operation) {
              : "client " + shown(history.clients[operation.client]);
 }
 
-std::string describe(const History& history, const Operation& operation) {
+std::string describe_action(const History& history, const Operation& operation) {
   const auto text = [&](Text value) {
     return value == kAbsent ? std::string("absent") : shown(history.texts[value]);
   };
-  auto out = fmt::format("{} {} {}", who_asked(history, operation), to_string(operation.op),
-                         shown(history.texts[operation.key]));
+  auto out = fmt::format("{} {}", to_string(operation.op), shown(history.texts[operation.key]));
   switch (operation.op) {
     case HistoryOp::kGet:
     case HistoryOp::kPut:
@@ -136,8 +135,13 @@ std::string describe(const History& history, const Operation& operation) {
     case HistoryOp::kDelete:
       break;
   }
-  out += fmt::format(" [{}, {}]", time_text(history, operation.start_ns),
-                     time_text(history, operation.end_ns));
+  return out;
+}
+
+std::string describe(const History& history, const Operation& operation) {
+  auto out = fmt::format(
+      "{} {} [{}, {}]", who_asked(history, operation), describe_action(history, operation),
+      time_text(history, operation.start_ns), time_text(history, operation.end_ns));
   if (operation.exec >= 0) {
     out += fmt::format(" in transaction {}", operation.exec);
   }

@@ -94,6 +94,8 @@ std::string shown(std::string_view text);
 std::string time_text(const History& history, std::int64_t ns);
 // "client 3"; "node 2 at rest" where a node was asked once all clients had ended.
 std::string who_asked(const History& history, const Operation& operation);
+// "put x = 2"
+std::string describe_action(const History& history, const Operation& operation);
 // "client 3 put x = 2 [10 ms, 12 ms]": how messages name an operation.
 std::string describe(const History& history, const Operation& operation);
 

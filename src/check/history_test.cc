@@ -52,6 +52,17 @@ TEST(History, JsonKeepsBytesThatAreNoUtf8Apart) {
             "ff\xc3\xa9\",\"ok\":null,\"start_ns\":0,\"end_ns\":null}\n");
 }
 
+TEST(Model, OtherSpellingsAreAccepted) {
+  for (const auto& [typed, name] : {std::pair("Linearizability", "linearizable"),
+                                    {" eventual consistency", "convergence"},
+                                    {"strict_serialisability", "strict-serializable"},
+                                    {"serializability", "serializable"},
+                                    {"SI", "snapshot-isolation"},
+                                    {"Read Your Writes", "read-your-writes"}}) {
+    EXPECT_EQ(to_string(parse_model(typed).value()), name);
+  }
+}
+
 TEST(Model, WordsGoBothWays) {
   for (const char* word :
        {"linearizable", "sequential", "causal", "cc", "ccv", "cm", "read-your-writes",
@@ -63,7 +74,7 @@ TEST(Model, WordsGoBothWays) {
   }
   EXPECT_EQ(parse_model("bounded:2000ms"), parse_model("bounded:2s"));
   for (const char* word : {"", "strong", "bounded:", "bounded:5", "bounded:-1v", "bounded:5vv",
-                           "bounded:99999999999999999s", "Linearizable"}) {
+                           "bounded:99999999999999999s", "consistency"}) {
     EXPECT_FALSE(parse_model(word).has_value()) << word;
   }
 }

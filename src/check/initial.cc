@@ -14,6 +14,9 @@ bool explains(const Operation& write, const Operation& read, Text value) {
 
 std::optional<std::pair<Text, Text>> unstated_initial(const History& history,
                                                       const Verdict& violation) {
+  if (!violation.anomaly.type.empty() && violation.anomaly.type != kGarbageRead) {
+    return std::nullopt;
+  }
   for (const auto i : violation.core) {
     const auto& read = history.operations[i];
     const auto value = read.op == HistoryOp::kGet ? read.value : read.expect;

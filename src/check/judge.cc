@@ -9,6 +9,9 @@
 #include <unordered_map>
 #include <utility>
 
+#include "check/isolation/models.h"
+#include "check/isolation/transaction.h"
+
 namespace kvorum::check {
 namespace {
 
@@ -72,6 +75,11 @@ bool worthwhile(const History& history, const Model& model) {
 bool is_guarantee(ModelKind kind) {
   return kind == ModelKind::kReadYourWrites || kind == ModelKind::kMonotonicReads ||
          kind == ModelKind::kMonotonicWrites || kind == ModelKind::kWritesFollowReads;
+}
+
+bool is_isolation_level(ModelKind kind) {
+  return kind == ModelKind::kStrictSerializable || kind == ModelKind::kSerializable ||
+         kind == ModelKind::kSnapshotIsolation;
 }
 
 // Whether the model is judged for each key alone.
@@ -174,15 +182,108 @@ bool has_queue_ops(const History& history) {
                      [](const Operation& operation) { return is_queue_op(operation.op); });
 }
 
-// Only judge_linearizable() takes a transaction as one operation, so an Ok of another says less.
-Verdict with_parts_noted(const History& history, Verdict verdict) {
-  const auto& operations = history.operations;
-  if (verdict.answer == Answer::kOk && verdict.model.kind != ModelKind::kLinearizable &&
-      std::any_of(operations.begin(), operations.end(),
-                  [](const Operation& op) { return op.exec >= 0; })) {
-    verdict.detail = "each part of a transaction was judged by itself";
+// The models that are checked for whole transactions directly, strongest first.
+constexpr std::array<Model, 4> kTransactional = {{
+    {ModelKind::kLinearizable, 0},
+    {ModelKind::kSequential, 0},
+    {ModelKind::kSerializable, 0},
+    {ModelKind::kSnapshotIsolation, 0},
+}};
+
+// Checks a history with transactions. Most checks look at single operations, which can refute a
+// model for whole transactions but cannot prove it.
+class WholeTransactions {
+ public:
+  explicit WholeTransactions(const History& history)
+      : history_(history), orderly_(one_at_a_time(history)) {}
+
+  Verdict check(const Model& model, const Budget& budget) {
+    const auto begin = std::chrono::steady_clock::now();
+    auto verdict = decide(model, budget);
+    verdict.seconds =
+        std::chrono::duration<double>(std::chrono::steady_clock::now() - begin).count();
+    return verdict;
   }
-  return verdict;
+
+ private:
+  Verdict decide(const Model& model, const Budget& budget) {
+    constexpr auto kLinearizable = kTransactional[0];
+    constexpr auto kSequential = kTransactional[1];
+    if (model == kLinearizable) {
+      return linearizable(budget);
+    }
+    if (model.kind == ModelKind::kLevels) {
+      return judge_levels(history_, budget,
+                          [](const auto& part, const auto& one, const auto& rest) {
+                            return has_transactions(part) ? WholeTransactions(part).check(one, rest)
+                                                          : settle(part, one, rest);
+                          });
+    }
+    if (model.kind == ModelKind::kProgramOrder || model.kind == ModelKind::kQueue ||
+        is_isolation_level(model.kind)) {
+      return judge(history_, model, budget);
+    }
+    const Model itself = model.kind == ModelKind::kCausal ? Model{ModelKind::kCcv, 0} : model;
+    if (follows(itself, kLinearizable, orderly_) &&
+        linearizable(budget.part(3)).answer == Answer::kOk) {
+      return implied(model, kLinearizable);
+    }
+    if (model == kSequential && sequential(budget.part(2)).answer != Answer::kUnknown) {
+      return *sequential_;
+    }
+    if (follows(itself, kSequential, orderly_) &&
+        sequential(budget.part(2)).answer == Answer::kOk) {
+      return implied(model, kSequential);
+    }
+    auto verdict = settle(history_, model, budget);
+    const bool provable = orderly_ || model.kind != ModelKind::kPrefix;
+    if (verdict.answer == Answer::kOk &&
+        !(provable && holds_for_joined_keys(history_, model, budget))) {
+      verdict.answer = Answer::kUnknown;
+      verdict.reason = "unsupported";
+      verdict.detail =
+          "holds for each operation separately, but is not proven for whole transactions";
+    }
+    return verdict;
+  }
+
+  const Verdict& linearizable(const Budget& budget) {
+    if (!linearizable_) {
+      linearizable_ = judge_linearizable(history_, budget);
+    }
+    return *linearizable_;
+  }
+
+  const Verdict& sequential(const Budget& budget) {
+    if (!sequential_) {
+      sequential_ = check_session_serializable(history_, budget);
+    }
+    return *sequential_;
+  }
+
+  const History& history_;
+  bool orderly_;
+  std::optional<Verdict> linearizable_;
+  std::optional<Verdict> sequential_;
+};
+
+std::vector<Verdict> rank_transactions(const History& history, const Budget& budget) {
+  std::vector<Model> models(kTransactional.begin(), kTransactional.end());
+  std::ranges::copy_if(kRanking, std::back_inserter(models), [&history](const Model& model) {
+    return std::ranges::count(kTransactional, model) == 0 && worthwhile(history, model);
+  });
+  WholeTransactions whole(history);
+  std::vector<Verdict> verdicts;
+  for (std::size_t i = 0; i < models.size(); ++i) {
+    const auto share = i < kTransactional.size() ? kTransactional.size() : models.size() - i;
+    verdicts.push_back(whole.check(models[i], budget.part(static_cast<int>(share))));
+  }
+  return verdicts;
+}
+
+std::optional<Model> first_that_holds(const std::vector<Verdict>& verdicts) {
+  const auto found = std::ranges::find(verdicts, Answer::kOk, &Verdict::answer);
+  return found == verdicts.end() ? std::nullopt : std::optional(found->model);
 }
 
 // What is known of one history, model by model: an answer settles what follows from it.
@@ -291,6 +392,12 @@ Verdict judge(const History& history, const Model& model, const Budget& budget) 
       return judge_queue(history);
     case ModelKind::kLevels:
       return judge_levels(history, budget);
+    case ModelKind::kStrictSerializable:
+      return check_strict_serializable(history, budget);
+    case ModelKind::kSerializable:
+      return check_serializable(history, budget);
+    case ModelKind::kSnapshotIsolation:
+      return check_snapshot_isolation(history, budget);
   }
   return {};
 }
@@ -327,9 +434,11 @@ Verdict judge_recording(const History& history, const Model& model, const Budget
     verdict.detail = "enqueue and dequeue need --model queue";
     return verdict;
   }
-  return model.kind != ModelKind::kProgramOrder && observes_nothing(history)
-             ? nothing_to_judge(model)
-             : with_parts_noted(history, settle(history, model, budget));
+  if (model.kind != ModelKind::kProgramOrder && observes_nothing(history)) {
+    return nothing_to_judge(model);
+  }
+  return has_transactions(history) ? WholeTransactions(history).check(model, budget)
+                                   : settle(history, model, budget);
 }
 
 Ranking judge_all(const History& history, const Budget& budget) {
@@ -341,6 +450,11 @@ Ranking judge_all(const History& history, const Budget& budget) {
   if (observes_nothing(history)) {
     std::transform(kRanking.begin(), kRanking.end(), std::back_inserter(ranking.verdicts),
                    nothing_to_judge);
+    return ranking;
+  }
+  if (has_transactions(history)) {
+    ranking.verdicts = rank_transactions(history, budget);
+    ranking.strongest = first_that_holds(ranking.verdicts);
     return ranking;
   }
   std::vector<Model> models;
@@ -359,16 +473,20 @@ Ranking judge_all(const History& history, const Budget& budget) {
   for (auto left = static_cast<int>(models.size()); left > 0; --left) {
     found.ask(models[models.size() - static_cast<std::size_t>(left)], budget.part(left));
   }
-  for (auto& verdict : found.take()) {
-    ranking.verdicts.push_back(with_parts_noted(history, std::move(verdict)));
-  }
-  const auto strongest =
-      std::find_if(ranking.verdicts.begin(), ranking.verdicts.end(),
-                   [](const Verdict& verdict) { return verdict.answer == Answer::kOk; });
-  if (strongest != ranking.verdicts.end()) {
-    ranking.strongest = strongest->model;
-  }
+  ranking.verdicts = found.take();
+  ranking.strongest = first_that_holds(ranking.verdicts);
   return ranking;
+}
+
+std::optional<Model> strongest_model(const History& history, const Budget& budget) {
+  if (!has_transactions(history) || has_queue_ops(history) || observes_nothing(history)) {
+    return judge_all(history, budget).strongest;
+  }
+  WholeTransactions whole(history);
+  const auto found = std::ranges::find_if(kTransactional, [&](const Model& model) {
+    return whole.check(model, budget.part(2)).answer == Answer::kOk;
+  });
+  return found == kTransactional.end() ? std::nullopt : std::optional(*found);
 }
 
 }  // namespace kvorum::check

@@ -16,6 +16,7 @@ Verdict judge(const History& history, const Model& model, const Budget& budget);
 // weaker one.
 Verdict settle(const History& history, const Model& model, const Budget& budget);
 // The same of what somebody recorded: without an observation nothing was judged, so it is unknown.
+// Unlike the two above, it answers ok only if the model is proven for whole transactions.
 Verdict judge_recording(const History& history, const Model& model, const Budget& budget);
 
 struct Ranking {
@@ -24,6 +25,9 @@ struct Ranking {
 };
 // Every model that can judge this history.
 Ranking judge_all(const History& history, const Budget& budget);
+// The strongest model that holds. Of a history with transactions, only the models down to snapshot
+// isolation are tried.
+std::optional<Model> strongest_model(const History& history, const Budget& budget);
 
 // linearizable.cc (Herlihy & Wing, TOPLAS 1990): key by key.
 Verdict judge_linearizable(const History& history, const Budget& budget);
@@ -53,6 +57,7 @@ Verdict judge_program_order(const History& history);
 Verdict judge_queue(const History& history);
 // levels.cc: what a level promises of a whole history, the strongest first.
 std::vector<Model> models_of(const Level& level);
-Verdict judge_levels(const History& history, const Budget& budget);
+using ModelCheck = Verdict (*)(const History&, const Model&, const Budget&);
+Verdict judge_levels(const History& history, const Budget& budget, ModelCheck check = settle);
 
 }  // namespace kvorum::check

@@ -51,7 +51,7 @@ std::optional<Level> level_of(const History& history, const Operation& op) {
 
 class Levels {
  public:
-  explicit Levels(const History& history) : history_(history) {
+  Levels(const History& history, ModelCheck check) : history_(history), check_(check) {
     std::map<Text, std::optional<Level>> known;
     for (const auto& op : history.operations) {
       const auto [found, fresh] = known.try_emplace(op.level);
@@ -130,7 +130,7 @@ class Levels {
     if (model.kind == ModelKind::kConvergence && !final && named_.size() > 1) {
       return {};  // nothing to judge by; what other levels promise is
     }
-    auto verdict = settle(part_of(history_, chosen), model, budget);
+    auto verdict = check_(part_of(history_, chosen), model, budget);
     const auto name = to_string(level);
     verdict.sentence = fmt::format("level {}: {}", name, verdict.sentence);
     verdict.detail = fmt::format("level {}: {}", name, verdict.detail);
@@ -139,6 +139,7 @@ class Levels {
   }
 
   const History& history_;
+  ModelCheck check_;
   std::vector<std::optional<Level>> levels_;  // per operation
   std::vector<Level> named_;
   std::string strange_;
@@ -162,8 +163,8 @@ std::vector<Model> models_of(const Level& level) {
   }
 }
 
-Verdict judge_levels(const History& history, const Budget& budget) {
-  auto verdict = Levels(history).judge(budget);
+Verdict judge_levels(const History& history, const Budget& budget, ModelCheck check) {
+  auto verdict = Levels(history, check).judge(budget);
   verdict.model = {ModelKind::kLevels, 0};
   return verdict;
 }

@@ -8,8 +8,9 @@
 #include <memory>
 
 #include "check/core.h"
+#include "check/isolation/models.h"
+#include "check/isolation/transaction.h"
 #include "check/key_judge.h"
-#include "check/transactions.h"
 
 namespace kvorum::check {
 namespace {
@@ -140,10 +141,8 @@ Verdict judge_by_key(const History& history, const LinearRules& rules, const Bud
 }
 
 Verdict judge_linearizable(const History& history, const Budget& budget) {
-  auto verdict = judge_by_key(history, {}, budget);
-  if (verdict.answer == Answer::kOk) {
-    verdict = judge_transactions(history, budget);
-  }
+  auto verdict = has_transactions(history) ? check_strict_serializable(history, budget)
+                                           : judge_by_key(history, {}, budget);
   verdict.model = {ModelKind::kLinearizable, 0};
   return verdict;
 }

@@ -198,6 +198,11 @@ void in_whole(const std::vector<std::uint32_t>& operations, Verdict& verdict) {
       i = operations[i];
     }
   }
+  for (auto& transaction : verdict.anomaly.transactions) {
+    for (auto& i : transaction) {
+      i = operations[i];
+    }
+  }
   for (auto& edge : verdict.edges) {
     edge.from = operations[edge.from];
     edge.to = operations[edge.to];

@@ -9,85 +9,17 @@
 #include <array>
 #include <boost/unordered/unordered_flat_set.hpp>
 #include <map>
-#include <numeric>
 #include <utility>
 
 #include "base/checksum.h"
+#include "check/isolation/transaction.h"
 #include "check/shrink.h"
 #include "check/values.h"
 
 namespace kvorum::check {
 namespace {
 
-// A transaction, or an operation alone.
-struct Moment {
-  std::vector<std::uint32_t> operations;
-  std::int64_t start_ns = 0;
-  std::int64_t end_ns = kNever;
-  bool optional = true;  // it may never have happened
-};
-
-bool matters(const Operation& op) { return op.may_write() || op.observes(); }
-
-std::vector<Moment> moments_of(const History& history) {
-  std::vector<Moment> moments;
-  std::map<std::pair<std::uint32_t, std::int64_t>, std::size_t> transactions;
-  for (std::uint32_t i = 0; i < history.operations.size(); ++i) {
-    const auto& op = history.operations[i];
-    if (!matters(op)) {
-      continue;
-    }
-    auto at = moments.size();
-    if (op.exec >= 0) {
-      at = transactions.try_emplace({op.client, op.exec}, at).first->second;
-    }
-    if (at == moments.size()) {
-      moments.push_back({{}, op.start_ns, op.end_ns, true});
-    }
-    auto& moment = moments[at];
-    moment.operations.push_back(i);
-    moment.start_ns = std::max(moment.start_ns, op.start_ns);
-    moment.end_ns = std::max(std::min(moment.end_ns, op.end_ns), moment.start_ns);
-    moment.optional = moment.optional && op.ended == Ended::kUnknown;
-  }
-  return moments;
-}
-
-// The moments of keys that transactions have, apart where nothing joins them.
-std::vector<std::vector<Moment>> joined(const History& history) {
-  std::vector<Text> parent(history.texts.size());
-  std::iota(parent.begin(), parent.end(), Text{0});
-  const auto root = [&parent](Text key) {
-    while (parent[key] != key) {
-      key = parent[key] = parent[parent[key]];
-    }
-    return key;
-  };
-  auto moments = moments_of(history);
-  const auto key_of = [&](std::uint32_t i) { return history.operations[i].key; };
-  std::vector<bool> many(history.texts.size(), false);  // by root: a transaction of several
-  for (const auto& moment : moments) {
-    for (const auto i : moment.operations) {
-      parent[root(key_of(i))] = root(key_of(moment.operations.front()));
-    }
-  }
-  for (const auto& moment : moments) {
-    const auto group = root(key_of(moment.operations.front()));
-    many[group] = many[group] || moment.operations.size() > 1;
-  }
-  std::map<Text, std::vector<Moment>> groups;
-  for (auto& moment : moments) {
-    if (const auto group = root(key_of(moment.operations.front())); many[group]) {
-      groups[group].push_back(std::move(moment));
-    }
-  }
-  std::vector<std::vector<Moment>> all;
-  all.reserve(groups.size());
-  for (auto& [key, group] : groups) {
-    all.push_back(std::move(group));
-  }
-  return all;
-}
+using Moment = Transaction;
 
 class MomentSearch {
  public:
@@ -328,7 +260,7 @@ class MomentSearch {
 
 Verdict search_all(const History& history, const Budget& budget) {
   Verdict all;
-  for (auto& moments : joined(history)) {
+  for (auto& moments : joined_transactions(history)) {
     std::vector<std::uint32_t> core;
     for (const auto& moment : moments) {
       core.insert(core.end(), moment.operations.begin(), moment.operations.end());

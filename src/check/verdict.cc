@@ -6,10 +6,13 @@
 #include <charconv>
 #include <utility>
 
+#include "model/spelling.h"
+
 namespace kvorum::check {
 namespace {
 
-constexpr std::array<std::pair<std::string_view, ModelKind>, 16> kWords = {{
+// The first name of a model is the one that is printed.
+constexpr std::array<std::pair<std::string_view, ModelKind>, 21> kWords = {{
     {"linearizable", ModelKind::kLinearizable},
     {"sequential", ModelKind::kSequential},
     {"causal", ModelKind::kCausal},
@@ -26,6 +29,11 @@ constexpr std::array<std::pair<std::string_view, ModelKind>, 16> kWords = {{
     {"program-order", ModelKind::kProgramOrder},
     {"levels", ModelKind::kLevels},
     {"queue", ModelKind::kQueue},
+    {"strict-serializable", ModelKind::kStrictSerializable},
+    {"serializable", ModelKind::kSerializable},
+    {"snapshot-isolation", ModelKind::kSnapshotIsolation},
+    {"si", ModelKind::kSnapshotIsolation},
+    {"eventual", ModelKind::kConvergence},
 }};
 
 struct Unit {
@@ -57,6 +65,8 @@ std::optional<Model> parse_bound(std::string_view text) {
 
 std::optional<Model> parse_model(std::string_view word) {
   constexpr std::string_view kBounded = "bounded:";
+  const auto standard = standard_spelling(word);
+  word = standard;
   if (word.starts_with(kBounded)) {
     return parse_bound(word.substr(kBounded.size()));
   }
@@ -86,6 +96,13 @@ std::string to_string(const Model& model) {
   }
   return "?";
 }
+
+const char* to_string(DependencyKind kind) {
+  constexpr std::array kNames = {"ww", "wr", "rw", "realtime", "session"};
+  return kNames[static_cast<std::size_t>(kind)];
+}
+
+std::string transaction_name(std::uint32_t index) { return fmt::format("T{}", index + 1); }
 
 const char* to_string(Answer answer) {
   switch (answer) {

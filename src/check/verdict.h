@@ -33,6 +33,9 @@ enum class ModelKind : std::uint8_t {
   kProgramOrder,
   kLevels,
   kQueue,
+  kStrictSerializable,
+  kSerializable,
+  kSnapshotIsolation,
 };
 
 struct Model {
@@ -44,7 +47,8 @@ struct Model {
 
 // linearizable sequential causal cc ccv cm read-your-writes monotonic-reads monotonic-writes
 // writes-follow-reads prefix bounded:200ms bounded:5v convergence durability program-order levels
-// queue. Times take ns, us, ms or s. Empty: no such model.
+// queue strict-serializable serializable snapshot-isolation, also in other spellings. Times take
+// ns, us, ms or s. Empty: no such model.
 std::optional<Model> parse_model(std::string_view word);
 std::string to_string(const Model& model);
 
@@ -57,6 +61,34 @@ struct Edge {
   std::uint32_t to = 0;
   std::string why;
 };
+
+enum class DependencyKind : std::uint8_t {
+  kWriteWrite,
+  kWriteRead,
+  kReadWrite,  // an anti-dependency
+  kRealTime,
+  kSession,
+};
+const char* to_string(DependencyKind kind);  // ww, wr, rw, realtime, session
+
+// One transaction must precede another.
+struct Dependency {
+  std::uint32_t from = 0;  // indices into Anomaly::transactions
+  std::uint32_t to = 0;
+  DependencyKind kind = DependencyKind::kWriteWrite;
+  Text key = kAbsent;
+  bool assumed = false;  // holds for one order of two writes; another cycle covers the other order
+  std::string why;
+};
+
+// A violation in terms of whole transactions.
+struct Anomaly {
+  std::string type;  // "G1a", "G2-item", "lost-update", ...; empty if there is none
+  std::vector<std::vector<std::uint32_t>> transactions;  // their operations; by start time
+  std::vector<std::vector<Dependency>> cycles;
+};
+inline constexpr std::string_view kGarbageRead = "garbage-read";  // a type of anomaly
+std::string transaction_name(std::uint32_t index);                // "T1" for index 0
 
 struct Verdict {
   Model model;
@@ -71,6 +103,7 @@ struct Verdict {
   std::vector<Edge> edges;          // between operations of the core
   std::vector<std::uint32_t> prefix;  // the longest order found that is legal so far; may be empty
   std::string state;                  // what the keys of the core held after `prefix`
+  Anomaly anomaly;                    // if it is set, `core` has the operations of its transactions
 
   std::uint64_t nodes = 0;  // states that were searched
   double seconds = 0;       // that it took; judge_all fills it in

@@ -174,6 +174,24 @@ class Forms(Check):
         self.assertIn("\n  events passed over, of the nemesis: 1\n", done.stdout)
         self.assertIn("client b get register = 1", done.stdout)
 
+    def test_a_cycle_of_jepsen_transactions(self):
+        path = self.write("skew.edn", "".join(
+            f"{{:process {process} :type :{kind} :f :txn :value [[:r {process} nil]"
+            f" [:append {1 - process} 1]]}}\n" for kind in ("invoke", "ok") for process in (0, 1)))
+        done = self.check(path, code=1)
+        self.assertIn("  cycle    T1 -rw-> T2 -rw-> T1\n", done.stdout)
+        self.assertIn("  holds    snapshot-isolation\n", done.stdout)
+        result = json.loads(self.check("--model", "serializability", "--json", path, code=1).stdout)
+        self.assertEqual((result["model"], result["anomaly"]["type"]), ("serializable", "G2-item"))
+        self.assertIn("\nstrongest=snapshot-isolation\n", self.check("-m", "all", path).stdout)
+
+    def test_models_by_the_names_of_levels(self):
+        path = self.write("final.jsonl", GOOD + operation(2, "get", "x", "1", 50, 60, final=True))
+        done = self.check("--model", "Linearizability, eventual, session", path)
+        self.assertEqual(re.findall(r"model=(\S+)", done.stdout),
+                         ["linearizable", "convergence", "read-your-writes", "monotonic-reads",
+                          "monotonic-writes", "writes-follow-reads"])
+
     def test_an_empty_cell_is_no_violation(self):
         self.check(self.write("empty.csv", '0,put,x,0,req,""\n0,put,x,1,resp,\n'
                                            '1,get,x,2,req,\n1,get,x,3,resp,""\n'))

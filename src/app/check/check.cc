@@ -10,6 +10,8 @@
 #include "app/units.h"
 #include "app/verbs.h"
 #include "base/shown_text.h"
+#include "check/judge.h"
+#include "model/spelling.h"
 
 namespace kvorum::app {
 namespace {
@@ -17,11 +19,14 @@ namespace {
 constexpr const char* kFooter = R"(Models, strongest first:
   linearizable          one order for all, in real time
   sequential            one order for all, each client's own order kept
+  strict-serializable   transactions have one order, consistent with real time (= linearizable)
+  serializable          transactions have one order
+  snapshot-isolation    transactions read snapshots, and concurrent ones write different keys
   causal (ccv), cm, cc  causal convergence, causal memory, weak causal consistency
-  read-your-writes, monotonic-reads, monotonic-writes, writes-follow-reads
+  read-your-writes, monotonic-reads, monotonic-writes, writes-follow-reads; session: all four
   prefix                reads see a prefix of each key's order of writes
   bounded:200ms         reads are at most so old;   bounded:5v  at most so many versions behind
-  convergence           the final reads agree on a fold of all writes
+  convergence           the final reads agree on a fold of all writes (also called eventual)
   durability            no acknowledged write is missing in the final reads
   program-order         each client's lines are in its own order
   levels                each operation satisfies the level that it names
@@ -51,8 +56,11 @@ std::string read_models(const std::string& words, CheckOptions& out) {
     const auto end = std::min(words.find(',', begin), words.size());
     const auto word = words.substr(begin, end - begin);
     begin = end + 1;
-    if (word == "all") {
+    if (standard_spelling(word) == "all") {
       out.all = true;
+    } else if (standard_spelling(word) == "session") {
+      const auto guarantees = check::models_of({.kind = LevelKind::kSession});
+      out.models.insert(out.models.end(), guarantees.begin(), guarantees.end());
     } else if (const auto model = check::parse_model(word)) {
       out.models.push_back(*model);
     } else {

@@ -151,9 +151,8 @@ class Judgement {
   // The strongest model that holds where this one does not; empty: none is known.
   std::string weaker_than(const check::Model& model) const {
     const auto time = std::min<std::chrono::nanoseconds>(options_.budget, kWeakerBudget);
-    const auto ranking = judge_all(history_, {time, options_.memory});
-    const bool found = ranking.strongest && *ranking.strongest != model;
-    return found ? to_string(*ranking.strongest) : std::string();
+    const auto strongest = strongest_model(history_, {time, options_.memory});
+    return strongest && *strongest != model ? to_string(*strongest) : std::string();
   }
 
   std::string command(const check::Model& model) const {

@@ -40,15 +40,32 @@ struct Columns {
 struct Row {
   std::uint32_t line = 0;
   Cells cells;
+  bool has_value = false;     // the cell is not empty, or is written as ""
+  bool padded_data = false;   // there are spaces around a key or value
+  bool padded_other = false;  // ... around another cell
+};
+
+// A row as it is written in the file.
+struct TypedRow {
+  Cells cells;
+  std::vector<std::size_t> quoted;  // indices of cells
+  std::vector<std::size_t> padded;  // of unquoted cells with spaces around them
 };
 
 // Takes a row off `rest`: cells as RFC 4180 has them, so one in quotation marks may hold line ends.
-// Empty: a quotation mark is missing.
-std::optional<Cells> take_row(std::string_view& rest, char separator) {
+// Spaces around a cell are dropped, unless `keep_spaces`. Empty: a quotation mark is missing.
+std::optional<TypedRow> take_row(std::string_view& rest, char separator, bool keep_spaces = false) {
   const std::array<char, 2> ends = {separator, '\n'};
-  Cells cells;
+  TypedRow row;
   for (bool more = true; more;) {
-    auto& cell = cells.emplace_back();
+    const auto index = row.cells.size();
+    auto& cell = row.cells.emplace_back();
+    if (const auto first = rest.find_first_not_of(' ');
+        first != std::string_view::npos && rest[first] == '"') {
+      rest.remove_prefix(first);
+      row.quoted.push_back(index);
+    }
+    const bool quoted = rest.starts_with('"');
     for (bool first = true; rest.starts_with('"'); first = false) {  // two of them stand for one
       const auto end = rest.find('"', 1);
       if (end == std::string_view::npos) {
@@ -60,11 +77,15 @@ std::optional<Cells> take_row(std::string_view& rest, char separator) {
     }
     const auto end = std::min(rest.find_first_of({ends.data(), ends.size()}), rest.size());
     more = end < rest.size() && rest[end] == separator;
-    const auto left = rest.substr(0, end);
-    cell += !more && left.ends_with('\r') ? left.substr(0, end - 1) : left;
+    auto left = rest.substr(0, end);
+    left.remove_suffix(!more && left.ends_with('\r') ? 1 : 0);
+    if (!quoted && trim(left) != left) {
+      row.padded.push_back(index);
+    }
+    cell += keep_spaces && !quoted ? left : trim(left);
     rest.remove_prefix(std::min(end + 1, rest.size()));
   }
-  return cells;
+  return row;
 }
 
 bool is_action(std::string_view cell) {
@@ -155,8 +176,8 @@ char separator_of(std::string_view& text) {
   for (const char separator : {',', ';', '\t'}) {
     auto rest = text;
     for (int i = 0; i < 2; ++i) {
-      if (const auto cells = take_row(rest, separator);
-          cells && (usual_columns(*cells) || read_header(*cells))) {
+      if (const auto row = take_row(rest, separator);
+          row && (usual_columns(row->cells) || read_header(row->cells))) {
         return separator;
       }
     }
@@ -192,7 +213,11 @@ class CsvReader {
       : source_(source), prefix_(prefix), history_(history) {}
 
   Result<void> run() {
-    if (auto split_up = read_rows(); !split_up) {
+    if (auto split_up =
+            read_rows(false).and_then([this] { return settle_spaces(); }).and_then([this] {
+              return check_values();
+            });
+        !split_up) {
       return split_up;
     }
     bool one_session = true;
@@ -235,28 +260,82 @@ class CsvReader {
   // Where an empty cell is no value.
   Text value_of(const std::string& cell) { return cell.empty() ? kAbsent : text_of(cell); }
 
-  Result<void> read_rows() {
+  // If only keys and values have spaces around them, the spaces may be data. That is likely where
+  // values are appended to each other.
+  Result<void> settle_spaces() {
+    const auto padded = std::ranges::find_if(rows_, &Row::padded_data);
+    if (padded == rows_.end() || std::ranges::any_of(rows_, &Row::padded_other)) {
+      return {};
+    }
+    const bool keep =
+        std::ranges::any_of(rows_, [](const Row& row) { return row.cells[kOpCell] == "append"; });
+    history_.warnings.push_back(
+        fmt::format("{}:{}: spaces around keys and values are {}", source_.name, padded->line,
+                    keep ? "taken as part of them" : "ignored; use quotation marks to keep them"));
+    return keep ? read_rows(true) : Result<void>();
+  }
+
+  // Without values, every history would look valid.
+  Result<void> check_values() {
+    const auto is_write = [](const Row& row) {
+      return row.cells[kActionCell] == "req" &&
+             (row.cells[kOpCell] == "put" || row.cells[kOpCell] == "append");
+    };
+    const auto first = std::ranges::find_if(rows_, is_write);
+    if (first != rows_.end() && std::ranges::none_of(rows_, [&](const Row& row) {
+          return is_write(row) && row.has_value;
+        })) {
+      return source_.error(first->line,
+                           "the value column is empty in every put and append; write \"\" for the "
+                           "empty string");
+    }
+    if (!rows_.empty() && std::ranges::none_of(rows_, &Row::has_value)) {
+      history_.warnings.push_back(fmt::format(
+          "{}: the value column is empty, so every get counts as absent", source_.name));
+    }
+    return {};
+  }
+
+  void add_row(std::uint32_t line, Cells cells, const TypedRow& typed, const Columns& columns) {
+    auto& row = rows_.emplace_back(Row{line, std::move(cells)});
+    row.has_value = !row.cells[kValueCell].empty() ||
+                    std::ranges::count(typed.quoted, columns.at[kValueCell]) > 0;
+    for (const auto index : typed.padded) {
+      const bool data = index == columns.at[kKeyCell] || index == columns.at[kValueCell] ||
+                        index == columns.at[kExpectCell];
+      (data ? row.padded_data : row.padded_other) = true;
+    }
+  }
+
+  Result<void> read_rows(bool keep_spaces) {
+    rows_.clear();
     auto rest = source_.text;
+    std::uint32_t number = 1;
+    for (; rest.starts_with("# "); ++number) {
+      take_line(rest);
+    }
     const char separator = separator_of(rest);
     bool begun = false;
     bool any_value = false;
     std::optional<Columns> header;  // as the first line names them
-    for (std::uint32_t number = 1; !rest.empty();) {
+    while (!rest.empty()) {
       const auto line = number;
       const auto* const begin = rest.data();
-      auto cells = take_row(rest, separator);
-      if (!cells) {
+      const auto typed = take_row(rest, separator, keep_spaces);
+      if (!typed) {
         return source_.error(line, "a quotation mark is missing");
       }
+      const auto* cells = &typed->cells;
       number += static_cast<std::uint32_t>(std::count(begin, rest.data(), '\n'));
       if (std::all_of(cells->begin(), cells->end(),
                       [](auto& cell) { return trim(cell).empty(); })) {
         continue;
       }
       const auto columns = header ? header : usual_columns(*cells);
-      if (!std::exchange(begun, true) && !columns) {
+      const bool first = !std::exchange(begun, true);
+      if (rows_.empty() && !columns) {  // a header may follow a title
         header = read_header(*cells);
-        if (header || (cells->size() > kMsCell && !parse_ms((*cells)[kMsCell]))) {
+        if (header || (first && cells->size() > kMsCell && !parse_ms((*cells)[kMsCell]))) {
           continue;
         }
       }
@@ -265,7 +344,7 @@ class CsvReader {
         return source_.error(line, "not session,client,op,key,ms,req|resp,value");
       }
       any_value = any_value || cells->size() > columns->at[kValueCell];
-      rows_.push_back({line, std::move(*row)});
+      add_row(line, std::move(*row), *typed, *columns);
     }
     if (!rows_.empty() && !any_value) {
       return source_.error(rows_.front().line, "no row has a value: its column is missing");
@@ -338,7 +417,11 @@ class CsvReader {
       open.erase(open.begin() + static_cast<std::ptrdiff_t>(i));
       return {};
     }
-    return source_.error(row.line, "a response without a request");
+    return source_.error(row.line, "a response without a request: client {} has no open {} of {}{}",
+                         shown(client), shown(row.cells[kOpCell]), shown(history_.texts[key]),
+                         value == kAbsent || row.cells[kOpCell] == "get"
+                             ? ""
+                             : " with the value " + shown(history_.texts[value]));
   }
 
   // An empty cell that was read may have been the empty text or no value at all. So the two are one

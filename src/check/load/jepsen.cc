@@ -2,7 +2,9 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <array>
+#include <span>
 #include <utility>
 
 #include "base/parse.h"
@@ -50,6 +52,19 @@ std::string bare(const Form& form) {
 const Form& nil() {
   static const Form form;
   return form;
+}
+
+bool is_step(const Form& form) {
+  return form.is_list() && form.items.size() == 3 && op_of(form.items[0]).has_value();
+}
+
+// Some workloads name a transaction after what it does, as in {:f :read, :value [[:r 1 nil]]}.
+bool is_transaction(const Form* f, const Form* value) {
+  if (f != nullptr && f->is_word("txn")) {
+    return true;
+  }
+  return value != nullptr && value->is_list() &&
+         (f == nullptr || (!value->items.empty() && std::ranges::all_of(value->items, is_step)));
 }
 
 }  // namespace
@@ -120,12 +135,19 @@ Result<void> JepsenEvents::invoke(const Event& event, std::uint32_t client, std:
   operation.start_ns = time;
   operation.end_ns = kNever;
   operation.final = event.final != nullptr && event.final->text == "true";
-  if (auto read = read_call(event, open, operation); !read) {
-    return read;
-  }
   open.operation = history_.operations.size();
-  history_.operations.push_back(operation);
-  times_.push_back({.start_at = events_});
+  if (is_transaction(event.f, event.value)) {
+    open.shape = Shape::kTransaction;
+    if (auto read = read_transaction(event, operation); !read) {
+      return read;
+    }
+  } else if (auto read = read_call(event, open, operation); !read) {
+    return read;
+  } else {
+    history_.operations.push_back(operation);
+  }
+  open.count = history_.operations.size() - open.operation;
+  times_.insert(times_.end(), open.count, {.start_at = events_});
   if (const auto [at, fresh] = open_.insert_or_assign(client, std::move(open)); !fresh) {
     ++abandoned_;  // it lost a completion: nothing is known of how that operation ended
   }
@@ -147,23 +169,26 @@ Result<void> JepsenEvents::complete(const Event& event, std::uint32_t client, st
   if (event.type->is_word("info")) {
     return {};
   }
+  for (auto i = open.operation; i < open.operation + open.count; ++i) {
+    auto& operation = history_.operations[i];
+    operation.ended = ok ? Ended::kOk : Ended::kFailed;
+    operation.never_ran = !ok;
+    operation.end_ns = time;
+    times_[i - begin_].end_at = events_;
+    times_[i - begin_].end_line = event.line;
+  }
+  if (!ok) {
+    return {};
+  }
+  if (open.shape == Shape::kTransaction) {
+    return read_transaction_results(event, open);
+  }
   auto& operation = history_.operations[open.operation];
-  auto& times = times_[open.operation - begin_];
-  operation.ended = ok ? Ended::kOk : Ended::kFailed;
-  operation.never_ran = !ok;
-  operation.end_ns = time;
-  times.end_at = events_;
-  times.end_line = event.line;
-  return ok && operation.op == HistoryOp::kGet ? read_result(event, open, operation)
-                                               : Result<void>();
+  return operation.op == HistoryOp::kGet ? read_result(event, open, operation) : Result<void>();
 }
 
 Result<void> JepsenEvents::read_call(const Event& event, Open& open, Operation& out) {
   const Form* value = event.value != nullptr ? event.value : &nil();
-  if (event.f == nullptr ? value->is_list() : event.f->is_word("txn")) {
-    open.shape = Shape::kTransaction;
-    return read_transaction(event, out);
-  }
   if (event.f == nullptr) {
     return source_.error(event.line, "the field 'f' is missing");
   }
@@ -206,36 +231,80 @@ Result<void> JepsenEvents::read_call(const Event& event, Open& open, Operation& 
   return {};
 }
 
-Result<void> JepsenEvents::read_transaction(const Event& event, Operation& out) {
+Result<void> JepsenEvents::read_transaction(const Event& event, Operation part) {
   const auto* value = event.value;
-  if (value == nullptr || !value->is_list() || value->items.size() != 1) {
-    return source_.error(event.line, "only transactions of one operation can be judged, not {}",
-                         value == nullptr ? "none" : edn_of(*value));
+  if (value == nullptr || !value->is_list()) {
+    return source_.error(event.line, "a transaction is a list of [f key value], not {}",
+                         value == nullptr ? "none" : shown(edn_of(*value)));
   }
-  const auto& step = value->items[0];
+  if (value->items.size() > 1) {
+    part.exec = transactions_++;
+  }
+  for (const auto& step : value->items) {
+    if (auto read = read_step(step, history_.operations.emplace_back(part)); !read) {
+      return read;
+    }
+    auto& added = history_.operations.back();
+    added.value = added.is_write() ? added.value : kAbsent;
+  }
+  return {};
+}
+
+Result<void> JepsenEvents::read_transaction_results(const Event& event, const Open& open) {
+  const std::span invoked(history_.operations.data() + open.operation, open.count);
+  if (std::ranges::all_of(invoked, &Operation::is_write) && open.count <= 1) {
+    return {};
+  }
+  const auto differs = [&] {
+    return source_.error(event.line, "the completion has another form than the invocation");
+  };
+  if (event.value == nullptr || event.value->items.size() != open.count) {
+    return differs();
+  }
+  for (std::size_t i = 0; i < open.count; ++i) {
+    Operation completed;
+    if (auto read = read_step(event.value->items[i], completed); !read) {
+      return read;
+    }
+    if (completed.op != invoked[i].op || completed.key != invoked[i].key ||
+        (completed.is_write() && completed.value != invoked[i].value)) {
+      return differs();
+    }
+    invoked[i].value = completed.value;
+    read_nil_ = read_nil_ || (!completed.is_write() && event.value->items[i].items[2].is_nil());
+  }
+  return {};
+}
+
+Result<void> JepsenEvents::read_step(const Form& step, Operation& out) {
   if (!step.is_list() || step.items.size() != 3) {
-    return source_.error(event.line, "an operation of a transaction is [f key value], not {}",
+    return source_.error(step.line, "an operation of a transaction is [f key value], not {}",
                          edn_of(step));
   }
   const auto op = op_of(step.items[0]);
   if (!op || *op == HistoryOp::kCas || *op == HistoryOp::kDelete) {
-    return source_.error(event.line, "unknown operation {}", edn_of(step.items[0]));
+    return source_.error(step.line, "unknown operation {}", edn_of(step.items[0]));
   }
   out.op = *op;
   out.key = history_.texts.add(bare(step.items[1]));
-  if (*op == HistoryOp::kPut) {
-    if (auto read = read_text(step.items[2], out.value); !read) {
-      return read;
-    }
-    out.op = out.value == kAbsent ? HistoryOp::kDelete : *op;
-  } else if (*op == HistoryOp::kAppend) {
-    const auto text = element_text(step.items[2]);
-    if (!text) {
-      return tl::unexpected(text.error());
-    }
-    out.value = history_.texts.add(*text);
+  if (*op == HistoryOp::kAppend) {
+    return element_text(step.items[2]).map([&](const auto& text) {
+      out.value = history_.texts.add(text);
+    });
   }
-  return {};
+  auto read = read_step_value(step.items[2], out.value);
+  if (*op == HistoryOp::kPut && out.value == kAbsent) {
+    out.op = HistoryOp::kDelete;
+  }
+  return read;
+}
+
+Result<void> JepsenEvents::read_step_value(const Form& form, Text& out) {
+  if (!form.is_list()) {
+    return read_text(form, out);
+  }
+  return list_text(form).map(
+      [&](const auto& text) { out = text.empty() ? kAbsent : history_.texts.add(text); });
 }
 
 Result<void> JepsenEvents::read_result(const Event& event, const Open& open, Operation& out) {
@@ -245,20 +314,6 @@ Result<void> JepsenEvents::read_result(const Event& event, const Open& open, Ope
       return source_.error(event.line, "a read of one of several keys has the value [key value]");
     }
     value = &value->items[1];
-  } else if (open.shape == Shape::kTransaction) {
-    if (!value->is_list() || value->items.size() != 1 || !value->items[0].is_list() ||
-        value->items[0].items.size() != 3) {
-      return source_.error(event.line, "the completion has another form than the invocation");
-    }
-    value = &value->items[0].items[2];
-    if (value->is_list()) {
-      const auto text = list_text(*value);
-      if (!text) {
-        return tl::unexpected(text.error());
-      }
-      out.value = text->empty() ? kAbsent : history_.texts.add(*text);
-      return {};
-    }
   }
   auto read = read_text(*value, out.value);
   read_nil_ = read_nil_ || out.value == kAbsent;

@@ -38,6 +38,7 @@ class JepsenEvents {
   enum class Shape : std::uint8_t { kPlain, kTuple, kTransaction };
   struct Open {
     std::size_t operation = 0;
+    std::size_t count = 0;  // of operations, from that one on
     Shape shape = Shape::kPlain;
   };
   struct Times {
@@ -50,7 +51,12 @@ class JepsenEvents {
   Result<void> invoke(const Event& event, std::uint32_t client, std::int64_t time);
   Result<void> complete(const Event& event, std::uint32_t client, std::int64_t time);
   Result<void> read_call(const Event& event, Open& open, Operation& out);
-  Result<void> read_transaction(const Event& event, Operation& out);
+  // These add one operation per step of the transaction, and fill in the results of its reads.
+  Result<void> read_transaction(const Event& event, Operation part);
+  Result<void> read_transaction_results(const Event& event, const Open& open);
+  Result<void> read_step(const Form& step, Operation& out);
+  // A value in a transaction, where the empty list and nil are both absent.
+  Result<void> read_step_value(const Form& form, Text& out);
   Result<void> read_result(const Event& event, const Open& open, Operation& out);
   Result<void> read_text(const Form& form, Text& out);
   // A list as its elements' texts in a row, so that to append to it is to append to the text.
@@ -64,6 +70,7 @@ class JepsenEvents {
   std::vector<Times> times_;
   std::unordered_map<std::uint32_t, Open> open_;  // by client
   std::int64_t events_ = 0;
+  std::int64_t transactions_ = 0;
   std::size_t abandoned_ = 0;
   bool timed_ = true;
   bool keys_apart_ = false;  // some events had a :key

@@ -139,10 +139,43 @@ TEST(LoadEdn, TransactionsOfOneOperation) {
   EXPECT_EQ(history.texts[history.operations[1].value], "1,22,");
   EXPECT_EQ(history.operations[2].value, kAbsent);
   EXPECT_EQ(history.operations[3].op, HistoryOp::kPut);
-  EXPECT_THAT(error_of("{:process 0, :type :invoke, :f :txn, :value [[:append 8 1] [:r 8 nil]]}"),
-              HasSubstr("h:1: only transactions of one operation can be judged"));
   EXPECT_THAT(error_of("{:process 0, :type :invoke, :f :txn, :value [[:append 8 \"a,b\"]]}"),
               HasSubstr("may not contain a comma"));
+}
+
+TEST(LoadEdn, TransactionsOfSeveralOperations) {
+  const auto wanted =
+      ElementsAre("client 0 append 8 + 1, [1 ns, 2 ns] in transaction 0",
+                  "client 0 get 8 = 3,1, [1 ns, 2 ns] in transaction 0",
+                  "client 1 put 7 = 1 [3 ns, 4 ns] in transaction 1 never ran",
+                  "client 1 put 7 = 2 [3 ns, 4 ns] in transaction 1 never ran",
+                  "client 2 get 7 = absent [5 ns, ?] in transaction 2 outcome unknown",
+                  "client 2 put 7 = 3 [5 ns, ?] in transaction 2 outcome unknown");
+  EXPECT_THAT(described("{:process 0 :type :invoke :f :txn :value [[:append 8 1] [:r 8 nil]]}"
+                        "{:process 0 :type :ok :f :txn :value [[:append 8 1] [:r 8 [3 1]]]}"
+                        "{:process 1 :type :invoke :f :write :value [[:w 7 1] [:w 7 2]]}"
+                        "{:process 1 :type :fail :f :write :error :conflict}"
+                        "{:process 2 :type :invoke :f :txn :value [[:r 7 nil] [:w 7 3]]}"
+                        "{:process 2 :type :info :f :txn :value [[:r 7 9] [:w 7 3]]}"
+                        "{:process 3 :type :invoke :f :txn :value []}"
+                        "{:process 3 :type :ok :f :txn :value []}"),
+              wanted);
+  EXPECT_THAT(described(R"([{"process":0,"type":"invoke","value":[["append",8,1],["r",8,null]]},
+                            {"process":0,"type":"ok","value":[["append",8,1],["r",8,[3,1]]]},
+                            {"process":1,"type":"invoke","value":[["w",7,1],["w",7,2]]},
+                            {"process":1,"type":"fail","value":[["w",7,1],["w",7,2]]},
+                            {"process":2,"type":"invoke","value":[["r",7,null],["w",7,3]]}])"),
+              wanted);
+}
+
+TEST(LoadEdn, ACompletionMustMatchItsTransaction) {
+  for (const std::string value : {"nil", "[[:append 8 1]]", "[[:append 8 2] [:r 8 nil]]",
+                                  "[[:append 8 1] [:r 9 nil]]", "[[:r 8 nil] [:append 8 1]]"}) {
+    EXPECT_EQ(error_of("{:process 0 :type :invoke :f :txn :value [[:append 8 1] [:r 8 nil]]}\n"
+                       "{:process 0 :type :ok :f :txn :value " +
+                       value + "}"),
+              "h:2: the completion has another form than the invocation");
+  }
 }
 
 TEST(LoadEdn, ALostCompletionIsAnUnknownOutcome) {
@@ -329,11 +362,48 @@ TEST(LoadCsv, SpreadsheetsPutOtherSeparatorsAndEmptyCells) {
 TEST(LoadCsv, QuotedCellsKeepTheirBytes) {
   const auto history = loaded(
       "0,put,x,1,req,\"a\r\nb,\"\"c\"\"\"\r\n0,put,x,2,resp,\r\n0,put,x,3,req,\"\"\"\"\n"
-      "0,put,x,4,req, \"d \n");
+      "0,put,x,4,req, \" d \" \n");
   EXPECT_EQ(history.texts[history.operations[0].value], "a\r\nb,\"c\"");
   EXPECT_EQ(history.texts[history.operations[1].value], "\"");
-  EXPECT_EQ(history.texts[history.operations[2].value], " \"d ");
+  EXPECT_EQ(history.texts[history.operations[2].value], " d ");
   EXPECT_EQ(history.operations[1].line, 4u);
+}
+
+TEST(LoadCsv, CommentsAndATitleMayPrecedeTheHeader) {
+  const auto history = loaded(
+      "# exported today\n# by hand\nRun 7,,,,,\n\nkey,ms,kind,client,op,value\nx,0,req,a,put,1\n");
+  ASSERT_EQ(history.operations.size(), 1u);
+  EXPECT_EQ(history.operations[0].line, 6u);
+}
+
+TEST(LoadJsonLines, TheOperationMayBeInUpperCase) {
+  EXPECT_THAT(described(R"({"client":0,"op":"PUT ","key":"x","value":1,"ok":null,"start_ns":0})"),
+              ElementsAre("client 0 put x = 1 [0 ms, ?] outcome unknown"));
+}
+
+TEST(LoadCsv, SpacesAfterSeparatorsAreNoData) {
+  const auto* text =
+      "client, op, key, ms, kind, value\n0, append, x, 0, req, \"a, b\"\n0, append, x, 1, resp, \n"
+      "1, get, x , 2, req,\n1, get, x, 3, resp, 1 \r\n";
+  EXPECT_THAT(described(text), ElementsAre("client 0 append x + \"a, b\" [0 ms, 1 ms]",
+                                           "client 1 get x = 1 [2 ms, 3 ms]"));
+  EXPECT_THAT(loaded(text).warnings, ElementsAre());
+}
+
+TEST(LoadCsv, SpacesAroundValuesAloneGetAWarning) {
+  const auto puts = loaded("0,put,x,0,req, 1\n");
+  EXPECT_EQ(puts.texts[puts.operations[0].value], "1");
+  EXPECT_THAT(puts.warnings, ElementsAre(HasSubstr("h:1: spaces around keys and values are ign")));
+  const auto appends = loaded("0,append,x,0,req, 1\n");
+  EXPECT_EQ(appends.texts[appends.operations[0].value], " 1");
+  EXPECT_THAT(appends.warnings, ElementsAre(HasSubstr("are taken as part of them")));
+}
+
+TEST(LoadCsv, AnEmptyValueColumnIsReported) {
+  const std::string gets = "1,get,x,2,req,\n1,get,x,3,resp,\n";
+  EXPECT_THAT(error_of(gets + "0,put,x,0,req,\n0,put,x,1,resp,\n"),
+              HasSubstr("h:3: the value column is empty in every put and append"));
+  EXPECT_THAT(loaded(gets).warnings, ElementsAre(HasSubstr("the value column is empty")));
 }
 
 // A get's empty cell may mean either.
@@ -352,7 +422,8 @@ TEST(LoadCsv, ACoarseClockMaySeeTheSameTwice) {
 
 TEST(LoadCsv, BadInputNamesFileAndLine) {
   const std::string good = "1,0,get,x,5,req,\n";
-  EXPECT_EQ(error_of(good + "1,0,put,x,6,resp,1\n"), "h:2: a response without a request");
+  EXPECT_EQ(error_of(good + "1,0,put,x,6,resp,1\n"),
+            "h:2: a response without a request: client 0 has no open put of x with the value 1");
   EXPECT_EQ(error_of(good + "1,0,get,x,4,resp,1\n"),
             "h:2: it ends at 4 ms, before its start on line 1");
   EXPECT_EQ(error_of(good + "1,0,swap,x,6,req,1\n"), "h:2: unknown operation 'swap'");

@@ -6,6 +6,7 @@
 #include <array>
 #include <cmath>
 
+#include "base/ascii.h"
 #include "base/utf8.h"
 #include "check/load/parts.h"
 
@@ -225,7 +226,10 @@ class LineReader {
     if (fields.at[kOp].get(op)) {
       return wrong(kOp, "a string");
     }
-    const auto parsed = parse_history_op(op);
+    auto parsed = parse_history_op(op);
+    if (!parsed) {
+      parsed = parse_history_op(lower(trim(op)));
+    }
     if (!parsed) {
       return fmt::format("unknown operation '{}'", op);
     }

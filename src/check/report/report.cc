@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "check/report/anomaly.h"
 #include "check/report/parts.h"
 #include "check/report/timeline.h"
 
@@ -95,6 +96,44 @@ void append_prefix(const History& history, const Verdict& verdict, std::string& 
   }
 }
 
+void append_timeline(const History& history, const std::vector<std::uint32_t>& operations,
+                     std::string& out) {
+  out += '\n';
+  for (const auto& line : timeline(history, operations, kColumns - kIndent.size())) {
+    append_line(line, out);
+  }
+  out += '\n';
+}
+
+void append_anomaly(const History& history, const Anomaly& anomaly, std::string& out) {
+  out += '\n';
+  std::vector<std::uint32_t> first_operations;
+  for (std::uint32_t i = 0; i < anomaly.transactions.size(); ++i) {
+    const auto& operations = anomaly.transactions[i];
+    first_operations.push_back(operations.front());
+    if (i < kListed) {
+      append_wrapped(fmt::format("{:<4}", transaction_name(i)),
+                     transaction_heading(history, operations), out);
+      append_wrapped("      ", transaction_body(history, operations), out);
+    }
+  }
+  if (first_operations.size() > kListed) {
+    append_line(fmt::format("and {} more", first_operations.size() - kListed), out);
+  }
+  append_timeline(history, first_operations, out);
+  for (const auto& cycle : anomaly.cycles) {
+    append_wrapped("cycle    ", cycle_outline(cycle), out);
+    for (std::size_t i = 0; i < std::min(cycle.size(), kListed); ++i) {
+      append_wrapped(fmt::format("         {} before {}: ", transaction_name(cycle[i].from),
+                                 transaction_name(cycle[i].to)),
+                     cycle[i].why, out);
+    }
+    if (cycle.size() > kListed) {
+      append_wrapped("         ", fmt::format("and {} more", cycle.size() - kListed), out);
+    }
+  }
+}
+
 }  // namespace
 
 std::string explain_text(const History& history, const Verdict& verdict, const std::string& weaker,
@@ -109,16 +148,14 @@ std::string explain_text(const History& history, const Verdict& verdict, const s
   }
   const auto core = in_time_order(history, verdict.core);
   append_wrapped("", verdict.sentence, out);
-  if (!core.empty()) {
+  if (!verdict.anomaly.type.empty()) {
+    append_anomaly(history, verdict.anomaly, out);
+  } else if (!core.empty()) {
     out += '\n';
     append_operations(history, core, out);
-    out += '\n';
-    for (const auto& line : timeline(history, core, kColumns - kIndent.size())) {
-      append_line(line, out);
-    }
-    out += '\n';
+    append_timeline(history, core, out);
+    append_edges(verdict, core, out);
   }
-  append_edges(verdict, core, out);
   append_prefix(history, verdict, out);
   if (!weaker.empty()) {
     append_wrapped("holds    ", weaker, out);
@@ -212,6 +249,10 @@ std::string explain_json(const History& history, const Verdict& verdict, const s
                       verdict.prefix.end(), out);
     append_next_member("state", verdict.state, out);
     out += '}';
+    if (!verdict.anomaly.type.empty()) {
+      out += R"(,"anomaly":)";
+      append_anomaly_json(history, verdict.anomaly, out);
+    }
     if (!weaker.empty()) {
       append_next_member("weaker", weaker, out);
     }

@@ -1,0 +1,77 @@
+// The transactions and dependency cycles of an anomaly.
+const DEPENDENCIES = {
+  ww: "the second overwrote or extended what the first wrote",
+  wr: "the second read what the first wrote",
+  rw: "the first read a value that the second replaced",
+};
+const MAX_DRAWN = 10;  // transactions in one ring
+
+function add_svg(parent, tag, attributes, text) {
+  const node = document.createElementNS(parent.namespaceURI, tag);
+  for (const [name, value] of Object.entries(attributes)) node.setAttribute(name, value);
+  if (text !== undefined) node.textContent = text;
+  return parent.appendChild(node);
+}
+
+// The transactions lie on an ellipse, clockwise from the left.
+function draw_ring(parent, cycle) {
+  const svg = parent.appendChild($("ring").content.firstElementChild.cloneNode());
+  const NODE = 15, rx = 84, ry = cycle.length === 2 ? 36 : 66, step = 2 * Math.PI / cycle.length;
+  svg.setAttribute("viewBox", `-130 ${-ry - 28} 260 ${2 * ry + 56}`);
+  const at = (angle, out = 0) => [-(rx + out) * Math.cos(angle), -(ry + out) * Math.sin(angle)];
+  const away = (point, angle) => Math.hypot(point[0] - at(angle)[0], point[1] - at(angle)[1]);
+  cycle.forEach((edge, n) => {
+    const start = n * step, end = start + step;
+    const points = Array.from({length: 120}, (_, i) => at(start + step * i / 119))
+      .filter((point) => away(point, start) > NODE + 2 && away(point, end) > NODE + 3);
+    const style = edge.assumed ? "edge assumed" : "edge";
+    add_svg(svg, "polyline", {points: points.join(" "), class: style});
+    const [[ax, ay], [bx, by]] = [points.at(-4), points.at(-1)];
+    const turn = Math.atan2(by - ay, bx - ax) * 180 / Math.PI;
+    add_svg(svg, "path", {
+      d: "M2 0l-9 -4.5v9z", class: "tip", transform: `translate(${bx} ${by}) rotate(${turn})`,
+    });
+    const [cx, cy] = at(start), [lx, ly] = at(start + step / 2, 14);
+    add_svg(svg, "circle", {cx, cy, r: NODE});
+    add_svg(svg, "text", {x: cx, y: cy, class: "name"}, edge.from);
+    add_svg(svg, "text", {x: lx, y: ly}, edge.type);
+  });
+}
+
+function fill_transactions(show_one) {
+  $("details").querySelector("h2").textContent = "Transactions";
+  $("core").replaceChildren();
+  data.transactions.forEach((places, n) => {
+    const parts = places.map((i) => ops[i]), o = parts[0];
+    const row = add($("core"), "tr", undefined, "pick");
+    add(add(row, "td", undefined, "num"), "span", data.anomaly.transactions[n].name, "no");
+    const cell = add(row, "td");
+    const facts = [named(o.client), `${exact(o.start)} – ${o.end === null ? "?" : exact(o.end)}`];
+    if (o.ended !== OK) facts.push(o.ended === UNKNOWN ? "outcome unknown" : "failed");
+    if (o.line) facts.push(`line ${o.line}`);
+    add(cell, "div", facts.join(" · "), "dim");
+    for (const part of parts) {
+      part.no = n + 1;  // on the timeline
+      add(cell, "div", words(part), "mono");
+    }
+    row.addEventListener("click", () => show_one(o));
+  });
+}
+
+// Replaces the single operations and their order, which fill_verdict() has listed.
+function fill_anomaly(show_one) {
+  $("details").classList.add("anomaly");
+  fill_transactions(show_one);
+  $("facts").replaceChildren();
+  for (const cycle of data.anomaly.cycles) {
+    const box = add($("cycles"), "div", undefined, "cycle");
+    if (cycle.length <= MAX_DRAWN) draw_ring(box, cycle);
+    const list = add(box, "dl");
+    for (const edge of cycle) fact(list, `${edge.from} → ${edge.to} (${edge.type})`, edge.why);
+  }
+  const used = new Set(data.anomaly.cycles.flat().map((edge) => edge.type));
+  const terms = Object.entries(DEPENDENCIES).filter(([type]) => used.has(type));
+  if (terms.length) {
+    add($("cycles"), "p", terms.map(([type, text]) => `${type}: ${text}.`).join(" "), "glossary");
+  }
+}
