@@ -11,7 +11,7 @@ set(more clock fault sim run target seeds fronts quiz bench memory operations co
 list(APPEND everyday sentinel import export)
 list(APPEND more sentinel_clients)
 list(APPEND everyday members tools)
-list(APPEND more hosts)
+list(APPEND more hosts links)
 list(APPEND everyday io_threads)
 
 add_library(glibc_malloc MODULE e2e/glibc_malloc.cc)  # for e2e/clock

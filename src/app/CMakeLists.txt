@@ -8,6 +8,7 @@ kvorum_library(app
           check/check.cc check/check_run.cc
           cli/cli.cc cli/cli_format.cc cli/cli_sender.cc cli/cli_session.cc cli/cli_shell.cc
           cli/cli_words.cc cli/shell_line.cc cli/shell_replies.cc cli/shell_words.cc
+          cli/shell_tables.cc cluster/cluster_links.cc
           cluster/cluster.cc cluster/cluster_dir.cc cluster/cluster_ops.cc cluster/cluster_run.cc
           cluster/cluster_start.cc cluster/process.cc
           cluster/cluster_members.cc members/admin.cc members/members.cc members/recover.cc

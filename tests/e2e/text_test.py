@@ -269,5 +269,16 @@ class Names(unittest.TestCase):
                                  (["a", "scenario.json"], []), name)
 
 
+class Tables(TextTest):
+    def test_search_and_dump_are_tables_on_a_terminal(self):
+        script = self.script(r'put k "a\x1b[2J"', "get k", "search k", "dump")
+        code, out = on_terminal(*script)
+        self.assertEqual(code, 0)
+        self.assert_harmless(out)
+        self.assertRegex(out, r'NODE +VERSION +EXPIRES +VALUE\n(\d .*\n){3}'
+                              r'KEY +VERSION +EXPIRES +VALUE\n"k" +\S+ +never +"a\\x1b')
+        self.assertNotIn("VERSION", run(*script).stdout)
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -8,6 +8,7 @@
 
 #include "app/cli/cli_words.h"
 #include "app/cli/shell_replies.h"
+#include "app/cli/shell_tables.h"
 #include "app/verbs.h"
 #include "base/ascii.h"
 #include "base/text_in.h"
@@ -81,6 +82,9 @@ LineResult CliSession::run_command(std::span<const ByteView> args, const std::st
 LineResult CliSession::run_plan(const Plan& plan, const std::string& where) {
   const auto reply = carry_out(plan);
   return tell(reply, where, [&] {
+    if (options_.terminal && (plan.word == Word::kSearch || plan.word == Word::kDump)) {
+      return plan.word == Word::kSearch ? format_search_table(*reply) : format_dump_table(*reply);
+    }
     switch (plan.word) {
       case Word::kShowAll:
         return format_pairs(*reply);

@@ -4,6 +4,7 @@
 
 #include "app/cli/cli_words.h"
 #include "app/cli/shell_replies.h"
+#include "app/cli/shell_tables.h"
 #include "app/cli/shell_words.h"
 
 namespace kvorum::app::shell_test {
@@ -147,6 +148,30 @@ TEST(ShellReplies, PairsOfLeaderlessRowsLeaveOutTheDeleted) {
                       array({bulk("one"), array({row("x", "live")})}),
                       array({bulk("two"), array({row("x", "live"), row("y", "live")})})}));
   EXPECT_EQ(format_pairs(pairs), "\"one\" => \"x\"\n\"two\" => \"x\" | \"y\"");
+}
+
+TEST(ShellTables, SearchHasALinePerNodeAndSibling) {
+  const auto row = [](const char* value, const char* version, const char* state) {
+    return array({bulk(value), bulk(version), integer(-1), bulk(state)});
+  };
+  EXPECT_EQ(format_search_table(
+                array({array({integer(1), row("x", "n1:1", "live"), row("", "n2:1", "deleted")}),
+                       array({integer(2)}), array({integer(3), bulk("down")})})),
+            "NODE  VERSION  EXPIRES  VALUE\n"
+            "1     n1:1     never    \"x\"\n"
+            "1     n2:1     never    (deleted)\n"
+            "2     -        -        (nil)\n"
+            "3     -        -        (down)");
+}
+
+TEST(ShellTables, DumpEscapesValuesAndShowsDeadlines) {
+  EXPECT_EQ(format_dump_table(array(
+                {array({bulk("a"), bulk("1\n"), integer(9), integer(2000)}),
+                 array({bulk("list"), array({bulk("x"), bulk("y")}), integer(10), integer(-1)})})),
+            "KEY     VERSION  EXPIRES               VALUE\n"
+            "\"a\"     9        1970-01-01T00:00:02Z  \"1\\n\"\n"
+            "\"list\"  10       never                 [\"x\", \"y\"]");
+  EXPECT_EQ(format_dump_table(array({})), "(no keys)");
 }
 
 TEST(ShellReplies, DeliveriesShowBothTimes) {

@@ -6,6 +6,7 @@
 #include "app/config.h"
 #include "app/units.h"
 #include "app/verbs.h"
+#include "model/spelling.h"
 
 namespace kvorum::app {
 namespace {
@@ -35,6 +36,7 @@ void add_main(CLI::App* start, MainWords& main) {
                    "What a connection gets that says nothing else. linearizable (default), "
                    "sequential, prefix; or eventual, one, causal, quorum, all: then `main` is "
                    "leaderless")
+      ->transform([](const std::string& word) { return standard_spelling(word); })
       ->check(check_level);
   start->add_option("-N", main.n, "Leaderless: replicas of each key (default 3)")->check(count);
   start->add_option("-W", main.w, "Leaderless: acknowledgements that a write waits for")
@@ -47,6 +49,17 @@ void add_main(CLI::App* start, MainWords& main) {
       ->check(CLI::IsMember({"lww", "siblings", "lexical"}));
   start->add_option("--durability", main.durability,
                     "Leaderless: fsync before an acknowledgement, or interval:100ms (default)");
+}
+
+void add_links(CLI::App* start, StartOptions& options) {
+  auto* links = start->add_option(
+      "--links", options.links,
+      "A file of servers and message delays, as for `kvorum run`; sets the nodes and their ports");
+  links->excludes("--nodes")->excludes("--base-port");
+  start->add_option("--unit", options.links_unit, "Unit of the delays in a list of servers")
+      ->check(CLI::IsMember({"s", "ms"}))
+      ->needs(links)
+      ->capture_default_str();
 }
 
 void add_data(CLI::App* verb, ClusterFlags& flags) {
@@ -94,6 +107,7 @@ void add_start(CLI::App* cluster, const std::shared_ptr<ClusterFlags>& flags, in
                    "26379); 0: none")
       ->check(CLI::Range(0u, 65535u));
   add_main(start, options.main);
+  add_links(start, options);
   start->callback([flags, &exit_code] {
     flags->start.data = flags->data;
     exit_code = cluster_start(flags->start);

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "app/cli/shell_line.h"
+#include "app/cluster/cluster_links.h"
 #include "app/cluster/cluster_run.h"
 #include "app/members/admin.h"
 #include "app/verbs.h"
@@ -161,6 +162,11 @@ int cluster_restart(const std::string& data, const std::string& word) {
   hold_signals();
   if (const auto up = start_node(dir, *node, {}); !up) {
     return complain(kFailed, up.error().detail);
+  }
+  const auto delayed =
+      dir.config().and_then([&](const auto& config) { return apply_delays(dir, config, *node); });
+  if (!delayed) {
+    return complain(kFailed, delayed.error().detail);
   }
   fmt::print("node {} runs: redis-cli {}\n", id.value(),
              address_flags(node->host, node->resp_port));

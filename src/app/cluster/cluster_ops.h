@@ -23,6 +23,8 @@ struct StartOptions {
   std::optional<std::uint64_t> memory_budget_bytes;
   std::optional<std::vector<std::string>> http_origins;
   MainWords main;
+  std::string links;             // a topology file; empty: none
+  std::string links_unit = "s";  // or ms
   bool requirepass = false;
   PerProtocol<bool> speaks{};       // beside Redis' and HTTP
   std::uint16_t sentinel_port = 0;  // the first one to try; 0: none

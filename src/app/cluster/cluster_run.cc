@@ -32,26 +32,16 @@ sigset_t held_set() {
   return set;
 }
 
-Result<std::string> answer(const NodeConfig& node, const std::vector<ByteView>& request) {
-  client::Client client({.endpoints = {endpoint_of(node)},
-                         .connect_timeout = kConnectTimeout,
-                         .request_timeout = kAnswerTimeout});
-  return client.call(request, client::Repeat::kHarmless).and_then([](const auto& reply) {
-    return reply.is_error() ? fail(ErrorCode::kGeneric, "{}", reply.text)
-                            : Result<std::string>(reply.text);
-  });
-}
-
 // An ordered keyspace serves `quorum` as linearizable, so the question fits both cores.
 Result<bool> is_ready(const NodeConfig& node, Readiness readiness) {
-  const auto ready = answer(node, {"KV.READY"});
+  const auto ready = ask_node(node, {"KV.READY"});
   if (!ready || readiness == Readiness::kAnswers) {
     return ready.map([](const auto&) { return true; });
   }
-  return answer(node, {"KV.STATUS"}).map([&node](const std::string& status) {
+  return ask_node(node, {"KV.STATUS"}).map([&node](const std::string& status) {
     return status.find("link:down") == std::string::npos &&
            (client::status_word(status, "role") == "learner" ||
-            answer(node, {"KV.AT", "quorum", "GET", "kvorum:ready"}).has_value());
+            ask_node(node, {"KV.AT", "quorum", "GET", "kvorum:ready"}).has_value());
   });
 }
 
@@ -187,6 +177,16 @@ int held_signal(Duration timeout) {
   const timespec time{seconds.count(), (timeout - seconds).count()};
   const int number = ::sigtimedwait(&set, nullptr, &time);
   return number == SIGCHLD || number < 0 ? 0 : number;
+}
+
+Result<std::string> ask_node(const NodeConfig& node, const std::vector<ByteView>& request) {
+  client::Client client({.endpoints = {endpoint_of(node)},
+                         .connect_timeout = kConnectTimeout,
+                         .request_timeout = kAnswerTimeout});
+  return client.call(request, client::Repeat::kHarmless).and_then([](const auto& reply) {
+    return reply.is_error() ? fail(ErrorCode::kGeneric, "{}", reply.text)
+                            : Result<std::string>(reply.text);
+  });
 }
 
 Result<std::string> ask_status(const NodeConfig& node) {

@@ -53,6 +53,8 @@ void hold_signals();
 // A held signal other than SIGCHLD that arrives within the time-out; 0: none.
 int held_signal(Duration timeout);
 
+// The text of the node's reply to a command that is safe to repeat. An error reply is an error.
+Result<std::string> ask_node(const NodeConfig& node, const std::vector<ByteView>& request);
 // KV.STATUS of the node, or why there is none.
 Result<std::string> ask_status(const NodeConfig& node);
 

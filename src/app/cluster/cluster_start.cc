@@ -10,6 +10,7 @@
 #include "access/password.h"
 #include "access/users.h"
 #include "app/cli/shell_line.h"
+#include "app/cluster/cluster_links.h"
 #include "app/cluster/cluster_ops.h"
 #include "app/cluster/cluster_run.h"
 #include "app/draw.h"
@@ -163,6 +164,40 @@ int stay(const ClusterDir& dir, const ClusterConfig& config, std::vector<Member>
   }
 }
 
+struct StartPlan {
+  ClusterConfig config;
+  std::string delay_rules;
+};
+
+Result<StartPlan> plan_start(const StartOptions& options, const ClusterDir& dir) {
+  const bool exists = dir.has_config();
+  if (options.links.empty()) {
+    return (exists ? dir.config() : new_config(options)).map([](const ClusterConfig& config) {
+      return StartPlan{config, {}};
+    });
+  }
+  const auto links =
+      ClusterLinks::read(options.links, options.links_unit == "ms" ? Duration(1ms) : 1s);
+  if (!links) {
+    return tl::unexpected(links.error());
+  }
+  const auto config = exists ? dir.config() : links->new_config(options);
+  if (!config) {
+    return tl::unexpected(config.error());
+  }
+  return links->check_fits(*config, dir.config_path()).map([&] {
+    return StartPlan{*config, links->rules()};
+  });
+}
+
+Result<void> set_delays(const ClusterDir& dir, const StartPlan& plan) {
+  auto done = save_delays(dir, plan.delay_rules);
+  for (std::size_t i = 0; done && i < plan.config.nodes.size(); ++i) {
+    done = apply_delays(dir, plan.config, plan.config.nodes[i]);
+  }
+  return done;
+}
+
 }  // namespace
 
 Result<ClusterConfig> new_config(const StartOptions& options) {
@@ -286,10 +321,11 @@ Result<void> check_unchanged(const StartOptions& options, const ClusterConfig& c
 int cluster_start(const StartOptions& options) {
   ClusterDir dir(options.data);
   const bool exists = dir.has_config();
-  const auto config = exists ? dir.config() : new_config(options);
-  if (!config) {
-    return complain(kBadInput, config.error().detail);
+  const auto plan = plan_start(options, dir);
+  if (!plan) {
+    return complain(kBadInput, plan.error().detail);
   }
+  const auto* config = &plan->config;
   if (exists) {
     if (const auto same = check_unchanged(options, *config, dir.config_path()); !same) {
       return complain(kBadInput, same.error().detail);
@@ -323,7 +359,14 @@ int cluster_start(const StartOptions& options) {
   if (!members) {
     return complain(kFailed, members.error().detail);
   }
+  if (const auto delayed = set_delays(dir, *plan); !delayed) {
+    stop_all(*members);
+    return complain(kFailed, delayed.error().detail);
+  }
   dir.unlock();
+  if (!plan->delay_rules.empty()) {
+    fmt::print("links between nodes are delayed as {} specifies\n", options.links);
+  }
   print_summary(dir, served, options.detach);
   return options.detach ? kOk : stay(dir, *config, std::move(*members));
 }
