@@ -12,7 +12,7 @@ enable_testing()
 
 # One folder, one target; the order is the order of the floors (docs/architecture.md).
 foreach(folder base model quorum raft dynamo wire front store script rdb kv access node net client
-        sim twin check lab load app)
+        trace sim twin check lab load app)
   add_subdirectory(src/${folder})
 endforeach()
 if(GTest_FOUND AND NOT KVORUM_UNIT_ONLY)

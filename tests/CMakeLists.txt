@@ -13,6 +13,7 @@ list(APPEND more sentinel_clients)
 list(APPEND everyday members tools)
 list(APPEND more hosts links)
 list(APPEND everyday io_threads)
+list(APPEND more diagram lessons)
 
 add_library(glibc_malloc MODULE e2e/glibc_malloc.cc)  # for e2e/clock
 add_dependencies(unit_tests glibc_malloc)

@@ -18,6 +18,7 @@ kvorum_library(app
           run/run_play.cc run/target_stage.cc
           server/fronts.cc server/memory_share.cc server/process_figures.cc server/server.cc
           server/cgroup.cc server/cpu_share.cc server/udp_feed.cc
+          server/trace_file.cc
           sim/sim.cc sim/sim_report.cc
           backup/backup.cc backup/backup_input.cc backup/output_file.cc backup/restore.cc
           backup/restore_target.cc server/data_directory.cc
@@ -25,7 +26,7 @@ kvorum_library(app
           import/job.cc import/loader.cc import/replayer.cc import/replica_link.cc
           import/snapshot.cc import/source_url.cc import/stream_spool.cc import/target.cc
           import/target_info.cc import/temp_file.cc import/translation.cc import/verifier.cc
-  DEPS base model access wire front rdb kv node store net client sim check lab load
+  DEPS base model access wire front rdb kv node store net client trace sim check lab load
   LIBS OpenSSL::SSL fmt spdlog::spdlog edit
   TESTS config_test.cc
         cli/cli_test.cc cli/shell_test.cc

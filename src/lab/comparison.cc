@@ -58,6 +58,16 @@ std::string comparison_page(const std::vector<LevelRow>& rows, const std::vector
     }
     json += ']';
   }
+  json += "],\"kept\":[";
+  for (const auto& row : rows) {
+    for (const auto& kept : row.violations) {
+      json += json.back() == '[' ? "{" : ",{";
+      check::append_member("level", row.level, json);
+      check::append_member("model", kept.model, json);
+      check::append_member("folder", kept.folder, json);
+      json += fmt::format(R"("seed":"{}"}})", kept.seed);
+    }
+  }
   json += "]}";
   return check::filled(kComparisonPage, json);
 }

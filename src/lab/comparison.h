@@ -2,12 +2,20 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <vector>
 
 #include "lab/side_by_side.h"
 
 namespace kvorum::lab {
+
+// A run whose files are kept because its history violates a model.
+struct KeptViolation {
+  std::string model;
+  std::uint64_t seed = 0;
+  std::string folder;  // beside the page
+};
 
 struct LevelRow {
   std::string level;
@@ -17,6 +25,7 @@ struct LevelRow {
   double p99_ms = 0;
   double messages = -1;  // of an operation; negative: not known
   double fsyncs = -1;    // of an operation; negative: not known
+  std::vector<KeptViolation> violations = {};
 };
 
 // `conditions` says what was measured under which delay: "3 nodes, 5 ms between them".

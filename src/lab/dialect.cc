@@ -7,8 +7,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/parse.h"
-#include "client/status.h"
 #include "lab/requests.h"
 #include "wire/resp.h"
 
@@ -32,22 +30,6 @@ Result<wire::Reply> inquire(client::Client& client, const std::vector<std::strin
   const std::vector<ByteView> views(words.begin(), words.end());
   auto reply = client.call(views, client::Repeat::kHarmless);
   return reply ? no_error(words, std::move(*reply)) : reply;
-}
-
-// KV.DUMP's [key, value, version, deadline], or [key, [[value, version, deadline, "live"], ...]].
-void add_row(const wire::Reply& row, Glance& glance) {
-  const auto& key = row.elements.at(0).text;
-  const auto& held = row.elements.at(1);
-  if (held.type != wire::Reply::Type::kArray) {
-    glance.values[key] = held.text;
-    return;
-  }
-  for (const auto& sibling : held.elements) {
-    if (sibling.elements.at(3).text == "live") {
-      auto& value = glance.values[key];
-      value += (value.empty() ? "" : " | ") + sibling.elements.at(0).text;
-    }
-  }
 }
 
 class KvorumDialect final : public Dialect {
@@ -77,23 +59,6 @@ class KvorumDialect final : public Dialect {
       wire::append_request(words, prelude);
       client.set_prelude({std::move(prelude)});
     }
-  }
-
-  Result<Glance> look(client::Client& client,
-                      const std::vector<std::string>& /*keys*/) const override {
-    const auto rows = inquire(client, {"KV.DUMP"});
-    const auto status = rows ? inquire(client, {"KV.STATUS"}) : rows;
-    if (!status) {
-      return tl::unexpected(status.error());
-    }
-    Glance glance;
-    for (const auto& row : rows->elements) {
-      add_row(row, glance);
-    }
-    const auto word = [&](const char* name) { return client::status_word(status->text, name); };
-    glance.leads = word("role") == "leader" && word("partitions") != "0";
-    glance.term = glance.leads ? parse_number<std::uint64_t>(word("term")).value_or(0) : 0;
-    return glance;
   }
 };
 

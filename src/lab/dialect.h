@@ -15,9 +15,9 @@ namespace kvorum::lab {
 
 // One node at one moment.
 struct Glance {
-  std::map<std::string, std::string> values;  // of its own rows; siblings are joined by " | "
-  bool leads = false;                         // partition 1
-  std::uint64_t term = 0;                     // of a leader; 0: it counts none
+  std::map<std::string, std::string> values;
+  bool leads = false;      // partition 1
+  std::uint64_t term = 0;  // of a leader; 0: it counts none
 };
 
 // Thread: any.
@@ -38,9 +38,6 @@ class Dialect {
   // Behind an answered request, and no part of it: what the client's next connection must know.
   virtual void settle(client::Client& client, const ScenarioClient& who,
                       const Scenario& scenario) const = 0;
-  // What the client's node itself holds of these keys, without asking others.
-  virtual Result<Glance> look(client::Client& client,
-                              const std::vector<std::string>& keys) const = 0;
 };
 
 // Our own nodes'.
@@ -61,7 +58,8 @@ class RedisDialect final : public Dialect {
   void send(client::Client& client, sim::Request& request) const override;
   void settle(client::Client& /*client*/, const ScenarioClient& /*who*/,
               const Scenario& /*scenario*/) const override {}
-  Result<Glance> look(client::Client& client, const std::vector<std::string>& keys) const override;
+  // What the client's node itself holds of these keys, without asking others.
+  Result<Glance> look(client::Client& client, const std::vector<std::string>& keys) const;
 
  private:
   bool replicas_have_it(client::Client& client) const;

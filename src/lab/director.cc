@@ -224,8 +224,9 @@ Result<RunRecord> Director::run() {
   record.scenario = scenario_;
   record.seed = options_.seed;
   record.began_ms = venue_.wall_ms();
+  record.origin = venue_.now();
   Recorder recorder(options_.tell,
-                    [this, began = venue_.now()] { return (venue_.now() - began).count(); });
+                    [this, began = record.origin] { return (venue_.now() - began).count(); });
   venue_.begin(cast, recorder);
   const auto attended = attend(recorder, cast.size());
   recorder.stop();

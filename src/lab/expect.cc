@@ -6,6 +6,7 @@
 
 #include "check/judge.h"
 #include "lab/requests.h"
+#include "trace/describe.h"
 
 namespace kvorum::lab {
 namespace {
@@ -36,6 +37,26 @@ Expected expect_final(const RunRecord& record, const std::string& key,
       out.met = false;
       out.why = fmt::format("node {} holds {}", read.node, shown(read.value));
     }
+  }
+  return out;
+}
+
+Expected expect_conflict(const RunTrace& run, const std::string& key, bool wanted) {
+  Expected out;
+  out.text = fmt::format("{} conflict on {}", wanted ? "a" : "no", check::shown(key));
+  const auto found = std::ranges::find_if(run.entries, [&](const TraceEntry& entry) {
+    return entry.event.kind == trace::Kind::kConflict &&
+           entry.event.states.at(0).key == trace::clipped(key);
+  });
+  if (found != run.entries.end()) {
+    out.met = wanted;
+    out.why = wanted ? "" : fmt::format("node {} found one", found->event.node.value());
+  } else if (run.state_end_ns) {
+    out.undecided = true;
+    out.why = "the trace reached its size limit";
+  } else {
+    out.met = !wanted;
+    out.why = wanted ? "no node found one" : "";
   }
   return out;
 }
@@ -92,6 +113,11 @@ void judge(const check::History& history, std::chrono::nanoseconds budget, RunRe
   }
   for (const auto& [key, value] : expect.final) {
     record.expected.push_back(expect_final(record, key, value));
+  }
+  for (const auto& [key, wanted] : expect.conflicts) {
+    if (record.trace) {
+      record.expected.push_back(expect_conflict(*record.trace, key, wanted));
+    }
   }
   for (const auto& sightings : expect.never) {
     const bool seen = was_seen(record, sightings);

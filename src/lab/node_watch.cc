@@ -40,7 +40,7 @@ void NodeSights::add(NodeId node, std::int64_t at_ns, const std::optional<Glance
   last_ = *glance;
 }
 
-NodeWatch::NodeWatch(const std::vector<client::Endpoint>& endpoints, const Dialect& dialect,
+NodeWatch::NodeWatch(const std::vector<client::Endpoint>& endpoints, const RedisDialect& dialect,
                      std::vector<std::string> keys, std::function<std::int64_t()> now_ns)
     : endpoints_(endpoints),
       dialect_(dialect),

@@ -1,4 +1,4 @@
-// What each node holds while the clients are at work, and who leads, as looks from outside find it.
+// Samples the values and roles of Redis servers, which record no events of their own.
 #pragma once
 
 #include <cstdint>
@@ -34,7 +34,7 @@ class NodeWatch {
  public:
   // Has looked at each node once when it returns. All of it must live until end(). `now_ns` is the
   // time since the clients began, by any thread.
-  NodeWatch(const std::vector<client::Endpoint>& endpoints, const Dialect& dialect,
+  NodeWatch(const std::vector<client::Endpoint>& endpoints, const RedisDialect& dialect,
             std::vector<std::string> keys, std::function<std::int64_t()> now_ns);
 
   void end();
@@ -45,7 +45,7 @@ class NodeWatch {
   void look(std::size_t node, const std::stop_token& stop);
 
   const std::vector<client::Endpoint>& endpoints_;
-  const Dialect& dialect_;
+  const RedisDialect& dialect_;
   const std::vector<std::string> keys_;
   const std::function<std::int64_t()> now_ns_;
   std::vector<NodeSights> sights_;  // by node; each its thread's alone

@@ -5,6 +5,7 @@
 
 #include "lab/actor.h"
 #include "lab/director.h"
+#include "lab/node_lanes.h"
 #include "lab/node_watch.h"
 #include "lab/requests.h"
 
@@ -59,8 +60,9 @@ class Threads final : public Venue {
 
 void Threads::begin(const std::vector<ScenarioClient>& cast, Recorder& recorder) {
   recorder_ = &recorder;
-  if (auto keys = keys_of(scenario_); options_.watch && fits_picture(keys)) {
-    watch_.emplace(stage_.endpoints(), stage_.dialect(), std::move(keys),
+  if (auto keys = keys_of(scenario_);
+      options_.watch && stage_.sampler() != nullptr && fits_picture(keys)) {
+    watch_.emplace(stage_.endpoints(), *stage_.sampler(), std::move(keys),
                    [&recorder] { return recorder.now_ns(); });
   }
   actors_.reserve(cast.size());
@@ -88,12 +90,17 @@ void Threads::take(RunRecord& record) {
   record.system = stage_.system();
   if (watch_) {
     watch_->take(record);
+  } else if (options_.watch && stage_.sampler() == nullptr) {
+    add_trace(stage_.read_trace(), record);
   }
 }
 
 }  // namespace
 
 Result<RunRecord> play(const Scenario& scenario, Stage& stage, const PlayOptions& options) {
+  if (options.watch) {
+    stage.restart_trace();
+  }
   Threads venue(scenario, stage, options);
   auto record = conduct(scenario, venue, options);
   if (record) {

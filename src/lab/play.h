@@ -14,7 +14,7 @@ namespace kvorum::lab {
 struct PlayOptions {
   std::uint64_t seed = 1;
   std::function<void(const Event&)> tell;  // each event as it happens; any thread, one at a time
-  bool watch = false;                      // each node, for what it holds and who leads
+  bool watch = false;                      // trace the nodes, or sample those of a Redis
 };
 
 // The cluster serves and is empty of the scenario's keys. Writes the initial values, lets the

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "check/report/page.h"
+#include "lab/diagram_data.h"
 #include "lab/latency.h"
 #include "lab/read_age.h"
 #include "lab/run_page_html.h"
@@ -133,6 +134,9 @@ std::string run_page(const check::History& history, const RunRecord& record) {
   append_faults(record, data.base_ns(), json);
   append_nodes(record, data.base_ns(), json);
   append_ages(history, data, json);
+  json += "\"diagram\":";
+  append_diagram(record, kMaxDiagramRows, json);
+  json += ',';
   data.append(json);
   json += '}';
   return check::filled(kRunPage, json);

@@ -70,7 +70,7 @@ function lay_node(node, keys) {
     Object.assign(o, {row, lane, stop: o.end})));
   for (const [at, from, key, value] of data.held) {
     const held = row.held[keys.indexOf(key)];
-    if (at !== node || !held) continue;
+    if (at !== node || !held || from > last) continue;
     if (held.length) held[held.length - 1].to = from;
     held.push({from, to: last, text: `${key}=${shown(value)}`, gone: value === null});
   }
@@ -391,6 +391,11 @@ function show_core() {
 const toggle = () => { $("asked").checked = !$("asked").checked; redraw(); };
 const to_origin = () => { if (picked) pick(origin(picked)); };
 const or_move = (share, otherwise) => (event) => event.shiftKey ? move(share) : otherwise();
+function to_messages() {
+  const request = diagram && picked && diagram.request_of(picked);
+  if (request) diagram.go_to(request);
+  else if (diagram) $("diagram").scrollIntoView();
+}
 on_keys({
   ArrowLeft: or_move(-0.15, () => beside(-1)), ArrowRight: or_move(0.15, () => beside(1)),
   ArrowUp: () => across(-1), ArrowDown: () => across(1),
@@ -398,7 +403,7 @@ on_keys({
   Home: () => pick(walk[0]), End: () => pick(walk[walk.length - 1]),
   n: next_old, N: next_old, o: to_origin, O: to_origin, r: toggle, R: toggle,
   "+": () => zoom(0.7), "=": () => zoom(0.7), "-": () => zoom(1 / 0.7), "0": show_core,
-  a: show_all, A: show_all,
+  a: show_all, A: show_all, m: to_messages, M: to_messages,
 });
 view.addEventListener("click", (event) => pick(hit(...place(event))));
 
@@ -483,6 +488,10 @@ function fit() {
 choose_theme();
 fill();
 fill_legend();
+const diagram = data.diagram && new Diagram(data.diagram);
+document.body.classList.toggle("long", Boolean(diagram));
+$("to-messages").hidden = !diagram;
+$("to-messages").addEventListener("click", to_messages);
 lay();
 $("stage").style.minHeight = `${Math.min(Math.max(least_height(), 240), MOST_TALL)}px`;
 gutter = Math.min(170, Math.max(78, ...rows.map((row) => row_name(row).length * 6.2 + 26)));

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "check/verdict.h"
+#include "lab/run_trace.h"
 #include "lab/scenario.h"
 #include "model/history.h"
 
@@ -40,7 +41,7 @@ struct FaultSpan {
   std::string text;           // "node 2 killed", "cut 1 2"
 };
 
-// A node was seen with this value of a key, until the next one of that node and key.
+// A node had this value of a key, until the next one of that node and key.
 struct Holding {
   NodeId node;
   std::string key;
@@ -48,7 +49,7 @@ struct Holding {
   std::int64_t from_ns = 0;
 };
 
-// A node was seen to lead partition 1.
+// A node led partition 1.
 struct Leading {
   NodeId node;
   std::uint64_t term = 0;  // 0: it counts none
@@ -64,12 +65,19 @@ struct Expected {
   std::string why;         // of what is not met, or undecided
 };
 
+// Of all nodes together.
+struct Cost {
+  std::int64_t messages = 0;
+  std::int64_t syncs = 0;
+};
+
 struct RunRecord {
   Scenario scenario;
   std::uint64_t seed = 0;
   bool simulated = false;
   std::string system;         // that was played on, with its version; empty: our own
   std::int64_t began_ms = 0;  // wall clock, since 1970: what at_ns and start_ns of 0 stand for
+  Duration origin{};          // the same moment by the venue's clock
   std::int64_t took_ns = 0;   // from the clients' begin to the last one's end
   // In the order of their starts; times since the clients began. If the scenario waits until it is
   // quiet, `rest` is at the end.
@@ -81,7 +89,9 @@ struct RunRecord {
   std::vector<FaultSpan> faults;
   std::vector<Holding> holdings;  // by node, then by time; empty: nobody looked
   std::vector<Leading> leadings;  // likewise
-  check::Verdict verdict;         // of the scenario's model
+  std::optional<RunTrace> trace;
+  Cost cost;               // from the first write until the replicas are equal, if it was counted
+  check::Verdict verdict;  // of the scenario's model
   std::vector<Expected> expected;
 };
 

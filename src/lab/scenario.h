@@ -112,6 +112,7 @@ struct Expectations {
   std::optional<check::Model> model;                        // holds
   std::optional<check::Model> violates;                     // does not hold
   std::map<std::string, std::optional<std::string>> final;  // at every node, once it is quiet
+  std::map<std::string, bool> conflicts;  // whether a node finds concurrent writes of the key
   std::vector<std::vector<Sighting>> never;
   std::vector<std::vector<Sighting>> once;  // seen in at least one of the repetitions
 };

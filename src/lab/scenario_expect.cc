@@ -93,6 +93,13 @@ void read_expect(const Object& object, Expectations& out) {
       last = read_value(*value, object.path_of("final") + "." + key, object.problem());
     }
   }
+  for (const auto& [key, value] : object.entries("conflicts")) {
+    if (value->is_boolean()) {
+      out.conflicts[key] = value->get<bool>();
+    } else {
+      object.problem().add(object.path_of("conflicts") + "." + key, "must be true or false");
+    }
+  }
   read_together(object, "never", out.never);
   read_together(object, "once", out.once);
 }
@@ -110,7 +117,8 @@ void read_expectations(const Object& file, Scenario& scenario) {
   }
   const check::Model convergence{check::ModelKind::kConvergence, 0};
   scenario.until_quiet = scenario.until_quiet || !expect.final.empty() ||
-                         expect.model == convergence || expect.violates == convergence;
+                         !expect.conflicts.empty() || expect.model == convergence ||
+                         expect.violates == convergence;
 }
 
 }  // namespace kvorum::lab

@@ -62,11 +62,9 @@ constexpr Word kWorkloadFields[] = {
 constexpr Word kFaultFields[] = {
     {"at_ms", "at_ms"}, {"after", "after"}, {"do", "do"}, {"node", "node"}};
 constexpr Word kAfterFields[] = {{"client", "client"}, {"requests", "requests"}};
-constexpr Word kExpectFields[] = {{"model", "model"},
-                                  {"violates", "violates"},
-                                  {"final", "final"},
-                                  {"never", "never"},
-                                  {"once", "once"}};
+constexpr Word kExpectFields[] = {{"model", "model"}, {"violates", "violates"},
+                                  {"final", "final"}, {"conflicts", "conflicts"},
+                                  {"never", "never"}, {"once", "once"}};
 
 constexpr Word kRequestTypes[] = {
     {"get", "get"},   {"read", "get"},      {"put", "put"},       {"set", "put"},

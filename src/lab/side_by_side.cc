@@ -74,11 +74,13 @@ std::string aligned(const std::vector<std::vector<std::string>>& rows) {
 
 }  // namespace
 
-void add_play(const RunRecord& record, std::chrono::nanoseconds budget, Side& side) {
+std::vector<check::Verdict> add_play(const RunRecord& record, std::chrono::nanoseconds budget,
+                                     Side& side) {
   add_play(record, budget, side.tally);
   side.as_expected += result_of(record) == PlayResult::kMet ? 1 : 0;
   side.models.resize(kComparedModels.size());
   const auto history = history_of(record);
+  std::vector<check::Verdict> violations;
   for (std::size_t i = 0; i < kComparedModels.size(); ++i) {
     auto& judged = side.models[i];
     judged.model = {kComparedModels[i], 0};
@@ -88,11 +90,15 @@ void add_play(const RunRecord& record, std::chrono::nanoseconds budget, Side& si
     judged.violated += verdict.answer == check::Answer::kViolation ? 1 : 0;
     judged.unknown += verdict.answer == check::Answer::kUnknown && !unsupported ? 1 : 0;
     judged.unsupported += unsupported ? 1 : 0;
+    if (verdict.answer == check::Answer::kViolation) {
+      violations.push_back(verdict);
+    }
   }
   for (auto operation : record.history) {
     operation.level.clear();  // one row for each kind of operation
     side.together.history.push_back(std::move(operation));
   }
+  return violations;
 }
 
 std::vector<std::vector<std::string>> compared(const std::vector<Side>& sides) {

@@ -28,8 +28,9 @@ struct Side {
   RunRecord together;  // the histories of all plays, for their latencies
 };
 
-// `record` has been judged. The judge may take `budget` for each model.
-void add_play(const RunRecord& record, std::chrono::nanoseconds budget, Side& side);
+// `record` has been judged. The judge may take `budget` for each model. Returns the violations.
+std::vector<check::Verdict> add_play(const RunRecord& record, std::chrono::nanoseconds budget,
+                                     Side& side);
 
 // A row for each thing to compare: its name, and a cell for each side. The first has their names.
 std::vector<std::vector<std::string>> compared(const std::vector<Side>& sides);

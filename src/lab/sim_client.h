@@ -23,21 +23,13 @@ class SimPort final : private sim::Audience {
   explicit SimPort(const sim::Options& options) : cluster_(options, {}, *this) {}
 
   sim::Cluster& cluster() { return cluster_; }
-  // Called after each turn of a node.
-  void on_turn(std::function<void(const sim::Server&)> look) { look_ = std::move(look); }
   std::uint64_t open(NodeId node, SimClient& client);  // 0: refused
   void close(std::uint64_t conn);
 
  private:
   void reply(std::uint64_t conn, ByteView bytes) override;
   void hung_up(std::uint64_t conn) override;
-  void turned(const sim::Server& server) override {
-    if (look_) {
-      look_(server);
-    }
-  }
 
-  std::function<void(const sim::Server&)> look_;
   sim::Cluster cluster_;
   std::map<std::uint64_t, SimClient*> ends_;
   std::uint64_t next_conn_ = 1;

@@ -1,19 +1,17 @@
 #include "lab/sim_play.h"
 
 #include <algorithm>
-#include <iterator>
-#include <map>
 #include <memory>
 #include <utility>
 
 #include "lab/director.h"
 #include "lab/form.h"
-#include "lab/node_watch.h"
+#include "lab/node_lanes.h"
 #include "lab/requests.h"
 #include "lab/sim_actor.h"
 #include "lab/sim_client.h"
 #include "sim/clock.h"
-#include "sim/held.h"
+#include "trace/tracer.h"
 
 namespace kvorum::lab {
 namespace {
@@ -45,16 +43,40 @@ sim::Options options_of(const Scenario& scenario, const Formation& formation, st
   return options;
 }
 
+// One node's trace in memory.
+class SimTrace final : private trace::Sink {
+ public:
+  SimTrace(const sim::Cluster& cluster, sim::Server& server, const Keyspace& keyspace)
+      : cluster_(cluster), tracer_(server.id(), keyspace, *this) {
+    server.observe(tracer_);
+  }
+
+  const Bytes& bytes() const { return bytes_; }
+
+ private:
+  std::int64_t now_ns() override { return cluster_.now().time_since_epoch().count(); }
+  std::size_t size() override { return bytes_.size(); }
+  void append(ByteView bytes) override { bytes_ += bytes; }
+
+  const sim::Cluster& cluster_;
+  trace::Tracer tracer_;
+  Bytes bytes_;
+};
+
 class SimVenue final : public Venue {
  public:
   SimVenue(const Scenario& scenario, const Formation& formation, const PlayOptions& options)
       : scenario_(scenario),
-        main_(formation.main),
-        watches_(options.watch && fits_picture(keys_of(scenario))),
         seed_(options.seed),
         port_(options_of(scenario, formation, options.seed)),
         cluster_(port_.cluster()),
-        asker_(port_, scenario.nodes, NodeId(1), patience_of(scenario)) {}
+        asker_(port_, scenario.nodes, NodeId(1), patience_of(scenario)) {
+    if (options.watch) {
+      for (const auto& [id, server] : cluster_.servers()) {
+        traces_.push_back(std::make_unique<SimTrace>(cluster_, *server, formation.main));
+      }
+    }
+  }
 
   // Until the cluster serves.
   Result<void> start();
@@ -72,25 +94,24 @@ class SimVenue final : public Venue {
 
   void begin(const std::vector<ScenarioClient>& cast, Recorder& recorder) override;
   void attend(Duration at_most) override;
-  void dismiss() override { port_.on_turn({}); }
+  void dismiss() override {}
 
   // After the play.
   void take(RunRecord& record);
 
  private:
   bool step();
-  void glance_at(const sim::Server& server, std::int64_t at_ns);
+  Cost cost_so_far();
 
   const Scenario& scenario_;
-  const Keyspace main_;
-  const bool watches_;
   const std::uint64_t seed_;
+  std::vector<std::unique_ptr<SimTrace>> traces_;  // outlive the nodes
   SimPort port_;
   sim::Cluster& cluster_;
   SimClient asker_;
   std::vector<std::unique_ptr<SimActor>> actors_;
   Recorder* recorder_ = nullptr;
-  std::map<NodeId, NodeSights> sights_;
+  Cost bootstrap_cost_;
 };
 
 // What clients make of what has happened, and the next event. False: nothing goes on any more.
@@ -137,6 +158,7 @@ Result<void> SimVenue::start() {
       return fail(ErrorCode::kTimeout, "the cluster does not serve: {}", cluster_.unrest());
     }
   }
+  bootstrap_cost_ = cost_so_far();
   return {};
 }
 
@@ -163,9 +185,6 @@ Result<void> SimVenue::act(FaultVerb verb, NodeId node) {
   switch (verb) {
     case FaultVerb::kKill:
       cluster_.kill(node);
-      if (watches_ && recorder_ != nullptr) {
-        glance_at(*cluster_.servers().at(node), recorder_->now_ns());
-      }
       return {};
     case FaultVerb::kStop:
       cluster_.stop(node);
@@ -195,12 +214,6 @@ Result<void> SimVenue::mend() {
 
 void SimVenue::begin(const std::vector<ScenarioClient>& cast, Recorder& recorder) {
   recorder_ = &recorder;
-  if (watches_) {
-    for (const auto& [id, server] : cluster_.servers()) {
-      glance_at(*server, 0);
-    }
-    port_.on_turn([this](const sim::Server& server) { glance_at(server, recorder_->now_ns()); });
-  }
   for (const auto& client : cast) {
     actors_.push_back(std::make_unique<SimActor>(scenario_, client, seed_, port_, recorder));
   }
@@ -209,21 +222,24 @@ void SimVenue::begin(const std::vector<ScenarioClient>& cast, Recorder& recorder
   }
 }
 
-void SimVenue::glance_at(const sim::Server& server, std::int64_t at_ns) {
-  std::optional<Glance> glance;
-  if (server.running()) {
-    const auto* group = server.node().group(kFirstPartition);
-    const bool leads = group != nullptr && group->role() == raft::Role::kLeader;
-    glance = Glance{sim::held_by(server.node(), main_), leads, leads ? group->term().value() : 0};
+Cost SimVenue::cost_so_far() {
+  Cost cost;
+  for (const auto& [id, server] : cluster_.servers()) {
+    cost.messages += static_cast<std::int64_t>(server->messages_sent());
+    cost.syncs += static_cast<std::int64_t>(server->disk_syncs());
   }
-  sights_[server.id()].add(server.id(), at_ns, glance);
+  return cost;
 }
 
 void SimVenue::take(RunRecord& record) {
-  for (auto& [id, sights] : sights_) {
-    glance_at(*cluster_.servers().at(id), record.took_ns);  // at rest
-    std::move(sights.holdings.begin(), sights.holdings.end(), std::back_inserter(record.holdings));
-    std::move(sights.leadings.begin(), sights.leadings.end(), std::back_inserter(record.leadings));
+  const auto total = cost_so_far();
+  record.cost = {total.messages - bootstrap_cost_.messages, total.syncs - bootstrap_cost_.syncs};
+  std::vector<trace::Event> events;
+  for (const auto& node : traces_) {
+    trace::decode_events(node->bytes(), events);
+  }
+  if (!traces_.empty()) {
+    add_trace(std::move(events), record);
   }
 }
 

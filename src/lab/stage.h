@@ -11,6 +11,7 @@
 #include "lab/dialect.h"
 #include "lab/scenario.h"
 #include "model/fault.h"
+#include "trace/event.h"
 #include "wire/reply_parser.h"
 
 namespace kvorum::lab {
@@ -33,6 +34,11 @@ class Stage {
   virtual bool interrupted() = 0;
 
   virtual const Dialect& dialect() const { return kvorum_dialect(); }
+  // Set if the nodes record no events, so that their state has to be sampled.
+  virtual const RedisDialect* sampler() const { return nullptr; }
+  // Discards what the nodes have recorded so far.
+  virtual void restart_trace() {}
+  virtual std::vector<trace::Event> read_trace() { return {}; }
   // Its name and version, if it is none of ours.
   virtual std::string system() const { return {}; }
   // Whoever leads partition 1 now, if anybody does.

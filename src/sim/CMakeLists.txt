@@ -1,5 +1,5 @@
 kvorum_library(sim
-  SOURCES cluster.cc corners.cc disk.cc events.cc free_draw.cc free_load.cc held.cc link_faults.cc
+  SOURCES cluster.cc corners.cc disk.cc events.cc free_draw.cc free_load.cc link_faults.cc
           pubsub_load.cc queue_commands.cc queue_load.cc
           nemesis.cc network.cc options.cc request.cc server.cc sim.cc trace.cc versions.cc
           operator.cc versions_move.cc versions_read.cc watch.cc workload.cc

@@ -119,6 +119,7 @@ void Server::start() {
   if (lists_alone_) {
     options.members = {id_};
   }
+  options.observer = observer_;
   options.init = options_.spares == 0 || (joined_.version == 0 && !wiped());
   auto opened = node::Node::open(options, *store_, *this, clock_.now(events_.now()));
   if (!opened && opened.error().code == ErrorCode::kIdentity) {
@@ -318,6 +319,7 @@ void Server::turn() {
     trace_.text(events_.now(), "fatal", id_.value(), out_.fatal);
     return exit(false);
   }
+  count_output();
   disk_->push(out_.disk);
   fetcher_->push(out_.fetches);
   send_messages();
@@ -462,6 +464,15 @@ void Server::feed_request(ConnId conn, ByteView bytes, Now now) {
     node_->request(conn, parser.args(), now);
   }
   parser.keep();
+}
+
+void Server::count_output() {
+  messages_sent_ += out_.messages.size() + out_.forwards.size() + out_.leaderless.size() +
+                    out_.queries.size() + out_.answers.size();
+  for (const auto& job : out_.disk) {
+    const auto* write = std::get_if<node::WriteJob>(&job);
+    disk_syncs_ += write != nullptr && write->batch.sync ? 1 : 0;
+  }
 }
 
 void Server::send_messages() {

@@ -72,6 +72,7 @@ class Server final : private node::Connections {
   void freeze(bool on);  // SIGSTOP: no turns, while its clocks run on
   void slow(std::int64_t factor) { factor_ = factor; }
   Clock& clock() { return clock_; }
+  void observe(node::Observer& observer) { observer_ = &observer; }  // from the next start on
 
   NodeId id() const { return id_; }
   bool running() const { return node_ != nullptr; }
@@ -79,6 +80,9 @@ class Server final : private node::Connections {
   bool wiped() const { return lost_ != nullptr; }
   Incarnation incarnation() const { return incarnation_; }
   bool damaged() const { return store_->damaged(); }
+  // Over all its starts, counted as INFO counts them.
+  std::uint64_t messages_sent() const { return messages_sent_; }
+  std::uint64_t disk_syncs() const { return disk_syncs_; }
   const node::Node& node() const { return *node_; }
   const SimStore& store() const { return *store_; }
   // Before wipe() or unmount(); null: there was none.
@@ -147,6 +151,7 @@ class Server final : private node::Connections {
   void feed(Input& input, Now now);
   void feed_packet(NodeId from, ByteView frames, Now now);
   void feed_request(ConnId conn, ByteView bytes, Now now);
+  void count_output();
   void send_messages();
   void reset_links();
   void flush();
@@ -170,7 +175,10 @@ class Server final : private node::Connections {
   std::unique_ptr<SimDisk> disk_;
   std::unique_ptr<SimDisk> fetcher_;  // on the same store
   std::unique_ptr<node::Node> node_;
+  node::Observer* observer_ = nullptr;
   node::Output out_;
+  std::uint64_t messages_sent_ = 0;
+  std::uint64_t disk_syncs_ = 0;
   std::vector<Input> inbox_;
   std::vector<Request> held_;  // of clients that are not read from
   std::map<ConnId, std::unique_ptr<Conn>> conns_;

@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import glob
+import itertools
 import json
 import os
 import pty
@@ -196,7 +197,8 @@ class Levels(Run):
     def test_the_comparison_says_what_each_level_allowed(self):
         done = self.play(json.loads(read(self.STALE)), "--compare")
         table = done.stdout.partition("what each level allowed:\n")[2]
-        levels, *rows = (re.split(r"  +", line.strip()) for line in table.splitlines()[:-1])
+        lines = itertools.takewhile(lambda line: line.startswith("  "), table.splitlines())
+        levels, *rows = (re.split(r"  +", line.strip()) for line in lines)
         rows = {name: cells for name, *cells in rows}
         self.assertEqual(levels, ["eventual", "sequential", "linearizable"])
         self.assertEqual(rows["plays as expected"], ["1 of 1"] * 3)
@@ -204,6 +206,32 @@ class Levels(Run):
         self.assertEqual(rows["linearizable"][-1], "ok")
         self.assertRegex(rows["stale reads"][-1], "^0 of ")
         self.assertIn('["stale reads",', read(self.out, "comparison.html"))
+
+    def test_the_comparison_keeps_the_history_behind_each_violation(self):
+        for flags in ((), ("--sim",)):
+            with self.subTest(flags=flags):
+                done = self.play(json.loads(read(self.STALE)), "--compare", *flags)
+                kept = re.findall(r"(?m)^  (\S+)-violates-(\S+) \(seed \d+\)$", done.stdout)
+                self.assertIn((os.path.join(self.out, "sequential"), "linearizable"), kept)
+                self.assertEqual(len(kept), len(re.findall("  violation", done.stdout)))
+                for level, model in kept:
+                    folder = f"{level}-violates-{model}"
+                    check = run("check", "--model", model, f"{folder}/history.jsonl", check=False)
+                    self.assertEqual(check.returncode, 1, check.stdout)
+                    self.assertIn('"answer":"violation"', read(folder, "report.html"))
+                    self.assertIn(os.path.basename(folder), read(self.out, "comparison.html"))
+
+    def test_a_simulated_comparison_depends_on_its_seed_alone(self):
+        puts = [{"type": "put", "key": "x", "value": i} for i in range(50)]
+        first, again, other = (
+            self.play({"clients": [{"requests": puts}]}, "--compare", "--sim", "--delay", 5,
+                      "--seed", seed).stdout for seed in (1, 1, 2))
+        self.assertEqual(first, again)
+        self.assertNotEqual(first, other)
+        _, _, mean_ms, _, _, messages, syncs = re.search("(?m)^linearizable .*", first)[0].split()
+        self.assertGreaterEqual(float(mean_ms), 10, "a write takes a round trip")
+        self.assertGreaterEqual(float(messages), 4)
+        self.assertGreaterEqual(float(syncs), 2)
 
     def test_the_comparison_counts_what_killed_nodes_had_done(self):
         puts = [{"type": "put", "key": "x", "value": i} for i in range(100)]

@@ -175,6 +175,9 @@ Result<Process> ClusterDir::start(NodeId node, Orphan orphan, const std::string&
   if (*first_start) {
     command.push_back("--init");
   }
+  if (traces_) {
+    command.insert(command.end(), {"--trace", trace_path(node)});
+  }
   if (!join.empty()) {
     command.insert(command.end(), {"--join", join});
   }

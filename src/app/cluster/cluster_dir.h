@@ -22,6 +22,9 @@ class ClusterDir {
   std::string config_path() const { return (root_ / "cluster.toml").string(); }
   std::string log_path(NodeId node) const { return file(node, ".log").string(); }
   std::string data_path(NodeId node) const { return file(node, "").string(); }
+  std::string trace_path(NodeId node) const { return file(node, ".trace").string(); }
+  // Servers that start from now on record their events there.
+  void enable_traces() { traces_ = true; }
   bool has_config() const {
     std::error_code unreadable;
     return std::filesystem::exists(config_path(), unreadable);
@@ -67,6 +70,7 @@ class ClusterDir {
   std::string shown_;
   std::filesystem::path root_;
   int lock_ = -1;
+  bool traces_ = false;
 };
 
 }  // namespace kvorum::app

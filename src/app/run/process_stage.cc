@@ -4,6 +4,8 @@
 
 #include <csignal>
 #include <filesystem>
+#include <fstream>
+#include <iterator>
 #include <random>
 #include <set>
 #include <utility>
@@ -90,7 +92,8 @@ ProcessStage::ProcessStage(const std::string& directory, ClusterConfig config)
 }
 
 Result<std::unique_ptr<ProcessStage>> ProcessStage::start(const lab::Scenario& scenario,
-                                                          const std::string& directory) {
+                                                          const std::string& directory,
+                                                          bool traced) {
   auto config = configure(scenario);
   if (!config) {
     return tl::unexpected(std::move(config.error()));
@@ -109,6 +112,9 @@ Result<std::unique_ptr<ProcessStage>> ProcessStage::start(const lab::Scenario& s
   }
   if (auto written = stage->dir_.write_config(stage->config_); !written) {
     return tl::unexpected(std::move(written.error()));
+  }
+  if (traced) {
+    stage->dir_.enable_traces();
   }
   auto members = start_all(stage->dir_, stage->config_, Orphan::kDies);
   if (!members) {
@@ -159,6 +165,27 @@ void ProcessStage::stop() {
     }
   }
   stop_all(up);
+  for (const auto& node : config_.nodes) {
+    std::error_code ignored;
+    std::filesystem::remove(dir_.trace_path(node.id), ignored);
+  }
+}
+
+void ProcessStage::restart_trace() {
+  for (const auto& node : config_.nodes) {
+    std::error_code ignored;
+    std::filesystem::resize_file(dir_.trace_path(node.id), 0, ignored);
+    ask_status(node);  // so that the node records its state before the run begins
+  }
+}
+
+std::vector<trace::Event> ProcessStage::read_trace() {
+  std::vector<trace::Event> events;
+  for (const auto& node : config_.nodes) {
+    std::ifstream file(dir_.trace_path(node.id), std::ios::binary);
+    trace::decode_events(Bytes(std::istreambuf_iterator<char>(file), {}), events);
+  }
+  return events;
 }
 
 void ProcessStage::end(NodeId node, int signal) {

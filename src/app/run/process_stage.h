@@ -19,18 +19,20 @@ class ProcessStage final : public lab::Stage {
   // this returns. Signals must be held. Errors: kConfig, the scenario asks for a cluster that can't
   // be; kIo, a port is in use; else a node does not start.
   static Result<std::unique_ptr<ProcessStage>> start(const lab::Scenario& scenario,
-                                                     const std::string& directory);
+                                                     const std::string& directory, bool traced);
   ~ProcessStage() override;
 
   const std::vector<client::Endpoint>& endpoints() const override { return endpoints_; }
   Result<void> act(lab::FaultVerb verb, NodeId node) override;
   Result<void> mend() override;
   bool interrupted() override;
+  void restart_trace() override;
+  std::vector<trace::Event> read_trace() override;
 
   const ClusterDir& dir() const { return dir_; }
   // `look` is called while a node still answers, right before a fault ends or freezes it.
   void before_silence(std::function<void(NodeId)> look) { before_silence_ = std::move(look); }
-  // Ends all processes in order.
+  // Ends all processes in order, and removes their traces.
   void stop();
 
  private:

@@ -157,12 +157,11 @@ void add_run_verb(CLI::App& app, int& exit_code) {
   run->add_flag("--verbose", flags->verbose,
                 "On a terminal, too: each request and reply as it happens")
       ->excludes(quiet);
-  auto* sim = run->add_flag("--sim", flags->sim,
-                            "On a simulated cluster, in simulated time: the same seed, the same")
-                  ->excludes(target);
+  run->add_flag("--sim", flags->sim,
+                "On a simulated cluster, in simulated time: the same seed, the same")
+      ->excludes(target);
   auto* compare = run->add_flag("--compare", flags->compare,
                                 "What eventual, sequential and linearizable allow here, and cost")
-                      ->excludes(sim)
                       ->excludes(target)
                       ->excludes(level);
   run->add_option("--delay", flags->delay_ms, "Milliseconds for each message between nodes")

@@ -10,6 +10,7 @@
 
 #include "app/files.h"
 #include "app/run/process_stage.h"
+#include "app/run/run_folder.h"
 #include "app/verbs.h"
 #include "base/parse.h"
 #include "base/shown_text.h"
@@ -20,6 +21,7 @@
 #include "lab/latency.h"
 #include "lab/play.h"
 #include "lab/side_by_side.h"
+#include "lab/sim_play.h"
 
 namespace kvorum::app {
 namespace {
@@ -27,11 +29,6 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr const char* kLevels[] = {"eventual", "sequential", "linearizable"};
-
-struct Counters {
-  std::int64_t messages = 0;
-  std::int64_t syncs = 0;
-};
 
 std::int64_t field(const std::string& info, const std::string& name) {
   const auto at = info.find(name + ':');
@@ -59,14 +56,14 @@ class Meter {
   }
 
   // Of all nodes together, until now.
-  Result<Counters> total() {
+  Result<lab::Cost> total() {
     for (std::uint32_t id = 1; id <= endpoints_.size(); ++id) {
       read(NodeId(id));
     }
     if (error_) {
       return tl::unexpected(*error_);
     }
-    Counters sum;
+    lab::Cost sum;
     for (const auto& [process, counted] : by_process_) {
       sum.messages += counted.messages;
       sum.syncs += counted.syncs;
@@ -76,7 +73,7 @@ class Meter {
 
  private:
   std::vector<client::Endpoint> endpoints_;
-  std::map<std::int64_t, Counters> by_process_;
+  std::map<std::int64_t, lab::Cost> by_process_;
   std::optional<Error> error_;
 };
 
@@ -84,10 +81,11 @@ class Meter {
 struct Measured {
   std::vector<double> ms;         // of each operation that ended well
   std::vector<double> client_ms;  // of each client, from the common begin to its end
-  Counters cost;
+  lab::Cost cost;
   lab::PlayResult result = lab::PlayResult::kMet;
   std::string why;  // the first that was not met
   lab::Side side;
+  std::vector<lab::KeptViolation> violations;
 };
 
 // That every message between two nodes takes.
@@ -120,9 +118,52 @@ void take(const lab::RunRecord& record, Measured& measured) {
   }
 }
 
+Result<void> keep_violation(lab::RunRecord record, check::Verdict verdict, const fs::path& parent,
+                            Measured& measured) {
+  const auto model = check::to_string(verdict.model);
+  if (std::ranges::count(measured.violations, model, &lab::KeptViolation::model) > 0) {
+    return {};
+  }
+  const auto name = fmt::format("{}-violates-{}", measured.side.system, model);
+  measured.violations.push_back({model, record.seed, name});
+  record.verdict = std::move(verdict);
+  std::error_code reported_by_the_write;
+  fs::create_directory(parent / name, reported_by_the_write);
+  return write_folder(parent / name, record);
+}
+
+Result<void> add_run(lab::RunRecord record, const CompareOptions& options, Measured& measured) {
+  measured.cost.messages += record.cost.messages;
+  measured.cost.syncs += record.cost.syncs;
+  lab::judge(lab::history_of(record), options.budget, record);
+  take(record, measured);
+  for (auto& verdict : lab::add_play(record, options.budget, measured.side)) {
+    if (auto kept = keep_violation(record, std::move(verdict), options.folder, measured); !kept) {
+      return kept;
+    }
+  }
+  return {};
+}
+
+Result<Measured> measure_simulated(const lab::Scenario& scenario, const CompareOptions& options) {
+  Measured measured;
+  measured.side.system = to_string(scenario.level);
+  for (std::uint32_t i = 0; i < options.repeat; ++i) {
+    auto record = lab::play_simulated(scenario, {options.seed + i, {}, true});
+    if (!record) {
+      return tl::unexpected(std::move(record.error()));
+    }
+    if (auto added = add_run(std::move(*record), options, measured); !added) {
+      return tl::unexpected(std::move(added.error()));
+    }
+  }
+  return measured;
+}
+
+// The nodes are not traced, because that would add to the latencies.
 Result<Measured> measure(const lab::Scenario& scenario, const CompareOptions& options) {
   const auto folder = options.folder / to_string(scenario.level);
-  auto stage = ProcessStage::start(scenario, folder.string());
+  auto stage = ProcessStage::start(scenario, folder.string(), false);
   if (!stage) {
     return tl::unexpected(std::move(stage.error()));
   }
@@ -147,11 +188,10 @@ Result<Measured> measure(const lab::Scenario& scenario, const CompareOptions& op
     if (!before || !after) {
       return tl::unexpected(before ? after.error() : before.error());
     }
-    measured.cost.messages += after->messages - before->messages;
-    measured.cost.syncs += after->syncs - before->syncs;
-    lab::judge(lab::history_of(*record), options.budget, *record);
-    lab::add_play(*record, options.budget, measured.side);
-    take(*record, measured);
+    record->cost = {after->messages - before->messages, after->syncs - before->syncs};
+    if (auto added = add_run(std::move(*record), options, measured); !added) {
+      return tl::unexpected(std::move(added.error()));
+    }
   }
   (*stage)->stop();
   std::error_code ignored;
@@ -170,6 +210,7 @@ lab::LevelRow row_of(const Measured& measured) {
   row.p99_ms = times.p99_ms;
   row.messages = static_cast<double>(measured.cost.messages) / operations;
   row.fsyncs = static_cast<double>(measured.cost.syncs) / operations;
+  row.violations = measured.violations;
   return row;
 }
 
@@ -184,6 +225,17 @@ std::string indented(const std::string& lines) {
   return out;
 }
 
+std::string kept_lines(const std::vector<lab::LevelRow>& rows, const fs::path& folder) {
+  std::string lines;
+  for (const auto& row : rows) {
+    for (const auto& kept : row.violations) {
+      lines +=
+          fmt::format("  {} (seed {})\n", printable((folder / kept.folder).string()), kept.seed);
+    }
+  }
+  return lines.empty() ? lines : "history and report of each violation:\n" + lines;
+}
+
 std::string conditions_of(const lab::Scenario& scenario, const CompareOptions& options) {
   Duration most{};
   for (const auto& link : scenario.delays) {
@@ -191,9 +243,10 @@ std::string conditions_of(const lab::Scenario& scenario, const CompareOptions& o
   }
   const auto ms = std::chrono::duration<double>(most).count() * 1e3;
   return fmt::format(
-      "{}: {} nodes on one machine, {}, played {} time{}; messages and syncs of all "
+      "{}: {} nodes {}, {}, played {} time{}; messages and syncs of all "
       "nodes, heartbeats included",
       printable(scenario.name), scenario.nodes,
+      options.simulated ? "in simulated time" : "on one machine",
       most > Duration() ? fmt::format("messages between nodes take up to {:g} ms", ms)
                         : "no delay put on their links",
       options.repeat, options.repeat == 1 ? "" : "s");
@@ -212,7 +265,8 @@ int compare_levels(const lab::Scenario& scenario, const CompareOptions& options)
     if (options.delay > Duration()) {
       put_delay(options.delay, played);
     }
-    const auto measured = measure(played, options);
+    const auto measured =
+        options.simulated ? measure_simulated(played, options) : measure(played, options);
     if (!measured) {
       return complain(measured.error().code == ErrorCode::kConfig ? kBadInput : kFailed,
                       measured.error().detail);
@@ -228,13 +282,9 @@ int compare_levels(const lab::Scenario& scenario, const CompareOptions& options)
     sides.push_back(measured->side);
   }
   auto text = lab::comparison_table(rows, conditions);
-  text += fmt::format(
-      "a client's whole time, mean: {}\n"
-      "older systems published, on their machines: eventual 2 ms, sequential 50 ms, linearizable\n"
-      "4000 ms for a client of two requests (2024); sequential 12.3 s for two of ten (its "
-      "pauses)\n",
-      clients);
+  text += fmt::format("a client's whole time, mean: {}\n", clients);
   text += "what each level allowed:\n" + indented(lab::side_by_side(sides));
+  text += kept_lines(rows, options.folder);
   fmt::print("{}", text);
   for (const auto& [name, content] :
        {std::pair<const char*, std::string>{"comparison.txt", text},

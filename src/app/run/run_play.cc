@@ -189,12 +189,12 @@ int Runner::run_here() {
     const auto delay = std::chrono::duration<double, std::milli>(flags_.delay_ms);
     return compare_levels(
         scenario_, {folder_, seed_, scenario_.repeat, std::chrono::duration_cast<Duration>(delay),
-                    flags_.budget()});
+                    flags_.budget(), flags_.sim});
   }
   side_.system = "kvorum, " + to_string(scenario_.level);
   std::unique_ptr<ProcessStage> stage;
   if (!flags_.sim) {
-    auto started = ProcessStage::start(scenario_, (folder_ / "cluster").string());
+    auto started = ProcessStage::start(scenario_, (folder_ / "cluster").string(), true);
     if (!started) {
       return complain_of(started.error());
     }

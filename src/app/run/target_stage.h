@@ -38,6 +38,7 @@ class TargetStage final : public lab::Stage {
   Result<void> mend() override { return {}; }  // nobody restarts what was killed
   bool interrupted() override;
   const lab::Dialect& dialect() const override { return dialect_; }
+  const lab::RedisDialect* sampler() const override { return &dialect_; }
   std::string system() const override { return system_; }
   std::optional<NodeId> leader() override { return master_; }
   Result<void> put_links(const FaultCommand& command, const std::string& words) override;

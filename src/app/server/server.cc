@@ -25,6 +25,7 @@
 #include "app/server/joiner.h"
 #include "app/server/memory_share.h"
 #include "app/server/process_figures.h"
+#include "app/server/trace_file.h"
 #include "app/units.h"
 #include "app/verbs.h"
 #include "app/version.h"
@@ -58,6 +59,7 @@ struct ServerFlags {
   bool init = false;
   std::vector<std::uint32_t> without;
   bool faults = false;
+  std::string trace;
   JoinFlags join;
 };
 
@@ -214,6 +216,11 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
   const bool authenticates_peers =
       config.tls_required && (!config.tls.empty() || !config.peer_secret.empty());
   options.open_peer_port = options.peers_on_network && !authenticates_peers;
+  const auto trace = TraceFile::open(flags.trace, self.id, config.main);
+  if (!trace) {
+    return tl::unexpected(trace.error());
+  }
+  options.observer = *trace ? &(*trace)->observer() : nullptr;
   auto node = node::Node::open(options, **store, **server, net::Loop::now());
   if (!node) {
     return tl::unexpected(std::move(node.error()));
@@ -398,6 +405,7 @@ void add_server_verb(CLI::App& app, int& exit_code) {
   add_memory_budget(server, flags->memory_budget_bytes);
   add_io_threads_flag(server, flags->io_threads);
   server->add_flag("--faults", flags->faults, "Allow KV.FAULT");
+  server->add_option("--trace", flags->trace)->group("");  // for `kvorum run` alone
   for (std::size_t i = 0; i < kProtocolCount; ++i) {
     server
         ->add_option(kProtocols[i].flag, flags->more_ports[i],

@@ -1,0 +1,33 @@
+// Turns peer messages into the names, details and versions that a diagram shows.
+#pragma once
+
+#include <cstddef>
+#include <string>
+
+#include "dynamo/message.h"
+#include "model/forward.h"
+#include "raft/message.h"
+#include "trace/event.h"
+
+namespace kvorum::trace {
+
+inline constexpr std::size_t kMaxItems = 6;        // commands or keys of one message
+inline constexpr std::size_t kMaxTextBytes = 256;  // of a key or value
+
+// What a node last told one peer about one Raft group. A heartbeat that tells more is not idle.
+struct Announced {
+  Index commit;
+  std::uint64_t round = 0;
+  std::uint64_t confirmed_round = 0;
+};
+
+void describe(const raft::Message& message, Announced& announced, Event& event);
+void describe(const Forward& forward, Event& event);
+void describe(const dynamo::Message& message, Event& event);
+
+// Keeps both ends of a text that is longer than kMaxTextBytes.
+std::string clipped(ByteView text);
+Sibling sibling_of(const dynamo::Sibling& sibling);
+KeyState state_of(ByteView key, const dynamo::Row& row);
+
+}  // namespace kvorum::trace

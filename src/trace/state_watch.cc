@@ -1,0 +1,93 @@
+#include "trace/state_watch.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "trace/describe.h"
+
+namespace kvorum::trace {
+namespace {
+
+Event key_event(Kind kind, PartitionId partition, KeyState state) {
+  Event event;
+  event.kind = kind;
+  event.partition = partition;
+  event.states.push_back(std::move(state));
+  return event;
+}
+
+}  // namespace
+
+void StateWatch::append_changes(const node::Node& node, std::vector<Event>& out) {
+  append_conflicts(*node.leaderless(), out);
+  for (const auto id : partitions_) {
+    auto& known = known_[id];
+    States states;
+    if (const auto* machine = node.machine(id)) {
+      append_role(id, *node.group(id), known, out);
+      if (machine->is_locked() || machine->cold() > 0 || machine->size() > kMaxWatchedKeys ||
+          std::exchange(known.digest, machine->digest()) == machine->digest()) {
+        continue;
+      }
+      machine->each([&](ByteView key, ByteView value) {
+        states[Bytes(key)] = {
+            clipped(key), {{clipped(value), {}}}, {}, machine->version_of(key).index().value()};
+      });
+    } else if (const auto* table = node.leaderless()->table(id)) {
+      if (table->rows() > kMaxWatchedKeys ||
+          std::exchange(known.digest, table->digest()) == table->digest()) {
+        continue;
+      }
+      table->each({}, [&](const std::string& key, const dynamo::Row& row) {
+        states[key] = state_of(key, row);
+        return true;
+      });
+    }
+    append_values(id, std::move(states), known, out);
+  }
+}
+
+void StateWatch::append_role(PartitionId id, const raft::Raft& group, Known& known,
+                             std::vector<Event>& out) {
+  if (known.role == group.role() && known.term == group.term()) {
+    return;
+  }
+  known.role = group.role();
+  known.term = group.term();
+  auto& event = out.emplace_back();
+  event.kind = Kind::kRole;
+  event.partition = id;
+  event.term = known.term.value();
+  event.name = raft::to_string(known.role);
+}
+
+void StateWatch::append_values(PartitionId id, States states, Known& known,
+                               std::vector<Event>& out) {
+  for (const auto& [key, state] : known.states) {
+    if (!states.contains(key)) {
+      out.push_back(key_event(Kind::kValue, id, {state.key, {}, {}, 0}));
+    }
+  }
+  for (const auto& [key, state] : states) {
+    if (const auto old = known.states.find(key);
+        old == known.states.end() || old->second != state) {
+      out.push_back(key_event(Kind::kValue, id, state));
+    }
+  }
+  known.states = std::move(states);
+}
+
+void StateWatch::append_conflicts(const dynamo::Core& core, std::vector<Event>& out) {
+  const auto& ledger = core.ledger();
+  const auto count = core.stats().conflicts;
+  const auto fresh = std::min<std::size_t>(count - conflicts_.value_or(count), ledger.size());
+  conflicts_ = count;
+  for (auto i = ledger.size() - fresh; i < ledger.size(); ++i) {
+    const auto& loss = ledger[i];
+    out.push_back(key_event(
+        Kind::kConflict, loss.partition,
+        {clipped(loss.key), {{std::nullopt, loss.winner}, sibling_of(loss.lost)}, {}, 0}));
+  }
+}
+
+}  // namespace kvorum::trace

@@ -1,0 +1,47 @@
+// Finds what one event-loop iteration has changed in a node: roles, values and conflicts.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "model/partitions.h"
+#include "node/node.h"
+#include "trace/event.h"
+
+namespace kvorum::trace {
+
+// The values of a partition are followed while it has at most this many keys.
+inline constexpr std::size_t kMaxWatchedKeys = 64;
+
+class StateWatch {
+ public:
+  explicit StateWatch(PartitionRange partitions) : partitions_(partitions) {}
+
+  // Appends events without node and time. The first call reports the whole state.
+  void append_changes(const node::Node& node, std::vector<Event>& out);
+
+ private:
+  using States = std::map<std::string, KeyState>;
+
+  struct Known {
+    raft::Role role = raft::Role::kFollower;
+    Term term;
+    std::uint64_t digest = 0;
+    States states;
+  };
+
+  static void append_role(PartitionId id, const raft::Raft& group, Known& known,
+                          std::vector<Event>& out);
+  static void append_values(PartitionId id, States states, Known& known, std::vector<Event>& out);
+  void append_conflicts(const dynamo::Core& core, std::vector<Event>& out);
+
+  PartitionRange partitions_;
+  std::map<PartitionId, Known> known_;
+  std::optional<std::uint64_t> conflicts_;  // counted by the node at the last call
+};
+
+}  // namespace kvorum::trace

@@ -1,0 +1,147 @@
+"""The message diagram of `kvorum run`: its events, and the page in Chromium."""
+
+import json
+import os
+import re
+import shutil
+import tempfile
+import unittest
+
+from selenium import webdriver
+from selenium.webdriver.chrome.service import Service
+from selenium.webdriver.common.by import By
+from selenium.webdriver.support.ui import Select
+
+from harness import run
+
+SCENARIOS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "scenarios")
+BOTH = ((), ("--sim",))
+
+
+def put(key, value):
+    return {"type": "put", "key": key, "value": value}
+
+
+class Report(unittest.TestCase):
+    def setUp(self):
+        self.dir = tempfile.mkdtemp(prefix="kvorum-diagram-")
+        self.addCleanup(shutil.rmtree, self.dir, ignore_errors=True)
+        self.page = os.path.join(self.dir, "out", "report.html")
+
+    def play(self, scenario, *flags):
+        """Runs an included scenario or the given content, and returns the diagram's rows."""
+        if isinstance(scenario, str):
+            path = os.path.join(SCENARIOS, f"{scenario}.json")
+        else:
+            path = os.path.join(self.dir, "scenario.json")
+            with open(path, "w", encoding="utf-8") as file:
+                json.dump(scenario, file)
+        run("run", path, "--quiet", "--out", os.path.dirname(self.page), *flags)
+        with open(self.page, encoding="utf-8") as file:
+            data = re.search('id="data">(.*?)</script>', file.read(), re.DOTALL)[1]
+        return json.loads(data)["diagram"]["rows"]
+
+
+class Events(Report):
+    def test_a_node_has_applied_a_write_before_it_acknowledges_it(self):
+        requests = [put("x", i) for i in range(1, 31)]
+        for level in ("linearizable", "quorum"):
+            for flags in BOTH:
+                with self.subTest(level=level, flags=flags):
+                    rows = self.play({"level": level, "repeat": 2, "initial": {"x": 0},
+                                      "clients": [{"node": 2, "requests": requests}]}, *flags)
+                    held, acknowledged = {}, []
+                    for row in rows:
+                        if row["type"] == "value":
+                            held[row["node"]] = row["states"][0]["siblings"][0]["value"]
+                        elif row["type"] == "request" and not acknowledged:
+                            self.assertEqual(held, {1: "0", 2: "0", 3: "0"})
+                        elif row["type"] == "reply":
+                            acknowledged.append(held[2])
+                    self.assertEqual(acknowledged, [str(i) for i in range(1, 31)])
+
+    def test_a_killed_leader_keeps_its_events_and_the_election_follows(self):
+        rows = self.play({"until_quiet": True, "clients": [{"requests": [
+            put("x", 1), {"type": "fault", "do": "kill", "node": "leader"}, put("x", 2),
+            put("x", 3)]}]})
+        at, killed = next((i, row["node"]) for i, row in enumerate(rows) if row["type"] == "fault")
+
+        def sent(some, delivery):
+            return {(row["node"], row["name"]) for row in some if row.get("delivery") == delivery}
+        self.assertIn((killed, "AppendEntries"), sent(rows[:at], "delivered"))
+        self.assertLessEqual({"RequestVote", "Vote granted"},
+                             {name for _, name in sent(rows[at:], "delivered")})
+        self.assertIn("RequestVote", {name for _, name in sent(rows[at:], "link down")})
+        self.assertEqual([row["node"] for row in rows if row["type"] == "restart"], [killed])
+
+    def test_a_dropped_write_is_repaired_by_a_read(self):
+        for flags in BOTH:
+            with self.subTest(flags=flags):
+                rows = self.play("read-repair", *flags)
+                to_stale = [(row["name"], row["delivery"]) for row in rows
+                            if row.get("to") == 3 and row.get("states")]
+                self.assertIn(("Replicate", "dropped"), to_stale)
+                if flags:  # in real time, anti-entropy may come first
+                    self.assertIn(("Read repair", "delivered"), to_stale)
+
+
+class Page(Report):
+    @classmethod
+    def setUpClass(cls):
+        options = webdriver.ChromeOptions()
+        options.binary_location = shutil.which("chromium")
+        for word in ("--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage"):
+            options.add_argument(word)
+        options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
+        cls.driver = webdriver.Chrome(service=Service(shutil.which("chromedriver")),
+                                      options=options)
+        cls.addClassCleanup(cls.driver.quit)
+
+    def tearDown(self):
+        self.assertEqual(self.driver.get_log("browser"), [])
+
+    def open(self, scenario, width=1200):
+        self.play(scenario, "--sim", "--seed", 1, "--repeat", 1)
+        self.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", {
+            "width": width, "height": 800, "deviceScaleFactor": 1, "mobile": False})
+        self.driver.get(f"file://{self.page}")
+
+    def find(self, selector):
+        return self.driver.find_element(By.CSS_SELECTOR, selector)
+
+    def text(self, selector="#events"):
+        return " ".join(self.find(selector).get_attribute("innerText").split())
+
+    def test_the_vector_clock_lesson_shows_its_clocks_on_a_phone(self):
+        self.open("vector-clock-conflict", width=360)
+        self.assertRegex(self.text(), r"Conflict k = a \[(n2:\d+)\] wins over concurrent "
+                                      r"k = b \[(n1:\d+)\] node \d applies k = a \[\2, \1\]")
+        self.assertLessEqual(self.driver.execute_script("return document.body.scrollWidth"), 360)
+
+    def test_filters(self):
+        self.open({"clients": [{"requests": [
+            put("a", "<b>1</b>"), {"type": "sleep", "ms": 200},
+            {"type": "fault", "do": "cut 3 * oneway"}, put("b", 2)]}]})
+        self.assertIn("a = <b>1</b>", self.text())
+        self.assertNotIn("Heartbeat", self.text())
+        self.find("#topic-background").click()
+        self.assertIn("Heartbeat", self.text())
+        Select(self.find("#only-key")).select_by_visible_text("b")
+        self.assertIn("Ack", self.text())
+        self.assertNotRegex(self.text(), "a =|Heartbeat")
+        self.find("#only-lost").click()
+        self.assertEqual(set(re.findall(r"(\d)→", self.text())), {"3"})
+        Select(self.find("#only-node")).select_by_visible_text("node 2")
+        self.assertNotIn("3→1", self.text())
+
+    def test_a_long_run_has_pages_and_the_timeline_leads_to_a_request(self):
+        self.open({"clients": [{"requests": [put("x", i) for i in range(100)]}]})
+        self.assertIn("1–400 of", self.text(".pager"))
+        self.find("[data-turn='1']").click()
+        self.assertIn("401–800 of", self.text(".pager"))
+        self.find("#view").send_keys(webdriver.Keys.END, "m")
+        self.assertIn("put x = 99", self.text("#events .marked"))
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)

@@ -1,0 +1,147 @@
+"""Each scenario in scenarios/ fails when the mechanism that it teaches is taken out.
+
+A mechanism is taken out by a setting in the scenario, or by a mutant (src/base/mutants.def). The
+mutants need the program of the `mutants` build; `./dev mutants` runs this file with it.
+"""
+
+import glob
+import json
+import os
+import re
+import tempfile
+import unittest
+
+from harness import run
+
+SCENARIOS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "scenarios")
+SEEDS = (1, 1001, 2001)
+DIVERGED = "the replicas did not become equal"
+
+
+def level(name):
+    """Changes the keyspace's level and keeps the expectations, unlike --level."""
+    def change(scenario):
+        scenario["level"] = name
+        if name in ("linearizable", "sequential"):
+            scenario.pop("n", None)
+        for client in scenario.get("clients", []):
+            for request in client["requests"]:
+                request.pop("level", None)
+    return change
+
+
+def client_level(number, name):
+    def change(scenario):
+        client = scenario["clients"][number]
+        client["level"] = name
+        for request in client["requests"]:
+            request.pop("level", None)
+    return change
+
+
+def without_counters(change):
+    """A leaderless keyspace has no INCR."""
+    def changed(scenario):
+        change(scenario)
+        for client in scenario["clients"]:
+            for request in client["requests"]:
+                if request["type"] == "incr":
+                    request.update(type="put", value=1)
+    return changed
+
+
+def read_other_key(scenario):
+    for request in scenario["clients"][0]["requests"]:
+        if request["type"] == "get":
+            request["key"] = "unrelated"
+    del scenario["expect"]["never"][0]
+
+
+# Scenario, mechanism, the setting or mutant that takes it out, and the failure that must follow.
+REMOVALS = (
+    ("linearizable", "ReadIndex", level("sequential"), "NO   linearizable holds"),
+    ("mutual-reads", "consensus", level("eventual"), "NO   never client 0 read b = 0"),
+    ("leader-killed", "elections", "no-failover", "NO   once: client 0 read service = resumed"),
+    ("leader-killed", "majority commit", "commit-alone", "NO   linearizable holds"),
+    ("no-split-brain", "quorums", level("one"), "NO   linearizable holds"),
+    ("no-split-brain", "ReadIndex", level("sequential"), "NO   never client 0 read x = before"),
+    ("failover-keeps-acknowledged-writes", "synchronous replication",
+     without_counters(level("one")), "NO   linearizable holds"),
+    ("failover-keeps-acknowledged-writes", "majority commit", "commit-alone",
+     "NO   linearizable holds"),
+    ("sequential-not-linearizable", "local reads", level("linearizable"),
+     "NO   linearizable is violated"),
+    ("store-buffering", "one order of writes", level("eventual"),
+     "NO   never client 0 read b = 0"),
+    ("two-writers-two-readers", "one order of writes", level("eventual"), "NO   sequential holds"),
+    ("causal-not-sequential", "local writes", level("sequential"), "NO   sequential is violated"),
+    ("question-and-answer", "causal reads", level("one"), "NO   never client 2 read answer"),
+    ("question-and-answer", "dependencies", "forget-causes", "NO   never client 2 read answer"),
+    ("session-moves", "sessions", client_level(0, "one"), "NO   never client 0 read x = old"),
+    ("session-moves", "session tokens", "forget-session", "NO   never client 0 read x = old"),
+    ("eventual", "conflict resolution", "first-stays", DIVERGED),
+    ("stale-read-under-partition", "local reads", client_level(1, "quorum"),
+     "NO   once: client 1 read x = old"),
+    ("stale-read-under-partition", "quorum reads", client_level(2, "one"),
+     "NO   never client 2 read x = old"),
+    ("quorum-intersection", "W + R > N", level("w=2,r=1"), "NO   never client 1 read x = old"),
+    ("quorum-intersection", "read quorum", "read-few", "NO   never client 1 read x = old"),
+    ("read-repair", "the repairing read", read_other_key, "NO   never client 1 read x = old"),
+    ("read-repair", "read repair", "no-read-repair", "NO   never client 1 read x = old"),
+    ("four-writers", "conflict resolution", "first-stays", DIVERGED),
+    ("vector-clock-conflict", "conflict detection", "hide-losers", "NO   a conflict on k"),
+    ("vector-clock-conflict", "causal order", "keep-seen", "NO   no conflict on fruit"),
+    ("vector-clock-conflict", "conflict resolution", "first-stays", DIVERGED),
+    ("deleted-key-stays-deleted", "tombstones", "undelete", "NO   in the end k = absent"),
+)
+# These show what a level costs.
+WITHOUT_MECHANISM = {"three-writers-eventual", "three-writers-sequential",
+                     "three-writers-linearizable"}
+
+
+class Lessons(unittest.TestCase):
+    def play(self, name, seed, removal=None):
+        """The exit code and the output of a simulated run."""
+        with open(os.path.join(SCENARIOS, f"{name}.json"), encoding="utf-8") as file:
+            scenario = json.load(file)
+        if callable(removal):
+            removal(scenario)
+        mutant = ("--mutant", removal) if isinstance(removal, str) else ()
+        with tempfile.TemporaryDirectory(prefix="kvorum-lesson-") as folder:
+            path = os.path.join(folder, "lesson.json")
+            with open(path, "w", encoding="utf-8") as file:
+                json.dump(scenario, file)
+            done = run(*mutant, "run", path, "--sim", "--seed", seed, "--quiet",
+                       "--out", os.path.join(folder, "out"), check=False)
+        return done.returncode, done.stdout + done.stderr
+
+    def check_failures(self, removals):
+        for name, mechanism, removal, failure in removals:
+            for seed in SEEDS:
+                with self.subTest(scenario=name, without=mechanism, seed=seed):
+                    code, output = self.play(name, seed, removal)
+                    self.assertRegex(output, re.escape(failure))
+                    self.assertEqual(code, 1, output)
+
+    def test_every_scenario_is_listed(self):
+        names = {os.path.basename(path)[:-len(".json")] for path in glob.glob(f"{SCENARIOS}/*")}
+        self.assertEqual(names, {name for name, *_ in REMOVALS} | WITHOUT_MECHANISM)
+
+    def test_each_passes_with_its_mechanism(self):
+        for name in sorted({name for name, *_ in REMOVALS}):
+            for seed in SEEDS:
+                with self.subTest(scenario=name, seed=seed):
+                    code, output = self.play(name, seed)
+                    self.assertEqual(code, 0, output)
+
+    def test_each_fails_when_a_setting_takes_its_mechanism_out(self):
+        self.check_failures(row for row in REMOVALS if callable(row[2]))
+
+    def test_each_fails_when_a_mutant_takes_its_mechanism_out(self):
+        if run("--mutants", check=False).returncode != 0:
+            self.skipTest("needs the mutants build")
+        self.check_failures(row for row in REMOVALS if not callable(row[2]))
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
