@@ -5,7 +5,7 @@ const TOPICS = {
   ack: "acknowledgements", read: "reads", repair: "repair", value: "values",
   background: "heartbeats and background",
 };
-const LATE_NS = 5e6;  // a message that takes longer gets a line of text where it arrives
+const LATE_NS = 10e6;  // a message that takes longer gets a line of text where it arrives
 const FATES = {
   dropped: "dropped", "link down": "dropped: the link is down", pending: "not delivered",
 };

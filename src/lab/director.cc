@@ -114,11 +114,14 @@ Result<NodeId> Director::find_leader() {
 
 Result<void> Director::act_on_links(Recorder& recorder, const std::string& words) {
   recorder.add(EventKind::kFault, -1, NodeId(), words);
+  const auto asked_ns = recorder.now_ns();
   const auto command = put_links(words);
   if (!command) {
     return tl::unexpected(command.error());
   }
-  faults_.links(*command, words, recorder.now_ns());
+  // A span covers only the time in which the fault is certainly in effect.
+  const bool begins = command->verb == FaultCommand::Verb::kRule;
+  faults_.links(*command, words, begins ? recorder.now_ns() : asked_ns);
   return {};
 }
 

@@ -122,6 +122,7 @@ class Scenarios(Run):
             with self.subTest(expect=expect):
                 done = self.play({**base, "expect": expect}, code=1)
                 self.assertIn(line, done.stdout.splitlines())
+                self.assertIn(line, read(self.out, "verdict.txt").splitlines())
         self.play({**base, "expect": {"final": {"a": 1}}})
 
     def test_repetitions_and_their_seed(self):

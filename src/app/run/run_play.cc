@@ -145,6 +145,18 @@ Result<void> Runner::leave_orders(const ProcessStage& stage) {
   return orders ? Result<void>() : tl::unexpected(orders.error());
 }
 
+// `once` is about all repetitions, so no single record has it.
+Result<void> Runner::write_results() {
+  auto& expected = kept_->expected;
+  const auto own = expected.size();
+  for (std::size_t i = 0; i < seen_.size(); ++i) {
+    expected.push_back({"once: " + lab::describe(scenario_.expect.once[i]), seen_[i], false, ""});
+  }
+  auto written = write_folder(folder_, *kept_);
+  expected.resize(own);
+  return written;
+}
+
 int Runner::conclude() {
   concluded_ = true;
   fmt::print("{}", verdict_text(folder_, *kept_));
@@ -206,7 +218,7 @@ int Runner::run_here() {
   if (stage) {
     stage->stop();
   }
-  if (const auto left = write_folder(folder_, *kept_); !left) {
+  if (const auto left = write_results(); !left) {
     return complain_of(left.error());
   }
   if (stage) {
@@ -234,7 +246,7 @@ int Runner::run_on_target(const Target& target) {
   if (const auto played = play_all(stage->get()); !played) {
     return complain_of(played.error());
   }
-  if (const auto written = write_folder(folder_, *kept_); !written) {
+  if (const auto written = write_results(); !written) {
     return complain_of(written.error());
   }
   return conclude();

@@ -65,6 +65,7 @@ class Runner {
   void take(lab::RunRecord record);
   void show_progress(std::uint32_t played) const;
   Result<void> leave_orders(const ProcessStage& stage);
+  Result<void> write_results();
   int conclude();
 
   const RunFlags& flags_;
