@@ -128,6 +128,15 @@ Context Core::cover(PartitionId partition) const {
   const Partition* found = impl_->partitions.find(partition);
   return found != nullptr && found->mine ? found->cover() : Context();
 }
+std::uint64_t Core::cover_of(PartitionId partition, ReplicaId origin) const {
+  const Partition* found = impl_->partitions.find(partition);
+  return found != nullptr && found->mine ? found->cover_of(origin) : 0;
+}
+std::uint64_t Core::last_counter(PartitionId partition) const {
+  const Partition* found = impl_->partitions.find(partition);
+  return std::max(impl_->self.clock.earlier(), found != nullptr ? found->last_counter : 0);
+}
+PartitionId Core::last_written() const { return impl_->self.last_written; }
 const Table* Core::table(PartitionId partition) const {
   const Partition* found = impl_->partitions.find(partition);
   return found != nullptr && found->mine ? &found->table : nullptr;

@@ -324,6 +324,11 @@ class Core {
   std::uint64_t copied(PartitionId partition) const;
   bool refilled(PartitionId partition) const;
   Context cover(PartitionId partition) const;
+  std::uint64_t cover_of(PartitionId partition, ReplicaId origin) const;  // one entry of it
+  // A replica whose cover of this node reaches this counter has every write that this node has
+  // coordinated in the partition.
+  std::uint64_t last_counter(PartitionId partition) const;
+  PartitionId last_written() const;  // the partition of the last such write; 0: none
   // Rows of this replica, tombstones included, cold ones without their values. Deterministic order.
   void each(PartitionId partition,
             const std::function<bool(ByteView key, const Row& row)>& visit) const;

@@ -179,6 +179,7 @@ struct Partition {
   Context limit;    // tombstones that it covers may go
   Context dropped;  // what the writers of those that went had seen (causal.cc)
   Context seen;     // without a gap, as rounds have shown; others' links may show more
+  std::uint64_t last_counter = 0;  // of the last write that this node coordinated here
   std::optional<Stage> stage;
   std::map<NodeId, Context> heard;  // what another replica knows, in its present incarnation
   std::map<NodeId, Pair> pairs;

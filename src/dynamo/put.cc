@@ -221,6 +221,8 @@ std::optional<Error> Writes::apply(Partition& partition, const WriteRequest& req
   fresh.tag = request.tag;
   result.dot = fresh.dot;
   partition.known.add(fresh.dot);
+  partition.last_counter = fresh.dot.counter;
+  self_.last_written = partition.config.id;
   put(row, std::move(fresh), seen);
   if (partition.config.causal && request.since && !KVORUM_MUTANT(kForgetCauses)) {
     row.context.merge(*request.since);

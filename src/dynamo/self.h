@@ -48,6 +48,7 @@ struct Self {
   std::vector<std::string> log;  // of this turn
   std::deque<Loss> ledger;
   Stats stats;
+  PartitionId last_written;          // Core::last_written()
   std::vector<NodeId> retired;       // Core::retire()
   Row merged;                        // scratch: what a write or another replica's row makes of ours
   Instant scan_at = Instant::max();  // the first partition's

@@ -100,6 +100,7 @@ enum class Op : std::uint8_t {
   kBackup = 108,         // only between nodes (node/backup/messages.h)
   kMembers = 109,        // only between nodes (node/members/messages.h)
   kKeysRead = 110,       // args key hashes; only between nodes (node/eviction/access_tracker.h)
+  kStaleness = 111,      // only between nodes, with its own encoding (node/staleness/probe.h)
 };
 
 enum class RestorePolicy : std::uint8_t { kAppend = 1, kReplace, kFlush };  // of FUNCTION RESTORE

@@ -58,6 +58,9 @@ kvorum_library(node
           eviction/access_table.cc eviction/access_tracker.cc eviction/evictor.cc
           eviction/memory_limit.cc eviction/module.cc eviction/policy.cc
           dispatch/client_pause.cc dispatch/command_feed.cc stats/command_stats.cc
+          staleness/lag_tracker.cc staleness/meter.cc staleness/module.cc staleness/peer_clock.cc
+          staleness/probe.cc staleness/replica_layout.cc staleness/visibility_window.cc
+          stats/topology.cc
   DEPS base model access raft dynamo rdb kv store
   TESTS auth/auth_module_test.cc auth/cluster_password_test.cc auth/login_log_test.cc
         auth/user_directory_test.cc
@@ -73,6 +76,7 @@ kvorum_library(node
         query/query_server_test.cc
         resources/budgets_test.cc
         session/pipeline_test.cc session/test_connections.cc
+        staleness/meter_test.cc tests/staleness_test.cc
         stats/stats_module_test.cc
         tests/ask_test.cc tests/bounded_test.cc tests/calls_test.cc tests/clients_test.cc
         tests/clock_test.cc tests/cluster_test.cc tests/cold_pipeline_test.cc

@@ -52,8 +52,10 @@ Replica::Replica(Options options, Connections& connections, Now now)
       eviction_({runtime_, partitions_, cluster_, ordered_}),
       dispatch_({runtime_, sessions_, pipeline_, handlers_, disk_, partitions_, cluster_, auth_,
                  ordered_, blocking_, leaderless_, query_, pubsub_, eviction_}),
+      staleness_({runtime_, partitions_, cluster_, leaderless_.replica}),
       stats_({runtime_, sessions_, handlers_, disk_, memory_, partitions_, statistics_, cluster_,
-              auth_, ordered_, leaderless_, members_, dispatch_, pubsub_, eviction_}),
+              auth_, ordered_, leaderless_, members_, dispatch_, pubsub_, eviction_,
+              staleness_.meter()}),
       failover_({runtime_, sessions_, pipeline_, handlers_, partitions_, cluster_, auth_.authorizer,
                  dispatch_, stats_.readiness}) {
   options_.kv.translate = auth_.authorizer.script_translator();
@@ -249,7 +251,7 @@ void Replica::step(const Query& query, Now now) {
   runtime_.set_now(now);
   if (!blocking_.scheduler.on_query(query) && !failover_.on_query(query) &&
       !pubsub_.relay.on_query(query) && !backup_.on_query(query) &&
-      !eviction_.access.on_query(query)) {
+      !eviction_.access.on_query(query) && !staleness_.meter().on_query(query)) {
     drains_all_ = true;
     if (!members_.on_query(query)) {
       query_.server.on_query(query);
@@ -352,6 +354,7 @@ void Replica::drain(Output& out, Now now) {
     more = run_round(out, batch, round == 0);
   }
   drains_all_ = false;
+  staleness_.drain();
   ordered_.lifecycle.persist(batch);
   cluster_.bootstrap.vouch(out);
   cluster_.bootstrap.persist(batch);
@@ -369,7 +372,7 @@ void Replica::drain(Output& out, Now now) {
     out.wake_at = std::min(out.wake_at, partition->wake_at());
   }
   out.wake_at = std::min({out.wake_at, blocking_.wake_at(), failover_.wake_at(), backup_.wake_at(),
-                          dispatch_.pause.wake_at()});
+                          dispatch_.pause.wake_at(), staleness_.meter().wake_at()});
   memory_.drain(out);
   cluster_.faults.drain(out, now);
   members_.command.drain(out);
@@ -420,6 +423,7 @@ bool Replica::run_round(Output& out, store::Batch& batch, bool first) {
     if ((first && (drains_all_ || partition->is_active(runtime_.now().mono))) ||
         partition->needs_drain()) {
       partition->drain(out, batch, runtime_.now());
+      staleness_.meter().observe(id);
     }
   }
   if (partitions_.take_metadata_repair()) {

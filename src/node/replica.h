@@ -35,6 +35,7 @@
 #include "node/session/handlers.h"
 #include "node/session/pipeline.h"
 #include "node/session/sessions.h"
+#include "node/staleness/module.h"
 #include "node/stats/module.h"
 #include "node/stats/statistics.h"
 #include "raft/message.h"
@@ -116,6 +117,7 @@ class Replica final : public Node {
   MembersModule members_;
   EvictionModule eviction_;
   DispatchModule dispatch_;
+  StalenessModule staleness_;
   StatsModule stats_;
   FailoverModule failover_;
   // Idle partitions are skipped unless an input may concern any of them, as each tick does.

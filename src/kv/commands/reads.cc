@@ -124,6 +124,7 @@ Arity arity(Op op) {
     case Op::kBackup:
     case Op::kMembers:
     case Op::kKeysRead:
+    case Op::kStaleness:
     case Op::kLead:
     case Op::kHear:
     case Op::kWaitUpdate:

@@ -32,6 +32,7 @@ std::string Info::text(Args sections) const {
   struct Section {
     ByteView name;
     void (Info::*add)(const Sample& sample, std::string& text) const;
+    bool is_default = true;
   };
   static constexpr Section kSections[] = {
       {"Server", &Info::add_server},
@@ -42,22 +43,23 @@ std::string Info::text(Args sections) const {
       {"Replication", &Info::add_replication},
       {"CPU", &Info::add_cpu},
       {"Modules", &Info::add_modules},
-      {"Commandstats", &Info::add_commands},
+      {"Commandstats", &Info::add_commands, false},
       {"Errorstats", &Info::add_errors},
       {"Cluster", &Info::add_cluster},
       {"Keyspace", &Info::add_keyspaces},
       {"Kvorum", &Info::add_node},
+      {"Topology", &Info::add_topology, false},
+      {"Staleness", &Info::add_staleness, false},
   };
   const Sample sample{
       deps_.runtime.options().process ? deps_.runtime.options().process() : ProcessFigures(),
       deps_.sessions.connections().figures()};
   std::string text;
   for (const auto& section : kSections) {
-    const bool is_default = section.add != &Info::add_commands;
-    const bool wanted = (sections.empty() && is_default) ||
+    const bool wanted = (sections.empty() && section.is_default) ||
                         std::any_of(sections.begin(), sections.end(), [&](ByteView word) {
                           return same_word(word, "ALL") ||
-                                 (is_default && same_word(word, "DEFAULT")) ||
+                                 (section.is_default && same_word(word, "DEFAULT")) ||
                                  same_word(word, "EVERYTHING") || same_word(word, section.name);
                         });
     if (wanted && (section.add != &Info::add_cpu || deps_.runtime.options().process)) {

@@ -23,6 +23,7 @@
 #include "node/session/sessions.h"
 #include "node/stats/readiness.h"
 #include "node/stats/statistics.h"
+#include "node/stats/topology.h"
 
 namespace kvorum::node {
 
@@ -45,6 +46,8 @@ class Info {
     const Readiness& readiness;
     const PubSubModule& pubsub;
     EvictionModule& eviction;
+    const Topology& topology;
+    const StalenessMeter& staleness;
   };
 
   explicit Info(const Deps& deps) : deps_(deps) {}
@@ -74,6 +77,8 @@ class Info {
   // Tombstones are no keys; what has expired is one until it is forgotten.
   void add_keyspaces(const Sample&, std::string& text) const;
   void add_node(const Sample& sample, std::string& text) const;
+  void add_topology(const Sample&, std::string& text) const { text += deps_.topology.info(); }
+  void add_staleness(const Sample&, std::string& text) const { text += deps_.staleness.info(); }
   bool is_voter() const;
   std::uint64_t expired_keys() const;
 

@@ -30,6 +30,8 @@ class Latency {
 
   // "100=5,250=9,...,inf=10,sum=3010": answers within so many microseconds, and the sum of all.
   std::string text() const;
+  using Buckets = std::array<std::uint64_t, kBounds.size() + 1>;
+  const Buckets& buckets() const { return buckets_; }
 
  private:
   struct Group {
@@ -38,7 +40,7 @@ class Latency {
   };
 
   std::vector<Group> open_;  // answered in this turn
-  std::array<std::uint64_t, kBounds.size() + 1> buckets_{};
+  Buckets buckets_{};
   Duration sum_{};
 };
 

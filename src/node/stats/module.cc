@@ -13,16 +13,20 @@ namespace kvorum::node {
 StatsModule::StatsModule(const Deps& deps)
     : readiness({deps.runtime, deps.disk, deps.cluster.membership, deps.cluster.metadata,
                  deps.auth.users, deps.partitions, deps.leaderless.fencing, deps.dispatch.levels}),
+      topology({deps.runtime, deps.disk, deps.memory, deps.cluster, deps.partitions,
+                deps.ordered.voter_recovery, deps.leaderless, deps.staleness, deps.statistics,
+                readiness}),
       info({deps.runtime, deps.sessions, deps.memory, deps.cluster.membership,
             deps.cluster.metadata, deps.cluster.clock, deps.auth.users, deps.auth.quotas,
             deps.auth.logins, deps.partitions, deps.ordered.voter_recovery, deps.leaderless.replica,
-            deps.statistics, readiness, deps.pubsub, deps.eviction}),
+            deps.statistics, readiness, deps.pubsub, deps.eviction, topology, deps.staleness}),
       status({deps.runtime, deps.disk, deps.memory, deps.cluster.membership, deps.cluster.metadata,
               deps.cluster.clock, deps.cluster.health, deps.cluster.version, deps.auth.users,
               deps.partitions, deps.ordered.voter_recovery, deps.leaderless.replica,
               deps.leaderless.fencing, deps.members.command}),
       config(deps.runtime, deps.sessions, deps.cluster.metadata, deps.statistics,
              deps.cluster.settings) {
+  deps.staleness.summarize_with([this] { return topology.summarize(); });
   auto& handlers = deps.handlers;
   handlers.on_reply(Handler::kInfo, [this](Session&, Args args, ReplyWriter& reply) {
     reply.bulk(info.text(args.subspan(1)));

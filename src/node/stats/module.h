@@ -19,6 +19,7 @@
 #include "node/stats/readiness.h"
 #include "node/stats/statistics.h"
 #include "node/stats/status.h"
+#include "node/stats/topology.h"
 
 namespace kvorum::node {
 
@@ -39,12 +40,14 @@ struct StatsModule {
     DispatchModule& dispatch;
     PubSubModule& pubsub;
     EvictionModule& eviction;
+    StalenessMeter& staleness;
   };
 
   explicit StatsModule(const Deps& deps);
   StatsModule(const StatsModule&) = delete;  // its parts refer to one another
 
   Readiness readiness;
+  Topology topology;
   Info info;
   Status status;
   ConfigCommand config;

@@ -3,6 +3,7 @@
 
 #include "node/commands/command_table.h"
 #include "node/dispatch/test_dispatch.h"
+#include "node/staleness/module.h"
 #include "node/stats/module.h"
 
 namespace kvorum::node::stats_module_test {
@@ -33,8 +34,10 @@ TEST_F(StatisticsTest, CountsHitsAndMeasuresUntilEndOfIteration) {
 struct StatsModuleTest : DispatchFixture {
   Statistics statistics{runtime, sessions};
   MembersModule members{{runtime, handlers, partitions, cluster, leaderless}};
+  StalenessModule staleness{{runtime, partitions, cluster, leaderless.replica}};
   StatsModule stats{{runtime, sessions, handlers, disk, memory, partitions, statistics, cluster,
-                     auth, ordered, leaderless, members, dispatch, pubsub, eviction}};
+                     auth, ordered, leaderless, members, dispatch, pubsub, eviction,
+                     staleness.meter()}};
 };
 
 TEST_F(StatsModuleTest, ReadinessDependsOnLevelAndDiskSpace) {

@@ -1,0 +1,74 @@
+// Measures the staleness of this node's replicas: how long after a source had made a mark the
+// replica had all writes up to it.
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "node/runtime.h"
+#include "node/staleness/probe.h"
+#include "node/staleness/replica_layout.h"
+#include "node/staleness/visibility_window.h"
+#include "node/staleness/write_positions.h"
+
+namespace kvorum::node {
+
+// Between the marks and reports that a node sends regardless of writes.
+inline constexpr Duration kProbeInterval = 250ms;
+// A measurement is trusted for this long. Then the staleness is the age of the last one.
+inline constexpr Duration kProbeOverdue = 3 * kProbeInterval;
+
+class LagTracker {
+ public:
+  static constexpr std::size_t kMaxWaitingMarks = 16;  // of one partition and source
+  static constexpr std::size_t kMaxChecksPerPoll = 16;
+
+  LagTracker(const Runtime& runtime, const WritePositions& positions)
+      : runtime_(runtime), positions_(positions) {}
+
+  void configure(const ReplicaLayout& layout);
+  // `made` is on this node's clock.
+  void on_mark(const WriteMark& mark, ReplicaId source, Instant made);
+  // Checks whether the writes of waiting marks have become visible.
+  void poll();
+  // For each keyspace and source, the worst of its partitions.
+  std::vector<StalenessReading> readings() const;
+
+ private:
+  using StreamId = std::pair<PartitionId, NodeId>;  // the source as in StalenessReading
+  using SeriesId = std::pair<KeyspaceId, NodeId>;
+
+  struct Waiting {
+    WriteMark mark;
+    ReplicaId source;
+    Instant made;
+    Instant arrived;
+  };
+  // The writes of one source to one partition.
+  struct Stream {
+    SeriesId series;
+    Instant heard;  // when the last mark arrived
+    // The newest mark whose writes are visible. Until there is one, both are when tracking began.
+    Instant confirmed_made;
+    Instant confirmed_arrived;
+    Duration delay = Duration::max();  // until its writes were visible; max: there is none
+    std::vector<Waiting> waiting = {};
+  };
+
+  // Confirms the first `count` waiting marks.
+  void confirm(Stream& stream, std::size_t count);
+  void confirm_visible(Stream& stream);
+  StalenessReading read(const Stream& stream) const;
+
+  const Runtime& runtime_;
+  const WritePositions& positions_;
+  std::map<StreamId, Stream> streams_;
+  std::set<StreamId> unconfirmed_;  // streams with waiting marks
+  StreamId polled_;                 // where the last poll() stopped
+  std::map<SeriesId, VisibilityWindow> windows_;
+};
+
+}  // namespace kvorum::node

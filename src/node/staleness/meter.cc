@@ -1,0 +1,197 @@
+#include "node/staleness/meter.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+
+namespace kvorum::node {
+namespace {
+
+const char* state_name(StalenessReading::State state) {
+  constexpr const char* kNames[] = {"current", "behind", "silent", "unreported"};
+  return kNames[static_cast<std::size_t>(state)];
+}
+
+std::string reading_fields(const StalenessReading& reading) {
+  const auto usec = [](Duration time) { return time / std::chrono::microseconds(1); };
+  const auto& visibility = reading.visibility;
+  auto text = fmt::format("source={},state={},staleness_usec={},samples={},sum_usec={}",
+                          reading.source ? std::to_string(reading.source.value()) : "leader",
+                          state_name(reading.state), usec(reading.staleness), visibility.count,
+                          usec(visibility.sum));
+  if (visibility.recent > 0) {
+    text += fmt::format(",recent={},last_usec={},p50_usec={},p99_usec={}", visibility.recent,
+                        usec(visibility.last), usec(visibility.p50), usec(visibility.p99));
+  }
+  return text;
+}
+
+}  // namespace
+
+bool StalenessMeter::on_query(const Query& query) {
+  if (!is_staleness_probe(query.command)) {
+    return false;
+  }
+  auto probe = decode_probe(query.command);
+  if (!probe || query.from == runtime_.self() || !cluster_.membership.contains(query.from)) {
+    return true;
+  }
+  auto& peer = peers_[query.from];
+  if (peer.last.run != probe->run) {
+    peer = {};
+  } else if (probe->sent < peer.last.sent) {
+    return true;  // a newer one has overtaken it
+  }
+  const auto now = runtime_.now().mono;
+  peer.last = {probe->run, probe->sent, uptime()};
+  if (probe->echo.run == runtime_.client_id()) {
+    peer.clock.add({runtime_.started() + probe->echo.sent, probe->echo.received, probe->sent, now});
+  }
+  const auto sent = peer.clock.to_local(probe->sent);
+  if (!sent) {
+    return true;
+  }
+  const auto made = std::min(*sent, now);
+  for (const auto& mark : probe->marks) {
+    tracker_.on_mark(mark, {query.from, probe->replica}, made);
+  }
+  if (probe->report) {
+    reports_[query.from] = {std::move(*probe->report), made, now};
+  }
+  return true;
+}
+
+void StalenessMeter::observe(PartitionId partition) {
+  const auto observed = observed_.find(partition);
+  if (observed == observed_.end()) {
+    return;
+  }
+  auto mark = positions_.newest(partition);
+  if (!mark || std::exchange(observed->second, mark->position) == mark->position) {
+    return;
+  }
+  const auto& placed = *layout_.find(partition);
+  const auto now = runtime_.now().mono;
+  auto& sample_at = sample_at_.try_emplace(placed.keyspace, now).first->second;
+  if (now < sample_at) {
+    return;
+  }
+  sample_at = now + kSampleInterval;
+  mark->is_sample = true;
+  for (const auto replica : placed.replicas) {
+    send(replica, {*mark}, std::nullopt);
+  }
+}
+
+void StalenessMeter::drain() {
+  tracker_.poll();
+  if (runtime_.now().mono >= report_at_) {
+    report_at_ = runtime_.now().mono + kProbeInterval;
+    refresh_layout();
+    send_reports();
+  }
+}
+
+void StalenessMeter::refresh_layout() {
+  if (!is_enabled() || !layout_.refresh(cluster_.metadata.keyspaces(), cluster_.membership)) {
+    return;
+  }
+  tracker_.configure(layout_);
+  observed_.clear();
+  sample_at_.clear();
+  const auto has_left = [this](const auto& entry) {
+    return !cluster_.membership.contains(entry.first);
+  };
+  std::erase_if(peers_, has_left);
+  std::erase_if(reports_, has_left);
+}
+
+void StalenessMeter::send_reports() {
+  std::map<NodeId, std::vector<WriteMark>> marks;
+  for (const auto& [partition, placed] : layout_.partitions()) {
+    const auto mark = positions_.newest(partition);
+    if (!mark) {
+      observed_.erase(partition);
+      continue;
+    }
+    observed_[partition] = mark->position;
+    for (const auto replica : placed.replicas) {
+      marks[replica].push_back(*mark);
+    }
+  }
+  const auto self = runtime_.self();
+  const auto now = runtime_.now().mono;
+  send(self, std::move(marks[self]), std::nullopt);
+  const auto& own =
+      reports_[self] = {{tracker_.readings(), summarize_ ? summarize_() : Bytes()}, now, now};
+  for (const auto node : cluster_.membership.nodes()) {
+    if (node != self) {
+      send(node, std::move(marks[node]), own.content);
+    }
+  }
+}
+
+void StalenessMeter::send(NodeId to, std::vector<WriteMark> marks,
+                          std::optional<NodeReport> report) {
+  const auto self = runtime_.self();
+  if (to == self) {
+    for (const auto& mark : marks) {
+      tracker_.on_mark(mark, {self, positions_.replica()}, runtime_.now().mono);
+    }
+  } else if (is_enabled() && cluster_.membership.is_up(to)) {
+    const StalenessProbe probe{runtime_.client_id(), positions_.replica(), uptime(),
+                               peers_[to].last,      std::move(marks),     std::move(report)};
+    cluster_.queries.tell({self, to, 0, KeyspaceId(), {}, encode_probe(probe)});
+  }
+}
+
+StalenessReading StalenessMeter::reading_of(const ReplicaLayout::Series& series) const {
+  using State = StalenessReading::State;
+  const auto now = runtime_.now().mono;
+  const auto* report = report_of(series.replica);
+  if (report == nullptr) {
+    return {series.keyspace, series.source, State::kUnreported, uptime()};
+  }
+  const auto& readings = report->content.readings;
+  const auto found = std::ranges::find_if(readings, [&](const StalenessReading& reading) {
+    return reading.keyspace == series.keyspace && reading.source == series.source;
+  });
+  auto reading = found != readings.end()
+                     ? *found
+                     : StalenessReading{series.keyspace, series.source, State::kUnreported};
+  if (is_overdue(*report)) {
+    reading.state = State::kUnreported;
+    reading.visibility = {reading.visibility.count, reading.visibility.sum};
+  }
+  if (reading.state != State::kCurrent) {
+    reading.staleness += now - report->made;
+  }
+  return reading;
+}
+
+std::string StalenessMeter::info() const {
+  std::string text;
+  std::size_t line = 0;
+  for (const auto& series : layout_.series()) {
+    if (const auto* keyspace = cluster_.metadata.keyspaces().find(series.keyspace)) {
+      text += fmt::format("staleness{}:keyspace={},replica={},{}\r\n", line++, keyspace->name,
+                          series.replica.value(), reading_fields(reading_of(series)));
+    }
+  }
+  return text;
+}
+
+const StalenessMeter::Report* StalenessMeter::report_of(NodeId node) const {
+  const auto found = reports_.find(node);
+  return found == reports_.end() ? nullptr : &found->second;
+}
+
+std::optional<Duration> StalenessMeter::round_trip(NodeId peer) const {
+  const auto found = peers_.find(peer);
+  const bool is_recent =
+      found != peers_.end() && uptime() - found->second.last.received <= kProbeOverdue;
+  return is_recent ? found->second.clock.round_trip() : std::nullopt;
+}
+
+}  // namespace kvorum::node

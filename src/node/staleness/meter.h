@@ -1,0 +1,88 @@
+// The staleness meter (docs/console.md). A source of writes sends marks to the other replicas: one
+// for each partition at regular intervals, and one at once for a sample of its writes. Each replica
+// measures when it has reached them, and reports its results to all nodes. Nothing is stored.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "model/query.h"
+#include "node/cluster/module.h"
+#include "node/runtime.h"
+#include "node/staleness/lag_tracker.h"
+#include "node/staleness/peer_clock.h"
+#include "node/staleness/probe.h"
+#include "node/staleness/replica_layout.h"
+#include "node/staleness/write_positions.h"
+
+namespace kvorum::node {
+
+class StalenessMeter {
+ public:
+  // Between two samples of a keyspace. It is no multiple of the Raft heartbeat, so that samples
+  // fall on all phases of it.
+  static constexpr Duration kSampleInterval = 190ms;
+
+  // The last report of a node.
+  struct Report {
+    NodeReport content;
+    Instant made;
+    Instant arrived;
+  };
+
+  StalenessMeter(const Runtime& runtime, ClusterModule& cluster, const WritePositions& positions)
+      : runtime_(runtime), cluster_(cluster), positions_(positions), tracker_(runtime, positions) {}
+
+  // Sets the source of NodeReport::summary.
+  void summarize_with(std::function<Bytes()> summarize) { summarize_ = std::move(summarize); }
+
+  // Returns whether the query was a probe.
+  bool on_query(const Query& query);
+  // The partition may have had a write in this iteration.
+  void observe(PartitionId partition);
+  // After the replicas have applied the writes of this iteration.
+  void drain();
+  Instant wake_at() const { return report_at_; }
+
+  // The lines of INFO staleness: one for each keyspace, replica and source.
+  std::string info() const;
+  // Null if the node has not reported yet.
+  const Report* report_of(NodeId node) const;
+  bool is_overdue(const Report& report) const {
+    return runtime_.now().mono - report.arrived > kProbeOverdue;
+  }
+  std::optional<Duration> round_trip(NodeId peer) const;
+
+ private:
+  struct Peer {
+    StalenessProbe::Echo last;  // probe from it
+    PeerClock clock;
+  };
+
+  bool is_enabled() const { return cluster_.version.allows(kStalenessSince); }
+  Duration uptime() const { return runtime_.now().mono - runtime_.started(); }
+  void refresh_layout();
+  void send_reports();
+  // Also takes marks for this node.
+  void send(NodeId to, std::vector<WriteMark> marks, std::optional<NodeReport> report);
+  StalenessReading reading_of(const ReplicaLayout::Series& series) const;
+
+  const Runtime& runtime_;
+  ClusterModule& cluster_;
+  const WritePositions& positions_;
+  std::function<Bytes()> summarize_;
+  ReplicaLayout layout_;
+  LagTracker tracker_;
+  std::map<NodeId, Peer> peers_;
+  std::map<NodeId, Report> reports_;               // including this node's
+  std::map<PartitionId, std::uint64_t> observed_;  // positions, where this node is a source
+  std::map<KeyspaceId, Instant> sample_at_;
+  Instant report_at_ = runtime_.started();
+};
+
+}  // namespace kvorum::node

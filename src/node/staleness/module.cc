@@ -1,0 +1,35 @@
+#include "node/staleness/module.h"
+
+namespace kvorum::node {
+
+void StalenessModule::drain() {
+  if (const auto partition = deps_.leaderless.core().last_written()) {
+    meter_.observe(partition);
+  }
+  meter_.drain();
+}
+
+std::optional<WriteMark> StalenessModule::newest(PartitionId id) const {
+  if (const auto* partition = deps_.partitions.find(id)) {
+    const auto& raft = partition->raft();
+    return raft.role() == raft::Role::kLeader ? std::optional(WriteMark{id, raft.commit().value()})
+                                              : std::nullopt;
+  }
+  const auto& core = deps_.leaderless.core();
+  const auto* table = core.table(id);
+  return table != nullptr ? std::optional(WriteMark{id, core.last_counter(id), table->digest()})
+                          : std::nullopt;
+}
+
+bool StalenessModule::is_visible(const WriteMark& mark, ReplicaId source) const {
+  if (const auto* partition = deps_.partitions.find(mark.partition)) {
+    return partition->machine().applied().value() >= mark.position;
+  }
+  // After a lost message, the cover waits for anti-entropy even if the records are already equal.
+  const auto& core = deps_.leaderless.core();
+  const auto* table = core.table(mark.partition);
+  return table != nullptr &&
+         (table->digest() == mark.digest || core.cover_of(mark.partition, source) >= mark.position);
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,41 @@
+// Connects the staleness meter to the ordered and the leaderless replicas of this node.
+#pragma once
+
+#include <optional>
+
+#include "node/cluster/module.h"
+#include "node/leaderless/leaderless.h"
+#include "node/ordered/partitions.h"
+#include "node/runtime.h"
+#include "node/staleness/meter.h"
+#include "node/staleness/write_positions.h"
+
+namespace kvorum::node {
+
+class StalenessModule final : private WritePositions {
+ public:
+  struct Deps {
+    const Runtime& runtime;
+    const Partitions& partitions;
+    ClusterModule& cluster;
+    const Leaderless& leaderless;
+  };
+
+  explicit StalenessModule(const Deps& deps)
+      : deps_(deps), meter_(deps.runtime, deps.cluster, *this) {}
+  StalenessModule(const StalenessModule&) = delete;  // the meter refers to it
+
+  StalenessMeter& meter() { return meter_; }
+  // After the replicas have applied the writes of this iteration.
+  void drain();
+
+ private:
+  Incarnation replica() const override { return deps_.leaderless.replica(); }
+  std::optional<WriteMark> newest(PartitionId id) const override;
+  bool is_visible(const WriteMark& mark, ReplicaId source) const override;
+
+  Deps deps_;
+  StalenessMeter meter_;
+};
+
+}  // namespace kvorum::node

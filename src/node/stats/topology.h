@@ -1,0 +1,63 @@
+// INFO topology: the keyspaces, and each node's summary of itself, its links and its fault rules.
+// The summaries of the other nodes arrive with the reports of the staleness meter.
+#pragma once
+
+#include <cstddef>
+#include <deque>
+#include <string>
+
+#include "node/cluster/module.h"
+#include "node/leaderless/module.h"
+#include "node/ordered/partitions.h"
+#include "node/ordered/voter_recovery.h"
+#include "node/resources/disk_budget.h"
+#include "node/resources/memory_budget.h"
+#include "node/runtime.h"
+#include "node/staleness/meter.h"
+#include "node/stats/latency.h"
+#include "node/stats/readiness.h"
+#include "node/stats/statistics.h"
+
+namespace kvorum::node {
+
+class Topology {
+ public:
+  struct Deps {
+    const Runtime& runtime;
+    DiskBudget& disk;
+    MemoryBudget& memory;
+    ClusterModule& cluster;
+    const Partitions& partitions;
+    const VoterRecovery& voter_recovery;
+    const LeaderlessModule& leaderless;
+    const StalenessMeter& meter;
+    const Statistics& statistics;
+    const Readiness& readiness;
+  };
+
+  explicit Topology(const Deps& deps) : deps_(deps) {}
+
+  std::string info() const;
+  // This node's fields, then a line for each of its links and fault rules. Rates and latencies
+  // cover the last kRateWindow calls.
+  std::string summarize();
+
+ private:
+  static constexpr std::size_t kRateWindow = 8;
+
+  struct Counts {
+    Instant at;
+    Latency::Buckets reads;
+    Latency::Buckets writes;
+  };
+
+  std::string request_fields();
+  std::string alarms() const;
+  std::string link_lines() const;
+  std::string keyspace_lines() const;
+
+  Deps deps_;
+  std::deque<Counts> history_;
+};
+
+}  // namespace kvorum::node
