@@ -6,7 +6,7 @@ set(everyday cluster cut clients check leaderless http shell saved session text 
     blocking pubsub scripts backup
     users tls rights)
 set(more clock fault sim run target seeds fronts quiz bench memory operations connect tour
-    memory_limit
+    memory_limit console
     released upgrade disk pipeline repair)
 list(APPEND everyday sentinel import export)
 list(APPEND more sentinel_clients)

@@ -5,9 +5,21 @@ kvorum_library(front
           http_origin.cc http_parser.cc http_response.cc http_router.cc http_scan.cc http_target.cc
           json_body.cc json_value.cc memcached_front.cc memcached_parser.cc metrics.cc
           three_byte_front.cc
+          http_cluster.cc http_console.cc http_replicas.cc http_trust.cc info_records.cc
   DEPS base model wire access
   LIBS nlohmann_json::nlohmann_json prometheus-cpp::core fmt
-  TESTS http_login_test.cc http_test.cc memcached_front_test.cc three_byte_front_test.cc)
+  TESTS http_console_test.cc
+        http_login_test.cc http_test.cc memcached_front_test.cc three_byte_front_test.cc)
+
+kvorum_page(front console/page.html kConsolePage)
+kvorum_page(front console/style.css kConsoleStyle)
+kvorum_page(front console/api.js kConsoleApi)
+kvorum_page(front console/cluster_view.js kConsoleClusterView)
+kvorum_page(front console/dom.js kConsoleDom)
+kvorum_page(front console/key_view.js kConsoleKeyView)
+kvorum_page(front console/link_map.js kConsoleLinkMap)
+kvorum_page(front console/main.js kConsoleMain)
+kvorum_page(front console/staleness_view.js kConsoleStalenessView)
 
 kvorum_fuzz(http_fuzz http_fuzz.cc front)
 kvorum_fuzz(front_fuzz front_fuzz.cc front)

@@ -74,7 +74,7 @@ class AdminExchange final : public Exchange {
       case Kind::kStatus:
         return std::vector<Words>{{"KV.STATUS"}};
       case Kind::kMetrics:
-        return std::vector<Words>{{"INFO"}, {"KV.STATUS"}};
+        return std::vector<Words>{{"INFO", "default", "staleness"}, {"KV.STATUS"}};
       case Kind::kReady:
       case Kind::kReadyReads:
       case Kind::kReadyWrites:
@@ -130,6 +130,8 @@ class AdminExchange final : public Exchange {
 };
 
 }  // namespace
+
+std::string status_json(ByteView status) { return StatusText::json(status); }
 
 Routed admin_exchange(const HttpTarget& target, const HttpOptions& options) {
   using Kind = AdminExchange::Kind;

@@ -42,6 +42,7 @@ struct HttpOptions {
   // Bound to a loopback address. Then only requests to its own names are answered, lest a web page
   // whose name was made to stand for this address reads as its own (DNS rebinding).
   bool loopback = false;
+  bool faults = false;             // the node runs with --faults
   std::function<ByteView()> date;  // Framing::date; empty: no such field
 };
 
@@ -117,5 +118,7 @@ Routed list_exchange(const HttpRequest& request, const HttpTarget& target);
 Routed older_exchange(HttpRequest& request, const HttpTarget& target, const HttpOptions& options);
 // /v1/status, /metrics, /healthz, /readyz (http_admin.cc).
 Routed admin_exchange(const HttpTarget& target, const HttpOptions& options);
+// The text of KV.STATUS as /v1/status returns it.
+std::string status_json(ByteView status);
 
 }  // namespace kvorum::front

@@ -21,6 +21,8 @@ const char* reason(unsigned status) {
       return "Multiple Choices";
     case 304:
       return "Not Modified";
+    case 308:
+      return "Permanent Redirect";
     case 400:
       return "Bad Request";
     case 401:

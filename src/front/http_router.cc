@@ -1,9 +1,10 @@
 // Which request means what.
 #include <algorithm>
-#include <boost/algorithm/string/case_conv.hpp>
 
 #include "base/ascii.h"
+#include "front/http_console.h"
 #include "front/http_exchange.h"
+#include "front/http_trust.h"
 
 namespace kvorum::front {
 namespace {
@@ -11,15 +12,21 @@ namespace {
 struct Path {
   ByteView path;
   std::vector<Method> methods;
-  bool prefix = false;  // `path` and whatever follows it
-  bool admin = false;
+  bool prefix = false;        // `path` and whatever follows it
+  bool admin = false;         // closed to the allowed origins
+  bool for_consoles = false;  // open to the consoles of the other nodes, with --faults
 };
 
 const std::vector<Path>& paths() {
   static const std::vector<Path> kPaths = {
-      {"/v1/kv/", {Method::kGet, Method::kPut, Method::kDelete}, true},
+      {"/v1/kv/", {Method::kGet, Method::kPut, Method::kDelete}, true, false, true},
       {"/v1/kv", {Method::kGet}},
       {"/v1/status", {Method::kGet}, false, true},
+      {"/v1/cluster", {Method::kGet}, false, true, true},
+      {"/v1/replicas/", {Method::kGet}, true, true, true},
+      {"/v1/faults", {Method::kPost}, false, true},
+      {"/console", {Method::kGet}, false, true},
+      {"/console/", {Method::kGet}, true, true},
       {"/metrics", {Method::kGet}, false, true},
       {"/healthz", {Method::kGet}, false, true},
       {"/readyz", {Method::kGet}, false, true},
@@ -60,6 +67,7 @@ HttpResponse index(const HttpOptions& options) {
                       "<style>:root{{color-scheme:light dark}}body{{font:1rem/1.5 system-ui;"
                       "max-width:40rem;margin:2rem auto;padding:0 1rem}}</style>\n"
                       "<h1>kvorum node {0}</h1>\n<p>version {1} &middot; "
+                      "<a href=\"/console\">console</a> &middot; "
                       "<a href=\"/v1/status\">status</a> &middot; <a href=\"/metrics\">metrics</a>"
                       " &middot; <a href=\"/v1/kv?values=false\">keys</a></p>\n"
                       "<h2>Machines</h2>\n<ul>\n{2}</ul>\n</html>\n",
@@ -67,46 +75,34 @@ HttpResponse index(const HttpOptions& options) {
           "Content-Security-Policy: default-src 'none'; style-src 'unsafe-inline'\r\n"};
 }
 
-// Route::origin for a request of this one.
-Bytes allowed(const HttpOptions& options, const Bytes& origin) {
-  const auto has = [&options](ByteView one) {
-    return std::find(options.origins.begin(), options.origins.end(), one) != options.origins.end();
-  };
-  return origin.empty() ? "" : has("*") ? "*" : has(origin) ? origin : "";
+// Route::origin for a request from this origin. Where faults can partition the cluster, a console
+// reaches the other side through the ports of the nodes there.
+Bytes allowed(const HttpOptions& options, const Bytes& origin, const Path* path) {
+  if (origin.empty()) {
+    return "";
+  }
+  if (path != nullptr && path->for_consoles && options.faults && is_node_origin(options, origin)) {
+    return origin;
+  }
+  const auto has = [&](ByteView one) { return std::ranges::count(options.origins, one) > 0; };
+  return path != nullptr && path->admin ? "" : has("*") ? "*" : has(origin) ? origin : "";
 }
 
-// The name in an authority (RFC 3986, 3.2), in lower case: no port, no dot at its end. Of an
-// address in brackets just a part.
-Bytes host_name(ByteView authority) {
-  Bytes name(authority.substr(0, authority.find(':')));
-  if (name.ends_with('.')) {
-    name.pop_back();
-  }
-  boost::algorithm::to_lower(name, std::locale::classic());
-  return name;
+const Path* find_path(const HttpTarget& target) {
+  const auto& all = paths();
+  const auto path = std::ranges::find_if(all, [&target](const Path& one) {
+    return one.prefix ? target.path.starts_with(one.path) : target.path == one.path;
+  });
+  return path == all.end() ? nullptr : &*path;
 }
 
-// Whether a request to this host (RFC 9110, 7.2) can come from a page that the machine's user
-// trusts with it: no name that somebody else may have given this address. Addresses, localhost, the
-// cluster's own hosts and those of the allowed origins are none; programs that are no browsers may
-// leave it out.
-bool is_ours(const HttpOptions& options, ByteView host) {
-  if (host.starts_with('[') ||
-      host.substr(0, host.find(':')).find_first_not_of("0123456789.") == ByteView::npos) {
-    return true;
-  }
-  const auto name = host_name(host);
-  const auto is_origins = [&name](ByteView origin) {
-    const auto scheme = origin.find("//");
-    return origin == "*" ||
-           (scheme != ByteView::npos && host_name(origin.substr(scheme + 2)) == name);
-  };
-  const auto is_machines = [&name](const Machine& machine) {
-    return host_name(machine.host) == name;
-  };
-  return name == "localhost" || name.ends_with(".localhost") ||
-         std::any_of(options.machines.begin(), options.machines.end(), is_machines) ||
-         std::any_of(options.origins.begin(), options.origins.end(), is_origins);
+// A browser gets the console, and a program the list of machines.
+HttpResponse root(const HttpRequest& request, const HttpOptions& options) {
+  auto response = request.field(Field::kAccept).starts_with("text/html,")
+                      ? console_file("/console", options)
+                      : index(options);
+  response.add_field("Vary", "Accept");
+  return response;
 }
 
 // A page of another origin asks whether it may (the Fetch standard's preflight).
@@ -123,16 +119,29 @@ HttpResponse preflight(const Path& path) {
 
 Routed dispatch(HttpRequest& request, const HttpTarget& target, const Path& path,
                 const HttpOptions& options) {
-  if (path.prefix) {
+  if (path.path == "/v1/kv/") {
     return kv_exchange(request, target, options);
   }
   if (path.path == "/v1/kv") {
     return list_exchange(request, target);
   }
+  if (path.path == "/v1/cluster") {
+    return cluster_exchange(target, options);
+  }
+  if (path.path == "/v1/replicas/") {
+    return replicas_exchange(request, target);
+  }
+  if (path.path == "/v1/faults") {
+    return fault_exchange(request, target);
+  }
+  if (path.path.starts_with("/console")) {
+    return console_file(target.path, options);
+  }
   if (path.admin) {
     return admin_exchange(target, options);
   }
-  return path.path == "/" ? Routed(index(options)) : older_exchange(request, target, options);
+  return path.path == "/" ? Routed(root(request, options))
+                          : older_exchange(request, target, options);
 }
 
 Route refuse(HttpResponse response) { return {std::move(response), {}}; }
@@ -186,28 +195,22 @@ Result<Ask> parse_ask(const HttpRequest& request, const HttpTarget& target,
 }
 
 Route route(HttpRequest& request, const HttpOptions& options) {
-  if (options.loopback && !is_ours(options, request.field(Field::kHost))) {
+  if (options.loopback && !is_trusted_host(options, request.field(Field::kHost))) {
     return refuse(error_response(
         421, "HOST", "this node listens for its own machine: name it localhost, or its address"));
   }
   const auto& from = request.field(Field::kOrigin);
-  auto origin = allowed(options, from);
   const auto target = parse_target(request.target);
+  const auto* path = target ? find_path(*target) : nullptr;
+  auto origin = allowed(options, from, path);
   if (!target) {
     return {error_response(target.error()), std::move(origin)};
   }
-  const auto& all = paths();
-  const auto path = std::find_if(all.begin(), all.end(), [&target](const Path& one) {
-    return one.prefix ? target->path.starts_with(one.path) : target->path == one.path;
-  });
-  if (path == all.end()) {
+  if (path == nullptr) {
     return {error_response(404, "NOTFOUND", "there is nothing of that name here"),
             std::move(origin)};
   }
-  if (path->admin) {
-    origin.clear();
-  }
-  const bool stranger = !from.empty() && origin.empty();
+  const bool stranger = !from.empty() && origin.empty() && !is_same_origin(options, request);
   constexpr ByteView kStranger = "pages of that origin may not use this node";
   if (request.method == Method::kOptions && !from.empty()) {
     return stranger ? refuse(error_response(403, "ORIGIN", kStranger))

@@ -9,6 +9,8 @@
 #include <optional>
 #include <vector>
 
+#include "front/info_records.h"
+
 namespace kvorum::front {
 namespace {
 
@@ -240,6 +242,35 @@ void add_info(const Told& words, Families& families) {
                cpu, {});
 }
 
+void add_staleness(InfoRecord record, Families& families) {
+  const auto seconds = [&record](ByteView field) {
+    return number(record[field]).value_or(0) / 1e6;
+  };
+  Labels labels;
+  for (const auto* name : {"keyspace", "replica", "source"}) {
+    labels.push_back({name, std::string(record[name])});
+  }
+  families.add({nullptr, "kvorum_staleness_seconds",
+                "Age of the newest moment up to which the replica has all writes of the source",
+                MetricType::Gauge},
+               seconds("staleness_usec"), labels);
+  families.add({nullptr, "kvorum_staleness_current",
+                "Whether the staleness is a recent measurement, and not a growing upper limit",
+                MetricType::Gauge},
+               record["state"] == "current" ? 1 : 0, labels);
+  prometheus::ClientMetric metric;
+  metric.label = std::move(labels);
+  metric.summary.sample_count = static_cast<std::uint64_t>(number(record["samples"]).value_or(0));
+  metric.summary.sample_sum = seconds("sum_usec");
+  if (record.contains("recent")) {
+    metric.summary.quantile = {{0.5, seconds("p50_usec")}, {0.99, seconds("p99_usec")}};
+  }
+  families.add(
+      {nullptr, "kvorum_write_visibility_seconds",
+       "Time until a sampled write of the source was visible on the replica", MetricType::Summary},
+      std::move(metric));
+}
+
 }  // namespace
 
 Told words_of(ByteView text) {
@@ -259,6 +290,9 @@ std::string metrics_text(ByteView info, ByteView status) {
   Families families;
   add_info(words_of(info), families);
   add_status(status, families);
+  for (auto& record : info_records(info, "staleness")) {
+    add_staleness(std::move(record), families);
+  }
   return families.text();
 }
 

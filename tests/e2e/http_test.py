@@ -367,7 +367,7 @@ class Contract(HttpTest):
                 self.check(answer, operation)
                 statuses.add(answer.status)
             unknown = self.ask(1, method, f"{url}?nobody=knows", body)
-            if not re.match("/($|metrics|v1/status|healthz|readyz)", path):
+            if not re.match("/($|console|metrics|v1/status|healthz|readyz)", path):
                 self.assertEqual(unknown.status, 400, url)
         self.assertLessEqual({200, 204}, statuses)
 

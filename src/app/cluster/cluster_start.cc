@@ -132,6 +132,11 @@ void print_summary(const ClusterDir& dir, const ClusterConfig& config, bool deta
   if (!config.password.empty()) {
     fmt::print("Login:  REDISCLI_AUTH=PASSWORD redis-cli, or KVORUM_PASSWORD=PASSWORD kvorum\n");
   }
+  if (const auto& node = config.nodes[0]; node.http_port != 0) {
+    const bool is_ipv6 = node.host.find(':') != std::string::npos;
+    fmt::print("Console: {}://{}:{}/console\n", tls.empty() ? "http" : "https",
+               is_ipv6 ? '[' + node.host + ']' : node.host, node.http_port);
+  }
   fmt::print("Look:   {} cluster status{}\n", program, data);
   fmt::print("Stop:   {}{} cluster stop{}\n", detach ? "" : "Ctrl-C, or ", program, data);
   std::fflush(stdout);

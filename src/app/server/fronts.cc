@@ -36,7 +36,7 @@ class DateField {
 };
 
 net::FrontPort http_port(const ClusterConfig& config, const NodeConfig& self,
-                         const std::string& bind, const std::vector<std::string>& origins) {
+                         const std::string& bind, const WebAccess& web) {
   auto options = std::make_shared<front::HttpOptions>();
   options->cluster = config.cluster;
   options->self = self.id;
@@ -48,7 +48,7 @@ net::FrontPort http_port(const ClusterConfig& config, const NodeConfig& self,
           {node.id, brackets ? '[' + node.host + ']' : node.host, node.http_port});
     }
   }
-  for (const auto* typed : {&config.http_origins, &origins}) {
+  for (const auto* typed : {&config.http_origins, &web.origins}) {
     for (const auto& one : *typed) {
       if (auto origin = front::parse_origin(one)) {
         options->origins.push_back(std::move(*origin));
@@ -61,6 +61,7 @@ net::FrontPort http_port(const ClusterConfig& config, const NodeConfig& self,
   options->list_bytes = std::max(options->list_bytes, 2 * config.max_value_bytes);
   options->limits.body_bytes = config.max_value_bytes + kRoomBesideValue;
   options->loopback = is_loopback(bind);
+  options->faults = web.faults;
   options->date = [date = std::make_shared<DateField>()] { return date->now(); };
   Bytes refusal;
   front::append_response(front::error_response(503, "BUSY", "too many clients"), {.close = true},
@@ -84,7 +85,7 @@ bool is_loopback(const std::string& bind) {
 }
 
 std::vector<net::FrontPort> fronts_of(const ClusterConfig& config, const NodeConfig& node,
-                                      const Bind& bind, const std::vector<std::string>& origins,
+                                      const Bind& bind, const WebAccess& web,
                                       const wire::RequestLimits& requests) {
   std::vector<net::FrontPort> fronts;
   // A client's certificate is as good as an address of this machine.
@@ -92,7 +93,7 @@ std::vector<net::FrontPort> fronts_of(const ClusterConfig& config, const NodeCon
   const auto without_login =
       proved || is_loopback(bind.clients) ? node::Door::kLocal : node::Door::kNetwork;
   if (node.http_port != 0) {
-    fronts.push_back(http_port(config, node, bind.http, origins));
+    fronts.push_back(http_port(config, node, bind.http, web));
   }
   for (std::size_t i = 0; i < kProtocolCount; ++i) {
     const auto& protocol = kProtocols[i];

@@ -14,10 +14,14 @@ struct Bind {
   std::string http;
 };
 
-// Of this node, on these addresses, for requests within these limits. `origins`: those of web pages
-// that may use HTTP, beside the configuration's.
+struct WebAccess {
+  std::vector<std::string> origins;  // of pages that may use HTTP, beside the configuration's
+  bool faults = false;               // --faults
+};
+
+// Of this node, on these addresses, for requests within these limits.
 std::vector<net::FrontPort> fronts_of(const ClusterConfig& config, const NodeConfig& node,
-                                      const Bind& bind, const std::vector<std::string>& origins,
+                                      const Bind& bind, const WebAccess& web,
                                       const wire::RequestLimits& requests);
 
 // Whether nothing but this machine reaches who listens there.

@@ -153,8 +153,8 @@ net::ServerOptions server_options(const ServerFlags& flags, const ClusterConfig&
   requests.request_bytes =
       std::max<std::size_t>(requests.request_bytes, config.max_value_bytes + kRequestOverhead);
   options.tls = {config.tls, config.clients_prove, config.peer_secret, config.tls_required};
-  options.fronts =
-      fronts_of(config, self, {flags.bind, flags.bind_http}, flags.http_origins, requests);
+  options.fronts = fronts_of(config, self, {flags.bind, flags.bind_http},
+                             {flags.http_origins, flags.faults}, requests);
   if (!flags.unix_socket.empty()) {
     options.fronts.push_back(unix_socket_front(flags.unix_socket, requests));
   }

@@ -1,0 +1,93 @@
+// Requests to the HTTP API. The credentials stay in this page's memory.
+
+const STATUS_TIMEOUT_MS = 3000;
+const REQUEST_TIMEOUT_MS = 30000;
+
+let authorization = null;
+
+export class ApiError extends Error {
+  constructor(status, { code, message, definite }) {
+    super(message);
+    Object.assign(this, { status, code, definite });
+  }
+}
+
+export function setLogin(user, password) {
+  const bytes = new TextEncoder().encode(`${user}:${password}`);
+  authorization = user === null ? null : `Basic ${btoa(String.fromCharCode(...bytes))}`;
+}
+
+// `base` is "" for this page's node. Throws an ApiError of status 0 if there is no response.
+export async function send(base, path, { timeoutMs = REQUEST_TIMEOUT_MS, ...options } = {}) {
+  const headers = { ...options.headers, ...(authorization && { Authorization: authorization }) };
+  try {
+    const response = await fetch(base + path, {
+      ...options, headers, credentials: "omit", cache: "no-store",
+      signal: AbortSignal.timeout(timeoutMs),
+    });
+    return { status: response.status, headers: response.headers, text: await response.text() };
+  } catch {
+    throw new ApiError(0, { code: "", message: "the node did not respond", definite: false });
+  }
+}
+
+export function errorOf({ status, text }) {
+  try {
+    return new ApiError(status, JSON.parse(text));
+  } catch {
+    return new ApiError(status, { code: "", message: `HTTP status ${status}`, definite: false });
+  }
+}
+
+export async function call(base, path, options) {
+  const response = await send(base, path, options);
+  if (response.status >= 400) {
+    throw errorOf(response);
+  }
+  return response.text ? JSON.parse(response.text) : null;
+}
+
+export function consoleUrl(cluster, node) {
+  const address = cluster.consoles.find((one) => one.node === node);
+  return address ? `${location.protocol}//${address.host}:${address.port}/` : null;
+}
+
+// The other nodes that this page may call directly, as a map from id to base URL. Nodes allow
+// that only with --faults. Behind a proxy or a tunnel, their addresses would not be valid here.
+export function directNodes(cluster) {
+  const own = cluster?.consoles.find((one) => one.node === cluster.home);
+  const host = location.hostname === "localhost" ? "127.0.0.1" : location.hostname;
+  if (!cluster?.fault_injection || own?.port !== Number(location.port) ||
+      ![host, location.hostname].includes(own.host)) {
+    return new Map();
+  }
+  return new Map(cluster.consoles
+    .filter(({ node }) => node !== cluster.home && cluster.nodes.some(({ id }) => id === node))
+    .map(({ node }) => [node, consoleUrl(cluster, node)]));
+}
+
+const fetchCluster = (base) => call(base, "v1/cluster", { timeoutMs: STATUS_TIMEOUT_MS });
+
+// Replaces what `cluster` says about a node with that node's own view.
+function adopt(cluster, id, theirs) {
+  const owners = { nodes: "id", links: "from", faults: "node", staleness: "replica" };
+  for (const [list, owner] of Object.entries(owners)) {
+    cluster[list] = [...cluster[list].filter((one) => one[owner] !== id),
+      ...theirs[list].filter((one) => one[owner] === id)].sort((a, b) => a[owner] - b[owner]);
+  }
+}
+
+// The cluster as this page's node sees it, completed by the nodes that it does not hear.
+export async function loadCluster() {
+  const cluster = await fetchCluster("");
+  cluster.home = cluster.status.node.node;
+  const direct = directNodes(cluster);
+  const silent = cluster.nodes.filter(({ id, reporting }) => !reporting && direct.has(id));
+  await Promise.all(silent.map(async ({ id }) => {
+    const theirs = await fetchCluster(direct.get(id)).catch(() => null);
+    if (theirs?.cluster === cluster.cluster && theirs.status.node.node === id) {
+      adopt(cluster, id, theirs);
+    }
+  }));
+  return cluster;
+}

@@ -1,0 +1,92 @@
+// The nodes, and the ordered partitions of this page's node.
+
+import { consoleUrl } from "./api.js";
+import { badge, byId, durations, html, plural, render, table } from "./dom.js";
+
+const ALARMS = {
+  integrity: "replica diverged or damaged",
+  "disk-full": "disk full",
+  "disk-lost": "lost its disk, cannot vote",
+  "above-budget": "above memory budget",
+  "clock-skew": "clock skew",
+  refilling: "refilling",
+  "in-doubt": "in doubt",
+};
+
+const alarmsOf = (node) => (node.alarms ?? "none").split("+").filter((name) => name !== "none");
+const isReady = (node) => node.reads === "ready" && node.writes === "ready";
+
+// Before cluster version 6, nodes send no reports, and only their links are known.
+const isLinked = (cluster, node) => cluster.staleness.length === 0 &&
+  cluster.status.peers.some(({ peer, link }) => peer === node.id && link === "up");
+
+// Returns the tone and the text of the badge in the page's header.
+export function health(cluster) {
+  const reporting = cluster.nodes.filter((node) => node.reporting);
+  const missing = cluster.nodes.filter((node) => !node.reporting && !isLinked(cluster, node));
+  if (missing.length > 0) {
+    return ["bad", `${plural(missing.length, "node")} unreachable`];
+  }
+  if (reporting.some((node) => !isReady(node) || alarmsOf(node).length > 0)) {
+    return ["bad", "degraded"];
+  }
+  if (cluster.links.some(({ up }) => !up)) {
+    return ["warn", "link down"];
+  }
+  return cluster.faults.length > 0 ? ["warn", "faults active"] : ["good", "healthy"];
+}
+
+function requests(node, kind) {
+  const rate = node[`${kind}s_per_sec`];
+  const p50 = node[`${kind}_p50_usec`];
+  return [html("dt", `${kind}s`), html("dd",
+    `${rate.toLocaleString("en", { maximumFractionDigits: rate < 10 ? 1 : 0 })}/s`,
+    p50 && html("small", durations(p50, node[`${kind}_p99_usec`])))];
+}
+
+// The node's name, as a link to its console if that is another one and its address is known.
+export function consoleLink(cluster, id) {
+  const url = id !== cluster.home && consoleUrl(cluster, id);
+  return url ? html("a", { href: `${url}console${location.hash}` }, `Node ${id}`) : `Node ${id}`;
+}
+
+function nodeTile(cluster, node) {
+  const name = consoleLink(cluster, node.id);
+  const tile = (state, ...body) =>
+    html("article.tile", { "data-node": node.id }, html("h3", name, state), body);
+  if (!node.reporting) {
+    return isLinked(cluster, node)
+      ? tile(badge("good", "connected"), html("p.hint", "Reports begin at cluster version 6."))
+      : tile(badge("bad", "unreachable"),
+        html("p.hint", `Node ${cluster.home} has no recent report from this node.`));
+  }
+  const reason = node.writes === "ready" ? node.reads : node.writes;
+  const peer = cluster.status.peers.find((one) => one.peer === node.id);
+  const lag = Math.max(node.lag, peer?.lag ?? 0);
+  return tile(badge(isReady(node) ? "good" : "bad", reason),
+    html("dl", html("dt", "leads"), html("dd", plural(node.leads, "partition")),
+      html("dt", "lag"), html("dd", `${lag} ${lag === 1 ? "entry" : "entries"}`),
+      requests(node, "read"), requests(node, "write")),
+    alarmsOf(node).map((alarm) => badge("bad", ALARMS[alarm] ?? alarm)));
+}
+
+function partitionRow(cluster, partition) {
+  const id = partition.partition;
+  const keyspace = cluster.keyspaces.find(({ first_partition: first, partitions }) =>
+    id >= first && id < first + partitions);
+  return html("tr", [
+    id, keyspace?.name ?? "metadata",
+    partition.leader ? `node ${partition.leader}` : badge("bad", "none"),
+    partition.term, partition.commit, partition.applied, partition.keys,
+    badge(partition.alarm ? "bad" : "good", partition.integrity),
+  ].map((cell) => html("td", cell)));
+}
+
+export function showNodes(cluster) {
+  render(byId("node-list"), cluster.nodes.map((node) => nodeTile(cluster, node)));
+  render(byId("notes"), cluster.status.notes.map((note) =>
+    html("p.notice.warn", `Node ${cluster.home} reports: ${note}`)));
+  render(byId("partition-list"), table(
+    ["Partition", "Keyspace", "Leader", "Term", "Commit", "Applied", "Keys", "Integrity"],
+    cluster.status.partitions.map((partition) => partitionRow(cluster, partition))));
+}

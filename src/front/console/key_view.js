@@ -1,0 +1,240 @@
+// The key inspector: a key on each of its replicas, and requests with their receipts.
+
+import { call, directNodes, errorOf, send } from "./api.js";
+import { badge, byId, duration, html, plural, render, setOptions } from "./dom.js";
+
+const REFRESH_MS = 700;
+const DIRECT_TIMEOUT_MS = 7000;  // a node waits 5 s for a silent replica
+const MAX_RECEIPTS = 4;
+const MAX_SHOWN_CHARACTERS = 4096;
+const LEVELS = {
+  ordered: ["linearizable", "sequential", "bounded:200ms", "prefix"],
+  leaderless: ["eventual", "session", "causal", "quorum", "all"],
+};
+const SESSION_LEVELS = ["sequential", "session", "causal"];
+const VERBS = { GET: "Read", PUT: "Write", DELETE: "Delete" };
+
+const keyFields = byId("key-form").elements;
+const requestFields = byId("request-form").elements;
+const sessions = new Map();  // keyspace name to session token
+let cluster = null;
+let sawFault = false;  // since then, the other nodes may know of conflicts that this one does not
+let watch = null;  // identifies the running refresh loop
+
+const target = () => ({ keyspace: keyFields.keyspace.value, key: keyFields.key.value });
+
+function queryOf(parameters) {
+  return Object.entries(parameters).filter(([, value]) => value !== "")
+    .map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join("&");
+}
+
+// Control characters, and those that reorder text or are invisible, appear as escapes.
+function visible(text) {
+  return text.replace(/(?![\n\t])[\p{Cc}\p{Bidi_Control}\u200b\ufeff]/gu,
+    (character) => `\\u{${character.codePointAt(0).toString(16)}}`);
+}
+
+function valueOf(record) {
+  if (record.deleted) {
+    return html("p.absent", "deleted");
+  }
+  const isBinary = "value_base64" in record;
+  const text = isBinary
+    ? atob(record.value_base64).replace(/[^ -[\]-~]/g,
+      (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`)
+    : visible(record.value);
+  const notes = [record.type !== "string" && record.type, isBinary && "binary",
+    record.bytes === 0 && "empty string",
+    record.truncated && `start of ${record.bytes.toLocaleString("en")} bytes`,
+    record.deadline_ms && `expires ${new Date(record.deadline_ms).toLocaleString()}`];
+  return [html("pre.value", text), html("small", notes.filter(Boolean).join(" · "))];
+}
+
+// A leaderless version is node:incarnation:counter. The tooltip has the incarnation.
+const versionOf = (version) =>
+  html("code.version", { title: version }, version.replace(/:[0-9a-f]{16}:/, ":"));
+
+const signatureOf = (replica) => JSON.stringify(replica.versions);
+
+function replicaTile(replica, signatures) {
+  const { node, error, versions } = replica;
+  const live = versions?.filter(({ deleted }) => !deleted).length;
+  const group = signatures.length > 1 && !error
+    ? `group${signatures.indexOf(signatureOf(replica)) % 3}` : "";
+  return html(`article.tile.${group}`, { "data-node": node },
+    html("h3", `Node ${node}`, error ? badge("bad", "no answer")
+      : live > 1 && badge("warn", plural(live, "sibling"))),
+    error ? html("p.hint", error === "down" ? "The link to this node is down." : error)
+      : versions.length === 0 ? html("p.absent", "no such key")
+        : versions.map((record) => html("div.record", valueOf(record),
+          html("small", "version ", versionOf(record.version)))));
+}
+
+function showReplicas({ replicas, conflicts }) {
+  const answered = replicas.filter(({ error }) => !error);
+  const signatures = [...new Set(answered.map(signatureOf))];
+  render(byId("agreement"), signatures.length > 1 ? badge("warn", "replicas differ")
+    : answered.length === replicas.length ? badge("good", "replicas agree")
+      : badge("bad", `${answered.length} of ${replicas.length} replicas answered`));
+  render(byId("replicas"), replicas.map((replica) => replicaTile(replica, signatures)));
+  render(byId("conflicts"), conflicts.length > 0 && [
+    html("h3", "Writes that lost a conflict"),
+    conflicts.map((loss) => html("div.record", valueOf(loss), html("small",
+      versionOf(loss.version), " lost to ", versionOf(loss.winner), ` on node ${loss.node}`)))]);
+}
+
+async function loadReplicas(query) {
+  const path = `v1/replicas/?${query}`;
+  const own = await call("", path);
+  const views = [[cluster?.home ?? "", own]];
+  const direct = directNodes(cluster);
+  const replicas = await Promise.all(own.replicas.map(async (replica) => {
+    const theirs = (replica.error || sawFault) && direct.has(replica.node) &&
+      await call(direct.get(replica.node), path, { timeoutMs: DIRECT_TIMEOUT_MS })
+        .catch(() => null);
+    if (!theirs) {
+      return replica;
+    }
+    views.push([replica.node, theirs]);
+    return theirs.replicas.find(({ node }) => node === replica.node) ?? replica;
+  }));
+  const losses = views.sort(([a], [b]) => b - a)
+    .flatMap(([node, view]) => (view.conflicts ?? []).map((loss) => ({ ...loss, node })));
+  const conflicts = [...new Map(losses.map((loss) => [loss.version, loss])).values()];
+  return { replicas, conflicts: conflicts.sort((a, b) => b.written_ms - a.written_ms) };
+}
+
+function clearReplicas(note) {
+  ["agreement", "replicas", "conflicts"].forEach((id) => render(byId(id)));
+  render(byId("key-note"), note);
+}
+
+// Returns whether the key should be read again.
+async function refresh(query, isCurrent) {
+  const result = await loadReplicas(query).catch((error) => ({ error }));
+  if (!isCurrent()) {
+    return false;
+  }
+  if (result.error) {
+    clearReplicas(html("span.error", `${result.error.code} ${result.error.message}`));
+    return result.error.status === 0 || result.error.status >= 500;
+  }
+  showReplicas(result);
+  const isLarge = result.replicas.some(({ versions }) => versions?.some((one) => one.truncated));
+  render(byId("key-note"), isLarge && "The value is large, so only Inspect refreshes it.");
+  return !isLarge;
+}
+
+export async function inspect() {
+  const mine = (watch = {});
+  const query = queryOf(target());
+  if (target().key === "") {
+    return clearReplicas("Enter a key to see it on each replica. Inspecting repairs nothing.");
+  }
+  history.replaceState(null, "", `#${query}`);
+  while (watch === mine && (document.hidden || await refresh(query, () => watch === mine))) {
+    await new Promise((resolve) => { setTimeout(resolve, REFRESH_MS); });
+  }
+}
+
+// Returns the tone of the outcome, its name, and the text that came with it.
+function outcomeOf(method, response) {
+  const error = response instanceof Error ? response : response.status >= 400 && errorOf(response);
+  if (error?.code === "NOSUCHKEY") {
+    return ["good", "no such key"];
+  }
+  if (error) {
+    const isUnknown = !error.definite && method !== "GET";
+    return [isUnknown ? "warn" : "bad", isUnknown ? "outcome unknown" : "failed",
+      `${error.code} ${error.message}`.trim()];
+  }
+  const { status, text } = response;
+  const shown = text.slice(0, MAX_SHOWN_CHARACTERS) + (text[MAX_SHOWN_CHARACTERS] ? "…" : "");
+  return [status === 300 ? "warn" : "good", status === 300 ? "siblings" : "OK", shown];
+}
+
+function receiptOf(response) {
+  const fields = response.headers?.get("Kvorum-Receipt")?.split("; ") ?? [];
+  return html("p.fields", fields.map((field) => {
+    const [, name, value] = field.match(/^([^=]*)=?(.*)$/);
+    return html("span", html("small", `${name} `), name === "version" ? versionOf(value) : value);
+  }));
+}
+
+async function request(method) {
+  const { keyspace, key } = target();
+  const { level: { value: chosen }, custom, via, value } = requestFields;
+  const level = chosen === "other" ? custom.value.trim() : chosen;
+  const token = SESSION_LEVELS.includes(level) && sessions.get(keyspace);
+  const title = html("span", `${VERBS[method]} `, html("code", visible(key)), ` in ${keyspace}`,
+    via.value && ` through node ${via.value}`);
+  const item = html("li", html("h3", title, badge("", "waiting")));
+  byId("receipts").prepend(item);
+  byId("receipts").children[MAX_RECEIPTS]?.remove();
+  const start = performance.now();
+  const response = await send(directNodes(cluster).get(Number(via.value)) ?? "",
+    `v1/kv/?${queryOf({ keyspace, key, level })}`, {
+      method, headers: token ? { "Kvorum-Session": token } : {},
+      body: method === "PUT" ? value.value : null,
+    }).catch((error) => error);
+  const elapsed = html("small", duration(1000 * (performance.now() - start)));
+  if (SESSION_LEVELS.includes(level) && response.headers?.has("Kvorum-Session")) {
+    sessions.set(keyspace, response.headers.get("Kvorum-Session"));
+  }
+  const [tone, outcome, text] = outcomeOf(method, response);
+  item.replaceChildren(html("h3", title, elapsed, badge(tone, outcome)),
+    text ? html("pre.value", visible(text)) : "", receiptOf(response));
+}
+
+// `latest` is null if the user may not see the cluster; the inspector still works then.
+export function showKeyForms(latest) {
+  cluster = latest;
+  sawFault ||= cluster?.faults.length > 0;
+  const keyspaces = cluster?.keyspaces ?? [];
+  const rank = ({ name }) => Number(/^db\d+$/.test(name));
+  setOptions(keyFields.known,
+    [...keyspaces].sort((a, b) => rank(a) - rank(b)).map(({ name }) => [name, name]));
+  keyFields.known.value = keyFields.keyspace.value;
+  keyFields.known.hidden = keyspaces.length === 0;
+  keyFields.keyspace.hidden = keyspaces.length > 0;
+  const core = keyspaces.find(({ name }) => name === keyFields.keyspace.value)?.core;
+  const levels = LEVELS[core] ?? Object.values(LEVELS).flat();
+  setOptions(requestFields.level,
+    [["", "default"], ...levels.map((level) => [level, level]), ["other", "other…"]]);
+  byId("custom-label").hidden = requestFields.level.value !== "other";
+  const nodes = cluster ? [cluster.home, ...directNodes(cluster).keys()] : [];
+  setOptions(requestFields.via, nodes.map((node) => [node, `node ${node}`]));
+  byId("via-label").hidden = nodes.length < 2;
+}
+
+// Removes what the previous user has read.
+export function resetInspector() {
+  watch = null;
+  sessions.clear();
+  clearReplicas();
+  render(byId("receipts"));
+}
+
+export function bindInspector() {
+  const saved = new URLSearchParams(location.hash.slice(1));
+  keyFields.keyspace.value = saved.get("keyspace") ?? "main";
+  keyFields.key.value = saved.get("key") ?? "";
+  keyFields.known.addEventListener("change", () => {
+    keyFields.keyspace.value = keyFields.known.value;
+    showKeyForms(cluster);
+    inspect();
+  });
+  requestFields.level.addEventListener("change", () => showKeyForms(cluster));
+  byId("key-form").addEventListener("submit", (event) => {
+    event.preventDefault();
+    inspect();
+  });
+  byId("request-form").addEventListener("submit", async (event) => {
+    event.preventDefault();
+    if (byId("key-form").reportValidity()) {
+      inspect();
+      await request(event.submitter.value);
+      inspect();
+    }
+  });
+}

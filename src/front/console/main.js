@@ -1,0 +1,124 @@
+// Polls the node, and handles signing in and the loss of the node.
+
+import { loadCluster, setLogin } from "./api.js";
+import { consoleLink, health, showNodes } from "./cluster_view.js";
+import { byId, html, render } from "./dom.js";
+import { bindInspector, inspect, resetInspector, showKeyForms } from "./key_view.js";
+import { bindLinks, showLinks } from "./link_map.js";
+import { bindStaleness, showStaleness } from "./staleness_view.js";
+
+const POLL_MS = 500;
+
+const main = document.querySelector("main");
+let user = null;
+let poller = null;  // identifies the running loop
+let last = null;  // the last cluster state, and when it arrived
+
+function showHealth(tone, text) {
+  byId("health").className = `badge ${tone}`;
+  render(byId("health"), text);
+}
+
+// `mode` is "live", "down" or "restricted".
+function showMain(mode, cluster) {
+  main.className = mode;
+  main.inert = mode === "down";
+  showKeyForms(cluster);
+  if (main.hidden) {
+    main.hidden = false;
+    inspect();
+  }
+}
+
+function showCluster(cluster) {
+  last = { cluster, at: new Date() };
+  document.title = `kvorum node ${cluster.home}`;
+  render(byId("home"), `node ${cluster.home} · version ${cluster.status.node.version}`);
+  showHealth(...health(cluster));
+  render(byId("notices"));
+  showNodes(cluster);
+  showLinks(cluster);
+  showStaleness(cluster);
+  showMain("live", cluster);
+}
+
+function showDown(error) {
+  const cluster = last?.cluster;
+  const name = cluster ? `Node ${cluster.home}` : "This node";
+  const others = cluster?.consoles.filter(({ node }) => node !== cluster.home) ?? [];
+  showHealth("bad", error.status ? "unavailable" : "node down");
+  render(byId("notices"), html("p.notice.bad",
+    html("strong", error.status ? `${name} is unavailable: ${error.message}.`
+      : `${name} is not responding.`),
+    last && ` The page shows its state at ${last.at.toLocaleTimeString()}.`,
+    " Retrying.", others.length > 0 && " Other consoles:",
+    others.map(({ node }) => [" ", consoleLink(cluster, node)])));
+  if (cluster) {
+    showMain("down", cluster);
+  }
+}
+
+function showRestricted(error) {
+  showHealth("warn", "restricted");
+  render(byId("notices"), html("p.notice.warn",
+    `The cluster view needs the commands INFO and KV.STATUS: ${error.message}.`));
+  showMain("restricted", null);
+}
+
+function askForLogin(reason) {
+  switchUser(null);
+  showHealth("warn", "signed out");
+  render(byId("login-reason"), reason);
+  byId("login").hidden = false;
+}
+
+// A rejected request is not repeated, because each one counts in the ACL log.
+async function poll() {
+  const mine = (poller = {});
+  while (poller === mine) {
+    const result = document.hidden && last ? null : await loadCluster().catch((error) => error);
+    if (poller !== mine) {
+      return;
+    }
+    if (result?.status === 401) {
+      return askForLogin(user === null ? "This cluster requires a login." : result.message);
+    }
+    if (result?.status === 403) {
+      return showRestricted(result);
+    }
+    if (result) {
+      (result instanceof Error ? showDown : showCluster)(result);
+    }
+    await new Promise((resolve) => { setTimeout(resolve, POLL_MS); });
+  }
+}
+
+function switchUser(name, password) {
+  user = name;
+  poller = last = null;
+  setLogin(name, password);
+  resetInspector();
+  main.hidden = byId("login").hidden = true;
+  render(byId("notices"));
+  render(byId("account"), name === null ? "Sign in" : `Sign out ${name}`);
+}
+
+byId("login").addEventListener("submit", (event) => {
+  event.preventDefault();
+  const fields = event.target.elements;
+  switchUser(fields.user.value, fields.password.value);
+  fields.password.value = "";
+  poll();
+});
+byId("account").addEventListener("click", () => {
+  if (user === null) {
+    byId("login").hidden = !byId("login").hidden && !main.hidden;
+  } else {
+    switchUser(null);
+    poll();
+  }
+});
+bindLinks();
+bindStaleness();
+bindInspector();
+poll();

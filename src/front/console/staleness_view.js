@@ -1,0 +1,78 @@
+// The staleness meter: one table for each keyspace, one row for each replica.
+
+import { byId, duration, durations, html, render, svg, table } from "./dom.js";
+
+const SLOW_USEC = 100000;
+const MAX_NAMED_SOURCES = 2;
+
+let shown = null;
+
+// Logarithmic, from 0.1 ms to 10 s, with a tick at each power of ten.
+function bar(usec) {
+  const share = Math.min(Math.max(Math.log10(Math.max(usec, 1) / 100) / 5, 0.02), 1);
+  return svg("svg", { class: "bar", viewBox: "0 0 100 8", preserveAspectRatio: "none" },
+    svg("rect", { class: "track", width: 100, height: 8 }),
+    svg("rect", { width: (100 * share).toFixed(1), height: 8 }),
+    [20, 40, 60, 80].map((x) => svg("rect", { class: "tick", x, width: 0.8, height: 8 })));
+}
+
+function explain(cluster, readings) {
+  if (readings.some(({ state }) => state === "unreported")) {
+    return `no report reaches node ${cluster.home}`;
+  }
+  const worst = [...readings].sort((a, b) => b.staleness_usec - a.staleness_usec)
+    .slice(0, MAX_NAMED_SOURCES).sort((a, b) => a.source - b.source);
+  return worst.map(({ source, state, staleness_usec: usec }) => {
+    const from = source === "leader" ? "the leader" : `node ${source}`;
+    if (state === "current") {
+      return source !== "leader" && `${duration(usec)} behind ${from}`;
+    }
+    return state === "silent" ? `no contact with ${from}` : `lacks writes of ${from}`;
+  }).filter(Boolean).join(" · ");
+}
+
+function replicaRows(cluster, replica, readings) {
+  const worst = (field) => Math.max(...readings.map((reading) => reading[field] ?? 0));
+  const usec = worst("staleness_usec");
+  const isCurrent = readings.every(({ state }) => state === "current");
+  const tone = !isCurrent ? "bad" : usec >= SLOW_USEC ? "warn" : "good";
+  const writes = worst("recent") === 0 ? html("span.hint", "no samples")
+    : durations(worst("p50_usec"), worst("p99_usec"));
+  return [
+    html(`tr.${tone}`, { "data-replica": replica },
+      html("td", `node\u00a0${replica}`), html("td.gauge", bar(usec)),
+      html("td.now", isCurrent ? "" : "≤\u00a0", duration(usec)), html("td.writes", writes)),
+    html("tr.why", html("td"), html("td", { colspan: 3 }, explain(cluster, readings)))];
+}
+
+function meter(cluster, keyspace, readings) {
+  const replicas = [...new Set(readings.map(({ replica }) => replica))];
+  const level = keyspace.core === "ordered" ? "prefix" : "eventual";
+  return html("div.meter", { "data-keyspace": keyspace.name },
+    html("h3", keyspace.name,
+      html("small", `${keyspace.core} · age of a read at `, html("code", level))),
+    readings.length === 0 ? html("p.hint", "Each key has one replica, so no read is stale.")
+      : table(["Replica", "", "Now", "Writes p50 / p99"], replicas.map((replica) =>
+        replicaRows(cluster, replica, readings.filter((one) => one.replica === replica)))));
+}
+
+export function showStaleness(cluster) {
+  shown = cluster;
+  if (cluster.staleness.length === 0) {
+    const version = cluster.status.node["cluster-version"];
+    return render(byId("meters"), html("p.hint", version < 6
+      ? `The meter needs cluster version 6. This cluster has version ${version}.`
+      : "There are no measurements yet."));
+  }
+  const all = cluster.keyspaces.map((keyspace) =>
+    [keyspace, cluster.staleness.filter((reading) => reading.keyspace === keyspace.name)]);
+  const used = all.filter(([{ name }, readings]) =>
+    !/^db\d+$/.test(name) || readings.some(({ recent }) => recent > 0));
+  byId("all-label").hidden = used.length === all.length;
+  render(byId("meters"), (byId("all-keyspaces").checked ? all : used)
+    .map(([keyspace, readings]) => meter(cluster, keyspace, readings)));
+}
+
+export function bindStaleness() {
+  byId("all-keyspaces").addEventListener("change", () => showStaleness(shown));
+}

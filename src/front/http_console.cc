@@ -1,0 +1,72 @@
+#include "front/http_console.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "front/api_html.h"
+#include "front/cluster_view_html.h"
+#include "front/dom_html.h"
+#include "front/key_view_html.h"
+#include "front/link_map_html.h"
+#include "front/main_html.h"
+#include "front/page_html.h"
+#include "front/staleness_view_html.h"
+#include "front/style_html.h"
+
+namespace kvorum::front {
+namespace {
+
+struct ConsoleFile {
+  ByteView path;
+  const char* type;
+  ByteView content;
+};
+
+constexpr const char* kScriptType = "text/javascript; charset=utf-8";
+constexpr ConsoleFile kConsoleFiles[] = {
+    {"/console", "text/html; charset=utf-8", kConsolePage},
+    {"/console/style.css", "text/css; charset=utf-8", kConsoleStyle},
+    {"/console/api.js", kScriptType, kConsoleApi},
+    {"/console/cluster_view.js", kScriptType, kConsoleClusterView},
+    {"/console/dom.js", kScriptType, kConsoleDom},
+    {"/console/key_view.js", kScriptType, kConsoleKeyView},
+    {"/console/link_map.js", kScriptType, kConsoleLinkMap},
+    {"/console/main.js", kScriptType, kConsoleMain},
+    {"/console/staleness_view.js", kScriptType, kConsoleStalenessView},
+};
+
+// The page runs only this node's scripts, cannot turn text into markup, and cannot be framed.
+std::string console_policy(const HttpOptions& options) {
+  std::string policy =
+      "default-src 'none'; script-src 'self'; style-src 'self'; img-src data:; base-uri 'none'; "
+      "form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; "
+      "connect-src 'self'";
+  for (const auto& node : options.machines) {
+    // The syntax of a policy has no IPv6 addresses.
+    if (options.faults && !node.host.starts_with('[')) {
+      policy += fmt::format(" {}:{}", node.host, node.http_port);
+    }
+  }
+  return policy;
+}
+
+}  // namespace
+
+HttpResponse console_file(ByteView path, const HttpOptions& options) {
+  if (path == "/console/") {
+    return {308, "text/plain", {}, "Location: ../console\r\n"};
+  }
+  const auto* file = std::ranges::find(kConsoleFiles, path, &ConsoleFile::path);
+  if (file == std::end(kConsoleFiles)) {
+    return error_response(404, "NOTFOUND", "the console has no such file");
+  }
+  HttpResponse response{200, file->type, Bytes(file->content), {}};
+  response.add_field("Content-Security-Policy", console_policy(options));
+  response.add_field("X-Frame-Options", "DENY");
+  response.add_field("Cross-Origin-Opener-Policy", "same-origin");
+  response.add_field("Cache-Control", "no-cache");
+  return response;
+}
+
+}  // namespace kvorum::front

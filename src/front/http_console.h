@@ -1,0 +1,17 @@
+// The web console (docs/console.md): its files, and the endpoints that it uses beside /v1/kv.
+#pragma once
+
+#include "front/http_exchange.h"
+
+namespace kvorum::front {
+
+// /console, and the files below it.
+HttpResponse console_file(ByteView path, const HttpOptions& options);
+// GET /v1/cluster
+Routed cluster_exchange(const HttpTarget& target, const HttpOptions& options);
+// POST /v1/faults
+Routed fault_exchange(const HttpRequest& request, const HttpTarget& target);
+// GET /v1/replicas/{key}
+Routed replicas_exchange(const HttpRequest& request, const HttpTarget& target);
+
+}  // namespace kvorum::front

@@ -1,0 +1,300 @@
+"""The web console in Chromium, on real clusters.
+
+Screenshots go to the folder that KVORUM_SCREENSHOTS names, else to build/console-screenshots.
+"""
+
+import http.server
+import json
+import os
+import re
+import shutil
+import tempfile
+import threading
+import unittest
+
+from harness import Cluster, run, wait_for
+
+from http_test import ask
+
+from selenium import webdriver
+from selenium.common.exceptions import WebDriverException
+from selenium.webdriver.chrome.service import Service
+from selenium.webdriver.common.by import By
+from selenium.webdriver.support.select import Select
+
+SHOTS = os.environ.get("KVORUM_SCREENSHOTS") or os.path.join(
+    os.path.dirname(os.path.abspath(__file__)), "..", "..", "build", "console-screenshots")
+WIDTHS = {"phone": 390, "desktop": 1200}
+MARKUP = '<img src=x onerror="document.title=1"><script>document.title=1</script>'
+
+
+class OtherSite(http.server.BaseHTTPRequestHandler):
+    """An empty page of another origin."""
+
+    def do_GET(self):
+        self.send_response(200)
+        self.send_header("Content-Type", "text/html")
+        self.end_headers()
+
+    def log_message(self, *_):
+        pass
+
+
+class Console(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        profile = tempfile.mkdtemp(prefix="kvorum-chromium-")
+        cls.addClassCleanup(shutil.rmtree, profile, ignore_errors=True)
+        options = webdriver.ChromeOptions()
+        options.binary_location = shutil.which("chromium")
+        for flag in ("--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage",
+                     "--hide-scrollbars", f"--user-data-dir={profile}"):
+            options.add_argument(flag)
+        options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
+        cls.driver = webdriver.Chrome(service=Service(shutil.which("chromedriver")),
+                                      options=options)
+        cls.addClassCleanup(cls.driver.quit)
+
+    def setUp(self):
+        self.cluster = Cluster()
+        self.addCleanup(self.cluster.destroy)
+        self.addCleanup(self.driver.get, "about:blank")
+        self.driver.get_log("browser")
+        self.resize(WIDTHS["desktop"], 1000)
+
+    def origin(self, node):
+        return f"http://127.0.0.1:{self.cluster.base + 2000 + node - 1}"
+
+    def open(self, node=1, health="healthy"):
+        self.driver.get(f"{self.origin(node)}/console")
+        self.expect("#health", health)
+
+    def resize(self, width, height):
+        self.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", {
+            "width": width, "height": height, "deviceScaleFactor": 1, "mobile": False})
+
+    def shoot(self, name):
+        """Saves the whole page at both widths, and checks that it needs no sideways scrolling."""
+        os.makedirs(SHOTS, exist_ok=True)
+        for device, width in WIDTHS.items():
+            self.resize(width, 400)
+            size = self.driver.execute_script(
+                "const page = document.scrollingElement;"
+                "return [page.scrollWidth, page.scrollHeight]")
+            self.resize(width, size[1])
+            self.driver.save_screenshot(os.path.join(SHOTS, f"{name}-{device}.png"))
+            self.assertLessEqual(size[0], width, f"{name} on a {device}")
+
+    def find(self, selector):
+        return self.driver.find_element(By.CSS_SELECTOR, selector)
+
+    def texts(self, selector):
+        return self.driver.execute_script(
+            "return [...document.querySelectorAll(arguments[0])].map((one) => one.textContent)",
+            selector)
+
+    def expect(self, selector, *patterns):
+        """Waits until the texts of the selected elements match the patterns, one each."""
+        def matches():
+            texts = self.texts(selector)
+            if len(texts) != len(patterns) or not all(map(re.search, patterns, texts)):
+                raise OSError(f"found {texts}")
+            return True
+        wait_for(matches, f"{patterns} in {selector}")
+
+    def click(self, selector):
+        def clicked():
+            try:
+                self.find(selector).click()
+            except WebDriverException as error:
+                raise OSError(error.msg) from error
+            return True
+        wait_for(clicked, f"a click on {selector}")
+
+    def fill(self, **fields):
+        for name, value in fields.items():
+            field = self.find(f"[name={name}]")
+            if field.tag_name == "select":
+                Select(field).select_by_value(str(value))
+            else:
+                field.clear()
+                field.send_keys(value)
+
+    def request(self, button, outcome, **fields):
+        self.fill(**fields)
+        self.click(button)
+        self.expect("#receipts li:first-child .badge", outcome)
+
+    def fault(self, link, button):
+        self.click(f"[data-link='{link}'] text")
+        self.click(button)
+
+    def metric(self, node, name, **labels):
+        wanted = ",".join(f'{label}="{value}"' for label, value in labels.items())
+        text = ask(self.cluster, node, "GET", "/metrics").body.decode()
+        found = re.search(rf"^{name}{{{wanted}}} (\S+)$", text, re.M)
+        return float(found.group(1)) if found else 0
+
+    def shown_ms(self, keyspace, replica, column):
+        texts = self.texts(f"[data-keyspace={keyspace}] [data-replica='{replica}'] .{column}")
+        found = re.search(r"([\d.]+)\s(ms|s)", "".join(texts))
+        return float(found.group(1)) * (1000 if found.group(2) == "s" else 1) if found else 0
+
+    def diverge(self, keyspace):
+        """Isolates node 1, and writes a different value on each side."""
+        self.fault("1 2", "#cut")
+        self.fault("1 3", "#cut")
+        self.expect("#faults code", "cut 1 2", "cut 1 3")
+        self.request("#write", "OK", known=keyspace, key="cart:7", via=1, value="apples")
+        self.request("#write", "OK", via=2, value="pears")
+        self.expect("#replicas .value", "apples", "pears", "pears")
+        self.expect("#agreement", "replicas differ")
+
+    def test_writes_on_both_sides_of_a_cut_become_siblings_and_converge(self):
+        self.cluster.ask(1, "KV.KEYSPACE", "CREATE", "carts", "leaderless", "conflict=siblings")
+        self.open()
+        self.diverge("carts")
+        self.request("#read", "failed", via=1, level="quorum")
+        self.expect("#receipts li:first-child .value", "NOQUORUM")
+        for keyspace in ("main", "carts"):
+            wait_for(lambda: self.shown_ms(keyspace, 1, "now") > 3000, "growing staleness")
+        self.assertGreater(self.metric(2, "kvorum_staleness_seconds", keyspace="main", replica=1,
+                                       source="leader"), 1)
+        self.shoot("partition")
+        self.fault("1 2", "#heal")
+        self.expect("#faults code", "cut 1 3")
+        self.click("#heal-all")
+        self.expect("#replicas .badge", *["2 siblings"] * 3)
+        self.expect("#replicas .value", *["apples", "pears"] * 3)
+        self.request("#read", "siblings")
+        self.expect("#health", "healthy")
+        self.shoot("siblings")
+        self.request("#write", "OK", value="both", level="all")
+        self.expect("#receipts li:first-child .fields", "asked all.*replicas 3")
+        self.expect("#replicas .value", *["both"] * 3)
+        self.expect("#agreement", "replicas agree")
+        self.expect(".meter tr.bad")
+
+    def test_the_loser_of_last_writer_wins_is_listed(self):
+        self.open(2)
+        self.diverge("fast")
+        self.click("#heal-all")
+        self.expect("#replicas .value", *["pears"] * 3)
+        self.expect("#conflicts .value", "apples")
+        self.shoot("conflict")
+
+    def test_the_meter_shows_the_delay_of_a_link(self):
+        leader = self.cluster.leader()
+        slow = leader % 3 + 1
+        self.open(leader)
+        self.fault(" ".join(map(str, sorted((leader, slow)))), "#delay")
+        self.expect("#faults code", "delay . . 50ms")
+
+        # A busy machine can only add to single readings, so each is awaited.
+        def is_delay(milliseconds):
+            return 45 <= milliseconds <= 70
+        wait_for(lambda: is_delay(self.shown_ms("fast", slow, "now")), "50 ms without writes")
+        wait_for(lambda: is_delay(self.shown_ms("main", slow, "now")), "50 ms in main")
+        wait_for(lambda: self.shown_ms("fast", 6 - leader - slow, "now") < 25, "a fresh replica")
+        labels = {"keyspace": "fast", "replica": slow, "source": leader}
+
+        def writes_take_the_delay():
+            for keyspace in ("main", "fast"):
+                ask(self.cluster, leader, "PUT", f"/v1/kv/k?keyspace={keyspace}", b"v")
+            median = self.metric(leader, "kvorum_write_visibility_seconds", **labels, quantile=0.5)
+            return (is_delay(1000 * median) and is_delay(self.shown_ms("fast", slow, "writes"))
+                    and self.shown_ms("main", slow, "writes") >= 45)
+        wait_for(writes_take_the_delay, "50 ms for sampled writes")
+        wait_for(lambda: is_delay(1000 * self.metric(slow, "kvorum_staleness_seconds", **labels)),
+                 "50 ms in /metrics")
+        self.request("#read", "OK", key="k", level="linearizable")
+        self.click("#partitions summary")
+        self.shoot("delay")
+
+    def test_stored_text_stays_text_and_nothing_else_is_requested(self):
+        self.cluster.ask(1, "SET", MARKUP, MARKUP + "\u202e")
+        self.cluster.ask(1, "SET", "binary", b"\xff\x00" * 5000)
+        self.cluster.ask(1, "HSET", "hash", "name", MARKUP)
+        self.open()
+        self.request("#read", "OK", key=MARKUP)
+        self.expect(".value", *[re.escape(MARKUP + r"\u{202e}")] * 4)
+        self.request("#read", "OK", key="hash")
+        self.expect("#replicas .value", *['^{"name": "<img'] * 3)
+        self.fill(key="binary")
+        self.click("#inspect")
+        self.expect("#replicas .record", *[r"^\\xff\\x00.*binary · start of 10,000 bytes"] * 3)
+        self.shoot("text")
+        self.assertEqual((self.driver.title, self.texts("main img, main script")),
+                         ("kvorum node 1", []))
+        origins = self.driver.execute_script(
+            "return performance.getEntriesByType('resource')"
+            ".map((one) => new URL(one.name).origin)")
+        self.assertLessEqual(set(origins), {self.origin(node) for node in (1, 2, 3)})
+        self.assertEqual(self.driver.get_log("browser"), [])
+
+    def test_a_page_of_another_origin_can_neither_act_nor_frame(self):
+        site = http.server.ThreadingHTTPServer(("127.0.0.1", 0), OtherSite)
+        threading.Thread(target=site.serve_forever, daemon=True).start()
+        self.addCleanup(site.server_close)
+        self.addCleanup(site.shutdown)
+        self.driver.get(f"http://127.0.0.1:{site.server_port}/")
+        outcomes = self.driver.execute_async_script("""
+            const [node, done] = arguments;
+            const frame = Object.assign(document.createElement("iframe"), {src: `${node}/console`});
+            Promise.allSettled([
+              fetch(`${node}/v1/faults`, {method: "POST", mode: "no-cors", body: "cut 1 2"}),
+              new Promise((loaded) => { frame.onload = loaded; document.body.append(frame); }),
+              fetch(`${node}/v1/kv/k`, {method: "PUT", body: "v"}),
+              fetch(`${node}/v1/cluster`), fetch(`${node}/v1/replicas/k`),
+            ]).then((all) => done(all.map(({status}) => status)));""", self.origin(1))
+        self.assertEqual(outcomes[2:], ["rejected"] * 3)
+        self.assertEqual(self.cluster.ask(1, "KV.FAULT", "status"), [])
+        self.assertIsNone(self.cluster.ask(1, "GET", "k"))
+        self.assertIn("frame-ancestors", json.dumps(self.driver.get_log("browser")))
+
+    def test_users_have_the_permissions_of_the_api(self):
+        self.cluster.ask(1, "ACL", "SETUSER", "shop", "on", ">one", "~shop:*", "+@read", "+@write",
+                         "+@connection", "+kv.receipt")
+        self.cluster.ask(1, "ACL", "SETUSER", "viewer", "on", ">two", "+info", "+kv.status")
+        self.cluster.ask(1, "ACL", "SETUSER", "default", "resetpass", ">three")
+        self.open(health="signed out")
+        self.fill(user="shop", password="wrong\n")
+        self.expect("#login-reason", "invalid")
+        self.shoot("login")
+        self.fill(user="shop", password="one\n")
+        self.expect("#health", "restricted")
+        self.request("#write", "OK", key="shop:1", value="hidden")
+        self.expect("#replicas .value", *["hidden"] * 3)
+        self.shoot("restricted")
+        self.request("#read", "failed", key="other")
+        self.expect("#key-note", "NOPERM")
+        self.click("#account")
+        self.expect("#health", "signed out")
+        self.assertNotIn("NOPERM", self.texts("body")[0])
+        self.fill(user="viewer", password="two\n")
+        self.expect("#health", "healthy")
+        self.fault("1 2", "#cut")
+        self.expect("#fault-error", "NOPERM")
+
+    def test_it_says_when_a_node_is_down_and_recovers(self):
+        self.open()
+        self.cluster.kill(3)
+        self.expect("#node-list [data-node='3'] .badge", "unreachable")
+        self.cluster.kill(1)
+        self.expect("#notices", "Node 1 is not responding")
+        self.expect("#health", "node down")
+        self.shoot("down")
+        self.cluster.restart(1)
+        self.cluster.restart(3)
+        self.expect("#health", "healthy")
+        self.expect("#notices", "^$")
+
+    def test_cluster_start_prints_the_address(self):
+        self.cluster.stop()
+        printed = run("cluster", "start", "--data", self.cluster.data, "--detach").stdout
+        self.driver.get(re.search(r"Console: +(\S+)", printed).group(1))
+        self.expect("#home", "node 1")
+
+
+if __name__ == "__main__":
+    unittest.main()
