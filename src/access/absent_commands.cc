@@ -9,9 +9,7 @@ bool is_absent_command(ByteView name) {
       " asking bgrewriteaof bgsave cluster debug failover lastsave lolwut migrate module move "
       "pfdebug pfselftest psync readonly readwrite replicaof restore-asking save sentinel shutdown "
       "slaveof swapdb waitaof "
-      "hexpire hexpireat hexpiretime hgetdel hgetex hpersist hpexpire hpexpireat hpexpiretime "
-      "hpttl hsetex httl "
-      "acl|load acl|save command|getkeysandflags config|help config|rewrite function|help "
+      "acl|load acl|save config|help config|rewrite function|help "
       "latency|graph memory|doctor memory|help memory|malloc-stats memory|purge memory|stats "
       "object|help script|debug script|help ";
   const auto has = [&](ByteView word) {

@@ -12,6 +12,7 @@
 #include "base/error.h"
 #include "base/ids.h"
 #include "base/time.h"
+#include "model/command.h"
 #include "model/keyspace.h"
 #include "model/main_words.h"
 
@@ -78,7 +79,6 @@ struct ClusterConfig {
 };
 
 inline constexpr std::uint32_t kMaxPartitions = 1024;
-inline constexpr std::uint64_t kMaxValueBytes = std::uint64_t{512} << 20;
 inline constexpr std::uint32_t kMaxIoThreads = 64;
 inline constexpr std::uint32_t kMaxNodes = 99;
 

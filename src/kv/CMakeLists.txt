@@ -4,7 +4,7 @@ kvorum_library(kv
           scripts.cc trial.cc
           memory_estimate.cc memory_limit.cc
           commands/bits.cc commands/call.cc commands/collection.cc commands/geo.cc commands/hash.cc
-          commands/blocking_pop.cc
+          commands/blocking_pop.cc commands/hash_ttl.cc storage/field_ttls.cc
           commands/hll.cc commands/keys.cc commands/lcs.cc commands/list.cc commands/reach.cc
           notifications.cc commands/pubsub.cc
           commands/reads.cc commands/scan.cc commands/script.cc commands/set.cc commands/sort.cc
@@ -25,7 +25,7 @@ kvorum_library(kv
         memory_limit_test.cc yield_test.cc
         script_catalog_test.cc
         commands/collections_test.cc commands/scan_test.cc commands/script_test.cc
-        commands/stream_test.cc
+        commands/stream_test.cc commands/hash_ttl_test.cc
         commands/strings_test.cc
         commands/cost_test.cc commands/dump_test.cc
         storage/cold_test.cc storage/deletions_test.cc storage/durable_test.cc

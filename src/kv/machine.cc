@@ -44,6 +44,7 @@ void Machine::apply(const Entry& entry, Observer& observer) {
   state_->term = entry.term;
   state_->table.deletions().begin_entry(entry.index);
   state_->move_log_time(entry.stamp);
+  expire_fields(state_->table, state_->log_time, entry.index);
   if (entry.type == EntryType::kCommands) {
     state_->apply_runs(*entry.payload, entry.index, observer);
   }
@@ -189,8 +190,8 @@ void Machine::State::execute(const Command& command, const KeyRef& first, Place 
       break;
   }
   if (is_write(command.op)) {
-    kv::write(command, {table, options.max_value_bytes, log_time, place.version, place.reply, first,
-                        scripts});
+    kv::write(command, {table, value_limit_of(command, options.max_value_bytes), log_time,
+                        place.version, place.reply, first, scripts});
   } else {
     kv::read(command, {table, log_time, place.reply,
                        scripts});  // KV.ONCE GET: a read at its place in the log

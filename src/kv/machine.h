@@ -203,7 +203,7 @@ class Machine {
   std::size_t size() const;          // live rows
   std::size_t memory_bytes() const;  // estimate of what the rows take
   std::optional<WallMs> next_deadline()
-      const;  // of the row that expires first: the leader then proposes an empty entry
+      const;  // of the key or field that expires first: the leader then proposes an empty entry
   std::size_t count_due(WallMs now, std::size_t limit) const;  // keys that expire by then
   const Expiring& expiring() const;
   std::uint64_t expired() const;  // rows that were deleted at their deadline, since it was made

@@ -154,6 +154,8 @@ class Estimator {
         return use(read(args[0]).elements * kWorkElementBytes);
       case Call::hget:
       case Call::hmget:
+      case Call::hgetex:
+      case Call::hgetdel:
       case Call::smismember:
       case Call::zmscore:
       case Call::geopos:

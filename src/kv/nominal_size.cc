@@ -31,8 +31,9 @@ std::size_t nominal_chunks(const Table& table, const Row& row) {
   // A sorted set stores each member a second time, ordered by name.
   const auto bytes = large->type() == Type::kZset ? 2 * large->value_bytes() + large->size()
                                                   : large->value_bytes();
-  const auto groups = large->type() == Type::kStream ? Stream(*large).group_bytes() : 0;
-  return kNominalCollection + bytes + groups +
+  const auto extra =
+      large->type() == Type::kStream ? Stream(*large).group_bytes() : FieldTtls(large).bytes();
+  return kNominalCollection + bytes + extra +
          std::min(bytes / kNominalChunk + 1, large->size()) * kNominalChunkHead;
 }
 

@@ -64,6 +64,9 @@ constexpr std::pair<cmd::Group, EventClass> kGroupEvents[] = {{cmd::Group::kHash
 
 std::optional<EventRule> event_rule(const Command& command) {
   const auto call = static_cast<Call>(command.number);
+  if (call >= Call::hexpire && call <= Call::hsetex) {
+    return std::nullopt;  // these report their own events
+  }
   for (const auto& rule : kEventRules) {
     if (rule.call == call) {
       return rule;

@@ -3,6 +3,7 @@
 #include <array>
 #include <cctype>
 #include <cerrno>
+#include <charconv>
 #include <cmath>
 #include <cstdio>
 #include <cstdlib>
@@ -61,6 +62,17 @@ Bytes format_double(double value) {
   std::array<char, 32> buffer;
   const auto length = std::snprintf(buffer.data(), buffer.size(), "%.17g", value);
   return {buffer.data(), static_cast<std::size_t>(length)};
+}
+
+Bytes format_shortest(double value) {
+  work::charge(work::kLookupNs);
+  const auto size = std::abs(value);
+  const bool is_plain = size == 0 || (size >= 1e-4 && size < 1e17);
+  std::array<char, 32> buffer;
+  const auto end =
+      std::to_chars(buffer.begin(), buffer.end(), value,
+                    is_plain ? std::chars_format::fixed : std::chars_format::scientific);
+  return {buffer.begin(), end.ptr};
 }
 
 Bytes format_float(long double value) {

@@ -56,7 +56,7 @@ struct Step {
 std::vector<Step> steps_of(const Entry& entry, const Machine::State& state) {
   std::map<ClientId, std::uint64_t> next_of;
   std::vector<Step> steps;
-  Reader reader(*entry.payload);
+  Reader reader(entry.type == EntryType::kCommands ? ByteView(*entry.payload) : ByteView());
   std::size_t position = 0;
   while (const auto head = decode_run_head(reader)) {
     Reader body(reader.take(head->bytes));
@@ -103,11 +103,9 @@ void add_replaced(const Command& command, const Table& table, std::vector<ColdRo
 void Machine::try_out(const Entry& entry, const EachRead& each_read,
                       std::vector<ColdRow>& missing) {
   auto& state = *state_;
-  if (entry.type != EntryType::kCommands) {
-    return;
-  }
   // Which cold data a pipelined read needs can depend on any write before it, and on expiry.
-  bool needs_trial = false;
+  bool needs_trial = state.table.cold_chunks() > 0 &&
+                     state.table.expiring_hashes().is_due(std::max(entry.stamp, state.log_time));
   const Visit consider = [&](const Command& command) {
     needs_trial = needs_trial || (well_formed(command) && state.must_try(command));
   };
@@ -137,6 +135,7 @@ void Machine::try_out(const Entry& entry, const EachRead& each_read,
     Undo undo(state.table);
     const ClientTable<OnceClient>::Savepoint once_clients(state.once_clients);
     const Trial trial(state.table, state.scripts, missing);
+    expire_fields(state.table, state.log_time, entry.index);
     NoReply nobody;
     const auto read_one = [&](const Command& command) {
       if (well_formed(command)) {

@@ -33,6 +33,8 @@ inline bool has_version6_option(const Command& command) {
     case Op::kLoadLibrary:
     case Op::kLibraries:
       return command.number != 0;
+    case Op::kCall:
+      return call == Call::geosearchstore && command.has(kFromRadius);
     case Op::kAsk:
       return (call == Call::zrank || call == Call::zrevrank) && command.args.size() > 2;
     default:

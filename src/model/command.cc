@@ -9,6 +9,8 @@ namespace kvorum {
 namespace {
 
 constexpr unsigned kRunCountBits = 24;
+// Beyond Command::flags: Command::value_limit follows the memory limit.
+constexpr std::uint32_t kHasValueLimit = 1 << 16;
 
 std::uint64_t zigzag(std::int64_t n) {
   return (static_cast<std::uint64_t>(n) << 1) ^ static_cast<std::uint64_t>(n >> 63);
@@ -34,11 +36,12 @@ void limit_memory(Command& command, std::size_t bytes) {
 
 void encode(const Command& command, Bytes& out) {
   put_fixed(out, static_cast<std::uint8_t>(command.op));
-  if (command.memory_limit_kb == 0) {
-    put_varint(out, command.flags);
-  } else {
-    put_varint(out, command.flags | kHasMemoryLimit);
-    put_varint(out, command.memory_limit_kb);
+  put_varint(out, command.flags | (command.memory_limit_kb != 0 ? unsigned{kHasMemoryLimit} : 0U) |
+                      (command.value_limit != 0 ? kHasValueLimit : 0U));
+  for (const auto limit : {command.memory_limit_kb, command.value_limit}) {
+    if (limit != 0) {
+      put_varint(out, limit);
+    }
   }
   put_varint(out, zigzag(command.number));
   put_varint(out, zigzag(command.number2));
@@ -50,12 +53,13 @@ void encode(const Command& command, Bytes& out) {
 
 bool decode(Reader& reader, Command& command) {
   command.op = static_cast<Op>(reader.fixed<std::uint8_t>());
-  command.flags = static_cast<std::uint16_t>(reader.varint());
-  command.memory_limit_kb = 0;
-  if (command.has(kHasMemoryLimit)) {
-    command.flags ^= kHasMemoryLimit;
-    command.memory_limit_kb = static_cast<std::uint32_t>(reader.varint());
-  }
+  const auto flags = reader.varint();
+  const auto read_limit = [&](std::uint32_t flag) {
+    return (flags & flag) != 0 ? static_cast<std::uint32_t>(reader.varint()) : 0;
+  };
+  command.flags = static_cast<std::uint16_t>(flags & ~std::uint64_t{kHasMemoryLimit});
+  command.memory_limit_kb = read_limit(kHasMemoryLimit);
+  command.value_limit = read_limit(kHasValueLimit);
   command.number = unzigzag(reader.varint());
   command.number2 = unzigzag(reader.varint());
   const auto count = reader.varint();

@@ -2,6 +2,7 @@
 // kv/ executes.
 #pragma once
 
+#include <algorithm>
 #include <boost/container/small_vector.hpp>
 #include <cstdint>
 #include <optional>
@@ -130,9 +131,10 @@ enum CommandFlag : std::uint16_t {
   kReturnOld = 1 << 2,
   kKeepTtl = 1 << 3,
   kIfGreater = 1 << 4,
-  kIfEqual = 1 << 4,    // kSet
-  kEvicts = 1 << 4,     // kDel: for maxmemory
-  kHasAccess = 1 << 4,  // OBJECT IDLETIME and FREQ: number2 is the reply
+  kIfEqual = 1 << 4,     // kSet
+  kEvicts = 1 << 4,      // kDel: for maxmemory
+  kHasAccess = 1 << 4,   // OBJECT IDLETIME and FREQ: number2 is the reply
+  kFromRadius = 1 << 4,  // GEOSEARCHSTORE: the client sent GEORADIUS with STORE
   kIfLess = 1 << 5,
   kPersistTtl = 1 << 6,
   kExpectAbsent = 1 << 7,
@@ -148,6 +150,9 @@ enum CommandFlag : std::uint16_t {
   kHasMemoryLimit = 1 << 14,  // only in the encoding: Command::memory_limit_kb follows the flags
 };
 
+// The highest that the maximum size of a value can be set to.
+inline constexpr std::uint64_t kMaxValueBytes = std::uint64_t{512} << 20;
+
 // Borrows its arguments from the request's or the entry's bytes.
 struct Command {
   Op op = Op::kNoop;
@@ -156,6 +161,7 @@ struct Command {
   std::int64_t number2 = 0;
   boost::container::small_vector<ByteView, 4> args;
   std::uint32_t memory_limit_kb = 0;  // see kv/memory_limit.h; 0: none
+  std::uint32_t value_limit = 0;      // in bytes, if it is above the configured one; otherwise 0
 
   bool has(CommandFlag flag) const { return (flags & flag) != 0; }
 };
@@ -173,6 +179,17 @@ inline void mark_version6(Command& command) {
 // Gives a memory limit to the commands that can need more than one value. It takes cluster
 // version 6.
 void limit_memory(Command& command, std::size_t bytes);
+
+// The same for a raised maximum value size, to the commands that can produce a value.
+inline void raise_value_limit(Command& command, std::size_t bytes) {
+  const auto op = command.op;
+  if (op == Op::kCall || op == Op::kAsk || op == Op::kAppend || op == Op::kSetRange) {
+    command.value_limit = static_cast<std::uint32_t>(bytes);
+  }
+}
+inline std::size_t value_limit_of(const Command& command, std::size_t configured) {
+  return std::max<std::size_t>(command.value_limit, configured);
+}
 
 inline bool closes_client(const Command& command) {
   return command.op == Op::kCloseClient || (command.op == Op::kUserClient && command.number2 == 1);

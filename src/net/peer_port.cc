@@ -249,9 +249,7 @@ bool PeerSession::on_hello(const PeerHello& hello) {
   node_ = hello.node;
   incarnation_ = hello.incarnation;
   timer_.cancel();
-  parser_.set_max_frame_bytes(
-      std::min(port_.options().requests.request_bytes + kMaxEntryBytes + ServerOptions::kFrameRoom,
-               wire::kMaxFrameBytes));
+  parser_.set_max_frame_bytes(wire::kMaxFrameBytes);
   port_.replace_older(*this);
   port_.link(node_)->nudge();
   return true;

@@ -72,9 +72,6 @@ struct ServerOptions {
   // Requests buffered for a client that is not reading its replies. At the limit the server stops
   // reading, and ends the connection with an error if the client reads nothing for output_patience.
   std::size_t max_pipeline_bytes = std::size_t{256} << 20;
-  // Frames from peers may have requests.request_bytes + kMaxEntryBytes + this: room for the longest
-  // run.
-  static constexpr std::size_t kFrameRoom = std::size_t{1} << 20;
   std::size_t peer_queue_bytes = std::size_t{64}
                                  << 20;  // unsent bytes to one peer; above: messages are dropped
   Duration handshake_timeout = 2s;

@@ -12,7 +12,9 @@ kvorum_library(node
           cluster/membership.cc cluster/metadata.cc cluster/metadata_change.cc cluster/module.cc
           cluster/peer_request.cc cluster/queries.cc cluster/quorum_health.cc
           cluster/registration.cc cluster/version_gate.cc cluster/version_marker.cc
-          commands/arguments.cc commands/command_reply.cc commands/command_table.cc
+          commands/arguments.cc commands/command_reply.cc
+          commands/radius_store.cc commands/script_arguments.cc commands/subcommands.cc
+          commands/command_table.cc
           commands/commands.cc commands/instead.cc commands/prefixes.cc commands/rights.cc
           dispatch/basic_commands.cc dispatch/client_commands.cc dispatch/command_builder.cc
           dispatch/consistency_commands.cc dispatch/dispatcher.cc dispatch/levels.cc
@@ -36,7 +38,7 @@ kvorum_library(node
           ordered/read_index.cc ordered/repair_command.cc ordered/repair_source.cc
           ordered/repair_target.cc ordered/snapshot_receiver.cc ordered/voter_recovery.cc
           ordered/watches.cc ordered/write.cc ordered/write_replies.cc
-          cluster/settings.cc
+          cluster/settings.cc cluster/value_limit.cc
           pubsub/batch_stream.cc pubsub/cluster_subscribers.cc pubsub/dispatch_hooks.cc
           pubsub/logged_messages.cc pubsub/module.cc pubsub/relay.cc pubsub/relay_format.cc
           pubsub/requests.cc pubsub/subscriptions.cc pubsub/tracking.cc pubsub/tracking_commands.cc

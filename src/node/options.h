@@ -105,6 +105,8 @@ struct Options {
   // then.
   std::function<ProcessFigures()> process;
   Observer* observer = nullptr;  // optional; must outlive the node
+  // Receives the maximum value size when the cluster settings change, for the request parsers.
+  std::function<void(std::size_t)> on_value_limit;
 };
 
 enum class LogLevel : std::uint8_t { kDebug, kInfo, kWarn, kError };

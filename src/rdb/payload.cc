@@ -82,9 +82,10 @@ Result<std::vector<Bytes>> open_library_payload(ByteView payload, std::size_t ma
 
 void seal_payload(Bytes& payload) {
   const auto encoding = static_cast<Encoding>(payload.front());
-  const std::uint16_t version = encoding == Encoding::kStreamWithActiveTimes ? 11
-                                : encoding == Encoding::kStreamWithCounters  ? 10
-                                                                             : 9;
+  const std::uint16_t version = encoding == Encoding::kHashWithTtls            ? 12
+                                : encoding == Encoding::kStreamWithActiveTimes ? 11
+                                : encoding == Encoding::kStreamWithCounters    ? 10
+                                                                               : 9;
   put_fixed(payload, version);
   put_fixed(payload, payload_checksum(payload));
 }

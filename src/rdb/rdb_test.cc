@@ -39,6 +39,7 @@ std::string decoded(Encoding encoding, const Bytes& bytes, unsigned version = 14
   const auto on_item = [&text](const Item& item) {
     text += fmt::format("{}{}{}{} ", item.name, item.value.empty() ? "" : "=", item.value,
                         item.score == 0 ? "" : fmt::format("@{}", item.score));
+    text += item.deadline_ms == 0 ? "" : fmt::format("until {}", item.deadline_ms);
   };
   const auto info = read_value({encoding, version, bytes}, options, {.on_item = on_item});
   return info ? text + info->unsupported : "error: " + to_string(info.error());
@@ -102,12 +103,12 @@ TEST(Rdb, APackedSequenceMustMatchItsHeader) {
 TEST(Rdb, FieldTtlsAreReportedInEachDialect) {
   const auto time = "\1\0\0\0\0\0\0\0"s;
   const auto field = string_of("f") + string_of("v");
-  EXPECT_EQ(decoded(Encoding::kHashWithTtls, time + "\1\1" + field), "f=v hash field TTLs");
+  EXPECT_EQ(decoded(Encoding::kHashWithTtls, time + "\1\1" + field), "f=v until 1");
   EXPECT_EQ(decoded(Encoding::kHashWithTtls, time + "\1\0"s + field), "f=v ");
   EXPECT_EQ(decoded(Encoding::kHashListpackWithTtls, time + listpack(3, "\1\1\2\1\3\1")),
-            "1=2 hash field TTLs");
+            "1=2 until 3");
   const auto valkey = "\1" + field + time;
-  EXPECT_EQ(decoded(Encoding::kValkeyHashWithTtls, valkey, kValkeyVersion), "f=v hash field TTLs");
+  EXPECT_EQ(decoded(Encoding::kValkeyHashWithTtls, valkey, kValkeyVersion), "f=v until 1");
   EXPECT_THAT(decoded(Encoding::kValkeyHashWithTtls, valkey), HasSubstr("type 22 is unknown"));
 }
 

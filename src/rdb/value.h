@@ -19,6 +19,7 @@ struct Item {
   ByteView name;  // a field, a member, a list element or a whole string
   ByteView value = {};
   double score = 0;
+  std::int64_t deadline_ms = 0;  // of a hash field; 0: none
 };
 
 struct EntryId {
@@ -61,8 +62,9 @@ struct ValueInfo {
   std::uint64_t elements = 0;  // items or stream entries
   std::uint64_t bytes = 0;     // of all its strings, uncompressed
   std::uint64_t longest = 0;   // of those strings
+  bool has_field_ttls = false;
   StreamState stream;
-  // What kvorum cannot hold, such as "hash field TTLs". The rest is reported normally.
+  // What kvorum cannot hold, such as "the array type". The rest is reported normally.
   std::string unsupported;
 };
 

@@ -10,8 +10,6 @@
 namespace kvorum::rdb {
 namespace {
 
-constexpr ByteView kFieldTtls = "hash field TTLs";
-
 // NaN if it is not a number.
 double parse_score(ByteView text) {
   double score = 0;
@@ -48,17 +46,18 @@ class ValueReader {
       case Encoding::kZsetWithTextScores:
         return repeat(Kind::kZset, [this] { emit({in_.string(name_), {}, read_text_score()}); });
       case Encoding::kHash:
-        return repeat(Kind::kHash, [this] { read_field(); });
+        return repeat(Kind::kHash, [this] { emit({in_.string(name_), in_.string(value_)}); });
       case Encoding::kHashWithTtls:
-        in_.fixed<std::int64_t>();  // the earliest deadline
-        return repeat(Kind::kHash, [this] {
-          note_field_ttl(in_.length() != 0);
-          read_field();
+        return repeat(Kind::kHash, [this, earliest = in_.fixed<std::uint64_t>()] {
+          const auto offset = in_.length();  // 1 is the earliest deadline, 0 is none
+          const auto deadline = static_cast<std::int64_t>(offset == 0 ? 0 : earliest + offset - 1);
+          emit({in_.string(name_), in_.string(value_), 0, deadline});
         });
       case Encoding::kValkeyHashWithTtls:
         return repeat(Kind::kHash, [this] {
-          read_field();
-          note_field_ttl(in_.fixed<std::int64_t>() != -1);
+          Item item{in_.string(name_), in_.string(value_), 0, in_.fixed<std::int64_t>()};
+          item.deadline_ms = item.deadline_ms == -1 ? 0 : item.deadline_ms;
+          emit(item);
         });
       default:
         return false;
@@ -128,10 +127,13 @@ class ValueReader {
 
   void emit(const Item& item) {
     ++info_.elements;
+    info_.has_field_ttls |= item.deadline_ms != 0;
     in_.count(info_, item.name.size());
     in_.count(info_, item.value.size());
     if (std::isnan(item.score)) {
       in_.reject("a score is not a number");
+    } else if (item.deadline_ms < 0) {
+      in_.reject("the expiry time of a field is negative");
     }
     if (in_.ok() && visitor_.on_item) {
       visitor_.on_item(item);
@@ -144,14 +146,6 @@ class ValueReader {
     }
     info_.elements = 1;
     in_.count(info_, in_.skip_string());
-  }
-
-  void read_field() { emit({in_.string(name_), in_.string(value_)}); }
-
-  void note_field_ttl(bool has_ttl) {
-    if (has_ttl) {
-      info_.unsupported = kFieldTtls;
-    }
   }
 
   double read_text_score() {
@@ -180,9 +174,10 @@ class ValueReader {
     for (CellReader cells(in_, layout); cells.has_more();) {
       const auto name = cells.next();
       const auto second = kind == Kind::kHash || kind == Kind::kZset ? cells.next() : Cell();
-      note_field_ttl(with_ttls && cells.next_number() != 0);
-      emit(kind == Kind::kZset ? Item{name.text(), {}, parse_score(second.text())}
-                               : Item{name.text(), second.text()});
+      const auto deadline = with_ttls ? cells.next_number() : 0;
+      emit(kind == Kind::kZset
+               ? Item{name.text(), {}, parse_score(second.text())}
+               : Item{name.text(), second.text(), 0, static_cast<std::int64_t>(deadline)});
     }
     return true;
   }

@@ -15,6 +15,7 @@ struct Template {
 constexpr Template kRules[] = {
     {"ttl", "EX seconds | PX millis | EXAT unix_seconds | PXAT unix_millis"},
     {"condition", "[ NX | XX | GT | LT ]"},
+    {"fields", "FIELDS ( 1 member | 2 member member | 4 member member member member )"},
     {"side", "LEFT | RIGHT"},
     {"limit", "[ LIMIT int int ]"},
     {"scan", "cursor [ MATCH glob ] [ COUNT count ]"},
@@ -94,6 +95,15 @@ constexpr Template kCommands[] = {
     {"hgetall hkeys hvals hlen", "hash"},
     {"hrandfield", "hash [ int [ WITHVALUES ] ]"},
     {"hscan", "hash scan"},
+    {"hexpire", "hash seconds condition fields"},
+    {"hpexpire", "hash millis condition fields"},
+    {"hexpireat", "hash unix_seconds condition fields", 10},
+    {"hpexpireat", "hash unix_millis condition fields", 10},
+    {"httl hpttl hexpiretime hpexpiretime hpersist hgetdel", "hash fields", 10},
+    {"hgetex", "hash [ ttl | PERSIST ] fields"},
+    {"hsetex",
+     "hash [ FNX | FXX ] [ ttl | KEEPTTL ] FIELDS ( 1 member value | 2 member value member value )",
+     40},
 
     {"sadd", "set < member >", 120},
     {"srem smismember", "set < member >"},

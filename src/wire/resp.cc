@@ -200,9 +200,15 @@ RequestParser::Step RequestParser::read_bulk_size() {
   if (static_cast<std::uint64_t>(size) <= limits_.payload_bytes && is_at_payload()) {
     exempt_bytes_ = static_cast<std::size_t>(size);
   } else if (static_cast<std::uint64_t>(size) > limits_.bulk_bytes) {
-    refuse(Error{ErrorCode::kTooLong, {}});
-  } else if (at_ + static_cast<std::uint64_t>(size) + pieces_.size() * kPieceBytes >
-             limits_.request_bytes + exempt_bytes_) {
+    if (!limits_.raised_bulk_bytes ||
+        static_cast<std::uint64_t>(size) > limits_.raised_bulk_bytes()) {
+      refuse(Error{ErrorCode::kTooLong, {}});
+      return Step::kGoOn;
+    }
+    exempt_bytes_ = std::max(exempt_bytes_, static_cast<std::size_t>(size));
+  }
+  if (at_ + static_cast<std::uint64_t>(size) + pieces_.size() * kPieceBytes >
+      limits_.request_bytes + exempt_bytes_) {
     refuse(Error{ErrorCode::kTooLong, "request exceeds maximum allowed size"});
   }
   return Step::kGoOn;

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <span>
 #include <vector>
 
@@ -27,6 +28,8 @@ struct RequestLimits {
                               << 20;  // held in memory for one request. More: drained and refused
   // The payload of RESTORE may have this size, whatever bulk_bytes and request_bytes allow.
   std::size_t payload_bytes = 0;
+  // Returns bulk_bytes as it is now, if that can be raised. Called only for a longer argument.
+  std::function<std::size_t()> raised_bulk_bytes = nullptr;
 };
 
 // The complete requests at the start of some bytes (resp_scanner.h).
@@ -113,7 +116,7 @@ class RequestParser {
   std::vector<Piece> pieces_;
   std::size_t at_ = 0;            // read up to here, from the request's first byte still held
   std::uint64_t seen_ = 0;        // bytes of the request's arguments so far, drained ones included
-  std::size_t exempt_bytes_ = 0;  // of a payload, which request_bytes does not count
+  std::size_t exempt_bytes_ = 0;  // of the longest argument above bulk_bytes; not in request_bytes
   std::int64_t args_left_ = -1;   // -1: the count is not read yet
   std::int64_t bulk_size_ = -1;   // -1: the size line of the next argument is not read yet
   std::uint64_t drain_left_ = 0;  // bytes to skip, the closing CR LF included

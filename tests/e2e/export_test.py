@@ -26,13 +26,13 @@ class Export(ClusterTest):
 
     def test_dump_and_restore_exchange_every_type_with_redis(self):
         redis = Redis(self)
-        fill(redis.client)
+        fill(redis.client, redis.has("HEXPIRE"))
         copy_keys(redis.client, self.kvorum)
         self.assertEqual(differences(redis.client, self.kvorum), [])
 
         redis.ask("FLUSHALL")
         self.kvorum.ask("FLUSHALL")
-        fill(self.kvorum)
+        fill(self.kvorum, redis.reads_our_field_ttls())
         copy_keys(self.kvorum, redis.client)
         self.assertEqual(differences(redis.client, self.kvorum), [])
 
@@ -41,7 +41,7 @@ class Export(ClusterTest):
         self.assertEqual(self.cluster.ask(3, "HLEN", "copy"), 17)
 
     def test_redis_loads_the_file_that_redis_cli_gets(self):
-        fill(self.kvorum)
+        fill(self.kvorum, Redis(self).reads_our_field_ttls())
         send_all(self.kvorum, [("SET", "long", os.urandom(2 << 20)), ("FUNCTION", "LOAD", LIBRARY),
                                ("SELECT", "fast"), ("SET", "leaderless", 1), ("SELECT", 0)])
         file = os.path.join(self.cluster.dir, "export.rdb")

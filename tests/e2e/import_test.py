@@ -60,7 +60,7 @@ class ImportTest(unittest.TestCase):
 class Snapshots(ImportTest):
     def test_every_type_arrives_from_a_file_a_pipe_and_a_server(self):
         redis = Redis(self)
-        fill(redis.client)
+        fill(redis.client, redis.has("HEXPIRE"))
         if redis.has("FCALL"):
             redis.ask("FUNCTION", "LOAD", LIBRARY)
         self.expect(0, "no differences", redis.save(), "--verify")
@@ -81,7 +81,7 @@ class Snapshots(ImportTest):
 
     def test_verification_names_each_difference(self):
         redis = Redis(self)
-        fill(redis.client)
+        fill(redis.client, redis.has("HEXPIRE"))
         self.expect(0, "Imported", redis.url)
         changes = [("SET", "string:1", "x"), ("PERSIST", "list"), ("LSET", "list:large", 4000, 0),
                    ("SADD", "set:16", 3), ("SMOVE", "set:64", "set:32", 1), ("DEL", "geo"),
@@ -96,7 +96,7 @@ class Snapshots(ImportTest):
 
     def test_a_bad_file_is_one_error_and_changes_nothing(self):
         redis = Redis(self)
-        fill(redis.client)
+        fill(redis.client, redis.has("HEXPIRE"))
         intact = redis.save().read_bytes()
         for content, text in ((intact[:-20], "truncated"), (b"", "it is empty"),
                               (intact.replace(b"no name", b"no game"), "checksum does not match"),
@@ -120,15 +120,16 @@ class Snapshots(ImportTest):
         too_long = (16 << 20) + 1
         self.file.write_bytes(rdb_file(
             b"\7\3mod\x81\0\x10\x83\x10\x51\x87\x20\1\2\7\0"
-            + b"\x18\4hash" + bytes(8) + b"\1\1\1f\1v"
+            + b"\x18\4hash" + (1 << 45).to_bytes(8, "little") + b"\1\1\1f\1v"
             + b"\1\4long\2\1a\x80" + too_long.to_bytes(4, "big") + bytes(too_long)
             + b"\xf5\x0c#!js name=js" + b"\xfd\1\0\0\0\0\3old\1v" + b"\0\4fine\1v", b"0012"))
         done = self.expect(1, "Imported 2 keys; 1 key had expired", self.file)
         for text in ("key mod: kvorum does not support the module type ABCDEFGHI",
-                     "key hash: hash field TTLs", "key long: it has a string of 16777217 bytes",
-                     "the library \"#!js name=js\"", "4 items listed above"):
+                     "key long: it has a string of 16777217 bytes",
+                     "the library \"#!js name=js\"", "3 items listed above"):
             self.assertIn(text, done.stderr)
         self.assertEqual(sorted(self.kvorum.ask("KEYS", "*")), ["fine", "hash"])
+        self.assertEqual(self.kvorum.ask("HPEXPIRETIME", "hash", "FIELDS", 1, "f"), [1 << 45])
 
     def test_keys_that_the_target_evicts_are_reported(self):
         self.addCleanup(self.cluster.ask, 1, "CONFIG", "SET", "maxmemory", 0)
@@ -256,7 +257,7 @@ class Following(ImportTest):
 
     def test_a_source_under_load_is_copied_exactly(self):
         redis = Redis(self)
-        fill(redis.client)
+        fill(redis.client, redis.has("HEXPIRE"))
         redis.ask("XGROUP", "CREATE", "jobs", "g", 0, "MKSTREAM")
         stop, rng = threading.Event(), random.Random(1)
 
@@ -294,6 +295,24 @@ class Following(ImportTest):
         process.send_signal(signal.SIGCONT)
         self.finish(process, 0, "the cutover is complete", signal.SIGTERM)
         self.assertEqual(self.kvorum.ask("GET", "late"), "vw")
+        self.assertEqual(differences(redis.client, self.kvorum), [])
+
+    def test_field_ttls_are_postponed_until_the_cutover(self):
+        redis = Redis(self)
+        if not redis.has("HSETEX"):
+            self.skipTest("this server has no field TTLs")
+        redis.ask("HSETEX", "h", "EX", 3600, "FIELDS", 2, "a", 1, "b", 2)
+        process = self.follow(redis, "--verify")
+        send_all(redis.client, [
+            ("HSETEX", "h", "PX", 50, "FIELDS", 2, "brief", 1, "renewed", 2),
+            ("HEXPIRE", "h", 7200, "GT", "FIELDS", 2, "a", "renewed"),
+            ("HGETEX", "h", "PERSIST", "FIELDS", 1, "b"), ("HSET", "g", "x", 1, "y", 2),
+            ("HGETEX", "g", "EX", 900, "FIELDS", 1, "x"), ("HGETDEL", "g", "FIELDS", 1, "y"),
+            ("RENAME", "g", "renamed")])
+        wait_for(lambda: self.kvorum.ask("EXISTS", "renamed"), "the writes")
+        self.assertGreater(self.kvorum.ask("HTTL", "renamed", "FIELDS", 1, "x")[0], 10**10)
+        wait_for(lambda: redis.ask("HLEN", "h") == 3, "a field to expire")
+        self.finish(process, 0, "no differences")
         self.assertEqual(differences(redis.client, self.kvorum), [])
 
     def test_a_write_that_kvorum_lacks_is_listed(self):

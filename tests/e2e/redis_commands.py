@@ -1,5 +1,7 @@
 """Random Redis commands from a seed, and what may differ between two servers' replies."""
 
+import re
+
 # What a word of a template stands for. Keys mostly hold the type that the command wants.
 KEYS = {"T": ["t1", "t2"], "H": ["h1", "h2"], "S": ["s1", "s2", "s3"], "L": ["l1", "l2"],
         "Z": ["z1", "z2", "z3"], "P": ["p1", "p2"], "G": ["g1", "g2"]}
@@ -146,6 +148,8 @@ def comparable(args, reply):
     """The reply without what another server may tell in another order. Arrays begin with their
     kind."""
     name = args[0]
+    if "Z" in name[:2]:
+        reply = with_shortest_scores(reply)
     if name == "OBJECT" and reply in ("int", "embstr", "raw"):
         return "string"  # which one depends on how it was written
     if not isinstance(reply, list) or len(reply) == 1:
@@ -159,6 +163,14 @@ def comparable(args, reply):
         flat = name == "HGETALL" or ("RAND" in name and args[-1].startswith("WITH"))
         return without_order(reply, flat and not isinstance(reply[1], list))
     return reply
+
+
+def with_shortest_scores(reply):
+    """Redis 7.0 writes 17 digits where later versions write as few as possible."""
+    if isinstance(reply, (list, tuple)):
+        return type(reply)(map(with_shortest_scores, reply))
+    is_score = isinstance(reply, str) and re.fullmatch(r"-?[0-9.]{16,}(e[-+][0-9]+)?", reply)
+    return repr(float(reply)).removesuffix(".0") if is_score else reply
 
 
 def without_order(reply, pairs):

@@ -41,6 +41,9 @@ class Redis:
     def has(self, command):
         return self.ask("COMMAND", "INFO", command) != [None]
 
+    def reads_our_field_ttls(self):
+        return self.has("HEXPIRE") and "valkey_version" not in self.ask("INFO", "server")
+
     def save(self):
         self.ask("SAVE")
         return self.folder / "dump.rdb"
@@ -70,7 +73,7 @@ def stream_commands():
         ("XGROUP", "CREATE", "unused", "g", "$", "MKSTREAM")]
 
 
-def fill(client):
+def fill(client, field_ttls=False):
     """Every type, in each encoding that the server has for it."""
     numbers = [0, -1, 127, 128, -4096, 4096, 2**15, -2**23, 2**23, 2**31, -2**63, "007", "1.0"]
     scores = ["-inf", "inf", 0, -1.5, 0.1, 1e300, 5e-324, 2**53]
@@ -91,6 +94,9 @@ def fill(client):
         ("GEOADD", "geo", 13.36, 38.11, "Palermo"), *stream_commands(),
         *(("PEXPIREAT", key, hour) for key in ("string:0", "list", "zset:large", "stream")),
         ("SELECT", 2), ("SET", "other", "database"), ("SELECT", 0)])
+    if field_ttls:
+        send_all(client, [("HPEXPIREAT", "hash", hour, "FIELDS", 1, 127),
+                          ("HPEXPIREAT", "hash:large", hour, "FIELDS", 1500, *range(1500))])
 
 
 def read_stream(client, key):
@@ -112,7 +118,11 @@ def read_value(client, key):
         return client.ask("PFCOUNT" if key.startswith("hll:") else "GET", key)
     if kind == "hash":
         items = client.ask("HGETALL", key)
-        return dict(zip(items[::2], items[1::2]))
+        client.send("HPEXPIRETIME", key, "FIELDS", len(items) // 2, *items[::2])
+        deadlines = client.read()
+        if isinstance(deadlines, RespError):  # the server has no field TTLs
+            deadlines = [-1] * (len(items) // 2)
+        return dict(zip(items[::2], zip(items[1::2], deadlines)))
     if kind == "zset":
         items = client.ask("ZRANGE", key, 0, -1, "WITHSCORES")
         return list(zip(items[::2], map(float, items[1::2])))

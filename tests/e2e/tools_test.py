@@ -49,6 +49,59 @@ class Tools(unittest.TestCase):
     def connect(self, node=1):
         return self.enterContext(self.cluster.connect(node))
 
+    def test_the_maximum_value_size_can_be_raised_and_lowered_again(self):
+        configured, raised = 16 << 20, 17 << 20
+        self.addCleanup(self.cluster.ask, 1, "CONFIG", "SET", "proto-max-bulk-len", configured)
+        for value in ("1mb", "513mb", "much"):
+            with self.assertRaisesRegex(RespError, "CONFIG SET failed"):
+                self.client.ask("CONFIG", "SET", "proto-max-bulk-len", value)
+        other = self.connect(2)
+        self.client.ask("CONFIG", "SET", "proto-max-bulk-len", "17mb")
+        other.ask("SET", "set", "x" * raised)
+        self.assertEqual(other.ask("SETRANGE", "grown", raised - 1, "x"), raised)
+        self.assertEqual(other.ask("EVAL", "return redis.call('SETBIT', 'bits', ARGV[1], 1)", 0,
+                                   8 * raised - 1), 0)
+        with self.assertRaisesRegex(RespError, "maximum allowed size"):
+            other.ask("APPEND", "grown", "x")
+
+        self.client.ask("CONFIG", "SET", "proto-max-bulk-len", configured)
+        with self.assertRaisesRegex(RespError, "maximum allowed size"):
+            other.ask("SET", "set", "x" * (configured + 1))
+        self.cluster.kill(3)
+        self.cluster.restart(3)  # it replays the writes under the lower limit
+        for key in ("set", "grown", "bits"):
+            self.assertEqual(wait_for(lambda: self.cluster.ask(3, "STRLEN", key), "node 3"), raised)
+
+    def test_hash_fields_expire_on_every_node_with_notifications(self):
+        self.addCleanup(self.cluster.ask, 1, "CONFIG", "SET", "notify-keyspace-events", "")
+        self.client.ask("CONFIG", "SET", "notify-keyspace-events", "KA")
+        subscriber = self.connect(2)
+        subscriber.ask("SUBSCRIBE", "__keyspace@0__:h")
+        self.client.ask("HSETEX", "h", "EX", 100, "FIELDS", 2, "a", 1, "b", 2)
+        self.client.ask("HINCRBYFLOAT", "h", "a", 0.5)
+        self.assertGreater(self.client.ask("HTTL", "h", "FIELDS", 1, "a")[0], 0)
+        self.client.ask("HGETDEL", "h", "FIELDS", 1, "b")
+        self.client.ask("EVAL", "redis.call('HPEXPIRE', 'h', 20, 'FIELDS', 1, 'a')", 0)
+        self.assertEqual([subscriber.read()[2] for _ in range(7)], [
+            "hset", "hexpire", "hincrbyfloat", "hdel", "hexpire", "hexpired", "del"])
+        self.assertEqual([self.cluster.ask(node, "EXISTS", "h") for node in (1, 2, 3)], [0, 0, 0])
+
+    def test_georadius_stores_only_with_the_permission_to_write(self):
+        self.addCleanup(self.cluster.ask, 1, "ACL", "DELUSER", "reader")
+        self.client.ask("GEOADD", "places", 1, 2, "a")
+        self.client.ask("ACL", "SETUSER", "reader", "on", "nopass", "~*", "+@read")
+        reader = self.connect()
+        reader.ask("AUTH", "reader", "any")
+        self.assertEqual(reader.ask("GEORADIUS", "places", 1, 2, 5, "km"), ["a"])
+        with self.assertRaisesRegex(RespError, "NOPERM"):
+            reader.ask("GEORADIUS", "places", 1, 2, 5, "km", "STORE", "near")
+        self.assertEqual(self.client.ask("GEORADIUS", "places", 1, 2, 5, "km", "STORE", "near"), 1)
+
+    def test_scores_have_no_more_digits_than_they_need(self):
+        for score in ("1.1", "0.0001", "1e-05", "1798249964334", "1e+17", "-inf"):
+            self.client.ask("ZADD", "z", score, "a")
+            self.assertEqual(self.client.ask("ZSCORE", "z", "a"), score)
+
     def test_monitor_shows_commands_but_no_secrets(self):
         monitor = self.connect()
         self.assertEqual(monitor.ask("MONITOR"), "OK")

@@ -15,14 +15,17 @@ class PostponedDeadlines {
  public:
   // Returns the deadline to write.
   std::int64_t postpone(std::uint64_t database, std::int64_t deadline_ms);
+  std::int64_t postpone_field(std::uint64_t database, std::int64_t deadline_ms);
   // For a key that is copied there with its deadline.
   void include(std::uint64_t database) { databases_.insert(database); }
 
-  // Gives all keys their real deadlines. It reads every key of the databases that have any.
+  // Gives all keys and fields their real deadlines. It reads every key of the databases that have
+  // any, and every hash field if a field has one.
   Result<void> restore(Target& target, Console& console);
 
  private:
   std::set<std::uint64_t> databases_;
+  bool has_fields_ = false;
 };
 
 }  // namespace kvorum::app::importer

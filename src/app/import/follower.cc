@@ -12,10 +12,10 @@ using ParseStatus = wire::RequestParser::Status;
 
 // Redis accepts no longer requests by default.
 constexpr std::size_t kMaxReplicatedBytes = std::size_t{1} << 30;
-constexpr wire::RequestLimits kReplicatedLimits{.args = kMaxReplicatedBytes,
-                                                .bulk_bytes = kMaxReplicatedBytes,
-                                                .drain_bytes = kMaxReplicatedBytes,
-                                                .request_bytes = kMaxReplicatedBytes};
+const wire::RequestLimits kReplicatedLimits{.args = kMaxReplicatedBytes,
+                                            .bulk_bytes = kMaxReplicatedBytes,
+                                            .drain_bytes = kMaxReplicatedBytes,
+                                            .request_bytes = kMaxReplicatedBytes};
 
 }  // namespace
 
@@ -88,7 +88,8 @@ std::uint64_t Follower::count_late_writes() {
     parser_.feed(*bytes);
     while (parser_.next() == ParseStatus::kRequest) {
       const auto command = parser_.args();
-      const bool deletes = same_word(command[0], "DEL") || same_word(command[0], "UNLINK");
+      const bool deletes = same_word(command[0], "DEL") || same_word(command[0], "UNLINK") ||
+                           same_word(command[0], "HDEL");
       count += changes_data(command) && !deletes ? 1 : 0;
     }
     parser_.keep();

@@ -24,7 +24,7 @@ std::string translated(const std::string& line) {
   const std::vector<Bytes> words{std::istream_iterator<Bytes>(in), {}};
   std::string out;
   translate(std::vector<ByteView>(words.begin(), words.end()),
-            {1000, [](std::int64_t deadline) { return deadline + 7; },
+            {1000, [](std::int64_t deadline, bool) { return deadline + 7; },
              [&out](std::span<const ByteView> command) {
                out += fmt::format("{}{}", out.empty() ? "" : "; ", fmt::join(command, " "));
              }});
@@ -58,12 +58,13 @@ TEST(ImportTranslation, EveryTtlBecomesAMappedDeadline) {
   EXPECT_EQ(translated("PEXPIREAT k 2 GT"), "PEXPIREAT k 9");
   EXPECT_EQ(translated("RESTORE k 2 x"), "RESTORE k 1009 x REPLACE ABSTTL");
   EXPECT_EQ(translated("RESTORE k 2 x absttl"), "RESTORE k 9 x REPLACE ABSTTL");
+  EXPECT_EQ(translated("HEXPIRE h 2 GT FIELDS 1 f"), "HPEXPIREAT h 3007 GT FIELDS 1 f");
+  EXPECT_EQ(translated("HSETEX h FIELDS 1 EX 1 FNX PXAT 5"), "HSETEX h PXAT 12 FIELDS 1 EX 1");
 }
 
 TEST(ImportTranslation, NewerCommandsBecomeOnesThatKvorumHas) {
   EXPECT_EQ(translated("SET k v IFEQ NX KEEPTTL"), "SET k v KEEPTTL");
-  EXPECT_EQ(translated("HSETEX h FXX KEEPTTL FIELDS 1 f v"), "HSET h f v");
-  EXPECT_EQ(translated("HGETDEL h FIELDS 2 a b"), "HDEL h a b");
+  EXPECT_EQ(translated("HSETEX h XX KEEPTTL FIELDS 1 f v"), "HSETEX h KEEPTTL FIELDS 1 f v");
   EXPECT_EQ(translated("XDELEX s KEEPREF IDS 1 1-1"), "XDEL s 1-1");
   EXPECT_EQ(translated("XADD LIMIT KEEPREF MAXLEN = 5 LIMIT 9 1-1 LIMIT 3"),
             "XADD LIMIT MAXLEN = 5 1-1 LIMIT 3");
@@ -71,7 +72,7 @@ TEST(ImportTranslation, NewerCommandsBecomeOnesThatKvorumHas) {
 }
 
 TEST(ImportTranslation, WhatHasNoEquivalentStaysAsItIs) {
-  for (const auto* line : {"HSETEX h PXAT 5 FIELDS 1 f v", "XDELEX s DELREF IDS 1 1-1", "SET k",
+  for (const auto* line : {"HSETEX h PXAT x FIELDS 1 f v", "XDELEX s DELREF IDS 1 1-1", "SET k",
                            "MSETEX 9 a 1", "EXPIRE k 9223372036854775807", "RESTORE k 0 x",
                            "XADD s DELREF MAXLEN 1 1-1 f v", "HGETDEL h", "INCR n"}) {
     EXPECT_EQ(translated(line), line);

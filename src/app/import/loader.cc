@@ -1,9 +1,11 @@
 #include "app/import/loader.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/shown_text.h"
 #include "kv/number.h"
+#include "kv/storage/field_ttls.h"
 #include "rdb/payload.h"
 #include "rdb/stream_writer.h"
 
@@ -107,8 +109,11 @@ Result<void> Loader::write_collection(const rdb::Key& key) {
     batch_.clear();
   };
   const auto add = [&](const rdb::Item& item) {
+    if (item.deadline_ms != 0) {
+      return write_field_with_ttl(key, item);
+    }
     if (kind == rdb::Kind::kZset) {
-      batch_.add(kv::format_double(item.score));
+      batch_.add(kv::format_shortest(item.score));
     }
     batch_.add(item.name);
     if (kind == rdb::Kind::kHash) {
@@ -123,6 +128,14 @@ Result<void> Loader::write_collection(const rdb::Key& key) {
     flush();
   }
   return read.map([](const auto&) {});
+}
+
+void Loader::write_field_with_ttl(const rdb::Key& key, const rdb::Item& field) {
+  const auto deadline = postponed_ != nullptr
+                            ? postponed_->postpone_field(key.database, field.deadline_ms)
+                            : std::min(field.deadline_ms, kv::kMaxFieldDeadlineMs);
+  send(key, {"HSETEX", key.name, "PXAT", std::to_string(deadline), "FIELDS", "1", field.name,
+             field.value});
 }
 
 Result<void> Loader::write_stream(const rdb::Key& key) {

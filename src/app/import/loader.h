@@ -31,6 +31,7 @@ class Loader {
   Result<void> load_key(const rdb::Key& key);
   Result<void> write_string(const rdb::Key& key, ByteView deadline);
   Result<void> write_collection(const rdb::Key& key);
+  void write_field_with_ttl(const rdb::Key& key, const rdb::Item& field);
   Result<void> write_stream(const rdb::Key& key);
   void send(const rdb::Key& key, Arguments request);
   void send(const rdb::Key& key, std::initializer_list<ByteView> request) {

@@ -76,10 +76,12 @@ Result<void> Replayer::execute(Arguments command) {
   if (same_word(command[0], "COPY") && !copy_database(command).empty()) {
     return copy_to_database(command, command[2], copy_database(command));
   }
-  translate(command,
-            {target_.now_ms(),
-             [this](std::int64_t deadline) { return postponed_.postpone(database_, deadline); },
-             [&](Arguments request) { target_.send(request, list_if_refused(command)); }});
+  translate(command, {target_.now_ms(),
+                      [this](std::int64_t deadline, bool of_field) {
+                        return of_field ? postponed_.postpone_field(database_, deadline)
+                                        : postponed_.postpone(database_, deadline);
+                      },
+                      [&](Arguments request) { target_.send(request, list_if_refused(command)); }});
   return target_.status();
 }
 

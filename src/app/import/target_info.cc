@@ -75,8 +75,8 @@ std::string TargetInfo::obstacle(const rdb::Key& key) const {
     return fmt::format("the key has {} bytes, and the limit is {}", key.name.size(), limit);
   }
   if (key.info.longest > max_value_bytes) {
-    return fmt::format("it has a string of {} bytes, and max_value_bytes is {}", key.info.longest,
-                       max_value_bytes);
+    return fmt::format("it has a string of {} bytes, and proto-max-bulk-len is {}",
+                       key.info.longest, max_value_bytes);
   }
   return {};
 }

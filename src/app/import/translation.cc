@@ -41,12 +41,14 @@ class Translator {
     return count > 0 && set_all(args_.subspan(2, count), args_.subspan(2 + count));
   }
 
+  // Of a key, or of hash fields.
   bool expire() {
     const auto name = upper(args_[0]);
     const auto unit =
-        std::string(name.starts_with('P') ? "PX" : "EX") + (name.ends_with("AT") ? "AT" : "");
+        std::string(name.find("PEX") <= 1 ? "PX" : "EX") + (name.ends_with("AT") ? "AT" : "");
     const auto time = args_.size() >= 3 ? deadline(unit, args_[2]) : std::nullopt;
-    return time && emit({"PEXPIREAT", args_[1], *time});
+    return time && (name.starts_with('H') ? emit({"HPEXPIREAT", args_[1], *time}, args_.subspan(3))
+                                          : emit({"PEXPIREAT", args_[1], *time}));
   }
 
   bool restore() {
@@ -76,14 +78,28 @@ class Translator {
     return emit(std::move(kept), args_.subspan(std::min(i, args_.size())));
   }
 
+  // Its conditions held at the source.
   bool hsetex() {
-    const auto fields = list_after("FIELDS", 2, {"FNX", "FXX", "NX", "XX", "KEEPTTL"});
-    return !fields.empty() && emit({"HSET", args_[1]}, fields);
-  }
-
-  bool hgetdel() {
-    const auto fields = list_after("FIELDS", 2, {});
-    return !fields.empty() && emit({"HDEL", args_[1]}, fields);
+    std::optional<std::string> time;
+    std::vector<ByteView> options;
+    std::span<const ByteView> fields;
+    for (std::size_t i = 2; i < args_.size(); ++i) {
+      if (same_word(args_[i], "FIELDS") && count_at(i + 1, 2) > 0) {
+        fields = args_.subspan(i, 2 + 2 * count_at(i + 1, 2));
+        i += fields.size() - 1;
+      } else if (is_time_unit(args_[i]) && i + 1 < args_.size()) {
+        time = deadline(args_[i], args_[i + 1]);
+        options = {"PXAT", time ? ByteView(*time) : args_[i + 1]};
+        ++i;
+      } else if (!is_any_of(args_[i], {"FNX", "FXX", "NX", "XX"})) {
+        options.push_back(args_[i]);
+      }
+    }
+    if (fields.empty()) {
+      return false;
+    }
+    options.insert(options.begin(), {"HSETEX", args_[1]});
+    return emit(std::move(options), fields);
   }
 
   bool xdelex() {
@@ -126,7 +142,7 @@ class Translator {
         __builtin_add_overflow(*time, is_any_of(unit, {"EX", "PX"}) ? to_.now_ms : 0, &*time)) {
       return std::nullopt;
     }
-    return std::to_string(to_.map_deadline(*time));
+    return std::to_string(to_.map_deadline(*time, upper(args_[0][0]) == 'H'));
   }
 
   bool set_all(std::span<const ByteView> pairs, std::span<const ByteView> options) {
@@ -157,14 +173,16 @@ class Translator {
 
 void translate(std::span<const ByteView> command, const Translation& translation) {
   static const std::map<std::string, bool (Translator::*)()> kRules = {
-      {"set", &Translator::set},         {"setex", &Translator::setex},
-      {"psetex", &Translator::setex},    {"msetex", &Translator::msetex},
-      {"expire", &Translator::expire},   {"expireat", &Translator::expire},
-      {"pexpire", &Translator::expire},  {"pexpireat", &Translator::expire},
-      {"restore", &Translator::restore}, {"restore-asking", &Translator::restore},
-      {"xadd", &Translator::trim},       {"xtrim", &Translator::trim},
-      {"hsetex", &Translator::hsetex},   {"hgetdel", &Translator::hgetdel},
-      {"xdelex", &Translator::xdelex},   {"function", &Translator::function}};
+      {"set", &Translator::set},           {"setex", &Translator::setex},
+      {"psetex", &Translator::setex},      {"msetex", &Translator::msetex},
+      {"expire", &Translator::expire},     {"expireat", &Translator::expire},
+      {"pexpire", &Translator::expire},    {"pexpireat", &Translator::expire},
+      {"restore", &Translator::restore},   {"restore-asking", &Translator::restore},
+      {"xadd", &Translator::trim},         {"xtrim", &Translator::trim},
+      {"hsetex", &Translator::hsetex},     {"hexpire", &Translator::expire},
+      {"hexpireat", &Translator::expire},  {"hpexpire", &Translator::expire},
+      {"hpexpireat", &Translator::expire}, {"xdelex", &Translator::xdelex},
+      {"function", &Translator::function}};
   const auto rule = kRules.find(lower(command[0]));
   Translator translator(command, translation);
   if (rule == kRules.end() || !(translator.*rule->second)()) {

@@ -14,7 +14,7 @@ struct Translation {
   // Redis 6 replicates TTLs as durations, which count from this time.
   std::int64_t now_ms = 0;
   // Returns the deadline to write.
-  std::function<std::int64_t(std::int64_t deadline_ms)> map_deadline;
+  std::function<std::int64_t(std::int64_t deadline_ms, bool of_field)> map_deadline;
   std::function<void(std::span<const ByteView>)> emit;
 };
 

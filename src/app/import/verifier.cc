@@ -157,6 +157,9 @@ Result<void> Verifier::check_key(const rdb::Key& key) {
   }
   --surplus_[key.database];
   target_.select(key.database);
+  if (key.info.has_field_ttls) {
+    return check_hash_with_ttls(key).and_then([this] { return target_.status(); });
+  }
   check_deadline(key);
   auto checked = kind == rdb::Kind::kString   ? check_string(key)
                  : kind == rdb::Kind::kStream ? check_stream(key)
@@ -206,7 +209,7 @@ Result<void> Verifier::check_collection(const rdb::Key& key) {
     ++end;
     kind == rdb::Kind::kList ? expected.add(item.name) : names.add(item.name);
     if (kind == rdb::Kind::kZset) {
-      expected.add(kv::format_double(item.score));
+      expected.add(kv::format_shortest(item.score));
     } else if (kind != rdb::Kind::kList) {
       expected.add(kind == rdb::Kind::kSet ? "1" : item.value);
     }
@@ -215,6 +218,38 @@ Result<void> Verifier::check_collection(const rdb::Key& key) {
     }
   };
   return rdb::read_value(key.value, options_, {.on_item = add}).map([](const auto&) {});
+}
+
+// Fields expire while they are compared, so each one is read on its own.
+Result<void> Verifier::check_hash_with_ttls(const rdb::Key& key) {
+  auto lasting = key;  // has the deadline of what is being compared
+  std::int64_t last_deadline_ms = 0;
+  std::uint64_t unexpired = 0;
+  const auto check = [&](const rdb::Item& item) {
+    const auto deadline = item.deadline_ms != 0 ? item.deadline_ms : INT64_MAX;
+    last_deadline_ms = std::max(last_deadline_ms, deadline);
+    unexpired += deadline >= counted_at_ms_ - kExpiryMarginMs ? 1 : 0;
+    lasting.deadline_ms = std::min(deadline, key.deadline_ms.value_or(INT64_MAX));
+    Expected value;
+    value.add(item.value);
+    expect(lasting, words("HGET", key.name, item.name), kOtherValue, value.take());
+    expect(lasting, words("HPEXPIRETIME", key.name, "FIELDS", "1", item.name),
+           "the TTL of a field differs", [ms = item.deadline_ms](const wire::Reply& reply) {
+             return reply.elements.size() == 1 && reply.elements[0].integer == (ms != 0 ? ms : -1);
+           });
+  };
+  return rdb::read_value(key.value, options_, {.on_item = check}).map([&](const auto&) {
+    surplus_[key.database] += unexpired == 0 ? 1 : 0;
+    expect(key, words("HLEN", key.name), "the target has more fields",
+           [unexpired](const wire::Reply& reply) {
+             return static_cast<std::uint64_t>(reply.integer) <= unexpired;
+           });
+    lasting.deadline_ms = std::min(last_deadline_ms, key.deadline_ms.value_or(INT64_MAX));
+    expect(lasting, words("PEXPIRETIME", key.name), "its TTL differs",
+           [deadline = key.deadline_ms](const wire::Reply& reply) {
+             return reply.integer == deadline.value_or(-1);
+           });
+  });
 }
 
 Result<void> Verifier::check_stream(const rdb::Key& key) {

@@ -34,6 +34,7 @@ class Verifier {
   void check_deadline(const rdb::Key& key);
   Result<void> check_string(const rdb::Key& key);
   Result<void> check_collection(const rdb::Key& key);
+  Result<void> check_hash_with_ttls(const rdb::Key& key);
   Result<void> check_stream(const rdb::Key& key);
   void check_groups(const rdb::Key& key);
   // `problem` is a literal.

@@ -7,6 +7,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
 #include <chrono>
 #include <functional>
@@ -134,7 +135,8 @@ node::Options node_options(const ClusterConfig& config, const NodeConfig& self,
 }
 
 net::ServerOptions server_options(const ServerFlags& flags, const ClusterConfig& config,
-                                  const NodeConfig& self, const node::Identity& identity) {
+                                  const NodeConfig& self, const node::Identity& identity,
+                                  std::function<std::size_t()> value_limit) {
   constexpr std::size_t kRequestOverhead = std::size_t{1} << 20;
   net::ServerOptions options;
   options.cluster = config.cluster;
@@ -149,6 +151,7 @@ net::ServerOptions server_options(const ServerFlags& flags, const ClusterConfig&
   options.io_threads = config.io_threads.value_or(0);
   auto& requests = options.requests;
   requests.bulk_bytes = config.max_value_bytes;
+  requests.raised_bulk_bytes = std::move(value_limit);
   requests.payload_bytes = kv::max_payload_bytes(command_memory_bytes(config));
   requests.request_bytes =
       std::max<std::size_t>(requests.request_bytes, config.max_value_bytes + kRequestOverhead);
@@ -197,11 +200,14 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
   if (!identity) {
     return tl::unexpected(identity.error());
   }
-  auto server = net::Server::open(server_options(flags, config, self, *identity));
+  const auto value_limit = std::make_shared<std::atomic<std::size_t>>(config.max_value_bytes);
+  auto server = net::Server::open(server_options(flags, config, self, *identity,
+                                                 [value_limit] { return value_limit->load(); }));
   if (!server) {
     return tl::unexpected(std::move(server.error()));
   }
   auto options = node_options(config, self, *identity);
+  options.on_value_limit = [value_limit](std::size_t bytes) { value_limit->store(bytes); };
   options.faults = flags.faults;
   options.init = flags.init && joiner == nullptr;
   options.shared_config = shared_config(shared, self);

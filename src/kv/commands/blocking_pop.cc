@@ -116,7 +116,7 @@ void pop_without_waiting(const CallStep& step, Call call, void (*plain)(const Ca
     }
     const auto member = *elements->from(pop->front ? 0 : elements->size() - 1);
     step.reply.bulk(member.name);
-    step.reply.real(format_double(member.score));
+    step.reply.real(format_score(step, member.score));
     NoReply ignored;
     return run_plain(args.subspan(i, 1), ignored);
   }

@@ -43,6 +43,10 @@ void refuse(const CallStep& step, std::string text) {
   step.reply.error({ErrorCode::kGeneric, std::move(text)});
 }
 
+Bytes format_score(const CallStep& step, double score) {
+  return step.command.has(kVersion6) ? format_shortest(score) : format_double(score);
+}
+
 std::optional<std::int64_t> integer(const CallStep& step, std::size_t at) {
   const auto number = parse_integer(step.arg(at));
   if (!number) {
@@ -211,7 +215,7 @@ void draw_elements(const CallStep& step, Type type, ByteView word) {
     if (whole && type == Type::kHash) {
       step.reply.bulk(one.value);
     } else if (whole) {
-      step.reply.real(format_double(one.score));
+      step.reply.real(format_score(step, one.score));
     }
   }
 }
@@ -296,7 +300,7 @@ void scan_elements(const CallStep& step, Type type) {
     if (type == Type::kHash && !options->only_names) {
       step.reply.bulk(element.value);
     } else if (type == Type::kZset) {
-      step.reply.bulk(format_double(element.score));
+      step.reply.bulk(format_score(step, element.score));
     }
   }
 }

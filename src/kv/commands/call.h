@@ -42,6 +42,8 @@ struct CallStep {
 void refuse(const CallStep& step, ErrorCode code);
 void refuse(const CallStep& step, std::string text);
 
+Bytes format_score(const CallStep& step, double score);
+
 // Reports a keyspace notification that does not follow from the rules in kv/notifications.cc.
 inline void notify(const CallStep& step, const KeyEvent& event) {
   if (auto* listener = step.table.listener()) {
@@ -67,7 +69,10 @@ class Collection {
   void add_first(ByteView element);                    // to a list
   void insert(std::size_t at, ByteView element);       // into a list: at an element's begin or end
   void replace(const Element& old, ByteView element);  // in a list
-  void set_value(const Element& field, ByteView value);
+  void set_field(ByteView field, ByteView value);      // of a hash; its TTL stays
+  // Of a field that exists; nothing: it has no TTL afterwards.
+  void set_deadline(ByteView field, std::optional<WallMs> deadline);
+  void make_large();  // of one that has elements
   void set_score(const Element& member, double score);
   void erase(const Element& element);
   void erase(Span places);

@@ -119,8 +119,33 @@ void Collection::replace(const Element& old, ByteView element) {
   packed_.insert(at, element);
 }
 
-void Collection::set_value(const Element& field, ByteView value) {
-  large_ != nullptr ? changed().set_value(field, value) : packed_.set_value(field, value);
+void Collection::set_field(ByteView field, ByteView value) {
+  const auto old = find(field);
+  if (!old) {
+    return add({field, value});
+  }
+  large_ != nullptr ? changed().set_value(*old, value) : packed_.set_value(*old, value);
+}
+
+void Collection::set_deadline(ByteView field, std::optional<WallMs> deadline) {
+  if (deadline) {
+    make_large();
+  }
+  if (large_ != nullptr) {
+    FieldTtls::set(changed(), field, deadline);
+  }
+}
+
+void Collection::make_large() {
+  if (large_ != nullptr) {
+    return;
+  }
+  auto& table = *step_->target;
+  auto large = table.make_large(packed_.elements());
+  const auto spot = table.look(key_);
+  table.put(spot, std::move(large), step_->version,
+            spot.row != nullptr ? table.deadline(*spot.row) : std::nullopt);
+  large_ = table.large(*table.find(key_));
 }
 
 void Collection::set_score(const Element& member, double score) {

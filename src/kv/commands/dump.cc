@@ -45,7 +45,7 @@ Bytes legacy_payload(const Table& table, const Row& row) {
 Bytes rdb_payload(const Table& table, const Row& row) {
   const auto kind = rdb_kind(row.type());
   Bytes payload;
-  put_fixed(payload, rdb::plain_encoding(kind));
+  put_fixed(payload, rdb_encoding(row.type(), table.large(row)));
   if (row.stored_type() == Type::kString) {
     rdb::put_string(payload, row.value());
   } else {
@@ -133,7 +133,7 @@ std::optional<RestoredValue> decode_rdb_payload(const CallStep& step,
     refuse(step, ErrorCode::kTooLong);
   } else if (info->kind == rdb::Kind::kString ||
              reserve_restore(step, info->elements, info->bytes)) {
-    if (auto decoded = decode_rdb_value(*step.target, value, *info)) {
+    if (auto decoded = decode_rdb_value(*step.target, value, *info, step.now)) {
       return decoded;
     }
     refuse(step, "Bad data format");
@@ -229,8 +229,8 @@ void restore(const CallStep& step) {
   const auto lives = *ttl > 0 ? std::optional(deadline) : std::nullopt;
   if (*ttl > 0 && deadline <= step.now) {
     erase(step, step.arg(0));
-  } else if (auto* stream = std::get_if<Large>(&*value)) {
-    step.target->put(spot, std::move(*stream), step.version, lives);
+  } else if (auto* large = std::get_if<Large>(&*value)) {
+    step.target->put(spot, std::move(*large), step.version, lives);
   } else if (const auto* text = std::get_if<Bytes>(&*value)) {
     step.target->put(spot, *text, step.version, lives);
   } else if (!replace(step, step.arg(0), std::get<Packed>(*value), lives)) {

@@ -78,8 +78,7 @@ TEST_F(DumpTest, AnInvalidValueChangesNothing) {
                             "\1\1\1a\1b"s, "\x63\0"s}) {
     EXPECT_EQ(restore(sealed(value)), "-ERR Bad data format");
   }
-  EXPECT_EQ(restore(sealed("\x18" + score + "\1\1\1f\1v")),
-            "-ERR kvorum does not support hash field TTLs");
+  EXPECT_EQ(restore(sealed("\x1c\0\0"s)), "-ERR kvorum does not support the array type");
   Bytes long_element("\1\1");
   rdb::put_string(long_element, Bytes(10'001, 'x'));
   EXPECT_THAT(restore(sealed(long_element)), HasSubstr("string exceeds maximum allowed size"));

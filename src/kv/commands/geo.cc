@@ -246,7 +246,7 @@ bool read_geo_option(const CallStep& step, std::size_t& at, GeoQuery& query) {
       return false;
     }
     query.count = *count;
-  } else if (word == "STORE" || word == "STOREDIST") {
+  } else if ((word == "STORE" || word == "STOREDIST") && !step.command.has(kVersion6)) {
     refuse(step, "GEORADIUS only reads: use GEOSEARCHSTORE");
     return false;
   } else {
@@ -308,7 +308,12 @@ std::optional<GeoQuery> read_geo_query(const CallStep& step, std::size_t at, boo
     const auto word = upper(step.arg(at));
     const auto left = step.count() - at - 1;
     bool fits = true;
-    if (word == "FROMMEMBER" && left >= 1) {
+    const bool repeats =
+        (word.starts_with("FROM") && centers > 0) || (word.starts_with("BY") && shapes > 0);
+    if (repeats && step.command.has(kVersion6)) {
+      refuse(step, ErrorCode::kSyntax);
+      fits = false;
+    } else if (word == "FROMMEMBER" && left >= 1) {
       ++centers;
       fits = places.size() == 0 || read_center(step, places, step.arg(at + 1), query);
       at += 1;
@@ -393,10 +398,22 @@ void search_radius(const CallStep& step, std::size_t at) {
   if (!no_member && !read_radius(step, at, query)) {
     return;
   }
+  const bool may_store =
+      step.command.has(kVersion6) && !cmd::spec_of(step.command).name.ends_with("_ro");
+  bool stores = false;  // a valid request with STORE has become GEOSEARCHSTORE
   for (at += 2; at < step.count(); ++at) {
-    if (!read_geo_option(step, at, query)) {
+    if (may_store && at + 1 < step.count() &&
+        (same_word(step.arg(at), "STORE") || same_word(step.arg(at), "STOREDIST"))) {
+      stores = true;
+      ++at;
+    } else if (!read_geo_option(step, at, query)) {
       return;
     }
+  }
+  if (stores) {
+    return refuse(step,
+                  "STORE option in GEORADIUS is not compatible with WITHDIST, WITHHASH and "
+                  "WITHCOORD options");
   }
   if (query.any && query.count == 0) {
     return refuse(step, "the ANY argument requires COUNT argument");
@@ -430,7 +447,12 @@ void geoadd(const CallStep& step) {
        ++at) {
     add.args.push_back(step.arg(at));
   }
-  if (at == step.count() || (step.count() - at) % 3 != 0) {
+  const auto has = [&add](ByteView option) {
+    return std::any_of(add.args.begin() + 1, add.args.end(),
+                       [option](ByteView given) { return same_word(given, option); });
+  };
+  if (at == step.count() || (step.count() - at) % 3 != 0 ||
+      (step.command.has(kVersion6) && has("NX") && has("XX"))) {
     return refuse(step, ErrorCode::kSyntax);
   }
   std::vector<Bytes> scores((step.count() - at) / 3);
@@ -470,6 +492,9 @@ void geohash(const CallStep& step) {
 }
 
 void geodist(const CallStep& step) {
+  if (step.count() > 4 && step.command.has(kVersion6)) {
+    return refuse(step, ErrorCode::kSyntax);
+  }
   const auto unit = step.count() > 3 ? unit_at(step, 3) : std::optional<double>(1);
   if (!unit) {
     return;

@@ -7,14 +7,6 @@
 namespace kvorum::kv::calls {
 namespace {
 
-void set_field(Collection& hash, ByteView field, ByteView value) {
-  if (const auto old = hash.find(field)) {
-    hash.set_value(*old, value);
-  } else {
-    hash.add({field, value});
-  }
-}
-
 // The hash with the fields and values of the arguments. One walk for all of them.
 Packed with_fields(const CallStep& step, const Elements& before) {
   const Names names(step, 1, 2);
@@ -55,7 +47,10 @@ std::optional<std::size_t> set_fields(const CallStep& step, const char* name) {
     *packed = with_fields(step, packed->elements());
   } else {
     for (std::size_t i = 1; i < step.count(); i += 2) {
-      set_field(*hash, step.arg(i), step.arg(i + 1));
+      hash->set_field(step.arg(i), step.arg(i + 1));
+      if (!step.command.has(kFloatResult)) {
+        hash->set_deadline(step.arg(i), std::nullopt);
+      }
     }
   }
   const auto added = hash->size() - before;
@@ -116,7 +111,7 @@ void hincrby(const CallStep& step) {
   if (__builtin_add_overflow(*number, *delta, &sum)) {
     return refuse(step, ErrorCode::kOverflow);
   }
-  set_field(*hash, step.arg(1), std::to_string(sum));
+  hash->set_field(step.arg(1), std::to_string(sum));
   if (keep(step, *hash)) {
     step.reply.integer(sum);
   }
@@ -144,7 +139,7 @@ void hincrbyfloat(const CallStep& step) {
     return refuse(step, ErrorCode::kNanOrInfinity);
   }
   const auto text = format_float(sum);
-  set_field(*hash, step.arg(1), text);
+  hash->set_field(step.arg(1), text);
   if (keep(step, *hash)) {
     step.reply.bulk(text);
   }

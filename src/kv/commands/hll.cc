@@ -17,6 +17,12 @@
 namespace kvorum::kv {
 namespace {
 
+void refuse_corrupted(const CallStep& step) {
+  step.command.has(kVersion6)
+      ? step.reply.error({ErrorCode::kScript, "INVALIDOBJ Corrupted HLL object detected"})
+      : refuse(step, "Corrupted HLL object detected");
+}
+
 constexpr std::size_t kRegisters = 16384;
 constexpr int kIndexBits = 14;
 constexpr int kRankBits = 64 - kIndexBits;
@@ -200,7 +206,7 @@ bool add_key(const CallStep& step, ByteView key, Registers& registers) {
     return false;
   }
   if (!add_runs(sketch.substr(kSketchHead), registers)) {
-    refuse(step, "Corrupted HLL object detected");
+    refuse_corrupted(step);
     return false;
   }
   return true;
@@ -277,7 +283,7 @@ void add_to_sparse(const CallStep& step) {
   std::vector<Register> used;
   const auto collect = [&](std::size_t index, std::uint8_t rank) { used.push_back({index, rank}); };
   if (row != nullptr && !each_in_runs(row->value().substr(kSketchHead), collect)) {
-    return refuse(step, "Corrupted HLL object detected");
+    return refuse_corrupted(step);
   }
   work::charge(8 * std::ssize(used));
   bool changes = row == nullptr;

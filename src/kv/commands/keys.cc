@@ -60,6 +60,9 @@ ByteView encoding_of(const Row& row, const Table& table) {
   if (row.stored_type() == Type::kString && parse_integer(row.value())) {
     return "int";
   }
+  if (!FieldTtls(table.large(row)).empty() && table.elements(row).marks() == 0) {
+    return "listpackex";
+  }
   const bool is_long = row.type() == Type::kString ? table.value_bytes(row) > kShortString
                                                    : table.elements(row).marks() != 0;
   return is_long ? words.long_encoding : words.short_encoding;
@@ -69,7 +72,8 @@ ByteView encoding_of(const Row& row, const Table& table) {
 
 void memory(const CallStep& step) {
   if (!same_word(step.arg(0), "USAGE")) {
-    return refuse(step, fmt::format("unknown subcommand '{}'. Try USAGE.", printable(step.arg(0))));
+    return refuse(step, fmt::format("unknown subcommand '{}'. Try {}.", printable(step.arg(0)),
+                                    step.command.has(kVersion6) ? "MEMORY HELP" : "USAGE"));
   }
   const bool samples = step.count() == 4 && same_word(step.arg(2), "SAMPLES");
   if (step.count() != 2 && (!samples || !positive(step, 3))) {
@@ -110,8 +114,10 @@ void object(const CallStep& step) {
   const auto word = upper(step.arg(0));
   const bool asks_frequency = word == "FREQ" && step.command.has(kVersion6);
   if (word != "ENCODING" && word != "REFCOUNT" && word != "IDLETIME" && !asks_frequency) {
-    return refuse(step, fmt::format("unknown subcommand '{}'. Try ENCODING, IDLETIME or REFCOUNT.",
-                                    printable(step.arg(0))));
+    return refuse(
+        step, fmt::format(
+                  "unknown subcommand '{}'. Try {}.", printable(step.arg(0)),
+                  step.command.has(kVersion6) ? "OBJECT HELP" : "ENCODING, IDLETIME or REFCOUNT"));
   }
   if (step.count() != 2) {
     return refuse(step,

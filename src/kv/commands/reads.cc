@@ -249,7 +249,7 @@ void reply_whole(const Table& table, const Row& row, ReplyWriter& reply) {
     if (row.type() == Type::kHash) {
       reply.bulk(element.value);
     } else if (maps) {
-      reply.real(format_double(element.score));
+      reply.real(format_shortest(element.score));
     }
   }
 }

@@ -97,8 +97,9 @@ class Caller final : public script::v5::Host {
       return command;
     }
     if (has_version6_option(*command)) {
-      return command->op == Op::kSet
-                 ? fail(ErrorCode::kSyntax)
+      return command->op == Op::kSet ? fail(ErrorCode::kSyntax)
+             : command->op == Op::kCall
+                 ? fail(ErrorCode::kGeneric, "GEORADIUS only reads: use GEOSEARCHSTORE")
                  : fail(ErrorCode::kGeneric,
                         "Wrong number of args calling Redis command from script");
     }

@@ -81,7 +81,7 @@ void reply_added(const CallStep& step, const AddOptions& options, const Added& l
     return step.reply.integer(fresh + (options.changes ? changed : 0));
   }
   last.what == Added::What::kNothing ? step.reply.nil()
-                                     : step.reply.real(format_double(last.score));
+                                     : step.reply.real(format_score(step, last.score));
 }
 
 void add(const CallStep& step, const AddOptions& options, std::size_t first) {
@@ -166,7 +166,7 @@ void reply_rank(const CallStep& step, bool from_last) {
   }
   step.reply.integer(static_cast<std::int64_t>(from_last ? set->size() - 1 - rank : rank));
   if (with_score) {
-    step.reply.real(format_double(found->score));
+    step.reply.real(format_score(step, found->score));
   }
 }
 
@@ -183,7 +183,7 @@ void take(const CallStep& step, Collection& set, bool lowest, std::size_t count,
     work::charge_element(element.name.size());
     nested ? step.reply.array(2) : step.reply.pair();
     step.reply.bulk(element.name);
-    step.reply.real(format_double(element.score));
+    step.reply.real(format_score(step, element.score));
   }
   if (taken > 0) {
     set.erase(span);
@@ -216,7 +216,7 @@ void pop(const CallStep& step, bool lowest) {
   const Span place = lowest ? Span{0, 1} : Span{set->size() - 1, set->size()};
   const auto one = *set->elements().from(place.first);
   step.reply.bulk(one.name);
-  step.reply.real(format_double(one.score));
+  step.reply.real(format_score(step, one.score));
   set->erase(place);
   keep(step, *set);
 }
@@ -282,7 +282,7 @@ void zcard(const CallStep& step) {
 void zscore(const CallStep& step) {
   if (const auto set = elements_of(step, step.arg(0), Type::kZset)) {
     const auto found = set->find(step.arg(1));
-    found ? step.reply.real(format_double(found->score)) : step.reply.nil();
+    found ? step.reply.real(format_score(step, found->score)) : step.reply.nil();
   }
 }
 
@@ -291,7 +291,7 @@ void zmscore(const CallStep& step) {
     const auto found = find_all(step, *set);
     step.reply.array(step.count() - 1);
     for (std::size_t i = 1; i < step.count(); ++i) {
-      found[i] ? step.reply.real(format_double(found[i]->score)) : step.reply.nil();
+      found[i] ? step.reply.real(format_score(step, found[i]->score)) : step.reply.nil();
     }
   }
 }

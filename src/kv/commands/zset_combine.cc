@@ -240,7 +240,7 @@ void reply_combined(const CallStep& step, Plan plan) {
     }
     step.reply.bulk(element.name);
     if (plan.with_scores) {
-      step.reply.real(format_double(element.score));
+      step.reply.real(format_score(step, element.score));
     }
   }
 }

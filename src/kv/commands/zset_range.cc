@@ -207,7 +207,7 @@ void reply_range(const CallStep& step, Query query) {
     }
     step.reply.bulk(element.name);
     if (query.with_scores) {
-      step.reply.real(format_double(element.score));
+      step.reply.real(format_score(step, element.score));
     }
   }
 }

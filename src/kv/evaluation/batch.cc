@@ -84,6 +84,7 @@ class BatchEvaluation {
     state_.close_idle_clients();
     const auto next = state_.next_of(head.client);
     if (head.first_seq > next) {  // applying this head tells the sender of the gap
+      runner_.expire_fields(index_);
       head.count = head.bytes = 0;
       encode(head, result.payload);
       return result;
@@ -92,6 +93,7 @@ class BatchEvaluation {
     if (commands.empty()) {
       return result;
     }
+    runner_.expire_fields(index_);
     // Nothing depends on the replayable commands at the end of a batch.
     auto end = commands.size();
     while (is_last && end > 0 && !needs_evaluation(commands[end - 1])) {

@@ -68,6 +68,7 @@ Effects Runner::evaluate(const Command& command, Version version) {
     table_->deletions().start_tracking();
   }
   payload_bytes_ = is_call_of(command, Call::restore) ? command.args[2].size() : 0;
+  payload_bytes_ = std::max<std::size_t>(payload_bytes_, command.value_limit);
   Undo undo(*table_);
   run(command, reply_);
   if (!within_limits()) {
@@ -199,23 +200,38 @@ void Runner::record_result(const Command& command, ByteView reply, const Undo& c
   }
 }
 
-// Which chunks a command needs shows only when it runs, so it is repeated until it lacks none.
+// Which chunks an action needs shows only when it runs, so it is repeated until it lacks none.
+void Runner::repeat_until_fetched(const std::function<void()>& action) {
+  for (std::vector<ColdRow> missing; !aborted_; fetch(missing)) {
+    missing.clear();
+    Undo undo(*table_);
+    const Trial trial(*table_, state_.scripts, missing);
+    action();
+    if (missing.empty()) {
+      return;
+    }
+    undo.roll_back();
+  }
+}
+
 void Runner::run_with_cold_data(const Command& command, Bytes& out) {
   if (table_->cold() == 0) {
     return execute(command, out);
   }
   const auto start = out.size();
-  std::vector<ColdRow> missing;
-  for (fetch_keys({&command, 1}); !aborted_; fetch(missing)) {
-    missing.clear();
-    Undo undo(*table_);
-    const Trial trial(*table_, state_.scripts, missing);
-    execute(command, out);
-    if (missing.empty()) {
-      return;
-    }
-    undo.roll_back();
+  fetch_keys({&command, 1});
+  repeat_until_fetched([&] {
     out.resize(start);
+    execute(command, out);
+  });
+  if (aborted_) {
+    out.resize(start);
+  }
+}
+
+void Runner::expire_fields(Index index) {
+  if (table_->expiring_hashes().is_due(now_)) {
+    repeat_until_fetched([&] { kv::expire_fields(*table_, now_, index); });
   }
 }
 
@@ -227,8 +243,8 @@ void Runner::execute(const Command& command, Bytes& out) {
     state_.transact(command, {version_, reply});
   } else {
     const KeyRef first(command.args.empty() ? ByteView() : command.args[0]);
-    write(command,
-          {*table_, state_.options.max_value_bytes, now_, version_, reply, first, state_.scripts});
+    write(command, {*table_, value_limit_of(command, state_.options.max_value_bytes), now_,
+                    version_, reply, first, state_.scripts});
   }
 }
 

@@ -25,6 +25,8 @@ class Runner {
   ByteView rehearse(const Command& command, Version version);
   // Makes sure that the keys which the commands name are in memory.
   void fetch_keys(std::span<const Command> commands);
+  // As applying the entry at `index` will.
+  void expire_fields(Index index);
 
   // Cold data was not delivered, so the results are void.
   bool is_aborted() const { return aborted_; }
@@ -40,6 +42,7 @@ class Runner {
   void run_transaction(const Command& transaction, Bytes& out);
   void report_known_scripts(const Command& command, Bytes& out);
   void run_recorded(const Command& command, Bytes& out);
+  void repeat_until_fetched(const std::function<void()>& action);
   void run_with_cold_data(const Command& command, Bytes& out);
   void execute(const Command& command, Bytes& out);
   void record_result(const Command& command, ByteView reply, const Undo& changes);
@@ -61,7 +64,7 @@ class Runner {
 
   // Of the current command.
   Version version_;                // 0: it is a read
-  std::size_t payload_bytes_ = 0;  // of a RESTORE, which is its own effect
+  std::size_t payload_bytes_ = 0;  // of a RESTORE, which is its own effect, or a raised value limit
   std::size_t memory_before_ = 0;
   Bytes reply_;
   Bytes effects_;

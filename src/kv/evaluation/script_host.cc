@@ -29,7 +29,7 @@ ScriptHost::ScriptHost(Runner& runner, const Command& command)
       random_(runner.version_.packed ^ static_cast<std::uint64_t>(command.number2)) {
   if (scripts_.translate) {
     translate_ = scripts_.translate(command.has(kOfUser) ? command.args.back() : ByteView(),
-                                    scripts_.max_value_bytes);
+                                    value_limit_of(command, scripts_.max_value_bytes));
   }
 }
 
@@ -187,6 +187,7 @@ Result<void> ScriptHost::prepare(Command& command) {
     }
   }
   mark_version6(command);
+  raise_value_limit(command, command_.value_limit);
   limit_memory(command, runner_.state_.options.command_memory_bytes);
   if (cmd::is_call(command.op)) {
     command.flags |= kMayBeLarge;

@@ -1,5 +1,6 @@
 #include "kv/rdb/decode.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/work_containers.h"
@@ -73,10 +74,37 @@ std::optional<RestoredValue> decode_rdb_collection(Type type, const rdb::Encoded
   return sorted(packed.elements(), std::move(members));
 }
 
+// Leaves out the fields that have expired.
+std::optional<RestoredValue> decode_rdb_hash_with_ttls(Table& table, const rdb::EncodedValue& value,
+                                                       WallMs now) {
+  Packed packed(Type::kHash);
+  std::vector<std::int64_t> deadlines;
+  const auto append = [&](const rdb::Item& item) {
+    if (item.deadline_ms == 0 || item.deadline_ms > now.value()) {
+      packed.append(item.name, item.value);
+      work::push_back(deadlines, std::min(item.deadline_ms, kMaxFieldDeadlineMs));
+    }
+  };
+  if (!rdb::read_value(value, {}, {.on_item = append}) || has_duplicates(packed.elements())) {
+    return std::nullopt;
+  }
+  if (packed.size() == 0) {
+    return packed;
+  }
+  auto hash = table.make_large(packed.elements());
+  auto deadline = deadlines.begin();
+  for (const auto& field : packed.elements()) {
+    if (const auto ms = *deadline++; ms != 0) {
+      FieldTtls::set(hash, field.name, WallMs(ms));
+    }
+  }
+  return hash;
+}
+
 }  // namespace
 
 std::optional<RestoredValue> decode_rdb_value(Table& table, const rdb::EncodedValue& value,
-                                              const rdb::ValueInfo& info) {
+                                              const rdb::ValueInfo& info, WallMs now) {
   switch (info.kind) {
     case rdb::Kind::kStream:
       return decode_rdb_stream(table, value, info.stream);
@@ -87,7 +115,8 @@ std::optional<RestoredValue> decode_rdb_value(Table& table, const rdb::EncodedVa
     case rdb::Kind::kZset:
       return decode_rdb_collection(Type::kZset, value);
     case rdb::Kind::kHash:
-      return decode_rdb_collection(Type::kHash, value);
+      return info.has_field_ttls ? decode_rdb_hash_with_ttls(table, value, now)
+                                 : decode_rdb_collection(Type::kHash, value);
     default:
       break;
   }

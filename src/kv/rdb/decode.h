@@ -9,12 +9,12 @@
 
 namespace kvorum::kv {
 
-// A string, a collection or a stream.
+// A string, a collection, or a stream or a hash with field TTLs.
 using RestoredValue = std::variant<Bytes, Packed, Large>;
 
 // `info` is what rdb::read_value() has returned for it, and has nothing unsupported. The result is
 // empty if the value is malformed, has no elements or has duplicates.
 std::optional<RestoredValue> decode_rdb_value(Table& table, const rdb::EncodedValue& value,
-                                              const rdb::ValueInfo& info);
+                                              const rdb::ValueInfo& info, WallMs now);
 
 }  // namespace kvorum::kv

@@ -1,6 +1,7 @@
 #include "kv/rdb/encode.h"
 
 #include "base/work_containers.h"
+#include "kv/storage/field_ttls.h"
 #include "kv/storage/stream.h"
 #include "rdb/stream_writer.h"
 #include "rdb/writer.h"
@@ -55,7 +56,24 @@ void put_rdb_pages(Bytes& out, const Elements& pages) {
   }
 }
 
+void put_rdb_hash_with_ttls(Bytes& out, const Elements& fields) {
+  const FieldTtls ttls(fields.large());
+  const auto earliest = ttls.earliest().value();
+  put_fixed(out, earliest);
+  rdb::put_length(out, fields.size());
+  for (const auto& field : fields) {
+    const auto deadline = ttls.of(field.name);
+    rdb::put_length(out, deadline ? deadline->value() - earliest + 1 : 0);
+    rdb::put_item(out, rdb::Kind::kHash, {field.name, field.value});
+  }
+}
+
 }  // namespace
+
+rdb::Encoding rdb_encoding(Type type, const Large* large) {
+  return FieldTtls(large).empty() ? rdb::plain_encoding(rdb_kind(type))
+                                  : rdb::Encoding::kHashWithTtls;
+}
 
 rdb::Kind rdb_kind(Type type) {
   switch (type) {
@@ -84,6 +102,9 @@ void put_rdb_value(Bytes& out, rdb::Kind kind, const Elements& elements) {
   }
   if (kind == rdb::Kind::kString) {
     return put_rdb_pages(out, elements);
+  }
+  if (!FieldTtls(elements.large()).empty()) {
+    return put_rdb_hash_with_ttls(out, elements);
   }
   rdb::put_length(out, elements.size());
   for (const auto& element : elements) {

@@ -53,6 +53,8 @@ Result<void> export_large(store::RowCursor& cursor, const StoredRow& row, std::u
   if (!large) {
     return malformed_key(key);
   }
+  put_fixed(out, rdb_encoding(row.type, &*large));
+  rdb::put_string(out, key);
   put_rdb_value(out, rdb_kind(row.type), Elements(*large));
   cursor.seek(position);
   return {};
@@ -68,15 +70,15 @@ Result<void> export_key(store::RowCursor& cursor, const ExportLimits& limits, By
     put_fixed(out, rdb::Opcode::kDeadlineMs);
     put_fixed(out, row->deadline->value());
   }
-  const auto kind = rdb_kind(row->type);
-  put_fixed(out, rdb::plain_encoding(kind));
-  rdb::put_string(out, key);
   if (const auto id = Large::id_of(row->type, row->value)) {
     return export_large(cursor, *row, *id, limits.memory_bytes / 2, out);
   }
   if (row->type == kPagedString || row->type == Type::kStream) {
     return malformed_key(key);
   }
+  const auto kind = rdb_kind(row->type);
+  put_fixed(out, rdb::plain_encoding(kind));
+  rdb::put_string(out, key);
   row->type == Type::kString ? rdb::put_string(out, row->value)
                              : put_rdb_value(out, kind, Elements(row->type, row->value));
   return {};

@@ -1,10 +1,12 @@
 #include "kv/storage/large.h"
 
 #include <algorithm>
+#include <bit>
 
 #include "base/check.h"
 #include "base/mutant.h"
 #include "base/work_containers.h"
+#include "kv/storage/field_ttls.h"
 
 namespace kvorum::kv {
 namespace {
@@ -137,8 +139,11 @@ Large::Large(const ChunkRoom& room, std::uint64_t id, const Elements& from)
 }
 
 std::uint64_t Large::digest() const {
-  return type_ == Type::kStream ? stream_digest()
-                                : order_.sums().digest + marks_ * order_.sums().power;
+  if (type_ == Type::kStream) {
+    return stream_digest();
+  }
+  const auto field_ttls = type_ == Type::kHash ? std::rotl(names_.sums().digest, 32) : 0;
+  return order_.sums().digest + marks_ * order_.sums().power + field_ttls;
 }
 
 std::size_t Large::memory_bytes() const {
@@ -234,6 +239,9 @@ void Large::set_score(const Element& element, double score) {
 }
 
 void Large::erase(const Element& element) {
+  if (type_ == Type::kHash) {
+    FieldTtls::set(*this, element.name, std::nullopt);
+  }
   const auto place = type_ == Type::kZset ? place_of(element.score, element.name) : element.begin;
   erase({place, place + 1});
 }
@@ -286,6 +294,9 @@ Bytes Large::write(const Chunks::Put& put, const Chunks::Gone& gone) {
   for (auto* sequence : {&order_, &names_}) {
     std::vector<std::uint32_t> numbers;
     sequence->write(put, gone, numbers);
+    if (sequence == &names_ && type_ == Type::kHash) {
+      numbers.clear();  // see load_sorted()
+    }
     put_varint(bytes, numbers.size());
     for (const auto number : numbers) {
       put_fixed(bytes, number);
@@ -311,7 +322,6 @@ std::optional<Large> Large::load(const ChunkRoom& room, Type type, ByteView stor
   }
   std::sort(found.mapped().begin(), found.mapped().end(),
             [](const auto& a, const auto& b) { return a.first < b.first; });
-  std::size_t taken = 0;
   for (auto* sequence : {&large.order_, &large.names_}) {
     std::vector<Chunks::Branch> row;
     for (auto left = reader.varint(); left > 0; --left) {
@@ -321,10 +331,13 @@ std::optional<Large> Large::load(const ChunkRoom& room, Type type, ByteView stor
       }
       row.push_back(std::move(*chunk));
     }
-    taken += row.size();
     sequence->load(std::move(row));
   }
-  const bool whole = reader.done() && taken == found.mapped().size() && large.digest() == digest;
+  auto& unlisted = found.mapped();
+  std::erase_if(unlisted, [](const auto& one) { return one.second.node == nullptr; });
+  const bool whole = reader.done() &&
+                     (type == Type::kHash ? large.load_sorted(unlisted) : unlisted.empty()) &&
+                     large.digest() == digest;
   return whole ? std::optional(std::move(large)) : std::nullopt;
 }
 

@@ -2,7 +2,7 @@
 // that follows from them alone: hashes and sets go by the hashes of their names, so that a name is
 // found and a cursor of HSCAN means the same whatever came and went; lists are as they are; sorted
 // sets go by score, and a second sequence, by the hashes of the members, tells their scores.
-// For streams, see kv/storage/stream.h.
+// For streams, see kv/storage/stream.h; for the TTLs of hash fields, kv/storage/field_ttls.h.
 #pragma once
 
 #include <cstdint>
@@ -75,7 +75,7 @@ class Large {
   std::vector<std::uint32_t> rows() const;  // numbers of those that the disk has of it
   // Of the elements in the chunk with that number.
   Type type_of(std::uint32_t number) const {
-    return number % 2 == 1 || type_ == Type::kStream ? type_ : Type::kHash;
+    return number % 2 == 1 ? type_ : type_ == Type::kZset ? Type::kHash : Type::kStream;
   }
   bool restore(std::uint32_t number, const ColdRow& asked, std::optional<ByteView> stored);
   // As Chunks::evict; places go on behind those of the first sequence. 0: it went through all.
@@ -83,6 +83,7 @@ class Large {
   void leave(std::vector<boost::intrusive_ptr<Chunks::Node>>& loose);
 
  private:
+  friend class FieldTtls;
   friend class Scrubber;
   friend class Stream;
   friend class StreamEditor;
@@ -91,12 +92,14 @@ class Large {
   std::uint64_t stream_digest() const;
   void write_stream(const Chunks::Put& put, const Chunks::Gone& gone, Bytes& record);
   bool load_stream(Reader& record, LoadedChunks& chunks);
+  // Loads the chunks of Type::kStream, which the key's record does not list.
+  bool load_sorted(LoadedChunks::mapped_type& chunks);
 
   Type type_;
   std::uint8_t marks_;
   std::uint64_t id_;
   Chunks order_;
-  Chunks names_;  // of a sorted set: member and score, as a hash has them
+  Chunks names_;  // of a sorted set: member and score, as a hash has them; else a sorted map
   StreamHeader stream_;
 };
 

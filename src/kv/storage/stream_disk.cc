@@ -29,24 +29,28 @@ void Large::write_stream(const Chunks::Put& put, const Chunks::Gone& gone, Bytes
 
 bool Large::load_stream(Reader& record, LoadedChunks& chunks) {
   stream_ = std::bit_cast<StreamHeader>(record.fixed<std::array<char, sizeof stream_>>());
-  std::vector<Chunks::Branch> entries;
-  std::vector<Chunks::Branch> groups;
-  if (auto found = chunks.extract(id_)) {
-    for (auto& [number, chunk] : found.mapped()) {
-      if (chunk.sums.elements == 0) {
-        return false;
-      }
-      (number % 2 == 1 ? entries : groups).push_back(std::move(chunk));
+  auto found = chunks.extract(id_);
+  return (found.empty() || load_sorted(found.mapped())) && record.done();
+}
+
+bool Large::load_sorted(LoadedChunks::mapped_type& chunks) {
+  std::vector<Chunks::Branch> first;
+  std::vector<Chunks::Branch> second;
+  for (auto& [number, chunk] : chunks) {
+    if (chunk.sums.elements == 0 || type_of(number) != Type::kStream) {
+      return false;
     }
+    (number % 2 == 1 ? first : second).push_back(std::move(chunk));
   }
-  for (auto* sequence : {&entries, &groups}) {
-    std::sort(sequence->begin(), sequence->end(), [](const auto& a, const auto& b) {
+  for (auto [sequence, loaded] : {std::pair(&order_, &first), std::pair(&names_, &second)}) {
+    std::sort(loaded->begin(), loaded->end(), [](const auto& a, const auto& b) {
       return Reader(a.node->bytes).bytes() < Reader(b.node->bytes).bytes();
     });
+    if (!loaded->empty()) {
+      sequence->load(std::move(*loaded));
+    }
   }
-  order_.load(std::move(entries));
-  names_.load(std::move(groups));
-  return record.done();
+  return true;
 }
 
 }  // namespace kvorum::kv

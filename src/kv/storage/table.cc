@@ -28,7 +28,7 @@ std::uint64_t mix(std::uint64_t z) {
 
 // Summed, not XORed, so that equal differences don't cancel out (docs/consistency.md). Each part
 // goes through the mixer behind the one before, so exchanging two parts changes the result.
-std::uint64_t Table::fingerprint(const Row& row) const {
+std::uint64_t Table::fingerprint(const Row& row, const Large* collection) const {
   auto h = mix(checksum(row.key()) + 0x9e3779b97f4a7c15);
   h = mix(h + row.version().packed);
   if (const auto deadline = deadlines_.of(row)) {
@@ -37,7 +37,6 @@ std::uint64_t Table::fingerprint(const Row& row) const {
   if (const auto tag = row.tag(); tag != 0) {
     h = mix(h + 1 + tag);
   }
-  const auto* const collection = large(row);
   h = mix(h + (collection != nullptr ? collection->digest() : row.value_sum()));
   return row.type() == Type::kString ? h : mix(h + static_cast<std::uint64_t>(row.type()));
 }
@@ -232,9 +231,7 @@ bool Table::load(ByteView key, const StoredRow& stored, bool cold) {
   }
   row.set_type(stored.type);
   row.set_version(stored.version);
-  digest_ += fingerprint(row);
-  logical_bytes_ += logical_bytes(row);
-  note_length(spot.ref, row);
+  include(spot.ref, row);
   if (cold && large(row) == nullptr && Rows::worth_chilling(row)) {
     chill(rows_.find(spot.ref));
   }
@@ -293,6 +290,7 @@ Rows Table::drop() {
   }
   deletions_.record_flush();
   deadlines_.clear();
+  expiring_hashes_ = {};
   digest_ = scrub_digest_ = logical_bytes_ = 0;
   dirty_.clear();
   dirty_bytes_ = dirty_chunk_bytes_ = 0;
@@ -307,16 +305,40 @@ Rows Table::drop() {
 
 std::size_t Table::memory_bytes() const {
   return rows_.memory_bytes() + deadlines_.memory_bytes() + dirty_.capacity() * sizeof(DirtyRef) +
-         large_bytes_;
+         large_bytes_ + expiring_hashes_.memory_bytes();
 }
 
 std::size_t Table::undo_bytes() const { return undo_ != nullptr ? undo_->bytes() : 0; }
 
+std::optional<WallMs> Table::next_deadline() const {
+  const auto key = deadlines_.first();
+  const auto field = expiring_hashes_.first();
+  return key && field ? std::min(key, field) : key ? key : field;
+}
+
+void Table::include(const KeyRef& ref, const Row& row) {
+  const auto* const collection = large(row);
+  add_to_digest(ref, fingerprint(row, collection));
+  logical_bytes_ += logical_bytes(row, collection);
+  if (const FieldTtls ttls(collection); !ttls.empty()) {
+    expiring_hashes_.add(ttls.earliest(), row.key());
+  }
+  note_length(ref, row);
+}
+
+void Table::before_change(const Spot& spot) {
+  const auto& row = *spot.row;
+  const auto* const collection = large(row);
+  add_to_digest(spot.ref, -fingerprint(row, collection));
+  logical_bytes_ -= logical_bytes(row, collection);
+  if (const FieldTtls ttls(collection); !ttls.empty()) {
+    expiring_hashes_.remove(ttls.earliest(), row.key());
+  }
+}
+
 void Table::after_change(const KeyRef& ref, Row& row, Version version, std::size_t bytes_before) {
   row.set_version(version);
-  add_to_digest(ref, fingerprint(row));
-  logical_bytes_ += logical_bytes(row);
-  note_length(ref, row);
+  include(ref, row);
   mark(ref, row, bytes_before);
 }
 

@@ -15,6 +15,8 @@
 #include "kv/key_listener.h"
 #include "kv/storage/deadlines.h"
 #include "kv/storage/deletions.h"
+#include "kv/storage/expiring_hashes.h"
+#include "kv/storage/field_ttls.h"
 #include "kv/storage/large.h"
 #include "kv/storage/rows.h"
 
@@ -139,15 +141,11 @@ class Table {
   std::size_t memory_bytes() const;
   // What maxmemory counts: keys and values, in memory or cold, and a fixed amount for each key.
   std::uint64_t logical_bytes() const { return logical_bytes_; }
-  std::size_t logical_bytes(const Row& row) const {
-    constexpr std::size_t kKeyOverhead = 48;
-    const auto* const collection = large(row);
-    return kKeyOverhead + row.key().size() +
-           (collection != nullptr ? collection->value_bytes() : row.value_size());
-  }
+  std::size_t logical_bytes(const Row& row) const { return logical_bytes(row, large(row)); }
   const Deadlines& deadlines() const { return deadlines_; }
   std::size_t undo_bytes() const;  // that the Undo objects hold
-  std::optional<WallMs> next_deadline() const { return deadlines_.first(); }
+  const ExpiringHashes& expiring_hashes() const { return expiring_hashes_; }
+  std::optional<WallMs> next_deadline() const;  // of a key or of a hash field
   const Expiring& expiring() const { return deadlines_.expiring(); }
   std::uint64_t expired() const { return expired_; }  // rows that purge() deleted
 
@@ -173,15 +171,21 @@ class Table {
     Slot slot;
   };
 
-  std::uint64_t fingerprint(const Row& row) const;
+  // `collection` is large(row).
+  std::uint64_t fingerprint(const Row& row, const Large* collection) const;
+  static std::size_t logical_bytes(const Row& row, const Large* collection) {
+    constexpr std::size_t kKeyOverhead = 48;
+    return kKeyOverhead + row.key().size() +
+           (collection != nullptr ? collection->value_bytes() + FieldTtls(collection).bytes()
+                                  : row.value_size());
+  }
+  // Adds the row to the sums and indexes that before_change() removes it from.
+  void include(const KeyRef& ref, const Row& row);
   const Large* large_of_collection(const Row& row) const;
   void note_before(const Spot& spot);
   void note_length(const KeyRef& ref, const Row& row);
   // Brackets of a change to a row that a reader sees before, or after it.
-  void before_change(const Spot& spot) {
-    add_to_digest(spot.ref, -fingerprint(*spot.row));
-    logical_bytes_ -= logical_bytes(*spot.row);
-  }
+  void before_change(const Spot& spot);
   void after_change(const KeyRef& ref, Row& row, Version version, std::size_t bytes_before);
   void add_to_digest(const KeyRef& ref, std::uint64_t amount) {
     digest_ += amount;
@@ -202,6 +206,7 @@ class Table {
 
   Rows rows_;
   Deadlines deadlines_;
+  ExpiringHashes expiring_hashes_;
   Deletions deletions_;
   std::uint64_t digest_ = 0;
   std::uint64_t logical_bytes_ = 0;

@@ -17,6 +17,7 @@
 #include "node/commands/commands.h"
 #include "node/commands/prefixes.h"
 #include "node/commands/rights.h"
+#include "node/commands/subcommands.h"
 
 namespace kvorum::node {
 namespace {
@@ -49,28 +50,19 @@ constexpr ByteView kAclHelp[] = {
     "    Tell the name of this connection's user.",
 };
 
-// Of ACL's subcommands, with the name of ACL itself.
-struct AclArity {
-  ByteView name;
-  std::size_t least;
-  std::size_t most;
-};
-constexpr std::size_t kAnyNumber = SIZE_MAX;
-constexpr AclArity kAclArities[] = {
-    {"cat", 2, 3},
-    {"deluser", 3, kAnyNumber},
-    {"dryrun", 4, kAnyNumber},
-    {"genpass", 2, 3},
-    {"getuser", 3, 3},
-    {"help", 2, 2},
-    {"list", 2, 2},
-    {"log", 2, 3},
-    {"save", 2, 2},
-    {"load", 2, 2},
-    {"users", 2, 2},
-    {"whoami", 2, 2},
-    {"setuser", 3, kAnyNumber},
-};
+constexpr SubcommandForm kAclForms[] = {{"CAT", 2, 3},
+                                        {"DELUSER", 3, kUnlimitedArguments},
+                                        {"DRYRUN", 4, kUnlimitedArguments},
+                                        {"GENPASS", 2, 3},
+                                        {"GETUSER", 3, 3},
+                                        {"HELP", 2, 2},
+                                        {"LIST", 2, 2},
+                                        {"LOG", 2, 3},
+                                        {"SAVE", 2, 2},
+                                        {"LOAD", 2, 2},
+                                        {"USERS", 2, 2},
+                                        {"WHOAMI", 2, 2},
+                                        {"SETUSER", 3, kUnlimitedArguments}};
 
 // `what` with the word, as an error shows it.
 std::string shown(fmt::format_string<std::string> what, ByteView word) {
@@ -78,17 +70,7 @@ std::string shown(fmt::format_string<std::string> what, ByteView word) {
 }
 
 Result<void> check_acl(Args args) {
-  const auto* const found =
-      std::find_if(std::begin(kAclArities), std::end(kAclArities),
-                   [&args](const AclArity& one) { return same_word(one.name, args[1]); });
-  if (found == std::end(kAclArities)) {
-    return fail(ErrorCode::kGeneric, "{}",
-                shown("unknown subcommand '{}'. Try ACL HELP.", args[1]));
-  }
-  return args.size() >= found->least && args.size() <= found->most
-             ? Result<void>()
-             : fail(ErrorCode::kGeneric, "wrong number of arguments for 'acl|{}' command",
-                    found->name);
+  return check_subcommand(args, kAclForms).map([](ByteView) {});
 }
 
 void reply_words(const std::vector<ByteView>& words, ReplyWriter& reply) {

@@ -21,6 +21,7 @@ ClusterModule::ClusterModule(const Deps& deps)
       faults(deps.runtime.options(), membership),
       changes{deps.runtime, deps.sessions, membership, metadata, deps.meta, health, queries},
       settings(changes, version),
+      value_limit(deps.runtime.options(), settings),
       keyspaces(membership, metadata, health, version, changes) {
   auto& handlers = deps.handlers;
   keyspaces.bind(handlers);

@@ -13,6 +13,7 @@
 #include "node/cluster/quorum_health.h"
 #include "node/cluster/registration.h"
 #include "node/cluster/settings.h"
+#include "node/cluster/value_limit.h"
 #include "node/cluster/version_gate.h"
 #include "node/runtime.h"
 #include "node/session/handlers.h"
@@ -42,6 +43,7 @@ struct ClusterModule {
   Faults faults;
   MetadataChange::Deps changes;
   ClusterSettings settings;
+  ValueLimit value_limit;
   Keyspaces keyspaces;
 };
 

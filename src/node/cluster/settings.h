@@ -11,6 +11,9 @@
 
 namespace kvorum::node {
 
+// With the units of Redis: k is 1000 bytes, and kb 1024.
+Result<std::uint64_t> parse_memory_value(ByteView text);
+
 class ClusterSettings {
  public:
   struct Definition {

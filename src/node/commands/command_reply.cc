@@ -6,9 +6,12 @@
 #include <vector>
 
 #include "base/ascii.h"
+#include "kv/glob.h"
 #include "node/commands/command_table.h"
 #include "node/commands/commands.h"
+#include "node/commands/radius_store.h"
 #include "node/commands/rights.h"
+#include "node/commands/subcommands.h"
 
 namespace kvorum::node {
 namespace {
@@ -122,13 +125,26 @@ void reply_docs_list(Args names, ReplyWriter& reply) {
   }
 }
 
+// [FILTERBY MODULE name | ACLCAT category | PATTERN pattern]
 void reply_list(Args options, ReplyWriter& reply) {
-  if (!options.empty()) {
+  const auto filter =
+      options.size() == 3 && same_word(options[0], "FILTERBY") ? upper(options[1]) : "";
+  if (!options.empty() && filter != "MODULE" && filter != "ACLCAT" && filter != "PATTERN") {
     return reply.error({ErrorCode::kSyntax, {}});
   }
-  reply.array(command_table().size());
-  for (const auto& spec : command_table()) {
-    reply.bulk(spec.name);
+  const auto argument = options.empty() ? "" : lower(options[2]);
+  const auto category = access::parse_category(argument);
+  const kv::Glob pattern(argument);
+  std::vector<ByteView> names;
+  for (const auto* row : catalog_rows()) {
+    if (filter.empty() || (filter == "PATTERN" && pattern.matches(row->name)) ||
+        (filter == "ACLCAT" && category && (categories_of(*row) & access::bit(*category)) != 0)) {
+      names.push_back(row->name);
+    }
+  }
+  reply.array(names.size());
+  for (const auto name : names) {
+    reply.bulk(name);
   }
 }
 
@@ -145,9 +161,11 @@ const ByteView* sort_destination(Args options) {
   return destination;
 }
 
+using UsedKey = std::pair<ByteView, cmd::KeyUse>;
+
 // As in Redis, a script with an invalid key count has no keys, and other commands are an error.
-Result<std::vector<ByteView>> request_keys(const CommandSpec& command, Args request) {
-  std::vector<ByteView> keys;
+Result<std::vector<UsedKey>> request_keys(const CommandSpec& command, Args request) {
+  std::vector<UsedKey> keys;
   for (const auto spec : command.keys) {
     if (spec.kind == cmd::KeySpec::Kind::kCounted) {
       const auto count = parse_number<std::size_t>(request[spec.position]).value_or(0);
@@ -159,10 +177,11 @@ Result<std::vector<ByteView>> request_keys(const CommandSpec& command, Args requ
       }
     } else if (spec.kind == cmd::KeySpec::Kind::kSortOptions && command.has(cmd::kWrite)) {
       if (const auto* destination = sort_destination(request.subspan(spec.position))) {
-        keys.push_back(*destination);
+        keys.emplace_back(*destination, cmd::kWrites);
       }
     }
-    cmd::visit_keys(spec, request.subspan(1), [&](ByteView key) { keys.push_back(key); });
+    cmd::visit_keys(spec, request.subspan(1),
+                    [&](ByteView key) { keys.emplace_back(key, spec.use); });
   }
   if (keys.empty()) {
     return fail(ErrorCode::kGeneric, "The command has no key arguments");
@@ -170,7 +189,21 @@ Result<std::vector<ByteView>> request_keys(const CommandSpec& command, Args requ
   return keys;
 }
 
-void reply_get_keys(Args request, ReplyWriter& reply) {
+// Redis has finer flags for writes, such as OW and insert. These ones ask for the same permissions.
+void reply_key_flags(cmd::KeyUse use, ReplyWriter& reply) {
+  const bool reads = (use & cmd::kReads) != 0;
+  const bool writes = (use & cmd::kWrites) != 0;
+  reply.array(1 + (reads ? 1 : 0) + (writes ? 1 : 0));
+  reply.status(writes ? "RW" : "RO");
+  if (reads) {
+    reply.status("access");
+  }
+  if (writes) {
+    reply.status("update");
+  }
+}
+
+void reply_get_keys(Args request, bool with_flags, ReplyWriter& reply) {
   request = innermost(request);
   const auto* spec = request.empty() ? nullptr : find_command(request[0]);
   if (spec == nullptr) {
@@ -179,13 +212,22 @@ void reply_get_keys(Args request, ReplyWriter& reply) {
   if (!spec->accepts(request.size())) {
     return reply.error({ErrorCode::kGeneric, "Invalid number of arguments specified for command"});
   }
+  if (const auto store = as_geosearchstore(*spec, request); !store.empty()) {
+    return reply_get_keys(store, with_flags, reply);
+  }
   const auto keys = request_keys(*spec, request);
   if (!keys) {
     return reply.error(keys.error());
   }
   reply.array(keys->size());
-  for (const auto key : *keys) {
+  for (const auto& [key, use] : *keys) {
+    if (with_flags) {
+      reply.array(2);
+    }
     reply.bulk(key);
+    if (with_flags) {
+      reply_key_flags(use, reply);
+    }
   }
 }
 
@@ -199,10 +241,12 @@ constexpr ByteView kHelp[] = {
     "    Return documentation about commands; all of them if none is named.",
     "GETKEYS <full-command>",
     "    Return the keys of a full command.",
+    "GETKEYSANDFLAGS <full-command>",
+    "    Return the keys of a full command, and how it uses them.",
     "INFO [<command-name> [<command-name> ...]]",
     "    Return details about commands; all of them if none is named.",
-    "LIST",
-    "    Return the names of all commands.",
+    "LIST [FILTERBY (MODULE <name>|ACLCAT <category>|PATTERN <pattern>)]",
+    "    Return the names of commands and subcommands.",
 };
 
 }  // namespace
@@ -211,39 +255,33 @@ void reply_command(std::span<const ByteView> args, ReplyWriter& reply) {
   if (args.size() <= 1) {
     return reply_info_list({}, reply);
   }
-  const auto subcommand = lower(args[1].substr(0, 64));
+  constexpr SubcommandForm kForms[] = {{"COUNT", 2, 2},
+                                       {"DOCS", 2, kUnlimitedArguments},
+                                       {"GETKEYS", 3, kUnlimitedArguments},
+                                       {"GETKEYSANDFLAGS", 3, kUnlimitedArguments},
+                                       {"HELP", 2, 2},
+                                       {"INFO", 2, kUnlimitedArguments},
+                                       {"LIST", 2, kUnlimitedArguments}};
+  const auto subcommand = check_subcommand(args, kForms);
   const auto rest = args.subspan(2);
-  if (subcommand == "count" && rest.empty()) {
-    return reply.integer(static_cast<std::int64_t>(command_table().size()));
-  }
-  if (subcommand == "info") {
-    return reply_info_list(rest, reply);
-  }
-  if (subcommand == "docs") {
-    return reply_docs_list(rest, reply);
-  }
-  if (subcommand == "list") {
-    return reply_list(rest, reply);
-  }
-  if (subcommand == "getkeys" && !rest.empty()) {
-    return reply_get_keys(rest, reply);
-  }
-  if (subcommand == "help" && rest.empty()) {
+  if (!subcommand) {
+    reply.error(subcommand.error());
+  } else if (*subcommand == "COUNT") {
+    reply.integer(static_cast<std::int64_t>(command_table().size()));
+  } else if (*subcommand == "INFO") {
+    reply_info_list(rest, reply);
+  } else if (*subcommand == "DOCS") {
+    reply_docs_list(rest, reply);
+  } else if (*subcommand == "LIST") {
+    reply_list(rest, reply);
+  } else if (*subcommand == "HELP") {
     reply.array(std::size(kHelp));
     for (const auto line : kHelp) {
       reply.status(line);
     }
-    return;
+  } else {
+    reply_get_keys(rest, *subcommand == "GETKEYSANDFLAGS", reply);
   }
-  if (subcommand == "count" || subcommand == "getkeys" || subcommand == "help") {
-    return reply.error({ErrorCode::kGeneric,
-                        "wrong number of arguments for 'command|" + subcommand + "' command"});
-  }
-  std::string name(args[1].substr(0, 128));
-  for (auto& c : name) {
-    c = c == '\r' || c == '\n' ? ' ' : c;
-  }
-  reply.error({ErrorCode::kGeneric, "unknown subcommand '" + name + "'. Try COMMAND HELP."});
 }
 
 }  // namespace kvorum::node

@@ -13,6 +13,9 @@
 #include "model/calls.h"
 #include "node/commands/command_table.h"
 #include "node/commands/instead.h"
+#include "node/commands/radius_store.h"
+#include "node/commands/script_arguments.h"
+#include "node/commands/subcommands.h"
 
 namespace kvorum::node {
 namespace {
@@ -300,103 +303,6 @@ Result<void> decode_cas(const CommandSpec& spec, Args args, Command& command) {
   return {};
 }
 
-// payload [APPEND|REPLACE|FLUSH]
-Result<void> decode_function_restore(Args options, Command& command) {
-  const auto word = options.size() > 1 ? upper(options[1]) : "APPEND";
-  if (word != "APPEND" && word != "REPLACE" && word != "FLUSH") {
-    return fail(ErrorCode::kGeneric,
-                "Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.");
-  }
-  command.op = Op::kLoadLibrary;
-  command.number = static_cast<std::int64_t>(word == "APPEND"    ? RestorePolicy::kAppend
-                                             : word == "REPLACE" ? RestorePolicy::kReplace
-                                                                 : RestorePolicy::kFlush);
-  command.args = {options[0]};
-  return {};
-}
-
-// FUNCTION LOAD [REPLACE] text | LIST [LIBRARYNAME pattern] [WITHCODE] | DELETE name |
-// FLUSH [ASYNC|SYNC] | DUMP | RESTORE ... | STATS | KILL
-Result<void> decode_function(Args args, Command& command) {
-  const auto word = upper(args[1]);
-  const auto options = args.subspan(2);
-  const bool one = options.size() == 1;
-  bool fits = true;
-  if (word == "LOAD") {
-    command.op = Op::kLoadLibrary;
-    command.flags = options.size() == 2 && same_word(options[0], "REPLACE") ? kIfPresent : 0;
-    fits = one || command.flags != 0;
-    command.args.assign(options.end() - (fits ? 1 : 0), options.end());
-  } else if (word == "DELETE" || word == "FLUSH") {
-    command.op = Op::kDropLibraries;
-    fits = word == "DELETE"
-               ? one
-               : options.empty() ||
-                     (one && (same_word(options[0], "ASYNC") || same_word(options[0], "SYNC")));
-    command.args.assign(options.begin(), word == "DELETE" ? options.end() : options.begin());
-  } else if (word == "LIST") {
-    command.op = Op::kLibraries;
-    for (std::size_t i = 0; i < options.size(); ++i) {
-      if (same_word(options[i], "WITHCODE")) {
-        command.flags = kIfPresent;
-      } else if (same_word(options[i], "LIBRARYNAME") && i + 1 < options.size()) {
-        command.args = {options[++i]};
-      } else {
-        return fail(ErrorCode::kGeneric, "Unknown argument {}",
-                    printable(options[i].substr(0, kQuotedBytes)));
-      }
-    }
-  } else if (word == "DUMP" || word == "STATS") {
-    command.op = Op::kLibraries;
-    command.number =
-        static_cast<std::int64_t>(word == "DUMP" ? LibraryReport::kDump : LibraryReport::kStats);
-    fits = options.empty();
-  } else if (word == "RESTORE") {
-    if (one || options.size() == 2) {
-      return decode_function_restore(options, command);
-    }
-    fits = false;
-  } else if (word == "KILL" && options.empty()) {
-    command.op = Op::kKillScript;
-  } else {
-    return fail(
-        ErrorCode::kGeneric,
-        "unknown subcommand '{}'. Try LOAD, LIST, DELETE, FLUSH, DUMP, RESTORE, STATS or KILL.",
-        printable(args[1].substr(0, kQuotedBytes)));
-  }
-  return fits ? Result<void>()
-              : fail(ErrorCode::kGeneric, "wrong number of arguments for 'function|{}' command",
-                     lower(word));
-}
-
-// SCRIPT LOAD text | EXISTS sha1 ... | FLUSH [ASYNC|SYNC] | KILL
-Result<void> decode_script(Args args, Command& command) {
-  const auto word = upper(args[1]);
-  const bool loads = word == "LOAD";
-  if (word != "EXISTS" && word != "FLUSH" && word != "KILL" && !loads) {
-    return fail(ErrorCode::kGeneric, "unknown subcommand '{}'. Try LOAD, EXISTS, FLUSH or KILL.",
-                printable(args[1].substr(0, kQuotedBytes)));
-  }
-  if ((loads && args.size() != 3) || (word == "EXISTS" && args.size() == 2) ||
-      (word == "KILL" && args.size() != 2) || (word == "FLUSH" && args.size() > 3)) {
-    return fail(ErrorCode::kGeneric, "wrong number of arguments for 'script|{}' command",
-                lower(word));
-  }
-  if (word == "KILL") {
-    command.op = Op::kKillScript;
-    return {};
-  }
-  if (word == "FLUSH") {
-    command.op = Op::kForgetScripts;
-    return args.size() == 2 || same_word(args[2], "ASYNC") || same_word(args[2], "SYNC")
-               ? Result<void>()
-               : fail(ErrorCode::kGeneric, "SCRIPT FLUSH only support SYNC|ASYNC option");
-  }
-  command.op = loads ? Op::kLoadScript : Op::kKnowsScripts;
-  command.args.assign(args.begin() + 2, args.end());
-  return {};
-}
-
 Result<void> decode_flush(Args args) {
   const bool fits =
       args.size() == 1 ||
@@ -481,8 +387,7 @@ Result<const CommandSpec*> look_up(std::span<const ByteView> args) {
   if (spec->has(cmd::kStrictSubcommands)) {
     const auto* subcommand = cmd::find_subcommand(*spec, args[1]);
     if (subcommand == nullptr) {
-      return fail(ErrorCode::kGeneric, "unknown subcommand '{}'. Try {} HELP.",
-                  printable(args[1].substr(0, kQuotedBytes)), upper_name(*spec));
+      return unknown_subcommand(args);
     }
     if (!subcommand->accepts(args.size())) {
       return wrong_arity(*subcommand);
@@ -497,6 +402,14 @@ Result<Parsed> parse(std::span<const ByteView> args, const Limits& limits) {
     return tl::unexpected(found.error());
   }
   const auto* spec = *found;
+  if (spec->group == Group::kGeo) {
+    if (const auto request = as_geosearchstore(*spec, args); !request.empty()) {
+      return parse(request, limits).map([](Parsed parsed) {
+        parsed.command.flags |= kFromRadius;
+        return parsed;
+      });
+    }
+  }
   Result<Parsed> parsed;
   parsed->handler = spec->handler;
   parsed->spec = spec;

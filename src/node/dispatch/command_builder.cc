@@ -1,5 +1,6 @@
 #include "node/dispatch/command_builder.h"
 
+#include <algorithm>
 #include <cstdint>
 
 #include "kv/rdb/limits.h"
@@ -25,8 +26,7 @@ Result<Parsed> CommandBuilder::parse_checked(Session& session, Args args) {
   const auto& options = runtime_.options().kv;
   const auto payload_bytes =
       version_.allows(kEvaluationSince) ? kv::max_payload_bytes(options.command_memory_bytes) : 0;
-  auto parsed =
-      parse(args, {.value_bytes = options.max_value_bytes, .payload_bytes = payload_bytes});
+  auto parsed = parse(args, {.value_bytes = value_limit_.bytes(), .payload_bytes = payload_bytes});
   if (parsed && Authorizer::needs_check(session, *parsed)) {
     if (const auto allowed = authorizer_.authorize(session, *parsed, args); !allowed) {
       return tl::unexpected(allowed.error());
@@ -51,6 +51,11 @@ Result<Parsed> CommandBuilder::parse_checked(Session& session, Args args) {
 void CommandBuilder::limit(Command& command) const {
   if (version_.allows(kEvaluationSince)) {
     limit_memory(command, runtime_.options().kv.command_memory_bytes);
+  }
+  if (value_limit_.is_raised()) {
+    raise_value_limit(command, value_limit_.bytes());
+    limit_memory(command, std::max(runtime_.options().kv.command_memory_bytes,
+                                   kv::kMinCommandValues * value_limit_.bytes()));
   }
 }
 

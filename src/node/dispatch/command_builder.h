@@ -4,6 +4,7 @@
 #include "model/command.h"
 #include "node/auth/authorizer.h"
 #include "node/cluster/keyspaces.h"
+#include "node/cluster/value_limit.h"
 #include "node/cluster/version_gate.h"
 #include "node/commands/arguments.h"
 #include "node/commands/commands.h"
@@ -15,15 +16,19 @@ namespace kvorum::node {
 class CommandBuilder {
  public:
   CommandBuilder(Runtime& runtime, const VersionGate& version, const Keyspaces& keyspaces,
-                 Authorizer& authorizer)
-      : runtime_(runtime), version_(version), keyspaces_(keyspaces), authorizer_(authorizer) {}
+                 Authorizer& authorizer, const ValueLimit& value_limit)
+      : runtime_(runtime),
+        version_(version),
+        keyspaces_(keyspaces),
+        authorizer_(authorizer),
+        value_limit_(value_limit) {}
 
   // Refuses what the user may not do, and what not all nodes can read yet.
   Result<Parsed> parse_checked(Session& session, Args args);
   // Adds what only the node knows: a random number, and for a script the partitions of its
   // keyspace and the permissions of its caller.
   void complete(Session& session, Command& command);
-  // Attaches this node's memory limit, so that all replicas apply the same one.
+  // Attaches this node's limits for memory and values, so that all replicas apply the same ones.
   void limit(Command& command) const;
 
  private:
@@ -31,6 +36,7 @@ class CommandBuilder {
   const VersionGate& version_;
   const Keyspaces& keyspaces_;
   Authorizer& authorizer_;
+  const ValueLimit& value_limit_;
 };
 
 }  // namespace kvorum::node

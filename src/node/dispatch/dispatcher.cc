@@ -3,6 +3,8 @@
 #include <memory>
 #include <utility>
 
+#include "node/commands/radius_store.h"
+#include "node/commands/subcommands.h"
 #include "node/session/immediate.h"
 #include "node/session/transaction.h"
 
@@ -41,9 +43,12 @@ void Dispatcher::readmit(Session& session, Pending&& pending) {
 
 Result<RequestPtr> Dispatcher::hold(const Session& session, Args args) {
   const auto inner = innermost(args);
-  const auto* const spec = inner.empty() ? nullptr : find_command(inner[0]);
+  const auto* spec = inner.empty() ? nullptr : find_command(inner[0]);
   if (spec == nullptr || session.login.user == nullptr || session.door == Door::kSentinel) {
     return nullptr;
+  }
+  if (spec->accepts(inner.size()) && !as_geosearchstore(*spec, inner).empty()) {
+    spec = find_command("geosearchstore");
   }
   if (auto paused = deps_.pause.is_on() ? deps_.pause.admit(session, *spec, args) : nullptr) {
     return paused;
@@ -94,6 +99,13 @@ Result<void> Dispatcher::admit(Session& session, Args args, bool controls, Pendi
 }
 
 Result<void> Dispatcher::admit_command(Session& session, Args args, Pending& pending) {
+  if (const auto* subject = session.login.user != nullptr ? help_subject(args) : nullptr) {
+    note_command(session, subject, args, pending);
+    pending.request = std::make_unique<LocalReply>(
+        deps_.sessions, [subject](ReplyWriter& reply) { reply_help(*subject, reply); });
+    enqueue(session, pending, {});
+    return {};
+  }
   const auto whole = args.size();
   Wrappers around;
   if (auto unwrapped = unwrap(args, around); !unwrapped) {

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "base/checksum.h"
+#include "node/cluster/settings.h"
 #include "node/eviction/policy.h"
 
 namespace kvorum::node::access_table_test {

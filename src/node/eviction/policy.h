@@ -19,7 +19,5 @@ struct EvictionPolicy {
 };
 
 Result<EvictionPolicy> parse_eviction_policy(ByteView text);
-// With the units of Redis: k is 1000 bytes, and kb 1024.
-Result<std::uint64_t> parse_memory_value(ByteView text);
 
 }  // namespace kvorum::node

@@ -12,6 +12,7 @@
 #include "base/shown_text.h"
 #include "kv/glob.h"
 #include "kv/number.h"
+#include "node/commands/subcommands.h"
 
 namespace kvorum::node {
 
@@ -37,8 +38,8 @@ Result<void> check_setting(const Setting& setting, ByteView text) {
     // What clients set to be sure of it, and is so, is fine.
     return setting.text == text ? Result<void>()
                                 : fail(ErrorCode::kGeneric,
-                                       "CONFIG SET can't change '{}': cluster.toml and the "
-                                       "server's flags configure a node",
+                                       "CONFIG SET failed (possibly related to argument '{}') - "
+                                       "can't set immutable config",
                                        setting.name);
   }
   const auto number = kv::parse_integer(text);
@@ -60,8 +61,7 @@ Result<void> set_all(std::span<const Setting> known, Args pairs, bool dry_run) {
       });
       if (setting == known.end()) {
         return fail(ErrorCode::kGeneric,
-                    "CONFIG SET can't change '{}': cluster.toml and the server's flags configure "
-                    "a node",
+                    "Unknown option or number of arguments for CONFIG SET - '{}'",
                     printable(pairs[i].substr(0, kShownWord)));
       }
       if (checks) {
@@ -89,7 +89,6 @@ std::vector<Setting> ConfigCommand::settings() {
        std::to_string(std::max(metadata_.keyspaces().next_id.value(), KeyspaceId::rep{1}))},
       changes("latency-monitor-threshold", slow.spike_ms, 0),
       {"maxclients", std::to_string(sessions_.connections().figures().limit)},
-      {"proto-max-bulk-len", std::to_string(runtime_.options().kv.max_value_bytes)},
       {"save", ""},
       changes("slowlog-log-slower-than", slow.log_above_us, -1),
       changes("slowlog-max-len", slow.most_kept, 0),
@@ -134,11 +133,17 @@ Result<RequestPtr> ConfigCommand::make_request(Args args) {
 }
 
 void ConfigCommand::run(Args args, ReplyWriter& reply) {
-  const auto word = upper(args[1]);
-  const bool sets = word == "SET" && args.size() >= 4 && args.size() % 2 == 0;
-  if (!sets && (word != "GET" || args.size() < 3)) {
-    return reply.error(
-        {ErrorCode::kGeneric, "CONFIG knows GET pattern ..., SET name value ... and RESETSTAT"});
+  constexpr SubcommandForm kForms[] = {{"GET", 3, kUnlimitedArguments},
+                                       {"SET", 4, kUnlimitedArguments},
+                                       {"RESETSTAT", 2, 2},
+                                       {"HELP", 2, 2}};
+  const auto word = check_subcommand(args, kForms);
+  if (!word) {
+    return reply.error(word.error());
+  }
+  const bool sets = *word == "SET";
+  if (sets ? args.size() % 2 != 0 : *word != "GET") {
+    return reply.error({ErrorCode::kSyntax, {}});
   }
   const auto known = settings();
   if (sets) {

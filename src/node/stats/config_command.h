@@ -5,7 +5,6 @@
 #include "node/cluster/metadata.h"
 #include "node/cluster/settings.h"
 #include "node/commands/arguments.h"
-#include "node/runtime.h"
 #include "node/session/sessions.h"
 #include "node/stats/statistics.h"
 
@@ -13,10 +12,9 @@ namespace kvorum::node {
 
 class ConfigCommand {
  public:
-  ConfigCommand(Runtime& runtime, Sessions& sessions, const Metadata& metadata,
-                Statistics& statistics, const ClusterSettings& cluster_settings)
-      : runtime_(runtime),
-        sessions_(sessions),
+  ConfigCommand(Sessions& sessions, const Metadata& metadata, Statistics& statistics,
+                const ClusterSettings& cluster_settings)
+      : sessions_(sessions),
         metadata_(metadata),
         statistics_(statistics),
         cluster_settings_(cluster_settings) {}
@@ -30,7 +28,6 @@ class ConfigCommand {
  private:
   std::vector<Setting> settings();
 
-  Runtime& runtime_;
   Sessions& sessions_;
   const Metadata& metadata_;
   Statistics& statistics_;

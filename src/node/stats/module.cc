@@ -24,8 +24,7 @@ StatsModule::StatsModule(const Deps& deps)
               deps.cluster.clock, deps.cluster.health, deps.cluster.version, deps.auth.users,
               deps.partitions, deps.ordered.voter_recovery, deps.leaderless.replica,
               deps.leaderless.fencing, deps.members.command}),
-      config(deps.runtime, deps.sessions, deps.cluster.metadata, deps.statistics,
-             deps.cluster.settings) {
+      config(deps.sessions, deps.cluster.metadata, deps.statistics, deps.cluster.settings) {
   deps.staleness.summarize_with([this] { return topology.summarize(); });
   auto& handlers = deps.handlers;
   handlers.on_reply(Handler::kInfo, [this](Session&, Args args, ReplyWriter& reply) {

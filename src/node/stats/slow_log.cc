@@ -8,6 +8,7 @@
 #include "kv/number.h"
 #include "node/commands/arguments.h"
 #include "node/commands/command_table.h"
+#include "node/commands/subcommands.h"
 
 namespace kvorum::node {
 namespace {
@@ -43,30 +44,11 @@ constexpr ByteView kLatencyHelp[] = {
     "    Print this help.",
 };
 
-struct Form {
-  ByteView word;
-  std::size_t least;  // arguments, both words included
-  std::size_t most;
-};
-constexpr std::size_t kAnyCount = SIZE_MAX;
-constexpr Form kSlowForms[] = {{"GET", 2, 3}, {"LEN", 2, 2}, {"RESET", 2, 2}, {"HELP", 2, 2}};
-constexpr Form kLatencyForms[] = {{"DOCTOR", 2, 2}, {"HISTOGRAM", 2, kAnyCount}, {"HISTORY", 3, 3},
-                                  {"LATEST", 2, 2}, {"RESET", 2, kAnyCount},     {"HELP", 2, 2}};
-
-// The subcommand in capitals; an error: there is none, or its arguments do not fit.
-Result<std::string> subcommand(std::span<const ByteView> args, std::span<const Form> forms) {
-  auto word = upper(args[1]);
-  for (const auto& form : forms) {
-    if (form.word == word) {
-      return args.size() >= form.least && args.size() <= form.most
-                 ? Result<std::string>(std::move(word))
-                 : fail(ErrorCode::kGeneric, "wrong number of arguments for '{}|{}' command",
-                        lower(args[0]), lower(word));
-    }
-  }
-  return fail(ErrorCode::kGeneric, "unknown subcommand '{}'. Try {} HELP.",
-              printable(args[1].substr(0, kShownWord)), upper(args[0]));
-}
+constexpr SubcommandForm kSlowForms[] = {
+    {"GET", 2, 3}, {"LEN", 2, 2}, {"RESET", 2, 2}, {"HELP", 2, 2}};
+constexpr SubcommandForm kLatencyForms[] = {
+    {"DOCTOR", 2, 2}, {"HISTOGRAM", 2, kUnlimitedArguments}, {"HISTORY", 3, 3},
+    {"LATEST", 2, 2}, {"RESET", 2, kUnlimitedArguments},     {"HELP", 2, 2}};
 
 template <std::size_t N>
 void reply_lines(const ByteView (&lines)[N], ReplyWriter& reply) {
@@ -110,7 +92,7 @@ void SlowLog::answer(std::span<const ByteView> args, ReplyWriter& reply) {
 }
 
 void SlowLog::slowlog(std::span<const ByteView> args, ReplyWriter& reply) {
-  const auto word = subcommand(args, kSlowForms);
+  const auto word = check_subcommand(args, kSlowForms);
   if (!word) {
     return reply.error(word.error());
   }
@@ -159,7 +141,7 @@ void SlowLog::tell(std::int64_t count, ReplyWriter& reply) const {
 }
 
 void SlowLog::latency(std::span<const ByteView> args, ReplyWriter& reply) {
-  const auto word = subcommand(args, kLatencyForms);
+  const auto word = check_subcommand(args, kLatencyForms);
   if (!word) {
     return reply.error(word.error());
   }
