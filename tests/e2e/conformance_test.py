@@ -47,7 +47,8 @@ FUNCTION_TEMPLATES = [
     ("FUNCTION", "LIST", ["LIBRARYNAME", "x"], ["one", "two", "three"]),
     ("FUNCTION", "LIST", "WITHCODE", "LIBRARYNAME", ["o*", "th*"]),
     ("FUNCTION", ["KILL", "LOAD", "DELETE", "RESTORE", "x"]), ("FUNCTION", "RESTORE", "a", "x"),
-    (["FCALL", "FCALL_RO"], ["f", "g", "h", "x"], ["0", "1", "2", "-1", "x"], "k")]
+    ("FCALL", ["f", "g", "h", "x"], ["0", "1", "2", "-1", "x"], "k"),
+    ("FCALL_RO", ["f", "g", "h", "x"], "0")]
 RULES = ["on", "off", "~a*", "%R~b", "%W~c", "allkeys", "resetkeys", "&news", "resetchannels",
          "+get", "+set", "-get", "+@hash", "-@write", "+@all", "+config|get", "+debug", "+nothing",
          "+@nothing", "(+del ~b)", "clearselectors", "reset", "bad"]
