@@ -39,15 +39,17 @@ def client_level(number, name):
     return change
 
 
-def without_counters(change):
+def without_counters(scenario):
     """A leaderless keyspace has no INCR."""
-    def changed(scenario):
-        change(scenario)
-        for client in scenario["clients"]:
-            for request in client["requests"]:
-                if request["type"] == "incr":
-                    request.update(type="put", value=1)
-    return changed
+    scenario["level"] = "one"
+    for request in scenario["clients"][0]["requests"]:
+        if request["type"] == "incr":
+            request.update(type="put", value=1)
+
+
+def without_leader(scenario):
+    scenario["level"] = "one"
+    scenario["faults"][0]["node"] = 1
 
 
 def read_other_key(scenario):
@@ -58,16 +60,15 @@ def read_other_key(scenario):
 
 
 # Scenario, mechanism, the setting or mutant that takes it out, and the failure that must follow.
+# A broken invariant of the simulator does not count: the scenario's own expectation has to fail.
 REMOVALS = (
     ("linearizable", "ReadIndex", level("sequential"), "NO   linearizable holds"),
     ("mutual-reads", "consensus", level("eventual"), "NO   never client 0 read b = 0"),
     ("leader-killed", "elections", "no-failover", "NO   once: client 0 read service = resumed"),
-    ("leader-killed", "majority commit", "commit-alone", "NO   linearizable holds"),
+    ("leader-killed", "consensus", without_leader, "NO   linearizable holds"),
     ("no-split-brain", "quorums", level("one"), "NO   linearizable holds"),
     ("no-split-brain", "ReadIndex", level("sequential"), "NO   never client 0 read x = before"),
-    ("failover-keeps-acknowledged-writes", "synchronous replication",
-     without_counters(level("one")), "NO   linearizable holds"),
-    ("failover-keeps-acknowledged-writes", "majority commit", "commit-alone",
+    ("failover-keeps-acknowledged-writes", "synchronous replication", without_counters,
      "NO   linearizable holds"),
     ("sequential-not-linearizable", "local reads", level("linearizable"),
      "NO   linearizable is violated"),
@@ -92,7 +93,7 @@ REMOVALS = (
     ("vector-clock-conflict", "conflict detection", "hide-losers", "NO   a conflict on k"),
     ("vector-clock-conflict", "causal order", "keep-seen", "NO   no conflict on fruit"),
     ("vector-clock-conflict", "conflict resolution", "first-stays", DIVERGED),
-    ("deleted-key-stays-deleted", "tombstones", "undelete", "NO   in the end k = absent"),
+    ("deleted-key-stays-deleted", "tombstones", "undelete", "NO   never client 0 read k = v"),
 )
 # These show what a level costs.
 WITHOUT_MECHANISM = {"three-writers-eventual", "three-writers-sequential",
