@@ -19,6 +19,6 @@ target_link_libraries(complexity_bench PRIVATE kvorum_twin)
 add_executable(check_bench check_bench.cc)
 target_link_libraries(check_bench PRIVATE kvorum_check)
 
-add_executable(check_transactions_bench check_transactions_bench.cc
+add_executable(check_transactions_bench check/transactions_bench.cc
                ../src/check/isolation/test_store.cc)
 target_link_libraries(check_transactions_bench PRIVATE kvorum_check)

@@ -47,7 +47,7 @@ class ViolationBuilder {
   void add(Cycle cycle) {
     const auto first =
         std::ranges::min_element(cycle, {}, [this](const Link& link) { return number(link.from); });
-    std::ranges::rotate(cycle, first);
+    std::rotate(cycle.begin(), first, cycle.end());
     auto& dependencies = verdict_.anomaly.cycles.emplace_back();
     for (const auto& link : cycle) {
       const bool keyed =

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
 #include <memory>
 #include <optional>
 #include <unordered_map>
@@ -211,7 +212,7 @@ Verdict order_writes(const History& history, const std::vector<std::vector<Segme
 
 Cycle links_of(Path path) {
   const auto starts = [](const GraphEdge& edge) { return edge.link.from != kNone; };
-  std::ranges::rotate(path, std::ranges::find_if(path, starts));
+  std::rotate(path.begin(), std::ranges::find_if(path, starts), path.end());
   Cycle cycle;
   for (const auto& edge : path) {
     if (starts(edge)) {
