@@ -16,6 +16,8 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
 VIOLATION, NOT_CONVERGED = 1, 4
+# These remove what a scenario teaches. tests/e2e/lessons_test.py has to catch them instead.
+OF_SCENARIOS = {"no-failover", "no-read-repair"}
 
 
 def run(program, mutant, seed, out):
@@ -64,7 +66,8 @@ def main():
     part, parts = map(int, args.part.split("/"))
     listing = subprocess.run([args.program, "--mutants"], capture_output=True, text=True,
                              check=True).stdout
-    names = args.names or [line.split()[0] for line in listing.splitlines()]
+    listed = [line.split()[0] for line in listing.splitlines()]
+    names = args.names or [name for name in listed if name not in OF_SCENARIOS]
     names = names[part - 1::parts]
     missed = 0
     with tempfile.TemporaryDirectory() as out, ThreadPoolExecutor(os.cpu_count()) as pool:
