@@ -247,6 +247,7 @@ void Table::count(const Slot& slot, bool added) {
   memory_bytes_ += sign * slot.memory_bytes();
   row_bytes_ += sign * slot.memory_bytes();
   leaves_[leaf_of(slot.hash)].sum += sign * head.fingerprint;
+  digest_ += sign * head.fingerprint;
 }
 
 void Table::replace(ByteView key, const Row& row) { put(key, row, true, false); }

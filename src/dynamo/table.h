@@ -112,7 +112,7 @@ class Table {
   const Expiring& expiring() const { return expiring_; }  // rows all of whose values have deadlines
   std::size_t memory_bytes() const { return memory_bytes_; }  // an estimate
   std::size_t row_bytes() const { return row_bytes_; }        // of it, the rows with their keys
-  std::uint64_t digest() const { return sum({0, 0}); }
+  std::uint64_t digest() const { return digest_; }            // the sum of the whole table, in O(1)
 
   std::uint64_t sum(Range range) const;             // of the fingerprints of its rows, modulo 2^64
   std::vector<KeyPrint> prints(Range range) const;  // ascending by hash
@@ -178,6 +178,7 @@ class Table {
   Bytes packed_;                         // scratch: the row that put() is about
   std::vector<std::uint64_t> changed_;   // hashes; who has the mark still
   std::vector<std::string> erased_;
+  std::uint64_t digest_ = 0;
   std::size_t rows_ = 0;
   std::size_t tombstones_ = 0;
   Expiring expiring_;
