@@ -29,9 +29,9 @@ import tempfile
 import time
 from typing import Any, Callable, Iterator, NamedTuple, Optional
 
-from systems import BINARY, LIMITER, NODES, VALUE, key
+from systems import LIMITER, NODES, VALUE, key
 
-from harness import Connection, RespError, encode, free_base_port, wait_for
+from harness import BINARY, Connection, RespError, encode, free_base_port, wait_for
 
 KEYS = 2000
 CONNECTIONS = 50
@@ -221,7 +221,7 @@ class CountedCluster:
     def measure(self, load: Load, requests: list[bytes]) -> Count:
         self.select(load.keyspace)
         rounds = [self.run_round(requests) for _ in range(ROUNDS)]
-        return Count(*map(min, zip(*rounds, strict=True)))
+        return Count(min(one.leader for one in rounds), min(one.follower for one in rounds))
 
 
 def count_all(binary: str, loads: list[Load], options: argparse.Namespace,

@@ -120,7 +120,7 @@ def main() -> None:
             rounds = [[measure(node, load) for node in nodes.values()]
                       for _ in range(options.rounds)]
             for threads, results in zip(nodes, zip(*rounds, strict=True), strict=True):
-                median = Result(*map(statistics.median, zip(*results, strict=True)))
+                median = Result._make(statistics.median(one) for one in zip(*results, strict=True))
                 print(f"| {depth} | {threads} | {median.rate:,.0f} | {median.logic_us:.2f} | "
                       f"{median.io_us:.2f} | {median.logic_busy:.0%} |", flush=True)
 

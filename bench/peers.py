@@ -28,8 +28,7 @@ import plot
 import recovery
 import valkey_loads
 from systems import LIMITER, NODES, PEERS, ROOT, Etcd, Ours, Redis, Valkey, ZooKeeper, installed
-from works import (KEYS, ZK_LOAD, Figures, Places, build_loads, levels, measure, shown, works,
-                   zk_load)
+from works import KEYS, Figures, Places, build_loads, levels, measure, shown, works, zk_load
 
 PAGE = os.path.join(ROOT, "docs", "benchmarks.md")
 PLOT = os.path.join(ROOT, "docs", "levels.svg")

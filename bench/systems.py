@@ -29,7 +29,7 @@ LIMITER = ("local n = redis.call('INCR', KEYS[1]) "
 TXN = 100  # keys that etcd is sent at once
 
 
-def key(number):
+def key(number: int) -> str:
     """As redis-benchmark and `kvorum bench` have them, too: 16 bytes."""
     return f"key:{number:012d}"
 
@@ -40,7 +40,7 @@ def resident_bytes(pid):
         return int(re.search(r"VmRSS:\s+(\d+) kB", file.read())[1]) * 1024
 
 
-def fill_resp(port, keys, *flags):
+def fill_resp(port: int, keys: int, *flags: str) -> None:
     """Each key once, through one node."""
     subprocess.run([BINARY, "bench", f"127.0.0.1:{port}", "--fill", "--keys", str(keys),
                     "--pipeline", "16", "--warm-up", "0s", "--requests", "1", "--quiet", *flags],

@@ -311,4 +311,3 @@ def matrix(lab):
     played.says("sequential holds")
     must(f"resp_port = {base + 2}\n" in played.read(os.path.join("cluster", "cluster.toml")),
          "other ports")
-
