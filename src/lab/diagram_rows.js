@@ -166,7 +166,9 @@ function fill_line(line, row, context) {
       return add(line, "b", row.text, row.failed ? "fate" : "");
     case "value":
       who();
-      add(line, "span", row.initial ? "initially" : "applies", "detail");
+      if (row.states[0].siblings.length) {
+        add(line, "span", row.initial ? "initially" : "applies", "detail");
+      }
       return add_state(line, row.states[0]);
     case "conflict":
       who();
