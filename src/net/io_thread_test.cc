@@ -128,6 +128,7 @@ TEST_P(RealNode, ConcurrentPipelinesGetTheirOwnRepliesInOrder) {
       for (std::size_t i = 0; i < round; ++i) {
         pipeline += command({"INCR", key});
       }
+      // NOLINTNEXTLINE(performance-inefficient-string-concatenation): a test value
       client->send(pipeline + command({"GET", "value" + key}));
       ASSERT_EQ(client->receive().text, "OK");
       for (std::size_t i = 0; i < round; ++i) {

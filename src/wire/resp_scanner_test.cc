@@ -68,6 +68,7 @@ TEST(RequestScanner, ChangesNoOutcomeWhereverTheStreamIsSplit) {
 
 TEST(RequestScanner, SavesTheParserItsWork) {
   const auto bytes = array_of({"GET", "a"}) + array_of({"GET", "b"});
+  // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): its address tells them apart
   const auto copy = bytes;
   RequestScanner scanner;
   RequestParser parser;
