@@ -17,18 +17,16 @@ void put_bytes(Bytes& out, ByteView bytes) {
   out.append(bytes);
 }
 
-std::uint64_t Reader::long_varint() {
+Reader::Varint Reader::read_long_varint(ByteView from) {
   std::uint64_t value = 0;
-  for (unsigned shift = 0; shift < 64 && !rest_.empty(); shift += 7) {
-    const auto byte = static_cast<unsigned char>(rest_.front());
-    rest_.remove_prefix(1);
-    value |= static_cast<std::uint64_t>(byte & 0x7f) << shift;
+  for (std::size_t i = 0; i < 10 && i < from.size(); ++i) {
+    const auto byte = static_cast<unsigned char>(from[i]);
+    value |= static_cast<std::uint64_t>(byte & 0x7f) << (7 * i);
     if (byte < 0x80) {
-      return value;
+      return {value, i + 1};
     }
   }
-  fail();
-  return 0;
+  return {};
 }
 
 }  // namespace kvorum

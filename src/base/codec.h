@@ -43,20 +43,22 @@ class Reader {
     rest_.remove_prefix(sizeof value);
     return value;
   }
-  std::uint64_t varint() {
-    if (!rest_.empty() && static_cast<unsigned char>(rest_.front()) < 0x80) {
+  [[gnu::always_inline]] std::uint64_t varint() {
+    if (!rest_.empty() && static_cast<unsigned char>(rest_.front()) < 0x80) [[likely]] {
       const auto value = static_cast<unsigned char>(rest_.front());
       rest_.remove_prefix(1);
       return value;
     }
-    return long_varint();
+    const auto read = read_long_varint(rest_);
+    read.bytes == 0 ? fail() : rest_.remove_prefix(read.bytes);
+    return read.value;
   }
-  ByteView bytes() { return take(varint()); }
-  ByteView take(std::size_t count) {
+  [[gnu::always_inline]] ByteView bytes() { return take(varint()); }
+  [[gnu::always_inline]] ByteView take(std::size_t count) {
     if (rest_.size() < count) {
       return fail(), ByteView();
     }
-    const auto taken = rest_.substr(0, count);
+    const ByteView taken(rest_.data(), count);
     rest_.remove_prefix(count);
     return taken;
   }
@@ -70,7 +72,11 @@ class Reader {
     ok_ = false;
     rest_ = {};
   }
-  std::uint64_t long_varint();
+  struct Varint {
+    std::uint64_t value = 0;
+    std::size_t bytes = 0;  // 0: malformed
+  };
+  static Varint read_long_varint(ByteView from);
 
   ByteView rest_;
   bool ok_ = true;

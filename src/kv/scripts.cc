@@ -12,8 +12,10 @@
 namespace kvorum::kv {
 
 SharedBytes Scripts::find(ByteView id) const {
-  const bool is_lower = std::all_of(id.begin(), id.end(), [](char c) { return lower(c) == c; });
-  const auto found = is_lower ? texts_.find(id) : texts_.find(lower(id));
+  auto found = texts_.find(id);
+  if (found == texts_.end() && !texts_.empty()) {
+    found = texts_.find(lower(id));
+  }
   return found == texts_.end() ? nullptr : found->second.text;
 }
 

@@ -1,6 +1,7 @@
 #include "model/command.h"
 
 #include <algorithm>
+#include <iterator>
 
 #include "base/checksum.h"
 #include "base/parse.h"
@@ -34,32 +35,50 @@ void limit_memory(Command& command, std::size_t bytes) {
   }
 }
 
+// Short commands are assembled on the stack, and appended in one piece.
 void encode(const Command& command, Bytes& out) {
-  put_fixed(out, static_cast<std::uint8_t>(command.op));
-  put_varint(out, command.flags | (command.memory_limit_kb != 0 ? unsigned{kHasMemoryLimit} : 0U) |
-                      (command.value_limit != 0 ? kHasValueLimit : 0U));
-  for (const auto limit : {command.memory_limit_kb, command.value_limit}) {
-    if (limit != 0) {
-      put_varint(out, limit);
+  constexpr std::size_t kMaxVarintBytes = 10;
+  char buffer[256];
+  char* at = buffer;
+  const auto add = [&at](std::uint64_t value) {
+    for (; value >= 0x80; value >>= 7) {
+      *at++ = static_cast<char>(value | 0x80);
+    }
+    *at++ = static_cast<char>(value);
+  };
+  *at++ = static_cast<char>(command.op);
+  add(command.flags | (command.memory_limit_kb != 0 ? unsigned{kHasMemoryLimit} : 0U) |
+      (command.value_limit != 0 ? kHasValueLimit : 0U));
+  if (command.memory_limit_kb != 0) {
+    add(command.memory_limit_kb);
+  }
+  if (command.value_limit != 0) {
+    add(command.value_limit);
+  }
+  add(zigzag(command.number));
+  add(zigzag(command.number2));
+  add(command.args.size());
+  for (const auto arg : command.args) {
+    add(arg.size());
+    if (arg.size() + kMaxVarintBytes <= static_cast<std::size_t>(std::end(buffer) - at)) {
+      at = std::copy(arg.begin(), arg.end(), at);
+    } else {
+      out.append(buffer, static_cast<std::size_t>(at - buffer)).append(arg);
+      at = buffer;
     }
   }
-  put_varint(out, zigzag(command.number));
-  put_varint(out, zigzag(command.number2));
-  put_varint(out, command.args.size());
-  for (const auto arg : command.args) {
-    put_bytes(out, arg);
-  }
+  out.append(buffer, static_cast<std::size_t>(at - buffer));
 }
 
-bool decode(Reader& reader, Command& command) {
+bool decode(Reader& from, Command& command) {
+  auto reader = from;  // a copy can stay in registers
   command.op = static_cast<Op>(reader.fixed<std::uint8_t>());
   const auto flags = reader.varint();
-  const auto read_limit = [&](std::uint32_t flag) {
-    return (flags & flag) != 0 ? static_cast<std::uint32_t>(reader.varint()) : 0;
-  };
   command.flags = static_cast<std::uint16_t>(flags & ~std::uint64_t{kHasMemoryLimit});
-  command.memory_limit_kb = read_limit(kHasMemoryLimit);
-  command.value_limit = read_limit(kHasValueLimit);
+  command.memory_limit_kb =
+      (flags & kHasMemoryLimit) != 0 ? static_cast<std::uint32_t>(reader.varint()) : 0;
+  command.value_limit =
+      (flags & kHasValueLimit) != 0 ? static_cast<std::uint32_t>(reader.varint()) : 0;
   command.number = unzigzag(reader.varint());
   command.number2 = unzigzag(reader.varint());
   const auto count = reader.varint();
@@ -68,6 +87,7 @@ bool decode(Reader& reader, Command& command) {
   for (std::uint64_t i = 0; i < count && reader.ok(); ++i) {
     command.args.push_back(reader.bytes());
   }
+  from = reader;
   return reader.ok();
 }
 

@@ -72,12 +72,16 @@ bool RequestParser::refuse_incomplete(Error error) {
   return true;
 }
 
+bool RequestParser::is_within_limits(std::size_t bytes, std::size_t args) const {
+  return args <= std::min(limits_.args, kKeptArgs) &&
+         bytes + args * kPieceBytes <=
+             std::min({limits_.bulk_bytes, limits_.request_bytes, limits_.drain_bytes});
+}
+
 // A request that might exceed a limit is parsed again, and so are those after it.
 bool RequestParser::take_scanned() {
   const auto& request = scanned_.requests.front();
-  if (request.arg_count > std::min(limits_.args, kKeptArgs) ||
-      request.bytes + request.arg_count * kPieceBytes >
-          std::min({limits_.bulk_bytes, limits_.request_bytes, limits_.drain_bytes})) {
+  if (!is_within_limits(request.bytes, request.arg_count)) {
     scanned_ = {};
     return false;
   }
@@ -88,11 +92,58 @@ bool RequestParser::take_scanned() {
   return true;
 }
 
+// The common case in one pass: a well-formed request that has arrived whole and is far from every
+// limit. Anything else is left to the incremental parser.
+bool RequestParser::take_short() {
+  constexpr std::size_t kMaxShortArgs = 64;
+  constexpr std::size_t kMaxShortBytes = 8192;
+  const auto rest = buffer_.rest();
+  const char* at = rest.data();
+  const char* const end = at + std::min(rest.size(), kMaxShortBytes);
+  // `type`, up to four digits, CR LF.
+  const auto read_length = [&at, end](char type, std::size_t& length) {
+    if (end - at < 4 || at[0] != type) {
+      return false;
+    }
+    const char* const first = ++at;
+    const char* const last = first + std::min<std::ptrdiff_t>(4, end - first - 2);
+    for (length = 0; at != last && static_cast<unsigned char>(*at - '0') <= 9; ++at) {
+      length = length * 10 + static_cast<std::size_t>(*at - '0');
+    }
+    at += 2;
+    return at - 2 != first && at[-2] == '\r' && at[-1] == '\n';
+  };
+  std::size_t count = 0;
+  if (!read_length('*', count) || count == 0 || count > kMaxShortArgs ||
+      args_.capacity() > kKeptArgs) {
+    return false;
+  }
+  args_.resize(count);
+  for (auto& arg : args_) {
+    std::size_t size = 0;
+    if (!read_length('$', size) || static_cast<std::size_t>(end - at) < size + 2 ||
+        at[size] != '\r' || at[size + 1] != '\n') {
+      return false;
+    }
+    arg = {at, size};
+    at += size + 2;
+  }
+  const auto bytes = static_cast<std::size_t>(at - rest.data());
+  if (!is_within_limits(bytes, count)) {
+    return false;
+  }
+  buffer_.consume(bytes);
+  return true;
+}
+
 RequestParser::Status RequestParser::next() {
   if (failed_) {
     return Status::kFatal;
   }
   if (!scanned_.requests.empty() && take_scanned()) {
+    return Status::kRequest;
+  }
+  if (args_left_ < 0 && at_ == 0 && take_short()) {
     return Status::kRequest;
   }
   args_.clear();

@@ -88,7 +88,9 @@ class RequestParser {
     std::uint32_t size;
   };
 
+  bool is_within_limits(std::size_t bytes, std::size_t args) const;
   bool take_scanned();
+  bool take_short();
   Status next_inline(bool& empty);
   Status next_multibulk(bool& empty);
   Step read_count();

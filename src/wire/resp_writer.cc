@@ -51,6 +51,15 @@ void RespWriter::integer(std::int64_t value) {
 }
 
 void RespWriter::bulk(ByteView bytes) {
+  constexpr std::size_t kMaxShortBytes = 200;
+  if (bytes.size() <= kMaxShortBytes) {  // one append costs less than three
+    char text[kMaxShortBytes + 8];
+    text[0] = '$';
+    char* end = std::to_chars(text + 1, text + 4, bytes.size()).ptr;
+    end = std::copy(bytes.begin(), bytes.end(), std::copy_n("\r\n", 2, end));
+    out_->append(text, static_cast<std::size_t>(std::copy_n("\r\n", 2, end) - text));
+    return count(0);
+  }
   number('$', static_cast<std::int64_t>(bytes.size()));
   if (bytes.size() > out_->capacity()) {  // else what follows a long value would move it again
     constexpr std::size_t kSparePart = 16;

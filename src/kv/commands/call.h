@@ -54,7 +54,7 @@ inline void notify(const CallStep& step, const KeyEvent& event) {
 // A key's collection, to be changed and given to keep(), however it is kept.
 class Collection {
  public:
-  Collection(const CallStep& step, ByteView key, Type type, const Row* row);
+  Collection(const CallStep& step, const Spot& spot, Type type);
   Collection(Collection&&) = default;  // before it is changed
   ~Collection();
 
@@ -82,7 +82,7 @@ class Collection {
   Large& changed();
 
   const CallStep* step_;
-  ByteView key_;
+  KeyRef key_;
   Packed packed_;
   const Large* large_ = nullptr;
   Large* changed_ = nullptr;

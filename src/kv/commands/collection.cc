@@ -8,9 +8,8 @@
 namespace kvorum::kv {
 namespace {
 
-bool put_value(const CallStep& step, ByteView key, const Packed& value,
+bool put_value(const CallStep& step, const Spot& spot, const Packed& value,
                std::optional<WallMs> deadline) {
-  const auto spot = step.target->look(key);
   if (value.size() == 0) {
     if (spot.row != nullptr) {
       step.target->erase(spot);
@@ -29,35 +28,37 @@ bool put_value(const CallStep& step, ByteView key, const Packed& value,
   return true;
 }
 
-// The row, or null; nothing: it is of another type, and that was answered.
-std::optional<const Row*> row_of(const CallStep& step, ByteView key, Type type) {
-  const auto* row = step.table.find(key);
+// False: it is of another type, and that was answered.
+bool check_type(const CallStep& step, const Row* row, Type type) {
   if (row != nullptr && row->type() != type) {
     refuse(step, ErrorCode::kWrongType);
-    return std::nullopt;
+    return false;
   }
-  return row;
+  return true;
 }
 
 }  // namespace
 
 std::optional<Elements> elements_of(const CallStep& step, ByteView key, Type type) {
-  const auto row = row_of(step, key, type);
-  return !row              ? std::nullopt
-         : *row == nullptr ? std::optional(Elements(type, {}))
-                           : std::optional(step.table.elements(**row));
+  const auto* const row = step.table.find(key);
+  return !check_type(step, row, type) ? std::nullopt
+         : row == nullptr             ? std::optional(Elements(type, {}))
+                                      : std::optional(step.table.elements(*row));
 }
 
 std::optional<Collection> open(const CallStep& step, ByteView key, Type type) {
-  const auto row = row_of(step, key, type);
-  return row ? std::optional<Collection>(std::in_place, step, key, type, *row) : std::nullopt;
+  const auto spot = step.table.look(key);
+  return check_type(step, spot.row, type)
+             ? std::optional<Collection>(std::in_place, step, spot, type)
+             : std::nullopt;
 }
 
 bool replace(const CallStep& step, ByteView key, const Packed& value,
              std::optional<WallMs> deadline) {
   const MemoryNeed need{.working = value.size() * kWorkElementBytes + value.bytes().size(),
                         .output = value.bytes().size()};
-  return reserve_memory(step.table, need) && put_value(step, key, value, deadline);
+  return reserve_memory(step.table, need) &&
+         put_value(step, step.target->look(key), value, deadline);
 }
 
 void erase(const CallStep& step, ByteView key) {
@@ -66,8 +67,9 @@ void erase(const CallStep& step, ByteView key) {
   }
 }
 
-Collection::Collection(const CallStep& step, ByteView key, Type type, const Row* row)
-    : step_(&step), key_(key), packed_(type) {
+Collection::Collection(const CallStep& step, const Spot& spot, Type type)
+    : step_(&step), key_(spot.ref), packed_(type) {
+  const auto* const row = spot.row;
   large_ = row != nullptr ? step.table.large(*row) : nullptr;
   if (row != nullptr && large_ == nullptr) {
     packed_ = Packed(type, row->value());
@@ -145,7 +147,7 @@ void Collection::make_large() {
   const auto spot = table.look(key_);
   table.put(spot, std::move(large), step_->version,
             spot.row != nullptr ? table.deadline(*spot.row) : std::nullopt);
-  large_ = table.large(*table.find(key_));
+  large_ = table.large(*table.look(key_).row);
 }
 
 void Collection::set_score(const Element& member, double score) {
@@ -168,7 +170,7 @@ void Collection::erase(Span places) {
 bool keep(const CallStep& step, Collection& collection) {
   const auto spot = step.target->look(collection.key_);
   if (collection.large_ == nullptr) {
-    return put_value(step, collection.key_, collection.packed_,
+    return put_value(step, spot, collection.packed_,
                      spot.row != nullptr ? step.table.deadline(*spot.row) : std::nullopt);
   }
   collection.changed();

@@ -101,6 +101,12 @@ void digest(const ReadStep& step) {
   step.reply.bulk({text.data(), text.size()});
 }
 
+// The most common such writes.
+bool replies_with_number(Call call) {
+  return call == Call::hset || call == Call::hincrby || call == Call::sadd || call == Call::zadd ||
+         call == Call::lpush || call == Call::rpush;
+}
+
 struct Arity {
   std::size_t least = 0;
   std::size_t most = 0;
@@ -333,6 +339,9 @@ std::size_t value_bytes(const Command& command, const Table& table, Reach reach)
     case Op::kAsk: {
       std::size_t sum = 0;
       const bool may_skip = command.op == Op::kCall && reach == Reach::kAnswer;
+      if (may_skip && replies_with_number(static_cast<Call>(command.number))) {
+        return 0;
+      }
       each_key(command, [&](ByteView key) {
         sum += may_skip && !table.may_be_long(key) ? 0 : bytes_of(key);
       });

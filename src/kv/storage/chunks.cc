@@ -17,6 +17,8 @@ constexpr std::size_t kFork = 32;  // branches of a fork, at most
 constexpr std::uint64_t kChunkOverhead =
     sizeof(Chunks::Branch) + sizeof(Chunks::Node) + 2 * sizeof(void*);
 constexpr std::uint64_t kFactor = 0x9e3779b97f4a7c15;  // of the digest; odd
+constexpr std::uint64_t kInverseFactor = 0xf1de83e19937733d;
+static_assert(kFactor * kInverseFactor == 1);
 
 // Bytes behind `count` elements from the offset `at` on.
 std::size_t behind(Type type, ByteView bytes, std::size_t at, std::uint64_t count) {
@@ -24,6 +26,27 @@ std::size_t behind(Type type, ByteView bytes, std::size_t at, std::uint64_t coun
     at = read_element(type, bytes, at).end;
   }
   return at;
+}
+
+// Only the count, the digest and the power.
+Chunks::Sums sums_of(Type type, ByteView elements) {
+  Chunks::Sums sums;
+  for (std::size_t at = 0; at < elements.size();) {
+    const auto end = read_element(type, elements, at).end;
+    sums.digest += sums.power * checksum({elements.data() + at, end - at});
+    sums.power *= kFactor;
+    ++sums.elements;
+    at = end;
+  }
+  return sums;
+}
+
+std::uint64_t first_order(Type type, ByteView elements) {
+  if (elements.empty() || type == Type::kList) {
+    return 0;
+  }
+  const auto first = read_element(type, elements, 0);
+  return type == Type::kZset ? order_of(first.score) : order_of(first.name);
 }
 
 // In place if there is room; else with little more than it needs, since there are many chunks.
@@ -115,18 +138,8 @@ ByteView Chunks::view(const Branch& chunk, std::uint64_t first) const {
 // Anew, from its elements.
 void Chunks::sum_up(Type type, Branch& chunk) {
   const ByteView bytes = chunk.node->bytes;
-  Sums sums;
-  for (std::size_t at = 0; at < bytes.size();) {
-    const auto end = read_element(type, bytes, at).end;
-    sums.digest += sums.power * checksum(bytes.substr(at, end - at));
-    sums.power *= kFactor;
-    ++sums.elements;
-    at = end;
-  }
-  if (!bytes.empty() && type != Type::kList) {
-    const auto first = read_element(type, bytes, 0);
-    sums.first = type == Type::kZset ? order_of(first.score) : order_of(first.name);
-  }
+  auto sums = sums_of(type, bytes);
+  sums.first = first_order(type, bytes);
   sums.bytes = sums.hot = bytes.size();
   sums.dirty = chunk.dirty ? bytes.size() : 0;
   sums.chunks = 1;
@@ -272,6 +285,8 @@ void Chunks::edit(Branch& branch, unsigned height, Edit& change) {
   if (height == 1 && change.place > 0 && is_oversized(branches[at]) && at + 1 < branches.size()) {
     change.place -= branches[at++].sums.elements;  // the next chunk may have room
   }
+  const auto count = branches.size();
+  const auto before = branches[at].sums;
   edit(branches[at], height - 1, change);
   if (branches[at].sums.elements == 0) {
     if (height == 1) {
@@ -286,7 +301,34 @@ void Chunks::edit(Branch& branch, unsigned height, Edit& change) {
   } else {
     join(branches, at, height - 1);
   }
-  divide_fork(branch, change.more);
+  branches.size() == count ? update_fork(branch, at, before) : divide_fork(branch, change.more);
+}
+
+// Only the branch `at` has changed.
+void Chunks::update_fork(Branch& fork, std::size_t at, const Sums& before) {
+  const auto& branches = fork.node->branches;
+  const auto& after = branches[at].sums;
+  auto& sums = fork.sums;
+  sums.elements += after.elements - before.elements;
+  sums.bytes += after.bytes - before.bytes;
+  sums.hot += after.hot - before.hot;
+  sums.dirty += after.dirty - before.dirty;
+  sums.chunks += after.chunks - before.chunks;
+  sums.cold += after.cold - before.cold;
+  sums.first = branches.front().sums.first;
+  std::uint64_t digest = 0;
+  std::uint64_t power = 1;
+  const auto end = after.power == before.power ? at : branches.size();
+  for (std::size_t i = 0; i < end; ++i) {
+    digest += power * branches[i].sums.digest;
+    power *= branches[i].sums.power;
+  }
+  if (after.power == before.power) {
+    sums.digest += power * (after.digest - before.digest);
+  } else {
+    sums.digest = digest;
+    sums.power = power;
+  }
 }
 
 // Into even parts, if it has too many branches.
@@ -321,6 +363,33 @@ void Chunks::insert_beside(Branch& chunk, Edit& change) {
   }
 }
 
+// For one element that comes, goes or is replaced at these bytes. The terms of the elements behind
+// it are scaled together, so only those in front are hashed again, and only if both exist.
+void Chunks::update_digest(Branch& chunk, const Edit& change, Span replaced) const {
+  const ByteView bytes = chunk.node->bytes;
+  auto& sums = chunk.sums;
+  const std::uint64_t added = change.bytes.empty() ? 0 : 1;
+  std::uint64_t power = 1;
+  for (auto left = change.place; left > 0; --left) {
+    power *= kFactor;
+  }
+  if (change.removed > 0) {
+    sums.digest -= power * checksum(bytes.substr(replaced.first, replaced.size()));
+  }
+  if (added != change.removed) {
+    const auto scale = added > 0 ? kFactor : kInverseFactor;
+    const auto front = replaced.end == bytes.size()
+                           ? sums.digest
+                           : sums_of(type_, bytes.substr(0, replaced.first)).digest;
+    sums.digest = front + scale * (sums.digest - front);
+    sums.power *= scale;
+    sums.elements += added - change.removed;
+  }
+  if (added > 0) {
+    sums.digest += power * checksum(change.bytes);
+  }
+}
+
 void Chunks::edit_chunk(Branch& chunk, Edit& change) {
   if (change.place == 0 && change.bytes.empty() && change.remove >= chunk.sums.elements) {
     change.removed = std::exchange(chunk.sums, {}).elements;  // a cold one need not be fetched
@@ -334,19 +403,18 @@ void Chunks::edit_chunk(Branch& chunk, Edit& change) {
   const auto begin = behind(type_, node.bytes, 0, change.place);
   change.removed = std::min(change.remove, chunk.sums.elements - change.place);
   const auto end = behind(type_, node.bytes, begin, change.removed);
-  const bool replaces =
-      change.remove == 1 && !change.bytes.empty() && change.place > 0 && chunk.sums.cold == 0;
-  const auto sum_before = replaces ? checksum({&node.bytes[begin], end - begin}) : 0;
+  const bool is_small_change =
+      chunk.sums.cold == 0 && chunk.sums.elements > 0 && change.removed <= 1 &&
+      node.bytes.size() - (end - begin) + change.bytes.size() <= room_->most &&
+      (change.bytes.empty() || read_element(type_, change.bytes, 0).end == change.bytes.size());
+  if (is_small_change) {
+    update_digest(chunk, change, {begin, end});
+  }
   splice(node.bytes, begin, end, change.bytes);
   chunk.dirty = chunk.used = true;
-  if (replaces && node.bytes.size() <= room_->most) {  // the others are as they were
-    auto power = std::uint64_t{1};
-    for (auto left = change.place; left > 0; --left) {
-      power *= kFactor;
-    }
-    auto& sums = chunk.sums;
-    sums.digest += power * (checksum(change.bytes) - sum_before);
-    sums.bytes = sums.hot = sums.dirty = node.bytes.size();
+  if (is_small_change) {
+    chunk.sums.bytes = chunk.sums.hot = chunk.sums.dirty = node.bytes.size();
+    chunk.sums.first = change.place == 0 ? first_order(type_, node.bytes) : chunk.sums.first;
     return;
   }
   divide(chunk, begin, begin + change.bytes.size(), change.more);

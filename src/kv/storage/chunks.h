@@ -154,6 +154,8 @@ class Chunks {
 
   static Sums total(const std::vector<Branch>& branches);
   static void divide_fork(Branch& fork, std::vector<Branch>& more);
+  static void update_fork(Branch& fork, std::size_t at, const Sums& before);
+  void update_digest(Branch& chunk, const Edit& change, Span replaced) const;
   Node& own(Branch& branch) const;
   bool has(std::uint64_t place) const;
   ByteView view(const Branch& chunk, std::uint64_t first) const;

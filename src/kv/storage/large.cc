@@ -265,10 +265,12 @@ void Large::erase(Span places) {
 
 std::optional<std::uint64_t> Large::id_of(Type type, ByteView handle) {
   if (type == Type::kString || handle.size() < kHandleBytes ||
-      (Elements(type, handle).marks() & Packed::kLarge) == 0) {
+      (handle[Elements::kHeadBytes - 1] & Packed::kLarge) == 0) {
     return std::nullopt;
   }
-  return Reader(handle.substr(Elements::kHeadBytes)).fixed<std::uint64_t>();
+  std::uint64_t id = 0;
+  std::memcpy(&id, handle.data() + Elements::kHeadBytes, sizeof id);
+  return id;
 }
 
 Bytes Large::handle() const {

@@ -14,27 +14,11 @@ constexpr std::size_t kSmallCount = 512;
 constexpr std::size_t kSmallScored = 128;
 constexpr std::size_t kSmallBytes = 64;
 
-constexpr std::int64_t kDecodeNs = 15;
 constexpr std::size_t kMaxElementHeadBytes = 18;  // a score and two lengths
 
 }  // namespace
 
-Element read_element(Type type, ByteView elements, std::size_t at) {
-  Reader reader(elements.substr(at));
-  Element element;
-  element.begin = at;
-  if (type == Type::kZset) {
-    element.score = reader.fixed<double>();
-  }
-  element.name = reader.bytes();
-  if (type == Type::kHash || type == Type::kStream) {
-    element.value = reader.bytes();
-  }
-  CHECK(reader.ok(), "a collection's bytes are damaged");
-  element.end = elements.size() - reader.rest().size();
-  work::charge(kDecodeNs + static_cast<std::int64_t>((element.end - at) / 2));
-  return element;
-}
+void on_damaged_element() { CHECK(false, "a collection's bytes are damaged"); }
 
 void put_element(Bytes& out, Type type, const Element& element) {
   const auto bytes = element.name.size() + element.value.size();

@@ -5,12 +5,15 @@
 // (kv/storage/large.h), and Elements reads both.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <iterator>
 #include <optional>
 
 #include "base/bytes.h"
+#include "base/codec.h"
+#include "base/work.h"
 #include "kv/storage/rows.h"
 
 namespace kvorum::kv {
@@ -25,8 +28,29 @@ struct Element {
   std::size_t end = 0;
 };
 
+void on_damaged_element();  // stops the process
+
 // The one that begins at the byte `at` of packed elements; borrows them.
-Element read_element(Type type, ByteView elements, std::size_t at);
+[[gnu::always_inline]] inline Element read_element(Type type, ByteView elements, std::size_t at) {
+  constexpr std::int64_t kDecodeNs = 15;
+  const auto skipped = std::min(at, elements.size());
+  Reader reader({elements.data() + skipped, elements.size() - skipped});
+  Element element;
+  element.begin = at;
+  if (type == Type::kZset) {
+    element.score = reader.fixed<double>();
+  }
+  element.name = reader.bytes();
+  if (type == Type::kHash || type == Type::kStream) {
+    element.value = reader.bytes();
+  }
+  if (!reader.ok()) [[unlikely]] {
+    on_damaged_element();
+  }
+  element.end = elements.size() - reader.rest().size();
+  work::charge(kDecodeNs + static_cast<std::int64_t>((element.end - at) / 2));
+  return element;
+}
 void put_element(Bytes& out, Type type, const Element& element);
 
 // Places of elements, first and behind the last.

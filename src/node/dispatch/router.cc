@@ -27,6 +27,9 @@ Result<PartitionId> partition_for(const Keyspace& keyspace, const Command& comma
     }
     return keyspace.partition_of(Slot(static_cast<std::uint16_t>(slot)));
   }
+  if (keyspace.partitions == 1) {
+    return keyspace.first_partition;
+  }
   Command inner;
   const bool numbered = is_once(command.op);
   if (numbered) {
@@ -40,7 +43,7 @@ Result<PartitionId> partition_for(const Keyspace& keyspace, const Command& comma
     crossed = crossed || (partition && *partition != at);
     partition = at;
   });
-  if (keyspace.partitions > 1 && is_transaction(keyed.op)) {
+  if (is_transaction(keyed.op)) {
     crossed = crossed || !each_command(keyed, [](const Command& part) {
                 return !covers_everything(part.op) && part.op != Op::kScan;
               });

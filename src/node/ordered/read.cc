@@ -46,17 +46,6 @@ bool is_short_range(const Partition& partition, const Command& command) {
          partition.machine().value_bytes(command) <= kMaxShortRangeBytes;
 }
 
-// Of the request that is being started. A long pipeline counts as having one.
-bool follows_write(const Session& session) {
-  constexpr std::size_t kMaxSearched = 64;
-  for (std::size_t i = 0; i < session.started; ++i) {
-    if (i == kMaxSearched || session.queue[i].as<OrderedWrite>() != nullptr) {
-      return true;
-    }
-  }
-  return false;
-}
-
 }  // namespace
 
 bool OrderedRead::reply_at_once(Session& session, const Command& command) {
@@ -84,7 +73,7 @@ Result<void> OrderedRead::start(Session& session, const Command& command) {
       target_.expect_read(command.args[0]);
     }
     target_.cold().prefetch(command);
-    const bool ranges = is_short_range(target_, command) && !follows_write(session);
+    const bool ranges = is_short_range(target_, command) && session.up_to_write == 0;
     short_at_ = ranges ? target_.machine().applied() : Index();
     task_ = !ranges && needs_fiber(target_, command)
                 ? target_.worker().make_read(command, session.id)
@@ -96,7 +85,7 @@ Result<void> OrderedRead::start(Session& session, const Command& command) {
   const auto& met = terms_.met;
   const auto bound = bound_of(met);
   const bool fresh = bound > Duration() || met.kind == LevelKind::kLinearizable;
-  for (auto i = session.started - 1; i > 0; --i) {
+  for (auto i = std::min(session.up_to_write, session.started - 1); i > 0; --i) {
     const auto& ahead = session.queue[i - 1];
     if (const auto* write = ahead.as<OrderedWrite>()) {
       behind_write_ = !fresh || deps_.runtime.now().mono - ahead.arrived < bound ||

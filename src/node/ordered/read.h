@@ -60,7 +60,9 @@ class OrderedRead : public DataRequest {
 
   bool reply_at_once(Session& session, const Command& command) final;
   bool may_follow(Session& session, const Request&) final {
-    return partition && partition == session.started_in;
+    // Reads are served in order, and a linearizable one does not depend on what those ahead saw.
+    return partition && (partition == session.started_in ||
+                         (session.only_reads && terms_.met.kind == LevelKind::kLinearizable));
   }
   Result<void> start(Session& session, const Command& command) final;
   bool ready(Session& session) override;

@@ -76,6 +76,7 @@ void Pipeline::pop(Session& session) {
   const auto& first = session.queue.front();
   finish(session, first);
   session.started -= first.started ? 1 : 0;
+  session.up_to_write -= session.up_to_write > 0 ? 1 : 0;
   session.owed -= first.owed;
   if (first.request->timeout) {
     session.stalled = runtime_.now().mono;
@@ -190,8 +191,16 @@ void Pipeline::finish(const Session& session, const Pending& pending) {
 
 void Pipeline::start(Session& session, Pending& pending, const Command& command) {
   pending.started = true;
+  const auto& request = *pending.request;
+  const bool is_first = session.started == 0;
+  const bool is_read = request.kind == Request::Kind::kOrderedRead;
+  session.only_reads = is_read && request.partition && (is_first || session.only_reads);
+  if (request.kind == Request::Kind::kOrderedWrite) {
+    session.up_to_write = session.started + 1;
+  }
   if (!pending.is_part()) {
-    session.started_in = pending.request->partition;
+    const bool changes = is_read && !is_first && request.partition != session.started_in;
+    session.started_in = changes ? std::nullopt : request.partition;
   } else {
     pending.owed = kPartReplyBytes;
     session.owed += pending.owed;

@@ -88,8 +88,10 @@ struct Session {
                           boost::container::deque_options_t<boost::container::block_size<16>>>
       queue;
   std::size_t started = 0;                // requests at the front of the queue
-  std::optional<PartitionId> started_in;  // the ordered partition of the last of them
-  std::size_t settings = 0;               // queued requests with Pending::setting
+  std::optional<PartitionId> started_in;  // their ordered partition, if they share one
+  std::size_t up_to_write = 0;  // none of the started requests behind these is an ordered write
+  bool only_reads = false;      // all started requests are ordered reads
+  std::size_t settings = 0;     // queued requests with Pending::setting
   // Size of the replies to started writes and to the reads ahead of them. These are written when
   // the write is applied, whether or not the client reads.
   std::size_t owed = 0;

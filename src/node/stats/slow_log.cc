@@ -44,6 +44,8 @@ constexpr ByteView kLatencyHelp[] = {
     "    Print this help.",
 };
 
+constexpr std::int64_t kMaxThresholdUs = std::int64_t{1} << 50;  // fits a Duration
+
 constexpr SubcommandForm kSlowForms[] = {
     {"GET", 2, 3}, {"LEN", 2, 2}, {"RESET", 2, 2}, {"HELP", 2, 2}};
 constexpr SubcommandForm kLatencyForms[] = {
@@ -61,17 +63,36 @@ void reply_lines(const ByteView (&lines)[N], ReplyWriter& reply) {
 }  // namespace
 
 void SlowLog::end_turn(Instant end, Now now, const std::function<Client(ConnId)>& client) {
-  histograms_.resize(command_table().size());
-  for (const auto& [brief, arrived, conn] : open_) {
-    const auto taken = std::chrono::duration_cast<std::chrono::microseconds>(end - arrived).count();
-    const auto power = std::bit_width(static_cast<std::uint64_t>(std::max<std::int64_t>(taken, 0)));
-    const auto place = static_cast<std::size_t>(brief.spec - command_table().data());
-    ++histograms_[place][std::min<std::size_t>(power, kPowers - 1)];
-    const auto seconds = now.wall.value() / 1000;
-    if (settings.log_above_us >= 0 && taken >= settings.log_above_us && settings.most_kept > 0) {
-      entries_.push_front({next_id_++, seconds, taken, brief, client(conn)});
+  const auto table = command_table();
+  histograms_.resize(table.size());
+  const auto seconds = now.wall.value() / 1000;
+  const auto microseconds = [end](Instant arrived) {
+    return std::chrono::duration_cast<std::chrono::microseconds>(end - arrived).count();
+  };
+  // Requests that would at once be displaced from the log only use up their ids.
+  const auto slow_before =
+      end - std::chrono::microseconds(std::min(settings.log_above_us, kMaxThresholdUs));
+  const auto is_slow = [&](const Answered& one) {
+    return settings.log_above_us >= 0 && settings.most_kept > 0 && one.arrived <= slow_before;
+  };
+  auto slow_left = std::count_if(open_.begin(), open_.end(), is_slow);
+  for (auto one = open_.begin(); slow_left > 0; ++one) {
+    if (is_slow(*one) && slow_left-- <= settings.most_kept) {
+      entries_.push_front(
+          {next_id_, seconds, microseconds(one->arrived), one->brief, client(one->conn)});
       entries_.resize(std::min(entries_.size(), static_cast<std::size_t>(settings.most_kept)));
     }
+    next_id_ += is_slow(*one) ? 1 : 0;
+  }
+  for (auto first = open_.begin(), next = first; first != open_.end(); first = next) {
+    next = std::find_if(first, open_.end(), [first](const Answered& one) {
+      return one.arrived != first->arrived || one.brief.spec != first->brief.spec;
+    });
+    const auto taken = microseconds(first->arrived);
+    const auto power = std::bit_width(static_cast<std::uint64_t>(std::max<std::int64_t>(taken, 0)));
+    const auto place = static_cast<std::size_t>(first->brief.spec - table.data());
+    histograms_[place][std::min<std::size_t>(power, kPowers - 1)] +=
+        static_cast<std::uint64_t>(next - first);
     const auto spike = taken / 1000;
     if (settings.spike_ms > 0 && spike >= settings.spike_ms) {
       if (spikes_.empty() || spikes_.back().seconds != seconds) {
