@@ -1,5 +1,6 @@
 #include "wire/resp_writer.h"
 
+#include <algorithm>
 #include <charconv>
 
 namespace kvorum::wire {

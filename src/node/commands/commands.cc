@@ -374,6 +374,32 @@ Result<void> check_sizes(const Command& command, const Limits& limits) {
   return {};
 }
 
+Result<void> parse_into(Args args, const Limits& limits, Parsed& parsed) {
+  const auto found = look_up(args);
+  if (!found) {
+    return tl::unexpected(found.error());
+  }
+  const auto* spec = *found;
+  auto& command = parsed.command;
+  if (spec->group == Group::kGeo) {
+    if (const auto request = as_geosearchstore(*spec, args); !request.empty()) {
+      return parse_into(request, limits, parsed).map([&command] { command.flags |= kFromRadius; });
+    }
+  }
+  parsed.handler = spec->handler;
+  parsed.spec = spec;
+  if (spec->handler != Handler::kData && spec->op == Op::kNoop && spec->decode == Decode::kPlain) {
+    return {};
+  }
+  command.op = spec->op;
+  command.flags = spec->preset_flags;
+  command.number = spec->preset_number;
+  if (auto done = decode(*spec, args, limits, command); !done) {
+    return done;
+  }
+  return check_sizes(command, limits);
+}
+
 }  // namespace
 
 Result<const CommandSpec*> look_up(std::span<const ByteView> args) {
@@ -396,34 +422,11 @@ Result<const CommandSpec*> look_up(std::span<const ByteView> args) {
   return spec;
 }
 
+// There is one return statement, so that the arguments are not moved.
 Result<Parsed> parse(std::span<const ByteView> args, const Limits& limits) {
-  const auto found = look_up(args);
-  if (!found) {
-    return tl::unexpected(found.error());
-  }
-  const auto* spec = *found;
-  if (spec->group == Group::kGeo) {
-    if (const auto request = as_geosearchstore(*spec, args); !request.empty()) {
-      return parse(request, limits).map([](Parsed parsed) {
-        parsed.command.flags |= kFromRadius;
-        return parsed;
-      });
-    }
-  }
   Result<Parsed> parsed;
-  parsed->handler = spec->handler;
-  parsed->spec = spec;
-  auto& command = parsed->command;
-  if (spec->handler == Handler::kData || spec->op != Op::kNoop || spec->decode != Decode::kPlain) {
-    command.op = spec->op;
-    command.flags = spec->preset_flags;
-    command.number = spec->preset_number;
-    if (auto done = decode(*spec, args, limits, command); !done) {
-      return tl::unexpected(std::move(done.error()));
-    }
-    if (auto fits = check_sizes(command, limits); !fits) {
-      return tl::unexpected(std::move(fits.error()));
-    }
+  if (auto done = parse_into(args, limits, *parsed); !done) {
+    parsed = tl::unexpected(std::move(done.error()));
   }
   return parsed;
 }

@@ -27,25 +27,35 @@ Result<Parsed> CommandBuilder::parse_checked(Session& session, Args args) {
   const auto payload_bytes =
       version_.allows(kEvaluationSince) ? kv::max_payload_bytes(options.command_memory_bytes) : 0;
   auto parsed = parse(args, {.value_bytes = value_limit_.bytes(), .payload_bytes = payload_bytes});
-  if (parsed && Authorizer::needs_check(session, *parsed)) {
-    if (const auto allowed = authorizer_.authorize(session, *parsed, args); !allowed) {
-      return tl::unexpected(allowed.error());
+  if (parsed) {
+    if (auto checked = check(session, args, *parsed); !checked) {
+      parsed = tl::unexpected(std::move(checked.error()));
     }
   }
-  if (parsed && parsed->command.op == Op::kFlush) {
+  return parsed;
+}
+
+Result<void> CommandBuilder::check(Session& session, Args args, Parsed& parsed) {
+  if (Authorizer::needs_check(session, parsed)) {
+    if (auto allowed = authorizer_.authorize(session, parsed, args); !allowed) {
+      return allowed;
+    }
+  }
+  auto& command = parsed.command;
+  if (command.op == Op::kFlush) {
     authorizer_.audit(session, Handler::kData, args);
   }
-  if (parsed && !version_.allows(known_since(parsed->command))) {
+  if (!version_.allows(kNewestVersion) && !version_.allows(known_since(command))) {
     return fail(ErrorCode::kRefused, "that waits until all nodes run this version");
   }
-  if (parsed && parsed->command.op == Op::kCall && version_.allows(kLargeSince)) {
-    parsed->command.flags |= kMayBeLarge;
+  if (command.op == Op::kCall && version_.allows(kLargeSince)) {
+    command.flags |= kMayBeLarge;
   }
-  if (parsed && version_.allows(kEvaluationSince)) {
-    mark_version6(parsed->command);
-    limit(parsed->command);
+  if (version_.allows(kEvaluationSince)) {
+    mark_version6(command);
+    limit(command);
   }
-  return parsed;
+  return {};
 }
 
 void CommandBuilder::limit(Command& command) const {

@@ -32,6 +32,8 @@ class CommandBuilder {
   void limit(Command& command) const;
 
  private:
+  Result<void> check(Session& session, Args args, Parsed& parsed);
+
   Runtime& runtime_;
   const VersionGate& version_;
   const Keyspaces& keyspaces_;

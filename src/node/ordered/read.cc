@@ -137,8 +137,8 @@ bool OrderedRead::ready(Session& session) {
   if (walk_ != nullptr) {
     return continue_scan(session.id) && stream(session);
   }
-  return deps_.runtime.options().memory_budget == 0 ? await_unlocked(session)
-                                                    : fetch_values(session, decoded(saved_command));
+  return target_.machine().cold() == 0 ? await_unlocked(session)
+                                       : fetch_values(session, decoded(saved_command));
 }
 
 bool OrderedRead::await_unlocked(const Session& session) {
@@ -250,7 +250,7 @@ bool OrderedRead::waits_for_nothing(const Session& session) {
 
 bool OrderedRead::fetch_values(const Session& session, const Command& command) {
   // Of those over all partitions KV.DUMP alone shows values, and is refused.
-  return await_unlocked(session) && (deps_.runtime.options().memory_budget == 0 || everywhere() ||
+  return await_unlocked(session) && (target_.machine().cold() == 0 || everywhere() ||
                                      target_.cold().fetch_values(command, session.id));
 }
 
