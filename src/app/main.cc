@@ -35,7 +35,7 @@ std::string failure_message(const CLI::App* app, const CLI::Error& error) {
 // `kvorum help cluster start` prints what `kvorum cluster start --help` does.
 void add_help_verb(CLI::App& app, int& exit_code) {
   const auto words = std::make_shared<std::vector<std::string>>();
-  auto* help = app.add_subcommand("help", "Say how to use a verb");
+  auto* help = app.add_subcommand("help", "Show the usage of a subcommand");
   help->add_option("verb", *words, "The verb, and its own");
   help->callback([&app, words, &exit_code] {
     const auto* verb = &app;

@@ -56,10 +56,7 @@ void add_memory_budget(CLI::App* verb, std::optional<std::uint64_t>& out) {
             }
             out = static_cast<std::uint64_t>(*bytes);
           },
-          "What rows may take of each node's memory, such as 512MB: above, values that are used "
-          "least stay on disk alone; keys stay in memory. 0: no bound. Default: once it starts "
-          "with "
-          "much data, a share of what the machine or its control group allows")
+          "Memory for keys and values on each node, such as 512MB. Above it, the least used values stay only on disk; keys stay in memory. 0: no limit. Default: a share of the machine's or cgroup's memory, once the node starts with much data")
       ->type_name("SIZE");
 }
 

@@ -146,59 +146,58 @@ void add_work_options(CLI::App* bench, BenchFlags& flags) {
   auto& plan = flags.options.plan;
   bench
       ->add_option("--reads", flags.reads_percent,
-                   "GETs among the requests, like 50%; the others are SETs")
+                   "Share of GETs, such as 50%; the other requests are SETs")
       ->transform(CLI::Validator(drop_percent_sign, ""))
       ->check(CLI::Range(0.0, 100.0))
       ->default_str("50%");
-  bench->add_option("--keys", plan.keys, "How many different ones")
+  bench->add_option("--keys", plan.keys, "Number of distinct keys")
       ->check(CLI::Range(std::uint64_t{1}, load::kMostKeys))
       ->capture_default_str();
-  bench->add_option("--key-size", plan.key_size, "Bytes of a key")
+  bench->add_option("--key-size", plan.key_size, "Key size in bytes")
       ->check(CLI::Range(1u, 65536u))
       ->capture_default_str();
-  bench->add_option("--value-size", plan.value_size, "Bytes of a value")
+  bench->add_option("--value-size", plan.value_size, "Value size in bytes")
       ->check(CLI::Range(0u, 512u << 20))
       ->capture_default_str();
   bench
       ->add_option("--distribution", flags.distribution,
-                   "How often each key is drawn: uniform, or zipfian as YCSB has it (0.99)")
+                   "Key distribution: uniform, or zipfian as in YCSB (0.99)")
       ->check(CLI::IsMember({"uniform", "zipfian"}))
       ->capture_default_str();
-  bench->add_option("--seed", plan.seed, "Of keys, values and the order of reads and writes")
+  bench->add_option("--seed", plan.seed, "Seed for keys, values and the order of reads and writes")
       ->capture_default_str();
-  bench->add_option("--keyspace", flags.options.keyspace, "By its name or number (SELECT)");
+  bench->add_option("--keyspace", flags.options.keyspace, "Keyspace name or number (SELECT)");
   bench->add_option("--read-level", flags.options.read_level,
-                    "Level of all GETs (KV.LEVEL); without it the keyspace's");
+                    "Consistency level of GETs (default: that of the keyspace)");
   bench->add_option("--write-level", flags.options.write_level,
-                    "Level of all SETs (KV.LEVEL); without it the keyspace's");
-  bench->add_flag("--fill", flags.options.fill, "First write every key once, not measured");
+                    "Consistency level of SETs (default: that of the keyspace)");
+  bench->add_flag("--fill", flags.options.fill, "Write every key once before measuring");
 }
 
 void add_pace_options(CLI::App* bench, BenchFlags& flags) {
   const std::map<std::string, double> units{{"ms", 0.001}, {"s", 1}, {"m", 60}};
   auto& options = flags.options;
-  bench->add_option("--clients", options.clients, "Connections, spread over the nodes in turn")
+  bench->add_option("--clients", options.clients, "Number of connections, spread evenly over the nodes")
       ->check(CLI::Range(1u, 100'000u))
       ->capture_default_str();
-  bench->add_option("--pipeline", options.pipeline, "Requests in flight on a connection, at most")
+  bench->add_option("--pipeline", options.pipeline, "Maximum number of requests in flight per connection")
       ->check(CLI::Range(1u, 65'536u))
       ->capture_default_str();
-  bench->add_option("--threads", options.threads, "Of this program")
+  bench->add_option("--threads", options.threads, "Number of load-generator threads")
       ->check(CLI::Range(1u, 256u))
       ->capture_default_str();
   bench
       ->add_option("--rate", options.rate,
-                   "Requests a second of all connections together, each due at its time; its "
-                   "latency counts from then on (open loop). Without it a request follows a reply")
+                   "Total requests per second on a fixed schedule (open loop); latency counts from the scheduled time. Without it, each request follows a reply")
       ->check(CLI::Range(0.001, 1e9));
-  bench->add_option("--requests", options.requests, "End after so many")
+  bench->add_option("--requests", options.requests, "Stop after this many requests")
       ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{1'000'000'000'000}));
   bench
       ->add_option("--duration", flags.duration_s,
-                   "End after so long, like 500ms, 10s or 2m (default 5s without --requests)")
+                   "Stop after this time, such as 500ms, 10s or 2m (default 5s without --requests)")
       ->transform(CLI::AsNumberWithUnit(units))
       ->check(CLI::Range(0.001, 1e6));
-  bench->add_option("--warm-up", flags.warm_up_s, "The same before, not measured")
+  bench->add_option("--warm-up", flags.warm_up_s, "Duration of the warm-up, which is not measured")
       ->transform(CLI::AsNumberWithUnit(units))
       ->check(CLI::Range(0.0, 1e6))
       ->default_str("1s");
@@ -207,20 +206,19 @@ void add_pace_options(CLI::App* bench, BenchFlags& flags) {
 }  // namespace
 
 void add_bench_verb(CLI::App& app, int& exit_code) {
-  auto* bench = app.add_subcommand("bench", "Put a load on a cluster and measure it");
+  auto* bench = app.add_subcommand("bench", "Measure the throughput and latency of a cluster");
   const auto flags = std::make_shared<BenchFlags>();
   auto* targets = bench->add_option("targets", flags->targets,
-                                    "HOST:PORT of nodes, their ports for Redis clients (default "
-                                    "127.0.0.1:7001)");
-  bench->add_option("--data", flags->data, "Directory of a cluster on this machine: all its nodes")
+                                    "HOST:PORT of the nodes' Redis ports (default 127.0.0.1:7001)");
+  bench->add_option("--data", flags->data, "Use all nodes of the local cluster in this directory")
       ->excludes(targets);
   add_work_options(bench, *flags);
   add_pace_options(bench, *flags);
   bench->add_flag("--redis", flags->options.redis,
-                  "The nodes are Redis, or speak like it: no levels, no figures of theirs");
+                  "The targets are Redis or compatible: no consistency levels and no server statistics");
   bench->add_option("--json", flags->json,
-                    "Write the result there as JSON; - for stdout, without the table");
-  bench->add_flag("--quiet", flags->quiet, "No progress on the terminal");
+                    "Write the result to this file as JSON; - for stdout, without the table");
+  bench->add_flag("--quiet", flags->quiet, "Show no progress");
   bench->callback([flags, &exit_code] { exit_code = run_bench(*flags); });
 }
 

@@ -123,21 +123,21 @@ std::string repeated(const CheckWords& words, const CheckOptions& options) {
 void add_check_verb(CLI::App& app, int& exit_code) {
   const auto words = std::make_shared<CheckWords>();
   const auto options = std::make_shared<CheckOptions>();
-  auto* verb = app.add_subcommand("check", "Judge recorded histories against consistency models");
+  auto* verb = app.add_subcommand("check", "Check recorded histories against consistency models");
   verb->footer(kFooter);
   verb->add_option("files", options->files, "Recorded histories")->required();
   verb->add_option("-m,--model", words->models, "Models, separated by commas, or `all`")
       ->capture_default_str();
-  verb->add_option("--budget", words->budget, "Time to spend on a file; then the answer is unknown")
+  verb->add_option("--budget", words->budget, "Time limit per file; after it the verdict is unknown")
       ->capture_default_str();
-  verb->add_option("--memory", words->memory, "Memory to spend on a search")->capture_default_str();
-  verb->add_flag("--json", options->json, "Print one JSON object an answer");
+  verb->add_option("--memory", words->memory, "Memory limit of a search")->capture_default_str();
+  verb->add_flag("--json", options->json, "Print one JSON object per verdict");
   verb->add_option("--html", options->html,
                    "Write a page that shows the history and the violation");
-  verb->add_option("--initial", words->initial, "KEY=VALUE: what a key holds at first")
+  verb->add_option("--initial", words->initial, "KEY=VALUE: the initial value of a key")
       ->allow_extra_args(false);
   verb->add_option("--clock-error", words->clock_error,
-                   "How far the recorders' clocks may be apart; widens every interval")
+                   "Maximum skew between the recorders' clocks; widens every interval")
       ->capture_default_str();
   verb->add_flag("--together", options->together, "The files are parts of one history");
   verb->add_flag("--stats", options->stats,

@@ -110,7 +110,7 @@ void add_cli_verb(CLI::App& app, int& exit_code) {
   const auto flags = std::make_shared<CliFlags>();
   auto* cli = app.add_subcommand(
       "cli",
-      "Talk to a cluster: a shell, or commands from stdin, or the one given behind the options");
+      "Run commands: in a shell, from stdin, or the one after the options");
   cli->set_help_flag("--help",
                      "Print this help message and exit");  // -h is the host, as in redis-cli
   cli->add_option("-h,--host", flags->endpoint.host, "The node's address")->capture_default_str();
@@ -118,17 +118,16 @@ void add_cli_verb(CLI::App& app, int& exit_code) {
       ->check(CLI::Range(1, 65535))
       ->capture_default_str();
   cli->add_flag("--json", flags->json, "Print every reply as one JSON value");
-  cli->add_option("--file", flags->file, "Run the commands of this file, a line each, and end");
+  cli->add_option("--file", flags->file, "Run the commands in this file, one per line, and exit");
   cli->add_option("--rules", flags->rules,
                   "2015: level 1 is linearizable, 2 sequential, 3 w=1,r=1 and 4 w=2,r=2")
       ->check(CLI::IsMember({"2015"}));
   auto* data =
       cli->add_option(
              "--data", flags->data,
-             "Directory of a cluster on this machine; if the node is one of its nodes, the "
-             "others stand in when it dies")
+             "Directory of a local cluster; if the node is one of its nodes, the client fails over to the others")
           ->capture_default_str();
-  cli->add_option("--config", flags->config, "A cluster.toml to take the other nodes from instead")
+  cli->add_option("--config", flags->config, "Read the other nodes from this cluster.toml instead")
       ->excludes(data);
   cli->prefix_command();
   cli->callback([flags, cli, &exit_code] { exit_code = run_cli(*flags, cli->remaining()); });

@@ -29,19 +29,17 @@ void add_main(CLI::App* start, MainWords& main) {
   const CLI::Range count(1u, std::uint32_t{Keyspace::kMaxReplicas});
   start
       ->add_option("--partitions", main.partitions,
-                   "Parts that the keys are shared among (default 1; leaderless 12)")
+                   "Number of partitions (default 1; leaderless 12)")
       ->check(CLI::Range(1u, kMaxPartitions));
   start
       ->add_option("--level", main.level,
-                   "What a connection gets that says nothing else. linearizable (default), "
-                   "sequential, prefix; or eventual, one, causal, quorum, all: then `main` is "
-                   "leaderless")
+                   "Default consistency level: linearizable (default), sequential or prefix. With eventual, one, causal, quorum or all, `main` is leaderless")
       ->transform([](const std::string& word) { return standard_spelling(word); })
       ->check(check_level);
   start->add_option("-N", main.n, "Leaderless: replicas of each key (default 3)")->check(count);
   start->add_option("-W", main.w, "Leaderless: acknowledgements that a write waits for")
       ->check(count);
-  start->add_option("-R", main.r, "Leaderless: answers that a read waits for")->check(count);
+  start->add_option("-R", main.r, "Leaderless: replies that a read waits for")->check(count);
   start
       ->add_option("--conflict", main.conflict,
                    "Leaderless: of concurrent writes, lww (default) keeps the latest, siblings "
@@ -54,7 +52,7 @@ void add_main(CLI::App* start, MainWords& main) {
 void add_links(CLI::App* start, StartOptions& options) {
   auto* links = start->add_option(
       "--links", options.links,
-      "A file of servers and message delays, as for `kvorum run`; sets the nodes and their ports");
+      "A delay file: a list of servers, or a matrix of delays (docs/older-systems.md)");
   links->excludes("--nodes")->excludes("--base-port");
   start->add_option("--unit", options.links_unit, "Unit of the delays in a list of servers")
       ->check(CLI::IsMember({"s", "ms"}))
@@ -68,33 +66,30 @@ void add_data(CLI::App* verb, ClusterFlags& flags) {
 
 void add_start(CLI::App* cluster, const std::shared_ptr<ClusterFlags>& flags, int& exit_code) {
   auto* start =
-      cluster->add_subcommand("start", "Start the nodes; form the cluster the first time");
+      cluster->add_subcommand("start", "Start the nodes; the first start bootstraps the cluster");
   auto& options = flags->start;
   add_data(start, *flags);
-  start->add_option("--nodes", options.nodes, "How many (default 3)")
+  start->add_option("--nodes", options.nodes, "Number of nodes (default 3)")
       ->check(CLI::Range(1u, kMaxNodes));
   start
       ->add_option(
           "--base-port", options.base_port,
-          "Node i serves Redis clients here + i - 1, peers 1000 and HTTP 2000 above (default 7001)")
+          "Node i serves Redis clients on this port + i - 1, peers 1000 above and HTTP 2000 above (default 7001)")
       ->check(CLI::Range(1u, 65535u));
   start
       ->add_option("--databases", options.databases,
-                   "How many SELECT knows by number, all like `main` (default: 1 is the leaderless "
-                   "keyspace `fast`)")
+                   "Number of ordered databases for SELECT (default: one, and number 1 is the leaderless keyspace `fast`)")
       ->check(CLI::Range(1u, kMostDatabases));
-  start->add_flag("--detach", options.detach, "Return once it serves; without, stay until Ctrl-C");
+  start->add_flag("--detach", options.detach, "Return once the cluster serves requests, instead of running until Ctrl-C");
   start->add_option("--store", options.store, "rocks (on disk, the default) or mem (for trials)")
       ->check(CLI::IsMember({"rocks", "mem"}));
   add_memory_budget(start, options.memory_budget_bytes);
   start->add_option(
       "--http-origin", options.http_origins,
-      "Lets web pages of this origin, like http://localhost:8080, use HTTP; * for all. "
-      "May be repeated");
+      "Allow web pages of this origin, such as http://localhost:8080, to use the key routes (CORS); * for all. May be repeated");
   start->add_flag(
       "--requirepass", options.requirepass,
-      "Ask clients for a password: that of KVORUM_PASSWORD, or of the first line of the "
-      "file KVORUM_PASSWORD_FILE. Then `cluster`, `cli`, `bench` and `run` need it there");
+      "Require a password: KVORUM_PASSWORD, or the first line of the file KVORUM_PASSWORD_FILE. `cluster`, `cli`, `bench` and `run` read it from there too");
   for (std::size_t i = 0; i < kProtocolCount; ++i) {
     const auto& protocol = kProtocols[i];
     start->add_flag(
@@ -146,13 +141,13 @@ void add_cluster_verb(CLI::App& app, int& exit_code) {
 
   auto* kill = cluster->add_subcommand("kill", "Stop one node");
   kill->add_option("node", flags->node, "Its number, or `leader`")->required();
-  kill->add_flag("--hard", flags->hard, "At once (SIGKILL), as a crash would");
+  kill->add_flag("--hard", flags->hard, "Use SIGKILL, to imitate a crash");
   add_data(kill, *flags);
   kill->callback(
       [flags, &exit_code] { exit_code = cluster_kill(flags->data, flags->node, flags->hard); });
 
   auto* restart =
-      cluster->add_subcommand("restart", "Start one node again, stopping it first if need be");
+      cluster->add_subcommand("restart", "Restart one node");
   restart->add_option("node", flags->node, "Its number, or `leader`")->required();
   add_data(restart, *flags);
   restart->callback([flags, &exit_code] { exit_code = cluster_restart(flags->data, flags->node); });

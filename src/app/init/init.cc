@@ -118,10 +118,10 @@ void add_init_verb(CLI::App& app, int& exit_code) {
   const auto flags = std::make_shared<InitFlags>();
   auto* init = app.add_subcommand(
       "init",
-      "Make the files of a new cluster: its configuration, with a password, and certificates");
-  init->add_option("hosts", flags->hosts, "Where each node is reached: a name or an address")
+      "Create the configuration, password and certificates of a new cluster");
+  init->add_option("hosts", flags->hosts, "The host name or address of each node")
       ->required();
-  init->add_option("--folder", flags->folder, "Where the files go")->default_str("./kvorum-data");
+  init->add_option("--folder", flags->folder, "Output directory")->default_str("./kvorum-data");
   init->add_flag(
       "--add", flags->add,
       "Issue the certificate of one more machine of the cluster in --folder, with these names");

@@ -275,7 +275,7 @@ Result<void> run_recover(const RecoverFlags& flags) {
 void add_recover_verb(CLI::App& app, int& exit_code) {
   const auto flags = std::make_shared<RecoverFlags>();
   auto* verb = app.add_subcommand(
-      "recover", "Bring a cluster back after a majority is lost for good, or reset its password");
+      "recover", "Recover a cluster that has lost its majority, or reset its password");
   add_admin_flags(verb, flags->admin);
   auto* data = verb->add_option("--data", flags->data,
                                 "The directory of a `kvorum cluster`, instead of -h and -p; for "

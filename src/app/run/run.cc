@@ -118,53 +118,51 @@ int run_scenario(const RunFlags& flags, lab::Scenario scenario) {
 }  // namespace
 
 void add_run_verb(CLI::App& app, int& exit_code) {
-  auto* run = app.add_subcommand("run", "Play a scenario on a cluster of its own and judge it");
+  auto* run = app.add_subcommand("run", "Run a fault-injection scenario on a temporary cluster, and check its history");
   const auto flags = std::make_shared<RunFlags>();
   run->add_option("scenario", flags->scenario, "The file (docs/scenarios.md)")->required();
-  run->add_option("--out", flags->out, "The folder that it leaves (default kvorum-run/NAME)");
+  run->add_option("--out", flags->out, "Output directory (default kvorum-run/NAME)");
   auto* level = run->add_option(
-      "--level", flags->level, "Play it at this one instead; what is expected is what it promises");
-  run->add_option("--seed", flags->seed, "Of random requests, sleeps and delays");
-  run->add_option("--repeat", flags->repeat, "Play it so often, each with the next seed")
+      "--level", flags->level, "Use this consistency level, and expect what it guarantees");
+  run->add_option("--seed", flags->seed, "Seed for random requests, sleeps and delays");
+  run->add_option("--repeat", flags->repeat, "Number of runs, each with the next seed")
       ->check(CLI::Range(1u, 1'000'000u));
   run->add_option("--links", flags->links,
-                  "A file of servers and message delays, as two of the older systems had them");
-  run->add_option("--unit", flags->unit, "Of the delays in a list of servers")
+                  "A delay file: a list of servers, or a matrix of delays (docs/older-systems.md)");
+  run->add_option("--unit", flags->unit, "Unit of the delays in a list of servers")
       ->check(CLI::IsMember({"s", "ms"}))
       ->capture_default_str();
-  run->add_option("--budget", flags->budget_s, "Seconds that each judge may take")
+  run->add_option("--budget", flags->budget_s, "Time limit for each check, in seconds")
       ->check(CLI::Range(0.001, 1e6))
       ->capture_default_str();
   auto* target = run->add_option("--target", flags->target,
-                                 "Play on a running Redis or Valkey instead: "
-                                 "redis://host:port,host:port,..., the master first")
+                                 "Use a running Redis or Valkey instead: redis://host:port,host:port,..., the primary first")
                      ->excludes(level);
   run->add_option("--wait", flags->wait, "Replicas that must acknowledge each write (WAIT)")
       ->needs(target);
   run->add_flag("--replica-reads", flags->replica_reads, "Clients read at their own node")
       ->needs(target);
-  run->add_flag("--beside", flags->beside, "Play on a cluster of our own as well, and compare")
+  run->add_flag("--beside", flags->beside, "Also run on a kvorum cluster, and compare the results")
       ->needs(target);
   run->add_option("--mode", flags->mode,
-                  "Ordered keyspaces: a write goes to the leader, or the leadership to the write")
+                  "Ordered keyspaces: forward each write to the leader, or transfer leadership to the writer's node")
       ->check(CLI::IsMember({"remote-write", "local-write"}))
       ->capture_default_str()
       ->excludes(target);
   run->add_option("--feed", flags->feed,
-                  "HOST:PORT that is sent the servers' logs in datagrams, for an older picture "
-                  "program (its own: 127.0.0.1:1234)");
-  auto* quiet = run->add_flag("--quiet", flags->quiet, "Only the verdict");
+                  "Send the servers' logs to HOST:PORT as UDP datagrams, for a visualizer (docs/older-systems.md)");
+  auto* quiet = run->add_flag("--quiet", flags->quiet, "Print only the verdict");
   run->add_flag("--verbose", flags->verbose,
-                "On a terminal, too: each request and reply as it happens")
+                "Print each request and reply, also on a terminal")
       ->excludes(quiet);
   run->add_flag("--sim", flags->sim,
-                "On a simulated cluster, in simulated time: the same seed, the same")
+                "Use the deterministic simulator: the same seed repeats the same run")
       ->excludes(target);
   auto* compare = run->add_flag("--compare", flags->compare,
-                                "What eventual, sequential and linearizable allow here, and cost")
+                                "Compare the anomalies and costs of eventual, sequential and linearizable")
                       ->excludes(target)
                       ->excludes(level);
-  run->add_option("--delay", flags->delay_ms, "Milliseconds for each message between nodes")
+  run->add_option("--delay", flags->delay_ms, "Delay of each message between nodes, in milliseconds")
       ->check(CLI::Range(0.0, 60'000.0))
       ->needs(compare);
   run->callback([flags, &exit_code] {

@@ -389,21 +389,19 @@ void add_join_flags(CLI::App* server, JoinFlags& flags) {
 
 void add_server_verb(CLI::App& app, int& exit_code) {
   const auto flags = std::make_shared<ServerFlags>();
-  auto* server = app.add_subcommand("server", "Run one replica");
-  server->add_option("--node", flags->node, "Its id in the configuration");
+  auto* server = app.add_subcommand("server", "Run one node");
+  server->add_option("--node", flags->node, "The node's id in the configuration");
   server->add_option("--config", flags->config,
                      "cluster.toml; docs/cluster.example.toml explains it");
-  server->add_option("--data", flags->data, "Its data directory, made if it is not there")
+  server->add_option("--data", flags->data, "The data directory; created if it does not exist")
       ->required();
   auto* init = server->add_flag(
       "--init", flags->init,
-      "Help to form a new cluster if the data directory is empty, and so are those of all other "
-      "nodes. Else it does nothing");
+      "Bootstrap a new cluster if the data directories of all nodes are empty; otherwise no effect");
   server
       ->add_option(
           "--without", flags->without,
-          "With --init: form the cluster without waiting for this node, which is lost. May "
-          "be repeated")
+          "With --init: bootstrap without waiting for this lost node. May be repeated")
       ->needs(init);
   add_join_flags(server, flags->join);
   server->add_option("--store", flags->store, "rocks or mem; overrides the configuration")
@@ -426,14 +424,13 @@ void add_server_verb(CLI::App& app, int& exit_code) {
   server->add_option("--bind", flags->bind,
                      "Address to listen on (default: the loopback address; with --join, --host)");
   server->add_option("--bind-peers", flags->bind_peers,
-                     "Address to listen on for the other nodes; that of --bind if not named");
+                     "Address to listen on for the other nodes (default: that of --bind)");
   server->add_option("--bind-http", flags->bind_http,
-                     "Address to listen on for HTTP; that of --bind if not named");
+                     "Address to listen on for HTTP (default: that of --bind)");
   server->add_option("--unix-socket", flags->unix_socket,
                      "Also serve Redis clients on this Unix socket");
   server->add_option("--http-origin", flags->http_origins,
-                     "Lets web pages of this origin, like http://localhost:8080, use HTTP (/v1/kv "
-                     "and the older forms); * for all. May be repeated");
+                     "Allow web pages of this origin, such as http://localhost:8080, to use the key routes (CORS); * for all. May be repeated");
   server
       ->add_option("--log-level", flags->log_level,
                    "debug, info, warn or error; overrides the configuration")

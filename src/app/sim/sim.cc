@@ -301,21 +301,21 @@ int run_sim(SimFlags& flags) {
 }  // namespace
 
 void add_sim_verb(CLI::App& app, int& exit_code) {
-  auto* verb = app.add_subcommand("sim", "Simulate whole clusters, with faults, from seeds");
+  auto* verb = app.add_subcommand("sim", "Run deterministic simulations of clusters under faults");
   auto flags = std::make_shared<SimFlags>();
   verb->add_option("--seed,--seeds", flags->seeds, "a seed N, or a range of seeds A..B");
-  verb->add_option("--scenario", flags->scenario, "a run that --shrink or a failure wrote down");
+  verb->add_option("--scenario", flags->scenario, "a run that --shrink or a failure has saved");
   verb->add_option("--set", flags->settings,
-                   "NAME=NUMBER: an option instead of the seed's draw (repeatable)");
-  verb->add_option("--out", flags->out, "where a failing run leaves trace, history, report")
+                   "NAME=NUMBER: override an option that the seed generates (repeatable)");
+  verb->add_option("--out", flags->out, "directory for the trace, history and report of a failing run")
       ->capture_default_str();
-  verb->add_option("--budget", flags->budget_s, "seconds that a run's judge may take")
+  verb->add_option("--budget", flags->budget_s, "time limit for checking a run, in seconds")
       ->check(CLI::Range(0.001, 1e6))
       ->capture_default_str();
   verb->add_option("--jobs", flags->jobs, "seeds that run at once (default: one per core)")
       ->check(CLI::Range(1, 1024));
-  verb->add_flag("--trace", flags->trace, "print every event of a run; not of a range");
-  verb->add_flag("--shrink", flags->shrink, "make a failing run small, and write it down");
+  verb->add_flag("--trace", flags->trace, "print every event of a single run");
+  verb->add_flag("--shrink", flags->shrink, "minimize a failing run, and save it");
   verb->add_flag("--first", flags->first, "stop at the first failing seed of a range");
   verb->footer([] {
     std::string text = "Options of a run, and their ranges:\n";
