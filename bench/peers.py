@@ -235,7 +235,7 @@ class Run:
                     beside[Redis.name] = self.restarts(redis)
                 finally:
                     redis.close()
-            self.beside(f"restart with {MANY:,} keys, beside Redis' {what}", "s", beside)
+            self.beside(f"restart with {MANY:,} keys; Redis loads its {what}", "s", beside)
 
     @staticmethod
     def restarts(system):
@@ -318,7 +318,7 @@ def cells(row):
             p50[1] if row.theirs else "", ratio, aim, row.reached()]
 
 
-HEAD = ["work", "ours", "p50", "beside", "theirs", "p50", "ours : theirs", "aim", "reached"]
+HEAD = ["workload", "kvorum", "p50", "compared with", "result", "p50", "ratio", "aim", "reached"]
 
 
 def table(rows):
@@ -334,32 +334,18 @@ def lines_of_page(run, told):
     versions = ", ".join(f"{name} {version}" for name, version in told["versions"].items())
     yield (f"{told['date']}, commit {told['commit']}, {versions}; {told['cores']} cores "
            f"({told['cpu']}), Linux {told['kernel']}, {told['file_system']}; load average before "
-           f"it {told['load_average_before']:.2f}{busy}. Rounds: {run.rounds}; "
+           f"the run {told['load_average_before']:.2f}{busy}. Rounds: {run.rounds}; "
            f"{told['seconds']} s.")
     if told["left_out"]:
         yield f"Not installed there, so left out: {', '.join(told['left_out'])}."
     yield ""
-    yield f"| {' | '.join(HEAD)} |"
-    yield "|---" * len(HEAD) + "|"
+    shown_columns = HEAD.index("aim")
+    yield f"| {' | '.join(HEAD[:shown_columns])} |"
+    yield "|---" * shown_columns + "|"
     for row in run.rows:
-        yield f"| {' | '.join(cells(row))} |"
+        yield f"| {' | '.join(cells(row)[:shown_columns])} |"
     yield ""
-    yield "![throughput against p99 latency, by level](levels.svg)"
-    yield ""
-    yield ("The commands, in the order of a round (a line with a work's name drives ours, an "
-           "indented one the peer):")
-    yield ""
-    yield "```"
-    done = set()
-    for work in works(Places(), run.names):
-        yield f"{shown(work.ours)}   # {work.name}"
-        done.add(tuple(work.ours))
-        if work.peer and tuple(work.theirs) not in done:
-            done.add(tuple(work.theirs))
-            yield f"    {shown(work.theirs)}"
-    for load in valkey_loads.LOADS if Valkey in run.peers else ():
-        yield f"{shown(load.arguments('PORT', 'SHA', int(load.eventual)))}   # Valkey: {load.name}"
-    yield "```"
+    yield "![Throughput and p99 latency of each consistency level](levels.svg)"
 
 
 def replaced(text, name, lines):
@@ -385,7 +371,9 @@ def write_json(run, told, path):
                       for (op, level), points in run.points.items()
                       for clients, figures in points],
            "commands": {work.name: [shown(command) for command in (work.ours, work.theirs)
-                                    if command] for work in works(Places(), run.names)}}
+                                    if command] for work in works(Places(), run.names)},
+           "valkey_commands": {load.name: shown(load.arguments("PORT", "SHA", int(load.eventual)))
+                               for load in valkey_loads.LOADS}}
     with open(path, "w", encoding="utf-8") as file:
         json.dump(out, file, indent=2)
         file.write("\n")

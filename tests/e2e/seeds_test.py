@@ -1,4 +1,4 @@
-"""docs/older-systems.md: its table is the one in tests/seeds/, and each row that is said to work
+"""tests/seeds/README.md: its table is the one in the code, and each row that is said to work
 does."""
 
 import os

@@ -258,8 +258,8 @@ def texts(lab):
 
 
 @row(42, "A page about the client's side", "task of all",
-     "[api.md](api.md), [consistency.md](consistency.md), [architecture.md](architecture.md), "
-     "[benchmarks.md](benchmarks.md)",
+     "[api.md](../../docs/api.md), [consistency.md](../../docs/consistency.md), [architecture.md](../../docs/architecture.md), "
+     "[benchmarks.md](../../docs/benchmarks.md)",
      "each command, level, receipt word and error code; it is compared with `COMMAND` and with the "
      "table of errors")
 def api_page(lab):

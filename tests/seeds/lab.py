@@ -1,4 +1,4 @@
-"""What the checks of docs/older-systems.md share: rows, and a place to try things in."""
+"""What the checks of tests/seeds/README.md share: rows, and a place to try things in."""
 
 import json
 import os

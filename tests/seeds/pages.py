@@ -1,4 +1,4 @@
-"""The parts of docs/ that are made: the rows of older-systems.md, the tables of api.md."""
+"""The generated tables: the rows of README.md here, and those of docs/api.md."""
 
 import os
 import re
@@ -10,7 +10,7 @@ import replicas  # noqa: F401
 import web  # noqa: F401
 from lab import ROOT, ROWS
 
-ROWS_PAGE = os.path.join(ROOT, "docs", "older-systems.md")
+ROWS_PAGE = os.path.join(ROOT, "tests", "seeds", "README.md")
 API_PAGE = os.path.join(ROOT, "docs", "api.md")
 ERROR = re.compile(r'KVORUM_ERROR\(k\w+, "(\w+)", (kDefinite|kUnknown),\s*"([^"]*)"')
 GROUPS = {"string": "Strings", "hash": "Hashes", "set": "Sets", "list": "Lists",

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Shows, row by row, what docs/older-systems.md says: runs each command and looks at the outcome.
+"""Shows, row by row, what tests/seeds/README.md says: runs each command and looks at the outcome.
 
 usage: seeds.py [--write] [ROW]...
-  --write  makes the tables of docs/older-systems.md and docs/api.md anew
+  --write  makes the tables of tests/seeds/README.md and docs/api.md anew
 
 Prints a line for each row and exits 1 if one that is said to work does not.
 """

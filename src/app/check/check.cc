@@ -17,21 +17,21 @@ namespace kvorum::app {
 namespace {
 
 constexpr const char* kFooter = R"(Models, strongest first:
-  linearizable          one order for all, in real time
-  sequential            one order for all, each client's own order kept
+  linearizable          one total order, consistent with real time
+  sequential            one total order, consistent with each client's order
   strict-serializable   transactions have one order, consistent with real time (= linearizable)
   serializable          transactions have one order
   snapshot-isolation    transactions read snapshots, and concurrent ones write different keys
   causal (ccv), cm, cc  causal convergence, causal memory, weak causal consistency
   read-your-writes, monotonic-reads, monotonic-writes, writes-follow-reads; session: all four
   prefix                reads see a prefix of each key's order of writes
-  bounded:200ms         reads are at most so old;   bounded:5v  at most so many versions behind
+  bounded:200ms         reads are at most 200 ms old; bounded:5v: at most 5 versions behind
   convergence           the final reads agree on a fold of all writes (also called eventual)
   durability            no acknowledged write is missing in the final reads
   program-order         each client's lines are in its own order
   levels                each operation satisfies the level that it names
   queue                 no job is lost, invented, delivered twice or out of order
-  all                   every one of them, and which is the strongest that holds
+  all                   all models, and the strongest one that holds
 
 Files: JSON Lines, Jepsen's EDN, JSON and logs, CSV; also gzipped. "-" is standard input.
 A line per file: `FILE: ok|violation|unknown ops=N time=SECONDS`, and below a violation why.
