@@ -56,7 +56,9 @@ void add_memory_budget(CLI::App* verb, std::optional<std::uint64_t>& out) {
             }
             out = static_cast<std::uint64_t>(*bytes);
           },
-          "Memory for keys and values on each node, such as 512MB. Above it, the least used values stay only on disk; keys stay in memory. 0: no limit. Default: a share of the machine's or cgroup's memory, once the node starts with much data")
+          "Memory for keys and values on each node, such as 512MB. Above it, the least used values "
+          "stay only on disk; keys stay in memory. 0: no limit. Default: a share of the machine's "
+          "or cgroup's memory, once the node starts with much data")
       ->type_name("SIZE");
 }
 

@@ -95,6 +95,9 @@ class Tools(unittest.TestCase):
         self.assertEqual(reader.ask("GEORADIUS", "places", 1, 2, 5, "km"), ["a"])
         with self.assertRaisesRegex(RespError, "NOPERM"):
             reader.ask("GEORADIUS", "places", 1, 2, 5, "km", "STORE", "near")
+        self.client.ask("ACL", "SETUSER", "reader", "+@all", "-georadius")
+        with self.assertRaisesRegex(RespError, "NOPERM"):
+            reader.ask("GEORADIUS", "places", 1, 2, 5, "km", "STORE", "near")
         self.assertEqual(self.client.ask("GEORADIUS", "places", 1, 2, 5, "km", "STORE", "near"), 1)
 
     def test_scores_have_no_more_digits_than_they_need(self):

@@ -258,7 +258,8 @@ def texts(lab):
 
 
 @row(42, "A page about the client's side", "task of all",
-     "[api.md](../../docs/api.md), [consistency.md](../../docs/consistency.md), [architecture.md](../../docs/architecture.md), "
+     "[api.md](../../docs/api.md), [consistency.md](../../docs/consistency.md), "
+     "[architecture.md](../../docs/architecture.md), "
      "[benchmarks.md](../../docs/benchmarks.md)",
      "each command, level, receipt word and error code; it is compared with `COMMAND` and with the "
      "table of errors")

@@ -177,10 +177,14 @@ void add_work_options(CLI::App* bench, BenchFlags& flags) {
 void add_pace_options(CLI::App* bench, BenchFlags& flags) {
   const std::map<std::string, double> units{{"ms", 0.001}, {"s", 1}, {"m", 60}};
   auto& options = flags.options;
-  bench->add_option("--clients", options.clients, "Number of connections, spread evenly over the nodes")
+  bench
+      ->add_option("--clients", options.clients,
+                   "Number of connections, spread evenly over the nodes")
       ->check(CLI::Range(1u, 100'000u))
       ->capture_default_str();
-  bench->add_option("--pipeline", options.pipeline, "Maximum number of requests in flight per connection")
+  bench
+      ->add_option("--pipeline", options.pipeline,
+                   "Maximum number of requests in flight per connection")
       ->check(CLI::Range(1u, 65'536u))
       ->capture_default_str();
   bench->add_option("--threads", options.threads, "Number of load-generator threads")
@@ -188,7 +192,8 @@ void add_pace_options(CLI::App* bench, BenchFlags& flags) {
       ->capture_default_str();
   bench
       ->add_option("--rate", options.rate,
-                   "Total requests per second on a fixed schedule (open loop); latency counts from the scheduled time. Without it, each request follows a reply")
+                   "Total requests per second on a fixed schedule (open loop); latency counts from "
+                   "the scheduled time. Without it, each request follows a reply")
       ->check(CLI::Range(0.001, 1e9));
   bench->add_option("--requests", options.requests, "Stop after this many requests")
       ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{1'000'000'000'000}));
@@ -214,8 +219,9 @@ void add_bench_verb(CLI::App& app, int& exit_code) {
       ->excludes(targets);
   add_work_options(bench, *flags);
   add_pace_options(bench, *flags);
-  bench->add_flag("--redis", flags->options.redis,
-                  "The targets are Redis or compatible: no consistency levels and no server statistics");
+  bench->add_flag(
+      "--redis", flags->options.redis,
+      "The targets are Redis or compatible: no consistency levels and no server statistics");
   bench->add_option("--json", flags->json,
                     "Write the result to this file as JSON; - for stdout, without the table");
   bench->add_flag("--quiet", flags->quiet, "Show no progress");

@@ -128,7 +128,8 @@ void add_check_verb(CLI::App& app, int& exit_code) {
   verb->add_option("files", options->files, "Recorded histories")->required();
   verb->add_option("-m,--model", words->models, "Models, separated by commas, or `all`")
       ->capture_default_str();
-  verb->add_option("--budget", words->budget, "Time limit per file; after it the verdict is unknown")
+  verb->add_option("--budget", words->budget,
+                   "Time limit per file; after it the verdict is unknown")
       ->capture_default_str();
   verb->add_option("--memory", words->memory, "Memory limit of a search")->capture_default_str();
   verb->add_flag("--json", options->json, "Print one JSON object per verdict");

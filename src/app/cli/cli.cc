@@ -109,8 +109,7 @@ int run_cli(const CliFlags& flags, const std::vector<std::string>& command) {
 void add_cli_verb(CLI::App& app, int& exit_code) {
   const auto flags = std::make_shared<CliFlags>();
   auto* cli = app.add_subcommand(
-      "cli",
-      "Run commands: in a shell, from stdin, or the one after the options");
+      "cli", "Run commands: in a shell, from stdin, or the one after the options");
   cli->set_help_flag("--help",
                      "Print this help message and exit");  // -h is the host, as in redis-cli
   cli->add_option("-h,--host", flags->endpoint.host, "The node's address")->capture_default_str();
@@ -122,11 +121,10 @@ void add_cli_verb(CLI::App& app, int& exit_code) {
   cli->add_option("--rules", flags->rules,
                   "2015: level 1 is linearizable, 2 sequential, 3 w=1,r=1 and 4 w=2,r=2")
       ->check(CLI::IsMember({"2015"}));
-  auto* data =
-      cli->add_option(
-             "--data", flags->data,
-             "Directory of a local cluster; if the node is one of its nodes, the client fails over to the others")
-          ->capture_default_str();
+  auto* data = cli->add_option("--data", flags->data,
+                               "Directory of a local cluster; if the node is one of its nodes, the "
+                               "client fails over to the others")
+                   ->capture_default_str();
   cli->add_option("--config", flags->config, "Read the other nodes from this cluster.toml instead")
       ->excludes(data);
   cli->prefix_command();

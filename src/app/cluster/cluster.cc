@@ -33,7 +33,8 @@ void add_main(CLI::App* start, MainWords& main) {
       ->check(CLI::Range(1u, kMaxPartitions));
   start
       ->add_option("--level", main.level,
-                   "Default consistency level: linearizable (default), sequential or prefix. With eventual, one, causal, quorum or all, `main` is leaderless")
+                   "Default consistency level: linearizable (default), sequential or prefix. With "
+                   "eventual, one, causal, quorum or all, `main` is leaderless")
       ->transform([](const std::string& word) { return standard_spelling(word); })
       ->check(check_level);
   start->add_option("-N", main.n, "Leaderless: replicas of each key (default 3)")->check(count);
@@ -72,24 +73,27 @@ void add_start(CLI::App* cluster, const std::shared_ptr<ClusterFlags>& flags, in
   start->add_option("--nodes", options.nodes, "Number of nodes (default 3)")
       ->check(CLI::Range(1u, kMaxNodes));
   start
-      ->add_option(
-          "--base-port", options.base_port,
-          "Node i serves Redis clients on this port + i - 1, peers 1000 above and HTTP 2000 above (default 7001)")
+      ->add_option("--base-port", options.base_port,
+                   "Node i serves Redis clients on this port + i - 1, peers 1000 above and HTTP "
+                   "2000 above (default 7001)")
       ->check(CLI::Range(1u, 65535u));
   start
       ->add_option("--databases", options.databases,
-                   "Number of ordered databases for SELECT (default: one, and number 1 is the leaderless keyspace `fast`)")
+                   "Number of ordered databases for SELECT (default: one, and number 1 is the "
+                   "leaderless keyspace `fast`)")
       ->check(CLI::Range(1u, kMostDatabases));
-  start->add_flag("--detach", options.detach, "Return once the cluster serves requests, instead of running until Ctrl-C");
+  start->add_flag("--detach", options.detach,
+                  "Return once the cluster serves requests, instead of running until Ctrl-C");
   start->add_option("--store", options.store, "rocks (on disk, the default) or mem (for trials)")
       ->check(CLI::IsMember({"rocks", "mem"}));
   add_memory_budget(start, options.memory_budget_bytes);
-  start->add_option(
-      "--http-origin", options.http_origins,
-      "Allow web pages of this origin, such as http://localhost:8080, to use the key routes (CORS); * for all. May be repeated");
+  start->add_option("--http-origin", options.http_origins,
+                    "Allow web pages of this origin, such as http://localhost:8080, to use the key "
+                    "routes (CORS); * for all. May be repeated");
   start->add_flag(
       "--requirepass", options.requirepass,
-      "Require a password: KVORUM_PASSWORD, or the first line of the file KVORUM_PASSWORD_FILE. `cluster`, `cli`, `bench` and `run` read it from there too");
+      "Require a password: KVORUM_PASSWORD, or the first line of the file KVORUM_PASSWORD_FILE. "
+      "`cluster`, `cli`, `bench` and `run` read it from there too");
   for (std::size_t i = 0; i < kProtocolCount; ++i) {
     const auto& protocol = kProtocols[i];
     start->add_flag(
@@ -146,8 +150,7 @@ void add_cluster_verb(CLI::App& app, int& exit_code) {
   kill->callback(
       [flags, &exit_code] { exit_code = cluster_kill(flags->data, flags->node, flags->hard); });
 
-  auto* restart =
-      cluster->add_subcommand("restart", "Restart one node");
+  auto* restart = cluster->add_subcommand("restart", "Restart one node");
   restart->add_option("node", flags->node, "Its number, or `leader`")->required();
   add_data(restart, *flags);
   restart->callback([flags, &exit_code] { exit_code = cluster_restart(flags->data, flags->node); });

@@ -117,10 +117,8 @@ int add_hosts(const InitFlags& flags) {
 void add_init_verb(CLI::App& app, int& exit_code) {
   const auto flags = std::make_shared<InitFlags>();
   auto* init = app.add_subcommand(
-      "init",
-      "Create the configuration, password and certificates of a new cluster");
-  init->add_option("hosts", flags->hosts, "The host name or address of each node")
-      ->required();
+      "init", "Create the configuration, password and certificates of a new cluster");
+  init->add_option("hosts", flags->hosts, "The host name or address of each node")->required();
   init->add_option("--folder", flags->folder, "Output directory")->default_str("./kvorum-data");
   init->add_flag(
       "--add", flags->add,

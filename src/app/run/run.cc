@@ -118,12 +118,13 @@ int run_scenario(const RunFlags& flags, lab::Scenario scenario) {
 }  // namespace
 
 void add_run_verb(CLI::App& app, int& exit_code) {
-  auto* run = app.add_subcommand("run", "Run a fault-injection scenario on a temporary cluster, and check its history");
+  auto* run = app.add_subcommand(
+      "run", "Run a fault-injection scenario on a temporary cluster, and check its history");
   const auto flags = std::make_shared<RunFlags>();
   run->add_option("scenario", flags->scenario, "The file (docs/scenarios.md)")->required();
   run->add_option("--out", flags->out, "Output directory (default kvorum-run/NAME)");
-  auto* level = run->add_option(
-      "--level", flags->level, "Use this consistency level, and expect what it guarantees");
+  auto* level = run->add_option("--level", flags->level,
+                                "Use this consistency level, and expect what it guarantees");
   run->add_option("--seed", flags->seed, "Seed for random requests, sleeps and delays");
   run->add_option("--repeat", flags->repeat, "Number of runs, each with the next seed")
       ->check(CLI::Range(1u, 1'000'000u));
@@ -136,7 +137,8 @@ void add_run_verb(CLI::App& app, int& exit_code) {
       ->check(CLI::Range(0.001, 1e6))
       ->capture_default_str();
   auto* target = run->add_option("--target", flags->target,
-                                 "Use a running Redis or Valkey instead: redis://host:port,host:port,..., the primary first")
+                                 "Use a running Redis or Valkey instead: "
+                                 "redis://host:port,host:port,..., the primary first")
                      ->excludes(level);
   run->add_option("--wait", flags->wait, "Replicas that must acknowledge each write (WAIT)")
       ->needs(target);
@@ -145,24 +147,27 @@ void add_run_verb(CLI::App& app, int& exit_code) {
   run->add_flag("--beside", flags->beside, "Also run on a kvorum cluster, and compare the results")
       ->needs(target);
   run->add_option("--mode", flags->mode,
-                  "Ordered keyspaces: forward each write to the leader, or transfer leadership to the writer's node")
+                  "Ordered keyspaces: forward each write to the leader, or transfer leadership to "
+                  "the writer's node")
       ->check(CLI::IsMember({"remote-write", "local-write"}))
       ->capture_default_str()
       ->excludes(target);
   run->add_option("--feed", flags->feed,
-                  "Send the servers' logs to HOST:PORT as UDP datagrams, for a visualizer (docs/older-systems.md)");
+                  "Send the servers' logs to HOST:PORT as UDP datagrams, for a visualizer "
+                  "(docs/older-systems.md)");
   auto* quiet = run->add_flag("--quiet", flags->quiet, "Print only the verdict");
-  run->add_flag("--verbose", flags->verbose,
-                "Print each request and reply, also on a terminal")
+  run->add_flag("--verbose", flags->verbose, "Print each request and reply, also on a terminal")
       ->excludes(quiet);
   run->add_flag("--sim", flags->sim,
                 "Use the deterministic simulator: the same seed repeats the same run")
       ->excludes(target);
-  auto* compare = run->add_flag("--compare", flags->compare,
-                                "Compare the anomalies and costs of eventual, sequential and linearizable")
-                      ->excludes(target)
-                      ->excludes(level);
-  run->add_option("--delay", flags->delay_ms, "Delay of each message between nodes, in milliseconds")
+  auto* compare =
+      run->add_flag("--compare", flags->compare,
+                    "Compare the anomalies and costs of eventual, sequential and linearizable")
+          ->excludes(target)
+          ->excludes(level);
+  run->add_option("--delay", flags->delay_ms,
+                  "Delay of each message between nodes, in milliseconds")
       ->check(CLI::Range(0.0, 60'000.0))
       ->needs(compare);
   run->callback([flags, &exit_code] {

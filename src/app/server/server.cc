@@ -395,13 +395,12 @@ void add_server_verb(CLI::App& app, int& exit_code) {
                      "cluster.toml; docs/cluster.example.toml explains it");
   server->add_option("--data", flags->data, "The data directory; created if it does not exist")
       ->required();
-  auto* init = server->add_flag(
-      "--init", flags->init,
-      "Bootstrap a new cluster if the data directories of all nodes are empty; otherwise no effect");
+  auto* init = server->add_flag("--init", flags->init,
+                                "Bootstrap a new cluster if the data directories of all nodes are "
+                                "empty; otherwise no effect");
   server
-      ->add_option(
-          "--without", flags->without,
-          "With --init: bootstrap without waiting for this lost node. May be repeated")
+      ->add_option("--without", flags->without,
+                   "With --init: bootstrap without waiting for this lost node. May be repeated")
       ->needs(init);
   add_join_flags(server, flags->join);
   server->add_option("--store", flags->store, "rocks or mem; overrides the configuration")
@@ -430,7 +429,8 @@ void add_server_verb(CLI::App& app, int& exit_code) {
   server->add_option("--unix-socket", flags->unix_socket,
                      "Also serve Redis clients on this Unix socket");
   server->add_option("--http-origin", flags->http_origins,
-                     "Allow web pages of this origin, such as http://localhost:8080, to use the key routes (CORS); * for all. May be repeated");
+                     "Allow web pages of this origin, such as http://localhost:8080, to use the "
+                     "key routes (CORS); * for all. May be repeated");
   server
       ->add_option("--log-level", flags->log_level,
                    "debug, info, warn or error; overrides the configuration")

@@ -307,7 +307,8 @@ void add_sim_verb(CLI::App& app, int& exit_code) {
   verb->add_option("--scenario", flags->scenario, "a run that --shrink or a failure has saved");
   verb->add_option("--set", flags->settings,
                    "NAME=NUMBER: override an option that the seed generates (repeatable)");
-  verb->add_option("--out", flags->out, "directory for the trace, history and report of a failing run")
+  verb->add_option("--out", flags->out,
+                   "directory for the trace, history and report of a failing run")
       ->capture_default_str();
   verb->add_option("--budget", flags->budget_s, "time limit for checking a run, in seconds")
       ->check(CLI::Range(0.001, 1e6))

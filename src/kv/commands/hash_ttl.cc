@@ -285,7 +285,7 @@ void get_fields(const CallStep& step, Collection& hash, Span fields, const Chang
   editor.finish();
 }
 
-void expire_named_fields(const CallStep& step, TimeUnit unit) {
+void set_field_ttls(const CallStep& step, TimeUnit unit) {
   auto hash = open(step, step.arg(0), Type::kHash);
   const auto deadline = hash ? parse_field_deadline(step, 1, unit) : std::nullopt;
   const auto options =
@@ -323,10 +323,10 @@ void report_field_ttls(const CallStep& step, TimeUnit unit) {
 
 }  // namespace
 
-void hexpire(const CallStep& step) { expire_named_fields(step, kEx); }
-void hpexpire(const CallStep& step) { expire_named_fields(step, kPx); }
-void hexpireat(const CallStep& step) { expire_named_fields(step, kExAt); }
-void hpexpireat(const CallStep& step) { expire_named_fields(step, kPxAt); }
+void hexpire(const CallStep& step) { set_field_ttls(step, kEx); }
+void hpexpire(const CallStep& step) { set_field_ttls(step, kPx); }
+void hexpireat(const CallStep& step) { set_field_ttls(step, kExAt); }
+void hpexpireat(const CallStep& step) { set_field_ttls(step, kPxAt); }
 
 void httl(const CallStep& step) { report_field_ttls(step, kEx); }
 void hpttl(const CallStep& step) { report_field_ttls(step, kPx); }

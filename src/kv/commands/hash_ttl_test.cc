@@ -152,6 +152,19 @@ TEST_F(HashTtl, AnEntryExpiresALimitedNumberOfFields) {
   EXPECT_EQ(machine_.size(), 0U);
 }
 
+TEST_F(HashTtl, WritesDoNotActOnFieldsThatWaitForTheirRemoval) {
+  fill("backlog", 5 * kMaxFieldsExpiredPerEntry, 100);
+  run("HSETEX h PX 101 FIELDS 4 lock 1 count 5 lease 1 other 1");
+  log_.pass(101);
+  EXPECT_EQ(run("HSETNX h lock 2"), ":1");
+  EXPECT_EQ(run("HINCRBY h count 1"), ":1");
+  EXPECT_EQ(run("HEXPIRE h 100 FIELDS 1 lease"), "[:-2]");
+  EXPECT_EQ(run("HEXISTS h other"), ":1");
+  log_.pass(0);
+  log_.pass(0);
+  EXPECT_EQ(run("HMGET h lock count lease other"), R"(["2", "1", nil, nil])");
+}
+
 TEST_F(HashTtl, ExpiryFetchesOnlyTheColdChunksThatItChanges) {
   fill("h", 3000, 9000);
   run("HPEXPIRE h 10 FIELDS 2 f5 f2000");

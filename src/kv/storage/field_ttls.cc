@@ -28,6 +28,26 @@ Bytes by_deadline(ByteView deadline, ByteView field) {
 
 Bytes by_field(ByteView field) { return Bytes("f").append(field); }
 
+void remove_fields(Table& table, const Spot& spot, const std::vector<Bytes>& fields,
+                   Version version) {
+  auto& hash = table.change(spot);
+  for (const auto& field : fields) {
+    const auto found = hash.find(field);
+    found ? hash.erase(*found) : FieldTtls::set(hash, field, std::nullopt);
+  }
+  table.changed(spot, version);
+  const bool is_empty = hash.size() == 0;
+  if (is_empty) {
+    table.erase(table.look(spot.ref));
+  }
+  if (auto* listener = table.listener()) {
+    listener->on_event({kHashEvents, "hexpired", spot.ref.key});
+    if (is_empty) {
+      listener->on_event({kGenericEvents, "del", spot.ref.key});
+    }
+  }
+}
+
 }  // namespace
 
 std::optional<WallMs> FieldTtls::of(ByteView field) const {
@@ -80,23 +100,26 @@ void expire_fields(Table& table, WallMs now, Index index) {
     const auto spot = table.look(key);
     const auto fields = FieldTtls(table.large(*spot.row)).due(now, left);
     left -= fields.size();
-    auto& hash = table.change(spot);
-    for (const auto& field : fields) {
-      const auto found = hash.find(field);
-      found ? hash.erase(*found) : FieldTtls::set(hash, field, std::nullopt);
-    }
-    table.changed(spot, version);
-    const bool is_empty = hash.size() == 0;
-    if (is_empty) {
-      table.erase(table.look(key));
-    }
-    if (auto* listener = table.listener()) {
-      listener->on_event({kHashEvents, "hexpired", key});
-      if (is_empty) {
-        listener->on_event({kGenericEvents, "del", key});
-      }
+    remove_fields(table, spot, fields, version);
+  }
+}
+
+bool expire_named_fields(Table& table, const Spot& spot, std::span<const ByteView> names,
+                         WallMs now, Version version) {
+  const FieldTtls ttls(table.large(*spot.row));
+  if (ttls.empty() || ttls.earliest() > now) {
+    return false;
+  }
+  std::vector<Bytes> fields;
+  for (const auto name : names) {
+    if (const auto deadline = ttls.of(name); deadline && *deadline <= now) {
+      fields.emplace_back(name);
     }
   }
+  if (!fields.empty()) {
+    remove_fields(table, spot, fields, version);
+  }
+  return !fields.empty();
 }
 
 }  // namespace kvorum::kv

@@ -10,6 +10,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "base/time.h"
@@ -18,6 +19,7 @@
 namespace kvorum::kv {
 
 class Table;
+struct Spot;
 
 // The latest deadline that an RDB file can hold.
 inline constexpr std::int64_t kMaxFieldDeadlineMs = (std::int64_t{1} << 48) - 1;
@@ -50,5 +52,9 @@ class FieldTtls {
 
 // Removes the fields that are due, before the commands of the entry at `index` run.
 void expire_fields(Table& table, WallMs now, Index index);
+// Removes those of these fields that are overdue because of that limit, so that a write never acts
+// on one. Returns whether there were any.
+bool expire_named_fields(Table& table, const Spot& spot, std::span<const ByteView> names,
+                         WallMs now, Version version);
 
 }  // namespace kvorum::kv

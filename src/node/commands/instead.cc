@@ -11,7 +11,7 @@ struct Instead {
 };
 constexpr Instead kInstead[] = {
     {" SWAPDB MOVE ",
-     "each database has a log of its own, so nothing happens in two of them at one moment; SELECT "
+     "each database has its own log, so no command can change two of them atomically; SELECT "
      "the other one instead"},
     {" WAITAOF ", "a write is on its replicas' disks once it is acknowledged; see WAIT"},
     {" SAVE BGSAVE BGREWRITEAOF LASTSAVE ", "nodes write to their disks by themselves"},

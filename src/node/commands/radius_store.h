@@ -1,5 +1,5 @@
 // GEORADIUS and GEORADIUSBYMEMBER are reads. With STORE or STOREDIST they run as GEOSEARCHSTORE,
-// and need its permissions.
+// and need its permissions too.
 #pragma once
 
 #include <span>

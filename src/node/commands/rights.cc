@@ -185,6 +185,8 @@ Denial judge(const access::User& user, const Parsed& parsed, std::span<const Byt
              bool in_script) {
   const auto& layout = catalog_layout();
   const auto place = layout.find(*parsed.spec, args);
+  const bool is_radius = parsed.spec->group == Group::kGeo && parsed.command.has(kFromRadius);
+  const auto sent = is_radius ? layout.find(*find_command(args[0]), args) : place;
   const auto& row = *layout.rows()[place];
   const auto& in_table =
       row.keys[0].kind != cmd::KeySpec::Kind::kNone ? row.keys : parsed.spec->keys;
@@ -192,7 +194,7 @@ Denial judge(const access::User& user, const Parsed& parsed, std::span<const Byt
   const bool pubsub = parsed.spec->has(cmd::kPubSub);
   const ByteView* denied = nullptr;
   for (const auto& selector : user.selectors) {
-    if (!selector.may_run(place, args)) {
+    if (!selector.may_run(place, args) || (sent != place && !selector.may_run(sent, args))) {
       continue;
     }
     const auto* key = pubsub ? denied_channel(selector, parsed, args)

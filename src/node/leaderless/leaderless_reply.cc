@@ -118,7 +118,7 @@ Result<void> check_leaderless(const Command& command) {
         return fail(ErrorCode::kRefused, kNoScripts);
       }
       return fail(ErrorCode::kRefused,
-                  "this keyspace is leaderless, for GET, SET, DEL and times to live: SELECT an "
+                  "this keyspace is leaderless, for GET, DEL, and SET with its TTL options: SELECT an "
                   "ordered one (KV.KEYSPACE LIST names them)");
   }
 }
