@@ -47,7 +47,15 @@ std::optional<Elements> elements_of(const CallStep& step, ByteView key, Type typ
 }
 
 std::optional<Collection> open(const CallStep& step, ByteView key, Type type) {
-  const auto spot = step.table.look(key);
+  auto spot = step.table.look(key);
+  if (type == Type::kHash && spot.row != nullptr && step.table.expiring_hashes().is_due(step.now)) {
+    // Any argument may name a field. HINCRBYFLOAT must change nothing if it fails.
+    const bool is_float = step.command.number == static_cast<std::int64_t>(Call::hincrbyfloat);
+    const std::span names(step.command.args.data() + 1, is_float ? 1 : step.count() - 1);
+    if (expire_named_fields(*step.target, spot, names, step.now, step.version)) {
+      spot = step.table.look(key);
+    }
+  }
   return check_type(step, spot.row, type)
              ? std::optional<Collection>(std::in_place, step, spot, type)
              : std::nullopt;
