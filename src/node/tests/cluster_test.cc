@@ -291,6 +291,28 @@ TEST(Cluster, OneConnectionKeepsItsOrderOverPartitions) {
               ElementsAre("OK", "OK", "\"1\"", "OK", "\"1\"", "\"1\"", "3"));
 }
 
+TEST(Cluster, LinearizableReadsOfSeveralPartitionsShareRoundTripsAndWritesWaitForThem) {
+  TestCluster cluster(3, 1, [](Options& options) { options.main.partitions = 4; });
+  cluster.wait_leader();
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.ask(1, "DBSIZE") == "0"; }));
+  const auto conn = cluster.connect(2);
+  constexpr std::size_t kReads = 40;
+  const auto before = cluster.turns();
+  for (std::size_t i = 0; i < kReads; ++i) {
+    cluster.send(2, conn, words(fmt::format("GET k{}", i)));
+  }
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.replies(2, conn).size() == kReads; }));
+  EXPECT_LT(cluster.turns() - before, kReads / 2);
+
+  for (const auto* line : {"GET a", "GET b", "GET c", "SET c 1", "SET a 1", "GET c", "GET a"}) {
+    cluster.send(2, conn, words(line));
+  }
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.replies(2, conn).size() == kReads + 7; }));
+  const auto& replies = cluster.replies(2, conn);
+  EXPECT_THAT(std::vector(replies.begin() + kReads, replies.end()),
+              ElementsAre(replies[0], replies[0], replies[0], "OK", "OK", "\"1\"", "\"1\""));
+}
+
 TEST(Cluster, ANodeThatAsksForItLeads) {
   TestCluster cluster(3, 1, [](Options& options) { options.main.partitions = 4; });
   const auto leader = cluster.wait_leader();
