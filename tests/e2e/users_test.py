@@ -60,7 +60,8 @@ class SameAsRedis(ClusterTest):
         return said(self.ours, *args), said(self.theirs, *args)
 
     def test_categories(self):
-        names = [name for name in self.ours.ask("COMMAND", "LIST") if not name.startswith("kv.")]
+        names = [name for name in self.ours.ask("COMMAND", "LIST")
+                 if not name.startswith("kv.") and "|" not in name]
         different = []
         for name in names:
             ours, theirs = (connection.ask("COMMAND", "INFO", name)[0]

@@ -469,8 +469,8 @@ TEST(HyperLogLog, TheShortFormOfRedisIsRead) {
     return log.read({Op::kAsk, {"k"}, 0, static_cast<std::int64_t>(Call::pfcount)});
   };
   EXPECT_EQ(count(sketch), ":4");
-  EXPECT_EQ(count(sketch.substr(0, 29)), "-INVALIDOBJ Corrupted HLL object detected");
-  EXPECT_EQ(count(sketch + '\0'), "-INVALIDOBJ Corrupted HLL object detected");
+  EXPECT_EQ(count(sketch.substr(0, 29)), "-ERR Corrupted HLL object detected");
+  EXPECT_EQ(count(sketch + '\0'), "-ERR Corrupted HLL object detected");
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 #include <array>
 #include <bit>
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -89,6 +90,21 @@ void reply_docs(const CommandSpec& spec, ReplyWriter& reply) {
   }
 }
 
+// For a name such as "config|get". What its row leaves out is that of the command.
+std::optional<CommandSpec> describe_subcommand(ByteView name) {
+  const auto bar = name.find('|');
+  const auto* command = bar == ByteView::npos ? nullptr : find_command(name.substr(0, bar));
+  const auto* row = command != nullptr ? find_subcommand(*command, name.substr(bar + 1)) : nullptr;
+  if (row == nullptr) {
+    return std::nullopt;
+  }
+  auto described = *command;
+  described.name = row->name;
+  described.acl = row->acl;
+  described.arity = row->arity != 0 ? row->arity : command->arity;
+  return described;
+}
+
 void reply_info_list(Args names, ReplyWriter& reply) {
   if (names.empty()) {
     reply.array(command_table().size());
@@ -101,6 +117,8 @@ void reply_info_list(Args names, ReplyWriter& reply) {
   for (const auto name : names) {
     if (const auto* spec = find_command(name)) {
       reply_info(*spec, reply);
+    } else if (const auto subcommand = describe_subcommand(name)) {
+      reply_info(*subcommand, reply);
     } else {
       reply.nil();
     }

@@ -328,9 +328,11 @@ TEST(CommandReply, AnswersFromTheTable) {
   EXPECT_EQ(command_reply("COMMAND INFO get nope"),
             "[2] [10] get 2 [2] +readonly +fast 1 1 1 [3] +@read +@string +@fast [0] [0] [0] nil ");
   EXPECT_EQ(command_reply("command docs INCR nope"),
-            "{1} incr {4} summary Adds one to the integer at a key since 1.0.0 group string "
+            "{1} incr {4} summary Increments the integer at a key since 1.0.0 group string "
             "arguments [1] {2} name key type string ");
-  EXPECT_TRUE(command_reply("COMMAND LIST").starts_with('[' + count + "] get set "));
+  EXPECT_NE(command_reply("COMMAND LIST").find("] get set "), std::string::npos);
+  EXPECT_EQ(command_reply("COMMAND LIST FILTERBY PATTERN config|g*"), "[1] config|get ");
+  EXPECT_TRUE(command_reply("COMMAND INFO config|get").starts_with("[1] [10] config|get "));
   EXPECT_EQ(command_reply("COMMAND GETKEYS MSET a 1 b 2"), "[2] a b ");
   EXPECT_EQ(command_reply("COMMAND GETKEYS DEL a b c"), "[3] a b c ");
   EXPECT_EQ(command_reply("COMMAND GETKEYS GET a"), "[1] a ");

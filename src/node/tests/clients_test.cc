@@ -43,8 +43,8 @@ TEST(ConfigSet, ChangesAllOrNothing) {
   TestClient client(cluster, 1);
   EXPECT_EQ(client.ask("CONFIG SET slowlog-max-len 5 slowlog-log-slower-than -1"), "OK");
   EXPECT_EQ(client.ask("CONFIG SET slowlog-max-len 6 maxclients 100"),
-            "-ERR CONFIG SET can't change 'maxclients': cluster.toml and the server's flags "
-            "configure a node");
+            "-ERR CONFIG SET failed (possibly related to argument 'maxclients') - can't set "
+            "immutable config");
   EXPECT_THAT(client.ask("CONFIG SET slowlog-max-len 6 slowlog-log-slower-than -2"),
               HasSubstr("argument must be between -1 and"));
   EXPECT_THAT(client.ask("CONFIG SET slowlog-max-len x"), HasSubstr("couldn't be parsed"));
