@@ -25,7 +25,11 @@ include(GoogleTest)
 
 add_library(kvorum_flags INTERFACE)
 target_compile_options(kvorum_flags INTERFACE -Wall -Wextra -Wconversion
-                       -Wno-sign-conversion -Wnon-virtual-dtor -Werror)
+                       -Wno-sign-conversion -Wnon-virtual-dtor)
+# Warnings are errors with Debian 12's compilers. New warnings of a later one must not stop a build.
+if("${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^(GNU 12|Clang 14)[.]")
+  target_compile_options(kvorum_flags INTERFACE -Werror)
+endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # GCC takes the names of a scoped enumeration for shadows of global ones.
   target_compile_options(kvorum_flags INTERFACE -Wshadow=local)

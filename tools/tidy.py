@@ -492,6 +492,10 @@ def rule_format(tree):
     if not paths:
         return
     tool = clang_format()
+    if not tool and shutil.which("clang-format"):
+        # Debian 13 has only later versions, which format some lines differently.
+        print("tidy: formatting is not checked, because it needs clang-format 14", file=sys.stderr)
+        return
     if not tool:
         yield ".clang-format", 1, "clang-format 14 is missing: ./dev setup installs it"
         return
@@ -507,7 +511,7 @@ def rule_format(tree):
 def apply_format(tree):
     tool, paths = clang_format(), formatted_files(tree)
     if not tool:
-        sys.exit("tidy: clang-format 14 is missing: ./dev setup installs it")
+        sys.exit("tidy: clang-format 14 is missing: ./dev setup installs it where available")
     if paths:
         subprocess.run([tool, "-i", "--style=file", *paths], cwd=tree.root, check=True)
 

@@ -257,6 +257,7 @@ class Text(TidyTest):
         self.expect({SRC: "std::thread t;  // tidy: allow columns, because\n"}, (SRC, 1, "pure"))
 
 
+@unittest.skipUnless(tidy.clang_format(), "needs clang-format 14")
 class Format(TidyTest):
     def test_a_file_that_clang_format_would_change(self):
         self.expect({SRC: "int  a();\n"}, (SRC, 1, "format"))

@@ -23,13 +23,27 @@ namespace {
 
 constexpr std::int64_t kMaxMs = 86'400'000;
 
+// toml11 changed these interfaces in version 4.
+#if TOML11_VERSION_MAJOR >= 4
+std::size_t line_number(const toml::value& value) { return value.location().first_line_number(); }
+std::size_t line_number(const toml::syntax_error& error) {
+  const auto& errors = error.errors();
+  return errors.empty() || errors.front().locations().empty()
+             ? 1
+             : errors.front().locations().front().first.first_line_number();
+}
+#else
+std::size_t line_number(const toml::value& value) { return value.location().line(); }
+std::size_t line_number(const toml::syntax_error& error) { return error.location().line(); }
+#endif
+
 // One table of the file: hands out its keys, and at the end whatever nobody asked for. Keeps the
 // first error.
 class Section {
  public:
   Section(const toml::value& value, std::string name, const std::string& file_name)
       : table_(value.as_table()),
-        line_(value.location().line()),
+        line_(line_number(value)),
         name_(std::move(name)),
         file_name_(file_name) {}
 
@@ -57,10 +71,10 @@ class Section {
     if (value == nullptr) {
       return;
     }
-    if (!value->is_string() || value->as_string().str.empty()) {
+    if (!value->is_string() || toml::get<std::string>(*value).empty()) {
       return complain(*value, fmt::format("{} must be a text in quotes", key));
     }
-    out = value->as_string().str;
+    out = toml::get<std::string>(*value);
   }
 
   void flag(const char* key, bool& out) {
@@ -84,10 +98,10 @@ class Section {
       return complain(*value, wrong);
     }
     for (const auto& one : value->as_array()) {
-      if (!one.is_string() || one.as_string().str.empty()) {
+      if (!one.is_string() || toml::get<std::string>(one).empty()) {
         return complain(*value, wrong);
       }
-      out.push_back(one.as_string().str);
+      out.push_back(toml::get<std::string>(one));
     }
   }
 
@@ -113,11 +127,11 @@ class Section {
 
   std::size_t line_of(const char* key) const {
     const auto at = table_.find(key);
-    return at == table_.end() ? line_ : at->second.location().line();
+    return at == table_.end() ? line_ : line_number(at->second);
   }
 
   void complain(const toml::value& value, const std::string& text) {
-    complain_at(value.location().line(), text);
+    complain_at(line_number(value), text);
   }
   void complain_at(std::size_t line, const std::string& text) {
     if (!error_) {
@@ -131,13 +145,13 @@ class Section {
     std::string first_key;
     for (const auto& [key, value] : table_) {
       if (!known_.contains(key) &&
-          (first == nullptr || value.location().line() < first->location().line())) {
+          (first == nullptr || line_number(value) < line_number(*first))) {
         first = &value;
         first_key = key;
       }
     }
     if (first != nullptr) {
-      error_ = fmt::format("{}:{}: unknown key '{}' in {}", file_name_, first->location().line(),
+      error_ = fmt::format("{}:{}: unknown key '{}' in {}", file_name_, line_number(*first),
                            first_key, name_);
     }
     return error_;
@@ -172,7 +186,7 @@ bool is_host(const std::string& text) {
 
 MaybeError read_node(const toml::value& value, const std::string& file_name, NodeConfig& node) {
   if (!value.is_table()) {
-    return fmt::format("{}:{}: a node begins with [[node]]", file_name, value.location().line());
+    return fmt::format("{}:{}: a node begins with [[node]]", file_name, line_number(value));
   }
   Section section(value, "[[node]]", file_name);
   std::uint32_t id = 0;
@@ -414,8 +428,8 @@ Result<ClusterConfig> parse_config(const std::string& text, const std::string& f
     if (const auto error = read_top(root, file_name, config)) {
       return fail(ErrorCode::kConfig, "{}", *error);
     }
-  } catch (const toml::exception& error) {
-    const auto line = line_to_blame(text, error.location().line());
+  } catch (const toml::syntax_error& error) {
+    const auto line = line_to_blame(text, line_number(error));
     return fail(ErrorCode::kConfig, "{}:{}: {}", file_name, line,
                 explain(line_at(text, line), error.what()));
   } catch (const std::exception& error) {

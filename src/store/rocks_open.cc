@@ -21,6 +21,8 @@ using rocksdb::Slice;
 constexpr std::size_t kWriteBufferRotates = 4;  // rotate() comes first, unless flushes fall behind
 constexpr int kSlowFiles = 2 * kMergedFiles;    // with so many RocksDB slows writes down
 constexpr std::size_t kCacheBytes = std::size_t{8} << 20;
+// The newest that RocksDB 7.8 reads. With a later default, data could not move to Debian 12.
+constexpr std::uint32_t kTableFormat = 5;
 constexpr double kFilterBits = 10;  // for each row: one look in a hundred is in vain
 constexpr std::array<const char*, kFamilies> kFamilyNames{"default", "log", "meta", "data"};
 constexpr std::size_t kTakenOver = std::size_t{1} << 20;  // bytes of the old log family in a write
@@ -29,6 +31,8 @@ constexpr std::size_t kTakenOver = std::size_t{1} << 20;  // bytes of the old lo
 std::shared_ptr<rocksdb::TableFactory> tables(const std::shared_ptr<rocksdb::Cache>& cache,
                                               bool of_rows) {
   rocksdb::BlockBasedTableOptions table;
+  table.format_version = kTableFormat;
+  table.checksum = rocksdb::kXXH3;
   table.block_cache = cache;
   table.cache_index_and_filter_blocks = true;
   if (of_rows) {
@@ -69,6 +73,8 @@ rocksdb::Options database_options(const RocksOptions& options, rocksdb::Env* env
   db.max_write_buffer_number = 4;
   // On a full disk merges wait, and votes are written nevertheless.
   db.level0_stop_writes_trigger = std::numeric_limits<int>::max();
+  // merge_bytes() expects level 0 to be compacted into level 1, the default before RocksDB 8.4.
+  db.level_compaction_dynamic_level_bytes = false;
   db.table_factory = tables(rocksdb::NewLRUCache(kCacheBytes), false);
   return db;
 }

@@ -22,7 +22,7 @@ constexpr int kMergedWhenScarce = 2;
 // moment, they stay until the next flush or merge, which a full disk may never have.
 void delete_obsolete_tables(rocksdb::DB& db) {
   if (db.DisableFileDeletions().ok()) {
-    db.EnableFileDeletions(false).PermitUncheckedError();  // scans the directory
+    db.EnableFileDeletions().PermitUncheckedError();  // scans the directory
   }
 }
 

@@ -8,9 +8,13 @@
 #include <rocksdb/file_system.h>
 #include <rocksdb/sst_file_manager.h>
 #include <rocksdb/wal_filter.h>
+#if __has_include(<rocksdb/advanced_cache.h>)  // defines Cache from RocksDB 8 on
+#include <rocksdb/advanced_cache.h>
+#endif
 
 #include <algorithm>
 #include <atomic>
+#include <chrono>
 #include <map>
 #include <memory>
 #include <mutex>
