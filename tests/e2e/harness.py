@@ -2,6 +2,7 @@
 
 import contextlib
 import fcntl
+import functools
 import os
 import re
 import shutil
@@ -139,6 +140,16 @@ def thread_cpu_seconds(pid: int) -> tuple[float, list[float]]:
             if read(thread, "comm").startswith("kvorum-io-"):
                 io.append(seconds(thread))
     return seconds(pid), io
+
+
+def needs_redis_7_0(test):
+    """Skips a comparison with redis-server if that is a later version, which replies otherwise."""
+    @functools.wraps(test)
+    def guarded(self):
+        if " v=7.0." not in subprocess.check_output(["redis-server", "--version"], text=True):
+            self.skipTest("compares replies with those of Redis 7.0")
+        test(self)
+    return guarded
 
 
 def node_clients():

@@ -13,7 +13,7 @@ import unittest
 import redis_commands as commands
 import redis_scripts as scripts
 import redis_streams as streams
-from harness import ClusterTest, Connection, encode, free_base_port, wait_for
+from harness import ClusterTest, Connection, encode, free_base_port, needs_redis_7_0, wait_for
 
 COUNT = int(os.environ.get("KVORUM_COMMANDS", "4000"))
 SEED = int(os.environ.get("KVORUM_SEED", "1"))
@@ -58,6 +58,7 @@ class BesideRedis(ClusterTest):
 
 
 class SameAsRedis(BesideRedis):
+    @needs_redis_7_0
     def test_random_commands(self):
         for protocol in ("2", "3"):
             for groups in (["string", "hash", "generic"], ["set", "generic"], ["list", "generic"],
@@ -82,6 +83,7 @@ class SameAsRedis(BesideRedis):
         digests = {self.cluster.ask(node, "KV.DIGEST") for node in (1, 2, 3)}
         self.assertEqual(len(digests), 1)
 
+    @needs_redis_7_0
     def test_streams(self):
         """Directly, in transactions and in scripts. More is compared with Redis 7.2 than 7.0."""
         rng = random.Random(SEED)
@@ -108,6 +110,7 @@ class SameAsRedis(BesideRedis):
         digests = {self.cluster.ask(node, "KV.DIGEST") for node in (1, 2, 3)}
         self.assertEqual(len(digests), 1)
 
+    @needs_redis_7_0
     def test_scripts(self):
         """A reply like Redis' own, to every script of the list, in both protocols."""
         with Typed(self.cluster.port(2)) as ours, Typed(self.redis_port) as theirs:

@@ -10,7 +10,8 @@ import subprocess
 import tempfile
 import unittest
 
-from harness import BINARY, Cluster, Connection, RespError, encode, free_base_port, wait_for
+from harness import (BINARY, Cluster, Connection, RespError, encode, free_base_port,
+                     needs_redis_7_0, wait_for)
 
 LIBRARY = "#!lua name={0}\nredis.register_function('{1}', function() return '{0}' end)"
 
@@ -162,6 +163,7 @@ class Tools(unittest.TestCase):
         self.client.ask("CLIENT", "UNPAUSE")
         self.assertEqual(self.client.ask("LPOP", "jobs"), "job")
 
+    @needs_redis_7_0
     def test_client_info_has_the_fields_of_redis(self):
         self.client.ask("CLIENT", "SETINFO", "lib-name", "mine")
         ours = client_fields(self.client.ask("CLIENT", "INFO"))
@@ -211,6 +213,7 @@ class Tools(unittest.TestCase):
         self.assertEqual(wait_for(lambda: self.cluster.ask(3, "FCALL", "g", 0), "node 3"), "two")
         self.assertEqual(self.client.ask("FUNCTION", "STATS"), stats)
 
+    @needs_redis_7_0
     def test_acl_rules_may_name_every_command_of_redis(self):
         self.addCleanup(self.cluster.ask, 1, "ACL", "DELUSER", "u")
         with redis_server() as redis:

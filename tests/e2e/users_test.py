@@ -13,8 +13,8 @@ import unittest
 from unittest import mock
 
 import redis_commands as commands
-from harness import (BINARY, Cluster, ClusterTest, Connection, RespError, free_base_port, run,
-                     wait_for)
+from harness import (BINARY, Cluster, ClusterTest, Connection, RespError, free_base_port,
+                     needs_redis_7_0, run, wait_for)
 
 import redis  # where the harness told Python to look, too
 
@@ -59,6 +59,7 @@ class SameAsRedis(ClusterTest):
     def both(self, *args):
         return said(self.ours, *args), said(self.theirs, *args)
 
+    @needs_redis_7_0
     def test_categories(self):
         names = [name for name in self.ours.ask("COMMAND", "LIST")
                  if not name.startswith("kv.") and "|" not in name]
@@ -72,6 +73,7 @@ class SameAsRedis(ClusterTest):
         self.assertGreater(len(names), 100)
         self.assertEqual(*self.both("ACL", "CAT"))
 
+    @needs_redis_7_0
     def test_rights(self):
         rng = random.Random(1)
         rules = [("~*", "+@all"), ("%R~*", "+@all"), ("%W~*", "+@all"), ("+@all",),
