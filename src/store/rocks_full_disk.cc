@@ -54,16 +54,16 @@ class FullDiskFile final : public rocksdb::FSWritableFileOwnerWrapper {
       return system_.stop_merge();
     }
     auto status = target()->PositionedAppend(data, offset, options, context);
-    if (use_ == Use::kNotes && status.IsNoSpace()) {
+    if (use_ == Use::kNotes && system_.lacks_space(status)) {
       return IOStatus::OK();  // these are lost: the next ones stand in their place
     }
-    while (status.IsNoSpace() && !may_stop && system_.find_room(use_)) {
+    while (system_.lacks_space(status) && !may_stop && system_.find_room(use_)) {
       status = target()->PositionedAppend(data, offset, options, context);
     }
     if (status.ok()) {
       size_ = offset + data.size();
     }
-    return status.IsNoSpace() && may_stop ? system_.stop_merge() : status;
+    return system_.lacks_space(status) && may_stop ? system_.stop_merge() : status;
   }
   IOStatus Truncate(std::uint64_t size, const IOOptions& options,
                     IODebugContext* context) override {
@@ -79,7 +79,10 @@ class FullDiskFile final : public rocksdb::FSWritableFileOwnerWrapper {
 
 FullDiskFileSystem::FullDiskFileSystem(const std::shared_ptr<rocksdb::FileSystem>& system,
                                        std::string folder, std::uint64_t reserve_bytes)
-    : FileSystemWrapper(system), folder_(std::move(folder)), reserve_bytes_(reserve_bytes) {}
+    : FileSystemWrapper(system),
+      folder_(std::move(folder)),
+      reserve_bytes_(reserve_bytes),
+      quota_(folder_) {}
 
 IOStatus FullDiskFileSystem::NewWritableFile(const std::string& name,
                                              const rocksdb::FileOptions& options,
@@ -87,7 +90,7 @@ IOStatus FullDiskFileSystem::NewWritableFile(const std::string& name,
                                              IODebugContext* context) {
   const auto use = use_of(name);
   auto status = target()->NewWritableFile(name, options, file, context);
-  while (status.IsNoSpace() && use != Use::kNotes && find_room(use)) {
+  while (lacks_space(status) && use != Use::kNotes && find_room(use)) {
     status = target()->NewWritableFile(name, options, file, context);
   }
   if (status.ok()) {
@@ -116,8 +119,9 @@ IOStatus FullDiskFileSystem::GetFreeSpace(const std::string& path, const IOOptio
   struct statvfs figures = {};
   const auto found =
       ::statvfs(path.c_str(), &figures) == 0 ? free_bytes(figures, ::geteuid() == 0) : std::nullopt;
-  *bytes = found.value_or(0);
-  return found ? IOStatus::OK() : IOStatus::NotSupported("free space is not known");
+  const auto quota = quota_.left(*target());
+  *bytes = std::min(found.value_or(UINT64_MAX), quota.value_or(UINT64_MAX));
+  return found || quota ? IOStatus::OK() : IOStatus::NotSupported("free space is not known");
 }
 
 void FullDiskFileSystem::begin_merge(const std::string& name) {
@@ -201,7 +205,7 @@ bool FullDiskFileSystem::resize_held(std::uint64_t to) {
   }
   if (to > from) {
     status = file->Allocate(from, to - from, {}, nullptr);
-    if (!status.ok() && !status.IsNoSpace()) {  // this file system can't; zeros take room, too
+    if (!status.ok() && !lacks_space(status)) {  // this file system can't; zeros take room, too
       status = file->PositionedAppend(std::string(to - from, '\0'), from, {}, nullptr);
     }
   }

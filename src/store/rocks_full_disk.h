@@ -16,6 +16,8 @@
 #include <set>
 #include <string>
 
+#include "store/rocks_quota.h"
+
 namespace kvorum::store {
 
 // That this process may fill. Empty if the file system does not say: some report no blocks at all.
@@ -61,6 +63,7 @@ class FullDiskFileSystem final : public rocksdb::FileSystemWrapper {
   enum class Use { kMerge, kTable, kNotes, kOther };
 
   Use use_of(const std::string& name);
+  bool lacks_space(const IOStatus& status) { return status.IsNoSpace() || quota_.explains(status); }
   bool merge_fits(std::uint64_t bytes);
   IOStatus stop_merge();
   bool find_room(Use use);  // false: the write fails
@@ -70,6 +73,7 @@ class FullDiskFileSystem final : public rocksdb::FileSystemWrapper {
 
   const std::string folder_;
   const std::uint64_t reserve_bytes_;
+  DiskQuota quota_;
   std::atomic<std::uint64_t> held_ = 0;
   std::atomic<bool> merge_stopped_ = false;
   std::mutex mutex_;

@@ -17,6 +17,8 @@ constexpr std::uint64_t kMorePart = 8;
 // Tables that flushes made, before they are merged, once space gets scarce: garbage then goes
 // before it takes all, and the next merge has less to read.
 constexpr int kMergedWhenScarce = 2;
+// Other programs change the free space, too.
+constexpr std::chrono::milliseconds kSpaceLifetime(500);
 
 // RocksDB deletes the inputs of a merge when it ends. If another thread refers to them at that
 // moment, they stay until the next flush or merge, which a full disk may never have.
@@ -42,6 +44,7 @@ void RocksStore::look_at_space() {
   if (!file_system_->GetFreeSpace(options_.path, {}, &room_, nullptr).ok()) {
     room_ = kEndlessBytes;  // a file system that can't tell: writes find out
   }
+  looked_at_ = std::chrono::steady_clock::now();
   writes_since_room_ = 0;
   since_room_ = 0;
   const auto merge = merge_bytes();
@@ -109,7 +112,7 @@ Space RocksStore::space() {
   const auto needed = [this] {
     return needed_room_ + (low_ ? needed_room_ / kMorePart : 0) + since_room_;
   };
-  if (room_ < needed()) {
+  if (room_ < needed() || std::chrono::steady_clock::now() - looked_at_ >= kSpaceLifetime) {
     look_at_space();
   }
   const bool was_low = std::exchange(low_, room_ < needed());

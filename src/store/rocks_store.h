@@ -249,10 +249,11 @@ class RocksStore final : public Store {
   std::size_t since_room_ = 0;
   int writes_since_room_ = kRoomWrites;  // so the first write looks
   std::uint64_t room_ = 0;               // free when it last looked
-  std::uint64_t needed_room_ = 0;        // below that, space is low
-  int merged_files_ = 0;                 // that RocksDB was told to merge
-  bool low_ = false;                     // as space() last said
-  bool removed_ = false;                 // rows, since the last rotation
+  std::chrono::steady_clock::time_point looked_at_;
+  std::uint64_t needed_room_ = 0;  // below that, space is low
+  int merged_files_ = 0;           // that RocksDB was told to merge
+  bool low_ = false;               // as space() last said
+  bool removed_ = false;           // rows, since the last rotation
   // Merges may begin that don't fit if all that they read stays: some of it may be gone.
   bool merges_may_shrink_ = false;
   std::size_t quiet_since_ = 0;  // written since the last rotation when it last was low

@@ -24,7 +24,11 @@ bool is_data_directory(const std::string& path) {
 Result<std::unique_ptr<store::Store>> open_data_directory(const std::string& path,
                                                           const ClusterConfig& config) {
   std::error_code error;
-  std::filesystem::create_directories(path, error);
+  if (std::filesystem::create_directories(path, error)) {
+    std::error_code unsupported;  // by some file systems
+    std::filesystem::permissions(path, std::filesystem::perms::others_all,
+                                 std::filesystem::perm_options::remove, unsupported);
+  }
   if (error) {
     return fail(ErrorCode::kIo, "{}: {}", path, error.message());
   }

@@ -45,6 +45,8 @@ std::uint64_t allowed_memory(const std::string& root) {
   auto bound = UINT64_MAX;
   for (const auto& [path, is_v2] : cgroup_directories("memory", root)) {
     bound = std::min(bound, read_bound(path + (is_v2 ? "/memory.max" : "/memory.limit_in_bytes")));
+    // Above memory.high, the kernel throttles the process so much that it misses heartbeats.
+    bound = std::min(bound, read_bound(path + "/memory.high"));
   }
   return machine == 0 && bound == UINT64_MAX ? 0 : std::min(machine == 0 ? bound : machine, bound);
 }

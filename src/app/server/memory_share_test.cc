@@ -39,6 +39,16 @@ TEST_F(AllowedMemory, IsWhatTheNarrowestGroupAroundItMayTake) {
   EXPECT_EQ(allowed(), 250u);
 }
 
+TEST_F(AllowedMemory, StaysBelowTheThrottlingLimit) {
+  put("/proc/meminfo", "MemTotal:        4194304 kB\n");
+  put("/proc/self/cgroup", "0::/kvorum.service\n");
+  put("/sys/fs/cgroup/kvorum.service/memory.max", "524288000\n");
+  put("/sys/fs/cgroup/kvorum.service/memory.high", "max\n");
+  EXPECT_EQ(allowed(), 500u);
+  put("/sys/fs/cgroup/kvorum.service/memory.high", "262144000\n");
+  EXPECT_EQ(allowed(), 250u);
+}
+
 TEST_F(AllowedMemory, InAContainerIsThatOfTheOutermostGroupItSees) {
   put("/proc/meminfo", "MemTotal:        4194304 kB\n");
   put("/proc/self/cgroup", "5:memory:/docker/0123\n0::/\n");

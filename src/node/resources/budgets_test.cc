@@ -1,6 +1,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "model/calls.h"
 #include "node/resources/disk_budget.h"
 #include "node/resources/memory_budget.h"
 #include "node/test_runtime.h"
@@ -19,6 +20,16 @@ TEST_F(DiskBudgetTest, LowDiskAcceptsOnlyWritesThatFreeSpace) {
   EXPECT_TRUE(disk.accepts({.op = Op::kDel, .args = {"k"}}));
   disk.on_space({});
   EXPECT_TRUE(disk.accepts(set));
+}
+
+TEST_F(DiskBudgetTest, LowDiskAcceptsRemovalsFromCollections) {
+  const auto accepts = [this](Call call, ByteView first = "k") {
+    return disk.accepts({.op = Op::kCall, .number = static_cast<int>(call), .args = {first}});
+  };
+  EXPECT_TRUE(accepts(Call::lpop) && accepts(Call::hdel) && accepts(Call::xtrim));
+  EXPECT_TRUE(accepts(Call::xgroup, "destroy"));
+  EXPECT_FALSE(accepts(Call::xgroup, "create"));
+  EXPECT_FALSE(accepts(Call::lpush) || accepts(Call::lmove) || accepts(Call::eval));
 }
 
 TEST_F(DiskBudgetTest, ReservationsUseUpRemainingSpace) {

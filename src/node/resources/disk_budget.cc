@@ -1,7 +1,9 @@
 #include "node/resources/disk_budget.h"
 
+#include "base/ascii.h"
 #include "base/check.h"
 #include "base/codec.h"
+#include "model/calls.h"
 #include "model/transaction.h"
 #include "node/disk.h"
 #include "node/options.h"
@@ -10,8 +12,46 @@ namespace kvorum::node {
 namespace {
 
 constexpr Duration kDiskRetry = 200ms;
+constexpr Duration kIdleDiskCheck = 1s;
+
+bool removes_elements(const Command& command) {
+  switch (static_cast<Call>(command.number)) {
+    case Call::hdel:
+    case Call::lpop:
+    case Call::rpop:
+    case Call::lmpop:
+    case Call::lrem:
+    case Call::ltrim:
+    case Call::srem:
+    case Call::spop:
+    case Call::zrem:
+    case Call::zpopmin:
+    case Call::zpopmax:
+    case Call::zmpop:
+    case Call::zremrangebyrank:
+    case Call::zremrangebyscore:
+    case Call::zremrangebylex:
+    case Call::xack:
+    case Call::xdel:
+    case Call::xtrim:
+    case Call::blpop:
+    case Call::brpop:
+    case Call::blmpop:
+    case Call::bzpopmin:
+    case Call::bzpopmax:
+    case Call::bzmpop:
+      return true;
+    case Call::xgroup:
+      return same_word(command.args[0], "DESTROY") || same_word(command.args[0], "DELCONSUMER");
+    default:
+      return false;
+  }
+}
+
 bool frees_space(const Command& command) {
   switch (command.op) {
+    case Op::kCall:
+      return removes_elements(command);
     case Op::kDel:
     case Op::kGetDel:
     case Op::kFlush:
@@ -85,6 +125,11 @@ void DiskBudget::drain(Output& out) {
   if (runtime_.now().mono >= retry_at_) {
     out.disk.push_back(RetryJob{});
     retry_at_ = Instant::max();  // until the disk has answered
+  }
+  // Other programs can fill a real process's disk. The disk answers only if space became low.
+  if (!known_.low && runtime_.options().process && runtime_.now().mono >= check_at_) {
+    out.disk.push_back(RetryJob{});
+    check_at_ = runtime_.now().mono + kIdleDiskCheck;
   }
 }
 

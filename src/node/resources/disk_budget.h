@@ -26,7 +26,7 @@ class DiskBudget {
   bool reserve(const raft::Message& message);
   bool reserve(const dynamo::Message& message);
 
-  // Has the disk checked again from time to time while space is low.
+  // Has the disk checked from time to time, and more often while space is low.
   void drain(Output& out);
   Instant wake_at() const { return retry_at_; }
 
@@ -34,6 +34,7 @@ class DiskBudget {
   Runtime& runtime_;
   store::Space known_;
   Instant retry_at_ = Instant::max();
+  Instant check_at_{};  // while space is not low; other timers wake the node often enough
 };
 
 }  // namespace kvorum::node
