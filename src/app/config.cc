@@ -144,8 +144,7 @@ class Section {
     const toml::value* first = nullptr;
     std::string first_key;
     for (const auto& [key, value] : table_) {
-      if (!known_.contains(key) &&
-          (first == nullptr || line_number(value) < line_number(*first))) {
+      if (!known_.contains(key) && (first == nullptr || line_number(value) < line_number(*first))) {
         first = &value;
         first_key = key;
       }

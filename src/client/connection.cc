@@ -5,7 +5,6 @@
 
 #include <array>
 #include <boost/asio/buffer.hpp>
-#include <boost/asio/connect.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/ssl.hpp>
@@ -106,9 +105,16 @@ Result<Connection> Connection::open(const Endpoint& endpoint, const std::optiona
   if (error) {
     return state->broken(true, error, "connecting to");
   }
-  asio::async_connect(state->socket, found,
-                      [&error](const error_code& result, const tcp::endpoint&) { error = result; });
-  const bool in_time = state->run(timeout);
+  bool in_time = true;
+  for (const auto& entry : found) {  // each gets a share of the time, in case one drops packets
+    state->socket.close(error);
+    state->socket.async_connect(entry.endpoint(),
+                                [&error](const error_code& result) { error = result; });
+    in_time = state->run(timeout / static_cast<Duration::rep>(found.size()));
+    if (in_time && !error) {
+      break;
+    }
+  }
   if (!in_time || error) {
     return state->broken(in_time, error, "connecting to");
   }
@@ -128,6 +134,9 @@ Result<void> Connection::secure(const Trust& trust, Duration timeout) {
     context.set_default_verify_paths(error);
   } else {
     context.load_verify_file(trust.authority, error);
+    // The file may hold an intermediate CA.
+    X509_STORE_set_flags(SSL_CTX_get_cert_store(context.native_handle()),
+                         X509_V_FLAG_PARTIAL_CHAIN);
   }
   if (error) {
     return fail(ErrorCode::kIo, "{}: {}: {}", trust.authority_setting, trust.authority,

@@ -62,6 +62,8 @@ constexpr Source kInfo[] = {
      "Whether other machines can use the peer port without authentication", MetricType::Gauge},
     {"failed_logins", "kvorum_failed_logins_total", "Logins with a wrong user name or password",
      MetricType::Counter},
+    {"tls_certificate_expiry", "kvorum_tls_certificate_expiry_timestamp_seconds",
+     "When the TLS certificate or its CA expires, in Unix time", MetricType::Gauge},
     {"disk_free", "kvorum_disk_free_bytes", "Free space on the disk with the data",
      MetricType::Gauge},
     {"disk_reserve", "kvorum_disk_reserve_bytes", "Free space below which writes are refused",

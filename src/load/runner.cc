@@ -25,6 +25,7 @@ namespace {
 namespace asio = boost::asio;
 using boost::system::error_code;
 
+constexpr Duration kAddressTimeout = 2s;
 constexpr int kGraceShare = 10;  // of the duration, for what an open loop has not sent by its end
 
 double seconds_of(Duration duration) { return std::chrono::duration<double>(duration).count(); }
@@ -48,7 +49,12 @@ Result<std::vector<Target>> resolve(const std::vector<client::Endpoint>& names) 
     if (error || found.empty()) {
       return fail(ErrorCode::kConfig, "{}: {}", client::to_string(name), error.message());
     }
-    targets.push_back({name, found.begin()->endpoint()});
+    // Of several addresses, the first that accepts a connection.
+    const auto reached = std::find_if(found.begin(), found.end(), [&](const auto& entry) {
+      const client::Endpoint numeric{entry.endpoint().address().to_string(), name.port};
+      return found.size() == 1 || client::Connection::open(numeric, std::nullopt, kAddressTimeout);
+    });
+    targets.push_back({name, (reached == found.end() ? found.begin() : reached)->endpoint()});
   }
   return targets;
 }

@@ -3,6 +3,7 @@ kvorum_library(net
   SOURCES client_port.cc client_session.cc disk_thread.cc fault_caller.cc io_channel.cc
           io_thread.cc link_faults.cc listener.cc peer_link.cc peer_port.cc peer_secret.cc poller.cc
           prober.cc server.cc socket.cc socket_transport.cc tls.cc
+          certificate_check.cc dialer.cc tls_loader.cc
   DEPS base model store wire node front
   LIBS spdlog::spdlog fmt OpenSSL::SSL Threads::Threads
   TESTS client_test.cc fault_test.cc front_test.cc io_thread_test.cc peer_link_test.cc

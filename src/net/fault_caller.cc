@@ -2,10 +2,12 @@
 
 #include <array>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "net/channel.h"
+#include "net/dialer.h"
 #include "wire/peer.h"
 
 namespace kvorum::net {
@@ -13,7 +15,7 @@ namespace {
 
 using Kind = node::FaultAnswer::Kind;
 
-// One command on its connection: connects, sends, waits for the answer, all within one time-out.
+// One command on its connection: connects, sends, and waits for the answer.
 class Call : public std::enable_shared_from_this<Call> {
  public:
   Call(Loop& loop, std::shared_ptr<const Tls> tls, std::uint64_t id, Bytes frame,
@@ -23,42 +25,29 @@ class Call : public std::enable_shared_from_this<Call> {
         frame_(std::move(frame)),
         done_(std::move(done)),
         channel_(Socket(loop.io())),
-        resolver_(loop.io()),
         timer_(loop.io()) {}
 
-  void start(const Address& to, Duration patience) {
-    timer_.expires_after(patience);
+  void start(Loop& loop, const Address& to, Duration timeout) {
+    dialer_.emplace(loop, timeout)
+        .dial(to.host, to.port,
+              [self = shared_from_this(), timeout](const ErrorOf& failed, Socket socket) {
+                if (failed) {
+                  const bool nobody = failed == asio::error::connection_refused;
+                  return self->finish(nobody ? Kind::kAbsent : Kind::kUnreached, failed.message());
+                }
+                self->channel_.reset(std::move(socket));
+                self->prove(timeout);
+              });
+  }
+
+ private:
+  void prove(Duration timeout) {
+    timer_.expires_after(timeout);
     timer_.async_wait([self = shared_from_this()](const ErrorOf& cancelled) {
       if (!cancelled) {
         self->finish(self->sent_ ? Kind::kUnknown : Kind::kUnreached, "no answer in time");
       }
     });
-    resolver_.async_resolve(to.host, std::to_string(to.port),
-                            [self = shared_from_this()](const ErrorOf& failed,
-                                                        const Tcp::resolver::results_type& found) {
-                              failed ? self->finish(Kind::kUnreached, failed.message())
-                                     : self->connect(found.begin()->endpoint());
-                            });
-  }
-
- private:
-  void connect(const Tcp::endpoint& endpoint) {
-    if (!done_) {
-      return;
-    }
-    channel_.socket().async_connect(endpoint, [self = shared_from_this()](const ErrorOf& failed) {
-      if (failed) {
-        const bool nobody = failed == asio::error::connection_refused;
-        return self->finish(nobody ? Kind::kAbsent : Kind::kUnreached, failed.message());
-      }
-      self->prove();
-    });
-  }
-
-  void prove() {
-    if (!done_) {
-      return;
-    }
     auto& socket = channel_.socket();
     set_peer_options(socket);
     channel_.greet(tls_ == nullptr ? nullptr : tls_->to_peer(socket.native_handle()),
@@ -107,7 +96,6 @@ class Call : public std::enable_shared_from_this<Call> {
       return;
     }
     timer_.cancel();
-    resolver_.cancel();
     channel_.close();
     done({id_, kind, std::move(why)});
   }
@@ -117,7 +105,7 @@ class Call : public std::enable_shared_from_this<Call> {
   Bytes frame_;
   FaultCaller::Done done_;  // null: answered
   Channel channel_;
-  Resolver resolver_;
+  std::optional<Dialer> dialer_;
   Timer timer_;
   bool sent_ = false;
   wire::FrameParser parser_{wire::kMaxHelloBytes};
@@ -143,7 +131,7 @@ void FaultCaller::call(const node::FaultCall& call, const Address& to, Done done
     done(answer);
   };
   std::make_shared<Call>(loop_, tls_, call.id, std::move(bytes), std::move(counted))
-      ->start(to, options_.handshake_timeout);
+      ->start(loop_, to, options_.handshake_timeout);
 }
 
 }  // namespace kvorum::net

@@ -34,16 +34,22 @@ Result<void> Listener::open(const Address& address) {
   if (failed) {
     return cannot(failed);
   }
-  const auto endpoint = found.begin()->endpoint();
-  acceptor_.open(endpoint.protocol(), failed);
-  if (!failed) {
-    acceptor_.set_option(asio::socket_base::reuse_address(true), failed);
-  }
-  if (!failed) {
-    acceptor_.bind(endpoint, failed);
-  }
-  if (!failed) {
-    acceptor_.listen(kBacklog, failed);
+  for (const auto& entry : found) {  // the first address of the name that this machine has
+    ErrorOf ignored;
+    acceptor_.close(ignored);
+    acceptor_.open(entry.endpoint().protocol(), failed);
+    if (!failed) {
+      acceptor_.set_option(asio::socket_base::reuse_address(true), failed);
+    }
+    if (!failed) {
+      acceptor_.bind(entry.endpoint(), failed);
+    }
+    if (!failed) {
+      acceptor_.listen(kBacklog, failed);
+    }
+    if (!failed || failed == asio::error::address_in_use) {
+      break;
+    }
   }
   if (failed) {
     return cannot(failed);

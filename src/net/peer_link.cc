@@ -32,7 +32,7 @@ PeerLink::PeerLink(Loop& loop, const ServerOptions& options, const Peer& peer)
       peer_(peer),
       addresses_{peer.address},
       channel_(Socket(loop.io())),
-      resolver_(loop.io()),
+      dialer_(loop, options.handshake_timeout),
       timer_(loop.io()),
       faults_(loop, options.peer_queue_bytes),
       backoff_(options.min_redial),
@@ -93,37 +93,26 @@ void PeerLink::dial() {
   }
   peer_.address = addresses_[next_address_];
   state_ = State::kDialling;
-  const auto attempt = ++attempt_;
+  ++attempt_;
+  timer_.cancel();
+  channel_.close();
+  dialer_.dial(peer_.address.host, peer_.address.port,
+               [this](const ErrorOf& failed, Socket socket) {
+                 if (failed) {
+                   return fall(failed.message());
+                 }
+                 channel_.reset(std::move(socket));
+                 prove();
+               });
+}
+
+void PeerLink::prove() {
   timer_.expires_after(options_.handshake_timeout);
-  timer_.async_wait([this, attempt](const ErrorOf& cancelled) {
+  timer_.async_wait([this, attempt = attempt_](const ErrorOf& cancelled) {
     if (!cancelled && attempt == attempt_ && state_ != State::kUp) {
       fall("no answer in time");
     }
   });
-  ErrorOf is_name;
-  const auto literal = asio::ip::make_address(peer_.address.host, is_name);
-  if (!is_name) {
-    return connect({literal, peer_.address.port});
-  }
-  resolver_.async_resolve(
-      peer_.address.host, std::to_string(peer_.address.port),
-      [this, attempt](const ErrorOf& failed, const Tcp::resolver::results_type& found) {
-        if (attempt == attempt_) {
-          failed ? fall(failed.message()) : connect(found.begin()->endpoint());
-        }
-      });
-}
-
-void PeerLink::connect(const Tcp::endpoint& endpoint) {
-  channel_.reset(Socket(loop_.io()));
-  channel_.socket().async_connect(endpoint, [this, attempt = attempt_](const ErrorOf& failed) {
-    if (attempt == attempt_) {
-      failed ? fall(failed.message()) : prove();
-    }
-  });
-}
-
-void PeerLink::prove() {
   set_peer_options(channel_.socket());
   const bool secure = tls_ != nullptr && !plain_next_;
   plain_next_ = secure && !options_.tls.required;
@@ -200,8 +189,11 @@ void PeerLink::fall(const std::string& why) {
   ++attempt_;
   state_ = State::kWaiting;
   writing_ = false;
+  if (!was_up && channel_.is_open() && !plain_next_) {
+    dialer_.rotate_addresses();
+  }
   channel_.close();
-  resolver_.cancel();
+  dialer_.cancel();
   out_.clear();
   faults_.out().clear();
   next_address_ = was_up ? 0 : (next_address_ + 1) % addresses_.size();

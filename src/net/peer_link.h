@@ -15,6 +15,7 @@
 #include "base/prng.h"
 #include "model/forward.h"
 #include "net/channel.h"
+#include "net/dialer.h"
 #include "net/link_faults.h"
 #include "net/log_limit.h"
 #include "net/loop.h"
@@ -74,7 +75,6 @@ class PeerLink {
   static constexpr std::size_t kReadBytes = 1024;
 
   void dial();
-  void connect(const Tcp::endpoint& endpoint);
   void prove();
   void greet();
   void read();
@@ -102,7 +102,7 @@ class PeerLink {
   State state_ = State::kWaiting;
   std::uint64_t attempt_ = 0;  // handlers of an older one do nothing
   Channel channel_;
-  Resolver resolver_;
+  Dialer dialer_;
   Timer timer_;  // until the next attempt, or the end of this one's patience
   wire::FrameParser parser_{wire::kMaxHelloBytes};
   PeerQueue out_;

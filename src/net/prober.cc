@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "net/channel.h"
+#include "net/dialer.h"
 #include "net/socket.h"
 
 namespace kvorum::net {
@@ -11,33 +12,28 @@ namespace {
 
 class Probing : public std::enable_shared_from_this<Probing> {
  public:
-  Probing(Loop& loop, const Tls* tls, std::function<void(const std::string&)> done)
+  Probing(Loop& loop, const Tls* tls, Duration timeout,
+          std::function<void(const std::string&)> done)
       : tls_(tls),
+        timeout_(timeout),
         done_(std::move(done)),
         channel_(Socket(loop.io())),
-        resolver_(loop.io()),
+        dialer_(loop, timeout),
         timer_(loop.io()) {}
 
-  void start(const Address& target, Duration timeout) {
-    const auto self = shared_from_this();
-    timer_.expires_after(timeout);
-    timer_.async_wait([self](const ErrorOf&) { self->finish("no answer in time"); });
-    resolver_.async_resolve(
-        target.host, std::to_string(target.port),
-        [self](const ErrorOf& failed, const Tcp::resolver::results_type& found) {
-          failed || !self->done_ ? self->finish(failed.message())
-                                 : self->connect(found.begin()->endpoint());
-        });
+  void start(const Address& target) {
+    dialer_.dial(target.host, target.port,
+                 [self = shared_from_this()](const ErrorOf& failed, Socket socket) {
+                   failed ? self->finish(failed.message()) : self->greet(std::move(socket));
+                 });
   }
 
  private:
-  void connect(const Tcp::endpoint& endpoint) {
-    channel_.socket().async_connect(endpoint, [self = shared_from_this()](const ErrorOf& failed) {
-      failed || !self->done_ ? self->finish(failed.message()) : self->greet();
-    });
-  }
-
-  void greet() {
+  void greet(Socket socket) {
+    channel_.reset(std::move(socket));
+    timer_.expires_after(timeout_);
+    timer_.async_wait(
+        [self = shared_from_this()](const ErrorOf&) { self->finish("no answer in time"); });
     set_peer_options(channel_.socket());
     channel_.greet(tls_ == nullptr ? nullptr : tls_->to_peer(channel_.socket().native_handle()),
                    [self = shared_from_this()](const ErrorOf& failed) {
@@ -48,16 +44,16 @@ class Probing : public std::enable_shared_from_this<Probing> {
   void finish(const std::string& failure) {
     if (const auto done = std::exchange(done_, nullptr)) {
       timer_.cancel();
-      resolver_.cancel();
       channel_.close();
       done(failure);
     }
   }
 
   const Tls* tls_;
+  Duration timeout_;
   std::function<void(const std::string&)> done_;  // null: answered
   Channel channel_;
-  Resolver resolver_;
+  Dialer dialer_;
   Timer timer_;
 };
 
@@ -65,7 +61,7 @@ class Probing : public std::enable_shared_from_this<Probing> {
 
 void probe(Loop& loop, const Address& target, const Tls* tls, Duration timeout,
            std::function<void(const std::string& failure)> done) {
-  std::make_shared<Probing>(loop, tls, std::move(done))->start(target, timeout);
+  std::make_shared<Probing>(loop, tls, timeout, std::move(done))->start(target);
 }
 
 std::string probe_now(const Address& target, const Tls* tls, Duration timeout) {

@@ -15,6 +15,7 @@
 #include "net/peer_link.h"
 #include "net/peer_port.h"
 #include "net/prober.h"
+#include "net/tls_loader.h"
 #include "wire/resp_writer.h"
 
 namespace kvorum::net {
@@ -55,7 +56,6 @@ class Server::Impl {
   explicit Impl(ServerOptions options);
 
   Result<void> open();
-  Result<void> load_tls();
   int run(node::Node& node, node::Disk& disk);
   void stop() {
     asio::post(loop_.io(), [this] { begin_shutdown(); });
@@ -66,9 +66,11 @@ class Server::Impl {
   void pause(bool on);
   node::ClientFigures& figures() { return figures_; }
   const PeerPort& peers() const { return peers_; }
+  const TlsLoader& tls() const { return tls_; }
   PeerLink* link(NodeId node);
 
  private:
+  void use_tls();
   void turn();
   void flush_clients();
   void apply_faults();
@@ -90,7 +92,7 @@ class Server::Impl {
   std::vector<std::unique_ptr<PeerLink>> links_;
   std::vector<std::unique_ptr<PeerLink>> retired_;  // handlers may still refer to them
   FaultCaller fault_caller_;
-  std::shared_ptr<const Tls> tls_;
+  TlsLoader tls_;
   asio::signal_set signals_;
   Timer timer_;
   Timer patience_;
@@ -110,6 +112,7 @@ Server::Impl::Impl(ServerOptions options)
     : options_(std::move(options)),
       peers_(loop_, options_),
       fault_caller_(loop_, options_),
+      tls_(loop_, options_.tls),
       signals_(loop_.io()),
       timer_(loop_.io()),
       patience_(loop_.io()) {
@@ -136,29 +139,23 @@ Server::Impl::Impl(ServerOptions options)
 }
 
 // Connections that are there keep what they began with.
-Result<void> Server::Impl::load_tls() {
-  auto tls = Tls::load(options_.tls);
-  if (!tls) {
-    return tl::unexpected(std::move(tls.error()));
-  }
-  tls_ = std::move(*tls);
+void Server::Impl::use_tls() {
+  const auto& tls = tls_.current();
   for (const auto& port : clients_) {
-    port->set_tls(tls_->has_clients() ? tls_ : nullptr);
+    port->set_tls(tls != nullptr && tls->has_clients() ? tls : nullptr);
   }
   for (const auto& link : links_) {
-    link->set_tls(tls_);
+    link->set_tls(tls);
   }
-  peers_.set_tls(tls_);
-  fault_caller_.set_tls(tls_);
-  return {};
+  peers_.set_tls(tls);
+  fault_caller_.set_tls(tls);
 }
 
 Result<void> Server::Impl::open() {
-  if (options_.tls.is_on()) {
-    if (auto loaded = load_tls(); !loaded) {
-      return loaded;
-    }
+  if (auto loaded = tls_.load(!links_.empty()); !loaded) {
+    return loaded;
   }
+  use_tls();
   const auto files = raise_file_limit(options_.max_clients + kReservedFiles);
   if (files < options_.max_clients + kReservedFiles) {
     options_.max_clients = files > 2 * kReservedFiles ? files - kReservedFiles : files / 2;
@@ -231,6 +228,10 @@ int Server::Impl::run(node::Node& node, node::Disk& disk) {
   loop_.schedule_turn();
   loop_.io().run();
   std::ranges::for_each(channels_, &IoChannel::stop);
+  if (options_.handle_signals) {  // the store has yet to close
+    signals_.remove(SIGHUP);
+    std::signal(SIGHUP, SIG_IGN);
+  }
   return exit_code_;
 }
 
@@ -311,7 +312,7 @@ void Server::Impl::apply_peers(const std::vector<node::PeerRoute>& routes) {
     auto& added =
         *links_.emplace_back(std::make_unique<PeerLink>(loop_, options_, Peer{route.node, {}}));
     added.set_addresses(std::move(addresses));
-    added.set_tls(tls_);
+    added.set_tls(tls_.current());
     added.start(*node_, [this] { return hello(); });
   }
 }
@@ -412,19 +413,15 @@ void Server::Impl::on_timer() {
 void Server::Impl::watch_signals() {
   signals_.add(SIGTERM);
   signals_.add(SIGINT);
-  if (tls_ != nullptr) {
-    signals_.add(SIGHUP);
-  }
+  signals_.add(SIGHUP);
   signals_.async_wait([this](const ErrorOf& cancelled, int signal) {
     if (cancelled) {
       return;
     }
     if (signal != SIGHUP) {
       begin_shutdown();
-    } else if (const auto loaded = load_tls(); loaded) {
-      spdlog::info("certificate and secret are read again: connections from now on go by them");
-    } else {
-      spdlog::error("{}: the certificate before it stays", loaded.error().detail);
+    } else if (tls_.reload(!links_.empty())) {
+      use_tls();
     }
     watch_signals();
   });
@@ -581,6 +578,7 @@ std::size_t Server::unread(node::ConnId conn) {
 
 void Server::pause(bool on) { impl_->pause(on); }
 node::ClientFigures Server::figures() const { return impl_->figures(); }
+std::optional<WallMs> Server::certificate_expiry() const { return impl_->tls().expiry(); }
 
 bool Server::has_room(node::ConnId conn) {
   auto* const session = impl_->clients(conn).find(conn);

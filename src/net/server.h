@@ -78,7 +78,7 @@ struct ServerOptions {
   Duration min_redial = 50ms;  // between attempts to reach a peer: doubles, with jitter,
   Duration max_redial = 1s;    // up to this
   Duration shutdown_patience = 2s;
-  bool handle_signals = true;  // SIGTERM and SIGINT stop run()
+  bool handle_signals = true;  // SIGTERM and SIGINT stop run(); SIGHUP reloads TLS files
 };
 
 class Server final : public node::Connections {
@@ -119,6 +119,7 @@ class Server final : public node::Connections {
   bool has_room(node::ConnId conn) override;
   node::ClientSocket socket(node::ConnId conn) override;
   node::ClientFigures figures() const override;
+  std::optional<WallMs> certificate_expiry() const override;
   std::uint64_t error_replies() const override;
   void reset_figures() override;
 

@@ -1,9 +1,9 @@
 #include "net/tls.h"
 
+#include <fmt/format.h>
 #include <openssl/err.h>
 #include <openssl/x509.h>
 #include <openssl/x509v3.h>
-#include <spdlog/spdlog.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -188,6 +188,7 @@ Result<std::unique_ptr<TlsClient>> TlsClient::load(const std::string& authority,
   if (SSL_CTX_load_verify_locations(raw, authority.c_str(), nullptr) != 1) {
     return kvorum::fail(ErrorCode::kConfig, "KVORUM_CACERT: {}: {}", authority, take_error());
   }
+  trust_intermediate_without_root(raw);
   const char* const own = certificate.c_str();
   if (!certificate.empty() && (SSL_CTX_use_certificate_chain_file(raw, own) != 1 ||
                                SSL_CTX_use_PrivateKey_file(raw, own, SSL_FILETYPE_PEM) != 1)) {
@@ -228,6 +229,8 @@ Result<Tls::Context> Tls::make_context(const std::string& file) {
   auto context = make_context();
   auto* const raw = context.get();
   ERR_clear_error();
+  // OpenSSL would otherwise wait on the terminal for the passphrase of an encrypted key.
+  SSL_CTX_set_default_passwd_cb(raw, [](char*, int, int, void*) { return -1; });
   const char* const name = file.c_str();
   if (SSL_CTX_use_certificate_chain_file(raw, name) != 1 ||
       SSL_CTX_use_PrivateKey_file(raw, name, SSL_FILETYPE_PEM) != 1 ||
@@ -238,9 +241,7 @@ Result<Tls::Context> Tls::make_context(const std::string& file) {
                         "certificate, as PEM",
                         file, take_error());
   }
-  if (X509_cmp_current_time(X509_get0_notAfter(SSL_CTX_get0_certificate(raw))) < 0) {
-    spdlog::error("{}: its certificate has expired, so others refuse this node", file);
-  }
+  trust_intermediate_without_root(raw);
   return context;
 }
 
@@ -266,6 +267,10 @@ Result<std::unique_ptr<Tls>> Tls::load(const TlsOptions& options) {
   }
   SSL_CTX_set_verify(tls->peers_.get(), kProves, check_peer);
   return tls;
+}
+
+std::optional<CertificateCheck> Tls::check(bool for_peers) const {
+  return has_clients() ? std::optional(check_certificate(clients_.get(), for_peers)) : std::nullopt;
 }
 
 std::unique_ptr<TlsStream> Tls::accept(const Context& context, int socket) {

@@ -7,10 +7,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "base/bytes.h"
 #include "base/error.h"
+#include "net/certificate_check.h"
 
 namespace kvorum::net {
 
@@ -94,6 +96,8 @@ class Tls {
   static Result<std::unique_ptr<Tls>> load(const TlsOptions& options);
 
   bool has_clients() const { return clients_ != nullptr; }
+  // See check_certificate(). Empty without a certificate.
+  std::optional<CertificateCheck> check(bool for_peers) const;
   std::unique_ptr<TlsStream> for_client(int socket) const { return accept(clients_, socket); }
   std::unique_ptr<TlsStream> for_peer(int socket) const { return accept(peers_, socket); }
   std::unique_ptr<TlsStream> to_peer(int socket) const;

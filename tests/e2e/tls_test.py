@@ -8,6 +8,7 @@ import signal
 import socket
 import subprocess
 import tempfile
+import time
 import unittest
 from unittest import mock
 
@@ -136,7 +137,7 @@ class TlsTest(unittest.TestCase):
         with open(cluster.file("nodes.pem"), "w", encoding="utf-8") as file:
             file.write("no certificate")
         cluster.signal(2, signal.SIGHUP)
-        wait_for(lambda: "the certificate before it stays" in self.log(cluster, 2), "a refusal")
+        wait_for(lambda: "secret stay in use" in self.log(cluster, 2), "a refusal")
         self.assertEqual(self.redis_cli(cluster, "ping"), "PONG")
 
     def configure(self, cluster, *lines, without=()):
@@ -243,7 +244,7 @@ redis.disconnect();
         run("init", "--folder", other, "127.0.0.1")
         request = ["openssl", "req", "-new", "-nodes", "-newkey", "ec", "-pkeyopt",
                    "ec_paramgen_curve:P-256", "-subj", "/O=x/CN=client"]
-        signed = ["openssl", "x509", "-req", "-days", "-1", "-CA", cluster.file("authority.pem"),
+        signed = ["openssl", "x509", "-req", "-days", "0", "-CA", cluster.file("authority.pem"),
                   "-CAkey", cluster.file("authority.key"), "-set_serial", "7"]
         expired = os.path.join(self.folder, "expired.pem")
         key = os.path.join(self.folder, "key.pem")
@@ -251,6 +252,8 @@ redis.disconnect();
         made = subprocess.run(signed, input=made.stdout, capture_output=True, check=True)
         with open(key, "rb") as file, open(expired, "wb") as both:
             both.write(made.stdout + file.read())
+        issued = time.time()
+        wait_for(lambda: time.time() > issued + 1, "its expiry")
         for certificate, why in ((expired, "certificate has expired"),
                                  (os.path.join(other, "client.pem"), "local issuer certificate")):
             tls = ("--tls", "--cert", certificate, "--key", certificate)

@@ -70,7 +70,9 @@ Signed sign(const Signed* issuer, const std::string& organization, const std::st
   add_extension(certificate, by, NID_basic_constraints,
                 issuer == nullptr ? "critical,CA:TRUE" : "critical,CA:FALSE");
   add_extension(certificate, by, NID_subject_key_identifier, "hash");
-  add_extension(certificate, by, NID_authority_key_identifier, "keyid");
+  if (issuer != nullptr) {  // OpenSSL would leave it empty in a self-signed certificate
+    add_extension(certificate, by, NID_authority_key_identifier, "keyid");
+  }
   add_extension(certificate, by, issuer == nullptr ? NID_key_usage : NID_ext_key_usage, usage);
   if (!other_names.empty()) {
     add_extension(certificate, by, NID_subject_alt_name, other_names);

@@ -35,12 +35,13 @@ std::optional<std::string> local_address_towards(const client::Endpoint& target)
   net::ErrorOf failed;
   const auto found =
       Udp::resolver(loop.io()).resolve(target.host, std::to_string(target.port), failed);
-  Udp::socket socket(loop.io());
-  if (failed || socket.connect(found.begin()->endpoint(), failed)) {
-    return std::nullopt;
+  for (const auto& entry : found) {
+    if (Udp::socket socket(loop.io()); !socket.connect(entry.endpoint(), failed)) {
+      const auto local = socket.local_endpoint(failed).address();
+      return local.is_loopback() ? "127.0.0.1" : local.to_string();
+    }
   }
-  const auto local = socket.local_endpoint(failed).address();
-  return local.is_loopback() ? "127.0.0.1" : local.to_string();
+  return std::nullopt;
 }
 
 // Repeats the attempt while the cluster is busy with another change, or has no leader.

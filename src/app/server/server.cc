@@ -10,6 +10,7 @@
 #include <atomic>
 #include <cerrno>
 #include <chrono>
+#include <csignal>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -346,6 +347,7 @@ int run_server(ServerFlags flags, Joiner* joiner) {
 }
 
 int start_server(const ServerFlags& flags) {
+  std::signal(SIGHUP, SIG_IGN);  // until the event loop handles it
   if (flags.join.target.empty()) {
     return flags.node == 0 || flags.config.empty()
                ? complain(kBadInput, fmt::format("--{} is required (try `kvorum server --help`)",

@@ -2,9 +2,11 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 
+#include "base/time.h"
 #include "model/reply.h"
 #include "node/options.h"
 
@@ -65,6 +67,8 @@ class Connections {
   virtual ClientFigures figures() const { return {}; }
   virtual std::uint64_t error_replies() const { return figures().errors.total; }
   virtual void reset_figures() {}
+  // When the node's TLS certificate, or a CA in its chain, expires. Empty without a certificate.
+  virtual std::optional<WallMs> certificate_expiry() const { return std::nullopt; }
 };
 
 }  // namespace kvorum::node

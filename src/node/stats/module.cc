@@ -23,7 +23,7 @@ StatsModule::StatsModule(const Deps& deps)
       status({deps.runtime, deps.disk, deps.memory, deps.cluster.membership, deps.cluster.metadata,
               deps.cluster.clock, deps.cluster.health, deps.cluster.version, deps.auth.users,
               deps.partitions, deps.ordered.voter_recovery, deps.leaderless.replica,
-              deps.leaderless.fencing, deps.members.command}),
+              deps.leaderless.fencing, deps.members.command, deps.sessions}),
       config(deps.sessions, deps.cluster.metadata, deps.statistics, deps.cluster.settings) {
   deps.staleness.summarize_with([this] { return topology.summarize(); });
   auto& handlers = deps.handlers;

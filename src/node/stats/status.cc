@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "model/meta.h"
+#include "node/stats/certificate_expiry.h"
 
 namespace kvorum::node {
 
@@ -92,6 +93,11 @@ std::string Status::notes() const {
           "data is right\n",
           id.value());
     }
+  }
+  if (const auto warning = certificate_warning(deps_.sessions.connections().certificate_expiry(),
+                                               deps_.runtime.now().wall);
+      !warning.empty()) {
+    text += fmt::format("note: {}\n", warning);
   }
   for (const auto warning : deps_.users.security_warnings()) {
     text += fmt::format("note: {}\n", warning);

@@ -18,6 +18,7 @@
 #include "node/resources/disk_budget.h"
 #include "node/resources/memory_budget.h"
 #include "node/runtime.h"
+#include "node/session/sessions.h"
 #include "raft/raft.h"
 
 namespace kvorum::node {
@@ -39,6 +40,7 @@ class Status {
     Leaderless& leaderless;
     const Fencing& fencing;
     const MembersCommand& members;
+    Sessions& sessions;
   };
 
   explicit Status(const Deps& deps) : deps_(deps) {}

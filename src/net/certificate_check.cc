@@ -1,0 +1,77 @@
+#include "net/certificate_check.h"
+
+#include <fmt/format.h>
+#include <openssl/err.h>
+#include <openssl/x509v3.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <ctime>
+#include <memory>
+
+#include "base/check.h"
+
+namespace kvorum::net {
+namespace {
+
+WallMs expiry_of(const X509* certificate) {
+  std::tm time{};
+  const bool valid = ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &time) == 1;
+  return WallMs(valid ? std::int64_t{::timegm(&time)} * 1000 : 0);
+}
+
+bool is_self_signed(X509* certificate) { return X509_self_signed(certificate, 0) == 1; }
+
+CertificateCheck verify_for(SSL_CTX* context, int purpose) {
+  const std::unique_ptr<X509_STORE_CTX, decltype(&X509_STORE_CTX_free)> verifier(
+      X509_STORE_CTX_new(), X509_STORE_CTX_free);
+  auto* const own = SSL_CTX_get0_certificate(context);
+  CHECK(verifier != nullptr &&
+        X509_STORE_CTX_init(verifier.get(), SSL_CTX_get_cert_store(context), own, nullptr) == 1);
+  X509_STORE_CTX_set_purpose(verifier.get(), purpose);
+  if (purpose == X509_PURPOSE_SSL_SERVER) {  // clients have the root CA themselves
+    X509_STORE_CTX_set_flags(verifier.get(), X509_V_FLAG_PARTIAL_CHAIN);
+  }
+  const bool verified = X509_verify_cert(verifier.get()) == 1;
+  const auto* const chain = X509_STORE_CTX_get0_chain(verifier.get());
+  CertificateCheck check{expiry_of(own), {}};
+  for (int i = 0; i < sk_X509_num(chain); ++i) {
+    check.expiry = std::min(check.expiry, expiry_of(sk_X509_value(chain, i)));
+  }
+  if (const int error = X509_STORE_CTX_get_error(verifier.get());
+      !verified && error == X509_V_ERR_INVALID_PURPOSE) {
+    check.defect = fmt::format("its key usage does not allow {}",
+                               purpose == X509_PURPOSE_SSL_SERVER ? "serverAuth" : "clientAuth");
+  } else if (!verified) {
+    check.defect =
+        fmt::format("{}{}", X509_STORE_CTX_get_error_depth(verifier.get()) > 0 ? "CA: " : "",
+                    X509_verify_cert_error_string(error));
+  } else if (purpose == X509_PURPOSE_SSL_CLIENT && sk_X509_num(chain) == 1 &&
+             !is_self_signed(own)) {
+    check.defect = "the file lacks the CA that signed it";
+  }
+  ERR_clear_error();
+  return check;
+}
+
+}  // namespace
+
+void trust_intermediate_without_root(SSL_CTX* context) {
+  auto* const store = SSL_CTX_get_cert_store(context);
+  auto* const trusted = X509_STORE_get1_all_certs(store);
+  bool has_root = false;
+  for (int i = 0; i < sk_X509_num(trusted); ++i) {
+    has_root = has_root || is_self_signed(sk_X509_value(trusted, i));
+  }
+  sk_X509_pop_free(trusted, X509_free);
+  if (!has_root) {
+    X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
+  }
+}
+
+CertificateCheck check_certificate(SSL_CTX* context, bool for_peers) {
+  auto check = verify_for(context, X509_PURPOSE_SSL_SERVER);
+  return for_peers && check.defect.empty() ? verify_for(context, X509_PURPOSE_SSL_CLIENT) : check;
+}
+
+}  // namespace kvorum::net

@@ -1,0 +1,84 @@
+"""A node and its host: signals, file permissions, a full disk and a disk quota."""
+
+import os
+import shutil
+import signal
+import subprocess
+import unittest
+
+from harness import BINARY, RespError, wait_for
+from servers import ServersTest
+
+QUOTA = os.path.normpath(f"{os.path.abspath(BINARY)}/../../../tests/libdisk_quota.so")
+
+
+class Resources(ServersTest):
+    def start_alone(self, settings="", **environment):
+        self.configure(["127.0.0.1"], settings)
+        self.start(1, **environment)
+
+    def wait_for_readiness(self, writes):
+        wait_for(lambda: self.ask(1, "KV.READY") == f"reads:ready writes:{writes}", writes)
+
+    def test_sighup_without_tls_is_ignored(self):
+        self.start_alone()
+        self.wait_for_writes()
+        self.servers[1].send_signal(signal.SIGHUP)
+        self.wait_for_log(1, "SIGHUP is ignored")
+        self.assertEqual(self.ask(1, "PING"), "PONG")
+
+    def test_other_users_cannot_read_a_new_data_directory(self):
+        self.start_alone()
+        self.wait_for_writes()
+        self.assertEqual(os.stat(self.path("node1")).st_mode & 0o007, 0)
+
+    def test_a_full_disk_allows_removing_elements(self):
+        self.start_alone()
+        self.wait_for_writes()
+        for command in ("RPUSH l 1 2 3 4", "HSET h a 1 b 2", "SADD s a b", "ZADD z 1 a 2 b",
+                        "XADD x 1-1 a b"):
+            self.ask(1, *command.split())
+        self.servers[1].terminate()
+        self.servers[1].wait()
+        self.start_alone(f"reserve_bytes = {2 * shutil.disk_usage(self.dir).total}")
+        self.wait_for_readiness("disk-full")
+        for command, reply in (("LPOP l", "1"), ("BRPOP l 1", ["l", "4"]), ("LTRIM l 0 0", "OK"),
+                               ("HDEL h a", 1), ("SREM s a", 1), ("ZPOPMIN z", ["a", "1"]),
+                               ("XTRIM x MAXLEN 0", 1)):
+            self.assertEqual(self.ask(1, *command.split()), reply, command)
+        with self.assertRaisesRegex(RespError, "^DISKFULL"):
+            self.ask(1, "RPUSH", "l", 5)
+
+    def test_an_idle_node_notices_that_another_program_filled_the_disk(self):
+        os.mkdir(self.path("node1"))
+        mount = ["mount", "-t", "tmpfs", "-o", "size=128m", "disk", self.path("node1")]
+        if subprocess.run(mount, capture_output=True, check=False).returncode != 0:
+            self.skipTest("needs permission to mount a file system")
+        self.addCleanup(subprocess.run, ["umount", self.path("node1")], check=True)
+        self.start_alone()
+        self.wait_for_writes()
+        # The node writes for a few seconds after a change, to verify its data.
+        wait_for(lambda: "uptime_in_seconds:10" in self.ask(1, "INFO", "server"), "an idle node")
+        self.write("node1/other", "x" * (64 << 20))
+        self.wait_for_readiness("disk-full")
+        os.remove(self.path("node1/other"))
+        self.wait_for_readiness("ready")
+
+    def test_a_quota_acts_like_a_full_disk(self):
+        self.write("quota", str(40 << 20))
+        self.start_alone(LD_PRELOAD=QUOTA, QUOTA_FILE=self.path("quota"),
+                         QUOTA_DIRECTORY=self.path("node1"))
+        self.wait_for_writes()
+        with self.assertRaisesRegex(RespError, "^DISKFULL"):
+            for i in range(400):
+                self.ask(1, "SET", i, os.urandom(256 << 10))
+        self.wait_for_readiness("disk-full")
+        self.assertEqual(self.ask(1, "DEL", 0), 1)
+        self.write("quota", str(1 << 30))
+        self.wait_for_readiness("ready")
+        self.assertEqual(self.ask(1, "SET", "k", "v"), "OK")
+        self.assertEqual(self.ask(1, "STRLEN", 1), 256 << 10)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
