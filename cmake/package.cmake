@@ -2,12 +2,25 @@
 include(GNUInstallDirs)
 set(CMAKE_SKIP_INSTALL_ALL_DEPENDENCY ON)  # the program alone is installed
 
+# Debian policy wants manual pages and changelogs compressed, without a timestamp.
+function(install_compressed source destination name)
+  set(compressed ${CMAKE_BINARY_DIR}/${name})
+  install(CODE "execute_process(COMMAND gzip -9n INPUT_FILE \"${CMAKE_SOURCE_DIR}/${source}\"
+                OUTPUT_FILE \"${compressed}\" COMMAND_ERROR_IS_FATAL ANY)")
+  install(FILES ${compressed} DESTINATION ${destination})
+endfunction()
+
 install(TARGETS kvorum)
-install(FILES packaging/kvorum.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
+install_compressed(packaging/kvorum.1 ${CMAKE_INSTALL_MANDIR}/man1 kvorum.1.gz)
 install(FILES packaging/kvorum.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions
         RENAME kvorum)
 install(FILES docs/cluster.example.toml README.md CHANGELOG.md LICENSE
         DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(FILES LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright)
+install_compressed(CHANGELOG.md ${CMAKE_INSTALL_DOCDIR} changelog.gz)
+# Laid out as in the repository, so that the links between them work.
+install(DIRECTORY docs scenarios DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(FILES packaging/prometheus-alerts.yml DESTINATION ${CMAKE_INSTALL_DATADIR}/kvorum)
 install(FILES packaging/kvorum.service packaging/kvorum-backup.service packaging/kvorum-backup.timer
         DESTINATION lib/systemd/system)
 
@@ -16,14 +29,14 @@ set(CPACK_PACKAGING_INSTALL_PREFIX /usr)
 set(CPACK_PACKAGE_VENDOR "kvorum")
 set(CPACK_PACKAGE_CONTACT "kvorum maintainers <maintainers@kvorum.invalid>")
 set(CPACK_PACKAGE_DESCRIPTION_SUMMARY
-    "replicated key-value store for Redis clients, whose consistency is a dial")
+    "replicated key-value store for Redis clients, with tunable consistency")
 set(CPACK_PACKAGE_DESCRIPTION
-    "Redis clients connect to any node; each request may say what it must be guaranteed.\n\
-An acknowledged write survives the death of any one of three nodes.")
+    "Redis clients connect to any node; each request can choose its consistency level.\n\
+An acknowledged write survives the failure of any one of three nodes.")
 set(CPACK_STRIP_FILES ON)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION database)
-set(CPACK_DEBIAN_PACKAGE_DEPENDS adduser)
+set(CPACK_DEBIAN_PACKAGE_DEPENDS "adduser, init-system-helpers")
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS redis-tools)
 set(scripts postinst prerm postrm)

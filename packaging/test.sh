@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Tries a Debian package as an operator would, in a clean Debian 12 that is booted with systemd:
+# Tries a Debian package as an operator would, in a clean Debian of this machine's release that is
+# booted with systemd:
 #
 #     packaging/test.sh build/kvorum_*.deb [BASE]
 #
@@ -20,8 +21,9 @@ step() { # quiet unless it fails
 if [ $# -gt 1 ]; then
   step "a copy of $2" cp -a "$2/." "$root"
 else
-  step "a clean Debian 12 in $root" debootstrap --variant=minbase \
-    --include=systemd-sysv,redis-tools,iproute2 bookworm "$root"
+  release=$(. /etc/os-release && echo "$VERSION_CODENAME")
+  step "a clean $release in $root" debootstrap --variant=minbase \
+    --include=systemd-sysv,redis-tools,iproute2 "$release" "$root"
 fi
 cp "$package" "$root/kvorum.deb"
 step "installing $package" chroot "$root" apt-get install -y --no-install-recommends /kvorum.deb
@@ -47,6 +49,37 @@ until_says() { # what, port, command
 : one node, as the package comes
 systemctl enable --now kvorum
 until_says OK 7001 set greeting hello
+
+: other users cannot read the data
+test "$(stat -c %a /var/lib/kvorum)" = 750
+
+: the documentation is there
+cd /usr/share/doc/kvorum
+ls README.md docs/operations.md scenarios/linearizable.json copyright changelog.gz \
+  /usr/share/man/man1/kvorum.1.gz /usr/share/kvorum/prometheus-alerts.yml
+cd /
+
+: neither a reload nor an upgrade under policy-rc.d restarts the node, but a plain upgrade does
+pid() { systemctl show --value -p MainPID kvorum; }
+before=$(pid)
+systemctl reload kvorum
+printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d
+chmod +x /usr/sbin/policy-rc.d
+dpkg --install /kvorum.deb
+rm /usr/sbin/policy-rc.d
+test "$(pid)" = "$before"
+dpkg --install /kvorum.deb
+test "$(pid)" != "$before"
+
+: the node waits for an address that comes late
+echo 'KVORUM_OPTIONS="--bind-http 10.9.9.9"' >>/etc/default/kvorum
+systemctl restart kvorum
+until [ "$(systemctl show --value -p NRestarts kvorum)" -gt 6 ]; do
+  if systemctl is-failed kvorum; then exit 1; fi
+  sleep 1
+done
+ip address add 10.9.9.9/32 dev lo
+until_says hello 7001 get greeting
 
 : the backup timer is off, and its service makes a backup
 test "$(systemctl is-enabled kvorum-backup.timer)" = disabled

@@ -11,12 +11,14 @@ set(more clock fault sim run target seeds fronts quiz bench memory operations co
 list(APPEND everyday sentinel import export)
 list(APPEND more sentinel_clients)
 list(APPEND everyday members tools conformance)
-list(APPEND more hosts links)
+list(APPEND more hosts links names)
+list(APPEND everyday certificates resources alerts)
 list(APPEND everyday io_threads)
 list(APPEND more diagram lessons)
 
 add_library(glibc_malloc MODULE e2e/glibc_malloc.cc)  # for e2e/clock
-add_dependencies(unit_tests glibc_malloc)
+add_library(disk_quota MODULE e2e/disk_quota.cc)  # for e2e/resources
+add_dependencies(unit_tests glibc_malloc disk_quota)
 
 foreach(name ${everyday} ${more})
   add_test(NAME e2e/${name}
@@ -28,7 +30,7 @@ foreach(name ${everyday} ${more})
   endif()
 endforeach()
 
-set_tests_properties(e2e/hosts PROPERTIES SKIP_RETURN_CODE 77)  # without user namespaces
+set_tests_properties(e2e/hosts e2e/names PROPERTIES SKIP_RETURN_CODE 77)  # no user namespaces
 
 # Once more with I/O threads, which a machine with few cores does not start by default.
 foreach(name blocking pubsub tls pipeline fronts)

@@ -1,0 +1,173 @@
+# Alert rules for Prometheus. Add this file to `rule_files`, and scrape every node's HTTP port in a
+# job named `kvorum`. docs/monitoring.md describes the metrics.
+groups:
+  - name: kvorum
+    rules:
+      - alert: KvorumNodeDown
+        expr: up{job="kvorum"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} does not respond
+          description: Check the process, its log and the network. Further failures may cost the majority.
+
+      - alert: KvorumNotReady
+        expr: kvorum_ready == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} does not serve {{ $labels.requests }}
+          description: /readyz and KV.STATUS report the reason.
+
+      - alert: KvorumNoLeader
+        expr: kvorum_partition_leader == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} knows no leader of partition {{ $labels.partition }}
+          description: A majority is down, or the node is partitioned from it.
+
+      - alert: KvorumIntegrityAlarm
+        expr: kvorum_partition_alarm == 1
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            Partition {{ $labels.partition }} on {{ $labels.instance }} has diverged or is damaged
+          description: See Replica divergence and corruption in docs/troubleshooting.md.
+
+      - alert: KvorumReplicaRepaired
+        expr: increase(kvorum_partition_repairs_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Partition {{ $labels.partition }} on {{ $labels.instance }} was repaired
+          description: Check the machine's memory and disk.
+
+      - alert: KvorumPeerLinkDown
+        expr: kvorum_peer_up == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} cannot reach node {{ $labels.peer }}
+          description: The logs of both nodes give the reason.
+
+      - alert: KvorumNodeCannotVote
+        expr: kvorum_voter == 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} does not vote
+          description: The node is still joining, or is catching up after it lost its disk.
+
+      - alert: KvorumFrequentElections
+        expr: increase(kvorum_elections_total[5m]) > 0
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} keeps observing leader elections
+          description: Disk or network latency may exceed election_timeout_ms.
+
+      - alert: KvorumReplicaStale
+        expr: max without (keyspace, source) (kvorum_staleness_seconds) > 30
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Replica {{ $labels.replica }} is more than 30 s behind
+          description: Reads at weak consistency levels return old data there.
+
+      - alert: KvorumRequestsFailing
+        expr: >-
+          rate(kvorum_errors_total{code=~"NOLEADER|NOQUORUM|TIMEOUT|UNKNOWN|BUSY|DISKFULL|OOM"}[2m])
+          > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} keeps returning {{ $labels.code }} errors
+          description: See Common errors in docs/troubleshooting.md.
+
+      - alert: KvorumSlowWrites
+        expr: >-
+          histogram_quantile(0.99,
+          rate(kvorum_request_duration_seconds_bucket{kind="write"}[5m])) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            1% of the writes on {{ $labels.instance }} take more than 500 ms
+          description: Check disk latency, network latency and SLOWLOG.
+
+      - alert: KvorumDiskSpaceLow
+        expr: kvorum_disk_free_bytes < 2 * kvorum_disk_reserve_bytes
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            The disk of {{ $labels.instance }} is almost full
+          description: The node rejects writes when free space falls below reserve_bytes.
+
+      - alert: KvorumDiskFillingUp
+        expr: predict_linear(kvorum_disk_free_bytes[1h], 6 * 3600) < kvorum_disk_reserve_bytes
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            The disk of {{ $labels.instance }} will be full within 6 hours
+          description: Delete data or add space.
+
+      - alert: KvorumConnectionsRefused
+        expr: increase(kvorum_connections_refused_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} rejects connections
+          description: Clients have reached the connection limit or a quota.
+
+      - alert: KvorumRestarting
+        expr: changes(process_start_time_seconds{job="kvorum"}[15m]) > 2
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} restarts repeatedly
+          description: Check its log, and the kernel's log for out-of-memory kills.
+
+      - alert: KvorumClockSkew
+        expr: abs(kvorum_clock_ahead_seconds) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            The clock of {{ $labels.instance }} differs from those of the other nodes
+          description: Check time synchronization.
+
+      - alert: KvorumCertificateExpiresSoon
+        expr: kvorum_tls_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            The TLS certificate of {{ $labels.instance }} expires within 30 days
+          description: Renew it and reload the node. See Rotating certificates in docs/security.md.
+
+      - alert: KvorumCertificateExpiryImminent
+        expr: kvorum_tls_certificate_expiry_timestamp_seconds - time() < 3 * 86400
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            The TLS certificate of {{ $labels.instance }} expires within 3 days
+          description: Once it has expired, clients and other nodes cannot connect.
+
+      - alert: KvorumUnauthenticated
+        expr: kvorum_open_to_network == 1 or kvorum_peer_port_unauthenticated == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Other machines can use {{ $labels.instance }} without authentication
+          description: See docs/security.md.

@@ -1,0 +1,114 @@
+"""The Prometheus alert rules: valid, about metrics that exist, and firing only when they should."""
+
+import json
+import os
+import re
+import subprocess
+import tempfile
+import unittest
+import urllib.request
+
+from harness import ClusterTest
+from operations_test import table_words
+
+RULES = os.path.abspath(os.path.join(os.path.dirname(__file__),
+                                     "../../packaging/prometheus-alerts.yml"))
+DAY = 86400
+EXPIRY = "kvorum_tls_certificate_expiry_timestamp_seconds"
+BUCKET = 'kvorum_request_duration_seconds_bucket{kind="write",le="%s"}'
+
+# One sample a minute, for an hour.
+HEALTHY = {
+    'up{job="kvorum"}': "1x60",
+    "kvorum_ready": "1x60",
+    "kvorum_partition_leader": "2x60",
+    "kvorum_partition_alarm": "0x60",
+    "kvorum_partition_repairs_total": "1x60",
+    "kvorum_peer_up": "1x60",
+    "kvorum_voter": "1x60",
+    "kvorum_elections_total": "1x55 17x4",  # one failover, of many partitions
+    "kvorum_staleness_seconds": "0.1x60",
+    'kvorum_errors_total{code="WRONGTYPE"}': "0+9x60",
+    'kvorum_errors_total{code="TIMEOUT"}': "3x60",
+    BUCKET % "0.1": "0+100x60",
+    BUCKET % "1": "0+100x60",
+    BUCKET % "+Inf": "0+100x60",
+    "kvorum_disk_free_bytes": "100000-1x60",
+    "kvorum_disk_reserve_bytes": "64x60",
+    "kvorum_connections_refused_total": "0x60",
+    'process_start_time_seconds{job="kvorum"}': "1x55 2x4",
+    "kvorum_clock_ahead_seconds": "0.01x60",
+    EXPIRY: f"{90 * DAY}x60",
+    "kvorum_open_to_network": "0x60",
+    "kvorum_peer_port_unauthenticated": "0x60",
+}
+# The series that differs from HEALTHY, its values, and the alerts that fire.
+FAULTS = [
+    ('up{job="kvorum"}', "0x60", ["NodeDown"]),
+    ("kvorum_ready", "0x60", ["NotReady"]),
+    ("kvorum_partition_leader", "0x60", ["NoLeader"]),
+    ("kvorum_partition_alarm", "1x60", ["IntegrityAlarm"]),
+    ("kvorum_partition_repairs_total", "0x30 1x30", ["ReplicaRepaired"]),
+    ("kvorum_peer_up", "0x60", ["PeerLinkDown"]),
+    ("kvorum_voter", "0x60", ["NodeCannotVote"]),
+    ("kvorum_elections_total", "0+1x60", ["FrequentElections"]),
+    ("kvorum_staleness_seconds", "0+60x60", ["ReplicaStale"]),
+    ('kvorum_errors_total{code="TIMEOUT"}', "0+1x60", ["RequestsFailing"]),
+    (BUCKET % "0.1", "0+50x60", ["SlowWrites"]),
+    ("kvorum_disk_free_bytes", "100x60", ["DiskSpaceLow"]),
+    ("kvorum_disk_free_bytes", "100000-1000x60", ["DiskFillingUp"]),
+    ("kvorum_connections_refused_total", "0+1x60", ["ConnectionsRefused"]),
+    ('process_start_time_seconds{job="kvorum"}', "0+60x60", ["Restarting"]),
+    ("kvorum_clock_ahead_seconds", "-2x60", ["ClockSkew"]),
+    (EXPIRY, f"{20 * DAY}x60", ["CertificateExpiresSoon"]),
+    (EXPIRY, f"{DAY}x60", ["CertificateExpiresSoon", "CertificateExpiryImminent"]),
+    ("kvorum_open_to_network", "1x60", ["Unauthenticated"]),
+    ("kvorum_peer_port_unauthenticated", "1x60", ["Unauthenticated"]),
+]
+
+
+def rules_text():
+    with open(RULES, encoding="utf-8") as file:
+        return file.read()
+
+
+def promtool_case(series, alerts):
+    return {
+        "interval": "1m",
+        "input_series": [{"series": name, "values": values} for name, values in series.items()],
+        "promql_expr_test": [{
+            "expr": 'count by (alertname) (ALERTS{alertstate="firing"})',
+            "eval_time": "60m",
+            "exp_samples": [{"labels": f'{{alertname="Kvorum{name}"}}', "value": 1}
+                            for name in alerts]}]}
+
+
+class Alerts(ClusterTest):
+    nodes = 1
+
+    def promtool(self, *args, text=None):
+        done = subprocess.run(["promtool", *args], input=text, capture_output=True, text=True,
+                              check=False)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+
+    def test_each_rule_fires_for_its_fault_and_none_on_a_healthy_node(self):
+        self.promtool("check", "rules", RULES)
+        self.assertEqual(set(re.findall(r"alert: Kvorum(\w+)", rules_text())),
+                         {name for _, _, alerts in FAULTS for name in alerts})
+        cases = [promtool_case({**HEALTHY, name: values}, alerts)
+                 for name, values, alerts in FAULTS]
+        with tempfile.NamedTemporaryFile("w", suffix=".yml") as file:
+            json.dump({"rule_files": [RULES], "tests": [promtool_case(HEALTHY, []), *cases]}, file)
+            file.flush()
+            self.promtool("test", "rules", file.name)
+
+    def test_the_rules_use_metrics_that_exist(self):
+        used = set(re.findall(r"\b((?:kvorum|process)_\w+?)(?:_bucket)?\b", rules_text()))
+        self.assertEqual(used - table_words("monitoring.md", "Prometheus metrics"), set())
+        address = f"http://127.0.0.1:{self.cluster.port(1) + 2000}/metrics"
+        with urllib.request.urlopen(address, timeout=15) as answer:
+            self.promtool("check", "metrics", text=answer.read().decode())
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
