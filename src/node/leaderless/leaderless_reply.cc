@@ -117,10 +117,9 @@ Result<void> check_leaderless(const Command& command) {
       if (is_script(command)) {
         return fail(ErrorCode::kRefused, kNoScripts);
       }
-      return fail(
-          ErrorCode::kRefused,
-          "this keyspace is leaderless, for GET, DEL, and SET with its TTL options: SELECT an "
-          "ordered one (KV.KEYSPACE LIST names them)");
+      return fail(ErrorCode::kRefused,
+                  "this keyspace is leaderless, for GET, SET and DEL: SELECT an ordered one "
+                  "(KV.KEYSPACE LIST names them)");
   }
 }
 
