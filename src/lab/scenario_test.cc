@@ -291,8 +291,8 @@ TEST(ScenarioErrors, UnknownWords) {
   EXPECT_EQ(error_with(R"("level": "session")"),
             "level: 'session' is for clients and requests; the cluster's own is linearizable, "
             "sequential, prefix, causal, eventual, one, quorum or all");
-  EXPECT_EQ(error_with(R"("expect": {"model": "linearisable"})"),
-            "expect.model: 'linearisable' is no model; did you mean 'linearizable'?");
+  EXPECT_EQ(error_with(R"("expect": {"model": "linearizible"})"),
+            "expect.model: 'linearizible' is no model; did you mean 'linearizable'?");
   EXPECT_EQ(error_with(R"("level": "one", "conflict": "lwww")"),
             "conflict: 'lwww' is no way to settle a conflict; did you mean 'lww'?");
   EXPECT_EQ(error_with(R"("level": "one", "durability": "often")"),

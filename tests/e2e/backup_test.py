@@ -154,7 +154,8 @@ class Backups(ClusterTest):
         self.cluster.ask(1, "SET", "greeting", "hello")
         port = free_base_port(5)
         script = "".join(re.findall(r"```sh\n(.*?)```", PAGE.read_text(), re.S))
-        script = script.replace("7001", str(self.cluster.port(1))).replace("7101", str(port))
+        ports = {"7001": self.cluster.port(1), "7101": port}
+        script = re.sub("7001|7101", lambda found: str(ports[found[0]]), script)
         self.addCleanup(run, "cluster", "stop", "--data", self.folder / "restored", check=False)
         path = os.path.dirname(os.path.abspath(BINARY)) + os.pathsep + os.environ["PATH"]
         said = subprocess.check_output(["bash", "-eo", "pipefail", "-c", script], text=True,
