@@ -44,7 +44,7 @@ class Resources(ServersTest):
         self.wait_for_readiness("disk-full")
         for command, reply in (("LPOP l", "1"), ("BRPOP l 1", ["l", "4"]), ("LTRIM l 0 0", "OK"),
                                ("HDEL h a", 1), ("SREM s a", 1), ("ZPOPMIN z", ["a", "1"]),
-                               ("XTRIM x MAXLEN 0", 1)):
+                               ("HGETDEL h FIELDS 1 b", ["2"]), ("XTRIM x MAXLEN 0", 1)):
             self.assertEqual(self.ask(1, *command.split()), reply, command)
         with self.assertRaisesRegex(RespError, "^DISKFULL"):
             self.ask(1, "RPUSH", "l", 5)

@@ -348,6 +348,10 @@ int run_server(ServerFlags flags, Joiner* joiner) {
 
 int start_server(const ServerFlags& flags) {
   std::signal(SIGHUP, SIG_IGN);  // until the event loop handles it
+  // Not by a validator: CLI11 2.4 ignores an environment variable that fails one.
+  if (flags.io_threads > kMaxIoThreads) {
+    return complain(kBadInput, fmt::format("--io-threads must be from 0 to {}", kMaxIoThreads));
+  }
   if (flags.join.target.empty()) {
     return flags.node == 0 || flags.config.empty()
                ? complain(kBadInput, fmt::format("--{} is required (try `kvorum server --help`)",
@@ -365,8 +369,7 @@ void add_io_threads_flag(CLI::App* server, std::optional<std::uint32_t>& threads
                    "Threads for client sockets and TLS, beside the one that executes commands; "
                    "overrides the configuration. Default: half of the available cores, at most 4, "
                    "and none with fewer than 4 cores")
-      ->envname("KVORUM_IO_THREADS")
-      ->check(CLI::Range(0U, kMaxIoThreads));
+      ->envname("KVORUM_IO_THREADS");
 }
 
 void add_join_flags(CLI::App* server, JoinFlags& flags) {

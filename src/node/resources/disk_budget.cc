@@ -17,6 +17,11 @@ constexpr Duration kIdleDiskCheck = 1s;
 bool removes_elements(const Command& command) {
   switch (static_cast<Call>(command.number)) {
     case Call::hdel:
+    case Call::hgetdel:
+    case Call::hexpire:
+    case Call::hpexpire:
+    case Call::hexpireat:
+    case Call::hpexpireat:
     case Call::lpop:
     case Call::rpop:
     case Call::lmpop:
