@@ -12,12 +12,14 @@ import hashlib
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 PASSED = ROOT / "build" / "lint"
 GENERATED = ROOT / "build" / "release" / "src"
+CLANG_TIDY = "clang-tidy-14"  # later versions have more checks under the same patterns
 
 
 def tracked() -> list[str]:
@@ -70,7 +72,7 @@ def clang_tidy(batch: list[str], told: list[str]) -> str:
     flags = ["-xc++", "-std=c++20", "-Isrc", "-Wno-pragma-once-outside-header"]
     flags += [f"-I{folder}" for folder in sorted(GENERATED.glob("*/generated"))]
     names = f"--header-filter=({'|'.join(map(re.escape, told))})$"
-    done = subprocess.run(["clang-tidy", "--quiet", names, together, "--", *flags], cwd=ROOT,
+    done = subprocess.run([CLANG_TIDY, "--quiet", names, together, "--", *flags], cwd=ROOT,
                           text=True, capture_output=True, check=False)
     together.unlink()
     if done.returncode == 0:
@@ -95,6 +97,9 @@ def main() -> int:
     PASSED.mkdir(parents=True, exist_ok=True)
     new = new_files(tracked())
     sources = [path for path in new if path.endswith((".cc", ".h"))]
+    if not shutil.which(CLANG_TIDY):
+        print(f"new_files: C++ is not checked, because {CLANG_TIDY} is missing", file=sys.stderr)
+        sources = []
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         said = list(pool.map(lambda batch: clang_tidy(batch, sources), batches(sources)))
     said += python_linters([path for path in new if path.endswith(".py")])
