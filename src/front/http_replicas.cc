@@ -4,7 +4,7 @@
 #include <algorithm>
 
 #include "base/percent.h"
-#include "base/utf8.h"
+#include "base/shown_text.h"
 #include "front/http_console.h"
 
 namespace kvorum::front {
@@ -19,11 +19,11 @@ const wire::Reply& element_at(const wire::Reply& array, std::size_t index) {
   return index < array.elements.size() ? array.elements[index] : kNil;
 }
 
-// Appends a collection as JSON text, and stops once that is too long to be shown.
+// Appends a collection with its strings quoted and escaped. Stops once it is too long to be shown.
 void append_elements(const wire::Reply& value, Bytes& out) {
   const bool is_map = value.type == wire::Reply::Type::kMap;
   if (!is_map && value.type != wire::Reply::Type::kArray) {
-    out += json_text(to_utf8(ByteView(value.text).substr(0, kMaxShownBytes)));
+    out += quote(ByteView(value.text).substr(0, kMaxShownBytes));
     return;
   }
   out += is_map ? '{' : '[';

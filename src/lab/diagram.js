@@ -141,8 +141,8 @@ class Diagram {
     this.draw_lanes(places, bottom);
     this.arrows = new Map();
     for (const [row, at] of places) {
-      if (row.type === "request") this.draw_arrow(row, [0, at], [row.node, at]);
-      if (row.type === "reply") this.draw_arrow(row, [row.node, at], [0, at]);
+      if (row.type === "request" && row.node) this.draw_arrow(row, [0, at], [row.node, at]);
+      if (row.type === "reply" && !row.unanswered) this.draw_arrow(row, [row.node, at], [0, at]);
       if (row.type === "send") {
         const end = is_lost(row) ? at + 8 : places.get(row.received) ?? bottom;
         this.draw_arrow(row, [row.node, at], [row.to, end]);

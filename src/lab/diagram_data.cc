@@ -42,6 +42,15 @@ bool is_background(const RunTrace& trace, const TraceEntry& entry) {
   return event.kind == trace::Kind::kSend && event.topic == trace::Topic::kBackground;
 }
 
+// Whether a node has reported the outcome. A node's error begins with its code in capitals, unlike
+// the errors that the client finds itself, such as a timeout.
+bool has_reply(const HistoryRecord& operation) {
+  const auto& error = operation.err;
+  return operation.ended == Ended::kOk ||
+         (operation.ended == Ended::kFailed &&
+          (error.empty() || (error.front() >= 'A' && error.front() <= 'Z')));
+}
+
 // Keeps `count` rows around the last operation of the contradiction.
 void keep_window(const RunRecord& record, std::size_t count, std::vector<DiagramRow>& rows) {
   std::int64_t focus_ns = 0;
@@ -190,6 +199,10 @@ void RowWriter::write(const Event& event) {
     number("start", operation.start_ns);
     if (operation.ended != Ended::kOk) {
       number("failed", true);
+    }
+    // A read may have been retried on another node.
+    if (!has_reply(operation) || operation.node != event.node.value()) {
+      number("unanswered", true);
     }
   }
   close('}');

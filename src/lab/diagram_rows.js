@@ -6,10 +6,14 @@ const TOPICS = {
   background: "heartbeats and background",
 };
 const LATE_NS = 10e6;  // a message that takes longer gets a line of text where it arrives
+// The label and the tooltip of a message that did not arrive, by its delivery.
 const FATES = {
-  dropped: "dropped", "link down": "dropped: the link is down", pending: "not delivered",
+  dropped: ["not delivered", "A later message on this link arrived"],
+  pending: ["not delivered", "No later message on this link had arrived when the run ended"],
+  "link down": ["not delivered: the link is down", "The sender had no connection"],
+  "node down": ["not delivered: the node is down", "The node was not running"],
 };
-const is_lost = (row) => row.type === "send" && row.delivery !== "delivered";
+const is_lost = (row) => row.delivery in FATES;
 
 // An initial value that several nodes have becomes one row.
 function join_values(all) {
@@ -38,6 +42,7 @@ function link_rows(all) {
       sent.received = row;
     } else if (row.type === "send") {
       row.nodes.push(row.to);
+      if (row.partition === 0) row.keys = [];  // the metadata group's keys are internal
     } else if (row.type === "request" || row.type === "reply") {
       Object.assign(row, {topic: "request", keys: [row.key]});
     } else if (row.type === "value" || row.type === "conflict") {
@@ -71,6 +76,16 @@ function trace_lanes(all) {
   }
 }
 
+// Marks the client requests that were sent to a node that was not running.
+function mark_lost_requests(all) {
+  const dead = new Set();
+  for (const row of all) {
+    if (row.type === "fault" && /^(kill|stop) /.test(row.text)) dead.add(row.node);
+    if (row.type === "restart") dead.delete(row.node);
+    if (row.type === "request" && row.unanswered && dead.has(row.node)) row.delivery = "node down";
+  }
+}
+
 // The value and the vector clock of each write, by key and dot, from where it first appears.
 function index_writes(all) {
   const writes = new Map();
@@ -89,6 +104,7 @@ function prepare_rows({rows: given, finished}) {
   if (after > 0) given.splice(after, 0, {type: "end", at: finished});
   const all = link_rows(join_values(given));
   trace_lanes(all);
+  mark_lost_requests(all);
   all.forEach((row, order) => { row.order = order; });
   return all;
 }
@@ -135,6 +151,12 @@ function add_conflict(line, row, writes) {
   add_write(loser);
 }
 
+function add_fate(line, row) {
+  if (!is_lost(row)) return;
+  const [label, tooltip] = FATES[row.delivery];
+  add(line, "span", label, "fate").title = tooltip;
+}
+
 function add_send(line, row, partitions) {
   add(line, "span", `${row.node}→${row.to}`, "route");
   add(line, "b", row.name);
@@ -143,7 +165,7 @@ function add_send(line, row, partitions) {
     : partitions > 1 && !row.keys.length ? `partition ${row.partition}` : "";
   const detail = [row.detail, group].filter(Boolean).join(", ");
   if (detail) add(line, "span", detail, "detail");
-  if (is_lost(row)) add(line, "span", FATES[row.delivery], "fate");
+  add_fate(line, row);
 }
 
 // `context`: writes (index_writes) and partitions (their number).
@@ -160,7 +182,8 @@ function fill_line(line, row, context) {
     case "request":
       add(line, "span", `client ${row.client}`, "route");
       add(line, "b", row.text);
-      return add(line, "span", row.level, "detail");
+      add(line, "span", row.level, "detail");
+      return add_fate(line, row);
     case "reply":
       add(line, "span", `client ${row.client}`, "route");
       return add(line, "b", row.text, row.failed ? "fate" : "");

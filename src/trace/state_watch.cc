@@ -68,11 +68,16 @@ void StateWatch::append_values(PartitionId id, States states, Known& known,
       out.push_back(key_event(Kind::kValue, id, {state.key, {}, {}, 0}));
     }
   }
+  std::vector<const KeyState*> written;
   for (const auto& [key, state] : states) {
     if (const auto old = known.states.find(key);
         old == known.states.end() || old->second != state) {
-      out.push_back(key_event(Kind::kValue, id, state));
+      written.push_back(&state);
     }
+  }
+  std::ranges::stable_sort(written, {}, &KeyState::index);
+  for (const auto* state : written) {
+    out.push_back(key_event(Kind::kValue, id, *state));
   }
   known.states = std::move(states);
 }

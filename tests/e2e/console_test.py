@@ -217,7 +217,7 @@ class Console(unittest.TestCase):
         self.cluster.ask(1, "HSET", "hash", "name", MARKUP)
         self.open()
         self.request("#read", "OK", key=MARKUP)
-        self.expect(".value", *[re.escape(MARKUP + r"\u{202e}")] * 4)
+        self.expect(".value", *[re.escape(MARKUP + r"\xe2\x80\xae")] * 4)
         self.request("#read", "OK", key="hash")
         self.expect("#replicas .value", *['^{"name": "<img'] * 3)
         self.fill(key="binary")
@@ -231,6 +231,22 @@ class Console(unittest.TestCase):
             ".map((one) => new URL(one.name).origin)")
         self.assertLessEqual(set(origins), {self.origin(node) for node in (1, 2, 3)})
         self.assertEqual(self.driver.get_log("browser"), [])
+
+    def test_read_and_the_replicas_escape_every_byte_alike(self):
+        data = b"\xef\xbb\xbf\x00\x80\\x80\r\xed\xa0\x80" + "é\ufffd😀".encode()
+        shown = r"\xef\xbb\xbf\x00\x80\\x80\r\xed\xa0\x80" + "é\ufffd😀"
+        cases = {"string": (("SET", data), shown),
+                 "hash": (("HSET", b"\xff", data), rf'{{"\xff": "{shown}"}}'),
+                 "list": (("RPUSH", '"\n', "\0é"), r'["\"\n", "\x00é"]'),
+                 "zset": (("ZADD", "1.5", b"\xff"), r'{"\xff": "1.5"}'),
+                 "stream": (("XADD", "1-1", "f", b"\xff"), r'[["1-1", ["f", "\xff"]]]')}
+        self.open()
+        for key, ((command, *arguments), text) in cases.items():
+            self.cluster.ask(1, command, key, *arguments)
+            self.request("#read", "OK", key=key)
+            self.expect("#replicas .value, #receipts li:first-child .value",
+                        *[f"^{re.escape(text)}$"] * 4)
+            self.expect("#receipts li:first-child .value + small", *[key] * (key != "string"))
 
     def test_a_page_of_another_origin_can_neither_act_nor_frame(self):
         site = http.server.ThreadingHTTPServer(("127.0.0.1", 0), OtherSite)

@@ -74,6 +74,17 @@ class Events(Report):
         self.assertIn("RequestVote", {name for _, name in sent(rows[at:], "link down")})
         self.assertEqual([row["node"] for row in rows if row["type"] == "restart"], [killed])
 
+    def test_the_writes_of_one_iteration_appear_in_log_order(self):
+        batches = {}
+        for row in self.play("leader-killed", "--sim", "--seed", 7, "--repeat", 1):
+            if row["type"] == "value":
+                batches.setdefault((row["node"], row["at"]), []).append(row["states"][0])
+        for states in batches.values():
+            indexes = [state.get("index", 0) for state in states]
+            self.assertEqual(indexes, sorted(indexes))
+        keys = [[state["key"] for state in states] for states in batches.values()]
+        self.assertTrue(any(some != sorted(some) for some in keys))
+
     def test_a_dropped_write_is_repaired_by_a_read(self):
         for flags in BOTH:
             with self.subTest(flags=flags):
@@ -117,6 +128,32 @@ class Page(Report):
         self.assertRegex(self.text(), r"Conflict k = a \[(n2:\d+)\] wins over concurrent "
                                       r"k = b \[(n1:\d+)\] node \d applies k = a \[\2, \1\]")
         self.assertLessEqual(self.driver.execute_script("return document.body.scrollWidth"), 360)
+
+    def count(self, selector):
+        return len(self.driver.find_elements(By.CSS_SELECTOR, selector))
+
+    def test_a_dead_node_neither_receives_nor_replies(self):
+        # In simulation a client notices a kill at once, so the kill is moved before the request.
+        self.play({"clients": [{"node": 1, "requests": [
+            put("x", 1), {"type": "fault", "do": "pause", "node": 1}, put("x", 2)]}]},
+            "--sim", "--seed", 1, "--repeat", 1)
+        self.driver.get(f"file://{self.page}")
+        self.assertEqual((self.count(".message.request"), self.count(".request.lost")), (3, 0))
+        with open(self.page, "r+", encoding="utf-8") as file:
+            page = file.read().replace('"pause node 1"', '"kill node 1"')
+            file.seek(0)
+            file.write(page)
+            file.truncate()
+        self.driver.refresh()
+        self.assertEqual((self.count(".message.request"), self.count(".request.lost")), (3, 1))
+        self.assertIn("put x = 2 linearizable not delivered: the node is down", self.text())
+
+    def test_messages_lost_to_a_cut_have_one_label_and_internal_keys_are_not_offered(self):
+        self.open("read-repair")
+        lost = self.driver.find_elements(By.CSS_SELECTOR, ".is-send .fate")
+        self.assertEqual(len({label.get_attribute("title") for label in lost}), 2)
+        self.assertEqual({label.text for label in lost}, {"not delivered"})
+        self.assertEqual([key.text for key in Select(self.find("#only-key")).options[1:]], ["x"])
 
     def test_filters(self):
         self.open({"clients": [{"requests": [

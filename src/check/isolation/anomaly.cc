@@ -72,6 +72,11 @@ class ViolationBuilder {
     return "the transactions on lines " + listed(std::move(lines));
   }
 
+  // "T1's (get x = 1)"
+  std::string named(std::uint32_t i) const {
+    return fmt::format("{}'s ({})", transaction_name(number(i)), describe_action(history_, op(i)));
+  }
+
   Verdict finish(const std::string& sentence) {
     verdict_.sentence = sentence;
     return std::move(verdict_);
@@ -89,8 +94,8 @@ class ViolationBuilder {
   std::string why(const Link& link) const {
     const auto first = transaction_name(number(link.from));
     const auto second = transaction_name(number(link.to));
-    const auto from = fmt::format("{}'s ({})", first, describe_action(history_, op(link.from)));
-    const auto to = fmt::format("{}'s ({})", second, describe_action(history_, op(link.to)));
+    const auto from = named(link.from);
+    const auto to = named(link.to);
     switch (link.kind) {
       case DependencyKind::kWriteRead:
         return fmt::format("{} saw {}", to, from);
@@ -168,7 +173,9 @@ CycleClass classify(const Cycle& cycle) {
 
 Verdict direct_violation(const History& history, std::string type, const std::string& sentence,
                          const std::vector<std::uint32_t>& operations) {
-  return ViolationBuilder(history, std::move(type), operations).finish(sentence);
+  ViolationBuilder builder(history, std::move(type), operations);
+  return builder.finish(fmt::format(fmt::runtime(sentence), builder.named(operations.front()),
+                                    builder.named(operations.back())));
 }
 
 Verdict cycle_violation(const History& history, const Cycle& cycle) {
@@ -182,9 +189,10 @@ Verdict cycle_violation(const History& history, const Cycle& cycle) {
 Verdict lost_update(const History& history, const Cycle& cycle) {
   ViolationBuilder builder(history, "lost-update", operations_in({cycle}));
   builder.add(cycle);
-  return builder.finish(fmt::format("lost update: {} read the same value of {}, and both wrote it",
-                                    builder.subject(),
-                                    shown(history.texts[history.operations[cycle[0].from].key])));
+  return builder.finish(
+      fmt::format("lost update: {} read the same value of {}, and both wrote it; even snapshot "
+                  "isolation lets only one of them commit",
+                  builder.subject(), shown(history.texts[history.operations[cycle[0].from].key])));
 }
 
 Verdict write_order_violation(const History& history, const std::vector<Cycle>& cycles,

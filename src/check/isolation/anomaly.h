@@ -20,7 +20,8 @@ struct Link {
 };
 using Cycle = std::vector<Link>;
 
-// An anomaly that needs no cycle, such as a read of an aborted write.
+// An anomaly that needs no cycle, such as a read of an aborted write. In `sentence`, {0} and {1}
+// stand for the one or two `operations`.
 Verdict direct_violation(const History& history, std::string type, const std::string& sentence,
                          const std::vector<std::uint32_t>& operations);
 

@@ -81,6 +81,14 @@ TEST(Anomalies, ViolateEveryLevel) {
   }
 }
 
+TEST(Anomalies, ExplanationsNameTransactionsAsTheListingDoes) {
+  EXPECT_EQ(
+      checked(concurrent({{"[:w x 1] [:w y 1]", "fail"}, {"[:r x 1]"}}), "si").sentence,
+      "aborted read (G1a): T2's (get x = 1) saw T1's (put x = 1), but that transaction failed");
+  EXPECT_THAT(checked(concurrent({{"[:w x 1] [:w x 2]"}, {"[:r x 1]"}}), "si").sentence,
+              HasSubstr("T2's (get x = 1) saw T1's (put x = 1), but not"));
+}
+
 TEST(Anomalies, SnapshotIsolationAllowsWriteSkew) {
   EXPECT_EQ(results(write_skew()), "G2-item G2-item ok");
 }

@@ -30,6 +30,7 @@ struct KeyReader {
   const Operation& op(std::uint32_t i) const { return history.operations[i]; }
   std::string described(std::uint32_t i) const { return describe(history, op(i)); }
 
+  // `sentence` has placeholders, as for direct_violation().
   bool report(std::string type, const std::string& sentence,
               const std::vector<std::uint32_t>& operations);
   // A read contradicts an earlier operation of its own transaction.

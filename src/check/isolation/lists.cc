@@ -1,7 +1,5 @@
 // A list is the concatenation of its appends. If it can be split into them in only one way, each
 // read shows the order of all appends before it (Kingsbury & Alvaro, Elle, VLDB 2020).
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <map>
 #include <optional>
@@ -155,11 +153,8 @@ class ListReader {
   // Each append appears once, and those of one transaction appear together and in order.
   bool check_step(std::uint32_t read, const Element* last, const Element& element, bool repeated) {
     if (repeated) {
-      return reader_.report(
-          "duplicate-elements",
-          fmt::format("duplicate element: {} contains {} twice", reader_.described(read),
-                      reader_.described(element.operation)),
-          {read, element.operation});
+      return reader_.report("duplicate-elements", "duplicate element: {0} contains {1} twice",
+                            {read, element.operation});
     }
     const auto expected = last == nullptr ? kNone : last->next;
     if (expected == kNone ? element.previous == kNone : element.operation == expected) {
@@ -167,9 +162,8 @@ class ListReader {
     }
     const auto misplaced = expected == kNone ? element.previous : expected;
     return reader_.report("torn-write",
-                          fmt::format("torn write: {} does not show {} together and in order with "
-                                      "that transaction's other appends",
-                                      reader_.described(read), reader_.described(misplaced)),
+                          "torn write: {0} does not show {1} together and in order with "
+                          "that transaction's other appends",
                           {read, misplaced});
   }
 
@@ -178,11 +172,10 @@ class ListReader {
     if (!longest.text.starts_with(snapshot.text)) {
       const auto other = longest.visit->read;
       return split(snapshot) &&
-             reader_.report("incompatible-order",
-                            fmt::format("incompatible orders: {} and {} disagree about the order "
-                                        "of the appends",
-                                        reader_.described(visit.read), reader_.described(other)),
-                            {visit.read, other});
+             reader_.report(
+                 "incompatible-order",
+                 "incompatible orders: {0} and {1} disagree about the order of the appends",
+                 {visit.read, other});
     }
     if (snapshot.text.size() == initial_text_.size()) {
       visit.seen = 0;

@@ -17,23 +17,18 @@ bool KeyReader::report(std::string type, const std::string& sentence,
 }
 
 bool KeyReader::report_internal(std::uint32_t read, std::uint32_t earlier) {
-  return report("internal",
-                fmt::format("internal inconsistency: {} contradicts its own earlier ({})",
-                            described(read), describe_action(history, op(earlier))),
-                {read});
+  return report("internal", "internal inconsistency: {0} contradicts {1}, which came before it",
+                {read, earlier});
 }
 
 bool KeyReader::report_uncommitted(std::uint32_t read, std::uint32_t write) {
   if (read == write || op(read).is_with(op(write))) {
-    return report("internal",
-                  fmt::format("internal inconsistency: {} saw its own later ({})", described(read),
-                              describe_action(history, op(write))),
-                  {read});
+    return report("internal", "internal inconsistency: {0} saw {1}, which came after it",
+                  {read, write});
   }
   return report("G1b",
-                fmt::format("intermediate read (G1b): {} saw {}, but not that transaction's next "
-                            "write to the key",
-                            described(read), described(write)),
+                "intermediate read (G1b): {0} saw {1}, but not that transaction's next write to "
+                "the key",
                 {read, write});
 }
 
@@ -43,16 +38,12 @@ bool KeyReader::report_unwritten(std::uint32_t read, std::string_view text, bool
     const auto& value = history.texts[write.value];
     if (write.key == key && write.is_write() && !write.may_write() && !value.empty() &&
         (prefix ? text.starts_with(value) : text == value)) {
-      return report("G1a",
-                    fmt::format("aborted read (G1a): {} saw the write of a failed transaction, {}",
-                                described(read), described(i)),
+      return report("G1a", "aborted read (G1a): {0} saw {1}, but that transaction failed",
                     {read, i});
     }
   }
-  return report(
-      std::string(kGarbageRead),
-      fmt::format("garbage read: {} returned a value that no transaction wrote", described(read)),
-      {read});
+  return report(std::string(kGarbageRead),
+                "garbage read: {0} returned a value that no transaction wrote", {read});
 }
 
 void KeyReader::give_up(std::string_view reason) {

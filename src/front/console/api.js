@@ -25,7 +25,11 @@ export async function send(base, path, { timeoutMs = REQUEST_TIMEOUT_MS, ...opti
       ...options, headers, credentials: "omit", cache: "no-store",
       signal: AbortSignal.timeout(timeoutMs),
     });
-    return { status: response.status, headers: response.headers, text: await response.text() };
+    const bytes = new Uint8Array(await response.arrayBuffer());
+    return {
+      status: response.status, headers: response.headers, bytes,
+      text: new TextDecoder().decode(bytes),
+    };
   } catch {
     throw new ApiError(0, { code: "", message: "the node did not respond", definite: false });
   }

@@ -6,13 +6,22 @@ import { badge, byId, duration, html, plural, render, setOptions } from "./dom.j
 const REFRESH_MS = 700;
 const DIRECT_TIMEOUT_MS = 7000;  // a node waits 5 s for a silent replica
 const MAX_RECEIPTS = 4;
-const MAX_SHOWN_CHARACTERS = 4096;
+const MAX_SHOWN_BYTES = 4096;
 const LEVELS = {
   ordered: ["linearizable", "sequential", "bounded:200ms", "prefix"],
   leaderless: ["eventual", "session", "causal", "quorum", "all"],
 };
 const SESSION_LEVELS = ["sequential", "session", "causal"];
 const VERBS = { GET: "Read", PUT: "Write", DELETE: "Delete" };
+
+// An ASCII byte or an invalid one, unless a whole UTF-8 sequence begins there.
+const CHARACTER = new RegExp(["[\xc2-\xdf]", "\xe0[\xa0-\xbf]", "[\xe1-\xec\xee\xef][\x80-\xbf]",
+  "\xed[\x80-\x9f]", "\xf0[\x90-\xbf][\x80-\xbf]", "[\xf1-\xf3][\x80-\xbf]{2}",
+  "\xf4[\x80-\x8f][\x80-\xbf]"].map((start) => `${start}[\x80-\xbf]|`).join("") + "[^]", "g");
+const HIDDEN = /[\p{Cc}\p{Bidi_Control}\u200b\u2028\u2029\u2060-\u2065\ufeff\ufff9-\ufffb]/u;
+const SHORT_ESCAPES = {
+  "\n": "\\n", "\r": "\\r", "\t": "\\t", "\x07": "\\a", "\b": "\\b", '"': '\\"', "\\": "\\\\",
+};
 
 const keyFields = byId("key-form").elements;
 const requestFields = byId("request-form").elements;
@@ -28,10 +37,58 @@ function queryOf(parameters) {
     .map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join("&");
 }
 
-// Control characters, and those that reorder text or are invisible, appear as escapes.
-function visible(text) {
-  return text.replace(/(?![\n\t])[\p{Cc}\p{Bidi_Control}\u200b\ufeff]/gu,
-    (character) => `\\u{${character.codePointAt(0).toString(16)}}`);
+// These functions pass bytes as strings with one character per byte, as atob() returns them.
+const binaryOf = (bytes) => String.fromCharCode(...bytes.subarray(0, MAX_SHOWN_BYTES + 1));
+const utf8 = (text) => binaryOf(new TextEncoder().encode(text));
+const bytesOf = (record) =>
+  ("value_base64" in record ? atob(record.value_base64) : utf8(record.value));
+
+// Escapes bytes as the server's quote() does, except for the characters in `kept`.
+function escaped(bytes, kept) {
+  const hex = (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`;
+  return bytes.slice(0, MAX_SHOWN_BYTES).replace(CHARACTER, (part) => {
+    if (kept.includes(part)) {
+      return part;
+    }
+    const isValid = part.length > 1 || part < "\x80";
+    const character = isValid && decodeURIComponent(part.replace(/[^]/g, hex).replace(/\\x/g, "%"));
+    return SHORT_ESCAPES[part] ??
+      (isValid && !HIDDEN.test(character) ? character : part.replace(/[^]/g, hex));
+  }) + (bytes.length > MAX_SHOWN_BYTES ? "…" : "");
+}
+
+const visible = (bytes) => escaped(bytes, '\n\t"');
+
+// A collection from /v1/kv, in the form in which /v1/replicas returns it.
+function collectionOf(member, elements) {
+  const [type, isEncoded] = member.split("_");
+  const quoted = (text) => `"${escaped(isEncoded ? atob(text) : utf8(text), "")}"`;
+  const format = {
+    hash: ([field, value]) => `${quoted(field)}: ${quoted(value)}`,
+    zset: ([name, score]) => `${quoted(name)}: "${score}"`,
+    stream: ([id, fields]) => `["${id}", [${fields.map(quoted).join(", ")}]]`,
+  }[type] ?? quoted;
+  let text = "";
+  for (const element of type === "hash" ? Object.entries(elements) : elements) {
+    text += text && ", ";
+    if (text.length > MAX_SHOWN_BYTES) {
+      text += "…";
+      break;
+    }
+    text += format(element);
+  }
+  return [html("pre.value", type === "hash" || type === "zset" ? `{${text}}` : `[${text}]`),
+    html("small", type)];
+}
+
+// The body of a response from /v1/kv: a string, siblings or a collection.
+function bodyOf({ headers, bytes, text }) {
+  if (!headers.get("Content-Type")?.startsWith("application/json")) {
+    return bytes.length > 0 && html("pre.value", visible(binaryOf(bytes)));
+  }
+  const [[member, content]] = Object.entries(JSON.parse(text));
+  return member === "siblings" ? content.map((one) => html("pre.value", visible(bytesOf(one))))
+    : collectionOf(member, content);
 }
 
 function valueOf(record) {
@@ -39,10 +96,8 @@ function valueOf(record) {
     return html("p.absent", "deleted");
   }
   const isBinary = "value_base64" in record;
-  const text = isBinary
-    ? atob(record.value_base64).replace(/[^ -[\]-~]/g,
-      (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`)
-    : visible(record.value);
+  // The server has escaped the strings of a collection.
+  const text = record.type === "string" ? visible(bytesOf(record)) : record.value;
   const notes = [record.type !== "string" && record.type, isBinary && "binary",
     record.bytes === 0 && "empty string",
     record.truncated && `start of ${record.bytes.toLocaleString("en")} bytes`,
@@ -137,7 +192,7 @@ export async function inspect() {
   }
 }
 
-// Returns the tone of the outcome, its name, and the text that came with it.
+// Returns the tone of the outcome, its name, and the elements that show its content.
 function outcomeOf(method, response) {
   const error = response instanceof Error ? response : response.status >= 400 && errorOf(response);
   if (error?.code === "NOSUCHKEY") {
@@ -146,11 +201,10 @@ function outcomeOf(method, response) {
   if (error) {
     const isUnknown = !error.definite && method !== "GET";
     return [isUnknown ? "warn" : "bad", isUnknown ? "outcome unknown" : "failed",
-      `${error.code} ${error.message}`.trim()];
+      html("pre.value", escaped(utf8(`${error.code} ${error.message}`.trim()), '\n\t"\\'))];
   }
-  const { status, text } = response;
-  const shown = text.slice(0, MAX_SHOWN_CHARACTERS) + (text[MAX_SHOWN_CHARACTERS] ? "…" : "");
-  return [status === 300 ? "warn" : "good", status === 300 ? "siblings" : "OK", shown];
+  const hasSiblings = response.status === 300;
+  return [hasSiblings ? "warn" : "good", hasSiblings ? "siblings" : "OK", bodyOf(response)];
 }
 
 function receiptOf(response) {
@@ -166,8 +220,8 @@ async function request(method) {
   const { level: { value: chosen }, custom, via, value } = requestFields;
   const level = chosen === "other" ? custom.value.trim() : chosen;
   const token = SESSION_LEVELS.includes(level) && sessions.get(keyspace);
-  const title = html("span", `${VERBS[method]} `, html("code", visible(key)), ` in ${keyspace}`,
-    via.value && ` through node ${via.value}`);
+  const title = html("span", `${VERBS[method]} `, html("code", visible(utf8(key))),
+    ` in ${keyspace}`, via.value && ` through node ${via.value}`);
   const item = html("li", html("h3", title, badge("", "waiting")));
   byId("receipts").prepend(item);
   byId("receipts").children[MAX_RECEIPTS]?.remove();
@@ -181,9 +235,9 @@ async function request(method) {
   if (SESSION_LEVELS.includes(level) && response.headers?.has("Kvorum-Session")) {
     sessions.set(keyspace, response.headers.get("Kvorum-Session"));
   }
-  const [tone, outcome, text] = outcomeOf(method, response);
+  const [tone, outcome, content] = outcomeOf(method, response);
   item.replaceChildren(html("h3", title, elapsed, badge(tone, outcome)),
-    text ? html("pre.value", visible(text)) : "", receiptOf(response));
+    html("div", content), receiptOf(response));
 }
 
 // `latest` is null if the user may not see the cluster; the inspector still works then.

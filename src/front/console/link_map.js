@@ -49,11 +49,18 @@ function linkState(cluster, a, b) {
   return [rules.length > 0 ? "warn" : "good", duration(Math.min(...times))];
 }
 
-function drawLink(cluster, from, to, isDiagonal) {
+// How far along the link from the i-th to the j-th node its label is. Labels must not overlap.
+function labelShare(count, i, j) {
+  if (count === 5) {
+    return { "1 3": 0.43, "2 4": 0.57 }[`${i} ${j}`] ?? 0.5;
+  }
+  return count > 2 && 2 * (j - i) === count ? 0.33 : 0.5;  // diagonals cross in the middle
+}
+
+function drawLink(cluster, from, to, share) {
   const id = `${from.node.id} ${to.node.id}`;
   const [tone, label] = linkState(cluster, from.node.id, to.node.id);
   const line = { x1: from.x, y1: from.y, x2: to.x, y2: to.y };
-  const share = isDiagonal ? 0.33 : 0.5;  // diagonals cross in the middle
   const [x, y] = [from.x + (to.x - from.x) * share, from.y + (to.y - from.y) * share];
   const width = 18 + 7.5 * label.length;
   const name = `Link between nodes ${from.node.id} and ${to.node.id}: ${label}`;
@@ -96,7 +103,7 @@ export function showLinks(cluster) {
   const points = place(cluster.nodes);
   const height = Math.max(...points.map(({ y }) => y)) + 30;
   const links = points.flatMap((from, i) => points.slice(i + 1).map((to, gap) =>
-    drawLink(cluster, from, to, points.length > 2 && 2 * (gap + 1) === points.length)));
+    drawLink(cluster, from, to, labelShare(points.length, i, i + gap + 1))));
   render(byId("map"), svg("svg", { viewBox: `0 0 ${WIDTH} ${height}` },
     links, points.map((point) => drawNode(cluster, point))));
   render(byId("link-title"), hint(cluster));

@@ -70,8 +70,8 @@ std::string QuorumHealth::diagnosis() const {
     return {};
   }
   if (!gone.empty()) {
-    return fmt::format("{} of the {} voters {} down or cut off{}", name_nodes(gone), voters.size(),
-                       gone.size() == 1 ? "is" : "are",
+    return fmt::format("{} of the {} voters {} down or unreachable{}", name_nodes(gone),
+                       voters.size(), gone.size() == 1 ? "is" : "are",
                        empty.empty() ? "" : "; without a vote: " + name_nodes(empty));
   }
   return fmt::format(

@@ -94,7 +94,7 @@ TEST(Forming, ANodeWithoutAMajorityNamesThoseThatAreGone) {
   cluster.crash(3);
   cluster.run_for(2s);
   EXPECT_EQ(cluster.ask(1, "SET k v"),
-            "-NOLEADER nodes 2 and 3 of the 3 voters are down or cut off; nothing was done");
+            "-NOLEADER nodes 2 and 3 of the 3 voters are down or unreachable; nothing was done");
   EXPECT_THAT(cluster.ask(1, "KV.STATUS"), HasSubstr("\nnote: nodes 2 and 3 of the 3 voters are"));
   cluster.start(3);
   EXPECT_TRUE(cluster.run_until([&] { return cluster.ask(1, "SET k v") == "OK"; }));
