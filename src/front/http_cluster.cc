@@ -25,6 +25,7 @@ std::string json_records(ByteView info, ByteView kind) {
   std::vector<std::string> objects;
   for (const auto& record : info_records(info, kind)) {
     std::vector<std::string> members;
+    members.reserve(record.size());
     for (const auto& [name, value] : record) {
       members.push_back(json_text(name) + ':' +
                         (is_decimal(value) ? Bytes(value) : json_text(value)));
