@@ -7,12 +7,12 @@ import shutil
 import tempfile
 import unittest
 
+from harness import run  # first: it adds Debian's packages to the path
+
 from selenium import webdriver
 from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.common.by import By
 from selenium.webdriver.support.ui import Select
-
-from harness import run
 
 SCENARIOS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "scenarios")
 BOTH = ((), ("--sim",))
