@@ -131,7 +131,8 @@ def other_build(program: str) -> Iterator[int]:
         cluster("start", "--nodes", "3", "--base-port", str(port), "--detach")
         try:
             with Connection(port) as connection:
-                wait_for(lambda: connection.ask("SCRIPT", "LOAD", LIMITER), "the version")
+                wait_for(lambda: "cluster-version:1" not in connection.ask("KV.STATUS").split(),
+                         "the version")
                 connection.ask("KV.LEAD")
             yield port
         finally:
@@ -154,8 +155,9 @@ def main() -> None:
         with other_build(args.against) if args.against else redis() as peer_port:
             ports = {"ours": cluster.port(cluster.leader()), peer: peer_port}
             for port in ports.values():
-                with Connection(port) as connection:
-                    connection.ask("SCRIPT", "LOAD", LIMITER)
+                if any(WORKS[work][:1] == ["EVALSHA"] for work in works):
+                    with Connection(port) as connection:
+                        connection.ask("SCRIPT", "LOAD", LIMITER)
             for _ in range(args.rounds):
                 for depth in REQUESTS:
                     for work in works:

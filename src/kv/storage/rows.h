@@ -6,6 +6,7 @@
 // tens of rows) at a time.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -190,6 +191,16 @@ class Rows {
     return in.buckets != nullptr ? prefetched(in.buckets[in.bucket_of(hash)]) : nullptr;
   }
   static const Row* prefetch_next(const Row& row) { return prefetched(row.next_); }
+  // Those cover only two cache lines. This adds the rest of a short value, or a long one's start.
+  static void prefetch_rest(const Row& row) {
+    constexpr std::size_t kMaxValueBytes = 512;
+    const auto* const end =
+        row.key_data() + row.key_size() + std::min(row.stored_size(), kMaxValueBytes);
+    for (auto at = reinterpret_cast<std::uintptr_t>(&row) / 64 * 64 + 128;
+         at < reinterpret_cast<std::uintptr_t>(end); at += 64) {
+      bring_near(reinterpret_cast<const void*>(at));
+    }
+  }
   // Adds an empty row with room for a value of that size. The key must not be there.
   Link insert(const KeyRef& ref, std::size_t value_size, Room room);
   // Gives the row a value of that size, and that room. The first `keep` bytes of the value stay,

@@ -67,6 +67,7 @@ void Table::prefetch(std::span<const KeyRef> keys) const {
     for (std::size_t i = 0; i < keys.size(); ++i) {
       const auto* const row = std::exchange(rows[i], nullptr);
       if (row != nullptr && row->key() == keys[i].key) {
+        Rows::prefetch_rest(*row);
         deadlines_.prefetch(*row);
       } else if (row != nullptr) {
         rows[i] = Rows::prefetch_next(*row);

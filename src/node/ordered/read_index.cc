@@ -7,18 +7,22 @@
 namespace kvorum::node {
 
 std::uint64_t ReadIndex::request(ConnId conn, Instant now, Duration bound) {
+  const auto join = [conn](auto& waiting) {
+    if (waiting.conns.empty() || waiting.conns.back() != conn) {  // one wake-up serves a pipeline
+      waiting.conns.push_back(conn);
+    }
+    return waiting.tag;
+  };
   for (auto& waiting : waiting_) {
     if (now - waiting.asked < bound) {
-      waiting.conns.push_back(conn);
-      return waiting.tag;
+      return join(waiting);
     }
   }
   if (!barrier_open_) {
     waiting_.push_back({next_tag_++, now, std::nullopt, {}});
     barrier_open_ = true;
   }
-  waiting_.back().conns.push_back(conn);
-  return waiting_.back().tag;
+  return join(waiting_.back());
 }
 
 bool ReadIndex::is_within(Duration bound, Instant now) {
