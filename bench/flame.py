@@ -67,7 +67,7 @@ def folded(script, pid):
             continue
         comm, tid = head.group(1), int(head.group(2))
         thread = comm if comm.startswith("rocksdb") else \
-            "reactor" if tid == pid else "disk threads"
+            "logic thread" if tid == pid else "disk threads"
         root.samples += 1
         at = root.enter(thread, "other")
         for line in reversed(lines[1:]):

@@ -318,7 +318,7 @@ def cells(row):
             p50[1] if row.theirs else "", ratio, aim, row.reached()]
 
 
-HEAD = ["workload", "kvorum", "p50", "compared with", "result", "p50", "ratio", "aim", "reached"]
+HEAD = ["Workload", "kvorum", "p50", "Compared with", "Result", "p50", "Ratio", "Aim", "Reached"]
 
 
 def table(rows):
@@ -339,7 +339,7 @@ def lines_of_page(run, told):
     if told["left_out"]:
         yield f"Not installed there, so left out: {', '.join(told['left_out'])}."
     yield ""
-    shown_columns = HEAD.index("aim")
+    shown_columns = HEAD.index("Aim")
     yield f"| {' | '.join(HEAD[:shown_columns])} |"
     yield "|---" * shown_columns + "|"
     for row in run.rows:
