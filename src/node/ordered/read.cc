@@ -62,6 +62,7 @@ Result<void> OrderedRead::start(Session& session, const Command& command) {
   if (saved_command.empty()) {
     encode(command, saved_command);
   }
+  started_at_ = target_.machine().applied();
   const auto all = partitions_of(*deps_.keyspaces.of(session));
   if (is_walk(command.op)) {
     walk_.reset(new Scan{Walk(command, {all.begin(), all.end()}), {}, {}, {}});
@@ -121,7 +122,20 @@ Result<void> OrderedRead::start(Session& session, const Command& command) {
   return {};
 }
 
+void OrderedRead::restart_rounds(Session& session) {
+  session.saw_newer_in.reset();
+  for (std::size_t i = 0; i < session.started; ++i) {
+    if (auto* read = session.queue[i].as<OrderedRead>(); read != nullptr && read->barrier_ != 0) {
+      read->started_at_ = read->target_.machine().applied();
+      read->barrier_ = read->target_.read_index().request(session.id, deps_.runtime.now().mono);
+    }
+  }
+}
+
 bool OrderedRead::ready(Session& session) {
+  if (session.saw_newer_in && session.saw_newer_in != partition) {
+    restart_rounds(session);
+  }
   if (!is_new_enough(session)) {
     return false;
   }
@@ -373,6 +387,10 @@ void OrderedRead::finish(Session& session, const Command& command, const kv::Row
     session.seen_index = receipt.index;
   } else if (session.seen_partition == terms_.partition) {
     session.seen_index = std::max(session.seen_index, receipt.index);
+  }
+  if (session.started > 1 && !session.started_in &&
+      (found.version != Version() ? found.version.index() : index) > started_at_) {
+    session.saw_newer_in = partition;
   }
   if (terms_.with_receipt) {
     deps_.sessions.reply_receipt(receipt, deps_.sessions.reply(session));

@@ -3,6 +3,10 @@
 // A read between two pipelined writes is answered right after the first or right before the second.
 // The commit of a write that was sent after the read arrived confirms the leader. Without such a
 // write, a linearizable read needs a ReadIndex round.
+//
+// Pipelined linearizable reads of several partitions start their rounds together. Such a round does
+// not cover a write that a read ahead of it sees later, nor the writes that preceded that one in
+// other partitions. The waiting reads then start new rounds, to keep the connection's order.
 #pragma once
 
 #include <cstdint>
@@ -60,7 +64,6 @@ class OrderedRead : public DataRequest {
 
   bool reply_at_once(Session& session, const Command& command) final;
   bool may_follow(Session& session, const Request&) final {
-    // Reads are served in order, and a linearizable one does not depend on what those ahead saw.
     return partition && (partition == session.started_in ||
                          (session.only_reads && terms_.met.kind == LevelKind::kLinearizable));
   }
@@ -108,6 +111,8 @@ class OrderedRead : public DataRequest {
 
   bool everywhere() const { return !partition; }
   bool waits_for_nothing(const Session& session);
+  // For this read, which is the connection's first, and for the started reads behind it.
+  void restart_rounds(Session& session);
   // Whether the values are in memory. If not, the session is woken once they are.
   bool fetch_values(const Session& session, const Command& command);
   bool continue_task(Session& session);
@@ -125,6 +130,7 @@ class OrderedRead : public DataRequest {
   std::uint64_t barrier_ = 0;            // the ReadIndex round that it waits for
   std::vector<std::uint64_t> barriers_;  // one for each partition, if it reads all
   Index at_least_;                       // the applied index that it waits for
+  Index started_at_;                     // the applied index when it began to wait
   Index short_at_;  // the applied index at which its range was too short for a task
   std::unique_ptr<Scan> walk_;
   std::shared_ptr<ReadTask> task_;

@@ -195,6 +195,9 @@ void Pipeline::start(Session& session, Pending& pending, const Command& command)
   const bool is_first = session.started == 0;
   const bool is_read = request.kind == Request::Kind::kOrderedRead;
   session.only_reads = is_read && request.partition && (is_first || session.only_reads);
+  if (is_first) {
+    session.saw_newer_in.reset();
+  }
   if (request.kind == Request::Kind::kOrderedWrite) {
     session.up_to_write = session.started + 1;
   }

@@ -89,6 +89,8 @@ struct Session {
       queue;
   std::size_t started = 0;                // requests at the front of the queue
   std::optional<PartitionId> started_in;  // their ordered partition, if they share one
+  // A read of this partition saw a write that came after the reads behind it had started.
+  std::optional<PartitionId> saw_newer_in;
   std::size_t up_to_write = 0;  // none of the started requests behind these is an ordered write
   bool only_reads = false;      // all started requests are ordered reads
   std::size_t settings = 0;     // queued requests with Pending::setting

@@ -313,6 +313,48 @@ TEST(Cluster, LinearizableReadsOfSeveralPartitionsShareRoundTripsAndWritesWaitFo
               ElementsAre(replies[0], replies[0], replies[0], "OK", "OK", "\"1\"", "\"1\""));
 }
 
+// A writer sets `data` and then `flag`. The reader's pipeline is held up by its first read, after
+// the ReadIndex round for `data` has completed.
+TEST(Cluster, APipelinedReadSeesTheWritesThatPrecedeWhatTheReadAheadOfItSaw) {
+  constexpr std::uint32_t kWriter = 1;
+  constexpr std::uint32_t kReader = 2;
+  TestCluster cluster(3, 1, [](Options& options) { options.main.partitions = 4; });
+  cluster.wait_leader();
+  const auto replica_of = [&cluster](const std::string& key) {
+    const auto receipt = cluster.ask(kWriter, "KV.RECEIPT GET " + key);
+    const auto id = std::stoul(receipt.substr(receipt.find("\"partition\" ") + 12));
+    return std::pair(NodeId(kReader), PartitionId(static_cast<PartitionId::rep>(id)));
+  };
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.ask(kWriter, "KV.LEAD") == "OK"; }));
+  const auto slow = replica_of("{b}slow");
+  const auto data = replica_of("{a}data");
+  ASSERT_EQ(std::set({slow, data, replica_of("{c}flag")}).size(), 3u);
+
+  const auto check = [&](const std::string& read_flag, const std::string& write_flag,
+                         const std::string& flag) {
+    ASSERT_EQ(cluster.ask(kWriter, "SET {a}data old"), "OK");
+    cluster.deaf = {slow};
+    const auto conn = cluster.connect(kReader);
+    for (const auto& line : {std::string("GET {b}slow"), read_flag, read_flag}) {
+      cluster.send(kReader, conn, words(line));
+    }
+    cluster.send(kReader, conn, words("GET {a}data"));
+    cluster.run_for(20ms);
+    cluster.deaf = {slow, data};
+    ASSERT_EQ(cluster.ask(kWriter, "SET {a}data new"), "OK");
+    cluster.ask(kWriter, write_flag);
+    cluster.run_for(20ms);
+    cluster.deaf = {data};
+    ASSERT_TRUE(cluster.run_until([&] { return cluster.replies(kReader, conn).size() >= 3; }));
+    cluster.deaf.clear();
+    ASSERT_TRUE(cluster.run_until([&] { return cluster.replies(kReader, conn).size() == 4; }));
+    EXPECT_THAT(cluster.replies(kReader, conn), ElementsAre("nil", flag, flag, "\"new\""));
+  };
+  check("GET {c}flag", "SET {c}flag 1", "\"1\"");
+  check("GET {c}flag", "DEL {c}flag", "nil");
+  check("HGET {c}flags f", "HSET {c}flags f 1", "\"1\"");
+}
+
 TEST(Cluster, ANodeThatAsksForItLeads) {
   TestCluster cluster(3, 1, [](Options& options) { options.main.partitions = 4; });
   const auto leader = cluster.wait_leader();
