@@ -171,7 +171,8 @@ inline void mark_version6(Command& command) {
   const auto op = command.op;
   if (op == Op::kCall || op == Op::kAsk || op == Op::kAppend || op == Op::kSetRange ||
       op == Op::kIncrByFloat || changes_scripts(op) || op == Op::kKnowsScripts ||
-      op == Op::kLibraries || op == Op::kExpire || op == Op::kPersist || op == Op::kGetEx) {
+      op == Op::kLibraries || op == Op::kExpire || op == Op::kPersist || op == Op::kGetEx ||
+      (op == Op::kGet && command.number != 0)) {
     command.flags |= kVersion6;
   }
 }

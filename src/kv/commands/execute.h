@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/time.h"
+#include "kv/number.h"
 #include "kv/scripts.h"
 #include "kv/storage/table.h"
 #include "model/command.h"
@@ -59,7 +60,8 @@ struct ReadStep {
 RowRead read(const Command& command, const ReadStep& step);
 
 // The value, whatever its type: a bulk, a map or an array.
-void reply_whole(const Table& table, const Row& row, ReplyWriter& reply);
+void reply_whole(const Table& table, const Row& row, ReplyWriter& reply,
+                 Bytes (*format_score)(double) = format_shortest);
 // The error that a command on texts gets for a value of another type.
 bool is_string(const Row* row);
 // Op::kCall and Op::kAsk (call.h).

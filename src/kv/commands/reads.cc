@@ -240,7 +240,8 @@ bool keys_fit(const Command& command) {
 
 }  // namespace
 
-void reply_whole(const Table& table, const Row& row, ReplyWriter& reply) {
+void reply_whole(const Table& table, const Row& row, ReplyWriter& reply,
+                 Bytes (*format_score)(double)) {
   if (row.type() == Type::kString) {
     return reply_string(table, row, reply);
   }
@@ -255,7 +256,7 @@ void reply_whole(const Table& table, const Row& row, ReplyWriter& reply) {
     if (row.type() == Type::kHash) {
       reply.bulk(element.value);
     } else if (maps) {
-      reply.real(format_shortest(element.score));
+      reply.real(format_score(element.score));
     }
   }
 }
@@ -465,7 +466,8 @@ RowRead read(const Command& command, const ReadStep& step) {
     }
     step.reply.map(1);
     step.reply.bulk(words_of(row->type()).word);
-    reply_whole(step.table, *row, step.reply);
+    reply_whole(step.table, *row, step.reply,
+                command.has(kVersion6) ? format_shortest : format_double);
     return {row->version(), 0};
   }
   reply_value(step, row);

@@ -30,6 +30,17 @@ ByteView rights_of(const Command& command) {
   return command.has(kOfUser) ? command.args.back() : ByteView();
 }
 
+// A script gets another error for a command that version 5 lacked than for one that it forbade.
+bool is_unknown_to_version5(const cmd::CommandSpec& spec) {
+  constexpr ByteView kForbidden =
+      " acl auth client command config discard exec flushall flushdb function hello info kv.at"
+      " kv.conflicts kv.context kv.digest kv.dump kv.fault kv.if kv.keyspace kv.lead kv.level"
+      " kv.once kv.ready kv.receipt kv.search kv.send kv.session kv.status kv.where latency multi"
+      " quit randomkey reset script select slowlog unwatch wait watch ";
+  return spec.since >= kFirstNamedVersion ||
+         (spec.script_id == 0 && kForbidden.find(fmt::format(" {} ", spec.name)) == ByteView::npos);
+}
+
 // Runs a script's commands on the rows.
 class Caller final : public script::v5::Host {
  public:
@@ -88,18 +99,21 @@ class Caller final : public script::v5::Host {
     if (!translate_) {
       return fail(ErrorCode::kGeneric, "scripts have no commands here");
     }
-    if (const auto* spec = cmd::find_command(args[0]);
-        spec != nullptr && spec->since >= kFirstNamedVersion) {
+    const auto* spec = cmd::find_command(args[0]);
+    if (spec != nullptr && is_unknown_to_version5(*spec)) {
       return fail(ErrorCode::kGeneric, "Unknown Redis command called from script");
     }
     auto command = translate_(args);
     if (!command) {
       return command;
     }
+    if (command->op == Op::kCall && has_version6_option(*command)) {
+      // GEORADIUS with STORE is a read here, which fails when it reaches that option.
+      *command = {spec->op, 0, spec->preset_number, 0, {args.begin() + 1, args.end()}};
+    }
     if (has_version6_option(*command)) {
-      return command->op == Op::kSet ? fail(ErrorCode::kSyntax)
-             : command->op == Op::kCall
-                 ? fail(ErrorCode::kGeneric, "GEORADIUS only reads: use GEOSEARCHSTORE")
+      return command->op == Op::kSet
+                 ? fail(ErrorCode::kSyntax)
                  : fail(ErrorCode::kGeneric,
                         "Wrong number of args calling Redis command from script");
     }

@@ -36,6 +36,35 @@ TEST(Version, IsTheOldestNodes) {
   EXPECT_TRUE(cluster.run_until([&] { return version_of(cluster, 3) == kNewest; }));
 }
 
+// The expected texts are those of 0.2.0, whose nodes apply the same entries.
+TEST(Version, ScriptsOfVersion5StoreWhatThatVersionStored) {
+  TestCluster cluster(3);
+  cluster.old_programs = {3};
+  cluster.old_version = 5;
+  for (const std::uint32_t id : {1u, 2u, 3u}) {
+    cluster.crash(id);
+    cluster.start(id);
+  }
+  ASSERT_TRUE(cluster.run_until([&] { return version_of(cluster, 1) == "5"; }));
+  ASSERT_EQ(cluster.ask(1, "ZADD z 0.1 a"), "1");
+  const auto stored = [&cluster](const std::string& call, const std::string& part) {
+    cluster.ask(1, fmt::format("EVAL redis.call('set','out',redis.pcall(unpack(ARGV)){}) 0 {}",
+                               part, call));
+    return cluster.ask(2, "GETDEL out");
+  };
+  EXPECT_EQ(stored("KV.GET z", "[2][2]"), "\"0.10000000000000001\"");
+  EXPECT_THAT(stored("SUBSCRIBE a", ".err"), HasSubstr("Unknown Redis command"));
+  EXPECT_THAT(stored("MULTI", ".err"), HasSubstr("not allowed from script"));
+  EXPECT_THAT(stored("GEORADIUS z 1 1 1 km STORE to", ".err"), HasSubstr("GEORADIUS only reads"));
+  EXPECT_THAT(stored("GEORADIUS z 1 1 1 yd STORE to", ".err"), HasSubstr("unsupported unit"));
+
+  cluster.crash(3);
+  cluster.old_programs.clear();
+  cluster.start(3);
+  ASSERT_TRUE(cluster.run_until([&] { return version_of(cluster, 1) == kNewest; }));
+  EXPECT_THAT(cluster.ask(1, "KV.GET z"), HasSubstr("\"0.1\""));
+}
+
 TEST(Version, OnceRaisedOlderProgramsAreRefused) {
   TestCluster cluster(3);
   EXPECT_TRUE(cluster.run_until([&] { return version_of(cluster, 1) == kNewest; }));
