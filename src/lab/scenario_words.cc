@@ -101,6 +101,9 @@ constexpr Word kModels[] = {
     {"durability", "durability"},
     {"program-order", "program-order"},
     {"levels", "levels"},
+    {"strict-serializable", "strict-serializable"},
+    {"serializable", "serializable"},
+    {"snapshot-isolation", "snapshot-isolation"},
 };
 constexpr Word kConflicts[] = {{"lww", "lww"}, {"siblings", "siblings"}, {"lexical", "lexical"}};
 constexpr Word kVerbs[] = {
