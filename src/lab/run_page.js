@@ -439,6 +439,18 @@ function fill() {
   $("empty").style.display = ops.length ? "none" : "flex";
 }
 
+// Each operation of the contradiction gets a button that leads to its request in the diagram.
+function link_core_to_messages() {
+  core.forEach((operation, i) => {
+    const request = diagram.request_of(operation);
+    if (!request) return;
+    add(add($("core").rows[i], "td"), "button", "Messages").addEventListener("click", (event) => {
+      event.stopPropagation();
+      diagram.go_to(request);
+    });
+  });
+}
+
 function fill_legend() {
   const entry = (text, draw_it) => {
     const item = add($("legend"), "span");
@@ -492,6 +504,7 @@ const diagram = data.diagram && new Diagram(data.diagram);
 document.body.classList.toggle("long", Boolean(diagram));
 $("to-messages").hidden = !diagram;
 $("to-messages").addEventListener("click", to_messages);
+if (diagram) link_core_to_messages();
 lay();
 $("stage").style.minHeight = `${Math.min(Math.max(least_height(), 240), MOST_TALL)}px`;
 gutter = Math.min(170, Math.max(78, ...rows.map((row) => row_name(row).length * 6.2 + 26)));

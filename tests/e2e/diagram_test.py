@@ -171,6 +171,16 @@ class Page(Report):
         Select(self.find("#only-node")).select_by_visible_text("node 2")
         self.assertNotIn("3→1", self.text())
 
+    def test_a_violation_leads_to_the_messages_of_its_operations(self):
+        self.open("stale-read-under-partition", width=360)
+        rows = self.driver.find_elements(By.CSS_SELECTOR, "#core tr")
+        self.assertGreater(len(rows), 1)
+        for row in rows:
+            operation = row.find_element(By.CSS_SELECTOR, ".op").get_attribute("innerText")
+            row.find_element(By.TAG_NAME, "button").click()
+            self.assertIn(operation.split(" = ")[0], self.text("#events .marked"))
+        self.assertLessEqual(self.driver.execute_script("return document.body.scrollWidth"), 360)
+
     def test_a_long_run_has_pages_and_the_timeline_leads_to_a_request(self):
         self.open({"clients": [{"requests": [put("x", i) for i in range(100)]}]})
         self.assertIn("1–400 of", self.text(".pager"))
