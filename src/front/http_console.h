@@ -12,6 +12,6 @@ Routed cluster_exchange(const HttpTarget& target, const HttpOptions& options);
 // POST /v1/faults
 Routed fault_exchange(const HttpRequest& request, const HttpTarget& target);
 // GET /v1/replicas/{key}
-Routed replicas_exchange(const HttpRequest& request, const HttpTarget& target);
+Routed replicas_exchange(const HttpRequest& request, const HttpTarget& target, NodeId self);
 
 }  // namespace kvorum::front

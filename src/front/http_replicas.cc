@@ -34,8 +34,14 @@ void append_elements(const wire::Reply& value, Bytes& out) {
   out += is_map ? '}' : ']';
 }
 
+// KV.SEARCH does not name the type of a collection, so it is known only for this node's version.
+struct KnownType {
+  std::int64_t version = 0;
+  Bytes name;
+};
+
 // The JSON members that describe a value.
-std::string shown_value(const wire::Reply& value) {
+std::string shown_value(const wire::Reply& value, ByteView collection_type = "collection") {
   const bool is_string = value.type == wire::Reply::Type::kBulk;
   Bytes elements;
   if (!is_string) {
@@ -47,33 +53,37 @@ std::string shown_value(const wire::Reply& value) {
   for (int i = 0; i < 3 && size < whole.size() && (whole[size] & 0xc0) == 0x80; ++i) {
     --size;
   }
-  return fmt::format(
-      R"("type":"{}",{},"bytes":{},"truncated":{})", is_string ? "string" : "collection",
-      json_field("value", whole.substr(0, size)), ReplyTree::bytes(value), size < whole.size());
+  const auto count = value.elements.size() / (value.type == wire::Reply::Type::kMap ? 2 : 1);
+  return fmt::format(R"("type":"{}",{},"bytes":{},"truncated":{}{})",
+                     is_string ? "string" : collection_type,
+                     json_field("value", whole.substr(0, size)), ReplyTree::bytes(value),
+                     size < whole.size(), is_string ? "" : fmt::format(R"(,"elements":{})", count));
 }
 
 // [value, version, deadline or -1], and "live" or "deleted" in a leaderless keyspace.
-std::string json_version(const wire::Reply& record) {
+std::string json_version(const wire::Reply& record, const KnownType& known) {
   const auto& version = element_at(record, 1);
   const auto deadline = element_at(record, 2).integer;
+  const auto type =
+      version.integer == known.version && !known.name.empty() ? known.name : "collection";
   return fmt::format(
       R"({{"version":{},{}{}}})",
       json_text(version.type == wire::Reply::Type::kInteger ? std::to_string(version.integer)
                                                             : version.text),
       element_at(record, 3).text == "deleted" ? R"("deleted":true)"
-                                              : shown_value(element_at(record, 0)),
+                                              : shown_value(element_at(record, 0), type),
       deadline < 0 ? "" : fmt::format(R"(,"deadline_ms":{})", deadline));
 }
 
 // [node, record, ...], or [node, why it did not answer].
-std::string json_replica(const wire::Reply& replica) {
+std::string json_replica(const wire::Reply& replica, const KnownType& known) {
   const auto node = element_at(replica, 0).integer;
   if (const auto& why = element_at(replica, 1); why.type == wire::Reply::Type::kBulk) {
     return fmt::format(R"({{"node":{},"error":{}}})", node, json_text(why.text));
   }
   std::vector<std::string> versions;
   for (std::size_t i = 1; i < replica.elements.size(); ++i) {
-    versions.push_back(json_version(replica.elements[i]));
+    versions.push_back(json_version(replica.elements[i], known));
   }
   return fmt::format(R"({{"node":{},"versions":[{}]}})", node, fmt::join(versions, ","));
 }
@@ -97,8 +107,20 @@ bool has_leaderless_record(const wire::Reply& replica) {
   return !element_at(element_at(replica, 1), 3).is_nil();
 }
 
-std::string json_list(const wire::Reply& array, std::size_t limit,
-                      std::string (*convert)(const wire::Reply&)) {
+// The version of the collection that this node stores; 0 if it has none.
+std::int64_t collection_version(const wire::Reply& replicas, NodeId node) {
+  for (const auto& replica : replicas.elements) {
+    const auto& record = element_at(replica, 1);
+    if (element_at(replica, 0).integer == node.value() && !record.elements.empty() &&
+        record.elements[0].type != wire::Reply::Type::kBulk) {
+      return element_at(record, 1).integer;
+    }
+  }
+  return 0;
+}
+
+template <class Convert>
+std::string json_list(const wire::Reply& array, std::size_t limit, const Convert& convert) {
   std::vector<std::string> items;
   for (std::size_t i = 0; i < std::min(array.elements.size(), limit); ++i) {
     items.push_back(convert(array.elements[i]));
@@ -108,40 +130,54 @@ std::string json_list(const wire::Reply& array, std::size_t limit,
 
 class ReplicasExchange final : public Exchange {
  public:
-  ReplicasExchange(Ask ask, Bytes key) : Exchange(std::move(ask)), key_(std::move(key)) {}
+  ReplicasExchange(Ask ask, Bytes key, NodeId self)
+      : Exchange(std::move(ask)), key_(std::move(key)), self_(self) {}
 
   Step begin() override { return std::vector<Words>{{"KV.SEARCH", key_}}; }
   bool one_step() const override { return false; }
 
+  // A user who may not run the command of the second step still sees the replicas.
   Step answered(std::vector<ReplyTree::Taken> replies) override {
-    const auto& [reply, error] = replies.front();
+    auto& [reply, error] = replies.front();
+    if (replicas_ && known_.version != 0) {
+      known_.name = error || reply.text == "none" || reply.text == "string" ? "" : reply.text;
+      return respond("[]");
+    }
     if (replicas_) {
-      // A user who may not run KV.CONFLICTS still sees the replicas.
       return respond(error ? "null" : json_list(reply, kMaxShownConflicts, json_conflict));
     }
     if (error) {
       return error_response(*error);
     }
-    replicas_ = json_list(reply, reply.elements.size(), json_replica);
-    if (std::ranges::any_of(reply.elements, has_leaderless_record)) {
+    replicas_ = std::move(reply);
+    if (std::ranges::any_of(replicas_->elements, has_leaderless_record)) {
       return std::vector<Words>{{"KV.CONFLICTS", key_}};
+    }
+    known_.version = collection_version(*replicas_, self_);
+    if (known_.version != 0) {
+      return std::vector<Words>{{"KV.AT", "prefix", "TYPE", key_}};
     }
     return respond("[]");
   }
 
  private:
   HttpResponse respond(ByteView conflicts) const {
-    return json_response(200, fmt::format("{{\"replicas\":{},\"conflicts\":{}}}\n",
-                                          replicas_.value_or("[]"), conflicts));
+    const auto replicas = json_list(*replicas_, SIZE_MAX, [this](const wire::Reply& replica) {
+      return json_replica(replica, known_);
+    });
+    return json_response(
+        200, fmt::format("{{\"replicas\":{},\"conflicts\":{}}}\n", replicas, conflicts));
   }
 
-  std::optional<std::string> replicas_;  // as JSON, after the first step
+  std::optional<wire::Reply> replicas_;  // after the first step
+  KnownType known_;
   Bytes key_;
+  NodeId self_;
 };
 
 }  // namespace
 
-Routed replicas_exchange(const HttpRequest& request, const HttpTarget& target) {
+Routed replicas_exchange(const HttpRequest& request, const HttpTarget& target, NodeId self) {
   constexpr ByteView kPath = "/v1/replicas/";
   auto key = percent_decode(ByteView(target.path).substr(kPath.size()));
   if (!key) {
@@ -162,7 +198,7 @@ Routed replicas_exchange(const HttpRequest& request, const HttpTarget& target) {
     return error_response(
         400, "ERR", "the request names no key: /v1/replicas/{key} or /v1/replicas/?key={key}");
   }
-  return std::make_unique<ReplicasExchange>(std::move(*ask), std::move(*key));
+  return std::make_unique<ReplicasExchange>(std::move(*ask), std::move(*key), self);
 }
 
 }  // namespace kvorum::front

@@ -129,7 +129,7 @@ Routed dispatch(HttpRequest& request, const HttpTarget& target, const Path& path
     return cluster_exchange(target, options);
   }
   if (path.path == "/v1/replicas/") {
-    return replicas_exchange(request, target);
+    return replicas_exchange(request, target, options.self);
   }
   if (path.path == "/v1/faults") {
     return fault_exchange(request, target);

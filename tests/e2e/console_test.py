@@ -247,6 +247,9 @@ class Console(unittest.TestCase):
             self.expect("#replicas .value, #receipts li:first-child .value",
                         *[f"^{re.escape(text)}$"] * 4)
             self.expect("#receipts li:first-child .value + small", *[key] * (key != "string"))
+            if key != "string":
+                self.expect("#replicas .value + small",
+                            *[f"^{key} · {2 if key == 'list' else 1} element"] * 3)
 
     def test_a_page_of_another_origin_can_neither_act_nor_frame(self):
         site = http.server.ThreadingHTTPServer(("127.0.0.1", 0), OtherSite)

@@ -99,6 +99,7 @@ function valueOf(record) {
   // The server has escaped the strings of a collection.
   const text = record.type === "string" ? visible(bytesOf(record)) : record.value;
   const notes = [record.type !== "string" && record.type, isBinary && "binary",
+    "elements" in record && plural(record.elements, "element"),
     record.bytes === 0 && "empty string",
     record.truncated && `start of ${record.bytes.toLocaleString("en")} bytes`,
     record.deadline_ms && `expires ${new Date(record.deadline_ms).toLocaleString()}`];
@@ -109,7 +110,9 @@ function valueOf(record) {
 const versionOf = (version) =>
   html("code.version", { title: version }, version.replace(/:[0-9a-f]{16}:/, ":"));
 
-const signatureOf = (replica) => JSON.stringify(replica.versions);
+// Equal records can differ in their `type`, which a node knows only for its own version.
+const signatureOf = (replica) =>
+  JSON.stringify(replica.versions.map((one) => ({ ...one, type: "" })));
 
 function replicaTile(replica, signatures) {
   const { node, error, versions } = replica;
