@@ -68,8 +68,9 @@ class Front {
 
   // Part of a request is here, and the rest is not.
   virtual bool within_request() const = 0;
-  // After kNeedMore: if more than so many bytes of a request are buffered, drops the request, which
-  // ends in kRefused with this error. Returns whether it did.
+  // After kNeedMore, for a client that has not authenticated and is owed no reply. If more than so
+  // many bytes of a request are buffered, drops the request, which gets this error, or first sends
+  // the request's own credentials. Returns whether next() has that to do.
   virtual bool refuse_above(std::size_t /*bytes*/, const Error&) { return false; }
   // How long the client may take: within a request from its first byte, else between two.
   virtual Duration patience() const { return Duration::max(); }

@@ -34,6 +34,24 @@ void HttpFront::expire() {
   ended_ = true;
 }
 
+bool HttpFront::refuse_above(std::size_t bytes, const Error& error) {
+  if (ended_ || !parser_.within_body() || parser_.request().body.size() <= bytes) {
+    return false;
+  }
+  auto login = parse_login(parser_.request().field(Field::kAuthorization));
+  if (login && *login && early_.stage == EarlyLogin::Stage::kNone) {
+    early_ = {EarlyLogin::Stage::kDue, std::move(**login), {}};
+  } else {
+    deny(login ? error : login.error());
+  }
+  return true;
+}
+
+void HttpFront::deny(const Error& error) {
+  early_.denial = error;
+  parser_.drop_body();
+}
+
 void HttpFront::reject_pipeline(const Error& error) { refuse({413, error.detail}); }
 
 // The last exchange has more to ask, but not before the node has answered what it asked; or too
@@ -53,7 +71,12 @@ Front::Status HttpFront::next() {
     args_.assign(words_.begin(), words_.end());
     return Status::kRequest;
   }
-  if (waits()) {
+  if (early_.stage == EarlyLogin::Stage::kDue) {
+    early_.stage = EarlyLogin::Stage::kAsked;
+    args_ = {"AUTH", early_.login.user, early_.login.password};
+    return Status::kRequest;
+  }
+  if (early_.stage == EarlyLogin::Stage::kAsked || waits()) {
     return Status::kWaits;
   }
   if (ended_) {
@@ -89,6 +112,9 @@ Front::Status HttpFront::begin_request() {
   pending.framing = {request.method == Method::kHead, !request.keep_alive, request.http10};
   ended_ = !request.keep_alive;
   auto login = parse_login(request.field(Field::kAuthorization));
+  if (auto denial = std::exchange(early_, {}).denial) {
+    login = tl::unexpected(std::move(*denial));
+  }
   auto routed = route(request, options_);
   pending.origin = std::move(routed.origin);
   if (!login) {
@@ -182,6 +208,10 @@ void HttpFront::take(const Receipt& receipt, const Marks& marks) {
 // The node's next reply: it belongs to the first exchange, as each is asked in order, and one that
 // has more steps is the last one.
 void HttpFront::take(ReplyTree::Taken reply) {
+  if (early_.stage == EarlyLogin::Stage::kAsked) {
+    early_.stage = EarlyLogin::Stage::kAnswered;
+    return reply.error ? deny(*reply.error) : void(login_ = early_.login);
+  }
   CHECK(!pending_.empty() && !pending_.front().done, "a reply that no exchange waits for");
   auto& pending = pending_.front();
   const bool selects =

@@ -30,6 +30,7 @@ class HttpFront final : public Front {
   std::uint64_t replies() const override { return replies_.replies(); }
   bool finished() const override { return ended_ && pending_.empty(); }
   bool within_request() const override { return !buffer_.rest().empty() || parser_.within_body(); }
+  bool refuse_above(std::size_t bytes, const Error& error) override;
   Duration patience() const override;
   void expire() override;
   void reject_pipeline(const Error& error) override;
@@ -83,6 +84,15 @@ class HttpFront final : public Front {
     Bytes origin;  // to be told that it may see the response; empty: no one to tell
   };
 
+  // The credentials of a request with a long body are checked before the body is complete.
+  struct EarlyLogin {
+    enum class Stage : std::uint8_t { kNone, kDue, kAsked, kAnswered };
+    Stage stage = Stage::kNone;
+    Login login;
+    std::optional<Error> denial;  // the response to the request, whose body is dropped
+  };
+
+  void deny(const Error& error);
   Status begin_request();
   void refuse(const HttpRefusal& refusal);
   void prepare(Pending& pending);
@@ -100,6 +110,7 @@ class HttpFront final : public Front {
   HttpParser parser_;
   Replies replies_{*this};
   std::deque<Pending> pending_;
+  EarlyLogin early_;
   Bytes keyspace_ = "main";     // of the connection, as the node has it; empty: one that is gone
   std::optional<Login> login_;  // the same; nothing: as it began
   bool positioned_ = false;  // the connection may have a session's position, of an earlier request

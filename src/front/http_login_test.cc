@@ -64,6 +64,48 @@ TEST_F(HttpLogin, WhatAUserMayNotDoIsForbidden) {
   EXPECT_THAT(get("/v1/kv/closed"), StartsWith("HTTP/1.1 403 Forbidden\r\n"));
 }
 
+class HttpLongBody : public HttpLogin {
+ protected:
+  // Sends half of a PUT, applies the limit as a connection does, and sends the rest.
+  Bytes put(const Bytes& field) {
+    node_.send("PUT /v1/kv/k HTTP/1.1\r\nHost: x\r\nContent-Length: 200\r\n" + field + "\r\n");
+    node_.send(half_);
+    EXPECT_FALSE(node_.front().refuse_above(half_.size(), {ErrorCode::kNoAuth, {}}));
+    EXPECT_TRUE(node_.front().refuse_above(half_.size() - 1, {ErrorCode::kNoAuth, {}}));
+    node_.send("");
+    asked_early_ = node_.asked().size();
+    node_.send(half_.substr(1));
+    if (!field.ends_with(":pw\r\n")) {
+      EXPECT_FALSE(node_.front().refuse_above(0, {ErrorCode::kNoAuth, {}})) << "bytes are buffered";
+    }
+    node_.send("v");
+    return node_.take();
+  }
+
+  const Bytes half_ = Bytes(100, 'v');
+  std::size_t asked_early_ = 0;
+};
+
+TEST_F(HttpLongBody, IsDroppedWithoutCredentialsAndTheConnectionGoesOn) {
+  EXPECT_THAT(put(""), AllOf(StartsWith("HTTP/1.1 401"), HasSubstr("NOAUTH")));
+  get("/v1/status", "Bearer pw");
+  EXPECT_THAT(node_.asked(),
+              ElementsAre(ElementsAre("AUTH", "default", "pw"), ElementsAre("KV.STATUS")));
+}
+
+TEST_F(HttpLongBody, IsDroppedAfterOneFailedLogin) {
+  EXPECT_THAT(put("Authorization: Bearer bob:no\r\n"),
+              AllOf(StartsWith("HTTP/1.1 401"), HasSubstr("WRONGPASS")));
+  EXPECT_THAT(node_.asked(), ElementsAre(ElementsAre("AUTH", "bob", "no")));
+}
+
+TEST_F(HttpLongBody, IsKeptAfterALoginThatPrecedesItsEnd) {
+  put("Authorization: Bearer bob:pw\r\n");
+  EXPECT_EQ(asked_early_, 1u);
+  EXPECT_THAT(node_.asked(),
+              ElementsAre(ElementsAre("AUTH", "bob", "pw"), testing::Contains(half_ + half_)));
+}
+
 TEST(Base64, ComesBack) {
   for (const ByteView text : {"", "f", "fo", "foo", "foobar", "\xff\x80"}) {
     EXPECT_EQ(from_base64(base64(text)), text);

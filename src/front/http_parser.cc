@@ -97,6 +97,10 @@ class HttpParser::Message final : public http::basic_parser<true> {
   explicit Message(HttpRequest& request) : request_(request) {}
 
   std::size_t hosts() const { return hosts_; }
+  void drop_body() {
+    drops_body_ = true;
+    Bytes().swap(request_.body);
+  }
 
  private:
   using View = boost::beast::string_view;
@@ -137,18 +141,18 @@ class HttpParser::Message final : public http::basic_parser<true> {
     request_.body.reserve(size ? std::min(*size, kReservedBytes) : 0);
   }
   std::size_t on_body_impl(View part, ErrorOf&) override {
-    request_.body.append(view(part));
+    request_.body.append(drops_body_ ? ByteView() : view(part));
     return part.size();
   }
   void on_chunk_header_impl(std::uint64_t, View, ErrorOf&) override {}
-  std::size_t on_chunk_body_impl(std::uint64_t, View part, ErrorOf&) override {
-    request_.body.append(view(part));
-    return part.size();
+  std::size_t on_chunk_body_impl(std::uint64_t, View part, ErrorOf& failed) override {
+    return on_body_impl(part, failed);
   }
   void on_finish_impl(ErrorOf&) override {}
 
   HttpRequest& request_;
   std::size_t hosts_ = 0;
+  bool drops_body_ = false;
 };
 
 HttpParser::HttpParser(const HttpLimits& limits) : limits_(limits) {}
@@ -196,6 +200,8 @@ HttpParser::Status HttpParser::next(ByteView bytes, std::size_t& used) {
 }
 
 bool HttpParser::within_body() const { return message_ != nullptr && message_->is_header_done(); }
+
+void HttpParser::drop_body() { message_->drop_body(); }
 
 bool HttpParser::take_continue() {
   return within_body() && !request_.http10 && !continue_told_ &&

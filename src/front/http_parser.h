@@ -69,7 +69,7 @@ class HttpParser {
   // Parses from the front of `bytes`; `used` says how many it is done with. At most one request.
   Status next(ByteView bytes, std::size_t& used);
 
-  // Of the last kRequest; the caller may take its parts.
+  // Of the last kRequest; the caller may take its parts. Within a body, the incomplete request.
   HttpRequest& request() { return request_; }
   const HttpRefusal& refusal() const { return refusal_; }
 
@@ -77,6 +77,8 @@ class HttpParser {
   bool within_body() const;
   // The client waits for a word before it sends its body (Expect: 100-continue). True once.
   bool take_continue();
+  // Frees the body of the incomplete request, and discards the rest of it as it arrives.
+  void drop_body();
 
  private:
   class Message;

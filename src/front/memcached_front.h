@@ -44,6 +44,9 @@ class MemcachedFront final : public Front {
   std::uint64_t replies() const override { return replies_.replies(); }
   bool finished() const override { return ending_ && owed_.empty(); }
   bool within_request() const override { return parser_.within_request(); }
+  bool refuse_above(std::size_t bytes, const Error& error) override {
+    return parser_.refuse_above(bytes, "SERVER_ERROR " + to_string(error));
+  }
   Duration patience() const override;
   void expire() override;
   void reject_pipeline(const Error& error) override;

@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "front/test_client.h"
 #include "front/test_node.h"
 
 namespace kvorum::front::memcached_front_test {
@@ -40,6 +41,21 @@ TEST(Memcached, WhatWasSetIsReadAndDeleted) {
   EXPECT_EQ(talk("set a 0 0 5\r\nhello\r\nget a\r\ngets a\r\ndelete a\r\ndelete a\r\nget a\r\n"),
             "STORED\r\nVALUE a 0 5\r\nhello\r\nEND\r\nVALUE a 0 5 2\r\nhello\r\nEND\r\n"
             "DELETED\r\nNOT_FOUND\r\nEND\r\n");
+}
+
+TEST(Memcached, ALongRequestOfAnUnauthenticatedClientIsDroppedAsItArrives) {
+  const Error denial{ErrorCode::kNoAuth, {}};
+  for (const auto* start : {"set a 0 0 20\r\n", "get "}) {
+    TestClient client(memcached(), [](const Request&, ReplyWriter& reply) { reply.nil(); });
+    client.send(start + Bytes(10, 'v'));
+    EXPECT_FALSE(client.front().refuse_above(14, denial));
+    EXPECT_TRUE(client.front().refuse_above(9, denial));
+    client.send(Bytes(10, 'v'));
+    EXPECT_FALSE(client.front().refuse_above(0, denial)) << "bytes are buffered";
+    client.send("\r\nversion\r\n");
+    EXPECT_EQ(client.take(), "SERVER_ERROR " + to_string(denial) + "\r\nVERSION 1.4.0\r\n");
+    EXPECT_TRUE(client.asked().empty());
+  }
 }
 
 TEST(Memcached, ValuesAreAnyBytesAndTheVeryOnesThatRedisClientsSee) {

@@ -70,6 +70,16 @@ MemcachedParser::Status MemcachedParser::next() {
   return skip_line();
 }
 
+bool MemcachedParser::refuse_above(std::size_t bytes, Bytes answer) {
+  if (buffer_.rest().size() <= bytes) {
+    return false;
+  }
+  own_answer_ = std::move(answer);
+  answer_ = own_answer_.c_str();
+  stage_ = stage_ == Stage::kLine ? Stage::kSkip : stage_;
+  return true;
+}
+
 void MemcachedParser::consume(std::size_t count) {
   buffer_.consume(count);
   scanned_ = 0;

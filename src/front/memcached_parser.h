@@ -76,6 +76,9 @@ class MemcachedParser {
   ByteView answer() const { return answer_; }
   // Part of a request is here, and the rest is not.
   bool within_request() const { return stage_ != Stage::kLine || !buffer_.rest().empty(); }
+  // After kNeedMore: if more than so many bytes are buffered, drops the incomplete request, which
+  // ends in kRefused with this answer. Returns whether it did.
+  bool refuse_above(std::size_t bytes, Bytes answer);
 
  private:
   enum class Stage : std::uint8_t { kLine, kData, kSkip };
@@ -99,6 +102,7 @@ class MemcachedParser {
   std::vector<ByteView> words_;
   MemcachedRequest request_;
   const char* answer_ = nullptr;  // not null: the request is refused
+  Bytes own_answer_;              // of refuse_above()
   Stage stage_ = Stage::kLine;
   std::uint64_t data_bytes_ = 0;  // kData: that are still to be taken, or dropped if refused
 };

@@ -109,7 +109,7 @@ void ClientSession::parse() {
   }
 }
 
-// Decides whether the parser gets more input. Returns true if it has a request to drop first.
+// Decides whether the parser gets more input. Returns true if it has work to do first.
 bool ClientSession::limit_unauthenticated() {
   if (port_.node().is_authenticated(id_)) {
     unchecked_bytes_ = 0;

@@ -180,6 +180,18 @@ class Closed(unittest.TestCase):
             user.get("cache:1")
             user.get("cache:1")
 
+    def test_a_large_http_body_is_stored_only_after_a_login(self):
+        path = os.path.join(self.cluster.dir, "body")
+        with open(path, "w", encoding="utf-8") as file:
+            file.write("v" * 3_000_000)
+        put = ("-X", "PUT", "--data-binary", f"@{path}", "/v1/kv/large")
+        self.assertEqual(self.curl(*put)[0], "401")
+        self.assertEqual(self.curl("-u", "default:wrong", *put)[0], "401")
+        admin = self.client(1, password=PASSWORD)
+        self.assertEqual(admin.strlen("large"), 0)
+        self.assertLess(int(self.curl("-u", f"default:{PASSWORD}", *put)[0]), 300)
+        self.assertEqual(admin.strlen("large"), 3_000_000)
+
     def curl(self, *args):
         *flags, path = args
         done = subprocess.run(
