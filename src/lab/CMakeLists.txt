@@ -9,12 +9,13 @@ kvorum_library(lab
           fault_log.cc form.cc json_reader.cc latency.cc nearest.cc node_watch.cc play.cc quiet.cc
           read_age.cc recorder.cc requests.cc run_logs.cc run_page.cc scenario.cc
           scenario_check.cc scenario_expect.cc scenario_steps.cc scenario_words.cc seed_run.cc
-          shrink.cc sim_actor.cc sim_client.cc side_by_side.cc sim_play.cc stage.cc tally.cc
+          shrink.cc siblings.cc sim_actor.cc sim_client.cc side_by_side.cc sim_play.cc stage.cc
+          tally.cc
           diagram_data.cc node_lanes.cc run_trace.cc
   DEPS base model wire client trace sim check
   TESTS at_level_test.cc delay_files_test.cc node_watch_test.cc produced_test.cc read_age_test.cc
         run_logs_test.cc run_page_test.cc scenario_test.cc seed_run_test.cc side_by_side_test.cc
-        run_trace_test.cc sim_play_test.cc tally_test.cc ../check/test_history.cc)
+        run_trace_test.cc siblings_test.cc sim_play_test.cc tally_test.cc ../check/test_history.cc)
 target_include_directories(kvorum_lab PRIVATE ${generated})
 kvorum_page(lab run_page.html kRunPage)
 kvorum_page(lab comparison.html kComparisonPage)

@@ -6,6 +6,7 @@
 
 #include "check/judge.h"
 #include "lab/requests.h"
+#include "lab/siblings.h"
 #include "trace/describe.h"
 
 namespace kvorum::lab {
@@ -26,6 +27,12 @@ Expected expect_model(const check::Verdict& verdict, bool should_hold) {
   return out;
 }
 
+bool has_value(const RunRecord& record, const HistoryRecord& read,
+               const std::optional<std::string>& value) {
+  return read.value == value ||
+         (value && record.scenario.conflict == "siblings" && read.value == sort_siblings(*value));
+}
+
 // Of every replica, once it was quiet.
 Expected expect_final(const RunRecord& record, const std::string& key,
                       const std::optional<std::string>& value) {
@@ -33,7 +40,7 @@ Expected expect_final(const RunRecord& record, const std::string& key,
   out.text = fmt::format("in the end {} = {}", check::shown(key), shown(value));
   out.met = true;
   for (const auto& read : record.history) {
-    if (read.final && read.key == key && read.value != value) {
+    if (read.final && read.key == key && !has_value(record, read, value)) {
       out.met = false;
       out.why = fmt::format("node {} holds {}", read.node, shown(read.value));
     }
@@ -41,12 +48,17 @@ Expected expect_final(const RunRecord& record, const std::string& key,
   return out;
 }
 
-Expected expect_conflict(const RunTrace& run, const std::string& key, bool wanted) {
+Expected expect_conflict(const RunRecord& record, const std::string& key, bool wanted) {
+  const auto& run = *record.trace;
+  const bool keeps_siblings = record.scenario.conflict == "siblings";
   Expected out;
   out.text = fmt::format("{} conflict on {}", wanted ? "a" : "no", check::shown(key));
   const auto found = std::ranges::find_if(run.entries, [&](const TraceEntry& entry) {
-    return entry.event.kind == trace::Kind::kConflict &&
-           entry.event.states.at(0).key == trace::clipped(key);
+    const auto& event = entry.event;
+    const bool keeps_both = keeps_siblings && event.kind == trace::Kind::kValue &&
+                            event.states.at(0).siblings.size() > 1;
+    return (event.kind == trace::Kind::kConflict || keeps_both) &&
+           event.states.at(0).key == trace::clipped(key);
   });
   if (found != run.entries.end()) {
     out.met = wanted;
@@ -66,7 +78,10 @@ Expected expect_conflict(const RunTrace& run, const std::string& key, bool wante
 check::History history_of(const RunRecord& record) {
   check::History history;
   history.source = "history.jsonl";
-  for (const auto& operation : record.history) {
+  for (auto operation : record.history) {
+    if (auto last = operation.final ? last_sibling(record, operation) : std::nullopt) {
+      operation.value = std::move(last);
+    }
     history.add(operation);
   }
   for (const auto& [key, value] : record.scenario.initial) {
@@ -91,14 +106,30 @@ bool was_seen(const RunRecord& record, const std::vector<Sighting>& sightings) {
           return read.client == one.client && read.op == HistoryOp::kGet && read.key == one.key &&
                  read.ended == Ended::kOk && !read.final;
         });
-    return last != record.history.rend() && last->value == one.value;
+    return last != record.history.rend() && has_value(record, *last, one.value);
   });
+}
+
+check::Verdict check_model(const RunRecord& record, const check::History& history,
+                           const check::Model& model, std::chrono::nanoseconds budget) {
+  if (model.kind != check::ModelKind::kConvergence &&
+      std::ranges::any_of(record.history, [&](const HistoryRecord& read) {
+        return last_sibling(record, read).has_value();
+      })) {
+    check::Verdict verdict;
+    verdict.model = model;
+    verdict.answer = check::Answer::kUnknown;
+    verdict.reason = "unsupported";
+    verdict.detail = "a read returned siblings, so only convergence can be checked";
+    return verdict;
+  }
+  return check::judge(history, model, check::Budget(budget, kJudgeBytes));
 }
 
 void judge(const check::History& history, std::chrono::nanoseconds budget, RunRecord& record) {
   const auto& expect = record.scenario.expect;
   const auto judged = [&](const check::Model& model) {
-    return check::judge(history, model, check::Budget(budget, kJudgeBytes));
+    return check_model(record, history, model, budget);
   };
   if (expect.model) {
     record.verdict = judged(*expect.model);
@@ -116,7 +147,7 @@ void judge(const check::History& history, std::chrono::nanoseconds budget, RunRe
   }
   for (const auto& [key, wanted] : expect.conflicts) {
     if (record.trace) {
-      record.expected.push_back(expect_conflict(*record.trace, key, wanted));
+      record.expected.push_back(expect_conflict(record, key, wanted));
     }
   }
   for (const auto& sightings : expect.never) {

@@ -10,10 +10,15 @@
 
 namespace kvorum::lab {
 
-// The history as the judge takes it, with the scenario's initial values.
+// The history as the judge takes it, with the scenario's initial values. A final read of siblings
+// counts as a read of the last one written.
 check::History history_of(const RunRecord& record);
 
 constexpr std::size_t kJudgeBytes = std::size_t{1} << 30;  // of memory, that a judge may take
+
+// `history` is history_of(record).
+check::Verdict check_model(const RunRecord& record, const check::History& history,
+                           const check::Model& model, std::chrono::nanoseconds budget);
 
 // Fills in the verdict and what was expected. The judge may take `budget` for each model.
 void judge(const check::History& history, std::chrono::nanoseconds budget, RunRecord& record);

@@ -6,6 +6,8 @@
 #include <chrono>
 #include <utility>
 
+#include "lab/siblings.h"
+
 namespace kvorum::lab {
 namespace {
 
@@ -31,6 +33,7 @@ Copy read_copy(const wire::Reply& answer) {
     return copy;
   }
   copy.node = NodeId(static_cast<std::uint32_t>(answer.elements[0].integer));
+  std::vector<std::string> values;
   for (std::size_t i = 1; i < answer.elements.size(); ++i) {
     const auto& row = answer.elements[i];
     if (row.elements.size() < 3) {
@@ -40,8 +43,11 @@ Copy read_copy(const wire::Reply& answer) {
       const auto& version = row.elements[1];
       copy.rows.push_back(fmt::format("{} at {}{}", value, version.text,
                                       version.text.empty() ? fmt::to_string(version.integer) : ""));
-      copy.value = copy.value ? *copy.value + " | " + value : value;
+      values.push_back(value);
     }
+  }
+  if (!values.empty()) {
+    copy.value = join_siblings(std::move(values));
   }
   std::sort(copy.rows.begin(), copy.rows.end());
   return copy;

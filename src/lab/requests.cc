@@ -7,6 +7,7 @@
 #include <set>
 
 #include "check/history.h"
+#include "lab/siblings.h"
 #include "model/level_table.h"
 
 namespace kvorum::lab {
@@ -90,6 +91,13 @@ sim::Request make_request(const Operation& operation, const ScenarioClient& clie
 void conclude(sim::Request& request, const Result<wire::Reply>& reply) {
   if (reply) {
     sim::conclude(request, &*reply);
+    if (request.answer == sim::Answer::kValue && !reply->elements.empty()) {
+      std::vector<std::string> siblings;
+      for (const auto& element : reply->elements) {
+        siblings.push_back(element.text);
+      }
+      request.record.value = join_siblings(std::move(siblings));
+    }
   } else if (reply.error().code == ErrorCode::kUnknown) {
     sim::conclude(request, nullptr);
   } else {

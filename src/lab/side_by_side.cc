@@ -84,7 +84,7 @@ std::vector<check::Verdict> add_play(const RunRecord& record, std::chrono::nanos
   for (std::size_t i = 0; i < kComparedModels.size(); ++i) {
     auto& judged = side.models[i];
     judged.model = {kComparedModels[i], 0};
-    const auto verdict = check::judge(history, judged.model, check::Budget(budget, kJudgeBytes));
+    const auto verdict = check_model(record, history, judged.model, budget);
     const bool unsupported = verdict.reason == "unsupported";
     judged.ok += verdict.answer == check::Answer::kOk ? 1 : 0;
     judged.violated += verdict.answer == check::Answer::kViolation ? 1 : 0;

@@ -34,6 +34,7 @@ class Losses {
   Losses(const RunRecord& record, const std::string& key, const check::Budget& budget)
       : budget_(budget) {
     part_.scenario.initial = record.scenario.initial;
+    part_.scenario.conflict = record.scenario.conflict;
     for (const auto& operation : record.history) {
       if (operation.key == key && operation.op != HistoryOp::kGet) {
         part_.history.push_back(operation);
