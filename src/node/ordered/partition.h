@@ -85,6 +85,8 @@ class Partition {
 
   // Committed entries that are not applied, as far as this node knows.
   std::uint64_t lag() const { return group_.known_commit().value() - machine().applied().value(); }
+  // It lacks so much of the log, or of a snapshot, that clients should use another node.
+  bool is_catching_up() const { return group_.is_catching_up() || snapshots_.is_installing(); }
   // The timeout of a committed write counts from the last progress in applying. Returns that time
   // if the owner's first write is committed and has not timed out by this rule.
   std::optional<Instant> progress_of(ConnId owner);

@@ -52,6 +52,12 @@ void RaftGroup::observe(const raft::Message& message, Now now) {
   if (leads) {
     heard_commit_ = std::max({heard_commit_, message.commit, message.snapshot.index});
   }
+  if (leads && message.term >= core_->term()) {
+    const bool from_scratch =
+        message.type == raft::MessageType::kSnapshot || (!core_->commit() && !core_->votes());
+    catch_up_.on_leader_commit(message.term, std::max(message.commit, message.snapshot.index),
+                               from_scratch, now.mono);
+  }
 }
 
 void RaftGroup::send(Output& out, raft::Message&& message, Now now) const {
@@ -66,6 +72,7 @@ void RaftGroup::send(Output& out, raft::Message&& message, Now now) const {
 void RaftGroup::drain(raft::Output& effects, Now now) {
   effects.clear();
   core_->drain(effects, log_now(now));
+  catch_up_.on_own_commit(core_->term(), core_->commit(), now.mono);
   if (effects.role_changed && core_->leader() && core_->term() != led_term_) {
     led_term_ = core_->term();
     ++elections_;

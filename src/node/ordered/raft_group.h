@@ -8,6 +8,7 @@
 #include "node/cluster/clock.h"
 #include "node/cluster/log_clock.h"
 #include "node/cluster/membership.h"
+#include "node/ordered/catch_up.h"
 #include "node/output.h"
 #include "node/runtime.h"
 #include "raft/message.h"
@@ -41,6 +42,7 @@ class RaftGroup {
   // Since the start of this node.
   std::uint64_t elections() const { return elections_; }
   Index known_commit() const { return std::max(heard_commit_, core_->commit()); }
+  bool is_catching_up() const { return catch_up_.is_behind(); }
 
  private:
   PartitionId id_;
@@ -52,6 +54,7 @@ class RaftGroup {
   std::uint64_t elections_ = 0;
   Term led_term_;  // the last term with a known leader
   Index heard_commit_;
+  CatchUp catch_up_;
   Instant unled_since_;  // first and last of the vote requests in a row
   Instant unled_at_ = Instant::min();
 };

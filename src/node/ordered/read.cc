@@ -218,7 +218,12 @@ std::optional<Error> OrderedRead::cancel(Session& session) {
     return Error{ErrorCode::kTimeout, "the disk took too long to give its value"};
   }
   const bool waits_for_session = barrier_ == 0 && at_least_;
-  return waits_for_session ? Error{ErrorCode::kStale, {}} : deps_.health.no_leader();
+  if (waits_for_session) {
+    return Error{ErrorCode::kStale, {}};
+  }
+  return target_.is_catching_up() && target_.raft().leader()
+             ? Error{ErrorCode::kLoading, "this node is catching up; use another node"}
+             : deps_.health.no_leader();
 }
 
 void OrderedRead::on_write_cancelled(const Session& session) {

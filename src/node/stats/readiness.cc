@@ -33,7 +33,12 @@ const char* Readiness::state(bool write) const {
   const bool led = std::all_of(partitions.begin(), partitions.end(), [this](PartitionId id) {
     return deps_.partitions.at(id).raft().leader() != NodeId();
   });
-  return needs_leader && !led ? "no-leader" : "ready";
+  if (needs_leader && !led) {
+    return "no-leader";
+  }
+  const bool behind = std::any_of(deps_.partitions.begin(), deps_.partitions.end(),
+                                  [](const auto& one) { return one.second->is_catching_up(); });
+  return behind ? "catching-up" : "ready";
 }
 
 const char* Readiness::leaderless_state(const Keyspace& keyspace, bool write) const {

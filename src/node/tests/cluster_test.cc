@@ -423,6 +423,35 @@ TEST(Cluster, AWipedNodeReturnsAsALearnerAndNothingIsLost) {
   EXPECT_THAT(cluster.ask(leader, "SET k 3"), StartsWith("-"));
 }
 
+TEST(Cluster, ANodeWithANewDiskIsNotReadyBeforeItHasTheData) {
+  TestCluster cluster(3, 1, [](Options& options) {
+    options.log_keep_bytes = 1 << 10;
+    options.checkpoint_interval = 1s;
+  });
+  const auto leader = cluster.wait_leader();
+  const auto wiped = other_than(leader);
+  for (int i = 0; i < 100; ++i) {
+    ASSERT_EQ(cluster.ask(leader, "SET key" + std::to_string(i) + " " + std::string(100, 'x')),
+              "OK");
+  }
+  cluster.run_for(4s);
+  cluster.wipe(wiped);
+  cluster.start(wiped);
+  const auto has_metadata = [&] {
+    return cluster.node(wiped).node->group(PartitionId(1)) != nullptr &&
+           cluster.ask(wiped, "KV.READY").find("not-formed") == std::string::npos;
+  };
+  ASSERT_TRUE(cluster.run_until(has_metadata));
+  cluster.node(wiped).disk_held = true;
+  cluster.run_for(500ms);
+  EXPECT_EQ(cluster.ask(wiped, "KV.READY"), "\"reads:catching-up writes:catching-up\"");
+  EXPECT_THAT(cluster.ask(wiped, "GET key1"), StartsWith("-LOADING"));
+  cluster.node(wiped).disk_held = false;
+  cluster.run_for(3s);
+  EXPECT_EQ(cluster.ask(wiped, "KV.READY"), "\"reads:ready writes:ready\"");
+  EXPECT_EQ(cluster.ask(wiped, "KV.AT prefix DBSIZE"), "100");
+}
+
 TEST(Cluster, ANodeThatWasAwayCatchesUpByLogOrBySnapshot) {
   for (const std::uint64_t keep : {std::uint64_t{1} << 30, std::uint64_t{1} << 10}) {
     TestCluster cluster(3, 1, [&](Options& options) {
