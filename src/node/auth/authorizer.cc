@@ -41,9 +41,9 @@ Result<void> Authorizer::authorize(Session& session, const Parsed& parsed, Args 
                       "loopback address alone");
   }
   if (!deps_.users.directory().is_known() && !is_node_local(parsed.handler)) {
-    return deps_.metadata.is_formed() && deps_.health.diagnosis().empty()
-               ? fail(ErrorCode::kLoading, "this node has not received the cluster's users yet")
-               : tl::unexpected(deps_.health.not_formed());
+    return tl::unexpected(deps_.metadata.is_formed() && deps_.health.diagnosis().empty()
+                              ? users_unknown()
+                              : deps_.health.not_formed());
   }
   const auto denial = denial_for(*session.login.user, parsed, args);
   if (denial.reason == Denial::Reason::kNone) {

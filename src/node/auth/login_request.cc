@@ -40,7 +40,8 @@ void LoginRequest::authenticate(Session& session, Args args, ReplyWriter& reply)
   if (args.size() > 3) {
     return reply.error({ErrorCode::kSyntax, {}});
   }
-  if (args.size() == 2 && users_.current().find(access::kDefaultUser)->without_password) {
+  if (args.size() == 2 && users_.directory().is_known() &&
+      users_.current().find(access::kDefaultUser)->without_password) {
     return reply.error({ErrorCode::kGeneric,
                         "AUTH <password> called without any password configured for the default "
                         "user. Are you sure your configuration is correct?"});

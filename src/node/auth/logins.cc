@@ -42,6 +42,9 @@ Result<void> Logins::log_in(Session& session, ByteView name, ByteView password, 
   const auto* user = deps_.users.current().log_in(name, password);
   if (user == nullptr) {
     guesses_.failed(name, session.address, deps_.runtime.now().mono);
+    if (!deps_.users.directory().is_known()) {
+      return tl::unexpected(users_unknown());
+    }
     login_log_.failed(name, session.address, deps_.runtime.now().mono, deps_.runtime.log_lines());
     deps_.denials.add({"auth", "toplevel", std::string(command),
                        std::string(name.substr(0, kShownWord)),

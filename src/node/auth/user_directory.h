@@ -13,6 +13,11 @@
 
 namespace kvorum::node {
 
+// The reply to a request that depends on the users, while they are not known.
+inline Error users_unknown() {
+  return {ErrorCode::kLoading, "this node has not received the cluster's users yet"};
+}
+
 class UserDirectory {
  public:
   // `password`: the hash of this node's `requirepass`, or empty.

@@ -44,11 +44,10 @@ StatsModule::StatsModule(const Deps& deps)
   });
   handlers.on_request(
       Handler::kConfig, [this, &users = deps.auth.users](Args args) -> Result<RequestPtr> {
-        auto change = config.make_request(args);
-        if (change && *change != nullptr && !users.directory().is_known()) {
-          return fail(ErrorCode::kLoading, "this node has not received the cluster's users yet");
+        if (args.size() > 1 && same_word(args[1], "SET") && !users.directory().is_known()) {
+          return tl::unexpected(users_unknown());
         }
-        return change;
+        return config.make_request(args);
       });
   for (const auto handler : {Handler::kSlowLog, Handler::kLatency}) {
     handlers.on_reply(handler,

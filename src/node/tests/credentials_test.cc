@@ -118,6 +118,23 @@ TEST_F(Credentials, AnEmptyNodeWithoutRequirepassNeverServesAnonymousClients) {
   EXPECT_EQ(ask(3, {"AUTH secret", "ACL WHOAMI"}), "\"default\"");
 }
 
+TEST_F(Credentials, AnEmptyNodeCallsNoPasswordWrongAndChangesNoSetting) {
+  start(all_);
+  ASSERT_EQ(ask(1, {"ACL SETUSER shop on >pw +@all", "ACL SETUSER default >admin"}), "OK");
+  cluster_.wipe(3);
+  cluster_.isolate(3);
+  cluster_.start(3);
+  for (const auto* line :
+       {"AUTH shop pw", "HELLO 3 AUTH shop pw", "CONFIG SET slowlog-log-slower-than 5"}) {
+    EXPECT_THAT(ask(3, {line}), StartsWith("-LOADING")) << line;
+  }
+  EXPECT_EQ(ask(3, {"AUTH admin"}), "OK");  // checked again later
+  cluster_.heal();
+  cluster_.run_for(3s);
+  EXPECT_EQ(ask(3, {"AUTH shop pw"}), "OK");
+  EXPECT_THAT(ask(3, {"AUTH shop other"}), StartsWith("-WRONGPASS"));
+}
+
 TEST_F(Credentials, ALoginAtAnEmptyNodeIsCheckedAgainOnceItHasTheUsers) {
   start(all_, "secret");
   for (const std::string file : {"", "stale", "secret"}) {
