@@ -5,6 +5,7 @@
 #include <openssl/x509v3.h>
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <ctime>
 #include <memory>
@@ -34,7 +35,7 @@ CertificateCheck verify_for(SSL_CTX* context, int purpose) {
   }
   const bool verified = X509_verify_cert(verifier.get()) == 1;
   const auto* const chain = X509_STORE_CTX_get0_chain(verifier.get());
-  CertificateCheck check{expiry_of(own), {}};
+  CertificateCheck check{expiry_of(own), subject_of(own), {}};
   for (int i = 0; i < sk_X509_num(chain); ++i) {
     check.expiry = std::min(check.expiry, expiry_of(sk_X509_value(chain, i)));
   }
@@ -55,6 +56,12 @@ CertificateCheck verify_for(SSL_CTX* context, int purpose) {
 }
 
 }  // namespace
+
+std::string subject_of(const X509* certificate) {
+  std::array<char, 256> text{};
+  X509_NAME_oneline(X509_get_subject_name(certificate), text.data(), text.size());
+  return text.data();
+}
 
 void trust_intermediate_without_root(SSL_CTX* context) {
   auto* const store = SSL_CTX_get_cert_store(context);

@@ -10,9 +10,13 @@
 namespace kvorum::net {
 
 struct CertificateCheck {
-  WallMs expiry;       // the earliest in its chain
+  WallMs expiry;  // the earliest in its chain
+  std::string subject;
   std::string defect;  // why it would be rejected now; empty if it would not
 };
+
+// In the notation of `openssl req -subj`.
+std::string subject_of(const X509* certificate);
 
 // Without a root CA among the trusted certificates, an intermediate CA takes its place.
 void trust_intermediate_without_root(SSL_CTX* context);

@@ -108,6 +108,15 @@ void ClientPort::note_tls_failure(int socket, ByteView why) {
   }
 }
 
+void ClientPort::note_unencrypted(ClientSession& session, int socket) {
+  session.unencrypted = true;
+  ++figures_.unencrypted;
+  if (tls_log_limit_.allow(Loop::now().mono)) {
+    spdlog::warn("client {} connected without TLS{}", remote_address(socket),
+                 tls_log_limit_.more());
+  }
+}
+
 std::size_t ClientPort::slot_of(node::ConnId conn) {
   return conn.value() & ((std::uint64_t{1} << kSlotBits) - 1);
 }
@@ -195,6 +204,7 @@ void ClientPort::on_drained() {
 void ClientPort::forget(ClientSession& session) {
   node_->disconnect(session.id());
   --figures_.connected;
+  figures_.unencrypted -= session.unencrypted ? 1 : 0;
   loop_.schedule_turn();
 }
 

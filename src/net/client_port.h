@@ -67,6 +67,7 @@ class ClientPort {
   const ServerOptions& options() const { return options_; }
   const std::string& plain_refusal() const { return front_.plain_refusal; }
   void note_tls_failure(int socket, ByteView why);
+  void note_unencrypted(ClientSession& session, int socket);
   std::unique_ptr<front::Front> make_front(Bytes& out) const { return front_.make(out); }
   node::Node& node() { return *node_; }
   node::ClientFigures& figures() { return figures_; }

@@ -228,6 +228,9 @@ void ClientSession::read_socket() {
     case Kind::kBroken:
       return close();
     case Kind::kPlainText:
+      if (!port_.options().tls.required) {
+        return port_.note_unencrypted(*this, socket_);
+      }
       port_.note_tls_failure(socket_, "it speaks plain text");
       out_.bytes().append(port_.plain_refusal());
       closing_ = true;

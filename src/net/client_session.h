@@ -69,8 +69,9 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   void close_after_replies() { closing_ = true; }
   void cut() { cut_ = true; }  // with the next flush()
 
-  bool dirty = false;    // flush() is due this turn; the port keeps it
-  bool waiting = false;  // go_on() is due next turn; the port keeps it
+  bool dirty = false;        // flush() is due this turn; the port keeps it
+  bool waiting = false;      // go_on() is due next turn; the port keeps it
+  bool unencrypted = false;  // although the port has TLS; the port keeps it
 
  private:
   static constexpr std::size_t kKeptOutput = 16384;

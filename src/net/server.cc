@@ -546,7 +546,8 @@ std::uint64_t Server::error_replies() const { return impl_->figures().errors.tot
 
 void Server::reset_figures() {
   auto& figures = impl_->figures();
-  figures = {.connected = figures.connected, .limit = figures.limit};
+  figures = {
+      .connected = figures.connected, .limit = figures.limit, .unencrypted = figures.unencrypted};
 }
 
 void Server::set_protocol(node::ConnId conn, int version) {

@@ -29,7 +29,7 @@ Received SocketTransport::receive(std::span<char> buffer) {
   return tls_ == nullptr || discards_input_ ? receive_plain(buffer) : receive_tls(buffer);
 }
 
-// Returns kData if the connection goes on, with or without TLS.
+// Returns kData if the connection goes on with TLS.
 Received SocketTransport::detect_tls() {
   char first = 0;
   if (const auto count = ::recv(socket_.get(), &first, 1, MSG_PEEK | MSG_DONTWAIT); count != 1) {
@@ -38,11 +38,10 @@ Received SocketTransport::detect_tls() {
   const auto offered = std::exchange(offered_tls_, nullptr);
   if (first == kTlsHandshake) {
     tls_ = offered->for_client(socket_.get());
-  } else if (tls_required_) {
-    discards_input_ = true;
-    return {Received::Kind::kPlainText, true};
+    return {Received::Kind::kData};
   }
-  return {Received::Kind::kData};
+  discards_input_ = tls_required_;
+  return {Received::Kind::kPlainText, true};
 }
 
 // A read that does not fill the buffer has emptied the socket.

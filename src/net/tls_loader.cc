@@ -39,6 +39,12 @@ bool TlsLoader::reload(bool has_peers) {
     return false;
   }
   spdlog::info("the certificate and secret are read again, and apply to new connections");
+  if (checked && checked->subject != subject_ && has_peers && options_.peer_secret.empty()) {
+    spdlog::warn(
+        "{}: the certificate's subject has changed from {} to {}. New links between nodes "
+        "fail until all nodes have the same subject",
+        options_.file, subject_, checked->subject);
+  }
   adopt(std::move(*tls), checked);
   return true;
 }
@@ -51,6 +57,7 @@ void TlsLoader::adopt(std::unique_ptr<Tls> tls, const std::optional<CertificateC
   current_ = std::move(tls);
   if (checked) {
     expiry_ = checked->expiry;
+    subject_ = checked->subject;
     warn_daily();
   }
 }

@@ -4,6 +4,7 @@
 
 #include <memory>
 #include <optional>
+#include <string>
 
 #include "net/loop.h"
 #include "net/tls.h"
@@ -30,6 +31,7 @@ class TlsLoader {
   const TlsOptions& options_;
   std::shared_ptr<const Tls> current_;
   std::optional<WallMs> expiry_;
+  std::string subject_;
   Timer timer_;
 };
 

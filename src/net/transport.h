@@ -22,7 +22,7 @@ struct Received {
     kEnd,        // the client sends no more
     kBroken,     // the connection is lost
     kTlsFailed,  // the same; `bytes` has the reason
-    kPlainText,  // the port requires TLS and the client does not use it; its input is discarded
+    kPlainText,  // the client does not use the port's TLS; if that is required, its input is lost
   };
 
   Kind kind = Kind::kNothing;

@@ -100,6 +100,16 @@ class Certificates(ServersTest):
                 self.reload(f"{why}; the previous certificate")
                 self.assertEqual(self.days_left(), 90)
 
+    def test_a_reload_warns_of_a_subject_that_the_other_nodes_do_not_have(self):
+        self.install("middle", "root")
+        self.start_nodes(2)
+        self.wait_for_writes()
+        self.issue("other", "middle", LEAF)
+        for suffix in ("crt", "key"):
+            self.write(f"node.{suffix}", self.read(f"other.{suffix}"))
+        self.install("middle", "root")
+        self.reload("subject has changed from /CN=node to /CN=other")
+
     def test_a_single_node_needs_only_a_server_certificate(self):
         self.install("middle")
         self.start_nodes(1)

@@ -169,6 +169,10 @@ class TlsTest(unittest.TestCase):
             self.wait_links(cluster, node)
         self.assertEqual(count, 9)
         self.assertEqual(self.cli(cluster, 2, "get", "n"), '"9"')
+        with Connection(cluster.port(2)) as connection:
+            connection.ask("PING")
+            self.assertIn("unencrypted_clients:1", self.cli(cluster, 2, "info"))
+        wait_for(lambda: "unencrypted_clients:0" in self.cli(cluster, 2, "info"), "its close")
         for node in self.configure(cluster, without=["tls_required = false"]):
             self.wait_links(cluster, node)
             wait_for(lambda at=node: "integer" in self.cli(cluster, at, "incr", "n"), "a write")

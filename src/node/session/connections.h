@@ -15,9 +15,10 @@ namespace kvorum::node {
 // What INFO tells of clients, of all protocols; since the start where it is no count of now.
 struct ClientFigures {
   std::size_t connected = 0;
-  std::size_t limit = 0;       // of them
-  std::uint64_t accepted = 0;  // connections
-  std::uint64_t refused = 0;   // beyond the limit
+  std::size_t limit = 0;        // of them
+  std::size_t unencrypted = 0;  // of them, on a port that has TLS
+  std::uint64_t accepted = 0;   // connections
+  std::uint64_t refused = 0;    // beyond the limit
   std::uint64_t bytes_in = 0;
   std::uint64_t bytes_out = 0;
   ErrorCounts errors{};  // that the node answered

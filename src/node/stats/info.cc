@@ -229,7 +229,8 @@ void Info::add_node(const Sample& sample, std::string& text) const {
   text += fmt::format("peer_port_unauthenticated:{:d}\r\nfailed_logins:{}\r\n",
                       deps_.runtime.options().open_peer_port, deps_.logins.failures());
   if (const auto expiry = deps_.sessions.connections().certificate_expiry()) {
-    text += fmt::format("tls_certificate_expiry:{}\r\n", expiry->value() / 1000);
+    text += fmt::format("tls_certificate_expiry:{}\r\nunencrypted_clients:{}\r\n",
+                        expiry->value() / 1000, deps_.sessions.connections().figures().unencrypted);
   }
   if (const auto& figures = sample.process; deps_.runtime.options().process) {
     text += fmt::format("process_start_seconds:{}\r\nopen_files:{}\r\n", figures.start_seconds,
