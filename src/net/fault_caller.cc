@@ -13,7 +13,7 @@
 namespace kvorum::net {
 namespace {
 
-using Kind = node::FaultAnswer::Kind;
+using AnswerKind = node::FaultAnswer::Kind;
 
 // One command on its connection: connects, sends, and waits for the answer.
 class Call : public std::enable_shared_from_this<Call> {
@@ -33,7 +33,8 @@ class Call : public std::enable_shared_from_this<Call> {
               [self = shared_from_this(), timeout](const ErrorOf& failed, Socket socket) {
                 if (failed) {
                   const bool nobody = failed == asio::error::connection_refused;
-                  return self->finish(nobody ? Kind::kAbsent : Kind::kUnreached, failed.message());
+                  return self->finish(nobody ? AnswerKind::kAbsent : AnswerKind::kUnreached,
+                                      failed.message());
                 }
                 self->channel_.reset(std::move(socket));
                 self->prove(timeout);
@@ -45,14 +46,15 @@ class Call : public std::enable_shared_from_this<Call> {
     timer_.expires_after(timeout);
     timer_.async_wait([self = shared_from_this()](const ErrorOf& cancelled) {
       if (!cancelled) {
-        self->finish(self->sent_ ? Kind::kUnknown : Kind::kUnreached, "no answer in time");
+        self->finish(self->sent_ ? AnswerKind::kUnknown : AnswerKind::kUnreached,
+                     "no answer in time");
       }
     });
     auto& socket = channel_.socket();
     set_peer_options(socket);
     channel_.greet(tls_ == nullptr ? nullptr : tls_->to_peer(socket.native_handle()),
                    [self = shared_from_this()](const ErrorOf& failed) {
-                     failed ? self->finish(Kind::kUnreached, self->channel_.why(failed))
+                     failed ? self->finish(AnswerKind::kUnreached, self->channel_.why(failed))
                             : self->send();
                    });
   }
@@ -69,7 +71,8 @@ class Call : public std::enable_shared_from_this<Call> {
   void read() {
     channel_.async_read_some(asio::buffer(buffer_), [self = shared_from_this()](
                                                         const ErrorOf& failed, std::size_t count) {
-      failed ? self->finish(Kind::kUnknown, self->channel_.why(failed)) : self->on_read(count);
+      failed ? self->finish(AnswerKind::kUnknown, self->channel_.why(failed))
+             : self->on_read(count);
     });
   }
 
@@ -78,19 +81,20 @@ class Call : public std::enable_shared_from_this<Call> {
     const auto frame = parser_.next();
     parser_.keep();
     if (!frame) {
-      return finish(Kind::kUnknown, frame.error().detail);
+      return finish(AnswerKind::kUnknown, frame.error().detail);
     }
     if (!*frame) {
       return read();
     }
     const auto* const answer = std::get_if<FaultFrame>(&**frame);
     if (answer == nullptr || answer->kind == FaultFrame::Kind::kCommand) {
-      return finish(Kind::kUnknown, "it answered something else");
+      return finish(AnswerKind::kUnknown, "it answered something else");
     }
-    finish(answer->kind == FaultFrame::Kind::kDone ? Kind::kDone : Kind::kRefused, answer->text);
+    finish(answer->kind == FaultFrame::Kind::kDone ? AnswerKind::kDone : AnswerKind::kRefused,
+           answer->text);
   }
 
-  void finish(Kind kind, std::string why) {
+  void finish(AnswerKind kind, std::string why) {
     const auto done = std::exchange(done_, nullptr);
     if (!done) {
       return;
@@ -121,7 +125,7 @@ void FaultCaller::call(const node::FaultCall& call, const Address& to, Done done
   if (open_ == kMaxOpen || to.port == 0 || !wire::encode_fault(frame, bytes)) {
     const auto why = to.port == 0 ? "it has no address" : "too many commands are on their way";
     asio::post(loop_.io(), [done = std::move(done), id = call.id, why] {
-      done({id, Kind::kUnreached, why});
+      done({id, AnswerKind::kUnreached, why});
     });
     return;
   }
