@@ -111,8 +111,7 @@ Result<MemberTable> Admin::members() {
 }
 
 Result<MemberTable> Admin::wait_until_settled(NodeId node, bool gone) {
-  using Clock = std::chrono::steady_clock;
-  auto heard = Clock::now();
+  auto heard = std::chrono::steady_clock::now();
   auto shown_at = heard;
   std::string shown;
   for (;; std::this_thread::sleep_for(kPollInterval)) {
@@ -121,12 +120,13 @@ Result<MemberTable> Admin::wait_until_settled(NodeId node, bool gone) {
       return fail(ErrorCode::kGeneric, "interrupted; the change goes on");
     }
     if (!table) {
-      if (Clock::now() - heard > kSilenceTimeout || table.error().code == ErrorCode::kNoAuth) {
+      if (std::chrono::steady_clock::now() - heard > kSilenceTimeout ||
+          table.error().code == ErrorCode::kNoAuth) {
         return table;
       }
       continue;
     }
-    heard = Clock::now();
+    heard = std::chrono::steady_clock::now();
     if (table->settled && (!node || (table->find(node) == nullptr) == gone)) {
       return table;
     }
