@@ -92,6 +92,9 @@ class Interpreter {
     if ((*compiled)->allows_oom) {
       host.allow_oom();
     }
+    if (script.text.starts_with("#!") && !host.admit_shebang()) {
+      return {End::kStopped, {}};
+    }
     state_.begin(&host, memory_limit, true);
     auto error = protect([&] {
       if (script.function.empty()) {
@@ -127,8 +130,10 @@ class Interpreter {
     auto library = (*compiled)->library;
     state_.begin(nullptr, kMaxLoadBytes, true);
     auto error = protect([&] { return run_body(**compiled, library); });
-    if (end() != State::Stop::kNone) {
-      error = kLoadLimitError;
+    if (const auto stop = end(); stop != State::Stop::kNone) {
+      error = stop == State::Stop::kMemory
+                  ? kLoadLimitError
+                  : "ERR Error registering functions: ERR FUNCTION LOAD timeout";
     }
     if (!error.empty()) {
       return tl::unexpected(Error{ErrorCode::kScript, std::move(error)});

@@ -96,8 +96,7 @@ TEST(Engine, RepliesAndFailsLikeVersion5) {
         "error({})",
         "error()",
         "#!lua flags=x\n",
-        "#!LUA\n",
-        "return {redis.call(12), redis.call(0.1), redis.call(1e17)}",
+        "return {redis.call(12), redis.call(0.5), redis.call(-3)}",
         "redis.call({})",
         "return math.random(1e6)",
         "return {pcall(table.sort, {1, 'a'})}",
@@ -134,6 +133,14 @@ TEST(Engine, HasTheApiThatVersion5MustStillLack) {
        "collectgarbage('count') > 400",
        "1"},
       {"return bit.tohex(255, -2^31)", "000000FF"},
+      {"return redis.call(3.3)", "3.3"},
+      {"return {double = 0.1}", "0.1"},
+      {"return redis.sha1hex(false) == redis.sha1hex('')", "1"},
+      {"redis.setresp(3) return {false, true}", "0 1"},
+      {R"(return redis.error_reply('MY a\nb\r\n'))", "-MY a b"},
+      {"#!lua\tflags=no-writes\r\nreturn 1\r\n", "1"},
+      {"#!LUA\n", "ERR Unexpected engine in script shebang: #!LUA"},
+      {"#!lua a=b\n", "ERR Unknown lua shebang option: a=b"},
   };
   for (const auto& [text, expected] : cases) {
     EXPECT_EQ(eval(text), expected) << text;
@@ -143,6 +150,16 @@ TEST(Engine, HasTheApiThatVersion5MustStillLack) {
   host.eval("#!lua flags=no-writes\nredis.log(redis.LOG_WARNING, 'a', {}, 1)");
   EXPECT_EQ(host.logged, "3:a 1");
   EXPECT_TRUE(host.read_only);
+}
+
+TEST(Engine, PassesNumbersToCommandsWithTheFewestDigits) {
+  for (const Bytes number :
+       {"0", "-7", "0.1", "-0.25", "1700000000.123", "0.00001", "0.000001", "1e-7", "1.25e-5",
+        "0.0012345678", "1234.5678901", "1.23456789012e+4", "100000000000000000", "1e+19",
+        "12345678901234500000", "1e+300", "5e-324"}) {
+    EXPECT_EQ(eval("return redis.call(" + number + ")"), number);
+  }
+  EXPECT_EQ(eval("return {redis.call(1/0), redis.call(-1/0)}"), "inf -inf");
 }
 
 TEST(Engine, GarbageDoesNotCountTowardsTheLimit) {
@@ -319,7 +336,7 @@ TEST(Engine, RefusesBadLibrariesButRunsThoseThatVersion5Stored) {
   const std::pair<Bytes, const char*> cases[] = {{bad_flags, "must be a table"},
                                                  {"", "No functions registered"},
                                                  {"redis.call('x')", "while it is loaded"},
-                                                 {"while true do end", "too long"},
+                                                 {"while true do end", "FUNCTION LOAD timeout"},
                                                  {"string.rep('x', 1e9)", "too long"}};
   for (const auto& [body, error] : cases) {
     const auto library = read_library(sha1_hex(body), "#!lua name=l\n" + body);
@@ -328,6 +345,36 @@ TEST(Engine, RefusesBadLibrariesButRunsThoseThatVersion5Stored) {
   }
   EXPECT_TRUE(v5::read_library("old", "#!lua name=l\n" + bad_flags));
   EXPECT_EQ(eval("#!lua name=l\n" + bad_flags, "f"), "1");
+}
+
+TEST(Engine, NamesTheWrongArgumentOfARegistration) {
+  const std::pair<Bytes, const char*> cases[] = {
+      {"('f')", "with a single argument"},
+      {"({}, type)", "first argument"},
+      {"('f', 1)", "second argument"},
+      {"{callback = type}", "must get a function name"},
+      {"{function_name = {}, callback = type}", "function_name argument"},
+      {"{function_name = 'f'}", "must get a callback"}};
+  for (const auto& [arguments, error] : cases) {
+    const auto text = "#!lua name=l\nredis.register_function" + arguments;
+    const auto library = read_library(sha1_hex(text), text);
+    const auto released = v5::read_library(sha1_hex(text), text);
+    ASSERT_FALSE(library || released) << arguments;
+    EXPECT_THAT(library.error().detail, HasSubstr(error));
+    EXPECT_THAT(released.error().detail, testing::Not(HasSubstr(error)));
+  }
+}
+
+TEST(Engine, ReadsLibraryHeadersAndFlagsInAnyCaseAndKeepsReleasedNames) {
+  const auto read = [](const Bytes& header) {
+    const auto text = header +
+                      "\nredis.register_function{function_name = 1, callback = type, flags = "
+                      "{'NO-WRITES'}}";
+    return read_library(sha1_hex(text), text).value();
+  };
+  EXPECT_EQ(read("#!lua\tNAME=l \r").name, "l");
+  EXPECT_EQ(read("#!lua name=l\r").name, "l\r");
+  EXPECT_TRUE(read("#!lua name=l").functions.at(0).has("no-writes"));
 }
 
 TEST(Engine, EveryByteOfALongStringChangesItsHash) {

@@ -36,6 +36,8 @@ class Host {
   virtual void forbid_writes() = 0;
   // It has the flag allow-oom.
   virtual void allow_oom() {}
+  // Called after those two for a function or a script with a `#!` line. Returning false stops it.
+  virtual bool admit_shebang() { return true; }
   // Polled after every few microseconds of work.
   virtual bool must_stop() = 0;
 };

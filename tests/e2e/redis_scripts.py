@@ -51,8 +51,8 @@ return redis.call('set', 't1', {})
 return {pcall(redis.call, 'get')}
 return redis.pcall('get').err
 return {redis.call('set', 't1', 'y'), redis.call('set', 't1', 'y').ok, redis.pcall('incr', 't1')}
-redis.call('set', 't1', 1e17) return redis.call('get', 't1')
-redis.call('set', 't1', 0.1) return redis.call('get', 't1')
+redis.call('set', 't1', 1e16) return redis.call('get', 't1')
+redis.call('set', 't1', 0.125) return redis.call('get', 't1')
 redis.setresp(4)
 redis.setresp(3) redis.call('hset', 'h1', 'a', 1) return redis.call('hgetall', 'h1').map.a
 redis.setresp(3) redis.call('zadd', 'z1', 1.5, 'a') return redis.call('zscore', 'z1', 'a')

@@ -166,13 +166,25 @@ Result<Command> ScriptHost::translate(std::span<const ByteView> args, bool logs_
   return command;
 }
 
+bool ScriptHost::is_out_of_memory() const {
+  const auto& check = runner_.state_.options.is_out_of_memory;
+  return check && check();
+}
+
+// A script that declares its flags is checked against maxmemory once, before it runs.
+bool ScriptHost::admit_shebang() {
+  if (may_write_ && !std::exchange(ignores_maxmemory_, true) && is_out_of_memory()) {
+    interruption_ = Error{ErrorCode::kOom, {}};
+  }
+  return !interruption_;
+}
+
 Result<void> ScriptHost::prepare(Command& command) {
   if (is_write(command.op) && !may_write_) {
     return fail(ErrorCode::kGeneric, "Write commands are not allowed from read-only scripts.");
   }
   if (is_write(command.op) && !ignores_maxmemory_) {
-    const auto& is_out_of_memory = runner_.state_.options.is_out_of_memory;
-    if (cmd::spec_of(command).has(cmd::kDenyOom) && is_out_of_memory && is_out_of_memory()) {
+    if (cmd::spec_of(command).has(cmd::kDenyOom) && is_out_of_memory()) {
       return fail(ErrorCode::kOom);
     }
     ignores_maxmemory_ = true;

@@ -30,6 +30,7 @@ class ScriptHost final : private script::Host {
   Result<std::size_t> count_keys(const Source& source) const;
   Result<void> run(const Source& source, std::size_t keys, Bytes& out);
   Result<Command> translate(std::span<const ByteView> args, bool logs_denial);
+  bool is_out_of_memory() const;
   Result<void> prepare(Command& command);
   void walk_keys(const Command& command, std::span<const ByteView> args, ReplyWriter& reply);
   void reply_time(ReplyWriter& reply);
@@ -40,6 +41,7 @@ class ScriptHost final : private script::Host {
   void log(int level, ByteView message) override { runner_.supervisor_.log(level, message); }
   void forbid_writes() override { may_write_ = false; }
   void allow_oom() override { ignores_maxmemory_ = true; }
+  bool admit_shebang() override;
   bool must_stop() override;
 
   Runner& runner_;

@@ -48,7 +48,7 @@ void ClientPause::tick() {
 }
 
 RequestPtr ClientPause::admit(const Session& session, const CommandSpec& spec, Args args) {
-  const bool writes = spec.has(cmd::kWrite) ||
+  const bool writes = spec.has(cmd::kWrite) || spec.acl.starts_with("@write") ||
                       (spec.has(cmd::kRunsScript) && !spec.has(cmd::kReadOnly)) ||
                       (spec.handler == Handler::kExec && session.transaction.writes);
   if (!writes && (!all_ || is_exempt_from_pause(spec, args))) {

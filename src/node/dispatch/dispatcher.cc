@@ -44,11 +44,14 @@ void Dispatcher::readmit(Session& session, Pending&& pending) {
 Result<RequestPtr> Dispatcher::hold(const Session& session, Args args) {
   const auto inner = innermost(args);
   const auto* spec = inner.empty() ? nullptr : find_command(inner[0]);
-  if (spec == nullptr || session.login.user == nullptr || session.door == Door::kSentinel) {
+  if (spec == nullptr || !spec->accepts(inner.size()) || session.login.user == nullptr ||
+      session.door == Door::kSentinel) {
     return nullptr;
   }
-  if (spec->accepts(inner.size()) && !as_geosearchstore(*spec, inner).empty()) {
+  if (!as_geosearchstore(*spec, inner).empty()) {
     spec = find_command("geosearchstore");
+  } else if (spec->group == Group::kScript) {
+    spec = &row_of(*spec, inner);  // only some subcommands of SCRIPT and FUNCTION write
   }
   if (auto paused = deps_.pause.is_on() ? deps_.pause.admit(session, *spec, args) : nullptr) {
     return paused;

@@ -95,6 +95,33 @@ TEST_F(EvictionTest, NoevictionRefusesOnlyWhatAddsData) {
   EXPECT_EQ(present('k', kKeysThatFit), kKeysThatFit - 2);
 }
 
+TEST_F(EvictionTest, NoevictionRefusesLibrariesAndScriptsThatDeclareWrites) {
+  const auto ask = [this](const std::vector<std::string>& args) {
+    const auto conn = cluster.connect(follower);
+    cluster.send(follower, conn, args);
+    cluster.run_until([&] { return !cluster.replies(follower, conn).empty(); });
+    return cluster.replies(follower, conn).at(0);
+  };
+  const std::string library =
+      "#!lua name=l\nlocal function one() return 1 end redis.register_function('writer', one) "
+      "redis.register_function{function_name='reader', callback=one, flags={'no-writes'}} "
+      "redis.register_function{function_name='urgent', callback=one, flags={'allow-oom'}}";
+  limit("noeviction");
+  ASSERT_EQ(ask({"FUNCTION", "LOAD", library}), "l");
+  ASSERT_EQ(ask({"SADD", "from", "a", "b"}), "2");
+  fill('k', kKeysThatFit);
+  EXPECT_THAT(ask({"EVAL", "#!lua\nreturn 1", "0"}), StartsWith("-OOM"));
+  EXPECT_THAT(ask({"FCALL", "writer", "0"}), StartsWith("-OOM"));
+  EXPECT_THAT(ask({"FUNCTION", "LOAD", "REPLACE", library}), StartsWith("-OOM"));
+  EXPECT_THAT(ask({"FUNCTION", "RESTORE", "payload"}), StartsWith("-OOM"));
+  EXPECT_EQ(ask({"EVAL", "return 1", "0"}), "1");
+  EXPECT_EQ(ask({"EVAL", "#!lua flags=no-writes\nreturn 1", "0"}), "1");
+  EXPECT_EQ(ask({"FCALL", "reader", "0"}), "1");
+  EXPECT_EQ(ask({"FCALL", "urgent", "0"}), "1");
+  EXPECT_EQ(ask({"SMOVE", "from", "to", "a"}), "1");
+  EXPECT_EQ(ask({"FUNCTION", "DELETE", "l"}), "OK");
+}
+
 TEST_F(EvictionTest, WritesInFlightCountTowardsTheLimit) {
   limit("noeviction");
   const auto conn = cluster.connect(follower);

@@ -136,6 +136,8 @@ ByteView raw_text(lua_State* lua, int at);
 
 // What a value becomes as a reply; the value is the top one, and is taken off.
 void say(lua_State* lua, ReplyWriter& reply);
+// Replaces the line breaks in a script's error by spaces, except in version 5.
+Bytes error_line(lua_State* lua, Bytes text);
 
 // Puts the replies that it is given on the stack, as redis.call() gives them.
 class ToLua final : public ReplyWriter {

@@ -4,6 +4,7 @@
 #include "base/ascii.h"
 #include "base/sha1.h"
 #include "script/lib/lua.h"
+#include "script/lib/number.h"
 
 namespace kvorum::script {
 namespace {
@@ -20,7 +21,7 @@ void push_formatted(lua_State* lua, double number) {
     const fmt::format_int digits(static_cast<std::int64_t>(number));
     return push(lua, {digits.data(), digits.size()});
   }
-  push(lua, fmt::format("{:.17g}", number));
+  push(lua, run_of(lua).is_v5 ? fmt::format("{:.17g}", number) : format_number(number));
 }
 
 int run_command(lua_State* lua, bool raises) {
@@ -57,6 +58,9 @@ int error_reply(lua_State* lua) {
   }
   auto text = raw_text(lua, 1);
   text.remove_prefix(text.starts_with('-') ? 1 : 0);
+  if (!run_of(lua).is_v5) {
+    text = text.substr(0, text.find_last_not_of("\r\n") + 1);
+  }
   return give_error(lua,
                     text.find(' ') == ByteView::npos ? fmt::format("ERR {}", text) : Bytes(text));
 }
@@ -75,7 +79,8 @@ int sha1hex(lua_State* lua) {
   if (lua_gettop(lua) != 1) {
     return raise_error(lua, "ERR wrong number of arguments");
   }
-  const auto text = text_at(lua, 1);
+  // Scripts pass the result of GET, which is false for a missing key.
+  const auto text = run_of(lua).is_v5 || lua_isstring(lua, 1) != 0 ? text_at(lua, 1) : ByteView();
   spend(lua, text.size());
   push(lua, sha1_hex(text));
   return 1;
@@ -115,7 +120,7 @@ bool is_function_name(ByteView name) {
 void read_flags(lua_State* lua, Function& function) {
   for (int i = 1;; ++i) {
     lua_rawgeti(lua, -1, i);
-    const Bytes flag(raw_text(lua, -1));
+    const auto flag = run_of(lua).is_v5 ? Bytes(raw_text(lua, -1)) : lower(raw_text(lua, -1));
     const bool is_end = run_of(lua).is_v5 ? flag.empty() : lua_isnil(lua, -1);
     lua_pop(lua, 1);
     if (is_end) {
@@ -147,6 +152,23 @@ int register_if_called(lua_State* lua) {
   return 0;
 }
 
+// The error of Redis for the name and the callback at the top, or an empty string.
+ByteView registration_error(lua_State* lua, bool named) {
+  if (lua_isstring(lua, -2) == 0) {
+    return !named ? "ERR first argument to redis.register_function must be a string"
+           : lua_isnil(lua, -2)
+               ? "ERR redis.register_function must get a function name argument"
+               : "ERR function_name argument given to redis.register_function must be a string";
+  }
+  if (!lua_isfunction(lua, -1)) {
+    return !named ? "ERR second argument to redis.register_function must be a function"
+           : lua_isnil(lua, -1)
+               ? "ERR redis.register_function must get a callback argument"
+               : "ERR callback argument given to redis.register_function must be a function";
+  }
+  return {};
+}
+
 // (name, callback), or a table with these and flags and a description.
 int register_function(lua_State* lua) {
   auto* library = run_of(lua).library;
@@ -158,7 +180,8 @@ int register_function(lua_State* lua) {
     return register_if_called(lua);
   }
   Function function;
-  if (lua_gettop(lua) == 1 && lua_istable(lua, 1)) {
+  const bool named = lua_gettop(lua) == 1;
+  if (named && lua_istable(lua, 1)) {
     lua_getfield(lua, 1, "description");
     function.description = raw_text(lua, -1);
     lua_getfield(lua, 1, "flags");
@@ -171,8 +194,15 @@ int register_function(lua_State* lua) {
     }
     lua_getfield(lua, 1, "function_name");
     lua_getfield(lua, 1, "callback");
+  } else if (named && !run_of(lua).is_v5) {
+    return raise_error(lua,
+                       "ERR calling redis.register_function with a single argument is only "
+                       "applicable to Lua table (representing named arguments).");
   } else if (lua_gettop(lua) != 2) {
     return raise_error(lua, "ERR wrong number of arguments to redis.register_function");
+  }
+  if (const auto error = registration_error(lua, named); !error.empty() && !run_of(lua).is_v5) {
+    return raise_error(lua, error);
   }
   function.name = raw_text(lua, -2);
   if (!is_function_name(function.name)) {

@@ -85,29 +85,34 @@ void read_first_line(ByteView& text, bool is_library, bool is_v5, Header& header
   }
   auto line = text.substr(0, text.find('\n'));
   text.remove_prefix(line.size());
-  const auto take = [](ByteView& from, char end) {
-    const auto word = from.substr(0, from.find(end));
+  const ByteView blanks = is_v5 ? " " : " \t\r";
+  const auto take = [](ByteView& from, ByteView ends) {
+    const auto word = from.substr(0, from.find_first_of(ends));
     from.remove_prefix(std::min(word.size() + 1, from.size()));
     return word;
   };
-  if (const auto engine = take(line, ' ').substr(2);
+  const auto shebang = take(line, blanks);
+  if (const auto engine = shebang.substr(2);
       engine != "lua" && (is_v5 || !is_library || lower(engine) != "lua")) {
     header.error = is_library ? fmt::format("ERR Engine '{}' not found", engine)
-                              : fmt::format("ERR Unexpected engine in script shebang: {}", engine);
+                              : fmt::format("ERR Unexpected engine in script shebang: {}",
+                                            is_v5 ? engine : shebang);
     return;
   }
   while (!line.empty() && header.error.empty()) {
-    auto word = take(line, ' ');
-    const auto name = take(word, '=');
-    if (is_library && name == "name") {
+    // A library that a release stored with a tab or CR in its name must keep that name.
+    const auto option = take(line, is_library && line.starts_with("name=") ? " " : blanks);
+    auto word = option;
+    const auto name = take(word, "=");
+    if (is_library && (is_v5 ? name == "name" : same_word(name, "name"))) {
       header.library.name = word;
     } else if (is_library && !name.empty()) {
-      header.error = fmt::format("ERR Invalid metadata value given: {}", name);
+      header.error = fmt::format("ERR Invalid metadata value given: {}", is_v5 ? name : option);
     } else if (name != "flags" && !name.empty()) {
-      header.error = fmt::format("ERR Unknown lua shebang option: {}", name);
+      header.error = fmt::format("ERR Unknown lua shebang option: {}", is_v5 ? name : option);
     }
     while (!is_library && !word.empty() && header.error.empty()) {
-      const auto flag = take(word, ',');
+      const auto flag = take(word, ",");
       header.read_only = header.read_only || flag == "no-writes";
       header.allows_oom = header.allows_oom || flag == "allow-oom";
       if (flag != "no-writes" && flag != "allow-oom" && flag != "allow-stale" &&
@@ -162,7 +167,7 @@ Bytes call_loaded(lua_State* lua, const Script& script, ReplyWriter& reply) {
   if (!lua_istable(lua, -1)) {
     return fmt::format("ERR {}", raw_text(lua, -1));
   }
-  const auto text = field_of(lua, "err");
+  const auto text = error_line(lua, field_of(lua, "err"));
   return fmt::format("{} script: {}, on {}:{}.", text.empty() ? "ERR unknown error" : text,
                      script.function.empty() ? script.id : script.function, field_of(lua, "source"),
                      field_of(lua, "line"));

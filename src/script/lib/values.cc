@@ -1,9 +1,11 @@
 // Between Lua's values and replies, by the rules of Redis.
+#include <algorithm>
 #include <cmath>
 #include <limits>
 
 #include "base/check.h"
 #include "script/lib/lua.h"
+#include "script/lib/number.h"
 #include "script/v5/script.h"
 
 namespace kvorum::script {
@@ -74,11 +76,12 @@ void say_array(lua_State* lua, ReplyWriter& reply, int depth) {
 
 void say_table(lua_State* lua, ReplyWriter& reply, int depth) {
   if (has_field(lua, "err", LUA_TSTRING)) {
-    reply.error({ErrorCode::kScript, Bytes(raw_text(lua, -1))});
+    reply.error({ErrorCode::kScript, error_line(lua, Bytes(raw_text(lua, -1)))});
   } else if (has_field(lua, "ok", LUA_TSTRING)) {
     reply.status(raw_text(lua, -1));
   } else if (has_field(lua, "double", LUA_TNUMBER)) {
-    reply.real(fmt::format("{:.17g}", lua_tonumber(lua, -1)));
+    const auto number = lua_tonumber(lua, -1);
+    reply.real(run_of(lua).is_v5 ? fmt::format("{:.17g}", number) : format_number(number));
   } else if (has_field(lua, "map", LUA_TTABLE)) {
     say_pairs(lua, reply, depth, true);
   } else if (has_field(lua, "set", LUA_TTABLE)) {
@@ -111,7 +114,11 @@ void say_at(lua_State* lua, ReplyWriter& reply, int depth) {
       reply.integer(whole(lua_tonumber(lua, -1)));
       break;
     case LUA_TBOOLEAN:
-      lua_toboolean(lua, -1) != 0 ? reply.integer(1) : reply.nil();
+      if (lua_toboolean(lua, -1) != 0) {
+        reply.integer(1);
+      } else {
+        run_of(lua).resp3 && !run_of(lua).is_v5 ? reply.integer(0) : reply.nil();
+      }
       break;
     case LUA_TTABLE:
       say_table(lua, reply, depth - 1);
@@ -125,6 +132,14 @@ void say_at(lua_State* lua, ReplyWriter& reply, int depth) {
 }  // namespace
 
 void say(lua_State* lua, ReplyWriter& reply) { say_at(lua, reply, kDeepest); }
+
+Bytes error_line(lua_State* lua, Bytes text) {
+  if (!run_of(lua).is_v5) {
+    std::ranges::replace_if(
+        text, [](char c) { return c == '\r' || c == '\n'; }, ' ');
+  }
+  return text;
+}
 
 void ToLua::field(const char* name, ByteView text) {
   lua_createtable(lua_, 0, 1);

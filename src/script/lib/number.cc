@@ -1,0 +1,56 @@
+#include "script/lib/number.h"
+
+#include <fmt/format.h>
+
+#include <array>
+#include <charconv>
+#include <cmath>
+#include <cstdint>
+
+#include "base/parse.h"
+
+namespace kvorum::script {
+namespace {
+
+// Beyond these limits, a number is written with an exponent.
+constexpr int kMaxTrailingZeros = 7;
+constexpr int kMaxDecimals = 6;
+constexpr int kMaxPlainExponent = 3;  // for a number with more decimals
+
+Bytes format_positive(double number) {
+  std::array<char, 32> buffer{};
+  const ByteView scientific(
+      buffer.data(),
+      std::to_chars(buffer.begin(), buffer.end(), number, std::chars_format::scientific).ptr);
+  const auto mantissa = scientific.substr(0, scientific.find('e'));
+  const auto magnitude = parse_number<int>(scientific.substr(mantissa.size() + 2)).value_or(0);
+  const int exponent = number < 1 ? -magnitude : magnitude;
+  Bytes digits(mantissa);
+  std::erase(digits, '.');
+  const int decimals = static_cast<int>(digits.size()) - 1 - exponent;
+  if (decimals <= 0 ? -decimals > kMaxTrailingZeros
+                    : decimals > kMaxDecimals && magnitude > kMaxPlainExponent) {
+    return fmt::format("{}e{:+}", mantissa, exponent);
+  }
+  if (decimals <= 0) {
+    return digits.append(static_cast<std::size_t>(-decimals), '0');
+  }
+  if (exponent < 0) {
+    return "0." + Bytes(static_cast<std::size_t>(magnitude) - 1, '0') + digits;
+  }
+  return digits.insert(static_cast<std::size_t>(exponent) + 1, 1, '.');
+}
+
+}  // namespace
+
+Bytes format_number(double number) {
+  if (!std::isfinite(number)) {
+    return fmt::format("{}", number);
+  }
+  if (std::abs(number) <= 0x1p62 && std::floor(number) == number) {
+    return fmt::format_int(static_cast<std::int64_t>(number)).str();
+  }
+  return number < 0 ? "-" + format_positive(-number) : format_positive(number);
+}
+
+}  // namespace kvorum::script
