@@ -239,6 +239,10 @@ class RuleReader {
     if (!commands &&
         (name.find_first_of(kBlanks) != ByteView::npos ||
          !(is_absent_command(name) || allow_first_argument(rule, selector) || !strict_))) {
+      const auto parent = name.substr(0, name.rfind('|'));
+      if (rule[0] == '+' && parent.find('|') != ByteView::npos && catalog_.named(parent)) {
+        return fail(ErrorCode::kGeneric, "Allowing first-arg of a subcommand is not supported");
+      }
       return fail(ErrorCode::kGeneric, "Unknown command or category name in ACL");
     }
     if (commands) {

@@ -69,6 +69,8 @@ TEST(Rules, SayWhatIsWrongAndChangeNothing) {
   };
   const std::string unknown = "Unknown command or category name in ACL";
   const std::string syntax = "Syntax error";
+  EXPECT_EQ(error_of({"+client|id|1"}),
+            wrong("+client|id|1", "Allowing first-arg of a subcommand is not supported"));
   for (const std::string rule :
        {"+foo", "+@foo", "+client|foo", "-client|foo", "+get)", "+get set"}) {
     EXPECT_EQ(error_of({"+set", rule}), wrong(rule, unknown));

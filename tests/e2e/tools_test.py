@@ -121,8 +121,7 @@ class Tools(unittest.TestCase):
                           '"AUTH" "(redacted)" "(redacted)"', '"MULTI"', '"INCR" "n"', '"EXEC"'])
         with self.assertRaisesRegex(RespError, "MONITOR mode"):
             monitor.ask("GET", "k")
-        monitor.send("RESET")
-        wait_for(lambda: monitor.read() == "RESET", "the end of MONITOR")
+        self.assertEqual(monitor.ask("RESET"), "RESET")
         self.client.ask("PING")
         self.assertIsNone(monitor.ask("GET", "k"))
 
@@ -151,6 +150,29 @@ class Tools(unittest.TestCase):
         self.assertEqual([writer.read(), writer.read()], ["OK", "1"])
         self.client.ask("CLIENT", "PAUSE", 50)
         self.assertEqual(writer.ask("INCR", "k"), 2)
+
+    def test_a_pause_of_writes_holds_only_valid_writes(self):
+        self.addCleanup(self.cluster.ask, 1, "FUNCTION", "FLUSH")
+        self.client.ask("FUNCTION", "FLUSH")
+        self.client.ask("CLIENT", "PAUSE", 60000, "WRITE")
+        self.addCleanup(self.cluster.ask, 1, "CLIENT", "UNPAUSE")
+        with self.assertRaisesRegex(RespError, "wrong number of arguments"):
+            self.client.ask("SET", "k")
+        with self.assertRaisesRegex(RespError, "NOTBUSY"):
+            self.client.ask("SCRIPT", "KILL")
+        self.assertEqual(self.client.ask("SCRIPT", "EXISTS", "0" * 40), [0])
+        self.assertEqual(self.client.ask("FUNCTION", "LIST"), [])
+        self.client.send("FUNCTION", "LOAD", LIBRARY.format("held", "f"))
+        self.assertTrue(is_silent(self.client))
+        self.cluster.ask(1, "CLIENT", "UNPAUSE")
+        self.assertEqual(self.client.read(), "held")
+
+    def test_info_counts_the_hashes_with_field_ttls(self):
+        self.client.ask("HSET", "plain", "a", 1)
+        self.assertIn("db0:keys=1,expires=0,avg_ttl=0\r\n", self.client.ask("INFO", "keyspace"))
+        self.client.ask("HSETEX", "h", "EX", 100, "FIELDS", 2, "a", 1, "b", 2)
+        self.assertIn("db0:keys=2,expires=0,avg_ttl=0,subexpiry=1\r\n",
+                      self.client.ask("INFO", "keyspace"))
 
     def test_a_paused_client_that_disconnects_takes_no_element(self):
         self.client.ask("RPUSH", "jobs", "job")

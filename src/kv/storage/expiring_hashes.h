@@ -36,6 +36,7 @@ class ExpiringHashes {
     }
     return keys;
   }
+  std::size_t size() const { return hashes_.size(); }
   std::size_t memory_bytes() const { return memory_bytes_; }
 
  private:

@@ -64,7 +64,10 @@ void CommandFeed::send(const Session& sender, Args args) {
     append_quoted(line, secret ? kRedacted : args[i]);
   }
   for (const auto conn : subscribers_) {
-    sessions_.connections().push_status(conn, line);
+    // A client that leaves with RESET expects the reply to that next.
+    if (conn != sender.id || spec->handler != Handler::kReset) {
+      sessions_.connections().push_status(conn, line);
+    }
   }
 }
 

@@ -9,6 +9,7 @@
 
 #include "base/ascii.h"
 #include "base/sha1.h"
+#include "kv/storage/table.h"
 #include "model/expiring.h"
 #include "model/partitions.h"
 
@@ -195,19 +196,23 @@ void Info::add_errors(const Sample& sample, std::string& text) const {
 void Info::add_keyspaces(const Sample&, std::string& text) const {
   for (const auto& keyspace : deps_.metadata.keyspaces().keyspaces) {
     std::size_t keys = 0;
+    std::size_t expiring_hashes = 0;
     Expiring expiring;
     for (const auto id : partitions_of(keyspace)) {
       if (!keyspace.leaderless()) {
         keys += deps_.partitions.at(id).machine().size();
         expiring.add(deps_.partitions.at(id).machine().expiring());
+        expiring_hashes += deps_.partitions.at(id).machine().table().expiring_hashes().size();
       } else if (const auto* table = deps_.leaderless.core().table(id)) {
         keys += table->rows() - table->tombstones();
         expiring.add(table->expiring());
       }
     }
     if (keys > 0) {
-      text += fmt::format("db{}:keys={},expires={},avg_ttl={}\r\n", keyspace.id.value(), keys,
+      text += fmt::format("db{}:keys={},expires={},avg_ttl={}", keyspace.id.value(), keys,
                           expiring.rows(), expiring.mean_ms(deps_.clock.now().wall));
+      // Some parsers written for Redis 7.2 reject a fourth field, so it appears only when needed.
+      text += expiring_hashes > 0 ? fmt::format(",subexpiry={}\r\n", expiring_hashes) : "\r\n";
     }
   }
 }
