@@ -48,15 +48,15 @@ class Node:
             answer = connection.getresponse()
             data = answer.read(MAX_ANSWER_BYTES + 1)
             if len(data) > MAX_ANSWER_BYTES:
-                raise NodeError(f"{self.called()} answered too much.", definite=not writes)
+                raise NodeError(f"{self.called()} sent too large a reply.", definite=not writes)
             return answer.status, data.decode("utf-8", "replace")
         except TimeoutError as error:
             raise NodeError(f"{self.called()} did not answer in {self.timeout_s:g} s.",
                             definite=not (writes and sent)) from error
         except ConnectionRefusedError as error:
-            raise NodeError(f"{self.called()} is down: nobody listens there.") from error
+            raise NodeError(f"{self.called()} is down: the connection was refused.") from error
         except (OSError, http.client.HTTPException) as error:
-            what = "broke off before it answered" if sent else "can't be reached"
+            what = "disconnected before it answered" if sent else "can't be reached"
             raise NodeError(f"{self.called()} {what}.", definite=not (writes and sent)) from error
         finally:
             connection.close()
@@ -91,7 +91,7 @@ class Node:
         try:
             return {str(key): str(value) for key, value in json.loads(text).items()}
         except (ValueError, AttributeError) as error:
-            raise NodeError(f"{self.called()} answered what is no JSON object.") from error
+            raise NodeError(f"{self.called()} did not return a JSON object.") from error
 
     def put(self, key, value):
         self.want("PUT", "/put", {"key": key, "value": value}, 200)

@@ -14,8 +14,8 @@ from views import Html, fill, join, when
 FACTS = {"node": ["node", "version", "role", "leader"],
          "leaderless": ["rows", "tombstones", "conflicts", "hints", "read-repairs"]}
 NEW_ROWS = {"new": 4, "edit": 2}  # blank options offered by each form
-LEVELS = {"quorum": "a majority: whoever asks later knows of it",
-          "one": "one: answers are taken even behind a cut, and may differ there"}
+LEVELS = {"quorum": "a majority: every later read sees the answer",
+          "one": "one: works during a network partition, but the two sides may differ"}
 BACK = re.compile(rf"/|/users|/scores|/next|/question/{ID}(/edit)?")
 
 

@@ -119,7 +119,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             raise  # the browser went away
         except Exception:  # whatever it is, the browser gets an answer and the server goes on
             traceback.print_exc()
-            reply = pages.Reply("Error", fill("refused", why="The site has failed here."), 500)
+            reply = pages.Reply("Error", fill("refused", why="Internal error of the site."), 500)
         if not known:
             reply.cookies.setdefault("node", node.address)
         self.send(path, visit, reply)
@@ -134,7 +134,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
                 if not path.startswith("/settings"):
                     self.server.fill(visit.quiz)
                 return page(visit, *words)
-        raise Refused(405, f"{method} is not for this page.")
+        raise Refused(405, f"{method} is not allowed on this page.")
 
     # --- what the browser sent ---
 
@@ -151,7 +151,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         try:
             size = int(self.headers.get("Content-Length", ""))
         except ValueError:
-            raise Refused(411, "How long is the form?") from None
+            raise Refused(411, "The form has no Content-Length.") from None
         if 0 <= size <= MAX_BODY_BYTES:
             return self.rfile.read(size)
         left = min(size, MAX_DROPPED_BYTES)  # unread, it would break the connection of the answer

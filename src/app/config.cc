@@ -72,7 +72,7 @@ class Section {
       return;
     }
     if (!value->is_string() || toml::get<std::string>(*value).empty()) {
-      return complain(*value, fmt::format("{} must be a text in quotes", key));
+      return complain(*value, fmt::format("{} must be a quoted string", key));
     }
     out = toml::get<std::string>(*value);
   }
@@ -93,7 +93,7 @@ class Section {
     if (value == nullptr) {
       return;
     }
-    const auto wrong = fmt::format("{} must be a list of texts: [\"...\"]", key);
+    const auto wrong = fmt::format("{} must be a list of strings: [\"...\"]", key);
     if (!value->is_array()) {
       return complain(*value, wrong);
     }
@@ -185,7 +185,7 @@ bool is_host(const std::string& text) {
 
 MaybeError read_node(const toml::value& value, const std::string& file_name, NodeConfig& node) {
   if (!value.is_table()) {
-    return fmt::format("{}:{}: a node begins with [[node]]", file_name, line_number(value));
+    return fmt::format("{}:{}: each node must begin with [[node]]", file_name, line_number(value));
   }
   Section section(value, "[[node]]", file_name);
   std::uint32_t id = 0;
@@ -193,7 +193,7 @@ MaybeError read_node(const toml::value& value, const std::string& file_name, Nod
   section.text("host", node.host);
   if (!is_host(node.host)) {
     section.complain_at(section.line_of("host"),
-                        "host must be a name or an address alone, such as \"10.0.0.5\"");
+                        "host must be only a name or an address, such as \"10.0.0.5\"");
   }
   section.number("resp_port", 1, 65535, node.resp_port);
   section.number("peer_port", 1, 65535, node.peer_port);
@@ -221,7 +221,7 @@ MaybeError check_clashes(const ClusterConfig& config, const std::string& file_na
     ports.push_back(node.sentinel_port);
     for (const auto port : ports) {
       if (port != 0 && !addresses.emplace(node.host, port).second) {
-        return fmt::format("{}: {}:{} is named twice", file_name, node.host, port);
+        return fmt::format("{}: {}:{} is used twice", file_name, node.host, port);
       }
     }
   }
@@ -231,11 +231,11 @@ MaybeError check_clashes(const ClusterConfig& config, const std::string& file_na
 MaybeError read_nodes(Section& top, const std::string& file_name, ClusterConfig& config) {
   const auto* nodes = top.find("node");
   if (nodes == nullptr) {
-    top.complain_at(1, "no [[node]] is named");
+    top.complain_at(1, "the file has no [[node]] section");
     return std::nullopt;
   }
   if (!nodes->is_array()) {
-    top.complain(*nodes, "a node begins with [[node]]");
+    top.complain(*nodes, "each node must begin with [[node]]");
     return std::nullopt;
   }
   for (const auto& value : nodes->as_array()) {
@@ -244,7 +244,7 @@ MaybeError read_nodes(Section& top, const std::string& file_name, ClusterConfig&
     }
   }
   if (config.nodes.empty()) {
-    top.complain(*nodes, "no [[node]] is named");
+    top.complain(*nodes, "the file has no [[node]] section");
   }
   std::sort(config.nodes.begin(), config.nodes.end(),
             [](const auto& a, const auto& b) { return a.id < b.id; });
@@ -293,7 +293,7 @@ void read_address_limits(Section& top, ClusterConfig& config) {
   const auto limits = access::parse_quota(text);
   if (!limits) {
     return top.complain_at(top.line_of("address_limits"),
-                           "address_limits must be such as \"max-connections=100 "
+                           "address_limits must have the form \"max-connections=100 "
                            "max-commands=20000 max-unread=100000000\"");
   }
   config.address_limits = *limits;
@@ -341,7 +341,8 @@ MaybeError read_top(const toml::value& root, const std::string& file_name, Clust
   }
   if (config.memory_budget_bytes.value_or(0) > 0 && config.store == "mem") {
     top.complain_at(top.line_of("memory_budget_bytes"),
-                    "memory_budget_bytes needs store = \"rocks\": where else should rows go?");
+                    "memory_budget_bytes needs store = \"rocks\", because values above the budget "
+                    "are kept on disk");
   }
   top.require("cluster");
   auto nodes_error = read_nodes(top, file_name, config);
@@ -396,13 +397,13 @@ std::string explain(std::string_view line, const std::string& what) {
     return "not UTF-8: save the file as UTF-8";
   }
   if (line.starts_with("requirepass")) {
-    return "a text needs quotes";  // and a password is not for the screen
+    return "a string needs quotes";  // and a password is not for the screen
   }
   if (!value.empty() && lower(value.front()) >= 'a' && lower(value.front()) <= 'z') {
-    return fmt::format("a text needs quotes: {} = \"{}\"", without_blanks(line.substr(0, equals)),
+    return fmt::format("a string needs quotes: {} = \"{}\"", without_blanks(line.substr(0, equals)),
                        value);
   }
-  return line.starts_with("[node]") ? "a node begins with [[node]]" : first_line(what);
+  return line.starts_with("[node]") ? "each node must begin with [[node]]" : first_line(what);
 }
 
 }  // namespace

@@ -112,17 +112,18 @@ TEST(Config, TheLevelDecidesTheCoreOfMainAndItsCounts) {
 
 TEST(Config, WhatMainCannotBeIsSaid) {
   EXPECT_EQ(main_of({.level = "eventual", .w = 4}),
-            "n=3 w=4 r=1: there are 3 nodes, and w and r are at most n");
+            "n=3 w=4 r=1: n must not exceed the 3 nodes, and w and r must not exceed n");
   EXPECT_EQ(main_of({.level = "eventual", .n = 4}),
-            "n=4 w=1 r=1: there are 3 nodes, and w and r are at most n");
+            "n=4 w=1 r=1: n must not exceed the 3 nodes, and w and r must not exceed n");
   EXPECT_EQ(main_of({.level = "eventual", .n = 2, .r = 3}, 5),
-            "n=2 w=1 r=3: there are 5 nodes, and w and r are at most n");
+            "n=2 w=1 r=3: n must not exceed the 5 nodes, and w and r must not exceed n");
   EXPECT_EQ(main_of({.level = "eventual", .durability = "maybe"}),
-            "'durability=maybe' does not describe a leaderless keyspace");
+            "'durability=maybe' is not a valid option for a leaderless keyspace");
   EXPECT_TRUE(main_of({.level = "causal", .conflict = "lexical"})
-                  .find("can't be had with conflict=lexical") != std::string::npos);
+                  .find("is not available with conflict=lexical") != std::string::npos);
   for (const auto* word : {"session", "bounded:5ms", "nonsense", "all,sloppy", ""}) {
-    EXPECT_TRUE(main_of({.level = word}).find("' is no level to begin with") != std::string::npos)
+    EXPECT_TRUE(main_of({.level = word}).find("' is not a valid default level") !=
+                std::string::npos)
         << word;
   }
   for (const MainWords& words : {MainWords{.w = 2}, MainWords{.r = 2}, MainWords{.n = 3},
@@ -158,7 +159,7 @@ TEST(Config, ErrorsNameLineAndKey) {
       {with("id = 2", "id = 0"), "c.toml:3: id must be from 1 to 999"},
       {with("7002", "70000"), "c.toml:4: resp_port must be from 1 to 65535"},
       {with("resp_port = 7002\n", ""), "c.toml:2: key 'resp_port' is missing in [[node]]"},
-      {with("\"localhost\"", "7"), "c.toml:8: host must be a text in quotes"},
+      {with("\"localhost\"", "7"), "c.toml:8: host must be a quoted string"},
       {with("\"abc\"", "\"xyz\""), "c.toml:1: cluster must be 1 to 16 hex digits, not all zero"},
       {with("\"abc\"", "\"0\""), "c.toml:1: cluster must be 1 to 16 hex digits, not all zero"},
       {with("[[node]]", "log_level = \"loud\"\n[[node]]"),
@@ -166,20 +167,20 @@ TEST(Config, ErrorsNameLineAndKey) {
       {with("[[node]]", "heartbeat_ms = 200\n[[node]]"),
        "c.toml:1: election_timeout_ms must be at least twice heartbeat_ms"},
       {with("[[node]]", "w = 3\nlevel = \"one\"\n[[node]]"),
-       "c.toml:3: n=2 w=3 r=1: there are 2 nodes, and w and r are at most n"},
+       "c.toml:3: n=2 w=3 r=1: n must not exceed the 2 nodes, and w and r must not exceed n"},
       {with("[[node]]", "level = \"one\"\nr = 0\n[[node]]"), "c.toml:3: r must be from 1 to 9"},
       {with("id = 1", "id = 2"), "c.toml: two nodes have the id 2"},
-      {with("peer_port = 8002", "peer_port = 7002"), "c.toml: 127.0.0.1:7002 is named twice"},
-      {"cluster = \"a\"\n", "c.toml:1: no [[node]] is named"},
-      {"cluster = \"a\"\nnode = 3\n", "c.toml:2: a node begins with [[node]]"},
+      {with("peer_port = 8002", "peer_port = 7002"), "c.toml: 127.0.0.1:7002 is used twice"},
+      {"cluster = \"a\"\n", "c.toml:1: the file has no [[node]] section"},
+      {"cluster = \"a\"\nnode = 3\n", "c.toml:2: each node must begin with [[node]]"},
       {"cluster = \"a\"\n[node]\nid = 1\n[node]\nid = 2\n",
-       "c.toml:2: a node begins with [[node]]"},
+       "c.toml:2: each node must begin with [[node]]"},
       {"cluster = \"a\"\n[node]\nid = 1\n[[node]]\nid = 2\n",
-       "c.toml:2: a node begins with [[node]]"},
+       "c.toml:2: each node must begin with [[node]]"},
       {"cluster = \"a\"\n[[node]]\nid = 1\n[node]\nid = 2\n",
-       "c.toml:4: a node begins with [[node]]"},
+       "c.toml:4: each node must begin with [[node]]"},
       {with("[[node]]", "level = linearizable\n[[node]]"),
-       "c.toml:2: a text needs quotes: level = \"linearizable\""},
+       "c.toml:2: a string needs quotes: level = \"linearizable\""},
       {with("[[node]]", "level = Zo\xeb\n[[node]]"), "c.toml:2: not UTF-8: save the file as UTF-8"},
   };
   for (const auto& [text, error] : cases) {
@@ -196,7 +197,7 @@ TEST(Config, AHostIsANameOrAnAddressAlone) {
   }
   for (const std::string host : {"127.0.0.1:26101", "http://node1", "my host", "[::1]", "node1:"}) {
     EXPECT_EQ(error_with(host),
-              "c.toml:8: host must be a name or an address alone, such as \"10.0.0.5\"");
+              "c.toml:8: host must be only a name or an address, such as \"10.0.0.5\"");
   }
 }
 

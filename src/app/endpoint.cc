@@ -13,12 +13,12 @@ Result<client::Endpoint> parse_endpoint(std::string_view text, std::uint16_t por
   if (colon != std::string_view::npos) {
     const auto named = parse_number<std::uint16_t>(text.substr(colon + 1));
     if (!named || *named == 0) {
-      return fail(ErrorCode::kConfig, "{}: '{}' is no port", flag, text.substr(colon + 1));
+      return fail(ErrorCode::kConfig, "{}: '{}' is not a port", flag, text.substr(colon + 1));
     }
     endpoint.port = *named;
   }
   if (endpoint.host.empty() || endpoint.host.find_first_of("/@:?# ") != std::string::npos) {
-    return fail(ErrorCode::kConfig, "{}: '{}' is no host:port", flag, text);
+    return fail(ErrorCode::kConfig, "{}: '{}' is not host:port", flag, text);
   }
   return endpoint;
 }

@@ -59,7 +59,7 @@ Result<std::string> read_file(const std::filesystem::path& path) {
   std::error_code ignored;
   if (!file || std::filesystem::is_directory(path, ignored)) {
     return fail(ErrorCode::kIo, "{}: {}", path.string(),
-                file ? "it is a folder" : std::strerror(errno));
+                file ? "it is a directory" : std::strerror(errno));
   }
   auto text = text_in(std::string(std::istreambuf_iterator<char>(file), {}));
   if (!text) {

@@ -26,7 +26,7 @@ std::string failure_message(const CLI::App* app, const CLI::Error& error) {
   const auto rest = app->remaining(true);
   const bool verb_missing = line == "A subcommand is required";
   if (verb_missing) {
-    line = rest.empty() ? "a verb is missing" : "unknown verb '" + rest.front() + "'";
+    line = rest.empty() ? "a subcommand is missing" : "unknown subcommand '" + rest.front() + "'";
   }
   std::replace(line.begin(), line.end(), '\n', ' ');
   return "kvorum: " + printable(line) + " (try `" + verb + " --help`)\n";
@@ -36,7 +36,7 @@ std::string failure_message(const CLI::App* app, const CLI::Error& error) {
 void add_help_verb(CLI::App& app, int& exit_code) {
   const auto words = std::make_shared<std::vector<std::string>>();
   auto* help = app.add_subcommand("help", "Show the usage of a subcommand");
-  help->add_option("verb", *words, "The verb, and its own");
+  help->add_option("verb", *words, "The subcommand, such as: cluster start");
   help->callback([&app, words, &exit_code] {
     const auto* verb = &app;
     std::string name = "kvorum";
@@ -44,7 +44,7 @@ void add_help_verb(CLI::App& app, int& exit_code) {
       const auto verbs =
           verb->get_subcommands([&](const CLI::App* one) { return one->check_name(word); });
       if (verbs.empty()) {
-        exit_code = complain(kBadInput, fmt::format("{} has no verb '{}'", name, word));
+        exit_code = complain(kBadInput, fmt::format("{} has no subcommand '{}'", name, word));
         return;
       }
       verb = verbs.front();
@@ -76,11 +76,12 @@ int run(int argc, char** argv) {
   add_bench_verb(app, exit_code);
   add_help_verb(app, exit_code);
 #ifdef KVORUM_MUTANTS
-  app.add_option("--mutant", "the planted bug to wake")->each([](const std::string& word) {
-    if (!pick_mutant(word)) {
-      throw CLI::ValidationError("--mutant", "no planted bug is called " + word);
-    }
-  });
+  app.add_option("--mutant", "the mutant (deliberate bug) to enable")
+      ->each([](const std::string& word) {
+        if (!pick_mutant(word)) {
+          throw CLI::ValidationError("--mutant", "there is no mutant called " + word);
+        }
+      });
   app.add_flag_callback("--mutants", [] {
     for (const auto& [word, text] : mutants()) {
       fmt::print("{:<28} {}\n", word, text);

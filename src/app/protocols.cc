@@ -30,9 +30,9 @@ front::Factory three_byte(const wire::RequestLimits&) {
 
 const std::array<Protocol, kProtocolCount> kProtocols{{
     {"--memcached", "memcached_port", "memcached", "memcached clients", 3000, memcached,
-     "SERVER_ERROR too many clients\r\n", "SERVER_ERROR this port speaks TLS alone\r\n"},
+     "SERVER_ERROR too many clients\r\n", "SERVER_ERROR this port requires TLS\r\n"},
     {"--three-byte", "three_byte_port", "three bytes", "the three-byte protocol (px2, gx, d)", 4000,
-     three_byte, "E ERR too many clients\n", "E ERR this port speaks TLS alone\n"},
+     three_byte, "E ERR too many clients\n", "E ERR this port requires TLS\n"},
 }};
 
 }  // namespace kvorum::app

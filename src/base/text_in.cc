@@ -66,7 +66,7 @@ void append_utf8(std::uint32_t code, Bytes& out) {
 
 Result<Bytes> from_utf16(ByteView bytes, bool high_first) {
   if (bytes.size() % 2 != 0) {
-    return fail(ErrorCode::kSyntax, "UTF-16 that ends in the middle of a character");
+    return fail(ErrorCode::kSyntax, "the UTF-16 text ends in the middle of a character");
   }
   const auto unit = [&](std::size_t at) {
     const auto byte = [&](std::size_t i) { return static_cast<unsigned char>(bytes[i]); };
@@ -84,7 +84,7 @@ Result<Bytes> from_utf16(ByteView bytes, bool high_first) {
       i += 2;
       code = 0x10000 + ((code - 0xd800) << 10) + (unit(i) - 0xdc00);
     } else if (is_half(code, 0xd800) || is_half(code, 0xdc00)) {
-      return fail(ErrorCode::kSyntax, "broken UTF-16: half a character at byte {}", i);
+      return fail(ErrorCode::kSyntax, "invalid UTF-16: incomplete character at byte {}", i);
     }
     append_utf8(code, out);
   }
@@ -96,7 +96,7 @@ Result<Bytes> from_utf16(ByteView bytes, bool high_first) {
 Result<Bytes> text_in(Bytes bytes) {
   for (const auto& [begins, name] : kPackings) {
     if (bytes.starts_with(begins)) {
-      return fail(ErrorCode::kSyntax, "packed with {}: unpack it first", name);
+      return fail(ErrorCode::kSyntax, "compressed with {}: decompress it first", name);
     }
   }
   if (bytes.starts_with("\xff\xfe\0\0"sv) || bytes.starts_with("\0\0\xfe\xff"sv)) {

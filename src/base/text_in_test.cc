@@ -34,16 +34,16 @@ TEST(TextIn, LeavesOtherBytesAsTheyAre) {
 
 TEST(TextIn, SaysWhatIsNoText) {
   const std::pair<std::string, std::string> wrong[] = {
-      {"\x1f\x8b\x08", "packed with gzip: unpack it first"},
+      {"\x1f\x8b\x08", "compressed with gzip: decompress it first"},
       {"\xfd"
        "7zXZ\0\0"s,
-       "packed with xz: unpack it first"},
-      {"BZh91AY&SY", "packed with bzip2: unpack it first"},
-      {"\x28\xb5\x2f\xfd\x04", "packed with zstd: unpack it first"},
-      {"PK\x03\x04\x14", "packed with zip: unpack it first"},
+       "compressed with xz: decompress it first"},
+      {"BZh91AY&SY", "compressed with bzip2: decompress it first"},
+      {"\x28\xb5\x2f\xfd\x04", "compressed with zstd: decompress it first"},
+      {"PK\x03\x04\x14", "compressed with zip: decompress it first"},
       {"\xff\xfe\0\0a\0\0\0"s, "UTF-32: save it as UTF-8"},
-      {"\xff\xfe"s + "a\0b"s, "UTF-16 that ends in the middle of a character"},
-      {"\xff\xfe"s + "a\0\x3d\xd8"s, "broken UTF-16: half a character at byte 2"},
+      {"\xff\xfe"s + "a\0b"s, "the UTF-16 text ends in the middle of a character"},
+      {"\xff\xfe"s + "a\0\x3d\xd8"s, "invalid UTF-16: incomplete character at byte 2"},
   };
   for (const auto& [bytes, why] : wrong) {
     const auto text = text_in(bytes);

@@ -31,7 +31,7 @@ class Attribution {
     }
     // Causal memory keeps a second set of clocks.
     if (const auto* reason = budget_.spent(2 * certain_.clock_bytes())) {
-      return unknown(reason, "before anything was compared");
+      return unknown(reason, "before any comparison");
     }
     if (refuted()) {
       return stopped_ != nullptr ? unknown(stopped_, "while comparing") : violation();
@@ -152,9 +152,9 @@ class Attribution {
     if (stopped_ == nullptr && complete_) {
       auto verdict = violation();
       if (verdict.core.empty()) {
-        verdict.sentence = "what was seen can have come from no writes";
+        verdict.sentence = "no combination of writes explains the values that were read";
       }
-      verdict.sentence = "wherever the values came from: " + verdict.sentence;
+      verdict.sentence = "whichever writes the values came from: " + verdict.sentence;
       // Other choices fail for other reasons.
       verdict.core.clear();
       for (const auto& node : frame_.nodes) {
@@ -165,7 +165,7 @@ class Attribution {
     const auto& most = certain_.origins(open_.front());
     return unknown(
         stopped_ != nullptr ? stopped_ : "unsupported",
-        fmt::format("{} can have come from {}{} writes; {} such observations",
+        fmt::format("{} may have come from {}{} writes; {} such observations",
                     describe(history_, frame_.op(open_.front())), most.complete ? "" : "more than ",
                     most.chains.size(), open_.size()));
   }

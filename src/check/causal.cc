@@ -17,7 +17,7 @@ namespace {
 
 Reasons cycle_reasons(const Frame& frame, const Links& links) {
   auto out = reasons(frame, links, links.cycle());
-  out.sentence = "these go round in a circle: " + out.sentence;
+  out.sentence = "these operations form a cycle: " + out.sentence;
   return out;
 }
 
@@ -25,7 +25,7 @@ Reasons cycle_reasons(const Frame& frame, const Links& links) {
 Reasons missed(const Frame& frame, const CausalOrder& order, Node write, Node reader) {
   const auto& history = *frame.history;
   auto out = reasons(frame, order.links, order.links.path(write, reader, order.links.size()));
-  out.sentence = fmt::format("{} missed {}, though it came after that: {}",
+  out.sentence = fmt::format("{} missed {}, which causally precedes it: {}",
                              describe(history, frame.op(reader)),
                              describe(history, frame.op(write)), out.sentence);
   out.core.push_back(frame.nodes[write].op);

@@ -73,7 +73,7 @@ class SessionOrder {
     // Only links that the clocks know count: those of the rounds before.
     auto out =
         reasons(frame_, order_.links, order_.links.path(missed, reader, order_.links.size()));
-    out.sentence = fmt::format("{} missed {}, though it came after that: {}",
+    out.sentence = fmt::format("{} missed {}, which causally precedes it: {}",
                                describe(*frame_.history, frame_.op(reader)),
                                describe(*frame_.history, frame_.op(missed)), out.sentence);
     out.core.push_back(frame_.nodes[missed].op);
@@ -82,8 +82,9 @@ class SessionOrder {
   }
 
   Reasons told(Reasons out) const {
-    out.sentence = fmt::format("no order of what client {} can know fits all that it saw: {}",
-                               frame_.history->clients[session_], out.sentence);
+    out.sentence =
+        fmt::format("no order of the operations visible to client {} explains all that it saw: {}",
+                    frame_.history->clients[session_], out.sentence);
     return out;
   }
 

@@ -47,7 +47,7 @@ std::optional<Verdict> Certain::settle(const Budget& budget) {
       Verdict verdict;
       verdict.answer = Answer::kUnknown;
       verdict.reason = reason;
-      verdict.detail = "while looking for what was seen";
+      verdict.detail = "while matching reads to writes";
       return verdict;
     }
     const auto& found = origins(node);
@@ -109,11 +109,12 @@ Verdict Certain::from_nowhere(Node node) const {
   verdict.core = {frame.nodes[node].op};
   if (!frame.nodes[node].loose) {
     verdict.sentence =
-        describe(history, frame.op(node)) + " saw a value that no writes of the key can make";
+        describe(history, frame.op(node)) + " saw a value that no writes of the key can produce";
     return verdict;
   }
-  verdict.sentence = fmt::format("the write of {} was seen, but nobody wrote what it expected",
-                                 describe(history, frame.op(node)));
+  verdict.sentence =
+      fmt::format("the write of {} was seen, but no operation wrote the value that it expected",
+                  describe(history, frame.op(node)));
   for (Node reader = 0; reader < frame.nodes.size(); ++reader) {
     const auto* chain = given.saw[reader];
     if (chain != nullptr &&

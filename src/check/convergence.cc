@@ -97,7 +97,7 @@ class Convergence {
   Verdict judge_key(std::uint32_t key, Node final) {
     if (has(key, HistoryOp::kIncr)) {
       return has(key, HistoryOp::kAppend) ? unknown("key " + history_.texts[frame_.keys[key]] +
-                                                    " is appended to and counted")
+                                                    " has both appends and increments")
                                           : judge_counter(key, final);
     }
     const auto found = finder_.of(final);
@@ -110,7 +110,7 @@ class Convergence {
     }
     return found.complete ? violation(key, final, lost)
                           : unknown(describe(history_, frame_.op(final)) +
-                                    " can have been put together in many ways");
+                                    " can result from too many combinations of writes");
   }
 
   // An acknowledged write that is missing, if nothing else set the whole value.
@@ -169,8 +169,9 @@ class Convergence {
         std::any_of(bases.begin(), bases.end(), [&](Text base) { return fits(base, false); })) {
       return {};
     }
-    return too_much ? unknown(describe(history_, frame_.op(final)) + " is a sum of too many")
-                    : violation(key, final, std::nullopt);
+    return too_much
+               ? unknown(describe(history_, frame_.op(final)) + " is a sum of too many increments")
+               : violation(key, final, std::nullopt);
   }
 
   std::optional<std::int64_t> number_of(Text value) const {
@@ -185,12 +186,12 @@ class Convergence {
     if (lost) {
       verdict.core.push_back(frame_.nodes[*lost].op);
       verdict.edges.push_back({frame_.nodes[*lost].op, frame_.nodes[final].op, "missing in"});
-      verdict.sentence += " shows nothing of " + describe(history_, frame_.op(*lost));
+      verdict.sentence += " does not include " + describe(history_, frame_.op(*lost));
     } else {
       for (const auto write : frame_.writers[key]) {
         verdict.core.push_back(frame_.nodes[write].op);
       }
-      verdict.sentence += " is not what all writes of the key make, in any order";
+      verdict.sentence += " is not the result of all writes of the key, in any order";
     }
     return verdict;
   }

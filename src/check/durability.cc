@@ -19,7 +19,7 @@ Verdict judge_durability(const History& history, const Budget& budget) {
   } else {
     verdict.answer = Answer::kUnknown;
     verdict.reason = "unsupported";
-    verdict.detail = "there is no get marked final";
+    verdict.detail = "no get is marked as final";
   }
   verdict.model = {ModelKind::kDurability, 0};
   return verdict;

@@ -69,8 +69,7 @@ class Explainer {
 
   void add_sentence() {
     if (verdict_.core.size() == 1) {
-      verdict_.sentence =
-          fmt::format("{}, which nothing can have brought about", name(verdict_.core.front()));
+      verdict_.sentence = fmt::format("{}, which no write explains", name(verdict_.core.front()));
       return;
     }
     ZoneConflict conflict;
@@ -113,7 +112,7 @@ class Explainer {
     const auto& early = problem_.steps[conflict.a];
     const auto& late = problem_.steps[conflict.b];
     if (early.kind == StepKind::kCas && late.kind == StepKind::kRead && early.a == late.a) {
-      return fmt::format("{} although {}, which replaced that, had ended {} before it began",
+      return fmt::format("{} although {}, which overwrote that value, had ended {} before it began",
                          step_name(conflict.b), step_name(conflict.a),
                          span_text(gap(conflict.a, conflict.b)));
     }
@@ -141,8 +140,8 @@ class Explainer {
     if (conflict.a == ZoneConflict::kNoStep) {
       const auto& read = problem_.steps[conflict.d];
       return out + (read.needs_a() && read.a == problem_.first
-                        ? ", and nothing put the first value back"
-                        : ", and what it found can only have been before that");
+                        ? ", and no write restored the initial value"
+                        : ", and the value that it found can only be older than that");
     }
     return fmt::format("{}, and {} had ended before that", out, step_name(conflict.a));
   }
@@ -171,8 +170,9 @@ class Explainer {
     if (stuck == nullptr || verdict_.state.empty()) {
       return out;
     }
-    return fmt::format("{}: after the longest that fits, {}, and there is no place left for {}",
-                       out, verdict_.state, name(*stuck));
+    return fmt::format(
+        "{}: after the longest valid order, {}, and there is no valid position for {}", out,
+        verdict_.state, name(*stuck));
   }
 
   void add_edges() {

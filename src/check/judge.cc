@@ -168,7 +168,7 @@ Verdict nothing_to_judge(const Model& model) {
   verdict.model = model;
   verdict.answer = Answer::kUnknown;
   verdict.reason = "unsupported";
-  verdict.detail = "nothing to judge: no outcome says what a key held";
+  verdict.detail = "nothing to check: no result shows the value of a key";
   return verdict;
 }
 
@@ -360,7 +360,7 @@ Verdict judge(const History& history, const Model& model, const Budget& budget) 
     case ModelKind::kCausal: {
       auto verdict = judge_causal(history, ModelKind::kCcv, budget);
       verdict.model = model;
-      verdict.detail = "judged as ccv, causal convergence" +
+      verdict.detail = "checked as ccv, causal convergence" +
                        (verdict.detail.empty() ? "" : "; " + verdict.detail);
       if (!verdict.sentence.empty()) {
         verdict.sentence = "not causally convergent (ccv): " + verdict.sentence;

@@ -73,7 +73,7 @@ class Levels {
   Verdict judge(const Budget& budget) const {
     if (!strange_.empty() || named_.empty()) {
       return unknown(named_.empty() ? "no operation names its level"
-                                    : fmt::format("'{}' is no level", strange_));
+                                    : fmt::format("'{}' is not a consistency level", strange_));
     }
     Verdict verdict;
     std::vector<Model> done;

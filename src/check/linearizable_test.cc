@@ -190,19 +190,19 @@ TEST(LinearizableCore, AStaleReadInWords) {
 
 TEST(LinearizableCore, OtherViolationsInWords) {
   EXPECT_EQ(judged("1 get x 7 4-5").sentence,
-            "client 1 get x = 7 [4 ns, 5 ns], which nothing can have brought about");
+            "client 1 get x = 7 [4 ns, 5 ns], which no write explains");
   EXPECT_EQ(judged("1 get x 1 0-1; 0 put x 1 4-5").sentence,
             "client 1 get x = 1 [0 ms, 1 ns] although client 0 put x = 1 [4 ns, 5 ns], which wrote "
             "that, began only 3 ns after it had ended");
   EXPECT_EQ(judged("0 put x 1 0-1; 1 get x - 4-5").sentence,
             "client 1 get x = absent [4 ns, 5 ns] although client 0 put x = 1 [0 ms, 1 ns] had "
-            "ended 3 ns before it began, and nothing put the first value back");
+            "ended 3 ns before it began, and no write restored the initial value");
   EXPECT_EQ(judged("0 put x 1 0-1; 1 cas x 1>2 2-5; 2 cas x 1>3 2-5").sentence,
             "client 1 cas x 1 to 2 [2 ns, 5 ns] and client 2 cas x 1 to 3 [2 ns, 5 ns] each found "
             "1, which the key held only once");
   EXPECT_EQ(judged("0 put x 1 0-1; 1 cas x 1>2 2-3; 1 get x 1 5-6").sentence,
             "client 1 get x = 1 [5 ns, 6 ns] although client 1 cas x 1 to 2 [2 ns, 3 ns], which "
-            "replaced that, had ended 2 ns before it began");
+            "overwrote that value, had ended 2 ns before it began");
 }
 
 TEST(LinearizableCore, LeavesOutWhatCannotHaveMattered) {

@@ -143,12 +143,12 @@ std::string tell(const Frame& frame, const Link& link) {
     case Why::kReadsFrom:
       return "its value was seen by " + to;
     case Why::kOverwritten:
-      return fmt::format("it is older than {}, which {} saw knowing both", to,
+      return fmt::format("it is older than {}, which {} read after seeing both", to,
                          describe(history, frame.op(link.cause)));
     case Why::kReadBefore:
       return "it saw a value that was not yet overwritten by " + to;
     case Why::kAppended:
-      return "a value that was read shows behind it " + to;
+      return "a value that was read shows it followed by " + to;
     case Why::kRead:
       return "having seen it, a client went on to " + to;
   }

@@ -78,7 +78,7 @@ class Prefix {
         verdict.core = {frame.nodes[node].op, frame.nodes[write].op};
         verdict.edges.push_back(
             {frame.nodes[write].op, frame.nodes[node].op, name_of(Why::kReadsFrom)});
-        verdict.sentence = fmt::format("{} ended before {}, which it saw, began",
+        verdict.sentence = fmt::format("{} ended before the start of {}, which it saw",
                                        describe(*frame.history, frame.op(node)),
                                        describe(*frame.history, frame.op(write)));
         return verdict;
@@ -178,7 +178,7 @@ class Prefix {
     const auto& name = frame.history->texts[frame.history->operations[verdict.core.front()].key];
     if (found.answer == Answer::kUnknown) {
       verdict.core.clear();
-      verdict.detail = fmt::format("key {}: {} states looked at", name, found.nodes);
+      verdict.detail = fmt::format("key {}: {} states searched", name, found.nodes);
       return verdict;
     }
     for (const auto node : found.longest) {
@@ -186,8 +186,8 @@ class Prefix {
     }
     verdict.state = found.state;
     verdict.sentence = fmt::format(
-        "no order of the writes to {} has all that was seen as prefixes: {} of {} can be placed, "
-        "then {}",
+        "no order of the writes to {} has every value that was read as a prefix: {} of {} can be "
+        "placed, then {}",
         name, found.longest.size(), verdict.core.size(), found.state);
     return verdict;
   }

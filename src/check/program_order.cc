@@ -29,7 +29,7 @@ Verdict judge_program_order(const History& history) {
       verdict.core = {bad, i};
       verdict.edges = {{bad, i, "line order"}};
       verdict.sentence =
-          fmt::format("{} stands before {}, but {}", describe(history, history.operations[bad]),
+          fmt::format("{} is listed before {}, but {}", describe(history, history.operations[bad]),
                       describe(history, op), what);
       return verdict;
     }

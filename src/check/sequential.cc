@@ -52,7 +52,7 @@ Verdict from_search(const History& history, const Frame& frame, OrderResult&& fo
   verdict.nodes = found.nodes;
   if (found.answer == Answer::kUnknown) {
     verdict.detail =
-        fmt::format("{} operations, {} states looked at, the longest order found has {}",
+        fmt::format("{} operations, {} states searched, the longest order found has {}",
                     frame.nodes.size(), found.nodes, found.longest.size());
   }
   if (found.answer == Answer::kOk) {
@@ -67,12 +67,13 @@ Verdict from_search(const History& history, const Frame& frame, OrderResult&& fo
     for (const auto node : found.longest) {
       done[frame.nodes[node].session] += frame.nodes[node].loose ? 0 : 1;
     }
-    verdict.sentence = fmt::format("no one order of these fits all outcomes; after {} of them ({})",
-                                   found.longest.size(), found.state);
+    verdict.sentence = fmt::format(
+        "no single order of these operations explains all results; after {} of them ({})",
+        found.longest.size(), found.state);
     std::string next;
     for (std::size_t session = 0; session < done.size(); ++session) {
       if (done[session] < frame.sessions[session].size()) {
-        next += next.empty() ? " there is no way on to " : ", nor to ";
+        next += next.empty() ? " the order cannot continue with " : ", nor with ";
         next += describe(history, frame.op(frame.sessions[session][done[session]]));
       }
     }
@@ -93,14 +94,14 @@ Verdict refute_or_search(const History& history, const Budget& budget) {
     Verdict verdict;
     verdict.answer = Answer::kUnknown;
     verdict.reason = reason;
-    verdict.detail = "before anything was searched";
+    verdict.detail = "before the search began";
     return verdict;
   }
   ForcedOrder forced(certain);
   if (auto found = forced.saturate(certain)) {
     Verdict verdict;
     verdict.answer = Answer::kViolation;
-    verdict.sentence = "no one order of all operations fits: " + found->sentence;
+    verdict.sentence = "no single order of all operations is valid: " + found->sentence;
     verdict.edges = std::move(found->edges);
     verdict.core = std::move(found->core);
     return verdict;

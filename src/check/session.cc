@@ -31,7 +31,7 @@ class Guarantee {
   std::optional<Reasons> refute() {
     if (!causal_.settle()) {
       auto out = reasons(frame_, causal_.links, causal_.links.cycle());
-      out.sentence = "what was seen goes round in a circle: " + out.sentence;
+      out.sentence = "the observed dependencies form a cycle: " + out.sentence;
       return out;
     }
     add_session_order();
@@ -70,7 +70,7 @@ class Guarantee {
         }
       }
     }
-    out.sentence = "the order of writes would go round in a circle: " + out.sentence;
+    out.sentence = "the order of writes would form a cycle: " + out.sentence;
     return out;
   }
 
@@ -223,7 +223,7 @@ class Guarantee {
       });
       for (std::size_t i = 0; known && i < given_.saw[other]->writes.size(); ++i) {
         must_see(given_.saw[other]->writes[i], other,
-                 "which the writer of what it saw had seen before writing that");
+                 "which the writer of the value that it read had seen before writing it");
       }
     }
   }

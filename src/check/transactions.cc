@@ -52,7 +52,7 @@ class MomentSearch {
         if (const char* reason = budget_.spent(seen_.size() * kBytesPerState + values_.bytes())) {
           verdict.answer = Answer::kUnknown;
           verdict.reason = reason;
-          verdict.detail = fmt::format("{} transactions and operations that they join, {} states",
+          verdict.detail = fmt::format("{} transactions and connected operations, {} states",
                                        moments_.size(), verdict.nodes);
           return verdict;
         }
@@ -271,7 +271,7 @@ Verdict search_all(const History& history, const Budget& budget) {
       std::sort(core.begin(), core.end());
       found.core = std::move(core);
       found.sentence =
-          "no one order of these fits all outcomes if each transaction takes effect at one moment";
+          "no single order of these operations explains all results if each transaction is atomic";
       return found;
     }
     const bool open = all.answer == Answer::kUnknown;

@@ -48,7 +48,8 @@ Result<void> Client::connect() {
   }
   connection_.reset();
   if (stays_) {
-    return fail(ErrorCode::kIo, "the connection is gone, and with it what was begun on it");
+    return fail(ErrorCode::kIo,
+                "the connection was lost, and with it any transaction or other state");
   }
   Error last;
   for (std::size_t tries = 0; tries < options_.endpoints.size(); ++tries) {

@@ -130,8 +130,8 @@ bool Reads::judge(Partition& partition, std::uint64_t id, Read& read) {
     }
     if (answered < set.size() && !partition.counts(r, set.size(), false, 0)) {
       refusal = {ErrorCode::kNoQuorum,
-                 fmt::format("{} of {} replicas are up, r={}, and some may have lost rows in a "
-                             "crash, which only the others can give back",
+                 fmt::format("{} of {} replicas are up, r={}, and some may have lost writes in a "
+                             "crash that only the other replicas can restore",
                              up, set.size(), r)};
     }
     return true;

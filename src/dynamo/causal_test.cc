@@ -169,13 +169,13 @@ TEST(Causal, WritesThatAreGoneForGoodEndTheSession) {
   Session session(cluster);
   cluster.isolate(1);
   session.put(1, "k", "lost");
-  EXPECT_THAT(session.get(2, "k"), HasSubstr("repeat it later"));
+  EXPECT_THAT(session.get(2, "k"), HasSubstr("retry later"));
   cluster.crash(1);
   cluster.heal();
   cluster.start(1);
   rest(cluster);
-  EXPECT_THAT(session.get(2, "k"), HasSubstr("were lost when that was killed"));
-  EXPECT_THAT(session.put(3, "k", "v"), HasSubstr("were lost when that was killed"));
+  EXPECT_THAT(session.get(2, "k"), HasSubstr("were lost when that node was killed"));
+  EXPECT_THAT(session.put(3, "k", "v"), HasSubstr("were lost when that node was killed"));
   EXPECT_EQ(Session(cluster).get(2, "k"), "-");
 }
 
@@ -188,13 +188,13 @@ TEST(Causal, ANodeWithoutAReplicaTellsWhatIsLost) {
   Session session(cluster);
   cluster.isolate(1);
   session.put(1, "k", "lost");
-  EXPECT_THAT(session.get(4, "k"), HasSubstr("repeat it later"));
+  EXPECT_THAT(session.get(4, "k"), HasSubstr("retry later"));
   cluster.crash(1);
   cluster.heal();
   cluster.start(1);
   rest(cluster);
-  EXPECT_THAT(session.get(4, "k"), HasSubstr("were lost when that was killed"));
-  EXPECT_THAT(session.put(4, "k", "v"), HasSubstr("were lost when that was killed"));
+  EXPECT_THAT(session.get(4, "k"), HasSubstr("were lost when that node was killed"));
+  EXPECT_THAT(session.put(4, "k", "v"), HasSubstr("were lost when that node was killed"));
 }
 
 // Node 2 has yet to hear that node 1 is another one now, so it does not know the session's writes
@@ -208,7 +208,7 @@ TEST(Causal, WhatAnUnknownLifeHasMadeIsNotLost) {
   cluster.run_for(5s);
   Session session(cluster);
   EXPECT_EQ(session.put(1, "k", "new"), "new");
-  EXPECT_THAT(session.get(2, "k"), HasSubstr("repeat it later"));
+  EXPECT_THAT(session.get(2, "k"), HasSubstr("retry later"));
   cluster.heal();
   cluster.settle();
   EXPECT_EQ(session.get(2, "k"), "new");
@@ -235,7 +235,7 @@ TEST(Causal, ALostQuestionIsWaitedForAsLongAsSomebodyMayHaveIt) {
     rest(cluster);
     Session reads(cluster);
     EXPECT_EQ(reads.get(2, "answer", kOther), "so");
-    EXPECT_THAT(reads.get(2, "question"), HasSubstr("were lost when that was killed"));
+    EXPECT_THAT(reads.get(2, "question"), HasSubstr("were lost when that node was killed"));
     cluster.run_for(120s);
     Session later(cluster);
     EXPECT_EQ(later.get(2, "answer", kOther), "so");
@@ -250,8 +250,8 @@ TEST(Causal, ATokenThatNamesWhatNeverWasIsRefused) {
   for (const unsigned id : {1U, 2U}) {
     Session session(cluster);
     session.token.seen.add({cluster.replica(1), 1'000'000'000});
-    EXPECT_THAT(session.get(id, "k"), HasSubstr("writes of node 1 that never were")) << id;
-    EXPECT_THAT(session.put(id, "k", "v"), HasSubstr("writes of node 1 that never were")) << id;
+    EXPECT_THAT(session.get(id, "k"), HasSubstr("writes of node 1 that do not exist")) << id;
+    EXPECT_THAT(session.put(id, "k", "v"), HasSubstr("writes of node 1 that do not exist")) << id;
   }
 }
 

@@ -318,7 +318,8 @@ TEST_F(Cold, ADiskThatDoesNotAnswerEndsTheReadAndNotMore) {
   const auto ticket = cluster.get(1, "k0");
   ASSERT_TRUE(cluster.run_until([&] { return cluster.result(1, ticket) != nullptr; }, 10s));
   EXPECT_EQ(cluster.result(1, ticket)->ended, Ended::kTimeout);
-  EXPECT_THAT(cluster.result(1, ticket)->why, testing::HasSubstr("the disk took too long"));
+  EXPECT_THAT(cluster.result(1, ticket)->why,
+              testing::HasSubstr("reading the value from disk timed out"));
   cluster.node(1).disk_paused = false;
   EXPECT_EQ(cluster.get_now(1, "k0"), lengthy("v0"));
 }

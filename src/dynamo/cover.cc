@@ -112,20 +112,19 @@ void Reads::refuse_stale(const Partition& partition, Read& read) {
     }
   });
   if (makers.empty()) {
-    return finish(read, Ended::kRefused,
-                  {ErrorCode::kStale,
-                   "no replica within reach has all data from before the last rebalancing; repeat "
-                   "it later"});
+    return finish(
+        read, Ended::kRefused,
+        {ErrorCode::kStale,
+         "no reachable replica has all data from before the last rebalancing; retry later"});
   }
-  const auto* why =
-      code == ErrorCode::kToken
-          ? "this session names writes of node {} that never were: its token is wrong; begin "
-            "another session (KV.SESSION NEW)"
-      : code == ErrorCode::kLost
-          ? "this session has seen writes of node {} that were lost when that was killed; begin "
-            "another session (KV.SESSION NEW)"
-          : "this session has seen writes of node {} that no replica within reach has for "
-            "certain; repeat it later, or begin another session (KV.SESSION NEW)";
+  const auto* why = code == ErrorCode::kToken
+                        ? "this session refers to writes of node {} that do not exist: its token "
+                          "is invalid; start a new session (KV.SESSION NEW)"
+                    : code == ErrorCode::kLost
+                        ? "this session has seen writes of node {} that were lost when that node "
+                          "was killed; start a new session (KV.SESSION NEW)"
+                        : "this session has seen writes of node {} that no reachable replica is "
+                          "known to have; retry later, or start a new session (KV.SESSION NEW)";
   finish(read, Ended::kRefused, {code, fmt::format(fmt::runtime(why), makers)});
 }
 

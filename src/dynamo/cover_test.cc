@@ -186,7 +186,8 @@ TEST(Cover, AReadThatNobodyCanServeNamesWhoIsMissing) {
   cluster.isolate(1);
   session.put(1, "k", "v");
   cluster.settle();
-  EXPECT_THAT(session.get(2, "k"), HasSubstr("writes of node 1 that no replica within reach has"));
+  EXPECT_THAT(session.get(2, "k"),
+              HasSubstr("writes of node 1 that no reachable replica is known to have"));
   cluster.loses = nullptr;
   cluster.heal();
   cluster.settle();

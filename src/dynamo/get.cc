@@ -290,7 +290,7 @@ bool Reads::expire(std::uint64_t id) {
     finish(late, Ended::kTimeout,
            {ErrorCode::kTimeout,
             late.asked.empty() && late.answers.empty()
-                ? Bytes("the disk took too long to give its value")
+                ? Bytes("reading the value from disk timed out")
                 : fmt::format("{} of {} answers", late.answers.size(), late.request.r)});
   }
   end(at);

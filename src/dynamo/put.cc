@@ -103,8 +103,8 @@ void Writes::stamp_waiting() {
     waiting_.pop_front();
     if (late || partition == nullptr) {
       refuse(*write, partition == nullptr ? Error{ErrorCode::kNoKeyspace, "no such partition"}
-                     : stamps ? Error{ErrorCode::kBusy, "the disk took too long to give its value"}
-                              : Error{ErrorCode::kClock, "no stamp could be issued in time"});
+                     : stamps ? Error{ErrorCode::kBusy, "reading the value from disk timed out"}
+                              : Error{ErrorCode::kClock, "no timestamp could be issued in time"});
     } else {
       stamp(*partition, std::move(write));
     }
@@ -113,7 +113,7 @@ void Writes::stamp_waiting() {
 
 void Writes::refuse_waiting() {
   for (const auto& write : waiting_) {
-    refuse(*write, {ErrorCode::kNoQuorum, "the node stops"});
+    refuse(*write, {ErrorCode::kNoQuorum, "the node is shutting down"});
   }
   waiting_.clear();
 }
@@ -196,7 +196,8 @@ std::optional<Error> Writes::apply(Partition& partition, const WriteRequest& req
     partition.leave_own(seen, row);
   }
   if (std::max(seen.of(self_.id), row.context.of(self_.id)) > self_.clock.counter()) {
-    return Error{ErrorCode::kGeneric, "its context names writes of this node that never were"};
+    return Error{ErrorCode::kGeneric,
+                 "the context refers to writes of this node that do not exist"};
   }
   const auto stay = std::count_if(row.siblings.begin(), row.siblings.end(),
                                   [&](const Sibling& s) { return !seen.covers(s.dot); });

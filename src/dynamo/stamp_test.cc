@@ -55,7 +55,7 @@ TEST(Stamps, NothingIsIssuedBeforeTheDiskHasTheBound) {
   other.node(1).disk_paused = true;
   const auto late = other.put(1, "k", "v");
   other.run_for(3s);
-  EXPECT_EQ(other.show(1, *other.result(1, late)), "refused: no stamp could be issued in time");
+  EXPECT_EQ(other.show(1, *other.result(1, late)), "refused: no timestamp could be issued in time");
 }
 
 TEST(Stamps, QuickCrashesMakeNobodyWaitLongerThanOne) {
@@ -138,7 +138,7 @@ TEST(Stamps, AContextThatNamesWhatNeverWasIsRefused) {
   request.seen.emplace().add({cluster.replica(1), 1'000'000});
   const auto ticket = cluster.write(1, request);
   ASSERT_NE(cluster.result(1, ticket), nullptr);
-  EXPECT_THAT(cluster.show(1, *cluster.result(1, ticket)), HasSubstr("never were"));
+  EXPECT_THAT(cluster.show(1, *cluster.result(1, ticket)), HasSubstr("do not exist"));
 }
 
 TEST(Conflicts, OfConcurrentWritesTheLaterStaysAndTheLoserIsInTheLedger) {

@@ -38,7 +38,7 @@ kvorum::Result<Token> parse_token(ByteView text) {
     token = {*seen, {*stamp}};
   }
   if (!stamp || !seen || to_text(token) != text) {
-    return fail(ErrorCode::kToken, "that is no session token");
+    return fail(ErrorCode::kToken, "invalid session token");
   }
   return token;
 }

@@ -29,7 +29,7 @@ Duration HttpFront::patience() const {
 
 void HttpFront::expire() {
   if (within_request()) {
-    refuse({408, "the request did not come whole in time"});
+    refuse({408, "timed out waiting for the rest of the request"});
   }
   ended_ = true;
 }
@@ -190,11 +190,11 @@ void HttpFront::bound(Pending& pending, ReplyTree::Taken& reply) const {
   }
   pending.held += ReplyTree::bytes(reply.reply);
   if (pending.held > options_.list_bytes) {
-    reply = {{},
-             Error{ErrorCode::kGeneric,
-                   fmt::format("keys and values of more than {} bytes: ask for fewer, or for keys "
-                               "alone",
-                               options_.list_bytes)}};
+    reply = {
+        {},
+        Error{ErrorCode::kGeneric,
+              fmt::format("the keys and values exceed {} bytes: request fewer, or only the keys",
+                          options_.list_bytes)}};
   }
 }
 

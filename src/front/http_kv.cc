@@ -58,7 +58,7 @@ Result<Tags> parse_tags(ByteView text, bool may_be_weak) {
       tag = tag.substr(1, tag.size() - 2);
     }
     if (tag.empty() || tag.find_first_of("\" ") != ByteView::npos) {
-      return fail(ErrorCode::kGeneric, "that is no entity tag, nor *");
+      return fail(ErrorCode::kGeneric, "the condition is neither an entity tag nor *");
     }
     tags.emplace_back(tag);
   }
@@ -88,10 +88,10 @@ class KvExchange final : public Exchange {
 
   Step answered(std::vector<ReplyTree::Taken> replies) override {
     auto& [reply, error] = replies.front();
-    auto response = error ? error_response(*error)
-                    : !receipt_
-                        ? error_response(500, "ERR", "the node gave no receipt", Outcome::kUnknown)
-                        : respond(reply.elements.front());
+    auto response =
+        error       ? error_response(*error)
+        : !receipt_ ? error_response(500, "ERR", "the node returned no receipt", Outcome::kUnknown)
+                    : respond(reply.elements.front());
     if (receipt_) {
       describe(response);
     }
@@ -177,7 +177,8 @@ Result<void> add_conditions(const HttpRequest& request, const Conditions& condit
   const bool put = request.method == Method::kPut;
   if (!conditions.none_match.empty()) {
     if (!put || conditions.none_match != Tags{"*"} || !conditions.match.empty()) {
-      return fail(ErrorCode::kGeneric, "a write knows If-None-Match: * of a PUT alone");
+      return fail(ErrorCode::kGeneric,
+                  "writes support If-None-Match only as * on a PUT, without If-Match");
     }
     command.emplace_back("NX");
   } else if (conditions.match == Tags{"*"} && put) {
@@ -187,7 +188,7 @@ Result<void> add_conditions(const HttpRequest& request, const Conditions& condit
     if (conditions.match.size() > 1 ||
         parse_number<std::uint64_t>(conditions.match.front()).value_or(0) == 0) {
       return fail(ErrorCode::kGeneric,
-                  "If-Match names one version of an ordered keyspace, or * for a PUT; leaderless "
+                  "If-Match must be one version of an ordered keyspace, or * for a PUT; leaderless "
                   "keyspaces have no conditional writes");
     }
     command.insert(command.begin(), {"KV.IF", conditions.match.front()});
@@ -243,7 +244,7 @@ Routed kv_exchange(HttpRequest& request, const HttpTarget& target, const HttpOpt
     return error_response(413, "ERR", "the value is too large");
   }
   if (!put && !request.body.empty()) {
-    return error_response(400, "ERR", "only a PUT has a body here");
+    return error_response(400, "ERR", "only a PUT may have a body");
   }
   const auto conditions = parse_conditions(request);
   if (!conditions) {
@@ -257,7 +258,7 @@ Routed kv_exchange(HttpRequest& request, const HttpTarget& target, const HttpOpt
     }
     command = std::move(*written);
   } else if (!conditions->match.empty()) {
-    return error_response(400, "ERR", "If-Match goes with PUT and DELETE");
+    return error_response(400, "ERR", "If-Match applies only to PUT and DELETE");
   } else {
     command.reserve(kWords);
     command.emplace_back("KV.GET");

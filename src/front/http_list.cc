@@ -78,7 +78,8 @@ Routed list_exchange(const HttpRequest& request, const HttpTarget& target) {
   if (const auto* text = target.find("limit")) {
     const auto number = parse_number<std::size_t>(*text);
     if (!number || *number == 0 || *number > kMaxLimit) {
-      return error_response(400, "ERR", fmt::format("limit is a number from 1 to {}", kMaxLimit));
+      return error_response(400, "ERR",
+                            fmt::format("limit must be a number from 1 to {}", kMaxLimit));
     }
     limit = *number;
   }
@@ -88,7 +89,7 @@ Routed list_exchange(const HttpRequest& request, const HttpTarget& target) {
   }
   const auto* values = target.find("values");
   if (values != nullptr && *values != "true" && *values != "false") {
-    return error_response(400, "ERR", "values is true or false");
+    return error_response(400, "ERR", "values must be true or false");
   }
   const auto* prefix = target.find("prefix");
   return std::make_unique<ListExchange>(std::move(*ask), prefix == nullptr ? Bytes() : *prefix,

@@ -17,7 +17,7 @@ Result<std::optional<Login>> parse_login(ByteView authorization) {
   const auto colon = told ? told->find(':') : Bytes::npos;
   if (token.empty() || !told || (!basic && !same_word(scheme, "Bearer")) ||
       (basic && colon == Bytes::npos)) {
-    return fail(ErrorCode::kNoAuth, "Authorization takes Basic, or Bearer <user>:<password>");
+    return fail(ErrorCode::kNoAuth, "Authorization must be Basic, or Bearer <user>:<password>");
   }
   return colon == Bytes::npos ? Login{"default", *told}
                               : Login{told->substr(0, colon), told->substr(colon + 1)};

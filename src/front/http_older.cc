@@ -81,7 +81,7 @@ class PrefixExchange final : public ScanExchange {
     if (keys_.size() > kMaxPairs) {
       return error_response(
           400, "ERR",
-          fmt::format("more than {} pairs: walk over them with /v1/kv?prefix=", kMaxPairs));
+          fmt::format("more than {} pairs: page through them with /v1/kv?prefix=", kMaxPairs));
     }
     if (cursor != "0") {
       return scan(cursor);
@@ -127,18 +127,20 @@ Routed older_exchange(HttpRequest& request, const HttpTarget& target, const Http
   }
   std::optional<JsonMembers> body(std::in_place);
   if (target.path != "/put" && request.body.size() > kMaxKeyBody) {
-    return error_response(413, "ERR", "only a PUT has a value here");
+    return error_response(413, "ERR", "only a PUT may have a value");
   }
   if (!request.body.empty()) {
     const auto text = text_in(std::move(request.body));
     if (!text) {
-      return error_response(400, "ERR", "the body is no text: " + text.error().detail);
+      return error_response(400, "ERR", "the body is not text: " + text.error().detail);
     }
     body = parse_json_body(*text);
     if (!body) {
-      return error_response(400, "ERR",
-                            fmt::format("the body is no JSON object of at most {} parts, {} deep",
-                                        kMaxJsonParts, kMaxJsonDepth));
+      return error_response(
+          400, "ERR",
+          fmt::format(
+              "the body must be a JSON object with at most {} elements, nested at most {} deep",
+              kMaxJsonParts, kMaxJsonDepth));
     }
   }
   const auto* named = find_member(*body, "key");
@@ -150,7 +152,8 @@ Routed older_exchange(HttpRequest& request, const HttpTarget& target, const Http
   const bool conditional =
       !request.field(Field::kIfMatch).empty() || !request.field(Field::kIfNoneMatch).empty();
   if (!reads && conditional) {
-    return error_response(400, "ERR", "the older forms have no conditions: see /v1/kv");
+    return error_response(400, "ERR",
+                          "the older routes do not support conditional requests: use /v1/kv");
   }
   using Kind = OlderExchange::Kind;
   if (target.path == "/get-prefix") {

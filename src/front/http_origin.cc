@@ -8,7 +8,7 @@ namespace kvorum::front {
 
 Result<std::string> parse_origin(const std::string& typed) {
   const auto never = [&typed](const char* why) {
-    return fail(ErrorCode::kConfig, "no web page is of the origin {}: {}", quote(typed), why);
+    return fail(ErrorCode::kConfig, "invalid origin {}: {}", quote(typed), why);
   };
   auto origin = lower(typed);
   if (origin == "*" || origin == "null") {
@@ -16,25 +16,25 @@ Result<std::string> parse_origin(const std::string& typed) {
   }
   const auto mark = origin.find("://");
   if (mark == std::string::npos || mark == 0) {
-    return never("it begins with a scheme, like http://localhost:8080");
+    return never("it must begin with a scheme, like http://localhost:8080");
   }
   const auto scheme = origin.substr(0, mark);
   auto host = origin.substr(mark + 3);
   if (scheme == "file") {
-    return never("pages of files have the origin null");
+    return never("pages loaded from files have the origin null");
   }
   if (host.ends_with('/')) {
     host.pop_back();
   }
   if (host.find_first_of("/?#") != std::string::npos) {
-    return never("it ends behind the host and its port");
+    return never("it must end after the host and port");
   }
   std::string port;
   const auto colon = host.rfind(':');
   if (colon != std::string::npos && host.find(']', colon) == std::string::npos) {
     const auto number = parse_number<std::uint16_t>(ByteView(host).substr(colon + 1));
     if (!number || *number == 0) {
-      return never("its port is a number from 1 to 65535");
+      return never("the port must be a number from 1 to 65535");
     }
     const bool usual = (scheme == "http" && *number == 80) || (scheme == "https" && *number == 443);
     port = usual ? "" : ":" + std::to_string(*number);
@@ -42,7 +42,7 @@ Result<std::string> parse_origin(const std::string& typed) {
   }
   constexpr const char* kHost = "abcdefghijklmnopqrstuvwxyz0123456789-._~[]:";
   if (host.empty() || host.find_first_not_of(kHost) != std::string::npos) {
-    return never("its host is one name or address, in ASCII");
+    return never("the host must be one name or address, in ASCII");
   }
   return scheme + "://" + host + port;
 }

@@ -81,13 +81,14 @@ HttpRefusal refusal_of(const ErrorOf& failed) {
     return {413, "the request's body is too large"};
   }
   if (failed == http::error::bad_version) {
-    return {400, "only HTTP/1.0 and HTTP/1.1 are spoken here"};
+    return {400, "only HTTP/1.0 and HTTP/1.1 are supported"};
   }
   if (failed == http::error::bad_transfer_encoding) {
-    return {400,
-            "chunked, once and without a length, is the one transfer coding that is read here"};
+    return {
+        400,
+        "the only supported Transfer-Encoding is chunked, given once and without Content-Length"};
   }
-  return {400, "that is no HTTP request"};
+  return {400, "malformed HTTP request"};
 }
 
 }  // namespace
@@ -189,8 +190,9 @@ HttpParser::Status HttpParser::next(ByteView bytes, std::size_t& used) {
       return Status::kNeedMore;
     }
     if (failed) {
-      refusal_ = message_->hosts() > 1 ? HttpRefusal{400, "the request names two hosts"}
-                                       : refusal_of(failed);
+      refusal_ = message_->hosts() > 1
+                     ? HttpRefusal{400, "the request has more than one Host header"}
+                     : refusal_of(failed);
       return Status::kRefused;
     }
   }

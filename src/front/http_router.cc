@@ -155,8 +155,7 @@ Result<Ask> parse_ask(const HttpRequest& request, const HttpTarget& target,
                                      Field::kKeyspace, Field::kSession,     Field::kContext};
   if (request.blank && std::find(std::begin(kSaySomething), std::end(kSaySomething),
                                  *request.blank) != std::end(kSaySomething)) {
-    return fail(ErrorCode::kGeneric,
-                "an If-Match, If-None-Match or Kvorum field is there, and empty");
+    return fail(ErrorCode::kGeneric, "an If-Match, If-None-Match or Kvorum-* header is empty");
   }
   Ask ask;
   ask.level = request.field(Field::kLevel);
@@ -168,12 +167,12 @@ Result<Ask> parse_ask(const HttpRequest& request, const HttpTarget& target,
   Bytes counts;
   for (const auto& [name, value] : target.query) {
     if (name == "level" && value.empty()) {
-      return fail(ErrorCode::kLevel, "level= names none");
+      return fail(ErrorCode::kLevel, "level= is empty");
     }
     const bool other_level = name == "level" && !ask.level.empty() && !same_word(ask.level, value);
     const auto& keyspace = request.field(Field::kKeyspace);
     if (other_level || (name == "keyspace" && !keyspace.empty() && keyspace != value)) {
-      return fail(ErrorCode::kGeneric, "the query names another {} than the header", name);
+      return fail(ErrorCode::kGeneric, "the query and the header specify a different {}", name);
     }
     if (name == "level") {
       ask.level = value;
@@ -182,12 +181,13 @@ Result<Ask> parse_ask(const HttpRequest& request, const HttpTarget& target,
     } else if (name == "keyspace") {
       ask.keyspace = value;
     } else if (std::find(others.begin(), others.end(), name) == others.end()) {
-      return fail(ErrorCode::kGeneric, "nothing here knows '{}' in a query", name);
+      return fail(ErrorCode::kGeneric, "unknown query parameter '{}'", name);
     }
   }
   if (!counts.empty()) {
     if (!ask.level.empty()) {
-      return fail(ErrorCode::kGeneric, "w and r are a level: name them or another one");
+      return fail(ErrorCode::kGeneric,
+                  "w and r specify a level, and cannot be combined with another level");
     }
     ask.level = counts;
   }
@@ -197,7 +197,8 @@ Result<Ask> parse_ask(const HttpRequest& request, const HttpTarget& target,
 Route route(HttpRequest& request, const HttpOptions& options) {
   if (options.loopback && !is_trusted_host(options, request.field(Field::kHost))) {
     return refuse(error_response(
-        421, "HOST", "this node listens for its own machine: name it localhost, or its address"));
+        421, "HOST",
+        "this node listens only on a loopback address: use localhost or that address as the host"));
   }
   const auto& from = request.field(Field::kOrigin);
   const auto target = parse_target(request.target);
@@ -207,11 +208,10 @@ Route route(HttpRequest& request, const HttpOptions& options) {
     return {error_response(target.error()), std::move(origin)};
   }
   if (path == nullptr) {
-    return {error_response(404, "NOTFOUND", "there is nothing of that name here"),
-            std::move(origin)};
+    return {error_response(404, "NOTFOUND", "no such path"), std::move(origin)};
   }
   const bool stranger = !from.empty() && origin.empty() && !is_same_origin(options, request);
-  constexpr ByteView kStranger = "pages of that origin may not use this node";
+  constexpr ByteView kStranger = "pages of that origin are not allowed to use this node";
   if (request.method == Method::kOptions && !from.empty()) {
     return stranger ? refuse(error_response(403, "ORIGIN", kStranger))
                     : Route{preflight(*path), std::move(origin)};
@@ -219,7 +219,8 @@ Route route(HttpRequest& request, const HttpOptions& options) {
   const bool reads = request.method == Method::kGet || request.method == Method::kHead;
   const auto method = request.method == Method::kHead ? Method::kGet : request.method;
   if (std::find(path->methods.begin(), path->methods.end(), method) == path->methods.end()) {
-    auto response = error_response(405, "METHOD", "that path has other methods: see Allow");
+    auto response =
+        error_response(405, "METHOD", "method not allowed for this path: see the Allow header");
     response.add_field("Allow", names(path->methods));
     return {std::move(response), std::move(origin)};
   }
@@ -229,7 +230,7 @@ Route route(HttpRequest& request, const HttpOptions& options) {
   }
   // To take a part for the whole would cut the value down (RFC 9110, 14.5).
   if (method == Method::kPut && !request.field(Field::kContentRange).empty()) {
-    return {error_response(400, "ERR", "a PUT brings a whole value: leave out Content-Range"),
+    return {error_response(400, "ERR", "a PUT must send the whole value: remove Content-Range"),
             std::move(origin)};
   }
   return {dispatch(request, *target, *path, options), std::move(origin)};

@@ -38,7 +38,7 @@ Step ScanExchange::answered(std::vector<ReplyTree::Taken> replies) {
   }
   auto& elements = replies.front().reply.elements;
   if (elements.size() != 2) {
-    return error_response(500, "ERR", "the node gave no page of a SCAN");
+    return error_response(500, "ERR", "the node returned an invalid SCAN reply");
   }
   return scanned(std::move(elements[0].text), std::move(elements[1].elements));
 }

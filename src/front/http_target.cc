@@ -27,7 +27,7 @@ Result<HttpTarget> parse_target(ByteView target) {
   }
   HttpTarget out;
   if (target.find('#') != ByteView::npos) {
-    return fail(ErrorCode::kGeneric, "a request's target has no fragment: write # as %23");
+    return fail(ErrorCode::kGeneric, "the URL must not contain a fragment: write # as %23");
   }
   const auto mark = target.find('?');
   out.path = target.substr(0, mark);
@@ -47,7 +47,7 @@ Result<HttpTarget> parse_target(ByteView target) {
       return fail(ErrorCode::kGeneric, "bad percent-encoding in the query");
     }
     if (out.find(*name) != nullptr) {
-      return fail(ErrorCode::kGeneric, "a name comes twice in the query");
+      return fail(ErrorCode::kGeneric, "a query parameter is repeated");
     }
     out.query.emplace_back(*name, *value);
   }

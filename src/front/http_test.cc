@@ -742,7 +742,8 @@ TEST_F(Http, TwoHostsAreRefused) {
         [this](Bytes& out) { return std::make_unique<HttpFront>(options_, out); },
         [this](const Request& request, ReplyWriter& reply) { rows_(request, reply); });
     client.send(request("PUT /v1/kv/k", other, "v"));
-    EXPECT_THAT(client.take(), AllOf(StartsWith("HTTP/1.1 400"), HasSubstr("two hosts")));
+    EXPECT_THAT(client.take(),
+                AllOf(StartsWith("HTTP/1.1 400"), HasSubstr("more than one Host header")));
   }
   EXPECT_TRUE(rows_.rows.empty());
 }

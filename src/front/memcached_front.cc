@@ -27,9 +27,9 @@ Bytes other_reply(const ScalarReplies::Reply& reply) {
     case Kind::kError:
       return "SERVER_ERROR " + Bytes(reply.text);
     case Kind::kMany:
-      return "SERVER_ERROR SIBLINGS the key has several values at once";
+      return "SERVER_ERROR SIBLINGS the key has several concurrent values";
     default:
-      return "SERVER_ERROR ERR a reply of another kind";
+      return "SERVER_ERROR ERR unexpected reply type";
   }
 }
 
@@ -46,7 +46,7 @@ Duration MemcachedFront::patience() const {
 }
 
 void MemcachedFront::expire() {
-  out_ += "CLIENT_ERROR the rest of the request did not come in time";
+  out_ += "CLIENT_ERROR timed out waiting for the rest of the request";
   out_ += kEnd;
 }
 
@@ -195,7 +195,7 @@ Front::Status MemcachedFront::store() {
 Front::Status MemcachedFront::flush_all() {
   const auto& request = parser_.request();
   if (request.lifetime_s != 0) {
-    return answer("SERVER_ERROR flush_all with a delay is not served", request.silent);
+    return answer("SERVER_ERROR flush_all with a delay is not supported", request.silent);
   }
   return ask({"FLUSHDB"}, {Owed::Kind::kFlush, request.silent, false, false, {}});
 }
@@ -336,7 +336,7 @@ void MemcachedFront::on_change(const Reply& reply) {
     return end_change(is_count(change.verb) ? ByteView(change.fresh) : "STORED");
   }
   if (++change.tries == kMaxTries) {
-    return end_change("SERVER_ERROR BUSY others keep changing the value; nothing was done");
+    return end_change("SERVER_ERROR BUSY other clients keep changing the value; nothing was done");
   }
   change.stage = Change::Stage::kRead;
 }

@@ -165,10 +165,9 @@ TEST(Memcached, CasStoresWhatNobodyChangedSinceItsGets) {
                  "set a 0 0 1\r\n1\r\ngets a\r\ncas a 0 60 1 2\r\n2\r\n"
                  "cas a 0 0 1 2\r\n3\r\ncas none 0 0 1 2\r\n3\r\ngets a\r\n"
                  "cas e 0 0 1 2\r\n3\r\ncas a 0 0 1 3 noreply\r\n4\r\nget a\r\n"),
-            "STORED\r\nVALUE a 0 1 2\r\n1\r\nEND\r\nSTORED\r\nEXISTS\r\nNOT_FOUND\r\n"
-            "VALUE a 0 1 3\r\n2\r\nEND\r\n"
-            "SERVER_ERROR REFUSED this keyspace can't do that\r\n"
-            "VALUE a 0 1\r\n4\r\nEND\r\n");
+            "STORED\r\nVALUE a 0 1 2\r\n1\r\nEND\r\nSTORED\r\nEXISTS\r\nNOT_FOUND\r\nVALUE a 0 1 "
+            "3\r\n2\r\nEND\r\nSERVER_ERROR REFUSED this keyspace does not support that "
+            "command\r\nVALUE a 0 1\r\n4\r\nEND\r\n");
   EXPECT_THAT(node.log, testing::Contains("KV.IF 2 SET a 2 EX 60"));
 }
 
@@ -195,8 +194,8 @@ TEST(Memcached, WhatARowOfALeaderlessKeyspaceHasBesideOneValueIsSaid) {
   receipt();
   EXPECT_EQ(front->replies(), 2u);
   EXPECT_EQ(out,
-            "VALUE a 0 1 0\r\n1\r\nEND\r\n"
-            "SERVER_ERROR SIBLINGS the key has several values at once\r\n");
+            "VALUE a 0 1 0\r\n1\r\nEND\r\nSERVER_ERROR SIBLINGS the key has several concurrent "
+            "values\r\n");
   front->keep();
 }
 
@@ -205,7 +204,7 @@ TEST(Memcached, AChangeIsGivenUpAfterManyTries) {
   node.rows = {{"n", {"1", {}}}};
   node.meddlings = SIZE_MAX;
   EXPECT_EQ(talk(node, "append n 0 0 1\r\nx\r\nversion\r\n"),
-            "SERVER_ERROR BUSY others keep changing the value; nothing was done\r\n"
+            "SERVER_ERROR BUSY other clients keep changing the value; nothing was done\r\n"
             "VERSION 1.4.0\r\n");
   EXPECT_EQ(node.log.size(), 2u * MemcachedFront::kMaxTries);
 }
@@ -237,7 +236,7 @@ TEST(Memcached, WhatCannotBeStoredAsItIsIsRefusedAndItsDataIsNoCommand) {
   TestNode node;
   const Bytes get = "get a\r\n";
   EXPECT_EQ(talk(node, "cas a 0 0 5 0\r\nget b\r\n" + get),
-            "SERVER_ERROR cas needs the number that a gets of an ordered keyspace gave\r\nEND\r\n");
+            "SERVER_ERROR cas needs a value returned by gets in an ordered keyspace\r\nEND\r\n");
   EXPECT_EQ(talk(node, "set a 0 0 21\r\nget b\r\nget c\r\nget d\r\n\r\n" + get),
             "SERVER_ERROR object too large for cache\r\nEND\r\n");
   EXPECT_EQ(talk(node, "set a x 0 5\r\nget b\r\n" + get),
@@ -265,10 +264,9 @@ TEST(Memcached, KeysHaveUpTo250BytesAndNoControlCharacters) {
 TEST(Memcached, WhatMakesNoSenseIsAnsweredAndTheConnectionGoesOn) {
   EXPECT_EQ(talk("\r\nnonsense\r\nGET a\r\nget\r\ndelete\r\ndelete a 1\r\nincr a\r\ntouch a x\r\n"
                  "flush_all 1\r\nverbosity\r\nmn\r\nversion\r\n"),
-            "ERROR\r\nERROR\r\nERROR\r\nERROR\r\nERROR\r\nCLIENT_ERROR bad command line format\r\n"
-            "ERROR\r\nCLIENT_ERROR invalid exptime argument\r\n"
-            "SERVER_ERROR flush_all with a delay is not served\r\nERROR\r\nERROR\r\n"
-            "VERSION 1.4.0\r\n");
+            "ERROR\r\nERROR\r\nERROR\r\nERROR\r\nERROR\r\nCLIENT_ERROR bad command line "
+            "format\r\nERROR\r\nCLIENT_ERROR invalid exptime argument\r\nSERVER_ERROR flush_all "
+            "with a delay is not supported\r\nERROR\r\nERROR\r\nVERSION 1.4.0\r\n");
 }
 
 TEST(Memcached, WhereTheNextCommandBeginsMustBeKnownOrTheConnectionEnds) {
@@ -283,7 +281,7 @@ TEST(Memcached, WhereTheNextCommandBeginsMustBeKnownOrTheConnectionEnds) {
   EXPECT_EQ(talk(Bytes(301, 'a') + "\r\n" + version), "CLIENT_ERROR line too long\r\n");
   EXPECT_EQ(talk("get " + Bytes(296, 'a') + "\n" + version),
             "CLIENT_ERROR bad command line format\r\nVERSION 1.4.0\r\n");
-  EXPECT_EQ(talk("\x80\x0b" + version), "CLIENT_ERROR the binary protocol is not served\r\n");
+  EXPECT_EQ(talk("\x80\x0b" + version), "CLIENT_ERROR the binary protocol is not supported\r\n");
 }
 
 TEST(Memcached, TheRestOfTheVerbs) {
@@ -321,7 +319,8 @@ TEST(Memcached, IdleClientsStayAndHalfARequestDoesNot) {
   EXPECT_TRUE(connection.front().within_request());
   EXPECT_EQ(connection.front().patience(), Duration(60s));
   connection.front().expire();
-  EXPECT_EQ(connection.received(), "CLIENT_ERROR the rest of the request did not come in time\r\n");
+  EXPECT_EQ(connection.received(),
+            "CLIENT_ERROR timed out waiting for the rest of the request\r\n");
 }
 
 // Answers that need no reply of the node do not pile up behind one that is slow.

@@ -103,7 +103,7 @@ MemcachedParser::Status MemcachedParser::read_line() {
     return Status::kNeedMore;
   }
   if (rest.front() == kBinaryRequest) {
-    return fatal("CLIENT_ERROR the binary protocol is not served");
+    return fatal("CLIENT_ERROR the binary protocol is not supported");
   }
   const auto end = rest.find('\n', scanned_);
   if (std::min(end, rest.size()) > limits_.line_bytes) {
@@ -221,7 +221,7 @@ MemcachedParser::Status MemcachedParser::parse_store() {
   if (!is_key(words_[1]) || !flags || !seconds || !unique) {
     refuse(kBadFormat);
   } else if (*unique == 0) {
-    refuse("SERVER_ERROR cas needs the number that a gets of an ordered keyspace gave");
+    refuse("SERVER_ERROR cas needs a value returned by gets in an ordered keyspace");
   } else if (*size > limits_.value_bytes) {
     refuse("SERVER_ERROR object too large for cache");
   } else {

@@ -46,7 +46,7 @@ class ServerList {
     if (!range_ || ports_.empty()) {
       problem_.add("", "must be a line 'min max' and then a line 'id ip port' per server");
     } else if (ports_.rbegin()->first != ports_.size()) {
-      problem_.add("", "has {} servers, and one with the id {}; they count from 1", ports_.size(),
+      problem_.add("", "has {} servers, but one has the id {}; ids count from 1", ports_.size(),
                    ports_.rbegin()->first);
     }
     return problem_.found() ? Result<void>(problem_.error()) : Result<void>();
@@ -66,10 +66,10 @@ class ServerList {
     const auto least = parse_time(words[0], unit_);
     const auto most = words.size() == 2 ? parse_time(words[1], unit_) : std::nullopt;
     if (!least || !most) {
-      return problem_.add(at, "must be the least and the most delay, up to a day");
+      return problem_.add(at, "must be the minimum and the maximum delay, up to a day");
     }
     if (*least > *most) {
-      return problem_.add(at, "the least is more than the most");
+      return problem_.add(at, "the minimum exceeds the maximum");
     }
     range_ = DelayRange{*least, *most};
   }
@@ -81,11 +81,11 @@ class ServerList {
       return problem_.add(at, "must be a server's 'id ip port', the id from 1 to {}", kMostServers);
     }
     if (!ports_.emplace(*id, *port).second) {
-      problem_.add(at, "there are two servers {}", *id);
+      problem_.add(at, "two servers have the id {}", *id);
     }
     for (const auto& [other, used] : ports_) {
       if (other != *id && used == *port) {
-        problem_.add(at, "port {} is server {}'s, too", *port, other);
+        problem_.add(at, "port {} is also used by server {}", *port, other);
       }
     }
   }

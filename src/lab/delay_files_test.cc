@@ -42,18 +42,19 @@ TEST(ServerList, ErrorsNameTheLine) {
       "the file: must be a line 'min max' and then a line 'id ip port' per server";
   EXPECT_EQ(list_error(""), kShape);
   EXPECT_EQ(list_error("1 2\n"), kShape);
-  EXPECT_EQ(list_error("1\n"), "line 1: must be the least and the most delay, up to a day");
-  EXPECT_EQ(list_error("-1 2\n"), "line 1: must be the least and the most delay, up to a day");
-  EXPECT_EQ(list_error("1 nan\n"), "line 1: must be the least and the most delay, up to a day");
-  EXPECT_EQ(list_error("2 1\n"), "line 1: the least is more than the most");
+  EXPECT_EQ(list_error("1\n"), "line 1: must be the minimum and the maximum delay, up to a day");
+  EXPECT_EQ(list_error("-1 2\n"), "line 1: must be the minimum and the maximum delay, up to a day");
+  EXPECT_EQ(list_error("1 nan\n"),
+            "line 1: must be the minimum and the maximum delay, up to a day");
+  EXPECT_EQ(list_error("2 1\n"), "line 1: the minimum exceeds the maximum");
   constexpr const char* kServer = "line 3: must be a server's 'id ip port', the id from 1 to 99";
   EXPECT_EQ(list_error("1 2\n1 h 7001\n2 h\n"), kServer);
   EXPECT_EQ(list_error("1 2\n1 h 7001\n100 h 7002\n"), kServer);
   EXPECT_EQ(list_error("1 2\n1 h 7001\n2 h 70000\n"), kServer);
-  EXPECT_EQ(list_error("1 2\n1 h 7001\n1 h 7002\n"), "line 3: there are two servers 1");
-  EXPECT_EQ(list_error("1 2\n1 h 7001\n2 h 7001\n"), "line 3: port 7001 is server 1's, too");
+  EXPECT_EQ(list_error("1 2\n1 h 7001\n1 h 7002\n"), "line 3: two servers have the id 1");
+  EXPECT_EQ(list_error("1 2\n1 h 7001\n2 h 7001\n"), "line 3: port 7001 is also used by server 1");
   EXPECT_EQ(list_error("1 2\n1 h 7001\n3 h 7003\n"),
-            "the file: has 2 servers, and one with the id 3; they count from 1");
+            "the file: has 2 servers, but one has the id 3; ids count from 1");
 }
 
 TEST(ServerList, MustHoldEachNodeOfAScenario) {

@@ -109,7 +109,7 @@ Result<NodeId> Director::find_leader() {
     }
     venue_.pause(kTurn);
   }
-  return fail(ErrorCode::kNoLeader, "no leader was found to act on");
+  return fail(ErrorCode::kNoLeader, "the fault needs a leader, and none was found");
 }
 
 Result<void> Director::act_on_links(Recorder& recorder, const std::string& words) {

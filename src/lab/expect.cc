@@ -153,7 +153,7 @@ void judge(const check::History& history, std::chrono::nanoseconds budget, RunRe
   for (const auto& sightings : expect.never) {
     const bool seen = was_seen(record, sightings);
     record.expected.push_back(
-        {"never " + describe(sightings), !seen, false, seen ? "that was seen" : ""});
+        {"never " + describe(sightings), !seen, false, seen ? "it was observed" : ""});
   }
 }
 

@@ -33,7 +33,7 @@ class Walk : public nlohmann::json_sax<Json> {
     nest.field = name;
     if (!nest.fields.insert(name).second) {
       Problem problem;
-      problem.add(path(), "is there twice");
+      problem.add(path(), "is repeated");
       error_ = problem.error().value().detail;
     }
     return error_.empty();
@@ -107,7 +107,7 @@ Duration from_ms(double ms) {
 
 std::optional<Duration> read_ms(const Json& json, const std::string& path, Problem& problem) {
   if (!json.is_number()) {
-    problem.add(path, "must be a number of milliseconds, or [least, most]");
+    problem.add(path, "must be a number of milliseconds, or [min, max]");
     return std::nullopt;
   }
   const auto ms = json.get<double>();
@@ -161,9 +161,9 @@ void Problem::set(std::string_view path, std::string_view text) {
 void Problem::add_unknown(std::string_view path, std::string_view word, std::string_view what,
                           Words words) {
   if (const auto near = nearest(word, words)) {
-    add(path, "{} is no {}; did you mean '{}'?", in_quotes(word), what, *near);
+    add(path, "{} is not a valid {}; did you mean '{}'?", in_quotes(word), what, *near);
   } else {
-    add(path, "{} is no {}; there are {}", in_quotes(word), what, listed(words));
+    add(path, "{} is not a valid {}; the choices are {}", in_quotes(word), what, listed(words));
   }
 }
 
@@ -172,12 +172,12 @@ DelayRange read_range(const Json& json, const std::string& path, Problem& proble
   if (!json.is_array()) {
     out.least = out.most = read_ms(json, path, problem).value_or(Duration());
   } else if (json.size() != 2) {
-    problem.add(path, "must be a number of milliseconds, or [least, most]");
+    problem.add(path, "must be a number of milliseconds, or [min, max]");
   } else {
     out.least = read_ms(json[0], path + "[0]", problem).value_or(Duration());
     out.most = read_ms(json[1], path + "[1]", problem).value_or(Duration());
     if (out.least > out.most) {
-      problem.add(path, "the least is more than the most");
+      problem.add(path, "the minimum exceeds the maximum");
     }
   }
   return out;
@@ -190,7 +190,7 @@ std::string read_value(const Json& json, const std::string& path, Problem& probl
   if (json.is_number_integer()) {
     return json.dump();
   }
-  problem.add(path, "must be a text or a whole number");
+  problem.add(path, "must be a string or a whole number");
   return {};
 }
 
@@ -205,10 +205,11 @@ Object::Object(const Json& json, std::string path, Words words, Problem& problem
     const auto name = meaning(item.key(), words);
     if (!name) {
       const auto near = nearest(item.key(), words);
-      problem_.add(at, "unknown field; {}",
-                   near ? fmt::format("did you mean '{}'?", *near) : "there are " + listed(words));
+      problem_.add(
+          at, "unknown field; {}",
+          near ? fmt::format("did you mean '{}'?", *near) : "the fields are " + listed(words));
     } else if (const auto* other = field(*name)) {
-      problem_.add(at, "'{}' says the same", other->word);
+      problem_.add(at, "duplicates '{}'", other->word);
     } else {
       fields_.push_back({*name, item.key(), &item.value()});
     }

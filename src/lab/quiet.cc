@@ -98,7 +98,7 @@ Result<std::vector<Held>> wait_until_quiet(Venue& venue, const std::vector<std::
       continue;
     }
     if (venue.now() >= deadline) {
-      return fail(ErrorCode::kTimeout, "the replicas did not become equal within {} s: key {}: {}",
+      return fail(ErrorCode::kTimeout, "the replicas did not converge within {} s: key {}: {}",
                   std::chrono::duration_cast<std::chrono::seconds>(patience).count(), keys[at],
                   copies ? describe(*copies) : copies.error().detail);
     }

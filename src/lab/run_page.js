@@ -19,12 +19,12 @@ const origin = (o) => ops[o.source];
 
 function age_of(o) {
   if (o.newer === undefined) return "";
-  if (o.source === FROM_NOBODY) return "no write is known to have made this value";
+  if (o.source === FROM_NOBODY) return "no write is known to have produced this value";
   if (o.newer) {
     const newer = o.newer === 1 ? "a newer write" : `the first of ${o.newer} newer writes`;
     return `not the newest: ${newer} had ended ${lasted(o.outdated)} before it began`;
   }
-  return o.source === FROM_INITIAL ? "the first value, and nothing newer was there" : "the newest";
+  return o.source === FROM_INITIAL ? "the initial value; no newer one existed" : "the newest";
 }
 function made_by(o) {
   const write = origin(o);

@@ -46,7 +46,7 @@ void read_ports(const Object& file, Scenario& scenario) {
       return file.problem().add(at, "must be a port from 1 to 65535, or 0 for any");
     }
     if (number != 0 && !used.insert(number).second) {
-      return file.problem().add(at, "port {} is there twice", number);
+      return file.problem().add(at, "port {} is listed twice", number);
     }
     scenario.ports.push_back(static_cast<std::uint16_t>(number));
   }
@@ -69,8 +69,8 @@ void read_keyspace(const Object& file, Scenario& scenario) {
   file.number("r", 1, Keyspace::kMaxReplicas, scenario.r);
   file.text("conflict", scenario.conflict);
   if (scenario.conflict && !meaning(*scenario.conflict, words_of("conflict"))) {
-    file.problem().add_unknown(file.path_of("conflict"), *scenario.conflict,
-                               "way to settle a conflict", words_of("conflict"));
+    file.problem().add_unknown(file.path_of("conflict"), *scenario.conflict, "conflict policy",
+                               words_of("conflict"));
   }
   file.text("durability", scenario.durability);
   if (scenario.durability) {

@@ -91,7 +91,7 @@ class Checker {
       const auto& client = scenario_.clients[i];
       if (const auto at = all[client.number].step; at < client.steps.size()) {
         problem_.add(fmt::format("clients[{}].requests[{}]", i, at),
-                     "waits for ever: client {} waits for this one, or for another that does",
+                     "deadlock: client {} waits for this one, directly or through another client",
                      std::get<Await>(client.steps[at]).client);
       }
     }

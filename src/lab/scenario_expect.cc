@@ -30,7 +30,7 @@ std::optional<std::uint32_t> client_number(const std::string& name) {
 void add_sighting(Sighting sighting, const std::string& path, Problem& problem, Sightings& out) {
   for (const auto& other : out) {
     if (other.client == sighting.client && other.key == sighting.key) {
-      problem.add(path, "{} is there twice", in_quotes(sighting.key));
+      problem.add(path, "{} is listed twice", in_quotes(sighting.key));
     }
   }
   out.push_back(std::move(sighting));
@@ -85,7 +85,8 @@ void read_expect(const Object& object, Expectations& out) {
   out.model = read_model(object, "model");
   out.violates = read_model(object, "violates");
   if (out.violates && out.model == out.violates) {
-    object.problem().add(object.path_of("violates"), "'model' says that it holds");
+    object.problem().add(object.path_of("violates"),
+                         "contradicts 'model', which says that it holds");
   }
   for (const auto& [key, value] : object.entries("final")) {
     auto& last = out.final[key];

@@ -30,7 +30,7 @@ void read_links(const Object& object, const std::vector<std::string>& words, std
                          why.starts_with(kCommand) ? why.substr(kCommand.size()) : why);
   }
   if (object.find("node") != nullptr) {
-    object.problem().add(object.path_of("node"), "the nodes of '{}' are among its words",
+    object.problem().add(object.path_of("node"), "the nodes of '{}' must be given in its arguments",
                          words.front());
   }
   action.words = fmt::format("{}", fmt::join(words, " "));
@@ -58,7 +58,7 @@ NodeId read_client_node(const Object& object, std::uint32_t client, std::uint32_
   const auto name = older ? "server_number" : "node";
   const auto* value = object.find(name);
   if (older && object.find("node") != nullptr) {
-    object.problem().add(object.path_of("server_number"), "'node' says the same");
+    object.problem().add(object.path_of("server_number"), "duplicates 'node'");
   }
   if (value == nullptr) {
     return NodeId(1 + client % nodes);
@@ -160,11 +160,11 @@ void read_keys(const Object& object, std::vector<std::string>& out) {
     std::set<std::string> used;
     for (const auto& [at, key] : object.list("keys")) {
       if (!key->is_string()) {
-        return object.problem().add(at, "must be a text");
+        return object.problem().add(at, "must be a string");
       }
       out.push_back(key->get<std::string>());
       if (!used.insert(out.back()).second) {
-        object.problem().add(at, "{} is there twice", in_quotes(out.back()));
+        object.problem().add(at, "{} is listed twice", in_quotes(out.back()));
       }
     }
   } else if (const auto range = keys->is_string() ? keys->get<std::string>() : "";
@@ -187,7 +187,7 @@ void read_level(const Object& object, std::optional<Level>& out) {
   }
   const auto path = object.path_of("level");
   if (!json->is_string() && !json->is_number_integer()) {
-    return object.problem().add(path, "must be a level's word");
+    return object.problem().add(path, "must be the name of a consistency level");
   }
   const auto word = json->is_string() ? json->get<std::string>() : json->dump();
   const auto level = parse_level(meaning(word, words_of("level")).value_or(word));
@@ -222,7 +222,8 @@ FaultAction read_action(const Object& object, std::uint32_t nodes) {
   if (out.verb == FaultVerb::kLinks) {
     read_links(object, words, nodes, out);
   } else if (words.size() > 1) {
-    object.problem().add(object.path_of("do"), "'{}' stands alone; its node is a field", first);
+    object.problem().add(object.path_of("do"),
+                         "'{}' takes no arguments; give its node in the field 'node'", first);
   } else {
     read_fault_node(object, nodes, out);
   }
@@ -242,7 +243,7 @@ void read_clients(const Object& file, Scenario& scenario) {
     client.number = static_cast<std::uint32_t>(scenario.clients.size() - 1);
     object.number("client", 0, kMostClientNumber, client.number);
     if (!numbers.insert(client.number).second) {
-      file.problem().add(object.path_of("client"), "there are two clients {}", client.number);
+      file.problem().add(object.path_of("client"), "two clients have the number {}", client.number);
     }
     client.node = read_client_node(object, client.number, scenario.nodes);
     read_level(object, client.level);

@@ -262,7 +262,7 @@ TEST(ScenarioErrors, MalformedJson) {
   EXPECT_EQ(error_of("[]"), "the file: must be an object");
   EXPECT_EQ(error_of("{}"), "the file: has neither clients nor a workload");
   EXPECT_EQ(error_of(R"({"clients": [{}, {"client": 1, "client": 2}]})"),
-            "clients[1].client: is there twice");
+            "clients[1].client: is repeated");
 }
 
 TEST(ScenarioErrors, UnknownFields) {
@@ -270,37 +270,38 @@ TEST(ScenarioErrors, UnknownFields) {
   EXPECT_EQ(error_of(R"({"clients": [{"requets": []}]})"),
             "clients[0].requets: unknown field; did you mean 'requests'?");
   EXPECT_EQ(error_with(R"("delays": [{"ms": 1, "bandwidth": 3}])"),
-            "delays[0].bandwidth: unknown field; there are from, to, ms, mean_ms");
+            "delays[0].bandwidth: unknown field; the fields are from, to, ms, mean_ms");
   EXPECT_EQ(error_with(R"("n\nodes": 3)"), "n?odes: unknown field; did you mean 'nodes'?");
-  EXPECT_EQ(error_of(R"({"nodes": 3, "num_servers": 3})"), "num_servers: 'nodes' says the same");
+  EXPECT_EQ(error_of(R"({"nodes": 3, "num_servers": 3})"), "num_servers: duplicates 'nodes'");
   EXPECT_EQ(request_error(R"({"type": "get", "key": "a", "value": 3})"),
             "clients[0].requests[0].value: a request 'get' has no such field");
 }
 
 TEST(ScenarioErrors, UnknownWords) {
   EXPECT_EQ(request_error(R"({"type": "gett", "key": "a"})"),
-            "clients[0].requests[0].type: 'gett' is no request; did you mean 'get'?");
+            "clients[0].requests[0].type: 'gett' is not a valid request; did you mean 'get'?");
   EXPECT_EQ(request_error(R"({"type": "frobnicate", "key": "a"})"),
-            "clients[0].requests[0].type: 'frobnicate' is no request; there are get, put, delete, "
-            "append, incr, cas, sleep, await, fault, move");
-  EXPECT_EQ(error_with(R"("consistency_level": "Lineariseable")"),
-            "consistency_level: 'Lineariseable' is no level; did you mean 'linearizable'?");
+            "clients[0].requests[0].type: 'frobnicate' is not a valid request; the choices are "
+            "get, put, delete, append, incr, cas, sleep, await, fault, move");
+  EXPECT_EQ(
+      error_with(R"("consistency_level": "Lineariseable")"),
+      "consistency_level: 'Lineariseable' is not a valid level; did you mean 'linearizable'?");
   EXPECT_EQ(error_with(R"("level": 5)"),
-            "level: '5' is no level; there are linearizable, sequential, prefix, causal, session, "
-            "eventual, one, quorum, all");
+            "level: '5' is not a valid level; the choices are linearizable, sequential, prefix, "
+            "causal, session, eventual, one, quorum, all");
   EXPECT_EQ(error_with(R"("level": "session")"),
             "level: 'session' is for clients and requests; the cluster's own is linearizable, "
             "sequential, prefix, causal, eventual, one, quorum or all");
   EXPECT_EQ(error_with(R"("expect": {"model": "linearizible"})"),
-            "expect.model: 'linearizible' is no model; did you mean 'linearizable'?");
+            "expect.model: 'linearizible' is not a valid model; did you mean 'linearizable'?");
   EXPECT_EQ(error_with(R"("level": "one", "conflict": "lwww")"),
-            "conflict: 'lwww' is no way to settle a conflict; did you mean 'lww'?");
+            "conflict: 'lwww' is not a valid conflict policy; did you mean 'lww'?");
   EXPECT_EQ(error_with(R"("level": "one", "durability": "often")"),
             "durability: must be fsync, or like interval:100ms");
   EXPECT_EQ(error_with(R"("faults": [{"do": "kil", "node": 1}])"),
-            "faults[0].do: 'kil' is no fault; did you mean 'kill'?");
+            "faults[0].do: 'kil' is not a valid fault; did you mean 'kill'?");
   EXPECT_EQ(error_with(R"("faults": [{"do": "cut 1 2 for 5"}])"),
-            "faults[0].do: '5' is no time, like 500us, 50ms or 2s, up to a day");
+            "faults[0].do: '5' is not a duration such as 500us, 50ms or 2s, up to a day");
   EXPECT_EQ(error_with(R"("expect": {"never": [{"klient0": "a=0"}]})"),
             "expect.never[0].klient0: must be 'client' and its number");
 }
@@ -309,15 +310,16 @@ TEST(ScenarioErrors, WrongTypes) {
   EXPECT_EQ(error_with(R"("nodes": "3")"), "nodes: must be a whole number");
   EXPECT_EQ(error_with(R"("nodes": 3.5)"), "nodes: must be a whole number");
   EXPECT_EQ(error_with(R"("nodes": 3.0)"), "none");
-  EXPECT_EQ(error_with(R"("name": 3)"), "name: must be a text");
+  EXPECT_EQ(error_with(R"("name": 3)"), "name: must be a string");
   EXPECT_EQ(error_with(R"("fifo": "yes")"), "fifo: must be true or false");
   EXPECT_EQ(error_with(R"("initial": [])"), "initial: must be an object");
-  EXPECT_EQ(error_with(R"("initial": {"a": true})"), "initial.a: must be a text or a whole number");
+  EXPECT_EQ(error_with(R"("initial": {"a": true})"),
+            "initial.a: must be a string or a whole number");
   EXPECT_EQ(error_with(R"("ports": 7000)"), "ports: must be a list of ports");
-  EXPECT_EQ(error_with(R"("level": [])"), "level: must be a level's word");
+  EXPECT_EQ(error_with(R"("level": [])"), "level: must be the name of a consistency level");
   EXPECT_EQ(error_with(R"("seed": -1)"), "seed: must be a whole number, 0 or more");
   EXPECT_EQ(error_with(R"("delays": [{"ms": [1]}])"),
-            "delays[0].ms: must be a number of milliseconds, or [least, most]");
+            "delays[0].ms: must be a number of milliseconds, or [min, max]");
   EXPECT_EQ(error_with(R"("delays": [{"from": "all", "ms": 1}])"),
             "delays[0].from: must be a node's number or \"*\"");
   EXPECT_EQ(error_with(R"("delays": [{"from": 1}])"), "delays[0]: 'ms' is missing");
@@ -331,15 +333,16 @@ TEST(ScenarioErrors, WrongTypes) {
   EXPECT_EQ(request_error(R"({"type": "put", "key": "a", "value": null})"),
             "clients[0].requests[0]: 'value' is missing");
   EXPECT_EQ(request_error(R"({"type": "put", "key": "a", "value": 1.5})"),
-            "clients[0].requests[0].value: must be a text or a whole number");
+            "clients[0].requests[0].value: must be a string or a whole number");
   EXPECT_EQ(request_error(R"({"type": "cas", "key": "a", "value": 1})"),
             "clients[0].requests[0]: 'expect' is missing; null stands for an absent key");
   EXPECT_EQ(request_error(R"({"type": "fault", "do": "kill", "node": "two"})"),
             "clients[0].requests[0].node: must be a node's number or \"leader\"");
-  EXPECT_EQ(request_error(R"({"type": "fault", "do": "kill 2"})"),
-            "clients[0].requests[0].do: 'kill' stands alone; its node is a field");
+  EXPECT_EQ(
+      request_error(R"({"type": "fault", "do": "kill 2"})"),
+      "clients[0].requests[0].do: 'kill' takes no arguments; give its node in the field 'node'");
   EXPECT_EQ(request_error(R"({"type": "fault", "do": "heal", "node": 2})"),
-            "clients[0].requests[0].node: the nodes of 'heal' are among its words");
+            "clients[0].requests[0].node: the nodes of 'heal' must be given in its arguments");
   EXPECT_EQ(workload_error(R"("level": null)"), "none");
   EXPECT_EQ(error_of(R"({"workload": {"clients": 1, "operations": 1, "keys": "a"}})"),
             "workload.keys: must be a list of keys, a range like \"a-d\", or their number");
@@ -354,7 +357,7 @@ TEST(ScenarioErrors, ImpossibleNumbers) {
   EXPECT_EQ(error_with(R"("ports": [1, 2])"), "ports: has 2 entries for 3 nodes");
   EXPECT_EQ(error_with(R"("ports": [1, 2, 70000])"),
             "ports[2]: must be a port from 1 to 65535, or 0 for any");
-  EXPECT_EQ(error_with(R"("ports": [1, 2, 1])"), "ports[2]: port 1 is there twice");
+  EXPECT_EQ(error_with(R"("ports": [1, 2, 1])"), "ports[2]: port 1 is listed twice");
   EXPECT_EQ(error_with(R"("nodes": 1, "port_number": {"1": [1, 2, 3]})"),
             "port_number.0: must be a list of three ports, the last one for clients");
   EXPECT_EQ(error_with(R"("level": "one", "n": 5)"),
@@ -368,7 +371,7 @@ TEST(ScenarioErrors, ImpossibleNumbers) {
   EXPECT_EQ(error_with(R"("delays": [{"from": 4, "ms": 1}])"),
             "delays[0].from: node 4 is not in the cluster of 3");
   EXPECT_EQ(error_with(R"("delays": [{"ms": [3, 2]}])"),
-            "delays[0].ms: the least is more than the most");
+            "delays[0].ms: the minimum exceeds the maximum");
   EXPECT_EQ(error_with(R"("delays": [{"ms": -1}])"),
             "delays[0].ms: must be from 0 to 86400000 milliseconds");
   EXPECT_EQ(error_with(R"("faults": [{"do": "kill", "node": 4}])"),
@@ -393,9 +396,9 @@ TEST(ScenarioErrors, ClientsThatDoNotFit) {
   EXPECT_EQ(error_of(R"({"clients": [{"server_number": 3, "requests": []}]})"),
             "clients[0].server_number: server 3 is not in the cluster of 3; they count from 0");
   EXPECT_EQ(error_of(R"({"clients": [{"node": 1, "server_number": 0, "requests": []}]})"),
-            "clients[0].server_number: 'node' says the same");
+            "clients[0].server_number: duplicates 'node'");
   EXPECT_EQ(error_of(R"({"clients": [{"client": 1, "requests": []}, {"requests": []}]})"),
-            "clients[1].client: there are two clients 1");
+            "clients[1].client: two clients have the number 1");
   EXPECT_EQ(request_error(R"({"type": "await", "client": 0, "requests": 1})"),
             "clients[0].requests[0].client: client 0 waits for itself");
   EXPECT_EQ(request_error(R"({"type": "await", "client": 3, "requests": 1})"),
@@ -406,16 +409,16 @@ TEST(ScenarioErrors, ClientsThatDoNotFit) {
       {"requests": [{"type": "await", "client": 1, "requests": 1}, {"type": "get", "key": "a"}]},
       {"requests": [{"type": "await", "client": 0, "requests": 1}, {"type": "get", "key": "a"}]}
     ]})"),
-            "clients[0].requests[0]: waits for ever: client 1 waits for this one, or for another "
-            "that does");
+            "clients[0].requests[0]: deadlock: client 1 waits for this one, directly or through "
+            "another client");
   EXPECT_EQ(error_with(R"("expect": {"once": [{"client1": "a=0"}]})"),
             "expect.once[0].client1: there is no client 1");
   EXPECT_EQ(error_with(R"("expect": {"once": [{"client0": "b=0"}]})"),
             "expect.once[0].client0: client 0 never gets 'b'");
   EXPECT_EQ(error_with(R"("expect": {"once": [{"client0": ["a=0", "a=1"]}]})"),
-            "expect.once[0].client0[1]: 'a' is there twice");
+            "expect.once[0].client0[1]: 'a' is listed twice");
   EXPECT_EQ(error_with(R"("expect": {"model": "prefix", "violates": "prefix"})"),
-            "expect.violates: 'model' says that it holds");
+            "expect.violates: contradicts 'model', which says that it holds");
 }
 
 // Every list, object and plain value below, by its pointer.

@@ -69,7 +69,7 @@ void SimClient::open(std::size_t tries, const Connected& done) {
       open(tries - 1, done);
     });
   }
-  done(fail(ErrorCode::kIo, "no node takes connections"));
+  done(fail(ErrorCode::kIo, "no node accepts connections"));
 }
 
 void SimClient::call(const std::vector<std::string>& words, bool is_read, Done done) {

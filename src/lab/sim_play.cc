@@ -131,7 +131,7 @@ void SimVenue::pause(Duration time) {
 
 Result<void> SimVenue::look() {
   if (cluster_.failure() != sim::Failure::kNone) {
-    return fail(ErrorCode::kGeneric, "an invariant broke: {}", cluster_.why());
+    return fail(ErrorCode::kGeneric, "an invariant was violated: {}", cluster_.why());
   }
   const bool stuck = std::all_of(actors_.begin(), actors_.end(), [](const auto& actor) {
     return actor->finished() || actor->awaits();
@@ -155,7 +155,7 @@ Result<void> SimVenue::start() {
       return fine;
     }
     if (now() >= deadline) {
-      return fail(ErrorCode::kTimeout, "the cluster does not serve: {}", cluster_.unrest());
+      return fail(ErrorCode::kTimeout, "the cluster is not ready: {}", cluster_.unrest());
     }
   }
   bootstrap_cost_ = cost_so_far();
@@ -175,7 +175,7 @@ Result<wire::Reply> SimVenue::ask(const std::vector<std::string>& words, bool is
 
 Result<void> SimVenue::put_links(const FaultCommand& command, const std::string& words) {
   if (command.verb == FaultCommand::Verb::kRule && is_of_node(command.kind)) {
-    return fail(ErrorCode::kGeneric, "'{}' is not simulated; only real processes have it", words);
+    return fail(ErrorCode::kGeneric, "'{}' is not simulated; it needs real processes", words);
   }
   cluster_.fault(command);
   return {};
@@ -201,7 +201,7 @@ Result<void> SimVenue::act(FaultVerb verb, NodeId node) {
     case FaultVerb::kLinks:
       break;
   }
-  return fail(ErrorCode::kGeneric, "links are not a node's");
+  return fail(ErrorCode::kGeneric, "a link fault cannot be applied to a node");
 }
 
 Result<void> SimVenue::mend() {

@@ -354,7 +354,7 @@ TEST(SimPlay, WhatCannotBePlayedIsAnError) {
   wrong.clients = {client(0, 1, {links("tear 1 2")})};
   const auto torn = play_simulated(wrong, {});
   ASSERT_FALSE(torn.has_value());
-  EXPECT_THAT(torn.error().detail, HasSubstr("unknown word 'tear'"));
+  EXPECT_THAT(torn.error().detail, HasSubstr("unknown argument 'tear'"));
 }
 
 }  // namespace

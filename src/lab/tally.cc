@@ -192,10 +192,10 @@ std::string tally_text(const Tally& tally) {
   line("acknowledged", in_words(tally.writes, "write") + ", " + in_words(tally.reads, "read") +
                            (tally.stale == 0 ? "" : fmt::format("; {} stale", tally.stale)));
   line("lost", tally.lost ? in_words(*tally.lost, "acknowledged write")
-                          : "not known: the nodes did not come to rest, or it takes too long");
+                          : "not known: the replicas did not converge, or the check timed out");
   line("refused", in_words(tally.refused, "request"));
   line("unknown", in_words(tally.unknown, "request") +
-                      (tally.unknown == 0 ? "" : " that may have happened, or may yet"));
+                      (tally.unknown == 0 ? "" : " that may have taken effect, or still may"));
   line("longest gap",
        fmt::format("{} without an answer{}", ms(tally.gap_ns),
                    tally.plays == 1 ? fmt::format(", from {} on", ms(tally.gap_from_ns)) : ""));

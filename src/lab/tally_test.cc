@@ -116,7 +116,7 @@ TEST(Tally, Text) {
             "unknown       0 requests\n"
             "longest gap   30 ms without an answer, from 20 ms on\n");
   add_play(played("0 put x 1 0-7; 0 put x 1 9-?"), kBudget, tally);
-  EXPECT_THAT(tally_text(tally), HasSubstr("unknown       1 request that may have happened"));
+  EXPECT_THAT(tally_text(tally), HasSubstr("unknown       1 request that may have taken effect"));
   EXPECT_THAT(tally_text(tally), HasSubstr("lost          not known"));
   EXPECT_THAT(tally_text(tally), HasSubstr("longest gap   30 ms without an answer\n"));
 }

@@ -139,7 +139,7 @@ void Connection::on_read(const ErrorOf& failed, std::size_t count) {
     const bool understood = lane_.take(bytes, now);
     host_.moved(*this, before - lane_.in_flight(), now);
     if (!understood) {
-      return fail("the node sent what is no reply, or one too many");
+      return fail("the node sent a malformed or unexpected reply");
     }
   }
   if (life == life_ && tls_ == nullptr) {
@@ -156,7 +156,7 @@ void Connection::greet(ByteView bytes, Instant now) {
     }
   };
   if (!greeting_.feed(bytes, on_reply) || greetings_ > prelude_.count) {
-    return fail("the node sent what is no reply, or one too many");
+    return fail("the node sent a malformed or unexpected reply");
   }
   if (!refusal.empty()) {
     return fail("the node refused the connection's settings: " + refusal);

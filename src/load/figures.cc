@@ -54,7 +54,8 @@ Result<NodeFigures> look_at(const client::Endpoint& node) {
   }
   const auto figures = parse_figures(reply->text);
   if (reply->is_error() || !figures) {
-    return fail(ErrorCode::kGeneric, "{} tells no figures of a kvorum node (--redis asks for none)",
+    return fail(ErrorCode::kGeneric,
+                "{} does not report kvorum's statistics (use --redis to skip them)",
                 client::to_string(node));
   }
   return *figures;

@@ -147,10 +147,10 @@ void add_costs(const Options& options, const Measured& measured, std::string& ou
   }
   for (std::size_t i = 0; i < measured.nodes.size(); ++i) {
     if (!measured.nodes[i]) {
-      fmt::format_to(
-          at,
-          "{} was gone or began anew, or may not tell this user: its figures are not among these\n",
-          client::to_string(options.targets[i]));
+      fmt::format_to(at,
+                     "{} was down, restarted, or denied access to this user: its statistics are "
+                     "not included\n",
+                     client::to_string(options.targets[i]));
     }
   }
 }
@@ -225,7 +225,7 @@ Json per_operation(const Measured& measured) {
 std::string table(const Options& options, const Measured& measured) {
   std::string out = setting(options) + '\n';
   if (measured.ended == Ended::kInterrupted) {
-    out += "interrupted; until then:\n";
+    out += "interrupted; results so far:\n";
   }
   const auto ended = measured.tally.ended();
   out += fmt::format("{} requests in {:.3f} s: {:.0f} a second\n", ended, measured.seconds,

@@ -43,7 +43,7 @@ TEST(Report, TheTableTellsEveryFigure) {
         "1 writes with an unknown outcome: UNKNOWN", "1 reads failed: LOST",
         "127.0.0.1:7002: 1 connection broke", "7 requests were due and not sent", "10.0 bytes sent",
         "at 1 node: 10.00 us", "2.0000 messages and 200.0 bytes", "0.5000 disk syncs",
-        "127.0.0.1:7002 was gone or began anew"}) {
+        "127.0.0.1:7002 was down, restarted, or denied access"}) {
     EXPECT_THAT(text, HasSubstr(part));
   }
   EXPECT_THAT(text, Not(HasSubstr("\nwrites "))) << "none ended well";

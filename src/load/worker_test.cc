@@ -89,7 +89,9 @@ TEST(Worker, WhatABrokenConnectionOwedIsLostAndTheLoadGoesOnAtTheNextNode) {
 
 TEST(Worker, ARefusedSettingIsAnErrorThatSaysWhatTheNodeSaid) {
   FakeNode node(1, [](const std::vector<std::string>& words) -> std::string {
-    return words[0] == "SELECT" ? "+OK\r\n" : "-LEVEL this keyspace can't give that level\r\n";
+    return words[0] == "SELECT"
+               ? "+OK\r\n"
+               : "-LEVEL this keyspace does not support that consistency level\r\n";
   });
   auto options = to({node.target()});
   options.prelude = {"*2\r\n$6\r\nSELECT\r\n$1\r\n1\r\n*1\r\n$8\r\nKV.LEVEL\r\n", 2};

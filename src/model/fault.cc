@@ -54,11 +54,11 @@ class FaultParser {
       : words_(words), members_(members) {}
 
   Result<FaultCommand> parse() {
-    const auto name = next("what to do");
+    const auto name = next("the subcommand");
     const auto* const shape = std::find_if(std::begin(kShapes), std::end(kShapes),
                                            [&](const Shape& one) { return one.word == name; });
     if (shape == std::end(kShapes)) {
-      complain("unknown word '{}'", name);
+      complain("unknown argument '{}'", name);
       return tl::unexpected(*error_);
     }
     command_.verb = shape->verb;
@@ -69,7 +69,7 @@ class FaultParser {
     if ((shape->takes & kOneNode) != 0) {
       command_.a = command_.b = node();
       if (!command_.a) {
-        complain("it is about one node");
+        complain("this subcommand needs one specific node");
       }
     }
     if ((shape->takes & kTime) != 0) {
@@ -103,7 +103,7 @@ class FaultParser {
     }
     const auto word = lower(words_[0].substr(0, kLongestWord));
     if (words_[0].size() > kLongestWord) {
-      complain("unknown word '{}...'", word);
+      complain("unknown argument '{}...'", word);
     }
     words_ = words_.subspan(1);
     return word;
@@ -116,7 +116,7 @@ class FaultParser {
     }
     const auto id = parse_number<std::uint32_t>(word);
     if (!id) {
-      complain("'{}' is no node", word);
+      complain("'{}' is not a node id", word);
     } else if (std::find(members_.begin(), members_.end(), NodeId(*id)) == members_.end()) {
       complain("node {} is not in the cluster", *id);
     }
@@ -127,9 +127,9 @@ class FaultParser {
     command_.a = node();
     command_.b = node();
     if (!command_.a && !command_.b) {
-      complain("one of the two ends must be a node");
+      complain("at least one end of the link must be a specific node");
     } else if (command_.a == command_.b) {
-      complain("a link has two ends, and {} is one", command_.a.value());
+      complain("a link needs two different nodes, but both are {}", command_.a.value());
     }
   }
 
@@ -144,7 +144,7 @@ class FaultParser {
                                         : 1s;
     const bool known = unit == "us" || unit == "ms" || unit == "s";
     if (!count || !known || *count > kLongest / one) {
-      complain("'{}' is no time, like 500us, 50ms or 2s, up to a day", word);
+      complain("'{}' is not a duration such as 500us, 50ms or 2s, up to a day", word);
       return {};
     }
     return *count * one;
@@ -156,7 +156,7 @@ class FaultParser {
         word.ends_with('%') ? parse_number<std::uint32_t>(ByteView(word).substr(0, word.size() - 1))
                             : std::nullopt;
     if (!percent || *percent > 100) {
-      complain("'{}' is no chance, like 20%, up to 100%", word);
+      complain("'{}' is not a probability such as 20%, up to 100%", word);
     }
     return percent.value_or(0);
   }
@@ -179,13 +179,13 @@ class FaultParser {
     } else if (word == "for" && (takes & kFor) != 0) {
       lasts();
     } else {
-      complain("unknown word '{}'", word);
+      complain("unknown argument '{}'", word);
     }
   }
 
   void once(ByteView word, bool already) {
     if (already) {
-      complain("'{}' is said twice", word);
+      complain("'{}' is given twice", word);
     }
   }
 
@@ -193,23 +193,23 @@ class FaultParser {
     const auto word = next("a seed");
     command_.seed = parse_number<std::uint64_t>(word);
     if (!command_.seed) {
-      complain("'{}' is no seed, a number from 0 to 2^64 - 1", word);
+      complain("'{}' is not a seed: use a number from 0 to 2^64 - 1", word);
     }
   }
 
   void lasts() {
-    command_.lasts = time("how long");
+    command_.lasts = time("the duration");
     if (command_.lasts == Duration()) {
-      complain("a rule for no time at all");
+      complain("the duration of a rule must be greater than 0");
     }
     if (!words_.empty()) {
-      complain("'for' and its time come last");
+      complain("'for' and its duration must come last");
     }
   }
 
   void finish() {
     if (command_.jitter > Duration() && command_.jitter > command_.delay) {
-      complain("a jitter cannot be longer than its delay");
+      complain("the jitter cannot exceed the delay");
     }
     if (command_.verb == Verb::kRule && command_.kind == FaultKind::kCut && command_.oneway) {
       command_.kind = FaultKind::kMute;

@@ -298,7 +298,8 @@ Result<Keyspace> parse_keyspace(ByteView name, const std::vector<ByteView>& word
                                 std::size_t members) {
   if (!is_name(name)) {
     return fail(ErrorCode::kGeneric,
-                "a keyspace's name is a letter, then letters, digits, _ - . up to {} in all",
+                "a keyspace name must be a letter followed by letters, digits, _ - or ., up to {} "
+                "characters",
                 kMaxName);
   }
   const auto has = [&](ByteView word) {
@@ -309,8 +310,8 @@ Result<Keyspace> parse_keyspace(ByteView name, const std::vector<ByteView>& word
   keyspace.n = static_cast<std::uint8_t>(std::min<std::size_t>(keyspace.n, members));
   if (has(kCausalWord) && has("ordered")) {
     return fail(ErrorCode::kGeneric,
-                "an ordered keyspace gives more than 'causal' to who asks for it (KV.AT causal); "
-                "'{}' makes a leaderless one",
+                "an ordered keyspace already serves 'causal' and stronger levels on request (KV.AT "
+                "causal); '{}' creates a leaderless one",
                 kCausalWord);
   }
   if (has("leaderless") || has(kCausalWord)) {
@@ -321,20 +322,21 @@ Result<Keyspace> parse_keyspace(ByteView name, const std::vector<ByteView>& word
   for (const auto word : words) {
     const bool core = word == "ordered" || word == "leaderless";
     if (core ? std::exchange(core_named, true) : !take_word(word, keyspace)) {
-      return fail(ErrorCode::kGeneric, "'{}' does not describe {} keyspace", word,
+      return fail(ErrorCode::kGeneric, "'{}' is not a valid option for {} keyspace", word,
                   keyspace.leaderless() ? "a leaderless" : "an ordered");
     }
   }
   if (keyspace.causal && keyspace.conflict == Conflict::kLexical) {
-    return fail(ErrorCode::kGeneric,
-                "'{}' can't be had with conflict=lexical, which may prefer what was replaced",
-                kCausalWord);
+    return fail(
+        ErrorCode::kGeneric,
+        "'{}' is not available with conflict=lexical, which may prefer an overwritten value",
+        kCausalWord);
   }
   if (keyspace.leaderless() &&
       (keyspace.n > members || keyspace.w > keyspace.n || keyspace.r > keyspace.n)) {
     return fail(ErrorCode::kGeneric,
-                "n={} w={} r={}: there are {} nodes, and w and r are at most n", keyspace.n,
-                keyspace.w, keyspace.r, members);
+                "n={} w={} r={}: n must not exceed the {} nodes, and w and r must not exceed n",
+                keyspace.n, keyspace.w, keyspace.r, members);
   }
   return keyspace;
 }

@@ -99,8 +99,8 @@ Result<Level> parse_level(ByteView word) {
   if (const auto level = parse(standard_spelling(lower_case))) {
     return *level;
   }
-  return fail(ErrorCode::kLevel, "'{}' is no level; try linearizable, sequential, prefix",
-              lower_case);
+  return fail(ErrorCode::kLevel,
+              "'{}' is not a consistency level; try linearizable, sequential, prefix", lower_case);
 }
 
 std::string to_string(const Level& level) {
@@ -145,7 +145,7 @@ const char* to_string(Path path) {
 Result<SessionToken> parse_token(ByteView text) {
   std::array<std::uint64_t, 3> parts{};
   if (!text.starts_with("kv1-")) {
-    return fail(ErrorCode::kToken, "that is no session token");
+    return fail(ErrorCode::kToken, "invalid session token");
   }
   text.remove_prefix(4);
   for (std::size_t i = 0; i < parts.size(); ++i) {
@@ -154,7 +154,7 @@ Result<SessionToken> parse_token(ByteView text) {
                            ? std::nullopt
                            : parse_number<std::uint64_t>(text.substr(0, dash), 16);
     if (!value || (i == 1 && *value > 0xffffffff)) {
-      return fail(ErrorCode::kToken, "that is no session token");
+      return fail(ErrorCode::kToken, "invalid session token");
     }
     parts[i] = *value;
     text.remove_prefix(i + 1 < parts.size() ? dash + 1 : dash);

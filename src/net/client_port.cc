@@ -90,8 +90,8 @@ void ClientPort::refuse(Socket socket, const std::string& address) {
   if (log_limit_.allow(Loop::now().mono)) {
     spdlog::warn("client {} is refused: {}{}", address,
                  figures_.connected >= figures_.limit
-                     ? fmt::format("{} are connected, and no more may be", figures_.connected)
-                     : "its address has as many connections as address_limits lets it have",
+                     ? fmt::format("the limit of {} clients is reached", figures_.connected)
+                     : "its address has reached the connection limit in address_limits",
                  log_limit_.more());
   }
   ErrorOf ignored;

@@ -231,7 +231,7 @@ void ClientSession::read_socket() {
       if (!port_.options().tls.required) {
         return port_.note_unencrypted(*this, socket_);
       }
-      port_.note_tls_failure(socket_, "it speaks plain text");
+      port_.note_tls_failure(socket_, "the client does not use TLS");
       out_.bytes().append(port_.plain_refusal());
       closing_ = true;
       return port_.mark_dirty(*this);
@@ -334,8 +334,8 @@ void ClientSession::check_patience(Instant now) {
 }
 
 void ClientSession::cut_off() {
-  spdlog::warn("client {} is cut off: it left {} bytes of replies unread", remote_address(socket_),
-               out_.unsent());
+  spdlog::warn("client {} is disconnected: it left {} bytes of replies unread",
+               remote_address(socket_), out_.unsent());
   close();
 }
 

@@ -339,7 +339,7 @@ TEST_P(Client, OneThatNeverReadsIsCutOff) {
   TestClient other(server.client_port());
   TestClient client(server.client_port(), 4096);
   client.send(command({"BIG", "30000000"}));
-  EXPECT_THAT(log.wait_for("cut off"), HasSubstr("bytes of replies unread"));
+  EXPECT_THAT(log.wait_for("is disconnected"), HasSubstr("bytes of replies unread"));
   EXPECT_LT(client.read_to_end().size(), 30'000'000u);
   EXPECT_EQ(ask_until(other, {"CONNECTIONS"}, "1"), "1");
 }
@@ -352,7 +352,7 @@ TEST_P(Client, FurtherRepliesOverTheBoundCutOffAtOnce) {
   server.start();
   TestClient client(server.client_port(), 4096);
   client.send(command({"BIG", "20000000"}) + command({"BIG", "20000000"}) + command({"BIG", "9"}));
-  EXPECT_NE(log.wait_for("cut off"), "");
+  EXPECT_NE(log.wait_for("is disconnected"), "");
 }
 
 TEST_P(Client, ShortRepliesBehindOneOverTheBoundArrive) {

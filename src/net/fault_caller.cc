@@ -88,7 +88,7 @@ class Call : public std::enable_shared_from_this<Call> {
     }
     const auto* const answer = std::get_if<FaultFrame>(&**frame);
     if (answer == nullptr || answer->kind == FaultFrame::Kind::kCommand) {
-      return finish(AnswerKind::kUnknown, "it answered something else");
+      return finish(AnswerKind::kUnknown, "the node sent an unexpected reply");
     }
     finish(answer->kind == FaultFrame::Kind::kDone ? AnswerKind::kDone : AnswerKind::kRefused,
            answer->text);
@@ -123,7 +123,7 @@ void FaultCaller::call(const node::FaultCall& call, const Address& to, Done done
                          call.text};
   Bytes bytes;
   if (open_ == kMaxOpen || to.port == 0 || !wire::encode_fault(frame, bytes)) {
-    const auto why = to.port == 0 ? "it has no address" : "too many commands are on their way";
+    const auto why = to.port == 0 ? "the node has no address" : "too many commands are in flight";
     asio::post(loop_.io(), [done = std::move(done), id = call.id, why] {
       done({id, AnswerKind::kUnreached, why});
     });

@@ -52,7 +52,7 @@ TEST_F(Fault, ACutIsSeenAtOnceByBothAndHealed) {
   fault("cut 1 2");
   EXPECT_EQ(one_.text({"PEERS"}), "");
   EXPECT_EQ(ask_until(two_, {"PEERS"}, ""), "");
-  EXPECT_NE(log_.wait_for("KV.FAULT cuts node 2 off"), "");  // who dials again
+  EXPECT_NE(log_.wait_for("the link to node 2 is cut by KV.FAULT"), "");  // who dials again
   EXPECT_EQ(one_.text({"PEERS"}) + two_.text({"PEERS"}), "");
   EXPECT_EQ(log_.count("is up"), 2u);
   fault("heal 1 2");
@@ -165,8 +165,8 @@ TEST_F(Fault, CommandsReachACutNode) {
 
 TEST_F(Fault, ACommandThatCannotArriveSaysSo) {
   one_.call({"CALL", "3", "reset"});
-  EXPECT_EQ(ask_until(one_, {"LAST"}, "unreached: it has no address"),
-            "unreached: it has no address");
+  EXPECT_EQ(ask_until(one_, {"LAST"}, "unreached: the node has no address"),
+            "unreached: the node has no address");
   std::uint16_t closed = 0;
   {
     TestServer gone(test_options());

@@ -241,7 +241,7 @@ TEST_P(RealNodeWithTls, PlainTextIsRefusedAndNotExecuted) {
   start();
   TestClient plain(server_->client_port());
   plain.send(command({"SET", "ready", "2"}));
-  EXPECT_THAT(plain.read_to_end(), StartsWith("-ERR this port speaks TLS"));
+  EXPECT_THAT(plain.read_to_end(), StartsWith("-ERR this port requires TLS"));
   EXPECT_EQ(admin_->text({"GET", "ready"}), "1");
 }
 
@@ -261,7 +261,7 @@ TEST_P(RealNodeWithTls, AReloadedCertificateAppliesToNewConnectionsOnly) {
   start();
   renew_certificate();
   std::raise(SIGHUP);
-  ASSERT_NE(log.wait_for("are read again"), "");
+  ASSERT_NE(log.wait_for("are reloaded"), "");
   run_concurrently(kClients, [this](int) { EXPECT_EQ(connect()->text({"PING"}), "PONG"); });
   EXPECT_EQ(admin_->text({"PING"}), "PONG");
   server_.reset();  // before the log

@@ -24,7 +24,7 @@ class LogLimit {
   std::string more() {
     const auto count = skipped_;
     skipped_ = 0;
-    return count == 0 ? "" : " (and " + std::to_string(count) + " more like it)";
+    return count == 0 ? "" : " (and " + std::to_string(count) + " similar messages)";
   }
 
  private:

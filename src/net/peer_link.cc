@@ -10,15 +10,15 @@ namespace kvorum::net {
 
 std::string meet(const ServerOptions& ours, node::Node& node, const PeerHello& theirs, Loop& loop) {
   if (theirs.cluster != ours.cluster) {
-    return fmt::format("it is of another cluster, {:016x}", theirs.cluster.value());
+    return fmt::format("the peer belongs to another cluster, {:016x}", theirs.cluster.value());
   }
   if (theirs.max_value_bytes != ours.requests.bulk_bytes) {
-    return fmt::format("its max_value_bytes is {}, and {} here", theirs.max_value_bytes,
-                       ours.requests.bulk_bytes);
+    return fmt::format("the peer's max_value_bytes is {}, and this node's is {}",
+                       theirs.max_value_bytes, ours.requests.bulk_bytes);
   }
   if (theirs.namesake && theirs.namesake != ours.incarnation) {
     return fmt::format(
-        "another node {} is up, with a data directory of its own: each needs its own id",
+        "another node {} is running with a different data directory: each node needs its own id",
         ours.self.value());
   }
   node.meet(theirs);
@@ -61,7 +61,7 @@ void PeerLink::set_addresses(std::vector<Address> addresses) {
 
 void PeerLink::retire() {
   retired_ = true;
-  fall("it has left the cluster");
+  fall("the node has left the cluster");
 }
 
 void PeerLink::nudge() {
@@ -73,7 +73,7 @@ void PeerLink::nudge() {
 
 void PeerLink::part() {
   if (state_ == State::kUp) {
-    fall("it must greet again");
+    fall("the handshake must be repeated");
   }
 }
 
@@ -146,7 +146,7 @@ void PeerLink::read() {
 
 void PeerLink::on_read(std::size_t count) {
   if (state_ == State::kUp) {
-    return fall("it answered on a link that only we send on");
+    return fall("the peer sent data on a send-only link");
   }
   parser_.feed({buffer_.data(), count});
   const auto frame = parser_.next();
@@ -159,7 +159,7 @@ void PeerLink::on_read(std::size_t count) {
   }
   const auto* const hello = std::get_if<PeerHello>(&**frame);
   if (hello == nullptr) {
-    return fall("it did not greet");
+    return fall("the peer sent no handshake");
   }
   on_hello(*hello);
 }
@@ -169,7 +169,7 @@ void PeerLink::on_hello(const PeerHello& hello) {
     return fall(why);
   }
   if (hello.node != peer_.node) {
-    return fall(fmt::format("node {} answers there", hello.node.value()));
+    return fall(fmt::format("node {} answered at that address", hello.node.value()));
   }
   state_ = State::kUp;
   plain_next_ = false;
@@ -227,7 +227,7 @@ bool PeerLink::may_queue() {
   }
   if (!overfull_) {
     overfull_ = true;
-    spdlog::warn("node {} does not keep up: messages to it are dropped while {} bytes wait",
+    spdlog::warn("node {} is not keeping up: messages to it are dropped while {} bytes are queued",
                  peer_.node.value(), out_.unsent());
   }
   return false;
@@ -247,7 +247,7 @@ void PeerLink::queue(const char* what, bool urgent, Encode encode) {
   auto& bytes = out_.place(urgent);
   const auto start = bytes.size();
   if (!encode(bytes)) {
-    return spdlog::error("a {} to node {} is dropped: it is longer than a frame may be", what,
+    return spdlog::error("a {} to node {} is dropped: it exceeds the maximum frame size", what,
                          peer_.node.value());
   }
   if (!faults_.active()) {

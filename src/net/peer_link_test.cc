@@ -86,7 +86,7 @@ TEST(Peers, WhoKnowsAnotherSecretOrNoneIsRefusedBeforeItGreets) {
     EXPECT_NE(log.wait_for("link to node 2"), "");
     TestClient one(pair.one.client_port());
     EXPECT_EQ(one.text({"PEERS"}), "");
-    EXPECT_EQ(log.count("it did not greet"), 0u);
+    EXPECT_EQ(log.count("the peer sent no handshake"), 0u);
   }
 }
 
@@ -105,7 +105,7 @@ TEST(Peers, ASecretThatCanBeGuessedIsNone) {
   const SecretFile secret(Bytes(31, 's') + "\n");
   const auto opened = Server::open(with_secret(1, secret));
   ASSERT_FALSE(opened);
-  EXPECT_THAT(opened.error().detail, HasSubstr("a secret has at least 32 characters"));
+  EXPECT_THAT(opened.error().detail, HasSubstr("the secret must have at least 32 characters"));
 }
 
 TEST(Peers, AnotherClusterIsRefusedByBothAndSaidOnce) {
@@ -113,10 +113,10 @@ TEST(Peers, AnotherClusterIsRefusedByBothAndSaidOnce) {
   Pair pair(7, 8);
   pair.start();
   EXPECT_THAT(log.wait_for("link to node 2"),
-              HasSubstr("it is of another cluster, 0000000000000008"));
+              HasSubstr("the peer belongs to another cluster, 0000000000000008"));
   EXPECT_THAT(log.wait_for("link to node 1"),
-              HasSubstr("it is of another cluster, 0000000000000007"));
-  EXPECT_NE(log.wait_for("is refused: it is of another cluster"), "");
+              HasSubstr("the peer belongs to another cluster, 0000000000000007"));
+  EXPECT_NE(log.wait_for("is refused: the peer belongs to another cluster"), "");
   TestClient one(pair.one.client_port());
   for (int i = 0; i < 500; ++i) {  // many attempts' time
     ASSERT_EQ(one.text({"PEERS"}), "");
@@ -132,10 +132,10 @@ TEST(Peers, AnotherBoundOnValuesIsRefusedByBothAndNamesTheTwo) {
   Pair pair(Pair::options(7, 1), options);
   pair.start();
   EXPECT_THAT(log.wait_for("link to node 2"),
-              HasSubstr("its max_value_bytes is 1000, and 16777216 here"));
+              HasSubstr("the peer's max_value_bytes is 1000, and this node's is 16777216"));
   EXPECT_THAT(log.wait_for("link to node 1"),
-              HasSubstr("its max_value_bytes is 16777216, and 1000 here"));
-  EXPECT_NE(log.wait_for("is refused: its max_value_bytes is"), "");
+              HasSubstr("the peer's max_value_bytes is 16777216, and this node's is 1000"));
+  EXPECT_NE(log.wait_for("is refused: the peer's max_value_bytes is"), "");
   TestClient one(pair.one.client_port());
   EXPECT_EQ(one.text({"PEERS"}), "");
 }
@@ -147,8 +147,8 @@ TEST(Peers, AnAddressWhereAnotherNodeAnswersIsNamed) {
   TestServer one(options);
   one.server().set_peer_address(NodeId(2), {"127.0.0.1", one.peer_port()});
   one.start();
-  EXPECT_NE(log.wait_for("failed: node 1 answers there"), "");
-  EXPECT_NE(log.wait_for("it says that it is this node"), "");
+  EXPECT_NE(log.wait_for("failed: node 1 answered at that address"), "");
+  EXPECT_NE(log.wait_for("the peer has the same id as this node"), "");
 }
 
 TEST(Peers, AnUnknownNodeIsRefused) {
@@ -208,7 +208,7 @@ TEST(Peers, OneThatSaysNothingIsGivenUpOn) {
   server.start();
   TestClient stranger(server.peer_port());
   EXPECT_EQ(stranger.read_to_end(), "");
-  EXPECT_NE(log.wait_for("it did not greet in time"), "");
+  EXPECT_NE(log.wait_for("the handshake timed out"), "");
 }
 
 TEST(Peers, AnIncarnationThatTheNodeWasNotToldOfIsNotListenedTo) {
@@ -220,7 +220,7 @@ TEST(Peers, AnIncarnationThatTheNodeWasNotToldOfIsNotListenedTo) {
   TestClient stranger(pair.two.peer_port());
   stranger.send(hello(7, 1, 999) + message(1, 2, "from a lost disk") + "nonsense, to end it ....");
   EXPECT_THAT(stranger.read_to_end(), Not(HasSubstr("[timeout]")));
-  EXPECT_NE(log.wait_for("node 1 is up, with another data directory"), "");
+  EXPECT_NE(log.wait_for("node 1 is already running with a different data directory"), "");
   EXPECT_EQ(two.text({"RECEIVED"}), "");
   TestClient known(pair.two.peer_port());
   known.send(hello(7, 1, 101) + message(1, 2, "from the known") + "nonsense, to end it ....");
@@ -280,7 +280,7 @@ TEST(Peers, AFullQueueDropsAndSaysSoOnce) {
   // In one turn: the second finds the queue full.
   client.send(command({"SEND", "2", Bytes(5000, 'a')}) + command({"SEND", "2", "dropped"}));
   EXPECT_EQ(client.receive().text + client.receive().text, "OKOK");
-  EXPECT_NE(log.wait_for("node 2 does not keep up"), "");
+  EXPECT_NE(log.wait_for("node 2 is not keeping up"), "");
   client.call({"SEND", "2", "sent"});
   const auto want = "message 1 5 " + Bytes(5000, 'a') + ", message 1 5 sent";
   EXPECT_EQ(ask_until(other, {"RECEIVED"}, want), want);

@@ -41,7 +41,7 @@ void PeerSession::start() {
   timer_.expires_after(port_.options().handshake_timeout);
   timer_.async_wait([self = shared_from_this()](const ErrorOf& cancelled) {
     if (!cancelled && !self->node_ && self->channel_.is_open()) {
-      self->refuse("it did not greet in time");
+      self->refuse("the handshake timed out");
     }
   });
   if (port_.tls() == nullptr || port_.options().tls.required) {
@@ -180,7 +180,7 @@ void PeerSession::deliver(wire::Frame frame) {
 bool PeerSession::on_fault(const FaultFrame& frame) {
   if (node_ || frame.kind != FaultFrame::Kind::kCommand || frame.to != port_.options().self ||
       frame.cluster != port_.options().cluster) {
-    refuse("a fault command that is not for this node");
+    refuse("the peer sent a fault command that is not for this node");
     return false;
   }
   const auto done = port_.node().fault(frame.text, Loop::now());
@@ -209,7 +209,7 @@ void PeerSession::answer_fault(const Result<void>& done) {
 
 bool PeerSession::from_peer(NodeId from, NodeId to) {
   if (!node_) {
-    refuse("it did not greet");
+    refuse("the peer sent no handshake");
     return false;
   }
   if (from != node_ || to != port_.options().self) {
@@ -223,24 +223,25 @@ bool PeerSession::from_peer(NodeId from, NodeId to) {
 // Answered before it is judged, so that the other side can tell what is wrong too.
 bool PeerSession::on_hello(const PeerHello& hello) {
   if (node_) {
-    refuse("it greeted twice");
+    refuse("the peer sent a second handshake");
     return false;
   }
   const auto* const link = port_.link(hello.node);
   if (link != nullptr && link->cut()) {
-    refuse(fmt::format("KV.FAULT cuts node {} off", hello.node.value()));
+    refuse(fmt::format("the link to node {} is cut by KV.FAULT", hello.node.value()));
     return false;
   }
   const bool up = link != nullptr && link->is_up();
   answer_hello(up ? *link->incarnation() : Incarnation());
   auto why = meet(port_.options(), port_.node(), hello, port_.loop());
   if (why.empty() && hello.node == port_.options().self) {
-    why = "it says that it is this node";
+    why = "the peer has the same id as this node";
   } else if (why.empty() && link == nullptr) {
     why = fmt::format("node {} is not in the configuration", hello.node.value());
   } else if (why.empty() && up && link->incarnation() != hello.incarnation) {
-    why = fmt::format("node {} is up, with another data directory: each needs its own id",
-                      hello.node.value());
+    why = fmt::format(
+        "node {} is already running with a different data directory: each node needs its own id",
+        hello.node.value());
   }
   if (!why.empty()) {
     refuse(why);

@@ -63,9 +63,10 @@ Result<std::string> read_secret(const std::string& file) {
   }
   text.erase(text.find_last_not_of(" \t\r\n") + 1);
   if (text.size() < kShortestSecret) {
-    return fail(ErrorCode::kConfig,
-                "{}: a secret has at least {} characters, as `openssl rand -hex 32` draws them",
-                file, kShortestSecret);
+    return fail(
+        ErrorCode::kConfig,
+        "{}: the secret must have at least {} characters; generate one with `openssl rand -hex 32`",
+        file, kShortestSecret);
   }
   return text;
 }

@@ -117,10 +117,9 @@ Server::Impl::Impl(ServerOptions options)
       timer_(loop_.io()),
       patience_(loop_.io()) {
   CHECK(options_.fronts.size() < ClientPort::kMaxPorts);
-  const auto resp =
-      resp_port(options_.clients, options_.requests, node::Door::kLogin,
-                "-ERR this port speaks TLS alone: redis-cli needs --tls --cacert FILE, and kvorum "
-                "KVORUM_CACERT=FILE\r\n");
+  const auto resp = resp_port(options_.clients, options_.requests, node::Door::kLogin,
+                              "-ERR this port requires TLS: redis-cli needs --tls --cacert FILE, "
+                              "and kvorum needs KVORUM_CACERT=FILE\r\n");
   for (std::size_t i = 0; i <= options_.fronts.size(); ++i) {
     clients_.push_back(std::make_unique<ClientPort>(
         loop_, options_, i == 0 ? resp : options_.fronts[i - 1], i, figures_));
@@ -159,7 +158,7 @@ Result<void> Server::Impl::open() {
   const auto files = raise_file_limit(options_.max_clients + kReservedFiles);
   if (files < options_.max_clients + kReservedFiles) {
     options_.max_clients = files > 2 * kReservedFiles ? files - kReservedFiles : files / 2;
-    spdlog::warn("only {} open files are allowed, so no more than {} clients are served", files,
+    spdlog::warn("the open-file limit is {}, so at most {} clients can connect", files,
                  options_.max_clients);
   }
   figures_.limit = std::min(options_.max_clients, ClientPort::kMaxClients);
@@ -442,7 +441,7 @@ void Server::Impl::begin_shutdown() {
   patience_.expires_after(node_->shutdown_delay() + options_.shutdown_patience);
   patience_.async_wait([this](const ErrorOf& cancelled) {
     if (!cancelled) {
-      spdlog::warn("not everything was handed over in time; stopping all the same");
+      spdlog::warn("the graceful shutdown timed out; stopping anyway");
       loop_.io().stop();
     }
   });

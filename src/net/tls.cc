@@ -32,7 +32,7 @@ std::string explain(const SSL* ssl) {
   const auto found = SSL_get_verify_result(ssl);
   return take_error() + (!is_proof ? ""
                          : found == X509_V_ERR_APPLICATION_VERIFICATION
-                             ? ": it is no node's of this cluster"
+                             ? ": the certificate does not belong to a node of this cluster"
                              : fmt::format(": {}", X509_verify_cert_error_string(found)));
 }
 
@@ -115,7 +115,7 @@ TlsStream::Greeting TlsStream::greet() {
   if (fail(result) < 0 && errno == EAGAIN) {
     return writes ? Greeting::kWrites : Greeting::kReads;
   }
-  why_ = why_.empty() ? "the connection ended within the handshake" : why_;
+  why_ = why_.empty() ? "the connection closed during the handshake" : why_;
   return Greeting::kFailed;
 }
 
@@ -237,8 +237,8 @@ Result<Tls::Context> Tls::make_context(const std::string& file) {
       SSL_CTX_check_private_key(raw) != 1 ||
       SSL_CTX_load_verify_locations(raw, name, nullptr) != 1) {
     return kvorum::fail(ErrorCode::kConfig,
-                        "{}: {}; it must hold a certificate, its key and the authority's "
-                        "certificate, as PEM",
+                        "{}: {}; the file must contain a certificate, its key and the CA "
+                        "certificate, in PEM format",
                         file, take_error());
   }
   trust_intermediate_without_root(raw);

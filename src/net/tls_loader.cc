@@ -38,7 +38,7 @@ bool TlsLoader::reload(bool has_peers) {
                   tls ? fmt::format("{}: {}", options_.file, checked->defect) : tls.error().detail);
     return false;
   }
-  spdlog::info("the certificate and secret are read again, and apply to new connections");
+  spdlog::info("the certificate and secret are reloaded, and apply to new connections");
   if (checked && checked->subject != subject_ && has_peers && options_.peer_secret.empty()) {
     spdlog::warn(
         "{}: the certificate's subject has changed from {} to {}. New links between nodes "

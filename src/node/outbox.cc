@@ -16,10 +16,9 @@ constexpr int kMaxLeaderChanges = 2;
 Command refusal_of(const Command& command) {
   // An earlier attempt of a KV.ONCE command may have taken effect.
   const auto code = is_once(command.op) ? ErrorCode::kUnknown : ErrorCode::kNoLeader;
-  return {
-      .op = Op::kRefuse,
-      .number = static_cast<std::int64_t>(code),
-      .args = {"two leaders were lost before they had run this command; it was not sent again"}};
+  return {.op = Op::kRefuse,
+          .number = static_cast<std::int64_t>(code),
+          .args = {"two leaders failed before they had run this command; it was not sent again"}};
 }
 
 void withdraw_from(Outbox::Run& run) {

@@ -20,12 +20,13 @@ Result<std::uint32_t> read_version(const store::Store& store) {
   Reader reader(**record);
   const auto version = reader.fixed<std::uint32_t>();
   if (!reader.done()) {
-    return fail(ErrorCode::kCorrupt, "the data directory's record of its version is damaged");
+    return fail(ErrorCode::kCorrupt, "the version record in the data directory is damaged");
   }
   if (version > kNewestVersion) {
-    return fail(ErrorCode::kFormat,
-                "the cluster's version is {}, and this program reads up to {}: start a newer one",
-                version, kNewestVersion);
+    return fail(
+        ErrorCode::kFormat,
+        "the cluster version is {}, but this program supports versions up to {}: upgrade it",
+        version, kNewestVersion);
   }
   return version;
 }

@@ -392,8 +392,8 @@ Result<void> set(Options& options, std::string_view assignment) {
       std::find_if(std::begin(kTable), std::end(kTable),
                    [name](const OptionInfo& option) { return option.name == name; });
   if (equals == std::string_view::npos || found == std::end(kTable)) {
-    return fail(ErrorCode::kConfig,
-                "'{}' is not NAME=NUMBER with a name of this simulator's options", assignment);
+    return fail(ErrorCode::kConfig, "'{}' is not NAME=NUMBER with the name of a simulator option",
+                assignment);
   }
   const auto value = parse_number<std::int64_t>(assignment.substr(equals + 1));
   if (!value || *value < found->min || *value > found->max) {

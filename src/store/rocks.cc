@@ -62,7 +62,7 @@ class RocksCursor final : public RowCursor {
       return failed(record_status_, "reading a partition record");
     }
     if (!iterator_->status().ok()) {
-      return failed(iterator_->status(), "reading rows");
+      return failed(iterator_->status(), "reading records");
     }
     return {};
   }
@@ -506,7 +506,7 @@ Result<std::vector<std::optional<Bytes>>> RocksStore::find_rows(
     if (statuses[i].ok()) {
       found[i] = Bytes(view(values[i]));
     } else if (!statuses[i].IsNotFound()) {
-      return failed(statuses[i], "reading rows");
+      return failed(statuses[i], "reading records");
     }
   }
   return found;

@@ -151,9 +151,10 @@ Result<void> RocksStore::read_log_of_writes(std::uint32_t number, bool newest, s
     }
   });
   if (scan.damaged_bytes > 0 && (scan.lost_synced || !newest)) {
-    return fail(ErrorCode::kCorrupt, "{} is damaged at byte {} of {}, and {}: no torn tail", name,
-                scan.whole_bytes, bytes.size(),
-                newest ? "records behind it were synced later" : "a newer log is there");
+    return fail(ErrorCode::kCorrupt,
+                "{} is damaged at byte {} of {}, and {}, so this is not an incomplete last write",
+                name, scan.whole_bytes, bytes.size(),
+                newest ? "later records were synced" : "a newer log file exists");
   }
   if (!problem.empty()) {
     return fail(ErrorCode::kCorrupt, "{}: {}", name, problem);
@@ -222,8 +223,9 @@ Result<void> RocksStore::keep_copy(const Tail& tail) {
     status = sync_folder(options_.path);
   }
   if (status.ok() && options_.notice) {
-    options_.notice(fmt::format("cut a torn tail of {} bytes off {} at byte {}; {} has them",
-                                tail.torn, tail.file, tail.begin, copy));
+    options_.notice(fmt::format(
+        "truncated an incomplete write of {} bytes from {} at byte {}; the bytes are saved in {}",
+        tail.torn, tail.file, tail.begin, copy));
   }
   return status.ok() ? Result<void>() : failed(status, "writing " + copy);
 }

@@ -147,7 +147,7 @@ bool FullDiskFileSystem::merge_fits(std::uint64_t bytes) {
 // a full disk it would stop more than that.
 IOStatus FullDiskFileSystem::stop_merge() {
   merge_stopped_ = true;
-  auto status = IOStatus::IOError("no room for a merge");
+  auto status = IOStatus::IOError("not enough disk space for a compaction");
   status.SetRetryable(true);
   return status;
 }

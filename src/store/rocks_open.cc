@@ -101,7 +101,7 @@ Result<void> RocksStore::check_presence() {
   file_system_->GetChildren(options_.path, {}, &names, nullptr).PermitUncheckedError();
   for (const auto& name : names) {
     if (name.ends_with(".sst") || name.ends_with(".log")) {
-      return fail(ErrorCode::kCorrupt, "{} is missing, though {} is there", at("CURRENT"), name);
+      return fail(ErrorCode::kCorrupt, "{} is missing, although {} exists", at("CURRENT"), name);
     }
   }
   if (!options_.create) {
@@ -128,7 +128,7 @@ Result<void> RocksStore::make_folder() {
 Result<void> RocksStore::inspect() {
   rocksdb::FileLock* lock = nullptr;
   if (const auto status = env_->LockFile(at("LOCK"), &lock); !status.ok()) {
-    return fail(ErrorCode::kIo, "another process uses the database in {} ({})", options_.path,
+    return fail(ErrorCode::kIo, "another process is using the database in {} ({})", options_.path,
                 status.ToString());
   }
   Result<void> done;
@@ -166,7 +166,7 @@ Result<void> RocksStore::check_families() {
 }
 
 tl::unexpected<Error> RocksStore::cut_short() const {
-  return fail(ErrorCode::kCorrupt, "{} has no format record: its creation was cut short",
+  return fail(ErrorCode::kCorrupt, "{} has no format record: its creation was interrupted",
               options_.path);
 }
 

@@ -35,8 +35,9 @@ void RocksStore::hold_room() {
   disk_->hold(options_.held_bytes);
   const bool known = file_system_->GetFreeSpace(options_.path, {}, &room_, nullptr).ok();
   if (known && room_ + disk_->held() < 2 * kLeastRoom && options_.notice) {
-    options_.notice(fmt::format("the disk of {} is full: the start waits for {} bytes of room",
-                                options_.path, 2 * kLeastRoom));
+    options_.notice(
+        fmt::format("the disk of {} is full: startup is waiting for {} bytes of free space",
+                    options_.path, 2 * kLeastRoom));
   }
 }
 

@@ -178,7 +178,7 @@ TEST_F(RocksTest, TwoStoresCantShareADatabase) {
   const auto first = open(true);
   const auto error = refusal();
   EXPECT_EQ(error.code, ErrorCode::kIo);
-  EXPECT_THAT(error.detail, HasSubstr("another process uses the database in " + path_));
+  EXPECT_THAT(error.detail, HasSubstr("another process is using the database in " + path_));
   append(*first, 1);
 }
 
@@ -200,7 +200,7 @@ TEST_F(RocksTest, AnotherProcessHoldsTheDatabase) {
   ASSERT_EQ(::read(ready[0], &byte, 1), 1);
   const auto error = refusal();
   EXPECT_EQ(error.code, ErrorCode::kIo);
-  EXPECT_THAT(error.detail, HasSubstr("another process uses the database"));
+  EXPECT_THAT(error.detail, HasSubstr("another process is using the database"));
   kill(child, SIGKILL);
   waitpid(child, nullptr, 0);
   EXPECT_TRUE(open());
@@ -217,7 +217,7 @@ TEST_F(RocksTest, ATornLastRecordIsCutOff) {
       notices_.clear();
       auto store = open();
       ASSERT_EQ(extent(*store, kOne), "0/0..19") << lost;
-      EXPECT_THAT(notices_, HasSubstr("cut a torn tail"));
+      EXPECT_THAT(notices_, HasSubstr("truncated an incomplete write"));
       const auto copy = read_file(fs::path(log).replace_extension("torn"));
       EXPECT_EQ(read_file(log) + copy, whole.substr(0, whole.size() - lost));
       append(*store, 1);
@@ -265,7 +265,7 @@ TEST_F(RocksTest, AFlippedByteInTheLastRecordIsATornTail) {
     bytes[bytes.size() - back] = static_cast<char>(bytes[bytes.size() - back] ^ 0x10);
     write_file(log, bytes);
     EXPECT_EQ(extent(*open(), kOne), "0/0..19") << back;
-    EXPECT_THAT(notices_, HasSubstr("cut a torn tail"));
+    EXPECT_THAT(notices_, HasSubstr("truncated an incomplete write"));
   }
 }
 

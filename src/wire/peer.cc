@@ -159,8 +159,8 @@ Result<Frame> get_hello(const pb::Head& head, ByteView body) {
   }
   const auto& hello = head.hello();
   if (hello.format() != kPeerFormat) {
-    return fail(ErrorCode::kFormat, "the peer speaks format {}, this node {}", hello.format(),
-                kPeerFormat);
+    return fail(ErrorCode::kFormat, "the peer uses protocol format {}, and this node uses {}",
+                hello.format(), kPeerFormat);
   }
   PeerHello out;
   out.cluster = ClusterId(hello.cluster());
@@ -339,8 +339,9 @@ Result<std::optional<Frame>> FrameParser::decode(ByteView bytes) {
   Reader reader(bytes);
   const auto version = reader.fixed<std::uint8_t>();
   if (version != kFrameVersion) {
-    return fail(ErrorCode::kFormat, "the peer sends frames of version {}, this node knows {}",
-                version, kFrameVersion);
+    return fail(ErrorCode::kFormat,
+                "the peer sends frames of version {}, and this node supports {}", version,
+                kFrameVersion);
   }
   const auto head_bytes = reader.take(reader.fixed<std::uint32_t>());
   pb::Head head;
@@ -374,7 +375,7 @@ Result<std::optional<Frame>> FrameParser::next() {
     if (size < kFixedBytes || size > max_frame_bytes_) {
       constexpr ByteView kTlsRecord("\x16\x03", 2);  // of a handshake (RFC 8446, 5.1)
       error_ = Error{ErrorCode::kProtocol, buffer_.rest().starts_with(kTlsRecord)
-                                               ? "it speaks TLS, and this node does not"
+                                               ? "the peer uses TLS, and this node does not"
                                                : fmt::format("a frame of {} bytes", size)};
       break;
     }

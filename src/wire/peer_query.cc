@@ -62,7 +62,7 @@ Result<Frame> get_query(const pb::Head& head, ByteView body) {
     return Answer{from, to, fields.id(), std::nullopt, Bytes(body)};
   }
   if (head.type() != kRefused || !is_error_code(fields.error())) {
-    return fail(ErrorCode::kProtocol, "malformed answer to a question");
+    return fail(ErrorCode::kProtocol, "malformed reply to a query");
   }
   return Answer{from, to, fields.id(), static_cast<ErrorCode>(fields.error()), Bytes(body)};
 }

@@ -242,7 +242,7 @@ TEST(Peer, AnotherFrameVersionIsNamed) {
   const auto parsed = parse(frame(Bytes("\x09\0\0\0\0", 5)));
   EXPECT_FALSE(parsed.ok);
   EXPECT_EQ(parsed.error.code, ErrorCode::kFormat);
-  EXPECT_EQ(parsed.error.detail, "the peer sends frames of version 9, this node knows 1");
+  EXPECT_EQ(parsed.error.detail, "the peer sends frames of version 9, and this node supports 1");
 }
 
 TEST(Peer, ALengthOutOfBoundsIsRefusedAtOnce) {
@@ -260,7 +260,8 @@ TEST(Peer, ALengthOutOfBoundsIsRefusedAtOnce) {
 
 TEST(Peer, AHandshakeOfTlsIsNamed) {
   const ByteView hello("\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03\x00\x00", 13);
-  EXPECT_EQ(parse(hello, SIZE_MAX, 1 << 20).error.detail, "it speaks TLS, and this node does not");
+  EXPECT_EQ(parse(hello, SIZE_MAX, 1 << 20).error.detail,
+            "the peer uses TLS, and this node does not");
 }
 
 TEST(Peer, ATooLongMessageIsNotEncoded) {

@@ -126,7 +126,7 @@ ReplyParser::Step ReplyParser::read_blob(char type, ByteView header, std::size_t
     return Step::kNeedMore;
   }
   if (rest.substr(bytes, 2) != "\r\n") {
-    return give_up("expected CR LF behind a bulk string");
+    return give_up("expected CR LF after a bulk string");
   }
   auto text = rest.substr(0, bytes);
   if (type == '=') {

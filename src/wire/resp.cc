@@ -316,7 +316,7 @@ RequestParser::Step RequestParser::read_bulk() {
   }
   const char* const end = rest.data() + at_ + size;
   if (end[0] != '\r' || end[1] != '\n') {
-    fatal("expected CR LF behind a bulk string");
+    fatal("expected CR LF after a bulk string");
     return Step::kFatal;
   }
   pieces_.push_back({static_cast<std::uint32_t>(at_), static_cast<std::uint32_t>(size)});

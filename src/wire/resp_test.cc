@@ -158,7 +158,7 @@ TEST(Request, MalformedOnesEndTheStreamWithTheTextsOfRedis) {
       {"*1\r\n$x\r\n", "invalid bulk length"},
       {"*1\r\n$536870913\r\n", "invalid bulk length"},
       {"*1\r\n$99999999999999999999\r\n", "invalid bulk length"},
-      {"*1\r\n$1\r\nabc", "expected CR LF behind a bulk string"},
+      {"*1\r\n$1\r\nabc", "expected CR LF after a bulk string"},
       {"*aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", "too big mbulk count string"},
       {"*1\r\n$aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", "too big bulk count string"},
       {"POST / HTTP/1.1\r\n", "this port speaks the Redis protocol, not HTTP"},

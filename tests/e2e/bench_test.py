@@ -191,7 +191,7 @@ class BadFlags(unittest.TestCase):
                 (("--distribution", "normal"), "--distribution"),
                 (("--duration", "10 parsecs"), "--duration"), (("--requests", -1), "--requests"),
                 (("--redis", "--read-level", "one"), "--redis excludes"),
-                (("127.0.0.1:99999",), "is no port"), (("a b:7001",), "is no host:port"),
+                (("127.0.0.1:99999",), "is not a port"), (("a b:7001",), "is not host:port"),
                 (("127.0.0.1:7001", "--data", "x"), "--data"),
                 (("--data", "/nonexistent"), "/nonexistent"), (("--colour",), "--colour")):
             self.assertIn(error, self.refused(*flags), flags)

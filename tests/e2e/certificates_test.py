@@ -116,7 +116,7 @@ class Certificates(ServersTest):
         self.wait_for_writes()
         self.issue("node", "root", LEAF + "extendedKeyUsage=serverAuth\n", days=60)
         self.install()
-        self.reload("read again")
+        self.reload("are reloaded")
         self.assertEqual(self.days_left(), 60)
 
     def test_the_earliest_expiry_of_the_chain_is_announced(self):

@@ -142,7 +142,7 @@ class Forms(Check):
     def test_packed(self):
         for name, pack in (("xz", lzma), ("bzip2", bz2)):
             done = self.check(self.write("h", pack.compress(STALE.encode())), code=2)
-            self.assertIn(f"h: packed with {name}: unpack it first", done.stderr)
+            self.assertIn(f"h: compressed with {name}: decompress it first", done.stderr)
         self.check(self.write("h.gz.gz", gzip.compress(gzip.compress(STALE.encode()))), code=1)
 
     def test_saved_by_other_programs(self):
@@ -171,7 +171,7 @@ class Forms(Check):
                        ("b", "invoke", "read", None), ("b", "ok", "read", 1)])]
         done = self.check(self.write("named.json", json.dumps(events)), code=1)
         self.assertIn("violation ops=3", done.stdout)
-        self.assertIn("\n  events passed over, of the nemesis: 1\n", done.stdout)
+        self.assertIn("\n  nemesis events ignored: 1\n", done.stdout)
         self.assertIn("client b get register = 1", done.stdout)
 
     def test_a_cycle_of_jepsen_transactions(self):
@@ -210,7 +210,7 @@ class Forms(Check):
         for text in ("", "client,op,key,ms,kind,value\n", "[]"):
             for model in ("linearizable", "all"):
                 done = self.check("--model", model, self.write("none", text), code=2)
-                self.assertIn("none: there is no operation in it", done.stderr)
+                self.assertIn("none: the file contains no operations", done.stderr)
                 self.assertEqual(done.stdout, "")
         self.check(self.write("error", "Error: the recorder stopped, see its log\n"), code=2)
         good, empty = self.write("good.jsonl", GOOD), self.write("empty.jsonl", "")
@@ -221,7 +221,7 @@ class Forms(Check):
         for text in (refused, operation(0, "put", "x", "1", 0, 10)):
             path = self.write("refused.jsonl", text)
             done = self.check(path, code=3)
-            self.assertIn("reason=unsupported\n  nothing to judge", done.stdout)
+            self.assertIn("reason=unsupported\n  nothing to check", done.stdout)
             self.assertIn("\nstrongest=none\n", self.check("--model", "all", path, code=3).stdout)
 
     def test_standard_input(self):
@@ -265,7 +265,8 @@ class BadInput(Check):
     def test_command_lines(self):
         good = self.write("good.jsonl", GOOD)
         self.assertIn("'strong' is not a model", self.one_line("--model", "strong", good))
-        self.assertIn("'all' stands alone", self.one_line("--model", "all,cc", good))
+        self.assertIn("'all' cannot be combined with other models",
+                      self.one_line("--model", "all,cc", good))
         self.assertIn("'' is not a model", self.one_line("--model", "cc,", good))
         self.assertIn("'soon' is not a time", self.one_line("--budget", "soon", good))
         self.assertIn("'-1s' is not a time", self.one_line("--budget=-1s", good))
@@ -288,7 +289,7 @@ class BadInput(Check):
             self.assertIn(wanted, self.one_line(path))
         twice = self.write("twice", GOOD + GOOD)
         self.assertIn(f"{twice}:4: the same operation as on line 1", self.one_line(twice))
-        self.assertIn("it is a folder", self.one_line(self.dir))
+        self.assertIn("it is a directory", self.one_line(self.dir))
 
     def test_help(self):
         done = self.check("--help")

@@ -131,7 +131,7 @@ class Refused(unittest.TestCase):
         with connection:
             wait_for(lambda: connection.ask("SET", "k", "v"), "the cluster to form")
             for words in (("status",), ("reset",), ("cut", "1", "2")):
-                with self.assertRaisesRegex(RespError, "^ERR KV.FAULT is refused.*--faults"):
+                with self.assertRaisesRegex(RespError, "^ERR KV.FAULT is disabled.*--faults"):
                     connection.ask("KV.FAULT", *words)
 
 

@@ -103,7 +103,7 @@ class Forming(unittest.TestCase):
             for words in (("GET", "k"), ("SET", "k", "w")):
                 self.assertRegex(
                     self.machines.refusal(node, *words),
-                    "^(NOLEADER|LOADING) nodes 2 and 3 came with an empty data directory")
+                    "^(NOLEADER|LOADING) nodes 2 and 3 started with an empty data directory")
         self.assertEqual(self.machines.ask(1, "KV.AT", "prefix", "GET", "k"), "v")
         for node in (2, 3):
             self.machines.kill(node)
@@ -119,14 +119,15 @@ class Forming(unittest.TestCase):
         for node in (2, 3):
             self.machines.start(node)
         wait_for(lambda: self.machines.ask(1, "SET", "k", "alone") == "OK", "a cluster of one")
-        wait_for(lambda: "its configuration names nodes 1, and this node's 1 2 3"
+        wait_for(lambda: "the peer's configuration lists nodes 1, and this node's lists 1 2 3"
                  in self.machines.log(2), "node 2 to tell")
         self.assertRegex(self.machines.refusal(2, "SET", "k", "v"),
-                         "^LOADING the cluster is not formed yet: node 1 must greet")
+                         "^LOADING the cluster is not bootstrapped yet: "
+                         "waiting for node 1 to connect")
         self.machines.kill(1)
         done = run(*self.machines.command(1)[1:], check=False)
         self.assertNotEqual(done.returncode, 0)
-        self.assertIn("names nodes 1 2 3, and the cluster of this data directory has nodes 1:",
+        self.assertIn("lists nodes 1 2 3, but the cluster of this data directory has nodes 1:",
                       done.stderr)
         shutil.rmtree(self.machines.data(1))
         self.machines.start(1)
@@ -136,14 +137,15 @@ class Forming(unittest.TestCase):
     def test_a_longer_list_is_told_by_both_sides(self):
         self.machines.start(1, config=self.machines.write_config("two.toml", {1, 2}))
         self.machines.start(2)
-        for node, told in ((1, "names nodes 1 2 3, and this node's 1 2:"),
-                           (2, "names nodes 1 2, and this node's 1 2 3:")):
+        for node, told in ((1, "lists nodes 1 2 3, and this node's lists 1 2:"),
+                           (2, "lists nodes 1 2, and this node's lists 1 2 3:")):
             wait_for(lambda n=node, text=told: text in self.machines.log(n), f"node {node}")
 
     def test_a_node_that_is_lost_can_be_left_out(self):
         for node in (1, 2):
             self.machines.start(node)
-        wait_for(lambda: "node 3 must greet with an empty data directory" in self.machines.log(1),
+        wait_for(lambda: "waiting for node 3 to connect with an empty data directory"
+                 in self.machines.log(1),
                  "node 1 to say whom it waits for")
         for node in (1, 2):
             self.machines.kill(node)
@@ -155,9 +157,9 @@ class Forming(unittest.TestCase):
     def test_nobody_is_left_out_by_mistake(self):
         for flags, why in ((("--without", "3"), "requires --init"),
                            (("--init", "--without", "1"), "that is this node"),
-                           (("--init", "--without", "7"), "names no such node"),
+                           (("--init", "--without", "7"), "has no such node"),
                            (("--init", "--without", "2", "--without", "3"),
-                            "1 of 3 nodes are no majority")):
+                            "1 of 3 nodes are not a majority")):
             done = run(*self.machines.command(1, *flags)[1:], check=False)
             self.assertNotEqual(done.returncode, 0)
             self.assertIn(why, done.stderr)
@@ -167,9 +169,9 @@ class Forming(unittest.TestCase):
         self.form()
         elsewhere = self.machines.write_config("elsewhere.toml", {1, 2, 3}, moved={2})
         self.machines.start(2, name="double", config=elsewhere, data=self.machines.data("2b"))
-        wait_for(lambda: "another node 2 is up" in self.machines.log("double"), "the double")
-        wait_for(lambda: "node 2 is up, with another data directory" in self.machines.log(1),
-                 "node 1")
+        wait_for(lambda: "another node 2 is running" in self.machines.log("double"), "the double")
+        wait_for(lambda: "node 2 is already running with a different data directory"
+                 in self.machines.log(1), "node 1")
         self.assertEqual(self.machines.ask(2, "SET", "k", "w"), "OK")
         self.assertEqual(self.machines.ask(2, "GET", "k"), "w")
 

@@ -162,7 +162,7 @@ class Memcached(FrontsTest):
 
     def test_what_cannot_be_is_refused_and_the_connection_goes_on(self):
         one = self.client(1)
-        with self.assertRaisesRegex(MemcacheServerError, "cas needs the number"):
+        with self.assertRaisesRegex(MemcacheServerError, "cas needs a value returned by gets"):
             one.cas("k", "1", b"0")
         big = b"x" * (1 + (16 << 20))
         self.assertEqual(
@@ -279,7 +279,7 @@ class Ports(unittest.TestCase):
         done = run("cluster", "start", "--data", cluster.data, "--detach", "--memcached",
                    check=False)
         self.assertEqual(done.returncode, 2)
-        self.assertIn("--memcached needs a port of each node", done.stderr)
+        self.assertIn("--memcached needs a port for each node", done.stderr)
         with open(os.path.join(cluster.data, "cluster.toml"), "a", encoding="utf-8") as file:
             file.write(f"memcached_port = {cluster.port(1) + MEMCACHED}\n")
         cluster.start("--memcached")

@@ -91,7 +91,7 @@ class MainIsLeaderless(Leaderless):
             self.assertEqual(self.receipt(connection)["met"], "w=2,r=1")  # a write never weakens
             with self.assertRaisesRegex(RespError, "^LEVEL .*3 replicas"):
                 connection.ask("KV.AT", "w=4", "SET", "k", "x")
-            with self.assertRaisesRegex(RespError, "^LEVEL .*one order"):
+            with self.assertRaisesRegex(RespError, "^LEVEL .*needs an ordered keyspace"):
                 connection.ask("KV.AT", "linearizable", "GET", "k")
 
     def test_it_survives_stops_kills_and_a_start_with_the_same_words_alone(self):
@@ -100,13 +100,13 @@ class MainIsLeaderless(Leaderless):
         self.cluster.kill(2)
         self.cluster.restart(2)
         self.cluster.stop()
-        for flags, error in ((("-W", 1), "-W 1 differs from the cluster that exists (2;"),
+        for flags, error in ((("-W", 1), "-W 1 differs from the existing cluster (2;"),
                              (("-R", 3), "-R 3 differs"), (("-N", 2), "-N 2 differs"),
                              (("--level", "quorum"), "--level quorum differs"),
                              (("--conflict", "siblings"), "--conflict siblings differs"),
                              (("--durability", "fsync"), "--durability fsync differs"),
                              (("--partitions", 3), "--partitions 3 differs"),
-                             (("-W", 4), "n=3 w=4 r=1: there are 4 nodes")):
+                             (("-W", 4), "n=3 w=4 r=1: n must not exceed the 4 nodes")):
             done = run("cluster", "start", "--data", self.cluster.data, "--detach", *flags,
                        check=False)
             self.assertEqual((done.returncode, done.stderr.count("\n")), (2, 1), done.stderr)
@@ -241,7 +241,8 @@ class Crashes(Leaderless):
         for node in (2, 3):
             self.wait_links(node, 1)
             with self.open(node) as asked:
-                with self.assertRaisesRegex(RespError, "^NOQUORUM 2 of 3 .* lost rows in a crash"):
+                with self.assertRaisesRegex(RespError,
+                                            "^NOQUORUM 2 of 3 .* lost writes in a crash"):
                     asked.ask("KV.AT", "r=2", "GET", "x")
                 self.assertEqual(self.receipt(asked)["met"], "none")
         self.fault("heal")
@@ -371,7 +372,8 @@ class BadInput(Leaderless):
                 (("KV.AT", "w=4", "SET", "k", "v"), "^LEVEL .*more than the 3 replicas"),
                 (("KV.AT", "w=0", "SET", "k", "v"), "^LEVEL"),
                 (("KV.AT", "causal", "SET", "k", "v"), "^LEVEL .*CREATE name level=causal"),
-                (("KV.KEYSPACE", "CREATE", "x", "ordered", "level=causal"), "^ERR .*gives more"),
+                (("KV.KEYSPACE", "CREATE", "x", "ordered", "level=causal"),
+                 "^ERR .*already serves"),
                 (("KV.KEYSPACE", "CREATE", "x", "level=causal", "conflict=lexical"),
                  "^ERR .*lexical"),
                 (("KV.KEYSPACE", "CREATE", "x", "leaderless", "level=one"), "^ERR 'level=one'"),
@@ -390,7 +392,7 @@ class BadInput(Leaderless):
                 (("KV.KEYSPACE", "CREATE", "x", "leaderless", "durability=no"), "^ERR 'dur"),
                 (("KV.KEYSPACE", "CREATE", "x", "leaderless", "conflict=mine"), "^ERR 'con"),
                 (("KV.KEYSPACE", "CREATE", "1x"), "^ERR .*name"),
-                (("KV.KEYSPACE", "CREATE", "fast"), "^ERR keyspace 'fast' exists"),
+                (("KV.KEYSPACE", "CREATE", "fast"), "^ERR keyspace 'fast' already exists"),
                 (("KV.KEYSPACE", "DROP", "main"), "^ERR"),
                 (("KV.KEYSPACE", "DROP", "none"), "^NOKEYSPACE"),
                 (("SELECT", "none"), "^ERR"), (("SELECT", "99"), "^ERR")):
@@ -405,13 +407,13 @@ class BadInput(Leaderless):
         self.addCleanup(shutil.rmtree, directory, ignore_errors=True)
         data, base = os.path.join(directory, "data"), free_base_port()
         for flags, error in (
-                (("--level", "strong"), "'strong' is no level to begin with"),
-                (("--level", "session"), "'session' is no level to begin with"),
+                (("--level", "strong"), "'strong' is not a valid default level"),
+                (("--level", "session"), "'session' is not a valid default level"),
                 (("--level", "causal", "--conflict", "lexical"),
-                 "'level=causal' can't be had with"),
-                (("--level", "eventual", "-W", 4), "n=3 w=4 r=1: there are 3 nodes"),
-                (("--level", "eventual", "-R", 4), "n=3 w=1 r=4: there are 3 nodes"),
-                (("--level", "quorum", "-N", 4), "n=4 w=3 r=3: there are 3 nodes"),
+                 "'level=causal' is not available with"),
+                (("--level", "eventual", "-W", 4), "n=3 w=4 r=1: n must not exceed the 3 nodes"),
+                (("--level", "eventual", "-R", 4), "n=3 w=1 r=4: n must not exceed the 3 nodes"),
+                (("--level", "quorum", "-N", 4), "n=4 w=3 r=3: n must not exceed the 3 nodes"),
                 (("--level", "one", "-W", 0), "-W"), (("--level", "one", "-W", "x"), "-W"),
                 (("--level", "one", "--conflict", "mine"), "--conflict"),
                 (("--level", "one", "--durability", "no"), "'durability=no'"),

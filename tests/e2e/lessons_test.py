@@ -15,7 +15,7 @@ from harness import run
 
 SCENARIOS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "scenarios")
 SEEDS = (1, 1001, 2001)
-DIVERGED = "the replicas did not become equal"
+DIVERGED = "the replicas did not converge"
 
 
 def level(name):

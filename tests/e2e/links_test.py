@@ -44,7 +44,7 @@ class Links(unittest.TestCase):
 
         run("cluster", "stop", "--data", self.data)
         for text, complaint in ((self.servers("1 2"), "need election_timeout_ms = 8000"),
-                                ("0 0\n1 h 7001\n", "other servers or ports")):
+                                ("0 0\n1 h 7001\n", "different servers or ports")):
             done = self.start(text)
             self.assertEqual(done.returncode, 2)
             self.assertIn(complaint, done.stderr)

@@ -6,7 +6,7 @@ import unittest
 
 from harness import ClusterTest, RespError, wait_for
 
-REFUSAL = "needs more than|longer than the memory budget"
+REFUSAL = "needs more than|larger than the memory budget"
 
 
 def peak_megabytes(cluster, node):

@@ -193,11 +193,12 @@ class Levels(Run):
 
     def test_a_level_that_no_cluster_has(self):
         done = self.play({"clients": [PUT]}, "--level", "bounded:5v", code=2)
-        self.assertRegex(done.stderr, "^kvorum: --level: 'bounded:5v' is no level .*\n$")
+        self.assertRegex(done.stderr,
+                         "^kvorum: --level: 'bounded:5v' is not a valid default level: .*\n$")
 
     def test_the_comparison_says_what_each_level_allowed(self):
         done = self.play(json.loads(read(self.STALE)), "--compare")
-        table = done.stdout.partition("what each level allowed:\n")[2]
+        table = done.stdout.partition("anomalies at each level:\n")[2]
         lines = itertools.takewhile(lambda line: line.startswith("  "), table.splitlines())
         levels, *rows = (re.split(r"  +", line.strip()) for line in lines)
         rows = {name: cells for name, *cells in rows}
@@ -363,10 +364,11 @@ class BadInput(Run):
                 ("[]", "must be an object"),
                 ({"nodez": 3, "clients": [PUT]}, "nodez: unknown field; did you mean 'nodes'"),
                 ({"clients": [{"requests": [{"type": "gett", "key": "a"}]}]},
-                 r"clients\[0\].requests\[0\].type: 'gett' is no request; did you mean 'get'"),
+                 r"clients\[0\].requests\[0\].type: 'gett' is not a valid request; "
+                 "did you mean 'get'"),
                 ({"level": "w=4,r=1", "clients": [PUT]}, "level: .*3 replicas"),
                 ({"level": "eventual", "w": 4, "clients": [PUT]}, "w: 4 is more than the 3"),
-                ({"level": "stron", "clients": [PUT]}, "'stron' is no level"),
+                ({"level": "stron", "clients": [PUT]}, "'stron' is not a valid level"),
                 ({"clients": [{"node": 9, **PUT}]}, "node 9 is not in the cluster of 3"),
                 ({"nodes": 3}, "neither clients nor a workload")):
             with self.subTest(content=content):
@@ -382,7 +384,7 @@ class BadInput(Run):
         os.makedirs(os.path.join(self.out, "photos"))
         kept = self.write(os.path.join("out", "letter.txt"), "dear")
         verdict = self.write(os.path.join("out", "verdict.txt"), "guilty")
-        self.assertRegex(self.refused({"clients": [PUT]}), "which no run left there")
+        self.assertRegex(self.refused({"clients": [PUT]}), "which is not from a run")
         self.assertEqual((read(kept), read(verdict)), ("dear", "guilty"))
         self.assertTrue(os.path.isdir(os.path.join(self.out, "photos")))
 

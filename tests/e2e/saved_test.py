@@ -51,7 +51,7 @@ class Scripts(ClusterTest):
     def test_a_folder_is_none(self):
         done = run("cli", "-p", self.cluster.port(1), "--file", self.cluster.dir, check=False)
         self.assertEqual(done.returncode, 2)
-        self.assertIn(f"{self.cluster.dir}: it is a folder", done.stderr)
+        self.assertIn(f"{self.cluster.dir}: it is a directory", done.stderr)
 
 
 class Runs(Folder):
@@ -82,15 +82,15 @@ class Settings(Folder):
             with self.subTest(name):
                 done = run("server", "--node", 99, "--config", path, "--data", self.dir,
                            check=False)
-                self.assertEqual(done.stderr, f"kvorum: {path} names no node 99\n")
+                self.assertEqual(done.stderr, f"kvorum: {path} has no node 99\n")
 
     def test_slips_are_named(self):
         self.assertEqual(self.refused("cluster = abc\n"),
-                         'kvorum: FILE:1: a text needs quotes: cluster = "abc"\n')
+                         'kvorum: FILE:1: a string needs quotes: cluster = "abc"\n')
         self.assertEqual(self.refused('cluster = "abc"\n[node]\nid = 1\n'),
-                         "kvorum: FILE:2: a node begins with [[node]]\n")
+                         "kvorum: FILE:2: each node must begin with [[node]]\n")
         done = run("server", "--node", 1, "--config", self.dir, "--data", self.dir, check=False)
-        self.assertEqual(done.stderr, f"kvorum: {self.dir}: it is a folder\n")
+        self.assertEqual(done.stderr, f"kvorum: {self.dir}: it is a directory\n")
 
 
 class Hosts(Folder):

@@ -265,7 +265,8 @@ class FailOver(ShellTest):
                 shell.type("get k")
                 code, out, err = shell.end()
                 self.assertEqual((code, out), (0, ['"v"', '"v"', "(integer) 2", '"vw"']))
-                self.assertEqual(err, [f"(node {node} is gone; on node {following} now)"])
+                self.assertEqual(
+                    err, [f"(node {node} is unreachable; now connected to node {following})"])
                 self.back(node)
 
     def test_a_command_that_a_dying_node_never_answers_is_repeated_on_the_next(self):
@@ -282,7 +283,7 @@ class FailOver(ShellTest):
                 self.cluster.signal(2, signal.SIGKILL)
                 self.assertEqual(shell.end(), (
                     0, ["OK", reply],
-                    ["(node 2 is gone; on node 3 now; the command was repeated)"]))
+                    ["(node 2 is unreachable; now connected to node 3; the command was repeated)"]))
                 self.back(2)
         self.assertEqual(self.cluster.ask(1, "GET", "n"), "x")
 
@@ -296,7 +297,8 @@ class FailOver(ShellTest):
                 shell = Shell("-p", proxy.port, "--config", self.config_with(2, proxy.port))
                 shell.type(command)
                 self.assertEqual(shell.end(), (
-                    0, [reply], ["(node 2 is gone; on node 3 now; the command was repeated)"]))
+                    0, [reply],
+                    ["(node 2 is unreachable; now connected to node 3; the command was repeated)"]))
                 self.assertTrue(proxy.dropped)
                 self.assertEqual(self.cluster.ask(1, "GET", key), value)
 
@@ -312,7 +314,7 @@ class FailOver(ShellTest):
                 self.assertEqual(code, 1)
                 self.assertEqual(out, ["OK", "OK", '"x"' if command == "put u x" else "(nil)"])
                 self.assertRegex(err[0], "^line 3: .*UNKNOWN.*it may have taken effect")
-                self.assertEqual(err[1:], ["(node 2 is gone; on node 3 now)"])
+                self.assertEqual(err[1:], ["(node 2 is unreachable; now connected to node 3)"])
 
     def test_a_leaderless_write_that_was_not_sent_goes_to_the_next(self):
         shell = self.shell(2)
@@ -323,7 +325,7 @@ class FailOver(ShellTest):
         shell.type("put k 2 quorum")
         shell.type("get k quorum")
         self.assertEqual(shell.end(), (0, ["OK", "OK", "OK", '"2"'],
-                                       ["(node 2 is gone; on node 3 now)"]))
+                                       ["(node 2 is unreachable; now connected to node 3)"]))
 
     def test_a_transaction_is_one_on_the_next_node_too(self):
         shell = self.shell(2)
@@ -334,7 +336,7 @@ class FailOver(ShellTest):
         for line in ("put k 2", "EXEC", "get k"):
             shell.type(line)
         self.assertEqual(shell.end(), (0, ["OK", "OK", "QUEUED", "1) OK", '"2"'],
-                                       ["(node 2 is gone; on node 3 now)"]))
+                                       ["(node 2 is unreachable; now connected to node 3)"]))
 
     def test_what_a_dead_node_watched_lets_nothing_through(self):
         shell = self.shell(2)
@@ -345,7 +347,7 @@ class FailOver(ShellTest):
         shell.type("put w 2\nput w 3\nEXEC\nget w")  # in one write: the shell exits at the first
         code, out, err = shell.end()
         self.assertEqual((code, out), (1, ["OK", "OK", "OK"]))
-        self.assertRegex(err[0], "^line 4: .*the connection is gone, and with it what was begun")
+        self.assertRegex(err[0], "^line 4: .*the connection was lost, and with it any transaction")
         self.assertEqual(self.cluster.ask(1, "GET", "w"), "1")
 
     def test_the_leaders_death_under_a_load_of_increments(self):

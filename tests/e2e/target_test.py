@@ -85,7 +85,7 @@ class Plays(Target):
     def test_all_requests_at_the_master(self):
         redis = self.redis()
         done = self.play("store-buffering.json", "--target", redis.url)
-        self.assertIn(f"{redis.url}, which knows no levels", done.stdout)
+        self.assertIn(f"{redis.url}, which has no consistency levels", done.stdout)
         self.assertIn("20 of 20 plays as expected", done.stdout)
         self.assertEqual({o["node"] for o in self.history() if not o.get("final")}, {1})
         self.assertTrue(all("level" not in o for o in self.history()))
@@ -128,7 +128,7 @@ class Plays(Target):
         redis = self.redis()
         url = "redis://" + ",".join(f"127.0.0.1:{port}" for port in reversed(redis.ports))
         done = self.play("store-buffering.json", "--target", url, code=1)
-        self.assertIn(f"127.0.0.1:{redis.ports[2]} is no master", done.stderr)
+        self.assertIn(f"127.0.0.1:{redis.ports[2]} is not a master", done.stderr)
 
 
 class Failover(Target):
@@ -174,16 +174,16 @@ class Refused(Target):
     def test_urls(self):
         for url, wanted in [("http://127.0.0.1:1", "it must be redis://host:port"),
                             ("", "it must be redis://host:port"),
-                            ("redis://127.0.0.1:x", "'x' is no port"),
-                            ("redis://127.0.0.1:0", "'0' is no port"),
-                            ("redis://a:1,,b:2", "'' is no host:port"),
-                            ("redis://me@a:1", "'me@a:1' is no host:port"),
-                            ("redis://a:1,a:1", "a:1 is there twice")]:
+                            ("redis://127.0.0.1:x", "'x' is not a port"),
+                            ("redis://127.0.0.1:0", "'0' is not a port"),
+                            ("redis://a:1,,b:2", "'' is not host:port"),
+                            ("redis://me@a:1", "'me@a:1' is not host:port"),
+                            ("redis://a:1,a:1", "a:1 is listed twice")]:
             self.assertIn(wanted, self.refuse("--target", url))
 
     def test_words(self):
         url = "redis://127.0.0.1:1,127.0.0.1:2,127.0.0.1:3"
-        self.assertIn("has 3 nodes, and --target names 1", self.refuse("--target", "redis://a:1"))
+        self.assertIn("has 3 nodes, but --target lists 1", self.refuse("--target", "redis://a:1"))
         self.assertIn("--wait 3: there are 2 replicas", self.refuse("--target", url, "--wait", 3))
         self.assertIn("--target", self.refuse("--wait", 1))
         self.assertIn("--target", self.refuse("--beside"))
@@ -194,16 +194,16 @@ class Refused(Target):
 
     def test_what_a_target_cannot_do(self):
         url = "redis://127.0.0.1:1,127.0.0.1:2,127.0.0.1:3"
-        for words, wanted in [({"do": "pause", "node": 1}, "'pause' can't be done"),
-                              ({"do": "restart", "node": 2}, "'restart' can't be done"),
-                              ({"do": "cut 1 2 oneway"}, "'cut 1 2 oneway' can't be done"),
-                              ({"do": "hold 1 2 for 5s"}, "'hold 1 2 for 5s' can't be done"),
-                              ({"do": "drop 1 2 5%"}, "'drop 1 2 5%' can't be done")]:
+        for words, wanted in [({"do": "pause", "node": 1}, "'pause' is not supported"),
+                              ({"do": "restart", "node": 2}, "'restart' is not supported"),
+                              ({"do": "cut 1 2 oneway"}, "'cut 1 2 oneway' is not supported"),
+                              ({"do": "hold 1 2 for 5s"}, "'hold 1 2 for 5s' is not supported"),
+                              ({"do": "drop 1 2 5%"}, "'drop 1 2 5%' is not supported")]:
             file = self.write(clients=[{"requests": [{"type": "fault", **words}]}])
             self.assertIn(wanted, self.refuse("--target", url, file=file))
         file = self.write(clients=[{"requests": [{"type": "get", "key": "a"}]}],
                           delays=[{"ms": 5}])
-        self.assertIn("delays can't be had", self.refuse("--target", url, file=file))
+        self.assertIn("delays are not supported", self.refuse("--target", url, file=file))
 
     def test_nobody_there(self):
         port = free_ports(1)[0]

@@ -88,7 +88,7 @@ class TlsTest(unittest.TestCase):
         got = subprocess.run([*curl, f"https://{address}"], capture_output=True, check=True)
         self.assertEqual(got.stdout, b"1")
         plain = subprocess.run([*curl, f"http://{address}"], capture_output=True, check=True)
-        self.assertIn(b"https alone", plain.stdout)
+        self.assertIn(b"requires HTTPS", plain.stdout)
         own = run("cli", "--data", cluster.data, "-p", cluster.port(1), "dbsize")
         self.assertEqual(own.stdout, "(integer) 2002\n")
         load = run("bench", "--data", cluster.data, "--requests", 2000, "--pipeline", 16,
@@ -100,7 +100,7 @@ class TlsTest(unittest.TestCase):
         cluster = self.start()
         with Connection(cluster.port(1)) as connection:
             connection.send("PING")
-            self.assertIn("TLS alone", str(connection.read()))
+            self.assertIn("requires TLS", str(connection.read()))
         with socket.create_connection(("127.0.0.1", cluster.port(1))) as half:
             half.sendall(b"\x16\x03\x01")
             self.assertEqual(self.redis_cli(cluster, "ping"), "PONG")
@@ -178,7 +178,7 @@ class TlsTest(unittest.TestCase):
             wait_for(lambda at=node: "integer" in self.cli(cluster, at, "incr", "n"), "a write")
             with Connection(cluster.port(node)) as connection:
                 connection.send("PING")
-                self.assertIn("TLS alone", str(connection.read()))
+                self.assertIn("requires TLS", str(connection.read()))
 
     def cli(self, cluster, node, *words):
         """Over TLS, if the cluster's configuration has it."""

@@ -62,8 +62,8 @@ def words(lab):
 @row(20, "Client moves on to the next id, round the ring, and repeats the command", "S1",
      "`kvorum cli -p 7002`; `kvorum cluster kill 2 --hard`; then in the shell `append k w` and "
      "`get k`",
-     "`(node 2 is gone; on node 3 now)` and the answer, with nothing typed again; the value was "
-     "appended once")
+     "`(node 2 is unreachable; now connected to node 3)` and the answer, with nothing typed "
+     "again; the value was appended once")
 def fail_over(lab):
     cluster = lab.cluster()
     cluster.ask(1, "SET", "k", "v")
@@ -75,7 +75,7 @@ def fail_over(lab):
     shell_at_2.type("get k")
     code, out, err = shell_at_2.end()
     must((code, out) == (0, ['"v"', "(integer) 2", '"vw"']), (code, out, err))
-    must(err == ["(node 2 is gone; on node 3 now)"], err)
+    must(err == ["(node 2 is unreachable; now connected to node 3)"], err)
 
 
 @row(24, "Scenario files, one process for each server", "S3",

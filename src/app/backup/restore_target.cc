@@ -117,10 +117,11 @@ Result<void> RestoreTarget::open(const node::BackupHeader& header) {
   }
   config_ = std::move(*config);
   if (is_one_node() && config_.find(NodeId(flags_.node)) == nullptr) {
-    return fail(ErrorCode::kConfig, "{} names no node {}", flags_.config, flags_.node);
+    return fail(ErrorCode::kConfig, "{} has no node {}", flags_.config, flags_.node);
   }
   if (config_.store == "mem") {
-    return fail(ErrorCode::kConfig, "the configuration has store = \"mem\", which reads no disk");
+    return fail(ErrorCode::kConfig,
+                "the configuration has store = \"mem\", which does not load data from disk");
   }
   for (const auto& [node, directory] : directories()) {
     if (is_below_a_file(directory)) {

@@ -81,11 +81,10 @@ Result<void> check(const load::Options& options) {
   }
   if (options.redis && (!options.read_level.empty() || !options.write_level.empty())) {
     return fail(ErrorCode::kConfig,
-                "a Redis has no levels: --redis excludes --read-level and "
-                "--write-level");
+                "Redis has no consistency levels: --redis excludes --read-level and --write-level");
   }
   if (net::raise_file_limit(options.clients + kOtherFiles) < options.clients + kOtherFiles) {
-    return fail(ErrorCode::kConfig, "--clients {}: this process may not open so many files",
+    return fail(ErrorCode::kConfig, "--clients {}: this exceeds the open-file limit of the process",
                 options.clients);
   }
   return {};

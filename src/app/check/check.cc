@@ -67,7 +67,7 @@ std::string read_models(const std::string& words, CheckOptions& out) {
       return needs("a model (kvorum check --help lists them)", word);
     }
   }
-  return out.all && !out.models.empty() ? "'all' stands alone" : "";
+  return out.all && !out.models.empty() ? "'all' cannot be combined with other models" : "";
 }
 
 std::string read_words(const CheckWords& words, CheckOptions& out) {
@@ -97,7 +97,7 @@ std::string read_words(const CheckWords& words, CheckOptions& out) {
     out.load.initial.emplace_back(word.substr(0, equals), word.substr(equals + 1));
   }
   if (!out.html.empty() && out.files.size() > 1 && !out.together) {
-    return "--html draws one history: name one file, or add --together";
+    return "--html shows one history: give one file, or add --together";
   }
   return {};
 }

@@ -72,7 +72,7 @@ class Judgement {
   int run() {
     const int code = options_.all ? run_all() : run_each();
     if (history_.passed_over > 0 && !options_.json) {
-      print(fmt::format("  events passed over, of the nemesis: {}\n", history_.passed_over));
+      print(fmt::format("  nemesis events ignored: {}\n", history_.passed_over));
     }
     if (options_.stats) {
       const auto stats = to_string(check::stats_of(history_));

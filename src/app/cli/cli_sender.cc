@@ -96,7 +96,7 @@ Result<bool> CliSender::is_leaderless(std::optional<wire::Reply>& refused) {
     core_ = Core::kLeaderless;
   } else {
     if (reply->text.starts_with("UNKNOWN")) {  // whether there is an id now; the write was not sent
-      reply->text = "TIMEOUT no request id was to be had; nothing was done";
+      reply->text = "TIMEOUT could not obtain a request id; nothing was done";
     }
     refused = std::move(*reply);
   }
@@ -187,9 +187,10 @@ void CliSender::tell_move(std::size_t connections_before, const client::Endpoint
   }
   const auto* tail = repeated ? "; the command was repeated" : "";
   if (moved) {
-    say_(fmt::format("({} is gone; on {} now{})", name(before), name(client_.endpoint()), tail));
+    say_(fmt::format("({} is unreachable; now connected to {}{})", name(before),
+                     name(client_.endpoint()), tail));
   } else {
-    say_(fmt::format("(connected again to {}{})", name(before), tail));
+    say_(fmt::format("(reconnected to {}{})", name(before), tail));
   }
 }
 

@@ -57,7 +57,7 @@ int run_shell(CliSession& session) {
   if (!path.empty()) {
     read_history(path.c_str());
   }
-  fmt::print("help lists the commands; Tab completes; exit leaves.\n");
+  fmt::print("Type help to list the commands, Tab to complete, exit to quit.\n");
   session.connect();
   while (char* line = ::readline(session.prompt().c_str())) {
     const std::string text = line;

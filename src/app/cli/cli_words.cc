@@ -188,7 +188,9 @@ std::string help(ByteView topic) {
   if (out.empty()) {
     return fmt::format("no help for '{}'; try help\n", printable(topic));
   }
-  return out + (topic.empty() ? "\nhelp NAME tells more about a command; exit leaves.\n" : "");
+  return out + (topic.empty() ? "\n"
+                                "help NAME describes a command; exit quits.\n"
+                              : "");
 }
 
 }  // namespace kvorum::app

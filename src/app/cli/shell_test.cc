@@ -102,7 +102,7 @@ TEST(ShellWords, HelpAndCompletionKnowThem) {
   EXPECT_THAT(help(""), StartsWith("shell:\n  get "));
   EXPECT_THAT(help("shell"), HasSubstr("show-all"));
   EXPECT_EQ(help("put"),
-            "  put key value [level]\n  Sets a key, be it there or not\n  group: shell\n");
+            "  put key value [level]\n  Sets a key, whether or not it exists\n  group: shell\n");
   EXPECT_THAT(help("get"), HasSubstr("\n\n  GET key\n"));
   using Offered = std::vector<std::string>;
   EXPECT_EQ(complete("show"), Offered{"show-all"});

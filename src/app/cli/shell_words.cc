@@ -15,17 +15,17 @@ constexpr std::size_t kMaxWords = 1000;
 
 constexpr WordSpec kWords[] = {
     {Word::kGet, "get", "key [level]", "Returns the value of a key", 1, 2},
-    {Word::kPut, "put", "key value [level]", "Sets a key, be it there or not", 2, 3},
+    {Word::kPut, "put", "key value [level]", "Sets a key, whether or not it exists", 2, 3},
     {Word::kInsert, "insert", "key value [level]", "Sets a key that does not exist", 2, 3},
     {Word::kUpdate, "update", "key value [level]", "Sets a key that exists", 2, 3},
     {Word::kDelete, "delete", "key [level]", "Deletes a key that exists", 1, 2},
     {Word::kShowAll, "show-all", "", "Lists the pairs that this node holds", 0, 0},
     {Word::kSearch, "search", "key", "Shows the value of a key on each node (KV.SEARCH)", 1, 1},
-    {Word::kWhere, "where", "key", "Shows the nodes that a key belongs to (KV.WHERE)", 1, 1},
+    {Word::kWhere, "where", "key", "Shows the nodes that store a key (KV.WHERE)", 1, 1},
     {Word::kDump, "dump", "", "Lists the keys that this node holds (KV.DUMP)", 0, 0},
-    {Word::kDelay, "delay", "milliseconds", "Waits; what is typed meanwhile comes after it", 1, 1},
-    {Word::kSend, "send", "node text", "Writes a text into a node's log (KV.SEND)", 2, kMaxWords},
-    {Word::kBcast, "bcast", "text", "Writes a text into the log of every node", 1, kMaxWords},
+    {Word::kDelay, "delay", "milliseconds", "Waits before running the next command", 1, 1},
+    {Word::kSend, "send", "node text", "Writes a message to a node's log (KV.SEND)", 2, kMaxWords},
+    {Word::kBcast, "bcast", "text", "Writes a message to the log of every node", 1, kMaxWords},
 };
 
 constexpr std::array<ByteView, 4> kLevels2015 = {"linearizable", "sequential", "w=1,r=1",

@@ -101,7 +101,7 @@ Result<void> ClusterDir::lock(bool create) {
     return fail(ErrorCode::kIo, "{}/lock: {}", shown_, std::strerror(errno));
   }
   if (::flock(lock_, LOCK_EX | LOCK_NB) != 0) {
-    return fail(ErrorCode::kIo, "another `kvorum cluster` command is at work in {}", shown_);
+    return fail(ErrorCode::kIo, "another `kvorum cluster` command is running in {}", shown_);
   }
   return {};
 }
@@ -125,7 +125,8 @@ std::set<NodeId> ClusterDir::formed() const {
 
 Result<void> ClusterDir::write_formed(const std::set<NodeId>& nodes) const {
   std::string text =
-      "# Nodes that were formed once: without their data they must not vote again. Keep this.\n";
+      "# Nodes that have been bootstrapped: without their data they must not vote. Keep this "
+      "file.\n";
   for (const auto node : nodes) {
     text += std::to_string(node.value()) + '\n';
   }

@@ -108,7 +108,7 @@ Result<void> ClusterLinks::check_fits(const ClusterConfig& config,
   }
   if (!same) {
     return fail(ErrorCode::kConfig,
-                "{} has other servers or ports than the cluster that exists (see {})", path_,
+                "{} has different servers or ports than the existing cluster (see {})", path_,
                 config_path);
   }
   if (config.election_timeout_ms < election_timeout_ms_ ||

@@ -37,7 +37,7 @@ Result<NodeId> find_leader(const ClusterDir& dir, const ClusterConfig& config) {
     }
   }
   if (!leader) {
-    return fail(ErrorCode::kGeneric, "no node leads now");
+    return fail(ErrorCode::kGeneric, "there is no leader at the moment");
   }
   return *leader;
 }
@@ -88,7 +88,7 @@ Result<NodeConfig> open_node(ClusterDir& dir, const std::string& word) {
     std::vector<NodeId> ids;
     std::ranges::transform(config->nodes, std::back_inserter(ids), &NodeConfig::id);
     return fail(ErrorCode::kConfig,
-                "there is no node {}; the cluster has {}, and `leader` means the one that leads",
+                "there is no node {}; the cluster has {}, and `leader` selects the current leader",
                 word, node::name_nodes(ids));
   }
   return *node;
@@ -168,7 +168,7 @@ int cluster_restart(const std::string& data, const std::string& word) {
   if (!delayed) {
     return complain(kFailed, delayed.error().detail);
   }
-  fmt::print("node {} runs: redis-cli {}\n", id.value(),
+  fmt::print("node {} is running: redis-cli {}\n", id.value(),
              address_flags(node->host, node->resp_port));
   return kOk;
 }

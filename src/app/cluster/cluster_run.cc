@@ -114,14 +114,14 @@ Result<void> await(const ClusterDir& dir, const Member& member, Readiness readin
       return fail(ErrorCode::kGeneric, "interrupted");
     }
     if (Clock::now() >= deadline) {
-      return fail(ErrorCode::kTimeout, "node {} does not serve yet; see {}", id.value(),
+      return fail(ErrorCode::kTimeout, "node {} is not ready yet; see {}", id.value(),
                   dir.log_path(id));
     }
     member.process.wait(kRetryPause);
   }
   const auto why = dir.last_log_line(id);
   return fail(ErrorCode::kGeneric, "node {} stopped: {}", id.value(),
-              why.empty() ? "it left no word in " + dir.log_path(id) : why);
+              why.empty() ? "it wrote nothing to " + dir.log_path(id) : why);
 }
 
 Result<void> start_node(const ClusterDir& dir, const NodeConfig& node, const std::string& join) {

@@ -57,7 +57,8 @@ Result<void> assign_sentinel_ports(std::uint16_t first, std::vector<NodeConfig>&
     }
   }
   if (first != 0 && node != nodes.end()) {
-    return fail(ErrorCode::kConfig, "--sentinel {}: too few free ports from there on", first);
+    return fail(ErrorCode::kConfig, "--sentinel {}: too few free ports from that port upwards",
+                first);
   }
   return {};
 }
@@ -92,8 +93,8 @@ Result<void> check_password(const StartOptions& options, const ClusterConfig& co
   return !options.requirepass || access::same_secret(*password, config.password)
              ? Result<void>()
              : fail(ErrorCode::kConfig,
-                    "--requirepass: the cluster that exists began with another password, or with "
-                    "none (see {}); ACL SETUSER default changes it",
+                    "--requirepass: the existing cluster was created with another password, or "
+                    "with none (see {}); ACL SETUSER default changes it",
                     path);
 }
 
@@ -150,7 +151,7 @@ int stay(const ClusterDir& dir, const ClusterConfig& config, std::vector<Member>
       if (!member.process.wait(Duration(0))) {
         continue;
       }
-      fmt::print("node {} ended: {}\n", member.config.id.value(),
+      fmt::print("node {} exited: {}\n", member.config.id.value(),
                  dir.last_log_line(member.config.id));
       std::fflush(stdout);
     }
@@ -162,7 +163,7 @@ int stay(const ClusterDir& dir, const ClusterConfig& config, std::vector<Member>
       return kOk;
     }
     if (now.empty()) {
-      fmt::print("no node is left\n");
+      fmt::print("all nodes have exited\n");
       return kOk;
     }
     members = std::move(now);  // those that `cluster restart` and `cluster add` started, too
@@ -225,8 +226,9 @@ Result<ClusterConfig> new_config(const StartOptions& options) {
   config.store = options.store.value_or(config.store);
   config.memory_budget_bytes = options.memory_budget_bytes;
   if (config.memory_budget_bytes.value_or(0) > 0 && config.store == "mem") {
-    return fail(ErrorCode::kConfig,
-                "--memory-budget needs --store rocks: where else should rows go?");
+    return fail(
+        ErrorCode::kConfig,
+        "--memory-budget needs --store rocks, because values above the budget are kept on disk");
   }
   config.level = options.main.level.value_or(config.level);
   config.http_origins = options.http_origins.value_or(config.http_origins);
@@ -261,7 +263,7 @@ Result<void> check_unchanged(const StartOptions& options, const ClusterConfig& c
     if (!wanted || *wanted == is) {
       return {};
     }
-    return fail(ErrorCode::kConfig, "{} {} differs from the cluster that exists ({}; see {})", flag,
+    return fail(ErrorCode::kConfig, "{} {} differs from the existing cluster ({}; see {})", flag,
                 *wanted, is, path);
   };
   const auto same = differs("--nodes", options.nodes, config.nodes.size());
@@ -275,7 +277,7 @@ Result<void> check_unchanged(const StartOptions& options, const ClusterConfig& c
   const bool same_origins =
       !options.http_origins || as_sent(*options.http_origins) == as_sent(config.http_origins);
   if (!same_origins) {
-    return fail(ErrorCode::kConfig, "--http-origin differs from the cluster that exists (see {})",
+    return fail(ErrorCode::kConfig, "--http-origin differs from the existing cluster (see {})",
                 path);
   }
   if (auto same_password = check_password(options, config, path); !same_password) {
@@ -291,10 +293,10 @@ Result<void> check_unchanged(const StartOptions& options, const ClusterConfig& c
     if (options.speaks[i] && std::any_of(nodes.begin(), nodes.end(), [i](const NodeConfig& node) {
           return node.more_ports[i] == 0;
         })) {
-      return fail(ErrorCode::kConfig,
-                  "{} needs a port of each node: name them in {}, as docs/cluster.example.toml "
-                  "shows",
-                  kProtocols[i].flag, path);
+      return fail(
+          ErrorCode::kConfig,
+          "{} needs a port for each node: set them in {}, as docs/cluster.example.toml shows",
+          kProtocols[i].flag, path);
     }
   }
   if (options.sentinel_port != 0 && config.nodes[0].sentinel_port == 0) {

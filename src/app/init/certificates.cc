@@ -146,7 +146,8 @@ Result<std::string> make_node_certificate(const std::string& authority_pem,
                                 organization.size()) <= 0 ||
       !std::string_view(organization.data()).starts_with("kvorum ")) {
     return fail(ErrorCode::kConfig,
-                "authority.pem and authority.key are not a pair that `kvorum init` has made");
+                "authority.pem and authority.key are not a CA certificate and key created by "
+                "`kvorum init`");
   }
   return node_pem(authority, organization.data(), hosts);
 }

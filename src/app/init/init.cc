@@ -51,7 +51,8 @@ int run_init(const InitFlags& flags) {
   std::error_code ignored;
   if (std::filesystem::exists(config_path, ignored)) {
     return complain(kBadInput,
-                    fmt::format("{} exists: a cluster is made once", config_path.string()));
+                    fmt::format("{} already exists: a cluster can be initialized only once",
+                                config_path.string()));
   }
   ClusterConfig config;
   config.cluster = ClusterId(draw());
@@ -79,11 +80,11 @@ int run_init(const InitFlags& flags) {
     }
   }
   if (!told.empty()) {
-    fmt::print("Password of the user default, which is kept nowhere: {}\n", told);
+    fmt::print("Password of the user default, which is not stored anywhere: {}\n", told);
   }
   fmt::print(
-      "Every node needs cluster.toml and nodes.pem of {0}, and clients need authority.pem.\n"
-      "Keep authority.key to yourself: it signs further certificates.\n",
+      "Every node needs cluster.toml and nodes.pem from {0}, and clients need authority.pem.\n"
+      "Keep authority.key private: it is the CA key that signs further certificates.\n",
       flags.folder);
   return kOk;
 }
@@ -94,7 +95,7 @@ int add_hosts(const InitFlags& flags) {
   names.cluster = ClusterId(1);
   names.nodes = nodes_of(flags.hosts);
   if (!parse_config(format_config(names), "") || flags.hosts.front().starts_with('.')) {
-    return complain(kBadInput, "a host is a name or an address alone, such as 10.0.0.5");
+    return complain(kBadInput, "a host must be only a name or an address, such as 10.0.0.5");
   }
   const auto pem = read_file(folder / "authority.pem").and_then([&](const std::string& authority) {
     return read_file(folder / "authority.key").and_then([&](const std::string& key) {

@@ -117,7 +117,7 @@ Result<MemberTable> Admin::wait_until_settled(NodeId node, bool gone) {
   for (;; std::this_thread::sleep_for(kPollInterval)) {
     auto table = members();
     if (held_signal(Duration(0)) != 0) {
-      return fail(ErrorCode::kGeneric, "interrupted; the change goes on");
+      return fail(ErrorCode::kGeneric, "interrupted; the change continues");
     }
     if (!table) {
       if (std::chrono::steady_clock::now() - heard > kSilenceTimeout ||
@@ -150,8 +150,8 @@ Result<void> Admin::remove(NodeId node, bool force) {
   auto removed = call(args);
   if (!removed && removed.error().code == ErrorCode::kRefused) {
     const auto warning = fmt::format(
-        "node {} is down. Removing it now loses the writes to leaderless keyspaces that it alone "
-        "has",
+        "node {} is down. Removing it now loses the writes to leaderless keyspaces that no other "
+        "node has",
         node.value());
     if (force) {
       complain(kOk, "warning: " + warning);

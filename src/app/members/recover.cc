@@ -171,7 +171,7 @@ Result<std::vector<NodeId>> recover(Admin& admin, bool yes) {
     return fail(ErrorCode::kGeneric, "the recovery is incomplete: {}. Run it again",
                 done.error().detail);
   }
-  fmt::print("The cluster serves again, with {}.\n", node::name_nodes(plan.survivors));
+  fmt::print("The cluster serves requests again, with {}.\n", node::name_nodes(plan.survivors));
   return plan.lost;
 }
 

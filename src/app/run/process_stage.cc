@@ -144,8 +144,8 @@ Result<void> ProcessStage::await_whole() {
         return fail(ErrorCode::kGeneric, "interrupted");
       }
       if (Clock::now() >= deadline) {
-        return fail(ErrorCode::kTimeout, "node {} does not serve yet: {}", node.id.value(),
-                    status ? "it lacks rows of other replicas" : status.error().detail);
+        return fail(ErrorCode::kTimeout, "node {} is not ready yet: {}", node.id.value(),
+                    status ? "it is still refilling from other replicas" : status.error().detail);
       }
       interrupted_ = held_signal(kLookInterval) != 0;
     }
@@ -243,7 +243,7 @@ Result<void> ProcessStage::act(lab::FaultVerb verb, NodeId node) {
     case FaultVerb::kLinks:
       break;
   }
-  return fail(ErrorCode::kGeneric, "links are not a process's");
+  return fail(ErrorCode::kGeneric, "a link fault cannot be applied to a process");
 }
 
 Result<void> ProcessStage::mend() {

@@ -101,7 +101,8 @@ Result<fs::path> folder_of(const RunFlags& flags, const std::string& name) {
   const auto inside = fs::path("./" + name).lexically_normal();
   if (name.find('\0') != std::string::npos || *inside.begin() == ".." || *inside.begin() == ".") {
     return fail(ErrorCode::kConfig,
-                "the scenario's name, {}, is no folder's: choose one with --out", quote(name));
+                "the scenario's name, {}, is not a valid directory name: choose one with --out",
+                quote(name));
   }
   return "kvorum-run" / inside;
 }

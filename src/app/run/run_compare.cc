@@ -243,12 +243,11 @@ std::string conditions_of(const lab::Scenario& scenario, const CompareOptions& o
   }
   const auto ms = std::chrono::duration<double>(most).count() * 1e3;
   return fmt::format(
-      "{}: {} nodes {}, {}, played {} time{}; messages and syncs of all "
-      "nodes, heartbeats included",
+      "{}: {} nodes {}, {}, run {} time{}; messages and syncs of all nodes, heartbeats included",
       printable(scenario.name), scenario.nodes,
       options.simulated ? "in simulated time" : "on one machine",
       most > Duration() ? fmt::format("messages between nodes take up to {:g} ms", ms)
-                        : "no delay put on their links",
+                        : "no added link delay",
       options.repeat, options.repeat == 1 ? "" : "s");
 }
 
@@ -282,8 +281,8 @@ int compare_levels(const lab::Scenario& scenario, const CompareOptions& options)
     sides.push_back(measured->side);
   }
   auto text = lab::comparison_table(rows, conditions);
-  text += fmt::format("a client's whole time, mean: {}\n", clients);
-  text += "what each level allowed:\n" + indented(lab::side_by_side(sides));
+  text += fmt::format("mean total time per client: {}\n", clients);
+  text += "anomalies at each level:\n" + indented(lab::side_by_side(sides));
   text += kept_lines(rows, options.folder);
   fmt::print("{}", text);
   for (const auto& [name, content] :

@@ -74,12 +74,12 @@ Result<void> RunFolder::take(const fs::path& folder) {
     return fail(ErrorCode::kConfig, "{}: {}", folder.string(), std::strerror(errno));
   }
   if (::flock(lock_, LOCK_EX | LOCK_NB) != 0) {
-    return fail(ErrorCode::kConfig, "another run is at work in {}", folder.string());
+    return fail(ErrorCode::kConfig, "another run is using {}", folder.string());
   }
   for (const auto& entry : fs::directory_iterator(folder, error)) {
     if (!is_of_a_run(entry)) {
       return fail(ErrorCode::kConfig,
-                  "{} has '{}', which no run left there: name another folder with --out",
+                  "{} contains '{}', which is not from a run: choose another directory with --out",
                   folder.string(), entry.path().filename().string());
     }
   }

@@ -97,7 +97,7 @@ void Runner::take(lab::RunRecord record) {
 
 void Runner::show_progress(std::uint32_t played) const {
   if (scenario_.repeat > 1 && ::isatty(STDERR_FILENO) == 1) {
-    fmt::print(stderr, "\r{} of {} played, {} as expected{}", played, scenario_.repeat, met_,
+    fmt::print(stderr, "\r{} of {} runs done, {} as expected{}", played, scenario_.repeat, met_,
                played == scenario_.repeat ? "\n" : "");
   }
 }
@@ -106,7 +106,7 @@ Result<void> Runner::play_all(lab::Stage* stage) {
   for (std::uint32_t i = 0; i < scenario_.repeat; ++i) {
     if (i > 0 && stage != nullptr) {
       if (auto cleared = stage->clear(); !cleared) {
-        return fail(ErrorCode::kGeneric, "what the play before left could not be cleared: {}",
+        return fail(ErrorCode::kGeneric, "could not clear the data of the previous run: {}",
                     cleared.error().detail);
       }
     }
@@ -190,7 +190,7 @@ int Runner::run_here() {
   mine_.clear();
   // First of all, so that the folder is a run's even if it does not come to an end.
   const auto sign = folder_ / (flags_.compare ? "comparison.txt" : "verdict.txt");
-  if (auto written = write_file(sign, "the run did not come to its end\n"); !written) {
+  if (auto written = write_file(sign, "the run did not finish\n"); !written) {
     return complain(kBadInput, written.error().detail);
   }
   if (!flags_.sim) {
@@ -242,7 +242,7 @@ int Runner::run_on_target(const Target& target) {
   side_.system = fmt::format("{}{}{}", (*stage)->system(),
                              target.wait > 0 ? fmt::format(", WAIT {}", target.wait) : "",
                              target.replica_reads ? ", replica reads" : "");
-  introduce(*flags_.target + ", which knows no levels");
+  introduce(*flags_.target + ", which has no consistency levels");
   if (const auto played = play_all(stage->get()); !played) {
     return complain_of(played.error());
   }

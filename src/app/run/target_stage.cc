@@ -26,10 +26,11 @@ using Type = wire::Reply::Type;
 // Why a target can't do it; empty: it can.
 std::string refusal(const lab::Scenario& scenario, const lab::FaultAction& action) {
   if (action.verb == lab::FaultVerb::kKill) {
-    return scenario.repeat > 1 ? "with --target what is killed stays so: use --repeat 1" : "";
+    return scenario.repeat > 1 ? "with --target a killed server is not restarted: use --repeat 1"
+                               : "";
   }
   if (action.verb != lab::FaultVerb::kLinks) {
-    return fmt::format("'{}' can't be done with --target", to_string(action.verb));
+    return fmt::format("'{}' is not supported with --target", to_string(action.verb));
   }
   const auto command = lab::parse_links(scenario, action.words);
   if (!command) {
@@ -38,8 +39,10 @@ std::string refusal(const lab::Scenario& scenario, const lab::FaultAction& actio
   const bool breaks = command->verb == FaultCommand::Verb::kRule;
   const bool plain = command->kind == FaultKind::kCut || command->kind == FaultKind::kHold;
   if (breaks && (!plain || command->oneway || command->lasts > Duration())) {
-    return fmt::format("'{}' can't be done with --target: only whole links, until healed",
-                       action.words);
+    return fmt::format(
+        "'{}' is not supported with --target: a link fault must affect both directions and last "
+        "until it is healed",
+        action.words);
   }
   return {};
 }
@@ -47,7 +50,7 @@ std::string refusal(const lab::Scenario& scenario, const lab::FaultAction& actio
 // All that a target can't do is found before anything is asked of it.
 Result<void> check(const lab::Scenario& scenario, const Target& target) {
   if (target.endpoints.size() != scenario.nodes) {
-    return fail(ErrorCode::kConfig, "the scenario has {} nodes, and --target names {}",
+    return fail(ErrorCode::kConfig, "the scenario has {} nodes, but --target lists {}",
                 scenario.nodes, target.endpoints.size());
   }
   if (target.wait >= scenario.nodes) {
@@ -55,7 +58,7 @@ Result<void> check(const lab::Scenario& scenario, const Target& target) {
                 scenario.nodes - 1);
   }
   if (!scenario.delays.empty()) {
-    return fail(ErrorCode::kConfig, "delays can't be had with --target");
+    return fail(ErrorCode::kConfig, "delays are not supported with --target");
   }
   std::vector<lab::FaultAction> actions;
   for (const auto& fault : scenario.faults) {
@@ -66,7 +69,7 @@ Result<void> check(const lab::Scenario& scenario, const Target& target) {
       if (const auto* action = std::get_if<lab::FaultAction>(&step)) {
         actions.push_back(*action);
       } else if (std::holds_alternative<lab::Move>(step)) {
-        return fail(ErrorCode::kConfig, "'move' can't be had with --target");
+        return fail(ErrorCode::kConfig, "'move' is not supported with --target");
       }
     }
   }
@@ -127,7 +130,7 @@ Result<std::vector<client::Endpoint>> parse_target(const std::string& url) {
       return tl::unexpected(endpoint.error());
     }
     if (std::find(endpoints.begin(), endpoints.end(), *endpoint) != endpoints.end()) {
-      return fail(ErrorCode::kConfig, "--target {}: {} is there twice", url, to_string(*endpoint));
+      return fail(ErrorCode::kConfig, "--target {}: {} is listed twice", url, to_string(*endpoint));
     }
     endpoints.push_back(*endpoint);
     at = end + 1;
@@ -173,14 +176,14 @@ Result<void> TargetStage::look() {
   }
   const auto role = ask_node(master_, {"ROLE"}, client::Repeat::kHarmless);
   if (!role || role->elements.empty() || role->elements[0].text != "master") {
-    return fail(ErrorCode::kGeneric, "{} is no master; it must be named first",
+    return fail(ErrorCode::kGeneric, "{} is not a master; list the master first",
                 to_string(endpoints_.front()));
   }
   const auto info = ask_node(master_, {"INFO", "server"}, client::Repeat::kHarmless);
   system_ = info ? system_of(info->text) : "Redis";
   const auto size = ask_node(master_, {"DBSIZE"}, client::Repeat::kHarmless);
   if (!size || size->integer != 0) {
-    return fail(ErrorCode::kGeneric, "{} holds keys; a scenario is played on an empty one",
+    return fail(ErrorCode::kGeneric, "{} holds keys; a scenario needs an empty server",
                 to_string(endpoints_.front()));
   }
   for (const auto id : running()) {
@@ -199,7 +202,7 @@ Result<void> TargetStage::await_replica(NodeId id) {
       return tl::unexpected(role.error());
     }
     if (role->elements.size() < 4) {
-      return fail(ErrorCode::kGeneric, "{} is no replica", name);
+      return fail(ErrorCode::kGeneric, "{} is not a replica", name);
     }
     return role->elements[3].text == "connected";
   };
@@ -239,7 +242,7 @@ Result<void> TargetStage::await(const std::function<Result<bool>()>& condition,
       return fail(ErrorCode::kGeneric, "interrupted");
     }
     if (Clock::now() >= deadline) {
-      return fail(ErrorCode::kTimeout, "waited too long for {}", what);
+      return fail(ErrorCode::kTimeout, "timed out waiting for {}", what);
     }
     std::this_thread::sleep_for(kTurn);
   }
@@ -252,7 +255,7 @@ bool TargetStage::interrupted() {
 
 Result<void> TargetStage::act(lab::FaultVerb verb, NodeId id) {
   if (verb != lab::FaultVerb::kKill) {
-    return fail(ErrorCode::kGeneric, "'{}' can't be done with --target", lab::to_string(verb));
+    return fail(ErrorCode::kGeneric, "'{}' is not supported with --target", lab::to_string(verb));
   }
   return node(id).runs ? kill(id) : Result<void>();
 }
@@ -265,7 +268,7 @@ Result<void> TargetStage::kill(NodeId id) {
     reply = ask_node(id, {"SHUTDOWN", "NOSAVE"}, client::Repeat::kNever);
   }
   if (reply || reply.error().code == ErrorCode::kGeneric) {  // whoever dies does not answer
-    return fail(ErrorCode::kGeneric, "{} does not shut down: {}",
+    return fail(ErrorCode::kGeneric, "{} did not shut down: {}",
                 to_string(endpoints_[id.value() - 1]), reply ? reply->text : reply.error().detail);
   }
   node(id).runs = false;
@@ -355,7 +358,7 @@ Result<void> TargetStage::clear() {
         ask_node(master_, {"WAIT", fmt::to_string(replicas), patience}, client::Repeat::kHarmless);
     return count ? Result<bool>(count->integer >= replicas) : tl::unexpected(count.error());
   };
-  return await(heard, "the replicas to hear of their master");
+  return await(heard, "the replicas to sync with their master");
 }
 
 }  // namespace kvorum::app

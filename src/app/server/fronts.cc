@@ -67,7 +67,7 @@ net::FrontPort http_port(const ClusterConfig& config, const NodeConfig& self,
   front::append_response(front::error_response(503, "BUSY", "too many clients"), {.close = true},
                          refusal);
   Bytes plain;
-  front::append_response(front::error_response(400, "TLS", "this port speaks https alone"),
+  front::append_response(front::error_response(400, "TLS", "this port requires HTTPS"),
                          {.close = true}, plain);
   return {{bind, self.http_port},
           [options](Bytes& out) { return std::make_unique<front::HttpFront>(*options, out); },

@@ -111,8 +111,10 @@ Result<ClusterConfig> Joiner::load_settings(const std::string& path) {
     return tl::unexpected(target_.error());
   }
   if (path.empty() && saved && !is_data_directory(data_)) {
-    return fail(ErrorCode::kConfig, "{} is in use, and not by one node; choose an empty directory",
-                data_);
+    return fail(
+        ErrorCode::kConfig,
+        "{} is in use, and is not the data directory of a single node; choose an empty directory",
+        data_);
   }
   has_own_settings_ = !path.empty();
   const bool fetches = path.empty() && !saved;
@@ -165,7 +167,7 @@ Result<void> Joiner::check_same_cluster(const store::Store& store,
   if (theirs ? formation && theirs->formation && theirs->formation != formation : alone) {
     return fail(ErrorCode::kIdentity,
                 "{} holds a node of {}. A node joins with an empty data directory", data_,
-                theirs ? "another cluster, or from before a recovery" : "a cluster of its own");
+                theirs ? "another cluster, or one from before a recovery" : "a cluster of its own");
   }
   return {};
 }
@@ -174,8 +176,8 @@ Result<void> Joiner::check_settings(const ClusterConfig& config) {
   return fetch_settings().and_then([&](const ClusterConfig& theirs) -> Result<void> {
     if (theirs.cluster != config.cluster) {
       return fail(ErrorCode::kConfig,
-                  "{} belongs to cluster {:016x}, and the configuration names {:016x}: copy "
-                  "cluster.toml from a member",
+                  "{} belongs to cluster {:016x}, but the configuration is for cluster {:016x}: "
+                  "copy cluster.toml from a member",
                   flags_.target, theirs.cluster.value(), config.cluster.value());
     }
     if (theirs.max_value_bytes != config.max_value_bytes) {

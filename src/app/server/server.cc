@@ -180,8 +180,9 @@ void warn_of_strangers(const store::Store& store, const ClusterConfig& config) {
   const auto list = node::read_members(store).value_or(MemberList());
   for (const auto& node : config.nodes) {
     if (list.version != 0 && list.find(node.id) == nullptr && !list.is_removed(node.id)) {
-      spdlog::warn("node {} of the configuration is not a member, until it starts with --join",
-                   node.id.value());
+      spdlog::warn(
+          "node {} is in the configuration, but is not a member until it starts with --join",
+          node.id.value());
     }
   }
 }
@@ -232,11 +233,13 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
   if (!node) {
     return tl::unexpected(std::move(node.error()));
   }
-  spdlog::info("node {} of cluster {:016x}: on {}, clients on port {}, peers on port {}, start {}",
-               self.id.value(), config.cluster.value(), flags.bind, self.resp_port, self.peer_port,
-               identity->boot);
+  spdlog::info(
+      "node {} of cluster {:016x}: listening on {}, clients on port {}, peers on port {}, start "
+      "number {}",
+      self.id.value(), config.cluster.value(), flags.bind, self.resp_port, self.peer_port,
+      identity->boot);
   if (options.memory_budget > 0) {
-    spdlog::info("memory budget {} bytes: for rows; above it their values are on disk alone",
+    spdlog::info("memory budget {} bytes: above it, values are kept only on disk",
                  options.memory_budget);
   }
   if (config.io_threads > 0) {
@@ -252,13 +255,12 @@ Result<void> check_without(const ServerFlags& flags, const ClusterConfig& config
   const std::set<std::uint32_t> without(flags.without.begin(), flags.without.end());
   for (const auto node : without) {
     if (config.find(NodeId(node)) == nullptr || node == flags.node) {
-      return fail(
-          ErrorCode::kConfig, "--without {}: {}", node,
-          node == flags.node ? "that is this node" : "the configuration names no such node");
+      return fail(ErrorCode::kConfig, "--without {}: {}", node,
+                  node == flags.node ? "that is this node" : "the configuration has no such node");
     }
   }
   if (2 * without.size() >= config.nodes.size()) {
-    return fail(ErrorCode::kConfig, "--without: {} of {} nodes are no majority",
+    return fail(ErrorCode::kConfig, "--without: {} of {} nodes are not a majority",
                 config.nodes.size() - without.size(), config.nodes.size());
   }
   return {};
@@ -283,7 +285,7 @@ void set_automatic_limits(ClusterConfig& config, const NodeConfig& self) {
 Result<NodeConfig> find_self(const ServerFlags& flags, const ClusterConfig& config) {
   const auto* found = config.find(NodeId(flags.node));
   if (found == nullptr) {
-    return fail(ErrorCode::kConfig, "{} names no node {}", flags.config, flags.node);
+    return fail(ErrorCode::kConfig, "{} has no node {}", flags.config, flags.node);
   }
   return check_without(flags, config).map([found] { return *found; });
 }
@@ -310,7 +312,9 @@ int run_server(ServerFlags flags, Joiner* joiner) {
     config->memory_budget_bytes = flags.memory_budget_bytes;
   }
   if (config->memory_budget_bytes.value_or(0) > 0 && config->store == "mem") {
-    return complain(kBadInput, "a memory budget needs --store rocks: where else should rows go?");
+    return complain(
+        kBadInput,
+        "a memory budget needs --store rocks, because values above the budget are kept on disk");
   }
   const auto found = joiner != nullptr ? joiner->describe_self(*config) : find_self(flags, *config);
   if (!found) {
@@ -342,7 +346,7 @@ int run_server(ServerFlags flags, Joiner* joiner) {
     const auto& error = ended.error();
     return complain(kFailed, error.detail.empty() ? default_text(error.code) : error.detail);
   }
-  spdlog::info("node {} ends", self.id.value());
+  spdlog::info("node {} has stopped", self.id.value());
   return *ended == 0 ? kOk : kFailed;
 }
 

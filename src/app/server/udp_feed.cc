@@ -15,7 +15,7 @@ Result<void> send_lines(const client::Endpoint& to, const std::vector<std::strin
   address.sin_family = AF_INET;
   address.sin_port = htons(to.port);
   if (::inet_pton(AF_INET, to.host.c_str(), &address.sin_addr) != 1) {
-    return fail(ErrorCode::kConfig, "'{}' is no IPv4 address", to.host);
+    return fail(ErrorCode::kConfig, "'{}' is not an IPv4 address", to.host);
   }
   const int door = ::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   bool sent = door >= 0;

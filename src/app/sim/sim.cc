@@ -289,7 +289,7 @@ int run_sim(SimFlags& flags) {
     }
   }
   if (options->value_bytes + 64 > options->max_value_kb * 1024) {
-    return complain(kBadInput, "value_bytes does not fit into max_value_kb");
+    return complain(kBadInput, "value_bytes exceeds max_value_kb");
   }
   const bool many = range && range->first != range->last;
   if (many && flags.trace) {

@@ -341,7 +341,7 @@ class CsvReader {
       }
       auto row = columns ? ordered(*cells, *columns) : std::nullopt;
       if (!row) {
-        return source_.error(line, "not session,client,op,key,ms,req|resp,value");
+        return source_.error(line, "expected session,client,op,key,ms,req|resp,value");
       }
       any_value = any_value || cells->size() > columns->at[kValueCell];
       add_row(line, std::move(*row), *typed, *columns);
@@ -376,7 +376,7 @@ class CsvReader {
     } else if (*op == HistoryOp::kIncr) {
       const auto by = parse_number<std::int64_t>(value);
       if (!by) {
-        return source_.error(row.line, "an incr asks for a whole number, not '{}'", value);
+        return source_.error(row.line, "an incr needs a whole number, not '{}'", value);
       }
       operation.by = *by;
     }

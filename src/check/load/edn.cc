@@ -98,7 +98,7 @@ Result<std::optional<Form>> EdnReader::next() {
       return tl::unexpected(skipped.error());
     }
     if (!rest_.empty()) {
-      return source_.error(line_, "something follows the history");
+      return source_.error(line_, "unexpected data after the history");
     }
     return std::nullopt;
   }
@@ -146,7 +146,7 @@ Result<void> EdnReader::skip(int depth) {
 // The form at hand; empty where the text ends or a bracket closes.
 EdnReader::Answer EdnReader::read(int depth) {
   if (depth > kDepth) {
-    return source_.error(line_, "more than {} collections in each other", kDepth);
+    return source_.error(line_, "collections are nested more than {} deep", kDepth);
   }
   if (auto skipped = skip(depth); !skipped) {
     return tl::unexpected(skipped.error());
@@ -166,7 +166,7 @@ EdnReader::Answer EdnReader::read(int depth) {
     case ']':
     case '}':
       if (depth == 0) {
-        return source_.error(line_, "'{}' closes nothing", first);
+        return source_.error(line_, "unmatched '{}'", first);
       }
       return std::nullopt;
     case '"':
@@ -200,11 +200,11 @@ EdnReader::Answer EdnReader::read_closed(char close, Form::Kind kind, int depth)
       rest_.remove_prefix(1);
       break;
     } else {
-      return source_.error(form.line, "'{}' is missing for what begins here", close);
+      return source_.error(form.line, "'{}' is missing for the form that begins here", close);
     }
   }
   if (kind == Form::Kind::kMap && form.items.size() % 2 != 0) {
-    return source_.error(form.line, "a map with a key without a value");
+    return source_.error(form.line, "a map has a key without a value");
   }
   return form;
 }
@@ -251,15 +251,15 @@ EdnReader::Answer EdnReader::read_string() {
     } else if (rest_[i] == 'u') {
       const auto code = parse_number<std::uint16_t>(rest_.substr(i + 1, 4), 16);
       if (!code || rest_.size() < i + 5) {
-        return source_.error(line_, "a string with a bad \\u");
+        return source_.error(line_, "a string has an invalid \\u escape");
       }
       append_utf8(*code, form.text);
       i += 4;
     } else {
-      return source_.error(line_, "a string with an unknown escape");
+      return source_.error(line_, "a string has an unknown escape");
     }
   }
-  return source_.error(form.line, "a string without an end");
+  return source_.error(form.line, "unterminated string");
 }
 
 std::string_view EdnReader::take_atom() {

@@ -68,7 +68,7 @@ Result<std::string> unpack(std::string_view packed, const std::string& name) {
     if (status == Z_STREAM_END) {
       member_open = is_gzip(packed);
       if (!member_open && packed.find_first_not_of('\0') != std::string_view::npos) {
-        return fail(ErrorCode::kCorrupt, "{}: something else follows the gzip data", name);
+        return fail(ErrorCode::kCorrupt, "{}: unexpected data after the gzip data", name);
       }
       inflateReset(&stream);
     } else if (status == Z_BUF_ERROR ||
@@ -133,7 +133,7 @@ Result<PaddedText> read_file(const std::string& path) {
     return wrong(errno);
   }
   if (S_ISDIR(about.st_mode)) {
-    return fail(ErrorCode::kIo, "{}: it is a folder", path);
+    return fail(ErrorCode::kIo, "{}: it is a directory", path);
   }
   std::string bytes;
   bytes.reserve(static_cast<std::size_t>(std::max<off_t>(about.st_size, 0)) + kPadding + 1);

@@ -93,7 +93,7 @@ Result<std::optional<JsonItems::Item>> JsonItems::next_of_array() {
     rest_.remove_prefix(1);
     skip_blanks();
     if (!rest_.empty()) {
-      return source_.error(line_, "something follows the array");
+      return source_.error(line_, "unexpected data after the array");
     }
     return std::nullopt;
   }

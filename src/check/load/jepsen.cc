@@ -161,7 +161,7 @@ Result<void> JepsenEvents::complete(const Event& event, std::uint32_t client, st
   }
   const auto found = open_.find(client);
   if (found == open_.end()) {
-    return source_.error(event.line, "process {} completes what it never invoked",
+    return source_.error(event.line, "process {} completes an operation that it never invoked",
                          event.process->text);
   }
   const auto open = std::move(found->second);
@@ -226,7 +226,7 @@ Result<void> JepsenEvents::read_call(const Event& event, Open& open, Operation& 
     out.op = HistoryOp::kDelete;  // to write nil is to delete
   }
   if (*op == HistoryOp::kAppend && out.value == kAbsent) {
-    return source_.error(event.line, "an append of nothing");
+    return source_.error(event.line, "an append has no value");
   }
   return {};
 }
@@ -256,7 +256,7 @@ Result<void> JepsenEvents::read_transaction_results(const Event& event, const Op
     return {};
   }
   const auto differs = [&] {
-    return source_.error(event.line, "the completion has another form than the invocation");
+    return source_.error(event.line, "the completion does not match the invocation");
   };
   if (event.value == nullptr || event.value->items.size() != open.count) {
     return differs();
@@ -322,7 +322,7 @@ Result<void> JepsenEvents::read_result(const Event& event, const Open& open, Ope
 
 Result<void> JepsenEvents::read_text(const Form& form, Text& out) {
   if (form.kind == Form::Kind::kMap) {
-    return source_.error(form.line, "a map is no value of a register: {}", shown(edn_of(form)));
+    return source_.error(form.line, "a map is not a valid register value: {}", shown(edn_of(form)));
   }
   out = form.is_nil() ? kAbsent : history_.texts.add(bare(form));
   return {};
@@ -366,7 +366,7 @@ Result<void> JepsenEvents::finish() {
   }
   if (abandoned_ > 0) {
     history_.warnings.push_back(
-        fmt::format("{}: {} without a completion although their process went on", source_.name,
+        fmt::format("{}: {} without a completion although their process continued", source_.name,
                     abandoned_ == 1 ? "one operation" : fmt::format("{} operations", abandoned_)));
   }
   return {};

@@ -98,9 +98,9 @@ TEST(LoadEdn, ClientsMayHaveNamesAndOnlyTheNemesisIsPassedOver) {
 TEST(LoadEdn, AMapIsNoValue) {
   EXPECT_EQ(error_of("{:type :invoke, :f :read, :process 0}\n"
                      "{:type :ok, :f :read, :process 0, :value {0 10, 1 10}}"),
-            "h:2: a map is no value of a register: \"{0 10 1 10}\"");
+            "h:2: a map is not a valid register value: \"{0 10 1 10}\"");
   EXPECT_EQ(error_of(R"({"type":"invoke","f":"write","process":0,"value":{"a":1}})"),
-            "h:1: a map is no value of a register: \"{\\\"a\\\" 1}\"");
+            "h:1: a map is not a valid register value: \"{\\\"a\\\" 1}\"");
 }
 
 TEST(LoadEdn, IndependentKeysAreTuples) {
@@ -174,7 +174,7 @@ TEST(LoadEdn, ACompletionMustMatchItsTransaction) {
     EXPECT_EQ(error_of("{:process 0 :type :invoke :f :txn :value [[:append 8 1] [:r 8 nil]]}\n"
                        "{:process 0 :type :ok :f :txn :value " +
                        value + "}"),
-              "h:2: the completion has another form than the invocation");
+              "h:2: the completion does not match the invocation");
   }
 }
 
@@ -200,24 +200,24 @@ TEST(LoadEdn, BadInputNamesFileAndLine) {
   EXPECT_EQ(second("{:process 1 :type :invoke :f :cas :value 3}"),
             "h:2: a cas has the value [old new], not 3");
   EXPECT_EQ(second("{:process 1 :type :ok :f :write :value 1}"),
-            "h:2: process 1 completes what it never invoked");
+            "h:2: process 1 completes an operation that it never invoked");
   EXPECT_EQ(second("{:process 0 :type :ok :f :write :value 1 :time 4}"),
             "h:2: it ends at 4 ns, before its start at 5 ns");
   EXPECT_EQ(second("{:process 0 :type :ok :f :write :value 1 :time 1e3}"),
             "h:2: the time must be a whole number of nanoseconds, not 1e3");
   EXPECT_EQ(second(":word"), "h:2: an event must be a map, not :word");
   EXPECT_EQ(second("[1 :ok]"), "h:2: an event is [process type f value], not [1 :ok]");
-  EXPECT_EQ(second("{:process"), "h:2: '}' is missing for what begins here");
-  EXPECT_EQ(second("{:process}"), "h:2: a map with a key without a value");
-  EXPECT_EQ(second("}"), "h:2: '}' closes nothing");
-  EXPECT_EQ(second("\"abc"), "h:2: a string without an end");
-  EXPECT_EQ(second("\"\\q\""), "h:2: a string with an unknown escape");
-  EXPECT_EQ(second("\"\\u12\""), "h:2: a string with a bad \\u");
+  EXPECT_EQ(second("{:process"), "h:2: '}' is missing for the form that begins here");
+  EXPECT_EQ(second("{:process}"), "h:2: a map has a key without a value");
+  EXPECT_EQ(second("}"), "h:2: unmatched '}'");
+  EXPECT_EQ(second("\"abc"), "h:2: unterminated string");
+  EXPECT_EQ(second("\"\\q\""), "h:2: a string has an unknown escape");
+  EXPECT_EQ(second("\"\\u12\""), "h:2: a string has an invalid \\u escape");
   EXPECT_EQ(second("#_"), "h:2: nothing follows '#_'");
   EXPECT_EQ(second("#tag"), "h:2: nothing follows a tag");
-  EXPECT_EQ(second(std::string(100, '[')), "h:2: more than 64 collections in each other");
+  EXPECT_EQ(second(std::string(100, '[')), "h:2: collections are nested more than 64 deep");
   EXPECT_EQ(error_of("[" + good), "h:2: ']' is missing at the end");
-  EXPECT_EQ(error_of("[" + good + "] 1"), "h:2: something follows the history");
+  EXPECT_EQ(error_of("[" + good + "] 1"), "h:2: unexpected data after the history");
 }
 
 // --- logs and lists ------------------------------------------------------------------------------
@@ -232,7 +232,7 @@ TEST(LoadJepsenLog, LinesOfTheOldLogs) {
               ElementsAre("client 3 put register = 4 [1 ns, 3 ns]",
                           "client 1 cas register 0 to 3 [2 ns, ?] outcome unknown"));
   EXPECT_EQ(error_of("\nINFO  jepsen.util - 3\t:ok\t:write\t4\n"),
-            "h:2: process 3 completes what it never invoked");
+            "h:2: process 3 completes an operation that it never invoked");
 }
 
 TEST(LoadJepsenLog, HoweverTheLoggerWritesItsName) {
@@ -272,7 +272,7 @@ TEST(LoadJepsenJson, ArraysAndLines) {
   EXPECT_THAT(described(a + '\n' + b + '\n' + c + '\n' + d), wanted);
   EXPECT_THAT(described("[" + a + ',' + b + ",\n" + c + ", " + d + "]\n"), wanted);
   EXPECT_EQ(error_of("[" + a + ",\n" + b + ",\n" + b + "]"),
-            "h:3: process 9 completes what it never invoked");
+            "h:3: process 9 completes an operation that it never invoked");
   EXPECT_THAT(error_of("[" + a + ",\n{\"process\":}]"), HasSubstr("h:2: not JSON"));
 }
 
@@ -319,7 +319,7 @@ TEST(LoadCsv, OurOwnLogsHaveComparesAndCounters) {
                           "client 1 cas x 2 to absent [5 ms, ?] outcome unknown",
                           "client 0 incr n by 3 = 7 [5 ms, 6 ms]"));
   EXPECT_EQ(error_of("1,0,incr,n,6,req,one\n1,0,incr,n,7,resp,1\n"),
-            "h:1: an incr asks for a whole number, not 'one'");
+            "h:1: an incr needs a whole number, not 'one'");
 }
 
 TEST(LoadCsv, AHeaderNamesColumnsInAnyOrder) {
@@ -333,7 +333,7 @@ TEST(LoadCsv, AHeaderNamesColumnsInAnyOrder) {
               wanted);
   // A comma in a value that has no quotation marks moves what is behind it.
   EXPECT_EQ(error_of("key,ms,kind,client,op,value\nx,0,req,a,put,1,5\n"),
-            "h:2: not session,client,op,key,ms,req|resp,value");
+            "h:2: expected session,client,op,key,ms,req|resp,value");
   EXPECT_EQ(error_of("key,ms,kind,client,op\nx,0,req,a,put\n"),
             "h:2: no row has a value: its column is missing");
 }
@@ -431,14 +431,15 @@ TEST(LoadCsv, BadInputNamesFileAndLine) {
             "h:2: the time must be a number of milliseconds, not 'soon'");
   EXPECT_EQ(error_of(good + "1,0,get,x,99999999999999999,req,1\n"),
             "h:2: the time must be a number of milliseconds, not '99999999999999999'");
-  EXPECT_EQ(error_of(good + "1,0,get,x,6\n"), "h:2: not session,client,op,key,ms,req|resp,value");
+  EXPECT_EQ(error_of(good + "1,0,get,x,6\n"),
+            "h:2: expected session,client,op,key,ms,req|resp,value");
   EXPECT_EQ(error_of(good + "1,0,get,x,6,resp,1,2\n"),
-            "h:2: not session,client,op,key,ms,req|resp,value");
+            "h:2: expected session,client,op,key,ms,req|resp,value");
   EXPECT_EQ(error_of(good + "1,0,get,\"x,6,resp,1\n"), "h:2: a quotation mark is missing");
   EXPECT_EQ(error_of("client,op,key,ms,kind\n0,put,x,0,req\n0,put,x,1,resp\n"),
             "h:2: no row has a value: its column is missing");
   EXPECT_EQ(error_of("Error: the recorder stopped, see its log\n"),
-            "h:1: not session,client,op,key,ms,req|resp,value");
+            "h:1: expected session,client,op,key,ms,req|resp,value");
 }
 
 }  // namespace

@@ -61,7 +61,7 @@ Complaint collect(const dom::object& object, Fields& fields) {
       const auto field = static_cast<Field>((guess + tries) % kFields);
       if (name == kNames[field]) {
         if (fields.has(field)) {
-          return fmt::format("the field '{}' comes twice", name);
+          return fmt::format("the field '{}' is repeated", name);
         }
         fields.at[field] = value;
         fields.seen |= bit(field);
@@ -188,7 +188,7 @@ class LineReader {
   Complaint initial(const Fields& fields) {
     dom::object values;
     if (any_ || fields.seen != bit(kInitialState)) {
-      return "initial values stand alone on the first line";
+      return "initial values must be alone on the first line";
     }
     any_ = true;
     if (fields.at[kInitialState].get(values)) {

@@ -134,7 +134,7 @@ std::int64_t origin_of(const History& history) {
 
 Result<void> finish(const LoadOptions& options, History& history) {
   if (history.operations.empty()) {
-    return fail(ErrorCode::kSyntax, "{}: there is no operation in it", history.source);
+    return fail(ErrorCode::kSyntax, "{}: the file contains no operations", history.source);
   }
   for (const auto& [key, value] : options.initial) {
     history.initial[history.texts.add(key)] = history.texts.add(value);
@@ -148,7 +148,7 @@ Result<void> finish(const LoadOptions& options, History& history) {
       operation.end_ns += operation.end_ns == kNever ? 0 : options.clock_error_ns;
     }
     history.warnings.push_back(
-        fmt::format("every interval was widened by {} on both sides, for the clocks' error",
+        fmt::format("every interval was widened by {} on both sides to allow for clock error",
                     time_text(History(), options.clock_error_ns)));
   }
   history.origin_ns = origin_of(history);

@@ -126,14 +126,14 @@ TEST(LoadLines, AnArrayOfObjectsIsTheSame) {
   ASSERT_EQ(history.operations.size(), 2u);
   EXPECT_EQ(history.operations[1].line, 3u);
   EXPECT_EQ(error_of("[" + line_with("", "1")), "h:2: the array is not closed");
-  EXPECT_EQ(error_of("[" + line_with("", "1") + "] 1"), "h:2: something follows the array");
+  EXPECT_EQ(error_of("[" + line_with("", "1") + "] 1"), "h:2: unexpected data after the array");
   EXPECT_EQ(error_of("[" + line_with("", "1") + ",]"), "h:2: a value is missing");
 }
 
 TEST(LoadLines, WithoutOperationsThereIsNoHistory) {
   for (const char* text : {"", "\n \r\n", "[]", "{\"initial\":{}}", "client,op,key,ms,kind,value\n",
                            "[{:process :nemesis, :type :info, :f :start}]"}) {
-    EXPECT_EQ(error_of(text), "h: there is no operation in it") << text;
+    EXPECT_EQ(error_of(text), "h: the file contains no operations") << text;
   }
 }
 
@@ -176,10 +176,10 @@ TEST(LoadLines, BadInputNamesFileAndLine) {
   EXPECT_EQ(second(line_with("final", "1")), "h:2: the field 'final' must be true or false");
   EXPECT_EQ(second(line_with("err", "1")), "h:2: the field 'err' must be a string");
   EXPECT_EQ(second(line_with("level", "1")), "h:2: the field 'level' must be a string");
-  EXPECT_EQ(second(line_with("op", "\"put\",\"op\":\"get\"")), "h:2: the field 'op' comes twice");
+  EXPECT_EQ(second(line_with("op", "\"put\",\"op\":\"get\"")), "h:2: the field 'op' is repeated");
   EXPECT_EQ(second(line_with("op", "\"append\",\"none\":1,\"value\":null")),
-            "h:2: the field 'value' comes twice");
-  EXPECT_EQ(second("{\"initial\":{}}"), "h:2: initial values stand alone on the first line");
+            "h:2: the field 'value' is repeated");
+  EXPECT_EQ(second("{\"initial\":{}}"), "h:2: initial values must be alone on the first line");
   EXPECT_EQ(error_of("{\"initial\":{\"a\":[]}}"),
             "h:1: an initial value must be a string, a number or null");
   EXPECT_EQ(error_of("{\"initial\":{\"a\":1,\"a\":2}}"),
@@ -302,7 +302,7 @@ TEST(LoadGzip, IsToldByItsFirstBytes) {
   EXPECT_EQ(described(loaded(gzip(text))), described(loaded(text)));
   EXPECT_EQ(loaded(gzip(line_with("", "1")) + gzip(line_with("key", "\"y\""))).operations.size(),
             2u);
-  EXPECT_EQ(error_of(gzip("")), "h: there is no operation in it");
+  EXPECT_EQ(error_of(gzip("")), "h: the file contains no operations");
   EXPECT_EQ(described(loaded(gzip(gzip(text)))), described(loaded(text)));
 }
 
@@ -320,7 +320,7 @@ TEST(LoadGzip, EveryTruncationIsAnError) {
 
 TEST(LoadGzip, DamageIsAnError) {
   auto packed = gzip(line_with("", "1"));
-  EXPECT_EQ(error_of(packed + "x"), "h: something else follows the gzip data");
+  EXPECT_EQ(error_of(packed + "x"), "h: unexpected data after the gzip data");
   packed[packed.size() - 6] = static_cast<char>(packed[packed.size() - 6] + 1);  // the checksum
   EXPECT_EQ(error_of(packed), "h: the gzip data are damaged");
 }
@@ -345,7 +345,7 @@ class LoadFiles : public testing::Test {
 TEST_F(LoadFiles, WhatIsNoFileIsAnError) {
   const auto missing = (dir_ / "none").string();
   EXPECT_EQ(load({missing}).error().detail, missing + ": No such file or directory");
-  EXPECT_EQ(load({dir_.string()}).error().detail, dir_.string() + ": it is a folder");
+  EXPECT_EQ(load({dir_.string()}).error().detail, dir_.string() + ": it is a directory");
 }
 
 TEST_F(LoadFiles, ClientsOfSeveralFilesStayApart) {
@@ -362,7 +362,7 @@ TEST_F(LoadFiles, OneOfSeveralMayBeEmpty) {
   const auto a = write("a.jsonl", line_with("", "1"));
   const auto b = write("b.jsonl", "");
   EXPECT_EQ(load({a, b}).value().operations.size(), 1u);
-  EXPECT_EQ(load({b, b}).error().detail, b + " " + b + ": there is no operation in it");
+  EXPECT_EQ(load({b, b}).error().detail, b + " " + b + ": the file contains no operations");
 }
 
 TEST_F(LoadFiles, LargerThanOneRead) {

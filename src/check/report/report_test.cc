@@ -143,7 +143,7 @@ TEST(ReportText, StaysWithinItsWidthWhateverTheValues) {
   const auto text = explain_text(history, stale.verdict, "sequential", command);
   EXPECT_LE(widest(text.substr(0, text.find("repeat   "))), 110u);
   EXPECT_THAT(text, HasSubstr("repeat   " + command + "\n")) << "in one line, to be pasted";
-  EXPECT_THAT(text, AllOf(HasSubstr("and 15 more"), HasSubstr("too much for this width")));
+  EXPECT_THAT(text, AllOf(HasSubstr("and 15 more"), HasSubstr("too wide for this terminal")));
   EXPECT_THAT(text, Not(HasSubstr("\x1b")));
 }
 

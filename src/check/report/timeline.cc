@@ -82,7 +82,7 @@ class Drawing {
   std::vector<std::string> draw(std::size_t width) {
     const auto room = width - label_ - 2;
     if (events_.size() * kLeast + 2 > room) {
-      return {"(too much for this width; --html FILE draws it)"};
+      return {"(too wide for this terminal; --html FILE shows it)"};
     }
     const auto step = std::min(kStep, (room - 2) / events_.size());
     std::size_t at = 0;

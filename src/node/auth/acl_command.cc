@@ -186,7 +186,7 @@ void AclCommand::run(const Session& session, Args args, ReplyWriter& reply) {
     }
     return;
   }
-  reply.error({ErrorCode::kGeneric, "there is no ACL file: the cluster keeps its users by itself"});
+  reply.error({ErrorCode::kGeneric, "kvorum has no ACL file: users are stored in the cluster"});
 }
 
 void AclCommand::dry_run(Args args, ReplyWriter& reply) const {

@@ -34,11 +34,10 @@ Result<void> Authorizer::authorize(Session& session, const Parsed& parsed, Args 
         deps_.quotas.too_many_connections(*deps_.users.current().find(access::kDefaultUser)));
   }
   if (session.login.user == nullptr) {
-    return takes_passwords(session.door)
-               ? fail(ErrorCode::kNoAuth)
-               : fail(ErrorCode::kNoAuth,
-                      "this protocol knows no passwords: where there are users, it is served on a "
-                      "loopback address alone");
+    return takes_passwords(session.door) ? fail(ErrorCode::kNoAuth)
+                                         : fail(ErrorCode::kNoAuth,
+                                                "this protocol has no authentication: on a secured "
+                                                "cluster it is served only on a loopback address");
   }
   if (!deps_.users.directory().is_known() && !is_node_local(parsed.handler)) {
     return tl::unexpected(deps_.metadata.is_formed() && deps_.health.diagnosis().empty()

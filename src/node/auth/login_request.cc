@@ -87,7 +87,8 @@ void LoginRequest::hello(Session& session, Args args, ReplyWriter& reply) {
   }
   if (session.login.user == nullptr) {
     return reply.error(
-        {ErrorCode::kNoAuth, "HELLO needs a login: HELLO <protover> AUTH <username> <password>"});
+        {ErrorCode::kNoAuth,
+         "HELLO requires authentication: HELLO <protover> AUTH <username> <password>"});
   }
   session.name = name;
   session.protocol = protocol;

@@ -52,9 +52,9 @@ bool Quotas::is_full(const Session& session, const access::User& user) {
 }
 
 Error Quotas::too_many_connections(const access::User& user) {
-  return {ErrorCode::kBusy, fmt::format("user '{}' has {} connections to this node, and no more "
-                                        "may be",
-                                        user.name, user.quota.connections)};
+  return {ErrorCode::kBusy,
+          fmt::format("user '{}' has reached its limit of {} connections to this node", user.name,
+                      user.quota.connections)};
 }
 
 Result<void> Quotas::charge(const Session& session) const {
@@ -98,7 +98,7 @@ void Quotas::forget_deleted(const access::Users& users) {
 Result<void> Quotas::charge_to(Usage& usage, const access::Quota& quota, ByteView whose,
                                ByteView name) const {
   if (quota.unread != 0 && usage.unread > quota.unread) {
-    return fail(ErrorCode::kBusy, "{} '{}' has left {} bytes of replies unread; {} may be", whose,
+    return fail(ErrorCode::kBusy, "{} '{}' has {} bytes of unread replies; the limit is {}", whose,
                 name, usage.unread, quota.unread);
   }
   if (runtime_.now().mono - usage.second >= 1s) {
@@ -106,8 +106,8 @@ Result<void> Quotas::charge_to(Usage& usage, const access::Quota& quota, ByteVie
     usage.commands = 0;
   }
   if (quota.commands != 0 && ++usage.commands > quota.commands) {
-    return fail(ErrorCode::kBusy, "{} '{}' may send {} commands a second to this node", whose, name,
-                quota.commands);
+    return fail(ErrorCode::kBusy, "{} '{}' is limited to {} commands per second on this node",
+                whose, name, quota.commands);
   }
   return {};
 }

@@ -17,7 +17,7 @@ namespace kvorum::node {
 namespace {
 
 constexpr ByteView kOpenToNetwork =
-    "whoever reaches this node over the network may read and change everything: set a password "
+    "anyone who can reach this node over the network can read and change all data: set a password "
     "(ACL SETUSER default >PASSWORD)";
 constexpr ByteView kOpenPeerPort =
     "the peer port accepts unauthenticated connections from the network, which bypass all "

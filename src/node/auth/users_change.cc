@@ -52,8 +52,8 @@ void UsersChange::reply(Session& session) {
   if (const auto nodes = unconfirmed(session); !nodes.empty()) {
     session.receipt.outcome = Outcome::kUnknown;
     return reply.error({ErrorCode::kUnknown,
-                        fmt::format("it is done, but these nodes have not heard of it, and go by "
-                                    "the old users until they do: {}",
+                        fmt::format("the change is committed, but these nodes have not confirmed "
+                                    "it, and use the old users until they receive it: {}",
                                     nodes)});
   }
   deletes ? reply.integer(deleted_) : reply.status("OK");
@@ -70,7 +70,7 @@ std::optional<Error> UsersChange::cancel(Session& session) {
 
 Result<access::Users> UsersChange::next_users() {
   if (!version_.allows(kUsersSince)) {
-    return fail(ErrorCode::kRefused, "users wait until all nodes run this version");
+    return fail(ErrorCode::kRefused, "users are not available until all nodes run this version");
   }
   if (!deps_.metadata.is_formed()) {
     return tl::unexpected(deps_.health.not_formed());
@@ -97,11 +97,13 @@ Result<access::Users> UsersChange::next_users() {
       return tl::unexpected(applied.error());
     }
     if (!quota_text(user.quota).empty() && !version_.allows(kQuotasSince)) {
-      return fail(ErrorCode::kRefused, "bounds of users wait until all nodes run this version");
+      return fail(ErrorCode::kRefused,
+                  "user quotas are not available until all nodes run this version");
     }
   }
   if (encode(users).size() > access::Users::kMostBytes) {
-    return fail(ErrorCode::kTooLong, "all users together would take more than {} bytes",
+    return fail(ErrorCode::kTooLong,
+                "the definitions of all users would exceed the limit of {} bytes",
                 access::Users::kMostBytes);
   }
   return users;

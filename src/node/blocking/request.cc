@@ -94,7 +94,8 @@ std::optional<Error> BlockingRequest::on_keyspace_dropped(Session& session, bool
   discount_wait(session);
   deps_.waiters.release(*waiter_, false);
   return nothing_done ? deps_.keyspaces.missing()
-                      : Error{ErrorCode::kUnknown, "its keyspace was dropped meanwhile"};
+                      : Error{ErrorCode::kUnknown,
+                              "the keyspace was dropped while the command was in progress"};
 }
 
 bool BlockingRequest::is_blocked() const {

@@ -152,9 +152,9 @@ void Bootstrap::renew(Formation formation) {
 std::string Bootstrap::objection(const PeerHello& peer) const {
   if (peer.formation && formation_ && peer.formation != formation_) {
     return fmt::format(
-        "it belongs to another cluster of this name: that was formed as {:016x}, and this one as "
-        "{:016x}; one of the two data directories is in the wrong place, or from before `kvorum "
-        "recover`",
+        "the peer belongs to another cluster with the same id: it was bootstrapped as {:016x}, and "
+        "this one as {:016x}; one of the two data directories is in the wrong place, or from "
+        "before `kvorum recover`",
         peer.formation.value(), formation_.value());
   }
   if (has_other_origin(peer)) {
@@ -162,7 +162,7 @@ std::string Bootstrap::objection(const PeerHello& peer) const {
       return backup == 0 ? "no backup" : fmt::format("backup {:016x}", backup);
     };
     return fmt::format(
-        "it was restored from {}, and this node from {}: restore the same file on every node",
+        "the peer was restored from {}, and this node from {}: restore the same file on every node",
         name(peer.backup), name(origin().backup));
   }
   const auto& list = membership_.list();
@@ -178,8 +178,8 @@ std::string Bootstrap::objection(const PeerHello& peer) const {
   }
   if (!peer.members.empty() && peer.members != membership_.nodes()) {
     return fmt::format(
-        "its configuration names nodes {}, and this node's {}: give every node the same [[node]] "
-        "list, or start a new node with --join",
+        "the peer's configuration lists nodes {}, and this node's lists {}: give every node the "
+        "same [[node]] list, or start a new node with --join",
         encode(peer.members), encode(membership_.nodes()));
   }
   return {};

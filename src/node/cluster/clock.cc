@@ -34,10 +34,11 @@ void ClusterClock::check_skew() {
   const auto ahead = most ? runtime_.now().wall - *most : 0;
   const bool off = std::abs(ahead) > runtime_.options().max_clock_skew_ms;
   if (off && !skewed_) {
-    runtime_.log(LogLevel::kWarn, fmt::format("this node's clock is {} ms {} most others",
-                                              std::abs(ahead), ahead > 0 ? "ahead of" : "behind"));
+    runtime_.log(LogLevel::kWarn,
+                 fmt::format("clock skew: this node's clock is {} ms {} most other nodes",
+                             std::abs(ahead), ahead > 0 ? "ahead of" : "behind"));
   } else if (!off && skewed_) {
-    runtime_.log(LogLevel::kInfo, "this node's clock agrees with most others again");
+    runtime_.log(LogLevel::kInfo, "this node's clock agrees with most other nodes again");
   }
   ahead_ms_ = ahead;
   skewed_ = off;

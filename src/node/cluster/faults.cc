@@ -12,7 +12,7 @@ namespace kvorum::node {
 namespace {
 
 constexpr ByteView kForbidden =
-    "KV.FAULT is refused: this server does not run with --faults, or simulates its own";
+    "KV.FAULT is disabled: this server was started without --faults, or runs in the simulator";
 
 Bytes join(std::span<const ByteView> words) {
   Bytes text;
@@ -124,8 +124,10 @@ Error Faults::abandon(ConnId conn) {
   const bool begun = open_.contains(conn);
   forget(conn);
   return begun ? Error{ErrorCode::kUnknown,
-                       "other nodes did not answer in time: they may have done it, or will"}
-               : Error{ErrorCode::kNoLeader, "its turn did not come in time; nothing was done"};
+                       "other nodes did not answer in time: they may have applied the command, or "
+                       "may still apply it"}
+               : Error{ErrorCode::kNoLeader,
+                       "the command timed out before it could start; nothing was done"};
 }
 
 void Faults::forget(ConnId conn) {
@@ -142,7 +144,8 @@ Result<void> Faults::apply(ByteView text, Now now) {
     return tl::unexpected(command.error());
   }
   if (command->verb == FaultCommand::Verb::kStatus || !put_in_force(*command, Bytes(text), now)) {
-    return fail(ErrorCode::kGeneric, "KV.FAULT: that is not for node {}", self_.value());
+    return fail(ErrorCode::kGeneric, "KV.FAULT: the command does not apply to node {}",
+                self_.value());
   }
   return {};
 }
@@ -194,14 +197,14 @@ void Faults::settle_healing(Open& open, NodeId to, const FaultAnswer& answer) {
       answer.kind == FaultAnswer::Kind::kRefused
           ? generic(fmt::format("node {}: {}", to.value(), answer.why))
           : Error{ErrorCode::kUnknown,
-                  fmt::format("node {} was not heard ({}): its rules may still be in force",
+                  fmt::format("node {} did not answer ({}): its rules may still be in force",
                               to.value(), answer.why)};
 }
 
 void Faults::drain(Output& out, Now now) {
   if (table_.expire(now.mono)) {
     changed_ = true;
-    log_.push_back({LogLevel::kWarn, "KV.FAULT: a rule's time is over"});
+    log_.push_back({LogLevel::kWarn, "KV.FAULT: a rule has expired"});
   }
   if (std::exchange(changed_, false)) {
     out.fault_rules = table_.rules();

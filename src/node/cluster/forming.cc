@@ -27,7 +27,7 @@ Result<Formation> read_formation(const store::Store& store) {
   Reader reader(**record);
   const Formation formation(reader.fixed<std::uint64_t>());
   if (!reader.done()) {
-    return fail(ErrorCode::kCorrupt, "the data directory's record of its formation is damaged");
+    return fail(ErrorCode::kCorrupt, "the bootstrap record in the data directory is corrupt");
   }
   return formation;
 }
@@ -70,7 +70,7 @@ Result<void> check_members(const store::Store& store, const std::vector<NodeId>&
   formed.erase(std::unique(formed.begin(), formed.end()), formed.end());
   if (formed != members) {
     return fail(ErrorCode::kConfig,
-                "the configuration names nodes {}, and the cluster of this data directory has "
+                "the configuration lists nodes {}, but the cluster of this data directory has "
                 "nodes {}: give every node the same [[node]] list, and add nodes with --join",
                 encode(members), encode(formed));
   }

@@ -41,7 +41,8 @@ Result<Identity> read_or_form(const store::Store& store, ClusterId cluster, Node
   }
   if (identity->cluster != cluster) {
     return fail(ErrorCode::kIdentity,
-                "the data directory belongs to cluster {:016x}, the configuration names {:016x}",
+                "the data directory belongs to cluster {:016x}, but the configuration is for "
+                "cluster {:016x}",
                 identity->cluster.value(), cluster.value());
   }
   if (identity->node != node) {

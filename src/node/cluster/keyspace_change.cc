@@ -48,8 +48,8 @@ void KeyspaceChange::reply(Session& session) {
   if (silent) {
     receipt.outcome = Outcome::kUnknown;
     reply.error({ErrorCode::kUnknown,
-                 fmt::format("it is done, but node {} has not said that it knows: what is written "
-                             "there before it does is lost",
+                 fmt::format("the change is committed, but node {} has not confirmed it: writes at "
+                             "that node are lost until it applies the change",
                              silent.value())});
   } else {
     reply.status("OK");
@@ -71,7 +71,8 @@ Result<void> KeyspaceChange::assign_nodes(Keyspace& keyspace, const MemberList& 
   } else if (list.version != 0) {
     const auto nodes = list.in_state(MemberState::kActive);
     if (keyspace.n > nodes.size()) {
-      return fail(ErrorCode::kGeneric, "n={}: there are {} nodes", keyspace.n, nodes.size());
+      return fail(ErrorCode::kGeneric, "n={}: the cluster has only {} nodes", keyspace.n,
+                  nodes.size());
     }
     keyspace.place_on(nodes);
   }
@@ -87,18 +88,18 @@ Result<KeyspaceTable> KeyspaceChange::next_table() const {
   const auto* found = table.find(ByteView(keyspace_.name));
   if (action_ == Action::kCreate) {
     if (found != nullptr) {
-      return fail(ErrorCode::kGeneric, "keyspace '{}' exists", found->name);
+      return fail(ErrorCode::kGeneric, "keyspace '{}' already exists", found->name);
     }
     if (table.keyspaces.size() >= kMaxKeyspaces) {
-      return fail(ErrorCode::kGeneric, "there are {} keyspaces, which is the most",
+      return fail(ErrorCode::kGeneric, "the cluster has reached the limit of {} keyspaces",
                   table.keyspaces.size());
     }
     for (const auto& keyspace : table.keyspaces) {
       if (keyspace_.name == database_name(keyspace.id.value())) {
-        return fail(
-            ErrorCode::kGeneric,
-            "number {} is keyspace '{}'; KV.KEYSPACE DROP {} makes room, and deletes its data",
-            keyspace.id.value(), keyspace.name, keyspace.name);
+        return fail(ErrorCode::kGeneric,
+                    "number {} is used by keyspace '{}'; KV.KEYSPACE DROP {} frees it, and deletes "
+                    "its data",
+                    keyspace.id.value(), keyspace.name, keyspace.name);
       }
     }
     return assign_nodes(table.add(keyspace_), table.members).map([&] { return table; });
@@ -110,7 +111,8 @@ Result<KeyspaceTable> KeyspaceChange::next_table() const {
   const auto id = chosen.id;
   if (action_ == Action::kDrop) {
     if (id == KeyspaceId(0)) {
-      return fail(ErrorCode::kGeneric, "keyspace 0 is where connections begin; it stays");
+      return fail(ErrorCode::kGeneric,
+                  "keyspace 0 is the default of new connections and cannot be dropped");
     }
     std::erase_if(table.keyspaces, [id](const Keyspace& keyspace) { return keyspace.id == id; });
     return table;

@@ -25,7 +25,8 @@ void Keyspaces::bind(Handlers& handlers) {
 Error Keyspaces::missing() const {
   return !metadata_.is_formed()
              ? health_.not_formed()
-             : Error{ErrorCode::kNoKeyspace, "this connection's keyspace was dropped; SELECT one"};
+             : Error{ErrorCode::kNoKeyspace,
+                     "this connection's keyspace was dropped; SELECT another one"};
 }
 
 RequestPtr Keyspaces::make_flush(const Keyspace& keyspace, bool all_databases,
@@ -48,7 +49,8 @@ void Keyspaces::select(Session& session, Args args, ReplyWriter& reply) {
   const auto number = parse_number<int>(args[1]);
   if (number && *number > 0 && *number < static_cast<int>(kMostDatabases)) {
     return refuse(
-        reply, fmt::format("DB index is out of range; KV.KEYSPACE CREATE db{} makes it", *number));
+        reply,
+        fmt::format("DB index is out of range; create it with KV.KEYSPACE CREATE db{}", *number));
   }
   refuse(reply, number ? "DB index is out of range" : "no such keyspace");
 }
@@ -68,7 +70,8 @@ Result<RequestPtr> Keyspaces::make_change(Args args) const {
       keyspace->placement.wanted_n = Keyspace().n;  // a small cluster may grow
     }
     if (keyspace->causal && !version_.allows(kCausalSince)) {
-      return fail(ErrorCode::kRefused, "'causal' has to wait until all nodes run this version");
+      return fail(ErrorCode::kRefused,
+                  "'causal' is not available until all nodes run this version");
     }
     return std::make_unique<KeyspaceChange>(changes_, KeyspaceChange::Action::kCreate,
                                             std::move(*keyspace));

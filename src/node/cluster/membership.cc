@@ -13,7 +13,7 @@ Result<MemberList> read_members(const store::Store& store) {
   return store.record(kMembersRecord).and_then([](const auto& stored) -> Result<MemberList> {
     auto list = stored ? decode_members(*stored) : MemberList();
     if (!list) {
-      return fail(ErrorCode::kCorrupt, "the data directory's record of the members is damaged");
+      return fail(ErrorCode::kCorrupt, "the membership record in the data directory is damaged");
     }
     return std::move(*list);
   });

@@ -80,7 +80,7 @@ void SendRequest::reply(Session& session) {
 
 Result<std::vector<NodeId>> SendRequest::receivers(Args args) const {
   if (args[2].size() > kMaxTextBytes) {
-    return fail(ErrorCode::kTooLong, "a text may have {} bytes", kMaxTextBytes);
+    return fail(ErrorCode::kTooLong, "the message exceeds the limit of {} bytes", kMaxTextBytes);
   }
   if (args[1] == "*") {
     return membership_.nodes();

@@ -42,16 +42,15 @@ std::string QuorumHealth::diagnosis() const {
       });
   if (bootstrap_.is_blank() && !bootstrap_.formation() && !bootstrap_.may_vote() && alone) {
     if (!runtime_.options().init) {
-      return "this node's data directory is empty, and it was started without --init: it waits for "
-             "a cluster that it can join";
+      return "this node's data directory is empty, and it was started without --init: it is "
+             "waiting for a cluster to join";
     }
     const auto nodes = bootstrap_.missing_nodes();
     return nodes.empty()
                ? std::string()
                : fmt::format(
-                     "the cluster is not formed yet: {} must greet with {} "
-                     "first. One that is lost can be left out: "
-                     "--init --without {}",
+                     "the cluster is not bootstrapped yet: waiting for {} to connect with {}. To "
+                     "leave out a lost node, use --init --without {}",
                      name_nodes(nodes),
                      bootstrap_.is_restored() ? "the same backup" : "an empty data directory",
                      nodes.front().value());
@@ -75,8 +74,8 @@ std::string QuorumHealth::diagnosis() const {
                        empty.empty() ? "" : "; without a vote: " + name_nodes(empty));
   }
   return fmt::format(
-      "{} came with an empty data directory and no vote, so no majority of the {} voters has the "
-      "data: bring back the old directories, or run `kvorum recover`",
+      "{} started with an empty data directory and cannot vote, so no majority of the {} voters "
+      "has the data: bring back the old directories, or run `kvorum recover`",
       name_nodes(empty), voters.size());
 }
 
@@ -87,7 +86,8 @@ Error QuorumHealth::no_leader() const {
 
 Error QuorumHealth::not_formed() const {
   const auto why = diagnosis();
-  return {ErrorCode::kLoading, why.empty() ? "the cluster is forming; try again in a moment" : why};
+  return {ErrorCode::kLoading,
+          why.empty() ? "the cluster is bootstrapping; try again in a moment" : why};
 }
 
 void QuorumHealth::log_changes() {

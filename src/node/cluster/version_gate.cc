@@ -19,12 +19,15 @@ Result<void> VersionGate::open(const store::Store& store) {
 
 std::string VersionGate::objection(const PeerHello& peer) const {
   if (peer.program < current_) {
-    return fmt::format("its program reads version {}, and the cluster's is {}: start a newer one",
-                       peer.program, current_);
+    return fmt::format(
+        "the peer supports cluster versions up to {}, but the cluster version is {}: upgrade the "
+        "peer",
+        peer.program, current_);
   }
   if (peer.version > kNewestVersion) {
-    return fmt::format("its cluster's version is {}, and this program reads up to {}", peer.version,
-                       kNewestVersion);
+    return fmt::format(
+        "the peer's cluster version is {}, but this program supports versions up to {}",
+        peer.version, kNewestVersion);
   }
   return {};
 }
@@ -95,10 +98,10 @@ void VersionGate::adopt(std::uint32_t version) {
       membership_.disconnect(node);
     }
   }
-  runtime_.log(LogLevel::kInfo, fmt::format("the cluster's version is {} now", current_));
+  runtime_.log(LogLevel::kInfo, fmt::format("the cluster version is now {}", current_));
   if (current_ > kNewestVersion) {
     runtime_.stop(
-        fmt::format("this program reads versions up to {}: start a newer one", kNewestVersion));
+        fmt::format("this program supports cluster versions up to {}: upgrade it", kNewestVersion));
   }
 }
 

@@ -61,7 +61,8 @@ void append_with_rejections(RunHead head, ByteView body, Bytes& out) {
   Command rejection;
   rejection.op = Op::kRefuse;
   rejection.number = static_cast<std::int64_t>(ErrorCode::kRefused);
-  rejection.args = {"the leader cannot decode this command: check that all nodes run one version"};
+  rejection.args = {
+      "the leader cannot decode this command: check that all nodes run the same version"};
   const bool readable = is_run_readable(head, body);
   Reader reader(body);
   Command command;

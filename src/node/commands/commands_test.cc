@@ -158,7 +158,7 @@ constexpr Refused kRefused[] = {
     {"foo a b", "ERR unknown command 'foo', with args beginning with: 'a' 'b' "},
     {"averyveryverylongcommandname",
      "ERR unknown command 'averyveryverylongcommandname', with args beginning with: "},
-    {"bgsave", "ERR unknown command 'bgsave': nodes write to their disks by themselves"},
+    {"bgsave", "ERR unknown command 'bgsave': nodes persist their data automatically"},
     {"GET", "ERR wrong number of arguments for 'get' command"},
     {"GET a b", "ERR wrong number of arguments for 'get' command"},
     {"MSET a 1 b", "ERR wrong number of arguments for 'mset' command"},

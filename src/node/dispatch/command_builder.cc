@@ -46,7 +46,8 @@ Result<void> CommandBuilder::check(Session& session, Args args, Parsed& parsed) 
     authorizer_.audit(session, Handler::kData, args);
   }
   if (!version_.allows(kNewestVersion) && !version_.allows(known_since(command))) {
-    return fail(ErrorCode::kRefused, "that waits until all nodes run this version");
+    return fail(ErrorCode::kRefused,
+                "this command is not available until all nodes run this version");
   }
   if (command.op == Op::kCall && version_.allows(kLargeSince)) {
     command.flags |= kMayBeLarge;

@@ -112,11 +112,12 @@ void ConsistencyCommands::session_token(Session& session, Args args, ReplyWriter
   }
   if (token->cluster != deps_.membership.token_id()) {
     return reply.error(
-        {ErrorCode::kToken, "that session token is another cluster's, or from before a recovery"});
+        {ErrorCode::kToken,
+         "the session token belongs to another cluster, or is from before a recovery"});
   }
   if (token->index && deps_.partitions.find(token->partition) == nullptr) {
-    return reply.error(
-        {ErrorCode::kToken, "that session token names no partition of this cluster"});
+    return reply.error({ErrorCode::kToken,
+                        "the session token refers to a partition that this cluster does not have"});
   }
   if (fresh) {
     forget_seen(session);

@@ -151,7 +151,7 @@ Result<void> Dispatcher::admit_command(Session& session, Args args, Pending& pen
   } else if (handler != Handler::kData && handler != Handler::kWatch) {
     if (args.size() < whole) {
       return fail(ErrorCode::kGeneric,
-                  "KV.AT, KV.CONTEXT, KV.IF and KV.RECEIPT take a command on data");
+                  "KV.AT, KV.CONTEXT, KV.IF and KV.RECEIPT apply only to data commands");
     }
     admit_node_command(session, handler, args, pending);
     return {};

@@ -18,7 +18,7 @@ Result<Level> Levels::resolve(const Keyspace& keyspace, const std::optional<Leve
   const auto kind = asked ? asked->kind : keyspace.causal ? LevelKind::kCausal : LevelKind::kQuorum;
   const bool keeps = keyspace.conflict == Conflict::kSiblings;
   if (kind == LevelKind::kSession && !version_.allows(keeps ? kCausalSince : kSessionsSince)) {
-    return fail(ErrorCode::kLevel, "'session' has to wait until all nodes run this version");
+    return fail(ErrorCode::kLevel, "'session' is not available until all nodes run this version");
   }
   const bool in_session = kind == LevelKind::kSession || kind == LevelKind::kCausal;
   return Level{.kind = in_session ? kind : LevelKind::kQuorum,

@@ -48,7 +48,7 @@ Result<Command> OnceBuilder::parse(Session& session, Args args) {
     const auto id = args.size() == 3 ? parse_number<std::int64_t>(args[2])
                                      : std::optional<std::int64_t>(new_client_id());
     if (!id || *id <= 0) {
-      return fail(ErrorCode::kGeneric, "a client id is a number from 1 to 2^63 - 1");
+      return fail(ErrorCode::kGeneric, "the client id must be a number from 1 to 2^63 - 1");
     }
     command.op = Op::kOpenClient;
     command.number = *id;
@@ -57,7 +57,7 @@ Result<Command> OnceBuilder::parse(Session& session, Args args) {
   if (args.size() == 3 && same_word(args[1], "CLOSE")) {
     const auto id = parse_number<std::int64_t>(args[2]);
     if (!id || *id <= 0) {
-      return fail(ErrorCode::kGeneric, "a client id is a number from 1 to 2^63 - 1");
+      return fail(ErrorCode::kGeneric, "the client id must be a number from 1 to 2^63 - 1");
     }
     command.op = Op::kCloseClient;
     command.number = *id;
@@ -73,8 +73,8 @@ Result<Command> OnceBuilder::parse(Session& session, Args args) {
   const auto answered = parse_number<std::int64_t>(mark);
   if (!id || !seq || !answered || *id <= 0 || *seq <= 0 || *answered < 0 || *answered > *seq) {
     return fail(ErrorCode::kGeneric,
-                "KV.ONCE <client-id> <seq>[:<answered-below>] <command...>: numbers from 1, and "
-                "answered-below is not above seq");
+                "KV.ONCE <client-id> <seq>[:<answered-below>] <command...>: the numbers start at "
+                "1, and answered-below must not exceed seq");
   }
   auto inner = builder_.parse_checked(session, args.subspan(3));
   if (inner && inner->handler == Handler::kExec) {
@@ -87,7 +87,7 @@ Result<Command> OnceBuilder::parse(Session& session, Args args) {
   }
   if (inner->handler != Handler::kData || !is_write(inner->command.op) ||
       covers_everything(inner->command.op)) {
-    return fail(ErrorCode::kGeneric, "KV.ONCE numbers writes to keys of one partition");
+    return fail(ErrorCode::kGeneric, "KV.ONCE applies only to writes to keys of one partition");
   }
   builder_.complete(session, inner->command);
   inner_.clear();

@@ -151,7 +151,7 @@ Result<RequestPtr> Router::route_leaderless(const Keyspace& keyspace, const Comm
   }
   if (around.context && command.op != Op::kSet &&
       (command.op != Op::kDel || command.args.size() != 1)) {
-    return fail(ErrorCode::kGeneric, "KV.CONTEXT goes with SET, or with DEL of one key");
+    return fail(ErrorCode::kGeneric, "KV.CONTEXT applies only to SET, or to DEL of one key");
   }
   if (command.op == Op::kFlush) {
     return deps_.keyspaces.make_flush(keyspace, command.number != 0, terms);

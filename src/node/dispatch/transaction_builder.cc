@@ -33,8 +33,7 @@ Result<void> TransactionBuilder::add(Session& session, Args args) {
   }
   if (keyspace->leaderless() || !version_.allows(kTransactionsSince)) {
     return fail(ErrorCode::kGeneric,
-                "transactions can't be given {}: nothing between MULTI and "
-                "EXEC is done",
+                "transactions are not available {}: no command between MULTI and EXEC is executed",
                 keyspace->leaderless() ? "in a leaderless keyspace (use an ordered one)"
                                        : "until all nodes run this version");
   }
@@ -44,7 +43,7 @@ Result<void> TransactionBuilder::add(Session& session, Args args) {
   }
   if (wrapped.level || wrapped.receipt || wrapped.context) {
     return fail(ErrorCode::kGeneric,
-                "KV.AT, KV.CONTEXT and KV.RECEIPT stand before EXEC, not inside a transaction");
+                "put KV.AT, KV.CONTEXT and KV.RECEIPT before EXEC, not inside the transaction");
   }
   if (const auto known = look_up(args); !known) {
     return tl::unexpected(known.error());
@@ -90,13 +89,14 @@ Result<Command> TransactionBuilder::finish(Session& session, bool logged) {
     return fail(ErrorCode::kExecAbort);
   }
   if (logged && executed_.walks) {
-    return fail(ErrorCode::kGeneric,
-                "KV.ONCE keeps replies, and each node has its own to KEYS, SCAN and RANDOMKEY");
+    return fail(
+        ErrorCode::kGeneric,
+        "KV.ONCE cannot store the replies of KEYS, SCAN and RANDOMKEY, which differ between nodes");
   }
   const auto* keyspace = keyspaces_.of(session);
   for (const auto& [key, partition, version, watched_at] : executed_.watched) {
     if (keyspace == nullptr || keyspace->partition_of(slot_of(key)) != partition) {
-      return fail(ErrorCode::kCrossSlot, "a watched key lies in another keyspace");
+      return fail(ErrorCode::kCrossSlot, "a watched key is in another keyspace");
     }
     put_condition(key, version, executed_.conditions);
     if (version == Version() && version_.allows(kDeletionTrackingSince)) {
@@ -119,7 +119,8 @@ Result<Command> TransactionBuilder::nested(Session& session, const Parsed& parse
   switch (parsed.handler) {
     case Handler::kData:
       if (parsed.command.op == Op::kFlush && parsed.command.number != 0) {
-        return fail(ErrorCode::kGeneric, "a transaction stays in one keyspace: FLUSHDB empties it");
+        return fail(ErrorCode::kGeneric,
+                    "a transaction is limited to one keyspace: use FLUSHDB to empty it");
       }
       break;
     case Handler::kPing:
@@ -132,13 +133,14 @@ Result<Command> TransactionBuilder::nested(Session& session, const Parsed& parse
       if (metadata_.keyspaces().find(args[1]) == keyspaces_.of(session)) {
         return say("OK", true);
       }
-      return fail(ErrorCode::kGeneric, "a transaction stays in one keyspace: SELECT before MULTI");
+      return fail(ErrorCode::kGeneric,
+                  "a transaction is limited to one keyspace: send SELECT before MULTI");
     default:
-      return fail(ErrorCode::kGeneric, "'{}' can't be a part of a transaction", lower(args[0]));
+      return fail(ErrorCode::kGeneric, "'{}' is not allowed in a transaction", lower(args[0]));
   }
   auto command = parsed.command;
   if (cmd::spec_of(command).has(cmd::kNoMulti)) {
-    return fail(ErrorCode::kGeneric, "'{}' can't be a part of a transaction", lower(args[0]));
+    return fail(ErrorCode::kGeneric, "'{}' is not allowed in a transaction", lower(args[0]));
   }
   builder_.complete(session, command);
   return command;

@@ -177,7 +177,7 @@ void CoreRequests::fail_all() {
       const bool write = requests_.at(id).write;
       ended.ended = write ? dynamo::Ended::kUnknown : dynamo::Ended::kTimeout;
       ended.code = write ? ErrorCode::kUnknown : ErrorCode::kTimeout;
-      ended.why = "this replica was fenced, and starts over";
+      ended.why = "this replica was fenced and is being rebuilt";
       refused_.push_back(std::move(ended));
     }
   }

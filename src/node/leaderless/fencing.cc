@@ -41,8 +41,8 @@ void Fencing::tick() {
 Result<void> Fencing::check_doubt() const {
   if (checked_) {
     return fail(ErrorCode::kNoQuorum,
-                "this node was away for so long that its rows may have been given up, and group 0 "
-                "has not yet said otherwise");
+                "this node was unreachable for so long that it may have been fenced, and the "
+                "metadata group has not yet confirmed its state");
   }
   return {};
 }
@@ -120,9 +120,9 @@ void Fencing::fence_silent() {
             deps_.runtime.now().mono) {
       continue;
     }
-    deps_.runtime.log(
-        LogLevel::kWarn,
-        fmt::format("node {} has been silent for too long: fencing its replica", node.value()));
+    deps_.runtime.log(LogLevel::kWarn,
+                      fmt::format("node {} has been unreachable for too long: fencing its replica",
+                                  node.value()));
     const auto key = replica_row_key(node);
     const auto before = encode(row);
     const auto after = encode(ReplicaRow{row.incarnation, row.checked, true});
@@ -144,15 +144,15 @@ void Fencing::begin_doubt() {
   deps_.registration.retry_now();
   deps_.runtime.log(
       LogLevel::kWarn,
-      "group 0 was not heard of for so long that this node's leaderless rows may have been given "
-      "up: nothing is done with them until that is known");
+      "this node has had no contact with the metadata group for so long that it may have been "
+      "fenced: its leaderless data is not used until its state is confirmed");
 }
 
 void Fencing::start_over(Incarnation fenced) {
   deps_.runtime.log(
       LogLevel::kWarn,
-      "this node's replica of the leaderless keyspaces was fenced for its long silence: its rows "
-      "are dropped, and it starts over as another one");
+      "this node's replica of the leaderless keyspaces was fenced because it was unreachable for "
+      "too long: its data is dropped, and it starts again as a new replica");
   deps_.leaderless.start_over(fenced, deps_.clock.now());
   preceded_ = true;
   for (const auto& [node, peer] : deps_.membership.peers()) {

@@ -44,7 +44,7 @@ Result<void> visit_rows(const store::Store& store, PartitionId partition, Genera
   const auto rows = store.rows(partition, generation);
   for (; rows->valid(); rows->next()) {
     if (!visit(rows->key(), rows->value(), true)) {
-      return fail(ErrorCode::kCorrupt, "a row of partition {} is damaged", partition.value());
+      return fail(ErrorCode::kCorrupt, "a record of partition {} is damaged", partition.value());
     }
   }
   if (const auto status = rows->status(); !status) {

@@ -86,7 +86,7 @@ Result<void> Leaderless::load_rows(const store::Store& store, const Keyspace& ke
     }
     (*cut)->refilled = (*cut)->refilled && record_.in_order;
     if (!core_->load_cut(**cut)) {
-      return fail(ErrorCode::kCorrupt, "the cut of partition {} is damaged", id.value());
+      return fail(ErrorCode::kCorrupt, "the stable cut of partition {} is damaged", id.value());
     }
   }
   return {};

@@ -49,8 +49,8 @@ void reply_row(const Command& command, const dynamo::Row* row, WallMs now, Reply
 }  // namespace
 
 constexpr const char* kNoScripts =
-    "scripts need one order of writes, which a leaderless keyspace has not: SELECT an ordered one "
-    "(KV.KEYSPACE LIST names them)";
+    "scripts need an ordered keyspace, and this one is leaderless: SELECT an ordered one "
+    "(KV.KEYSPACE LIST shows them)";
 
 Result<void> check_leaderless(const Command& command) {
   constexpr std::uint16_t kLifetime = kRelativeTtl | kAbsoluteTtl;
@@ -59,15 +59,15 @@ Result<void> check_leaderless(const Command& command) {
       if ((command.flags & ~kLifetime) != 0) {
         return fail(
             ErrorCode::kRefused,
-            "a leaderless keyspace writes without looking: for NX, XX, IFEQ, GET, KEEPTTL and "
-            "KV.IF SELECT an ordered one (KV.KEYSPACE LIST names them)");
+            "a leaderless keyspace does not read a key before it writes it: for NX, XX, IFEQ, GET, "
+            "KEEPTTL and KV.IF, SELECT an ordered one (KV.KEYSPACE LIST shows them)");
       }
       return {};
     case Op::kDel:
       if (command.has(kIfVersion)) {
-        return fail(ErrorCode::kRefused,
-                    "a leaderless keyspace deletes without looking: KV.IF needs agreement (use an "
-                    "ordered keyspace)");
+        return fail(
+            ErrorCode::kRefused,
+            "a leaderless keyspace has no conditional deletes: KV.IF needs an ordered keyspace");
       }
       return {};
     case Op::kMSet:
@@ -92,8 +92,7 @@ Result<void> check_leaderless(const Command& command) {
     case Op::kUserOnce:
     case Op::kOpenClient:
     case Op::kCloseClient:
-      return fail(ErrorCode::kRefused,
-                  "KV.ONCE needs one order of writes; a leaderless keyspace has none");
+      return fail(ErrorCode::kRefused, "KV.ONCE needs an ordered keyspace, not a leaderless one");
     case Op::kLoadScript:
     case Op::kForgetScripts:
     case Op::kKnowsScripts:
@@ -102,24 +101,24 @@ Result<void> check_leaderless(const Command& command) {
     case Op::kLibraries:
       return fail(ErrorCode::kRefused, kNoScripts);
     case Op::kRandomKey:
-      return fail(ErrorCode::kRefused, "a leaderless keyspace does not draw keys; use SCAN");
+      return fail(ErrorCode::kRefused, "a leaderless keyspace has no RANDOMKEY; use SCAN");
     default:
       if (cmd::spec_of(command).group == cmd::Group::kStream) {
         return fail(ErrorCode::kRefused,
-                    "streams need one order of writes, and this keyspace is leaderless: SELECT an "
-                    "ordered one (KV.KEYSPACE LIST names them)");
+                    "streams need an ordered keyspace, and this one is leaderless: SELECT an "
+                    "ordered one (KV.KEYSPACE LIST shows them)");
       }
       if (may_block(command)) {
         return fail(ErrorCode::kRefused,
-                    "blocking commands need one order of writes, which a leaderless keyspace does "
-                    "not have: SELECT an ordered one (KV.KEYSPACE LIST names them)");
+                    "blocking commands need an ordered keyspace, and this one is leaderless: "
+                    "SELECT an ordered one (KV.KEYSPACE LIST shows them)");
       }
       if (is_script(command)) {
         return fail(ErrorCode::kRefused, kNoScripts);
       }
       return fail(ErrorCode::kRefused,
-                  "this keyspace is leaderless, for GET, SET and DEL: SELECT an ordered one "
-                  "(KV.KEYSPACE LIST names them)");
+                  "this keyspace is leaderless, for GET, SET and DEL: for this command, SELECT an "
+                  "ordered one (KV.KEYSPACE LIST shows them)");
   }
 }
 
@@ -147,8 +146,8 @@ Result<Counts> leaderless_counts(const Keyspace& keyspace, const std::optional<L
     case LevelKind::kSession:
       if (keyspace.conflict == Conflict::kLexical) {
         return fail(ErrorCode::kLevel,
-                    "'session' can't be had with conflict=lexical: keyspace '{}' may prefer what "
-                    "the session has replaced",
+                    "'session' is not available with conflict=lexical: keyspace '{}' may prefer a "
+                    "value that the session has overwritten",
                     keyspace.name);
       }
       counts.r = 1;
@@ -156,17 +155,16 @@ Result<Counts> leaderless_counts(const Keyspace& keyspace, const std::optional<L
     case LevelKind::kCausal:
       if (!keyspace.causal) {
         return fail(ErrorCode::kLevel,
-                    "'causal' is a keyspace's, as all writes must tell what their sessions had "
-                    "seen, and those of '{}' do not: KV.KEYSPACE CREATE name level=causal",
+                    "'causal' needs a keyspace whose writes all record their dependencies, and "
+                    "those of '{}' do not: use KV.KEYSPACE CREATE name level=causal",
                     keyspace.name);
       }
       break;
     default:
-      return fail(
-          ErrorCode::kLevel,
-          "'{}' needs one order of writes; keyspace '{}' is leaderless and serves eventual, "
-          "one, session, {}quorum, all, w= and r=",
-          to_string(*asked), keyspace.name, keyspace.causal ? "causal, " : "");
+      return fail(ErrorCode::kLevel,
+                  "'{}' needs an ordered keyspace; keyspace '{}' is leaderless and serves "
+                  "eventual, one, session, {}quorum, all, w= and r=",
+                  to_string(*asked), keyspace.name, keyspace.causal ? "causal, " : "");
   }
   counts.w = std::max(counts.w, keyspace.w);  // a write never weakens
   if (counts.w > keyspace.n || counts.r > keyspace.n) {

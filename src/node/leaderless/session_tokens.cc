@@ -48,21 +48,21 @@ Result<dynamo::Token> SessionTokens::parse(ByteView whole) const {
   const auto text = whole.substr(kLeaderlessToken.size());
   const auto cluster = parse_number<std::uint64_t>(text.substr(0, kClusterDigits), 16);
   if (!cluster || text.size() <= kClusterDigits || text[kClusterDigits] != '-') {
-    return fail(ErrorCode::kToken, "that is no session token");
+    return fail(ErrorCode::kToken, "invalid session token");
   }
   if (ClusterId(*cluster) != membership_.token_id()) {
     return fail(ErrorCode::kToken,
-                "that session token is another cluster's, or from before a recovery");
+                "the session token belongs to another cluster, or is from before a recovery");
   }
   const auto end = std::max(whole.rfind('-'), kLeaderlessToken.size() + kClusterDigits + 1);
   const auto sum = parse_number<std::uint32_t>(whole.substr(std::min(end + 1, whole.size())), 16);
   if (!sum || *sum != sum_of(whole.substr(0, end))) {
-    return fail(ErrorCode::kToken, "that session token was changed, or is not whole");
+    return fail(ErrorCode::kToken, "the session token is modified or incomplete");
   }
   const auto first = kLeaderlessToken.size() + kClusterDigits + 1;
   auto token = dynamo::parse_token(whole.substr(first, end - first));
   if (token && token->stamp.packed > kLastStamp) {
-    return fail(ErrorCode::kToken, "that session token is from the future");
+    return fail(ErrorCode::kToken, "the session token has a timestamp in the future");
   }
   const bool known =
       !token || std::all_of(token->seen.seen().begin(), token->seen.seen().end(),
@@ -73,7 +73,7 @@ Result<dynamo::Token> SessionTokens::parse(ByteView whole) const {
   // A node that is cut off may not have heard of those that joined.
   return known ? token
                : fail(membership_.reaches_all() ? ErrorCode::kToken : ErrorCode::kStale,
-                      "that session token names unknown nodes");
+                      "the session token refers to unknown nodes");
 }
 
 void SessionTokens::reply_receipt(const Session& session, ReplyWriter& reply) const {

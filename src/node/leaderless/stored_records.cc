@@ -19,7 +19,7 @@ Result<KeyspaceTable> read_keyspaces(const store::Store& store) {
   return store.record(kTableName).and_then([](const auto& stored) -> Result<KeyspaceTable> {
     auto table = stored ? decode_keyspaces(*stored) : KeyspaceTable();
     if (!table) {
-      return fail(ErrorCode::kCorrupt, "the copy of the table of keyspaces is damaged");
+      return fail(ErrorCode::kCorrupt, "the local copy of the keyspace table is damaged");
     }
     return std::move(*table);
   });
@@ -45,7 +45,8 @@ Result<std::optional<dynamo::CutWrite>> read_cut(const store::Store& store, Part
   const bool whole = decode(reader, cut.cut) && decode(reader, cut.known);
   cut.copied = reader.rest().empty() ? 0 : reader.varint();
   if (!whole || !reader.done()) {
-    return fail(ErrorCode::kCorrupt, "the cut of partition {} is damaged", partition.value());
+    return fail(ErrorCode::kCorrupt, "the stable cut of partition {} is damaged",
+                partition.value());
   }
   return cut;
 }

@@ -62,8 +62,7 @@ Result<ClusterMember*> find_applicant(MemberList& list, const Applicant& applica
     return &member;
   }
   if (list.is_removed(applicant.id)) {
-    return fail(ErrorCode::kGeneric,
-                "node {} was removed, and ids are never used again; {} is free",
+    return fail(ErrorCode::kGeneric, "node {} was removed, and ids are never reused; {} is free",
                 applicant.id.value(), list.next_id().value());
   }
   if (const auto* member = list.find(applicant.id)) {
@@ -226,7 +225,7 @@ Result<void> remove_member(KeyspaceTable& table, NodeId node, bool force, const 
             !has_node(view.fenced, node)) {
           return fail(ErrorCode::kRefused,
                       "node {} is down. Removing it now loses the writes to leaderless keyspaces "
-                      "that it alone has. Start it first, or use FORCE",
+                      "that no other node has. Start it first, or use FORCE",
                       node.value());
         }
         return {};

@@ -18,7 +18,7 @@ constexpr std::size_t kMaxHostBytes = 253;
 Result<NodeId> parse_node_id(ByteView word) {
   const auto id = parse_number<std::uint32_t>(word);
   if (!id || *id == 0 || *id > kMaxNodeId) {
-    return fail(ErrorCode::kGeneric, "a node id is a number from 1 to {}", kMaxNodeId);
+    return fail(ErrorCode::kGeneric, "the node id must be a number from 1 to {}", kMaxNodeId);
   }
   return NodeId(*id);
 }
@@ -35,7 +35,7 @@ Result<NodeAddress> parse_node_address(ByteView host, ByteView client_port, Byte
   NodeAddress address{Bytes(host), parse_number<std::uint16_t>(client_port).value_or(0),
                       parse_number<std::uint16_t>(peer_port).value_or(0)};
   if (address.client_port == 0 || address.peer_port == 0) {
-    return fail(ErrorCode::kGeneric, "a port is a number from 1 to 65535");
+    return fail(ErrorCode::kGeneric, "the port must be a number from 1 to 65535");
   }
   return address;
 }

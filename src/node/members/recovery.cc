@@ -149,7 +149,7 @@ Result<void> Recovery::prepare(const MembersMessage& message) {
   prepared_ = message.recovery;
   deps_.cluster.bootstrap.renew(message.recovery);
   deps_.runtime.log(LogLevel::kWarn,
-                    fmt::format("recovery {:016x}: the cluster continues with {} alone",
+                    fmt::format("recovery {:016x}: the cluster continues with only {}",
                                 message.recovery.value(), name_nodes(survivors)));
   return {};
 }

@@ -20,21 +20,22 @@ Result<void> load_checkpoint(const store::Store& store, const kv::Options& optio
   if (*record_bytes) {
     const auto record = kv::Machine::decode(**record_bytes);
     if (!record || !raft::decode(record->config, restored.config)) {
-      return fail(ErrorCode::kCorrupt, "the record of partition {} is damaged", state.id.value());
+      return fail(ErrorCode::kCorrupt, "the state record of partition {} is damaged",
+                  state.id.value());
     }
     restored.base.config = restored.config;
     auto rows = store.rows(state.id, record->generation);
     for (; rows->valid(); rows->next()) {
       const bool cold = state.machine->memory_bytes() >= room;
       if (!state.machine->load_row(rows->key(), rows->value(), cold)) {
-        return fail(ErrorCode::kCorrupt, "a row of partition {} is damaged", state.id.value());
+        return fail(ErrorCode::kCorrupt, "a record of partition {} is damaged", state.id.value());
       }
     }
     if (auto status = rows->status(); !status) {
       return status;
     }
     if (!state.machine->load_record(*record)) {
-      return fail(ErrorCode::kCorrupt, "partition {} lacks a row, or has one too many",
+      return fail(ErrorCode::kCorrupt, "partition {} has a missing or surplus record",
                   state.id.value());
     }
   } else {
@@ -58,7 +59,8 @@ Result<void> load_log(const store::Store& store, PartitionId id, raft::Restored&
   restored.base.term = extent->base_term;
   restored.first_index = extent->first();
   if (restored.applied < extent->base || restored.applied > extent->last) {
-    return fail(ErrorCode::kCorrupt, "partition {}: rows stand at {}, the log holds {} to {}",
+    return fail(ErrorCode::kCorrupt,
+                "partition {}: the data is at log index {}, but the log holds entries {} to {}",
                 id.value(), restored.applied.value(), extent->first().value(),
                 extent->last.value());
   }

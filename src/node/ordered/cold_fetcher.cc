@@ -129,7 +129,8 @@ bool ColdFetcher::restore_arrived() {
   }
   if (!whole) {
     runtime_.stop(
-        fmt::format("disk: a row of partition {} is not what was written", state_.id.value()));
+        fmt::format("disk: a record of partition {} is corrupt: it differs from what was written",
+                    state_.id.value()));
   }
   return whole;
 }

@@ -85,7 +85,8 @@ Result<void> Integrity::keep_this_replica() {
                 "this node to reload the data from disk");
   }
   if (!unverified_ && !tally_.chosen()) {
-    return fail(ErrorCode::kRefused, "the digest check of this partition does not lack a majority");
+    return fail(ErrorCode::kRefused,
+                "the digest check of this partition is not waiting for a majority");
   }
   tally_.choose();
   request_at_ = Instant::min();

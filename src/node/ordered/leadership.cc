@@ -59,8 +59,8 @@ void Leadership::on_leader_unreachable(PartitionId id) {
   }
   const auto leader = deps_.partitions.at(id).raft().leader();
   deps_.runtime.log(LogLevel::kInfo,
-                    fmt::format("partition {}: some nodes do not reach its leader, node {}; "
-                                "this one reaches all, and asks to lead",
+                    fmt::format("partition {}: some nodes cannot reach the leader, node {}; this "
+                                "node reaches all of them, and requests a leadership transfer",
                                 id.value(), leader.value()));
   Command command;
   command.op = Op::kLead;
@@ -102,7 +102,7 @@ void LeadRequest::reply(Session& session) {
     if (!asked.answer || asked.answer->refused) {
       return sessions_.reply(session).error(
           {ErrorCode::kNoLeader,
-           fmt::format("node {} did not hand over: {}", asked.query.to.value(),
+           fmt::format("node {} did not transfer leadership: {}", asked.query.to.value(),
                        asked.answer ? asked.answer->reply : "silent")});
     }
   }

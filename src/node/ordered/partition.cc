@@ -256,7 +256,7 @@ void Partition::install_new_state() {
   if (const auto& installed = effects_.installed) {
     worker_.finish();
     state_.config = installed->config;
-    deps_.runtime.log(LogLevel::kInfo, fmt::format("partition {}: installed a snapshot at {}",
+    deps_.runtime.log(LogLevel::kInfo, fmt::format("partition {}: installed a snapshot at index {}",
                                                    id().value(), installed->index.value()));
     replace_state(snapshots_.take(installed->index), {});
   }

@@ -215,7 +215,7 @@ std::optional<Error> OrderedRead::cancel(Session& session) {
     return too_many_rows();
   }
   if (is_new_enough(session) && target_.machine().scripts().is_current()) {
-    return Error{ErrorCode::kTimeout, "the disk took too long to give its value"};
+    return Error{ErrorCode::kTimeout, "reading the value from disk timed out"};
   }
   const bool waits_for_session = barrier_ == 0 && at_least_;
   if (waits_for_session) {

@@ -22,10 +22,10 @@ bool VoterRecovery::is_voteless() const {
 void VoterRecovery::request_vote() {
   if (const bool voteless = is_voteless(); voteless != std::exchange(logged_, voteless)) {
     deps_.runtime.log(voteless ? LogLevel::kWarn : LogLevel::kInfo,
-                      voteless
-                          ? "this is not the data directory that voted for this node: it receives "
-                            "everything, and gets its vote once most others have met it for a while"
-                          : "this node has its vote back");
+                      voteless ? "this node's data directory is not the one that it voted with: "
+                                 "the node receives all data as a learner, and votes again once it "
+                                 "has been in contact with most other nodes for a while"
+                               : "this node is a voter again");
   }
   auto& meta = deps_.partitions.at(kMetaPartition);
   if (!deps_.version.allows(kVoterRecoverySince) ||

@@ -78,7 +78,8 @@ std::optional<Error> OrderedWrite::on_keyspace_dropped(Session& session, bool st
       target->outbox().abandon(session.id);
     }
   }
-  return started ? Error{ErrorCode::kUnknown, "its keyspace was dropped meanwhile"}
+  return started ? Error{ErrorCode::kUnknown,
+                         "the keyspace was dropped while the command was in progress"}
                  : deps_.keyspaces.missing();
 }
 

@@ -133,8 +133,9 @@ void WriteReplies::write_missed(ConnId conn) {
     if (deps_.pipeline.finish_streaming(*session)) {
       continue;
     }
-    deps_.sessions.reply(*session).error(
-        {ErrorCode::kTimeout, "a later write of this connection came first, by a snapshot"});
+    deps_.sessions.reply(*session).error({ErrorCode::kTimeout,
+                                          "a snapshot already contained a later write of this "
+                                          "connection, so the read could not run in order"});
     session->receipt = Receipt{};
     deps_.pipeline.pop(*session);
   }
@@ -143,7 +144,7 @@ void WriteReplies::write_missed(ConnId conn) {
     return;
   }
   deps_.sessions.reply(*session).error(
-      {ErrorCode::kUnknown, "the write was committed, but its reply came by a snapshot"});
+      {ErrorCode::kUnknown, "the write was committed, but a snapshot replaced its reply"});
   session->receipt = Receipt{};
   session->receipt.outcome = Outcome::kUnknown;
   deps_.pipeline.pop(*session);

@@ -40,8 +40,9 @@ void LocalReader::on_fetched(FetchDone done) {
     runtime_.wake(conn);
   }
   if (!whole) {
-    runtime_.stop(fmt::format("disk: a row of partition {} is not what was written",
-                              done.job.partition.value()));
+    runtime_.stop(
+        fmt::format("disk: a record of partition {} is corrupt: it differs from what was written",
+                    done.job.partition.value()));
   }
 }
 

@@ -121,18 +121,18 @@ Result<std::optional<Bytes>> QueryServer::evaluate(const Query& query) {
   }
   const auto* keyspace = deps_.metadata.keyspaces().find(query.keyspace);
   if (keyspace == nullptr) {
-    return fail(ErrorCode::kLoading, "it does not know that keyspace yet");
+    return fail(ErrorCode::kLoading, "the node does not know that keyspace yet");
   }
   const bool walks =
       decoded && keyspace->leaderless() &&
       (command.op == Op::kKeys || command.op == Op::kDbSize || command.op == Op::kScan);
   const bool leads = decoded && !keyspace->leaderless() && command.op == Op::kLead;
   if (!walks && !one_key && !leads) {
-    return fail(ErrorCode::kRefused, "it does not answer that");
+    return fail(ErrorCode::kRefused, "the node does not support that query");
   }
   if (!leads && query.partitions.size() != 1 && command.op != Op::kKeys &&
       command.op != Op::kDbSize) {
-    return fail(ErrorCode::kRefused, "it does not answer that");
+    return fail(ErrorCode::kRefused, "the node does not support that query");
   }
   if (const auto sure = deps_.fencing.check_doubt(); !sure && walks) {
     return tl::unexpected(sure.error());
@@ -140,7 +140,7 @@ Result<std::optional<Bytes>> QueryServer::evaluate(const Query& query) {
   for (const auto partition : query.partitions) {
     const bool meta = leads && partition == kMetaPartition;
     if (!meta && (!keyspace->has(partition) || !deps_.reader.holds(*keyspace, partition))) {
-      return fail(ErrorCode::kNoQuorum, "it does not hold partition {}", partition.value());
+      return fail(ErrorCode::kNoQuorum, "the node does not hold partition {}", partition.value());
     }
   }
   if (leads) {
@@ -157,7 +157,7 @@ Result<std::optional<Bytes>> QueryServer::evaluate(const Query& query) {
 
 void QueryServer::send_answer(const Query& query, Result<Bytes> recorded) {
   if (recorded && recorded->size() > Answer::kMaxBytes) {
-    recorded = fail(ErrorCode::kTooLong, "the answer would have {} bytes, and {} is the most",
+    recorded = fail(ErrorCode::kTooLong, "the reply would have {} bytes, and the limit is {}",
                     recorded->size(), Answer::kMaxBytes);
   }
   Answer answer{deps_.runtime.self(), query.from, query.id, std::nullopt, Bytes()};

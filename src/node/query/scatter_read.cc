@@ -135,7 +135,7 @@ std::optional<Error> ScatterRead::cancel(Session& session) {
   }
   deps_.queries.take(session.id);
   return walks ? too_many_rows()
-               : Error{ErrorCode::kTimeout, "the disk took too long to give its value"};
+               : Error{ErrorCode::kTimeout, "reading the value from disk timed out"};
 }
 
 std::optional<Error> ScatterRead::on_keyspace_dropped(Session& session, bool started) {

@@ -89,9 +89,8 @@ void DiskBudget::on_space(const store::Space& space) {
   if (space.low != known_.low) {
     runtime_.log(
         space.low ? LogLevel::kError : LogLevel::kInfo,
-        space.low ? "the disk is short of space: writes are refused but for those that free some, "
-                    "reads go on"
-                  : "there is free space again: writes are taken");
+        space.low ? "disk space is low: writes are refused unless they free space; reads continue"
+                  : "disk space is available again: writes are accepted");
   }
   known_ = space;
   retry_at_ = space.low ? runtime_.now().mono + kDiskRetry : Instant::max();

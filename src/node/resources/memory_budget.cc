@@ -46,7 +46,7 @@ bool MemoryBudget::is_too_long(std::size_t reply_bytes) const {
 }
 
 Error MemoryBudget::too_long() {
-  return {ErrorCode::kRefused, "the answer is longer than the memory budget"};
+  return {ErrorCode::kRefused, "the reply is larger than the memory budget"};
 }
 
 void MemoryBudget::discard(std::unique_ptr<kv::Machine> machine) {
@@ -80,10 +80,11 @@ void MemoryBudget::drain(Output& out) {
   if (const bool above = is_exceeded(); above != std::exchange(logged_, above)) {
     runtime_.log(
         above ? LogLevel::kWarn : LogLevel::kInfo,
-        above ? fmt::format("rows have long taken more memory ({} bytes) than the budget of {}: "
-                            "keys stay there, and what the disk does not have yet",
-                            used(), runtime_.options().memory_budget)
-              : Bytes("rows are within the memory budget again"));
+        above ? fmt::format(
+                    "data has been using more memory ({} bytes) than the memory budget of {} for "
+                    "some time: keys, and values that are not yet on disk, must stay in memory",
+                    used(), runtime_.options().memory_budget)
+              : Bytes("data is within the memory budget again"));
   }
 }
 

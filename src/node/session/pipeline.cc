@@ -102,7 +102,8 @@ bool Pipeline::cancel_first(Session& session) {
   const auto error =
       first.started
           ? first.request->cancel(session)
-          : Error{ErrorCode::kTimeout, "what was sent before it took too long; nothing was done"};
+          : Error{ErrorCode::kTimeout,
+                  "an earlier request of this connection took too long; nothing was done"};
   if (error) {
     session.receipt = first.request->receipt();
     session.receipt.outcome = outcome_of(error->code);

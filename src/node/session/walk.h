@@ -34,7 +34,7 @@ inline std::size_t share_of(std::size_t keys) {
 // The error for a walk that outlasts its request.
 inline Error too_many_rows() {
   return {ErrorCode::kTimeout,
-          "there are too many rows to go through in a request's time: use SCAN"};
+          "there are too many keys to read within the request timeout: use SCAN"};
 }
 
 class Walk final : public ReplyWriter {

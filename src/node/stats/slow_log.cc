@@ -20,18 +20,18 @@ constexpr ByteView kSlowHelp[] = {
     "SLOWLOG <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
     "GET [<count>]",
     "    Return the newest entries, 10 by default; -1 means all. Each has its id, Unix",
-    "    time, microseconds until the answer, arguments, and the client's address and name.",
+    "    time, duration in microseconds, arguments, and the client's address and name.",
     "LEN",
     "    Count the entries.",
     "RESET",
-    "    Forget them.",
+    "    Delete all entries.",
     "HELP",
     "    Print this help.",
 };
 constexpr ByteView kLatencyHelp[] = {
     "LATENCY <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
     "DOCTOR",
-    "    Say in words how long requests took.",
+    "    Return a readable report of latency spikes.",
     "HISTOGRAM [<command> ...]",
     "    Return a cumulative histogram of latencies in microseconds.",
     "HISTORY <event>",
@@ -39,7 +39,7 @@ constexpr ByteView kLatencyHelp[] = {
     "LATEST",
     "    Return the latest and the longest of these.",
     "RESET [<event> ...]",
-    "    Forget them.",
+    "    Delete the recorded latency spikes.",
     "HELP",
     "    Print this help.",
 };
@@ -245,17 +245,16 @@ void SlowLog::histogram(std::span<const ByteView> names, ReplyWriter& reply) con
 
 std::string SlowLog::doctor() const {
   if (settings.spike_ms == 0) {
-    return "Nothing is noted: CONFIG SET latency-monitor-threshold <milliseconds> says from when "
-           "on a request takes long.";
+    return "Latency monitoring is disabled. Enable it with CONFIG SET latency-monitor-threshold "
+           "<milliseconds>.";
   }
   if (spikes_.empty()) {
     return fmt::format("No request took {} ms or more.", settings.spike_ms);
   }
   return fmt::format(
-      "In {} of the last seconds a request took {} ms or more, the longest {} ms. SLOWLOG GET "
-      "tells "
-      "which ones. Where writes take long and reads do not, look at the disk and the links: "
-      "KV.STATUS shows nodes that lag.",
+      "In {} recent one-second intervals a request took {} ms or more; the longest took {} ms. "
+      "SLOWLOG GET lists slow requests. If writes are slow and reads are not, check the disk and "
+      "the network: KV.STATUS shows nodes that lag.",
       spikes_.size(), settings.spike_ms, longest_ms_);
 }
 

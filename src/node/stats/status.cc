@@ -77,9 +77,9 @@ std::string Status::notes() const {
   for (const auto node :
        !deps_.metadata.is_formed() ? std::vector<NodeId>() : deps_.health.voteless()) {
     text += fmt::format(
-        "note: node {} has no vote, since it came with an empty data directory. It gets one once "
-        "it "
-        "has met most others for a while and has caught up; let no other node go down before\n",
+        "note: node {} cannot vote, because it started with an empty data directory. It votes "
+        "again once it has been in contact with most other nodes for a while and has caught up; "
+        "keep all other nodes up until then\n",
         node.value());
   }
   if (const auto why = deps_.health.diagnosis(); !why.empty()) {

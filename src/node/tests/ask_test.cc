@@ -182,8 +182,8 @@ TEST(Ask, TooLongAnAnswerIsAnErrorThatSaysSo) {
   TestClient client(cluster, 1);
   ASSERT_EQ(client.ask("KV.AT all SET k " + std::string(large, 'x')), "OK");
   const auto reply = client.ask("KV.SEARCH k");
-  EXPECT_THAT(reply.substr(reply.size() - 100),
-              AnyOf(HasSubstr("[2 \"the answer would have 33554"), HasSubstr("is the most\"]]")));
+  EXPECT_THAT(reply.substr(reply.size() - 100), AnyOf(HasSubstr("[2 \"the reply would have 33554"),
+                                                      HasSubstr(", and the limit is ")));
 }
 
 }  // namespace

@@ -208,7 +208,7 @@ TEST_F(BlockingTest, TransactionsDoNotBlockAndLaterCommandsWait) {
   EXPECT_THAT(TestClient(cluster, follower, "main")
                   .packet({"MULTI", "BLPOP q 0", "EXEC", "BLPOP q 6", "RPUSH q a"}),
               ElementsAre("OK", "QUEUED", "[nil]", "nil", "1"));
-  EXPECT_THAT(TestClient(cluster, follower).ask("BLPOP q 0"), HasSubstr("one order of writes"));
+  EXPECT_THAT(TestClient(cluster, follower).ask("BLPOP q 0"), HasSubstr("an ordered keyspace"));
 }
 
 TEST_F(BlockingTest, ALongReplyIsDeliveredWhole) {

@@ -48,7 +48,8 @@ TEST(Calls, WaitForTheClustersVersionAndForAnOrderedKeyspace) {
   }
   old.wait_leader();
   EXPECT_THAT(TestClient(old, 1, "main").packet({"HSET h a 1", "HGET h a", "EXISTS h"}),
-              ElementsAre("-REFUSED that waits until all nodes run this version", "nil", "0"));
+              ElementsAre("-REFUSED this command is not available until all nodes run this version",
+                          "nil", "0"));
 }
 
 }  // namespace

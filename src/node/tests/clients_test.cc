@@ -104,7 +104,7 @@ TEST(SlowLog, KeepsTheNewestAndTheLongest) {
   EXPECT_EQ(ask(log, "LATENCY HISTORY fork"), "[]");
   EXPECT_EQ(ask(log, "LATENCY HISTOGRAM"),
             "[\"get\" [\"calls\" 5 \"histogram_usec\" [1024 2 8192 3 16384 4 32768 5]]]");
-  EXPECT_THAT(ask(log, "LATENCY DOCTOR"), HasSubstr("the longest 20 ms"));
+  EXPECT_THAT(ask(log, "LATENCY DOCTOR"), HasSubstr("the longest took 20 ms"));
   EXPECT_EQ(ask(log, "LATENCY RESET fork"), "0");
   EXPECT_EQ(ask(log, "LATENCY RESET"), "1");
   EXPECT_EQ(ask(log, "LATENCY LATEST"), "[]");

@@ -191,7 +191,7 @@ TEST_F(Asked, HealingGoesToAllThatMayHaveTheRule) {
   answer(Kind::kUnknown, 1);
   answer(Kind::kDone);
   EXPECT_EQ(replies().back(),
-            "-UNKNOWN node 2 was not heard (why): its rules may still be in force");
+            "-UNKNOWN node 2 did not answer (why): its rules may still be in force");
 }
 
 TEST_F(Asked, AnAnswerThatNobodyWaitsForIsNoMatter) {
@@ -221,7 +221,7 @@ TEST_F(Asked, ARuleOfAnotherNodesClientIsTaken) {
 TEST(Faults, AreRefusedWithoutTheFlag) {
   TestCluster cluster(1);
   cluster.wait_leader();
-  EXPECT_TRUE(cluster.ask(1, "KV.FAULT status").starts_with("-ERR KV.FAULT is refused"));
+  EXPECT_TRUE(cluster.ask(1, "KV.FAULT status").starts_with("-ERR KV.FAULT is disabled"));
   EXPECT_FALSE(cluster.node(1).node->fault("reset", cluster.now()));
 }
 

@@ -27,8 +27,9 @@ void start_apart(TestCluster& cluster, const std::vector<std::uint32_t>& ids) {
 TEST(Forming, WaitsForEveryNodeOfTheConfiguration) {
   TestCluster cluster(3);
   start_apart(cluster, {1, 2});
-  EXPECT_THAT(cluster.ask(1, "SET k v"),
-              StartsWith("-LOADING the cluster is not formed yet: node 3 must greet"));
+  EXPECT_THAT(
+      cluster.ask(1, "SET k v"),
+      StartsWith("-LOADING the cluster is not bootstrapped yet: waiting for node 3 to connect"));
   EXPECT_TRUE(cluster.run_until(
       [&] { return cluster.node(2).notes.find("--init --without 3") != std::string::npos; }));
   EXPECT_EQ(cluster.node(1).node->group(kMetaPartition)->term(), Term());
@@ -69,9 +70,10 @@ TEST(Forming, AMajorityThatLostItsDisksJoinsTheNodeThatHasTheData) {
   cluster.start(3);
   cluster.run_for(2s);  // a leader that lost the others has stepped down
   for (const std::uint32_t id : {1u, 2u, 3u}) {
-    EXPECT_THAT(cluster.ask(id, "SET k w"),
-                StartsWith(id == 1 ? "-NOLEADER nodes 2 and 3 came with an empty data directory"
-                                   : "-LOADING nodes 2 and 3 came with an empty data directory"));
+    EXPECT_THAT(
+        cluster.ask(id, "SET k w"),
+        StartsWith(id == 1 ? "-NOLEADER nodes 2 and 3 started with an empty data directory"
+                           : "-LOADING nodes 2 and 3 started with an empty data directory"));
   }
   EXPECT_EQ(cluster.ask(1, "KV.AT prefix GET k"), "\"v\"");
   EXPECT_EQ(cluster.leader(), 0u);
@@ -89,7 +91,8 @@ TEST(Forming, ANodeWithoutAMajorityNamesThoseThatAreGone) {
   TestCluster cluster(3);
   cluster.wait_leader();
   cluster.run_for(2s);
-  EXPECT_EQ(cluster.node(1).notes.find("not formed yet"), std::string::npos) << "they just met";
+  EXPECT_EQ(cluster.node(1).notes.find("not bootstrapped yet"), std::string::npos)
+      << "they just met";
   cluster.crash(2);
   cluster.crash(3);
   cluster.run_for(2s);
@@ -110,7 +113,7 @@ TEST(Forming, EveryNodeNamesTheOneThatLostItsVote) {
   EXPECT_TRUE(cluster.run_until([&] { return cluster.ask(2, "SET k v") == "OK"; }));
   cluster.run_for(1s);
   for (const std::uint32_t id : {1u, 2u, 3u}) {
-    EXPECT_THAT(cluster.ask(id, "KV.STATUS"), HasSubstr("\nnote: node 2 has no vote")) << id;
+    EXPECT_THAT(cluster.ask(id, "KV.STATUS"), HasSubstr("\nnote: node 2 cannot vote")) << id;
     EXPECT_THAT(cluster.ask(id, "INFO kvorum"), HasSubstr(id == 2 ? "voter:0" : "voter:1"));
   }
   EXPECT_TRUE(cluster.run_until(
@@ -125,9 +128,10 @@ TEST(Forming, TellsOtherNodeListsAndOtherClustersApart) {
   const auto& node = *one.node(1).node;
   auto peer = one.hello(NodeId(2));
   EXPECT_EQ(node.objection(peer), "");
-  EXPECT_THAT(node.objection(other.hello(NodeId(2))), HasSubstr("another cluster of this name"));
+  EXPECT_THAT(node.objection(other.hello(NodeId(2))),
+              HasSubstr("another cluster with the same id"));
   peer.members = {NodeId(1), NodeId(2)};
-  EXPECT_THAT(node.objection(peer), HasSubstr("names nodes 1 2, and this node's 1 2 3"));
+  EXPECT_THAT(node.objection(peer), HasSubstr("lists nodes 1 2, and this node's lists 1 2 3"));
 }
 
 TEST(Forming, TheConfigurationOnDiskRules) {
@@ -139,8 +143,8 @@ TEST(Forming, TheConfigurationOnDiskRules) {
   EXPECT_TRUE(check_members(store, {NodeId(1), NodeId(2), NodeId(3)}));
   const auto alone = check_members(store, {NodeId(1)});
   ASSERT_FALSE(alone);
-  EXPECT_THAT(alone.error().detail, HasSubstr("names nodes 1, and the cluster of this data "
-                                              "directory has nodes 1 2 3"));
+  EXPECT_THAT(alone.error().detail,
+              HasSubstr("lists nodes 1, but the cluster of this data directory has nodes 1 2 3"));
   EXPECT_TRUE(check_members(*store::open_mem(), {NodeId(1)}));
 }
 

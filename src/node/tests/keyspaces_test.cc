@@ -124,7 +124,7 @@ TEST(Databases, AreAlikeAndFlushedTogether) {
     EXPECT_EQ(fast.ask("GET k"), "nil");
     EXPECT_EQ(cluster.ask(1, "KV.KEYSPACE LIST"), R"(["main" "db1" "db2" "fast"])");
     EXPECT_EQ(cluster.ask(1, "SELECT 5"),
-              "-ERR DB index is out of range; KV.KEYSPACE CREATE db5 makes it");
+              "-ERR DB index is out of range; create it with KV.KEYSPACE CREATE db5");
     if (!leaderless) {
       EXPECT_EQ(two.ask("MULTI"), "OK");
       EXPECT_THAT(two.ask("FLUSHALL"), HasSubstr("FLUSHDB"));
@@ -204,7 +204,7 @@ TEST(OrderedKeyspace, WritesThatHaveBegunAreUnknownAndTheRestIsRefused) {
     const auto dropper = cluster.connect(meta);
     cluster.send(meta, dropper, {"KV.KEYSPACE", "DROP", "other"});
     ASSERT_TRUE(cluster.run_until([&] { return mixed.last().starts_with("-NOKEYSPACE"); }, 2s));
-    EXPECT_EQ(writer.last(), "-UNKNOWN its keyspace was dropped meanwhile");
+    EXPECT_EQ(writer.last(), "-UNKNOWN the keyspace was dropped while the command was in progress");
     EXPECT_THAT(reader.last(), StartsWith("-NOKEYSPACE"));
     const auto& all = cluster.replies(at, mixed.conn());
     EXPECT_THAT(std::vector(all.end() - 4, all.end()),

@@ -105,7 +105,7 @@ TEST(LeaderlessSession, ATokenThatDoesNotFitChangesNothing) {
   EXPECT_LT(token.size(), 160U);
   auto changed = token;
   changed.back() = changed.back() == '1' ? '2' : '1';
-  EXPECT_THAT(client.ask("KV.SESSION " + changed), HasSubstr("was changed, or is not whole"));
+  EXPECT_THAT(client.ask("KV.SESSION " + changed), HasSubstr("is modified or incomplete"));
   auto foreign = token;
   foreign[5] = foreign[5] == '1' ? '2' : '1';
   const auto cluster_part = token.substr(0, 21);

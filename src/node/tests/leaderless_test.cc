@@ -381,7 +381,8 @@ TEST(Keyspaces, AreMadeDescribedFlushedAndDroppedEverywhere) {
   cluster.wait_leader();
   EXPECT_EQ(cluster.ask(1, "KV.KEYSPACE LIST"), "[\"main\" \"fast\"]");
   EXPECT_EQ(cluster.ask(2, "KV.KEYSPACE CREATE more leaderless n=2 w=2 durability=fsync"), "OK");
-  EXPECT_THAT(cluster.ask(2, "KV.KEYSPACE CREATE more"), StartsWith("-ERR keyspace 'more' exists"));
+  EXPECT_THAT(cluster.ask(2, "KV.KEYSPACE CREATE more"),
+              StartsWith("-ERR keyspace 'more' already exists"));
   EXPECT_THAT(cluster.ask(2, "KV.KEYSPACE CREATE bad n=9"), StartsWith("-ERR"));
   EXPECT_EQ(cluster.ask(2, "KV.KEYSPACE DESCRIBE more"),
             "[\"name\" \"more\" \"id\" 2 \"core\" \"leaderless\" \"partitions\" 12 \"n\" 2 \"w\" 2 "

@@ -34,7 +34,7 @@ TEST_F(Quotas, BoundConnectionsOfAUser) {
   EXPECT_EQ(one.ask("AUTH bob pw"), "OK");  // that is no further one
   EXPECT_EQ(two.ask("AUTH bob pw"), "OK");
   EXPECT_EQ(three.ask("AUTH bob pw"),
-            "-BUSY user 'bob' has 2 connections to this node, and no more may be");
+            "-BUSY user 'bob' has reached its limit of 2 connections to this node");
   EXPECT_EQ(three.ask("ACL WHOAMI"), "\"default\"");
   EXPECT_EQ(refused(), "rejected_connections:1");
   EXPECT_EQ(other.ask("AUTH bob pw"), "OK");  // of another node
@@ -55,7 +55,7 @@ TEST_F(Quotas, BoundConnectionsThatNeedNoLogin) {
   };
   EXPECT_EQ(ask(first, "PING"), "PONG");
   EXPECT_EQ(ask(second, "PING"),
-            "-BUSY user 'default' has 1 connections to this node, and no more may be");
+            "-BUSY user 'default' has reached its limit of 1 connections to this node");
   EXPECT_TRUE(cluster_.node(1).connections->closed.contains(second));
   const auto third = cluster_.connect(1);
   EXPECT_EQ(ask(third, "AUTH bob pw"), "OK");
@@ -70,7 +70,8 @@ TEST_F(Quotas, BoundCommandsOfASecond) {
   EXPECT_EQ(also.ask("AUTH bob pw"), "OK");
   EXPECT_THAT(bob.packet({"SET a 1", "SET a 2"}), Each("OK"));
   EXPECT_EQ(also.ask("SET a 3"), "OK");
-  EXPECT_EQ(also.ask("SET a 4"), "-BUSY user 'bob' may send 3 commands a second to this node");
+  EXPECT_EQ(also.ask("SET a 4"),
+            "-BUSY user 'bob' is limited to 3 commands per second on this node");
   EXPECT_EQ(admin_.ask("GET a"), "\"3\"");
   cluster_.run_for(1s);
   // No transaction is done in part.
@@ -88,7 +89,7 @@ TEST_F(Quotas, BoundRepliesThatWaitForTheirReaders) {
   EXPECT_EQ(bob.ask("AUTH bob pw"), "OK");
   cluster_.node(1).connections->unread_bytes = 1001;
   cluster_.run_for(1s);
-  EXPECT_THAT(bob.ask("GET a"), HasSubstr("has left 1001 bytes of replies unread; 1000 may be"));
+  EXPECT_THAT(bob.ask("GET a"), HasSubstr("has 1001 bytes of unread replies; the limit is 1000"));
   EXPECT_EQ(admin_.ask("GET a"), "nil");
   cluster_.node(1).connections->unread_bytes = 0;
   cluster_.run_for(1s);
@@ -115,7 +116,8 @@ TEST(AddressLimits, BoundWhatAllOfOneAddressTake) {
   EXPECT_EQ(ask(one, "PING"), "PONG");
   EXPECT_EQ(ask(two, "PING"), "PONG");
   EXPECT_THAT(ask(one, "AUTH bob wrong"), StartsWith("-WRONGPASS"));
-  EXPECT_EQ(ask(two, "PING"), "-BUSY address 'test' may send 3 commands a second to this node");
+  EXPECT_EQ(ask(two, "PING"),
+            "-BUSY address 'test' is limited to 3 commands per second on this node");
   cluster.run_for(1s);
   EXPECT_EQ(ask(two, "PING"), "PONG");
   node.disconnect(one);

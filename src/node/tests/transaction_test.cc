@@ -218,7 +218,7 @@ TEST(Transaction, HasKeysOfOnePartition) {
 TEST(Transaction, OfALeaderlessKeyspaceDoesNothingWhateverEndsIt) {
   TestCluster cluster(3);
   cluster.wait_leader();
-  const auto refused = StartsWith("-ERR transactions can't be given in a leaderless keyspace");
+  const auto refused = StartsWith("-ERR transactions are not available in a leaderless keyspace");
   const auto aborted = StartsWith("-EXECABORT");
   TestClient client(cluster, 2, "fast");
   ASSERT_EQ(client.ask("SET k 1"), "OK");
@@ -246,7 +246,7 @@ TEST(Transaction, WaitsForTheClustersVersion) {
   TestClient client(cluster, 1, "main");
   EXPECT_THAT(
       client.packet({"MULTI", "SET k 1", "EXEC", "GET k"}),
-      ElementsAre("OK", StartsWith("-ERR transactions can't be given until all nodes run this "),
+      ElementsAre("OK", StartsWith("-ERR transactions are not available until all nodes run this "),
                   StartsWith("-EXECABORT"), "nil"));
 }
 

@@ -224,7 +224,7 @@ TEST(UsersOfNodes, MeetProtocolsWithoutPasswordsOnThisMachineAlone) {
   EXPECT_EQ(ask(Door::kNetwork), "nil");
   EXPECT_EQ(Caller(cluster, 1).ask("ACL SETUSER default >pw"), "OK");
   EXPECT_EQ(ask(Door::kLocal), "nil");
-  EXPECT_THAT(ask(Door::kNetwork), HasSubstr("this protocol knows no passwords"));
+  EXPECT_THAT(ask(Door::kNetwork), HasSubstr("this protocol has no authentication"));
   EXPECT_THAT(ask(Door::kLogin), StartsWith("-NOAUTH"));
 }
 

@@ -72,10 +72,11 @@ TEST(Version, OnceRaisedOlderProgramsAreRefused) {
   EXPECT_EQ(cluster.node(1).node->objection(old), "");
   old.program = 1;
   EXPECT_THAT(cluster.node(1).node->objection(old),
-              HasSubstr("its program reads version 1, and the cluster's is " + kNewest));
+              HasSubstr("the peer supports cluster versions up to 1, but the cluster version is " +
+                        kNewest));
   old.program = old.version = kNewestVersion + 1;
   EXPECT_THAT(cluster.node(1).node->objection(old),
-              HasSubstr("and this program reads up to " + kNewest));
+              HasSubstr("but this program supports versions up to " + kNewest));
 }
 
 TEST(Version, ADiskOfALaterOneIsRefused) {

@@ -27,7 +27,7 @@ TEST(Voters, ANodeThatLostItsDiskVotesAgainAndAnotherOneMayDie) {
   EXPECT_FALSE(votes(cluster, wiped)) << "not at once";
   ASSERT_TRUE(cluster.run_until([&] { return votes(cluster, wiped); }, 60s));
   cluster.run_for(1s);
-  EXPECT_THAT(cluster.node(wiped).notes, HasSubstr("this node has its vote back"));
+  EXPECT_THAT(cluster.node(wiped).notes, HasSubstr("this node is a voter again"));
   cluster.crash(second);
   EXPECT_TRUE(cluster.run_until([&] { return cluster.ask(wiped, "SET k w") == "OK"; }));
   EXPECT_EQ(cluster.ask(wiped, "KV.KEYSPACE CREATE more"), "OK");
