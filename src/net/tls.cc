@@ -12,6 +12,7 @@
 #include <cstring>
 
 #include "base/check.h"
+#include "net/certificate_check.h"
 #include "net/peer_secret.h"
 
 namespace kvorum::net {
@@ -32,7 +33,8 @@ std::string explain(const SSL* ssl) {
   const auto found = SSL_get_verify_result(ssl);
   return take_error() + (!is_proof ? ""
                          : found == X509_V_ERR_APPLICATION_VERIFICATION
-                             ? ": the certificate does not belong to a node of this cluster"
+                             ? fmt::format(": a node's certificate must have the subject {}",
+                                           subject_of(SSL_get_certificate(ssl)))
                              : fmt::format(": {}", X509_verify_cert_error_string(found)));
 }
 

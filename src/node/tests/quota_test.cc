@@ -101,6 +101,7 @@ TEST(AddressLimits, BoundWhatAllOfOneAddressTake) {
     options.address_limits = {.connections = 2, .commands = 3, .unread = 0};
   });
   cluster.start(1);
+  cluster.run_for(1s);  // until it has bootstrapped and knows the users
   auto& node = *cluster.node(1).node;
   const auto ask = [&](ConnId conn, const std::string& line) {
     const auto before = cluster.replies(1, conn).size();
