@@ -82,7 +82,7 @@ class Object {
   void flag(std::string_view name, bool& out) const;
   template <class Text>
   void text(std::string_view name, Text& out) const {
-    if (const auto* value = typed(name, Json::value_t::string, "a text")) {
+    if (const auto* value = typed(name, Json::value_t::string, "a string")) {
       out = value->get_ref<const std::string&>();
     }
   }

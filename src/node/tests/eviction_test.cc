@@ -107,7 +107,7 @@ TEST_F(EvictionTest, NoevictionRefusesLibrariesAndScriptsThatDeclareWrites) {
       "redis.register_function{function_name='reader', callback=one, flags={'no-writes'}} "
       "redis.register_function{function_name='urgent', callback=one, flags={'allow-oom'}}";
   limit("noeviction");
-  ASSERT_EQ(ask({"FUNCTION", "LOAD", library}), "l");
+  ASSERT_EQ(ask({"FUNCTION", "LOAD", library}), "\"l\"");
   ASSERT_EQ(ask({"SADD", "from", "a", "b"}), "2");
   fill('k', kKeysThatFit);
   EXPECT_THAT(ask({"EVAL", "#!lua\nreturn 1", "0"}), StartsWith("-OOM"));

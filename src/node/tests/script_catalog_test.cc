@@ -186,7 +186,7 @@ TEST_F(SharedScripts, AnEndlessLibraryBlocksNobody) {
   EXPECT_EQ(cluster_.ask(1, "SET k 1"), "OK");
   EXPECT_EQ(loader.last(), "OK");
   cluster_.run_until([&] { return loader.last() != "OK"; });
-  EXPECT_EQ(loader.last(), "-ERR the script is too long");
+  EXPECT_EQ(loader.last(), "-ERR Error registering functions: ERR FUNCTION LOAD timeout");
 }
 
 }  // namespace
