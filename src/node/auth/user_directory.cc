@@ -13,6 +13,10 @@ namespace {
 
 constexpr std::size_t kUserScanBytes = std::size_t{8} << 20;  // of log read at a time
 
+std::string default_rules(const access::Users& users) {
+  return to_text(*users.find(access::kDefaultUser));
+}
+
 }  // namespace
 
 UserDirectory::UserDirectory(const access::Catalog& catalog, NodeId self, Bytes password)
@@ -99,12 +103,19 @@ bool UserDirectory::refresh(const kv::Machine& meta, bool joined) {
     unresolved_.reset();
   }
   read_applied(meta);
-  if (has_reset() && applied_->version != 0 &&
-      encode(with_password_reset(catalog_, *applied_, reset_)) == encode(*applied_)) {
+  if (has_reset() && is_reset_done()) {
     reset_.clear();
   }
   enforce();
   return true;
+}
+
+// A later change of the user may be applied in the same step as the reset, and must not be undone.
+bool UserDirectory::is_reset_done() const {
+  const auto rules = default_rules(*applied_);
+  return applied_->version != 0 &&
+         (rules == default_rules(with_password_reset(catalog_, *applied_, reset_)) ||
+          (rules_before_reset_ && rules != *rules_before_reset_));
 }
 
 void UserDirectory::read_applied(const kv::Machine& meta) {
@@ -158,7 +169,12 @@ bool UserDirectory::on_checkpoint(Index durable) {
          std::exchange(durable_version_, applied_->version) != applied_->version;
 }
 
-void UserDirectory::propose_reset(Outbox& outbox) const {
+void UserDirectory::propose_reset(Outbox& outbox) {
+  if (outbox.done() == 0) {
+    // Once this no-op is applied, so are the changes that the node missed while it was down.
+    return outbox.push(Command(), ConnId());
+  }
+  rules_before_reset_ = default_rules(*applied_);
   auto users = with_password_reset(catalog_, *applied_, reset_);
   ++users.version;
   const auto before = encode(*applied_);

@@ -50,7 +50,7 @@ class UserDirectory {
 
   // Whether a password reset (password_reset.h) is enforced here, and not in group 0 yet.
   bool has_reset() const { return !reset_.empty(); }
-  void propose_reset(Outbox& outbox) const;
+  void propose_reset(Outbox& outbox);
 
  private:
   struct Unresolved {
@@ -63,11 +63,13 @@ class UserDirectory {
   void scan(const Entry& entry);
   void restrict_by(const Entry& entry, ByteView key, ByteView value);
   access::Users users_for(ByteView password_record) const;
+  bool is_reset_done() const;
   void enforce();
 
   const access::Catalog& catalog_;
   PasswordSetting setting_;
   Bytes reset_;
+  std::optional<std::string> rules_before_reset_;  // of the user default, once a reset is proposed
   bool known_ = false;
   Version users_written_;
   Version password_written_;

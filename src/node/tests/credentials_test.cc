@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 
 #include "access/password.h"
+#include "node/auth/password_reset.h"
 #include "node/tests/test_cluster.h"
 
 namespace kvorum::node::credentials_test {
@@ -221,6 +222,33 @@ TEST_F(Credentials, AnUnauthenticatedPeerPortIsReported) {
   EXPECT_THAT(ask(3, {"KV.STATUS"}), HasSubstr("note: the peer port"));
   EXPECT_THAT(ask(3, {"INFO"}), HasSubstr("peer_port_unauthenticated:1"));
   EXPECT_THAT(ask(1, {"KV.STATUS"}), Not(HasSubstr("the peer port")));
+}
+
+TEST_F(Credentials, APasswordResetDoesNotUndoALaterChange) {
+  start(all_);
+  ASSERT_EQ(ask(1, {"ACL SETUSER default >forgotten"}), "OK");
+  cluster_.crash(3);
+  store::Batch batch;
+  batch.operations.push_back(put_password_reset(access::hash_password("reset")));
+  ASSERT_TRUE(cluster_.node(3).store->write({&batch}));
+  ask(1, {"AUTH forgotten", "ACL SETUSER default resetpass >missed"});
+  cluster_.start(3);
+  const auto has_applied_reset = [&](std::uint32_t id) {
+    const auto users = cluster_.node(id).node->machine(PartitionId(0))->get("users");
+    return users.value_or("").find(access::hash_password("reset")) != Bytes::npos;
+  };
+  ASSERT_TRUE(cluster_.run_until([&] { return has_applied_reset(1) || has_applied_reset(2); }));
+  ASSERT_FALSE(has_applied_reset(3));
+  cluster_.node(3).stalled = true;  // so it applies the reset and the next change together
+  cluster_.run_for(100ms);
+  ask(1, {"AUTH reset", "ACL SETUSER default resetpass >newer"});
+  cluster_.node(3).stalled = false;
+  cluster_.run_for(3s);
+  start({3});
+  for (const auto id : all_) {
+    EXPECT_EQ(ask(id, {"AUTH newer"}), "OK");
+    EXPECT_THAT(ask(id, {"AUTH reset"}), StartsWith("-WRONGPASS"));
+  }
 }
 
 }  // namespace

@@ -204,7 +204,7 @@ void TestCluster::turn() {
   auto wake_at = Instant::max();
   bool busy = false;
   for (auto& [id, node] : nodes_) {
-    if (!node.node) {
+    if (!node.node || node.stalled) {
       continue;
     }
     node.node->tick(now(node));

@@ -25,6 +25,7 @@ struct TestNode {
   std::unique_ptr<Node> node;  // null: down
   std::vector<DiskJob> jobs;   // handed out and not run
   bool disk_held = false;
+  bool stalled = false;  // receives messages, but gets no turn
   std::unique_ptr<Disk> fetcher;
   std::vector<DiskJob> fetches;  // handed out and not run
   bool fetches_held = false;
