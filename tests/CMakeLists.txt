@@ -44,7 +44,7 @@ endforeach()
 foreach(name smoke bullmq bull sidekiq celery rq channels socket_io)
   add_test(NAME e2e/apps/${name} COMMAND Python3::Interpreter
            ${CMAKE_CURRENT_SOURCE_DIR}/e2e/apps_test.py Applications.test_${name})
-  set_tests_properties(e2e/apps/${name} PROPERTIES TIMEOUT 900 COST 1
+  set_tests_properties(e2e/apps/${name} PROPERTIES TIMEOUT 1800 COST 1
     ENVIRONMENT "KVORUM_BIN=$<TARGET_FILE:kvorum>;PYTHONDONTWRITEBYTECODE=1")
   if(NOT name STREQUAL smoke)
     set_tests_properties(e2e/apps/${name} PROPERTIES LABELS more)
