@@ -8,7 +8,7 @@
 namespace kvorum::wire {
 namespace {
 
-constexpr RequestLimits kLimits{
+const RequestLimits kLimits{
     .args = 64, .inline_bytes = 64, .bulk_bytes = 32, .drain_bytes = 256, .request_bytes = 1024};
 
 // A digest of all outcomes.
