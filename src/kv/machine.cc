@@ -117,7 +117,7 @@ bool Machine::State::prepare(ByteView body, std::uint32_t count) {
     CHECK(is_supported(command),
           "entry {} of partition {} has an unknown opcode: start a newer program", applied.value(),
           partition.value());
-    if (cluster_version < kNewestVersion) {
+    if (cluster_version < kFirstNamedVersion) {
       cluster_version = std::max(cluster_version, version_needed(command));
     }
   }

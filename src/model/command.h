@@ -121,7 +121,7 @@ constexpr bool is_transaction(Op op) {
 
 // Cluster versions (node/version.h): the newest one that this program can read, and the first one
 // that runs and snapshots name.
-inline constexpr std::uint32_t kNewestVersion = 6;
+inline constexpr std::uint32_t kNewestVersion = 7;
 inline constexpr std::uint32_t kFirstNamedVersion = 6;
 
 enum CommandFlag : std::uint16_t {

@@ -125,7 +125,7 @@ class Released(unittest.TestCase):
                     for keyspace, want in held["keyspaces"].items():
                         self.assertEqual(contents(connection, keyspace), want,
                                          f"{version}, node {node}, {keyspace}")
-            wait_for(lambda c=cluster: c.status(1)["cluster-version"] == "6", "the newer version")
+            wait_for(lambda c=cluster: c.status(1)["cluster-version"] == "7", "the newer version")
             cluster.stop()
             cluster.restart_all()
             with cluster.connect(1) as connection:

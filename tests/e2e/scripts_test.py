@@ -10,7 +10,7 @@ class RealScripts(ClusterTest):
     def setUp(self):
         super().setUp()
         self.node = self.cluster.leader() % 3 + 1
-        wait_for(lambda: self.cluster.status(self.node)["cluster-version"] == "6", "the version")
+        wait_for(lambda: self.cluster.status(self.node)["cluster-version"] == "7", "the version")
 
     def run_script(self, text):
         return self.cluster.ask(self.node, "EVAL", text, 0)

@@ -111,7 +111,7 @@ class Upgrade(unittest.TestCase):
             self.change(node, RELEASED)
         for node in (3, 1, 2):
             self.change(node, BINARY)
-        wait_for(lambda: self.cluster.status(3)["cluster-version"] == "6", "the newer version")
+        wait_for(lambda: self.cluster.status(3)["cluster-version"] == "7", "the newer version")
         self.change(1, BINARY)
         self.check()
         self.check_scripts()

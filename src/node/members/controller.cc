@@ -89,8 +89,9 @@ void MemberController::record_loss() {
     return loss_.reset();
   }
   if (!cluster.version.allows(kMembershipSince)) {
-    if (cluster.version.possible_without(loss_->nodes) >= kMembershipSince) {
-      cluster.version.propose(kNewestVersion, ConnId());
+    if (const auto possible = cluster.version.possible_without(loss_->nodes);
+        possible >= kMembershipSince) {
+      cluster.version.propose(possible, ConnId());
     }
     return;
   }

@@ -36,14 +36,15 @@ Result<void> MemberChange::raise_version(const Session& session, const ClusterVi
   if (removal != nullptr && !has_node(view.up, removal->node)) {
     without.push_back(removal->node);
   }
-  if (version_.possible_without(without) < kMembershipSince) {
+  const auto possible = version_.possible_without(without);
+  if (possible < kMembershipSince) {
     return fail(ErrorCode::kRefused,
                 "membership changes need cluster version {}: start all nodes with this release, or "
                 "remove the one that is down",
                 kMembershipSince);
   }
   raises_version_ = true;
-  version_.propose(kNewestVersion, session.id);
+  version_.propose(possible, session.id);
   return {};
 }
 
