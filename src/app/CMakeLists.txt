@@ -23,7 +23,8 @@ kvorum_library(app
           backup/backup.cc backup/backup_input.cc backup/output_file.cc backup/restore.cc
           backup/restore_target.cc server/data_directory.cc
           trust.cc import/console.cc import/deadlines.cc import/follower.cc import/import.cc
-          import/job.cc import/loader.cc import/replayer.cc import/replica_link.cc
+          import/job.cc import/loader.cc import/partial_source.cc
+          import/replayer.cc import/replica_link.cc
           import/snapshot.cc import/source_url.cc import/stream_spool.cc import/target.cc
           import/target_info.cc import/temp_file.cc import/translation.cc import/verifier.cc
   DEPS base model access wire front rdb kv node store net client trace sim check lab load

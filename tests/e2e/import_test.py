@@ -184,6 +184,25 @@ class Snapshots(ImportTest):
         self.expect(0, "Verified 1 key", redis.url, "--verify-only",
                     env={**os.environ, "KVORUM_SOURCE_PASSWORD": "p@ss"})
 
+    def test_one_shard_of_a_redis_cluster_is_refused(self):
+        redis = Redis(self, "--cluster-enabled", "yes", "--cluster-port", free_base_port(1))
+        redis.ask("CLUSTER", "ADDSLOTS", *range(100, 16384))
+        self.expect_nothing_written(2, "one shard of a Redis Cluster: it has 16,284 of", redis.url)
+        redis.ask("ACL", "SETUSER", "copier", "on", ">pw", "+psync", "+replconf")
+        self.expect_nothing_written(2, "allow its user CLUSTER NODES",
+                                    redis.url.replace("//", "//copier:pw@"))
+        redis.ask("CLUSTER", "ADDSLOTS", *range(100))
+        wait_for(lambda: "cluster_state:ok" in redis.ask("CLUSTER", "INFO"), "the cluster")
+        redis.ask("SET", "k", "v")
+        self.expect(0, "Verified 1 key: no differences", redis.url, "--verify")
+
+    def test_the_base_of_an_append_only_file_with_later_writes_is_refused(self):
+        redis = Redis(self, "--appendonly", "yes")
+        base, = redis.folder.glob("appendonlydir/*.base.rdb")
+        self.expect(0, "Later writes are not part of it", base)
+        redis.ask("SET", "k", "v")
+        self.expect_nothing_written(2, "lacks the later writes in appendonly.aof.1.incr.aof", base)
+
     def test_a_source_that_disconnects_during_the_snapshot(self):
         def serve(listener):
             with listener.accept()[0] as link:

@@ -5,6 +5,7 @@
 #include <iterator>
 #include <sstream>
 
+#include "app/import/partial_source.h"
 #include "app/import/source_url.h"
 #include "app/import/translation.h"
 
@@ -29,6 +30,16 @@ std::string translated(const std::string& line) {
                out += fmt::format("{}{}", out.empty() ? "" : "; ", fmt::join(command, " "));
              }});
   return out;
+}
+
+TEST(PartialSource, ANodeHasTheSlotsOfItsPrimary) {
+  const auto slots = [](const std::string& own) {
+    return count_own_slots("a 10.0.0.1:1@2 master - 0 0 1 connected 0-99 200\n" + own + "\n");
+  };
+  EXPECT_EQ(slots("b 10.0.0.2:1@2 myself,slave a 0 0 1 connected"), 101U);
+  EXPECT_EQ(slots("b 10.0.0.2:1@2 myself,master - 0 0 2 connected"), 0U);
+  EXPECT_EQ(slots("b 10.0.0.2:1@2 myself,master - 0 0 2 connected 100-109 [5-<-a]"), 10U);
+  EXPECT_EQ(slots("b 10.0.0.2:1@2 myself,master - 0 0 2 connected 100-109 [100->-a]"), 9U);
 }
 
 TEST(ImportUrl, HasOptionalCredentialsAndPort) {

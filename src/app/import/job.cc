@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "app/import/follower.h"
+#include "app/import/partial_source.h"
 #include "app/import/verifier.h"
 #include "app/units.h"
 #include "app/verbs.h"
@@ -81,7 +82,8 @@ Result<Snapshot> Job::fetch(bool with_stream) {
     return Snapshot::open(options_.path, console_);
   }
   return ReplicaLink::open(*options_.server).and_then([&](ReplicaLink link) {
-    auto snapshot = link.fetch_snapshot(with_stream, console_);
+    auto snapshot = check_has_all_slots(link).and_then(
+        [&] { return link.fetch_snapshot(with_stream, console_); });
     if (!snapshot || !with_stream) {
       return snapshot;
     }
@@ -107,6 +109,8 @@ Result<Job::Contents> Job::check(const Snapshot& snapshot) {
           [&contents](ByteView name, ByteView value) {
             if (name == "repl-stream-db") {
               contents.stream_database = parse_number<std::uint64_t>(value).value_or(0);
+            } else if (name == "aof-base") {
+              contents.is_aof_base = value == "1";
             } else if (name == "redis-ver") {
               contents.has_relative_ttls =
                   parse_number<int>(value.substr(0, value.find('.'))).value_or(0) < 7;
@@ -117,6 +121,9 @@ Result<Job::Contents> Job::check(const Snapshot& snapshot) {
   if (!checked) {
     return fail(checked.error().code, "{}: {}",
                 options_.server ? "the source's snapshot" : options_.path, checked.error().detail);
+  }
+  if (contents.is_aof_base && (checked = check_has_no_later_writes(options_.path))) {
+    console_.print("This is the base of an append-only file. Later writes are not part of it.");
   }
   for (const auto database : contents.scope.databases) {
     checked = checked.and_then([&] { return info_.check_database(database); });

@@ -35,6 +35,7 @@ class Job {
     std::uint64_t keys = 0;
     std::uint64_t stream_database = 0;  // the one that the replication stream starts in
     bool has_relative_ttls = false;     // in the replication stream
+    bool is_aof_base = false;
   };
 
   Result<void> run_steps();

@@ -19,6 +19,8 @@ class ReplicaLink {
  public:
   static Result<ReplicaLink> open(const SourceServer& server);
 
+  // An ordinary command, before the synchronization.
+  Result<wire::Reply> ask(std::initializer_list<ByteView> request);
   // Requests a full synchronization, and downloads the snapshot.
   Result<Snapshot> fetch_snapshot(bool with_stream, Console& console);
 
@@ -35,7 +37,6 @@ class ReplicaLink {
   explicit ReplicaLink(client::Connection connection) : connection_(std::move(connection)) {}
 
   Result<void> send(std::initializer_list<ByteView> request);
-  Result<wire::Reply> ask(std::initializer_list<ByteView> request);
   Result<void> log_in(const client::Login& login);
   tl::unexpected<Error> refusal(ByteView command, ByteView error) const;
   Result<void> receive_more(Console& console);
