@@ -145,7 +145,8 @@ void HttpFront::prepare(Pending& pending) {
   const auto& ask = pending.exchange->ask();
   std::vector<Words> before;
   // Each request is its own user's, whoever came on this connection before.
-  pending.logs_in = pending.login != login_;
+  pending.logs_in = pending.login != login_ || (pending.login && login_in_doubt_);
+  login_in_doubt_ = false;
   if (pending.logs_in && pending.login) {
     before.push_back({"AUTH", pending.login->user, pending.login->password});
   } else if (pending.logs_in) {
@@ -236,6 +237,8 @@ void HttpFront::take(ReplyTree::Taken reply) {
   const auto& ask = pending.exchange->ask();
   if (pending.logs_in && !answers.front().error) {
     login_ = std::move(pending.login);
+  } else if (pending.logs_in) {
+    login_in_doubt_ = true;
   }
   if (pending.selects && !answers[pending.logs_in ? 1 : 0].error) {
     keyspace_ = ask.keyspace;

@@ -33,6 +33,7 @@ class HttpFront final : public Front {
   bool refuse_above(std::size_t bytes, const Error& error) override;
   Duration patience() const override;
   void expire() override;
+  void on_passwords_changed() override { login_in_doubt_ = true; }
   void reject_pipeline(const Error& error) override;
 
  private:
@@ -111,8 +112,9 @@ class HttpFront final : public Front {
   Replies replies_{*this};
   std::deque<Pending> pending_;
   EarlyLogin early_;
-  Bytes keyspace_ = "main";     // of the connection, as the node has it; empty: one that is gone
-  std::optional<Login> login_;  // the same; nothing: as it began
+  Bytes keyspace_ = "main";      // of the connection, as the node has it; empty: one that is gone
+  std::optional<Login> login_;   // the same; nothing: as it began
+  bool login_in_doubt_ = false;  // the node may no longer accept login_
   bool positioned_ = false;  // the connection may have a session's position, of an earlier request
   Words words_;              // what args_ views; the node may look at them when it has answered
   std::vector<ByteView> args_;

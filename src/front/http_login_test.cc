@@ -53,6 +53,28 @@ TEST_F(HttpLogin, EachRequestIsItsOwnUsers) {
                           ElementsAre("KV.STATUS")));
 }
 
+TEST(HttpPasswordChange, EveryRequestWithTheOldPasswordFails) {
+  Bytes password = "old";
+  const HttpOptions options;
+  TestClient client([&](Bytes& out) { return std::make_unique<HttpFront>(options, out); },
+                    [&](const Request& request, ReplyWriter& reply) {
+                      request[0] == "AUTH" && request.back() != password
+                          ? reply.error({ErrorCode::kWrongPass, {}})
+                          : reply.nil();
+                    });
+  const auto status = [&](const Bytes& secret) {
+    client.send("GET /v1/status HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + secret +
+                "\r\n\r\n");
+    return client.take().substr(9, 3);
+  };
+  EXPECT_NE(status("old"), "401");
+  password = "new";
+  client.front().on_passwords_changed();
+  EXPECT_EQ(status("old"), "401");
+  EXPECT_EQ(status("old"), "401");
+  EXPECT_NE(status("new"), "401");
+}
+
 TEST_F(HttpLogin, IsRefusedWhereItMakesNoSense) {
   for (const Bytes wrong : {"Basic", "Basic !!!!", "Basic Ym9i", "Digest x", "Bearer"}) {
     EXPECT_THAT(get("/v1/status", wrong), StartsWith("HTTP/1.1 401")) << wrong;

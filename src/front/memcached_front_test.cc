@@ -284,6 +284,15 @@ TEST(Memcached, WhereTheNextCommandBeginsMustBeKnownOrTheConnectionEnds) {
   EXPECT_EQ(talk("\x80\x0b" + version), "CLIENT_ERROR the binary protocol is not supported\r\n");
 }
 
+TEST(Memcached, TheBodyOfAnHttpRequestIsNotExecuted) {
+  for (const Bytes head : {"POST / HTTP/1.1\r\n", "PUT /x HTTP/1.0\r\n", "Host: localhost\r\n"}) {
+    TestNode node;
+    EXPECT_EQ(talk(node, head + "\r\nset a 0 0 1\r\nx\r\n"),
+              "CLIENT_ERROR this port does not speak HTTP\r\n");
+    EXPECT_EQ(talk(node, "get a\r\n"), "END\r\n");
+  }
+}
+
 TEST(Memcached, TheRestOfTheVerbs) {
   TestNode node;
   node.rows = {{"a", {"1", {}}}};

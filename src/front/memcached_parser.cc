@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/parse.h"
+#include "wire/inline_args.h"
 
 namespace kvorum::front {
 namespace {
@@ -144,7 +145,10 @@ MemcachedParser::Status MemcachedParser::parse_line() {
     return !words_.empty() && one.name == words_[0];
   });
   if (shape == kShapes.end()) {
-    return refuse(kUnknown);
+    // A web page can make a browser send commands here, as the body of a request.
+    const bool is_http =
+        !words_.empty() && (wire::is_http(words_[0]) || words_.back().starts_with("HTTP/"));
+    return is_http ? fatal("CLIENT_ERROR this port does not speak HTTP") : refuse(kUnknown);
   }
   request_.verb = shape->verb;
   if (shape->may_be_silent && words_.size() > shape->least && words_.back() == "noreply") {

@@ -66,6 +66,7 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   void mute(std::uint64_t replies) { front_->mute(replies); }
   void omit_reply() { --requests_; }
   void set_protocol(int version) { front_->set_protocol(version); }
+  void on_passwords_changed() { front_->on_passwords_changed(); }
   void close_after_replies() { closing_ = true; }
   void cut() { cut_ = true; }  // with the next flush()
 

@@ -555,6 +555,12 @@ void Server::set_protocol(node::ConnId conn, int version) {
   }
 }
 
+void Server::on_passwords_changed(node::ConnId conn) {
+  if (auto* const session = impl_->clients(conn).find(conn)) {
+    session->on_passwords_changed();
+  }
+}
+
 void Server::close_after_replies(node::ConnId conn) {
   auto& clients = impl_->clients(conn);
   if (auto* const session = clients.find(conn)) {

@@ -110,7 +110,10 @@ class Tools(unittest.TestCase):
         monitor = self.connect()
         self.assertEqual(monitor.ask("MONITOR"), "OK")
         for command in (["SELECT", 3], ["SET", 'a"b', b"\xff\n"], ["AUTH", "default", "secret"],
-                        ["CONFIG", "GET", "save"], ["ACL", "SETUSR", "u", ">secret"], ["MULTI"],
+                        ["CONFIG", "GET", "save"], ["ACL", "SETUSR", "u", ">secret"],
+                        ["KV.ONCE", 1, 1, "AUTH", "secret"], ["KV.ONCE", "AUTH", "secret"],
+                        ["KV.ONCE", 1, 1, "KV.RECEIPT", "HELLO", 3, "AUTH", "default", "secret"],
+                        ["KV.ONCE", 1, 1, "ACL", "SETUSER", "u", ">secret"], ["MULTI"],
                         ["INCR", "n"], ["EXEC"]):
             self.client.send(*command)
             self.client.read()

@@ -3,6 +3,7 @@
 What each command needs is compared with Debian's redis-server.
 """
 
+import http.client
 import os
 import random
 import re
@@ -191,6 +192,23 @@ class Closed(unittest.TestCase):
         self.assertEqual(admin.strlen("large"), 0)
         self.assertLess(int(self.curl("-u", f"default:{PASSWORD}", *put)[0]), 300)
         self.assertEqual(admin.strlen("large"), 3_000_000)
+
+    def test_a_replaced_password_fails_on_an_open_http_connection(self):
+        admin = self.client(2, password=PASSWORD)
+        admin.execute_command("ACL", "SETUSER", "web", "on", ">old", "~*", "+@all")
+        self.addCleanup(admin.execute_command, "ACL", "DELUSER", "web")
+        web = http.client.HTTPConnection("127.0.0.1", self.cluster.base + 2002, timeout=30)
+        self.addCleanup(web.close)
+
+        def put(password):
+            web.request("PUT", "/v1/kv/web", "v", {"Authorization": f"Bearer web:{password}"})
+            with web.getresponse() as response:
+                response.read()
+                return response.status
+
+        self.assertEqual(put("old"), 204)
+        admin.execute_command("ACL", "SETUSER", "web", "resetpass", ">new")
+        self.assertEqual([put("old"), put("old"), put("new")], [401, 401, 204])
 
     def curl(self, *args):
         *flags, path = args

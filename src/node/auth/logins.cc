@@ -108,6 +108,7 @@ void Logins::refresh() {
       revoked.push_back(id);
     } else if (to_text(*user) != to_text(*session->login.user)) {
       session->transaction.refuse();  // its commands were allowed by other rules
+      deps_.sessions.connections().on_passwords_changed(id);
     }
     set_user(*session, stays ? user : nullptr);
   }

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <string>
 
+#include "base/ascii.h"
+
 namespace kvorum::node {
 namespace {
 
@@ -30,6 +32,16 @@ void append_quoted(std::string& line, ByteView text) {
   line += '"';
 }
 
+// KV.ONCE refuses other commands, and their arguments may be passwords.
+bool is_valid_once(Args args) {
+  const auto inner = innermost(args);
+  if (inner.size() == args.size()) {
+    return args.size() > 1 && (same_word(args[1], "OPEN") || same_word(args[1], "CLOSE"));
+  }
+  const auto* const spec = inner.empty() ? nullptr : find_command(inner[0]);
+  return spec != nullptr && (spec->handler == Handler::kData || spec->handler == Handler::kExec);
+}
+
 }  // namespace
 
 void CommandFeed::subscribe(Session& session) {
@@ -48,7 +60,8 @@ void CommandFeed::send(const Session& sender, Args args) {
   const auto& row = row_of(*spec, args);
   // A mistyped ACL subcommand may contain a password.
   if (subscribers_.empty() || row.acl.find("@admin") != ByteView::npos ||
-      spec->handler == Handler::kAcl) {
+      spec->handler == Handler::kAcl ||
+      (spec->handler == Handler::kKvOnce && !is_valid_once(args))) {
     return;
   }
   const auto ms = runtime_.now().wall.value();
