@@ -6,7 +6,7 @@ kvorum_library(node
           auth/users_change.cc
           blocking/blocking_command.cc blocking/leader_link.cc blocking/messages.cc
           blocking/module.cc blocking/request.cc blocking/scheduler.cc blocking/wait_queue.cc
-          blocking/stream_command.cc blocking/waiters.cc
+          blocking/stream_command.cc blocking/stream_readers.cc blocking/waiters.cc
           cluster/bootstrap.cc cluster/clock.cc cluster/faults.cc cluster/forming.cc
           cluster/identity.cc cluster/keyspace_change.cc cluster/keyspaces.cc cluster/log_clock.cc
           cluster/membership.cc cluster/metadata.cc cluster/metadata_change.cc cluster/module.cc
@@ -41,7 +41,8 @@ kvorum_library(node
           cluster/settings.cc cluster/value_limit.cc
           pubsub/batch_stream.cc pubsub/cluster_subscribers.cc pubsub/dispatch_hooks.cc
           pubsub/logged_messages.cc pubsub/module.cc pubsub/relay.cc pubsub/relay_format.cc
-          pubsub/requests.cc pubsub/subscriptions.cc pubsub/tracking.cc pubsub/tracking_commands.cc
+          pubsub/requests.cc pubsub/subscription_start.cc
+          pubsub/subscriptions.cc pubsub/tracking.cc pubsub/tracking_commands.cc
           query/local_reader.cc query/module.cc query/query_server.cc query/scatter_read.cc
           resources/disk_budget.cc resources/memory_budget.cc
           session/command_gate.cc
@@ -74,7 +75,7 @@ kvorum_library(node
         leaderless/journal_test.cc leaderless/leaderless_module_test.cc leaderless/slots_test.cc
         ordered/catch_up_test.cc ordered/integrity_parts_test.cc ordered/partition_test.cc
         ordered/evaluation_parts_test.cc tests/evaluation_test.cc
-        pubsub/pubsub_parts_test.cc tests/command_table_test.cc
+        pubsub/pubsub_parts_test.cc tests/subscription_test.cc tests/command_table_test.cc
         query/query_server_test.cc
         resources/budgets_test.cc
         session/pipeline_test.cc session/test_connections.cc

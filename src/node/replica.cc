@@ -99,8 +99,7 @@ Result<void> Replica::restore(const store::Store& store) {
           runtime_.log(LogLevel::kWarn, std::string(warning));
         }
         return ordered_.lifecycle.open_cataloged(store);
-      })
-      .map([&] { pubsub_.logged.on_start(); });
+      });
 }
 
 void Replica::connect(ConnId conn, ByteView address, Door door, Now now) {

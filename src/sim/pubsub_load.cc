@@ -124,6 +124,7 @@ void PubSubLoad::on_published(Connection& conn, const wire::Reply& reply) {
   }
   const auto& result = reply.elements.empty() ? reply : reply.elements.back();
   messages_[*number].acknowledged = !result.is_error();
+  messages_[*number].later_conns = result.is_error() ? UINT64_MAX : next_conn_;
   messages_[*number].refused = result.is_error() && !result.text.starts_with("UNKNOWN");
   check_refused(*number);
 }
@@ -136,6 +137,9 @@ void PubSubLoad::on_received(Connection& conn, const wire::Reply& reply) {
     const auto number = parse_number<std::size_t>(reply.elements.back().text).value_or(SIZE_MAX);
     if (number >= messages_.size() || !conn.first) {
       return fail_("a client got a message that it should not get");
+    }
+    if (conn.id >= messages_[number].later_conns) {
+      return fail_(fmt::format("a subscriber got message {} from before its SUBSCRIBE", number));
     }
     if (!conn.received.emplace(number, ++delivered_).second) {
       return fail_(fmt::format("a subscriber got message {} twice", number));

@@ -1,8 +1,8 @@
 // Publishers, and subscribers that also cache a counter with CLIENT TRACKING.
 //
-// No subscriber may get a message twice, or one whose PUBLISH was refused. At the end, those that
-// were not disconnected must have every acknowledged message in its publisher's order, and no
-// outdated counter.
+// No subscriber may get a message twice, one whose PUBLISH was refused, or one that was
+// acknowledged before it subscribed. At the end, those that were not disconnected must have every
+// acknowledged message in its publisher's order, and no outdated counter.
 #pragma once
 
 #include <cstdint>
@@ -44,6 +44,7 @@ class PubSubLoad {
     bool acknowledged = false;
     bool refused = false;
     bool delivered = false;
+    std::uint64_t later_conns = UINT64_MAX;  // those from this id on began after its reply
   };
   struct Connection {
     std::uint64_t id = 0;  // 0: closed

@@ -4,8 +4,9 @@ namespace kvorum::node {
 
 BlockingModule::BlockingModule(const Deps& deps)
     : scheduler(deps.runtime, deps.cluster.membership, deps.cluster.queries, deps.partitions),
+      readers(deps.partitions),
       waiters({deps.runtime, deps.sessions, deps.cluster.health, deps.auth.authorizer,
-               deps.partitions, deps.ordered.quarantine, scheduler}),
+               deps.partitions, deps.ordered.quarantine, scheduler, readers}),
       requests{deps.runtime,
                deps.sessions,
                deps.cluster.metadata,
@@ -14,6 +15,7 @@ BlockingModule::BlockingModule(const Deps& deps)
                deps.ordered.reads,
                waiters} {
   deps.ordered.partition_deps.observers.push_back(&scheduler);
+  deps.ordered.partition_deps.observers.push_back(&readers);
   deps.ordered.write_replies.set_detached_listener(waiters);
 }
 

@@ -33,6 +33,7 @@ struct BlockingModule {
   Instant wake_at() const { return std::min(waiters.wake_at(), scheduler.wake_at()); }
 
   WaitScheduler scheduler;
+  StreamReaders readers;
   Waiters waiters;
   BlockingRequest::Deps requests;
 };

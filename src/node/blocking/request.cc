@@ -50,10 +50,14 @@ bool BlockingRequest::ready(Session& session) {
   if (session.ends) {
     unblock(Error{ErrorCode::kNoAuth, {}});
   }
+  if (successor_ == nullptr && waiter_->read != nullptr && reads != nullptr) {
+    reads->outdated = true;
+  }
   if (successor_ == nullptr && waiter_->may_read) {
     start_read(session);
   } else if (successor_ == nullptr && waiter_->has_result() && !waiter_->error &&
-             waiter_->reply.size() > kReplyPartBytes && deps_.sessions.has_room(session)) {
+             waiter_->recorded_reply().size() > kReplyPartBytes &&
+             deps_.sessions.has_room(session)) {
     start_streaming(session);
   }
   return successor_ != nullptr ? successor_->ready(session) : waiter_->has_result();
@@ -71,7 +75,8 @@ void BlockingRequest::reply(Session& session) {
     if (terms_.with_receipt) {
       writer.array(2);
     }
-    waiter_->reply.empty() ? writer.nil_array() : kv::replay_own(waiter_->reply, writer);
+    const auto recorded = waiter_->recorded_reply();
+    recorded.empty() ? writer.nil_array() : kv::replay_own(recorded, writer);
     if (terms_.with_receipt) {
       deps_.sessions.reply_receipt(session.receipt, writer);
     }
@@ -119,8 +124,10 @@ void BlockingRequest::start_streaming(Session& session) {
   if (terms_.with_receipt) {
     deps_.sessions.reply(session).array(2);
   }
-  successor_ = std::make_unique<StreamedReply>(deps_.runtime, deps_.sessions, terms_,
-                                               std::move(waiter_->reply));
+  const auto& read = waiter_->read;
+  successor_ = std::make_unique<StreamedReply>(
+      deps_.runtime, deps_.sessions, terms_,
+      read != nullptr ? SharedBytes(read, &read->result.reply) : share(std::move(waiter_->reply)));
   deps_.waiters.release(*std::exchange(waiter_, nullptr), true);
   discount_wait(session);
 }
@@ -144,7 +151,7 @@ void BlockingRequest::fill_receipt(Session& session) const {
   } else {
     const auto& machine = deps_.partitions.at(terms_.partition).machine();
     filled.path = Path::kReadIndex;
-    filled.index = machine.applied();
+    filled.index = waiter_->read != nullptr ? waiter_->read->index : machine.applied();
     filled.term = machine.applied_term();
     filled.replicas = 1;
   }

@@ -69,6 +69,11 @@ void Waiters::drain() {
   for (const auto id : std::exchange(written_, {})) {
     on_written(waiters_.at(id));
   }
+  for (auto& [id, read] : deps_.readers.take_served()) {
+    if (auto* waiter = find(id); waiter != nullptr && waiter->is_waiting()) {
+      on_read(*waiter, std::move(read));
+    }
+  }
   const auto events = deps_.scheduler.drain();
   for (const auto& [id, source] : events.grants) {
     if (auto* waiter = find(id)) {
@@ -149,6 +154,7 @@ void Waiters::inspect(Waiter& waiter, Partition& partition) {
     finish(waiter);
   } else if (waiter.command->is_read()) {
     waiter.saw_empty = true;
+    deps_.readers.add(waiter.partition, waiter.id, *waiter.command);
     enqueue(waiter);
     block(waiter);
   } else if (readiness == Readiness::kMustRun) {
@@ -182,6 +188,17 @@ void Waiters::on_grant(Waiter& waiter, std::size_t source) {
   } else if (waiter.phase == Waiter::Phase::kBlocked) {
     confirm(waiter);  // until this replica has the entries too
   }
+}
+
+void Waiters::on_read(Waiter& waiter, std::shared_ptr<ReadTask> read) {
+  if (const auto allowed = authorize(waiter); !allowed) {
+    return finish(waiter, allowed.error());
+  }
+  if (kv::is_recorded_error(read->result.reply)) {
+    return confirm(waiter);  // a snapshot may have interrupted the read
+  }
+  waiter.read = std::move(read);
+  finish(waiter);
 }
 
 // The user's permissions may have changed during the wait.
@@ -273,6 +290,9 @@ void Waiters::enter(Waiter& waiter, Waiter::Phase phase, Instant timer) {
   timers_.erase({waiter.timer, waiter.id});
   waiter.phase = phase;
   waiter.timer = timer;
+  if (phase == Waiter::Phase::kDone) {
+    deps_.readers.remove(waiter.partition, waiter.id);
+  }
   if (timer != Instant::max()) {
     timers_.emplace(timer, waiter.id);
   }

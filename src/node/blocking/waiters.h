@@ -15,6 +15,7 @@
 #include "node/auth/authorizer.h"
 #include "node/blocking/blocking_command.h"
 #include "node/blocking/scheduler.h"
+#include "node/blocking/stream_readers.h"
 #include "node/cluster/quorum_health.h"
 #include "node/ordered/partitions.h"
 #include "node/ordered/quarantine.h"
@@ -36,6 +37,7 @@ struct Waiter {
   // After an error, a pop may still be in progress.
   bool has_result() const { return phase == Phase::kDone || error.has_value(); }
   bool is_waiting() const { return phase == Phase::kConfirming || phase == Phase::kBlocked; }
+  ByteView recorded_reply() const { return read != nullptr ? read->result.reply : reply; }
 
   WaiterId id = 0;
   ConnId conn;  // 0 once the client no longer waits for it
@@ -50,8 +52,9 @@ struct Waiter {
   std::uint64_t seals = 0;    // Outbox::seals() when its pop was added
   bool saw_empty = false;     // at some time after its arrival, so nil is a linearizable reply
 
-  bool may_read = false;  // the result of XREAD: the local replica has its reply
-  Bytes reply;            // recorded; empty for a timeout
+  bool may_read = false;           // the result of XREAD: the local replica has its reply
+  std::shared_ptr<ReadTask> read;  // or it was served while the log was applied
+  Bytes reply;                     // of a pop, recorded; empty for a timeout
   kv::ReplyRecorder recorder{reply};
   std::optional<WriteListener::Applied> applied;
   std::optional<Error> error;
@@ -68,6 +71,7 @@ class Waiters final : public WriteListener {
     Partitions& partitions;
     const Quarantine& quarantine;
     WaitScheduler& scheduler;
+    StreamReaders& readers;
   };
 
   explicit Waiters(const Deps& deps) : deps_(deps) {}
@@ -99,6 +103,7 @@ class Waiters final : public WriteListener {
   void block(Waiter& waiter);
   void close(Waiter& waiter);
   void on_grant(Waiter& waiter, std::size_t source);
+  void on_read(Waiter& waiter, std::shared_ptr<ReadTask> read);
   Result<void> authorize(const Waiter& waiter) const;
   void pop(Waiter& waiter, const Command& command);
   // Returns whether the pop was never sent, and now never will be.

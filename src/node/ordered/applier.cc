@@ -144,9 +144,17 @@ Bytes Applier::write_recorded(std::uint64_t seq, Version version) {
 }
 
 void Applier::after(ClientId client, std::uint64_t seq, Version version) {
-  if (client != outbox().client() || detached_) {
-    return;
+  if (client == outbox().client() && !detached_) {
+    finish_reply(seq, version);
   }
+  if (deps_.events.is_observed() && !detached_) {
+    for (const auto& read : deps_.events.take_reads()) {
+      deps_.worker.run_read(*read, WallMs());
+    }
+  }
+}
+
+void Applier::finish_reply(std::uint64_t seq, Version version) {
   auto long_reply = no_yield_ ? Bytes() : write_recorded(seq, version);
   if (applying_) {
     deps_.listener.after_write(std::exchange(applying_, {}),

@@ -14,6 +14,7 @@
 #include "node/options.h"
 #include "node/ordered/applied_state.h"
 #include "node/ordered/cold_fetcher.h"
+#include "node/ordered/key_events.h"
 #include "node/ordered/marker_gate.h"
 #include "node/ordered/proposer.h"
 #include "node/ordered/write_listener.h"
@@ -34,6 +35,7 @@ class Applier final : private kv::Observer {
     WriteListener& listener;
     const Runtime& runtime;
     const MarkerGate& gate;
+    KeyEvents& events;
   };
 
   explicit Applier(const Deps& deps) : deps_(deps) {}
@@ -75,6 +77,7 @@ class Applier final : private kv::Observer {
   void reply_ahead(std::uint64_t seq);
   // Takes the command out of the outbox, and returns where its reply goes.
   ReplyWriter& begin_reply(std::uint64_t seq);
+  void finish_reply(std::uint64_t seq, Version version);
   // Returns the reply instead if it is long.
   Bytes write_recorded(std::uint64_t seq, Version version);
 

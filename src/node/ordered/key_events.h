@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <memory>
 #include <vector>
 
 #include "base/ids.h"
@@ -9,9 +10,13 @@
 
 namespace kvorum::node {
 
+struct ReadTask;
+
 // The rules of kv::KeyListener apply: note the event, and act at the end of the iteration.
 class KeyObserver {
  public:
+  using Reads = std::vector<std::shared_ptr<ReadTask>>;
+
   virtual ~KeyObserver() = default;
   // Asked before each slice of applying. A partition that nobody observes reports nothing.
   virtual bool observes(PartitionId partition) const = 0;
@@ -22,6 +27,9 @@ class KeyObserver {
   virtual void on_event(PartitionId, const kv::KeyEvent&) {}
   virtual void on_publish(PartitionId, ByteView /*channel*/, ByteView /*payload*/,
                           bool /*sharded*/) {}
+  // After each command of the log, with a transaction or a script as one. The keys may be read, and
+  // the reads that it adds run before the next command.
+  virtual void add_reads(PartitionId, Reads&) {}
   // A snapshot or a repair has replaced the keys; the entries in between were not reported.
   virtual void on_state_replaced(PartitionId) {}
 };
@@ -38,6 +46,16 @@ class KeyEvents final : private kv::KeyListener {
     std::copy_if(all_.begin(), all_.end(), std::back_inserter(active_),
                  [this](const KeyObserver* one) { return one->observes(partition_); });
     return active_.empty() ? nullptr : this;
+  }
+
+  bool is_observed() const { return !active_.empty(); }
+
+  KeyObserver::Reads take_reads() {
+    KeyObserver::Reads reads;
+    for (auto* observer : active_) {
+      observer->add_reads(partition_, reads);
+    }
+    return reads;
   }
 
   void on_state_replaced() {

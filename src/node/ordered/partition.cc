@@ -24,7 +24,7 @@ Partition::Partition(PartitionId id, const Deps& deps)
       evaluator_(deps.runtime, state_, group_, worker_),
       events_(id, deps.observers),
       applier_({state_, proposer_, cold_, worker_, evaluator_.long_replies(), deps.listener,
-                deps.runtime, deps.marker_gate}),
+                deps.runtime, deps.marker_gate, events_}),
       checkpointer_(deps.runtime, deps.disk, deps.memory, state_),
       snapshots_(deps.runtime, deps.memory, state_),
       integrity_(id, {deps.runtime, deps.disk, deps.memory, deps.membership, deps.version}),

@@ -15,7 +15,7 @@ namespace kvorum::node {
 class StreamedReply final : public DataRequest {
  public:
   // The session already has the write's receipt.
-  StreamedReply(Runtime& runtime, Sessions& sessions, const Terms& terms, Bytes recorded)
+  StreamedReply(Runtime& runtime, Sessions& sessions, const Terms& terms, SharedBytes recorded)
       : DataRequest(Kind::kStreamedReply, Access::kWrite, terms),
         runtime_(runtime),
         sessions_(sessions),
@@ -47,8 +47,8 @@ class StreamedReply final : public DataRequest {
  private:
   Runtime& runtime_;
   Sessions& sessions_;
-  Bytes recorded_;
-  ByteView unsent_ = recorded_;
+  SharedBytes recorded_;
+  ByteView unsent_ = *recorded_;
 };
 
 }  // namespace kvorum::node

@@ -92,7 +92,7 @@ void WriteReplies::after_write(ConnId conn, const Applied& applied, Bytes long_r
   session->seen_index = applied.version.index();
   if (!long_reply.empty()) {
     auto streamed = std::make_unique<StreamedReply>(deps_.runtime, deps_.sessions, write.terms(),
-                                                    std::move(long_reply));
+                                                    share(std::move(long_reply)));
     streamed->reads = std::move(write.reads);
     first.request = std::move(streamed);
     return deps_.runtime.wake(conn);

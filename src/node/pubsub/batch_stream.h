@@ -31,6 +31,8 @@ class BatchSender {
 
   // The batch to append records to.
   Batch& open(std::uint64_t ticket);
+  // Later records go into another batch.
+  void close();
   const std::deque<Batch>& unacknowledged() const { return batches_; }
   // The number of the oldest batch that may still be sent.
   std::uint64_t first() const { return first_; }
@@ -43,8 +45,6 @@ class BatchSender {
   void drain(const Send& send);
 
  private:
-  void close();
-
   std::deque<Batch> batches_;
   std::uint64_t first_ = 1;
   bool open_ = false;  // the last batch still takes records

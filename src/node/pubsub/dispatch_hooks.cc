@@ -112,7 +112,8 @@ void PubSubHooks::on_replied(const Session& session, const Request& request) {
     return;
   }
   const auto& machine = partition->machine();
-  const bool outdated = partition->is_locked() || machine.applied() != session.receipt.index;
+  const bool outdated = request.reads->outdated || partition->is_locked() ||
+                        machine.applied() != session.receipt.index;
   const auto keys = unpack(request.reads->keys);
   if (request.reads->tracked) {
     deps_.tracking.on_read(session, partition->id(), keys, outdated);

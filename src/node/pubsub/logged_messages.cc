@@ -25,10 +25,11 @@ void LoggedMessages::each_notification(PartitionId partition, const kv::KeyEvent
   }
 }
 
-void LoggedMessages::on_start() {
-  for (const auto& [id, partition] : partitions_) {
-    replay_until_[id] = partition->raft().last_index();
+void LoggedMessages::tick(Instant now) {
+  for (auto& [conn, start] : early_) {
+    start.update(now);
   }
+  std::erase_if(early_, [](const auto& entry) { return entry.second.is_reached(); });
 }
 
 void LoggedMessages::on_miss(PartitionId partition, ByteView key) {
@@ -41,6 +42,10 @@ void LoggedMessages::on_miss(PartitionId partition, ByteView key) {
 void LoggedMessages::flush() {
   if (!loss_reason_.empty()) {
     local_.disconnect_all(std::exchange(loss_reason_, {}));
+  }
+  if (!in_doubt_.empty()) {
+    local_.disconnect(std::exchange(in_doubt_, {}),
+                      "they subscribed while this node was behind in a log with messages");
   }
   if (pending_.empty()) {
     return;
@@ -113,13 +118,17 @@ void LoggedMessages::add(PartitionId partition, const Publication& message) {
   if (local_.count(message) == 0) {
     return;
   }
-  if (const auto replay = replay_until_.find(partition);
-      replay != replay_until_.end() && index <= replay->second) {
-    // A new leader may have overwritten that index with a new message.
-    loss_reason_ = "they subscribed before this node had replayed its log";
-  } else {
-    enqueue(message);
+  if (!early_.empty()) {
+    local_.table().match(message, [&](TopicKind, ByteView, const auto& receivers) {
+      for (const auto* session : receivers) {
+        if (const auto early = early_.find(session->id);
+            early != early_.end() && !early->second.is_reached(partition)) {
+          in_doubt_.insert(session->id);
+        }
+      }
+    });
   }
+  enqueue(message);
 }
 
 void LoggedMessages::enqueue(const Publication& message) {

@@ -4,12 +4,15 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
+#include <utility>
 
 #include "kv/notifications.h"
 #include "node/cluster/metadata.h"
 #include "node/ordered/key_events.h"
 #include "node/ordered/partitions.h"
 #include "node/pubsub/relay.h"
+#include "node/pubsub/subscription_start.h"
 #include "node/pubsub/subscriptions.h"
 
 namespace kvorum::node {
@@ -23,8 +26,13 @@ class LoggedMessages final : public KeyObserver {
                  Relay& relay)
       : metadata_(metadata), partitions_(partitions), local_(local), relay_(relay) {}
 
-  // What the logs hold now may have been delivered before the restart.
-  void on_start();
+  // The connection has subscribed before this node reached `start`. If a message for it comes up
+  // until then, nobody knows whether it is due, so the connection is closed.
+  void on_early_subscription(ConnId conn, SubscriptionStart start) {
+    early_.insert_or_assign(conn, std::move(start));
+  }
+  void on_disconnect(ConnId conn) { early_.erase(conn); }
+  void tick(Instant now);
   void configure(kv::EventClasses classes) { classes_ = classes; }
   bool reports_misses() const { return is_enabled(kv::kMissEvents); }
   // Only the node that served the read knows of it, so this event goes through the relay.
@@ -58,7 +66,8 @@ class LoggedMessages final : public KeyObserver {
   Subscriptions& local_;
   Relay& relay_;
   kv::EventClasses classes_ = 0;
-  std::map<PartitionId, Index> replay_until_;
+  std::map<ConnId, SubscriptionStart> early_;
+  std::set<ConnId> in_doubt_;                      // of those, with a message in pending_
   std::map<PartitionId, kv::WriteEvents> writes_;  // in progress; a long one can be suspended
   Bytes pending_;                                  // RelayRecords
   ByteView loss_reason_;                           // a literal; empty if nothing was lost

@@ -50,6 +50,7 @@ PubSubModule::PubSubModule(const Deps& deps)
 
 void PubSubModule::on_disconnect(Session& session) {
   subscriptions.remove_all(session);
+  logged.on_disconnect(session.id);
   tracking.disable(session);
 }
 
@@ -58,6 +59,7 @@ void PubSubModule::tick() {
   if (deps_.cluster.version.allows(kPubSubSince)) {
     relay.tick();
   }
+  logged.tick(now);
   if (tracking.clients() > 0) {
     tracking.check_lag(lag_monitor_, now);
   }

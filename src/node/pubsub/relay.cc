@@ -24,6 +24,9 @@ void Relay::on_members() {
   for (const auto node : membership_.nodes()) {
     if (node != runtime_.self() && !peers_.contains(node)) {
       auto& peer = peers_[node];
+      // It may have been a member long before this node heard of it.
+      peer.skipped = has_published_;
+      peer.unannounced = local_.clients() > 0;
       runtime_.iteration() == 1 || membership_.is_up(node) ? resume(peer) : give_up(peer);
     }
   }
@@ -31,6 +34,7 @@ void Relay::on_members() {
 
 Relay::Sent Relay::publish(const Publication& message) {
   Sent sent;
+  has_published_ = true;
   for (auto& [node, peer] : peers_) {
     const auto subscribers = count(peer.counts, message);
     if (subscribers == 0 && peer.has_counts) {
@@ -126,6 +130,7 @@ bool Relay::on_query(const Query& query) {
   }
   if (frame->losses > peer.seen_losses) {
     peer.seen_losses = frame->losses;
+    ++incidents_;
     local_.disconnect_all(fmt::format("messages from node {} were lost", query.from.value()));
   }
   if (frame->acked_process == runtime_.client_id().value()) {
@@ -230,7 +235,7 @@ void Relay::give_up(Peer& peer) {
     peer.losses += batch.has_messages ? 1 : 0;
     peer.unannounced |= batch.has_subscriptions;
   }
-  peer.reachable = false;
+  incidents_ += std::exchange(peer.reachable, false) ? 1 : 0;
   peer.sender.abandon();
   peer.sender.open(ticket_);  // an empty batch serves as a probe
 }
@@ -241,12 +246,17 @@ void Relay::resume(Peer& peer) {
     peer.sender.abandon();
   }
   auto& batch = append(peer, {.type = RecordType::kReset, .number = peer.unannounced});
-  batch.has_subscriptions |= std::exchange(peer.unannounced, false);
+  const bool late = std::exchange(peer.unannounced, false);
+  batch.has_subscriptions |= late;
   encode(RelayRecord{.type = RecordType::kTracking, .number = tracking_}, batch.records);
   for (const auto kind : kTopicKinds) {
     for (const auto& [name, entry] : local_.table().of(kind)) {
       encode(RelayRecord{RecordType::kCount, kind, name, {}, entry.value.size()}, batch.records);
     }
+  }
+  if (late) {
+    peer.late_announcement = peer.sender.first() + peer.sender.unacknowledged().size() - 1;
+    peer.sender.close();  // the peer may hold messages back until we acknowledge its own
   }
 }
 
@@ -255,6 +265,11 @@ ByteView Relay::consume(Peer& peer, ByteView records) {
   for (Reader reader(records); decode(reader, record); records = reader.rest()) {
     switch (record.type) {
       case RecordType::kMessage:
+        // It may be older than a subscription that was confirmed without the peer. Then the peer
+        // has abandoned it, and says so with its acknowledgement.
+        if (peer.unannounced || peer.sender.first() <= peer.late_announcement) {
+          return records;
+        }
         local_.deliver({record.kind, record.name, record.payload});
         break;
       case RecordType::kCount:

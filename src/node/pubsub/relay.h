@@ -51,6 +51,9 @@ class Relay {
   Ticket wait(ConnId conn);
   bool is_settled(Ticket ticket) const;
   bool is_congested() const;
+  // Rises when this node gives up on a peer, or a peer on this node. The messages that arrived
+  // shortly before may have been delayed for any length of time.
+  std::uint64_t incidents() const { return incidents_; }
 
   bool has_subscribers() const;
   // Calls visit(counts) for each reachable peer.
@@ -87,8 +90,9 @@ class Relay {
     BatchSender sender;
     bool reachable = true;  // also at start, so that the first clients wait for the links
     std::uint64_t losses = 0;
-    bool skipped = false;      // a message was not sent because `counts` had no subscriber
+    bool skipped = false;      // a message was not sent, since no subscriber there was known
     bool unannounced = false;  // a subscription was confirmed without this peer
+    std::uint64_t late_announcement = 0;    // the batch that made up for that
     std::map<PartitionId, Index> barriers;  // not sent yet
 
     BatchReceiver receiver;
@@ -107,7 +111,7 @@ class Relay {
   void send_barriers(Peer& peer);
   void give_up(Peer& peer);
   void resume(Peer& peer);
-  // Returns the records that wait at a barrier.
+  // Returns the records that wait at a barrier, or for a late announcement.
   ByteView consume(Peer& peer, ByteView records);
 
   Runtime& runtime_;
@@ -116,6 +120,8 @@ class Relay {
   HasDelivered has_delivered_;
   std::map<NodeId, Peer> peers_;
   bool tracking_ = false;
+  bool has_published_ = false;
+  std::uint64_t incidents_ = 0;
   Ticket ticket_ = 1;  // of this iteration
   std::deque<std::pair<Ticket, ConnId>> waiters_;
 };

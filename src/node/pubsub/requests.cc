@@ -38,15 +38,11 @@ SubscribeRequest::SubscribeRequest(const PubSubDeps& deps, TopicKind topic_kind,
 }
 
 Result<void> SubscribeRequest::start(Session& session, const Command&) {
-  const auto now = deps_.runtime.now().mono;
-  const bool just_started = now - deps_.runtime.started() < kCatchUpTimeout;
-  for (const auto& [id, partition] : deps_.partitions) {
-    auto& read_index = partition->read_index();
-    const bool may_lag = read_index.confirmed() == 0 || partition->lag() > 0 ||
-                         partition->machine().applied() < partition->raft().last_index();
-    if (may_lag && (partition->raft().leader() || just_started)) {
-      rounds_.emplace_back(id, read_index.request(session.id, now));
-    }
+  // Only a subscription needs certainty. Its end waits for the messages that this node knows of.
+  if (subscribes_ || deps_.partitions.any([](const Partition& partition) {
+        return partition.lag() > 0 || partition.machine().applied() < partition.raft().last_index();
+      })) {
+    start_.emplace(deps_.partitions, session.id, deps_.runtime.now().mono);
   }
   return {};
 }
@@ -54,6 +50,10 @@ Result<void> SubscribeRequest::start(Session& session, const Command&) {
 bool SubscribeRequest::ready(Session& session) {
   if (ticket_ == 0 && has_caught_up()) {
     change(session);
+    if (subscribes_ && start_ && !start_->is_reached()) {
+      deps_.logged.on_early_subscription(session.id, std::move(*start_));
+    }
+    incidents_ = deps_.relay.incidents();
     ticket_ = deps_.relay.wait(session.id);
     timeout = kNoTimeout;
   }
@@ -67,6 +67,11 @@ void SubscribeRequest::reply(Session& session) {
                               Subscriptions::kMaxNameBytes));
   }
   auto& connections = deps_.sessions.connections();
+  if (subscribes_ && deps_.relay.incidents() != incidents_ && !session.pushes.messages.empty()) {
+    session.pushes = {};
+    deps_.local.disconnect({session.id}, "their first messages came over a link that failed");
+    return connections.omit_reply(session.id);
+  }
   for (std::size_t i = 0; i < counts_.size(); ++i) {
     if (auto* writer = connections.push(session.id, 3)) {
       writer->bulk(command_name_);
@@ -80,15 +85,18 @@ void SubscribeRequest::reply(Session& session) {
 
 // Pub/sub needs no quorum.
 std::optional<Error> SubscribeRequest::cancel(Session&) {
-  rounds_.clear();
+  timed_out_ = true;
   return std::nullopt;
 }
 
-bool SubscribeRequest::has_caught_up() const {
-  return std::all_of(rounds_.begin(), rounds_.end(), [this](const auto& round) {
-    auto* partition = deps_.partitions.find(round.first);
-    return partition == nullptr || partition->read_index().confirmed() >= round.second;
-  });
+bool SubscribeRequest::has_caught_up() {
+  if (!start_) {
+    return true;
+  }
+  const auto now = deps_.runtime.now().mono;
+  start_->update(now);
+  const bool expects_leaders = now - deps_.runtime.started() < kCatchUpTimeout;
+  return timed_out_ || start_->is_reached() || !(expects_leaders || start_->is_catching_up());
 }
 
 void SubscribeRequest::change(Session& session) {

@@ -3,12 +3,12 @@
 
 #include <cstdint>
 #include <optional>
-#include <utility>
 #include <vector>
 
 #include "node/ordered/partitions.h"
 #include "node/pubsub/logged_messages.h"
 #include "node/pubsub/relay.h"
+#include "node/pubsub/subscription_start.h"
 #include "node/pubsub/subscriptions.h"
 #include "node/session/request.h"
 
@@ -73,7 +73,7 @@ class SubscribeRequest final : public Request {
   bool is_streaming() const override { return ticket_ != 0; }
 
  private:
-  bool has_caught_up() const;
+  bool has_caught_up();
   void change(Session& session);
   std::int64_t subscription_count(const Session& session) const;
 
@@ -82,8 +82,10 @@ class SubscribeRequest final : public Request {
   bool subscribes_;
   Bytes command_name_;
   std::vector<Bytes> names_;
-  std::vector<std::int64_t> counts_;                           // after each name
-  std::vector<std::pair<PartitionId, std::uint64_t>> rounds_;  // of ReadIndex
+  std::vector<std::int64_t> counts_;  // after each name
+  std::optional<SubscriptionStart> start_;
+  bool timed_out_ = false;
+  std::uint64_t incidents_ = 0;  // Relay::incidents() at the change
   Relay::Ticket ticket_ = 0;
   bool over_limit_ = false;
 };

@@ -94,6 +94,10 @@ void Subscriptions::disconnect_all(ByteView reason) {
   disconnect_if(reason, [](const Subscriber& one) { return one.confirmed; });
 }
 
+void Subscriptions::disconnect(const std::set<ConnId>& conns, ByteView reason) {
+  disconnect_if(reason, [&](const Subscriber& one) { return conns.contains(one.session->id); });
+}
+
 void Subscriptions::disconnect_unauthorized() {
   disconnect_if("their channel permissions were revoked", [](const Subscriber& one) {
     for (const auto kind : kTopicKinds) {

@@ -51,6 +51,7 @@ class Subscriptions {
 
   // Disconnects the confirmed subscribers, because they may have missed messages.
   void disconnect_all(ByteView reason);
+  void disconnect(const std::set<ConnId>& conns, ByteView reason);
   void disconnect_unauthorized();
   void disconnect_slow();
 

@@ -36,6 +36,7 @@ class Request {
   struct Reads {
     Bytes keys;  // packed
     bool tracked = false;
+    bool outdated = false;  // later commands of the same entry may have changed them
   };
   static constexpr Duration kNoTimeout = Duration::max();
 

@@ -235,6 +235,42 @@ TEST_F(BlockingTest, XreadWakesAllReadersAndOutlivesItsStream) {
   EXPECT_THAT(ask("XREAD BLOCK 0 STREAMS s $"), StartsWith("-WRONGTYPE"));
 }
 
+TEST_F(BlockingTest, AReaderGetsAnEntryThatTheNextCommandRemoves) {
+  for (const auto* removal : {"DEL s", "XDEL s 1", "XTRIM s MAXLEN 0", "FLUSHDB", "RENAME s t",
+                              "XADD s MAXLEN 1 2 f other", "SET s text"}) {
+    const auto readers = {block(leader, "XREAD BLOCK 0 STREAMS s $"),
+                          block(follower, "XREAD BLOCK 0 STREAMS none s 0 0"),
+                          block(follower, "XREAD BLOCK 0 STREAMS none s 0 0")};
+    TestClient(cluster, other, "main").packet({"XADD s 1 f v", removal});
+    for (const auto reader : readers) {
+      EXPECT_EQ(reply(reader), R"([["s" [["1-0" ["f" "v"]]]]])") << removal;
+    }
+    ask("DEL s");
+  }
+}
+
+TEST_F(BlockingTest, AReaderSeesATransactionAsAWhole) {
+  const auto reader = block(follower, "XREAD BLOCK 0 STREAMS s $");
+  TestClient producer(cluster, leader, "main");
+  producer.packet({"MULTI", "XADD s 1 f gone", "DEL s", "EXEC"});
+  producer.packet({"MULTI", "XADD s 2 f a", "XADD s 3 f b", "EXEC", "DEL s"});
+  EXPECT_EQ(reply(reader), R"([["s" [["2-0" ["f" "a"]] ["3-0" ["f" "b"]]]]])");
+}
+
+TEST_F(BlockingTest, ReadersShareALongReplyAndTrackingLearnsOfTheDeletion) {
+  const std::string value(600'000, 'v');
+  const auto reader = block(follower, "XREAD BLOCK 0 STREAMS s 0");
+  TestClient tracking(cluster, follower, "main");
+  tracking.packet({"HELLO 3", "CLIENT TRACKING ON"});
+  tracking.send("XREAD BLOCK 0 STREAMS s 0");
+  cluster.run_for(20ms);
+  TestClient(cluster, leader, "main").packet({"XADD s 1 f " + value, "DEL s"});
+  EXPECT_THAT(reply(reader), HasSubstr(value));
+  cluster.run_for(200ms);
+  EXPECT_THAT(cluster.replies(follower, tracking.conn()), testing::Contains(HasSubstr(value)));
+  EXPECT_THAT(tracking.last(), HasSubstr("invalidate"));
+}
+
 TEST_F(BlockingTest, ClientTrackingCoversXread) {
   ask("XADD s 1 f v");
   TestClient client(cluster, follower, "main");

@@ -6,6 +6,7 @@
 #include "node/commands/rights.h"
 #include "node/session/transaction.h"
 #include "node/tests/test_client.h"
+#include "node/version.h"
 
 namespace kvorum::node::script_caller_test {
 namespace {
