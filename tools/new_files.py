@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Linters for new files: clang-tidy for C++, flake8 for Python, mypy for Python outside tests/.
+"""Linters for new files: clang-tidy for C++, flake8 for Python, ESLint for JavaScript, shellcheck
+for shell scripts, and the type checkers mypy and tsc outside tests/.
 
 tools/older_files.txt names the files that are older than these checks. `./dev lint` configures the
 release build first, for its generated headers. What passed once is remembered in build/lint/ until
@@ -15,6 +16,8 @@ import re
 import shutil
 import subprocess
 import sys
+
+import script_linters
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 PASSED = ROOT / "build" / "lint"
@@ -33,9 +36,7 @@ def new_files(paths: list[str]) -> list[str]:
     lines = (ROOT / "tools" / "older_files.txt").read_text().splitlines()
     older = {line for line in lines if line and not line.startswith("#")}
     moved = {os.path.basename(path) for path in older - set(paths)}
-    return [path for path in paths
-            if path.endswith((".cc", ".h", ".py")) and path not in older
-            and os.path.basename(path) not in moved]
+    return [path for path in paths if path not in older and os.path.basename(path) not in moved]
 
 
 def with_includes(path: str, seen: dict[str, bytes]) -> dict[str, bytes]:
@@ -103,6 +104,7 @@ def main() -> int:
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         said = list(pool.map(lambda batch: clang_tidy(batch, sources), batches(sources)))
     said += python_linters([path for path in new if path.endswith(".py")])
+    said += script_linters.javascript(new) + script_linters.shell(new)
     found = [text for text in said if text]
     print("".join(found), end="")
     return 1 if found else 0

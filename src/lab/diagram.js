@@ -5,13 +5,18 @@ const PAGE_ROWS = 400;
 const MAX_JUMPS = 12;  // buttons that lead to faults
 
 class Diagram {
+  /** @param {DiagramData} given */
   constructor(given) {
     this.all = prepare_rows(given);
     this.context = {writes: index_writes(this.all), partitions: given.partitions};
+    /** @type {RowFilter} */
     this.filter = {topics: new Set(Object.keys(TOPICS)), key: null, node: 0, lost_only: false};
     this.filter.topics.delete("background");
     this.page = 0;
+    /** @type {?Row} */
     this.marked = null;
+    /** @type {Row[]} */
+    this.shown = [];
     $("diagram").hidden = false;
     $("omitted").textContent = given.omitted;
     this.add_filters();
@@ -21,6 +26,7 @@ class Diagram {
   }
 
   add_filters() {
+    /** @type {(input: HTMLElement, change: () => void) => void} */
     const changed = (input, change) => input.addEventListener("change", () => {
       change();
       this.apply_filter();
@@ -40,18 +46,18 @@ class Diagram {
     const keys = [...new Set(this.all.flatMap((row) => row.keys || []))].sort(alike);
     for (const key of keys) add($("only-key"), "option", key);
     for (let node = 1; node <= data.nodes; ++node) add($("only-node"), "option", `node ${node}`);
-    changed($("only-key"), () => {
-      this.filter.key = keys[$("only-key").selectedIndex - 1] ?? null;
-    });
-    changed($("only-node"), () => { this.filter.node = $("only-node").selectedIndex; });
-    changed($("only-lost"), () => { this.filter.lost_only = $("only-lost").checked; });
-    $("only-lost").parentNode.hidden = !this.all.some(is_lost);
+    /** @type {(id: string) => number} */
+    const chosen = (id) => /** @type {HTMLSelectElement} */ ($(id)).selectedIndex;
+    changed($("only-key"), () => { this.filter.key = keys[chosen("only-key") - 1] ?? null; });
+    changed($("only-node"), () => { this.filter.node = chosen("only-node"); });
+    changed($("only-lost"), () => { this.filter.lost_only = $("only-lost").matches(":checked"); });
+    $("only-lost").parentElement.hidden = !this.all.some(is_lost);
   }
 
   add_paging() {
     for (const button of document.querySelectorAll("#diagram [data-turn]")) {
       button.addEventListener("click", () => {
-        this.page += Number(button.dataset.turn);
+        this.page += Number(button.getAttribute("data-turn"));
         this.fill();
         $("diagram").scrollIntoView();
       });
@@ -64,17 +70,19 @@ class Diagram {
 
   // Stays on the page with the row that was at its top.
   apply_filter() {
-    const top = this.shown?.[this.page * PAGE_ROWS];
+    const top = this.shown[this.page * PAGE_ROWS];
     this.shown = filter_rows(this.all, this.filter);
     this.page = top ? Math.floor(this.position_of(top) / PAGE_ROWS) : 0;
     this.fill();
   }
 
+  /** @param {Row} row */
   position_of(row) {
     const position = this.shown.findIndex((other) => other.order >= row.order);
     return position < 0 ? Math.max(this.shown.length - 1, 0) : position;
   }
 
+  /** @param {Row} row */
   go_to(row) {
     const position = this.position_of(row);
     this.marked = this.shown[position];
@@ -83,6 +91,7 @@ class Diagram {
     this.elements.get(this.marked)?.scrollIntoView({block: "center"});
   }
 
+  /** @param {{start: number, client: number}} operation */
   request_of(operation) {
     return this.all.find((row) => row.type === "request" &&
       row.start === operation.start + data.base &&
@@ -93,10 +102,10 @@ class Diagram {
     const begin = this.page * PAGE_ROWS, rows = this.shown.slice(begin, begin + PAGE_ROWS);
     const paged = this.shown.length > PAGE_ROWS;
     for (const pager of document.querySelectorAll("#diagram .pager")) {
-      pager.hidden = !paged;
+      pager.toggleAttribute("hidden", !paged);
       const [back, range, on] = pager.children;
-      back.disabled = begin === 0;
-      on.disabled = begin + rows.length === this.shown.length;
+      back.toggleAttribute("disabled", begin === 0);
+      on.toggleAttribute("disabled", begin + rows.length === this.shown.length);
       range.textContent = `${begin + 1}–${begin + rows.length} of ${this.shown.length}`;
     }
     $("jumps").hidden = !paged || !$("jumps").children.length;
@@ -115,6 +124,7 @@ class Diagram {
     this.draw();
   }
 
+  /** @param {Row} row */
   highlight(row) {
     for (const [other, arrow] of this.arrows) arrow.classList.toggle("hot", other === row);
   }
@@ -126,6 +136,7 @@ class Diagram {
     this.width = this.step * (data.nodes + 0.8);
     $("chart").style.setProperty("--lanes", `${this.width}px`);
   }
+  /** @param {number} node */
   lane_x(node) { return this.step * (node + 0.3) + (node ? 0 : Math.min(8, this.step * 0.1)); }
 
   draw() {
@@ -135,8 +146,8 @@ class Diagram {
       [row, item.offsetTop + Math.min(item.offsetHeight / 2, 12)]));
     const svg = $("arrows"), bottom = $("events").offsetHeight;
     svg.replaceChildren();
-    svg.setAttribute("width", this.width);
-    svg.setAttribute("height", bottom);
+    svg.setAttribute("width", String(this.width));
+    svg.setAttribute("height", String(bottom));
     this.draw_heads();
     this.draw_lanes(places, bottom);
     this.arrows = new Map();
@@ -162,11 +173,13 @@ class Diagram {
     }
   }
 
+  /** @param {Map<Row, number>} places @param {number} bottom */
   draw_lanes(places, bottom) {
     const rows = [...places.keys()];
     const before = rows.length ? this.all[rows[0].order - 1] : undefined;
     for (let node = 0; node <= data.nodes; ++node) {
       let top = 0, state = before?.lanes[node] || "";
+      /** @type {(at: number) => Element} */
       const end_at = (at) => put($("arrows"), "path",
         {class: `lane ${node ? state : "clients"}`, d: `M${this.lane_x(node)} ${top}V${at}`});
       for (const row of rows) {
@@ -179,6 +192,7 @@ class Diagram {
   }
 
   // A message that does not arrive ends in a cross on its way.
+  /** @param {Row} row @param {number[]} from @param {number[]} to */
   draw_arrow(row, [from_node, y1], [to_node, to_y]) {
     const lost = is_lost(row), x1 = this.lane_x(from_node), to_x = this.lane_x(to_node);
     const x2 = lost ? to_x - Math.sign(to_x - x1) * this.step * 0.35 : to_x;
@@ -193,6 +207,7 @@ class Diagram {
   }
 
   // A change of a node's state: a label on its lane, or a square where that does not fit.
+  /** @param {Row} row @param {number} y */
   draw_mark(row, y) {
     if (!["value", "conflict", "role"].includes(row.type)) return;
     const text = row.type === "value" ? state_text(row.states[0]).replace(" = ", "=")

@@ -7,15 +7,18 @@ const TOPICS = {
 };
 const LATE_NS = 10e6;  // a message that takes longer gets a line of text where it arrives
 // The label and the tooltip of a message that did not arrive, by its delivery.
+/** @type {Record<string, [string, string]>} */
 const FATES = {
   dropped: ["not delivered", "A later message on this link arrived"],
   pending: ["not delivered", "No later message on this link had arrived when the run ended"],
   "link down": ["not delivered: the link is down", "The sender had no connection"],
   "node down": ["not delivered: the node is down", "The node was not running"],
 };
+/** @type {(row: Row) => boolean} */
 const is_lost = (row) => row.delivery in FATES;
 
 // An initial value that several nodes have becomes one row.
+/** @type {(all: Row[]) => Row[]} */
 function join_values(all) {
   const joined = [], initial = new Map();
   for (const row of all) {
@@ -32,6 +35,7 @@ function join_values(all) {
 }
 
 // Adds topic and keys to each row, and links the two ends of each message.
+/** @type {(all: Row[]) => Row[]} */
 function link_rows(all) {
   const sends = new Map(all.filter((row) => row.type === "send").map((row) => [row.id, row]));
   return all.filter((row) => {
@@ -55,9 +59,12 @@ function link_rows(all) {
 }
 
 // Gives each row the condition of every node's lane below it: "", "leader" or "down".
+/** @type {(all: Row[]) => void} */
 function trace_lanes(all) {
+  /** @type {Record<number, string>} */
   let lanes = {};
   const paused = new Map();
+  /** @type {(node: number, state: string) => void} */
   const set = (node, state) => { lanes = {...lanes, [node]: state}; };
   for (const row of all) {
     const verb = row.type === "fault" && row.node ? row.text.split(" ")[0] : "";
@@ -77,6 +84,7 @@ function trace_lanes(all) {
 }
 
 // Marks the client requests that were sent to a node that was not running.
+/** @type {(all: Row[]) => void} */
 function mark_lost_requests(all) {
   const dead = new Set();
   for (const row of all) {
@@ -87,6 +95,7 @@ function mark_lost_requests(all) {
 }
 
 // The value and the vector clock of each write, by key and dot, from where it first appears.
+/** @type {(all: Row[]) => Writes} */
 function index_writes(all) {
   const writes = new Map();
   for (const row of all) {
@@ -99,6 +108,7 @@ function index_writes(all) {
   return writes;
 }
 
+/** @type {(given: DiagramData) => Row[]} */
 function prepare_rows({rows: given, finished}) {
   const after = given.findIndex((row) => row.at > finished);
   if (after > 0) given.splice(after, 0, {type: "end", at: finished});
@@ -109,7 +119,8 @@ function prepare_rows({rows: given, finished}) {
   return all;
 }
 
-// `filter`: topics (a set), key, node and lost_only. Faults and restarts always stay.
+// Faults and restarts always stay.
+/** @type {(all: Row[], filter: RowFilter) => Row[]} */
 function filter_rows(all, {topics, key, node, lost_only}) {
   return all.filter((row) => {
     if (!row.topic) return true;
@@ -123,10 +134,12 @@ function filter_rows(all, {topics, key, node, lost_only}) {
 
 // --- text ----------------------------------------------------------------------------------------
 
+/** @type {(state: KeyState) => string} */
 function state_text({key, siblings}) {
   const values = siblings.map(({value}) => value ?? "(deleted)");
   return values.length ? `${key} = ${values.join(" | ")}` : `${key} is absent`;
 }
+/** @type {(line: HTMLElement, state: KeyState) => void} */
 function add_state(line, state) {
   add(line, "span", state_text(state), "state");
   if (state.clock) {
@@ -138,8 +151,10 @@ function add_state(line, state) {
   }
 }
 
+/** @type {(line: HTMLElement, row: Row, writes: Writes) => void} */
 function add_conflict(line, row, writes) {
   const {key, siblings: [winner, loser]} = row.states[0];
+  /** @type {(write: KeyState["siblings"][0]) => void} */
   const add_write = ({dot, value}) => {
     const known = writes.get(`${key} ${dot}`);
     if (known || value) add(line, "span", state_text({key, siblings: [known || {value}]}), "state");
@@ -151,12 +166,14 @@ function add_conflict(line, row, writes) {
   add_write(loser);
 }
 
+/** @type {(line: HTMLElement, row: Row) => void} */
 function add_fate(line, row) {
   if (!is_lost(row)) return;
   const [label, tooltip] = FATES[row.delivery];
   add(line, "span", label, "fate").title = tooltip;
 }
 
+/** @type {(line: HTMLElement, row: Row, partitions: number) => void} */
 function add_send(line, row, partitions) {
   add(line, "span", `${row.node}→${row.to}`, "route");
   add(line, "b", row.name);
@@ -168,7 +185,9 @@ function add_send(line, row, partitions) {
   add_fate(line, row);
 }
 
-// `context`: writes (index_writes) and partitions (their number).
+/**
+ * @type {(line: HTMLElement, row: Row, context: {writes: Writes, partitions: number}) => unknown}
+ */
 function fill_line(line, row, context) {
   const who = () => add(line, "span",
     row.nodes.length > 1 ? `nodes ${row.nodes.join(", ")}` : `node ${row.node}`, "route");

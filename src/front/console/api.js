@@ -3,21 +3,27 @@
 const STATUS_TIMEOUT_MS = 3000;
 const REQUEST_TIMEOUT_MS = 30000;
 
+/** @type {?string} */
 let authorization = null;
 
 export class ApiError extends Error {
+  /** @param {number} status @param {{code: string, message: string, definite: boolean}} body */
   constructor(status, { code, message, definite }) {
     super(message);
-    Object.assign(this, { status, code, definite });
+    this.status = status;
+    this.code = code;
+    this.definite = definite;
   }
 }
 
+/** @type {(user: ?string, password?: string) => void} */
 export function setLogin(user, password) {
   const bytes = new TextEncoder().encode(`${user}:${password}`);
   authorization = user === null ? null : `Basic ${btoa(String.fromCharCode(...bytes))}`;
 }
 
 // `base` is "" for this page's node. Throws an ApiError of status 0 if there is no response.
+/** @type {(base: string, path: string, options?: ApiOptions) => Promise<ApiResponse>} */
 export async function send(base, path, { timeoutMs = REQUEST_TIMEOUT_MS, ...options } = {}) {
   const headers = { ...options.headers, ...(authorization && { Authorization: authorization }) };
   try {
@@ -35,6 +41,7 @@ export async function send(base, path, { timeoutMs = REQUEST_TIMEOUT_MS, ...opti
   }
 }
 
+/** @type {(response: ApiResponse) => ApiError} */
 export function errorOf({ status, text }) {
   try {
     return new ApiError(status, JSON.parse(text));
@@ -43,6 +50,7 @@ export function errorOf({ status, text }) {
   }
 }
 
+/** @type {(base: string, path: string, options?: ApiOptions) => Promise<any>} */
 export async function call(base, path, options) {
   const response = await send(base, path, options);
   if (response.status >= 400) {
@@ -51,6 +59,7 @@ export async function call(base, path, options) {
   return response.text ? JSON.parse(response.text) : null;
 }
 
+/** @type {(cluster: Cluster, node: number) => ?string} */
 export function consoleUrl(cluster, node) {
   const address = cluster.consoles.find((one) => one.node === node);
   return address ? `${location.protocol}//${address.host}:${address.port}/` : null;
@@ -58,6 +67,7 @@ export function consoleUrl(cluster, node) {
 
 // The other nodes that this page may call directly, as a map from id to base URL. Nodes allow
 // that only with --faults. Behind a proxy or a tunnel, their addresses would not be valid here.
+/** @type {(cluster: ?Cluster) => Map<number, string>} */
 export function directNodes(cluster) {
   const own = cluster?.consoles.find((one) => one.node === cluster.home);
   const host = location.hostname === "localhost" ? "127.0.0.1" : location.hostname;
@@ -70,25 +80,29 @@ export function directNodes(cluster) {
     .map(({ node }) => [node, consoleUrl(cluster, node)]));
 }
 
+/** @type {(base: string) => Promise<Cluster>} */
 const fetchCluster = (base) => call(base, "v1/cluster", { timeoutMs: STATUS_TIMEOUT_MS });
 
 // Replaces what `cluster` says about a node with that node's own view.
+/** @type {(cluster: Record<string, any>, id: number, theirs: Record<string, any>) => void} */
 function adopt(cluster, id, theirs) {
   const owners = { nodes: "id", links: "from", faults: "node", staleness: "replica" };
   for (const [list, owner] of Object.entries(owners)) {
-    cluster[list] = [...cluster[list].filter((one) => one[owner] !== id),
-      ...theirs[list].filter((one) => one[owner] === id)].sort((a, b) => a[owner] - b[owner]);
+    cluster[list] = [...cluster[list].filter((/** @type {any} */ one) => one[owner] !== id),
+      ...theirs[list].filter((/** @type {any} */ one) => one[owner] === id)]
+      .sort((a, b) => a[owner] - b[owner]);
   }
 }
 
 // The cluster as this page's node sees it, completed by the nodes that it does not hear.
+/** @type {() => Promise<Cluster>} */
 export async function loadCluster() {
   const cluster = await fetchCluster("");
   cluster.home = cluster.status.node.node;
   const direct = directNodes(cluster);
   const silent = cluster.nodes.filter(({ id, reporting }) => !reporting && direct.has(id));
   await Promise.all(silent.map(async ({ id }) => {
-    const theirs = await fetchCluster(direct.get(id)).catch(() => null);
+    const theirs = await fetchCluster(direct.get(id)).catch(/** @returns {null} */ () => null);
     if (theirs?.cluster === cluster.cluster && theirs.status.node.node === id) {
       adopt(cluster, id, theirs);
     }

@@ -3,6 +3,7 @@
 import { consoleUrl } from "./api.js";
 import { badge, byId, durations, html, plural, render, table } from "./dom.js";
 
+/** @type {Record<string, string>} */
 const ALARMS = {
   integrity: "replica diverged or damaged",
   "disk-full": "disk full",
@@ -13,14 +14,18 @@ const ALARMS = {
   "in-doubt": "in doubt",
 };
 
+/** @type {(node: ClusterNode) => string[]} */
 const alarmsOf = (node) => (node.alarms ?? "none").split("+").filter((name) => name !== "none");
+/** @type {(node: ClusterNode) => boolean} */
 const isReady = (node) => node.reads === "ready" && node.writes === "ready";
 
 // Before cluster version 6, nodes send no reports, and only their links are known.
+/** @type {(cluster: Cluster, node: ClusterNode) => boolean} */
 const isLinked = (cluster, node) => cluster.staleness.length === 0 &&
   cluster.status.peers.some(({ peer, link }) => peer === node.id && link === "up");
 
 // Returns the tone and the text of the badge in the page's header.
+/** @type {(cluster: Cluster) => [string, string]} */
 export function health(cluster) {
   const reporting = cluster.nodes.filter((node) => node.reporting);
   const missing = cluster.nodes.filter((node) => !node.reporting && !isLinked(cluster, node));
@@ -36,6 +41,7 @@ export function health(cluster) {
   return cluster.faults.length > 0 ? ["warn", "faults active"] : ["good", "healthy"];
 }
 
+/** @type {(node: ClusterNode, kind: string) => Content} */
 function requests(node, kind) {
   const rate = node[`${kind}s_per_sec`];
   const p50 = node[`${kind}_p50_usec`];
@@ -45,13 +51,16 @@ function requests(node, kind) {
 }
 
 // The node's name, as a link to its console if that is another one and its address is known.
+/** @type {(cluster: Cluster, id: number) => Content} */
 export function consoleLink(cluster, id) {
   const url = id !== cluster.home && consoleUrl(cluster, id);
   return url ? html("a", { href: `${url}console${location.hash}` }, `Node ${id}`) : `Node ${id}`;
 }
 
+/** @type {(cluster: Cluster, node: ClusterNode) => HTMLElement} */
 function nodeTile(cluster, node) {
   const name = consoleLink(cluster, node.id);
+  /** @type {(state: Content, ...body: Content[]) => HTMLElement} */
   const tile = (state, ...body) =>
     html("article.tile", { "data-node": node.id }, html("h3", name, state), body);
   if (!node.reporting) {
@@ -70,6 +79,7 @@ function nodeTile(cluster, node) {
     alarmsOf(node).map((alarm) => badge("bad", ALARMS[alarm] ?? alarm)));
 }
 
+/** @type {(cluster: Cluster, partition: PartitionStatus) => HTMLElement} */
 function partitionRow(cluster, partition) {
   const id = partition.partition;
   const keyspace = cluster.keyspaces.find(({ first_partition: first, partitions }) =>
@@ -82,6 +92,7 @@ function partitionRow(cluster, partition) {
   ].map((cell) => html("td", cell)));
 }
 
+/** @type {(cluster: Cluster) => void} */
 export function showNodes(cluster) {
   render(byId("node-list"), cluster.nodes.map((node) => nodeTile(cluster, node)));
   render(byId("notes"), cluster.status.notes.map((note) =>

@@ -1,37 +1,47 @@
 // Builds and updates elements. Strings always become text nodes, never markup.
 
+/** @type {(id: string) => HTMLElement} */
 export const byId = (id) => document.getElementById(id);
+/** @type {(id: string) => Fields} */
+export const fieldsOf = (id) => /** @type {any} */ (byId(id)).elements;
 
+/** @type {(children: any[]) => any[]} */
 const present = (children) => children.flat(Infinity).filter((child) => child || child === 0);
 
+/** @type {<T extends Element>(element: T, attributes: Attributes, children: any[]) => T} */
 function fill(element, attributes, children) {
   for (const [name, value] of Object.entries(attributes)) {
-    element.setAttribute(name, value);
+    element.setAttribute(name, String(value));
   }
   element.append(...present(children));
   return element;
 }
 
 // `selector` is a tag name with optional classes: "span.badge.good".
+/** @type {(selector: string, ...children: (Attributes | Content)[]) => HTMLElement} */
 export function html(selector, ...children) {
   const [tag, ...classes] = selector.split(".");
   const attributes = children[0]?.constructor === Object ? children.shift() : {};
   const element = document.createElement(tag);
   element.classList.add(...classes.filter(Boolean));
-  return fill(element, attributes, children);
+  return fill(element, /** @type {Attributes} */ (attributes), children);
 }
 
+/** @type {(tag: string, attributes: Attributes, ...children: Content[]) => SVGElement} */
 export function svg(tag, attributes, ...children) {
   return fill(document.createElementNS("http://www.w3.org/2000/svg", tag), attributes, children);
 }
 
+/** @type {(tone: string, text: string) => HTMLElement} */
 export const badge = (tone, text) => html(`span.badge.${tone}`, text);
 
+/** @type {(head: string[], rows: Content) => HTMLElement} */
 export function table(head, rows) {
   return html("table", html("thead", html("tr", head.map((name) => html("th", name)))),
     html("tbody", rows));
 }
 
+/** @type {(old: Element, fresh: Element) => void} */
 function patch(old, fresh) {
   if (old.nodeName !== fresh.nodeName || old.nodeType === Node.TEXT_NODE) {
     return old.replaceWith(fresh);
@@ -45,6 +55,7 @@ function patch(old, fresh) {
 }
 
 // Changes only what differs, so that focus, selections and clicks survive a refresh.
+/** @type {(parent: Element, ...children: Content[]) => void} */
 export function render(parent, ...children) {
   const fresh = present(children).map((child) => (child instanceof Node ? child : new Text(child)));
   const old = [...parent.childNodes];
@@ -53,18 +64,21 @@ export function render(parent, ...children) {
     if (i >= old.length) {
       parent.append(child);
     } else if (!old[i].isEqualNode(child)) {
-      patch(old[i], child);
+      patch(/** @type {Element} */ (old[i]), /** @type {Element} */ (child));
     }
   });
 }
 
 // `options` are [value, label] pairs. The choice stays if it is still offered.
+/** @type {(select: HTMLSelectElement, options: (string | number)[][]) => void} */
 export function setOptions(select, options) {
   const chosen = select.value;
   render(select, options.map(([value, label]) => html("option", { value }, label)));
-  select.value = options.some(([value]) => String(value) === chosen) ? chosen : options[0]?.[0];
+  const isOffered = options.some(([value]) => String(value) === chosen);
+  select.value = isOffered ? chosen : String(options[0]?.[0]);
 }
 
+/** @type {(usec: number) => string} */
 export function duration(usec) {
   const ms = usec / 1000;
   if (ms < 1000) {
@@ -75,7 +89,9 @@ export function duration(usec) {
 }
 
 // Two durations, with their unit only once if they share it: "2.5 / 10 ms".
+/** @type {(first: number, second: number) => string} */
 export const durations = (first, second) =>
   `${duration(first)} / ${duration(second)}`.replace(/\u00a0(\w+)( \/ .*\u00a0\1)$/, "$2");
 
+/** @type {(count: number, noun: string) => string} */
 export const plural = (count, noun) => `${count} ${noun}${count === 1 ? "" : "s"}`;

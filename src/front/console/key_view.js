@@ -1,7 +1,9 @@
 // The key inspector: a key on each of its replicas, and requests with their receipts.
 
 import { call, directNodes, errorOf, send } from "./api.js";
-import { badge, byId, duration, html, plural, render, setOptions } from "./dom.js";
+import { badge, byId, duration, fieldsOf, html, plural, render, setOptions } from "./dom.js";
+
+/** @import { ApiError } from "./api.js" */
 
 const REFRESH_MS = 700;
 const DIRECT_TIMEOUT_MS = 7000;  // a node waits 5 s for a silent replica
@@ -12,6 +14,7 @@ const LEVELS = {
   leaderless: ["eventual", "session", "causal", "quorum", "all"],
 };
 const SESSION_LEVELS = ["sequential", "session", "causal"];
+/** @type {Record<string, string>} */
 const VERBS = { GET: "Read", PUT: "Write", DELETE: "Delete" };
 
 // An ASCII byte or an invalid one, unless a whole UTF-8 sequence begins there.
@@ -19,32 +22,41 @@ const CHARACTER = new RegExp(["[\xc2-\xdf]", "\xe0[\xa0-\xbf]", "[\xe1-\xec\xee\
   "\xed[\x80-\x9f]", "\xf0[\x90-\xbf][\x80-\xbf]", "[\xf1-\xf3][\x80-\xbf]{2}",
   "\xf4[\x80-\x8f][\x80-\xbf]"].map((start) => `${start}[\x80-\xbf]|`).join("") + "[^]", "g");
 const HIDDEN = /[\p{Cc}\p{Bidi_Control}\u200b\u2028\u2029\u2060-\u2065\ufeff\ufff9-\ufffb]/u;
+/** @type {Record<string, string>} */
 const SHORT_ESCAPES = {
   "\n": "\\n", "\r": "\\r", "\t": "\\t", "\x07": "\\a", "\b": "\\b", '"': '\\"', "\\": "\\\\",
 };
 
-const keyFields = byId("key-form").elements;
-const requestFields = byId("request-form").elements;
+const keyFields = fieldsOf("key-form");
+const requestFields = fieldsOf("request-form");
 const sessions = new Map();  // keyspace name to session token
+/** @type {?Cluster} */
 let cluster = null;
 let sawFault = false;  // since then, the other nodes may know of conflicts that this one does not
+/** @type {?object} */
 let watch = null;  // identifies the running refresh loop
 
 const target = () => ({ keyspace: keyFields.keyspace.value, key: keyFields.key.value });
 
+/** @type {(parameters: Record<string, string>) => string} */
 function queryOf(parameters) {
   return Object.entries(parameters).filter(([, value]) => value !== "")
     .map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join("&");
 }
 
 // These functions pass bytes as strings with one character per byte, as atob() returns them.
+/** @type {(bytes: Uint8Array) => string} */
 const binaryOf = (bytes) => String.fromCharCode(...bytes.subarray(0, MAX_SHOWN_BYTES + 1));
+/** @type {(text: string) => string} */
 const utf8 = (text) => binaryOf(new TextEncoder().encode(text));
+/** @type {(record: Value) => string} */
 const bytesOf = (record) =>
   ("value_base64" in record ? atob(record.value_base64) : utf8(record.value));
 
 // Escapes bytes as the server's quote() does, except for the characters in `kept`.
+/** @type {(bytes: string, kept: string) => string} */
 function escaped(bytes, kept) {
+  /** @type {(byte: string) => string} */
   const hex = (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`;
   return bytes.slice(0, MAX_SHOWN_BYTES).replace(CHARACTER, (part) => {
     if (kept.includes(part)) {
@@ -57,17 +69,24 @@ function escaped(bytes, kept) {
   }) + (bytes.length > MAX_SHOWN_BYTES ? "…" : "");
 }
 
+/** @type {(bytes: string) => string} */
 const visible = (bytes) => escaped(bytes, '\n\t"');
+/** @type {(sibling: Value) => HTMLElement} */
+const siblingOf = (sibling) => html("pre.value", visible(bytesOf(sibling)));
 
 // A collection from /v1/kv, in the form in which /v1/replicas returns it.
+/** @type {(member: string, elements: any) => Content} */
 function collectionOf(member, elements) {
   const [type, isEncoded] = member.split("_");
+  /** @type {(text: string) => string} */
   const quoted = (text) => `"${escaped(isEncoded ? atob(text) : utf8(text), "")}"`;
-  const format = {
+  /** @type {Record<string, (element: any[]) => string>} */
+  const formats = {
     hash: ([field, value]) => `${quoted(field)}: ${quoted(value)}`,
     zset: ([name, score]) => `${quoted(name)}: "${score}"`,
     stream: ([id, fields]) => `["${id}", [${fields.map(quoted).join(", ")}]]`,
-  }[type] ?? quoted;
+  };
+  const format = formats[type] ?? quoted;
   let text = "";
   for (const element of type === "hash" ? Object.entries(elements) : elements) {
     text += text && ", ";
@@ -82,15 +101,16 @@ function collectionOf(member, elements) {
 }
 
 // The body of a response from /v1/kv: a string, siblings or a collection.
+/** @type {(response: ApiResponse) => Content} */
 function bodyOf({ headers, bytes, text }) {
   if (!headers.get("Content-Type")?.startsWith("application/json")) {
     return bytes.length > 0 && html("pre.value", visible(binaryOf(bytes)));
   }
   const [[member, content]] = Object.entries(JSON.parse(text));
-  return member === "siblings" ? content.map((one) => html("pre.value", visible(bytesOf(one))))
-    : collectionOf(member, content);
+  return member === "siblings" ? content.map(siblingOf) : collectionOf(member, content);
 }
 
+/** @type {(record: KeyRecord) => Content} */
 function valueOf(record) {
   if (record.deleted) {
     return html("p.absent", "deleted");
@@ -107,13 +127,16 @@ function valueOf(record) {
 }
 
 // A leaderless version is node:incarnation:counter. The tooltip has the incarnation.
+/** @type {(version: string) => HTMLElement} */
 const versionOf = (version) =>
   html("code.version", { title: version }, version.replace(/:[0-9a-f]{16}:/, ":"));
 
 // Equal records can differ in their `type`, which a node knows only for its own version.
+/** @type {(replica: Replica) => string} */
 const signatureOf = (replica) =>
   JSON.stringify(replica.versions.map((one) => ({ ...one, type: "" })));
 
+/** @type {(replica: Replica, signatures: string[]) => HTMLElement} */
 function replicaTile(replica, signatures) {
   const { node, error, versions } = replica;
   const live = versions?.filter(({ deleted }) => !deleted).length;
@@ -128,6 +151,7 @@ function replicaTile(replica, signatures) {
           html("small", "version ", versionOf(record.version)))));
 }
 
+/** @type {(result: Partial<Replicas>) => void} */
 function showReplicas({ replicas, conflicts }) {
   const answered = replicas.filter(({ error }) => !error);
   const signatures = [...new Set(answered.map(signatureOf))];
@@ -141,15 +165,19 @@ function showReplicas({ replicas, conflicts }) {
       versionOf(loss.version), " lost to ", versionOf(loss.winner), ` on node ${loss.node}`)))]);
 }
 
+/** @type {(query: string) => Promise<Replicas>} */
 async function loadReplicas(query) {
   const path = `v1/replicas/?${query}`;
+  /** @type {Replicas} */
   const own = await call("", path);
-  const views = [[cluster?.home ?? "", own]];
+  /** @type {[number, Replicas][]} */
+  const views = [[cluster?.home ?? 0, own]];
   const direct = directNodes(cluster);
   const replicas = await Promise.all(own.replicas.map(async (replica) => {
+    /** @type {?Replicas} */
     const theirs = (replica.error || sawFault) && direct.has(replica.node) &&
       await call(direct.get(replica.node), path, { timeoutMs: DIRECT_TIMEOUT_MS })
-        .catch(() => null);
+        .catch(/** @returns {null} */ () => null);
     if (!theirs) {
       return replica;
     }
@@ -162,13 +190,16 @@ async function loadReplicas(query) {
   return { replicas, conflicts: conflicts.sort((a, b) => b.written_ms - a.written_ms) };
 }
 
+/** @type {(note?: Content) => void} */
 function clearReplicas(note) {
   ["agreement", "replicas", "conflicts"].forEach((id) => render(byId(id)));
   render(byId("key-note"), note);
 }
 
 // Returns whether the key should be read again.
+/** @type {(query: string, isCurrent: () => boolean) => Promise<boolean>} */
 async function refresh(query, isCurrent) {
+  /** @type {Partial<Replicas> & {error?: ApiError}} */
   const result = await loadReplicas(query).catch((error) => ({ error }));
   if (!isCurrent()) {
     return false;
@@ -196,6 +227,7 @@ export async function inspect() {
 }
 
 // Returns the tone of the outcome, its name, and the elements that show its content.
+/** @type {(method: string, response: ApiResponse | ApiError) => [string, string, Content?]} */
 function outcomeOf(method, response) {
   const error = response instanceof Error ? response : response.status >= 400 && errorOf(response);
   if (error?.code === "NOSUCHKEY") {
@@ -206,10 +238,11 @@ function outcomeOf(method, response) {
     return [isUnknown ? "warn" : "bad", isUnknown ? "outcome unknown" : "failed",
       html("pre.value", escaped(utf8(`${error.code} ${error.message}`.trim()), '\n\t"\\'))];
   }
-  const hasSiblings = response.status === 300;
-  return [hasSiblings ? "warn" : "good", hasSiblings ? "siblings" : "OK", bodyOf(response)];
+  const body = bodyOf(/** @type {ApiResponse} */ (response));
+  return response.status === 300 ? ["warn", "siblings", body] : ["good", "OK", body];
 }
 
+/** @type {(response: Partial<ApiResponse>) => HTMLElement} */
 function receiptOf(response) {
   const fields = response.headers?.get("Kvorum-Receipt")?.split("; ") ?? [];
   return html("p.fields", fields.map((field) => {
@@ -218,6 +251,7 @@ function receiptOf(response) {
   }));
 }
 
+/** @type {(method: string) => Promise<void>} */
 async function request(method) {
   const { keyspace, key } = target();
   const { level: { value: chosen }, custom, via, value } = requestFields;
@@ -244,10 +278,12 @@ async function request(method) {
 }
 
 // `latest` is null if the user may not see the cluster; the inspector still works then.
+/** @type {(latest: ?Cluster) => void} */
 export function showKeyForms(latest) {
   cluster = latest;
   sawFault ||= cluster?.faults.length > 0;
   const keyspaces = cluster?.keyspaces ?? [];
+  /** @type {(keyspace: Keyspace) => number} */
   const rank = ({ name }) => Number(/^db\d+$/.test(name));
   setOptions(keyFields.known,
     [...keyspaces].sort((a, b) => rank(a) - rank(b)).map(({ name }) => [name, name]));
@@ -288,9 +324,9 @@ export function bindInspector() {
   });
   byId("request-form").addEventListener("submit", async (event) => {
     event.preventDefault();
-    if (byId("key-form").reportValidity()) {
+    if (keyFields.key.form.reportValidity()) {
       inspect();
-      await request(event.submitter.value);
+      await request(event.submitter.getAttribute("value"));
       inspect();
     }
   });

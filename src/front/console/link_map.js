@@ -1,14 +1,19 @@
 // The map of nodes and links, and the fault controls of the selected link.
 
 import { call } from "./api.js";
-import { byId, duration, html, render, svg } from "./dom.js";
+import { byId, duration, fieldsOf, html, render, svg } from "./dom.js";
+
+/** @typedef {{node: ClusterNode, x: number, y: number}} Point */
 
 const WIDTH = 360;
 const MAX_NODES_WITH_ALL_LABELS = 5;
 
+/** @type {?string} */
 let selected = null;  // "1 2"
+/** @type {?Cluster} */
 let shown = null;
 
+/** @type {(nodes: ClusterNode[]) => Point[]} */
 function place(nodes) {
   const count = nodes.length;
   const start = count % 2 === 0 ? -Math.PI / 2 - Math.PI / count : -Math.PI / 2;
@@ -22,12 +27,14 @@ function place(nodes) {
   return points.map((point) => ({ ...point, y: point.y - top + 30 }));
 }
 
+/** @type {(cluster: Cluster, a: number, b: number) => string[][]} */
 function rulesOf(cluster, a, b) {
   return cluster.faults.map(({ rule }) => rule.split(" ")).filter(([kind, x, y]) =>
     kind !== "disk" && kind !== "clock" && [`${a} ${b}`, `${b} ${a}`].includes(`${x} ${y}`));
 }
 
 // Returns the tone and the label of a link.
+/** @type {(cluster: Cluster, a: number, b: number) => [string, string]} */
 function linkState(cluster, a, b) {
   const ends = cluster.links.filter(({ from, to }) =>
     (from === a && to === b) || (from === b && to === a));
@@ -50,13 +57,15 @@ function linkState(cluster, a, b) {
 }
 
 // How far along the link from the i-th to the j-th node its label is. Labels must not overlap.
+/** @type {(count: number, i: number, j: number) => number} */
 function labelShare(count, i, j) {
   if (count === 5) {
-    return { "1 3": 0.43, "2 4": 0.57 }[`${i} ${j}`] ?? 0.5;
+    return new Map([["1 3", 0.43], ["2 4", 0.57]]).get(`${i} ${j}`) ?? 0.5;
   }
   return count > 2 && 2 * (j - i) === count ? 0.33 : 0.5;  // diagonals cross in the middle
 }
 
+/** @type {(cluster: Cluster, from: Point, to: Point, share: number) => SVGElement} */
 function drawLink(cluster, from, to, share) {
   const id = `${from.node.id} ${to.node.id}`;
   const [tone, label] = linkState(cluster, from.node.id, to.node.id);
@@ -77,6 +86,7 @@ function drawLink(cluster, from, to, share) {
   hasLabel && svg("text", { x, y }, label));
 }
 
+/** @type {(cluster: Cluster, point: Point) => SVGElement} */
 function drawNode(cluster, { node, x, y }) {
   const leads = node.leads > 0;
   const isHome = node.id === cluster.home;
@@ -87,6 +97,7 @@ function drawNode(cluster, { node, x, y }) {
     svg("text", { x, y }, node.id));
 }
 
+/** @type {(cluster: Cluster) => string} */
 function hint(cluster) {
   if (cluster.nodes.length === 1) {
     return "A single node has no links.";
@@ -98,6 +109,7 @@ function hint(cluster) {
     : "Select a link to cut, delay or heal it.";
 }
 
+/** @type {(cluster: Cluster) => void} */
 export function showLinks(cluster) {
   shown = cluster;
   const points = place(cluster.nodes);
@@ -114,6 +126,7 @@ export function showLinks(cluster) {
 }
 
 // Rules at the two ends of a link add up, so a new delay begins by removing the old rules.
+/** @type {(...commands: string[]) => Promise<void>} */
 async function inject(...commands) {
   try {
     for (const body of commands) {
@@ -125,11 +138,12 @@ async function inject(...commands) {
   }
 }
 
+/** @type {(event: Event & {key?: string}) => void} */
 function select(event) {
-  const link = event.target.closest("[role=button]");
+  const link = /** @type {Element} */ (event.target).closest("[role=button]");
   if (link && (event.type === "click" || event.key === "Enter" || event.key === " ")) {
     event.preventDefault();
-    selected = link.dataset.link;
+    selected = link.getAttribute("data-link");
     showLinks(shown);
   }
 }
@@ -141,10 +155,10 @@ export function bindLinks() {
   byId("heal").addEventListener("click", () => inject(`heal ${selected}`));
   byId("link-form").addEventListener("submit", (event) => {
     event.preventDefault();
-    inject(`heal ${selected}`, `delay ${selected} ${event.target.elements.ms.valueAsNumber}ms`);
+    inject(`heal ${selected}`, `delay ${selected} ${fieldsOf("link-form").ms.valueAsNumber}ms`);
   });
   byId("faults").addEventListener("click", ({ target }) => {
-    if (target.id === "heal-all") {
+    if (/** @type {Element} */ (target).id === "heal-all") {
       inject("heal");
     }
   });

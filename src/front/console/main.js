@@ -2,24 +2,31 @@
 
 import { loadCluster, setLogin } from "./api.js";
 import { consoleLink, health, showNodes } from "./cluster_view.js";
-import { byId, html, render } from "./dom.js";
+import { byId, fieldsOf, html, render } from "./dom.js";
 import { bindInspector, inspect, resetInspector, showKeyForms } from "./key_view.js";
 import { bindLinks, showLinks } from "./link_map.js";
 import { bindStaleness, showStaleness } from "./staleness_view.js";
 
+/** @import { ApiError } from "./api.js" */
+
 const POLL_MS = 500;
 
 const main = document.querySelector("main");
+/** @type {?string} */
 let user = null;
+/** @type {?object} */
 let poller = null;  // identifies the running loop
+/** @type {?{cluster: Cluster, at: Date}} */
 let last = null;  // the last cluster state, and when it arrived
 
+/** @type {(tone: string, text: string) => void} */
 function showHealth(tone, text) {
   byId("health").className = `badge ${tone}`;
   render(byId("health"), text);
 }
 
 // `mode` is "live", "down" or "restricted".
+/** @type {(mode: string, cluster: ?Cluster) => void} */
 function showMain(mode, cluster) {
   main.className = mode;
   main.inert = mode === "down";
@@ -30,6 +37,7 @@ function showMain(mode, cluster) {
   }
 }
 
+/** @type {(cluster: Cluster) => void} */
 function showCluster(cluster) {
   last = { cluster, at: new Date() };
   document.title = `kvorum node ${cluster.home}`;
@@ -42,6 +50,7 @@ function showCluster(cluster) {
   showMain("live", cluster);
 }
 
+/** @type {(error: ApiError) => void} */
 function showDown(error) {
   const cluster = last?.cluster;
   const name = cluster ? `Node ${cluster.home}` : "This node";
@@ -58,6 +67,7 @@ function showDown(error) {
   }
 }
 
+/** @type {(error: ApiError) => void} */
 function showRestricted(error) {
   showHealth("warn", "restricted");
   render(byId("notices"), html("p.notice.warn",
@@ -65,6 +75,7 @@ function showRestricted(error) {
   showMain("restricted", null);
 }
 
+/** @type {(reason: string) => void} */
 function askForLogin(reason) {
   switchUser(null);
   showHealth("warn", "signed out");
@@ -87,12 +98,13 @@ async function poll() {
       return showRestricted(result);
     }
     if (result) {
-      (result instanceof Error ? showDown : showCluster)(result);
+      result instanceof Error ? showDown(/** @type {ApiError} */ (result)) : showCluster(result);
     }
     await new Promise((resolve) => { setTimeout(resolve, POLL_MS); });
   }
 }
 
+/** @type {(name: ?string, password?: string) => void} */
 function switchUser(name, password) {
   user = name;
   poller = last = null;
@@ -105,7 +117,7 @@ function switchUser(name, password) {
 
 byId("login").addEventListener("submit", (event) => {
   event.preventDefault();
-  const fields = event.target.elements;
+  const fields = fieldsOf("login");
   switchUser(fields.user.value, fields.password.value);
   fields.password.value = "";
   poll();

@@ -5,9 +5,11 @@ import { byId, duration, durations, html, render, svg, table } from "./dom.js";
 const SLOW_USEC = 100000;
 const MAX_NAMED_SOURCES = 2;
 
+/** @type {?Cluster} */
 let shown = null;
 
 // Logarithmic, from 0.1 ms to 10 s, with a tick at each power of ten.
+/** @type {(usec: number) => SVGElement} */
 function bar(usec) {
   const share = Math.min(Math.max(Math.log10(Math.max(usec, 1) / 100) / 5, 0.02), 1);
   return svg("svg", { class: "bar", viewBox: "0 0 100 8", preserveAspectRatio: "none" },
@@ -16,12 +18,13 @@ function bar(usec) {
     [20, 40, 60, 80].map((x) => svg("rect", { class: "tick", x, width: 0.8, height: 8 })));
 }
 
+/** @type {(cluster: Cluster, readings: Reading[]) => string} */
 function explain(cluster, readings) {
   if (readings.some(({ state }) => state === "unreported")) {
     return `no report reaches node ${cluster.home}`;
   }
   const worst = [...readings].sort((a, b) => b.staleness_usec - a.staleness_usec)
-    .slice(0, MAX_NAMED_SOURCES).sort((a, b) => a.source - b.source);
+    .slice(0, MAX_NAMED_SOURCES).sort((a, b) => Number(a.source) - Number(b.source));
   return worst.map(({ source, state, staleness_usec: usec }) => {
     const from = source === "leader" ? "the leader" : `node ${source}`;
     if (state === "current") {
@@ -31,7 +34,9 @@ function explain(cluster, readings) {
   }).filter(Boolean).join(" · ");
 }
 
+/** @type {(cluster: Cluster, replica: number, readings: Reading[]) => Content} */
 function replicaRows(cluster, replica, readings) {
+  /** @type {(field: "staleness_usec" | "recent" | "p50_usec" | "p99_usec") => number} */
   const worst = (field) => Math.max(...readings.map((reading) => reading[field] ?? 0));
   const usec = worst("staleness_usec");
   const isCurrent = readings.every(({ state }) => state === "current");
@@ -45,6 +50,7 @@ function replicaRows(cluster, replica, readings) {
     html("tr.why", html("td"), html("td", { colspan: 3 }, explain(cluster, readings)))];
 }
 
+/** @type {(cluster: Cluster, keyspace: Keyspace, readings: Reading[]) => HTMLElement} */
 function meter(cluster, keyspace, readings) {
   const replicas = [...new Set(readings.map(({ replica }) => replica))];
   const level = keyspace.core === "ordered" ? "prefix" : "eventual";
@@ -56,6 +62,7 @@ function meter(cluster, keyspace, readings) {
         replicaRows(cluster, replica, readings.filter((one) => one.replica === replica)))));
 }
 
+/** @type {(cluster: Cluster) => void} */
 export function showStaleness(cluster) {
   shown = cluster;
   if (cluster.staleness.length === 0) {
@@ -64,12 +71,13 @@ export function showStaleness(cluster) {
       ? `The meter needs cluster version 6. This cluster has version ${version}.`
       : "There are no measurements yet."));
   }
+  /** @type {[Keyspace, Reading[]][]} */
   const all = cluster.keyspaces.map((keyspace) =>
     [keyspace, cluster.staleness.filter((reading) => reading.keyspace === keyspace.name)]);
   const used = all.filter(([{ name }, readings]) =>
     !/^db\d+$/.test(name) || readings.some(({ recent }) => recent > 0));
   byId("all-label").hidden = used.length === all.length;
-  render(byId("meters"), (byId("all-keyspaces").checked ? all : used)
+  render(byId("meters"), (byId("all-keyspaces").matches(":checked") ? all : used)
     .map(([keyspace, readings]) => meter(cluster, keyspace, readings)));
 }
 

@@ -1,0 +1,103 @@
+// The JSON of the HTTP API, as far as the console uses it (docs/console.md).
+
+interface ClusterNode {
+  id: number;
+  reporting: number;
+  reads?: string;
+  writes?: string;
+  leads?: number;
+  lag?: number;
+  alarms?: string;
+  [rate: `${string}s_per_sec`]: number;
+  [latency: `${string}_usec`]: number;
+}
+
+interface Keyspace {
+  name: string;
+  core: "ordered" | "leaderless";
+  first_partition: number;
+  partitions: number;
+}
+
+interface Reading {
+  keyspace: string;
+  replica: number;
+  source: number | "leader";
+  state: string;
+  staleness_usec: number;
+  recent?: number;
+  p50_usec?: number;
+  p99_usec?: number;
+}
+
+interface PartitionStatus {
+  partition: number;
+  leader: number;
+  term: number;
+  commit: number;
+  applied: number;
+  keys: number;
+  integrity: string;
+  alarm?: number;
+}
+
+interface Cluster {
+  cluster: string;
+  home: number;  // the node that serves this page; added by loadCluster()
+  fault_injection: boolean;
+  consoles: { node: number; host: string; port: number }[];
+  nodes: ClusterNode[];
+  links: { from: number; to: number; up: number; rtt_usec?: number }[];
+  faults: { node: number; rule: string }[];
+  keyspaces: Keyspace[];
+  staleness: Reading[];
+  status: {
+    node: { node: number; version: string; "cluster-version": number };
+    peers: { peer: number; link: string; lag?: number }[];
+    partitions: PartitionStatus[];
+    notes: string[];
+  };
+}
+
+interface Value {
+  value?: string;
+  value_base64?: string;
+}
+
+interface KeyRecord extends Value {
+  version: string;
+  type?: string;
+  deleted?: boolean;
+  elements?: number;
+  bytes?: number;
+  truncated?: boolean;
+  deadline_ms?: number;
+}
+
+interface Replica {
+  node: number;
+  error?: string;
+  versions?: KeyRecord[];
+}
+
+interface Replicas {
+  replicas: Replica[];
+  conflicts?: (KeyRecord & { winner: string; written_ms: number; node?: number })[];
+}
+
+interface ApiResponse {
+  status: number;
+  headers: Headers;
+  bytes: Uint8Array;
+  text: string;
+}
+
+interface ApiOptions extends RequestInit {
+  headers?: Record<string, string>;
+  timeoutMs?: number;
+}
+
+// What an element may contain. Values that are false, null or undefined are left out.
+type Content = Node | string | number | boolean | null | undefined | Content[];
+type Attributes = Record<string, string | number>;
+type Fields = Record<string, HTMLInputElement & HTMLSelectElement>;
