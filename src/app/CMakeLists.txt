@@ -12,7 +12,7 @@ kvorum_library(app
           cluster/cluster.cc cluster/cluster_dir.cc cluster/cluster_ops.cc cluster/cluster_run.cc
           cluster/cluster_start.cc cluster/process.cc
           cluster/cluster_members.cc members/admin.cc members/members.cc members/recover.cc
-          members/recovery_report.cc server/joiner.cc
+          members/member_wait.cc members/recovery_report.cc server/joiner.cc
           init/certificates.cc init/init.cc
           run/order_log.cc run/process_stage.cc run/run.cc run/run_compare.cc run/run_folder.cc
           run/run_play.cc run/target_stage.cc

@@ -119,10 +119,13 @@ class AdminExchange final : public Exchange {
     };
     const auto reads = why("reads");
     const auto writes = why("writes");
+    const bool lacks_redundancy = kind_ == Kind::kReady && told.contains("redundancy");
     const bool serves = (kind_ == Kind::kReadyWrites || reads == "ready") &&
                         (kind_ == Kind::kReadyReads || writes == "ready");
-    return json_response(serves ? 200 : 503, fmt::format("{{\"reads\":{},\"writes\":{}}}\n",
-                                                         json_text(reads), json_text(writes)));
+    return json_response(
+        serves && !lacks_redundancy ? 200 : 503,
+        fmt::format("{{\"reads\":{},\"writes\":{}{}}}\n", json_text(reads), json_text(writes),
+                    lacks_redundancy ? ",\"redundancy\":" + json_text(why("redundancy")) : ""));
   }
 
   Kind kind_;

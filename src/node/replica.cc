@@ -325,7 +325,8 @@ void Replica::tick(Now now) {
     auth_.quotas.count_unread();
     partitions_.grant_scan_step(now.mono);
     ordered_.reconfigurer.tick();
-    members_.controller.tick();
+    ordered_.script_directory.advance_catalog();
+    members_.tick();
     sweep_at_ = now.mono + kSweepInterval;
   }
   leaderless_.fencing.tick();

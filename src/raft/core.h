@@ -59,6 +59,7 @@ class Raft::Core {
   const Config& config() const { return configs_.back().second; }
   Index config_index() const { return configs_.back().first; }
   bool can_stand() const;
+  bool has_committed_vote() const;
   std::vector<Progress> progress() const;
 
  private:

@@ -113,6 +113,13 @@ bool Raft::Core::counts(NodeId id) const {
   return peer == peers_.end() || !peer->second.lost_below;
 }
 
+bool Raft::Core::has_committed_vote() const {
+  const auto self = options_.self;
+  return can_stand() && std::ranges::all_of(configs_, [&](const auto& one) {
+           return holds(one.second.voters, self) && one.second.disk(self) == config().disk(self);
+         });
+}
+
 void Raft::Core::step(const Trust& trust) {
   const bool judged =
       trust.trusted ? untrusted_.erase(trust.peer) > 0 : untrusted_.insert(trust.peer).second;

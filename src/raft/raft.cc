@@ -79,6 +79,7 @@ WallMs Raft::last_stamp() const { return core_->last_stamp(); }
 const Config& Raft::config() const { return core_->config(); }
 Index Raft::config_index() const { return core_->config_index(); }
 bool Raft::votes() const { return core_->can_stand(); }
+bool Raft::has_committed_vote() const { return core_->has_committed_vote(); }
 std::vector<Progress> Raft::progress() const { return core_->progress(); }
 
 namespace {

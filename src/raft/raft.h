@@ -220,6 +220,7 @@ class Raft {
   const Config& config() const;
   Index config_index() const;              // from where on it rules
   bool votes() const;                      // this node, as far as it knows
+  bool has_committed_vote() const;         // no change that is still open affects its vote
   std::vector<Progress> progress() const;  // empty unless leader
 
  private:

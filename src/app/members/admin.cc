@@ -51,6 +51,8 @@ std::string progress_text(const MemberTable& table) {
     if (member.state != "active") {
       text += fmt::format("node {} is {}{}; ", member.id.value(), member.state,
                           member.up || member.state == "lost" ? "" : " and down");
+    } else if (member.role != "voter" && table.members.size() <= kMaxVoters) {
+      text += fmt::format("node {} has no vote yet; ", member.id.value());
     }
   }
   for (const auto& move : table.moves) {

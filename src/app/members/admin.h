@@ -16,10 +16,11 @@ class App;
 
 namespace kvorum::app {
 
-// The reply of KV.MEMBERS LIST.
+inline constexpr Duration kAppearanceTimeout = 10s;  // for a node that was started just now
 // Until the members notice a machine that has lost power.
 inline constexpr Duration kDetectionTimeout = 8s;
 
+// The reply of KV.MEMBERS LIST.
 struct MemberTable {
   struct Row {
     NodeId id;

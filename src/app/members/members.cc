@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "app/members/admin.h"
+#include "app/members/member_wait.h"
 #include "app/trust.h"
 #include "app/verbs.h"
 
@@ -15,7 +16,6 @@ namespace kvorum::app {
 namespace {
 
 constexpr Duration kJoinPollInterval = 100ms;
-constexpr Duration kAppearanceTimeout = 10s;  // for a node that was started just now
 
 struct MembersFlags {
   AdminFlags admin;
@@ -113,8 +113,10 @@ void add_members_verb(CLI::App& app, int& exit_code) {
   add_admin_flags(members, flags->admin);
   members->require_subcommand(0, 1)->fallthrough();
   members->add_subcommand("list", "Show every node, and what is being rebalanced (the default)");
-  auto* wait = members->add_subcommand("wait", "Return when no change is in progress");
-  wait->add_option("node", flags->node, "First wait until the node with this id has joined")
+  auto* wait = members->add_subcommand(
+      "wait", "Return when no change is in progress, and the nodes have their data and votes");
+  wait->add_option("node", flags->node,
+                   "First wait until the node with this id has joined and is up")
       ->check(CLI::Range(1U, kMaxNodeId));
   members->footer("To add a node, start it with `kvorum server --join HOST:PORT`.");
   auto* remove = members->add_subcommand("remove", "Move a node's data and vote away, and stop it");
@@ -140,7 +142,7 @@ void add_members_verb(CLI::App& app, int& exit_code) {
       }
       const NodeId node(flags->node);
       auto table = wait_for_admission(admin, node);
-      return (table && wait->parsed() ? admin.wait_until_settled(node) : table).map(print_members);
+      return (table && wait->parsed() ? wait_until_ready(admin, node) : table).map(print_members);
     });
     exit_code = done ? kOk : report(done.error());
   });

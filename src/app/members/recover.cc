@@ -18,6 +18,7 @@
 #include "app/server/data_directory.h"
 #include "app/trust.h"
 #include "app/verbs.h"
+#include "base/shown_text.h"
 #include "node/auth/password_reset.h"
 #include "node/cluster/forming.h"
 
@@ -127,21 +128,31 @@ Result<Surveys> survey_for_recovery(Admin& admin) {
   });
 }
 
-Result<void> await_leaders(Admin& admin, Formation id) {
+// Returns the member list that the survivors have stored.
+Result<MemberList> await_leaders(Admin& admin, Formation id) {
   const auto deadline = std::chrono::steady_clock::now() + kElectionTimeout;
   for (; std::chrono::steady_clock::now() < deadline;
        std::this_thread::sleep_for(kSurveyInterval)) {
     const auto surveys = run_step(admin, {"SURVEY"});
     const auto knows = [id](const node::Survey& one) { return one.table.members.recovery == id; };
     if (surveys && is_serving(*surveys) && std::ranges::all_of(*surveys, knows)) {
-      return {};
+      return node::newest_table(*surveys).members;
     }
   }
   return fail(ErrorCode::kGeneric, "not all partitions have a leader");
 }
 
-// Returns the nodes that are no longer members.
-Result<std::vector<NodeId>> recover(Admin& admin, bool yes) {
+// The node that the command named, unless it is not going to stay.
+std::string join_target(Admin& admin, const MemberList& list) {
+  const auto asked = admin.members();
+  const auto active = list.in_state(MemberState::kActive);
+  return active.empty() || (asked && has_node(active, asked->node))
+             ? to_string(admin.endpoint())
+             : printable(list.find(active.front())->address.client_text());
+}
+
+// Returns the new member list.
+Result<MemberList> recover(Admin& admin, bool yes) {
   const auto shown = admin.members().and_then([&](const MemberTable&) {
     std::this_thread::sleep_for(kLinkTimeout);  // a survivor may have just been started
     return survey_for_recovery(admin);
@@ -172,7 +183,7 @@ Result<std::vector<NodeId>> recover(Admin& admin, bool yes) {
                 done.error().detail);
   }
   fmt::print("The cluster serves requests again, with {}.\n", node::name_nodes(plan.survivors));
-  return plan.lost;
+  return *done;
 }
 
 // The nodes that still have their data are the survivors.
@@ -200,7 +211,11 @@ Result<void> recover_local_cluster(const RecoverFlags& flags) {
   }
   Admin admin(endpoint_of(*first));
   return recover(admin, flags.yes)
-      .and_then([&](const std::vector<NodeId>& lost) { return dir.erase_nodes(lost); })
+      .and_then([&](const MemberList& list) {
+        auto lost = list.in_state(MemberState::kLost);
+        lost.insert(lost.end(), list.removed.begin(), list.removed.end());
+        return dir.erase_nodes(lost);
+      })
       .map([&] {
         fmt::print("Add nodes with: {} cluster add{}\n", program_word(), data_flag(dir.shown()));
       });
@@ -264,9 +279,9 @@ Result<void> run_recover(const RecoverFlags& flags) {
   Admin admin(flags.admin.endpoint);
   return trust_cluster(flags.admin.config)
       .and_then([&] { return recover(admin, flags.yes); })
-      .map([&](const std::vector<NodeId>&) {
+      .map([&](const MemberList& list) {
         fmt::print("Add nodes with: kvorum server --join {} --data DIR\n",
-                   to_string(admin.endpoint()));
+                   join_target(admin, list));
       });
 }
 

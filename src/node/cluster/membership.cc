@@ -97,10 +97,18 @@ bool Membership::reaches_all() const {
                      [this](NodeId node) { return node == options_.self || is_up(node); });
 }
 
+Incarnation Membership::incarnation_of(NodeId node) const {
+  if (node == options_.self) {
+    return options_.incarnation;
+  }
+  return is_up(node) ? peers_.at(node).hello.incarnation : Incarnation();
+}
+
 void Membership::adopt(const MemberList& list) {
-  if (list.version <= list_.version) {
+  if (list.version <= list_.version || (awaited_recovery_ && list.recovery != awaited_recovery_)) {
     return;
   }
+  awaited_recovery_ = Formation();
   list_ = list;
   nodes_ = {options_.self};
   for (const auto& member : list_.members) {

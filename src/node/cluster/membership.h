@@ -53,9 +53,14 @@ class Membership {
   const std::map<NodeId, Peer>& peers() const { return peers_; }
   bool is_up(NodeId node) const;
   bool reaches_all() const;
+  // Of this node, or of one whose link is up; otherwise 0.
+  Incarnation incarnation_of(NodeId node) const;
 
   // Ignores a list that is not newer.
   void adopt(const MemberList& list);
+  // Ignores all lists until the one that records this recovery. An entry from before it could
+  // remove a survivor.
+  void await_recovery(Formation id) { awaited_recovery_ = id; }
   // Whether nodes() may have changed since the last call.
   bool take_change() { return std::exchange(changed_, false); }
   // A member whose link is down says where it is.
@@ -75,6 +80,7 @@ class Membership {
   const Options& options_;
   std::vector<NodeId> nodes_;
   MemberList list_;
+  Formation awaited_recovery_;
   std::map<NodeId, NodeAddress> stored_;     // by this list or an earlier one
   std::map<NodeId, NodeAddress> announced_;  // in handshakes, and not stored yet
   std::map<NodeId, Peer> peers_;

@@ -100,6 +100,12 @@ Incarnation Metadata::disk_of(NodeId node) const {
   return {};
 }
 
+Incarnation Metadata::voting_disk(const raft::Config& config, NodeId node) const {
+  const auto named = config.disk(node);
+  const auto first = registered_.find(node);
+  return named || first == registered_.end() ? named : first->second;
+}
+
 std::map<NodeId, Incarnation> Metadata::later_disks() const {
   std::map<NodeId, Incarnation> disks;
   for (const auto& [node, disk] : asked_) {

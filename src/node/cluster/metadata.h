@@ -43,6 +43,8 @@ class Metadata {
   const std::map<NodeId, Incarnation>& registered() const { return registered_; }
   // That is to vote for the node; 0: none is known yet.
   Incarnation disk_of(NodeId node) const;
+  // Whose votes count for the node under this configuration; 0: none is known yet.
+  Incarnation voting_disk(const raft::Config& config, NodeId node) const;
   bool has_changed_disk(NodeId node) const { return asked_.contains(node); }
   // Whose votes count from the beginning in a group that is made now.
   std::map<NodeId, Incarnation> later_disks() const;

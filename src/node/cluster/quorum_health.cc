@@ -15,11 +15,7 @@ std::vector<NodeId> QuorumHealth::voteless() const {
   const auto& group = meta_.raft();
   for (const auto node : group.config().voters) {
     const auto peer = membership_.peers().find(node);
-    const auto row = metadata_.registered().find(node);
-    const auto named = group.config().disk(node);
-    const auto disk = named                                 ? named
-                      : row != metadata_.registered().end() ? row->second
-                                                            : Incarnation();
+    const auto disk = metadata_.voting_disk(group.config(), node);
     if (node == runtime_.self()) {
       if (!group.votes()) {
         nodes.push_back(node);

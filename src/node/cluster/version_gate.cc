@@ -33,9 +33,9 @@ std::string VersionGate::objection(const PeerHello& peer) const {
 }
 
 void VersionGate::raise() {
-  if (current_ < kNewestVersion && meta_.raft().role() == raft::Role::kLeader &&
+  if (stored_ < kNewestVersion && meta_.raft().role() == raft::Role::kLeader &&
       metadata_.is_formed() && !meta_.has_proposals()) {
-    if (const auto version = possible_without({}); version > current_) {
+    if (const auto version = possible_without({}); version > stored_) {
       propose(version, ConnId());
     }
   }
@@ -57,11 +57,11 @@ std::uint32_t VersionGate::possible_without(const std::vector<NodeId>& nodes) co
 }
 
 void VersionGate::propose(std::uint32_t version, ConnId owner) {
-  const auto before = std::to_string(current_);
+  const auto before = std::to_string(stored_);
   const auto after = std::to_string(version);
   const auto formation = bootstrap_.new_formation_id();
   Command command;
-  if (current_ > kFirstVersion) {
+  if (stored_ > kFirstVersion) {
     command.op = Op::kCas;
     command.args = {kVersionRowKey, before, after};
   } else if (bootstrap_.formation()) {
@@ -77,7 +77,8 @@ void VersionGate::propose(std::uint32_t version, ConnId owner) {
 void VersionGate::refresh() {
   const auto row = meta_.machine().get(kVersionRowKey);
   const auto version = row ? parse_number<std::uint32_t>(*row) : std::nullopt;
-  adopt(version.value_or(kFirstVersion));
+  stored_ = version.value_or(kFirstVersion);
+  adopt(stored_);
 }
 
 void VersionGate::persist(store::Batch& batch) {

@@ -53,6 +53,8 @@ class VersionGate {
   MetadataGroup& meta_;
   Bootstrap& bootstrap_;
   std::uint32_t current_ = kFirstVersion;
+  // In group 0. It stays below current_ if a recovery lost the entry that raised it.
+  std::uint32_t stored_ = kFirstVersion;
   bool dirty_ = false;
 };
 

@@ -36,9 +36,6 @@ void MemberController::tick() {
       !deps_.cluster.bootstrap.is_done()) {
     return;
   }
-  if (loss_) {
-    return record_loss();
-  }
   const bool leads = deps_.meta.raft().role() == raft::Role::kLeader &&
                      deps_.cluster.version.allows(kMembershipSince) && (changing || !stored);
   if (leads || has_new_address()) {
@@ -79,32 +76,6 @@ void MemberController::lead(KeyspaceTable& table) {
       advance_placement(keyspace, table.members, view);
     }
   }
-}
-
-// A handshake may have brought a newer list than any surviving log has.
-void MemberController::record_loss() {
-  auto& cluster = deps_.cluster;
-  auto table = cluster.metadata.keyspaces();
-  if (!loss_ || table.members.recovery == loss_->id) {
-    return loss_.reset();
-  }
-  if (!cluster.version.allows(kMembershipSince)) {
-    if (const auto possible = cluster.version.possible_without(loss_->nodes);
-        possible >= kMembershipSince) {
-      cluster.version.propose(possible, ConnId());
-    }
-    return;
-  }
-  if (cluster.membership.list().version > table.members.version) {
-    table.members = cluster.membership.list();
-  } else if (table.members.version == 0) {
-    store_founders(table, cluster.membership);
-  }
-  declare_lost(table.members, loss_->nodes, deps_.observer.view());
-  table.members.recovery = loss_->id;
-  const auto id = fmt::format("{:016x}", loss_->id.value());
-  deps_.meta.propose({.op = Op::kSet, .args = {kFormationRowKey, id}}, ConnId());
-  propose(table);
 }
 
 void MemberController::propose(KeyspaceTable& table) {

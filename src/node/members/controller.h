@@ -34,23 +34,14 @@ class MemberController {
   explicit MemberController(const Deps& deps) : deps_(deps) {}
 
   void tick();
-  // After a recovery: these are to be declared lost as soon as group 0 has a leader.
-  void on_recovery(Formation id, std::vector<NodeId> lost) { loss_ = {id, std::move(lost)}; }
 
  private:
-  struct Loss {
-    Formation id;
-    std::vector<NodeId> nodes;
-  };
-
   void lead(KeyspaceTable& table);
-  void record_loss();
   bool has_new_address() const;
   void propose(KeyspaceTable& table);
   void log_changes();
 
   Deps deps_;
-  std::optional<Loss> loss_;
   std::optional<Instant> stopping_since_;
   MemberList logged_;
 };

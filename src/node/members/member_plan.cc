@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "node/cluster/forming.h"
 
@@ -147,7 +148,7 @@ bool is_released(const KeyspaceTable& table, NodeId node, const ClusterView& vie
 
 void store_founders(KeyspaceTable& table, const Membership& membership) {
   auto& list = table.members;
-  list.founders = membership.nodes();
+  list.founders = membership.founders();
   for (const auto node : list.founders) {
     const auto peer = membership.peers().find(node);
     const bool told = peer != membership.peers().end() && !peer->second.hello.address.host.empty();
@@ -232,17 +233,34 @@ Result<void> remove_member(KeyspaceTable& table, NodeId node, bool force, const 
       });
 }
 
-void declare_lost(MemberList& list, const std::vector<NodeId>& nodes, const ClusterView& view) {
+void adopt_newer_list(MemberList& list, const MemberList& newer) {
+  if (newer.version <= list.version) {
+    return;
+  }
+  const auto older = std::exchange(list, newer);
+  for (const auto& member : older.members) {
+    if (std::erase(list.removed, member.id) > 0) {
+      list.members.insert(std::ranges::lower_bound(list.members, member.id, {}, &ClusterMember::id),
+                          {member.id, member.address, MemberState::kLost});
+    }
+  }
+}
+
+void keep_survivors(MemberList& list, const std::vector<NodeId>& survivors,
+                    const ClusterView& view) {
   for (auto& member : list.members) {
-    if (has_node(nodes, member.id)) {
+    if (!has_node(survivors, member.id)) {
       member.state = MemberState::kLost;
       member.voter = false;
+    } else if (member.state >= MemberState::kStopping) {
+      member.state = MemberState::kLeaving;  // it may be the only voter of a group now
     }
   }
   const bool none_left = list.in_state(MemberState::kActive).empty();
   for (auto& member : list.members) {
-    if (none_left && member.state < MemberState::kStopping) {
+    if (none_left && member.state != MemberState::kLost) {
       member.state = MemberState::kActive;
+      member.forced = false;
     }
   }
   fill_voters(list, view);

@@ -27,8 +27,12 @@ Result<NodeId> add_member(KeyspaceTable& table, const Applicant& applicant,
                           const ClusterView& view);
 // `force` accepts the loss of leaderless writes that only a node that is down has.
 Result<void> remove_member(KeyspaceTable& table, NodeId node, bool force, const ClusterView& view);
-// For a recovery, without any check.
-void declare_lost(MemberList& list, const std::vector<NodeId>& nodes, const ClusterView& view);
+// For a recovery: a handshake may have brought a newer list than any surviving log has. Nodes that
+// it has removed stay as lost ones, because the older placements still name them.
+void adopt_newer_list(MemberList& list, const MemberList& newer);
+// For a recovery, without any check: all other members are lost.
+void keep_survivors(MemberList& list, const std::vector<NodeId>& survivors,
+                    const ClusterView& view);
 
 // Takes each member that joins or leaves to its next state, if it is ready for that.
 // `overdue`: stopping nodes are no longer waited for.

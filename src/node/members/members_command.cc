@@ -170,7 +170,7 @@ void MembersCommand::list(ReplyWriter& reply) const {
     store_founders(table, cluster_.membership);
   }
   const auto& list = table.members;
-  const bool settled = !is_changing(table) && view.groups_settled &&
+  const bool settled = !is_changing(table) && view.groups_settled && view.voteless.empty() &&
                        view.configurations.size() == 1 &&
                        view.configurations.front() == list.voters();
   reply.map(6);

@@ -8,7 +8,8 @@ MembersModule::MembersModule(const Deps& deps)
     : observer({deps.runtime, deps.cluster, deps.partitions, deps.leaderless.replica}),
       controller({deps.runtime, deps.cluster, deps.partitions, observer}),
       command(deps.cluster, observer),
-      recovery({deps.runtime, deps.cluster, deps.partitions, controller}) {
+      completion({deps.runtime, deps.cluster, deps.partitions, observer}),
+      recovery({deps.runtime, deps.cluster, deps.partitions, completion}) {
   auto& handlers = deps.handlers;
   handlers.on_request(Handler::kKvMembers,
                       std::bind_front(&MembersCommand::make_request, &command));

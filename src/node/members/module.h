@@ -25,12 +25,14 @@ struct MembersModule {
   explicit MembersModule(const Deps& deps);
   MembersModule(const MembersModule&) = delete;  // its parts refer to one another
 
+  void tick() { completion.is_pending() ? completion.tick() : controller.tick(); }
   // Returns false if the query is not for this module.
   bool on_query(const Query& query);
 
   ClusterObserver observer;
   MemberController controller;
   MembersCommand command;
+  RecoveryCompletion completion;
   Recovery recovery;
 };
 

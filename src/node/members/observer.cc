@@ -82,6 +82,13 @@ ClusterView ClusterObserver::view() const {
     if (std::ranges::count(view.configurations, group.config().voters) == 0) {
       view.configurations.push_back(group.config().voters);
     }
+    for (const auto node : group.config().voters) {
+      const auto counted = deps_.cluster.metadata.voting_disk(group.config(), node);
+      const auto running = deps_.cluster.membership.incarnation_of(node);
+      if (counted && running && counted != running && !has_node(view.voteless, node)) {
+        view.voteless.push_back(node);
+      }
+    }
   }
   for (const auto& [node, received] : reports_) {
     if (deps_.runtime.now().mono < received.at + kReportLife) {

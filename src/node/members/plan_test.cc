@@ -213,7 +213,9 @@ TEST_F(PlanTest, EachGroupWithoutAMajorityContinuesFromItsBestLog) {
   EXPECT_EQ(plan, (RecoveryPlan{Term(10),
                                 node_ids("1,2"),
                                 node_ids("3,4,5"),
-                                {{PartitionId(0), NodeId(2)}, {PartitionId(1), NodeId(1)}}}));
+                                {{PartitionId(0), NodeId(2)}, {PartitionId(1), NodeId(1)}},
+                                NodeId(1),
+                                PartitionId(3)}));
   EXPECT_EQ(RecoveryPlan::decode(plan.encode()), plan);
   EXPECT_EQ(Survey::decode(surveys[0].encode()), surveys[0]);
 }

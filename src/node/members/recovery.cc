@@ -160,17 +160,7 @@ Result<void> Recovery::commit(const MembersMessage& message) {
     return fail(ErrorCode::kRefused, "it was not prepared for this recovery, or has restarted");
   }
   prepared_.reset();
-  const auto self = deps_.runtime.self();
-  raft::Config config{{self}, {}, plan->survivors, {{self, deps_.runtime.options().incarnation}}};
-  std::erase(config.learners, self);
-  for (const auto& [id, heir] : plan->heirs) {
-    if (auto* partition = deps_.partitions.find(id)) {
-      const auto now = partition->group().log_now(deps_.runtime.now());
-      heir == self ? partition->raft().take_over(config, plan->term, now)
-                   : partition->raft().skip(plan->term.prev(), now);
-    }
-  }
-  deps_.controller.on_recovery(message.recovery, plan->lost);
+  deps_.completion.begin(message.recovery, *plan);
   return {};
 }
 

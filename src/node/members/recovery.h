@@ -3,8 +3,7 @@
 //
 //   SURVEY   reports what the node has.
 //   PREPARE  stores a new bootstrap id, so that the lost nodes can never link to this one again,
-//   and
-//            stops all Raft traffic. It reports once more, when the id is on disk.
+//            and stops all Raft traffic. It reports once more, when the id is on disk.
 //   COMMIT   lets the node with the best log take over each group that has no majority left. The
 //            ordinary reconfiguration then gives the other survivors their votes back.
 //
@@ -15,8 +14,8 @@
 #include <vector>
 
 #include "node/cluster/module.h"
-#include "node/members/controller.h"
 #include "node/members/messages.h"
+#include "node/members/recovery_completion.h"
 #include "node/members/recovery_plan.h"
 #include "node/ordered/partitions.h"
 #include "node/runtime.h"
@@ -29,7 +28,7 @@ class Recovery {
     Runtime& runtime;
     ClusterModule& cluster;
     Partitions& partitions;
-    MemberController& controller;
+    RecoveryCompletion& completion;
   };
 
   explicit Recovery(const Deps& deps) : deps_(deps) {}

@@ -1,6 +1,7 @@
 #include "node/members/recovery_plan.h"
 
 #include <algorithm>
+#include <set>
 #include <tuple>
 #include <utility>
 
@@ -18,6 +19,36 @@ bool take_nodes(Reader& reader, std::vector<NodeId>& nodes) {
 template <class Id>
 Id take_id(Reader& reader) {
   return Id(static_cast<typename Id::rep>(reader.varint()));
+}
+
+// Whether the survivors are a majority in the configuration that `holder` has of the group.
+bool keeps_majority(const std::vector<Survey>& surveys, const Survey& holder, PartitionId id) {
+  const auto& voters = holder.groups.at(id).voters;
+  const auto able = std::ranges::count_if(surveys, [&](const Survey& one) {
+    return has_node(voters, one.node) && one.groups.contains(id) && one.groups.at(id).votes;
+  });
+  return 2 * able > std::ssize(voters);
+}
+
+// The survivor with the best log of the group; null if none qualifies.
+const Survey* best_log(const std::vector<Survey>& surveys, PartitionId id, bool must_vote) {
+  const auto rank = [id](const Survey& one) {
+    const auto& group = one.groups.at(id);
+    return std::tuple(group.last_term, group.last_index, group.votes);
+  };
+  const Survey* best = nullptr;
+  for (const auto& survey : surveys) {
+    if (survey.groups.contains(id) && (!must_vote || survey.groups.at(id).votes) &&
+        (best == nullptr || rank(survey) > rank(*best))) {
+      best = &survey;
+    }
+  }
+  return best;
+}
+
+const Survey& newest_list_holder(const std::vector<Survey>& surveys) {
+  return *std::ranges::max_element(surveys, {},
+                                   [](const Survey& one) { return one.table.members.version; });
 }
 
 }  // namespace
@@ -68,46 +99,44 @@ KeyspaceTable newest_table(const std::vector<Survey>& surveys) {
   auto table = std::ranges::max_element(surveys, {}, [](const Survey& one) {
                  return one.table.version;
                })->table;
-  table.members = std::ranges::max_element(surveys, {}, [](const Survey& one) {
-                    return one.table.members.version;
-                  })->table.members;
+  table.members = newest_list_holder(surveys).table.members;
   return table;
 }
 
 RecoveryPlan RecoveryPlan::of(const std::vector<Survey>& surveys) {
   RecoveryPlan plan;
-  std::map<PartitionId, const Survey*> best;
+  std::set<PartitionId> groups;
   for (const auto& survey : surveys) {
     plan.survivors.push_back(survey.node);
-    for (const auto& entry : survey.groups) {
-      const auto rank = [id = entry.first](const Survey* one) {
-        const auto& group = one->groups.at(id);
-        return std::tuple(group.last_term, group.last_index, group.votes);
-      };
-      plan.term = std::max(plan.term, entry.second.term.next());
-      auto& holder = best[entry.first];
-      holder = holder == nullptr || rank(&survey) > rank(holder) ? &survey : holder;
+    for (const auto& [id, group] : survey.groups) {
+      groups.insert(id);
+      plan.term = std::max(plan.term, group.term.next());
     }
   }
   std::ranges::sort(plan.survivors);
-  for (const auto& member : newest_table(surveys).members.members) {
+  const auto table = newest_table(surveys);
+  for (const auto& member : table.members.members) {
     if (!has_node(plan.survivors, member.id)) {
       plan.lost.push_back(member.id);
     }
   }
-  for (const auto& [partition, holder] : best) {
-    const auto id = partition;
-    const auto& voters = holder->groups.at(id).voters;
-    const auto able = std::ranges::count_if(surveys, [&](const Survey& one) {
-      return has_node(voters, one.node) && one.groups.contains(id) && one.groups.at(id).votes;
-    });
-    if (2 * able <= std::ssize(voters)) {
-      plan.heirs[id] = holder->node;
+  plan.coordinator = newest_list_holder(surveys).node;
+  plan.first_unopened = table.next_partition;
+  for (const auto id : groups) {
+    // A configuration that only a learner has received elects nobody.
+    const auto& holder = *best_log(surveys, id, false);
+    const auto* voter = best_log(surveys, id, true);
+    if (voter == nullptr || !keeps_majority(surveys, *voter, id) ||
+        !keeps_majority(surveys, holder, id)) {
+      plan.heirs[id] = holder.node;
     }
+    plan.first_unopened = std::max(plan.first_unopened, PartitionId(id.value() + 1));
   }
   return plan;
 }
 
+// A pair without a node ends the heirs. Release 0.3.0 reads it and the last pair as the heir of a
+// partition that it does not have.
 Bytes RecoveryPlan::encode() const {
   Bytes out;
   put_varint(out, term.value());
@@ -115,6 +144,10 @@ Bytes RecoveryPlan::encode() const {
   put_bytes(out, join_nodes(lost));
   for (const auto& [partition, node] : heirs) {
     put_varint(out, partition.value());
+    put_varint(out, node.value());
+  }
+  for (const auto node : {NodeId(), coordinator}) {
+    put_varint(out, first_unopened.value());
     put_varint(out, node.value());
   }
   return out;
@@ -128,7 +161,12 @@ std::optional<RecoveryPlan> RecoveryPlan::decode(ByteView bytes) {
                      std::ranges::is_sorted(plan.survivors);
   while (!reader.rest().empty()) {
     const auto partition = take_id<PartitionId>(reader);
-    plan.heirs[partition] = take_id<NodeId>(reader);
+    if (const auto heir = take_id<NodeId>(reader)) {
+      plan.heirs[partition] = heir;
+    } else {
+      plan.first_unopened = take_id<PartitionId>(reader);
+      plan.coordinator = take_id<NodeId>(reader);
+    }
   }
   return whole && reader.done() ? std::optional(std::move(plan)) : std::nullopt;
 }

@@ -38,6 +38,11 @@ struct RecoveryPlan {
   std::vector<NodeId> lost;
   // The node with the best log, for each group in which the survivors are no majority.
   std::map<PartitionId, NodeId> heirs;
+  // The survivor with the newest member list, which completes the recovery; 0: the plan is from an
+  // older program.
+  NodeId coordinator = {};
+  // No survivor has a group with this or a higher number yet.
+  PartitionId first_unopened = {};
 
   // `surveys` is not empty.
   static RecoveryPlan of(const std::vector<Survey>& surveys);

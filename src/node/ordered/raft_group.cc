@@ -49,10 +49,10 @@ void RaftGroup::observe(const raft::Message& message, Now now) {
       (!clock_.runs() || (leads && message.term >= core_->term()))) {
     clock_.follow(message.log_time, now.mono);
   }
-  if (leads) {
-    heard_commit_ = std::max({heard_commit_, message.commit, message.snapshot.index});
-  }
   if (leads && message.term >= core_->term()) {
+    const auto before =
+        std::exchange(heard_term_, message.term) == message.term ? heard_commit_ : Index();
+    heard_commit_ = std::max({before, message.commit, message.snapshot.index});
     const bool from_scratch =
         message.type == raft::MessageType::kSnapshot || (!core_->commit() && !core_->votes());
     catch_up_.on_leader_commit(message.term, std::max(message.commit, message.snapshot.index),

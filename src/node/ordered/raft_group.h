@@ -41,7 +41,10 @@ class RaftGroup {
 
   // Since the start of this node.
   std::uint64_t elections() const { return elections_; }
-  Index known_commit() const { return std::max(heard_commit_, core_->commit()); }
+  // A recovery can discard entries that the leader of an earlier term had committed.
+  Index known_commit() const {
+    return std::max(heard_term_ == core_->term() ? heard_commit_ : Index(), core_->commit());
+  }
   bool is_catching_up() const { return catch_up_.is_behind(); }
 
  private:
@@ -53,7 +56,8 @@ class RaftGroup {
   LogClock clock_;
   std::uint64_t elections_ = 0;
   Term led_term_;  // the last term with a known leader
-  Index heard_commit_;
+  Term heard_term_;
+  Index heard_commit_;  // from the leader of that term
   CatchUp catch_up_;
   Instant unled_since_;  // first and last of the vote requests in a row
   Instant unled_at_ = Instant::min();

@@ -1,5 +1,7 @@
 #include "node/ordered/script_directory.h"
 
+#include <algorithm>
+
 #include "model/calls.h"
 #include "model/keyspace.h"
 #include "model/meta.h"
@@ -24,6 +26,22 @@ void ScriptDirectory::each_partition(const std::function<bool(const kv::Scripts&
     return partition.id() != kMetaPartition && !partition.integrity().quarantined() &&
            visit(partition.machine().scripts());
   });
+}
+
+void ScriptDirectory::advance_catalog() const {
+  auto& group0 = partitions_.at(kMetaPartition);
+  if (group0.raft().role() != raft::Role::kLeader || !group0.outbox().empty() ||
+      group0.machine().applied() != group0.raft().last_index()) {
+    return;
+  }
+  std::int64_t highest = 0;
+  each_partition([&highest](const kv::Scripts& scripts) {
+    highest = std::max(highest, scripts.catalog_state().revision);
+    return false;
+  });
+  if (highest > catalog().catalog_state().revision) {
+    group0.outbox().push({.op = Op::kCatalogFence, .number = highest}, ConnId());
+  }
 }
 
 void ScriptDirectory::attach_text(const Session& session, Command& command,

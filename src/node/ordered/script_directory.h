@@ -18,6 +18,9 @@ class ScriptDirectory final : public kv::ScriptDirectory {
   // Turns EVALSHA into EVAL if only another partition has cached the script: the leader of `target`
   // may not have applied that yet. The command borrows the text until the next entry is applied.
   void attach_text(const Session& session, Command& command, PartitionId target) const;
+  // On the leader of group 0: raises the catalog's revision to the highest fence. A recovery can
+  // keep a fence and lose the change that it names, for which the partition would wait forever.
+  void advance_catalog() const;
 
  private:
   const Partitions& partitions_;

@@ -1,7 +1,5 @@
 #include "node/stats/module.h"
 
-#include <fmt/format.h>
-
 #include "base/ascii.h"
 #include "model/reply.h"
 #include "node/commands/arguments.h"
@@ -12,7 +10,8 @@ namespace kvorum::node {
 
 StatsModule::StatsModule(const Deps& deps)
     : readiness({deps.runtime, deps.disk, deps.cluster.membership, deps.cluster.metadata,
-                 deps.auth.users, deps.partitions, deps.leaderless.fencing, deps.dispatch.levels}),
+                 deps.auth.users, deps.partitions, deps.leaderless.fencing, deps.leaderless.replica,
+                 deps.dispatch.levels}),
       topology({deps.runtime, deps.disk, deps.memory, deps.cluster, deps.partitions,
                 deps.ordered.voter_recovery, deps.leaderless, deps.staleness, deps.statistics,
                 readiness}),
@@ -32,9 +31,8 @@ StatsModule::StatsModule(const Deps& deps)
   });
   handlers.on_reply(Handler::kKvStatus,
                     [this](Session&, Args, ReplyWriter& reply) { reply.bulk(status.text()); });
-  handlers.on_reply(Handler::kKvReady, [this](Session&, Args, ReplyWriter& reply) {
-    reply.bulk(fmt::format("reads:{} writes:{}", readiness.state(false), readiness.state(true)));
-  });
+  handlers.on_reply(Handler::kKvReady,
+                    [this](Session&, Args, ReplyWriter& reply) { reply.bulk(readiness.text()); });
   handlers.on_reply(Handler::kConfig, [this](Session&, Args args, ReplyWriter& reply) {
     if (args.size() != 2 || !same_word(args[1], "RESETSTAT")) {
       return config.run(args, reply);

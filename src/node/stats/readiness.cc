@@ -1,5 +1,7 @@
 #include "node/stats/readiness.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "model/level.h"
@@ -39,6 +41,43 @@ const char* Readiness::state(bool write) const {
   const bool behind = std::any_of(deps_.partitions.begin(), deps_.partitions.end(),
                                   [](const auto& one) { return one.second->is_catching_up(); });
   return behind ? "catching-up" : "ready";
+}
+
+const char* Readiness::redundancy() const {
+  const auto lacks_vote = [](const Partition& one) { return !one.raft().has_committed_vote(); };
+  if (deps_.metadata.votes(deps_.runtime.self()) && deps_.partitions.any(lacks_vote)) {
+    return "no-vote";
+  }
+  if (deps_.fencing.in_doubt()) {
+    return "in-doubt";
+  }
+  return is_refilling() ? "refilling" : "ready";
+}
+
+// Two cases do not count, because they can affect all nodes at once: a partition that is still
+// being moved here, and one that has no running replica to refill from.
+bool Readiness::is_refilling() const {
+  const auto& core = deps_.leaderless.core();
+  const auto is_up = [this](NodeId node) { return deps_.membership.is_up(node); };
+  for (const auto& keyspace : deps_.metadata.keyspaces().keyspaces) {
+    if (!keyspace.leaderless()) {
+      continue;
+    }
+    for (const auto id : partitions_of(keyspace)) {
+      if (core.has_data(id) && !core.refilled(id) &&
+          std::ranges::any_of(keyspace.replicas(id, deps_.membership.founders()), is_up)) {
+        return true;
+      }
+    }
+  }
+  return false;
+}
+
+std::string Readiness::text() const {
+  const ByteView reads = state(false);
+  const ByteView lack = reads == "ready" ? redundancy() : "ready";
+  return fmt::format("reads:{} writes:{}{}", reads, state(true),
+                     lack == "ready" ? "" : fmt::format(" redundancy:{}", lack));
 }
 
 const char* Readiness::leaderless_state(const Keyspace& keyspace, bool write) const {

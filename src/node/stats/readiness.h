@@ -1,5 +1,8 @@
-// Whether the node can serve the keyspace `main` at its default consistency level.
+// Whether the node can serve the keyspace `main` at its default consistency level, and whether
+// another node may be taken down.
 #pragma once
+
+#include <string>
 
 #include "model/keyspace.h"
 #include "node/auth/user_store.h"
@@ -7,6 +10,7 @@
 #include "node/cluster/metadata.h"
 #include "node/dispatch/levels.h"
 #include "node/leaderless/fencing.h"
+#include "node/leaderless/leaderless.h"
 #include "node/ordered/partitions.h"
 #include "node/resources/disk_budget.h"
 #include "node/runtime.h"
@@ -23,6 +27,7 @@ class Readiness {
     UserStore& users;
     Partitions& partitions;
     const Fencing& fencing;
+    const Leaderless& leaderless;
     const Levels& levels;
   };
 
@@ -30,8 +35,13 @@ class Readiness {
 
   // "ready", or the reason in one word.
   const char* state(bool write) const;
+  // "ready" if this node can stand in for another one, or else the reason in one word.
+  const char* redundancy() const;
+  // The reply of KV.READY.
+  std::string text() const;
 
  private:
+  bool is_refilling() const;
   const char* leaderless_state(const Keyspace& keyspace, bool write) const;
 
   Deps deps_;

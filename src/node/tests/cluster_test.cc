@@ -448,7 +448,7 @@ TEST(Cluster, ANodeWithANewDiskIsNotReadyBeforeItHasTheData) {
   EXPECT_THAT(cluster.ask(wiped, "GET key1"), StartsWith("-LOADING"));
   cluster.node(wiped).disk_held = false;
   cluster.run_for(3s);
-  EXPECT_EQ(cluster.ask(wiped, "KV.READY"), "\"reads:ready writes:ready\"");
+  EXPECT_EQ(cluster.ask(wiped, "KV.READY"), "\"reads:ready writes:ready redundancy:no-vote\"");
   EXPECT_EQ(cluster.ask(wiped, "KV.AT prefix DBSIZE"), "100");
 }
 

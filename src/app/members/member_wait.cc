@@ -1,0 +1,88 @@
+#include "app/members/member_wait.h"
+
+#include <fmt/format.h>
+
+#include <chrono>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "app/verbs.h"
+#include "base/shown_text.h"
+#include "client/status.h"
+#include "node/cluster/forming.h"
+
+namespace kvorum::app {
+namespace {
+
+constexpr Duration kReadyPollInterval = 200ms;
+constexpr Duration kReadyCallTimeout = 2s;
+
+// Only the member itself knows how much data it lacks. Empty if it lacks nothing, or if its client
+// port cannot be reached from here.
+std::string missing_at(const MemberTable::Row& member) {
+  Admin node(client::Options{
+      {{member.address.host, member.address.client_port}}, kReadyCallTimeout, kReadyCallTimeout});
+  const auto reply = node.call({"KV.READY"});
+  if (!reply) {
+    return {};
+  }
+  auto reads = client::status_word(reply->text, "reads");
+  return reads == "not-formed" || reads == "catching-up"
+             ? reads
+             : client::status_word(reply->text, "redundancy");
+}
+
+std::string unready_members(const MemberTable& table) {
+  std::string text;
+  for (const auto& member : table.members) {
+    if (const auto reason = member.up ? missing_at(member) : ""; !reason.empty()) {
+      text += fmt::format("{}node {} reports {}", text.empty() ? "" : "; ", member.id.value(),
+                          printable(reason));
+    }
+  }
+  return text;
+}
+
+std::vector<NodeId> down_members(const MemberTable& table) {
+  std::vector<NodeId> nodes;
+  for (const auto& member : table.members) {
+    if (!member.up) {
+      nodes.push_back(member.id);
+    }
+  }
+  return nodes;
+}
+
+}  // namespace
+
+Result<MemberTable> wait_until_ready(Admin& admin, NodeId node) {
+  const auto deadline = std::chrono::steady_clock::now() + kAppearanceTimeout;
+  for (std::string shown;; std::this_thread::sleep_for(kReadyPollInterval)) {
+    auto table = admin.wait_until_settled(node);
+    if (!table) {
+      return table;
+    }
+    const auto down = down_members(*table);
+    const bool awaits_start = node ? has_node(down, node) : !down.empty();
+    const auto reason = awaits_start && std::chrono::steady_clock::now() < deadline
+                            ? "no link to " + node::name_nodes(down)
+                            : unready_members(*table);
+    if (!reason.empty()) {
+      if (std::exchange(shown, reason) != reason) {
+        fmt::print(stderr, "waiting: {}\n", reason);
+      }
+      continue;
+    }
+    if (has_node(down, node)) {
+      return fail(ErrorCode::kGeneric, "node {} is down", node.value());
+    }
+    if (!down.empty()) {
+      complain(kOk, "warning: no link to " + node::name_nodes(down));
+    }
+    return table;
+  }
+}
+
+}  // namespace kvorum::app

@@ -1,0 +1,114 @@
+#include "node/members/recovery_completion.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "model/meta.h"
+#include "node/members/controller.h"
+#include "node/members/member_plan.h"
+#include "node/version.h"
+
+namespace kvorum::node {
+namespace {
+
+// After this time, the other survivors store the member list in place of the coordinator.
+constexpr Duration kCoordinatorTimeout = 10s;
+
+}  // namespace
+
+void RecoveryCompletion::begin(Formation id, RecoveryPlan plan) {
+  const auto self = deps_.runtime.self();
+  const auto now = deps_.runtime.now();
+  for (const auto& [group, heir] : plan.heirs) {
+    auto* partition = deps_.partitions.find(group);
+    if (partition != nullptr && heir == self) {
+      take_over(*partition, plan);
+    } else if (partition != nullptr) {
+      partition->raft().skip(plan.term.prev(), partition->group().log_now(now));
+    }
+  }
+  deps_.cluster.membership.await_recovery(id);
+  const bool defers = plan.coordinator && plan.coordinator != self;
+  pending_ = Pending{id, std::move(plan), defers ? now.mono + kCoordinatorTimeout : now.mono};
+}
+
+void RecoveryCompletion::tick() {
+  auto& cluster = deps_.cluster;
+  if (!pending_ || cluster.metadata.keyspaces().members.recovery == pending_->id) {
+    return pending_.reset();
+  }
+  const auto& pending = *pending_;
+  auto& meta = deps_.partitions;
+  if (deps_.runtime.now().mono < pending.record_at || !meta.raft().leader() ||
+      meta.has_proposals() || !cluster.bootstrap.is_done() ||
+      meta.machine().applied_term() != meta.raft().term() ||
+      meta.machine().applied() != cluster.metadata.seen()) {
+    return;
+  }
+  if (pending.plan.coordinator == deps_.runtime.self()) {
+    take_over_new_groups(pending.plan);
+  }
+  if (cluster.version.allows(kMembershipSince)) {
+    propose_disks(pending.plan);
+    propose_members(pending);
+  } else if (const auto possible = cluster.version.possible_without(pending.plan.lost);
+             possible >= kMembershipSince) {
+    cluster.version.propose(possible, ConnId());
+  }
+}
+
+void RecoveryCompletion::take_over(Partition& partition, const RecoveryPlan& plan) const {
+  const auto self = deps_.runtime.self();
+  raft::Config config{{self}, {}, plan.survivors, {{self, deps_.runtime.options().incarnation}}};
+  std::erase(config.learners, self);
+  partition.raft().take_over(config, plan.term, partition.group().log_now(deps_.runtime.now()));
+}
+
+// No survivor has an entry of such a group, so any of them can be its heir.
+void RecoveryCompletion::take_over_new_groups(const RecoveryPlan& plan) const {
+  for (const auto& [id, partition] : deps_.partitions) {
+    if (id < plan.first_unopened || partition->raft().last_index()) {
+      continue;
+    }
+    const auto& config = partition->raft().config();
+    const auto able = std::ranges::count_if(config.voters, [&](NodeId node) {
+      const auto running = deps_.cluster.membership.incarnation_of(node);
+      return has_node(plan.survivors, node) &&
+             (!running || running == deps_.cluster.metadata.voting_disk(config, node));
+    });
+    if (2 * able <= std::ssize(config.voters)) {
+      take_over(*partition, plan);
+    }
+  }
+}
+
+// A survivor with a replaced disk cannot ask a majority of the old voters for its vote.
+void RecoveryCompletion::propose_disks(const RecoveryPlan& plan) const {
+  for (const auto node : plan.survivors) {
+    const auto known = deps_.cluster.metadata.disk_of(node);
+    const auto running = deps_.cluster.membership.incarnation_of(node);
+    if (known && running && known != running) {
+      const auto key = disk_row_key(node);
+      const auto value = encode(running);
+      deps_.partitions.propose({.op = Op::kSet, .args = {key, value}}, ConnId());
+    }
+  }
+}
+
+void RecoveryCompletion::propose_members(const Pending& pending) const {
+  const auto& known = deps_.cluster.metadata.keyspaces();
+  auto table = known;
+  if (table.members.version == 0) {
+    store_founders(table, deps_.cluster.membership);
+  }
+  adopt_newer_list(table.members, deps_.cluster.membership.list());
+  keep_survivors(table.members, pending.plan.survivors, deps_.observer.view());
+  table.members.recovery = pending.id;
+  const auto id = fmt::format("{:016x}", pending.id.value());
+  deps_.partitions.propose({.op = Op::kSet, .args = {kFormationRowKey, id}}, ConnId());
+  deps_.partitions.propose(TableUpdate(known, table).command(), ConnId());
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,52 @@
+// The part of a recovery that follows its COMMIT (recovery.h).
+//
+// The surviving log of group 0 may end in entries that no survivor had applied when the plan was
+// made. They can create keyspaces whose voters are lost, add nodes and remove survivors. So the
+// coordinator first applies them all, then takes over the new groups, and last stores a member list
+// that has only the survivors. That is a compare-and-set on the keyspace table, so it cannot miss a
+// keyspace.
+#pragma once
+
+#include <optional>
+
+#include "node/cluster/module.h"
+#include "node/members/observer.h"
+#include "node/members/recovery_plan.h"
+#include "node/ordered/partitions.h"
+#include "node/runtime.h"
+
+namespace kvorum::node {
+
+class RecoveryCompletion {
+ public:
+  struct Deps {
+    Runtime& runtime;
+    ClusterModule& cluster;
+    Partitions& partitions;
+    const ClusterObserver& observer;
+  };
+
+  explicit RecoveryCompletion(const Deps& deps) : deps_(deps) {}
+
+  // Takes over the groups of which the plan makes this node the heir.
+  void begin(Formation id, RecoveryPlan plan);
+  bool is_pending() const { return pending_.has_value(); }
+  void tick();
+
+ private:
+  struct Pending {
+    Formation id;
+    RecoveryPlan plan;
+    Instant record_at;  // when this node starts to propose the member list
+  };
+
+  void take_over(Partition& partition, const RecoveryPlan& plan) const;
+  void take_over_new_groups(const RecoveryPlan& plan) const;
+  void propose_disks(const RecoveryPlan& plan) const;
+  void propose_members(const Pending& pending) const;
+
+  Deps deps_;
+  std::optional<Pending> pending_;
+};
+
+}  // namespace kvorum::node
