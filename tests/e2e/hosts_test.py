@@ -184,7 +184,7 @@ class Recovery(HostsTest):
         self.assertEqual(one.ask("GETSET", "k", "w"), "v")
         with self.assertRaisesRegex(Exception, "from before a recovery"):
             one.ask("KV.SESSION", token)
-        self.refused(three, "from before a recovery", *three.arguments)
+        self.refused(three, "has continued without this node", *three.arguments)
         shutil.rmtree(three.data)
         three.start()
         three.wait_ready()

@@ -151,12 +151,14 @@ Result<NodeConfig> Joiner::describe_self(const ClusterConfig& config) const {
     self.host = flags_.host;
   } else if (listed == nullptr ||
              (NodeAddress{self.host}.is_loopback() && !NodeAddress{target_->host}.is_loopback())) {
-    self.host = binds_one ? bind_ : local_address_towards(*target_).value_or(self.host);
+    const auto host = binds_one ? bind_ : local_address_towards(*target_);
+    self.host = host ? *host : stored_host(config).value_or(self.host);
   }
   return self;
 }
 
-// The target may be down, or long gone. Only a cluster of one must not start beside it.
+// The target may be down, long gone, or another cluster by now, so a member goes by its stored
+// list. Only a cluster that never had a second node must not start beside it.
 Result<void> Joiner::check_same_cluster(const store::Store& store,
                                         const ClusterConfig& config) const {
   const auto formation = node::read_formation(store).value_or(Formation());
@@ -164,12 +166,32 @@ Result<void> Joiner::check_same_cluster(const store::Store& store,
   const auto theirs = Admin(client::Options{{*target_}, kCheckTimeout, kCheckTimeout}).members();
   const bool alone = list.version == 0 ? config.nodes.size() == 1
                                        : list.members.size() == 1 && !list.has_changed();
-  if (theirs ? formation && theirs->formation && theirs->formation != formation : alone) {
+  const bool differs = theirs && formation && theirs->formation && theirs->formation != formation;
+  if (alone && (differs || !theirs)) {
     return fail(ErrorCode::kIdentity,
-                "{} holds a node of {}. A node joins with an empty data directory", data_,
-                theirs ? "another cluster, or one from before a recovery" : "a cluster of its own");
+                "{} holds a cluster of its own, which cannot be merged into another. Start it "
+                "without --join to serve its data, or give --data a new directory to join",
+                data_);
+  }
+  if (differs) {
+    spdlog::warn("{} answers as another cluster, so this node contacts its stored members",
+                 flags_.target);
   }
   return {};
+}
+
+std::optional<std::string> Joiner::stored_host(const ClusterConfig& config) const {
+  if (config.store == "mem" || !is_data_directory(data_)) {
+    return std::nullopt;
+  }
+  const auto store = open_data_directory(data_, config);
+  if (!store) {
+    return std::nullopt;  // open() reports the cause
+  }
+  const auto identity = node::read_identity(**store).value_or(std::nullopt);
+  const auto list = node::read_members(**store).value_or(MemberList());
+  const auto* member = identity ? list.find(identity->node) : nullptr;
+  return member == nullptr ? std::nullopt : std::optional(member->address.host);
 }
 
 Result<void> Joiner::check_settings(const ClusterConfig& config) {

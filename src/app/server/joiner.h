@@ -1,5 +1,5 @@
-// kvorum server --join: the first start asks the cluster to add this node, and later ones only
-// check that the data directory belongs to it.
+// kvorum server --join: the first start asks the cluster to add this node, and later ones go
+// by the members that the data directory has stored.
 #pragma once
 
 #include <cstdint>
@@ -38,6 +38,8 @@ class Joiner {
  private:
   Result<ClusterConfig> fetch_settings();
   Result<void> check_same_cluster(const store::Store& store, const ClusterConfig& config) const;
+  // As the member list in the data directory has it.
+  std::optional<std::string> stored_host(const ClusterConfig& config) const;
   Result<void> check_settings(const ClusterConfig& config);
   Result<void> check_members_reachable(const ClusterConfig& config);
   Result<void> check_reachable(const NodeConfig& self, const std::string& bind_peers);

@@ -136,7 +136,7 @@ void Bootstrap::meet(const PeerHello& peer) {
       peer.list.founders == membership_.founders()) {
     runtime_.stop(fmt::format(
         "node {} has continued without this node after `kvorum recover`. To add this machine "
-        "again, empty its data directory and start it with --join and another node id",
+        "again, start it with --join, a new data directory and another node id",
         peer.node.value()));
   }
   if (objection(peer).empty()) {

@@ -29,8 +29,8 @@ Result<void> Membership::open(const store::Store& store) {
     list_due_ = false;
     if (is_removed()) {
       return fail(ErrorCode::kIdentity,
-                  "node {} was removed from the cluster. To add this machine again, empty its data "
-                  "directory and start it with --join and another node id",
+                  "node {} was removed from the cluster. To add this machine again, start it "
+                  "with --join, a new data directory and another node id",
                   options_.self.value());
     }
     return {};
