@@ -39,6 +39,7 @@ struct PeerHello {
   Incarnation namesake;         // that is up as the receiver's node id, as the sender sees it
   MemberList list;              // the newest one that the sender knows
   NodeAddress address;          // the sender's; empty: of a program that tells none
+  Bytes disk_marks;             // of the other nodes (node/members/rollback_guard.h)
 };
 
 }  // namespace kvorum

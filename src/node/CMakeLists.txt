@@ -58,7 +58,7 @@ kvorum_library(node
           members/controller.cc members/member_change.cc members/member_plan.cc
           members/members_command.cc members/messages.cc members/module.cc members/observer.cc
           members/placement_plan.cc members/recovery.cc members/recovery_plan.cc
-          members/recovery_completion.cc
+          members/recovery_completion.cc members/disk_history.cc members/rollback_guard.cc
           eviction/access_table.cc eviction/access_tracker.cc eviction/evictor.cc
           eviction/memory_limit.cc eviction/module.cc eviction/policy.cc
           dispatch/client_pause.cc dispatch/command_feed.cc stats/command_stats.cc
@@ -93,4 +93,5 @@ kvorum_library(node
         tests/voters_test.cc tests/walk_test.cc
         backup/format_test.cc tests/backup_test.cc
         members/plan_test.cc tests/members_test.cc tests/readiness_test.cc tests/recovery_test.cc
+        tests/rollback_test.cc
         eviction/access_table_test.cc tests/eviction_test.cc)

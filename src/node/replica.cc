@@ -78,6 +78,7 @@ Replica::~Replica() {
 Result<void> Replica::restore(const store::Store& store) {
   return cluster_.version.open(store)
       .and_then([&] { return cluster_.membership.open(store); })
+      .and_then([&] { return members_.rollback.open(store); })
       .and_then([&] {
         cluster_.metadata.begin({}, cluster_.membership.founders());
         return cluster_.bootstrap.open(store);
@@ -151,18 +152,23 @@ void Replica::greet(PeerHello& hello) const {
   hello.program = kNewestVersion;
   hello.version = cluster_.version.current();
   cluster_.bootstrap.fill_handshake(hello);
+  members_.rollback.fill_handshake(hello);
 }
 
 std::string Replica::objection(const PeerHello& peer) const {
   if (KVORUM_MUTANT(kMixClusters)) {
     return {};
   }
-  const auto why = cluster_.bootstrap.objection(peer);
+  const auto why = members_.rollback.is_fenced() ? members_.rollback.objection()
+                                                 : cluster_.bootstrap.objection(peer);
   return why.empty() ? cluster_.version.objection(peer) : why;
 }
 
 void Replica::meet(const PeerHello& peer) {
   cluster_.bootstrap.meet(peer);
+  if (objection(peer).empty()) {
+    members_.rollback.meet(peer);
+  }
   refresh_members();
 }
 
@@ -182,6 +188,7 @@ void Replica::peer_up(const PeerHello& peer, Now now) {
   cluster_.clock.on_peer_time(peer.node, WallMs(peer.wall_ms));
   leaderless_.replica.peer(peer.node, true, peer.replica, cluster_.clock.now());
   cluster_.bootstrap.on_peer_up(peer);
+  members_.rollback.on_peer_up(peer.node);
   for (const auto& [id, partition] : partitions_) {
     if (partition->raft().leader() == peer.node) {
       partition->proposer().resend();
@@ -218,7 +225,7 @@ void Replica::step(NodeId from, PartitionId id, const raft::Message& message, No
   runtime_.set_now(now);
   auto* partition = partitions_.find(id);
   if (partition != nullptr && message.from == from && !members_.recovery.is_frozen() &&
-      disk_.reserve(message)) {
+      !members_.rollback.is_fenced() && disk_.reserve(message)) {
     if (message.wall != WallMs()) {
       cluster_.clock.on_peer_time(from, message.wall);
     }
@@ -285,6 +292,7 @@ void Replica::step(DiskDone done, Now now) {
     }
     leaderless_.replica.persisted(written->ticket, cluster_.clock.now());
     members_.recovery.persisted(written->ticket);
+    members_.rollback.persisted(written->ticket);
   } else if (const auto* space = std::get_if<DiskSpace>(&done)) {
     disk_.on_space(space->space);
   } else if (const auto* failed = std::get_if<DiskFailed>(&done)) {
@@ -361,6 +369,7 @@ void Replica::drain(Output& out, Now now) {
   cluster_.membership.persist(batch);
   auth_.users.persist(batch);
   cluster_.version.persist(batch);
+  members_.rollback.persist(batch);
   submit(std::move(batch), out);
   disk_.drain(out);
   sessions_.throttle(partitions_.outbox_bytes());
@@ -491,6 +500,7 @@ void Replica::submit(store::Batch batch, Output& out) {
   const auto ticket = next_ticket_++;
   statistics_.on_write(batch);
   backup_.on_disk_write();
+  members_.rollback.ticketed(ticket);
   out.disk.push_back(WriteJob{ticket, std::move(batch)});
   for (auto& [id, partition] : partitions_) {
     if (partition->log().waits_for_disk()) {

@@ -51,6 +51,25 @@ bool Raft::Core::is_well_formed(const Message& append) const {
   return true;
 }
 
+// Compares the last position of the message that is committed here. Of an entry that is no longer
+// in memory, only an upper limit of its term is known.
+bool Raft::Core::contradicts_commit(const Message& message) const {
+  const Index commit = log_.commit();
+  Position at{message.snapshot.index, message.snapshot.term};
+  if (message.type == MessageType::kAppend) {
+    at = {message.log_index, message.log_term};
+    if (at.index < commit && !message.entries.empty()) {
+      const auto count = std::min<std::uint64_t>(message.entries.size(), commit - at.index);
+      at = {at.index + count, message.entries[count - 1].term};
+    }
+  }
+  if (message.type == MessageType::kHeartbeat || at.index > commit) {
+    return false;
+  }
+  const auto held = log_.term_at(at.index);
+  return held ? *held != at.term : at.term > log_.base().term;
+}
+
 void Raft::Core::on_append(const Message& message) {
   if (!is_well_formed(message)) {
     trace("drops entries of n{} that make no sense", message.from.value());
@@ -66,13 +85,9 @@ void Raft::Core::on_append(const Message& message) {
                           // that knows little
     return;
   }
-  if (message.log_index >= commit) {
-    if (log_.term_at(message.log_index) != message.log_term) {
-      reject_append(message);
-      return;
-    }
-  } else {
-    CHECK_EQ(message.entries[commit - message.log_index - 1].term, *log_.term_at(commit));
+  if (message.log_index >= commit && log_.term_at(message.log_index) != message.log_term) {
+    reject_append(message);
+    return;
   }
   accept_entries(message.entries);
   acknowledge(end);
@@ -259,7 +274,7 @@ void Raft::Core::on_reject(Peer& peer, const Message& message) {
   if (peer.state == PeerState::kSnapshot || stale) {
     return;
   }
-  if (message.hint_index < peer.match) {
+  if (message.hint_index < peer.match || at == peer.match) {
     // (A rejection that was overtaken by a later ack looks the same. Not to count the voter for a
     // moment does no harm.)
     on_lost_data(peer, message);

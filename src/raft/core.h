@@ -133,6 +133,7 @@ class Raft::Core {
   void become_leader();
   void ask_for_votes(MessageType type, Term term, bool forced);
   void count_votes();
+  bool admit_leader(const Message& message);
   void heard_leader(NodeId from);
   void on_pre_vote(const Message& message);
   void on_vote(const Message& message);
@@ -149,6 +150,7 @@ class Raft::Core {
   void on_append_reply(const Message& message);
   void reject_append(const Message& message);
   bool is_well_formed(const Message& append) const;
+  bool contradicts_commit(const Message& message) const;
   void accept_entries(const std::vector<Entry>& entries);
   void acknowledge(Index through) { ack_ = std::max(ack_.value_or(Index()), through); }
   void on_ack(Peer& peer, Index through);
@@ -253,7 +255,8 @@ class Raft::Core {
   std::uint64_t read_batch_ = 0;
 
   // Follower.
-  std::optional<Index> ack_;  // the turn's acks are cumulative: one goes out
+  std::optional<Index> ack_;          // the turn's acks are cumulative: one goes out
+  std::optional<Term> refused_term_;  // its leader contradicts what is committed here
   std::optional<Incoming> incoming_;
   std::optional<Install> install_;
 
@@ -267,6 +270,7 @@ class Raft::Core {
   std::vector<SnapshotRead> snapshot_reads_;
   std::optional<SnapshotMeta> installed_;
   std::vector<NodeId> unled_;
+  NodeId false_leader_;
   std::vector<std::string> trace_;
   std::tuple<Role, NodeId, Term> shown_;  // at the last drain
 };

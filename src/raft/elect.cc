@@ -156,11 +156,28 @@ void Raft::Core::become_leader() {
   trace("leads from {}", first_own_.value());
 }
 
+// Both cases need a voter whose disk went back in time. A new term deposes two leaders. One that
+// lacks committed entries is ignored, so this node keeps them and does not count for it.
+bool Raft::Core::admit_leader(const Message& message) {
+  if (refused_term_ == term_) {
+    return false;
+  }
+  if (leader_ && leader_ != message.from) {
+    trace("meets a second leader, n{}", message.from.value());
+    become_follower(term_.next(), NodeId());
+  } else if (contradicts_commit(message)) {
+    trace("refuses n{}, which lacks committed entries", message.from.value());
+    refused_term_ = term_;
+    ack_.reset();
+    become_follower(term_, NodeId());
+  } else {
+    return true;
+  }
+  false_leader_ = message.from;
+  return false;
+}
+
 void Raft::Core::heard_leader(NodeId from) {
-  CHECK(role_ != Role::kLeader, "term {} has two leaders: n{} and this node", term_.value(),
-        from.value());
-  CHECK(!leader_ || leader_ == from, "term {} has two leaders: n{} and n{}", term_.value(),
-        leader_.value(), from.value());
   if (role_ != Role::kFollower || leader_ != from) {
     become_follower(term_, from);
     trace("follows n{}", from.value());

@@ -38,6 +38,7 @@ void Output::clear() {
   unled.clear();
   loads.clear();
   snapshot_reads.clear();
+  false_leader = NodeId();
   role_changed = false;
   wake_at = Instant::max();
   trace.clear();
@@ -183,7 +184,7 @@ bool Raft::Core::admit(const Message& message) {
   if (message.term > term_) {
     meet_higher_term(message);
   }
-  return true;
+  return !is_from_leader(message.type) || admit_leader(message);
 }
 
 void Raft::Core::meet_higher_term(const Message& message) {
@@ -333,6 +334,7 @@ void Raft::Core::drain(Output& out, Now now) {
   out.reads.swap(reads_ready_);
   out.failed_reads.swap(failed_reads_);
   out.unled.swap(unled_);
+  out.false_leader = std::exchange(false_leader_, NodeId());
   out.loads.swap(loads_);
   out.snapshot_reads.swap(snapshot_reads_);
   drain_apply(out);

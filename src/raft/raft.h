@@ -136,6 +136,9 @@ struct Output {
   // Voters that would stand for election while this node hears a leader, and miss links
   // (kMissesNodes): they cannot reach it.
   std::vector<NodeId> unled;
+  // A leader that Raft's rules exclude: a second one in a term, or one that lacks committed
+  // entries. Some voter's disk must have forgotten what it had promised.
+  NodeId false_leader;
   bool role_changed = false;  // role, leader or term is another than at the last drain
   Instant wake_at = Instant::max();
   std::vector<std::string> trace;  // one line per event, only when tracing is on

@@ -215,10 +215,13 @@ TEST(Section52, ASplitVoteEndsInANewElection) {
   EXPECT_GT(cluster.raft(1).term(), Term(1));
 }
 
-TEST(Section52DeathTest, TwoLeadersInATermAreABug) {
+TEST(Section52, ANewTermDeposesTwoLeadersOfOneTerm) {
   Cluster cluster({});
   cluster.deliver(message(MessageType::kHeartbeat, 2, 1, 1));
-  EXPECT_DEATH(cluster.deliver(message(MessageType::kHeartbeat, 3, 1, 1)), "two leaders");
+  cluster.deliver(message(MessageType::kHeartbeat, 3, 1, 1));
+  EXPECT_EQ(cluster.node(1).last.false_leader, NodeId(3));
+  EXPECT_EQ(cluster.raft(1).term(), Term(2));
+  EXPECT_EQ(cluster.raft(1).leader(), NodeId());
 }
 
 // ---- 5.3: replication.
@@ -479,11 +482,30 @@ TEST(Section542, OldTermsAreNotCommittedByCounting) {
   EXPECT_EQ(cluster.raft(1).commit(), Index(3)) << "entry 3 is of its own term, and takes 2 along";
 }
 
-TEST(Section54DeathTest, ACommittedEntryIsNeverCutOff) {
+TEST(Section54, ALeaderThatLacksCommittedEntriesIsIgnored) {
+  for (const auto& terms : {std::vector{2U}, {2U, 2U}, {2U, 2U, 2U}}) {
+    Cluster cluster({});
+    cluster.deliver(append_to(2, 1, 1, at(0, 0), {1, 1, 1}, 3));
+    cluster.write(1);
+    cluster.deliver(append_to(3, 1, 2, at(1, 1), terms));
+    EXPECT_EQ(cluster.node(1).last.false_leader, NodeId(3));
+    cluster.network().clear();
+    cluster.deliver(message(MessageType::kHeartbeat, 3, 1, 2));
+    cluster.write(1);
+    EXPECT_TRUE(cluster.network().empty());
+    EXPECT_EQ(cluster.raft(1).leader(), NodeId());
+    EXPECT_EQ(terms_on_disk(cluster, 1), (std::vector{1U, 1U, 1U}));
+  }
+}
+
+TEST(Section54, AFollowerThatRefusesWhatItAcknowledgedStopsCounting) {
   Cluster cluster({});
-  cluster.deliver(append_to(2, 1, 1, at(0, 0), {1, 1}, 2));
-  ASSERT_EQ(cluster.raft(1).commit(), Index(2));
-  EXPECT_DEATH(cluster.deliver(append_to(3, 1, 2, at(1, 1), {2, 2})), "broken invariant");
+  cluster.elect(1);
+  auto refusal = message(MessageType::kAppendReply, 2, 1, 1);
+  refusal.reject = true;
+  refusal.log_index = refusal.hint_index = cluster.raft(1).last_index();
+  cluster.deliver(refusal);
+  EXPECT_TRUE(cluster.raft(1).progress().front().lost_data);
 }
 
 TEST(Section54, TheCommitIndexNeverGoesBack) {

@@ -177,6 +177,7 @@ Result<Frame> get_hello(const pb::Head& head, ByteView body) {
   out.votes = !hello.voteless();
   out.members = get_nodes(hello.members());
   out.backup = hello.backup();
+  out.disk_marks = hello.disk_marks();
   out.namesake = Incarnation(hello.namesake());
   out.address = {hello.host(), static_cast<std::uint16_t>(hello.client_port()),
                  static_cast<std::uint16_t>(hello.peer_port())};
@@ -283,6 +284,7 @@ void encode_hello(const PeerHello& hello, Bytes& out) {
   fields.set_voteless(!hello.votes);
   put_nodes(hello.members, *fields.mutable_members());
   fields.set_backup(hello.backup);
+  fields.set_disk_marks(hello.disk_marks);
   fields.set_namesake(hello.namesake.value());
   if (hello.list.version != 0) {
     fields.set_member_list(encode(hello.list));

@@ -150,6 +150,7 @@ PeerHello some_hello() {
   hello.votes = false;
   hello.members = {NodeId(3), NodeId(99)};
   hello.namesake = Incarnation(13);
+  hello.disk_marks = "marks";
   return hello;
 }
 
@@ -200,6 +201,7 @@ TEST(Peer, HelloForwardAndFaultSurviveEverySplit) {
     EXPECT_FALSE(hello.votes);
     EXPECT_EQ(hello.members, some_hello().members);
     EXPECT_EQ(hello.namesake, Incarnation(13));
+    EXPECT_EQ(hello.disk_marks, "marks");
     const auto& forward = std::get<Forward>(parsed.frames[2]);
     EXPECT_EQ(forward.partition, PartitionId(4));
     EXPECT_EQ(forward.from, NodeId(1));

@@ -1,6 +1,9 @@
 #!/usr/bin/env python3
 """`kvorum cluster add` and `remove`, `kvorum members` and `kvorum recover` on one machine."""
 
+import contextlib
+import http.client
+import json
 import os
 import re
 import shlex
@@ -35,6 +38,14 @@ def read_all(cluster, node, keyspace, count, level="quorum"):
         return [connection.read() for _ in range(count)]
 
 
+def probe(cluster, node, path):
+    connection = http.client.HTTPConnection("127.0.0.1", cluster.port(node) + 2000, timeout=10)
+    with contextlib.closing(connection):
+        connection.request("GET", path)
+        response = connection.getresponse()
+        return response.status, json.load(response)
+
+
 def numbers(count):
     return [str(i) for i in range(count)]
 
@@ -56,6 +67,34 @@ class Membership(ClusterTest):
         for node in (1, 3, 4):
             self.assertIn(" rows:500 ", cluster.ask(node, "KV.STATUS"))
         self.assertEqual(read_all(cluster, 4, "fast", 500, "one"), numbers(500))
+
+    def test_readyz_and_members_wait_include_the_vote_of_a_new_disk(self):
+        cluster = self.cluster
+        cluster.ask(1, "SET", "k", "v")
+        cluster.kill(3)
+        shutil.rmtree(os.path.join(cluster.data, "node3"))
+        run("cluster", "restart", 3, "--data", cluster.data)
+        wait_for(lambda: probe(cluster, 3, "/readyz/writes")[0] == 200, "service without a vote")
+        self.assertEqual(probe(cluster, 3, "/readyz"),
+                         (503, {"reads": "ready", "writes": "ready", "redundancy": "no-vote"}))
+        run("members", "-p", cluster.port(1), "wait", 3)
+        self.assertEqual(probe(cluster, 3, "/readyz")[0], 200)
+        cluster.kill(2)
+        wait_for(lambda: cluster.ask(3, "GET", "k") == "v", "a majority with the new disk")
+
+    def test_a_member_starts_although_its_join_address_is_another_cluster(self):
+        other = Cluster(1)
+        self.addCleanup(other.destroy)
+        cluster = self.cluster
+        cluster.ask(1, "SET", "k", "v")
+        cluster.kill(3)
+        server = subprocess.Popen(
+            [BINARY, "server", "--node", "3", "--join", f"127.0.0.1:{other.port(1)}", "--config",
+             os.path.join(cluster.data, "cluster.toml"), "--data",
+             os.path.join(cluster.data, "node3")], stderr=subprocess.DEVNULL)
+        self.addCleanup(server.wait)
+        self.addCleanup(server.kill)
+        wait_for(lambda: cluster.ask(3, "GET", "k") == "v", "the member")
 
     def test_a_typo_never_costs_the_quorum(self):
         cluster = self.cluster
@@ -132,6 +171,32 @@ class Recovery(unittest.TestCase):
         self.assertIn("node 6 has joined", run("cluster", "add", "--data", cluster.data).stdout)
         cluster.kill(1)
         wait_for(lambda: read_all(cluster, 6, "main", 200) == numbers(200), "a new leader")
+
+    def test_the_suggested_join_address_is_not_that_of_a_leaving_node(self):
+        cluster = self.cluster(5)
+        cluster.ask(1, "SET", "k", "v")
+        self.lose(cluster, 5)  # the removal cannot finish without it
+        run("members", "-p", cluster.port(1), "remove", 1, "--no-wait")
+        self.lose(cluster, 3, 4)
+        shown = run("recover", "-p", cluster.port(1), "--yes").stdout
+        self.assertIn(f"--join 127.0.0.1:{cluster.port(2)} ", shown)
+
+    def test_a_node_on_an_older_copy_of_its_disk_exits_once_and_regains_its_vote(self):
+        cluster = self.cluster(3)
+        own, copy = (os.path.join(cluster.data, name) for name in ("node3", "copy"))
+        cluster.kill(3)
+        shutil.copytree(own, copy)
+        run("cluster", "restart", 3, "--data", cluster.data)
+        wait_for(lambda: cluster.ask(3, "SET", "k", "v") == "OK", "a write")
+        self.lose(cluster, 3)
+        os.rename(copy, own)
+        self.assertIn("older copy of its data directory", failure(
+            "server", "--node", 3, "--config", os.path.join(cluster.data, "cluster.toml"),
+            "--data", own))
+        run("cluster", "restart", 3, "--data", cluster.data)
+        run("members", "-p", cluster.port(1), "wait", 3)
+        cluster.kill(1)
+        wait_for(lambda: cluster.ask(3, "GET", "k") == "v", "a majority with node 3")
 
     def test_a_lost_node_that_returns_exits_and_keeps_its_data(self):
         cluster = self.cluster(3)

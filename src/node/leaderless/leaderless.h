@@ -80,6 +80,8 @@ class Leaderless final : public MemoryUser {
   // Not while a crash could bring the dropped rows back.
   bool may_register() const { return !dropping_ && !stopping_; }
   Incarnation replica() const { return record_.self.incarnation; }
+  // Whether it has issued counters that continue those of the previous run.
+  bool has_continued_counters() const { return record_.in_order && core_->last_written(); }
   const dynamo::Core& core() const { return *core_; }
   CoreRequests& requests() { return requests_; }
 

@@ -35,6 +35,7 @@ struct MembersMessage {
     kSurvey,
     kPrepare,
     kCommit,
+    kDiskMark,  // rollback_guard.h; not answered
   };
 
   Type type = Type::kReport;

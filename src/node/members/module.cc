@@ -9,7 +9,8 @@ MembersModule::MembersModule(const Deps& deps)
       controller({deps.runtime, deps.cluster, deps.partitions, observer}),
       command(deps.cluster, observer),
       completion({deps.runtime, deps.cluster, deps.partitions, observer}),
-      recovery({deps.runtime, deps.cluster, deps.partitions, completion}) {
+      recovery({deps.runtime, deps.cluster, deps.partitions, completion}),
+      rollback({deps.runtime, deps.cluster, deps.leaderless.replica}) {
   auto& handlers = deps.handlers;
   handlers.on_request(Handler::kKvMembers,
                       std::bind_front(&MembersCommand::make_request, &command));
@@ -23,6 +24,8 @@ bool MembersModule::on_query(const Query& query) {
   const auto message = MembersMessage::of(query);
   if (message && message->type == MembersMessage::Type::kReport) {
     observer.on_report(query.from, message->body);
+  } else if (message && message->type == MembersMessage::Type::kDiskMark) {
+    rollback.on_mark(message->body);
   } else if (message) {
     recovery.on_query(query);
   }

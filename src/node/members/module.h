@@ -7,6 +7,7 @@
 #include "node/members/members_command.h"
 #include "node/members/observer.h"
 #include "node/members/recovery.h"
+#include "node/members/rollback_guard.h"
 #include "node/ordered/partitions.h"
 #include "node/runtime.h"
 #include "node/session/handlers.h"
@@ -34,6 +35,7 @@ struct MembersModule {
   MembersCommand command;
   RecoveryCompletion completion;
   Recovery recovery;
+  RollbackGuard rollback;
 };
 
 }  // namespace kvorum::node

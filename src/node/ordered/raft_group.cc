@@ -1,5 +1,7 @@
 #include "node/ordered/raft_group.h"
 
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "base/mutant.h"
@@ -9,6 +11,7 @@ namespace {
 
 // Election time-outs that others may be without the leader that this node hears.
 constexpr int kUnledPatience = 3;
+constexpr Duration kComplaintInterval = 10s;
 constexpr std::size_t kWindowBytes = std::size_t{16} << 20;  // of log kept in memory too
 
 }  // namespace
@@ -73,6 +76,14 @@ void RaftGroup::drain(raft::Output& effects, Now now) {
   effects.clear();
   core_->drain(effects, log_now(now));
   catch_up_.on_own_commit(core_->term(), core_->commit(), now.mono);
+  if (effects.false_leader && now.mono >= complain_at_) {
+    complain_at_ = now.mono + kComplaintInterval;
+    runtime_.log(LogLevel::kError,
+                 fmt::format("partition {}: ignoring node {}, which was elected although it lacks "
+                             "committed entries or its term had a leader; some node runs on an "
+                             "older copy of its data directory",
+                             id_.value(), effects.false_leader.value()));
+  }
   if (effects.role_changed && core_->leader() && core_->term() != led_term_) {
     led_term_ = core_->term();
     ++elections_;

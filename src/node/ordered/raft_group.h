@@ -59,7 +59,8 @@ class RaftGroup {
   Term heard_term_;
   Index heard_commit_;  // from the leader of that term
   CatchUp catch_up_;
-  Instant unled_since_;  // first and last of the vote requests in a row
+  Instant complain_at_ = Instant::min();  // about a false leader, at the earliest
+  Instant unled_since_;                   // first and last of the vote requests in a row
   Instant unled_at_ = Instant::min();
 };
 

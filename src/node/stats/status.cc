@@ -77,7 +77,8 @@ std::string Status::notes() const {
   for (const auto node :
        !deps_.metadata.is_formed() ? std::vector<NodeId>() : deps_.health.voteless()) {
     text += fmt::format(
-        "note: node {} cannot vote, because it started with an empty data directory. It votes "
+        "note: node {} cannot vote, because it started with an empty or outdated data directory. "
+        "It votes "
         "again once it has been in contact with most other nodes for a while and has caught up; "
         "keep all other nodes up until then\n",
         node.value());

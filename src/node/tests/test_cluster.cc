@@ -35,6 +35,7 @@ void TestCluster::start(std::uint32_t id, bool init) {
   auto& node = this->node(id);
   const auto identity = identify(*node.store, ClusterId(7), node.id, node.incarnation);
   CHECK(identity.has_value());
+  node.incarnation = identity->incarnation;
   Options options;
   options.cluster = identity->cluster;
   options.self = node.id;
@@ -211,7 +212,11 @@ void TestCluster::turn() {
     busy = run_disk(node) || busy;
     node.out.clear();
     node.node->drain(node.out, now(node));
-    CHECK(node.out.fatal.empty(), "{}", node.out.fatal);
+    if (!node.out.fatal.empty()) {
+      CHECK(node.may_stop, "{}", node.out.fatal);
+      crash(id.value());
+      continue;
+    }
     for (const auto& line : node.out.log) {
       node.notes += line.text + '\n';
     }

@@ -30,7 +30,8 @@ struct TestNode {
   std::vector<DiskJob> fetches;  // handed out and not run
   bool fetches_held = false;
   Output out;
-  std::string notes;  // its log, since it was made
+  std::string notes;      // its log, since it was made
+  bool may_stop = false;  // by itself, which then counts as a crash
   Incarnation incarnation;
   std::int64_t clock_ms = 0;  // how far its wall clock is ahead
 };
