@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "model/meta.h"
+#include "model/partitions.h"
 #include "node/members/member_plan.h"
 #include "sim/chance.h"
 
@@ -32,6 +33,7 @@ Cluster::Cluster(const Options& options, const Trace::Sink& sink, Audience& audi
     servers_.emplace(NodeId(id),
                      std::make_unique<Server>(NodeId(id), options_, events_, trace_, host));
   }
+  learn_partitions(table_);
 }
 
 void Cluster::start(NodeId node) {
@@ -95,7 +97,35 @@ void Cluster::learn_members(const Server& server) {
   if (const auto written = group0.version_of(kKeyspacesRowKey); written > table_written_) {
     table_written_ = written;
     table_ = decode_keyspaces(group0.get(kKeyspacesRowKey).value_or(Bytes())).value_or(table_);
+    learn_partitions(table_);
   }
+}
+
+void Cluster::learn_partitions(const KeyspaceTable& table) {
+  partitions_.clear();
+  for (std::uint32_t i = 0; i <= ordered_partitions(options_); ++i) {
+    partitions_.emplace_back(i);
+  }
+  for (const auto& keyspace : table.keyspaces) {
+    for (const auto id : partitions_of(keyspace)) {
+      if (!keyspace.leaderless() && id > partitions_.back()) {
+        partitions_.push_back(id);
+        watch_.add(id);
+      }
+    }
+  }
+}
+
+Instant Cluster::on_recovery(const KeyspaceTable& table) {
+  table_ = table;
+  table_written_ = {};
+  learn_partitions(table_);
+  return watch_.on_recovery();
+}
+
+void Cluster::on_restored(const KeyspaceTable& table) {
+  learn_partitions(table);
+  watch_.on_restored(*servers_.begin()->second);
 }
 
 void Cluster::exited(NodeId node, bool disk_damaged) {
@@ -125,6 +155,14 @@ void Cluster::fail(Failure failure, const char* kind, const std::string& why) {
     kind_ = kind;
     why_ = failure == Failure::kSafety ? kind_ + ": " + why : why;
     trace_.text(events_.now(), "FAILED", 0, why_);
+  }
+}
+
+void Cluster::fail_like(const Cluster& other, const std::string& prefix) {
+  if (failure_ == Failure::kNone && other.failure_ != Failure::kNone) {
+    failure_ = other.failure_;
+    kind_ = other.kind_;
+    why_ = prefix + other.why_;
   }
 }
 
@@ -200,8 +238,8 @@ std::string Cluster::unrest() const {
   if (members().version != 0 && node::is_changing(table_)) {
     return "the membership still changes: " + encode(table_);
   }
-  for (std::uint32_t i = 0; i <= ordered_partitions(options_); ++i) {
-    if (auto why = unrest(PartitionId(i)); !why.empty()) {
+  for (const auto id : partitions_) {
+    if (auto why = unrest(id); !why.empty()) {
       return why;
     }
   }

@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "base/prng.h"
 #include "model/fault.h"
@@ -67,12 +68,21 @@ class Cluster final : public Access, private Hosts, private ServerHost {
   std::optional<NodeId> leader(PartitionId partition) const;
   // The newest list that any node has applied.
   const MemberList& members() const { return table_.members; }
-  bool votes(NodeId node) const;  // by that list
+  const KeyspaceTable& table() const { return table_; }
+  const std::vector<PartitionId>& partitions() const { return partitions_; }  // ordered ones
+  bool votes(NodeId node) const;                                              // by that list
   // Why it is not at rest; empty: all nodes run, and those of a group have applied the same.
   std::string unrest() const;
 
+  // The survivors of a lost majority are about to continue from what they have. Returns when the
+  // first entry that they lack was committed, or the maximum if there is none.
+  Instant on_recovery(const KeyspaceTable& table);
+  // The disks were filled from a backup with these keyspaces.
+  void on_restored(const KeyspaceTable& table);
+
   // Something broke. The first one counts.
   void fail(Failure failure, const char* kind, const std::string& why);
+  void fail_like(const Cluster& other, const std::string& prefix);  // if that has failed
   Failure failure() const { return failure_; }
   const std::string& kind() const { return kind_; }
   const std::string& why() const { return why_; }
@@ -115,6 +125,7 @@ class Cluster final : public Access, private Hosts, private ServerHost {
   void exited(NodeId node, bool disk_damaged) override;
 
   void learn_members(const Server& server);
+  void learn_partitions(const KeyspaceTable& table);
   std::string unrest(PartitionId id) const;
 
   struct Route {
@@ -134,6 +145,7 @@ class Cluster final : public Access, private Hosts, private ServerHost {
   std::map<std::uint64_t, Route> routes_;
   KeyspaceTable table_;
   Version table_written_;
+  std::vector<PartitionId> partitions_;
   Failure failure_ = Failure::kNone;
   std::string kind_;
   std::string why_;

@@ -58,7 +58,7 @@ void Nemesis::next(Kind& kind) {
   events_.after(draw_exponential(kind.prng, kind.mean), [this, &kind] {
     if (!over_) {
       Prng prng(kind.prng.next());
-      kind.strike(prng);
+      paused_ ? void() : kind.strike(prng);
       next(kind);
     }
   });
@@ -66,6 +66,15 @@ void Nemesis::next(Kind& kind) {
 
 void Nemesis::end() {
   over_ = true;
+  heal();
+}
+
+void Nemesis::resume() {
+  paused_ = false;
+  network_.resume();
+}
+
+void Nemesis::heal() {
   trace_.event(events_.now(), "calm", 0);
   network_.calm();
   mount();
@@ -123,7 +132,7 @@ void Nemesis::count(const char* name, NodeId node) {
 }
 
 void Nemesis::restart_later(NodeId node, Duration after) {
-  events_.after(over_ ? Duration(1ms) : after, [this, node] {
+  events_.after(over_ || paused_ ? Duration(1ms) : after, [this, node] {
     if (!servers_.at(node)->running()) {
       cluster_.start(node);
     }
@@ -253,8 +262,7 @@ bool Nemesis::is_whole(const Server& server) const {
   if (!server.wiped() || server.damaged()) {
     return !server.damaged();
   }
-  for (std::uint32_t i = 0; i <= ordered_partitions(options_); ++i) {
-    const PartitionId partition(i);
+  for (const auto partition : cluster_.partitions()) {
     const node::Node* leader = nullptr;
     for (const auto& [id, other] : servers_) {
       const auto* group = other->running() ? other->node().group(partition) : nullptr;
@@ -279,8 +287,9 @@ bool Nemesis::is_whole(const Server& server) const {
 }
 
 bool Nemesis::all_whole() const {
-  return std::ranges::all_of(servers_,
-                             [this](const auto& entry) { return is_whole(*entry.second); });
+  return !protects_disks_ && std::ranges::all_of(servers_, [this](const auto& entry) {
+    return is_whole(*entry.second);
+  });
 }
 
 bool Nemesis::all_know_one_another() const {
@@ -292,17 +301,22 @@ bool Nemesis::all_know_one_another() const {
   });
 }
 
+bool Nemesis::is_formed() {
+  formed_ = formed_ || all_know_one_another();
+  return formed_;
+}
+
 // While the cluster forms, a disk that is lost looks like a new one.
 bool Nemesis::may_lose_disk(const Server& server) {
-  formed_ = formed_ || all_know_one_another();
   std::size_t lost = 1;  // one that lost its disk before may lose it again
   for (const auto& [id, other] : servers_) {
     lost += id != server.id() && !is_whole(*other) ? 1 : 0;
   }
   const auto voters = std::min<std::size_t>(founders_of(options_), kMaxVoters);
-  const bool affordable =
-      options_.member_ms > 0 ? lost == 1 && allows_disk_loss_() : lost <= (voters - 1) / 2;
-  return formed_ && affordable && !server.damaged();
+  const bool affordable = options_.member_ms > 0 || options_.lose_majority_ms > 0
+                              ? lost == 1 && allows_disk_loss_()
+                              : lost <= (voters - 1) / 2;
+  return is_formed() && !protects_disks_ && affordable && !server.damaged();
 }
 
 void Nemesis::lose_disk(Prng& prng) {

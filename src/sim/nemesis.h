@@ -29,10 +29,18 @@ class Nemesis {
   void begin();
   // Ends every fault and starts every server; no more will come.
   void end();
+  // No fault begins between pause() and resume(); heal() ends those that are under way.
+  void pause() { paused_ = true; }
+  void heal();
+  void resume();
+  // While it is set, no disk is lost and all_whole() is false.
+  void protect_disks(bool on) { protects_disks_ = on; }
   // A server went down by itself. It is started again after a while, on an empty disk if its own
   // is damaged.
   void exited(NodeId node, bool disk_damaged);
 
+  bool is_formed();
+  bool is_whole(const Server& server) const;
   bool all_whole() const;
   const std::map<std::string, std::uint64_t>& counts() const { return counts_; }
 
@@ -69,7 +77,6 @@ class Nemesis {
   void jump_clock(Prng& prng);
   void unmount(Prng& prng);
   void mount();
-  bool is_whole(const Server& server) const;
 
   Cluster& cluster_;
   const Options& options_;
@@ -82,6 +89,8 @@ class Nemesis {
   std::map<NodeId, Prng> restarts_;  // of servers that went down by themselves
   std::vector<NodeId> unmounted_;
   bool formed_ = false;
+  bool protects_disks_ = false;
+  bool paused_ = false;
   bool over_ = false;
   std::map<std::string, std::uint64_t> counts_;
 };

@@ -53,8 +53,9 @@ class Network {
   void crashed(NodeId node, bool power);
   // The receiver found garbage: the connection is closed and made anew.
   void reset(NodeId from, NodeId to);
-  // Ends every fault of the network for good.
+  // Ends every fault of the network, until resume().
   void calm();
+  void resume() { calm_ = false; }
 
   std::uint64_t packets() const { return packets_; }
   std::uint64_t lost() const { return lost_; }

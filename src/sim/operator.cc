@@ -35,7 +35,7 @@ void Operator::wait() {
     if (over_) {
       return;
     }
-    if (steps_.empty()) {
+    if (steps_.empty() && !paused_) {
       plan();
       steps_.empty() ? void() : send();
     }
@@ -43,11 +43,36 @@ void Operator::wait() {
   });
 }
 
+void Operator::pause() {
+  paused_ = true;
+  ++pauses_;
+  if (const auto conn = std::exchange(conn_, 0); conn != 0) {
+    cluster_.disconnect(conn);
+  }
+  std::erase_if(steps_, [](const Step& step) { return step.kind != Step::Kind::kAdd; });
+}
+
+void Operator::resume() {
+  paused_ = false;
+  steps_.empty() ? void() : send();
+}
+
+void Operator::remove_destroyed(const std::vector<NodeId>& nodes) {
+  for (const auto node : nodes) {
+    steps_.push_front({Step::Kind::kForce, node});
+  }
+}
+
+bool Operator::removes(NodeId node) const {
+  return std::ranges::any_of(steps_, [node](const Step& step) {
+    return step.kind != Step::Kind::kAdd && step.node == node;
+  });
+}
+
 bool Operator::has_three_voters() const {
-  const auto partitions = ordered_partitions(cluster_.options());
   for (const auto& [id, server] : cluster_.servers()) {
-    for (std::uint32_t i = 0; server->running() && i <= partitions; ++i) {
-      const auto* group = server->node().group(PartitionId(i));
+    for (const auto partition : cluster_.partitions()) {
+      const auto* group = server->running() ? server->node().group(partition) : nullptr;
       if (group != nullptr && group->config().voters.size() < 3) {
         return false;
       }
@@ -90,6 +115,12 @@ void Operator::plan() {
 }
 
 void Operator::send() {
+  // A recovery removes a member that was added but not started.
+  if (steps_.front().kind == Step::Kind::kAdd &&
+      cluster_.members().is_removed(steps_.front().node)) {
+    steps_.pop_front();
+    return steps_.empty() ? void() : send();
+  }
   const auto node = NodeId(1 + static_cast<std::uint32_t>(prng_.below(cluster_.servers().size())));
   if (!cluster_.connect(node, next_conn_)) {
     return retry();
@@ -124,7 +155,8 @@ void Operator::send() {
 
 void Operator::retry() {
   conn_ = 0;
-  cluster_.events().after(kCommandPause, [this] { send(); });
+  cluster_.events().after(kCommandPause,
+                          [this, pauses = pauses_] { pauses == pauses_ ? send() : void(); });
 }
 
 void Operator::hung_up(std::uint64_t conn) {

@@ -9,6 +9,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "base/prng.h"
 #include "sim/cluster.h"
@@ -26,6 +27,11 @@ class Operator {
   void begin();
   // Commands that have begun are still completed.
   void end() { over_ = true; }
+  // Around a recovery. Removals that have begun are abandoned, and additions continue afterwards.
+  void pause();
+  void resume();
+  void remove_destroyed(const std::vector<NodeId>& nodes);  // while it is paused
+  bool removes(NodeId node) const;
   bool idle() const { return steps_.empty(); }
   bool allows_disk_loss() const;
 
@@ -58,6 +64,8 @@ class Operator {
   std::uint64_t next_conn_ = kFirstConn;
   std::uint64_t conn_ = 0;
   std::optional<wire::ReplyParser> parser_;
+  std::uint64_t pauses_ = 0;
+  bool paused_ = false;
   bool over_ = false;
   std::map<std::string, std::uint64_t> counts_;
 };

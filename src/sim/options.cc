@@ -64,6 +64,11 @@ constexpr OptionInfo kTable[] = {
     {"session_deletes", &Options::session_deletes, 0, 1},
     {"sloppy_percent", &Options::sloppy_percent, 0, 100},
     {"sweepers", &Options::sweepers, 0, 4096},
+    {"backup_ms", &Options::backup_ms, 0, kHour},
+    {"eviction", &Options::eviction, 0, 8},
+    {"catalog_clients", &Options::catalog_clients, 0, 4096},
+    {"replace_ms", &Options::replace_ms, 0, kHour},
+    {"lose_majority_ms", &Options::lose_majority_ms, 0, kHour},
     {"delay_min_us", &Options::delay_min_us, 0, 10 * kMillion},
     {"delay_mean_us", &Options::delay_mean_us, 0, 10 * kMillion},
     {"loss_ppm", &Options::loss_ppm, 0, kMillion},
@@ -318,6 +323,24 @@ void draw_members(Draw& draw, Options& options) {
   options.free_think_us = 5'000 * options.free_clients;
 }
 
+// Most seeds have none, and the others several, so that they meet.
+void draw_features(Draw& draw, Options& options) {
+  if (draw.maybe(35, {1}) == 0) {
+    return;
+  }
+  options.backup_ms = draw.maybe(55, {300, 1'500});
+  options.eviction = draw.maybe(50, {1, 1, 1, 2, 3, 4, 5, 6, 7, 8});
+  options.catalog_clients = draw.maybe(55, {1, 3});
+  options.replace_ms = draw.maybe(40, {500, 2'000});
+  options.lose_majority_ms = draw.maybe(50, {1'500, 3'000, 4'500});
+  if (options.replace_ms > 0) {
+    options.vote_again_ms = draw.of({200, 1'000});
+  }
+  // The clients last for about ten seconds.
+  options.think_us =
+      std::max(options.think_us, 10 * kMillion * options.clients / options.operations);
+}
+
 }  // namespace
 
 std::uint32_t founders_of(const Options& options) {
@@ -382,6 +405,8 @@ Options draw(std::uint64_t seed) {
   options.disk_full_ms = Draw(chance_of(seed, "full disks")).maybe(20, {500, 3'000});
   Draw members(chance_of(seed, "membership"));
   draw_members(members, options);
+  Draw features(chance_of(seed, "features"));
+  draw_features(features, options);
   return options;
 }
 

@@ -73,6 +73,13 @@ struct Options {
   std::int64_t sloppy_percent = 0;    // of writes: stand-ins may acknowledge
   std::int64_t sweepers = 0;          // further clients, of a keyspace that they flush
 
+  // Other features (sim/features.h); 0 turns each off.
+  std::int64_t backup_ms = 0;         // mean time between two backups
+  std::int64_t eviction = 0;          // 1: noeviction; 2 to 5: volatile policies; 6 to 8: allkeys
+  std::int64_t catalog_clients = 0;   // that call loaded scripts and functions
+  std::int64_t replace_ms = 0;        // mean time until all disks are replaced, one after another
+  std::int64_t lose_majority_ms = 0;  // the time at which a majority is destroyed
+
   // The network. Chances are for each packet, in millionths.
   std::int64_t delay_min_us = 50;
   std::int64_t delay_mean_us = 100;  // on top, exponential
@@ -124,6 +131,11 @@ NodeAddress address_of(NodeId node);
 
 // Of `main`; 0 if it is leaderless.
 std::uint32_t ordered_partitions(const Options& options);
+
+// Whether the run has backups, disk replacements or a recovery, which a ledger checks.
+inline bool copies_data(const Options& options) {
+  return options.backup_ms > 0 || options.replace_ms > 0 || options.lose_majority_ms > 0;
+}
 
 // The swarm's draw for this seed.
 Options draw(std::uint64_t seed);

@@ -238,7 +238,7 @@ Request RequestMaker::other(Prng& prng) {
   Request request;
   request.answer = Answer::kNotRecorded;
   request.args = choices[prng.below(std::size(choices))];
-  if (prng.chance(1, 200) &&
+  if (prng.chance(1, 200) && !copies_data(options_) &&
       options_.consumers + options_.subscribers == 0) {  // they need their keys
     request.args = {"FLUSHDB"};
     request.flushes = true;

@@ -179,6 +179,11 @@ void Server::wipe() {
   incarnation_ = Incarnation(chances_.incarnations.next() | 1);
 }
 
+store::Store& Server::store_for_restore() {
+  CHECK(node::identify(*store_, kCluster, id_, incarnation_).has_value(), "an empty store");
+  return *store_;
+}
+
 void Server::unmount() {
   CHECK(!running() && !shelved_, "the disk of a server that is down, once");
   trace_.event(events_.now(), "unmount", id_.value());

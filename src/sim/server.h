@@ -52,8 +52,9 @@ class Server final : private node::Connections {
   void start();
   // With `power` the machine's end, which its clients are not told of; else the process's.
   void crash(bool power);
-  void stop();  // hands over what it leads, then exits
-  void wipe();  // of a server that is down: an empty disk
+  void stop();                        // hands over what it leads, then exits
+  void wipe();                        // of a server that is down: an empty disk
+  store::Store& store_for_restore();  // of one that has never run
   // Of one that is down: it comes up with an empty disk, until its own one is there again.
   void unmount();
   void mount();
@@ -77,6 +78,7 @@ class Server final : private node::Connections {
   NodeId id() const { return id_; }
   bool running() const { return node_ != nullptr; }
   bool frozen() const { return frozen_; }
+  bool stopping() const { return stopping_; }
   bool wiped() const { return lost_ != nullptr; }
   Incarnation incarnation() const { return incarnation_; }
   bool damaged() const { return store_->damaged(); }

@@ -8,6 +8,7 @@
 #include "model/meta.h"
 #include "sim/chance.h"
 #include "sim/cluster.h"
+#include "sim/features.h"
 #include "sim/free_load.h"
 #include "sim/nemesis.h"
 #include "sim/operator.h"
@@ -34,6 +35,7 @@ class World final : private Audience {
         cluster_(options_, sink, *this),
         nemesis_(cluster_, [this] { return operator_.allows_disk_loss(); }),
         operator_(cluster_, [this] { return nemesis_.all_whole(); }),
+        features_(cluster_, nemesis_, operator_, sink),
         workload_(options_, cluster_.events(), cluster_.trace(), cluster_,
                   [this](const std::string& why) { fail("replies", why); }),
         queues_(options_, cluster_.events(), cluster_,
@@ -59,6 +61,9 @@ class World final : private Audience {
     if (Operator::owns(conn)) {
       return operator_.reply(conn, bytes);
     }
+    if (Caller::owns(conn)) {
+      return features_.caller().reply(conn, bytes);
+    }
     if (QueueLoad::owns(conn)) {
       return queues_.reply(conn, bytes);
     }
@@ -70,6 +75,9 @@ class World final : private Audience {
   void hung_up(std::uint64_t conn) override {
     if (Operator::owns(conn)) {
       return operator_.hung_up(conn);
+    }
+    if (Caller::owns(conn)) {
+      return features_.caller().hung_up(conn);
     }
     if (QueueLoad::owns(conn)) {
       return queues_.hung_up(conn);
@@ -84,14 +92,20 @@ class World final : private Audience {
       free_load_.leaves(conn, bytes);
     }
   }
-  void started(const Server& server) override { versions_.started(server); }
-  void turned(const Server& server) override { versions_.turn(server, cluster_.now()); }
+  void started(const Server& server) override {
+    tracks_versions() ? versions_.started(server) : void();
+  }
+  void turned(const Server& server) override {
+    tracks_versions() ? versions_.turn(server, cluster_.now()) : void();
+  }
   void exited(NodeId node, bool disk_damaged) override { nemesis_.exited(node, disk_damaged); }
   void retired(const Server& server) override { versions_.retired(server); }
 
   void fail(const char* invariant, const std::string& why) {
     cluster_.fail(Failure::kSafety, invariant, why);
   }
+  // Versions cannot follow a keyspace table that goes back in a recovery.
+  bool tracks_versions() const { return !features_.lost_table(); }
   void form_apart();
   void start_all();
   bool run_until(Instant end, const std::function<bool()>& done);
@@ -103,6 +117,7 @@ class World final : private Audience {
   Cluster cluster_;
   Nemesis nemesis_;
   Operator operator_;
+  Features features_;
   Workload workload_;
   QueueLoad queues_;
   PubSubLoad pubsub_;
@@ -128,7 +143,7 @@ std::string World::unrest() const {
   why = why.empty() ? cluster_.unrest() : why;
   why = why.empty() && !operator_.idle() ? "a membership change is still refused" : why;
   why = why.empty() ? pubsub_.unfinished() : why;
-  return why.empty() ? versions_.unrest() : why;
+  return why.empty() && tracks_versions() ? versions_.unrest() : why;
 }
 
 // One node's configuration names nobody else, so it forms a cluster by itself. The others know that
@@ -167,10 +182,13 @@ Outcome World::run() {
   free_load_.start();
   nemesis_.begin();
   operator_.begin();
-  const auto faults_end = Instant(milliseconds(options_.faults_end_ms));
+  // The checks of leaderless replies assume that a majority survives.
+  const auto faults_end =
+      features_.run(Instant(milliseconds(options_.faults_end_ms)), [this] { free_load_.stop(); });
   run_until(faults_end, [this] { return idle(); });
   nemesis_.end();
   operator_.end();
+  features_.stop();
   workload_.calm();
   run_until(cluster_.now() + kDrainTime, [this] { return idle(); });
   workload_.stop();
@@ -181,7 +199,7 @@ Outcome World::run() {
   if (!run_until(cluster_.now() + kPatience, rests)) {
     cluster_.fail(Failure::kLiveness, "not converged", idle() ? unrest() : "a client still waits");
   }
-  if (cluster_.failure() == Failure::kNone) {
+  if (cluster_.failure() == Failure::kNone && tracks_versions()) {
     versions_.judge();
   }
   workload_.read_finally();
@@ -189,6 +207,7 @@ Outcome World::run() {
     cluster_.fail(Failure::kLiveness, "not converged",
                   workload_.idle() ? unrest() : "the final reads of all keys are not answered");
   }
+  features_.check();
   Outcome outcome;
   tell(outcome);
   return outcome;
@@ -198,7 +217,7 @@ void World::tell(Outcome& outcome) {
   outcome.failure = cluster_.failure();
   outcome.kind = cluster_.kind();
   outcome.why = cluster_.why();
-  outcome.history = workload_.take_history();
+  outcome.history = features_.adjust(workload_.take_history());
   auto more = free_load_.take_history();
   std::erase_if(more, [this](const HistoryRecord& record) {
     const auto keyspace = record.key.substr(0, record.key.find('/'));
@@ -207,6 +226,7 @@ void World::tell(Outcome& outcome) {
   std::move(more.begin(), more.end(), std::back_inserter(outcome.history));
   outcome.counts = nemesis_.counts();
   outcome.counts.insert(operator_.counts().begin(), operator_.counts().end());
+  outcome.counts.merge(features_.counts());
   outcome.queue_history = queues_.take_history();
   outcome.counts["jobs delivered"] = queues_.delivered();
   outcome.counts["messages delivered"] = pubsub_.delivered();
@@ -233,7 +253,7 @@ void World::tell(Outcome& outcome) {
 }  // namespace
 
 Outcome run(const Options& options, const std::function<void(const std::string& line)>& trace) {
-  return World(options, trace).run();
+  return World(without_conflicts(options), trace).run();
 }
 
 }  // namespace kvorum::sim

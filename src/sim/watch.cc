@@ -24,15 +24,14 @@ bool on_disk(const store::Store& store, PartitionId id, Index index, Term term) 
 }  // namespace
 
 void Watch::started(const Server& server, Instant now) {
-  for (std::uint32_t i = 0; i <= partitions_; ++i) {
-    const PartitionId id(i);
+  for (const auto id : partitions_) {
     auto& log = logs_[{server.id(), id}];
     const auto promised = server.incarnation() == log.incarnation ? log.promised : Term();
     if (server.store().hard_state(id)->term < promised) {
       fail_("durable promises",
             fmt::format("node {} comes back in term {} of partition {}; it acted in term {}",
-                        server.id().value(), server.store().hard_state(id)->term.value(), i,
-                        promised.value()));
+                        server.id().value(), server.store().hard_state(id)->term.value(),
+                        id.value(), promised.value()));
     }
     log = Log{};
     log.promised = promised;
@@ -63,8 +62,7 @@ void Watch::turn(const Server& server, const node::Output& out, Instant now) {
   for (const auto& message : out.messages) {
     check_message(server, message);
   }
-  for (std::uint32_t i = 0; i <= partitions_; ++i) {
-    const PartitionId id(i);
+  for (const auto id : partitions_) {
     if (const auto* group = server.node().group(id)) {
       if (group->role() == raft::Role::kLeader) {
         check_leader(server, id, group->term());
@@ -289,7 +287,7 @@ void Watch::decide(const Server& server, PartitionId id, Index index, Term term)
                  fmt::format("node {} commits entry {} of partition {} after {}",
                              server.id().value(), index.value(), id.value(), decided.size()));
   }
-  decided.push_back({term});
+  decided.push_back({term, now_});
   ++committed_;
   const auto holds = [&](NodeId voter) {
     const auto& other = *servers_.at(voter);

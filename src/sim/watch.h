@@ -5,6 +5,8 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
+#include <set>
 #include <string>
 #include <tuple>
 #include <utility>
@@ -28,10 +30,24 @@ class Watch {
 
   Watch(const std::map<NodeId, std::unique_ptr<Server>>& servers, std::uint32_t partitions,
         Fail fail)
-      : servers_(servers), partitions_(partitions), fail_(std::move(fail)) {}
+      : servers_(servers), fail_(std::move(fail)) {
+    for (std::uint32_t i = 0; i <= partitions; ++i) {
+      add(PartitionId(i));
+    }
+  }
+
+  void add(PartitionId id) { partitions_.insert(id); }  // before any node has entries of it
 
   void started(const Server& server, Instant now);  // reads what its disk holds
   void turn(const Server& server, const node::Output& out, Instant now);
+
+  // watch_recovery.cc
+  void on_restored(const Server& server);  // before the first start
+  // Forgets the committed entries that the nodes in service lack. Returns when the first of them
+  // was committed, or the maximum if there is none.
+  Instant on_recovery();
+  // Of the keys, if a replica was seen in that state.
+  std::optional<std::uint64_t> digest_at(PartitionId id, Index index, WallMs log_time) const;
 
   std::uint64_t elections() const { return elections_; }
   std::uint64_t committed() const { return committed_; }
@@ -57,6 +73,7 @@ class Watch {
   };
   struct Decided {
     Term term;
+    Instant at = {};
     std::uint64_t digest = 0;  // of the state behind it, once somebody was seen there
     bool has_digest = false;
     WallMs log_time = {};
@@ -83,9 +100,10 @@ class Watch {
   void decide(const Server& server, PartitionId id, Index index, Term term);
   void check_state(const Server& server, PartitionId id);
   void vote(PartitionId id, Term term, const Server& voter, NodeId candidate);
+  Instant forget_lost_entries(PartitionId id);
 
   const std::map<NodeId, std::unique_ptr<Server>>& servers_;
-  std::uint32_t partitions_;
+  std::set<PartitionId> partitions_;
   Fail fail_;
   Instant now_;
   std::map<PartitionId, Group> groups_;

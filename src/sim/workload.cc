@@ -329,7 +329,8 @@ void Workload::answered(Client& client, const wire::Reply& reply) {
   auto waiting = std::move(client.waiting.front());
   client.waiting.pop_front();
   const bool recorded = waiting.open.request.answer != Answer::kNotRecorded;
-  if (recorded && reply.is_error() && !is_expected(reply.text)) {
+  if (recorded && reply.is_error() && !is_expected(reply.text) &&
+      !(options_.eviction > 0 && reply.text.starts_with("OOM "))) {
     return fail_(fmt::format("{} {} was answered -{}", waiting.open.request.args.front(),
                              waiting.open.request.record.key, reply.text));
   }

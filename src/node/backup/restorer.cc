@@ -7,6 +7,7 @@
 #include <functional>
 #include <utility>
 
+#include "base/mutant.h"
 #include "dynamo/version.h"
 #include "model/meta.h"
 #include "model/partitions.h"
@@ -104,7 +105,8 @@ void Restorer::fit_replicas(Keyspace& keyspace) {
 Result<void> Restorer::write_records(const BackupRecords& records) {
   for (const auto& keyspace : header_.keyspaces.keyspaces) {
     if (keyspace.leaderless() && keyspace.has(records.partition)) {
-      return write_leaderless(keyspace, records);
+      return KVORUM_MUTANT(kRestoreOrderedOnly) ? Result<void>()
+                                                : write_leaderless(keyspace, records);
     }
   }
   store::RowChanges changes;

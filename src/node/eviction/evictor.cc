@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "base/mutant.h"
 #include "kv/storage/table.h"
 
 namespace kvorum::node {
@@ -38,7 +39,7 @@ bool Evictor::is_batch_pending() {
 std::vector<const kv::Row*> Evictor::sample(Partition& partition, std::size_t count) {
   const auto& table = partition.machine().table();
   std::vector<const kv::Row*> rows;
-  if (limit_.policy().only_volatile) {
+  if (limit_.policy().only_volatile && !KVORUM_MUTANT(kEvictPersistent)) {
     const auto& deadlines = table.deadlines();
     const auto step = std::max<std::size_t>(deadlines.size() / count, 1);
     for (auto at = runtime_.random().below(step); at < deadlines.size(); at += step) {

@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "base/mutant.h"
 #include "node/eviction/policy.h"
 
 namespace kvorum::node {
@@ -16,7 +17,9 @@ EvictionModule::EvictionModule(const Deps& deps)
     return parse_memory_value(text).map([](std::uint64_t bytes) { return std::to_string(bytes); });
   };
   deps.cluster.settings.define({"maxmemory", "0", normalize_size, [this](ByteView text) {
-                                  limit.set_bytes(parse_memory_value(text).value_or(0));
+                                  limit.set_bytes(KVORUM_MUTANT(kIgnoreMaxmemory)
+                                                      ? 0
+                                                      : parse_memory_value(text).value_or(0));
                                   limit.refresh();
                                 }});
   const auto normalize_policy = [](ByteView text) {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/codec.h"
+#include "base/mutant.h"
 
 namespace kvorum::node {
 namespace {
@@ -39,7 +40,7 @@ const Survey* best_log(const std::vector<Survey>& surveys, PartitionId id, bool 
   const Survey* best = nullptr;
   for (const auto& survey : surveys) {
     if (survey.groups.contains(id) && (!must_vote || survey.groups.at(id).votes) &&
-        (best == nullptr || rank(survey) > rank(*best))) {
+        (best == nullptr || (rank(survey) > rank(*best)) != KVORUM_MUTANT(kRecoverShortLog))) {
       best = &survey;
     }
   }

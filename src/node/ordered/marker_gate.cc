@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/codec.h"
+#include "base/mutant.h"
 
 namespace kvorum::node {
 namespace {
@@ -46,7 +47,8 @@ bool MarkerGate::is_complete(std::uint64_t id) const {
 
 Instant MarkerGate::closed_until(PartitionId partition, const BackupMarker& marker) const {
   const auto seen = seen_.find(marker.id);
-  const bool awaits_others = seen != seen_.end() && !is_complete(marker.id);
+  const bool awaits_others =
+      seen != seen_.end() && !is_complete(marker.id) && !KVORUM_MUTANT(kCutUnguarded);
   const bool is_held = held_.id == marker.id && held_.partitions.contains(partition);
   return std::max(awaits_others ? seen->second.until : Instant::min(),
                   is_held ? held_.until : Instant::min());

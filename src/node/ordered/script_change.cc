@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/mutant.h"
 #include "model/meta.h"
 #include "rdb/payload.h"
 
@@ -243,7 +244,7 @@ void ScriptChange::propose_fences() {
 
 bool ScriptChange::is_fenced(PartitionId id) const {
   const auto* const target = scripts_.partitions.find(id);
-  if (target == nullptr || id == kMetaPartition) {
+  if (target == nullptr || id == kMetaPartition || KVORUM_MUTANT(kSkipFence)) {
     return true;
   }
   const auto& state = target->machine().scripts().catalog_state();

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/mutant.h"
 #include "model/calls.h"
 #include "model/keyspace.h"
 #include "model/meta.h"
@@ -39,7 +40,7 @@ void ScriptDirectory::advance_catalog() const {
     highest = std::max(highest, scripts.catalog_state().revision);
     return false;
   });
-  if (highest > catalog().catalog_state().revision) {
+  if (highest > catalog().catalog_state().revision && !KVORUM_MUTANT(kRecoverOldCatalog)) {
     group0.outbox().push({.op = Op::kCatalogFence, .number = highest}, ConnId());
   }
 }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/mutant.h"
 #include "model/level.h"
 #include "model/partitions.h"
 
@@ -75,7 +76,8 @@ bool Readiness::is_refilling() const {
 
 std::string Readiness::text() const {
   const ByteView reads = state(false);
-  const ByteView lack = reads == "ready" ? redundancy() : "ready";
+  const ByteView lack =
+      reads == "ready" && !KVORUM_MUTANT(kReadyWithoutVote) ? redundancy() : "ready";
   return fmt::format("reads:{} writes:{}{}", reads, state(true),
                      lack == "ready" ? "" : fmt::format(" redundancy:{}", lack));
 }

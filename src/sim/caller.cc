@@ -1,0 +1,194 @@
+#include "sim/caller.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <optional>
+#include <utility>
+
+#include "base/shown_text.h"
+#include "wire/resp.h"
+
+namespace kvorum::sim {
+namespace {
+
+constexpr Duration kAwaitTimeout = 10s;
+constexpr Duration kInsistTimeout = 30s;
+constexpr Duration kPollInterval = 10ms;
+
+constexpr std::array<ByteView, 12> kUnavailableCodes = {
+    "UNKNOWN", "IO",      "NOKEYSPACE", "DISKFULL", "NOLEADER", "TIMEOUT",
+    "BUSY",    "LOADING", "REFUSED",    "NOQUORUM", "CLOCK",    "OOM"};
+
+wire::Reply error_reply(const char* text) {
+  wire::Reply reply;
+  reply.type = wire::Reply::Type::kError;
+  reply.text = text;
+  return reply;
+}
+
+Caller::Args create_command(const std::string& keyspace) {
+  if (keyspace == kNotesKeyspace) {
+    return {"KV.KEYSPACE", "CREATE", keyspace, "leaderless", "durability=fsync", "partitions=2"};
+  }
+  return {"KV.KEYSPACE", "CREATE", keyspace, "ordered",
+          keyspace == kExtraKeyspace ? "partitions=2" : "partitions=1"};
+}
+
+}  // namespace
+
+bool has_code(const wire::Reply& reply, ByteView code) {
+  return reply.is_error() && ByteView(reply.text).substr(0, reply.text.find(' ')) == code;
+}
+
+// Any script can exceed its time limit, because its node can be paused while it runs.
+bool is_unavailable(const wire::Reply& reply) {
+  return std::ranges::any_of(kUnavailableCodes,
+                             [&reply](ByteView code) { return has_code(reply, code); }) ||
+         (reply.is_error() && reply.text.find("(script_timeout_ms)") != Bytes::npos);
+}
+
+NodeId Caller::any_node(Prng& random) {
+  std::vector<NodeId> nodes;
+  for (const auto& [id, server] : cluster_.servers()) {
+    if (server->in_service()) {
+      nodes.push_back(id);
+    }
+  }
+  return nodes.empty() ? NodeId(1) : nodes[random.below(nodes.size())];
+}
+
+std::uint64_t Caller::open(NodeId node) {
+  if (!cluster_.connect(node, next_conn_)) {
+    return 0;
+  }
+  connections_[next_conn_];
+  return next_conn_++;
+}
+
+void Caller::send(std::uint64_t conn, const Args& args, Duration timeout, Done done) {
+  const auto found = connections_.find(conn);
+  if (found == connections_.end()) {
+    return cluster_.events().after(
+        kReconnect, [done = std::move(done)] { done(error_reply("IO not connected")); });
+  }
+  found->second.done = std::move(done);
+  Bytes bytes;
+  wire::append_request(std::vector<ByteView>(args.begin(), args.end()), bytes);
+  cluster_.trace().text(cluster_.now(), "calls", conn - kFirstConn,
+                        shown(fmt::format("{}", fmt::join(args, " "))));
+  cluster_.request(conn, std::move(bytes));
+  cluster_.events().after(timeout, [this, conn, sent = ++found->second.sent] {
+    const auto open = connections_.find(conn);
+    if (open != connections_.end() && open->second.sent == sent && open->second.done) {
+      cluster_.disconnect(conn);
+      hung_up(conn);
+    }
+  });
+}
+
+void Caller::close(std::uint64_t conn) {
+  if (connections_.erase(conn) > 0) {
+    cluster_.disconnect(conn);
+  }
+}
+
+void Caller::call(const Target& target, const Args& args, const Done& done, Duration timeout) {
+  const auto conn = open(target.node);
+  const auto finish = [this, conn, done](const wire::Reply& reply) {
+    close(conn);
+    done(reply);
+  };
+  if (target.keyspace == "main") {
+    return send(conn, args, timeout, finish);
+  }
+  send(conn, {"SELECT", target.keyspace}, timeout, [=, this](const wire::Reply& reply) {
+    if (!reply.is_error()) {
+      return send(conn, args, timeout, finish);
+    }
+    finish(error_reply(has_code(reply, "ERR") ? "NOKEYSPACE not created" : "IO not selected"));
+  });
+}
+
+void Caller::record(const Target& target, const Args& args, const Recorded& done) {
+  call(target, args, [=, this, start = cluster_.now()](const wire::Reply& reply) {
+    HistoryRecord record;
+    record.node = target.node.value();
+    record.start_ns = start.time_since_epoch().count();
+    record.end_ns = cluster_.now().time_since_epoch().count();
+    record.ended = !reply.is_error()            ? Ended::kOk
+                   : has_code(reply, "UNKNOWN") ? Ended::kUnknown
+                                                : Ended::kFailed;
+    record.err = record.ended == Ended::kFailed ? reply.text : "";
+    if (has_code(reply, "NOKEYSPACE")) {
+      call({target.node}, create_command(target.keyspace), [](const wire::Reply&) {});
+    }
+    done(std::move(record), reply);
+  });
+}
+
+bool Caller::run_until(Duration timeout, const std::function<bool()>& done) {
+  const auto deadline = cluster_.now() + timeout;
+  while (cluster_.failure() == Failure::kNone && cluster_.now() < deadline) {
+    if (done()) {
+      return true;
+    }
+    run_for(kPollInterval);
+  }
+  return false;
+}
+
+void Caller::run_for(Duration duration) {
+  const auto end = cluster_.now() + duration;
+  cluster_.at(end, [] {});
+  while (cluster_.now() < end && cluster_.step()) {
+  }
+}
+
+wire::Reply Caller::await(const Target& target, const Args& args) {
+  std::optional<wire::Reply> answer;
+  call(
+      target, args, [&answer](const wire::Reply& reply) { answer = reply; }, kAwaitTimeout);
+  while (!answer && cluster_.step()) {
+  }
+  return answer.value_or(error_reply("UNKNOWN the run has failed"));
+}
+
+wire::Reply Caller::insist(const Target& target, const Args& args) {
+  auto reply = error_reply("UNKNOWN the run has failed");
+  const bool served = run_until(kInsistTimeout, [&] {
+    reply = await(target, args);
+    return !is_unavailable(reply) || has_code(reply, "OOM") || has_code(reply, "NOKEYSPACE");
+  });
+  if (!served) {
+    cluster_.fail(Failure::kLiveness, "not converged",
+                  fmt::format("without faults, node {} answers {} in '{}' with -{}",
+                              target.node.value(), args.front(), target.keyspace, reply.text));
+  }
+  return reply;
+}
+
+void Caller::reply(std::uint64_t conn, ByteView bytes) {
+  auto& connection = connections_.at(conn);
+  connection.parser.feed(bytes);
+  const auto parsed = connection.parser.next();
+  if (!parsed || (*parsed && !connection.done)) {
+    return cluster_.fail(Failure::kSafety, "replies", "a client got bytes that it did not ask for");
+  }
+  if (const auto& reply = *parsed) {
+    cluster_.trace().text(cluster_.now(), "gets", conn - kFirstConn,
+                          reply->is_error() ? reply->text : "a reply");
+    std::exchange(connection.done, {})(*reply);
+  }
+}
+
+void Caller::hung_up(std::uint64_t conn) {
+  const auto done = std::move(connections_.at(conn).done);
+  connections_.erase(conn);
+  if (done) {
+    done(error_reply("UNKNOWN no reply"));
+  }
+}
+
+}  // namespace kvorum::sim

@@ -1,0 +1,79 @@
+// A client of a simulated cluster that sends one command at a time on each connection.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "base/prng.h"
+#include "model/history.h"
+#include "sim/cluster.h"
+#include "wire/reply_parser.h"
+
+namespace kvorum::sim {
+
+// Keyspaces that Caller::record() creates on first use. All others that it creates are ordered.
+inline constexpr const char* kExtraKeyspace = "extra";  // two partitions
+inline constexpr const char* kNotesKeyspace = "notes";  // leaderless
+
+struct Target {
+  NodeId node;
+  std::string keyspace = "main";
+};
+
+// Whether the reply is an error with this code.
+bool has_code(const wire::Reply& reply, ByteView code);
+// Whether the reply is an error that a fault or a limit can cause.
+bool is_unavailable(const wire::Reply& reply);
+
+// Every command gets a reply: -UNKNOWN if its connection is lost or times out, -IO if it is
+// refused, and -NOKEYSPACE if the node does not know the keyspace.
+class Caller {
+ public:
+  using Args = std::vector<std::string>;
+  using Done = std::function<void(const wire::Reply&)>;
+  using Recorded = std::function<void(HistoryRecord, const wire::Reply&)>;
+
+  explicit Caller(Cluster& cluster) : cluster_(cluster) {}
+
+  Cluster& cluster() { return cluster_; }
+  NodeId any_node(Prng& random);  // that is in service
+
+  std::uint64_t open(NodeId node);  // 0: refused
+  void send(std::uint64_t conn, const Args& args, Duration timeout, Done done);
+  void close(std::uint64_t conn);
+  // On a connection of its own.
+  void call(const Target& target, const Args& args, const Done& done, Duration timeout = 1s);
+  // The same, for a workload: `done` gets a record with the node, the times and the outcome.
+  void record(const Target& target, const Args& args, const Recorded& done);
+  bool idle() const { return connections_.empty(); }
+
+  // These run the simulation, so no event may call them.
+  bool run_until(Duration timeout, const std::function<bool()>& done);
+  void run_for(Duration duration);
+  wire::Reply await(const Target& target, const Args& args);
+  // Repeats the command while the cluster is unavailable, and fails the run if it stays so. Returns
+  // -OOM and -NOKEYSPACE at once.
+  wire::Reply insist(const Target& target, const Args& args);
+
+  static bool owns(std::uint64_t conn) { return conn / kFirstConn == 1; }
+  void reply(std::uint64_t conn, ByteView bytes);
+  void hung_up(std::uint64_t conn);
+
+ private:
+  static constexpr std::uint64_t kFirstConn = std::uint64_t{1} << 28;
+
+  struct Connection {
+    wire::ReplyParser parser;
+    Done done;
+    std::uint64_t sent = 0;
+  };
+
+  Cluster& cluster_;
+  std::map<std::uint64_t, Connection> connections_;
+  std::uint64_t next_conn_ = kFirstConn;
+};
+
+}  // namespace kvorum::sim

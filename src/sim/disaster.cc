@@ -1,0 +1,208 @@
+#include "sim/disaster.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "model/meta.h"
+#include "sim/chance.h"
+#include "sim/probe.h"
+
+namespace kvorum::sim {
+namespace {
+
+constexpr Duration kToolTimeout = 30s;
+constexpr Duration kSurveyPause = 100ms;
+
+bool has_majority(const std::vector<node::Survey>& surveys, const node::RecoveryPlan& plan) {
+  const auto voters = node::newest_table(surveys).members.voters();
+  const auto survives = [&plan](NodeId node) { return has_node(plan.survivors, node); };
+  return plan.heirs.empty() && 2 * std::ranges::count_if(voters, survives) > std::ssize(voters);
+}
+
+bool is_recovered(const node::Survey& survey, Formation id) {
+  return survey.table.members.recovery == id &&
+         std::ranges::all_of(survey.groups, [](const auto& one) { return one.second.has_leader; });
+}
+
+}  // namespace
+
+Disaster::Disaster(Caller& caller, Nemesis& nemesis, Operator& members)
+    : caller_(caller),
+      cluster_(caller.cluster()),
+      nemesis_(nemesis),
+      operator_(members),
+      random_(chance_of(cluster_.options().seed, "disaster")) {}
+
+bool Disaster::choose_survivor() {
+  survivor_ = caller_.any_node(random_);
+  const auto& list = cluster_.members();
+  const auto* member = list.find(survivor_);
+  return member != nullptr && member->voter && member->state == MemberState::kActive &&
+         list.voters().size() > 1 && !operator_.removes(survivor_) && nemesis_.is_formed() &&
+         nemesis_.is_whole(*cluster_.servers().at(survivor_));
+}
+
+std::vector<NodeId> Disaster::survivors() {
+  std::vector<NodeId> nodes;
+  for (const auto& [id, server] : cluster_.servers()) {
+    if (server->in_service()) {
+      nodes.push_back(id);
+    }
+  }
+  return nodes;
+}
+
+std::vector<NodeId> Disaster::choose_victims() {
+  const auto voters = cluster_.members().voters();
+  auto spared_voters = voters.size() / 2 - 1;
+  auto others = survivors();
+  std::erase(others, survivor_);
+  std::vector<NodeId> victims;
+  while (!others.empty()) {
+    const auto node = others[random_.below(others.size())];
+    std::erase(others, node);
+    const bool votes = has_node(voters, node);
+    if (cluster_.servers().at(node)->damaged() || (votes && spared_voters == 0) ||
+        random_.chance(1, 4)) {
+      victims.push_back(node);
+    } else if (votes) {
+      --spared_voters;
+    }
+  }
+  return victims;
+}
+
+// The survivors lose contact with some victims first, so that their logs end at different times.
+void Disaster::strike() {
+  nemesis_.pause();
+  operator_.pause();
+  const auto victims = choose_victims();
+  const auto any_victim = [&] { return Target{victims[random_.below(victims.size())]}; };
+  const auto ignore = [](const wire::Reply&) {};
+  for (const auto victim : victims) {
+    const bool leads_metadata = cluster_.leader(kMetaPartition) == victim;
+    if (random_.chance(leads_metadata ? 2 : 1, 3)) {
+      for (const auto node : survivors()) {
+        has_node(victims, node) ? void() : cluster_.network().cut(victim, node);
+      }
+    }
+  }
+  const auto& options = cluster_.options();
+  const std::chrono::microseconds hop(options.delay_min_us + options.delay_mean_us +
+                                      options.disk_min_us + options.disk_mean_us);
+  if (!victims.empty()) {
+    caller_.call(any_victim(), {"SCRIPT", "LOAD", "return 'last'"}, ignore);
+    caller_.run_for(draw_exponential(random_, 20 * hop));
+    caller_.call(any_victim(), {"KV.KEYSPACE", "CREATE", "last", "ordered"}, ignore);
+    caller_.run_for(draw_exponential(random_, 2 * hop));
+  }
+  for (const auto victim : victims) {
+    cluster_.destroy(victim);
+  }
+  loss_.at = cluster_.now();
+  for (const auto& [id, server] : cluster_.servers()) {
+    if (!server->in_service()) {
+      loss_.nodes.push_back(id);
+    }
+  }
+  nemesis_.heal();
+}
+
+Disaster::Surveys Disaster::run_step(Caller::Args args) {
+  args.insert(args.begin(), "KV.RECOVER");
+  const auto reply = caller_.await({survivor_}, args);
+  last_error_ = reply.is_error() ? reply.text : "no error";
+  Surveys surveys;
+  for (const auto& element : reply.elements) {
+    surveys.push_back(node::Survey::decode(element.text).value());
+  }
+  return surveys;
+}
+
+// Waits until the survivors run, and are in contact with exactly each other.
+Disaster::Surveys Disaster::settled_survey() {
+  Surveys surveys;
+  const auto is_settled = [&](const node::Survey& survey) {
+    auto linked = survey.links;
+    linked.push_back(survey.node);
+    std::ranges::sort(linked);
+    const auto& server = *cluster_.servers().at(survey.node);
+    return linked == survivors() && !server.stopping() && server.store().healthy();
+  };
+  const bool settled = caller_.run_until(kToolTimeout, [&] {
+    caller_.run_for(kSurveyPause);
+    surveys = run_step({"SURVEY"});
+    return surveys.size() == survivors().size() && std::ranges::all_of(surveys, is_settled);
+  });
+  if (!settled) {
+    give_up("finds no survivors that are all in contact");
+    surveys.clear();
+  }
+  return surveys;
+}
+
+void Disaster::give_up(const char* step) {
+  cluster_.fail(
+      Failure::kLiveness, "not converged",
+      fmt::format("the recovery through node {} {} ({})", survivor_.value(), step, last_error_));
+}
+
+// The tool is stopped between its steps, and perhaps a survivor restarts.
+void Disaster::interrupt(const node::RecoveryPlan& plan) {
+  ++counts_["recoveries interrupted"];
+  run_step({"PREPARE", fmt::format("{:016x}", random_.next() | 1), join_nodes(plan.survivors)});
+  if (random_.chance(1, 2)) {
+    const auto node = caller_.any_node(random_);
+    cluster_.kill(node);
+    cluster_.start(node);
+  }
+}
+
+void Disaster::run_tool(const node::RecoveryPlan& plan) {
+  const Formation formation(random_.next() | 1);
+  const auto id = fmt::format("{:016x}", formation.value());
+  const auto frozen = run_step({"PREPARE", id, join_nodes(plan.survivors)});
+  if (frozen.empty()) {
+    return give_up("cannot prepare");
+  }
+  const auto table = node::newest_table(frozen);
+  lost_table_ = table.version < cluster_.table().version;
+  loss_.since = cluster_.on_recovery(table);
+  ++counts_[loss_.since == Instant::max() ? "recoveries without loss" : "recoveries with loss"];
+  if (run_step({"COMMIT", id, node::RecoveryPlan::of(frozen).encode()}).empty()) {
+    return give_up("cannot commit");
+  }
+  const bool recovered = caller_.run_until(kToolTimeout, [&] {
+    caller_.run_for(kSurveyPause);
+    const auto surveys = run_step({"SURVEY"});
+    return !surveys.empty() && std::ranges::all_of(surveys, [formation](const auto& survey) {
+      return is_recovered(survey, formation);
+    });
+  });
+  if (!recovered) {
+    give_up("leaves a partition without a leader");
+  }
+}
+
+void Disaster::recover() {
+  auto surveys = settled_survey();
+  if (surveys.empty()) {
+    return;
+  }
+  if (const auto plan = node::RecoveryPlan::of(surveys); has_majority(surveys, plan)) {
+    operator_.remove_destroyed(plan.lost);  // the members were changing; the tool advises this
+  } else {
+    if (random_.chance(1, 4)) {
+      interrupt(plan);
+      surveys = settled_survey();
+    }
+    surveys.empty() ? void() : run_tool(node::RecoveryPlan::of(surveys));
+  }
+  probe_cluster(caller_, survivor_, "recovered");
+  operator_.resume();
+  nemesis_.resume();
+}
+
+}  // namespace kvorum::sim

@@ -1,0 +1,183 @@
+#include "sim/features.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "sim/chance.h"
+#include "sim/probe.h"
+#include "sim/request.h"
+#include "sim/restored_cluster.h"
+
+namespace kvorum::sim {
+namespace {
+
+constexpr Duration kFeatureTime = 8s;  // also if the other clients finish sooner
+constexpr std::uint32_t kFirstRestoredReader = 2'000'000;
+
+}  // namespace
+
+Options without_conflicts(Options options) {
+  if (options.lose_majority_ms > 0 || evicts_any_key(options)) {
+    options.consumers = options.subscribers = 0;
+  }
+  if (options.lose_majority_ms > 0 || options.replace_ms > 0) {
+    options.unmount_ms = 0;
+  }
+  return options;
+}
+
+Features::Features(Cluster& cluster, Nemesis& nemesis, Operator& members, Trace::Sink sink)
+    : cluster_(cluster),
+      options_(cluster.options()),
+      sink_(std::move(sink)),
+      caller_(cluster),
+      disaster_(caller_, nemesis, members),
+      ledger_(caller_),
+      backups_(caller_, ledger_, disaster_.loss()),
+      cache_(caller_),
+      catalog_(caller_),
+      replacement_(caller_, nemesis, members) {}
+
+bool Features::is_on() const {
+  return copies_data(options_) || options_.eviction > 0 || options_.catalog_clients > 0;
+}
+
+bool Features::has_ledger() const { return copies_data(options_) && !evicts_any_key(options_); }
+
+Instant Features::run(Instant faults_end, const std::function<void()>& on_disaster) {
+  if (!is_on()) {
+    return faults_end;
+  }
+  has_ledger() ? ledger_.start() : void();
+  options_.backup_ms > 0 ? backups_.start() : void();
+  options_.eviction > 0 ? cache_.start() : void();
+  options_.catalog_clients > 0 ? catalog_.start() : void();
+  options_.replace_ms > 0 ? replacement_.start() : void();
+  auto end = cluster_.now() + kFeatureTime;
+  const Instant disaster_at(std::chrono::milliseconds(options_.lose_majority_ms));
+  const auto is_due = [&] { return cluster_.now() >= disaster_at && disaster_.choose_survivor(); };
+  if (options_.lose_majority_ms > 0 && caller_.run_until(faults_end - cluster_.now(), is_due)) {
+    const auto began = cluster_.now();
+    replacement_.pause();
+    catalog_.pause_changes(true);
+    on_disaster();
+    disaster_.strike();
+    cache_.forget_replies();
+    disaster_.recover();
+    catalog_.pause_changes(false);
+    replacement_.resume();
+    faults_end += cluster_.now() - began;
+    end += cluster_.now() - began;
+  }
+  caller_.run_for(std::max(std::min(end, faults_end) - cluster_.now(), Duration()));
+  return faults_end;
+}
+
+void Features::stop() {
+  ledger_.stop();
+  backups_.stop();
+  cache_.stop();
+  catalog_.stop();
+  replacement_.pause();
+}
+
+void Features::check() {
+  if (!is_on() || cluster_.failure() != Failure::kNone) {
+    return;
+  }
+  auto random = chance_of(options_.seed, "last checks");
+  const auto node = caller_.any_node(random);
+  caller_.run_until(10s, [this] { return caller_.idle(); });
+  if (options_.eviction > 0) {
+    cache_.check_limit(node);
+    cache_.check(disaster_.loss());
+  }
+  const auto contents = Ledger::read(caller_, node);
+  check_ledger(contents);
+  if (options_.backup_ms > 0) {
+    backups_.take_last();
+  }
+  if (const auto& file = backups_.kept(); file && cluster_.failure() == Failure::kNone) {
+    check_restore(*file, contents);
+  }
+  catalog_.check(disaster_.loss());
+  probe_cluster(caller_, node, "finally");
+}
+
+void Features::check_ledger(const Ledger::Contents& contents) {
+  const auto now = cluster_.now();
+  ledger_.check_entries(contents.entries, now, now, disaster_.loss(), "the cluster");
+  // These faults can take all replicas of a leaderless partition.
+  if (options_.disk_lost_ms > 0 || options_.member_ms > 0 || options_.lose_majority_ms > 0 ||
+      options_.unmount_ms > 0 || options_.fence_ms < Options().fence_ms) {
+    return;
+  }
+  for (const auto& note : ledger_.notes_before(now)) {
+    if (!contents.notes.contains(note)) {
+      cluster_.fail(Failure::kSafety, "acknowledged notes stay", "the cluster lacks " + note);
+    }
+  }
+}
+
+void Features::check_restore(const BackupFile& file, const Ledger::Contents& surviving) {
+  ++restores_;
+  RestoredCluster restored(cluster_, sink_);
+  restored.boot(file);
+  auto& caller = restored.caller();
+  auto& copy = caller.cluster();
+  const NodeId node(static_cast<std::uint32_t>(copy.servers().size()));
+  const auto contents = Ledger::read(caller, node);
+  if (contents.entries != file.entries) {
+    copy.fail(Failure::kSafety, "a restore serves the backup",
+              fmt::format("it has {} entries, and the backup {}", contents.entries.size(),
+                          file.entries.size()));
+  }
+  // A note that the original still has was on one of its replicas during the backup.
+  for (const auto& note : ledger_.notes_before(file.start)) {
+    if (!file.has_warning && surviving.notes.contains(note) && !contents.notes.contains(note)) {
+      copy.fail(Failure::kSafety, "a restore serves the backup", "it lacks " + note);
+    }
+  }
+  HistoryRecord read;
+  read.node = file.node.value();
+  read.start_ns = file.start.time_since_epoch().count();
+  read.end_ns = file.cut.time_since_epoch().count();
+  read.level = "linearizable";
+  catalog_.read_restored(caller, read);
+  for (auto& key : RequestMaker(options_).all_keys()) {
+    const auto reply = caller.insist({node}, {"GET", key});
+    read.client = kFirstRestoredReader + static_cast<std::uint32_t>(restored_reads_.size());
+    read.key = std::move(key);
+    read.value = reply.is_nil() ? std::nullopt : std::optional(reply.text);
+    restored_reads_.push_back(read);
+  }
+  probe_cluster(caller, node, "restored");
+  cluster_.fail_like(copy, "in the restored cluster, ");
+}
+
+std::vector<HistoryRecord> Features::adjust(std::vector<HistoryRecord> history) const {
+  if (evicts_any_key(options_)) {
+    return {};
+  }
+  history.insert(history.end(), restored_reads_.begin(), restored_reads_.end());
+  return disaster_.loss().weaken(std::move(history));
+}
+
+std::map<std::string, std::uint64_t> Features::counts() const {
+  auto counts = disaster_.counts();
+  counts.insert({{"backups", backups_.taken()},
+                 {"backups failed", backups_.failed()},
+                 {"restores", restores_},
+                 {"evictions seen", cache_.evictions()},
+                 {"refused at maxmemory", cache_.refusals()},
+                 {"retries of executed writes", cache_.retries()},
+                 {"catalog changes", catalog_.changes()},
+                 {"catalog calls", catalog_.hits()},
+                 {"disks replaced", replacement_.replaced()}});
+  std::erase_if(counts, [](const auto& count) { return count.second == 0; });
+  return counts;
+}
+
+}  // namespace kvorum::sim

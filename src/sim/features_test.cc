@@ -1,0 +1,135 @@
+#include "sim/features.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <map>
+#include <set>
+#include <string>
+
+#include "base/words.h"
+#include "sim/regular.h"
+#include "sim/sim.h"
+
+namespace kvorum::sim::features_test {
+namespace {
+
+using Counts = std::map<std::string, std::uint64_t>;
+
+// The sums over the first seeds, which must all pass.
+Counts run_seeds(std::uint64_t seeds, ByteView settings) {
+  Counts counts;
+  for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+    Options options;
+    options.seed = seed;
+    options.nodes = 3;
+    options.clients = 2;
+    options.think_us = 50'000;
+    options.faults_end_ms = 4'000;
+    options.fault_for_ms = 300;
+    for (const auto word : split_words(settings)) {
+      EXPECT_TRUE(set(options, word)) << word;
+    }
+    const auto outcome = run(options);
+    EXPECT_EQ(outcome.failure, Failure::kNone) << "seed " << seed << ": " << outcome.why;
+    for (const auto& [name, count] : outcome.counts) {
+      counts[name] += count;
+    }
+  }
+  return counts;
+}
+
+TEST(FeaturesTest, BackupsAreTakenUnderFaultsAndRestored) {
+  auto counts = run_seeds(2, "backup_ms=300 crash_ms=1000 memory_budget=1 checkpoint_ms=50");
+  EXPECT_GT(counts["backups"], 4U);
+  EXPECT_GT(counts["backups failed"], 0U);
+  EXPECT_EQ(counts["restores"], 2U);
+}
+
+TEST(FeaturesTest, KeysAreEvictedOnlyWithAPolicy) {
+  EXPECT_GT(run_seeds(1, "eviction=2")["evictions seen"], 0U);
+  EXPECT_GT(run_seeds(1, "eviction=6")["evictions seen"], 0U);
+  auto counts = run_seeds(1, "eviction=1");
+  EXPECT_EQ(counts["evictions seen"], 0U);
+  EXPECT_GT(counts["refused at maxmemory"], 0U);
+  EXPECT_GT(counts["retries of executed writes"], 0U);
+}
+
+TEST(FeaturesTest, TheCatalogChangesWhileItIsUsed) {
+  auto counts = run_seeds(1, "catalog_clients=3 clog_ms=300");
+  EXPECT_GT(counts["catalog changes"], 10U);
+  EXPECT_GT(counts["catalog calls"], 10U);
+}
+
+TEST(FeaturesTest, AClusterSurvivesTheReplacementOfAllDisks) {
+  EXPECT_GE(run_seeds(1, "replace_ms=300 vote_again_ms=200")["disks replaced"], 3U);
+}
+
+TEST(FeaturesTest, RecoveriesWithAndWithoutLossGiveAWorkingCluster) {
+  auto counts = run_seeds(10, "lose_majority_ms=1500 faults_end_ms=2000");
+  EXPECT_GT(counts["recoveries with loss"], 0U);
+  EXPECT_GT(counts["recoveries without loss"], 0U);
+  EXPECT_GT(counts["recoveries interrupted"], 0U);
+}
+
+TEST(FeaturesTest, OrdinarySeedsCombineEachPairOfThem) {
+  const std::vector fields{&Options::backup_ms,        &Options::eviction,
+                           &Options::catalog_clients,  &Options::replace_ms,
+                           &Options::lose_majority_ms, &Options::member_ms,
+                           &Options::crash_ms,         &Options::memory_budget};
+  std::set<std::pair<std::size_t, std::size_t>> pairs;
+  for (std::uint64_t seed = 1; seed <= 300; ++seed) {
+    const auto options = without_conflicts(draw(seed));
+    for (std::size_t a = 0; a < fields.size(); ++a) {
+      for (std::size_t b = 0; b < fields.size(); ++b) {
+        if (options.*fields[a] > 0 && options.*fields[b] > 0) {
+          pairs.emplace(a, b);
+        }
+      }
+    }
+  }
+  EXPECT_EQ(pairs.size(), fields.size() * fields.size());
+}
+
+HistoryRecord record(HistoryOp op, const char* value, std::int64_t start,
+                     Ended ended = Ended::kOk) {
+  HistoryRecord made;
+  made.op = op;
+  made.ended = ended;
+  made.value = value == nullptr ? std::nullopt : std::optional<std::string>(value);
+  made.start_ns = start;
+  made.end_ns = start + 5;
+  return made;
+}
+
+TEST(RegularTest, AReadReturnsTheLastWriteOrAConcurrentOne) {
+  const auto allows = [](const char* value, std::int64_t start) {
+    return irregular_reads({record(HistoryOp::kPut, "first", 10),
+                            record(HistoryOp::kPut, "unknown", 20, Ended::kUnknown),
+                            record(HistoryOp::kPut, "refused", 30, Ended::kFailed),
+                            record(HistoryOp::kPut, "last", 40),
+                            record(HistoryOp::kGet, value, start)})
+        .empty();
+  };
+  EXPECT_TRUE(allows(nullptr, 12));
+  EXPECT_FALSE(allows(nullptr, 16));
+  EXPECT_TRUE(allows("first", 42));
+  EXPECT_FALSE(allows("first", 46));
+  EXPECT_TRUE(allows("unknown", 50));
+  EXPECT_FALSE(allows("refused", 32));
+  EXPECT_FALSE(allows("last", 30));
+}
+
+TEST(LossTest, OnlyLateRepliesOfLostNodesAreInDoubt) {
+  std::vector history{record(HistoryOp::kPut, "early", 10), record(HistoryOp::kPut, "late", 20),
+                      record(HistoryOp::kGet, "late", 30), record(HistoryOp::kPut, "survivor", 40)};
+  history[0].node = history[1].node = history[2].node = 2;
+  history[3].node = 1;
+  const Loss loss{{NodeId(2)}, Instant(Duration(50)), Instant(Duration(22))};
+  const auto ended = [](Ended how) { return testing::Field(&HistoryRecord::ended, how); };
+  EXPECT_THAT(loss.weaken(history),
+              testing::ElementsAre(ended(Ended::kOk), ended(Ended::kUnknown), ended(Ended::kOk)));
+}
+
+}  // namespace
+}  // namespace kvorum::sim::features_test

@@ -1,0 +1,126 @@
+#include "sim/ledger.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "sim/chance.h"
+
+namespace kvorum::sim {
+namespace {
+
+constexpr int kLedgerWriters = 3;
+constexpr int kHurriedWrites = 30;
+constexpr std::size_t kMaxEntries = 1500;
+constexpr Duration kLedgerPause = 100ms;
+
+}  // namespace
+
+Ledger::Ledger(Caller& caller)
+    : caller_(caller), random_(chance_of(caller.cluster().options().seed, "ledger")) {}
+
+void Ledger::start() {
+  for (int i = 0; i < kLedgerWriters; ++i) {
+    write();
+  }
+}
+
+void Ledger::hurry() { hurried_ = kHurriedWrites; }
+
+void Ledger::write() {
+  if (stopping_ || entries_.size() >= kMaxEntries) {
+    return;
+  }
+  auto& cluster = caller_.cluster();
+  const bool is_note = hurried_ == 0 && random_.chance(1, 5);
+  auto& records = is_note ? notes_ : entries_;
+  const auto index = records.size();
+  auto& begun = records.emplace_back();
+  begun.op = HistoryOp::kPut;
+  begun.ended = Ended::kUnknown;
+  begun.key = fmt::format("{}{}", is_note ? "note" : "entry", index);
+  begun.start_ns = cluster.now().time_since_epoch().count();
+  Target target{caller_.any_node(random_), random_.chance(1, 2) ? "main" : kExtraKeyspace};
+  Caller::Args args{"SET", begun.key, "1"};
+  if (is_note) {
+    target.keyspace = kNotesKeyspace;
+    args.insert(args.begin(), {"KV.AT", "all"});
+  }
+  caller_.record(target, args, [&, this, index](HistoryRecord record, const wire::Reply& reply) {
+    record.op = HistoryOp::kPut;
+    record.key = records[index].key;
+    records[index] = std::move(record);
+    if (reply.is_error() && !is_unavailable(reply)) {
+      cluster.fail(Failure::kSafety, "replies", "SET was answered -" + reply.text);
+    }
+    const bool hurries = hurried_ > 0 && !reply.is_error();
+    hurried_ -= hurries ? 1 : 0;
+    cluster.events().after(hurries ? Duration(1) : draw_exponential(random_, kLedgerPause),
+                           [this] { write(); });
+  });
+}
+
+std::vector<std::string> Ledger::entry_keys() const {
+  std::vector<std::string> keys;
+  keys.reserve(entries_.size());
+  for (const auto& entry : entries_) {
+    keys.push_back(entry.key);
+  }
+  return keys;
+}
+
+Ledger::Contents Ledger::read(Caller& caller, NodeId node) {
+  Contents contents;
+  for (const char* keyspace : {"main", kExtraKeyspace}) {
+    for (const auto& key : caller.insist({node, keyspace}, {"KEYS", "entry*"}).elements) {
+      contents.entries.insert(key.text);
+    }
+  }
+  for (const auto& key : caller.insist({node, kNotesKeyspace}, {"KEYS", "note*"}).elements) {
+    contents.notes.insert(key.text);
+  }
+  return contents;
+}
+
+void Ledger::check_entries(const std::set<std::string>& found, Instant start, Instant end,
+                           const Loss& loss, const std::string& copy) const {
+  const auto entries = end < loss.at ? entries_ : loss.weaken(entries_);
+  const HistoryRecord* latest = nullptr;
+  for (const auto& entry : entries) {
+    latest = found.contains(entry.key) ? &entry : latest;
+  }
+  const auto report = [&](const char* invariant, const std::string& why) {
+    caller_.cluster().fail(Failure::kSafety, invariant, copy + ' ' + why);
+  };
+  for (const auto& entry : entries) {
+    if (found.contains(entry.key) && entry.ended == Ended::kFailed) {
+      report("a refused write has no effect",
+             fmt::format("has {}, which was answered -{}", entry.key, entry.err));
+    }
+    if (found.contains(entry.key) || entry.ended != Ended::kOk) {
+      continue;
+    }
+    if (Instant(Duration(entry.end_ns)) < start) {
+      report("acknowledged entries stay",
+             fmt::format("lacks {}, which node {} acknowledged at {} ms", entry.key, entry.node,
+                         entry.end_ns / 1'000'000));
+    } else if (latest != nullptr && entry.end_ns < latest->start_ns) {
+      report("a backup is a consistent cut",
+             fmt::format("has {} but lacks {}, which was acknowledged before that was sent",
+                         latest->key, entry.key));
+    }
+  }
+}
+
+std::set<std::string> Ledger::notes_before(Instant time) const {
+  std::set<std::string> keys;
+  for (const auto& note : notes_) {
+    if (note.ended == Ended::kOk && Instant(Duration(note.end_ns)) < time) {
+      keys.insert(note.key);
+    }
+  }
+  return keys;
+}
+
+}  // namespace kvorum::sim

@@ -1,0 +1,50 @@
+// Writers that create each key once, in several partitions and keyspaces. The keys that a backup or
+// a cluster has therefore show exactly which writes it has. Entries are in ordered keyspaces, and
+// notes are on all replicas of a leaderless one.
+#pragma once
+
+#include <cstdint>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "sim/caller.h"
+#include "sim/loss.h"
+
+namespace kvorum::sim {
+
+class Ledger {
+ public:
+  struct Contents {
+    std::set<std::string> entries;
+    std::set<std::string> notes;
+  };
+
+  explicit Ledger(Caller& caller);
+
+  void start();
+  void stop() { stopping_ = true; }
+  // The next writes follow each other without a pause.
+  void hurry();
+  // Of all writes that have begun.
+  std::vector<std::string> entry_keys() const;
+
+  static Contents read(Caller& caller, NodeId node);
+  // Checks the entries of a copy that was taken between these times.
+  void check_entries(const std::set<std::string>& found, Instant start, Instant end,
+                     const Loss& loss, const std::string& copy) const;
+  // The notes that were acknowledged before that time.
+  std::set<std::string> notes_before(Instant time) const;
+
+ private:
+  void write();
+
+  Caller& caller_;
+  Prng random_;
+  std::vector<HistoryRecord> entries_;
+  std::vector<HistoryRecord> notes_;
+  int hurried_ = 0;
+  bool stopping_ = false;
+};
+
+}  // namespace kvorum::sim

@@ -1,0 +1,23 @@
+#include "sim/loss.h"
+
+#include "model/members.h"
+
+namespace kvorum::sim {
+
+std::vector<HistoryRecord> Loss::weaken(std::vector<HistoryRecord> history) const {
+  const auto in_doubt = [this](const HistoryRecord& record) {
+    return has_node(nodes, NodeId(record.node)) && Instant(Duration(record.end_ns)) >= since;
+  };
+  std::erase_if(history, [&](const HistoryRecord& record) {
+    return in_doubt(record) && (record.op == HistoryOp::kGet || record.ended == Ended::kFailed);
+  });
+  for (auto& record : history) {
+    if (in_doubt(record)) {
+      record.ended = Ended::kUnknown;
+      record.value = record.op == HistoryOp::kIncr ? std::nullopt : record.value;
+    }
+  }
+  return history;
+}
+
+}  // namespace kvorum::sim

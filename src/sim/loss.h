@@ -1,0 +1,23 @@
+// What a recovery from a lost majority may have lost.
+#pragma once
+
+#include <vector>
+
+#include "base/ids.h"
+#include "base/time.h"
+#include "model/history.h"
+
+namespace kvorum::sim {
+
+// A node replies from the entries that it has applied, and a recovery keeps those of the survivors.
+// So only the replies of lost nodes are in doubt, from when the first lost entry was committed.
+struct Loss {
+  std::vector<NodeId> nodes;
+  Instant at = Instant::max();     // when they were destroyed
+  Instant since = Instant::max();  // the maximum if no committed entry was lost
+
+  // Removes the reads that are in doubt, and gives such writes an unknown outcome.
+  std::vector<HistoryRecord> weaken(std::vector<HistoryRecord> history) const;
+};
+
+}  // namespace kvorum::sim

@@ -1,0 +1,78 @@
+#include "sim/restored_cluster.h"
+
+#include <fmt/format.h>
+
+#include <map>
+#include <variant>
+#include <vector>
+
+#include "node/backup/restorer.h"
+#include "sim/chance.h"
+
+namespace kvorum::sim {
+namespace {
+
+Options restored_options(const Options& original) {
+  auto random = chance_of(original.seed, "restore");
+  Options options;
+  options.seed = random.next();
+  options.nodes = 1 + static_cast<std::int64_t>(random.below(4));
+  options.partitions = original.partitions;
+  options.max_value_kb = original.max_value_kb;
+  options.memory_budget = random.chance(1, 3) ? 1 : 0;
+  options.sync_ms = original.sync_ms;
+  return options;
+}
+
+}  // namespace
+
+RestoredCluster::RestoredCluster(const Cluster& original, const Trace::Sink& sink)
+    : cluster_(restored_options(original.options()), sink, *this) {
+  caller_.run_for(original.now().time_since_epoch());
+  cluster_.trace().event(cluster_.now(), "restore", 0, cluster_.servers().size());
+}
+
+Result<void> RestoredCluster::fill_disks(const BackupFile& file) {
+  std::vector<NodeId> members;
+  std::map<NodeId, store::Store*> stores;
+  for (auto& [id, server] : cluster_.servers()) {
+    members.push_back(id);
+    stores[id] = &server->store_for_restore();
+  }
+  node::Restorer restorer(members, stores);
+  KeyspaceTable table;
+  const auto add = [&](const node::BackupFrame& frame) {
+    if (const auto* header = std::get_if<node::BackupHeader>(&frame)) {
+      table = header->keyspaces;
+    }
+    return restorer.add(frame);
+  };
+  return file.each_frame(add).and_then([&] { return restorer.finish(); }).map([&] {
+    cluster_.on_restored(table);
+  });
+}
+
+void RestoredCluster::boot(const BackupFile& file) {
+  if (const auto filled = fill_disks(file); !filled) {
+    return cluster_.fail(Failure::kSafety, "a backup is intact", filled.error().detail);
+  }
+  for (const auto& [id, server] : cluster_.servers()) {
+    cluster_.start(id);
+    for (const auto& [partition, digest] : file.digests) {
+      const auto* machine = server->node().machine(partition);
+      if (machine == nullptr || machine->digest() != digest) {
+        cluster_.fail(Failure::kSafety, "a restore serves the backup",
+                      fmt::format("node {} begins with other data in partition {}", id.value(),
+                                  partition.value()));
+      }
+    }
+  }
+  const auto rests = [this] {
+    return cluster_.members().version != 0 && cluster_.unrest().empty();
+  };
+  if (!caller_.run_until(30s, rests)) {
+    cluster_.fail(Failure::kLiveness, "not converged", cluster_.unrest());
+  }
+}
+
+}  // namespace kvorum::sim
