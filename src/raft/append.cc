@@ -116,7 +116,7 @@ void Raft::Core::accept_entries(const std::vector<Entry>& entries) {
         ticket.last = std::min(ticket.last, entry.index.prev());
       }
     }
-    last_stamp_ = std::max(last_stamp_, entry.stamp);
+    last_stamp_ = entry.stamp;  // lower, if it replaces entries of a leader whose time was ahead
     if (entry.type == EntryType::kConfig) {
       note_config(entry);
     }

@@ -219,6 +219,19 @@ TEST(Propose, StampsNeverGoBackEvenIfTheClockDoes) {
       << "nor do the next leader's";
 }
 
+TEST(Propose, ADiscardedEntryLeavesNoTimestampBehind) {
+  Cluster cluster({});
+  cluster.elect(1);
+  cluster.isolate(1);
+  Now ahead = cluster.now();
+  ahead.wall = ahead.wall + 3'600'000;
+  ASSERT_TRUE(cluster.raft(1).propose(EntryType::kCommands, share("a"), NodeId(), ahead));
+  cluster.run_for(5s);
+  cluster.heal();
+  cluster.run_for(1s);
+  EXPECT_LE(cluster.raft(1).last_stamp(), cluster.now().wall);
+}
+
 TEST(Notify, TheFollowerThatWaitsIsToldOfTheCommitAtOnceAndNobodyElse) {
   Cluster cluster({});
   cluster.elect(1);

@@ -126,6 +126,7 @@ void Raft::Core::install(const SnapshotMeta& meta) {
   trace("has received the snapshot at {}", meta.index.value());
   ack_.reset();
   log_.reset({meta.index, meta.term});
+  last_stamp_ = WallMs();
   for (Ticket& ticket : tickets_) {
     ticket.last = Index();  // what they wrote is gone
   }

@@ -41,21 +41,27 @@ class LogClock {
 
   // A stamp in the log: it is never earlier than that.
   void reach(WallMs stamp, Instant now);
-  // What the leader's clock read a moment ago; before this one runs, anybody's that does. Never
-  // goes back: where it is ahead, it stands still.
-  void follow(WallMs reading, Instant now);
-  // Before it runs: forward to what most wall clocks say.
+  // What the leader's clock read a moment ago; before this one runs, anybody's that does. A lower
+  // reading may only be late, so the clock stands still for at most one `heartbeat`. It goes back
+  // only if no delay explains the difference: the leader then continues another log time.
+  void follow(WallMs reading, Instant now, Duration heartbeat);
+  // Before it runs: to the best estimate of log time, but not below the last stamp. A much lower
+  // estimate replaces an earlier one; a slightly lower one may only be late.
   void jump(std::optional<WallMs> wall, Instant now);
   // This node leads: it runs, up to 5 % faster or slower, towards what most wall clocks say.
   void steer(std::optional<WallMs> wall, Instant now);
 
  private:
   void move_to(Instant now);
+  bool is_delay(Duration difference, Instant now) const;
 
   Instant at_;
-  Duration time_{};   // at at_, since the Unix epoch
-  Duration ahead_{};  // to be given back while time passes; negative: to be made up for
-  int part_ = 1;      // of the time that passes, for that
+  Duration time_{};       // at at_, since the Unix epoch
+  Duration ahead_{};      // to be given back while time passes; negative: to be made up for
+  int part_ = 1;          // of the time that passes, for that
+  Duration estimated_{};  // the part of time_ that only jump() has added
+  Instant agreed_at_;     // the last time that it was close to the leader's clock
+  std::optional<Instant> differs_since_;  // the first reading after that
   bool runs_ = false;
   bool jumped_ = false;
 };

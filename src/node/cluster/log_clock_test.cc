@@ -6,6 +6,7 @@ namespace kvorum::node {
 namespace {
 
 constexpr WallMs kThen{1'700'000'000'000};
+constexpr Duration kLeaderBeat = 50ms;
 
 Instant after(Duration duration) { return Instant(5s) + duration; }
 
@@ -75,18 +76,57 @@ TEST(LogClock, JumpsForwardOnlyBeforeItRuns) {
   EXPECT_EQ(clock.at(after(1s)), kThen + 50'000);
 }
 
-TEST(LogClock, TracksItsLeaderAndNeverGoesBack) {
+TEST(LogClock, TracksItsLeaderAndDoesNotGoBackForADelay) {
   LogClock clock(kThen, after(0s));
   clock.jump(kThen + 600'000, after(0s));
-  clock.follow(kThen + 10'000, after(1s));
+  clock.follow(kThen + 10'000, after(1s), kLeaderBeat);
   EXPECT_EQ(clock.at(after(1s)), kThen + 10'000) << "what was only guessed goes";
-  clock.follow(kThen + 12'005, after(3s));
+  clock.follow(kThen + 12'005, after(3s), kLeaderBeat);
   EXPECT_EQ(clock.at(after(3s)), kThen + 12'005);
   // A heartbeat that took 200 ms.
-  clock.follow(kThen + 12'805, after(4s));
+  clock.follow(kThen + 12'805, after(4s), kLeaderBeat);
   EXPECT_EQ(clock.at(after(4s)), kThen + 13'005);
-  EXPECT_EQ(clock.at(after(4100ms)), kThen + 13'005);
-  EXPECT_EQ(clock.at(after(5s)), kThen + 13'805);
+  EXPECT_EQ(clock.at(after(4050ms)), kThen + 13'005);
+  EXPECT_EQ(clock.at(after(5s)), kThen + 13'955);
+}
+
+// Time that is lost here comes back as a jump when all nodes restart, and keys then expire early.
+TEST(LogClock, ALateHeartbeatBeforeAnElectionCostsNoTime) {
+  for (const Duration delay : {Duration(1s), Duration(60s)}) {
+    LogClock clock(kThen, after(0s));
+    clock.follow(kThen, after(0s), kLeaderBeat);
+    clock.follow(kThen + 50, after(delay + 50ms), kLeaderBeat);
+    clock.steer(std::nullopt, after(delay + 1s));
+    EXPECT_EQ(clock.at(after(delay + 1s)), kThen + (delay + 1s - kLeaderBeat) / 1ms);
+  }
+}
+
+TEST(LogClock, AFollowerThatIsFarAheadAdoptsTheTimeOfItsLeader) {
+  LogClock clock(kThen, after(0s));
+  clock.follow(kThen + 3'600'000, after(0s), kLeaderBeat);
+  clock.follow(kThen + 10'000, after(10s), kLeaderBeat);
+  clock.steer(std::nullopt, after(11s));
+  EXPECT_EQ(clock.at(after(11s)), kThen + 11'000);
+}
+
+TEST(LogClock, ADifferenceThatLastsIsNoDelay) {
+  LogClock clock(kThen, after(0s));
+  clock.follow(kThen, after(0s), kLeaderBeat);
+  clock.follow(kThen + 70'000, after(100s), kLeaderBeat);
+  EXPECT_EQ(clock.at(after(100s)), kThen + 100'000);
+  clock.follow(kThen + 72'000, after(102s), kLeaderBeat);
+  EXPECT_EQ(clock.at(after(102s)), kThen + 72'000);
+}
+
+TEST(LogClock, ABetterEstimateReplacesOneThatWasFarAhead) {
+  LogClock clock(kThen, after(0s));
+  clock.jump(kThen + 3'600'000, after(0s));
+  clock.jump(kThen + 20'000, after(1s));
+  EXPECT_EQ(clock.at(after(1s)), kThen + 20'000);
+  clock.jump(kThen + 19'500, after(1s));
+  EXPECT_EQ(clock.at(after(1s)), kThen + 20'000) << "this one may only be late";
+  clock.jump(kThen + -3'600'000, after(2s));
+  EXPECT_EQ(clock.at(after(2s)), kThen + 2'000) << "never below the last stamp";
 }
 
 TEST(LogClock, IsNeverBelowAStamp) {
@@ -106,7 +146,7 @@ TEST(LogClock, ATrackedClockStaysWithItsLeader) {
     const auto now = i * Duration(50ms);
     const auto fast = after(now + now / 100);
     leader.steer(kThen + now / 1ms, fast);
-    follower.follow(leader.at(fast), after(now - now / 100));
+    follower.follow(leader.at(fast), after(now - now / 100), kLeaderBeat);
     ASSERT_GE(follower.at(after(now - now / 100)), last);
     last = follower.at(after(now - now / 100));
     ASSERT_NEAR(static_cast<double>(last - kThen), static_cast<double>(now / 1ms), 5) << i;

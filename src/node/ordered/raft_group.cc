@@ -50,7 +50,7 @@ void RaftGroup::observe(const raft::Message& message, Now now) {
                      message.type == raft::MessageType::kSnapshot;
   if (message.log_time != WallMs() &&
       (!clock_.runs() || (leads && message.term >= core_->term()))) {
-    clock_.follow(message.log_time, now.mono);
+    clock_.follow(message.log_time, now.mono, runtime_.options().heartbeat);
   }
   if (leads && message.term >= core_->term()) {
     const auto before =
