@@ -116,6 +116,9 @@ Reads::Tally Reads::tally(const Partition& partition, const Read& read, const Ow
 // asked, one who may lack what it had counts as well, unless R + W > N is promised and somebody who
 // may have it is down.
 bool Reads::judge(Partition& partition, std::uint64_t id, Read& read) {
+  if (read.request.since) {
+    self_.frontiers.extend(partition.config, read.cover);
+  }
   std::optional<Error> refusal;
   bool refilling = false;
   const bool enough = partition.owners.every_quorum([&](const Owners::Set& set) {
@@ -145,7 +148,8 @@ bool Reads::judge(Partition& partition, std::uint64_t id, Read& read) {
     return true;
   }
   if (lacks_seen(partition, read)) {
-    if (read.answers.size() < partition.count_up(partition.owners.readable())) {
+    if (read.answers.size() < partition.count_up(partition.owners.readable()) ||
+        request_frontiers(partition, id, read, false)) {
       return false;
     }
     refuse_stale(partition, read);

@@ -17,8 +17,34 @@ Clock::Clock(const Self& self, const Bounds& bounds)
       latest_(bounds.stamp),
       floor_(bounds.stamp),
       floor_until_(self.now.mono + kStampAheadMs * 1ms),
+      own_clock_from_(self.now.mono + std::min(kClusterTimeWait, self.options.request_timeout / 2)),
       durable_(bounds),
-      asked_for_(bounds) {}
+      asked_for_(bounds) {
+  rewind();
+}
+
+void Clock::rewind() {
+  const auto limit_ms = kStampAheadMs + self_.options.max_clock_skew_ms;
+  if (latest_.wall() - self_.now.wall > limit_ms) {
+    latest_ = HybridTime::at(self_.now.wall);
+    ++rewinds_;
+  }
+  const auto clock = std::max(latest_.wall(), self_.now.wall);
+  if (asked_for_.stamp.wall() - clock > limit_ms) {
+    asked_for_.stamp = HybridTime::at(clock + kStampAheadMs / 4);  // next_bounds() replaces it
+    durable_.stamp = std::min(durable_.stamp, asked_for_.stamp);
+    used_ = true;
+  }
+}
+
+// A bound from before a rewind is about to be replaced on the disk.
+void Clock::persisted(const Bounds& bounds) {
+  durable_ = {bounds.counter, std::min(bounds.stamp, asked_for_.stamp)};
+}
+
+bool Clock::waits_for_cluster_time() const {
+  return self_.clock_source == ClockSource::kOwn && self_.now.mono < own_clock_from_;
+}
 
 // Stamps ahead of time would shadow other nodes' later writes, so what an earlier life may have
 // issued is waited for. But only for as long as that takes if its clock was right.
@@ -27,7 +53,8 @@ bool Clock::passed_floor() const {
 }
 
 bool Clock::can_stamp() const {
-  return counter_ + 1 < durable_.counter && next() < durable_.stamp && passed_floor();
+  return counter_ + 1 < durable_.counter && next() < durable_.stamp && passed_floor() &&
+         !waits_for_cluster_time();
 }
 
 HybridTime Clock::next() const {
@@ -96,7 +123,7 @@ std::optional<Bounds> Clock::next_bounds(bool waits) {
 
 Instant Clock::wake_at() const {
   if (passed_floor()) {
-    return Instant::max();
+    return waits_for_cluster_time() ? own_clock_from_ : Instant::max();
   }
   const auto early = std::min(floor_.wall() - self_.now.wall, kStampAheadMs);
   return std::min(self_.now.mono + early * 1ms, floor_until_);

@@ -28,14 +28,19 @@ class Clock {
   std::uint64_t number_message() { return ++counter_; }  // nobody need stay awake for it
   void note(HybridTime stamp);
   void note(const Row& row);
+  // Forgets a timestamp or bound that is far ahead of the time: it came from a wrong clock, and
+  // would let this node's writes win over later ones until the time has caught up.
+  void rewind();
+  std::uint64_t rewinds() const { return rewinds_; }  // that lowered latest()
 
   // What must be on disk next, if anything; `waits`: writes do.
   std::optional<Bounds> next_bounds(bool waits);
-  void persisted(const Bounds& bounds) { durable_ = bounds; }
+  void persisted(const Bounds& bounds);
   Instant wake_at() const;
 
  private:
   bool passed_floor() const;
+  bool waits_for_cluster_time() const;
   HybridTime next() const;
 
   const Self& self_;
@@ -45,9 +50,11 @@ class Clock {
   HybridTime latest_;
   const HybridTime floor_;     // earlier lives may have issued up to here
   const Instant floor_until_;  // ... which is waited for no longer than this
+  const Instant own_clock_from_;
   Bounds durable_;
   Bounds asked_for_;
   bool used_ = true;  // since they were asked for
+  std::uint64_t rewinds_ = 0;
 };
 
 }  // namespace kvorum::dynamo

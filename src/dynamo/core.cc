@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <boost/container/static_vector.hpp>
+#include <utility>
 
 #include "dynamo/impl.h"
 
@@ -12,6 +13,7 @@ void Output::clear() {
   must_sync = false;
   rows.clear();
   cuts.clear();
+  frontiers.clear();
   bounds.reset();
   send_now.clear();
   send_after_persist.clear();
@@ -30,12 +32,18 @@ bool Core::load_row(PartitionId partition, ByteView key, ByteView value, bool on
   return impl_->load_row(partition, key, value, on_disk, cold);
 }
 bool Core::load_cut(const CutWrite& cut) { return impl_->load_cut(cut); }
+void Core::load_frontier(const StoredFrontier& stored) { impl_->self.frontiers.load(stored); }
+void Core::enable_frontiers() { impl_->self.frontiers.enable(); }
 void Core::attend(bool ever) { impl_->attend(ever); }
 void Core::retire(std::vector<NodeId> nodes) { impl_->self.retired = std::move(nodes); }
 void Core::peer(NodeId node, bool up, Incarnation incarnation, Now now) {
   impl_->at(now).peer(node, up, incarnation);
 }
-void Core::trust_clock(bool known) { impl_->self.clock_is_known = known; }
+void Core::set_clock_source(ClockSource source, Now now) {
+  if (std::exchange(impl_->self.clock_source, source) != source) {
+    impl_->at(now).writes.stamp_waiting();
+  }
+}
 void Core::write(WriteRequest request, Now now) { impl_->at(now).writes.write(std::move(request)); }
 void Core::read(const ReadRequest& request, Now now) { impl_->at(now).reads.read(request); }
 const Row* Core::read_here(PartitionId partition, ByteView key, bool values, const Context* since) {
@@ -159,6 +167,10 @@ const std::deque<Loss>& Core::ledger() const { return impl_->self.ledger; }
 Stats Core::stats() const {
   Stats stats = impl_->self.stats;
   stats.hints = impl_->hints.size();
+  stats.clock_rewinds = impl_->self.clock.rewinds();
+  for (const auto& [node, peer] : impl_->self.peers.all()) {
+    stats.peers_up += peer.up ? 1 : 0;
+  }
   for (const auto& [id, partition] : impl_->partitions) {
     stats.rows += partition.table.rows();
     stats.tombstones += partition.table.tombstones();

@@ -101,7 +101,8 @@ namespace kvorum::dynamo {
 
 struct Options {
   ReplicaId self;
-  std::uint64_t seed = 1;  // another one at each start
+  bool is_new_incarnation = false;  // it has made no writes before this start
+  std::uint64_t seed = 1;           // another one at each start
   Duration request_timeout = 2s;
   Duration sync_interval = 1s;        // between anti-entropy rounds of a pair that differed
   Duration sync_idle_interval = 10s;  // ... that did not
@@ -216,6 +217,7 @@ struct CutWrite {  // persisted with the rows that it let go, and with those tha
   Context known;
   bool refilled = false;     // sure of its rows, whatever R is
   std::uint64_t copied = 0;  // move.cc
+  Context cover = {};        // of the rows on disk; empty until frontiers are enabled
 };
 
 struct Output {
@@ -223,6 +225,7 @@ struct Output {
   bool must_sync = false;
   std::vector<RowsWrite> rows;
   std::vector<CutWrite> cuts;
+  std::vector<StoredFrontier> frontiers;
   std::optional<Bounds> bounds;
   std::vector<Message> send_now;
   std::vector<Message> send_after_persist;  // acks of fsynced rows
@@ -249,6 +252,16 @@ struct Stats {
   std::uint64_t refilling = 0;  // partitions of ours whose rows may not all be here yet
   std::uint64_t cold = 0;       // rows whose values are on the disk alone
   std::uint64_t fetches = 0;    // rows asked of the disk
+  std::uint64_t peers_up = 0;
+  std::uint64_t disconnects = 0;
+  std::uint64_t clock_rewinds = 0;  // Clock::rewind()
+};
+
+// Where the wall clock that the core receives comes from.
+enum class ClockSource : std::uint8_t {
+  kOwn,       // this node alone: after a start, writes wait briefly for a better source
+  kMajority,  // most nodes' clocks
+  kLeader,    // the cluster's log time; only then are expired records dropped
 };
 
 class Core {
@@ -270,11 +283,13 @@ class Core {
   // `on_disk`, `cold`: table.h.
   bool load_row(PartitionId partition, ByteView key, ByteView value, bool on_disk, bool cold);
   bool load_cut(const CutWrite& cut);  // refilled: and nothing was lost since
+  void load_frontier(const StoredFrontier& stored);
+  // Once all nodes understand frontiers (frontier.h), and the disk format allows them.
+  void enable_frontiers();
 
   // A link's handshake: who is there. Or its end.
   void peer(NodeId node, bool up, Incarnation incarnation, Now now);
-  // Whether the wall clock that it is handed is known to be right; else nothing expired is dropped.
-  void trust_clock(bool known);
+  void set_clock_source(ClockSource source, Now now);
   void write(WriteRequest request, Now now);
   void read(const ReadRequest& request, Now now);
   // A read with R = 1 on a node that holds the key, without a ticket: settled row, an empty

@@ -9,6 +9,7 @@
 //    So the receiver has what was made between the messages of a chain without a gap, and before
 //    it, if a round has shown that. Whatever is lost, wherever, breaks the chain by itself: a row
 //    that could not be sent takes a number, too.
+//  - The maker's frontier, if it lists no later write in the partition (frontier.h).
 //
 // Hints and what repairs a key say nothing: they bring single rows.
 #include <fmt/format.h>
@@ -26,8 +27,11 @@ std::uint64_t Partition::cover_of(ReplicaId replica) const {
   }
   const auto shown = seen.of(replica);
   const Chain* chain = follows_chains() ? self->peers.chain(replica) : nullptr;
-  return chain != nullptr && chain->last != 0 && shown >= chain->from ? std::max(shown, chain->upto)
-                                                                      : shown;
+  const auto covered = chain != nullptr && chain->last != 0 && shown >= chain->from
+                           ? std::max(shown, chain->upto)
+                           : shown;
+  const Frontier* frontier = self->frontiers.find(replica);
+  return frontier == nullptr ? covered : frontier->extend(config.id, config.generation, covered);
 }
 
 Context Partition::cover() const {
@@ -43,6 +47,7 @@ Context Partition::cover() const {
       }
     }
   }
+  self->frontiers.extend(config, all);
   return all;
 }
 
@@ -100,15 +105,19 @@ void Reads::refuse_stale(const Partition& partition, Read& read) {
   std::string makers;
   // Whether nobody is left who may have it: each replica has answered, or was given up.
   const auto& replicas = partition.owners.readable();
-  const bool lost = std::all_of(replicas.begin(), replicas.end(), [&](NodeId node) {
+  const bool asked_all = std::all_of(replicas.begin(), replicas.end(), [&](NodeId node) {
     return read.has_answered(node) || !partition.waits_for(node);
   });
-  auto code = lost ? ErrorCode::kLost : ErrorCode::kStale;
+  auto code = ErrorCode::kStale;
   each_lacking(partition, read, [&](ReplicaId maker) {
     makers += fmt::format("{}{}", makers.empty() ? "" : ", ", maker.node.value());
     const bool present = maker == self_.id || self_.peers.is_current(maker);
     if (present && read.has_answered(maker.node) && partition.config.phase == MovePhase::kStable) {
       code = ErrorCode::kToken;  // who made it would know
+    } else if (code == ErrorCode::kStale && asked_all &&
+               (!present || !partition.waits_for(maker.node)) &&
+               has_all_frontiers(read, {maker, read.request.since->of(maker)})) {
+      code = ErrorCode::kLost;
     }
   });
   if (makers.empty()) {
@@ -160,17 +169,19 @@ void Outbox::number_rows() {
 
 void Outbox::skip_rows(NodeId to) { receivers_[to].rows = self_.clock.counter(); }
 
-// What the chain has shown so far, every partition knows by itself.
+// Every partition keeps what the origin's chain and frontier have shown so far.
+void Partitions::keep_covers(ReplicaId origin) {
+  for (auto& [id, partition] : partitions_) {
+    if (partition.mine && partition.has_replica(origin.node)) {
+      partition.seen.add({origin, partition.cover_of(origin)});
+    }
+  }
+}
+
 void Partitions::end_chain(NodeId from) {
   const auto incarnation = self_.peers.incarnation(from);
-  if (!incarnation || self_.peers[from].chain.last == 0) {
-    return;
-  }
-  const ReplicaId replica{from, *incarnation};
-  for (auto& [id, partition] : partitions_) {
-    if (partition.pairs.contains(from)) {
-      partition.seen.add({replica, partition.cover_of(replica)});
-    }
+  if (incarnation && self_.peers[from].chain.last != 0) {
+    keep_covers({from, *incarnation});
   }
 }
 

@@ -7,8 +7,7 @@
 
 namespace kvorum::dynamo {
 
-Disk::Disk(const Self& self)
-    : self_(self), known_written_(self.now.mono - self.options.sync_interval) {}
+Disk::Disk(Self& self) : self_(self), known_written_(self.now.mono - self.options.sync_interval) {}
 
 void Disk::write_by(Instant at) { write_at_ = std::min(write_at_, at); }
 
@@ -16,9 +15,10 @@ void Disk::tell_known() {
   known_at_ = std::min(known_at_, known_written_ + self_.options.sync_interval);
 }
 
-void Disk::write(Partition& partition, Output& out, Batch& batch) {
+void Disk::write(Partition& partition, Output& out, Batch& batch) const {
   const auto& config = partition.config;
-  if (partition.table.changed() > 0) {
+  const bool has_rows = partition.table.changed() > 0;
+  if (has_rows) {
     out.must_sync = out.must_sync || config.fsync;
     out.rows.push_back({config.id, config.generation, {}});
     const auto each =
@@ -31,11 +31,16 @@ void Disk::write(Partition& partition, Output& out, Batch& batch) {
       out.rows.back().rows.add(key, row);
     });
   }
+  // The cover is stored with the rows, so that it proves after a crash which writes survived.
+  const bool has_cover = self_.frontiers.is_enabled() && partition.mine;
+  if (partition.write_cut || (has_rows && has_cover)) {
+    out.cuts.push_back({config.id, config.generation, partition.cut, partition.known,
+                        partition.sure_of == kAnyRead, partition.move.copied,
+                        has_cover ? partition.cover() : Context()});
+  }
   if (std::exchange(partition.write_cut, false)) {
     // Synced, because what we have told makes others drop tombstones.
     out.must_sync = true;
-    out.cuts.push_back({config.id, config.generation, partition.cut, partition.known,
-                        partition.sure_of == kAnyRead, partition.move.copied});
     batch.known.emplace_back(config.id, config.generation, partition.known, partition.move.copied);
   }
 }
@@ -64,6 +69,9 @@ void Disk::drain(Partitions& partitions, Output& out) {
       write_at_ = Instant::max();
     }
     work_ = false;
+  }
+  if (self_.frontiers.is_enabled() && (!out.cuts.empty() || self_.flushing)) {
+    self_.frontiers.take_changed(out.frontiers);
   }
   batch.requests = std::exchange(copies_, {});
   if (out.must_sync || !out.rows.empty() || !batch.requests.empty() ||

@@ -24,7 +24,7 @@ class Disk {
     std::vector<std::tuple<PartitionId, Generation, Context, std::uint64_t>> known;  // and `copied`
   };
 
-  explicit Disk(const Self& self);
+  explicit Disk(Self& self);
 
   void write_now() { work_ = true; }  // in this turn
   void write_by(Instant at);
@@ -36,9 +36,9 @@ class Disk {
   Instant wake_at() const { return std::min(write_at_, known_at_); }
 
  private:
-  static void write(Partition& partition, Output& out, Batch& batch);
+  void write(Partition& partition, Output& out, Batch& batch) const;
 
-  const Self& self_;
+  Self& self_;
   std::vector<std::uint64_t> copies_;  // requests whose own row goes with the next batch
   std::deque<Batch> under_way_;
   std::uint64_t last_ticket_ = 0;

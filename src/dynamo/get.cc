@@ -54,6 +54,8 @@ void Reads::Read::begin_anew() {
   have.clear();
   cover.clear();
   copied = 0;
+  frontiers_asked.clear();
+  frontiers_from.clear();
 }
 
 Reads::Read& Reads::add(std::uint64_t id, const ReadRequest& request, Instant deadline) {
@@ -266,7 +268,11 @@ bool Reads::ack(std::uint64_t id, NodeId node) {
 bool Reads::ask_again(std::uint64_t id) {
   if (const auto at = reads_.find(id); at != reads_.end()) {
     if (Partition* partition = partitions_.find(at->second->request.partition)) {
-      ask_more(*partition, id, *at->second, true);
+      Read& read = *at->second;
+      ask_more(*partition, id, read, true);
+      if (!read.answers.empty() && lacks_seen(*partition, read)) {
+        request_frontiers(*partition, id, read, true);
+      }
     }
     return true;
   }

@@ -113,6 +113,7 @@ bool Core::Impl::load_cut(const CutWrite& cut) {
   partition->move.copied = std::max(partition->move.copied, cut.copied);
   partition->known.merge(cut.known);
   add_all(cut.known, partition->seen);
+  partition->seen.merge(cut.cover);
   partition->told = cut.known;
   partition->cut = cut.cut;
   add_all(cut.cut, partition->dropped);
@@ -136,6 +137,7 @@ void Core::Impl::peer(NodeId node, bool up, Incarnation incarnation) {
   Peer& peer = self.peers[node];
   const bool was_up = std::exchange(peer.up, up);
   if (!up) {
+    ++self.stats.disconnects;
     return;
   }
   const bool other = peer.incarnation != incarnation;
@@ -167,7 +169,27 @@ void Core::Impl::peer(NodeId node, bool up, Incarnation incarnation) {
   hints.send(node);
 }
 
+void Core::Impl::learn_frontiers(const Message& message) {
+  for (const Frontier& frontier : message.frontiers) {
+    // A newer frontier of a crashed replica may list lost writes. Keep what the older one proves.
+    const Frontier* older = message.type == MessageType::kFrontiersDone
+                                ? self.frontiers.find(frontier.origin)
+                                : nullptr;
+    if (older != nullptr && older->counter < frontier.counter) {
+      partitions.keep_covers(frontier.origin);
+    }
+    self.frontiers.learn(frontier);
+  }
+}
+
 void Core::Impl::take(const Message& message) {
+  learn_frontiers(message);
+  if (message.type == MessageType::kFrontiers) {
+    return reads.on_frontiers(message);
+  }
+  if (message.type == MessageType::kFrontiersDone) {
+    return reads.on_frontiers_done(message);
+  }
   if (message.type == MessageType::kWriteDone) {  // of any generation
     return writes.on_write_done(message);
   }
@@ -209,6 +231,8 @@ void Core::Impl::take(const Message& message) {
     case MessageType::kSyncDone:
       return rounds.on_sync_done(message);
     case MessageType::kWriteDone:  // above
+    case MessageType::kFrontiers:
+    case MessageType::kFrontiersDone:
       return;
   }
 }

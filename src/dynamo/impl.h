@@ -20,7 +20,11 @@ class Core::Impl {
   Impl(const Options& options, const Bounds& bounds, Now now);
 
   Impl& at(Now now) {
+    const bool went_back = now.wall < self.now.wall;
     self.now = now;
+    if (went_back) {
+      self.clock.rewind();
+    }
     return *this;
   }
   void configure(const PartitionConfig& config);
@@ -45,6 +49,7 @@ class Core::Impl {
   Reads reads{self, partitions, writes};
 
  private:
+  void learn_frontiers(const Message& message);
   void on_move(Partition& partition, const Owners& before);
   void on_rows(Partition& partition, const Message& message);
   void on_rows_done(const Message& message);

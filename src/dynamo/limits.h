@@ -50,6 +50,9 @@ inline constexpr Duration kOnTheWay = 60s;
 inline constexpr std::uint64_t kCounterAhead = std::uint64_t{1} << 20;
 inline constexpr std::int64_t kStampAheadMs = 3000;
 
+// After a start, writes wait at most this long for the other nodes' time.
+inline constexpr Duration kClusterTimeWait = 1s;
+
 // Numbers of requests and messages; those of forwarded writes are counters, and below.
 inline constexpr std::uint64_t kFirstId = std::uint64_t{1} << 62;
 

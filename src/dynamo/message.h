@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "dynamo/frontier.h"
 #include "dynamo/key_list.h"
 #include "dynamo/row_list.h"
 #include "dynamo/table.h"
@@ -26,6 +27,8 @@ enum class MessageType : std::uint8_t {
   kSync = 7,        // anti-entropy: sums of ranges to compare, and ranges to be listed
   kSyncDone = 8,    // the sums one level deeper of the ranges that differ; the lists
   kPrintsDone = 9,  // the rows of those that differ, an empty one for a key that is not there
+  kFrontiers = 10,  // requests the frontiers of the replicas in `known`
+  kFrontiersDone = 11,
 };
 
 // Why a kRows message carries its rows. A batch may have several purposes.
@@ -64,9 +67,10 @@ struct Message {
   Context known;  // kSync, kSyncDone
   Context cut;    // kSync, kSyncDone, kReadDone
   // What the sender has of this partition without a gap, be it on its disk or not.
-  Context cover;             // kSync, kSyncDone; kReadDone, if it was asked for
-  bool wants_cover = false;  // kRead
-  Place place;               // kRows, kReadDone with a cover
+  Context cover;                    // kSync, kSyncDone; kReadDone, if it was asked for
+  bool wants_cover = false;         // kRead
+  Place place;                      // kRows, kReadDone with a cover
+  std::vector<Frontier> frontiers;  // any type: the sender's own; kFrontiersDone: those requested
   RowList rows;
   // kRead. kPrints of read repair: one for each print. Their answers: those whose rows did not fit.
   KeyList keys;

@@ -48,10 +48,26 @@ void Outbox::close() {
   std::move(answers_.begin(), answers_.end(), std::back_inserter(now_));
   answers_.clear();
   number_rows();
+  attach_frontier();
   for (auto& [node, receiver] : receivers_) {
     if (leaves(node)) {
       receiver.leaves_at = Instant::max();
       receiver.queued_bytes = 0;
+    }
+  }
+}
+
+// A node that learns a counter of ours also gets a frontier that reaches it. Messages with a cover
+// repeat the frontier, in case it was lost.
+void Outbox::attach_frontier() {
+  if (!self_.frontiers.is_enabled()) {
+    return;
+  }
+  const Frontier& own = self_.frontiers.own();
+  for (Message& message : now_) {
+    if (std::exchange(receivers_[message.to].frontier, own.counter) != own.counter ||
+        !message.cover.empty()) {
+      message.frontiers.push_back(own);
     }
   }
 }

@@ -48,6 +48,7 @@ class Outbox {
     Instant leaves_at = Instant::max();  // what is queued for it
     std::size_t queued_bytes = 0;        // of which nobody waits for
     std::uint64_t rows = 0;              // number of our last rows message, or of what it missed
+    std::uint64_t frontier = 0;          // counter of the last one sent to it
     Message* last_rows = nullptr;        // of this turn
   };
   struct Sent {  // rows that somebody waits for
@@ -56,6 +57,7 @@ class Outbox {
   };
   void send_batch(const Partition& partition, RowsBatch batch);
   void number_rows();
+  void attach_frontier();
 
   Self& self_;
   std::map<NodeId, Receiver> receivers_;

@@ -270,7 +270,7 @@ void Partition::drop(ByteView key) {
 // A value that expired is as good as deleted, once that is so for every replica.
 bool Partition::is_gone(const Row& row) const {
   return std::all_of(row.siblings.begin(), row.siblings.end(), [&](const Sibling& sibling) {
-    return sibling.deleted || (self->clock_is_known &&
+    return sibling.deleted || (self->clock_source == ClockSource::kLeader &&
                                sibling.gone(self->now.wall + -self->options.max_clock_skew_ms));
   });
 }
@@ -281,6 +281,9 @@ std::size_t size_of(const Message& message) {
                       bytes_of(message.cover) + 14 * message.sums.size() +
                       16 * message.prints.size() + 5 * message.ranges.size() +
                       message.keys.bytes().size();
+  for (const Frontier& frontier : message.frontiers) {
+    bytes += 20 + 4 * frontier.writes.size();
+  }
   for (const auto& [key, row] : message.rows) {
     bytes += key.size() + row.size();
   }

@@ -33,6 +33,7 @@ class Partitions {
   auto end() const { return partitions_.end(); }
 
   // cover.cc
+  void keep_covers(ReplicaId origin);
   void end_chain(NodeId from);
   void follow(const Message& message);
   // causal.cc

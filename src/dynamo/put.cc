@@ -223,6 +223,7 @@ std::optional<Error> Writes::apply(Partition& partition, const WriteRequest& req
   result.dot = fresh.dot;
   partition.known.add(fresh.dot);
   partition.last_counter = fresh.dot.counter;
+  self_.frontiers.on_write(partition.config, fresh.dot.counter);
   self_.last_written = partition.config.id;
   put(row, std::move(fresh), seen);
   if (partition.config.causal && request.since && !KVORUM_MUTANT(kForgetCauses)) {

@@ -46,6 +46,8 @@ class Reads {
   bool ask_again(std::uint64_t id);
   bool expire(std::uint64_t id);
   void on_read_done(const Message& message);
+  void on_frontiers(const Message& message);
+  void on_frontiers_done(const Message& message);
 
  private:
   struct Answer {
@@ -63,11 +65,13 @@ class Reads {
     boost::container::small_vector<Answer, 3> answers;
     Nodes asked;
     bool writes_back = false;
-    bool refilling = false;        // its answers are those of Result::refilling
-    std::optional<Row> merged;     // where answers differ
-    Nodes have;                    // replicas that hold `merged`
-    Context cover;                 // a session's: of those who answered
-    std::uint64_t copied = 0;      // ... and the most that they have (move.cc)
+    bool refilling = false;     // its answers are those of Result::refilling
+    std::optional<Row> merged;  // where answers differ
+    Nodes have;                 // replicas that hold `merged`
+    Context cover;              // a session's: of those who answered
+    std::uint64_t copied = 0;   // ... and the most that they have (move.cc)
+    Nodes frontiers_asked;
+    Nodes frontiers_from;
     std::unique_ptr<Write> write;  // that waits for what it finds; else it is our caller's
 
     void begin_anew();  // as nothing but a request, or a write's
@@ -131,6 +135,10 @@ class Reads {
   static bool lacks_seen(const Partition& partition, const Read& read);
   std::optional<NodeId> first_lacking(const Partition& partition, const Read& read) const;
   void refuse_stale(const Partition& partition, Read& read);
+
+  // frontier_requests.cc
+  bool request_frontiers(const Partition& partition, std::uint64_t id, Read& read, bool repeat);
+  bool has_all_frontiers(const Read& read, const Dot& wanted) const;
 
   // light.cc
   void read_light(Partition& partition, const ReadRequest& request);

@@ -10,6 +10,7 @@
 #include "dynamo/clock.h"
 #include "dynamo/core.h"
 #include "dynamo/disk.h"
+#include "dynamo/frontiers.h"
 #include "dynamo/limits.h"
 #include "dynamo/outbox.h"
 #include "dynamo/peers.h"
@@ -24,6 +25,7 @@ struct Self {
         now(start),
         prng(chosen.seed),
         clock(*this, bounds),
+        frontiers(options, clock),
         peers(chosen.self.node),
         timers(*this, kFirstId + (prng.next() >> 2)),
         outbox(*this),
@@ -40,6 +42,7 @@ struct Self {
   Now now;  // of this input
   Prng prng;
   Clock clock;
+  Frontiers frontiers;
   Peers peers;
   Timers timers;
   Outbox outbox;
@@ -52,9 +55,9 @@ struct Self {
   std::vector<NodeId> retired;       // Core::retire()
   Row merged;                        // scratch: what a write or another replica's row makes of ours
   Instant scan_at = Instant::max();  // the first partition's
-  bool clock_is_known = true;        // Core::trust_clock()
-  bool flushing = false;             // in this turn
-  bool flushed = false;              // nothing is issued any more
+  ClockSource clock_source = ClockSource::kLeader;
+  bool flushing = false;  // in this turn
+  bool flushed = false;   // nothing is issued any more
 };
 
 }  // namespace kvorum::dynamo

@@ -114,6 +114,51 @@ TEST(Stamps, ALifeWhoseClockWasFarAheadIsNotWaitedFor) {
   EXPECT_EQ(cluster.put_now(1, "k", "now"), "now");
 }
 
+TEST(Stamps, AClockThatWasAheadDecidesNoLaterConflict) {
+  for (const auto* end : {"crash", "stop", "none"}) {
+    Cluster cluster({});
+    cluster.run_for(1s);
+    cluster.node(1).clock_ms = 86'400'000;
+    ASSERT_EQ(cluster.put_now(1, "other", "future"), "future");
+    if (ByteView(end) != "none") {
+      ByteView(end) == "crash" ? cluster.crash(1) : cluster.stop(1);
+    }
+    cluster.node(1).clock_ms = 0;
+    if (!cluster.is_up(1)) {
+      cluster.start(1);
+    }
+    cluster.run_for(5s);
+    cluster.isolate(1);
+    ASSERT_EQ(cluster.put_now(1, "k", "earlier"), "earlier");
+    cluster.pass(5ms);
+    ASSERT_EQ(cluster.put_now(2, "k", "later"), "later");
+    cluster.heal();
+    ASSERT_TRUE(cluster.converge());
+    EXPECT_EQ(cluster.at(1, "k"), "later") << end;
+    EXPECT_LT(cluster.node(1).synced.bounds.stamp.wall(), cluster.now(1).wall + 4000) << end;
+  }
+}
+
+TEST(Stamps, AfterAStartWritesWaitBrieflyForTheTimeOfTheCluster) {
+  for (const bool meets_others : {true, false}) {
+    Cluster cluster({});
+    cluster.node(1).clock_ms = 86'400'000;
+    cluster.core(1).set_clock_source(ClockSource::kOwn, cluster.now(1));
+    const auto ticket = cluster.put(1, "k", "v");
+    cluster.run_for(500ms);
+    ASSERT_EQ(cluster.result(1, ticket), nullptr);
+    if (meets_others) {
+      cluster.node(1).clock_ms = 0;
+      cluster.core(1).set_clock_source(ClockSource::kMajority, cluster.now(1));
+    }
+    cluster.run_for(meets_others ? 1ms : 501ms);
+    const Result* result = cluster.result(1, ticket);
+    ASSERT_NE(result, nullptr);
+    ASSERT_EQ(result->ended, Ended::kDone);
+    EXPECT_LT(std::abs(result->row.siblings.front().stamp.wall() - cluster.now(1).wall), 100);
+  }
+}
+
 TEST(Stamps, ALifetimeIsCountedFromNowWhateverTheStamp) {
   Cluster cluster({});
   cluster.run_for(1s);

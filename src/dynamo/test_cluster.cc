@@ -36,11 +36,19 @@ void Disk::apply(const Batch& batch) {
   for (const CutWrite& write : batch.cuts) {
     cuts[write.partition] = write;
   }
+  for (const StoredFrontier& stored : batch.frontiers) {
+    frontiers[stored.slot()] = stored;
+  }
   bounds = batch.bounds.value_or(bounds);
 }
 
 Cluster::Cluster(const ClusterSetup& setup)
-    : prng_(setup.seed), options_(setup.options), partitions_(setup.partitions), cold_(setup.cold) {
+    : prng_(setup.seed),
+      options_(setup.options),
+      partitions_(setup.partitions),
+      cold_(setup.cold),
+      frontiers_(setup.frontiers),
+      placed_(setup.placed) {
   config_.generation = Generation(1);
   config_.conflict = setup.conflict;
   config_.fsync = setup.fsync;
@@ -60,12 +68,19 @@ Cluster::Cluster(const ClusterSetup& setup)
 
 Cluster::~Cluster() = default;
 
+PartitionConfig Cluster::config_of(unsigned partition) const {
+  PartitionConfig config = config_;
+  config.id = PartitionId(partition);
+  if (const auto at = placed_.find(partition); at != placed_.end()) {
+    config.replicas = std::vector<NodeId>(at->second.begin(), at->second.end());
+  }
+  return config;
+}
+
 void Cluster::configure() {
   for (auto& [id, node] : nodes_) {
     for (unsigned partition = 1; node.core && partition <= partitions_; ++partition) {
-      PartitionConfig config = config_;
-      config.id = PartitionId(partition);
-      node.core->configure(config, now(id.value()));
+      node.core->configure(config_of(partition), now(id.value()));
     }
   }
 }
@@ -80,6 +95,7 @@ void Cluster::start(unsigned id) {
   }
   Options options = options_;
   options.self = replica(id);
+  options.is_new_incarnation = !in_order;
   options.seed = prng_.next();
   Disk disk = target.synced;
   for (const Batch& batch : target.written) {
@@ -88,9 +104,13 @@ void Cluster::start(unsigned id) {
   target.core = std::make_unique<Core>(options, disk.bounds, now(id));
   target.conflicts = 0;
   for (unsigned partition = 1; partition <= partitions_; ++partition) {
-    PartitionConfig config = config_;
-    config.id = PartitionId(partition);
-    target.core->configure(config, now(id));
+    target.core->configure(config_of(partition), now(id));
+  }
+  for (const auto& [slot, stored] : disk.frontiers) {
+    target.core->load_frontier(stored);
+  }
+  if (frontiers_) {
+    target.core->enable_frontiers();
   }
   for (const auto& [name, row] : disk.rows) {
     if (row.first == config_.generation) {
@@ -126,8 +146,8 @@ void Cluster::collect(Node& node) {
   CHECK(out.ticket != 0 ||
         (out.rows.empty() && out.cuts.empty() && !out.bounds && out.send_after_persist.empty()));
   if (out.ticket != 0) {
-    node.queue.push_back(
-        {out.ticket, out.must_sync, out.rows, out.cuts, out.bounds, out.send_after_persist});
+    node.queue.push_back({out.ticket, out.must_sync, out.rows, out.cuts, out.bounds,
+                          out.send_after_persist, out.frontiers});
   }
   for (const Message& message : out.send_now) {
     if (on_send) {

@@ -26,6 +26,7 @@ struct Batch {
   std::vector<CutWrite> cuts;
   std::optional<Bounds> bounds;
   std::vector<Message> messages;
+  std::vector<StoredFrontier> frontiers;
 };
 
 // What survives the end of a process; and of the power, once it is synced.
@@ -33,6 +34,7 @@ struct Disk {
   Bounds bounds;
   std::map<std::pair<PartitionId, Bytes>, std::pair<Generation, Bytes>> rows;
   std::map<PartitionId, CutWrite> cuts;
+  std::map<std::uint64_t, StoredFrontier> frontiers;  // by slot
 
   void apply(const Batch& batch);
 };
@@ -59,6 +61,8 @@ struct Node {
 struct ClusterSetup {
   unsigned nodes = 3;
   std::vector<unsigned> replicas = {1, 2, 3};
+  std::map<unsigned, std::vector<unsigned>> placed = {};  // partitions with other replicas
+  bool frontiers = true;
   unsigned partitions = 1;
   Conflict conflict = Conflict::kLww;
   bool fsync = false;
@@ -138,6 +142,7 @@ class Cluster {
   std::function<bool(const Message&)> loses;    // what the network does not deliver
 
  private:
+  PartitionConfig config_of(unsigned partition) const;
   void collect(Node& node);
   void evict(Node& node);
   void meet(NodeId a, NodeId b);
@@ -148,6 +153,8 @@ class Cluster {
   Options options_;
   unsigned partitions_;
   bool cold_;
+  bool frontiers_;
+  std::map<unsigned, std::vector<unsigned>> placed_;
   PartitionConfig config_;
   std::map<NodeId, Node> nodes_;
   std::deque<Message> network_;

@@ -238,7 +238,7 @@ void describe(const dynamo::Message& message, Event& event) {
   const auto type = message.type;
   event.exchange = message.id;
   event.is_reply = type == kRowsDone || type == kReadDone || type == kWriteDone ||
-                   type == kSyncDone || type == kPrintsDone;
+                   type == kSyncDone || type == kPrintsDone || type == kFrontiersDone;
   switch (type) {
     case kRows:
       describe_rows(message, event);
@@ -261,6 +261,10 @@ void describe(const dynamo::Message& message, Event& event) {
       break;
     case kPrintsDone:
       label(event, Topic::kRepair, "Differing version");
+      break;
+    case kFrontiers:
+    case kFrontiersDone:
+      label(event, Topic::kRead, type == kFrontiers ? "Frontier request" : "Frontier reply");
       break;
     case kSync:
     case kSyncDone:

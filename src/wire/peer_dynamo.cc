@@ -56,6 +56,9 @@ pb::Head make_head(const dynamo::Message& message) {
   fields.set_placement(message.placement);
   fields.set_copied(message.copied);
   fields.set_share(static_cast<std::uint32_t>(message.share));
+  for (const auto& frontier : message.frontiers) {
+    encode(frontier, *fields.mutable_frontiers());
+  }
   return head;
 }
 
@@ -158,7 +161,7 @@ bool encode_dynamo(const dynamo::Message& message, Bytes& out) {
 }
 
 Result<Frame> get_dynamo(const pb::Head& head, ByteView body) {
-  if (head.type() > static_cast<std::uint32_t>(dynamo::MessageType::kPrintsDone)) {
+  if (head.type() > static_cast<std::uint32_t>(dynamo::MessageType::kFrontiersDone)) {
     return fail(ErrorCode::kProtocol, "unknown leaderless message type {}", head.type());
   }
   dynamo::Message message;
@@ -186,6 +189,12 @@ Result<Frame> get_dynamo(const pb::Head& head, ByteView body) {
   Reader cover(fields.cover());
   if (!fields.cover().empty() && (!decode(cover, message.cover) || !cover.done())) {
     return fail(ErrorCode::kProtocol, "malformed leaderless message");
+  }
+  for (Reader frontiers(fields.frontiers()); !frontiers.done();) {
+    if (message.frontiers.size() > 2 * dynamo::kFrontiers ||
+        !decode(frontiers, message.frontiers.emplace_back())) {
+      return fail(ErrorCode::kProtocol, "malformed leaderless message");
+    }
   }
   Reader reader(body);
   if (!decode(reader, message.known) || !decode(reader, message.cut) ||

@@ -44,7 +44,7 @@ dynamo::Context any_context() {
 
 dynamo::Message any_message() {
   dynamo::Message message;
-  message.type = static_cast<dynamo::MessageType>(*rc::gen::inRange(0, 10));
+  message.type = static_cast<dynamo::MessageType>(*rc::gen::inRange(0, 12));
   message.from = any_id<NodeId>();
   message.to = any_id<NodeId>();
   message.partition = any_id<PartitionId>();
@@ -74,6 +74,13 @@ dynamo::Message any_message() {
   message.cover = any_context();
   message.wants_cover = *rc::gen::arbitrary<bool>();
   message.place = {*number(), *number(), *number()};
+  for (const auto node :
+       *rc::gen::container<std::vector<std::uint8_t>>(2, rc::gen::arbitrary<std::uint8_t>())) {
+    auto& frontier = message.frontiers.emplace_back();
+    frontier.origin = {NodeId(node), any_id<Incarnation>()};
+    frontier.floor = *number();
+    frontier.add({any_id<PartitionId>(), any_id<Generation>(), *number()});
+  }
   return message;
 }
 
@@ -179,12 +186,12 @@ TEST(PeerDynamo, AnAbsentRangeIsRefused) {
 
 TEST(PeerDynamo, AnUnknownTypeIsRefused) {
   dynamo::Message message;
-  message.type = static_cast<dynamo::MessageType>(10);
+  message.type = static_cast<dynamo::MessageType>(12);
   Bytes bytes;
   ASSERT_TRUE(encode_dynamo(message, bytes));
   const auto frame = parse(bytes);
   ASSERT_FALSE(frame);
-  EXPECT_EQ(frame.error().detail, "unknown leaderless message type 10");
+  EXPECT_EQ(frame.error().detail, "unknown leaderless message type 12");
 }
 
 TEST(PeerDynamo, TooManyItemsAreNeitherSentNorTaken) {

@@ -10,6 +10,7 @@ namespace kvorum::node {
 namespace {
 
 constexpr std::size_t kHeldBytes = std::size_t{64} << 10;  // of memory that a held command keeps
+constexpr std::uint32_t kFrontiersSince = 7;               // cluster version
 
 }  // namespace
 
@@ -28,13 +29,27 @@ void Coordinator::hold(const Session& session, Pending&& pending, const Command&
   }
 }
 
+dynamo::ClockSource Coordinator::clock_source() const {
+  const auto& clock = deps_.meta.clock();
+  if (clock.runs() && deps_.meta.raft().leader() != NodeId()) {
+    return dynamo::ClockSource::kLeader;
+  }
+  return clock.known() ? dynamo::ClockSource::kMajority : dynamo::ClockSource::kOwn;
+}
+
 void Coordinator::tick() {
-  deps_.leaderless.trust_clock(deps_.meta.clock().runs() && deps_.meta.raft().leader() != NodeId());
-  deps_.leaderless.tick(deps_.clock.now());
+  const auto now = deps_.clock.now();
+  deps_.leaderless.set_clock_source(clock_source(), now);
+  deps_.leaderless.tick(now);
 }
 
 void Coordinator::drain(Output& out, store::Batch& batch) {
-  deps_.leaderless.drain(out, batch, done_, deps_.clock.now());
+  const auto now = deps_.clock.now();
+  deps_.leaderless.set_clock_source(clock_source(), now);
+  if (deps_.version.allows(kFrontiersSince)) {
+    deps_.leaderless.enable_frontiers();
+  }
+  deps_.leaderless.drain(out, batch, done_, now);
   for (const auto& [conn, id] : done_) {
     on_done(conn, id);
   }

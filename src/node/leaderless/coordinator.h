@@ -15,6 +15,7 @@
 #include "node/cluster/clock.h"
 #include "node/cluster/keyspaces.h"
 #include "node/cluster/metadata_group.h"
+#include "node/cluster/version_gate.h"
 #include "node/commands/arguments.h"
 #include "node/leaderless/leaderless.h"
 #include "node/leaderless/operation.h"
@@ -38,6 +39,7 @@ class Coordinator {
     Pipeline& pipeline;
     MetadataGroup& meta;
     ClusterClock& clock;
+    const VersionGate& version;
     const Keyspaces& keyspaces;
     Leaderless& leaderless;
   };
@@ -69,6 +71,7 @@ class Coordinator {
     Bytes command;  // keeps its capacity
   };
 
+  dynamo::ClockSource clock_source() const;
   void enqueue_held();
   void on_done(ConnId conn, std::uint64_t id);
   // KV.CONFLICTS [key]: losers of concurrent writes that this node knows of, newest first.

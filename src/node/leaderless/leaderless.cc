@@ -37,13 +37,26 @@ Leaderless::Leaderless(const Options& options, const Membership& membership, Cli
       record_{{options.self, Incarnation(life.value())}},
       journal_(options.journal_bytes) {}
 
+void Leaderless::create_core(ClientId life, bool is_new_incarnation, Now now) {
+  auto options = core_options(options_, record_.self, life);
+  options.is_new_incarnation = is_new_incarnation;
+  core_ = std::make_unique<dynamo::Core>(options, record_.bounds, now);
+  core_->set_clock_source(dynamo::ClockSource::kOwn, now);
+}
+
 Result<void> Leaderless::open(const store::Store& store, Now now) {
   const ClientId life(record_.self.incarnation.value());
   if (const auto read = record_.read(store, options_.boot); !read) {
     return tl::unexpected(read.error());
   }
-  core_ = std::make_unique<dynamo::Core>(core_options(options_, record_.self, life), record_.bounds,
-                                         now);
+  create_core(life, !record_.in_order, now);
+  const auto frontiers = read_frontiers(store);
+  if (!frontiers) {
+    return tl::unexpected(frontiers.error());
+  }
+  for (const auto& stored : *frontiers) {
+    core_->load_frontier(stored);
+  }
   auto table = read_keyspaces(store);
   if (!table) {
     return tl::unexpected(table.error());
@@ -204,6 +217,9 @@ void Leaderless::write(store::Batch& batch) {
     record_.bounds = turn_.bounds.value_or(record_.bounds);
     put_record(batch);
   }
+  for (const auto& stored : turn_.frontiers) {
+    operations.push_back(put_frontier(stored));
+  }
   for (auto& write : turn_.rows) {
     auto* table = core_->table(write.partition);
     journal_.write(std::move(write), table, batch);
@@ -302,9 +318,7 @@ void Leaderless::start_over(Incarnation fenced, Now now) {
   record_.started_over_from = fenced;
   requests_.fail_all();
   record_.self.incarnation = Incarnation(Prng(record_.self.incarnation.value()).next() | 1);
-  core_ = std::make_unique<dynamo::Core>(
-      core_options(options_, record_.self, ClientId(record_.self.incarnation.value())),
-      record_.bounds, now);
+  create_core(ClientId(record_.self.incarnation.value()), true, now);
   for (const auto& keyspace : table_.keyspaces) {
     if (!keyspace.leaderless()) {
       continue;

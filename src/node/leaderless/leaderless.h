@@ -88,7 +88,10 @@ class Leaderless final : public MemoryUser {
   void peer(NodeId node, bool up, Incarnation replica, Now now) {
     core_->peer(node, up, replica, now);
   }
-  void trust_clock(bool known) { core_->trust_clock(known); }
+  void set_clock_source(dynamo::ClockSource source, Now now) {
+    core_->set_clock_source(source, now);
+  }
+  void enable_frontiers() { core_->enable_frontiers(); }
   void step(dynamo::Message message, Now now);
   void tick(Now now) { core_->tick(now); }
   // Effects; whose requests are done is appended to `done`.
@@ -116,6 +119,7 @@ class Leaderless final : public MemoryUser {
   bool stopped() const { return !stopping_ || stopped_; }
 
  private:
+  void create_core(ClientId life, bool is_new_incarnation, Now now);
   Result<void> load_rows(const store::Store& store, const Keyspace& keyspace);
   void configure(const Keyspace& keyspace, Now now);
   void write(store::Batch& batch);

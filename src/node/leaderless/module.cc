@@ -11,7 +11,7 @@ LeaderlessModule::LeaderlessModule(const Deps& deps)
       operations{deps.runtime,           deps.sessions, deps.cluster.clock,
                  deps.cluster.keyspaces, replica,       tokens},
       coordinator({deps.runtime, deps.sessions, deps.pipeline, deps.meta, deps.cluster.clock,
-                   deps.cluster.keyspaces, replica}) {
+                   deps.cluster.version, deps.cluster.keyspaces, replica}) {
   auto& handlers = deps.handlers;
   coordinator.bind(handlers);
 }

@@ -13,6 +13,8 @@ constexpr ByteView kTableName = "keyspaces";
 
 Bytes cut_name(PartitionId partition) { return fmt::format("cut/{}", partition.value()); }
 
+Bytes frontier_name(std::uint64_t slot) { return fmt::format("frontier/{}", slot); }
+
 }  // namespace
 
 Result<KeyspaceTable> read_keyspaces(const store::Store& store) {
@@ -44,7 +46,7 @@ Result<std::optional<dynamo::CutWrite>> read_cut(const store::Store& store, Part
   cut.refilled = reader.fixed<std::uint8_t>() != 0;
   const bool whole = decode(reader, cut.cut) && decode(reader, cut.known);
   cut.copied = reader.rest().empty() ? 0 : reader.varint();
-  if (!whole || !reader.done()) {
+  if (!whole || (!reader.rest().empty() && !decode(reader, cut.cover)) || !reader.done()) {
     return fail(ErrorCode::kCorrupt, "the stable cut of partition {} is damaged",
                 partition.value());
   }
@@ -57,8 +59,11 @@ store::Operation put_cut(const dynamo::CutWrite& cut) {
   put_fixed(out, static_cast<std::uint8_t>(cut.refilled));
   encode(cut.cut, out);
   encode(cut.known, out);
-  if (cut.copied != 0) {
+  if (cut.copied != 0 || !cut.cover.empty()) {
     put_varint(out, cut.copied);
+  }
+  if (!cut.cover.empty()) {
+    encode(cut.cover, out);
   }
   return store::PutRecord{cut_name(cut.partition), std::move(out)};
 }
@@ -68,6 +73,33 @@ store::Operation forget_cut(PartitionId partition) {
   dynamo::CutWrite none;
   none.partition = partition;
   return put_cut(none);
+}
+
+Result<std::vector<dynamo::StoredFrontier>> read_frontiers(const store::Store& store) {
+  std::vector<dynamo::StoredFrontier> frontiers;
+  for (std::uint64_t slot = 0; slot < dynamo::kFrontiers; ++slot) {
+    const auto record = store.record(frontier_name(slot));
+    if (!record) {
+      return tl::unexpected(record.error());
+    }
+    if (!*record) {
+      continue;
+    }
+    Reader reader(**record);
+    auto& stored = frontiers.emplace_back();
+    stored.sequence = reader.varint();
+    if (!decode(reader, stored.frontier) || !reader.done()) {
+      return fail(ErrorCode::kCorrupt, "the write frontier {} is damaged", slot);
+    }
+  }
+  return frontiers;
+}
+
+store::Operation put_frontier(const dynamo::StoredFrontier& stored) {
+  Bytes out;
+  put_varint(out, stored.sequence);
+  encode(stored.frontier, out);
+  return store::PutRecord{frontier_name(stored.slot()), std::move(out)};
 }
 
 }  // namespace kvorum::node

@@ -160,5 +160,61 @@ TEST(Clocks, ALeaderlessReplicaThatStartedAloneIsFollowed) {
   }
 }
 
+// Node `ahead` keeps running with its log time while the others restart with an earlier one.
+TEST(Clocks, ANodeThatKeptAnotherLogTimeDoesNotBringItBack) {
+  TestCluster cluster(3);
+  const auto ahead = cluster.wait_leader();
+  const auto second = ahead % 3 + 1, third = second % 3 + 1;
+  cluster.isolate(ahead);
+  cluster.crash(second);
+  cluster.crash(third);
+  cluster.run_for(60s);
+  for (const auto id : {second, third}) {
+    cluster.node(id).clock_ms = -60'000;
+    cluster.start(id);
+  }
+  cluster.isolate(ahead);
+  cluster.run_for(5s);
+  cluster.heal();
+  cluster.run_for(3s);
+  cluster.isolate(third);  // so that only `ahead` can win the last election
+  ASSERT_EQ(cluster.ask(second, "SET k v EX 300"), "OK");
+  cluster.run_for(100ms);
+  cluster.crash(second);
+  cluster.heal();
+  ASSERT_EQ(cluster.wait_leader(), ahead);
+  ASSERT_EQ(cluster.ask(ahead, "SET other v"), "OK");
+  EXPECT_GT(number(cluster.ask(ahead, "PTTL k")), 290'000);
+}
+
+TEST(Clocks, AWrongClockAtAStartDecidesNoConflict) {
+  for (const bool restarts_again : {true, false}) {
+    TestCluster cluster(3);
+    cluster.wait_leader();
+    cluster.run_for(5s);
+    cluster.crash(1);
+    cluster.node(1).clock_ms = 10 * kMinutes;
+    cluster.isolate(1);
+    cluster.start(1);
+    cluster.isolate(1);
+    cluster.run_for(5s);
+    ASSERT_EQ(TestClient(cluster, 1).ask("SET other alone"), "OK");
+    if (restarts_again) {
+      cluster.crash(1);
+      cluster.node(1).clock_ms = 0;
+      cluster.start(1);
+    }
+    cluster.heal();
+    cluster.run_for(10s);
+    cluster.isolate(1);
+    ASSERT_EQ(TestClient(cluster, 1).ask("SET k earlier"), "OK");
+    cluster.run_for(100ms);
+    ASSERT_EQ(TestClient(cluster, 2).ask("SET k later"), "OK");
+    cluster.heal();
+    cluster.run_for(5s);
+    EXPECT_EQ(TestClient(cluster, 1).ask("KV.AT all GET k"), "\"later\"") << restarts_again;
+  }
+}
+
 }  // namespace
 }  // namespace kvorum::node

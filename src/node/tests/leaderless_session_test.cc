@@ -217,6 +217,41 @@ TEST(CausalKeyspace, AWriteThatMayBuryWhatItsSessionHasSeenIsRefused) {
   EXPECT_TRUE(cluster.run_until([&] { return one.ask("GET k") == "\"2\""; }));
 }
 
+// Each key has other replicas, so the session's counters are ahead of most partitions.
+TEST(CausalKeyspace, ACrashThatLosesNothingEndsNoSession) {
+  TestCluster cluster(5);
+  settle_sessions(cluster, 5);
+  ASSERT_EQ(Client(cluster, 1).ask("KV.KEYSPACE CREATE talk level=causal w=3 durability=fsync"),
+            "OK");
+  cluster.run_for(5s);
+  std::string token;
+  {
+    Client writer(cluster, 1, "talk");
+    for (int i = 0; i < 20; ++i) {
+      ASSERT_EQ(writer.ask(fmt::format("SET k{} v", i)), "OK");
+    }
+    token = token_of(writer);
+  }
+  const auto expect_served = [&](std::uint32_t at) {
+    Client reader(cluster, at, "talk");
+    ASSERT_EQ(reader.ask("KV.SESSION " + token), "OK");
+    for (int i = 0; i < 20; ++i) {
+      EXPECT_EQ(reader.ask(fmt::format("GET k{}", i)), "\"v\"") << "node " << at << ", key " << i;
+    }
+  };
+  cluster.crash(1);
+  expect_served(3);
+  for (std::uint32_t id = 2; id <= 5; ++id) {
+    cluster.crash(id);
+  }
+  for (std::uint32_t id = 1; id <= 5; ++id) {
+    cluster.start(id);
+  }
+  cluster.run_for(5s);
+  expect_served(1);
+  expect_served(5);
+}
+
 void restart_with_an_old_program(TestCluster& cluster) {
   cluster.old_programs = {2};
   for (const std::uint32_t id : {1u, 2u, 3u}) {

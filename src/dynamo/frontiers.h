@@ -1,0 +1,52 @@
+// This replica's write frontier (frontier.h), and the newest known one of each other replica.
+#pragma once
+
+#include <boost/container/flat_map.hpp>
+#include <cstdint>
+#include <vector>
+
+#include "dynamo/clock.h"
+#include "dynamo/core.h"
+#include "dynamo/frontier.h"
+
+namespace kvorum::dynamo {
+
+class Frontiers {
+ public:
+  Frontiers(const Options& options, const Clock& clock);
+
+  // Until then, frontiers are neither sent, requested nor stored.
+  void enable();
+  bool is_enabled() const { return enabled_; }
+
+  void on_write(const PartitionConfig& config, std::uint64_t counter) {
+    own_.add({config.id, config.generation, counter});
+  }
+  const Frontier& own();
+
+  void load(const StoredFrontier& stored);
+  void learn(const Frontier& frontier);
+  // Null if none is known.
+  const Frontier* find(ReplicaId origin) const;
+  // Raises the entries of the partition's owners as far as their frontiers allow.
+  void extend(const PartitionConfig& config, Context& cover) const;
+  // Appends what the disk lacks.
+  void take_changed(std::vector<StoredFrontier>& out);
+
+ private:
+  struct Known {
+    StoredFrontier stored;
+    bool changed = false;
+  };
+
+  const Clock& clock_;
+  Frontier own_;
+  boost::container::flat_map<ReplicaId, Known> known_;
+  std::uint64_t next_sequence_ = 0;
+  bool enabled_ = false;
+};
+
+// Raises the origin's entry as far as its frontier allows.
+void extend_cover(const Frontier& frontier, const PartitionConfig& config, Context& cover);
+
+}  // namespace kvorum::dynamo
