@@ -4,7 +4,7 @@ kvorum_library(sim
           features.cc ledger.cc loss.cc probe.cc regular.cc restored_cluster.cc watch_recovery.cc
           pubsub_load.cc queue_commands.cc queue_load.cc
           nemesis.cc network.cc options.cc request.cc server.cc sim.cc trace.cc versions.cc
-          operator.cc versions_move.cc versions_read.cc watch.cc workload.cc
+          operator.cc versions_move.cc versions_read.cc refusals.cc watch.cc workload.cc
   DEPS base model wire dynamo node store
   TESTS features_test.cc sim_test.cc
   TEST_DEPS check kv raft)

@@ -229,6 +229,10 @@ void FreeLoad::leaves(std::uint64_t conn, ByteView bytes) {
     line.open.pop_front();
     const auto answer = answer_of(**reply, open->args);
     if (answer.reply.is_error()) {
+      if (open->purpose == Purpose::kWork && refused_) {
+        refused_({open->writes.empty() ? open->keyspace : open->writes.front().keyspace,
+                  answer.reply.text, open->sent});
+      }
       continue;
     }
     FreeAck ack;

@@ -10,6 +10,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/prng.h"
@@ -51,6 +52,13 @@ struct FreeRead {
   bool refilling = false;                   // only who may have lost rows was left to be read
 };
 
+// An error reply to a read or write.
+struct FreeRefusal {
+  std::string keyspace;
+  std::string error;
+  Instant sent{};
+};
+
 class FreeLoad {
  public:
   using Fail = std::function<void(std::string why)>;
@@ -61,6 +69,10 @@ class FreeLoad {
   FreeLoad(const Options& options, EventQueue& events, Trace& trace, Access& access, Fail fail,
            Acked acked, Answered answered);
   ~FreeLoad();
+  // Called when the reply leaves its server.
+  void on_refusal(std::function<void(const FreeRefusal&)> refused) {
+    refused_ = std::move(refused);
+  }
 
   // What one client writes, another flushes: its keyspace is not judged by what was written.
   static constexpr const char* kSwept = "swept";
@@ -137,6 +149,7 @@ class FreeLoad {
   Fail fail_;
   Acked acked_;
   Answered answered_;
+  std::function<void(const FreeRefusal&)> refused_;
   std::vector<std::unique_ptr<Client>> clients_;
   std::map<std::uint64_t, Client*> by_conn_;
   std::map<std::uint64_t, Line> lines_;

@@ -179,6 +179,8 @@ Outcome World::run() {
   workload_.start();
   queues_.start();
   pubsub_.start();
+  free_load_.on_refusal(
+      [this](const FreeRefusal& refusal) { versions_.refused(refusal, cluster_.now()); });
   free_load_.start();
   nemesis_.begin();
   operator_.begin();

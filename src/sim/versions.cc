@@ -21,14 +21,6 @@ bool holds(const dynamo::Row& row, const Dot& dot) {
 // Of the free_keys of a keyspace, and of as many that expire.
 std::string name_of(std::int64_t i) { return fmt::format("{}k{}", i % 2 == 0 ? "" : "t", i / 2); }
 
-// Whether group 0 gave the node's replica up, as far as `server` knows.
-bool is_fenced(const Server& server, NodeId node) {
-  const auto* machine = server.node().machine(kMetaPartition);
-  const auto row = machine == nullptr ? std::nullopt : machine->get(replica_row_key(node));
-  const auto replica = row ? decode_replica(*row) : std::nullopt;
-  return replica && replica->fenced;
-}
-
 bool decodes(ByteView bytes, dynamo::Row& row) {
   Reader reader(bytes);
   return decode(reader, row) && reader.done();
@@ -99,6 +91,7 @@ void Versions::started(const Server& server) {
 
 void Versions::begin_life(const Server& server, bool same_disk) {
   auto& life = lives_[server.id()];
+  refusals_.on_start(server.id(), same_disk);
   life = {};
   life.disk = server.incarnation();
   life.replica = server.node().replica();
@@ -118,6 +111,12 @@ void Versions::begin_life(const Server& server, bool same_disk) {
 // Of what the node had, perhaps less is left.
 void Versions::came_back(const Server& server, Key& key, const dynamo::Row& row, bool same_disk) {
   auto& at = key.at[server.id()];
+  for (const auto& [replica, counter] : at.context.seen()) {
+    if (same_disk && replica.node == server.id() && row.context.of(replica) < counter) {
+      refusals_.on_missing_write(table_.find(key.keyspace)->name, key.partition,
+                                 {replica, counter});
+    }
+  }
   for (const auto& dot : key.dots) {
     if (!at.context.covers(dot) || row.context.covers(dot)) {
       continue;
@@ -148,6 +147,11 @@ void Versions::turn(const Server& server, Instant now) {
     begin_life(server, false);  // it was fenced, and starts over
     ++fenced_;
   }
+  const auto stats = server.node().leaderless()->stats();
+  refusals_.on_iteration(server, stats, now);
+  if (std::exchange(life.clock_rewinds, stats.clock_rewinds) != stats.clock_rewinds) {
+    note_rewind(server);
+  }
   for (const auto& [partition, keys] : keys_) {
     if (const auto* table = server.node().leaderless()->table(partition)) {
       look(server, partition, *table);
@@ -156,7 +160,7 @@ void Versions::turn(const Server& server, Instant now) {
     }
   }
   look_at_swept(server);
-  const auto fetches = server.node().leaderless()->stats().fetches;
+  const auto fetches = stats.fetches;
   fetches_ += fetches - std::min(std::exchange(life.fetches, fetches), fetches);
 }
 
@@ -256,9 +260,17 @@ void Versions::compare(const Server& server, Key& key, const dynamo::Row& row) {
   note_seen(server.id(), key, row);
 }
 
+void Versions::note_rewind(const Server& server) {
+  const auto& core = *server.node().leaderless();
+  const ReplicaId replica{server.id(), server.node().replica()};
+  newest_.erase(replica);
+  rewound_at_[replica] = core.last_counter(core.last_written());
+}
+
 // One within a millisecond of another one of its key may follow that; a session's, any.
 void Versions::check_order(const Key& key, const dynamo::Sibling& sibling) {
   if (FreeLoad::in_session(table_.find(key.keyspace)->name) ||
+      sibling.dot.counter <= rewound_at_[sibling.dot.replica] ||
       std::any_of(key.dots.begin(), key.dots.end(), [&](const Dot& dot) {
         const auto ahead = sibling.stamp.packed - made_.at(dot).version.stamp.packed;
         return dot != sibling.dot && ahead < std::uint64_t{1} << 16;

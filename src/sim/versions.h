@@ -16,6 +16,7 @@
 #include "dynamo/core.h"
 #include "model/keyspace.h"
 #include "sim/free_load.h"
+#include "sim/refusals.h"
 #include "sim/server.h"
 
 namespace kvorum::sim {
@@ -46,6 +47,7 @@ class Versions {
   std::uint64_t fetches() const { return fetches_; }  // of rows whose values had left memory
   void acknowledged(const FreeWrite& write, const FreeAck& ack, Instant now);
   void answered(const FreeRead& read, Instant now);
+  void refused(const FreeRefusal& refusal, Instant now) const;
   // Why replicas are not equal yet; empty: they are. All servers run.
   std::string unrest() const;
   // At rest.
@@ -95,6 +97,7 @@ class Versions {
     Incarnation replica;
     std::uint64_t conflicts = 0;
     std::uint64_t fetches = 0;
+    std::uint64_t clock_rewinds = 0;
     std::set<Dot> let_go;
     std::set<Dot> swept;  // versions that it holds of the keyspace that is flushed
     std::set<Dot> swept_away;
@@ -109,6 +112,7 @@ class Versions {
   void note(const Server& server, Key& key, const dynamo::Sibling& sibling,
             const dynamo::Row& before, const dynamo::Row& row);
   void check_order(const Key& key, const dynamo::Sibling& sibling);
+  void note_rewind(const Server& server);
   void check_lifetime(const Server& server, const Made& made);
   void note_seen(NodeId node, Key& key, const dynamo::Row& row);
   void note_losers(const Server& server);
@@ -123,6 +127,8 @@ class Versions {
   bool tells_of(const Key& key, const FreeRead& read, const Made& made) const;
   bool explained(const Dot& dot) const;
   std::string told(const Dot& dot) const;
+  // versions_read.cc
+  static bool is_fenced(const Server& server, NodeId node);
   // versions_move.cc
   void note_placements();
   void check_placed(const Dot& dot);
@@ -132,6 +138,7 @@ class Versions {
   const Servers& servers_;
   const Options& options_;
   Fail fail_;
+  Refusals refusals_{servers_, options_, fail_};
   Instant now_;
   bool restarted_ = false;  // some node
   std::vector<NodeId> members_;
@@ -143,6 +150,7 @@ class Versions {
   std::map<Dot, Made> made_;
   std::map<std::string, Dot> by_value_;
   std::map<ReplicaId, std::pair<std::uint64_t, HybridTime>> newest_;
+  std::map<ReplicaId, std::uint64_t> rewound_at_;  // its counter when its clock last went back
   std::set<Dot> replaced_;
   std::set<Dot> losers_;
   std::set<Dot> lost_;

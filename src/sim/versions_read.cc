@@ -10,6 +10,31 @@
 
 namespace kvorum::sim {
 
+// Whether group 0 gave the node's replica up, as far as `server` knows.
+bool Versions::is_fenced(const Server& server, NodeId node) {
+  const auto* machine = server.node().machine(kMetaPartition);
+  const auto row = machine == nullptr ? std::nullopt : machine->get(replica_row_key(node));
+  const auto replica = row ? decode_replica(*row) : std::nullopt;
+  return replica && replica->fenced;
+}
+
+// Fencing and rebalancing may give up a replica together with its writes.
+void Versions::refused(const FreeRefusal& refusal, Instant now) const {
+  const auto* keyspace = table_.find(ByteView(refusal.keyspace));
+  if (keyspace == nullptr || !FreeLoad::in_session(refusal.keyspace) ||
+      keyspace->placement.number != 0) {
+    return;
+  }
+  for (const auto& [id, server] : servers_) {
+    for (const auto& [node, life] : lives_) {
+      if (server->running() && is_fenced(*server, node)) {
+        return;
+      }
+    }
+  }
+  refusals_.check(refusal, now);
+}
+
 void Versions::note_held(Made& made, std::size_t replicas, Instant now) {
   if (made.version.deadline) {
     return;
