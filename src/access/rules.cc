@@ -1,9 +1,11 @@
 #include "access/rules.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "access/absent_commands.h"
+#include "access/indexed_list.h"
 #include "access/password.h"
 #include "base/ascii.h"
 #include "base/parse.h"
@@ -40,15 +42,82 @@ Result<void> read_quota(ByteView rule, Quota& quota) {
   return bad_syntax();
 }
 
-bool is_allowing_all(const std::vector<KeyPattern>& keys) {
-  return std::any_of(keys.begin(), keys.end(),
-                     [](const KeyPattern& one) { return one.text == "*" && one.rights == kBoth; });
+bool allows_all_keys(const KeyPattern& pattern) {
+  return pattern.text == "*" && pattern.rights == kBoth;
 }
 
-void allow_all_keys(Selector& selector) {
-  selector.keys.clear();
-  selector.keys.push_back({"*", kBoth, kv::Glob("*")});
-}
+// A selector while rules are applied to it. No rule takes time in proportion to the earlier ones.
+struct SelectorDraft {
+  explicit SelectorDraft(Selector from = {})
+      : selector(std::move(from)), channels(selector.channels) {
+    for (const auto& rule : selector.command_rules) {
+      command_rules.add(ByteView(rule).substr(1), rule);
+    }
+    for (std::size_t i = 0; i < selector.keys.size(); ++i) {
+      key_positions.emplace(selector.keys[i].text, i);
+    }
+  }
+
+  void clear_keys() {
+    selector.keys.clear();
+    key_positions.clear();
+  }
+
+  KeyPattern& key_pattern(ByteView text) {
+    const auto [at, is_new] = key_positions.try_emplace(Bytes(text), selector.keys.size());
+    if (is_new) {
+      selector.keys.push_back({Bytes(text), 0, kv::Glob(text)});
+    }
+    return selector.keys[at->second];
+  }
+
+  void allow_all_keys() {
+    clear_keys();
+    key_pattern("*").rights = kBoth;
+  }
+
+  void set_all_commands(bool allowed) {
+    allowed ? selector.commands.set() : selector.commands.reset();
+    selector.first_arguments.clear();
+    command_rules = IndexedList();
+    command_rules.add("@all", allowed ? "+@all" : "-@all");
+  }
+
+  void forget_first_arguments(const Commands& commands) {
+    auto& all = selector.first_arguments;
+    for (auto at = all.begin(); at != all.end();) {
+      const auto next = all.lower_bound({at->first + 1, {}});
+      at = commands[at->first] ? all.erase(at, next) : next;
+    }
+  }
+
+  Selector finish() {
+    selector.channels = channels.items();
+    selector.command_rules = command_rules.items();
+    return std::move(selector);
+  }
+
+  Selector selector;
+  IndexedList channels;
+  IndexedList command_rules;  // named without their sign
+  std::map<Bytes, std::size_t> key_positions;
+};
+
+// The same for a user, with the first selector.
+struct UserDraft {
+  explicit UserDraft(User from)
+      : user(std::move(from)), passwords(user.passwords), own(std::move(user.selectors.front())) {}
+
+  User finish() {
+    user.passwords = passwords.items();
+    user.selectors.front() = own.finish();
+    return std::move(user);
+  }
+
+  User user;
+  IndexedList passwords;
+  SelectorDraft own;
+};
 
 // One rule after another, of one user.
 class RuleReader {
@@ -56,19 +125,20 @@ class RuleReader {
   // `strict`: a command or category that is not known is an error.
   RuleReader(const Catalog& catalog, bool strict) : catalog_(catalog), strict_(strict) {}
 
-  Result<void> read(ByteView rule, User& user) const {
+  Result<void> read(ByteView rule, UserDraft& draft) const {
+    auto& user = draft.user;
     if (rule.starts_with('(') && rule.ends_with(')')) {
       return read_selector(rule.substr(1, rule.size() - 2), user);
     }
     if (same_word(rule, "on") || same_word(rule, "off")) {
       user.on = rule.size() == 2;
     } else if (same_word(rule, "nopass") || same_word(rule, "resetpass")) {
-      user.passwords.clear();
+      draft.passwords = IndexedList();
       user.without_password = same_word(rule, "nopass");
     } else if (same_word(rule, "reset")) {
       User fresh;
       fresh.name = std::move(user.name);
-      user = std::move(fresh);
+      draft = UserDraft(std::move(fresh));
     } else if (same_word(rule, "clearselectors")) {
       user.selectors.resize(1);
     } else if (same_word(rule, "sanitize-payload") || same_word(rule, "skip-sanitize-payload")) {
@@ -76,9 +146,9 @@ class RuleReader {
     } else if (same_word(rule.substr(0, kQuotaWord.size()), kQuotaWord)) {
       return read_quota(rule, user.quota);
     } else if (!rule.empty() && ByteView("><#!").find(rule[0]) != ByteView::npos) {
-      return read_password(rule[0], rule.substr(1), user);
+      return read_password(rule[0], rule.substr(1), draft);
     } else {
-      return read_for(rule, user.selectors.front());
+      return read_for(rule, draft.own);
     }
     return {};
   }
@@ -86,7 +156,7 @@ class RuleReader {
  private:
   static constexpr ByteView kQuotaWord = "max-";
 
-  static Result<void> read_password(char sign, ByteView text, User& user) {
+  static Result<void> read_password(char sign, ByteView text, UserDraft& draft) {
     const bool hashed = sign == '#' || sign == '!';
     if (hashed && !is_hash(text)) {
       return fail(ErrorCode::kGeneric,
@@ -94,24 +164,20 @@ class RuleReader {
                   "hexadecimal characters");
     }
     const auto hash = hashed ? Bytes(text) : hash_password(text);
-    const auto found = std::find(user.passwords.begin(), user.passwords.end(), hash);
     if (sign == '>' || sign == '#') {
-      if (found == user.passwords.end()) {
-        user.passwords.push_back(hash);
-      }
-      user.without_password = false;
+      draft.passwords.add(hash, hash);
+      draft.user.without_password = false;
       return {};
     }
-    if (found == user.passwords.end()) {
+    if (!draft.passwords.remove(hash)) {
       return fail(ErrorCode::kGeneric,
                   "The password you are trying to remove from the user does not exist");
     }
-    user.passwords.erase(found);
     return {};
   }
 
   Result<void> read_selector(ByteView rules, User& user) const {
-    Selector selector;
+    SelectorDraft selector;
     while (!rules.empty()) {
       const auto end = rules.find(' ');
       const auto rule = rules.substr(0, end);
@@ -125,40 +191,36 @@ class RuleReader {
         return read;
       }
     }
-    user.selectors.push_back(std::move(selector));
+    user.selectors.push_back(selector.finish());
     return {};
   }
 
-  Result<void> read_for(ByteView rule, Selector& selector) const {
+  Result<void> read_for(ByteView rule, SelectorDraft& draft) const {
     if (same_word(rule, "allkeys") || rule == "~*") {
-      allow_all_keys(selector);
+      draft.allow_all_keys();
     } else if (same_word(rule, "resetkeys")) {
-      selector.keys.clear();
+      draft.clear_keys();
     } else if (same_word(rule, "allchannels") || rule == "&*") {
-      selector.channels = {"*"};
+      draft.channels = IndexedList({Bytes("*")});
     } else if (same_word(rule, "resetchannels")) {
-      selector.channels.clear();
+      draft.channels = IndexedList();
     } else if (same_word(rule, "allcommands") || same_word(rule, "+@all")) {
-      selector.commands.set();
-      selector.first_arguments.clear();
-      selector.command_rules = {"+@all"};
+      draft.set_all_commands(true);
     } else if (same_word(rule, "nocommands") || same_word(rule, "-@all")) {
-      selector.commands.reset();
-      selector.first_arguments.clear();
-      selector.command_rules = {"-@all"};
+      draft.set_all_commands(false);
     } else if (rule.starts_with('~') || rule.starts_with('%')) {
-      return read_keys(rule, selector);
+      return read_keys(rule, draft);
     } else if (rule.starts_with('&')) {
-      return read_channels(rule.substr(1), selector);
+      return read_channels(rule.substr(1), draft.channels);
     } else if (rule.starts_with('+') || rule.starts_with('-')) {
-      return read_commands(rule, selector);
+      return read_commands(rule, draft);
     } else {
       return bad_syntax();
     }
     return {};
   }
 
-  static Result<void> read_keys(ByteView rule, Selector& selector) {
+  static Result<void> read_keys(ByteView rule, SelectorDraft& draft) {
     const auto tilde = rule.find('~');
     std::uint8_t rights = rule[0] == '~' ? kBoth : 0;
     for (const char c : rule.substr(0, tilde == ByteView::npos ? 0 : tilde)) {
@@ -174,39 +236,31 @@ class RuleReader {
     if (rights == 0 || tilde == ByteView::npos || pattern.find_first_of(kBlanks) != pattern.npos) {
       return bad_syntax();
     }
-    if (is_allowing_all(selector.keys)) {
+    if (const auto& keys = draft.selector.keys; keys.size() == 1 && allows_all_keys(keys[0])) {
       return fail(ErrorCode::kGeneric,
                   "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and "
                   "does not have any effect. Try 'resetkeys' to start with an empty list of "
                   "patterns");
     }
-    const auto known = std::find_if(selector.keys.begin(), selector.keys.end(),
-                                    [&](const KeyPattern& one) { return one.text == pattern; });
-    if (known != selector.keys.end()) {
-      known->rights |= rights;
-    } else {
-      selector.keys.push_back({Bytes(pattern), rights, kv::Glob(pattern)});
-    }
-    if (is_allowing_all(selector.keys)) {
-      allow_all_keys(selector);
+    auto& known = draft.key_pattern(pattern);
+    known.rights |= rights;
+    if (allows_all_keys(known)) {
+      draft.allow_all_keys();
     }
     return {};
   }
 
-  static Result<void> read_channels(ByteView pattern, Selector& selector) {
-    auto& channels = selector.channels;
+  static Result<void> read_channels(ByteView pattern, IndexedList& channels) {
     if (pattern.find_first_of(kBlanks) != ByteView::npos) {
       return bad_syntax();
     }
-    if (channels == std::vector<Bytes>{"*"}) {
+    if (channels.size() == 1 && channels.contains("*")) {
       return fail(ErrorCode::kGeneric,
                   "Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid "
                   "and does not have any effect. Try 'resetchannels' to start with an empty list "
                   "of channels");
     }
-    if (std::find(channels.begin(), channels.end(), pattern) == channels.end()) {
-      channels.emplace_back(pattern);
-    }
+    channels.add(pattern, pattern);
     return {};
   }
 
@@ -226,7 +280,8 @@ class RuleReader {
     return true;
   }
 
-  Result<void> read_commands(ByteView rule, Selector& selector) const {
+  Result<void> read_commands(ByteView rule, SelectorDraft& draft) const {
+    auto& selector = draft.selector;
     const auto name = rule.substr(1);
     std::optional<Commands> commands;
     if (name.starts_with('@')) {
@@ -248,17 +303,13 @@ class RuleReader {
     if (commands) {
       selector.commands =
           rule[0] == '+' ? selector.commands | *commands : selector.commands & ~*commands;
-      std::erase_if(selector.first_arguments,
-                    [&](const auto& one) { return (*commands)[one.first]; });
+      draft.forget_first_arguments(*commands);
     }
     // What the same name, or a part of it, said before is void.
-    const auto word = lower(rule);
-    std::erase_if(selector.command_rules, [&word](const Bytes& one) {
-      const auto about = ByteView(one).substr(1);
-      const auto now = ByteView(word).substr(1);
-      return about == now || (about.starts_with(now) && about[now.size()] == '|');
-    });
-    selector.command_rules.push_back(word);
+    const auto subject = lower(name);
+    draft.command_rules.remove(subject);
+    draft.command_rules.remove_with_prefix(subject + '|');
+    draft.command_rules.add(subject, lower(rule));
     return {};
   }
 
@@ -359,14 +410,14 @@ Result<void> apply(const Catalog& catalog, std::span<const ByteView> rules, User
     return tl::unexpected(joined_rules.error());
   }
   const RuleReader reader(catalog, true);
-  auto changed = user;
+  UserDraft changed(user);
   for (const auto& rule : *joined_rules) {
     if (const auto read = reader.read(rule, changed); !read) {
       return fail(ErrorCode::kGeneric, "Error in ACL SETUSER modifier '{}': {}", shown(rule),
                   read.error().detail);
     }
   }
-  user = std::move(changed);
+  user = changed.finish();
   return {};
 }
 
@@ -415,9 +466,11 @@ std::string to_text(const User& user) {
 void apply_known(const Catalog& catalog, ByteView text, User& user) {
   const RuleReader reader(catalog, false);
   const auto rules = join_selectors(split_words(text));
+  UserDraft draft(std::move(user));
   for (const auto& rule : rules.value_or(std::vector<Bytes>())) {
-    static_cast<void>(reader.read(rule, user));  // what this program would not have written
+    static_cast<void>(reader.read(rule, draft));  // what this program would not have written
   }
+  user = draft.finish();
 }
 
 }  // namespace kvorum::access

@@ -42,6 +42,26 @@ std::string names(const Selector& selector) {
   return out;
 }
 
+TEST(ManyRules, KeepTheirOrderWithoutRepeats) {
+  std::vector<Bytes> rules;
+  for (int i = 5000; i > 0; --i) {
+    for (const auto* kind : {"%R~", "%W~", "&", "&", ">", "+get|", "+set|"}) {
+      rules.push_back(kind + std::to_string(i));
+    }
+    rules.emplace_back("+set");
+  }
+  rules.emplace_back("<7");
+  const auto user = user_of({rules.begin(), rules.end()});
+  const auto& own = user.selectors.front();
+  EXPECT_TRUE(keys_text(own).starts_with("~5000 ~4999 "));
+  EXPECT_TRUE(channels_text(own).starts_with("&5000 &4999 "));
+  EXPECT_TRUE(commands_text(own).ends_with(" +get|2 +get|1 +set"));
+  EXPECT_EQ(own.command_rules.size(), 5002U);
+  EXPECT_EQ(own.first_arguments.size(), 5000U);
+  EXPECT_EQ(user.passwords.size(), 4999U);
+  EXPECT_EQ(user.passwords.back(), hash_password("1"));
+}
+
 TEST(Rules, TellUsersAsRedisDoes) {
   const auto pw = "#" + hash_password("pw");
   EXPECT_EQ(pw, "#30c952fab122c3f9759f02a6d95c3758b246b4fee239957b2d4fee46e26170c4");

@@ -2,6 +2,7 @@
 // compared with that of a reference machine, which keeps every value in one buffer.
 #include <sstream>
 
+#include "base/fiber.h"
 #include "base/prng.h"
 #include "kv/storage/string_value.h"
 #include "kv/test_log.h"
@@ -19,6 +20,30 @@ Spec call(Call which, const std::string& arguments) {
   std::istringstream stream(arguments);
   return {cmd::kByCall[number]->op, std::vector<Bytes>(std::istream_iterator<Bytes>(stream), {}), 0,
           number};
+}
+
+// Counts the work that the command reports, in slices of a fiber.
+TEST(SetDifference, TakesLinearWorkInTheNumberOfKeys) {
+  const auto slices_for = [](int count) {
+    Machine machine(kTestPartition, {});
+    TestLog log(machine);
+    auto add = spec_from("SADD all kept");
+    auto difference = spec_from("SDIFF all");
+    for (int i = 0; i < count; ++i) {
+      add.args.push_back(fmt::format("member{:04}", i));
+      difference.args.push_back(add.args.back());
+      log.apply(spec_from(fmt::format("SADD {0} {0}", add.args.back())));
+    }
+    log.apply(add);
+    Fiber fiber;
+    int slices = 1;
+    for (bool done = fiber.start([&] { EXPECT_EQ(log.run(difference), "[\"kept\"]"); }, 10'000);
+         !done; done = fiber.resume()) {
+      ++slices;
+    }
+    return slices;
+  };
+  EXPECT_LT(slices_for(2000), 6 * slices_for(500));
 }
 
 class CostTest : public ::testing::Test {

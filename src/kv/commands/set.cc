@@ -1,5 +1,6 @@
 // Sets.
 #include <algorithm>
+#include <span>
 
 #include "base/ascii.h"
 #include "kv/commands/call.h"
@@ -11,21 +12,43 @@ namespace {
 
 enum class Combine : std::uint8_t { kInter, kUnion, kDiff };
 
-// The same where a set is large: goes through one of them, the smallest if any will do, and looks
-// its members up in the others.
-std::vector<ByteView> looked_up(const CallStep& step, const std::vector<Elements>& sets,
-                                Combine how, std::size_t limit) {
+// The members of the first set that none of the others has. Each of those is walked if it is the
+// smaller one, and else looked into, so the time is linear in the sizes of the sets.
+std::vector<ByteView> difference(const std::vector<Elements>& sets) {
+  const auto& first = sets.front();
+  work::Set<ByteView> removed;
+  std::vector<const Elements*> larger;
+  for (const auto& other : std::span(sets).subspan(1)) {
+    if (other.size() >= first.size()) {
+      larger.push_back(&other);
+      continue;
+    }
+    for (const auto& element : other) {
+      if (first.large() == nullptr || first.find(element.name)) {
+        removed.insert(element.name);
+      }
+    }
+  }
+  std::vector<ByteView> members;
+  for (const auto& element : first) {
+    const auto has = [&](const Elements* other) { return other->find(element.name).has_value(); };
+    if (!removed.contains(element.name) && std::ranges::none_of(larger, has)) {
+      work::push_back(members, element.name);
+    }
+  }
+  return members;
+}
+
+// Walks the smallest set, and looks its members up in the others.
+std::vector<ByteView> intersection(const CallStep& step, const std::vector<Elements>& sets,
+                                   std::size_t limit) {
   const auto chosen =
-      how == Combine::kDiff
-          ? sets.begin()
-          : std::min_element(sets.begin(), sets.end(), [](const Elements& a, const Elements& b) {
-              return a.size() < b.size();
-            });
+      std::ranges::min_element(sets, {}, [](const auto& set) { return set.size(); });
   std::vector<ByteView> members;
   ReadAhead read_ahead(step);
   for (const auto& element : *chosen) {
     const bool fits = std::all_of(sets.begin(), sets.end(), [&](const Elements& other) {
-      return &other == &*chosen || other.find(element.name).has_value() == (how == Combine::kInter);
+      return &other == &*chosen || other.find(element.name).has_value();
     });
     if (fits) {
       work::push_back(members, element.name);
@@ -58,7 +81,7 @@ std::optional<std::vector<ByteView>> combined(const CallStep& step, Combine how,
                          std::none_of(sets.begin(), sets.end(),
                                       [](const Elements& set) { return set.large() != nullptr; });
   if (!walks_all) {
-    return looked_up(step, sets, how, limit);
+    return how == Combine::kDiff ? difference(sets) : intersection(step, sets, limit);
   }
   work::Map<ByteView, std::size_t> seen;  // in how many sets
   for (std::size_t i = 0; i < sets.size(); ++i) {

@@ -5,6 +5,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -273,7 +274,7 @@ void ClientCommands::client(Session& session, Args args, ReplyWriter& reply) {
 
 void ClientCommands::list(Args filter, ReplyWriter& reply) const {
   const auto word = filter.empty() ? std::string() : upper(filter[0]);
-  std::vector<ConnId> ids;
+  std::set<ConnId> ids;
   std::optional<ClientType> type;
   if (word == "ID" && filter.size() > 1) {
     for (const auto text : filter.subspan(1)) {
@@ -281,7 +282,7 @@ void ClientCommands::list(Args filter, ReplyWriter& reply) const {
       if (!id || *id == 0) {
         return refuse(reply, "Invalid client ID");
       }
-      ids.push_back(ConnId(*id));
+      ids.insert(ConnId(*id));
     }
   } else if (word == "TYPE" && filter.size() == 2) {
     const auto parsed = parse_client_type(filter[1]);
@@ -294,8 +295,7 @@ void ClientCommands::list(Args filter, ReplyWriter& reply) const {
   }
   std::map<ConnId, std::string> lines;
   for (const auto& [id, one] : sessions_) {
-    if ((!type || *type == type_of(*one)) &&
-        (ids.empty() || std::find(ids.begin(), ids.end(), id) != ids.end())) {
+    if ((!type || *type == type_of(*one)) && (ids.empty() || ids.contains(id))) {
       lines[id] = client_line(*one, sessions_.connections(), runtime_.now().mono) + '\n';
     }
   }

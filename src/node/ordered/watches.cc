@@ -1,8 +1,8 @@
 #include "node/ordered/watches.h"
 
-#include <algorithm>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include "base/checksum.h"
 #include "node/options.h"
@@ -10,6 +10,26 @@
 #include "node/version.h"
 
 namespace kvorum::node {
+
+namespace {
+
+// A key's later condition follows from its first, so a repeated WATCH only wastes memory. Doing
+// this when the vector is full takes amortized constant time for each key.
+void remove_repeated(std::vector<Watched>& watched) {
+  std::vector<Watched> distinct;
+  distinct.reserve(watched.size());  // `seen` refers to its keys
+  std::set<std::pair<PartitionId, ByteView>> seen;
+  for (auto& one : watched) {
+    if (!seen.contains({one.partition, one.key})) {
+      const auto& kept = distinct.emplace_back(std::move(one));
+      seen.emplace(kept.partition, kept.key);
+    }
+  }
+  distinct.reserve(2 * distinct.size());
+  watched = std::move(distinct);
+}
+
+}  // namespace
 
 bool Watches::prepare(const Session& session, const Command& command, bool& proposed) {
   if (!version_.allows(kDeletionTrackingSince)) {
@@ -40,18 +60,19 @@ void Watches::watch(Session& session, const Command& command, ReplyWriter& reply
   auto& watched = session.transaction.watched;
   for (const auto key : command.args) {
     const auto id = keyspace->partition_of(slot_of(key));
-    const bool known = std::any_of(watched.begin(), watched.end(), [&](const Watched& one) {
-      return one.key == key && one.partition == id;
-    });
-    if (!known) {
-      const auto& machine = partitions_.at(id).machine();
-      watched.push_back({Bytes(key), id, machine.version_of(key), machine.applied()});
+    const auto& machine = partitions_.at(id).machine();
+    if (watched.size() == watched.capacity()) {
+      remove_repeated(watched);
     }
+    watched.push_back({Bytes(key), id, machine.version_of(key), machine.applied()});
   }
   reply.status("OK");
 }
 
 void Watches::check(Session& session) {
+  if (session.transaction.watched.empty() || version_.allows(kDeletionTrackingSince)) {
+    return;
+  }
   for (auto& one : session.transaction.watched) {
     const auto* partition = partitions_.find(one.partition);
     if (partition == nullptr ||

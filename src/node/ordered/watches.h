@@ -20,7 +20,8 @@ class Watches {
   bool prepare(const Session& session, const Command& command, bool& proposed);
   // WATCH: once all that its connection asked before is answered, and these rows are new.
   void watch(Session& session, const Command& command, ReplyWriter& reply);
-  // Marks the keys that have changed. Called whenever the session is about to see data.
+  // Marks the keys that have changed. Called whenever the session is about to see data. With
+  // deletion tracking it does nothing, because EXEC then detects every change.
   void check(Session& session);
 
  private:

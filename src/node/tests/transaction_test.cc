@@ -153,6 +153,19 @@ TEST(Transaction, AbortsIfAnAbsentKeyWasCreatedAndRemoved) {
   }
 }
 
+TEST(Transaction, RemembersTheFirstWatchOfEachOfManyKeys) {
+  TestCluster cluster(1);
+  cluster.wait_leader();
+  TestClient client(cluster, 1, "main");
+  std::string watch = "WATCH";
+  for (int i = 0; i < 5000; ++i) {
+    watch += fmt::format(" k{} k{}", i, i / 2);
+  }
+  EXPECT_EQ(client.packet({watch, watch, "MULTI", "GET k7", "EXEC"}).back(), "[nil]");
+  EXPECT_EQ(client.packet({watch, "SET k7 1", watch, watch, "MULTI", "GET k7", "EXEC"}).back(),
+            "nil");
+}
+
 TEST(Transaction, IgnoresEarlierDeletionsAndThoseOfOtherKeys) {
   TestCluster cluster(3);
   cluster.wait_leader();
