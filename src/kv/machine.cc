@@ -24,6 +24,8 @@ namespace {
 constexpr std::size_t kNodeClients = 1024;
 // KV.ONCE clients that may be open at a time; above: kBusy.
 constexpr std::size_t kMaxOnceClients = 16384;
+// From this cluster version on, a full window returns kUnknown: another attempt may still follow.
+constexpr std::uint32_t kFullWindowUnknownSince = 7;
 // Of prepared commands, what is kept for the next run.
 constexpr std::size_t kKeptPrepared = 1024;
 constexpr std::size_t kKeptArgs = 64;
@@ -264,11 +266,27 @@ void Machine::State::once(const Command& command, Place place, const RunInner& r
     return;
   }
   if (client->replies.size() >= options.once_window || client->bytes >= options.once_bytes) {
-    return place.reply.error({ErrorCode::kBusy, {}});
+    return place.reply.error(cluster_version < kFullWindowUnknownSince
+                                 ? Error{ErrorCode::kBusy, {}}
+                                 : Error{ErrorCode::kUnknown,
+                                         "this KV.ONCE client has too many unacknowledged replies; "
+                                         "retry with a higher answered-below"});
   }
   auto kept = run_inner(inner);
   CHECK(replay(kept, place.reply));
   client->keep(seq, std::move(kept));
+}
+
+// No permission is checked for this read, so an id without an owner is nobody's.
+void Machine::State::repeat_reply(const Command& command, ReplyWriter& reply) const {
+  const auto* client = once_clients.find(ClientId(static_cast<std::uint64_t>(command.number)));
+  if (client != nullptr && !client->owner.empty() && client->owner == command.args[0]) {
+    if (const auto kept = client->replies.find(static_cast<std::uint64_t>(command.number2));
+        kept != client->replies.end()) {
+      return replay_own(kept->second, reply);
+    }
+  }
+  reply.error({ErrorCode::kUnknown, Bytes(command.args[1])});
 }
 
 RowRead Machine::read(const Command& command, const ReadContext& context,
@@ -276,6 +294,10 @@ RowRead Machine::read(const Command& command, const ReadContext& context,
   CHECK(!locked_ || KVORUM_MUTANT(kReadUncommitted));
   if (is_write(command.op) || !well_formed(command)) {
     reply.error({ErrorCode::kGeneric, "malformed command"});
+    return {};
+  }
+  if (command.op == Op::kOnceReply) {
+    state_->repeat_reply(command, reply);
     return {};
   }
   return kv::read(command,
@@ -330,7 +352,12 @@ Term Machine::applied_term() const { return locked_ ? locked_->term : state_->te
 WallMs Machine::log_time() const { return locked_ ? locked_->log_time : state_->log_time; }
 std::size_t Machine::size() const { return locked_ ? locked_->size : state_->table.size(); }
 std::optional<WallMs> Machine::next_deadline() const { return state_->table.next_deadline(); }
-const Expiring& Machine::expiring() const { return state_->table.expiring(); }
+const Expiring& Machine::expiring() const {
+  return locked_ ? locked_->expiring : state_->table.expiring();
+}
+std::size_t Machine::expiring_hashes() const {
+  return locked_ ? locked_->expiring_hashes : state_->table.expiring_hashes().size();
+}
 std::uint64_t Machine::expired() const { return state_->table.expired(); }
 std::uint64_t Machine::digest() const { return locked_ ? locked_->digest : state_->table.digest(); }
 bool Machine::take_digest_mismatch() { return std::exchange(state_->digest_mismatch, false); }

@@ -63,8 +63,9 @@ struct Options {
   std::function<Bytes()> take_denials = {};
   std::size_t script_memory_bytes = std::size_t{256} << 20;  // live Lua objects of one script
   const Subscribers* subscribers = nullptr;
-  // Whether maxmemory is reached and nothing can be evicted. Only an evaluation consults it.
-  std::function<bool()> is_out_of_memory = {};
+  // Whether maxmemory is reached, and nothing can be evicted, if the partition has this logical
+  // size. Only an evaluation consults it.
+  std::function<bool(PartitionId, std::uint64_t bytes)> is_out_of_memory = {};
 };
 
 // Who wants to know what happens while entries are applied. Called in the order of the log.
@@ -134,8 +135,8 @@ class Machine {
   //
   // KV.ONCE (Op::kOnce): number = client, number2 = seq. Not open: answers error kUnknown, applies
   // nothing. seq below the answered mark: kUnknown. seq answered before and kept: the kept reply,
-  // byte for byte. A window full of unanswered replies: kBusy, applies nothing. Clients are opened
-  // by kOpenClient.
+  // byte for byte. A window full of unanswered replies: kUnknown (kBusy before cluster version 7),
+  // applies nothing. Clients are opened by kOpenClient.
   void apply(const Entry& entry, Observer& observer);
   void set_listener(KeyListener* listener);
 
@@ -154,8 +155,12 @@ class Machine {
     WallMs log_time;
     std::size_t size = 0;
     std::uint64_t digest = 0;
+    Expiring expiring = {};
+    std::size_t expiring_hashes = 0;
   };
-  Summary summary() const { return {applied(), applied_term(), log_time(), size(), digest()}; }
+  Summary summary() const {
+    return {applied(), applied_term(), log_time(), size(), digest(), expiring(), expiring_hashes()};
+  }
   void lock(const Summary& before) { locked_ = before; }
   void unlock() { locked_.reset(); }
   bool is_locked() const { return locked_.has_value(); }
@@ -206,6 +211,7 @@ class Machine {
       const;  // of the key or field that expires first: the leader then proposes an empty entry
   std::size_t count_due(WallMs now, std::size_t limit) const;  // keys that expire by then
   const Expiring& expiring() const;
+  std::size_t expiring_hashes() const;
   std::uint64_t expired() const;  // rows that were deleted at their deadline, since it was made
   std::uint64_t digest() const;   // over every live row: key, value, version, deadline.
                                   // Order-independent, kept up as rows change

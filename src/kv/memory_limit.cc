@@ -29,6 +29,13 @@ Error over_memory_limit(std::size_t limit) {
 }
 
 bool Machine::exceeds(const Command& command, std::size_t bytes) const {
+  if (command.op == Op::kDump) {
+    std::size_t total = 0;
+    for (const auto* row : dumped_rows(command, state_->table)) {
+      total += state_->table.value_bytes(*row);
+    }
+    return total > bytes;
+  }
   return estimate_memory(command, state_->table, bytes).output > bytes;
 }
 
@@ -55,7 +62,9 @@ MemoryScope::MemoryScope(const Command& command, const Table& table, ReplyWriter
       outer_(std::exchange(table.memory_scope(), this)),
       limit_(command.memory_limit_kb != 0 ? memory_limit_of(command)
              : outer_ != nullptr          ? outer_->limit_
-                                          : SIZE_MAX) {}
+                                          : SIZE_MAX),
+      exact_(command.memory_limit_kb != 0 ? command.has(kExactReplySize)
+                                          : outer_ != nullptr && outer_->exact_) {}
 
 MemoryScope::~MemoryScope() {
   table_.memory_scope() = outer_;
@@ -92,6 +101,7 @@ bool MemoryScope::fits(const MemoryNeed& need) const {
 bool MemoryScope::reserve(const MemoryNeed& need) {
   if (!fits(need)) {
     need_ = {};
+    refused_ = true;
     reply_.error(over_memory_limit(limit_));
     return false;
   }

@@ -47,6 +47,10 @@ class MemoryScope {
   bool reserve(const MemoryNeed& need);
   // Whether this upper limit of a need makes it unnecessary to compute the exact one.
   bool ignores(const MemoryNeed& at_most) const { return !in_transaction() && fits(at_most); }
+  // Whether the command counts its reply at the real size. Entries before cluster version 7 only
+  // use the formulas, which miss some parts of some replies.
+  bool is_exact() const { return exact_; }
+  bool has_refused() const { return refused_; }
 
  private:
   bool in_transaction() const { return outer_ != nullptr && is_transaction(outer_->command_.op); }
@@ -57,6 +61,8 @@ class MemoryScope {
   ReplyWriter& reply_;
   MemoryScope* outer_;
   std::size_t limit_;
+  bool exact_;
+  bool refused_ = false;
   MemoryNeed need_;
   // Of a transaction's finished commands. Reads may differ between replicas (SCAN, geospatial
   // searches), so their output never counts against a write.
@@ -70,8 +76,12 @@ inline bool reserve_memory(const Table& table, const MemoryNeed& need) {
   return table.memory_scope() == nullptr || table.memory_scope()->reserve(need);
 }
 
-// The same for a range of elements, without fetching them. They are only read, are also written to
-// the reply one by one, or are collected first.
+inline bool counts_exact_size(const Table& table) {
+  return table.memory_scope() != nullptr && table.memory_scope()->is_exact();
+}
+
+// Like reserve_memory() for a range of elements, without fetching them. They are only read, are
+// also written to the reply one by one, or are collected first.
 enum class RangeUse : std::uint8_t { kScan, kReply, kCollect };
 bool reserve_range(const Table& table, const Elements& elements, Span range, RangeUse use);
 

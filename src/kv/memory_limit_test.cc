@@ -37,6 +37,13 @@ Bytes encoded(const std::string& line, std::size_t limit = kLimit) {
   return encoded(spec_from(line), limit);
 }
 
+// As a node logs it from cluster version 7 on.
+Bytes exact(const std::string& line) {
+  auto spec = spec_from(line);
+  spec.flags |= kExactReplySize;
+  return encoded(spec);
+}
+
 Bytes transaction(const std::string& lines, Op op = Op::kExec) {
   Spec spec{op, {"", ""}};
   std::istringstream stream(lines);
@@ -102,10 +109,14 @@ class MemoryLimit : public testing::TestWithParam<bool> {
     return log_.apply(*entry.payload);
   }
 
-  void expect_refusal(const Bytes& command) {
+  void expect_refusal_only(const Bytes& command) {
     const auto digest = machine_.digest();
     EXPECT_EQ(apply(command).substr(0, 100), kRefusal);
     EXPECT_EQ(machine_.digest(), digest);
+  }
+
+  void expect_refusal(const Bytes& command) {
+    expect_refusal_only(command);
     EXPECT_LE(fetched_bytes(), kLimit + kLimit / 10);
   }
 
@@ -183,6 +194,41 @@ TEST_P(MemoryLimit, CoversStreams) {
   EXPECT_THAT(apply(encoded("XREVRANGE x + - COUNT 9")), testing::StartsWith("[[\"40-0"));
   EXPECT_THAT(apply(encoded("XREADGROUP GROUP g c COUNT 9 STREAMS x >")),
               testing::HasSubstr("29-0"));
+}
+
+TEST_P(MemoryLimit, RepliesCountAtTheirRealSizeInNewEntriesOnly) {
+  const Bytes name(40'000, 'n');
+  for (const auto& line : std::vector<Bytes>{
+           "GEOADD place 1 1 m", "XGROUP CREATE owned g 0 MKSTREAM",
+           "XADD fields * " + repeat(" f v", 10'000), "XGROUP CREATE uneven g 0 MKSTREAM",
+           "XADD uneven 1-0" + repeat(" f " + name, 3)}) {
+    log_.apply(spec_from(line));
+  }
+  for (int i = 2; i <= 4; ++i) {
+    for (const auto* line :
+         {"XADD owned {0}-0 f v", "XADD uneven {0}-0 f v", "XGROUP CREATE owned {1}{0} 0",
+          "XGROUP CREATECONSUMER uneven g {1}{0}"}) {
+      log_.apply(spec_from(fmt::format(fmt::runtime(line), i, name)));
+    }
+  }
+  log_.apply(spec_from("XREADGROUP GROUP g " + name + " STREAMS owned >"));
+  log_.apply(spec_from("XREADGROUP GROUP g c STREAMS uneven >"));
+  for (const auto& line :
+       std::vector<Bytes>{"XPENDING owned g - + 3", "XINFO STREAM owned FULL", "XINFO GROUPS owned",
+                          "XINFO CONSUMERS uneven g", "XINFO STREAM uneven", "XRANGE fields - +",
+                          "XREAD STREAMS fields 0", "XAUTOCLAIM uneven g d 0 0 COUNT 1",
+                          "GEOPOS place" + repeat(" m", 2000)}) {
+    SCOPED_TRACE(line.substr(0, 30));
+    expect_refusal_only(exact(line));
+    EXPECT_EQ(apply(encoded(line)).front(), '[');
+  }
+  EXPECT_EQ(apply(exact("XPENDING owned g - + 2")).front(), '[');
+  EXPECT_EQ(apply(exact("XAUTOCLAIM uneven g d 0 2 COUNT 1")).front(), '[');
+}
+
+TEST_P(MemoryLimit, BlockingPopIsRefusedBeforeItReplies) {
+  log_.apply(spec_from("ZADD huge 1 " + Bytes(kLimit, 'm')));
+  expect_refusal_only(exact("BZPOPMIN huge 0"));
 }
 
 TEST_P(MemoryLimit, OldEntriesHaveNoLimit) { EXPECT_EQ(apply(encoded("COPY l d", 0)), ":1"); }

@@ -39,8 +39,9 @@ struct Machine::State {
   using RunInner = std::function<Bytes(const Command&)>;
   void execute_for_client(const Command& command, Place place, const RunInner& run_inner);
   void once(const Command& command, Place place, const RunInner& run_inner);
-  void apply_effects(const Command& wrapper, Place place);  // evaluation/effects.cc
-  void transact(const Command& transaction, Place place);   // transaction.cc
+  void repeat_reply(const Command& command, ReplyWriter& reply) const;  // Op::kOnceReply
+  void apply_effects(const Command& wrapper, Place place);              // evaluation/effects.cc
+  void transact(const Command& transaction, Place place);               // transaction.cc
   void move_log_time(WallMs stamp);
   void close_idle_clients();
   void missing(const Command& command, std::vector<ColdRow>& out, bool with_trial = true);

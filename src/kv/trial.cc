@@ -2,6 +2,7 @@
 // they run.
 #include <algorithm>
 #include <map>
+#include <utility>
 
 #include "base/work.h"
 #include "kv/commands/execute.h"
@@ -81,6 +82,44 @@ std::vector<Step> steps_of(const Entry& entry, const Machine::State& state) {
   return steps;
 }
 
+// Runs the entry at the present log time, and undoes it.
+void run_and_undo(const Entry& entry, const Machine::EachRead& each_read, Machine::State& state,
+                  std::vector<ColdRow>& missing) {
+  const auto steps = steps_of(entry, state);
+  const auto before = missing.size();
+  for (const auto& step : steps) {  // what is written is put back, so it must be here
+    if (well_formed(step.command)) {
+      add_replaced(step.command, state.table, missing);
+    }
+  }
+  if (missing.size() > before) {
+    return;
+  }
+  const auto scripts = state.scripts;
+  {
+    Undo undo(state.table);
+    const Trial trial(state.table, state.scripts, missing);
+    expire_fields(state.table, state.log_time, entry.index);
+    NoReply nobody;
+    const auto read_one = [&](const Command& command) {
+      if (well_formed(command)) {
+        kv::read(command, {state.table, state.log_time, nobody, state.scripts});
+      }
+    };
+    for (const auto& [command, client, seq, version] : steps) {
+      each_read(client, seq, false, read_one);
+      work::charge(kCommandNs);
+      state.execute(command, KeyRef(command.args.empty() ? ByteView() : command.args[0]),
+                    {version, nobody});
+      each_read(client, seq, true, read_one);
+    }
+    undo.roll_back();
+  }
+  const auto steps_taken = state.scripts.steps;
+  state.scripts = scripts;
+  state.scripts.steps = steps_taken;
+}
+
 }  // namespace
 
 void add_replaced(const Command& command, const Table& table, std::vector<ColdRow>& missing) {
@@ -117,43 +156,19 @@ void Machine::try_out(const Entry& entry, const EachRead& each_read,
   if (!needs_trial) {
     return;
   }
-  // As apply() will: who has expired by then is gone.
+  // The entry may have to wait for the disk, and the state is visible meanwhile. So what its
+  // timestamp expires must come back too.
+  const auto log_time = std::exchange(state.log_time, std::max(entry.stamp, state.log_time));
+  const ClientTable<NodeClient>::Savepoint nodes(state.nodes);
+  const ClientTable<OnceClient>::Savepoint once_clients(state.once_clients);
+  Deletions::Savepoint deletions(state.table.deletions());
   state.table.deletions().begin_entry(entry.index);
-  state.move_log_time(entry.stamp);
-  const auto steps = steps_of(entry, state);
-  const auto before = missing.size();
-  for (const auto& step : steps) {  // what is written is put back, so it must be here
-    if (well_formed(step.command)) {
-      add_replaced(step.command, state.table, missing);
-    }
-  }
-  if (missing.size() > before) {
-    return;
-  }
-  const auto scripts = state.scripts;
-  {
-    Undo undo(state.table);
-    const ClientTable<OnceClient>::Savepoint once_clients(state.once_clients);
-    const Trial trial(state.table, state.scripts, missing);
-    expire_fields(state.table, state.log_time, entry.index);
-    NoReply nobody;
-    const auto read_one = [&](const Command& command) {
-      if (well_formed(command)) {
-        kv::read(command, {state.table, state.log_time, nobody, state.scripts});
-      }
-    };
-    for (const auto& [command, client, seq, version] : steps) {
-      each_read(client, seq, false, read_one);
-      work::charge(kCommandNs);
-      state.execute(command, KeyRef(command.args.empty() ? ByteView() : command.args[0]),
-                    {version, nobody});
-      each_read(client, seq, true, read_one);
-    }
-    undo.roll_back();
-  }
-  const auto steps_taken = state.scripts.steps;
-  state.scripts = scripts;
-  state.scripts.steps = steps_taken;
+  const auto expired = state.table.hide_due(state.log_time);
+  state.close_idle_clients();
+  run_and_undo(entry, each_read, state, missing);
+  state.table.put_back(expired);
+  deletions.roll_back();
+  state.log_time = log_time;
 }
 
 }  // namespace kvorum::kv

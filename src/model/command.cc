@@ -29,7 +29,7 @@ std::uint32_t tag_of(const Command& command) {
 void limit_memory(Command& command, std::size_t bytes) {
   const auto op = command.op;
   if (op == Op::kCall || op == Op::kAsk || op == Op::kMGet || is_transaction(op) ||
-      (op == Op::kGet && command.number != 0)) {
+      op == Op::kLibraries || (op == Op::kGet && command.number != 0)) {
     command.memory_limit_kb =
         static_cast<std::uint32_t>(std::clamp<std::size_t>(bytes >> 10, 1, UINT32_MAX));
   }

@@ -102,6 +102,10 @@ enum class Op : std::uint8_t {
   kMembers = 109,        // only between nodes (node/members/messages.h)
   kKeysRead = 110,       // args key hashes; only between nodes (node/eviction/access_tracker.h)
   kStaleness = 111,      // only between nodes, with its own encoding (node/staleness/probe.h)
+  kReplicated = 112,     // args positions; only between nodes (node/dispatch/replica_waits.h)
+  // The stored reply of a KV.ONCE write: number = client id, number2 = sequence; args user, and the
+  // text of the kUnknown error that it returns if there is none.
+  kOnceReply = 113,
 };
 
 enum class RestorePolicy : std::uint8_t { kAppend = 1, kReplace, kFlush };  // of FUNCTION RESTORE
@@ -136,6 +140,7 @@ enum CommandFlag : std::uint16_t {
   kHasAccess = 1 << 4,   // OBJECT IDLETIME and FREQ: number2 is the reply
   kFromRadius = 1 << 4,  // GEOSEARCHSTORE: the client sent GEORADIUS with STORE
   kIfLess = 1 << 5,
+  kExactReplySize = 1 << 5,  // commands with a memory limit, from cluster version 7 on
   kPersistTtl = 1 << 6,
   kExpectAbsent = 1 << 7,
   kRelativeTtl = 1 << 8,  // number = ms from the entry's stamp
@@ -181,7 +186,14 @@ inline void mark_version6(Command& command) {
 // version 6.
 void limit_memory(Command& command, std::size_t bytes);
 
-// The same for a raised maximum value size, to the commands that can produce a value.
+// Has that limit count the command's reply at its real size. It takes cluster version 7.
+inline void count_exact_reply_size(Command& command) {
+  if (command.memory_limit_kb != 0) {
+    command.flags |= kExactReplySize;
+  }
+}
+
+// Gives a raised maximum value size to the commands that can produce a value.
 inline void raise_value_limit(Command& command, std::size_t bytes) {
   const auto op = command.op;
   if (op == Op::kCall || op == Op::kAsk || op == Op::kAppend || op == Op::kSetRange) {

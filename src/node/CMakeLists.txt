@@ -19,7 +19,7 @@ kvorum_library(node
           dispatch/basic_commands.cc dispatch/client_commands.cc dispatch/command_builder.cc
           dispatch/consistency_commands.cc dispatch/dispatcher.cc dispatch/levels.cc
           dispatch/module.cc dispatch/once_builder.cc dispatch/router.cc
-          dispatch/transaction_builder.cc
+          dispatch/transaction_builder.cc dispatch/once_refusals.cc dispatch/replica_waits.cc
           failover/departure.cc failover/events.cc failover/module.cc failover/monitor.cc
           failover/primary.cc failover/sentinel_command.cc failover/sentinel_port.cc
           failover/stranded_clients.cc
@@ -60,7 +60,7 @@ kvorum_library(node
           members/placement_plan.cc members/recovery.cc members/recovery_plan.cc
           members/recovery_completion.cc members/disk_history.cc members/rollback_guard.cc
           eviction/access_table.cc eviction/access_tracker.cc eviction/evictor.cc
-          eviction/memory_limit.cc eviction/module.cc eviction/policy.cc
+          eviction/memory_limit.cc eviction/module.cc eviction/pending_writes.cc eviction/policy.cc
           dispatch/client_pause.cc dispatch/command_feed.cc stats/command_stats.cc
           staleness/lag_tracker.cc staleness/meter.cc staleness/module.cc staleness/peer_clock.cc
           staleness/probe.cc staleness/replica_layout.cc staleness/visibility_window.cc
@@ -87,10 +87,10 @@ kvorum_library(node
         tests/credentials_test.cc tests/dropped_keyspace_test.cc tests/fault_test.cc
         tests/fence_test.cc tests/figures_test.cc tests/forming_test.cc tests/integrity_test.cc
         tests/keyspaces_test.cc tests/leaderless_session_test.cc tests/leaderless_test.cc
-        tests/script_catalog_test.cc
+        tests/script_catalog_test.cc tests/reply_size_test.cc
         tests/memory_test.cc tests/quota_test.cc tests/script_caller_test.cc tests/space_test.cc
         tests/test_cluster.cc tests/transaction_test.cc tests/users_test.cc tests/version_test.cc
-        tests/voters_test.cc tests/walk_test.cc
+        tests/once_test.cc tests/wait_test.cc tests/voters_test.cc tests/walk_test.cc
         backup/format_test.cc tests/backup_test.cc
         members/plan_test.cc tests/members_test.cc tests/readiness_test.cc tests/recovery_test.cc
         tests/rollback_test.cc

@@ -62,7 +62,9 @@ Replica::Replica(Options options, Connections& connections, Now now)
   options_.kv.take_denials = [this] { return auth_.authorizer.take_script_denials(); };
   options_.kv.subscribers = &pubsub_.subscribers;
   options_.kv.script_directory = &ordered_.script_directory;
-  options_.kv.is_out_of_memory = [this] { return eviction_.limit.is_exhausted(); };
+  options_.kv.is_out_of_memory = [this](PartitionId id, std::uint64_t bytes) {
+    return eviction_.limit.is_exhausted_at(id, bytes);
+  };
   memory_.add(partitions_);
   if (options_.observer != nullptr) {
     options_.observer->on_start();
@@ -257,7 +259,8 @@ void Replica::step(const Query& query, Now now) {
   runtime_.set_now(now);
   if (!blocking_.scheduler.on_query(query) && !failover_.on_query(query) &&
       !pubsub_.relay.on_query(query) && !backup_.on_query(query) &&
-      !eviction_.access.on_query(query) && !staleness_.meter().on_query(query)) {
+      !eviction_.access.on_query(query) && !staleness_.meter().on_query(query) &&
+      !dispatch_.replica_waits.on_query(query)) {
     drains_all_ = true;
     if (!members_.on_query(query)) {
       query_.server.on_query(query);
@@ -353,6 +356,7 @@ void Replica::drain(Output& out, Now now) {
   store::Batch batch;
   failover_.drain();
   dispatch_.pause.tick();
+  dispatch_.replica_waits.tick();
   runtime_.resume_yielded();
   query_.server.continue_scans();
   pubsub_.announce_commits();
@@ -381,7 +385,8 @@ void Replica::drain(Output& out, Now now) {
     out.wake_at = std::min(out.wake_at, partition->wake_at());
   }
   out.wake_at = std::min({out.wake_at, blocking_.wake_at(), failover_.wake_at(), backup_.wake_at(),
-                          dispatch_.pause.wake_at(), staleness_.meter().wake_at()});
+                          dispatch_.pause.wake_at(), dispatch_.replica_waits.wake_at(),
+                          staleness_.meter().wake_at()});
   memory_.drain(out);
   cluster_.faults.drain(out, now);
   members_.command.drain(out);
@@ -402,6 +407,7 @@ void Replica::begin_shutdown(Now now) {
     leaderless_.coordinator.flush();
     leaderless_.replica.stop();
     blocking_.waiters.begin_shutdown();
+    dispatch_.replica_waits.begin_shutdown();
     ordered_.leadership.transfer_all();
   });
 }

@@ -6,6 +6,7 @@
 
 #include "base/ascii.h"
 #include "kv/commands/call.h"
+#include "kv/memory_limit.h"
 #include "kv/number.h"
 
 namespace kvorum::kv {
@@ -108,6 +109,9 @@ void pop_without_waiting(const CallStep& step, Call call, void (*plain)(const Ca
     }
     if (elements->size() == 0) {
       continue;
+    }
+    if (counts_exact_size(step.table) && !reserve_pop(step, *elements, pop->front, 1)) {
+      return;
     }
     step.reply.array(pop->sorted ? 3 : 2);
     step.reply.bulk(args[i]);

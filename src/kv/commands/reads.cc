@@ -9,8 +9,10 @@
 #include "kv/memory_limit.h"
 #include "kv/nominal_size.h"
 #include "kv/number.h"
+#include "kv/reply_meter.h"
 #include "kv/storage/string_value.h"
 #include "kv/storage/value.h"
+#include "model/calls.h"
 #include "model/keys.h"
 #include "model/transaction.h"
 
@@ -131,6 +133,7 @@ Arity arity(Op op) {
     case Op::kMembers:
     case Op::kKeysRead:
     case Op::kStaleness:
+    case Op::kReplicated:
     case Op::kLead:
     case Op::kHear:
     case Op::kWaitUpdate:
@@ -180,6 +183,7 @@ Arity arity(Op op) {
     case Op::kExec:
     case Op::kStore:
     case Op::kCacheScript:
+    case Op::kOnceReply:
       return {2, 2};
     case Op::kEffects:
       return {4, 4};
@@ -446,14 +450,7 @@ void read_rest(const Command& command, const ReadStep& step) {
   }
 }
 
-}  // namespace
-
-RowRead read(const Command& command, const ReadStep& step) {
-  std::optional<MemoryScope> memory;
-  if (MemoryScope::applies(command, step.table) &&
-      !memory.emplace(command, step.table, step.reply).admit(step.scripts)) {
-    return {};
-  }
+RowRead read_admitted(const Command& command, const ReadStep& step) {
   if (command.op != Op::kGet) {
     read_rest(command, step);
     return {};
@@ -472,6 +469,40 @@ RowRead read(const Command& command, const ReadStep& step) {
   }
   reply_value(step, row);
   return row != nullptr ? RowRead{row->version(), row->tag()} : RowRead{};
+}
+
+// The reads whose replies can be much larger than what they reserve themselves.
+bool needs_measuring(const Command& command, const Table& table) {
+  constexpr std::size_t kFewArguments = 256;
+  if (command.op != Op::kAsk) {
+    return command.op == Op::kDump || command.op == Op::kSearch || command.op == Op::kLibraries ||
+           (command.op == Op::kGet && command.number != 0 &&
+            !is_string(table.find(command.args[0])));
+  }
+  const auto call = static_cast<Call>(command.number);
+  return call == Call::xpending || call == Call::xinfo ||
+         (command.args.size() > kFewArguments &&
+          (call == Call::geopos || call == Call::geohash || call == Call::zmscore));
+}
+
+// Runs the read without storing its reply. False: the command has been answered.
+bool reserve_measured(const Command& command, const ReadStep& step, MemoryScope& memory) {
+  ReplyMeter meter;
+  read_admitted(command, {step.table, step.now, meter, step.scripts});
+  return !memory.has_refused() && memory.reserve({.output = meter.bytes()});
+}
+
+}  // namespace
+
+RowRead read(const Command& command, const ReadStep& step) {
+  if (!MemoryScope::applies(command, step.table)) {
+    return read_admitted(command, step);
+  }
+  MemoryScope memory(command, step.table, step.reply);
+  const bool admitted =
+      memory.admit(step.scripts) && (!memory.is_exact() || !needs_measuring(command, step.table) ||
+                                     reserve_measured(command, step, memory));
+  return admitted ? read_admitted(command, step) : RowRead{};
 }
 
 }  // namespace kvorum::kv

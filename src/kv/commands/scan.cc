@@ -74,6 +74,11 @@ void read_sorted_keys(const Command& command, const ReadStep& step) {
       return command.number != 0 ||
              (command.flags != 0 && static_cast<unsigned>(row->type()) + 1 != command.flags);
     });
+  }
+  if (counts_exact_size(step.table) && !reserve_keys(step.table, rows)) {
+    return;
+  }
+  if (scans) {
     step.reply.array(2);
     step.reply.bulk("0");
   }
@@ -147,6 +152,9 @@ void read_full_page(const Command& command, const ReadStep& step) {
     rest.number2 -= static_cast<std::int64_t>(slice.seen);
     work::charge(kRowNs * static_cast<std::int64_t>(slice.seen));
   } while (rest.number != 0 && rest.number2 > 0);
+  if (counts_exact_size(step.table) && !reserve_keys(step.table, rows)) {
+    return;
+  }
   reply_cursor(static_cast<std::uint64_t>(rest.number), step.reply);
   reply_keys(rows, step.reply);
 }

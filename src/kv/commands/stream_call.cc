@@ -207,6 +207,39 @@ std::size_t trim_batch(const Stream& stream) {
                                  kBatchEntries);
 }
 
+bool ReplySize::surely_fits(const Table& table, std::size_t entries, std::size_t bytes) {
+  constexpr std::size_t kMaxExpansion = 6;  // an empty field is stored in one byte
+  return table.memory_scope()->ignores(
+      {.output = entries * kEntryOverheadBytes + kMaxExpansion * bytes});
+}
+
+bool ReplySize::add(const Stream& stream, Span positions) {
+  if (positions.size() == 0) {
+    return true;
+  }
+  if (!add(positions.size(), stream.entry_bytes(positions))) {
+    return false;
+  }
+  if (!counts_exact_size(table_)) {
+    return true;
+  }
+  unmeasured_.emplace_back(stream, positions);
+  if (surely_fits(table_, 0, bytes_)) {
+    return true;
+  }
+  for (const auto& [source, entries] : unmeasured_) {
+    source.each(entries, [this](const StreamEntry& entry) { reply_entry(measured_, entry); });
+  }
+  unmeasured_.clear();
+  return reserve_memory(table_, {.output = measured_.bytes()});
+}
+
+bool ReplySize::add(const Stream& stream, StreamId id) {
+  const auto positions = stream.entries({id, id});
+  const bool is_deleted = positions.size() == 0;  // its ID may still be in the reply
+  return is_deleted && counts_exact_size(table_) ? add(1) : add(stream, positions);
+}
+
 void reply_id(ReplyWriter& reply, StreamId id) {
   constexpr std::size_t kDigits = 20;
   std::array<char, 2 * kDigits + 1> text{};

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <boost/container/small_vector.hpp>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -9,6 +10,7 @@
 #include "kv/commands/call.h"
 #include "kv/commands/stream_wait.h"
 #include "kv/memory_limit.h"
+#include "kv/reply_meter.h"
 #include "kv/storage/stream.h"
 
 namespace kvorum::kv::streams {
@@ -98,16 +100,18 @@ class ReplySize {
     bytes_ += bytes + entries * kEntryOverheadBytes;
     return reserve_memory(table_, {.output = bytes_});
   }
-  bool add(const Stream& stream, Span positions) {
-    return positions.size() == 0 || add(positions.size(), stream.entry_bytes(positions));
-  }
-  bool add(const Stream& stream, StreamId id) { return add(stream, stream.entries({id, id})); }
+  bool add(const Stream& stream, Span positions);
+  bool add(const Stream& stream, StreamId id);
+  // Whether a reply with so many entries and stored bytes fits, however its fields are divided.
+  static bool surely_fits(const Table& table, std::size_t entries, std::size_t bytes);
 
  private:
   static constexpr std::size_t kEntryOverheadBytes = 4 * kReplyElementBytes;
-
   const Table& table_;
   std::size_t bytes_ = 0;
+  // Entries are measured only once the reply is near the limit.
+  boost::container::small_vector<std::pair<Stream, Span>, 2> unmeasured_;
+  ReplyMeter measured_;
 };
 
 inline void reply_count(ReplyWriter& reply, std::uint64_t count) {

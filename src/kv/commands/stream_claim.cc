@@ -115,12 +115,34 @@ bool reserve_listed(const CallStep& step, const Stream& stream, const ClaimOptio
                      [&](StreamId id) { return size.add(stream, id); });
 }
 
-// Which entries a scan claims shows only as it changes them, so this uses their average size.
+// Follows the scan of Claimer::claim_by_scan() without changing anything.
+bool reserve_claimed(const CallStep& step, const FoundGroup& found, const ClaimOptions& options) {
+  const auto& stream = found.stream;
+  const auto scanned =
+      first_n(stream.pending(found.group, options.range), kAttemptsPerClaim * options.count);
+  ReplySize size(step);
+  std::size_t listed = 0;
+  for (auto at = scanned.first; at < scanned.end && listed < options.count; ++at) {
+    const auto pending = stream.pending_at(found.group, at);
+    if (elapsed_ms(step, pending.delivered_ms) >= options.min_idle_ms || !stream.find(pending.id)) {
+      ++listed;
+      if (!size.add(stream, pending.id)) {
+        return false;
+      }
+    }
+  }
+  return true;
+}
+
+// The average size of an entry limits the cold data that is fetched before the reply is measured.
 bool reserve_scanned(const CallStep& step, const FoundGroup& found, const ClaimOptions& options) {
   const auto& stream = found.stream;
   const auto count = std::min(options.count, stream.pending(found.group, options.range).size());
   const auto average = stream.entry_bytes() / std::max<std::size_t>(stream.size(), 1);
-  return ReplySize(step).add(count, std::min(count, stream.size()) * average);
+  return ReplySize(step).add(count, std::min(count, stream.size()) * average) &&
+         (!counts_exact_size(step.table) || options.just_ids ||
+          ReplySize::surely_fits(step.table, count, stream.entry_bytes()) ||
+          reserve_claimed(step, found, options));
 }
 
 // Transfers pending entries to the command's consumer.

@@ -105,6 +105,15 @@ void reply_full_group(ReplyWriter& reply, const Stream& stream, const ConsumerGr
   }
 }
 
+// Limits the cold pending entries that are fetched before the reply is measured.
+bool reserve_pending(const CallStep& step, const Stream& stream, std::size_t count) {
+  std::size_t entries = 0;
+  for (const auto& group : stream.groups()) {
+    entries += first_n(stream.pending(group), count).size();
+  }
+  return ReplySize(step).add(entries);
+}
+
 void reply_full(const CallStep& step, const Stream& stream) {
   auto& reply = step.reply;
   const bool has_count = step.count() == 5 && same_word(step.arg(3), "COUNT");
@@ -117,7 +126,8 @@ void reply_full(const CallStep& step, const Stream& stream) {
   }
   const auto count =
       *asked == 0 ? SIZE_MAX : static_cast<std::size_t>(*asked < 0 ? kDefaultFullCount : *asked);
-  if (!ReplySize(step).add(stream, first_n({0, stream.size()}, count))) {
+  if (!ReplySize(step).add(stream, first_n({0, stream.size()}, count)) ||
+      (counts_exact_size(step.table) && !reserve_pending(step, stream, count))) {
     return;
   }
   reply.map(9);

@@ -53,6 +53,7 @@ void Runner::begin(Version version) {
   supervisor_.begin_command();
   version_ = version;
   memory_before_ = memory_bytes();
+  logical_bytes_before_ = table_->logical_bytes();
   reply_.clear();
   effects_.clear();
   script_effects_.clear();

@@ -66,6 +66,7 @@ class Runner {
   Version version_;                // 0: it is a read
   std::size_t payload_bytes_ = 0;  // of a RESTORE, which is its own effect, or a raised value limit
   std::size_t memory_before_ = 0;
+  std::uint64_t logical_bytes_before_ = 0;  // with the earlier commands of the batch
   Bytes reply_;
   Bytes effects_;
   Bytes script_effects_;  // those on script state, which stay if the command fails

@@ -10,6 +10,7 @@
 #include "base/work.h"
 #include "kv/commands/execute.h"
 #include "kv/kept_reply.h"
+#include "kv/memory_limit.h"
 #include "kv/number.h"
 #include "model/keys.h"
 
@@ -168,7 +169,7 @@ Result<Command> ScriptHost::translate(std::span<const ByteView> args, bool logs_
 
 bool ScriptHost::is_out_of_memory() const {
   const auto& check = runner_.state_.options.is_out_of_memory;
-  return check && check();
+  return check && check(scripts_.partition, runner_.logical_bytes_before_);
 }
 
 // A script that declares its flags is checked against maxmemory once, before it runs.
@@ -201,6 +202,9 @@ Result<void> ScriptHost::prepare(Command& command) {
   mark_version6(command);
   raise_value_limit(command, command_.value_limit);
   limit_memory(command, runner_.state_.options.command_memory_bytes);
+  if (command_.has(kExactReplySize)) {
+    count_exact_reply_size(command);
+  }
   if (cmd::is_call(command.op)) {
     command.flags |= kMayBeLarge;
     // The calls of a script share one version, so each needs a seed of its own.
@@ -240,6 +244,7 @@ void ScriptHost::walk_keys(const Command& command, std::span<const ByteView> arg
   for (std::size_t i = 2; i < args.size(); i += 2) {
     in_pages = in_pages || same_word(args[i], "COUNT");
   }
+  const MemoryScope memory(command, *runner_.table_, reply);
   const ReadStep step{*runner_.table_, runner_.now_, reply, scripts_};
   in_pages ? read_full_page(command, step) : read_sorted_keys(command, step);
 }

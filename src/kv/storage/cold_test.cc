@@ -2,8 +2,10 @@
 #include <gmock/gmock.h>
 
 #include <algorithm>
+#include <tuple>
 
 #include "base/prng.h"
+#include "kv/storage/table.h"
 #include "kv/test_log.h"
 #include "model/calls.h"
 
@@ -202,6 +204,54 @@ TEST_F(ColdLog, RowsAreLoadedColdAndExpire) {
   log.pass(1001);
   EXPECT_EQ(log.run({Op::kExists, {"mortal", "immortal"}}), ":1");
   EXPECT_EQ(again.cold(), 1U);
+}
+
+TEST_F(ColdLog, ATrialLeavesNoTraceOfTheEntrysTimestamp) {
+  std::string push = "RPUSH list";
+  for (int i = 0; i < 200; ++i) {
+    push += " " + kLong;
+  }
+  run(spec_from(push));
+  run({Op::kExecWatched, {"", "", ""}});  // deletions are tracked
+  run({Op::kOpenClient, {}, 0, 9});
+  run({Op::kSet, {"cold", kLong}, kRelativeTtl, 10});
+  run({Op::kSet, {"rewritten", kLong}, kRelativeTtl, 10});
+  run(spec_from("COPY list large"));
+  run({Op::kExpire, {"large"}, kRelativeTtl, 10});
+  save();
+  chill();
+  auto warm = reload(*store_, {});
+  const auto visible = [this] {
+    return std::tuple(machine_.state_digest(), machine_.size(), machine_.log_time(),
+                      machine_.expiring().rows(), machine_.expired(),
+                      machine_.table().logical_bytes());
+  };
+  const auto before = visible();
+  // LINDEX needs a chunk only if `cold` has expired.
+  const Entry entry{Term(3), machine_.applied().next(), EntryType::kCommands, log_.now + 3'600'000,
+                    share(run_of(kTestClient, log_.seq,
+                                 {{Op::kSet, {"rewritten", "new"}},
+                                  spec_from("RENAMENX list cold"),
+                                  spec_from("LINDEX cold 100")}))};
+  int trials = 0;
+  for (bool waits = true; waits; ++trials) {
+    std::vector<ColdRow> rows;
+    machine_.try_out(
+        entry, [](auto&&...) {}, rows);
+    EXPECT_EQ(visible(), before);
+    save();
+    EXPECT_EQ(reload(*store_, {}).state_digest(), warm.state_digest());
+    for (const auto& row : rows) {
+      EXPECT_TRUE(machine_.restore(row, stored(row)));
+    }
+    waits = !rows.empty();
+  }
+  EXPECT_GT(trials, 1);
+  TestLog beside(warm);
+  warm.apply(entry, beside);
+  machine_.apply(entry, log_);
+  EXPECT_EQ(log_.reply.take(), "+OK :1 \"" + kLong + '"');
+  EXPECT_EQ(machine_.state_digest(), warm.state_digest());
 }
 
 TEST_F(ColdLog, FlushLeavesNothingCold) {

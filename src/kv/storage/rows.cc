@@ -105,6 +105,17 @@ Rows::Link Rows::find(const KeyRef& ref) const {
 }
 
 Rows::Link Rows::insert(const KeyRef& ref, std::size_t value_size, Room room) {
+  return attach(ref, allocate(ref.key, value_size, room));
+}
+
+Row* Rows::detach(Slot slot, Link link) {
+  Row* row = std::exchange(*link, (*link)->next_);
+  --table(slot).rows;
+  --live_;
+  return row;
+}
+
+Rows::Link Rows::attach(const KeyRef& ref, Row* row) {
   auto& in = table(ref.slot);
   if (in.buckets == nullptr) {
     resize(in, kFirstBits);
@@ -112,7 +123,6 @@ Rows::Link Rows::insert(const KeyRef& ref, std::size_t value_size, Room room) {
     resize(in, in.bits + 1);
   }
   CHECK_LT(in.rows, (std::uint64_t{1} << 29) - 1);
-  Row* row = allocate(ref.key, value_size, room);
   Link link = &in.buckets[in.bucket_of(ref.hash)];
   row->next_ = *link;
   *link = row;

@@ -212,6 +212,10 @@ class Rows {
   static bool worth_chilling(const Row& row);
   std::size_t cold() const { return cold_; }
   void erase(Slot slot, Link link);
+  // Takes a live row out of the table without freeing it. It still counts as memory, and as cold.
+  Row* detach(Slot slot, Link link);
+  // Puts it back. The key must not be there.
+  Link attach(const KeyRef& ref, Row* row);
 
   // Calls visit(link) for the rows in the bucket of this hash. When visit answers true the row is
   // erased.

@@ -200,6 +200,33 @@ void Table::purge(WallMs now) {
   }
 }
 
+std::vector<Table::HiddenRow> Table::hide_due(WallMs now) {
+  std::vector<HiddenRow> hidden;
+  while (deadlines_.first() && *deadlines_.first() <= now) {
+    work::charge(kExpiryNs);
+    work::push_back(hidden, {deadlines_.first_row(), *deadlines_.first()});
+    const auto spot = look(hidden.back().row->key());
+    deletions_.record(spot.ref.hash);
+    before_change(spot);
+    deadlines_.remove(rows_.detach(spot.ref.slot, spot.link));
+  }
+  return hidden;
+}
+
+void Table::put_back(const std::vector<HiddenRow>& hidden) {
+  for (const auto& [row, deadline] : hidden) {
+    work::charge(kRollBackNs);
+    const KeyRef ref(row->key());
+    if (auto* const link = rows_.find(ref)) {
+      CHECK((*link)->gone(), "the trial's write of an expired key was not undone");
+      rows_.erase(ref.slot, link);
+    }
+    rows_.attach(ref, row);
+    deadlines_.set(row, deadline);
+    include(ref, *row);
+  }
+}
+
 bool Table::load(ByteView key, const StoredRow& stored, bool cold) {
   const auto& deadline = stored.deadline;
   auto value = stored.value;

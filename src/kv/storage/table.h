@@ -101,6 +101,14 @@ class Table {
   void erase(const Spot& spot);
   // Deletes what is due at `now`.
   void purge(WallMs now);
+  // For a trial: hides what purge() would delete, cold or not, until put_back(). Changes in between
+  // must be undone first, and the caller needs a savepoint of deletions().
+  struct HiddenRow {
+    Row* row = nullptr;
+    WallMs deadline;
+  };
+  std::vector<HiddenRow> hide_due(WallMs now);
+  void put_back(const std::vector<HiddenRow>& hidden);
   std::vector<Bytes> due_keys(WallMs now, std::size_t limit) const {
     return deadlines_.due_keys(now, limit);
   }

@@ -148,6 +148,7 @@ void BlockingRequest::fill_receipt(Session& session) const {
     filled.replicas = static_cast<std::uint8_t>(deps_.metadata.voters().size() / 2 + 1);
     filled.client = deps_.runtime.client_id().value();
     filled.seq = applied->seq;
+    session.writes.add_committed(terms_.partition, filled.index, deps_.metadata.voters().size());
   } else {
     const auto& machine = deps_.partitions.at(terms_.partition).machine();
     filled.path = Path::kReadIndex;

@@ -29,6 +29,10 @@ std::span<const ByteView> innermost(std::span<const ByteView> args) {
              : args;
 }
 
+bool is_once_write(std::span<const ByteView> args) {
+  return innermost(args).size() < unwrapped(args).size();
+}
+
 ByteView upper_name(const CommandSpec& spec) {
   static const auto kNames = [] {
     std::vector<std::string> names;

@@ -20,6 +20,9 @@ std::span<const ByteView> unwrapped(std::span<const ByteView> args);
 
 // The command inside all wrappers and KV.ONCE.
 std::span<const ByteView> innermost(std::span<const ByteView> args);
+
+// Whether it is KV.ONCE with a client id, a sequence number and a command.
+bool is_once_write(std::span<const ByteView> args);
 // The row of the subcommand that `args` names, or else `spec` itself.
 inline const CommandSpec& row_of(const CommandSpec& spec, std::span<const ByteView> args) {
   const auto* const subcommand = spec.subcommand_rank != UINT8_MAX && args.size() > 1

@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "kv/reply_meter.h"
 #include "model/reply.h"
 #include "node/commands/arguments.h"
 #include "node/commands/commands.h"
@@ -9,6 +10,15 @@
 
 namespace kvorum::node {
 namespace {
+
+// COMMAND INFO and DOCS describe a command as often as it is named.
+void reply_command_within(std::size_t limit, Args args, ReplyWriter& reply) {
+  kv::ReplyMeter meter;
+  if (args.size() > 2) {
+    reply_command(args, meter);
+  }
+  meter.bytes() > limit ? reply.error(kv::over_memory_limit(limit)) : reply_command(args, reply);
+}
 
 void reply_time(WallMs time, ReplyWriter& reply) {
   reply.array(2);
@@ -18,7 +28,8 @@ void reply_time(WallMs time, ReplyWriter& reply) {
 
 }  // namespace
 
-void bind_basic_commands(Handlers& handlers, Connections& connections, const ClusterClock& clock) {
+void bind_basic_commands(Handlers& handlers, Connections& connections, const ClusterClock& clock,
+                         const Options& options) {
   handlers.on_reply(Handler::kPing, [](Session& session, Args args, ReplyWriter& reply) {
     if (session.protocol == 2 && session.pubsub.is_subscribed()) {
       reply.array(2);
@@ -29,8 +40,9 @@ void bind_basic_commands(Handlers& handlers, Connections& connections, const Clu
   });
   handlers.on_reply(Handler::kEcho,
                     [](Session&, Args args, ReplyWriter& reply) { reply.bulk(args[1]); });
-  handlers.on_reply(Handler::kCommand,
-                    [](Session&, Args args, ReplyWriter& reply) { reply_command(args, reply); });
+  handlers.on_reply(Handler::kCommand, [&options](Session&, Args args, ReplyWriter& reply) {
+    reply_command_within(options.kv.command_memory_bytes, args, reply);
+  });
   handlers.on_reply(Handler::kTime, [&clock](Session&, Args, ReplyWriter& reply) {
     reply_time(clock.now().wall, reply);
   });

@@ -2,11 +2,13 @@
 #pragma once
 
 #include "node/cluster/clock.h"
+#include "node/options.h"
 #include "node/session/connections.h"
 #include "node/session/handlers.h"
 
 namespace kvorum::node {
 
-void bind_basic_commands(Handlers& handlers, Connections& connections, const ClusterClock& clock);
+void bind_basic_commands(Handlers& handlers, Connections& connections, const ClusterClock& clock,
+                         const Options& options);
 
 }  // namespace kvorum::node

@@ -12,6 +12,8 @@
 namespace kvorum::node {
 namespace {
 
+constexpr std::uint32_t kExactReplySizeSince = 7;  // cluster version
+
 // Since which version of the cluster its nodes know the command.
 std::uint32_t known_since(const Command& command) {
   if (has_version6_option(command)) {
@@ -67,6 +69,9 @@ void CommandBuilder::limit(Command& command) const {
     raise_value_limit(command, value_limit_.bytes());
     limit_memory(command, std::max(runtime_.options().kv.command_memory_bytes,
                                    kv::kMinCommandValues * value_limit_.bytes()));
+  }
+  if (version_.allows(kExactReplySizeSince)) {
+    count_exact_reply_size(command);
   }
 }
 

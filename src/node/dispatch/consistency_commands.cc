@@ -27,7 +27,6 @@ void ConsistencyCommands::bind(Handlers& handlers) {
   handlers.on_reply(Handler::kKvSession,
                     std::bind_front(&ConsistencyCommands::session_token, this));
   handlers.on_reply(Handler::kKvWhere, std::bind_front(&ConsistencyCommands::where, this));
-  handlers.on_reply(Handler::kWait, std::bind_front(&ConsistencyCommands::wait, this));
   handlers.on_reply(Handler::kKvReceipt, [this](Session& session, Args, ReplyWriter& reply) {
     deps_.tokens.reply_receipt(session, reply);
   });
@@ -166,23 +165,6 @@ void ConsistencyCommands::where(const Session& session, Args args, ReplyWriter& 
   reply.array(config.voters.size() + config.learners.size());
   nodes(config.voters);
   nodes(config.learners);
-}
-
-void ConsistencyCommands::wait(const Session& session, Args args, ReplyWriter& reply) {
-  for (const auto arg : args.subspan(1)) {
-    if (!parse_number<std::int64_t>(arg)) {
-      return reply.error({ErrorCode::kNotInteger, {}});
-    }
-  }
-  if (*parse_number<std::int64_t>(args[2]) < 0) {
-    return refuse(reply, "timeout is negative");
-  }
-  const auto* keyspace = deps_.keyspaces.of(session);
-  std::size_t have = deps_.metadata.voters().size() / 2 + 1;
-  if (keyspace != nullptr && keyspace->leaderless()) {
-    have = session.receipt.wrote ? session.receipt.replicas : keyspace->w;
-  }
-  reply.integer(static_cast<std::int64_t>(have) - 1);
 }
 
 }  // namespace kvorum::node

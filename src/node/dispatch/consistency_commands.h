@@ -1,10 +1,9 @@
-// The commands that choose or report consistency: KV.LEVEL, KV.SESSION, KV.RECEIPT, KV.WHERE, WAIT.
+// The commands that choose or report consistency: KV.LEVEL, KV.SESSION, KV.RECEIPT, KV.WHERE.
 #pragma once
 
 #include "model/reply.h"
 #include "node/cluster/keyspaces.h"
 #include "node/cluster/membership.h"
-#include "node/cluster/metadata.h"
 #include "node/commands/arguments.h"
 #include "node/dispatch/levels.h"
 #include "node/leaderless/session_tokens.h"
@@ -20,7 +19,6 @@ class ConsistencyCommands {
   struct Deps {
     Runtime& runtime;
     Membership& membership;
-    const Metadata& metadata;
     const Keyspaces& keyspaces;
     Partitions& partitions;
     const SessionTokens& tokens;
@@ -35,8 +33,6 @@ class ConsistencyCommands {
   void set_level(Session& session, Args args, ReplyWriter& reply);
   void session_token(Session& session, Args args, ReplyWriter& reply);
   void where(const Session& session, Args args, ReplyWriter& reply);
-  // Reports how many replicas acknowledged the last write; nothing is left to wait for.
-  void wait(const Session& session, Args args, ReplyWriter& reply);
 
   Deps deps_;
 };

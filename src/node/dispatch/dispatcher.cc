@@ -14,19 +14,33 @@ void Dispatcher::dispatch(Session& session, Args args, Instant arrived) {
   Pending pending{nullptr, arrived};
   if (session.settings > 0) {
     pending.request = std::make_unique<Deferred>(args);
+    pending.is_once = is_once_write(args);
     session.queue.push_back(std::move(pending));
     return;
   }
   const auto word = session.transaction.is_open() ? transaction_word(args) : ByteView();
   if (auto admitted = admit(session, args, !word.empty(), pending); !admitted) {
-    if (pending.row == nullptr) {
-      note_command(session, find_command(args[0]), args, pending);
-    }
-    pending.rejected = true;
-    word == "EXEC" ? void(session.transaction = {}) : session.transaction.refuse();
-    pending.request = std::make_unique<Refusal>(deps_.sessions, std::move(admitted.error()));
-    enqueue(session, pending, {});
+    refuse_request(session, args, std::move(admitted.error()), word == "EXEC", pending);
   }
+}
+
+void Dispatcher::refuse_request(Session& session, Args args, Error error, bool is_exec,
+                                Pending& pending) {
+  if (pending.row == nullptr) {
+    note_command(session, find_command(args[0]), args, pending);
+  }
+  pending.rejected = true;
+  const auto* executed = is_exec ? &deps_.transactions.discard(session) : nullptr;
+  if (session.transaction.is_open()) {
+    session.transaction.note_refused(args);
+    session.transaction.refuse();
+  } else if (auto replacement = deps_.once_refusals.replace(session, args, error, executed)) {
+    pending.request = std::move(replacement->request);
+    pending.is_once = true;
+    return enqueue(session, pending, replacement->command);
+  }
+  pending.request = std::make_unique<Refusal>(deps_.sessions, std::move(error));
+  enqueue(session, pending, {});
 }
 
 void Dispatcher::reject(Session& session, const Error& error, bool close, Instant arrived) {
@@ -36,6 +50,9 @@ void Dispatcher::reject(Session& session, const Error& error, bool close, Instan
 
 void Dispatcher::readmit(Session& session, Pending&& pending) {
   if (const auto* deferred = pending.as<Deferred>()) {
+    if (session.settings > 0) {  // behind the next one; its arguments need no copying
+      return session.queue.push_back(std::move(pending));
+    }
     return dispatch(session, deferred->args(), pending.arrived);
   }
   enqueue(session, pending, {});
@@ -60,7 +77,7 @@ Result<RequestPtr> Dispatcher::hold(const Session& session, Args args) {
   if (!deps_.eviction.limit.is_reached() || keyspace == nullptr || keyspace->leaderless()) {
     return nullptr;
   }
-  return deps_.eviction.limit.admit(*spec, args);
+  return deps_.eviction.limit.admit(session, *spec, args);
 }
 
 void Dispatcher::note_command(Session& session, const CommandSpec* spec, Args args,
@@ -75,13 +92,16 @@ Result<void> Dispatcher::admit(Session& session, Args args, bool controls, Pendi
       return held.map([&](RequestPtr& request) {
         pending.request = std::move(request);
         pending.setting = true;
+        pending.is_once = is_once_write(args);
         ++session.settings;
         enqueue(session, pending, {});
       });
     }
   }
   if (session.login.limited && !controls) {
-    if (auto charged = deps_.quotas.charge(session); !charged) {
+    // If MULTI were refused, the commands pipelined behind it would run one by one.
+    if (auto charged = deps_.quotas.charge(session);
+        !charged && transaction_word(args) != "MULTI") {
       return charged;
     }
   }
@@ -177,9 +197,10 @@ Result<void> Dispatcher::admit_data_command(Session& session, Command& command, 
   if (const auto partition = (*request)->partition; partition && deps_.eviction.access.is_on()) {
     deps_.eviction.access.on_command(session, *partition, *pending.brief.spec, command);
   }
-  deps_.eviction.limit.on_dispatched(command);
+  deps_.eviction.limit.on_dispatched(command, **request);
   deps_.router.attach_script(session, command, **request);
   pending.request = std::move(*request);
+  pending.is_once = is_once(command.op);
   pending.setting = command.op == Op::kWatch;
   session.settings += pending.setting ? 1 : 0;
   enqueue(session, pending, command);

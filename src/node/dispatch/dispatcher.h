@@ -14,6 +14,7 @@
 #include "node/dispatch/command_builder.h"
 #include "node/dispatch/command_feed.h"
 #include "node/dispatch/once_builder.h"
+#include "node/dispatch/once_refusals.h"
 #include "node/dispatch/router.h"
 #include "node/dispatch/transaction_builder.h"
 #include "node/eviction/module.h"
@@ -41,6 +42,7 @@ class Dispatcher {
     CommandBuilder& builder;
     TransactionBuilder& transactions;
     OnceBuilder& once;
+    OnceRefusals& once_refusals;
     const Keyspaces& keyspaces;
     EvictionModule& eviction;
     ClientPause& pause;
@@ -62,6 +64,7 @@ class Dispatcher {
  private:
   // During a pause or at the memory limit: the request that holds the command, or null.
   Result<RequestPtr> hold(const Session& session, Args args);
+  void refuse_request(Session& session, Args args, Error error, bool is_exec, Pending& pending);
   void note_command(Session& session, const CommandSpec* spec, Args args, Pending& pending);
   // Enqueues the request unless it returns an error, which also aborts an open transaction.
   // `controls`: the command controls the open transaction and is not a part of it.

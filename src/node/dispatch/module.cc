@@ -16,24 +16,29 @@ DispatchModule::DispatchModule(const Deps& deps)
               deps.cluster.value_limit),
       transactions(deps.cluster.metadata, deps.cluster.version, deps.cluster.keyspaces, builder),
       once(deps.runtime, deps.cluster.version, builder, transactions),
+      once_refusals(
+          {deps.sessions, deps.cluster.version, deps.cluster.keyspaces, deps.auth.users, router}),
       pause(deps.runtime),
       feed(deps.runtime, deps.sessions),
       dispatcher({deps.sessions, deps.pipeline, deps.handlers, deps.pubsub.hooks, deps.auth.quotas,
                   deps.auth.authorizer, deps.leaderless.coordinator, router, builder, transactions,
-                  once, deps.cluster.keyspaces, deps.eviction, pause, feed}),
-      consistency_commands({deps.runtime, deps.cluster.membership, deps.cluster.metadata,
-                            deps.cluster.keyspaces, deps.partitions, deps.leaderless.tokens,
-                            levels}),
+                  once, once_refusals, deps.cluster.keyspaces, deps.eviction, pause, feed}),
+      consistency_commands({deps.runtime, deps.cluster.membership, deps.cluster.keyspaces,
+                            deps.partitions, deps.leaderless.tokens, levels}),
+      replica_waits(
+          {deps.runtime, deps.sessions, deps.cluster, deps.partitions, deps.leaderless.replica}),
       client_commands(deps.runtime, deps.sessions, deps.auth.users, deps.auth.logins, pause) {
   auto& handlers = deps.handlers;
   deps.pipeline.on_readmit(std::bind_front(&Dispatcher::readmit, &dispatcher));
   consistency_commands.bind(handlers);
+  replica_waits.bind(handlers);
   client_commands.bind(handlers);
   handlers.on_reply(Handler::kMonitor, [this](Session& session, Args, ReplyWriter& reply) {
     feed.subscribe(session);
     reply.status("OK");
   });
-  bind_basic_commands(handlers, deps.sessions.connections(), deps.cluster.clock);
+  bind_basic_commands(handlers, deps.sessions.connections(), deps.cluster.clock,
+                      deps.runtime.options());
 }
 
 }  // namespace kvorum::node

@@ -10,6 +10,8 @@
 #include "node/dispatch/dispatcher.h"
 #include "node/dispatch/levels.h"
 #include "node/dispatch/once_builder.h"
+#include "node/dispatch/once_refusals.h"
+#include "node/dispatch/replica_waits.h"
 #include "node/dispatch/router.h"
 #include "node/dispatch/transaction_builder.h"
 #include "node/leaderless/module.h"
@@ -51,10 +53,12 @@ struct DispatchModule {
   CommandBuilder builder;
   TransactionBuilder transactions;
   OnceBuilder once;
+  OnceRefusals once_refusals;
   ClientPause pause;
   CommandFeed feed;
   Dispatcher dispatcher;
   ConsistencyCommands consistency_commands;
+  ReplicaWaits replica_waits;
   ClientCommands client_commands;
 };
 

@@ -12,14 +12,6 @@ namespace {
 
 constexpr std::uint32_t kOnceOwnersSince = 6;  // cluster version
 
-void add_once_user(ByteView user, Command& command) {
-  if (command.op == Op::kCloseClient) {
-    command.number2 = 1;
-  }
-  command.op = command.op == Op::kOnce ? Op::kUserOnce : Op::kUserClient;
-  command.args.push_back(user);
-}
-
 // Every replica stores the reply, so it cannot contain a node's count of subscribers.
 void encode_uncounted(Command command, Bytes& out) {
   Bytes nested;
@@ -34,10 +26,35 @@ void encode_uncounted(Command command, Bytes& out) {
 
 }  // namespace
 
+Result<OnceNumbers> parse_once_numbers(Args args) {
+  const auto colon = args[2].find(':');
+  const auto id = parse_number<std::int64_t>(args[1]);
+  const auto seq = parse_number<std::int64_t>(args[2].substr(0, colon));
+  const auto mark = colon == ByteView::npos ? args[2] : args[2].substr(colon + 1);
+  const auto answered = parse_number<std::int64_t>(mark);
+  if (!id || !seq || !answered || *id <= 0 || *seq <= 0 || *answered < 0 || *answered > *seq) {
+    return fail(ErrorCode::kGeneric,
+                "KV.ONCE <client-id> <seq>[:<answered-below>] <command...>: the numbers start at "
+                "1, and answered-below must not exceed seq");
+  }
+  return OnceNumbers{*id, *seq, mark};
+}
+
+void add_once_user(const VersionGate& version, const Session& session, Command& command) {
+  if (!version.allows(kOnceOwnersSince)) {
+    return;
+  }
+  if (command.op == Op::kCloseClient) {
+    command.number2 = 1;
+  }
+  command.op = command.op == Op::kOnce ? Op::kUserOnce : Op::kUserClient;
+  command.args.push_back(session.login.user->name);
+}
+
 Result<Command> OnceBuilder::build(Session& session, Args args) {
   auto command = parse(session, args);
-  if (command && version_.allows(kOnceOwnersSince)) {
-    add_once_user(session.login.user->name, *command);
+  if (command) {
+    add_once_user(version_, session, *command);
   }
   return command;
 }
@@ -66,15 +83,9 @@ Result<Command> OnceBuilder::parse(Session& session, Args args) {
   if (args.size() < 4) {
     return fail(ErrorCode::kGeneric, "wrong number of arguments for 'kv.once' command");
   }
-  const auto colon = args[2].find(':');
-  const auto id = parse_number<std::int64_t>(args[1]);
-  const auto seq = parse_number<std::int64_t>(args[2].substr(0, colon));
-  const auto mark = colon == ByteView::npos ? args[2] : args[2].substr(colon + 1);
-  const auto answered = parse_number<std::int64_t>(mark);
-  if (!id || !seq || !answered || *id <= 0 || *seq <= 0 || *answered < 0 || *answered > *seq) {
-    return fail(ErrorCode::kGeneric,
-                "KV.ONCE <client-id> <seq>[:<answered-below>] <command...>: the numbers start at "
-                "1, and answered-below must not exceed seq");
+  const auto numbers = parse_once_numbers(args);
+  if (!numbers) {
+    return tl::unexpected(numbers.error());
   }
   auto inner = builder_.parse_checked(session, args.subspan(3));
   if (inner && inner->handler == Handler::kExec) {
@@ -92,10 +103,10 @@ Result<Command> OnceBuilder::parse(Session& session, Args args) {
   builder_.complete(session, inner->command);
   inner_.clear();
   encode_uncounted(inner->command, inner_);
-  answered_ = mark;
+  answered_ = numbers->answered_below;
   command.op = Op::kOnce;
-  command.number = *id;
-  command.number2 = *seq;
+  command.number = numbers->client;
+  command.number2 = numbers->seq;
   command.args = {inner_, answered_};
   return command;
 }

@@ -14,6 +14,18 @@
 
 namespace kvorum::node {
 
+struct OnceNumbers {
+  std::int64_t client = 0;
+  std::int64_t seq = 0;
+  ByteView answered_below;  // decimal
+};
+
+// `args` begins with KV.ONCE, and has at least three elements.
+Result<OnceNumbers> parse_once_numbers(Args args);
+
+// Names the session's user as the owner of the client id, if the cluster version allows that.
+void add_once_user(const VersionGate& version, const Session& session, Command& command);
+
 class OnceBuilder {
  public:
   OnceBuilder(Runtime& runtime, const VersionGate& version, CommandBuilder& builder,

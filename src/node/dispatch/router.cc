@@ -98,6 +98,31 @@ Result<RequestPtr> Router::route(const Session& session, const Command& command,
   return route_ordered(*keyspace, command, terms);
 }
 
+Result<RequestPtr> Router::route_to(std::optional<Slot> slot, const Session& session,
+                                    const Command& command, bool with_receipt) const {
+  const auto* keyspace = deps_.keyspaces.of(session);
+  if (keyspace == nullptr) {
+    return tl::unexpected(deps_.keyspaces.missing());
+  }
+  Terms terms;
+  terms.met = Level{.kind = LevelKind::kLinearizable};
+  terms.partition = slot ? keyspace->partition_of(*slot) : keyspace->first_partition;
+  terms.with_receipt = with_receipt;
+  for (const auto id : {kMetaPartition, terms.partition}) {
+    if (auto serves = deps_.quarantine.check(id); !serves) {
+      return tl::unexpected(std::move(serves.error()));
+    }
+  }
+  if (!is_write(command.op)) {
+    return std::make_unique<OrderedRead>(deps_.ordered_reads, terms, false);
+  }
+  if (!deps_.disk.accepts(command)) {
+    return fail(ErrorCode::kDiskFull);
+  }
+  return std::make_unique<OrderedWrite>(deps_.ordered_writes, terms,
+                                        OrderedWrite::Scope::kPartition);
+}
+
 Result<RequestPtr> Router::route_ordered(const Keyspace& keyspace, const Command& command,
                                          Terms& terms) const {
   if (command.op == Op::kWatch) {

@@ -41,6 +41,10 @@ class Router {
   explicit Router(const Deps& deps) : deps_(deps) {}
 
   Result<RequestPtr> route(const Session& session, const Command& command, Wrappers&& around) const;
+  // For a command that names no keys itself: a write or a linearizable read in the slot's
+  // partition, or without a slot in the first. The keyspace must not be leaderless.
+  Result<RequestPtr> route_to(std::optional<Slot> slot, const Session& session,
+                              const Command& command, bool with_receipt) const;
   void attach_script(const Session& session, Command& command, const Request& routed) const {
     if (command.op == Op::kCall && routed.partition) {
       deps_.script_changes.directory.attach_text(session, command, *routed.partition);

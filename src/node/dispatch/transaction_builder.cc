@@ -60,6 +60,7 @@ Result<void> TransactionBuilder::add(Session& session, Args args) {
   if (!parsed || !conditioned) {  // as in Redis, EXEC tells it at its place
     const auto& error = parsed ? conditioned.error() : parsed.error();
     why = error.detail;
+    session.transaction.note_refused(args);
     command.op = Op::kRefuse;
     command.number = static_cast<std::int64_t>(error.code);
     command.args = {why};
@@ -94,6 +95,10 @@ Result<Command> TransactionBuilder::finish(Session& session, bool logged) {
         "KV.ONCE cannot store the replies of KEYS, SCAN and RANDOMKEY, which differ between nodes");
   }
   const auto* keyspace = keyspaces_.of(session);
+  if (logged && executed_.refused_slot && !executed_.slot() && keyspace != nullptr &&
+      keyspace->partitions > 1) {
+    return fail(ErrorCode::kExecAbort);  // without keys it would miss its earlier attempts
+  }
   for (const auto& [key, partition, version, watched_at] : executed_.watched) {
     if (keyspace == nullptr || keyspace->partition_of(slot_of(key)) != partition) {
       return fail(ErrorCode::kCrossSlot, "a watched key is in another keyspace");
@@ -113,6 +118,13 @@ Result<Command> TransactionBuilder::finish(Session& session, bool logged) {
     command.args.push_back(executed_.absent_keys);
   }
   return command;
+}
+
+const Transaction& TransactionBuilder::discard(Session& session) {
+  if (session.transaction.is_open()) {
+    executed_ = std::exchange(session.transaction, {});
+  }
+  return executed_;
 }
 
 Result<Command> TransactionBuilder::nested(Session& session, const Parsed& parsed, Args args) {

@@ -24,6 +24,8 @@ class TransactionBuilder {
   // The result borrows from this builder until the next call. With `logged`, a read-only
   // transaction goes through the log too.
   Result<Command> finish(Session& session, bool logged);
+  // Ends the transaction whose EXEC was refused, before or after finish(), and returns it.
+  const Transaction& discard(Session& session);
 
  private:
   // The form that a command takes inside a transaction.

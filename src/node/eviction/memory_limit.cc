@@ -2,14 +2,29 @@
 
 #include "kv/storage/table.h"
 #include "model/meta.h"
+#include "model/transaction.h"
 
 namespace kvorum::node {
+
+namespace {
+
+// The leader decides on scripts.
+bool adds_data(const Transaction& transaction) {
+  return transaction.state == Transaction::State::kOpen &&
+         !each_command({.op = Op::kExec, .args = {"", transaction.commands}},
+                       [](const Command& one) {
+                         return is_script(one) || !cmd::spec_of(one).has(cmd::kDenyOom);
+                       });
+}
+
+}  // namespace
 
 void MemoryLimit::refresh() {
   std::erase_if(by_partition_,
                 [this](const auto& item) { return partitions_.find(item.first) == nullptr; });
   total_ = {};
-  in_flight_bytes_ = 0;
+  outbox_bytes_ = 0;
+  is_writing_ = false;
   for (const auto& [id, partition] : partitions_) {
     if (id == kMetaPartition) {
       continue;
@@ -21,32 +36,50 @@ void MemoryLimit::refresh() {
       usage = {table.logical_bytes(), table.size(),
                policy_.order == EvictionPolicy::Order::kNone ? 0 : candidates};
     }
-    in_flight_bytes_ += partition->outbox().bytes();
+    outbox_bytes_ += partition->outbox().bytes();
+    is_writing_ = is_writing_ || !partition->outbox().empty() || partition->is_locked();
     total_.bytes += usage.bytes;
     total_.keys += usage.keys;
     total_.candidates += usage.candidates;
   }
+  pending_.on_measured(partitions_);
   gate_.wake_if_open();
 }
 
-void MemoryLimit::on_dispatched(const Command& command) {
-  if (bytes_ != 0 && is_write(command.op)) {
-    for (const auto arg : command.args) {
-      in_flight_bytes_ += arg.size();
-    }
+std::uint64_t MemoryLimit::bytes_of(PartitionId id) const {
+  const auto found = by_partition_.find(id);
+  return found != by_partition_.end() ? found->second.bytes : 0;
+}
+
+bool MemoryLimit::is_exhausted_at(PartitionId id, std::uint64_t partition_bytes) const {
+  const bool evicts_any_key =
+      policy_.order != EvictionPolicy::Order::kNone && !policy_.only_volatile;
+  return bytes_ != 0 && total_.bytes - bytes_of(id) + partition_bytes >= bytes_ &&
+         total_.candidates == 0 && !evicts_any_key;
+}
+
+void MemoryLimit::on_dispatched(const Command& command, Request& request) {
+  if (bytes_ != 0 && request.kind == Request::Kind::kOrderedWrite && request.partition) {
+    const auto id = *request.partition;
+    request.pending_write = pending_.add(command, partitions_.at(id), bytes_of(id));
+    is_writing_ = true;
   }
 }
 
 // The leader decides on a script when it sees the script's first write.
-Result<RequestPtr> MemoryLimit::admit(const CommandSpec& spec, Args args) {
+Result<RequestPtr> MemoryLimit::admit(const Session& session, const CommandSpec& spec, Args args) {
+  const bool is_exec = spec.handler == Handler::kExec;
   const bool may_write_in_script = spec.has(cmd::kRunsScript) && !spec.has(cmd::kReadOnly);
-  if (may_write_in_script ? is_exhausted() : !spec.has(cmd::kDenyOom)) {
+  const bool adds = is_exec ? adds_data(session.transaction) : spec.has(cmd::kDenyOom);
+  if (may_write_in_script ? is_exhausted() : !adds) {
     return nullptr;
   }
   if (is_exhausted()) {
-    return fail(ErrorCode::kOom);
+    return is_exec ? fail(ErrorCode::kExecAbort, "Transaction discarded because of: {}",
+                          to_string(Error{ErrorCode::kOom, {}}))
+                   : fail(ErrorCode::kOom);
   }
-  return gate_.hold(args);
+  return session.queue.empty() && !must_wait() ? nullptr : gate_.hold(args);
 }
 
 }  // namespace kvorum::node

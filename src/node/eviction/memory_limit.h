@@ -1,14 +1,17 @@
 // maxmemory: the logical size of the ordered keyspaces, and what happens to writes at the limit.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 
+#include "node/eviction/pending_writes.h"
 #include "node/eviction/policy.h"
 #include "node/ordered/partitions.h"
 #include "node/runtime.h"
 #include "node/session/command_gate.h"
 #include "node/session/request.h"
+#include "node/session/session.h"
 
 namespace kvorum::node {
 
@@ -36,24 +39,34 @@ class MemoryLimit {
   const std::map<PartitionId, Usage>& by_partition() const { return by_partition_; }
 
   // This node's writes count from when they are dispatched.
-  void on_dispatched(const Command& command);
-  bool is_reached() const { return bytes_ != 0 && total_.bytes + in_flight_bytes_ >= bytes_; }
+  void on_dispatched(const Command& command, Request& request);
+  bool is_reached() const {
+    return bytes_ != 0 && total_.bytes + std::max(pending_.bytes(), outbox_bytes_) >= bytes_;
+  }
   bool is_exhausted() const {
     return bytes_ != 0 && total_.bytes >= bytes_ && total_.candidates == 0;
   }
+  // The same if the partition had this size.
+  bool is_exhausted_at(PartitionId id, std::uint64_t partition_bytes) const;
   // For a command in an ordered keyspace while the limit is reached. Returns null to let it
   // proceed, a request that holds it until keys are evicted or earlier writes are applied, or the
   // error kOom.
-  Result<RequestPtr> admit(const CommandSpec& spec, Args args);
+  Result<RequestPtr> admit(const Session& session, const CommandSpec& spec, Args args);
 
  private:
-  bool must_wait() const { return is_reached() && !is_exhausted(); }
+  // Writes that are only queued, for example behind BLPOP, may never start: nobody waits for those.
+  bool must_wait() const {
+    return is_reached() && !is_exhausted() && (total_.bytes >= bytes_ || is_writing_);
+  }
+  std::uint64_t bytes_of(PartitionId id) const;
 
   const Partitions& partitions_;
   std::uint64_t bytes_ = 0;
   EvictionPolicy policy_;
   Usage total_;
-  std::uint64_t in_flight_bytes_ = 0;
+  PendingWrites pending_;
+  std::uint64_t outbox_bytes_ = 0;  // includes the writes whose clients have gone
+  bool is_writing_ = false;
   std::map<PartitionId, Usage> by_partition_;
   CommandGate gate_;
 };

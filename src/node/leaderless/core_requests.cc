@@ -101,6 +101,9 @@ std::uint64_t CoreRequests::begin(ConnId conn, const Keyspace& keyspace, const C
       core_->read(read_, now);
       continue;
     }
+    if (keys > 1) {
+      request.partitions.push_back(partition);
+    }
     const auto value = command.op == Op::kSet ? command.args[1]
                        : pairs                ? command.args[2 * i + 1]
                                               : ByteView();

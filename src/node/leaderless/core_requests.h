@@ -42,6 +42,8 @@ class CoreRequests {
     boost::container::small_vector<dynamo::Result, 1> results;
     // For each argument of a read of several keys: its result, counted from the last one.
     std::vector<std::size_t> from_end;
+    // For a write of several keys: the partition of each result, from the last to the first.
+    std::vector<PartitionId> partitions;
 
     void begin_anew() {
       conn = ConnId();
@@ -49,6 +51,7 @@ class CoreRequests {
       open = 0;
       results.clear();
       from_end = {};
+      partitions = {};
     }
   };
 

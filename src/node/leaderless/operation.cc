@@ -21,6 +21,12 @@ void encode_for_answer(const Command& command, Bytes& out) {
   encode(bare, out);
 }
 
+void remember_write(Session& session, PartitionId partition, const dynamo::Result& result) {
+  if (result.ended == dynamo::Ended::kDone && result.dot.counter != 0) {
+    session.writes.add({partition, result.dot.replica}, {result.dot.counter, result.acks});
+  }
+}
+
 Share share_of(const std::optional<Level>& asked) {
   if (asked && asked->kind == LevelKind::kQuorum && asked->w == 0 && asked->r == 0) {
     return Share::kMajority;
@@ -67,6 +73,10 @@ void LeaderlessOperation::reply(Session& session) {
     session.receipt.path = Path::kNone;
     reply.error(*failed);
   } else if (writes()) {
+    auto target = request.partitions.rbegin();
+    for (const auto& result : request.results) {
+      remember_write(session, request.partitions.empty() ? terms_.partition : *target++, result);
+    }
     reply_written(command, request.results, reply);
   } else {
     boost::container::small_vector<const dynamo::Row*, 4> rows;
@@ -161,6 +171,7 @@ bool LeaderlessOperation::write_at_once(Session& session, const Command& command
     reply.array(2);
   }
   fill_receipt(session, {result, 1}, deps_.keyspaces.of(session)->flush_ms == 0);
+  remember_write(session, terms_.partition, *result);
   reply_written(command, {result, 1}, reply);
   if (terms_.with_receipt) {
     deps_.tokens.reply_receipt(session, reply);

@@ -297,7 +297,7 @@ bool OrderedRead::continue_scan(ConnId conn) {
       continue;
     }
     const auto read = walk.next();
-    if (read.op == Op::kMGet &&
+    if ((read.op == Op::kMGet || read.op == Op::kDump) &&
         machine.exceeds(read, deps_.runtime.options().kv.command_memory_bytes - walk.bytes())) {
       walk.overflow();
       break;
@@ -383,6 +383,9 @@ void OrderedRead::finish(Session& session, const Command& command, const kv::Row
   receipt.index = index;
   receipt.version = found.version;
   receipt.tag = found.tag;
+  if (command.op == Op::kOnceReply) {  // it stands for a write up to this index
+    session.writes.add_committed(terms_.partition, index, target.raft().config().voters.size());
+  }
   receipt.term = target.machine().applied_term();
   receipt.replicas = 1;
   receipt.durable = deps_.runtime.options().durable;

@@ -289,6 +289,7 @@ void ScriptChange::reply(Session& session) {
   if (index_) {
     session.seen_partition = session.receipt.partition = kMetaPartition;
     session.seen_index = session.receipt.index = index_;
+    session.writes.add_committed(kMetaPartition, index_, deps_.metadata.voters().size());
   }
   auto& reply = deps_.sessions.reply(session);
   if (terms_.with_receipt) {

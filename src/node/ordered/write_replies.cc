@@ -74,6 +74,8 @@ void WriteReplies::after_write(ConnId conn, const Applied& applied, Bytes long_r
   }
   auto& write = *first.as<OrderedWrite>();
   deps_.authorizer.log_script_denials(*session);
+  session->writes.add_committed(applied.partition, applied.version.index(),
+                                deps_.metadata.voters().size());
   if (!write.on_applied()) {
     return;
   }

@@ -23,11 +23,21 @@ Result<void> LocalReader::check_held(const Keyspace& keyspace,
   return {};
 }
 
+Result<void> LocalReader::check_size(PartitionId id, const Command& search) const {
+  const auto* partition = partitions_.find(id);
+  const auto limit = runtime_.options().kv.command_memory_bytes;
+  if (partition != nullptr && partition->machine().exceeds(search, limit)) {
+    return tl::unexpected(kv::over_memory_limit(limit));
+  }
+  return {};
+}
+
 bool LocalReader::fetch_value(PartitionId id, const Command& search, ConnId conn) {
   auto* partition = partitions_.find(id);
-  return partition != nullptr ? partition->worker().await_unlocked(conn) &&
-                                    partition->cold().fetch_values(search, conn)
-                              : leaderless_.fetch_values(id, search.args[0], conn);
+  return partition != nullptr
+             ? partition->worker().await_unlocked(conn) &&
+                   (!check_size(id, search) || partition->cold().fetch_values(search, conn))
+             : leaderless_.fetch_values(id, search.args[0], conn);
 }
 
 void LocalReader::on_fetched(FetchDone done) {

@@ -31,6 +31,8 @@ class LocalReader {
   // After a read that took several iterations.
   Result<void> check_held(const Keyspace& keyspace,
                           const std::vector<PartitionId>& partitions) const;
+  // Fails if the reply to KV.SEARCH would exceed the memory limit of a command.
+  Result<void> check_size(PartitionId id, const Command& search) const;
   // Whether the value of KV.SEARCH's key is in memory. If not, `conn` is woken once it is.
   bool fetch_value(PartitionId id, const Command& search, ConnId conn);
   // Stops the node if the disk lacks a value.

@@ -151,8 +151,10 @@ Result<std::optional<Bytes>> QueryServer::evaluate(const Query& query) {
     asked_walks_.push_back({query, Walk(command, query.partitions)});
     return std::nullopt;
   }
-  deps_.reader.read(*keyspace, query.partitions, command, recorder);
-  return recorded;
+  return deps_.reader.check_size(query.partitions.front(), command).map([&] {
+    deps_.reader.read(*keyspace, query.partitions, command, recorder);
+    return std::optional(std::move(recorded));
+  });
 }
 
 void QueryServer::send_answer(const Query& query, Result<Bytes> recorded) {

@@ -193,6 +193,10 @@ void ScatterRead::reply_search(const Keyspace& keyspace, const std::vector<Queri
   for (const auto node : nodes) {
     Gather rows;
     if (node == deps_.runtime.self()) {
+      if (const auto fits = deps_.reader.check_size(partitions.front(), command); !fits) {
+        reply_refusal_of(node, fits.error().detail, reply);
+        continue;
+      }
       deps_.reader.read(keyspace, partitions, command, rows);
       reply_rows_of(node, rows, reply);
       continue;

@@ -27,13 +27,17 @@ class CommandGate::HeldCommand final : public Request {
                          Pending{std::move(command_), gate_.runtime_.now().mono});
   }
   std::optional<Error> cancel(Session& session) override {
-    session.transaction.refuse();
+    const auto args = command_->args();
+    session.transaction.note_refused(args);
+    transaction_word(args) == "EXEC" && session.transaction.is_open()
+        ? void(session.transaction = {})
+        : session.transaction.refuse();
     return gate_.on_timeout_;
   }
 
  private:
   CommandGate& gate_;
-  RequestPtr command_;
+  std::unique_ptr<Deferred> command_;
 };
 
 RequestPtr CommandGate::hold(Args args) { return std::make_unique<HeldCommand>(*this, args); }

@@ -106,8 +106,9 @@ bool Pipeline::cancel_first(Session& session) {
                   "an earlier request of this connection took too long; nothing was done"};
   if (error) {
     session.receipt = first.request->receipt();
-    session.receipt.outcome = outcome_of(error->code);
-    sessions_.reply(session).error(*error);
+    const auto failure = first.failure(*error);
+    session.receipt.outcome = outcome_of(failure.code);
+    sessions_.reply(session).error(failure);
     pop(session);
   } else if (is_first_ready(session)) {
     reply_first(session);
@@ -132,7 +133,8 @@ void Pipeline::cancel_overdue() {
 
 void Pipeline::close_with(Session& session, const Error& error) {
   for (auto i = session.started; i < session.queue.size(); ++i) {
-    session.queue[i].request = std::make_unique<Refusal>(sessions_, error);
+    session.queue[i].request =
+        std::make_unique<Refusal>(sessions_, session.queue[i].failure(error));
   }
   session.transaction.refuse();
   session.ends = true;
@@ -143,7 +145,7 @@ void Pipeline::on_keyspace_dropped(Session& session) {
   finish_streaming(session);
   for (auto& pending : session.queue) {
     if (auto error = pending.request->on_keyspace_dropped(session, pending.started)) {
-      pending.request = std::make_unique<Refusal>(sessions_, std::move(*error));
+      pending.request = std::make_unique<Refusal>(sessions_, pending.failure(*error));
     }
   }
   runtime_.wake(session.id);

@@ -82,12 +82,22 @@ class Request {
   const Access access;
   std::optional<bool> hit;  // whether a GET found its key
   std::unique_ptr<Reads> reads;
+  std::shared_ptr<const void> pending_write;  // counts against maxmemory while it exists
   // Requests to the same ordered partition are pipelined.
   std::optional<PartitionId> partition;
   std::optional<Duration> timeout;  // replaces Options::request_timeout
   Bytes saved_command;              // encoded, once the request outlives its arguments
 };
 using RequestPtr = std::unique_ptr<Request>;
+
+// What stopped one attempt of a KV.ONCE write says nothing about its other attempts.
+inline Error unknown_outcome(const Error& cause) {
+  return outcome_of(cause.code) == Outcome::kUnknown
+             ? cause
+             : Error{ErrorCode::kUnknown,
+                     "another attempt with this number may take effect; this one failed with: " +
+                         to_string(cause)};
+}
 
 // A slot of the queue. The started ones are always at the front.
 struct Pending {
@@ -99,7 +109,10 @@ struct Pending {
   Brief brief = {};
   const CommandSpec* row = nullptr;  // of its command or subcommand, if that exists
   bool rejected = false;             // before it could run
+  bool is_once = false;              // a numbered KV.ONCE write
 
+  // The error for giving up on the request.
+  Error failure(const Error& error) const { return is_once ? unknown_outcome(error) : error; }
   bool is_part() const { return request->kind == Request::Kind::kTransactionPart; }
   // Whether all that is left to do is to write its reply.
   bool is_answered() const { return is_part() || request->kind == Request::Kind::kStreamedReply; }

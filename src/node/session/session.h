@@ -15,6 +15,7 @@
 #include "node/session/pubsub_state.h"
 #include "node/session/request.h"
 #include "node/session/transaction.h"
+#include "node/session/write_history.h"
 
 namespace kvorum::node {
 
@@ -81,6 +82,7 @@ struct Session {
   PartitionId seen_partition;
   Index seen_index;
   Receipt receipt;  // of the last request that was no KV.* query
+  WriteHistory writes;
   LeaderlessState leaderless;
   Transaction transaction;
 

@@ -3,9 +3,31 @@
 #include <utility>
 
 #include "base/ascii.h"
+#include "base/checksum.h"
+#include "model/keys.h"
 #include "node/commands/command_table.h"
 
 namespace kvorum::node {
+
+std::optional<Slot> slot_of_any_key(const Command& command) {
+  std::optional<Slot> slot;
+  each_key(command, [&slot](ByteView key) { slot = slot ? slot : slot_of(key); });
+  return slot;
+}
+
+void Transaction::note_refused(std::span<const ByteView> args) {
+  if (!is_open() || refused_slot) {
+    return;
+  }
+  const auto parsed = parse(unwrapped(args), {.value_bytes = kMaxValueBytes});
+  if (parsed && parsed->handler == Handler::kData) {
+    refused_slot = slot_of_any_key(parsed->command);
+  }
+}
+
+std::optional<Slot> Transaction::slot() const {
+  return slot_of_any_key({.op = Op::kExec, .args = {"", commands}});
+}
 
 ByteView transaction_word(std::span<const ByteView> args) {
   args = unwrapped(args);

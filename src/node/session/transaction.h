@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <limits>
+#include <optional>
 #include <span>
 #include <vector>
 
@@ -35,10 +36,18 @@ struct Transaction {
   std::vector<Watched> watched;
   Bytes conditions;  // `watched`, encoded by EXEC
   Bytes absent_keys;
+  std::optional<Slot> refused_slot;  // of a key of a command that is not in `commands`
 
   bool is_open() const { return state != State::kNone; }
   void refuse() { state = is_open() ? State::kRefused : State::kNone; }
+  // Remembers where a refused command's keys are: KV.ONCE has to find an earlier attempt there.
+  void note_refused(std::span<const ByteView> args);
+  // Of one of the keys that its commands name.
+  std::optional<Slot> slot() const;
 };
+
+// The slot of one of the command's keys.
+std::optional<Slot> slot_of_any_key(const Command& command);
 
 // The word, in capitals, of what a connection may say behind MULTI that is no part of the
 // transaction; empty: of a part.

@@ -202,7 +202,7 @@ void Info::add_keyspaces(const Sample&, std::string& text) const {
       if (!keyspace.leaderless()) {
         keys += deps_.partitions.at(id).machine().size();
         expiring.add(deps_.partitions.at(id).machine().expiring());
-        expiring_hashes += deps_.partitions.at(id).machine().table().expiring_hashes().size();
+        expiring_hashes += deps_.partitions.at(id).machine().expiring_hashes();
       } else if (const auto* table = deps_.leaderless.core().table(id)) {
         keys += table->rows() - table->tombstones();
         expiring.add(table->expiring());

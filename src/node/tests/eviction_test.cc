@@ -2,6 +2,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <sstream>
+
 #include "kv/storage/table.h"
 #include "node/tests/test_cluster.h"
 
@@ -131,6 +133,70 @@ TEST_F(EvictionTest, WritesInFlightCountTowardsTheLimit) {
   cluster.run_for(2s);
   EXPECT_EQ(table(leader).size(), 10U);
   EXPECT_THAT(cluster.replies(follower, conn).at(99), StartsWith("-OOM"));
+}
+
+TEST_F(EvictionTest, WritesInFlightCountWithWhatTheyWillStore) {
+  limit("noeviction");
+  const std::string seed(10 * kKeyBytes, 'v');
+  for (const std::string lines :
+       {"COPY seed c{0}", "COPY c{0} c{1}", "RENAME c{0} r{0};COPY r{0} c{1}",
+        "SETRANGE s{0} 10000 x", "SETBIT s{0} 80000 1", "BITOP NOT s{0} seed",
+        "SUNIONSTORE s{0} set", "ZDIFFSTORE s{0} 1 set", "SORT set ALPHA STORE s{0}",
+        "MULTI;COPY seed c{0};EXEC", "KV.ONCE 7 {1} COPY seed c{0}",
+        "EVAL return(redis.call('SETRANGE',ARGV[1],10000,'x')) 0 s{0}"}) {
+    for (const std::string& line : {std::string("FLUSHDB"), std::string("KV.ONCE OPEN 7"),
+                                    "MSET seed " + seed + " c0 " + seed, "SADD set " + seed}) {
+      cluster.ask(follower, line);
+    }
+    const auto conn = cluster.connect(follower);
+    for (int i = 0; i < 30; ++i) {
+      std::istringstream stream(fmt::format(fmt::runtime(lines), i, i + 1));
+      for (std::string line; std::getline(stream, line, ';');) {
+        cluster.send(follower, conn, words(line));
+      }
+    }
+    cluster.run_for(1s);
+    EXPECT_EQ(table(leader).size(), 10U) << lines;
+  }
+}
+
+TEST_F(EvictionTest, APipelineFarFromTheLimitTakesOneLogEntry) {
+  cluster.run_for(1s);
+  ASSERT_EQ(cluster.ask(follower, "CONFIG SET maxmemory 100mb"), "OK");
+  fill('k', 1);
+  const auto& machine = *cluster.node(leader).node->machine(PartitionId(1));
+  const auto before = machine.applied();
+  const auto conn = cluster.connect(follower);
+  for (int i = 0; i < 200; ++i) {
+    cluster.send(follower, conn, {"COPY", "k000", key('c', i)});
+    cluster.send(follower, conn, {"BITOP", "OR", "all", "all", "k000"});
+  }
+  cluster.run_for(100ms);
+  EXPECT_EQ(machine.size(), 202U);
+  EXPECT_EQ(machine.applied(), before.next());
+}
+
+TEST_F(EvictionTest, WritesQueuedBehindABlockedCommandStopNobody) {
+  limit("noeviction");
+  const auto conn = cluster.connect(follower);
+  cluster.send(follower, conn, {"BLPOP", "queue", "0"});
+  cluster.send(follower, conn, {"SETRANGE", "big", "1000000", "x"});
+  EXPECT_EQ(cluster.ask(follower, "SET a 1"), "OK");
+}
+
+TEST_F(EvictionTest, ExecIsRefusedIfTheLimitWasReachedAfterItsCommandsWereQueued) {
+  limit("noeviction");
+  const auto conn = cluster.connect(follower);
+  cluster.send(follower, conn, {"MULTI"});
+  cluster.send(follower, conn, {"SET", "a", "1"});
+  fill('k', kKeysThatFit);
+  cluster.send(follower, conn, {"EXEC"});
+  cluster.send(follower, conn, {"GET", "a"});
+  cluster.run_for(1s);
+  EXPECT_THAT(
+      cluster.replies(follower, conn),
+      testing::ElementsAre("OK", "QUEUED",
+                           StartsWith("-EXECABORT Transaction discarded because of: OOM"), "nil"));
 }
 
 TEST_F(EvictionTest, APipelineWaitsForEvictionAndKeepsItsOrder) {

@@ -89,18 +89,6 @@ TEST(Databases, ANumberThatAnotherKeyspaceHasIsNotGivenAgain) {
   EXPECT_EQ(one.ask("INCR n"), "1");
 }
 
-TEST(Wait, TellsWhatTheLastWriteWasAcknowledgedWith) {
-  TestCluster cluster(3);
-  cluster.wait_leader();
-  TestClient main(cluster, 2, "main"), fast(cluster, 3, "fast");
-  ASSERT_EQ(main.ask("SET k v"), "OK");
-  EXPECT_EQ(main.ask("WAIT 2 100"), "1");
-  ASSERT_EQ(fast.ask("KV.AT all SET k v"), "OK");
-  EXPECT_EQ(fast.ask("WAIT 2 100"), "2");
-  EXPECT_THAT(main.ask("WAIT 2 -1"), StartsWith("-ERR"));
-  EXPECT_THAT(main.ask("WAIT all 1"), StartsWith("-ERR"));
-}
-
 TEST(Databases, AreAlikeAndFlushedTogether) {
   for (const bool leaderless : {false, true}) {
     TestCluster cluster(3, 1, [&](Options& options) {

@@ -75,6 +75,9 @@ TEST_F(Quotas, BoundCommandsOfASecond) {
   EXPECT_EQ(admin_.ask("GET a"), "\"3\"");
   cluster_.run_for(1s);
   // No transaction is done in part.
+  EXPECT_THAT(bob.packet({"PING", "PING", "PING", "MULTI", "SET a 5", "EXEC"}).back(),
+              StartsWith("-EXECABORT"));
+  cluster_.run_for(1s);
   EXPECT_THAT(bob.packet({"MULTI", "SET a 5", "SET a 6", "SET a 7", "EXEC"}).back(),
               StartsWith("-EXECABORT"));
   cluster_.run_for(1s);

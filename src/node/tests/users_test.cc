@@ -73,6 +73,7 @@ TEST(UsersOfNodes, MayDoWhatTheirRulesSayAtEveryNode) {
     EXPECT_THAT(bob.ask(before + "GET cache:1"), Not(StartsWith("-")));
   }
   EXPECT_EQ(bob.ask("KV.IF 0 SET other 1"), kNoKey);
+  EXPECT_EQ(bob.ask("KV.ONCE OPEN 7"), "7");
   EXPECT_EQ(bob.ask("KV.ONCE 7 1 SET other 1"), kNoKey);
   EXPECT_EQ(bob.ask("FLUSHALL"), kNoKey);
   EXPECT_EQ(bob.ask("KV.DUMP"), kNoKey);

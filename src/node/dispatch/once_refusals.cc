@@ -1,0 +1,100 @@
+#include "node/dispatch/once_refusals.h"
+
+#include <memory>
+#include <utility>
+
+#include "base/checksum.h"
+#include "node/commands/commands.h"
+#include "node/commands/prefixes.h"
+#include "node/commands/rights.h"
+#include "node/session/immediate.h"
+#include "node/session/transaction.h"
+#include "node/version.h"
+
+namespace kvorum::node {
+namespace {
+
+// Errors in the request itself, and that of a connection which has not said whose it is.
+bool refuses_every_attempt(ErrorCode code, bool is_exec) {
+  // A failed WATCH can cause CROSSSLOT.
+  return code == ErrorCode::kGeneric || code == ErrorCode::kSyntax || code == ErrorCode::kNoAuth ||
+         (code == ErrorCode::kCrossSlot && !is_exec);
+}
+
+// Empty if no limits and no permissions would make it a write that KV.ONCE can number.
+std::optional<Command> numbered_write(Args args) {
+  auto parsed = parse(args, {.value_bytes = kMaxValueBytes});
+  if (!parsed || parsed->handler != Handler::kData || !is_write(parsed->command.op) ||
+      covers_everything(parsed->command.op)) {
+    return std::nullopt;
+  }
+  return std::move(parsed->command);
+}
+
+// In the partition to which the transaction would have gone.
+std::optional<Slot> slot_of_transaction(const Transaction& transaction) {
+  auto slot = transaction.slot();
+  slot = slot ? slot : transaction.refused_slot;
+  return slot || transaction.watched.empty() ? slot : slot_of(transaction.watched.front().key);
+}
+
+}  // namespace
+
+std::optional<OnceRefusals::Replacement> OnceRefusals::replace(const Session& session, Args args,
+                                                               const Error& error,
+                                                               const Transaction* executed) {
+  const auto* keyspace = deps_.keyspaces.of(session);
+  Wrappers around;
+  if (refuses_every_attempt(error.code, executed != nullptr) || !is_once_write(args) ||
+      (keyspace != nullptr && keyspace->leaderless()) || !unwrap(args, around)) {
+    return std::nullopt;
+  }
+  const auto numbers = parse_once_numbers(args);
+  const auto write = numbered_write(args.subspan(3));
+  if (!numbers || (!write && executed == nullptr)) {
+    return std::nullopt;
+  }
+  const auto slot = write ? slot_of_any_key(*write) : slot_of_transaction(*executed);
+  auto unknown = unknown_outcome(error);
+  if (session.login.user != nullptr && deps_.users.directory().is_known()) {
+    if (may_log(session, args, error)) {
+      auto command = logged_refusal(session, *numbers, error);
+      if (auto request = deps_.router.route_to(slot, session, command, around.receipt)) {
+        return Replacement{std::move(*request), std::move(command)};
+      }
+    }
+    argument_ = unknown.detail;
+    Command lookup{.op = Op::kOnceReply,
+                   .number = numbers->client,
+                   .number2 = numbers->seq,
+                   .args = {session.login.user->name, argument_}};
+    if (auto request = deps_.router.route_to(slot, session, lookup, around.receipt)) {
+      return Replacement{std::move(*request), std::move(lookup)};
+    }
+  }
+  return Replacement{std::make_unique<Refusal>(deps_.sessions, std::move(unknown))};
+}
+
+bool OnceRefusals::may_log(const Session& session, Args once, const Error& error) const {
+  const bool is_verdict = error.code == ErrorCode::kOom || error.code == ErrorCode::kNoPerm ||
+                          error.code == ErrorCode::kTooLong ||
+                          error.code == ErrorCode::kExecAbort ||
+                          error.code == ErrorCode::kCrossSlot;
+  const Parsed outer{Handler::kKvOnce, {}, &cmd::spec_of(Handler::kKvOnce)};
+  return is_verdict && deps_.version.allows(kTransactionsSince) &&
+         judge(*session.login.user, outer, once).reason == Denial::Reason::kNone;
+}
+
+Command OnceRefusals::logged_refusal(const Session& session, const OnceNumbers& numbers,
+                                     const Error& error) {
+  argument_ = encoded(
+      {.op = Op::kRefuse, .number = static_cast<std::int64_t>(error.code), .args = {error.detail}});
+  Command command{.op = Op::kOnce,
+                  .number = numbers.client,
+                  .number2 = numbers.seq,
+                  .args = {argument_, numbers.answered_below}};
+  add_once_user(deps_.version, session, command);
+  return command;
+}
+
+}  // namespace kvorum::node

@@ -1,0 +1,51 @@
+// Answers a numbered KV.ONCE write that this node refuses. The node cannot tell a retry from a
+// first attempt, and another attempt may be applied already, or still be on its way.
+//
+// - A verdict on the command, such as OOM or NOPERM, is logged in the command's place. The attempt
+//   that comes first in the log decides the reply of all of them.
+// - A condition of this node, such as a full disk or a quota, writes nothing. A linearizable read
+//   returns the stored reply, or else UNKNOWN, so that the client can retry elsewhere or later.
+#pragma once
+
+#include <optional>
+
+#include "model/command.h"
+#include "node/auth/user_store.h"
+#include "node/cluster/keyspaces.h"
+#include "node/cluster/version_gate.h"
+#include "node/dispatch/once_builder.h"
+#include "node/dispatch/router.h"
+#include "node/session/sessions.h"
+
+namespace kvorum::node {
+
+class OnceRefusals {
+ public:
+  struct Deps {
+    Sessions& sessions;
+    const VersionGate& version;
+    const Keyspaces& keyspaces;
+    const UserStore& users;
+    const Router& router;
+  };
+  struct Replacement {
+    RequestPtr request;
+    Command command = {};  // borrows from the arguments, and from this object until the next call
+  };
+
+  explicit OnceRefusals(const Deps& deps) : deps_(deps) {}
+
+  // `executed` is the transaction, if the request is its EXEC. Empty if the error is the reply,
+  // because the request is no KV.ONCE write, or every attempt gets that error.
+  std::optional<Replacement> replace(const Session& session, Args args, const Error& error,
+                                     const Transaction* executed);
+
+ private:
+  bool may_log(const Session& session, Args once, const Error& error) const;
+  Command logged_refusal(const Session& session, const OnceNumbers& numbers, const Error& error);
+
+  Deps deps_;
+  Bytes argument_;  // of the last command
+};
+
+}  // namespace kvorum::node

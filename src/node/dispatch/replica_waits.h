@@ -1,0 +1,72 @@
+// WAIT. This node asks the others whether they have the connection's writes, at growing intervals,
+// until enough of them do. They keep no state, so a lost message or a restart needs no handling.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+
+#include "model/query.h"
+#include "node/cluster/module.h"
+#include "node/leaderless/leaderless.h"
+#include "node/ordered/partitions.h"
+#include "node/runtime.h"
+#include "node/session/handlers.h"
+#include "node/session/sessions.h"
+#include "node/session/write_history.h"
+
+namespace kvorum::node {
+
+class ReplicaWaits {
+ public:
+  struct Deps {
+    Runtime& runtime;
+    Sessions& sessions;
+    ClusterModule& cluster;
+    Partitions& partitions;
+    const Leaderless& leaderless;
+  };
+
+  explicit ReplicaWaits(const Deps& deps)
+      : deps_(deps), next_id_(deps.runtime.client_id().value()) {}
+
+  void bind(Handlers& handlers);
+  // Returns whether the query was a question or an answer of WAIT.
+  bool on_query(const Query& query);
+  // Repeats the questions and ends the waits that are due.
+  void tick();
+  Instant wake_at() const { return wake_at_; }
+  // From now on, every WAIT returns its count at once.
+  void begin_shutdown();
+
+ private:
+  class WaitRequest;
+
+  struct Wait {
+    ConnId conn;
+    std::int64_t wanted = 0;
+    Instant deadline;
+    WriteHistory::Sources sources = {};
+    // A node's latest answer: a byte for each source, which is 1 if the node has its writes.
+    std::map<NodeId, Bytes> answers = {};
+    Instant ask_at = Instant::min();
+    Duration interval = {};
+  };
+
+  // Returns the id of the wait.
+  std::uint64_t begin(const Session& session, std::int64_t wanted, std::int64_t timeout_ms);
+  std::int64_t count(const Wait& wait) const;
+  bool is_over(const Wait& wait) const;
+  void ask(std::uint64_t id, Wait& wait);
+  Bytes answer(ByteView question);
+  bool has_writes(const WriteHistory::Source& source, std::uint64_t position);
+
+  Deps deps_;
+  std::uint64_t next_id_;  // differs between starts, so that no old answer fits
+  std::map<std::uint64_t, Wait> waits_;
+  Instant wake_at_ = Instant::max();
+  bool stopping_ = false;
+};
+
+}  // namespace kvorum::node
