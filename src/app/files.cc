@@ -12,6 +12,31 @@
 #include "base/text_in.h"
 
 namespace kvorum::app {
+namespace {
+
+// The text only ever goes into a file that was created with this mode.
+Result<void> replace_with_mode(const std::filesystem::path& path, const std::string& text,
+                               mode_t mode) {
+  const auto fresh = path.string() + ".new";
+  ::unlink(fresh.c_str());  // one left by a crash may have another mode
+  const int file = ::open(fresh.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+  bool written =
+      file >= 0 && ::write(file, text.data(), text.size()) == static_cast<ssize_t>(text.size());
+  written = written && ::fsync(file) == 0;
+  written = (file < 0 || ::close(file) == 0) && written;
+  written = written && ::rename(fresh.c_str(), path.c_str()) == 0;
+  const auto parent = path.has_parent_path() ? path.parent_path() : ".";
+  const int folder = written ? ::open(parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+  written = folder >= 0 && ::fsync(folder) == 0;
+  const int why = errno;
+  if (folder >= 0) {
+    ::close(folder);
+  }
+  return written ? Result<void>()
+                 : fail(ErrorCode::kIo, "{}: {}", path.string(), std::strerror(why));
+}
+
+}  // namespace
 
 Result<void> write_file(const std::filesystem::path& path, const std::string& text) {
   std::error_code ignored;
@@ -24,34 +49,15 @@ Result<void> write_file(const std::filesystem::path& path, const std::string& te
 }
 
 Result<void> write_secret(const std::filesystem::path& path, const std::string& text) {
-  using std::filesystem::perms;
-  std::error_code failed;
-  if (auto made = write_file(path, ""); !made) {
-    return made;
-  }
-  std::filesystem::permissions(path, perms::owner_read | perms::owner_write, failed);
-  return failed ? fail(ErrorCode::kIo, "{}: {}", path.string(), failed.message())
-                : write_file(path, text);
+  std::error_code ignored;
+  std::filesystem::create_directories(path.parent_path(), ignored);
+  return replace_with_mode(path, text, S_IRUSR | S_IWUSR);
 }
 
 Result<void> replace_file(const std::filesystem::path& path, const std::string& text) {
-  const auto fresh = path.string() + ".new";
   struct stat old {};
-  const mode_t mode = ::stat(path.c_str(), &old) == 0 ? old.st_mode & ACCESSPERMS : 0644;
-  const int file = ::open(fresh.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode);
-  bool written =
-      file >= 0 && ::write(file, text.data(), text.size()) == static_cast<ssize_t>(text.size());
-  written = written && ::fsync(file) == 0;
-  written = (file < 0 || ::close(file) == 0) && written;
-  written = written && ::rename(fresh.c_str(), path.c_str()) == 0;
-  const int folder = ::open(path.parent_path().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  written = written && folder >= 0 && ::fsync(folder) == 0;
-  const int why = errno;
-  if (folder >= 0) {
-    ::close(folder);
-  }
-  return written ? Result<void>()
-                 : fail(ErrorCode::kIo, "{}: {}", path.string(), std::strerror(why));
+  return replace_with_mode(path, text,
+                           ::stat(path.c_str(), &old) == 0 ? old.st_mode & ACCESSPERMS : 0644);
 }
 
 Result<std::string> read_file(const std::filesystem::path& path) {

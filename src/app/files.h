@@ -10,7 +10,7 @@ namespace kvorum::app {
 
 // Makes the folders that lead there. Errors: kIo, one line with the path.
 Result<void> write_file(const std::filesystem::path& path, const std::string& text);
-// Nobody but this user may read it.
+// As replace_file(), but nobody but this user may read it, from its creation on. Makes the folders.
 Result<void> write_secret(const std::filesystem::path& path, const std::string& text);
 // Whole or not at all, also after a crash: a new file, synced, takes the old one's place.
 Result<void> replace_file(const std::filesystem::path& path, const std::string& text);

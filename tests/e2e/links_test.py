@@ -48,7 +48,12 @@ class Links(unittest.TestCase):
             done = self.start(text)
             self.assertEqual(done.returncode, 2)
             self.assertIn(complaint, done.stderr)
-        run("cluster", "start", "--data", self.data, "--detach")
+        done = run("cluster", "start", "--data", self.data, "--detach")
+        self.assertIn("links between nodes are delayed", done.stdout)
+        self.assertRegex(self.rules(self.base), "delay 2 1 30ms jitter 10ms")
+
+        run("cluster", "stop", "--data", self.data)
+        self.assertEqual(self.start(self.servers("0 0")).returncode, 0)
         run("cluster", "restart", 2, "--data", self.data)
         self.assertNotIn("delay", self.rules(self.base))
 

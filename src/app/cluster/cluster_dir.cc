@@ -54,7 +54,9 @@ Result<ClusterConfig> ClusterDir::config() const {
 }
 
 Result<void> ClusterDir::write_config(const ClusterConfig& config) const {
-  return replace_file(config_path(), format_config(config));
+  const auto text = format_config(config);
+  return config.password.empty() ? replace_file(config_path(), text)
+                                 : write_secret(config_path(), text);
 }
 
 Result<void> ClusterDir::append_node(const NodeConfig& node) const {

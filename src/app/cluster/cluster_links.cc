@@ -16,10 +16,6 @@
 namespace kvorum::app {
 namespace {
 
-std::filesystem::path delays_path(const ClusterDir& dir) {
-  return std::filesystem::path(dir.config_path()).replace_filename("delays.txt");
-}
-
 std::string delay_rules(const std::vector<lab::LinkDelay>& delays) {
   std::string rules;
   for (const auto& [from, to, delay] : delays) {
@@ -119,6 +115,10 @@ Result<void> ClusterLinks::check_fits(const ClusterConfig& config,
                 path_, election_timeout_ms_, request_timeout_ms_, config_path);
   }
   return {};
+}
+
+std::filesystem::path delays_path(const ClusterDir& dir) {
+  return std::filesystem::path(dir.config_path()).replace_filename("delays.txt");
 }
 
 Result<void> save_delays(const ClusterDir& dir, const std::string& rules) {

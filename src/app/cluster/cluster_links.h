@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <filesystem>
 #include <string>
 #include <vector>
 
@@ -33,7 +34,9 @@ class ClusterLinks {
 };
 
 // A node forgets its fault rules when it stops, so the cluster's directory keeps them for
-// `cluster restart`. Empty rules remove the file.
+// `cluster restart` and later starts.
+std::filesystem::path delays_path(const ClusterDir& dir);
+// Empty rules remove the file.
 Result<void> save_delays(const ClusterDir& dir, const std::string& rules);
 // Sets the saved delays of the links from this node.
 Result<void> apply_delays(const ClusterDir& dir, const ClusterConfig& config,

@@ -17,6 +17,7 @@
 #include "app/verbs.h"
 #include "client/login.h"
 #include "front/http_origin.h"
+#include "model/level_table.h"
 
 namespace kvorum::app {
 namespace {
@@ -98,6 +99,20 @@ Result<void> check_password(const StartOptions& options, const ClusterConfig& co
                     path);
 }
 
+// Drops the -W and -R that an ordered level meets anyway: it writes to a majority, and a
+// linearizable read consults one. Without --level they are still an error, since a leaderless
+// keyspace was probably meant.
+MainWords without_implied_quorums(MainWords main, std::size_t nodes) {
+  if (const auto level = parse_main_level(main.level.value_or("")); level && is_ordered(*level)) {
+    const auto majority = nodes / 2 + 1;
+    const auto read_replicas = level->kind == LevelKind::kLinearizable ? majority : 1;
+    if (main.w.value_or(0) <= majority && main.r.value_or(0) <= read_replicas) {
+      main.w = main.r = std::nullopt;
+    }
+  }
+  return main;
+}
+
 std::string list_ids(const std::vector<Member>& members) {
   std::string out = members.size() == 1 ? "node " : "nodes ";
   for (std::size_t i = 0; i < members.size(); ++i) {
@@ -129,7 +144,7 @@ void print_summary(const ClusterDir& dir, const ClusterConfig& config, bool deta
     fmt::print("\n");
   }
   fmt::print("Try:    redis-cli {}{} set k v   or   {} cli {}{}\n", first, tls, program, first,
-             tls.empty() ? "" : data);
+             data);
   if (!config.password.empty()) {
     fmt::print("Login:  REDISCLI_AUTH=PASSWORD redis-cli, or KVORUM_PASSWORD=PASSWORD kvorum\n");
   }
@@ -172,14 +187,14 @@ int stay(const ClusterDir& dir, const ClusterConfig& config, std::vector<Member>
 
 struct StartPlan {
   ClusterConfig config;
-  std::string delay_rules;
+  std::optional<std::string> delay_rules;  // empty: the saved ones stay
 };
 
 Result<StartPlan> plan_start(const StartOptions& options, const ClusterDir& dir) {
   const bool exists = dir.has_config();
   if (options.links.empty()) {
     return (exists ? dir.config() : new_config(options)).map([](const ClusterConfig& config) {
-      return StartPlan{config, {}};
+      return StartPlan{config, std::nullopt};
     });
   }
   const auto links =
@@ -197,7 +212,7 @@ Result<StartPlan> plan_start(const StartOptions& options, const ClusterDir& dir)
 }
 
 Result<void> set_delays(const ClusterDir& dir, const StartPlan& plan) {
-  auto done = save_delays(dir, plan.delay_rules);
+  auto done = plan.delay_rules ? save_delays(dir, *plan.delay_rules) : Result<void>();
   for (std::size_t i = 0; done && i < plan.config.nodes.size(); ++i) {
     done = apply_delays(dir, plan.config, plan.config.nodes[i]);
   }
@@ -237,7 +252,7 @@ Result<ClusterConfig> new_config(const StartOptions& options) {
     return tl::unexpected(std::move(password.error()));
   }
   config.password = std::move(*password);
-  auto main = describe_main(options.main, nodes);
+  auto main = describe_main(without_implied_quorums(options.main, nodes), nodes);
   if (!main) {
     return tl::unexpected(std::move(main.error()));
   }
@@ -303,7 +318,7 @@ Result<void> check_unchanged(const StartOptions& options, const ClusterConfig& c
     return fail(ErrorCode::kConfig,
                 "--sentinel: the cluster exists; add sentinel_port to each node in {}", path);
   }
-  auto wanted = options.main;
+  auto wanted = without_implied_quorums(options.main, config.nodes.size());
   wanted.level = config.level;
   if (const auto possible = describe_main(wanted, config.nodes.size()); !possible) {
     return tl::unexpected(possible.error());
@@ -371,8 +386,9 @@ int cluster_start(const StartOptions& options) {
     return complain(kFailed, delayed.error().detail);
   }
   dir.unlock();
-  if (!plan->delay_rules.empty()) {
-    fmt::print("links between nodes are delayed as {} specifies\n", options.links);
+  if (std::error_code error; std::filesystem::exists(delays_path(dir), error)) {
+    fmt::print("links between nodes are delayed as {} specifies\n",
+               options.links.empty() ? delays_path(dir).string() : options.links);
   }
   print_summary(dir, served, options.detach);
   return options.detach ? kOk : stay(dir, *config, std::move(*members));

@@ -1,0 +1,56 @@
+"""`kvorum cluster start`: quorum flags at an ordered level, its banner, and files with secrets."""
+
+import os
+import re
+import shlex
+import shutil
+import tempfile
+import unittest
+
+from harness import free_base_port, run
+
+
+class ClusterStart(unittest.TestCase):
+    def setUp(self):
+        self.dir = tempfile.mkdtemp(prefix="kvorum-start-")
+        self.addCleanup(shutil.rmtree, self.dir)
+        self.data = os.path.join(self.dir, "data")
+        self.addCleanup(run, "cluster", "stop", "--data", self.data, check=False)
+        self.base = free_base_port(3)
+
+    def start(self, *flags, **options):
+        return run("cluster", "start", "--data", self.data, "--base-port", self.base,
+                   "--sentinel", 0, "--detach", *flags, **options)
+
+    def mode(self, name):
+        return os.stat(os.path.join(self.data, name)).st_mode & 0o777
+
+    def test_linearizable_accepts_quorums_up_to_a_majority(self):
+        for flag in ("-W", "-R"):
+            done = self.start("--level", "linearizable", flag, 3, check=False)
+            self.assertEqual(done.returncode, 2, done.stderr)
+        for _ in ("a new cluster", "the existing one"):
+            self.start("--nodes", 2, "--level", "linearizability", "-W", 2, "-R", 2)
+            self.assertEqual(run("cli", "-p", self.base, "INCR", "n").returncode, 0)
+            run("cluster", "stop", "--data", self.data)
+
+    def test_the_shell_in_the_banner_fails_over(self):
+        flags = shlex.split(re.search("(?m)^Try:.* cli (.*)$", self.start().stdout)[1])
+        run("cli", *flags, "SET", "fruit", "plum")
+        run("cluster", "kill", 1, "--hard", "--data", self.data)
+        self.assertIn("plum", run("cli", *flags, "GET", "fruit").stdout)
+
+    def test_a_configuration_with_a_password_is_private(self):
+        os.mkdir(self.data)
+        with open(os.path.join(self.data, "cluster.toml.new"), "w", encoding="utf-8") as leftover:
+            os.fchmod(leftover.fileno(), 0o666)
+            options = {"env": {**os.environ, "KVORUM_PASSWORD": "secret"}, "umask": 0}
+            self.start("--nodes", 1, "--requirepass", **options)
+            self.assertEqual(os.fstat(leftover.fileno()).st_size, 0, "others may have it open")
+        self.assertEqual(self.mode("cluster.toml"), 0o600)
+        run("cluster", "add", "--data", self.data, **options)
+        self.assertEqual(self.mode("cluster.toml"), 0o600)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
