@@ -11,9 +11,14 @@ kvorum_library(lab
           scenario_check.cc scenario_expect.cc scenario_steps.cc scenario_words.cc seed_run.cc
           shrink.cc siblings.cc sim_actor.cc sim_client.cc side_by_side.cc sim_play.cc stage.cc
           tally.cc
+          applications/application.cc applications/application_client.cc applications/bank.cc
+          applications/cart.cc applications/counter.cc applications/invariant.cc
+          applications/lock.cc applications/post.cc scenario_application.cc step_source.cc
+          availability.cc comparison_text.cc conflict_losses.cc level_result.cc variant.cc
           diagram_data.cc node_lanes.cc run_trace.cc
   DEPS base model wire client trace sim check
-  TESTS at_level_test.cc delay_files_test.cc node_watch_test.cc produced_test.cc read_age_test.cc
+  TESTS applications/application_test.cc comparison_test.cc variant_test.cc
+        at_level_test.cc delay_files_test.cc node_watch_test.cc produced_test.cc read_age_test.cc
         run_logs_test.cc run_page_test.cc scenario_test.cc seed_run_test.cc side_by_side_test.cc
         run_trace_test.cc siblings_test.cc sim_play_test.cc tally_test.cc ../check/test_history.cc)
 target_include_directories(kvorum_lab PRIVATE ${generated})

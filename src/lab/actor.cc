@@ -7,6 +7,7 @@
 
 #include "lab/play.h"
 #include "lab/requests.h"
+#include "lab/step_source.h"
 
 namespace kvorum::lab {
 namespace {
@@ -24,6 +25,7 @@ Actor::Actor(const Scenario& scenario, ScenarioClient client, std::uint64_t seed
              const Stage& stage, Recorder& recorder)
     : scenario_(scenario),
       client_(std::move(client)),
+      seed_(seed),
       prng_(chance_of(client_, seed)),
       endpoints_(stage.endpoints()),
       recorder_(recorder),
@@ -43,8 +45,9 @@ NodeId Actor::node_of(const client::Client& connection) const {
 }
 
 void Actor::run() {
-  for (const auto& step : client_.steps) {
-    if (!take(step)) {
+  StepSource steps(scenario_, client_, seed_);
+  while (const auto step = steps.next(last_)) {
+    if (!take(*step)) {
       return;
     }
   }
@@ -78,6 +81,7 @@ void Actor::request(const Operation& operation) {
   if (const auto connected = connection.connect(); !connected) {
     const auto number = recorder_.begin(request.record);
     conclude(request, tl::unexpected(connected.error()));
+    last_ = request.record;
     return recorder_.end(number, std::move(request.record));
   }
   const auto connections = connection_.connections() + (reads_ ? reads_->connections() : 0);
@@ -102,6 +106,7 @@ void Actor::send(client::Client& connection, sim::Request& request) {
   const auto number = recorder_.begin(request.record);
   dialect_.send(connection, request);
   request.record.node = node_of(connection).value();  // a read may have moved on
+  last_ = request.record;
   recorder_.end(number, std::move(request.record));
 }
 

@@ -30,12 +30,14 @@ class Actor {
 
   const Scenario& scenario_;
   const ScenarioClient client_;
+  const std::uint64_t seed_;
   Prng prng_;
   const std::vector<client::Endpoint>& endpoints_;
   Recorder& recorder_;
   const Dialect& dialect_;
   client::Client connection_;
   std::optional<client::Client> reads_;  // if gets go elsewhere
+  HistoryRecord last_;                   // the most recent request
   std::size_t connections_ = 0;          // that were made
 };
 

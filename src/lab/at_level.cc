@@ -1,8 +1,10 @@
 #include "lab/at_level.h"
 
+#include <algorithm>
 #include <variant>
 
 #include "check/judge.h"
+#include "lab/form.h"
 #include "model/level_table.h"
 
 namespace kvorum::lab {
@@ -14,13 +16,26 @@ void name_leader(FaultAction& action) {
   }
 }
 
+bool has_other_levels(const Scenario& scenario) {
+  const auto differs = [&](const std::optional<Level>& level) {
+    return level && *level != scenario.level;
+  };
+  const auto uses_other = [&](const ScenarioClient& client) {
+    return std::ranges::any_of(client.steps, [&](const Step& step) {
+      const auto* operation = std::get_if<Operation>(&step);
+      return operation != nullptr && differs(operation->level ? operation->level : client.level);
+    });
+  };
+  return (scenario.load && differs(scenario.load->level)) ||
+         std::ranges::any_of(scenario.clients, uses_other);
+}
+
 }  // namespace
 
 Scenario at_level(Scenario scenario, const Level& level) {
-  const bool ordered = is_ordered(level);
+  const bool ordered = is_ordered(default_level_for(level));
   scenario.level = level;
   scenario.expect = {};
-  scenario.expect.model = check::models_of(level).front();
   scenario.until_quiet = true;
   scenario.w = scenario.r = std::nullopt;
   if (ordered) {
@@ -45,7 +60,20 @@ Scenario at_level(Scenario scenario, const Level& level) {
       name_leader(fault.action);
     }
   }
+  scenario.expect.model = promised_model(scenario);
   return scenario;
+}
+
+check::Model promised_model(const Scenario& scenario) {
+  const auto& level = scenario.level;
+  if (scenario.conflict == "siblings" && level.kind != LevelKind::kCausal) {
+    return {check::ModelKind::kConvergence, 0};  // no other model can check siblings
+  }
+  const bool may_intersect = (level.kind == LevelKind::kQuorum || level.kind == LevelKind::kAll) &&
+                             !level.sloppy && (level.w != 1 || level.r != 1);
+  return level.kind == LevelKind::kSession || may_intersect || has_other_levels(scenario)
+             ? check::Model{check::ModelKind::kLevels, 0}
+             : check::models_of(level).front();
 }
 
 }  // namespace kvorum::lab

@@ -10,4 +10,7 @@ namespace kvorum::lab {
 // node 1 stands for it.
 Scenario at_level(Scenario scenario, const Level& level);
 
+// The model that the levels of the scenario's requests guarantee.
+check::Model promised_model(const Scenario& scenario);
+
 }  // namespace kvorum::lab

@@ -2,19 +2,18 @@
 #pragma once
 
 #include <cstddef>
-#include <cstdint>
 #include <string>
 #include <vector>
 
-#include "lab/side_by_side.h"
+#include "lab/level_result.h"
 
 namespace kvorum::lab {
 
-// A run whose files are kept because its history violates a model.
-struct KeptViolation {
-  std::string model;
-  std::uint64_t seed = 0;
-  std::string folder;  // beside the page
+struct Comparison {
+  Scenario scenario;       // with the delays of the runs
+  std::string conditions;  // "3 nodes, 5 ms between them"
+  std::vector<LevelResult> results;
+  std::vector<std::string> skipped;  // levels that the scenario rules out, each with the reason
 };
 
 struct LevelRow {
@@ -25,14 +24,23 @@ struct LevelRow {
   double p99_ms = 0;
   double messages = -1;  // of an operation; negative: not known
   double fsyncs = -1;    // of an operation; negative: not known
-  std::vector<KeptViolation> violations = {};
 };
+LevelRow cost_of(const LevelResult& result);
 
 // `conditions` says what was measured under which delay: "3 nodes, 5 ms between them".
 std::string comparison_table(const std::vector<LevelRow>& rows, const std::string& conditions);
-// One self-contained HTML page with a column for each level: what it cost, and beside that what
-// came of it.
-std::string comparison_page(const std::vector<LevelRow>& rows, const std::vector<Side>& sides,
-                            const std::string& conditions);
+
+// comparison_text.cc
+
+// As compared(), with more rows.
+std::vector<std::vector<std::string>> detail_rows(const std::vector<LevelResult>& results);
+// What limits the comparison, a sentence each.
+std::vector<std::string> comparison_notes(const Comparison& comparison);
+// Costs, details, a summary with one line per level, and the invariant. The kept runs are listed
+// as directories in `folder`.
+std::string comparison_text(const Comparison& comparison, const std::string& folder);
+
+// One self-contained HTML page.
+std::string comparison_page(const Comparison& comparison);
 
 }  // namespace kvorum::lab

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "lab/conflict_losses.h"
 #include "lab/fault_log.h"
 #include "lab/nearest.h"
 #include "lab/quiet.h"
@@ -47,6 +48,7 @@ class Director {
   Result<void> act_on_links(Recorder& recorder, const std::string& words);
   Result<NodeId> find_leader();
   Result<void> end(RunRecord& record);
+  void count_conflicts(RunRecord& record);
 
   const Scenario& scenario_;
   Venue& venue_;
@@ -218,6 +220,18 @@ Result<void> Director::end(RunRecord& record) {
   return {};
 }
 
+void Director::count_conflicts(RunRecord& record) {
+  std::vector<wire::Reply> lists;
+  for (std::uint32_t id = 1; id <= scenario_.nodes; ++id) {
+    auto list = venue_.ask_node(NodeId(id), {"KV.CONFLICTS"});
+    if (!list) {
+      return;
+    }
+    lists.push_back(std::move(*list));
+  }
+  record.conflict_losses = count_conflict_losses(record.history, lists);
+}
+
 Result<RunRecord> Director::run() {
   if (const auto ready = set_up(); !ready) {
     return tl::unexpected(ready.error());
@@ -240,6 +254,9 @@ Result<RunRecord> Director::run() {
   }
   if (const auto ended = end(record); !ended) {
     return tl::unexpected(ended.error());
+  }
+  if (options_.count_conflicts) {
+    count_conflicts(record);
   }
   return record;
 }

@@ -5,8 +5,10 @@
 #include <algorithm>
 
 #include "check/judge.h"
+#include "lab/applications/application.h"
 #include "lab/requests.h"
 #include "lab/siblings.h"
+#include "model/level_table.h"
 #include "trace/describe.h"
 
 namespace kvorum::lab {
@@ -73,7 +75,31 @@ Expected expect_conflict(const RunRecord& record, const std::string& key, bool w
   return out;
 }
 
+// A target has no levels, so it must provide that of the scenario.
+std::optional<check::Model> required_model(const RunRecord& record) {
+  const auto& expect = record.scenario.expect;
+  if (record.system.empty() || !expect.model || expect.model->kind != check::ModelKind::kLevels) {
+    return expect.model;
+  }
+  const auto& level = record.scenario.level;
+  const auto own = is_ordered(level) || level.kind == LevelKind::kCausal
+                       ? check::models_of(level).front()
+                       : check::Model{check::ModelKind::kConvergence, 0};
+  return expect.violates == own ? std::nullopt : std::optional(own);
+}
+
 }  // namespace
+
+Expected expect_invariant(const RunRecord& record, bool should_hold) {
+  const auto result = *check_invariant(record);
+  Expected out;
+  out.text = fmt::format("invariant {} ({})", should_hold ? "kept" : "broken",
+                         application_of(record.scenario)->invariant);
+  out.met = result.state() == (should_hold ? InvariantState::kKept : InvariantState::kBroken);
+  out.undecided = result.state() == InvariantState::kUndecided;
+  out.why = result.describe();
+  return out;
+}
 
 check::History history_of(const RunRecord& record) {
   check::History history;
@@ -131,16 +157,20 @@ void judge(const check::History& history, std::chrono::nanoseconds budget, RunRe
   const auto judged = [&](const check::Model& model) {
     return check_model(record, history, model, budget);
   };
-  if (expect.model) {
-    record.verdict = judged(*expect.model);
+  const auto required = required_model(record);
+  if (required) {
+    record.verdict = judged(*required);
     record.expected.push_back(expect_model(record.verdict, true));
   }
   if (expect.violates) {
     auto verdict = judged(*expect.violates);
     record.expected.push_back(expect_model(verdict, false));
-    if (!expect.model || record.verdict.answer == check::Answer::kOk) {
+    if (!required || record.verdict.answer == check::Answer::kOk) {
       record.verdict = std::move(verdict);  // the one that there is something to tell about
     }
+  }
+  if (expect.invariant) {
+    record.expected.push_back(expect_invariant(record, *expect.invariant));
   }
   for (const auto& [key, value] : expect.final) {
     record.expected.push_back(expect_final(record, key, value));

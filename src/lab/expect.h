@@ -20,6 +20,9 @@ constexpr std::size_t kJudgeBytes = std::size_t{1} << 30;  // of memory, that a 
 check::Verdict check_model(const RunRecord& record, const check::History& history,
                            const check::Model& model, std::chrono::nanoseconds budget);
 
+// The scenario must have an application workload.
+Expected expect_invariant(const RunRecord& record, bool should_hold);
+
 // Fills in the verdict and what was expected. The judge may take `budget` for each model.
 void judge(const check::History& history, std::chrono::nanoseconds budget, RunRecord& record);
 

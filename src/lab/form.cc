@@ -20,7 +20,7 @@ constexpr Duration kRequestTimeout = 2s;
 constexpr std::int64_t kRequestPerDelay = 20;
 
 bool needs_order(const std::optional<Level>& level) {
-  return level && (is_ordered(*level) || level->kind == LevelKind::kBounded);
+  return level && is_ordered(default_level_for(*level));
 }
 
 bool needs_order(const Step& step) {
@@ -52,7 +52,7 @@ bool needs_order(const Scenario& scenario) {
 MainWords main_words(const Scenario& scenario) {
   MainWords words;
   const bool by_order = scenario.level.kind == LevelKind::kCausal && needs_order(scenario);
-  words.level = by_order ? "sequential" : to_string(scenario.level);
+  words.level = by_order ? "sequential" : to_string(default_level_for(scenario.level));
   words.partitions = scenario.partitions;
   words.n = scenario.n;
   words.w = scenario.w;
@@ -63,6 +63,18 @@ MainWords main_words(const Scenario& scenario) {
 }
 
 }  // namespace
+
+Level default_level_for(const Level& level) {
+  if (level.kind == LevelKind::kBounded) {
+    return {.kind = LevelKind::kLinearizable};
+  }
+  if (level.kind == LevelKind::kSession) {
+    return {.kind = LevelKind::kEventual};
+  }
+  auto strict = level;
+  strict.sloppy = false;
+  return strict;
+}
 
 Result<Formation> form(const Scenario& scenario) {
   const auto words = main_words(scenario);

@@ -18,6 +18,10 @@ struct Formation {
   Duration request_timeout{};
 };
 
+// The default level of a cluster that serves `level`. It differs for the levels that only a request
+// can name: bounded, session and sloppy quorums.
+Level default_level_for(const Level& level);
+
 // kConfig: the scenario asks for a cluster that can't be.
 Result<Formation> form(const Scenario& scenario);
 

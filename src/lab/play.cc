@@ -33,6 +33,12 @@ class Threads final : public Venue {
   Result<wire::Reply> ask(const std::vector<std::string>& words, bool is_read) override {
     return stage_.ask(words, is_read ? client::Repeat::kHarmless : client::Repeat::kNever);
   }
+  Result<wire::Reply> ask_node(NodeId node, const std::vector<std::string>& words) override {
+    client::Client client({.endpoints = {stage_.endpoints().at(node.value() - 1)}});
+    const std::vector<ByteView> views(words.begin(), words.end());
+    auto reply = client.call(views, client::Repeat::kHarmless);
+    return reply ? no_error(words, std::move(*reply)) : reply;
+  }
   Result<wire::Reply> search(const std::string& key) override { return stage_.search(key); }
   Result<void> put_links(const FaultCommand& command, const std::string& words) override {
     return stage_.put_links(command, words);

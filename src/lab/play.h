@@ -15,6 +15,7 @@ struct PlayOptions {
   std::uint64_t seed = 1;
   std::function<void(const Event&)> tell;  // each event as it happens; any thread, one at a time
   bool watch = false;                      // trace the nodes, or sample those of a Redis
+  bool count_conflicts = false;            // for leaderless keyspaces only
 };
 
 // The cluster serves and is empty of the scenario's keys. Writes the initial values, lets the

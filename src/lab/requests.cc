@@ -7,6 +7,7 @@
 #include <set>
 
 #include "check/history.h"
+#include "lab/form.h"
 #include "lab/siblings.h"
 #include "model/level_table.h"
 
@@ -80,7 +81,11 @@ sim::Request make_request(const Operation& operation, const std::optional<Level>
 
 sim::Request make_request(const Operation& operation, const ScenarioClient& client,
                           const Scenario& scenario) {
-  auto request = make_request(operation, operation.level ? operation.level : client.level);
+  auto level = operation.level ? operation.level : client.level;
+  if (!level && default_level_for(scenario.level) != scenario.level) {
+    level = scenario.level;
+  }
+  auto request = make_request(operation, level);
   request.record.client = client.number;
   if (request.record.level.empty()) {
     request.record.level = to_string(scenario.level);
@@ -180,8 +185,13 @@ std::vector<ScenarioClient> cast_of(const Scenario& scenario, std::uint64_t seed
     ScenarioClient client;
     client.number = cast.empty() ? 0 : cast.back().number + 1;
     client.node = NodeId(1 + static_cast<std::uint32_t>(i % scenario.nodes));
-    auto prng = chance_of(client, seed);
-    client.steps = draw_steps(*scenario.load, client.number, prng);
+    client.level = scenario.load->level;
+    if (scenario.load->application != nullptr) {
+      client.application_index = i;
+    } else {
+      auto prng = chance_of(client, seed);
+      client.steps = draw_steps(*scenario.load, client.number, prng);
+    }
     cast.push_back(std::move(client));
   }
   return cast;

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "check/report/page.h"
+#include "lab/applications/invariant.h"
 #include "lab/diagram_data.h"
 #include "lab/latency.h"
 #include "lab/read_age.h"
@@ -20,11 +21,12 @@ std::string about(const RunRecord& record) {
   const auto& scenario = record.scenario;
   const auto what =
       record.system.empty() ? to_string(scenario.level) : record.system + ", which has no levels";
-  return fmt::format("{}, {} node{}, {}, took {:.1f} ms", what, scenario.nodes,
-                     scenario.nodes == 1 ? "" : "s",
-                     record.simulated ? fmt::format("simulated with seed {}", record.seed)
-                                      : std::string("real processes"),
-                     static_cast<double>(record.took_ns) / 1e6);
+  const auto invariant = scenario.expect.invariant ? std::nullopt : check_invariant(record);
+  return fmt::format(
+      "{}, {} node{}, {}, took {:.1f} ms{}", what, scenario.nodes, scenario.nodes == 1 ? "" : "s",
+      record.simulated ? fmt::format("simulated with seed {}", record.seed)
+                       : std::string("real processes"),
+      static_cast<double>(record.took_ns) / 1e6, invariant ? "; " + invariant->describe() : "");
 }
 
 void append_expected(const RunRecord& record, std::string& out) {

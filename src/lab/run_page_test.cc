@@ -129,20 +129,5 @@ TEST(Comparison, Table) {
             "eventual            2000      0.062      0.050      0.500            -          -\n");
 }
 
-TEST(Comparison, Page) {
-  Side side;
-  side.system = "eventual";
-  add_play(record_of("0 put x 1 0-1; 0 put x 2 2-3; 1 get x 1 4-5"), std::chrono::seconds(10),
-           side);
-  const auto page =
-      comparison_page({{"eventual", 2000, 0.0625, 0.05, 0.5, 2, -1}}, {side}, "</script>");
-  EXPECT_THAT(page, AllOf(Not(HasSubstr("http://")), Not(HasSubstr("@include"))));
-  EXPECT_THAT(
-      data_of(page),
-      AllOf(HasSubstr(R"({"conditions":"\u003c/script>",)"
-                      R"("levels":[["eventual",2000,0.062500,0.050000,0.500000,"2.00","-"]],)"),
-            HasSubstr(R"(["stale reads","1 of 1"])")));
-}
-
 }  // namespace
 }  // namespace kvorum::lab::run_page_test

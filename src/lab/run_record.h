@@ -90,8 +90,9 @@ struct RunRecord {
   std::vector<Holding> holdings;  // by node, then by time; empty: nobody looked
   std::vector<Leading> leadings;  // likewise
   std::optional<RunTrace> trace;
-  Cost cost;               // from the first write until the replicas are equal, if it was counted
-  check::Verdict verdict;  // of the scenario's model
+  Cost cost;  // from the first write until the replicas are equal, if it was counted
+  std::optional<std::size_t> conflict_losses;  // acknowledged writes, if they were counted
+  check::Verdict verdict;                      // of the scenario's model
   std::vector<Expected> expected;
 };
 

@@ -18,6 +18,8 @@
 
 namespace kvorum::lab {
 
+struct Application;
+
 // A delay drawn uniformly.
 struct DelayRange {
   Duration least{};
@@ -81,6 +83,8 @@ struct ScenarioClient {
   NodeId node;  // that it asks first
   std::optional<Level> level;
   std::vector<Step> steps;
+  // Its position among the clients of an application workload, which have no `steps`.
+  std::optional<std::size_t> application_index = std::nullopt;
 };
 
 struct TimedFault {
@@ -92,12 +96,13 @@ struct TimedFault {
 // Clients whose requests are drawn from the seed. They are numbered behind those with steps.
 struct RandomLoad {
   std::size_t clients = 0;
-  std::size_t operations = 0;  // of each client
+  std::size_t operations = 0;  // of each client; of an application, its rounds
   std::vector<std::string> keys;
   std::uint32_t read_percent = 50;
   std::uint32_t delete_percent = 0;
   DelayRange think;
   std::optional<Level> level;
+  const Application* application = nullptr;  // null: random reads, puts and deletes
 };
 
 // What a client's gets must not show all together: per client number, a key and what it was read
@@ -113,6 +118,7 @@ struct Expectations {
   std::optional<check::Model> violates;                     // does not hold
   std::map<std::string, std::optional<std::string>> final;  // at every node, once it is quiet
   std::map<std::string, bool> conflicts;  // whether a node finds concurrent writes of the key
+  std::optional<bool> invariant;          // whether that of the application workload is kept
   std::vector<std::vector<Sighting>> never;
   std::vector<std::vector<Sighting>> once;  // seen in at least one of the repetitions
 };

@@ -1,6 +1,10 @@
 // What is expected of a scenario.
+#include <algorithm>
+
 #include "base/parse.h"
 #include "check/judge.h"
+#include "lab/applications/application.h"
+#include "lab/at_level.h"
 #include "lab/scenario_parts.h"
 #include "lab/scenario_words.h"
 
@@ -101,6 +105,9 @@ void read_expect(const Object& object, Expectations& out) {
       object.problem().add(object.path_of("conflicts") + "." + key, "must be true or false");
     }
   }
+  if (object.find("invariant") != nullptr) {
+    object.flag("invariant", out.invariant.emplace());
+  }
   read_together(object, "never", out.never);
   read_together(object, "once", out.once);
 }
@@ -112,14 +119,22 @@ void read_expectations(const Object& file, Scenario& scenario) {
   if (const auto* json = file.find("expect")) {
     read_expect(Object(*json, file.path_of("expect"), words_of("expect"), file.problem()), expect);
   }
-  const auto model = check::models_of(scenario.level).front();
-  if (!expect.model && expect.violates != model) {
-    expect.model = model;
+  const bool has_application = application_of(scenario) != nullptr;
+  if (has_application) {
+    expect.invariant = expect.invariant.value_or(true);
+  } else if (expect.invariant) {
+    file.problem().add("expect.invariant", "needs a workload with an 'application'");
   }
   const check::Model convergence{check::ModelKind::kConvergence, 0};
-  scenario.until_quiet = scenario.until_quiet || !expect.final.empty() ||
-                         !expect.conflicts.empty() || expect.model == convergence ||
-                         expect.violates == convergence;
+  bool must_converge = false;
+  if (const auto model = promised_model(scenario); !expect.model && expect.violates != model) {
+    expect.model = model;
+    const auto own = check::models_of(scenario.level);
+    must_converge = std::ranges::find(own, convergence) != own.end();
+  }
+  scenario.until_quiet = scenario.until_quiet || must_converge || has_application ||
+                         !expect.final.empty() || !expect.conflicts.empty() ||
+                         expect.model == convergence || expect.violates == convergence;
 }
 
 }  // namespace kvorum::lab

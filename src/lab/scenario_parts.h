@@ -18,6 +18,8 @@ Await read_await(const Object& object);
 FaultAction read_action(const Object& object, std::uint32_t nodes);
 void read_clients(const Object& file, Scenario& scenario);
 void read_workload(const Object& object, Scenario& scenario);
+// The field `application` of a workload whose other fields have been read.
+void read_application(const Object& workload, Scenario& scenario);
 void read_expectations(const Object& file, Scenario& scenario);
 
 // What no field can tell alone: levels and replicas, waits, sightings, leaders.

@@ -262,7 +262,10 @@ void read_workload(const Object& object, Scenario& scenario) {
     object.number("clients", 1, std::max<std::int64_t>(1, most), load.clients);
     object.number("operations", 1, kMostOperations, load.operations);
   }
-  read_keys(object, load.keys);
+  const bool is_application = object.find("application") != nullptr;
+  if (!is_application || object.find("keys") != nullptr) {
+    read_keys(object, load.keys);
+  }
   object.number("read_percent", 0, 100, load.read_percent);
   object.number("delete_percent", 0, 100, load.delete_percent);
   if (load.read_percent + load.delete_percent > 100) {
@@ -273,6 +276,9 @@ void read_workload(const Object& object, Scenario& scenario) {
   object.range("think_ms", load.think);
   read_level(object, load.level);
   scenario.load = std::move(load);
+  if (is_application && !object.problem().found()) {
+    read_application(object, scenario);
+  }
 }
 
 }  // namespace kvorum::lab

@@ -81,16 +81,32 @@ TEST(Scenario, TheModelExpectedIsWhatTheLevelPromises) {
   const auto model = [](const std::string& level) {
     const auto scenario =
         parsed(R"({"nodes": 3, "clients": [{"requests": []}], "level": )" + level + "}");
-    EXPECT_EQ(scenario.until_quiet, to_string(*scenario.expect.model) == "convergence");
-    return to_string(*scenario.expect.model);
+    const auto name = to_string(*scenario.expect.model);
+    EXPECT_EQ(scenario.until_quiet, name == "convergence" || name == "levels");
+    return name;
   };
   EXPECT_EQ(model("\"linearizable\""), "linearizable");
   EXPECT_EQ(model("\"sequential\""), "sequential");
   EXPECT_EQ(model("\"prefix\""), "prefix");
   EXPECT_EQ(model("\"causal\""), "causal");
-  for (const auto* word : {"\"eventual\"", "\"one\"", "\"quorum\"", "\"w=2,r=2\"", "1", "9"}) {
+  for (const auto* word : {"\"eventual\"", "\"one\"", "1"}) {
     EXPECT_EQ(model(word), "convergence") << word;
   }
+  for (const auto* word : {"\"quorum\"", "\"w=2,r=2\"", "9"}) {
+    EXPECT_EQ(model(word), "levels") << word;
+  }
+}
+
+TEST(Scenario, TheModelExpectedFollowsTheLevelsOfTheRequests) {
+  const auto model = [](const std::string& fields) {
+    return to_string(*parsed("{" + fields + "}").expect.model);
+  };
+  const std::string get = R"("requests": [{"type": "get", "key": "a")";
+  EXPECT_EQ(model(R"("clients": [{)" + get + R"(, "level": "prefix"}]}])"), "levels");
+  EXPECT_EQ(model(R"("clients": [{"level": "prefix", )" + get + "}]}]"), "levels");
+  EXPECT_EQ(model(R"("workload": {"clients": 1, "operations": 1, "keys": 1, "level": "prefix"})"),
+            "levels");
+  EXPECT_EQ(model(R"("clients": [{)" + get + R"(, "level": "linearizable"}]}])"), "linearizable");
 }
 
 constexpr const char* kOurs = R"({

@@ -51,20 +51,18 @@ constexpr Word kRequestFields[] = {
     {"do", "do"},         {"node", "node"},
 };
 constexpr Word kWorkloadFields[] = {
-    {"clients", "clients"},
-    {"operations", "operations"},
-    {"keys", "keys"},
-    {"read_percent", "read_percent"},
-    {"delete_percent", "delete_percent"},
-    {"think_ms", "think_ms"},
-    {"level", "level"},
+    {"clients", "clients"},           {"application", "application"},
+    {"operations", "operations"},     {"keys", "keys"},
+    {"read_percent", "read_percent"}, {"delete_percent", "delete_percent"},
+    {"think_ms", "think_ms"},         {"level", "level"},
 };
 constexpr Word kFaultFields[] = {
     {"at_ms", "at_ms"}, {"after", "after"}, {"do", "do"}, {"node", "node"}};
 constexpr Word kAfterFields[] = {{"client", "client"}, {"requests", "requests"}};
-constexpr Word kExpectFields[] = {{"model", "model"}, {"violates", "violates"},
-                                  {"final", "final"}, {"conflicts", "conflicts"},
-                                  {"never", "never"}, {"once", "once"}};
+constexpr Word kExpectFields[] = {{"model", "model"},        {"violates", "violates"},
+                                  {"final", "final"},        {"conflicts", "conflicts"},
+                                  {"never", "never"},        {"once", "once"},
+                                  {"invariant", "invariant"}};
 
 constexpr Word kRequestTypes[] = {
     {"get", "get"},   {"read", "get"},      {"put", "put"},       {"set", "put"},
@@ -106,6 +104,8 @@ constexpr Word kModels[] = {
     {"snapshot-isolation", "snapshot-isolation"},
 };
 constexpr Word kConflicts[] = {{"lww", "lww"}, {"siblings", "siblings"}, {"lexical", "lexical"}};
+constexpr Word kApplications[] = {
+    {"counter", "counter"}, {"lock", "lock"}, {"cart", "cart"}, {"bank", "bank"}, {"post", "post"}};
 constexpr Word kVerbs[] = {
     {"kill", "kill"},     {"stop", "stop"},   {"restart", "restart"}, {"pause", "pause"},
     {"resume", "resume"}, {"cut", "cut"},     {"hold", "hold"},       {"delay", "delay"},
@@ -120,7 +120,7 @@ constexpr WordList kFieldLists[] = {
 };
 constexpr WordList kValueLists[] = {
     {"request_type", kRequestTypes}, {"level", kLevels}, {"model", kModels},
-    {"conflict", kConflicts},        {"do", kVerbs},
+    {"conflict", kConflicts},        {"do", kVerbs},     {"application", kApplications},
 };
 
 constexpr RequestShape kRequests[] = {

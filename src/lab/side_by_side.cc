@@ -53,7 +53,8 @@ std::string percentiles(const Side& side, HistoryOp op) {
              : fmt::format("{:.3f} / {:.3f}", row->p50_ms, row->p99_ms);
 }
 
-// Pads each column to its widest cell.
+}  // namespace
+
 std::string aligned(const std::vector<std::vector<std::string>>& rows) {
   std::vector<std::size_t> widths(rows.front().size());
   for (const auto& row : rows) {
@@ -71,8 +72,6 @@ std::string aligned(const std::vector<std::vector<std::string>>& rows) {
   }
   return out;
 }
-
-}  // namespace
 
 std::vector<check::Verdict> add_play(const RunRecord& record, std::chrono::nanoseconds budget,
                                      Side& side) {

@@ -19,6 +19,7 @@ SimActor::SimActor(const Scenario& scenario, ScenarioClient client, std::uint64_
                    SimPort& port, Recorder& recorder)
     : scenario_(scenario),
       client_(std::move(client)),
+      steps_(scenario, client_, seed),
       prng_(chance_of(client_, seed)),
       cluster_(port.cluster()),
       recorder_(recorder),
@@ -26,11 +27,12 @@ SimActor::SimActor(const Scenario& scenario, ScenarioClient client, std::uint64_
 
 void SimActor::go() {
   while (!recorder_.stopped()) {
-    if (next_ == client_.steps.size()) {
+    const auto step = steps_.next(request_.record);
+    if (!step) {
       finished_ = true;
       return recorder_.finished(number(), connection_.node());
     }
-    if (!take(client_.steps[next_++])) {
+    if (!take(*step)) {
       return;
     }
   }

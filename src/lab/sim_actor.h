@@ -8,6 +8,7 @@
 #include "base/prng.h"
 #include "lab/recorder.h"
 #include "lab/sim_client.h"
+#include "lab/step_source.h"
 #include "sim/request.h"
 
 namespace kvorum::lab {
@@ -35,12 +36,12 @@ class SimActor {
 
   const Scenario& scenario_;
   const ScenarioClient client_;
+  StepSource steps_;
   Prng prng_;
   sim::Cluster& cluster_;
   Recorder& recorder_;
   SimClient connection_;
   std::size_t connections_ = 0;
-  std::size_t next_ = 0;  // step
   sim::Request request_;  // in hand
   std::optional<Await> await_;
   std::optional<std::size_t> fault_;  // the number of the one that it wants

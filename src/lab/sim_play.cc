@@ -87,6 +87,10 @@ class SimVenue final : public Venue {
   Result<void> look() override;
 
   Result<wire::Reply> ask(const std::vector<std::string>& words, bool is_read) override;
+  Result<wire::Reply> ask_node(NodeId node, const std::vector<std::string>& words) override {
+    asker_.go_to(node);
+    return ask(words, true);
+  }
   Result<void> put_links(const FaultCommand& command, const std::string& words) override;
   std::optional<NodeId> leader() override { return cluster_.leader(kFirstPartition); }
   Result<void> act(FaultVerb verb, NodeId node) override;

@@ -10,7 +10,7 @@
 
 #include "check/judge.h"
 #include "lab/expect.h"
-#include "lab/read_age.h"
+#include "lab/siblings.h"
 
 namespace kvorum::lab {
 namespace {
@@ -82,12 +82,6 @@ class Losses {
   bool exhausted_ = false;
 };
 
-// A cas that found something else was served: its answer is a true one.
-bool is_served(const HistoryRecord& operation) {
-  return operation.ended == Ended::kOk ||
-         (operation.ended == Ended::kFailed && operation.err.empty());
-}
-
 struct Turn {
   std::int64_t at_ns = 0;
   int waiting = 0;  // clients, more or fewer
@@ -137,6 +131,27 @@ std::string in_words(std::size_t count, const char* one) {
 
 }  // namespace
 
+bool is_served(const HistoryRecord& operation) {
+  return operation.ended == Ended::kOk ||
+         (operation.ended == Ended::kFailed && operation.err.empty());
+}
+
+std::vector<std::optional<ReadAge>> client_read_ages(const RunRecord& record) {
+  auto history = history_of(record);
+  for (std::size_t i = 0; i < record.history.size(); ++i) {
+    if (const auto newest = last_sibling(record, record.history[i])) {
+      history.operations[i].value = history.texts.add(*newest);
+    }
+  }
+  auto ages = read_ages(history);
+  for (std::size_t i = 0; i < ages.size(); ++i) {
+    if (record.history[i].final) {
+      ages[i].reset();
+    }
+  }
+  return ages;
+}
+
 std::optional<std::size_t> lost_writes(const RunRecord& record, std::chrono::nanoseconds budget) {
   const check::Budget all(budget, kJudgeBytes);
   std::set<std::string> keys;
@@ -171,10 +186,11 @@ void add_play(const RunRecord& record, std::chrono::nanoseconds budget, Tally& t
     tally.refused += operation.ended == Ended::kFailed && !served ? 1 : 0;
     tally.unknown += operation.ended == Ended::kUnknown ? 1 : 0;
   }
-  const auto history = history_of(record);
-  const auto ages = read_ages(history);
-  for (std::size_t i = 0; i < ages.size(); ++i) {
-    tally.stale += ages[i] && ages[i]->newer > 0 && !history.operations[i].final ? 1 : 0;
+  for (const auto& age : client_read_ages(record)) {
+    if (age && age->newer > 0) {
+      ++tally.stale;
+      tally.stale_ms.push_back(static_cast<double>(age->outdated_ns) / 1e6);
+    }
   }
   const auto lost = lost_writes(record, budget);
   tally.lost = tally.lost && lost ? std::optional(*tally.lost + *lost) : std::nullopt;

@@ -31,6 +31,8 @@ class Venue {
 
   // Any node that answers is asked. An answer that is an error is one here, too.
   virtual Result<wire::Reply> ask(const std::vector<std::string>& words, bool is_read) = 0;
+  // The same for a read, but this node is asked first.
+  virtual Result<wire::Reply> ask_node(NodeId node, const std::vector<std::string>& words) = 0;
   // What each node holds of the key, in the form of KV.SEARCH's answer.
   virtual Result<wire::Reply> search(const std::string& key) {
     return ask({"KV.SEARCH", key}, true);

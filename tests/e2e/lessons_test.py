@@ -94,6 +94,11 @@ REMOVALS = (
     ("vector-clock-conflict", "causal order", "keep-seen", "NO   no conflict on fruit"),
     ("vector-clock-conflict", "conflict resolution", "first-stays", DIVERGED),
     ("deleted-key-stays-deleted", "tombstones", "undelete", "NO   never client 0 read k = v"),
+    ("counter", "one order of writes", without_leader, "the keyspace refuses INCRBY"),
+    ("lock", "one order of writes", level("quorum"), "the keyspace refuses KV.CAS"),
+    ("shopping-cart", "quorum reads", level("eventual"), "NO   invariant kept"),
+    ("bank-transfer", "sessions", level("prefix"), "NO   invariant kept"),
+    ("post-then-read", "sessions", level("eventual"), "NO   invariant kept"),
 )
 # These show what a level costs.
 WITHOUT_MECHANISM = {"three-writers-eventual", "three-writers-sequential",

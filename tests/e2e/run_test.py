@@ -191,10 +191,53 @@ class Levels(Run):
         history = [json.loads(line) for line in read(self.out, "history.jsonl").splitlines()]
         self.assertEqual({one["level"] for one in history if "level" in one}, {"linearizable"})
 
-    def test_a_level_that_no_cluster_has(self):
-        done = self.play({"clients": [PUT]}, "--level", "bounded:5v", code=2)
-        self.assertRegex(done.stderr,
-                         "^kvorum: --level: 'bounded:5v' is not a valid default level: .*\n$")
+    def test_levels_that_only_requests_can_name(self):
+        get = {"type": "get", "key": "a"}
+        for level, model in (("bounded:5v", "bounded:5v"), ("session", "levels")):
+            done = self.play({"clients": [{"requests": [*PUT["requests"], get]}]}, "--level", level)
+            self.assertIn(f"\nyes  {model} holds\n", done.stdout)
+            history = [json.loads(line) for line in read(self.out, "history.jsonl").splitlines()]
+            self.assertEqual({one["level"] for one in history if "level" in one}, {level})
+
+    def test_a_bad_level_or_list_changes_nothing(self):
+        for flag in ("--level=strong", "--level=w=4", "--compare=one,strong", "--compare=one,1",
+                     "--compare=eventual,prefix+conflict=lww"):
+            done = self.play({"clients": [PUT]}, flag, code=2)
+            self.assertRegex(done.stderr, f"^kvorum: {flag.partition('=')[0]}: .*\n$")
+            self.assertFalse(os.path.exists(self.out))
+
+    def test_a_weaker_read_is_expected_to_meet_only_its_own_level(self):
+        scenario = json.loads(read(self.STALE))
+        del scenario["expect"]
+        scenario["level"] = "linearizable"
+        scenario["clients"][1]["level"] = "sequential"
+        self.assertIn("\nyes  levels holds\n", self.play(scenario, "--sim").stdout)
+        check = run("check", "--model", "linearizable", f"{self.out}/history.jsonl", check=False)
+        self.assertEqual(check.returncode, 1, check.stdout)
+
+    def test_all_levels_are_compared_except_those_that_the_scenario_rules_out(self):
+        done = self.play({"level": "one", "conflict": "lexical", "clients": [PUT]},
+                         "--compare=all", "--sim")
+        summary = done.stdout.partition("\nsummary:\n")[2]
+        rows = {line.split()[0]: line for line in summary.splitlines() if line.startswith("  ")}
+        self.assertEqual(list(rows), ["level", "eventual", "session", "quorum", "all", "prefix",
+                                      "bounded:200ms", "sequential", "linearizable"])
+        self.assertRegex(rows["session"], "refuses SET$")
+        self.assertIn("\nnote: Skipped causal: ", summary)
+
+    def test_an_application_is_compared_in_its_own_terms(self):
+        scenario = {"workload": {"application": "post", "clients": 1, "operations": 2},
+                    "delays": [{"from": 1, "to": 2, "ms": 300}]}
+        for flags in ((), ("--sim",)):
+            with self.subTest(flags=flags):
+                done = self.play(scenario, "--compare=eventual,session", *flags)
+                self.assertRegex(done.stdout, "eventual +broken +[12] of 2 posts were missing")
+                self.assertIn("weakest level that kept the invariant in this run: session\n",
+                              done.stdout)
+                self.assertIn("\nNO   invariant kept",
+                              read(self.out, "eventual-violates-invariant", "verdict.txt"))
+        done = self.play(scenario, "--level", "eventual", "--sim")
+        self.assertRegex(done.stdout, "\ninvariant broken: [12] of 2 posts were missing")
 
     def test_the_comparison_says_what_each_level_allowed(self):
         done = self.play(json.loads(read(self.STALE)), "--compare")

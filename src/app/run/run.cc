@@ -15,9 +15,8 @@
 #include "app/run/target_stage.h"
 #include "app/verbs.h"
 #include "base/shown_text.h"
-#include "lab/at_level.h"
 #include "lab/side_by_side.h"
-#include "model/main_words.h"
+#include "lab/variant.h"
 
 namespace kvorum::app {
 namespace {
@@ -56,11 +55,12 @@ Result<lab::Scenario> load(const RunFlags& flags) {
     }
   }
   if (!flags.level.empty()) {
-    const auto level = parse_main_level(flags.level);
-    if (!level) {
-      return fail(level.error().code, "--level: {}", level.error().detail);
+    scenario = lab::parse_variant(flags.level).and_then([&](const lab::Variant& variant) {
+      return lab::apply_variant(*scenario, variant);
+    });
+    if (!scenario) {
+      return fail(scenario.error().code, "--level: {}", scenario.error().detail);
     }
-    scenario = lab::at_level(std::move(*scenario), *level);
   }
   scenario->local_write = flags.mode == "local-write";
   scenario->repeat = flags.repeat.value_or(scenario->repeat);
@@ -112,8 +112,12 @@ int run_scenario(const RunFlags& flags, lab::Scenario scenario) {
   if (!folder) {
     return complain(kBadInput, folder.error().detail);
   }
-  return flags.target ? run_on_target(flags, std::move(scenario), *folder)
-                      : Runner(flags, std::move(scenario), *folder).run_here();
+  if (flags.target) {
+    return run_on_target(flags, std::move(scenario), *folder);
+  }
+  Runner runner(flags, std::move(scenario), *folder);
+  const bool compares = !flags.compare.empty() && flags.compare != "false";
+  return compares ? runner.compare_levels() : runner.run_here();
 }
 
 }  // namespace
@@ -164,7 +168,8 @@ void add_run_verb(CLI::App& app, int& exit_code) {
       ->excludes(target);
   auto* compare =
       run->add_flag("--compare", flags->compare,
-                    "Compare the anomalies and costs of eventual, sequential and linearizable")
+                    "Compare the anomalies and costs of eventual, sequential and linearizable; "
+                    "with --compare=LEVEL,LEVEL,... of those levels, and with --compare=all of all")
           ->excludes(target)
           ->excludes(level);
   run->add_option("--delay", flags->delay_ms,

@@ -1,6 +1,7 @@
 #include "app/run/run_compare.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <map>
@@ -15,20 +16,17 @@
 #include "base/parse.h"
 #include "base/shown_text.h"
 #include "client/client.h"
-#include "lab/at_level.h"
 #include "lab/comparison.h"
 #include "lab/expect.h"
-#include "lab/latency.h"
+#include "lab/form.h"
 #include "lab/play.h"
-#include "lab/side_by_side.h"
 #include "lab/sim_play.h"
+#include "lab/variant.h"
 
 namespace kvorum::app {
 namespace {
 
 namespace fs = std::filesystem;
-
-constexpr const char* kLevels[] = {"eventual", "sequential", "linearizable"};
 
 std::int64_t field(const std::string& info, const std::string& name) {
   const auto at = info.find(name + ':');
@@ -77,17 +75,6 @@ class Meter {
   std::optional<Error> error_;
 };
 
-// What is measured at one level.
-struct Measured {
-  std::vector<double> ms;         // of each operation that ended well
-  std::vector<double> client_ms;  // of each client, from the common begin to its end
-  lab::Cost cost;
-  lab::PlayResult result = lab::PlayResult::kMet;
-  std::string why;  // the first that was not met
-  lab::Side side;
-  std::vector<lab::KeptViolation> violations;
-};
-
 // That every message between two nodes takes.
 void put_delay(Duration delay, lab::Scenario& scenario) {
   scenario.delays.clear();
@@ -100,87 +87,83 @@ void put_delay(Duration delay, lab::Scenario& scenario) {
   }
 }
 
-void take(const lab::RunRecord& record, Measured& measured) {
-  for (const auto& operation : record.history) {
-    if (!operation.final && operation.ended == Ended::kOk) {
-      measured.ms.push_back(static_cast<double>(operation.end_ns - operation.start_ns) / 1e6);
-    }
-  }
-  for (const auto& client : lab::client_times(record)) {
-    measured.client_ms.push_back(client.ms);
-  }
-  const auto result = lab::result_of(record);
-  if (measured.result != lab::PlayResult::kNotMet && result != lab::PlayResult::kMet) {
-    measured.result = result;
-    for (const auto& expected : record.expected) {
-      measured.why = expected.met ? measured.why : expected.text + ": " + expected.why;
-    }
-  }
+bool is_kept(const std::string& model, const lab::LevelResult& result) {
+  return std::ranges::count(result.violations, model, &lab::KeptViolation::model) > 0;
 }
 
-Result<void> keep_violation(lab::RunRecord record, check::Verdict verdict, const fs::path& parent,
-                            Measured& measured) {
-  const auto model = check::to_string(verdict.model);
-  if (std::ranges::count(measured.violations, model, &lab::KeptViolation::model) > 0) {
-    return {};
-  }
-  const auto name = fmt::format("{}-violates-{}", measured.side.system, model);
-  measured.violations.push_back({model, record.seed, name});
-  record.verdict = std::move(verdict);
-  std::error_code reported_by_the_write;
-  fs::create_directory(parent / name, reported_by_the_write);
+Result<void> keep_violation(const lab::RunRecord& record, const std::string& model,
+                            const fs::path& parent, lab::LevelResult& result) {
+  const auto name = fmt::format("{}-violates-{}", result.name(), model);
+  result.violations.push_back({model, record.seed, name});
   return write_folder(parent / name, record);
 }
 
-Result<void> add_run(lab::RunRecord record, const CompareOptions& options, Measured& measured) {
-  measured.cost.messages += record.cost.messages;
-  measured.cost.syncs += record.cost.syncs;
+Result<void> check_run(lab::RunRecord record, const CompareOptions& options,
+                       lab::LevelResult& result) {
   lab::judge(lab::history_of(record), options.budget, record);
-  take(record, measured);
-  for (auto& verdict : lab::add_play(record, options.budget, measured.side)) {
-    if (auto kept = keep_violation(record, std::move(verdict), options.folder, measured); !kept) {
-      return kept;
+  auto violations = lab::add_run(record, options.budget, result);
+  const auto own = record.verdict;
+  if (own.answer == check::Answer::kViolation) {
+    violations.push_back(own);
+  }
+  for (auto& verdict : violations) {
+    if (const auto model = check::to_string(verdict.model); !is_kept(model, result)) {
+      record.verdict = std::move(verdict);
+      if (auto kept = keep_violation(record, model, options.folder, result); !kept) {
+        return kept;
+      }
+    }
+  }
+  if (!result.invariant || result.invariant->state() != lab::InvariantState::kBroken ||
+      is_kept(lab::kInvariantName, result)) {
+    return {};
+  }
+  record.verdict = own;
+  record.scenario.expect.invariant = true;
+  record.expected.push_back(lab::expect_invariant(record, true));
+  return keep_violation(record, lab::kInvariantName, options.folder, result);
+}
+
+lab::PlayOptions run_options(const CompareOptions& options, std::uint32_t run,
+                             const lab::LevelResult& result) {
+  lab::PlayOptions play;
+  play.seed = options.seed + run;
+  play.watch = options.simulated;  // tracing would add to the latencies of real processes
+  play.count_conflicts = result.keyspace.leaderless();
+  return play;
+}
+
+Result<void> measure_simulated(const lab::Scenario& scenario, const CompareOptions& options,
+                               lab::LevelResult& result) {
+  for (std::uint32_t i = 0; i < options.repeat; ++i) {
+    auto record = lab::play_simulated(scenario, run_options(options, i, result));
+    if (!record) {
+      return tl::unexpected(std::move(record.error()));
+    }
+    if (auto checked = check_run(std::move(*record), options, result); !checked) {
+      return checked;
     }
   }
   return {};
 }
 
-Result<Measured> measure_simulated(const lab::Scenario& scenario, const CompareOptions& options) {
-  Measured measured;
-  measured.side.system = to_string(scenario.level);
-  for (std::uint32_t i = 0; i < options.repeat; ++i) {
-    auto record = lab::play_simulated(scenario, {options.seed + i, {}, true});
-    if (!record) {
-      return tl::unexpected(std::move(record.error()));
-    }
-    if (auto added = add_run(std::move(*record), options, measured); !added) {
-      return tl::unexpected(std::move(added.error()));
-    }
-  }
-  return measured;
-}
-
-// The nodes are not traced, because that would add to the latencies.
-Result<Measured> measure(const lab::Scenario& scenario, const CompareOptions& options) {
-  const auto folder = options.folder / to_string(scenario.level);
+Result<void> measure_processes(const lab::Scenario& scenario, const CompareOptions& options,
+                               lab::LevelResult& result) {
+  const auto folder = options.folder / result.name();
   auto stage = ProcessStage::start(scenario, folder.string(), false);
   if (!stage) {
     return tl::unexpected(std::move(stage.error()));
   }
   Meter meter((*stage)->endpoints());
   (*stage)->before_silence([&meter](NodeId node) { meter.read(node); });
-  Measured measured;
-  measured.side.system = to_string(scenario.level);
   for (std::uint32_t i = 0; i < options.repeat; ++i) {
     if (i > 0) {
       if (auto cleared = (*stage)->clear(); !cleared) {
-        return tl::unexpected(std::move(cleared.error()));
+        return cleared;
       }
     }
     const auto before = meter.total();
-    lab::PlayOptions play;
-    play.seed = options.seed + i;
-    auto record = lab::play(scenario, **stage, play);
+    auto record = lab::play(scenario, **stage, run_options(options, i, result));
     if (!record) {
       return tl::unexpected(std::move(record.error()));
     }
@@ -189,51 +172,32 @@ Result<Measured> measure(const lab::Scenario& scenario, const CompareOptions& op
       return tl::unexpected(before ? after.error() : before.error());
     }
     record->cost = {after->messages - before->messages, after->syncs - before->syncs};
-    if (auto added = add_run(std::move(*record), options, measured); !added) {
-      return tl::unexpected(std::move(added.error()));
+    if (auto checked = check_run(std::move(*record), options, result); !checked) {
+      return checked;
     }
   }
   (*stage)->stop();
   std::error_code ignored;
   fs::remove_all(folder, ignored);
-  return measured;
+  return {};
 }
 
-lab::LevelRow row_of(const Measured& measured) {
-  const auto times = lab::summarize(measured.ms);
-  const auto operations = std::max(static_cast<double>(times.count), 1.0);
-  lab::LevelRow row;
-  row.level = measured.side.system;
-  row.operations = times.count;
-  row.mean_ms = times.mean_ms;
-  row.p50_ms = times.p50_ms;
-  row.p99_ms = times.p99_ms;
-  row.messages = static_cast<double>(measured.cost.messages) / operations;
-  row.fsyncs = static_cast<double>(measured.cost.syncs) / operations;
-  row.violations = measured.violations;
-  return row;
+Result<void> measure(const ComparisonPlan::Entry& entry, const CompareOptions& options,
+                     lab::LevelResult& result) {
+  return lab::form(entry.scenario).and_then([&](const lab::Formation& formation) {
+    result.side.system = entry.name;
+    result.level = entry.scenario.level;
+    result.keyspace = formation.main;
+    return options.simulated ? measure_simulated(entry.scenario, options, result)
+                             : measure_processes(entry.scenario, options, result);
+  });
 }
 
-// So that only the lines of the first table begin with a level.
-std::string indented(const std::string& lines) {
-  std::string out;
-  for (std::size_t at = 0; at < lines.size();) {
-    const auto end = lines.find('\n', at) + 1;
-    out += "  " + lines.substr(at, end - at);
-    at = end;
+// Replaces the last line on a terminal.
+void show_status(const std::string& status) {
+  if (::isatty(STDERR_FILENO) == 1) {
+    fmt::print(stderr, "\r{:<72}\r", status);
   }
-  return out;
-}
-
-std::string kept_lines(const std::vector<lab::LevelRow>& rows, const fs::path& folder) {
-  std::string lines;
-  for (const auto& row : rows) {
-    for (const auto& kept : row.violations) {
-      lines +=
-          fmt::format("  {} (seed {})\n", printable((folder / kept.folder).string()), kept.seed);
-    }
-  }
-  return lines.empty() ? lines : "history and report of each violation:\n" + lines;
 }
 
 std::string conditions_of(const lab::Scenario& scenario, const CompareOptions& options) {
@@ -253,46 +217,63 @@ std::string conditions_of(const lab::Scenario& scenario, const CompareOptions& o
 
 }  // namespace
 
-int compare_levels(const lab::Scenario& scenario, const CompareOptions& options) {
-  std::vector<lab::LevelRow> rows;
-  std::vector<lab::Side> sides;
-  std::string clients;
-  std::string conditions;
-  int exit_code = kOk;
-  for (const auto* level : kLevels) {
-    auto played = lab::at_level(scenario, *parse_level(level));
-    if (options.delay > Duration()) {
-      put_delay(options.delay, played);
+Result<ComparisonPlan> plan_comparison(const lab::Scenario& scenario, const std::string& list,
+                                       Duration delay) {
+  const bool is_all = list == "all";
+  const auto variants = lab::parse_variants(is_all           ? lab::kAllVariants
+                                            : list == "true" ? lab::kDefaultVariants
+                                                             : std::string_view(list));
+  if (!variants) {
+    return tl::unexpected(variants.error());
+  }
+  ComparisonPlan plan;
+  for (const auto& variant : *variants) {
+    auto applied = lab::apply_variant(scenario, variant);
+    if (applied) {
+      if (delay > Duration()) {
+        put_delay(delay, *applied);
+      }
+      plan.entries.push_back({variant.name, std::move(*applied)});
+    } else if (is_all && variant.level != Level()) {  // the default level must always be possible
+      plan.skipped.push_back("Skipped " + applied.error().detail);
+    } else {
+      return tl::unexpected(std::move(applied.error()));
     }
-    const auto measured =
-        options.simulated ? measure_simulated(played, options) : measure(played, options);
+  }
+  return plan;
+}
+
+int run_comparison(const ComparisonPlan& plan, const CompareOptions& options) {
+  lab::Comparison comparison;
+  comparison.scenario = plan.entries.front().scenario;
+  comparison.conditions = conditions_of(comparison.scenario, options);
+  comparison.skipped = plan.skipped;
+  int exit_code = kOk;
+  for (const auto& entry : plan.entries) {
+    auto& result = comparison.results.emplace_back();
+    show_status(fmt::format("running {} ({} of {})", entry.name, comparison.results.size(),
+                            plan.entries.size()));
+    const auto measured = measure(entry, options, result);
+    show_status("");
     if (!measured) {
       return complain(measured.error().code == ErrorCode::kConfig ? kBadInput : kFailed,
-                      measured.error().detail);
+                      fmt::format("{}: {}", entry.name, measured.error().detail));
     }
-    if (measured->result != lab::PlayResult::kMet) {
-      fmt::print("{}: {}\n", level, measured->why);
-      exit_code = measured->result == lab::PlayResult::kNotMet ? kFailed : kUndecided;
+    if (result.result != lab::PlayResult::kMet) {
+      fmt::print("{}: {}\n", entry.name, result.why);
+      const bool failed = exit_code == kFailed || result.result == lab::PlayResult::kNotMet;
+      exit_code = failed ? kFailed : kUndecided;
     }
-    rows.push_back(row_of(*measured));
-    clients += fmt::format("{}{} {:.2f} ms", clients.empty() ? "" : ", ", level,
-                           lab::summarize(measured->client_ms).mean_ms);
-    conditions = conditions_of(played, options);
-    sides.push_back(measured->side);
   }
-  auto text = lab::comparison_table(rows, conditions);
-  text += fmt::format("mean total time per client: {}\n", clients);
-  text += "anomalies at each level:\n" + indented(lab::side_by_side(sides));
-  text += kept_lines(rows, options.folder);
+  const auto text = lab::comparison_text(comparison, options.folder.string());
   fmt::print("{}", text);
-  for (const auto& [name, content] :
-       {std::pair<const char*, std::string>{"comparison.txt", text},
-        {"comparison.html", lab::comparison_page(rows, sides, conditions)}}) {
+  for (const auto& [name, content] : {std::pair<const char*, std::string>{"comparison.txt", text},
+                                      {"comparison.html", lab::comparison_page(comparison)}}) {
     if (const auto written = write_file(options.folder / name, content); !written) {
       return complain(kFailed, written.error().detail);
     }
   }
-  fmt::print("table and bar chart: {}\n", printable(options.folder.string()));
+  fmt::print("tables and charts: {}\n", printable((options.folder / "comparison.html").string()));
   return exit_code;
 }
 

@@ -15,6 +15,7 @@
 #include "app/files.h"
 #include "base/shown_text.h"
 #include "check/report/report.h"
+#include "lab/applications/invariant.h"
 #include "lab/expect.h"
 #include "lab/run_logs.h"
 #include "lab/run_page.h"
@@ -101,6 +102,10 @@ std::string verdict_text(const std::filesystem::path& folder, const lab::RunReco
                         : expected.undecided ? "?   "
                                              : "NO  ",
                         expected.text, expected.why.empty() ? "" : ": ", expected.why);
+  }
+  if (const auto invariant =
+          record.scenario.expect.invariant ? std::nullopt : lab::check_invariant(record)) {
+    text += fmt::format("invariant {}: {}\n", to_string(invariant->state()), invariant->describe());
   }
   if (record.verdict.answer == check::Answer::kViolation) {
     const auto command = fmt::format("{} check --model {} {}", program_word(),

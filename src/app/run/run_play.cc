@@ -87,6 +87,9 @@ void Runner::take(lab::RunRecord record) {
   for (std::size_t i = 0; i < once.size(); ++i) {
     seen_[i] = seen_[i] || lab::was_seen(record, once[i]);
   }
+  if (const auto invariant = lab::check_invariant(record)) {
+    invariant_.add(*invariant);
+  }
   const auto result = lab::result_of(record);
   met_ += result == lab::PlayResult::kMet ? 1 : 0;
   if (result_ != lab::PlayResult::kNotMet) {
@@ -168,6 +171,9 @@ int Runner::conclude() {
   }
   if (scenario_.repeat > 1) {
     fmt::print("{} of {} plays as expected\n", met_, scenario_.repeat);
+    if (!invariant_.findings.empty()) {
+      fmt::print("in all runs: {}\n", invariant_.describe());
+    }
   }
   if (sums_up_) {
     fmt::print("\n{}\n", lab::tally_text(side_.tally));
@@ -183,25 +189,38 @@ int Runner::conclude() {
   return exit_code_of(result_);
 }
 
-int Runner::run_here() {
-  if (const auto taken = mine_.take(folder_); !taken) {
-    return complain_of(taken.error());
+Result<void> Runner::prepare_folder(const char* result_file) {
+  if (auto taken = mine_.take(folder_); !taken) {
+    return taken;
   }
   mine_.clear();
   // First of all, so that the folder is a run's even if it does not come to an end.
-  const auto sign = folder_ / (flags_.compare ? "comparison.txt" : "verdict.txt");
-  if (auto written = write_file(sign, "the run did not finish\n"); !written) {
-    return complain(kBadInput, written.error().detail);
+  if (auto written = write_file(folder_ / result_file, "the run did not finish\n"); !written) {
+    return fail(ErrorCode::kConfig, "{}", written.error().detail);
   }
   if (!flags_.sim) {
     hold_signals();  // there are processes to stop
   }
   introduce(to_string(scenario_.level));
-  if (flags_.compare) {
-    const auto delay = std::chrono::duration<double, std::milli>(flags_.delay_ms);
-    return compare_levels(
-        scenario_, {folder_, seed_, scenario_.repeat, std::chrono::duration_cast<Duration>(delay),
-                    flags_.budget(), flags_.sim});
+  return {};
+}
+
+int Runner::compare_levels() {
+  const auto delay = std::chrono::duration<double, std::milli>(flags_.delay_ms);
+  const auto plan =
+      plan_comparison(scenario_, flags_.compare, std::chrono::duration_cast<Duration>(delay));
+  if (!plan) {
+    return complain(kBadInput, "--compare: " + plan.error().detail);
+  }
+  if (const auto prepared = prepare_folder("comparison.txt"); !prepared) {
+    return complain_of(prepared.error());
+  }
+  return run_comparison(*plan, {folder_, seed_, scenario_.repeat, flags_.budget(), flags_.sim});
+}
+
+int Runner::run_here() {
+  if (const auto prepared = prepare_folder("verdict.txt"); !prepared) {
+    return complain_of(prepared.error());
   }
   side_.system = "kvorum, " + to_string(scenario_.level);
   std::unique_ptr<ProcessStage> stage;

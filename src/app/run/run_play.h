@@ -11,6 +11,7 @@
 #include "app/run/process_stage.h"
 #include "app/run/run_folder.h"
 #include "app/run/target_stage.h"
+#include "lab/applications/invariant.h"
 #include "lab/expect.h"
 #include "lab/run_record.h"
 #include "lab/side_by_side.h"
@@ -38,7 +39,7 @@ struct RunFlags {
   bool replica_reads = false;
   bool beside = false;
   bool sim = false;
-  bool compare = false;
+  std::string compare;  // "true" for the bare flag, "all", or a list; empty: no comparison
   double delay_ms = 0;
 
   std::chrono::nanoseconds budget() const {
@@ -52,6 +53,7 @@ class Runner {
 
   // The exit code.
   int run_here();  // on our own processes, or simulated
+  int compare_levels();
   int run_on_target(const Target& target);
 
   bool concluded() const { return concluded_; }
@@ -66,6 +68,7 @@ class Runner {
   void show_progress(std::uint32_t played) const;
   Result<void> leave_orders(const ProcessStage& stage);
   Result<void> write_results();
+  Result<void> prepare_folder(const char* result_file);
   int conclude();
 
   const RunFlags& flags_;
@@ -77,7 +80,8 @@ class Runner {
   std::optional<lab::RunRecord> kept_;  // the first that failed, else the last
   lab::PlayResult result_ = lab::PlayResult::kMet;
   std::uint32_t met_ = 0;
-  std::vector<bool> seen_;  // of expect.once
+  std::vector<bool> seen_;          // of expect.once
+  lab::InvariantResult invariant_;  // of all runs
   lab::Side side_;
   bool concluded_ = false;
 };

@@ -10,6 +10,7 @@
 
 #include "app/cluster/cluster_run.h"
 #include "app/endpoint.h"
+#include "lab/applications/application.h"
 #include "lab/play.h"
 
 namespace kvorum::app {
@@ -59,6 +60,12 @@ Result<void> check(const lab::Scenario& scenario, const Target& target) {
   }
   if (!scenario.delays.empty()) {
     return fail(ErrorCode::kConfig, "delays are not supported with --target");
+  }
+  if (const auto* application = lab::application_of(scenario);
+      application != nullptr && application->moves) {
+    return fail(ErrorCode::kConfig,
+                "the application '{}' is not supported with --target: its clients change nodes",
+                application->name);
   }
   std::vector<lab::FaultAction> actions;
   for (const auto& fault : scenario.faults) {

@@ -1,0 +1,93 @@
+// Each round reads a shopping cart, writes it back with one more item, and moves to the next node,
+// as requests do behind a load balancer. A cart is its items, separated by spaces, the newest last.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+
+#include "lab/applications/application.h"
+#include "lab/nearest.h"
+
+namespace kvorum::lab {
+namespace {
+
+// Siblings are merged into their union.
+std::set<std::string> cart_items(const std::string& cart) {
+  const auto words = split_words(cart);
+  std::set<std::string> items(words.begin(), words.end());
+  items.erase("|");
+  return items;
+}
+
+std::string added_item(const HistoryRecord& write) {
+  return write.value->substr(write.value->rfind(' ') + 1);
+}
+
+class CartClient final : public ApplicationClient {
+ public:
+  using ApplicationClient::ApplicationClient;
+
+ private:
+  void begin_round() override {
+    get(own_key(), [this](const HistoryRecord& read) {
+      if (read.ended == Ended::kOk) {
+        const auto items = cart_items(read.value.value_or(""));
+        put(own_key(),
+            fmt::format("{}{}{}", fmt::join(items, " "), items.empty() ? "" : " ", round_id()));
+      }
+      move_to_next_node();
+    });
+  }
+};
+
+// At every level, a write with an unknown outcome may take effect after a later write, and so
+// remove its item.
+bool may_have_overwritten(const HistoryRecord& unknown, const HistoryRecord& write) {
+  return unknown.start_ns < write.end_ns &&
+         !cart_items(*write.value).contains(added_item(unknown)) &&
+         !cart_items(*unknown.value).contains(added_item(write));
+}
+
+InvariantResult check_carts(const RunRecord& record) {
+  InvariantResult result;
+  InvariantFinding vanished{"items vanished from carts"};
+  for (const auto& key : record.scenario.load->keys) {
+    const auto items = cart_items(final_value(record, key));
+    std::vector<const HistoryRecord*> missing;
+    std::vector<const HistoryRecord*> unknown_but_applied;
+    for (const auto* write : requests_for(record, key)) {
+      if (write->op != HistoryOp::kPut) {
+        continue;
+      }
+      const bool is_present = items.contains(added_item(*write));
+      vanished.total += write->ended == Ended::kOk ? 1 : 0;
+      if (write->ended == Ended::kOk && !is_present) {
+        missing.push_back(write);
+      } else if (write->ended == Ended::kUnknown && is_present) {
+        unknown_but_applied.push_back(write);
+      }
+    }
+    for (const auto* write : missing) {
+      const bool is_explained = std::ranges::any_of(unknown_but_applied, [&](const auto* other) {
+        return may_have_overwritten(*other, *write);
+      });
+      ++(is_explained ? result.uncertain : vanished.count);
+    }
+  }
+  result.findings = {vanished};
+  return result;
+}
+
+}  // namespace
+
+const Application kCartApplication{
+    .name = "cart",
+    .invariant = "an item that was added to a cart stays in it",
+    .key_use = KeyUse::kPerClient,
+    .max_rounds = 1000,  // the history holds each cart once per request
+    .moves = true,
+    .make_client = make_application_client<CartClient>,
+    .check = check_carts,
+};
+
+}  // namespace kvorum::lab

@@ -1,0 +1,139 @@
+#include "lab/applications/invariant.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+
+#include "lab/applications/application.h"
+#include "lab/requests.h"
+#include "lab/tally.h"
+
+namespace kvorum::lab {
+
+const char* to_string(InvariantState state) {
+  switch (state) {
+    case InvariantState::kKept:
+      return "kept";
+    case InvariantState::kBroken:
+      return "broken";
+    case InvariantState::kRefused:
+      return "refused";
+    case InvariantState::kUndecided:
+      break;
+  }
+  return "undecided";
+}
+
+void InvariantResult::add(const InvariantResult& other) {
+  findings.resize(other.findings.size());
+  for (std::size_t i = 0; i < findings.size(); ++i) {
+    findings[i].text = other.findings[i].text;
+    findings[i].count += other.findings[i].count;
+    findings[i].total += other.findings[i].total;
+  }
+  uncertain += other.uncertain;
+  if (refused_command.empty()) {
+    refused_command = other.refused_command;
+  }
+}
+
+InvariantState InvariantResult::state() const {
+  if (std::ranges::any_of(findings,
+                          [](const InvariantFinding& finding) { return finding.count > 0; })) {
+    return InvariantState::kBroken;
+  }
+  if (!refused_command.empty()) {
+    return InvariantState::kRefused;
+  }
+  return uncertain > 0 || findings.empty() || findings.front().total == 0
+             ? InvariantState::kUndecided
+             : InvariantState::kKept;
+}
+
+std::string InvariantResult::describe() const {
+  const auto now = state();
+  if (now == InvariantState::kRefused) {
+    return fmt::format("the keyspace refuses {}", refused_command);
+  }
+  if (now == InvariantState::kUndecided && uncertain == 0) {
+    return "too few requests succeeded to test the invariant";
+  }
+  std::vector<std::string> parts;
+  for (const auto& finding : findings) {
+    if (finding.count > 0 || (now != InvariantState::kBroken && parts.empty())) {
+      parts.push_back(fmt::format("{} of {} {}", finding.count, finding.total, finding.text));
+    }
+  }
+  if (uncertain > 0) {
+    parts.push_back(
+        fmt::format("not counted: {} that a write with an unknown outcome may explain", uncertain));
+  }
+  return fmt::format("{}", fmt::join(parts, "; "));
+}
+
+std::optional<InvariantResult> check_invariant(const RunRecord& record) {
+  const auto* application = application_of(record.scenario);
+  if (application == nullptr) {
+    return std::nullopt;
+  }
+  auto result = application->check(record);
+  result.refused_command = refused_command(record, record.scenario.load->keys);
+  return result;
+}
+
+std::string refused_command(const RunRecord& record, const std::vector<std::string>& keys) {
+  for (const auto& request : record.history) {
+    if ((request.err.starts_with("REFUSED") || request.err.starts_with("LEVEL")) &&
+        std::ranges::find(keys, request.key) != keys.end()) {
+      Operation operation;
+      operation.op = request.op;
+      operation.expect = request.expect;
+      return make_request(operation, std::nullopt).args.front();
+    }
+  }
+  return {};
+}
+
+std::vector<const HistoryRecord*> requests_for(const RunRecord& record, const std::string& key) {
+  std::vector<const HistoryRecord*> requests;
+  for (const auto& request : record.history) {
+    if (!request.final && request.key == key) {
+      requests.push_back(&request);
+    }
+  }
+  return requests;
+}
+
+std::string final_value(const RunRecord& record, const std::string& key) {
+  const auto read = std::ranges::find(record.rest, key, &HistoryRecord::key);
+  return read == record.rest.end() ? "" : read->value.value_or("");
+}
+
+InvariantFinding count_stale_reads(std::string_view text, const RunRecord& record,
+                                   const std::vector<std::string>& keys) {
+  const std::set<std::string> wanted(keys.begin(), keys.end());
+  InvariantFinding finding{text};
+  const auto ages = client_read_ages(record);
+  for (std::size_t i = 0; i < ages.size(); ++i) {
+    if (ages[i] && wanted.contains(record.history[i].key)) {
+      ++finding.total;
+      finding.count += ages[i]->newer > 0 ? 1 : 0;
+    }
+  }
+  return finding;
+}
+
+SumRange sum_of_increments(const std::vector<const HistoryRecord*>& requests) {
+  SumRange sum;
+  for (const auto* request : requests) {
+    if (request->op == HistoryOp::kIncr && request->ended != Ended::kFailed) {
+      const bool certain = request->ended == Ended::kOk;
+      sum.least += certain || request->by < 0 ? request->by : 0;
+      sum.most += certain || request->by > 0 ? request->by : 0;
+    }
+  }
+  return sum;
+}
+
+}  // namespace kvorum::lab

@@ -1,0 +1,178 @@
+// A comparison of levels as text. Only the lines of the first table begin with a level.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <filesystem>
+
+#include "base/shown_text.h"
+#include "lab/applications/application.h"
+#include "lab/comparison.h"
+#include "lab/latency.h"
+
+namespace kvorum::lab {
+namespace {
+
+using TextRows = std::vector<std::vector<std::string>>;
+
+constexpr std::size_t kLevelsPerTable = 5;
+
+std::string indented_table(const TextRows& rows) {
+  auto shifted = rows;
+  for (auto& row : shifted) {
+    row.insert(row.begin(), "");
+  }
+  return aligned(shifted);
+}
+
+std::string duration_text(double ms) {
+  if (ms >= 1000) {
+    return fmt::format("{:.1f} s", ms / 1000);
+  }
+  if (ms > 0 && ms < 0.01) {
+    return "<0.01 ms";
+  }
+  return fmt::format("{:.{}f} ms", ms, ms >= 10 ? 0 : ms >= 1 ? 1 : 2);
+}
+
+std::string median_text(const std::vector<double>& ms) {
+  return ms.empty() ? "-" : duration_text(summarize(ms).p50_ms);
+}
+
+std::string conflict_losses_text(const LevelResult& result) {
+  return result.conflict_losses ? fmt::to_string(*result.conflict_losses) : "unknown";
+}
+
+std::string details_text(const std::vector<LevelResult>& results) {
+  const auto rows = detail_rows(results);
+  std::string text = "anomalies at each level:\n";
+  for (std::size_t first = 0; first < results.size(); first += kLevelsPerTable) {
+    TextRows part;
+    for (const auto& row : rows) {
+      auto& cells = part.emplace_back(1, row.front());
+      for (auto i = first; i < std::min(first + kLevelsPerTable, results.size()); ++i) {
+        cells.push_back(row[i + 1]);
+      }
+    }
+    text += (first == 0 ? "" : "\n") + indented_table(part);
+  }
+  return text;
+}
+
+std::string kept_runs_text(const std::vector<LevelResult>& results,
+                           const std::filesystem::path& folder) {
+  std::string lines;
+  for (const auto& result : results) {
+    for (const auto& kept : result.violations) {
+      lines +=
+          fmt::format("  {} (seed {})\n", printable((folder / kept.folder).string()), kept.seed);
+    }
+  }
+  return lines.empty() ? lines : "history and report of each violation:\n" + lines;
+}
+
+std::string summary_text(const std::vector<LevelResult>& results) {
+  TextRows rows = {{"level", "read p50", "write p50", "worst wait", "refused", "unknown",
+                    "stale reads", "oldest", "lost to conflicts", "verdict"}};
+  for (const auto& result : results) {
+    const auto& tally = result.side.tally;
+    const auto stale = summarize(tally.stale_ms);
+    const std::string verdict = result.verdict();
+    rows.push_back(
+        {result.name(), median_text(result.read_ms), median_text(result.write_ms),
+         duration_text(result.worst_wait_of_all_ms()), fmt::to_string(tally.refused),
+         fmt::to_string(tally.unknown),
+         tally.reads == 0 ? "-"
+                          : fmt::format("{:.1f}%", 100.0 * static_cast<double>(tally.stale) /
+                                                       static_cast<double>(tally.reads)),
+         stale.count == 0 ? "-" : duration_text(stale.max_ms), conflict_losses_text(result),
+         verdict == "refused" ? "refuses " + result.refused_command : verdict});
+  }
+  return "\nsummary:\n" + indented_table(rows);
+}
+
+std::string invariant_text(const Application& application,
+                           const std::vector<LevelResult>& results) {
+  TextRows rows;
+  rows.reserve(results.size());
+  for (const auto& result : results) {
+    rows.push_back(
+        {result.name(), to_string(result.invariant->state()), result.invariant->describe()});
+  }
+  const auto weakest = weakest_that_kept_invariant(results);
+  return fmt::format("\ninvariant: {}\n{}{}\n", application.invariant, indented_table(rows),
+                     weakest.empty()
+                         ? std::string("no level is known to have kept the invariant in this run")
+                         : fmt::format("weakest level{} that kept the invariant in this run: {}",
+                                       weakest.size() == 1 ? "" : "s", fmt::join(weakest, ", ")));
+}
+
+}  // namespace
+
+TextRows detail_rows(const std::vector<LevelResult>& results) {
+  std::vector<Side> sides;
+  sides.reserve(results.size());
+  for (const auto& result : results) {
+    sides.push_back(result.side);
+  }
+  auto rows = compared(sides);
+  const auto add_row = [&](const std::string& name, const auto& cell) {
+    auto& row = rows.emplace_back(1, name);
+    for (const auto& result : results) {
+      row.push_back(cell(result));
+    }
+  };
+  add_row("writes lost to conflicts", conflict_losses_text);
+  add_row("stale by: p50 / max ms", [](const LevelResult& result) {
+    const auto stale = summarize(result.side.tally.stale_ms);
+    return stale.count == 0 ? "-" : fmt::format("{:.1f} / {:.1f}", stale.p50_ms, stale.max_ms);
+  });
+  for (const auto& entry : results.front().worst_wait_ms) {
+    add_row(fmt::format("client {}: worst wait, ms", entry.first), [&](const LevelResult& result) {
+      return fmt::format("{:.1f}", result.worst_wait_ms.at(entry.first));
+    });
+  }
+  return rows;
+}
+
+std::vector<std::string> comparison_notes(const Comparison& comparison) {
+  auto notes = comparison.skipped;
+  std::vector<std::string> too_fast;
+  for (const auto& result : comparison.results) {
+    if (result.missed_faults > 0) {
+      too_fast.push_back(result.name());
+    }
+    if (result.level.kind == LevelKind::kCausal && !result.keyspace.leaderless()) {
+      notes.emplace_back(
+          "The scenario needs an ordered keyspace, which serves causal as sequential.");
+    }
+  }
+  if (!too_fast.empty()) {
+    notes.push_back(fmt::format(
+        "At {}, the clients finished before a fault was due. Add operations or think time.",
+        fmt::join(too_fast, ", ")));
+  }
+  return notes;
+}
+
+std::string comparison_text(const Comparison& comparison, const std::string& folder) {
+  const auto& results = comparison.results;
+  std::vector<LevelRow> costs;
+  std::vector<std::string> client_means;
+  for (const auto& result : results) {
+    costs.push_back(cost_of(result));
+    client_means.push_back(
+        fmt::format("{} {:.2f} ms", result.name(), summarize(result.client_ms).mean_ms));
+  }
+  auto text = comparison_table(costs, comparison.conditions);
+  text += fmt::format("mean total time per client: {}\n", fmt::join(client_means, ", "));
+  text += details_text(results) + kept_runs_text(results, folder) + summary_text(results);
+  if (const auto* application = application_of(comparison.scenario)) {
+    text += invariant_text(*application, results);
+  }
+  for (const auto& note : comparison_notes(comparison)) {
+    text += fmt::format("note: {}\n", note);
+  }
+  return text;
+}
+
+}  // namespace kvorum::lab
