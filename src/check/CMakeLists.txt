@@ -6,14 +6,17 @@ kvorum_library(check
           convergence.cc core.cc durability.cc explain_core.cc forced.cc frame.cc history.cc
           initial.cc judge.cc key_judge.cc key_order.cc key_problem.cc levels.cc likely.cc
           linearizable.cc links.cc order_search.cc origins.cc prefix.cc program_order.cc search.cc
-          queue.cc
+          bounded_connection.cc queue.cc quorum.cc
           sequential.cc session.cc shrink.cc stale.cc states.cc stats.cc transactions.cc values.cc
           verdict.cc witness.cc zones.cc
           isolation/anomaly.cc isolation/dependencies.cc isolation/graph.cc isolation/lists.cc
           isolation/models.cc isolation/registers.cc isolation/transaction.cc
-          isolation/versions.cc isolation/write_order.cc
+          isolation/versions.cc isolation/write_order.cc isolation/forced_order.cc
+          isolation/sessions.cc isolation/transactional_causal.cc
+          workload/bank.cc workload/counter.cc workload/long_fork.cc workload/set.cc
+          workload/workload.cc
           load/load.cc load/csv.cc load/edn.cc load/file.cc load/items.cc load/jepsen.cc
-          load/json.cc load/lines.cc
+          load/jepsen_workloads.cc load/json.cc load/lines.cc
           report/anomaly.cc report/page.cc report/report.cc report/html.cc report/timeline.cc
   DEPS base model
   LIBS simdjson::simdjson ZLIB::ZLIB
@@ -22,7 +25,8 @@ kvorum_library(check
         load/jepsen_test.cc load/load_test.cc report/report_test.cc sequential_test.cc
         isolation/anomaly_test.cc isolation/random_test.cc isolation/test_store.cc queue_test.cc
         session_test.cc test_brute.cc test_history.cc test_random.cc test_weak.cc
-        transactions_test.cc witness_test.cc
+        transactions_test.cc witness_test.cc quorum_test.cc isolation/weak_levels_test.cc
+        workload/workload_test.cc
   TEST_LIBS rapidcheck)
 kvorum_page(check report/report.html kReportPage)
 

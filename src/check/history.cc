@@ -64,6 +64,7 @@ void History::add(const HistoryRecord& record) {
   operation.end_ns = record.ended == Ended::kUnknown ? kNever : record.end_ns;
   operation.level = record.level.empty() ? kAbsent : texts.add(record.level);
   operation.node = record.node;
+  operation.quorum = record.quorum;
   operation.seq = record.seq ? static_cast<std::int64_t>(*record.seq) : -1;
   operation.exec = record.exec ? static_cast<std::int64_t>(*record.exec) : -1;
   operation.version = record.version ? static_cast<std::int64_t>(*record.version) : -1;
@@ -130,7 +131,8 @@ std::string describe_action(const History& history, const Operation& operation) 
       out += fmt::format(" {} to {}", text(operation.expect), text(operation.value));
       break;
     case HistoryOp::kIncr:
-      out += fmt::format(" by {} = {}", operation.by, text(operation.value));
+      out += fmt::format(" by {}", operation.by);
+      out += operation.value == kAbsent ? "" : " = " + text(operation.value);
       break;
     case HistoryOp::kDelete:
       break;

@@ -58,6 +58,7 @@ struct Operation {
   std::int64_t version = -1;  // -1: not recorded
   std::int64_t exec = -1;     // of its client: the transaction that it is a part of; -1: none
   std::uint32_t line = 0;     // of its file, from 1; 0: from no file
+  QuorumRecord quorum;
 
   bool is_write() const { return op != HistoryOp::kGet; }
   // Whether it may have changed its key: a write that did not certainly fail.

@@ -11,6 +11,8 @@
 
 #include "check/isolation/models.h"
 #include "check/isolation/transaction.h"
+#include "check/quorum.h"
+#include "check/workload/workload.h"
 
 namespace kvorum::check {
 namespace {
@@ -79,7 +81,8 @@ bool is_guarantee(ModelKind kind) {
 
 bool is_isolation_level(ModelKind kind) {
   return kind == ModelKind::kStrictSerializable || kind == ModelKind::kSerializable ||
-         kind == ModelKind::kSnapshotIsolation;
+         kind == ModelKind::kSnapshotIsolation || kind == ModelKind::kRepeatableRead ||
+         kind == ModelKind::kReadCommitted;
 }
 
 // Whether the model is judged for each key alone.
@@ -129,7 +132,8 @@ bool implies(const Model& strong, const Model& weak, bool orderly) {
       return kind == ModelKind::kCcv || kind == ModelKind::kCm || kind == ModelKind::kCc ||
              is_guarantee(kind);
     case ModelKind::kCcv:
-      return kind == ModelKind::kCc || is_guarantee(kind);
+      return kind == ModelKind::kCc || kind == ModelKind::kTransactionalCausal ||
+             is_guarantee(kind);
     case ModelKind::kCm:
       return kind == ModelKind::kCc;
     case ModelKind::kBoundedTime:
@@ -234,6 +238,21 @@ class WholeTransactions {
     if (follows(itself, kSequential, orderly_) &&
         sequential(budget.part(2)).answer == Answer::kOk) {
       return implied(model, kSequential);
+    }
+    // For whole transactions, ccv is transactional causal consistency.
+    constexpr Model kCcv{ModelKind::kCcv, 0};
+    if (itself == kCcv || follows(itself, kCcv, orderly_)) {
+      auto causal = check_transactional_causal(history_, budget.part(2));
+      if (model == causal.model) {
+        return causal;
+      }
+      if (causal.answer == Answer::kOk) {
+        return implied(model, causal.model);
+      }
+      if (causal.answer == Answer::kViolation && itself == kCcv) {
+        causal.model = model;
+        return causal;
+      }
     }
     auto verdict = settle(history_, model, budget);
     const bool provable = orderly_ || model.kind != ModelKind::kPrefix;
@@ -398,6 +417,21 @@ Verdict judge(const History& history, const Model& model, const Budget& budget) 
       return check_serializable(history, budget);
     case ModelKind::kSnapshotIsolation:
       return check_snapshot_isolation(history, budget);
+    case ModelKind::kRepeatableRead:
+      return check_repeatable_read(history, budget);
+    case ModelKind::kTransactionalCausal:
+      return check_transactional_causal(history, budget);
+    case ModelKind::kReadCommitted:
+      return check_read_committed(history, budget);
+    case ModelKind::kQuorum:
+      return check_quorum(history, budget);
+    case ModelKind::kBank:
+    case ModelKind::kCounter:
+    case ModelKind::kSet:
+    case ModelKind::kSetFull:
+    case ModelKind::kLongFork:
+    case ModelKind::kMutex:
+      return check_workload(history, model.kind, budget);
   }
   return {};
 }
@@ -429,6 +463,9 @@ Verdict settle(const History& history, const Model& model, const Budget& budget)
 }
 
 Verdict judge_recording(const History& history, const Model& model, const Budget& budget) {
+  if (workload_of(model.kind) != WorkloadKind::kGeneral) {
+    return judge(history, model, budget);
+  }
   if (model.kind != ModelKind::kQueue && has_queue_ops(history)) {
     auto verdict = nothing_to_judge(model);
     verdict.detail = "enqueue and dequeue need --model queue";
@@ -483,10 +520,13 @@ std::optional<Model> strongest_model(const History& history, const Budget& budge
     return judge_all(history, budget).strongest;
   }
   WholeTransactions whole(history);
-  const auto found = std::ranges::find_if(kTransactional, [&](const Model& model) {
+  std::vector<Model> models(kTransactional.begin(), kTransactional.end());
+  models.push_back({ModelKind::kTransactionalCausal, 0});
+  models.push_back({ModelKind::kReadCommitted, 0});
+  const auto found = std::ranges::find_if(models, [&](const Model& model) {
     return whole.check(model, budget.part(2)).answer == Answer::kOk;
   });
-  return found == kTransactional.end() ? std::nullopt : std::optional(*found);
+  return found == models.end() ? std::nullopt : std::optional(*found);
 }
 
 }  // namespace kvorum::check

@@ -25,8 +25,8 @@ struct Ranking {
 };
 // Every model that can judge this history.
 Ranking judge_all(const History& history, const Budget& budget);
-// The strongest model that holds. Of a history with transactions, only the models down to snapshot
-// isolation are tried.
+// The strongest model that holds. Of a history with transactions, only the models down to read
+// committed are tried.
 std::optional<Model> strongest_model(const History& history, const Budget& budget);
 
 // linearizable.cc (Herlihy & Wing, TOPLAS 1990): key by key.
@@ -38,6 +38,9 @@ Verdict judge_bounded_time(const History& history, std::int64_t bound_ns, const 
 // bounded.cc: each get returns one of the last `versions` + 1 states at some moment of its
 // interval.
 Verdict judge_bounded_versions(const History& history, std::int64_t versions, const Budget& budget);
+// bounded_connection.cc: no get returns a value that was replaced before a write that its client
+// has seen on the same node.
+Verdict check_connections(const History& history);
 // durability.cc: the writes plus the final gets alone are linearizable.
 Verdict judge_durability(const History& history, const Budget& budget);
 // sequential.cc (Lamport, IEEE ToC 1979): all keys together.

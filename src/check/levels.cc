@@ -7,8 +7,10 @@
 #include <set>
 
 #include "check/judge.h"
+#include "check/quorum.h"
 #include "check/shrink.h"
 #include "model/level.h"
+#include "model/level_table.h"
 
 namespace kvorum::check {
 namespace {
@@ -49,6 +51,15 @@ std::optional<Level> level_of(const History& history, const Operation& op) {
   return level ? std::optional(*level) : std::nullopt;
 }
 
+bool is_leaderless(const Level& level) { return level.kind >= LevelKind::kEventual; }
+
+// Only an ordered keyspace executes such an operation.
+bool shows_ordered_key(const Operation& op, const std::optional<Level>& level) {
+  return op.ended == Ended::kOk &&
+         (op.op > HistoryOp::kDelete || op.exec >= 0 ||
+          (level && (is_ordered(*level) || level->kind == LevelKind::kBounded)));
+}
+
 class Levels {
  public:
   Levels(const History& history, ModelCheck check) : history_(history), check_(check) {
@@ -59,13 +70,20 @@ class Levels {
         found->second = level_of(history, op);
       }
       levels_.push_back(found->second);
-      if (op.level == kAbsent) {
-        continue;
-      }
-      if (!found->second) {
+      if (found->second) {
+        name(*found->second);
+      } else if (op.level != kAbsent) {
         strange_ = history.texts[op.level];
-      } else if (std::find(named_.begin(), named_.end(), *found->second) == named_.end()) {
-        named_.push_back(*found->second);
+      }
+      if (shows_ordered_key(op, found->second)) {
+        ordered_.insert(op.key);
+      }
+    }
+    for (std::size_t i = 0; i < levels_.size(); ++i) {
+      const auto& op = history.operations[i];
+      if (levels_[i] && is_leaderless(*levels_[i]) && !op.is_write() && ordered_.contains(op.key)) {
+        levels_[i] = served_when_ordered(*levels_[i]);
+        name(*levels_[i]);
       }
     }
   }
@@ -83,7 +101,7 @@ class Levels {
                           [](const Level& level) { return level.kind != LevelKind::kSequential; });
     for (const auto& level : levels) {
       for (const auto& model : models_of(level)) {
-        if (std::find(done.begin(), done.end(), model) != done.end()) {
+        if (std::find(done.begin(), done.end(), model) != done.end() || !can_check(level, model)) {
           continue;
         }
         done.push_back(model);
@@ -107,6 +125,30 @@ class Levels {
   }
 
  private:
+  void name(const Level& level) {
+    if (std::ranges::find(named_, level) == named_.end()) {
+      named_.push_back(level);
+    }
+  }
+
+  // Convergence needs final gets. Without them it is left out, unless it is the main guarantee of
+  // the only level.
+  bool can_check(const Level& level, const Model& model) const {
+    return model.kind != ModelKind::kConvergence ||
+           (named_.size() == 1 && model == models_of(level).front()) ||
+           std::ranges::any_of(history_.operations,
+                               [](const Operation& op) { return op.final && !op.is_write(); });
+  }
+
+  bool concerns(std::uint32_t i, const Level& level, const Model& model) const {
+    const auto& op = history_.operations[i];
+    if (model.kind == ModelKind::kQuorum) {
+      return !ordered_.contains(op.key) && (op.is_write() || op.final || levels_[i]);
+    }
+    return op.is_write() || model.kind == ModelKind::kConvergence ||
+           (levels_[i] && promises(*levels_[i], level));
+  }
+
   static Verdict unknown(std::string detail) {
     Verdict verdict;
     verdict.answer = Answer::kUnknown;
@@ -117,21 +159,26 @@ class Levels {
 
   Verdict judge_level(const Level& level, const Model& model, const Budget& budget) const {
     std::vector<std::uint32_t> chosen;
-    bool final = false;
     for (std::uint32_t i = 0; i < levels_.size(); ++i) {
-      const auto& op = history_.operations[i];
-      const bool get = op.op == HistoryOp::kGet;
-      final = final || (get && op.final);
-      if (!get || model.kind == ModelKind::kConvergence ||
-          (levels_[i] && promises(*levels_[i], level))) {
+      if (concerns(i, level, model)) {
         chosen.push_back(i);
       }
     }
-    if (model.kind == ModelKind::kConvergence && !final && named_.size() > 1) {
-      return {};  // nothing to judge by; what other levels promise is
+    auto part = part_of(history_, chosen);
+    for (auto& op : part.operations) {
+      if (model.kind == ModelKind::kConvergence && op.may_write() && op.quorum.lost_ns != kNever) {
+        op.ended = Ended::kUnknown;
+        op.end_ns = kNever;
+      }
     }
-    auto verdict = check_(part_of(history_, chosen), model, budget);
-    const auto name = to_string(level);
+    auto verdict = check_(part, model, budget);
+    if (level.kind == LevelKind::kBounded && verdict.answer != Answer::kViolation) {
+      if (auto back = check_connections(part); back.answer == Answer::kViolation) {
+        verdict = std::move(back);
+      }
+    }
+    // The quorum model covers all levels that are given as counts.
+    const auto name = model.kind == ModelKind::kQuorum ? to_string(model) : to_string(level);
     verdict.sentence = fmt::format("level {}: {}", name, verdict.sentence);
     verdict.detail = fmt::format("level {}: {}", name, verdict.detail);
     in_whole(chosen, verdict);
@@ -142,12 +189,20 @@ class Levels {
   ModelCheck check_;
   std::vector<std::optional<Level>> levels_;  // per operation
   std::vector<Level> named_;
+  std::set<Text> ordered_;  // keys
   std::string strange_;
 };
 
 }  // namespace
 
 std::vector<Model> models_of(const Level& level) {
+  if (is_leaderless(level)) {
+    constexpr Model kConvergence{ModelKind::kConvergence, 0};
+    constexpr Model kQuorum{ModelKind::kQuorum, 0};
+    const bool one = level.sloppy || (level.w == 1 && level.r == 1) ||
+                     kJudged[static_cast<std::size_t>(level.kind)] == ModelKind::kConvergence;
+    return one ? std::vector{kConvergence, kQuorum} : std::vector{kQuorum, kConvergence};
+  }
   switch (level.kind) {
     case LevelKind::kBounded:
       return level.bound_ms >= 0

@@ -38,7 +38,7 @@ function words(o) {
     case "enqueue": return `enqueue ${key} + ${shown(o.value)}`;
     case "dequeue": return `dequeue ${key}` + (o.ended === OK ? ` = ${o.value ?? "nothing"}` : "");
     case "cas": return `cas ${key} ${shown(o.expect)} to ${shown(o.value)}`;
-    case "incr": return `incr ${key} by ${o.by}` + (o.ended === OK ? ` = ${shown(o.value)}` : "");
+    case "incr": return `incr ${key} by ${o.by}` + (o.value === null ? "" : ` = ${o.value}`);
     default: return `delete ${key}`;
   }
 }

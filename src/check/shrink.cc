@@ -193,7 +193,7 @@ History part_of(const History& history, const std::vector<std::uint32_t>& operat
 }
 
 void in_whole(const std::vector<std::uint32_t>& operations, Verdict& verdict) {
-  for (auto* indices : {&verdict.core, &verdict.prefix}) {
+  for (auto* indices : {&verdict.core, &verdict.prefix, &verdict.anomaly.marked}) {
     for (auto& i : *indices) {
       i = operations[i];
     }

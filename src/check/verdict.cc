@@ -12,7 +12,7 @@ namespace kvorum::check {
 namespace {
 
 // The first name of a model is the one that is printed.
-constexpr std::array<std::pair<std::string_view, ModelKind>, 21> kWords = {{
+constexpr std::array<std::pair<std::string_view, ModelKind>, 32> kWords = {{
     {"linearizable", ModelKind::kLinearizable},
     {"sequential", ModelKind::kSequential},
     {"causal", ModelKind::kCausal},
@@ -33,6 +33,17 @@ constexpr std::array<std::pair<std::string_view, ModelKind>, 21> kWords = {{
     {"serializable", ModelKind::kSerializable},
     {"snapshot-isolation", ModelKind::kSnapshotIsolation},
     {"si", ModelKind::kSnapshotIsolation},
+    {"repeatable-read", ModelKind::kRepeatableRead},
+    {"transactional-causal", ModelKind::kTransactionalCausal},
+    {"tcc", ModelKind::kTransactionalCausal},
+    {"read-committed", ModelKind::kReadCommitted},
+    {"quorum", ModelKind::kQuorum},
+    {"bank", ModelKind::kBank},
+    {"counter", ModelKind::kCounter},
+    {"set", ModelKind::kSet},
+    {"set-full", ModelKind::kSetFull},
+    {"long-fork", ModelKind::kLongFork},
+    {"mutex", ModelKind::kMutex},
     {"eventual", ModelKind::kConvergence},
 }};
 

@@ -36,6 +36,16 @@ enum class ModelKind : std::uint8_t {
   kStrictSerializable,
   kSerializable,
   kSnapshotIsolation,
+  kRepeatableRead,
+  kTransactionalCausal,
+  kReadCommitted,
+  kQuorum,
+  kBank,
+  kCounter,
+  kSet,
+  kSetFull,
+  kLongFork,
+  kMutex,
 };
 
 struct Model {
@@ -47,8 +57,9 @@ struct Model {
 
 // linearizable sequential causal cc ccv cm read-your-writes monotonic-reads monotonic-writes
 // writes-follow-reads prefix bounded:200ms bounded:5v convergence durability program-order levels
-// queue strict-serializable serializable snapshot-isolation, also in other spellings. Times take
-// ns, us, ms or s. Empty: no such model.
+// queue strict-serializable serializable snapshot-isolation repeatable-read transactional-causal
+// read-committed quorum bank counter set set-full long-fork mutex, also in other spellings. Times
+// take ns, us, ms or s. Empty: no such model.
 std::optional<Model> parse_model(std::string_view word);
 std::string to_string(const Model& model);
 
@@ -86,6 +97,7 @@ struct Anomaly {
   std::string type;  // "G1a", "G2-item", "lost-update", ...; empty if there is none
   std::vector<std::vector<std::uint32_t>> transactions;  // their operations; by start time
   std::vector<std::vector<Dependency>> cycles;
+  std::vector<std::uint32_t> marked;  // the operations that form the anomaly, ascending
 };
 inline constexpr std::string_view kGarbageRead = "garbage-read";  // a type of anomaly
 std::string transaction_name(std::uint32_t index);                // "T1" for index 0

@@ -7,6 +7,7 @@
 #include <iterator>
 
 #include "base/utf8.h"
+#include "model/keyspace.h"
 
 namespace kvorum {
 namespace {
@@ -21,6 +22,20 @@ void append_optional(ByteView name, const std::optional<std::string>& value, std
   } else {
     out += "null";
   }
+}
+
+void append_quorum(const HistoryRecord& record, std::string& out) {
+  const auto at = std::back_inserter(out);
+  const auto& quorum = record.quorum;
+  fmt::format_to(at, R"(,"quorum":{{"n":{},"{}":{})", quorum.n,
+                 record.op == HistoryOp::kGet ? 'r' : 'w', quorum.replicas);
+  if (quorum.conflict != Conflict::kLww) {
+    fmt::format_to(at, R"(,"conflict":"{}")", to_string(quorum.conflict));
+  }
+  if (quorum.lost_ns != QuorumRecord().lost_ns) {
+    fmt::format_to(at, R"(,"lost_ns":{})", quorum.lost_ns);
+  }
+  out += '}';
 }
 
 }  // namespace
@@ -92,6 +107,9 @@ void append_json(const HistoryRecord& record, std::string& out) {
   }
   if (record.exec) {
     fmt::format_to(at, R"(,"exec":{})", *record.exec);
+  }
+  if (record.quorum.n != 0) {
+    append_quorum(record, out);
   }
   out += "}\n";
 }

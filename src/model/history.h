@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <limits>
 #include <optional>
 #include <string>
 
@@ -32,6 +33,17 @@ enum class Ended : std::uint8_t {
   kUnknown,  // may take effect at any moment after its start, or never
 };
 
+enum class Conflict : std::uint8_t;  // model/keyspace.h
+
+// What the quorum model needs to know about an operation.
+struct QuorumRecord {
+  std::uint8_t n = 0;         // replicas of the key; 0: nothing is recorded
+  std::uint8_t replicas = 0;  // W of a write, R of a read; 0: none is guaranteed to be a replica
+  Conflict conflict = {};
+  // From this time on, the store is allowed to have lost the write.
+  std::int64_t lost_ns = std::numeric_limits<std::int64_t>::max();
+};
+
 struct HistoryRecord {
   std::uint32_t client = 0;
   HistoryOp op = HistoryOp::kGet;
@@ -49,6 +61,7 @@ struct HistoryRecord {
   std::optional<std::uint64_t> seq;      // of its client, rising
   std::optional<std::uint64_t> version;  // of the row read or written, as the store said
   std::optional<std::uint64_t> exec;     // a transaction of its client that it is a part of
+  QuorumRecord quorum;
 };
 
 // Appends the record's line, with its newline.

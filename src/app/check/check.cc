@@ -22,16 +22,23 @@ constexpr const char* kFooter = R"(Models, strongest first:
   strict-serializable   transactions have one order, consistent with real time (= linearizable)
   serializable          transactions have one order
   snapshot-isolation    transactions read snapshots, and concurrent ones write different keys
+  repeatable-read       Adya's: equal to serializable here. PostgreSQL's is snapshot-isolation
+  transactional-causal  transactions read their whole causal past (also called tcc)
+  read-committed        transactions read only committed writes
   causal (ccv), cm, cc  causal convergence, causal memory, weak causal consistency
   read-your-writes, monotonic-reads, monotonic-writes, writes-follow-reads; session: all four
   prefix                reads see a prefix of each key's order of writes
   bounded:200ms         reads are at most 200 ms old; bounded:5v: at most 5 versions behind
+  quorum                with R + W > N, reads see the writes acknowledged before them
   convergence           the final reads agree on a fold of all writes (also called eventual)
   durability            no acknowledged write is missing in the final reads
   program-order         each client's lines are in its own order
   levels                each operation satisfies the level that it names
   queue                 no job is lost, invented, delivered twice or out of order
   all                   all models, and the strongest one that holds
+
+Jepsen's workloads, one at a time:
+  bank, counter, set, set-full, long-fork, mutex
 
 Files: JSON Lines, Jepsen's EDN, JSON and logs, CSV; also gzipped. "-" is standard input.
 A line per file: `FILE: ok|violation|unknown ops=N time=SECONDS`, and below a violation why.
@@ -65,6 +72,13 @@ std::string read_models(const std::string& words, CheckOptions& out) {
       out.models.push_back(*model);
     } else {
       return needs("a model (kvorum check --help lists them)", word);
+    }
+  }
+  for (const auto& model : out.models) {
+    out.load.workload = check::workload_of(model.kind);
+    if (out.load.workload != check::workload_of(out.models.front().kind)) {
+      return fmt::format("'{}' and '{}' check different workloads", to_string(out.models.front()),
+                         to_string(model));
     }
   }
   return out.all && !out.models.empty() ? "'all' cannot be combined with other models" : "";

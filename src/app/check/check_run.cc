@@ -5,8 +5,10 @@
 #include <cstdio>
 #include <cstring>
 #include <optional>
+#include <set>
 
 #include "app/check/check.h"
+#include "app/check/run_logs.h"
 #include "app/cli/shell_line.h"
 #include "app/verbs.h"
 #include "base/shown_text.h"
@@ -132,7 +134,7 @@ class Judgement {
 
   std::string hint(const check::Verdict& verdict) const {
     const auto initial = unstated_initial(history_, verdict);
-    if (!initial) {
+    if (!initial || options_.load.workload != check::WorkloadKind::kGeneral) {
       return {};
     }
     const auto& [key, value] = *initial;
@@ -150,6 +152,9 @@ class Judgement {
 
   // The strongest model that holds where this one does not; empty: none is known.
   std::string weaker_than(const check::Model& model) const {
+    if (check::workload_of(model.kind) != check::WorkloadKind::kGeneral) {
+      return {};
+    }
     const auto time = std::min<std::chrono::nanoseconds>(options_.budget, kWeakerBudget);
     const auto strongest = strongest_model(history_, {time, options_.memory});
     return strongest && *strongest != model ? to_string(*strongest) : std::string();
@@ -193,7 +198,12 @@ class Judgement {
 
 int check_files(const CheckOptions& options, const std::vector<std::string>& files,
                 const std::string& quoted_files) {
-  const auto history = check::load(files, options.load);
+  auto load = options.load;
+  if (!logs_of_same_run(files.front()).empty()) {
+    const auto initial = initial_values_of_run(files.front());
+    load.initial.insert(load.initial.begin(), initial.begin(), initial.end());
+  }
+  const auto history = check::load(files, load);
   if (!history) {
     return complain(kBadInput, history.error().detail);
   }
@@ -214,8 +224,18 @@ int run_check(const CheckOptions& options) {
     return check_files(options, options.files, all);
   }
   int code = kOk;
+  std::set<std::vector<std::string>> runs;
   for (std::size_t i = 0; i < options.files.size(); ++i) {
-    code = worse(code, check_files(options, {options.files[i]}, ' ' + options.quoted_files[i]));
+    auto files = logs_of_same_run(options.files[i]);
+    if (files.size() < 2) {
+      files = {options.files[i]};
+    } else if (runs.insert(files).second) {
+      complain(kOk,
+               fmt::format("note: the {} logs of this run are checked --together", files.size()));
+    } else {
+      continue;
+    }
+    code = worse(code, check_files(options, files, ' ' + options.quoted_files[i]));
     std::fflush(stdout);
   }
   return code;

@@ -31,6 +31,7 @@ class ViolationBuilder {
       : history_(history) {
     verdict_.answer = Answer::kViolation;
     verdict_.anomaly.type = std::move(type);
+    marked_.insert(operations.begin(), operations.end());
     std::ranges::sort(operations, {}, [this](auto i) { return std::pair(op(i).start_ns, i); });
     for (const auto i : operations) {
       numbers_.try_emplace(identity(i), static_cast<std::uint32_t>(numbers_.size()));
@@ -55,6 +56,9 @@ class ViolationBuilder {
       dependencies.push_back({number(link.from), number(link.to), link.kind,
                               keyed ? op(link.from).key : kAbsent, link.assumed, why(link)});
       verdict_.edges.push_back({link.from, link.to, to_string(link.kind)});
+      if (keyed) {
+        linked_.insert({link.from, link.to});
+      }
     }
   }
 
@@ -72,13 +76,22 @@ class ViolationBuilder {
     return "the transactions on lines " + listed(std::move(lines));
   }
 
+  std::string name_of(std::uint32_t i) const { return transaction_name(number(i)); }
+
   // "T1's (get x = 1)"
   std::string named(std::uint32_t i) const {
-    return fmt::format("{}'s ({})", transaction_name(number(i)), describe_action(history_, op(i)));
+    return fmt::format("{}'s ({})", name_of(i), describe_action(history_, op(i)));
   }
 
   Verdict finish(const std::string& sentence) {
-    verdict_.sentence = sentence;
+    std::vector<std::string> clients;
+    for (const auto& operations : verdict_.anomaly.transactions) {
+      clients.push_back(fmt::format("{} is by {}", name_of(operations[0]),
+                                    who_asked(history_, op(operations[0]))));
+    }
+    verdict_.sentence = fmt::format("{} ({})", sentence, listed(std::move(clients)));
+    const auto& marked = verdict_.anomaly.cycles.empty() ? marked_ : linked_;
+    verdict_.anomaly.marked.assign(marked.begin(), marked.end());
     return std::move(verdict_);
   }
 
@@ -124,6 +137,8 @@ class ViolationBuilder {
 
   const History& history_;
   std::map<Identity, std::uint32_t> numbers_;
+  std::set<std::uint32_t> marked_;  // the operations that the builder began with
+  std::set<std::uint32_t> linked_;  // those with a dependency on a key
   Verdict verdict_;
 };
 
@@ -175,7 +190,8 @@ Verdict direct_violation(const History& history, std::string type, const std::st
                          const std::vector<std::uint32_t>& operations) {
   ViolationBuilder builder(history, std::move(type), operations);
   return builder.finish(fmt::format(fmt::runtime(sentence), builder.named(operations.front()),
-                                    builder.named(operations.back())));
+                                    builder.named(operations.back()),
+                                    builder.name_of(operations.front())));
 }
 
 Verdict cycle_violation(const History& history, const Cycle& cycle) {

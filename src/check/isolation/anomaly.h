@@ -21,7 +21,7 @@ struct Link {
 using Cycle = std::vector<Link>;
 
 // An anomaly that needs no cycle, such as a read of an aborted write. In `sentence`, {0} and {1}
-// stand for the one or two `operations`.
+// stand for the first and the last of `operations`, and {2} for the first one's transaction.
 Verdict direct_violation(const History& history, std::string type, const std::string& sentence,
                          const std::vector<std::uint32_t>& operations);
 

@@ -82,9 +82,9 @@ TEST(Anomalies, ViolateEveryLevel) {
 }
 
 TEST(Anomalies, ExplanationsNameTransactionsAsTheListingDoes) {
-  EXPECT_EQ(
-      checked(concurrent({{"[:w x 1] [:w y 1]", "fail"}, {"[:r x 1]"}}), "si").sentence,
-      "aborted read (G1a): T2's (get x = 1) saw T1's (put x = 1), but that transaction failed");
+  EXPECT_EQ(checked(concurrent({{"[:w x 1] [:w y 1]", "fail"}, {"[:r x 1]"}}), "si").sentence,
+            "aborted read (G1a): T2's (get x = 1) saw T1's (put x = 1), but that transaction failed"
+            " (T1 is by client 0 and T2 is by client 1)");
   EXPECT_THAT(checked(concurrent({{"[:w x 1] [:w x 2]"}, {"[:r x 1]"}}), "si").sentence,
               HasSubstr("T2's (get x = 1) saw T1's (put x = 1), but not"));
 }
@@ -147,7 +147,7 @@ TEST(Anomalies, EveryReportExplainsTheCycle) {
   EXPECT_THAT(text, HasSubstr("T1 before T2: " + why));
   const auto json =
       R"("anomaly":{"type":"G2-item","transactions":[{"name":"T1","operations":[0,1]},)"
-      R"({"name":"T2","operations":[2,3]}],"cycles":[[{"from":"T1","to":"T2","type":"rw",)"
+      R"({"name":"T2","operations":[2,3]}],"marked":[0,1,2,3],"cycles":[[{"from":"T1","to":"T2","type":"rw",)"
       R"("key":"x","why":")" +
       why;
   EXPECT_THAT(explain_json(history, verdict), HasSubstr(json));

@@ -7,9 +7,10 @@
 
 #include <algorithm>
 #include <limits>
-#include <map>
 #include <utility>
 
+#include "check/isolation/forced_order.h"
+#include "check/isolation/sessions.h"
 #include "check/isolation/versions.h"
 #include "check/isolation/write_order.h"
 
@@ -26,6 +27,9 @@ class DependencyGraph {
       add_known_order(key);
       add_segments(key);
     }
+    for (const auto& [writer, reader] : versions.unrepeatable_reads) {
+      add(DependencyKind::kWriteRead, commit(writer), begin(reader));
+    }
     if (rules.sessions) {
       add_sessions();
     }
@@ -39,6 +43,12 @@ class DependencyGraph {
       return cycle_violation(history_, links_of(std::move(cycle)));
     }
     return order_writes(history_, unordered_, graph_, budget);
+  }
+
+  // Needs the rule `sessions`. Faster than check() if the times do not help, but explains nothing.
+  bool prove(const Budget& budget) {
+    return graph_.sort().empty() && add_forced_orders(unordered_, chains_, graph_, budget) &&
+           order_writes(history_, unordered_, graph_, budget).answer == Answer::kOk;
   }
 
  private:
@@ -139,14 +149,17 @@ class DependencyGraph {
   }
 
   void add_sessions() {
-    std::map<std::uint32_t, Access> last;  // by client
-    for (const auto i : committed_by(&Transaction::start_ns)) {
-      const auto client = history_.operations[whole(i).operation].client;
-      if (const auto before = last.find(client); before != last.end()) {
-        add(DependencyKind::kSession, commit(before->second), begin(whole(i)));
-      }
-      if (!transactions_[i].optional) {
-        last[client] = whole(i);
+    const auto sessions = sessions_of(history_, transactions_, versions_.committed);
+    for (const auto& [from, to] : sessions.edges) {
+      add(DependencyKind::kSession, commit(whole(from)), begin(whole(to)));
+    }
+    for (const auto& chain : sessions.chains) {
+      auto& nodes = chains_.emplace_back();
+      for (const auto i : chain) {
+        nodes.push_back(begin(whole(i)).node);
+        if (rules_.snapshots) {
+          nodes.push_back(commit(whole(i)).node);
+        }
       }
     }
   }
@@ -178,7 +191,36 @@ class DependencyGraph {
   IsolationRules rules_;
   Graph graph_;
   std::vector<std::vector<Segment>> unordered_;
+  std::vector<std::vector<NodeId>> chains_;  // of the sessions
 };
+
+// Stronger rules narrow the search for a write order, and an order that satisfies them also
+// satisfies the requested ones.
+Verdict search_with_hints(const History& history, const std::vector<Transaction>& transactions,
+                          const Versions& versions, const IsolationRules& rules,
+                          const Budget& budget) {
+  const auto graph = [&](const IsolationRules& attempt) {
+    return DependencyGraph(history, transactions, versions, attempt);
+  };
+  if (rules.real_time || rules.read_committed) {
+    return graph(rules).check(budget);
+  }
+  auto timed = rules;
+  timed.real_time = true;
+  if (auto verdict = graph(timed).check(budget.part(2)); verdict.answer == Answer::kOk) {
+    return verdict;
+  }
+  if (graph({.snapshots = rules.snapshots, .sessions = true}).prove(budget.part(2))) {
+    return {};
+  }
+  if (rules.snapshots) {
+    if (auto verdict = graph({.sessions = rules.sessions}).check(budget.part(2));
+        verdict.answer == Answer::kOk) {
+      return verdict;
+    }
+  }
+  return graph(rules).check(budget);
+}
 
 }  // namespace
 }  // namespace kvorum::check::isolation
@@ -187,28 +229,12 @@ namespace kvorum::check {
 
 Verdict check_dependencies(const History& history, const std::vector<Transaction>& transactions,
                            const IsolationRules& rules, const Budget& budget) {
-  auto versions = isolation::infer_versions(history, transactions);
+  auto versions = rules.read_committed ? isolation::infer_committed_versions(history, transactions)
+                                       : isolation::infer_versions(history, transactions);
   if (versions.violation) {
     return std::move(*versions.violation);
   }
-  // Stronger rules narrow the search for a write order, and an order that satisfies them also
-  // satisfies the requested ones.
-  std::vector<IsolationRules> attempts = {rules};
-  attempts[0].real_time = true;
-  if (rules.snapshots && !rules.real_time) {
-    attempts.push_back({.sessions = rules.sessions});
-  }
-  if (!rules.real_time) {
-    attempts.push_back(rules);
-  }
-  Verdict verdict;
-  for (const auto& attempt : attempts) {
-    verdict = isolation::DependencyGraph(history, transactions, versions, attempt)
-                  .check(&attempt == &attempts.back() ? budget : budget.part(2));
-    if (verdict.answer == Answer::kOk) {
-      break;
-    }
-  }
+  auto verdict = isolation::search_with_hints(history, transactions, versions, rules, budget);
   if (verdict.answer == Answer::kOk && !versions.unsupported.empty()) {
     verdict.answer = Answer::kUnknown;
     verdict.reason = "unsupported";

@@ -14,6 +14,7 @@ struct IsolationRules {
   bool snapshots = false;  // a transaction reads at its begin, and writes at a later commit
   bool real_time = false;
   bool sessions = false;
+  bool read_committed = false;  // each get may see another committed version
 };
 
 // Returns `unknown` with the reason "unsupported" if there is no violation, but some reads do not

@@ -33,6 +33,10 @@ class Graph {
   Path sort();
   std::uint32_t position(NodeId node) const { return position_[node]; }
 
+  std::size_t size() const { return rank_.size(); }
+  const std::vector<EdgeId>& edges_to(NodeId node) const { return in_[node]; }
+  const GraphEdge& edge(EdgeId id) const { return edges_[id]; }
+
   // After sort(): adds the edge and updates the positions. Returns kNone, and changes nothing, if
   // the edge would close a cycle.
   EdgeId insert(const GraphEdge& edge);

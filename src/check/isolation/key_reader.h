@@ -24,6 +24,7 @@ struct KeyReader {
   const History& history;
   Versions& out;
   Text key = kAbsent;
+  Updates updates = Updates::kAtomic;
   std::vector<Visit> visits = {};
   KeyVersions versions = {};
 

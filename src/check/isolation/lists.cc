@@ -171,6 +171,10 @@ class ListReader {
     auto& visit = *snapshot.visit;
     if (!longest.text.starts_with(snapshot.text)) {
       const auto other = longest.visit->read;
+      if (reader_.updates == Updates::kConcurrent) {
+        reader_.give_up("of two reads, neither is a prefix of the other");
+        return split(snapshot).has_value();
+      }
       return split(snapshot) &&
              reader_.report(
                  "incompatible-order",

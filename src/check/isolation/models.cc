@@ -71,6 +71,16 @@ bool is_unsupported(const Verdict& verdict) {
   return verdict.answer == Answer::kUnknown && verdict.reason == "unsupported";
 }
 
+Verdict check_below_serializable(const History& history, const IsolationRules& rules,
+                                 const Budget& budget) {
+  auto verdict = check_dependencies(history, transactions_of(history), rules, budget);
+  if (is_unsupported(verdict) && search_serialization(history, budget).answer == Answer::kOk) {
+    verdict = {};
+    verdict.detail = "follows from serializable";
+  }
+  return verdict;
+}
+
 }  // namespace
 
 Verdict check_strict_serializable(const History& history, const Budget& budget) {
@@ -108,12 +118,17 @@ Verdict check_serializable(const History& history, const Budget& budget) {
 }
 
 Verdict check_snapshot_isolation(const History& history, const Budget& budget) {
-  auto verdict = check_dependencies(history, transactions_of(history), {.snapshots = true}, budget);
-  if (is_unsupported(verdict) && search_serialization(history, budget).answer == Answer::kOk) {
-    verdict = {};
-    verdict.detail = "follows from serializable";
-  }
-  return with_model(ModelKind::kSnapshotIsolation, std::move(verdict));
+  return with_model(ModelKind::kSnapshotIsolation,
+                    check_below_serializable(history, {.snapshots = true}, budget));
+}
+
+Verdict check_repeatable_read(const History& history, const Budget& budget) {
+  return with_model(ModelKind::kRepeatableRead, check_serializable(history, budget));
+}
+
+Verdict check_read_committed(const History& history, const Budget& budget) {
+  return with_model(ModelKind::kReadCommitted,
+                    check_below_serializable(history, {.read_committed = true}, budget));
 }
 
 Verdict check_session_serializable(const History& history, const Budget& budget) {

@@ -10,6 +10,11 @@ namespace kvorum::check {
 Verdict check_strict_serializable(const History& history, const Budget& budget);
 Verdict check_serializable(const History& history, const Budget& budget);
 Verdict check_snapshot_isolation(const History& history, const Budget& budget);
+// Adya's PL-2.99. It differs from serializability only in predicate reads, which histories lack.
+Verdict check_repeatable_read(const History& history, const Budget& budget);
+Verdict check_transactional_causal(const History& history, const Budget& budget);
+// Adya's PL-2.
+Verdict check_read_committed(const History& history, const Budget& budget);
 // Sequential consistency of whole transactions: serializability that respects each session.
 Verdict check_session_serializable(const History& history, const Budget& budget);
 

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "check/isolation/anomaly.h"
@@ -113,7 +114,8 @@ bool read_key(std::span<const Access> accesses, KeyReader& reader) {
     return true;
   }
   add_visits(accesses, reader);
-  if (!(list ? read_list(reader) : read_register(reader)) || !link_updates(reader)) {
+  if (!(list ? read_list(reader) : read_register(reader)) ||
+      (reader.updates == Updates::kAtomic && !link_updates(reader))) {
     return false;
   }
   for (const auto& visit : reader.visits) {
@@ -133,7 +135,8 @@ bool read_key(std::span<const Access> accesses, KeyReader& reader) {
 
 }  // namespace
 
-Versions infer_versions(const History& history, const std::vector<Transaction>& transactions) {
+Versions infer_versions(const History& history, const std::vector<Transaction>& transactions,
+                        Updates updates) {
   Versions out;
   std::vector<Access> accesses;
   for (std::uint32_t i = 0; i < transactions.size(); ++i) {
@@ -147,12 +150,52 @@ Versions infer_versions(const History& history, const std::vector<Transaction>& 
   };
   std::ranges::stable_sort(accesses, {}, key_of);
   for (auto begin = accesses.begin(); begin != accesses.end();) {
-    KeyReader reader{history, out, key_of(*begin)};
+    KeyReader reader{history, out, key_of(*begin), updates};
     const auto end = std::ranges::upper_bound(begin, accesses.end(), reader.key, {}, key_of);
     if (!read_key({begin, end}, reader)) {
       break;
     }
     begin = end;
+  }
+  return out;
+}
+
+// Each such get becomes a transaction of its own while the versions are inferred.
+Versions infer_committed_versions(const History& history, std::vector<Transaction> transactions) {
+  const auto count = static_cast<std::uint32_t>(transactions.size());
+  std::vector<Access> gets;
+  for (std::uint32_t i = 0; i < count; ++i) {
+    std::set<Text> written;
+    for (const auto operation : std::exchange(transactions[i].operations, {})) {
+      const auto& op = history.operations[operation];
+      if (op.is_write() || written.contains(op.key)) {
+        written.insert(op.key);
+        transactions[i].operations.push_back(operation);
+      } else {
+        gets.push_back({i, operation});
+      }
+    }
+  }
+  for (const auto& get : gets) {
+    transactions.push_back({.operations = {get.operation}});
+  }
+  auto out = infer_versions(history, transactions);
+  out.committed.resize(count);
+  for (auto& key : out.keys) {
+    for (auto& version : key) {
+      const auto is_get = [count](const Access& reader) { return reader.transaction >= count; };
+      for (const auto& reader : version.readers) {
+        if (!is_get(reader) || version.writer.transaction == kNone) {
+          continue;
+        }
+        const auto& get = gets[reader.transaction - count];
+        if (get.transaction == version.writer.transaction) {
+          KeyReader{history, out}.report_uncommitted(get.operation, version.writer.operation);
+        }
+        out.unrepeatable_reads.emplace_back(version.writer, get);
+      }
+      std::erase_if(version.readers, is_get);
+    }
   }
   return out;
 }

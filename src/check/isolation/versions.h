@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "check/isolation/transaction.h"
@@ -31,11 +32,22 @@ struct Versions {
   // By transaction. One of unknown outcome has committed if a read saw it. Otherwise leaving it out
   // is the explanation that allows the most.
   std::vector<bool> committed;
+  std::vector<std::pair<Access, Access>> unrepeatable_reads;  // the writer and the reader
   std::optional<Verdict> violation;  // an anomaly that no isolation level checked here allows
   // Why some reads or keys had to be ignored, so that only a violation can be proven. May be empty.
   std::string unsupported;
 };
 
-Versions infer_versions(const History& history, const std::vector<Transaction>& transactions);
+enum class Updates : std::uint8_t {
+  kAtomic,      // no version comes between the one that a transaction read and the one it wrote
+  kConcurrent,  // transactions may write a key without seeing each other
+};
+
+Versions infer_versions(const History& history, const std::vector<Transaction>& transactions,
+                        Updates updates = Updates::kAtomic);
+
+// For read committed, where each get before a transaction's own write of the key may see another
+// version. Such gets are in `unrepeatable_reads`, and not among the versions' readers.
+Versions infer_committed_versions(const History& history, std::vector<Transaction> transactions);
 
 }  // namespace kvorum::check::isolation

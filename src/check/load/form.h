@@ -31,6 +31,9 @@ struct Form {
 
 // The form as EDN, without line ends.
 void append_edn(const Form& form, std::string& out);
+std::string edn_of(const Form& form);
+// The text of a string or number; any other form as EDN.
+std::string bare(const Form& form);
 
 // Reads form by form. Tags are dropped: the tagged value stays. After an error it reads no more.
 class EdnReader {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <span>
+#include <tuple>
 #include <utility>
 
 #include "base/parse.h"
@@ -38,20 +39,15 @@ std::optional<HistoryOp> op_of(const Form& f) {
   return std::nullopt;
 }
 
-std::string edn_of(const Form& form) {
-  std::string out;
-  append_edn(form, out);
-  return out;
-}
-
-std::string bare(const Form& form) {
-  const bool as_it_is = form.kind == Form::Kind::kString || form.kind == Form::Kind::kNumber;
-  return as_it_is ? form.text : edn_of(form);
-}
-
-const Form& nil() {
-  static const Form form;
-  return form;
+// "; try --model bank" for the operations that only one of the other workloads has.
+std::string_view workload_hint(const Form& f) {
+  if (f.is_word("acquire") || f.is_word("release")) {
+    return "; try --model mutex";
+  }
+  if (f.is_word("add")) {
+    return "; try --model counter, set or set-full";
+  }
+  return f.is_word("transfer") ? "; try --model bank" : "";
 }
 
 bool is_step(const Form& form) {
@@ -69,6 +65,22 @@ bool is_transaction(const Form* f, const Form* value) {
 
 }  // namespace
 
+std::string edn_of(const Form& form) {
+  std::string out;
+  append_edn(form, out);
+  return out;
+}
+
+std::string bare(const Form& form) {
+  const bool as_it_is = form.kind == Form::Kind::kString || form.kind == Form::Kind::kNumber;
+  return as_it_is ? form.text : edn_of(form);
+}
+
+const Form& JepsenEvents::Event::value_or_nil() const {
+  static const Form nil;
+  return value != nullptr ? *value : nil;
+}
+
 Result<void> JepsenEvents::add_map(const Form& event) {
   if (event.kind != Form::Kind::kMap) {
     return source_.error(event.line, "an event must be a map, not {}", edn_of(event));
@@ -81,7 +93,8 @@ Result<void> JepsenEvents::add_map(const Form& event) {
               .key = event.find("key"),
               .value = event.find("value"),
               .time = event.find("time"),
-              .final = final != nullptr ? final : event.find("final")});
+              .final = final != nullptr ? final : event.find("final"),
+              .is_map = true});
 }
 
 Result<void> JepsenEvents::add_list(const Form& event) {
@@ -95,17 +108,31 @@ Result<void> JepsenEvents::add_list(const Form& event) {
               .value = event.items.size() > 3 ? &event.items[3] : nullptr});
 }
 
-Result<void> JepsenEvents::add(const Event& event) {
-  if (event.process == nullptr) {
-    return source_.error(event.line, "the field 'process' is missing");
+// If no event has a process, all belong to one.
+Result<std::uint32_t> JepsenEvents::client_of(const Event& event) {
+  const bool named = event.process != nullptr;
+  if (std::exchange(has_processes_, named).value_or(named) != named) {
+    return source_.error(event.line, "the field 'process' is missing{}",
+                         named ? " in the earlier events" : "");
   }
-  const auto& process = *event.process;
-  if (process.is_nil() || process.is_word("nemesis")) {
+  if (named && event.process->text.empty()) {
+    return source_.error(event.line, "a process is a number or a name, not {}",
+                         edn_of(*event.process));
+  }
+  if (!named && !open_.empty() && event.type != nullptr && event.type->is_word("invoke")) {
+    return source_.error(event.line, "operations overlap, so they need the field 'process'");
+  }
+  return history_.client(prefix_ + (named ? event.process->text : "0"));
+}
+
+Result<void> JepsenEvents::add(const Event& event) {
+  if (event.process != nullptr && (event.process->is_nil() || event.process->is_word("nemesis"))) {
     ++history_.passed_over;
     return {};
   }
-  if (process.text.empty()) {
-    return source_.error(event.line, "a process is a number or a name, not {}", edn_of(process));
+  const auto client = client_of(event);
+  if (!client) {
+    return tl::unexpected(client.error());
   }
   if (event.type == nullptr) {
     return source_.error(event.line, "the field 'type' is missing");
@@ -121,18 +148,40 @@ Result<void> JepsenEvents::add(const Event& event) {
   }
   timed_ = timed_ && time >= 0;
   ++events_;
-  const auto client = history_.client(prefix_ + process.text);
-  return event.type->is_word("invoke") ? invoke(event, client, time)
-                                       : complete(event, client, time);
+  if (!event.type->is_word("invoke")) {
+    return complete(event, *client, time);
+  }
+  if (uninvoked_) {
+    return tl::unexpected(*uninvoked_);
+  }
+  invoked_ = true;
+  return invoke(event, *client, {time, events_});
 }
 
-Result<void> JepsenEvents::invoke(const Event& event, std::uint32_t client, std::int64_t time) {
+Result<void> JepsenEvents::invoke_implicitly(const Event& event, std::uint32_t client,
+                                             std::int64_t time) {
+  if (!uninvoked_) {
+    first_time_ = time;
+    uninvoked_ = source_
+                     .error(event.line, "process {} completes an operation that it never invoked",
+                            event.process != nullptr ? event.process->text : "0")
+                     .value();
+  }
+  if (invoked_ || !event.is_map) {
+    return tl::unexpected(*uninvoked_);
+  }
+  auto& last = completed_.try_emplace(client, Moment{first_time_, 0}).first->second;
+  const auto start = std::exchange(last, {time, events_});
+  return invoke(event, client, {std::min(start.time, time), start.event});
+}
+
+Result<void> JepsenEvents::invoke(const Event& event, std::uint32_t client, Moment start) {
   Open open;
   Operation operation;
   operation.line = event.line;
   operation.client = client;
   operation.ended = Ended::kUnknown;
-  operation.start_ns = time;
+  operation.start_ns = start.time;
   operation.end_ns = kNever;
   operation.final = event.final != nullptr && event.final->text == "true";
   open.operation = history_.operations.size();
@@ -141,13 +190,19 @@ Result<void> JepsenEvents::invoke(const Event& event, std::uint32_t client, std:
     if (auto read = read_transaction(event, operation); !read) {
       return read;
     }
+  } else if (event.f == nullptr) {
+    return source_.error(event.line, "the field 'f' is missing");
+  } else if (workload_ != WorkloadKind::kGeneral && workload_ != WorkloadKind::kLongFork) {
+    if (auto read = read_workload_call(event, open, operation); !read) {
+      return read;
+    }
   } else if (auto read = read_call(event, open, operation); !read) {
     return read;
   } else {
     history_.operations.push_back(operation);
   }
   open.count = history_.operations.size() - open.operation;
-  times_.insert(times_.end(), open.count, {.start_at = events_});
+  times_.insert(times_.end(), open.count, {.start_at = start.event});
   if (const auto [at, fresh] = open_.insert_or_assign(client, std::move(open)); !fresh) {
     ++abandoned_;  // it lost a completion: nothing is known of how that operation ended
   }
@@ -159,11 +214,12 @@ Result<void> JepsenEvents::complete(const Event& event, std::uint32_t client, st
   if (!ok && !event.type->is_word("fail") && !event.type->is_word("info")) {
     return source_.error(event.line, "unknown type {}", edn_of(*event.type));
   }
-  const auto found = open_.find(client);
-  if (found == open_.end()) {
-    return source_.error(event.line, "process {} completes an operation that it never invoked",
-                         event.process->text);
+  if (!open_.contains(client)) {
+    if (auto invoked = invoke_implicitly(event, client, time); !invoked) {
+      return invoked;
+    }
   }
+  const auto found = open_.find(client);
   const auto open = std::move(found->second);
   open_.erase(found);
   if (event.type->is_word("info")) {
@@ -184,17 +240,19 @@ Result<void> JepsenEvents::complete(const Event& event, std::uint32_t client, st
     return read_transaction_results(event, open);
   }
   auto& operation = history_.operations[open.operation];
-  return operation.op == HistoryOp::kGet ? read_result(event, open, operation) : Result<void>();
+  if (operation.is_write()) {
+    return {};
+  }
+  return open.shape == Shape::kWorkload ? read_workload_result(event, open.operation)
+                                        : read_result(event, open, operation);
 }
 
 Result<void> JepsenEvents::read_call(const Event& event, Open& open, Operation& out) {
-  const Form* value = event.value != nullptr ? event.value : &nil();
-  if (event.f == nullptr) {
-    return source_.error(event.line, "the field 'f' is missing");
-  }
+  const Form* value = &event.value_or_nil();
   const auto op = op_of(*event.f);
   if (!op) {
-    return source_.error(event.line, "unknown operation {}", edn_of(*event.f));
+    return source_.error(event.line, "unknown operation {}{}", edn_of(*event.f),
+                         workload_hint(*event.f));
   }
   out.op = *op;
   const bool keyed = event.key != nullptr && !event.key->is_nil();
@@ -308,7 +366,7 @@ Result<void> JepsenEvents::read_step_value(const Form& form, Text& out) {
 }
 
 Result<void> JepsenEvents::read_result(const Event& event, const Open& open, Operation& out) {
-  const Form* value = event.value != nullptr ? event.value : &nil();
+  const Form* value = &event.value_or_nil();
   if (open.shape == Shape::kTuple) {
     if (!value->is_pair()) {
       return source_.error(event.line, "a read of one of several keys has the value [key value]");
@@ -348,6 +406,26 @@ Result<std::string> JepsenEvents::element_text(const Form& form) {
   return text + ',';
 }
 
+void JepsenEvents::break_ties() {
+  // Time, event, whether it is a start, and where the time is stored.
+  std::vector<std::tuple<std::int64_t, std::int64_t, bool, std::int64_t*>> moments;
+  for (std::size_t i = begin_; i < history_.operations.size(); ++i) {
+    auto& operation = history_.operations[i];
+    const auto& times = times_[i - begin_];
+    moments.emplace_back(operation.start_ns, times.start_at, true, &operation.start_ns);
+    if (operation.end_ns != kNever) {
+      moments.emplace_back(operation.end_ns, times.end_at, false, &operation.end_ns);
+    }
+  }
+  std::ranges::sort(moments);
+  std::int64_t now = 0;
+  bool after_end = false;
+  for (const auto& [time, event, is_start, stored] : moments) {
+    *stored = now = std::max(time, now + (after_end && is_start ? 1 : 0));
+    after_end = !is_start;
+  }
+}
+
 Result<void> JepsenEvents::finish() {
   for (std::size_t i = begin_; i < history_.operations.size(); ++i) {
     auto& operation = history_.operations[i];
@@ -364,6 +442,11 @@ Result<void> JepsenEvents::finish() {
       history_.initial.try_emplace(operation.key, history_.texts.add(""));
     }
   }
+  // The order of one file's events says nothing about another file's with the same time.
+  if (prefix_.empty() || !timed_) {
+    break_ties();
+  }
+  separate_sets();
   if (abandoned_ > 0) {
     history_.warnings.push_back(
         fmt::format("{}: {} without a completion although their process continued", source_.name,

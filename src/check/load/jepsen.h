@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -14,7 +15,11 @@ namespace kvorum::check {
 class JepsenEvents {
  public:
   JepsenEvents(const Source& source, const std::string& prefix, History& history)
-      : source_(source), prefix_(prefix), history_(history), begin_(history.operations.size()) {}
+      : source_(source),
+        prefix_(prefix),
+        history_(history),
+        workload_(source.workload),
+        begin_(history.operations.size()) {}
 
   // {:process 3, :type :invoke, :f :read, :value nil, :time 17}
   Result<void> add_map(const Form& event);
@@ -33,9 +38,12 @@ class JepsenEvents {
     const Form* value = nullptr;
     const Form* time = nullptr;
     const Form* final = nullptr;
+    bool is_map = false;
+
+    const Form& value_or_nil() const;
   };
   // How an operation's value is written.
-  enum class Shape : std::uint8_t { kPlain, kTuple, kTransaction };
+  enum class Shape : std::uint8_t { kPlain, kTuple, kTransaction, kWorkload };
   struct Open {
     std::size_t operation = 0;
     std::size_t count = 0;  // of operations, from that one on
@@ -46,9 +54,23 @@ class JepsenEvents {
     std::int64_t end_at = kNever;
     std::uint32_t end_line = 0;
   };
+  struct Moment {
+    std::int64_t time = 0;
+    std::int64_t event = 0;
+  };
+  struct PairAdd {
+    std::size_t operation = 0;
+    Text key = kAbsent;
+    Text element = kAbsent;
+  };
 
   Result<void> add(const Event& event);
-  Result<void> invoke(const Event& event, std::uint32_t client, std::int64_t time);
+  Result<std::uint32_t> client_of(const Event& event);
+  // In a history of completions alone, an operation began after its process's previous one ended.
+  Result<void> invoke_implicitly(const Event& event, std::uint32_t client, std::int64_t time);
+  // An operation that was invoked after another one's completion begins later than that one ends.
+  void break_ties();
+  Result<void> invoke(const Event& event, std::uint32_t client, Moment start);
   Result<void> complete(const Event& event, std::uint32_t client, std::int64_t time);
   Result<void> read_call(const Event& event, Open& open, Operation& out);
   // These add one operation per step of the transaction, and fill in the results of its reads.
@@ -63,12 +85,29 @@ class JepsenEvents {
   Result<std::string> list_text(const Form& list);
   Result<std::string> element_text(const Form& form);
 
+  // jepsen_workloads.cc
+  Result<void> read_workload_call(const Event& event, Open& open, Operation call);
+  Result<std::int64_t> read_amount(const Form* amount, std::uint32_t line) const;
+  Result<void> read_transfer(const Event& event, Operation call);
+  Result<void> read_workload_result(const Event& event, std::size_t read);
+  Result<void> read_balances(const Event& event, std::size_t read);
+  void separate_sets();
+
   const Source& source_;
   const std::string& prefix_;
   History& history_;
+  WorkloadKind workload_;
   std::size_t begin_;  // first operation of this file
   std::vector<Times> times_;
   std::unordered_map<std::uint32_t, Open> open_;  // by client
+  // Of a history without invocations: each client's last completion, and the first one of all.
+  std::unordered_map<std::uint32_t, Moment> completed_;
+  std::optional<Error> uninvoked_;  // the error if an invocation follows after all
+  std::int64_t first_time_ = 0;
+  bool invoked_ = false;
+  std::optional<bool> has_processes_;
+  std::vector<PairAdd> pair_adds_;
+  bool independent_sets_ = false;
   std::int64_t events_ = 0;
   std::int64_t transactions_ = 0;
   std::size_t abandoned_ = 0;

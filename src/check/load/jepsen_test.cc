@@ -196,7 +196,8 @@ TEST(LoadEdn, BadInputNamesFileAndLine) {
   EXPECT_EQ(second("{:process 1}"), "h:2: the field 'type' is missing");
   EXPECT_EQ(second("{:process 1 :type :done}"), "h:2: unknown type :done");
   EXPECT_EQ(second("{:process 1 :type :invoke}"), "h:2: the field 'f' is missing");
-  EXPECT_EQ(second("{:process 1 :type :invoke :f :acquire}"), "h:2: unknown operation :acquire");
+  EXPECT_EQ(second("{:process 1 :type :invoke :f :acquire}"),
+            "h:2: unknown operation :acquire; try --model mutex");
   EXPECT_EQ(second("{:process 1 :type :invoke :f :cas :value 3}"),
             "h:2: a cas has the value [old new], not 3");
   EXPECT_EQ(second("{:process 1 :type :ok :f :write :value 1}"),

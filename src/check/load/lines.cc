@@ -9,6 +9,7 @@
 #include "base/ascii.h"
 #include "base/utf8.h"
 #include "check/load/parts.h"
+#include "model/keyspace.h"
 
 namespace kvorum::check {
 namespace {
@@ -33,12 +34,13 @@ enum Field : std::uint8_t {
   kSeq,
   kVersion,
   kExec,
+  kQuorumField,
   kInitialState,
   kFields,
 };
 constexpr std::array<std::string_view, kFields> kNames = {
     "client", "op",    "key",   "value", "expect", "by",      "ok",   "start_ns", "end_ns",
-    "err",    "final", "level", "node",  "seq",    "version", "exec", "initial"};
+    "err",    "final", "level", "node",  "seq",    "version", "exec", "quorum",   "initial"};
 
 constexpr std::uint32_t bit(Field field) { return 1U << field; }
 
@@ -362,6 +364,39 @@ class LineReader {
       return wrong(kNode, "a node's number");
     }
     out.node = static_cast<std::uint32_t>(node);
+    dom::object quorum;
+    return fields.has(kQuorumField) && !fields.at[kQuorumField].get(quorum)
+               ? read_quorum(quorum, out)
+               : Complaint();
+  }
+
+  static Complaint read_quorum(const dom::object& quorum, Operation& out) {
+    constexpr std::int64_t kMaxReplicas = 255;
+    const std::string_view count = out.is_write() ? "w" : "r";
+    std::int64_t n = 0;
+    std::int64_t replicas = -1;
+    for (const auto [name, value] : quorum) {
+      std::string_view text;
+      if (name == "conflict") {
+        const auto conflict = value.get(text) ? std::nullopt : parse_conflict(text);
+        if (!conflict) {
+          return "'quorum.conflict' must be lww, siblings or lexical";
+        }
+        out.quorum.conflict = *conflict;
+      } else if (auto* number = name == "n"         ? &n
+                                : name == count     ? &replicas
+                                : name == "lost_ns" ? &out.quorum.lost_ns
+                                                    : nullptr;
+                 number != nullptr && !get_whole(value, *number)) {
+        return fmt::format("'quorum.{}' must be a whole number", name);
+      }
+    }
+    if (n < 1 || n > kMaxReplicas || replicas < 0 || replicas > n) {
+      return fmt::format("'quorum' needs 'n' from 1 to {}, and '{}' from 0 to n", kMaxReplicas,
+                         count);
+    }
+    out.quorum.n = static_cast<std::uint8_t>(n);
+    out.quorum.replicas = static_cast<std::uint8_t>(replicas);
     return {};
   }
 

@@ -46,8 +46,8 @@ Reader reader_of(const Source& source) {
 }
 
 Result<void> read(const PaddedText& text, const std::string& name, const std::string& prefix,
-                  History& history) {
-  Source source{text.view(), name};
+                  WorkloadKind workload, History& history) {
+  Source source{text.view(), name, workload};
   if (trim(source.text).empty()) {
     return {};
   }
@@ -139,6 +139,10 @@ Result<void> finish(const LoadOptions& options, History& history) {
   for (const auto& [key, value] : options.initial) {
     history.initial[history.texts.add(key)] = history.texts.add(value);
   }
+  if (const auto mismatch = find_mismatch(history, options.workload)) {
+    return fail(ErrorCode::kSyntax, "{}:{}: {}", history.source,
+                history.operations[mismatch->operation].line, mismatch->why);
+  }
   if (const auto looked = look_at_clients(history); !looked) {
     return looked;
   }
@@ -166,7 +170,7 @@ Result<History> load(const std::vector<std::string>& paths, const LoadOptions& o
     }
     history.source += history.source.empty() ? path : ' ' + path;
     const auto prefix = paths.size() > 1 ? path + ':' : std::string();
-    if (const auto done = read(*text, path, prefix, history); !done) {
+    if (const auto done = read(*text, path, prefix, options.workload, history); !done) {
       return tl::unexpected(done.error());
     }
   }
@@ -184,7 +188,7 @@ Result<History> load_text(std::string_view bytes, const std::string& name,
   if (!text) {
     return tl::unexpected(text.error());
   }
-  if (auto done = read(*text, name, {}, history); !done) {
+  if (auto done = read(*text, name, {}, options.workload, history); !done) {
     return tl::unexpected(done.error());
   }
   if (auto done = finish(options, history); !done) {

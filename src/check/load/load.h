@@ -7,12 +7,14 @@
 
 #include "base/error.h"
 #include "check/history.h"
+#include "check/workload/workload.h"
 
 namespace kvorum::check {
 
 struct LoadOptions {
   std::int64_t clock_error_ns = 0;  // several recorders: every interval grows by this on both sides
   std::vector<std::pair<std::string, std::string>> initial;  // over what the file says
+  WorkloadKind workload = WorkloadKind::kGeneral;            // other operations are an error
 };
 
 // One history from one file, or from several that belong together (then a client is known by its

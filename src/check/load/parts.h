@@ -11,6 +11,7 @@
 
 #include "base/error.h"
 #include "check/history.h"
+#include "check/workload/workload.h"
 
 namespace kvorum::check {
 
@@ -37,6 +38,7 @@ Result<PaddedText> padded(std::string_view bytes, const std::string& name);
 struct Source {
   std::string_view text;  // kPadding readable bytes follow
   std::string name;
+  WorkloadKind workload = WorkloadKind::kGeneral;  // that the text must contain
 
   template <class... Args>
   tl::unexpected<Error> error(std::uint32_t line, fmt::format_string<Args...> text_of,

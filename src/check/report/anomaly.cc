@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <iterator>
 
 #include "check/report/page.h"
@@ -19,13 +20,27 @@ std::string transaction_heading(const History& history,
   return first.line == 0 ? out : fmt::format("{}   line {}", out, first.line);
 }
 
-std::string transaction_body(const History& history, const std::vector<std::uint32_t>& operations) {
+std::string transaction_body(const History& history, const std::vector<std::uint32_t>& operations,
+                             const std::vector<std::uint32_t>& marked) {
+  constexpr std::size_t kMaxUnmarked = 2;
+  constexpr std::size_t kMaxUnabridged = 10;
+  const auto is_marked = [&marked](auto i) { return std::ranges::binary_search(marked, i); };
+  const bool marks =
+      operations.size() > kMaxUnmarked && !std::ranges::all_of(operations, is_marked);
   std::string out;
-  for (const auto i : operations) {
-    const auto& op = history.operations[i];
+  for (auto at = operations.begin(); at != operations.end();) {
     out += out.empty() ? "" : "; ";
-    out += op.is_write() || op.observes() ? describe_action(history, op)
-                                          : "get " + shown(history.texts[op.key]);
+    if (const auto next = std::find_if(at, operations.end(), is_marked);
+        operations.size() > kMaxUnabridged && next - at > 1) {
+      out += fmt::format("({} other operations)", next - at);
+      at = next;
+      continue;
+    }
+    const auto& op = history.operations[*at];
+    const auto text = op.is_write() || op.observes() ? describe_action(history, op)
+                                                     : "get " + shown(history.texts[op.key]);
+    out += marks && is_marked(*at) ? ">>" + text + "<<" : text;
+    ++at;
   }
   return out;
 }
@@ -65,7 +80,7 @@ void append_anomaly_json(const History& history, const Anomaly& anomaly, std::st
     fmt::format_to(std::back_inserter(out), R"("operations":[{}]}})",
                    fmt::join(anomaly.transactions[i], ","));
   }
-  out += R"(],"cycles":[)";
+  out += fmt::format(R"(],"marked":[{}],"cycles":[)", fmt::join(anomaly.marked, ","));
   for (const auto& cycle : anomaly.cycles) {
     out += &cycle == anomaly.cycles.data() ? "[" : ",[";
     for (const auto& dependency : cycle) {

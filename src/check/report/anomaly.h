@@ -13,8 +13,10 @@ namespace kvorum::check {
 // "client 3 [10 ms, 12 ms] failed   line 7"
 std::string transaction_heading(const History& history,
                                 const std::vector<std::uint32_t>& operations);
-// "get x = 1; put y = 2"
-std::string transaction_body(const History& history, const std::vector<std::uint32_t>& operations);
+// "get x = 1; put y = 2". In a long transaction, the `marked` operations look like ">>put y = 2<<",
+// and the others may be abbreviated.
+std::string transaction_body(const History& history, const std::vector<std::uint32_t>& operations,
+                             const std::vector<std::uint32_t>& marked);
 // "T1 -rw-> T2 -wr-> T1"
 std::string cycle_outline(const std::vector<Dependency>& cycle);
 

@@ -5,6 +5,7 @@ const DEPENDENCIES = {
   rw: "the first read a value that the second replaced",
 };
 const MAX_DRAWN = 10;  // transactions in one ring
+const MAX_UNCOLLAPSED = 6;  // operations of one transaction
 
 function add_svg(parent, tag, attributes, text) {
   const node = document.createElementNS(parent.namespaceURI, tag);
@@ -13,11 +14,21 @@ function add_svg(parent, tag, attributes, text) {
   return parent.appendChild(node);
 }
 
+/**
+ * @param {string} name of a transaction, such as "T1"
+ * @returns {string}
+ */
+function client_of(name) {
+  const n = data.anomaly.transactions.findIndex((one) => one.name === name);
+  const client = named(ops[data.transactions[n][0]].client);
+  return client.length > 14 ? "…" + client.slice(-13) : client;
+}
+
 // The transactions lie on an ellipse, clockwise from the left.
 function draw_ring(parent, cycle) {
   const svg = parent.appendChild($("ring").content.firstElementChild.cloneNode());
   const NODE = 15, rx = 84, ry = cycle.length === 2 ? 36 : 66, step = 2 * Math.PI / cycle.length;
-  svg.setAttribute("viewBox", `-130 ${-ry - 28} 260 ${2 * ry + 56}`);
+  svg.setAttribute("viewBox", `-130 ${-ry - 34} 260 ${2 * ry + 68}`);
   const at = (angle, out = 0) => [-(rx + out) * Math.cos(angle), -(ry + out) * Math.sin(angle)];
   const away = (point, angle) => Math.hypot(point[0] - at(angle)[0], point[1] - at(angle)[1]);
   cycle.forEach((edge, n) => {
@@ -34,11 +45,34 @@ function draw_ring(parent, cycle) {
     const [cx, cy] = at(start), [lx, ly] = at(start + step / 2, 14);
     add_svg(svg, "circle", {cx, cy, r: NODE});
     add_svg(svg, "text", {x: cx, y: cy, class: "name"}, edge.from);
+    const above = cy < -1 || (cycle.length > 4 && cy < 1);
+    add_svg(svg, "text", {x: cx, y: cy + (above ? -1 : 1) * (NODE + 9), class: "client"},
+      client_of(edge.from));
     add_svg(svg, "text", {x: lx, y: ly}, edge.type);
   });
 }
 
+/**
+ * Lists a transaction. In a long one, the operations between the marked ones are collapsed.
+ * @param {HTMLElement} cell
+ * @param {object[]} parts
+ * @param {boolean[]} marks whether each part belongs to the anomaly
+ */
+function list_operations(cell, parts, marks) {
+  for (let begin = 0, end = 0; begin < parts.length; begin = end) {
+    while (end < parts.length && marks[end] === marks[begin]) end++;
+    let parent = cell;
+    if (!marks[begin] && parts.length > MAX_UNCOLLAPSED && end - begin > 1) {
+      parent = add(cell, "details");
+      add(parent, "summary", `${end - begin} other operations`, "dim");
+    }
+    const style = marks[begin] && marks.includes(false) ? "mono marked" : "mono";
+    for (const part of parts.slice(begin, end)) add(parent, "div", words(part), style);
+  }
+}
+
 function fill_transactions(show_one) {
+  const marked = new Set(data.anomaly.marked);
   $("details").querySelector("h2").textContent = "Transactions";
   $("core").replaceChildren();
   data.transactions.forEach((places, n) => {
@@ -50,10 +84,9 @@ function fill_transactions(show_one) {
     if (o.ended !== OK) facts.push(o.ended === UNKNOWN ? "outcome unknown" : "failed");
     if (o.line) facts.push(`line ${o.line}`);
     add(cell, "div", facts.join(" · "), "dim");
-    for (const part of parts) {
-      part.no = n + 1;  // on the timeline
-      add(cell, "div", words(part), "mono");
-    }
+    for (const part of parts) part.no = n + 1;  // on the timeline
+    const marks = data.anomaly.transactions[n].operations.map((i) => marked.has(i));
+    list_operations(cell, parts, marks);
     row.addEventListener("click", () => show_one(o));
   });
 }

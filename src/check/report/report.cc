@@ -114,7 +114,7 @@ void append_anomaly(const History& history, const Anomaly& anomaly, std::string&
     if (i < kListed) {
       append_wrapped(fmt::format("{:<4}", transaction_name(i)),
                      transaction_heading(history, operations), out);
-      append_wrapped("      ", transaction_body(history, operations), out);
+      append_wrapped("      ", transaction_body(history, operations, anomaly.marked), out);
     }
   }
   if (first_operations.size() > kListed) {
