@@ -15,6 +15,7 @@ kvorum_library(lab
           applications/cart.cc applications/counter.cc applications/invariant.cc
           applications/lock.cc applications/post.cc scenario_application.cc step_source.cc
           availability.cc comparison_text.cc conflict_losses.cc level_result.cc variant.cc
+          quorums.cc
           diagram_data.cc node_lanes.cc run_trace.cc
   DEPS base model wire client trace sim check
   TESTS applications/application_test.cc comparison_test.cc variant_test.cc

@@ -66,11 +66,12 @@ Scenario at_level(Scenario scenario, const Level& level) {
 
 check::Model promised_model(const Scenario& scenario) {
   const auto& level = scenario.level;
-  if (scenario.conflict == "siblings" && level.kind != LevelKind::kCausal) {
-    return {check::ModelKind::kConvergence, 0};  // no other model can check siblings
-  }
   const bool may_intersect = (level.kind == LevelKind::kQuorum || level.kind == LevelKind::kAll) &&
                              !level.sloppy && (level.w != 1 || level.r != 1);
+  if (scenario.conflict == "siblings" && level.kind != LevelKind::kCausal) {
+    // No other model can check siblings.
+    return {may_intersect ? check::ModelKind::kQuorum : check::ModelKind::kConvergence, 0};
+  }
   return level.kind == LevelKind::kSession || may_intersect || has_other_levels(scenario)
              ? check::Model{check::ModelKind::kLevels, 0}
              : check::models_of(level).front();

@@ -9,6 +9,7 @@
 #include "lab/fault_log.h"
 #include "lab/nearest.h"
 #include "lab/quiet.h"
+#include "lab/quorums.h"
 #include "lab/requests.h"
 
 namespace kvorum::lab {
@@ -187,6 +188,7 @@ Result<void> Director::attend(Recorder& recorder, std::size_t clients) {
 // All faults go; then what the replicas hold.
 Result<void> Director::end(RunRecord& record) {
   record.faults = faults_.take(record.took_ns);
+  record_quorums(record);
   if (auto mended = venue_.mend(); !mended) {
     return mended;
   }

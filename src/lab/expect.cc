@@ -138,7 +138,7 @@ bool was_seen(const RunRecord& record, const std::vector<Sighting>& sightings) {
 
 check::Verdict check_model(const RunRecord& record, const check::History& history,
                            const check::Model& model, std::chrono::nanoseconds budget) {
-  if (model.kind != check::ModelKind::kConvergence &&
+  if (model.kind != check::ModelKind::kConvergence && model.kind != check::ModelKind::kQuorum &&
       std::ranges::any_of(record.history, [&](const HistoryRecord& read) {
         return last_sibling(record, read).has_value();
       })) {
@@ -146,7 +146,7 @@ check::Verdict check_model(const RunRecord& record, const check::History& histor
     verdict.model = model;
     verdict.answer = check::Answer::kUnknown;
     verdict.reason = "unsupported";
-    verdict.detail = "a read returned siblings, so only convergence can be checked";
+    verdict.detail = "a read returned siblings, so only convergence and quorum can be checked";
     return verdict;
   }
   return check::judge(history, model, check::Budget(budget, kJudgeBytes));

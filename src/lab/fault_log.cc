@@ -34,6 +34,7 @@ void FaultLog::node(FaultVerb verb, NodeId node, std::int64_t now_ns) {
   open.span.from_ns = now_ns;
   open.span.to_ns = kOpenEnd;
   open.span.nodes = {node};
+  open.span.kill = verb == FaultVerb::kKill;
   open.span.text = fmt::format("node {} {}", node.value(), what_is(verb));
   open_.push_back(std::move(open));
 }

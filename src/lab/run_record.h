@@ -39,6 +39,7 @@ struct FaultSpan {
   std::int64_t to_ns = 0;
   std::vector<NodeId> nodes;  // those it is about; of a link both ends
   std::string text;           // "node 2 killed", "cut 1 2"
+  bool kill = false;
 };
 
 // A node had this value of a key, until the next one of that node and key.

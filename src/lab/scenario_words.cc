@@ -95,6 +95,7 @@ constexpr Word kModels[] = {
     {"monotonic-writes", "monotonic-writes"},
     {"writes-follow-reads", "writes-follow-reads"},
     {"prefix", "prefix"},
+    {"quorum", "quorum"},
     {"convergence", "convergence"},
     {"durability", "durability"},
     {"program-order", "program-order"},

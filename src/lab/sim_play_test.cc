@@ -170,6 +170,28 @@ TEST(SimPlay, WritesOnBothSidesOfAHeldLinkAreInConflictAndSettledAlike) {
   EXPECT_EQ(finals, 8);
 }
 
+TEST(SimPlay, TheHistoryHasTheQuorumsAndWhenAWriteMayBeLost) {
+  Scenario scenario;
+  scenario.level = level(LevelKind::kQuorum);
+  scenario.nodes = 5;
+  scenario.n = 5;
+  scenario.clients = {
+      client(0, 1,
+             {put("k", "a"), get("k", level(LevelKind::kEventual)), fault(FaultVerb::kKill, 5),
+              fault(FaultVerb::kKill, 4), get("k"), put("k", "b"), fault(FaultVerb::kKill, 3)})};
+  scenario.expect.model = model(check::ModelKind::kQuorum);
+  const auto record = played(scenario);
+  expect_met(record);
+  std::vector<int> replicas;
+  for (const auto& operation : record.history) {
+    EXPECT_EQ(operation.quorum.n, 5);
+    replicas.push_back(operation.quorum.replicas);
+  }
+  ASSERT_THAT(replicas, ElementsAre(3, 1, 3, 3));
+  EXPECT_EQ(record.history[0].quorum.lost_ns, record.faults.at(2).from_ns);
+  EXPECT_EQ(record.history[3].quorum.lost_ns, check::kNever);
+}
+
 TEST(SimPlay, ALoadSurvivesTheDeathOfItsLeader) {
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     SCOPED_TRACE(seed);

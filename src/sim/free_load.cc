@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/parse.h"
+#include "model/keyspace.h"
 #include "sim/free_client.h"
 #include "wire/resp.h"
 
@@ -371,7 +372,19 @@ void FreeLoad::record(const Client& client, const Request& request, const wire::
   const bool unknown = answer == nullptr || answer->text.starts_with("UNKNOWN");
   record.ended = unknown ? Ended::kUnknown : error ? Ended::kFailed : Ended::kOk;
   record.err = error && !unknown ? answer->text : "";
+  const auto* receipt = reply == nullptr ? nullptr : answer_of(*reply, request.args).receipt;
+  const auto replicas = [receipt](std::size_t count, ByteView exception) {
+    const bool exempt = receipt != nullptr && field(*receipt, exception) == "yes";
+    return static_cast<std::uint8_t>(exempt ? 0 : count);
+  };
+  record.quorum.n = static_cast<std::uint8_t>(std::min<std::int64_t>(Keyspace().n, options_.nodes));
+  record.quorum.conflict = client.space->siblings ? Conflict::kSiblings : Conflict::kLww;
   for (const auto& write : request.writes) {
+    record.quorum.replicas = replicas(write.w, "stand-ins");
+    if (const auto dot = receipt == nullptr ? std::nullopt : parse_dot(field(*receipt, "version"));
+        dot && write.deletes && write.key.front() != 't') {
+      dots_[history_.size()] = *dot;
+    }
     record.op = write.deletes ? HistoryOp::kDelete : HistoryOp::kPut;
     record.value = write.deletes ? std::nullopt : std::optional(write.value);
     add(write.key);
@@ -380,6 +393,7 @@ void FreeLoad::record(const Client& client, const Request& request, const wire::
     return;
   }
   record.op = HistoryOp::kGet;
+  record.quorum.replicas = replicas(request.r, "refilling");
   const bool many = request.reads.size() > 1;
   for (std::size_t i = 0; i < request.reads.size(); ++i) {
     const auto& value = many ? answer->elements[i] : *answer;
@@ -414,12 +428,23 @@ void FreeLoad::lost(Client& client) {
   }
 }
 
-std::vector<HistoryRecord> FreeLoad::take_history() {
+std::vector<HistoryRecord> FreeLoad::take_history(const LostAt& lost_at) {
   for (const auto& client : clients_) {
     for (const auto& open : std::exchange(client->open, {})) {
       if (open->purpose == Purpose::kWork) {
         record(*client, *open, nullptr);
       }
+    }
+  }
+  for (std::size_t i = 0; i < history_.size(); ++i) {
+    auto& write = history_[i];
+    if (write.op == HistoryOp::kGet) {
+      continue;
+    }
+    const auto dot = dots_.find(i);
+    if (const auto lost =
+            lost_at(write, dot == dots_.end() ? std::nullopt : std::optional(dot->second))) {
+      write.quorum.lost_ns = lost->time_since_epoch().count();
     }
   }
   return std::move(history_);

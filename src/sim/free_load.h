@@ -95,7 +95,9 @@ class FreeLoad {
 
   // Operations on keys "keyspace/key", where one value tells what was read or written; those that
   // expire are left out.
-  std::vector<HistoryRecord> take_history();
+  // `lost_at` returns from when on reads need not see a write. It gets the dot if a receipt had it.
+  using LostAt = std::function<std::optional<Instant>(const HistoryRecord&, std::optional<Dot>)>;
+  std::vector<HistoryRecord> take_history(const LostAt& lost_at);
   std::uint64_t requests() const { return requests_; }
 
  private:
@@ -154,6 +156,7 @@ class FreeLoad {
   std::map<std::uint64_t, Client*> by_conn_;
   std::map<std::uint64_t, Line> lines_;
   std::vector<HistoryRecord> history_;
+  std::map<std::size_t, Dot> dots_;  // by index in `history_`
   std::uint64_t next_conn_ = kFirstConn;
   std::uint32_t next_session_ = 1'000'000;
   std::int64_t issued_ = 0;

@@ -220,7 +220,9 @@ void World::tell(Outcome& outcome) {
   outcome.kind = cluster_.kind();
   outcome.why = cluster_.why();
   outcome.history = features_.adjust(workload_.take_history());
-  auto more = free_load_.take_history();
+  auto more = free_load_.take_history([this](const HistoryRecord& write, std::optional<Dot> dot) {
+    return versions_.lost_at(write, dot);
+  });
   std::erase_if(more, [this](const HistoryRecord& record) {
     const auto keyspace = record.key.substr(0, record.key.find('/'));
     return FreeLoad::in_session(keyspace) && versions_.is_bereft(keyspace);

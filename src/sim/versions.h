@@ -48,6 +48,8 @@ class Versions {
   void acknowledged(const FreeWrite& write, const FreeAck& ack, Instant now);
   void answered(const FreeRead& read, Instant now);
   void refused(const FreeRefusal& refusal, Instant now) const;
+  // From when on reads were exempt from seeing the write; empty: never.
+  std::optional<Instant> lost_at(const HistoryRecord& write, std::optional<Dot> dot) const;
   // Why replicas are not equal yet; empty: they are. All servers run.
   std::string unrest() const;
   // At rest.
@@ -154,6 +156,7 @@ class Versions {
   std::set<Dot> replaced_;
   std::set<Dot> losers_;
   std::set<Dot> lost_;
+  std::map<Dot, Instant> exempt_since_;  // the start of the first read that need not see it
   std::set<Dot> acked_;
   std::map<KeyspaceId, Moves> moves_;
   std::set<NodeId> given_up_;  // by some move

@@ -78,6 +78,12 @@ void Versions::answered(const FreeRead& read, Instant now) {
   }
   auto& key = *found->second;
   check_absent(key, read);
+  for (const auto& dot : key.dots) {
+    if (made_.at(dot).let_go || !stands_somewhere(key, dot)) {
+      auto& since = exempt_since_.try_emplace(dot, read.sent).first->second;
+      since = std::min(since, read.sent);
+    }
+  }
   const auto& keyspace = *table_.find(key.keyspace);
   // Clients count as if there were as many replicas as there may come to be.
   const auto replicas = options_.nodes < 3 ? options_.nodes : std::max(keyspace.n, Keyspace().n);
@@ -101,6 +107,18 @@ void Versions::answered(const FreeRead& read, Instant now) {
       note_held(made, read.r, now);
     }
   }
+}
+
+std::optional<Instant> Versions::lost_at(const HistoryRecord& write, std::optional<Dot> dot) const {
+  if (const auto found = write.value ? by_value_.find(*write.value) : by_value_.end();
+      found != by_value_.end()) {
+    dot = found->second;
+  }
+  if (!dot || !made_.contains(*dot)) {  // replaced in the iteration that created it, so not tracked
+    return Instant(Duration(write.start_ns));
+  }
+  const auto since = exempt_since_.find(*dot);
+  return since == exempt_since_.end() ? std::nullopt : std::optional(since->second);
 }
 
 // Whether what was read has seen that version, or won over it.

@@ -139,6 +139,28 @@ class Forms(Check):
         self.assertIn("--together", done.stdout)
         self.check("--together", "--initial", "x=0", "--clock-error", "2ms", a, b)
 
+    def test_the_logs_of_a_run_are_one_history(self):
+        wait = {"type": "await", "client": 0, "requests": 1}
+        scenario = {"nodes": 3, "initial": {"light": "on"}, "clients": [
+            {"node": 1, "requests": [{"type": "put", "key": "door", "value": "open"}]},
+            {"node": 2, "requests": [wait, {"type": "get", "key": "door"},
+                                     {"type": "get", "key": "light"}]}]}
+        out = os.path.join(self.dir, "out")
+        run("run", self.write("s.json", json.dumps(scenario)), "--sim", "--quiet", "--out", out)
+        logs = [os.path.join(out, f"output_log{node}.txt") for node in (1, 2, 3)]
+        for files in (logs, logs[1:2], logs[2:], ["--together", *logs]):
+            answers = self.answers(self.check(*files))
+            self.assertEqual([(one["answer"], one["ops"]) for one in answers], [("ok", "3")])
+        other = self.write("out/output_log4.txt", "7,0,get,x,5,req,\n7,0,get,x,6,resp,0\n")
+        answers = self.answers(self.check(*logs, other, code=1))
+        self.assertEqual([one["answer"] for one in answers], ["ok", "violation"])
+
+    def test_a_workload_needs_its_model(self):
+        path = self.write("set.edn", "{:type :ok :f :add :value 1}\n{:type :ok :f :read :value []}")
+        self.assertIn("1 of 1 elements are lost", self.check("-m", "set", path, code=1).stdout)
+        self.assertIn("set.edn:1: the bank workload", self.check("-m", "bank", path, code=2).stderr)
+        self.assertIn("different workloads", self.check("-m", "set,bank", path, code=2).stderr)
+
     def test_packed(self):
         for name, pack in (("xz", lzma), ("bzip2", bz2)):
             done = self.check(self.write("h", pack.compress(STALE.encode())), code=2)

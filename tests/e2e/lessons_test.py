@@ -106,12 +106,14 @@ WITHOUT_MECHANISM = {"three-writers-eventual", "three-writers-sequential",
 
 
 class Lessons(unittest.TestCase):
-    def play(self, name, seed, removal=None):
+    def play(self, name, seed, removal=None, expect=None):
         """The exit code and the output of a simulated run."""
         with open(os.path.join(SCENARIOS, f"{name}.json"), encoding="utf-8") as file:
             scenario = json.load(file)
         if callable(removal):
             removal(scenario)
+        if expect:
+            scenario["expect"] = expect
         mutant = ("--mutant", removal) if isinstance(removal, str) else ()
         with tempfile.TemporaryDirectory(prefix="kvorum-lesson-") as folder:
             path = os.path.join(folder, "lesson.json")
@@ -147,6 +149,20 @@ class Lessons(unittest.TestCase):
         if run("--mutants", check=False).returncode != 0:
             self.skipTest("needs the mutants build")
         self.check_failures(row for row in REMOVALS if not callable(row[2]))
+
+    def test_the_quorum_model_detects_a_read_of_one_replica_too_few(self):
+        if run("--mutants", check=False).returncode != 0:
+            self.skipTest("needs the mutants build")
+        for model in ("quorum", "levels"):
+            for seed in SEEDS:
+                with self.subTest(model=model, seed=seed):
+                    expect = {"model": model}
+                    code, output = self.play("quorum-intersection", seed, None, expect)
+                    self.assertEqual(code, 0, output)
+                    code, output = self.play("quorum-intersection", seed, "read-few", expect)
+                    self.assertIn(f"NO   {model} holds", output)
+                    self.assertIn("(R + W > N, 2 + 2 > 3)", " ".join(output.split()))
+                    self.assertEqual(code, 1, output)
 
 
 if __name__ == "__main__":

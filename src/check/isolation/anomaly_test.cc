@@ -147,7 +147,8 @@ TEST(Anomalies, EveryReportExplainsTheCycle) {
   EXPECT_THAT(text, HasSubstr("T1 before T2: " + why));
   const auto json =
       R"("anomaly":{"type":"G2-item","transactions":[{"name":"T1","operations":[0,1]},)"
-      R"({"name":"T2","operations":[2,3]}],"marked":[0,1,2,3],"cycles":[[{"from":"T1","to":"T2","type":"rw",)"
+      R"({"name":"T2","operations":[2,3]}],"marked":[0,1,2,3],)"
+      R"("cycles":[[{"from":"T1","to":"T2","type":"rw",)"
       R"("key":"x","why":")" +
       why;
   EXPECT_THAT(explain_json(history, verdict), HasSubstr(json));
