@@ -28,6 +28,7 @@ int write_log(lua_State* lua) {
 }
 
 int acl_check_cmd(lua_State* lua) {
+  const StackGuard guard(lua, {.pushes = 1});
   auto* const host = State::of(lua).host();
   if (host == nullptr) {
     return raise_error(lua,
@@ -53,6 +54,7 @@ int acl_check_cmd(lua_State* lua) {
 
 // What these two do in Redis outside a debugging session.
 int breakpoint(lua_State* lua) {
+  const StackGuard guard(lua, {.pushes = 1});
   lua_pushboolean(lua, 0);
   return 1;
 }
@@ -67,6 +69,7 @@ int new_coroutine(lua_State* lua) {
 int load_pieces(lua_State* lua) {
   luaL_checktype(lua, 1, LUA_TFUNCTION);
   lua_settop(lua, 2);
+  StackGuard guard(lua, {.slots = 3});
   lua_pushstring(lua, luaL_optstring(lua, 2, "=(load)"));
   lua_replace(lua, 2);
   Buffer text(lua);
@@ -77,6 +80,7 @@ int load_pieces(lua_State* lua) {
     if (failed || (!lua_isnil(lua, -1) && lua_isstring(lua, -1) == 0)) {
       lua_pushnil(lua);
       failed ? lua_pushvalue(lua, -2) : push(lua, "reader function must return a string");
+      guard.pushed(3);
       return 2;
     }
     text += raw_text(lua, -1);
@@ -84,16 +88,18 @@ int load_pieces(lua_State* lua) {
   }
   push(lua, text);
   lua_replace(lua, 1);
-  return load_string(lua);
+  return guard.pushed(load_string(lua));
 }
 
 int gcinfo(lua_State* lua) {
+  const StackGuard guard(lua, {.pushes = 1});
   lua_pushinteger(lua, lua_gc(lua, LUA_GCCOUNT, 0));
   return 1;
 }
 
 // The memory limit relies on the collector, so a script can neither stop nor tune it.
 int collect_garbage(lua_State* lua) {
+  const StackGuard guard(lua, {.pushes = 1});
   constexpr const char* kOptions[] = {"collect", "step",     "count",      "stop",
                                       "restart", "setpause", "setstepmul", nullptr};
   const ByteView option = kOptions[luaL_checkoption(lua, 1, "collect", kOptions)];

@@ -63,15 +63,20 @@ class Interpreter {
     }
     state_.begin(host, kMaxLoadBytes, text.size() > kLongTextBytes);
     auto error = protect([&] {
+      const StackGuard guard(lua_, {.slots = 1});
       const auto before = state_.used_bytes();
       if (!compile(lua_, text, is_library ? "@user_function" : "@user_script")) {
-        return compile_error(is_library, raw_text(lua_, -1));
+        auto reason = compile_error(is_library, raw_text(lua_, -1));
+        lua_pop(lua_, 1);
+        return reason;
       }
       compiled.reference = luaL_ref(lua_, LUA_REGISTRYINDEX);
       state_.retain(std::max(state_.used_bytes(), before) - before);
       return Bytes();
     });
-    if (const auto stop = end(); stop != State::Stop::kNone) {
+    if (const auto stop = end(); stop == State::Stop::kStackCheck) {
+      error = stack_check_error(state_.failed_stack_check);
+    } else if (stop != State::Stop::kNone) {
       const bool by_host = stop == State::Stop::kRequested && host != nullptr;
       return tl::unexpected(by_host ? Outcome{End::kStopped, {}} : failure(kLoadLimitError));
     }
@@ -98,6 +103,7 @@ class Interpreter {
     state_.begin(&host, memory_limit, true);
     auto error = protect([&] {
       if (script.function.empty()) {
+        const StackGuard guard(lua_, {.slots = 1});
         lua_rawgeti(lua_, LUA_REGISTRYINDEX, (*compiled)->reference);
         lua_setfield(lua_, LUA_REGISTRYINDEX, kLoaded);
       } else {
@@ -109,7 +115,7 @@ class Interpreter {
         }
       }
       state_.chance = Prng(script.seed);
-      return call_loaded(lua_, script, reply);
+      return call_loaded(lua_, script, reply, reply_with_value);
     });
     const auto stop = end();
     if (stop == State::Stop::kRequested) {
@@ -118,6 +124,8 @@ class Interpreter {
     if (stop == State::Stop::kMemory) {
       error = fmt::format("ERR the script took more than {} bytes, and nothing of it was done",
                           memory_limit);
+    } else if (stop == State::Stop::kStackCheck) {
+      error = stack_check_error(state_.failed_stack_check);
     }
     return error.empty() ? Outcome() : failure(std::move(error));
   }
@@ -130,7 +138,9 @@ class Interpreter {
     auto library = (*compiled)->library;
     state_.begin(nullptr, kMaxLoadBytes, true);
     auto error = protect([&] { return run_body(**compiled, library); });
-    if (const auto stop = end(); stop != State::Stop::kNone) {
+    if (const auto stop = end(); stop == State::Stop::kStackCheck) {
+      error = stack_check_error(state_.failed_stack_check);
+    } else if (stop != State::Stop::kNone) {
       error = stop == State::Stop::kMemory
                   ? kLoadLimitError
                   : "ERR Error registering functions: ERR FUNCTION LOAD timeout";
@@ -182,6 +192,8 @@ class Interpreter {
   }
 
   void forget_last_run() {
+    lua_settop(lua_, 0);
+    const StackGuard guard(lua_, {.slots = 2});
     lua_getfield(lua_, LUA_REGISTRYINDEX, kGlobalTable);
     for (const auto* name : {"KEYS", "ARGV"}) {
       lua_pushnil(lua_);
@@ -189,11 +201,12 @@ class Interpreter {
     }
     lua_pushnil(lua_);
     lua_setfield(lua_, LUA_REGISTRYINDEX, kLoaded);
-    lua_settop(lua_, 0);
+    lua_pop(lua_, 1);
   }
 
   Bytes run_body(const Compiled& compiled, Library& library) {
     forget_last_run();
+    const StackGuard guard(lua_, {.slots = 2});
     lua_pushcfunction(lua_, note_place);
     lua_rawgeti(lua_, LUA_REGISTRYINDEX, compiled.reference);
     state_.library = &library;

@@ -12,6 +12,7 @@ void expect_arguments(lua_State* lua, int count) {
 }
 
 void update_integer(lua_State* lua, int at, int& option, int min, int max) {
+  const StackGuard guard(lua, {.pushes = 1});
   if (!lua_isnil(lua, at)) {
     const auto value = luaL_checkinteger(lua, at);
     luaL_argcheck(lua, value >= min && value <= max, 1,
@@ -22,6 +23,7 @@ void update_integer(lua_State* lua, int at, int& option, int min, int max) {
 }
 
 void update_switch(lua_State* lua, int& option, bool allows_null) {
+  const StackGuard guard(lua, {.pushes = 1});
   const char* const names[] = {"off", "on", allows_null ? "null" : nullptr, nullptr};
   if (lua_isboolean(lua, 1)) {
     option = lua_toboolean(lua, 1);
@@ -58,6 +60,7 @@ int new_json_module(lua_State* lua);
 
 // Replaces the top of the stack, which holds the options or nil for those of the run, by a module.
 void make_json_module(lua_State* lua) {
+  const StackGuard guard(lua, {.pops = 1, .pushes = 1, .slots = 2});
   constexpr Named kFunctions[] = {
       {"encode", json_encode},
       {"decode", json_decode},
@@ -86,6 +89,7 @@ void make_json_module(lua_State* lua) {
 }
 
 int new_json_module(lua_State* lua) {
+  const StackGuard guard(lua, {.pushes = 1});
   new (lua_newuserdata(lua, sizeof(JsonOptions))) JsonOptions();
   make_json_module(lua);
   return 1;
@@ -94,6 +98,7 @@ int new_json_module(lua_State* lua) {
 }  // namespace
 
 void open_json_with_options(lua_State* lua) {
+  const StackGuard guard(lua, {.slots = 1});
   lua_pushnil(lua);
   make_json_module(lua);
   lua_setglobal(lua, "cjson");

@@ -30,6 +30,7 @@ void on_instructions(lua_State* lua, lua_Debug*) {
 State::State() : Run(false) {
   lua_ = lua_newstate(&State::allocate, static_cast<Run*>(this));
   CHECK(lua_ != nullptr, "no memory for a Lua state");
+  lua_atpanic(lua_, internals::throw_out_of_memory);
   internals::check_layout(lua_);
 }
 
@@ -142,7 +143,7 @@ void* State::intern(lua_State* lua, ByteView text) {
   return internals::intern_long(lua, text);
 }
 
-// `lua` may be a suspended coroutine, in which a failed allocation would end the process.
+// `lua` may be a suspended coroutine, which cannot raise an error.
 int State::grow_stack(lua_State* lua, int slots) {
   const auto refuse_at = std::exchange(refuse_at_, kUnlimited);
   const int fits = internals::real_checkstack(lua, slots);

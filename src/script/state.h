@@ -10,7 +10,7 @@ class State final : public Run {
   // For work without a host, which nobody could stop.
   static constexpr std::size_t kMaxLoadWorkNs = 500'000'000;
 
-  enum class Stop : std::uint8_t { kNone, kRequested, kMemory };
+  enum class Stop : std::uint8_t { kNone, kRequested, kMemory, kStackCheck };
 
   State();
   ~State() override;
@@ -36,6 +36,7 @@ class State final : public Run {
   void require_memory(lua_State* lua, std::size_t bytes) override;
   void call(lua_State* lua, std::span<const ByteView> args, ReplyWriter& reply) override;
   void add_output(lua_State* lua, std::size_t bytes) override;
+  void stop_for_stack_check(lua_State* lua) override { stop(lua, Stop::kStackCheck); }
   void* intern(lua_State* lua, ByteView text) override;
   int grow_stack(lua_State* lua, int slots) override;
   void gc_step(lua_State* lua) override;

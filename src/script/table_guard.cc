@@ -10,6 +10,7 @@ ByteView node_bytes(const internals::Table& table) {
 }  // namespace
 
 void TableGuard::record(lua_State* lua) {
+  const StackGuard guard(lua, {.slots = 4});
   lua_newtable(lua);
   const int anchors = lua_gettop(lua);
   lua_getfield(lua, LUA_REGISTRYINDEX, kGlobalTable);
@@ -26,6 +27,7 @@ void TableGuard::record(lua_State* lua) {
 }
 
 void TableGuard::record_top(lua_State* lua, int anchors) {
+  const StackGuard guard(lua, {.pops = 1, .pushes = 1, .slots = 2});
   // Keep the keys and values alive, so that no replacement can get the same address.
   for (lua_pushnil(lua); lua_next(lua, -2) != 0;) {
     luaL_ref(lua, anchors);

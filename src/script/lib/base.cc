@@ -10,6 +10,7 @@ namespace {
 
 // The low half of an address is the same everywhere.
 int to_string(lua_State* lua) {
+  const StackGuard guard(lua, {.pushes = 1, .slots = 2});
   luaL_checkany(lua, 1);
   if (luaL_callmeta(lua, 1, "__tostring") != 0) {
     return 1;
@@ -40,6 +41,7 @@ int catch_errors(lua_State* lua) {
   luaL_checkany(lua, 1);
   const bool failed = lua_pcall(lua, lua_gettop(lua) - 1, LUA_MULTRET, 0) != 0;
   spend(lua, failed ? kErrorSteps : kCatchSteps);
+  const StackGuard guard(lua, {.pushes = 1});
   if (failed && lua_istable(lua, -1)) {
     push(lua, "err");
     lua_rawget(lua, -2);
@@ -57,12 +59,14 @@ int handle_errors(lua_State* lua) {
   lua_insert(lua, 1);  // the handler under the function
   const bool failed = lua_pcall(lua, 0, LUA_MULTRET, 1) != 0;
   spend(lua, failed ? kErrorSteps : kCatchSteps);
+  const StackGuard guard(lua, {.pops = 1, .pushes = 1, .slots = 1});
   lua_pushboolean(lua, failed ? 0 : 1);
   lua_replace(lua, 1);
   return lua_gettop(lua);
 }
 
 int random(lua_State* lua) {
+  const StackGuard guard(lua, {.pushes = 1});
   auto& chance = run_of(lua).chance;
   const int count = lua_gettop(lua);
   if (count == 0) {
@@ -84,6 +88,7 @@ int random_seed(lua_State* lua) {
 }
 
 int repeat(lua_State* lua) {
+  const StackGuard guard(lua, {.pushes = 1});
   const auto text = text_at(lua, 1);
   const auto count = luaL_checkinteger(lua, 2);
   if (count <= 0 || text.empty()) {
@@ -119,6 +124,7 @@ int unpack_range(lua_State* lua) {
   if (count > INT_MAX || lua_checkstack(lua, static_cast<int>(count)) == 0) {
     raise(lua, "too many results to unpack");
   }
+  const StackGuard guard(lua, {.pushes = static_cast<int>(count)});
   for (int i = 0; i < count; ++i) {
     lua_rawgeti(lua, 1, first + i);
   }
@@ -128,6 +134,7 @@ int unpack_range(lua_State* lua) {
 // Changes the code of a global function without allocating. A new closure would move every later
 // object, and logged scripts can observe addresses through tostring() and the order of pairs().
 void replace_in_place(lua_State* lua, const char* name, lua_CFunction function) {
+  const StackGuard guard(lua, {.slots = 1});
   constexpr std::size_t kCodeOffset = 4 * sizeof(void*);  // of CClosure::f
   lua_getglobal(lua, name);
   auto* const closure = static_cast<char*>(const_cast<void*>(lua_topointer(lua, -1)));
@@ -137,6 +144,7 @@ void replace_in_place(lua_State* lua, const char* name, lua_CFunction function) 
 }
 
 void remove(lua_State* lua, const char* table, std::span<const char* const> names) {
+  const StackGuard guard(lua, {.slots = 2});
   lua_getfield(lua, LUA_GLOBALSINDEX, table);
   for (const auto* name : names) {
     lua_pushnil(lua);
@@ -149,6 +157,7 @@ void remove(lua_State* lua, const char* table, std::span<const char* const> name
 
 // Feeds the compiler in pieces, to count only what it reads before an error.
 bool compile(lua_State* lua, ByteView text, const char* name) {
+  const StackGuard guard(lua, {.pushes = 1});
   const auto read = [](lua_State* state, void* source, std::size_t* size) {
     constexpr std::size_t kPieceBytes = 256;
     auto& rest = *static_cast<ByteView*>(source);
@@ -167,6 +176,7 @@ bool compile(lua_State* lua, ByteView text, const char* name) {
 
 // Text alone: Lua trusts compiled chunks.
 int load_string(lua_State* lua) {
+  StackGuard guard(lua, {.pushes = 1, .slots = 2});
   const auto text = text_at(lua, 1);
   const auto* const name = luaL_optstring(lua, 2, text.data());
   const bool binary = text.starts_with(LUA_SIGNATURE[0]);
@@ -178,7 +188,13 @@ int load_string(lua_State* lua) {
   }
   lua_pushnil(lua);
   lua_insert(lua, -2);
-  return 2;
+  return guard.pushed(2);
+}
+
+int go_on(lua_State* lua) {
+  const int count = lua_tocfunction(lua, lua_upvalueindex(1))(lua);
+  const StackGuard guard(lua, {.pops = count, .pushes = count});
+  return count;
 }
 
 int resume(lua_State* lua) {
@@ -189,6 +205,7 @@ int resume(lua_State* lua) {
 
 void count_with(lua_State* lua, const char* table, std::span<const char* const> names,
                 lua_CFunction counter, bool flag) {
+  const StackGuard guard(lua, {.slots = 3});
   lua_getfield(lua, LUA_GLOBALSINDEX, table);
   for (const auto* name : names) {
     lua_getfield(lua, -1, name);
@@ -217,6 +234,7 @@ ByteView raw_text(lua_State* lua, int at) {
 }
 
 void add(lua_State* lua, const char* table, std::span<const Named> functions) {
+  const StackGuard guard(lua, {.slots = 2});
   lua_getfield(lua, LUA_GLOBALSINDEX, table);
   if (lua_isnil(lua, -1)) {
     lua_pop(lua, 1);
@@ -232,6 +250,7 @@ void add(lua_State* lua, const char* table, std::span<const Named> functions) {
 }
 
 void open_base(lua_State* lua) {
+  const StackGuard guard(lua, {.slots = 1});
   for (const auto open : {luaopen_base, luaopen_table, luaopen_string, luaopen_math}) {
     lua_pushcfunction(lua, open);
     lua_call(lua, 0, 0);

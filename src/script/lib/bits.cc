@@ -16,6 +16,7 @@ std::uint32_t bits_at(lua_State* lua, int at) {
 }
 
 int give(lua_State* lua, std::uint32_t bits) {
+  const StackGuard guard(lua, {.pushes = 1});
   lua_pushnumber(lua, static_cast<std::int32_t>(bits));
   return 1;
 }
@@ -49,6 +50,7 @@ int rotate_right(lua_State* lua) {
 int swap_bytes(lua_State* lua) { return give(lua, __builtin_bswap32(bits_at(lua, 1))); }
 
 int to_hex(lua_State* lua) {
+  const StackGuard guard(lua, {.pushes = 1});
   const auto bits = bits_at(lua, 1);
   const auto digits = lua_isnone(lua, 2) ? 8 : static_cast<std::int32_t>(bits_at(lua, 2));
   if (digits == INT32_MIN && run_of(lua).is_v5) {

@@ -14,6 +14,7 @@ void resize_strings(lua_State*, int) asm("_Z11luaS_resizeP9lua_Statei");
 const Value* look_up(const Table*, const Value*) asm("_Z8luaH_getP5TablePK10lua_TValue");
 
 void check_layout(lua_State* lua) {
+  constexpr int kSpareSlots = 6;  // behind the end of a stack
   void* data = nullptr;
   const auto& global = *thread(lua).global;
   lua_createtable(lua, 3, 4);
@@ -23,10 +24,15 @@ void check_layout(lua_State* lua) {
   CHECK(lua_getallocf(lua, &data) == global.allocator && data == global.allocator_data &&
             thread(lua).frame->base == thread(lua).base && probe->size == 5 &&
             reinterpret_cast<const char*>(probe + 1) == lua_tostring(lua, -1) &&
-            table.slot_count() == 7 && table.last_free == table.nodes + 4,
+            table.slot_count() == 7 && table.last_free == table.nodes + 4 &&
+            thread(lua).frame->top == thread(lua).base + LUA_MINSTACK &&
+            thread(lua).stack_end == thread(lua).stack + thread(lua).stack_size - kSpareSlots &&
+            thread(lua).globals.payload == lua_topointer(lua, LUA_GLOBALSINDEX),
         "this Lua library has another object layout");
   lua_pop(lua, 2);
 }
+
+int throw_out_of_memory(lua_State*) { throw std::bad_alloc(); }
 
 void* intern_long(lua_State* lua, ByteView text) {
   constexpr std::uint8_t kBothWhites = 3;

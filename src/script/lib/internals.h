@@ -46,7 +46,7 @@ struct Table {
   std::size_t slot_count() const { return static_cast<std::size_t>(array_size) + node_count(); }
 };
 
-// Of the following three, only the first fields are declared.
+// Of the following two, only the first fields are declared.
 struct Global {
   String** buckets;
   std::uint32_t string_count;
@@ -59,6 +59,13 @@ struct Global {
 struct Frame {
   Value* base;
   Value* function;
+  Value* top;  // of the reserved slots
+};
+
+struct ProtectedCall {
+  ProtectedCall* outer;
+  int unused;
+  volatile int status;
 };
 
 struct Thread {
@@ -68,9 +75,27 @@ struct Thread {
   Value* base;
   Global* global;
   Frame* frame;
+  const void* next_instruction;
+  Value* stack_end;
+  Value* stack;
+  Frame* frames_end;
+  Frame* frames;
+  int stack_size;
+  int frame_count;
+  std::uint16_t c_calls[2];
+  std::uint8_t hook_flags[2];
+  int hook_counts[2];
+  lua_Hook hook;
+  Value globals;
+  Value environment;
+  void* open_upvalues;
+  void* gray_list;
+  ProtectedCall* protected_call;
+  std::ptrdiff_t error_handler;  // its offset in the stack, or 0
 };
 
 inline const Thread& thread(lua_State* lua) { return *reinterpret_cast<const Thread*>(lua); }
+inline Thread& mutable_thread(lua_State* lua) { return *reinterpret_cast<Thread*>(lua); }
 inline const Table& table_at(lua_State* lua, int at) {
   return *static_cast<const Table*>(lua_topointer(lua, at));
 }
@@ -88,6 +113,10 @@ std::size_t slot_of_key(lua_State* lua, const Table& table, int at);
 // Raises an error without calling an error handler.
 [[noreturn]] void unwind(lua_State*, int status) asm("_Z10luaD_throwP9lua_Statei");
 
+// The panic function. Lua calls it when an allocation fails in a coroutine that is not running, and
+// exits if it returns. The exception reaches the protected call of the coroutine that is running.
+[[noreturn]] int throw_out_of_memory(lua_State* lua);
+
 // The functions that wrappers.cc replaces.
 void* real_intern(lua_State*, const char*,
                   std::size_t) asm("__real__Z12luaS_newlstrP9lua_StatePKcm");
@@ -95,6 +124,7 @@ int real_to_number(const char*, lua_Number*) asm("__real__Z10luaO_str2dPKcPd");
 void real_gc_step(lua_State*) asm("__real__Z9luaC_stepP9lua_State");
 int real_next(lua_State*, int) asm("__real_lua_next");
 int real_checkstack(lua_State*, int) asm("__real_lua_checkstack");
+int real_resume(lua_State*, int) asm("__real_lua_resume");
 void real_rawgeti(lua_State*, int, int) asm("__real_lua_rawgeti");
 
 }  // namespace kvorum::script::internals

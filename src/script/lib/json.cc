@@ -50,6 +50,7 @@ void encode_number(lua_State* lua, double number, Bytes& out) {
 
 // The last place of the table at the top, if it is an array; -1: it is none. An empty one is none.
 double array_size(lua_State* lua) {
+  const StackGuard guard(lua, {.pops = 1, .pushes = 1, .slots = 2});
   double last = 0;
   double count = 0;
   for (lua_pushnil(lua); lua_next(lua, -2) != 0; lua_pop(lua, 1)) {
@@ -74,6 +75,7 @@ double array_size(lua_State* lua) {
 }
 
 void encode_object(lua_State* lua, Bytes& out, int depth) {
+  const StackGuard guard(lua, {.pops = 1, .pushes = 1, .slots = 2});
   out.push_back('{');
   for (lua_pushnil(lua); lua_next(lua, -2) != 0; lua_pop(lua, 1)) {
     if (out.back() != '{') {
@@ -99,6 +101,7 @@ void encode_table(lua_State* lua, Bytes& out, int depth) {
   if (depth > json_options(lua).encode_max_depth || lua_checkstack(lua, 3) == 0) {
     raise(lua, fmt::format("Cannot serialise, excessive nesting ({})", depth));
   }
+  const StackGuard guard(lua, {.pops = 1, .pushes = 1, .slots = 1});
   const auto size = array_size(lua);
   if (size < 0) {
     return encode_object(lua, out, depth);
@@ -117,6 +120,7 @@ void encode_table(lua_State* lua, Bytes& out, int depth) {
 
 // The value at the top, which stays.
 void encode_value(lua_State* lua, Bytes& out, int depth) {
+  const StackGuard guard(lua, {.pops = 1, .pushes = 1});
   spend(lua, kValueSteps);
   switch (lua_type(lua, -1)) {
     case LUA_TSTRING:
@@ -214,6 +218,7 @@ class JsonReader {
   }
 
   void read_value(int depth) {
+    const StackGuard guard(lua_, {.pushes = 1});
     spend(lua_, kValueSteps);
     const char c = next();
     if (c == '{' || c == '[') {
@@ -248,6 +253,7 @@ class JsonReader {
   }
 
   void read_number() {
+    const StackGuard guard(lua_, {.pushes = 1});
     if (json_options(lua_).decode_invalid_numbers == 0 && at_invalid_number()) {
       wrong("value", "invalid number");
     }
@@ -263,6 +269,7 @@ class JsonReader {
   }
 
   void read_object(int depth) {
+    const StackGuard guard(lua_, {.pops = 1, .pushes = 1, .slots = 2});
     if (next() == '}') {
       ++at_;
       return;
@@ -285,6 +292,7 @@ class JsonReader {
   }
 
   void read_array(int depth) {
+    const StackGuard guard(lua_, {.pops = 1, .pushes = 1, .slots = 1});
     if (next() == ']') {
       ++at_;
       return;
@@ -308,6 +316,7 @@ class JsonReader {
   }
 
   void read_text(ByteView expected) {
+    const StackGuard guard(lua_, {.pushes = 1});
     Buffer out(lua_);
     std::size_t counted = 0;
     for (++at_; at_ < text_.size() && text_[at_] != '"'; ++at_) {
@@ -390,20 +399,24 @@ JsonOptions& json_options(lua_State* lua) {
 }
 
 int json_encode(lua_State* lua) {
+  const StackGuard guard(lua, {.pushes = 1});
   luaL_argcheck(lua, lua_gettop(lua) == 1, 1, "expected 1 argument");
   Buffer out(lua);
-  encode_value(lua, out, 0);
+  defer_error_handler(lua, [&] { encode_value(lua, out, 0); });
   push(lua, out);
   return 1;
 }
 
 int json_decode(lua_State* lua) {
+  const StackGuard guard(lua, {.pushes = 1});
   luaL_argcheck(lua, lua_gettop(lua) == 1, 1, "expected 1 argument");
-  JsonReader(lua, text_at(lua, 1)).read_whole();
+  JsonReader reader(lua, text_at(lua, 1));
+  defer_error_handler(lua, [&] { reader.read_whole(); });
   return 1;
 }
 
 void open_json(lua_State* lua) {
+  const StackGuard guard(lua, {.slots = 2});
   constexpr Named kFunctions[] = {{"encode", json_encode}, {"decode", json_decode}};
   add(lua, "cjson", kFunctions);
   lua_getfield(lua, LUA_GLOBALSINDEX, "cjson");

@@ -14,6 +14,7 @@
 #include "base/bytes.h"
 #include "base/prng.h"
 #include "script/lib/internals.h"
+#include "script/lib/stack_guard.h"
 #include "script/script.h"
 
 namespace kvorum::script {
@@ -45,6 +46,7 @@ struct RunVariables {
   bool resp3 = false;          // what redis.call gives
   Prng chance{0};
   JsonOptions json;
+  const char* failed_stack_check = nullptr;  // the function in which it failed
 };
 
 class Buffer;
@@ -64,7 +66,9 @@ class Run : public RunVariables {
   virtual void require_memory(lua_State* lua, std::size_t bytes) = 0;
   virtual void call(lua_State* lua, std::span<const ByteView> args, ReplyWriter& reply) = 0;
   // Counts bytes of the reply, or of a library's metadata. May end the script.
-  virtual void add_output(lua_State*, std::size_t) {}
+  virtual void add_output(lua_State* lua, std::size_t bytes) = 0;
+  // Does not return.
+  virtual void stop_for_stack_check(lua_State* lua) = 0;
 
   // In place of functions inside Lua (wrappers.cc).
   virtual void* intern(lua_State* lua, ByteView text) = 0;
@@ -128,14 +132,17 @@ int json_decode(lua_State* lua);
 // The options of the running cjson function.
 JsonOptions& json_options(lua_State* lua);
 
-inline void push(lua_State* lua, ByteView text) { lua_pushlstring(lua, text.data(), text.size()); }
+inline void push(lua_State* lua, ByteView text) {
+  const StackGuard guard(lua, {.pushes = 1});
+  lua_pushlstring(lua, text.data(), text.size());
+}
 // The argument, which must be a text or a number.
 ByteView text_at(lua_State* lua, int at);
 // The same of any value on the stack that is a text.
 ByteView raw_text(lua_State* lua, int at);
 
-// What a value becomes as a reply; the value is the top one, and is taken off.
-void say(lua_State* lua, ReplyWriter& reply);
+// Pops a value and writes it as a reply.
+void reply_with_value(lua_State* lua, ReplyWriter& reply);
 // Replaces the line breaks in a script's error by spaces, except in version 5.
 Bytes error_line(lua_State* lua, Bytes text);
 
@@ -167,10 +174,13 @@ class ToLua final : public ReplyWriter {
     bool has_key = false;
   };
 
+  template <class Push>
+  void add(int slots, Push push_value);
   void field(const char* name, ByteView text);
   void open(Kind kind, std::size_t count);
   void close();
   void placed();
+  void store(Open& in);
 
   lua_State* lua_;
   bool resp3_;
@@ -196,7 +206,7 @@ void add(lua_State* lua, const char* table, std::span<const Named> functions);
 void count_with(lua_State* lua, const char* table, std::span<const char* const> names,
                 lua_CFunction counter, bool flag = false);
 // Continues as the original function, so that errors name that one.
-inline int go_on(lua_State* lua) { return lua_tocfunction(lua, lua_upvalueindex(1))(lua); }
+int go_on(lua_State* lua);
 // The counter of coroutine.resume.
 int resume(lua_State* lua);
 

@@ -64,6 +64,7 @@ void pack_value(lua_State* lua, Bytes& out, int depth);
 
 void pack_table(lua_State* lua, Bytes& out, int depth) {
   luaL_checkstack(lua, 4, "too many nested tables");
+  const StackGuard guard(lua, {.pops = 1, .pushes = 1, .slots = 3});
   std::size_t count = 0;
   double last = 0;
   bool is_array = true;
@@ -92,6 +93,7 @@ void pack_table(lua_State* lua, Bytes& out, int depth) {
 
 // The value at the top, which is taken off.
 void pack_value(lua_State* lua, Bytes& out, int depth) {
+  const StackGuard guard(lua, {.pops = 1});
   spend(lua, kValueSteps);
   switch (lua_type(lua, -1)) {
     case LUA_TSTRING: {
@@ -131,6 +133,7 @@ class Unpacker {
       bad();
     }
     luaL_checkstack(lua_, 4, "too many return values at once");
+    const StackGuard guard(lua_, {.pushes = 1});
     spend(lua_, kValueSteps);
     const auto tag = static_cast<unsigned char>(take(1)[0]);
     if (tag < 0x80 || tag >= 0xe0) {
@@ -167,6 +170,7 @@ class Unpacker {
   }
 
   void tagged(unsigned char tag, int depth) {
+    const StackGuard guard(lua_, {.pushes = 1});
     switch (tag) {
       case 0xc0:
         return lua_pushnil(lua_);
@@ -208,6 +212,7 @@ class Unpacker {
   void text(std::size_t size) { push(lua_, take(size)); }
 
   void array(std::size_t count, int depth) {
+    const StackGuard guard(lua_, {.pushes = 1, .slots = 2});
     lua_newtable(lua_);
     for (std::size_t i = 1; i <= count; ++i) {
       value(depth);
@@ -216,6 +221,7 @@ class Unpacker {
   }
 
   void map(std::size_t count, int depth) {
+    const StackGuard guard(lua_, {.pushes = 1, .slots = 3});
     lua_newtable(lua_);
     for (std::size_t i = 0; i < count; ++i) {
       value(depth);
@@ -229,6 +235,7 @@ class Unpacker {
 };
 
 int msgpack_pack(lua_State* lua) {
+  const StackGuard guard(lua, {.pushes = 1});
   const int count = lua_gettop(lua);
   luaL_argcheck(lua, count > 0, 0, "MessagePack pack needs input.");
   Buffer out(lua);
@@ -251,10 +258,11 @@ int unpack_some(lua_State* lua, lua_Integer limit, lua_Integer offset, bool tell
     raise(lua, fmt::format("Start offset {} greater than input length {}.", offset, bytes.size()));
   }
   lua_settop(lua, 1);
+  StackGuard guard(lua, {.slots = 1});
   Unpacker unpacker(lua, bytes.substr(static_cast<std::size_t>(offset)));
   int count = 0;
   for (; (limit == 0 || count < limit) && !unpacker.done(); ++count) {
-    unpacker.value();
+    defer_error_handler(lua, [&] { unpacker.value(); });
   }
   if (tells) {
     lua_pushinteger(
@@ -262,7 +270,7 @@ int unpack_some(lua_State* lua, lua_Integer limit, lua_Integer offset, bool tell
     lua_insert(lua, 2);
     ++count;
   }
-  return count;
+  return guard.pushed(count);
 }
 
 int msgpack_unpack(lua_State* lua) { return unpack_some(lua, 0, 0, false); }

@@ -68,7 +68,7 @@ void Matcher::count() {
 
 std::size_t Matcher::match(std::size_t at) {
   captured_ = 0;
-  return go(at, 0, kDeepest);
+  return defer_error_handler(lua_, [&] { return go(at, 0, kDeepest); });
 }
 
 std::size_t Matcher::go(std::size_t at, std::size_t p, int depth) {
@@ -293,6 +293,7 @@ std::size_t Matcher::close_capture(std::size_t at, std::size_t p, int depth) {
 }
 
 void Matcher::push_capture(std::size_t index, std::size_t at, std::size_t end) {
+  const StackGuard guard(lua_, {.pushes = 1});
   if (index >= captured_) {
     if (index != 0) {
       raise(lua_, "invalid capture index");
@@ -311,6 +312,7 @@ void Matcher::push_capture(std::size_t index, std::size_t at, std::size_t end) {
 int Matcher::push_captures(std::size_t at, std::size_t end, bool whole) {
   const auto count = captured_ == 0 && whole ? 1 : captured_;
   luaL_checkstack(lua_, static_cast<int>(count), "too many captures");
+  const StackGuard guard(lua_, {.pushes = static_cast<int>(count)});
   for (std::size_t i = 0; i < count; ++i) {
     push_capture(i, at, end);
   }

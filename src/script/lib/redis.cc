@@ -10,6 +10,7 @@ namespace kvorum::script {
 namespace {
 
 int give_error(lua_State* lua, ByteView text) {
+  const StackGuard guard(lua, {.pushes = 1, .slots = 2});
   lua_createtable(lua, 0, 1);
   push(lua, text);
   lua_setfield(lua, -2, "err");
@@ -25,6 +26,7 @@ void push_formatted(lua_State* lua, double number) {
 }
 
 int run_command(lua_State* lua, bool raises) {
+  const StackGuard guard(lua, {.pushes = 1, .slots = 2});
   if (run_of(lua).library != nullptr) {
     return raise_error(lua, "ERR a library can't run commands while it is loaded");
   }
@@ -66,6 +68,7 @@ int error_reply(lua_State* lua) {
 }
 
 int status_reply(lua_State* lua) {
+  const StackGuard guard(lua, {.pushes = 1, .slots = 2});
   if (lua_gettop(lua) != 1 || lua_type(lua, 1) != LUA_TSTRING) {
     return give_error(lua, "ERR wrong number or type of arguments");
   }
@@ -76,6 +79,7 @@ int status_reply(lua_State* lua) {
 }
 
 int sha1hex(lua_State* lua) {
+  const StackGuard guard(lua, {.pushes = 1});
   if (lua_gettop(lua) != 1) {
     return raise_error(lua, "ERR wrong number of arguments");
   }
@@ -118,6 +122,7 @@ bool is_function_name(ByteView name) {
 
 // The flags of the table at the top.
 void read_flags(lua_State* lua, Function& function) {
+  const StackGuard guard(lua, {.pops = 1, .pushes = 1, .slots = 1});
   for (int i = 1;; ++i) {
     lua_rawgeti(lua, -1, i);
     const auto flag = run_of(lua).is_v5 ? Bytes(raw_text(lua, -1)) : lower(raw_text(lua, -1));
@@ -139,12 +144,14 @@ void read_flags(lua_State* lua, Function& function) {
 int register_if_called(lua_State* lua) {
   if (lua_istable(lua, 1)) {
     lua_settop(lua, 1);
+    const StackGuard guard(lua, {.pops = 1, .pushes = 2, .slots = 2});
     lua_getfield(lua, 1, "function_name");
     lua_getfield(lua, 1, "callback");
     lua_remove(lua, 1);
   }
   lua_settop(lua, 2);
   if (raw_text(lua, 1) == run_of(lua).only_function) {
+    const StackGuard guard(lua, {.pops = 2, .pushes = 1, .slots = 1});
     lua_getfield(lua, LUA_REGISTRYINDEX, kLoaded);
     lua_insert(lua, 1);
     lua_rawset(lua, 1);
@@ -154,6 +161,7 @@ int register_if_called(lua_State* lua) {
 
 // The error of Redis for the name and the callback at the top, or an empty string.
 ByteView registration_error(lua_State* lua, bool named) {
+  const StackGuard guard(lua, {.pops = 2, .pushes = 2});
   if (lua_isstring(lua, -2) == 0) {
     return !named ? "ERR first argument to redis.register_function must be a string"
            : lua_isnil(lua, -2)
@@ -182,6 +190,7 @@ int register_function(lua_State* lua) {
   Function function;
   const bool named = lua_gettop(lua) == 1;
   if (named && lua_istable(lua, 1)) {
+    const StackGuard guard(lua, {.pushes = 4});
     lua_getfield(lua, 1, "description");
     function.description = raw_text(lua, -1);
     lua_getfield(lua, 1, "flags");
@@ -215,6 +224,7 @@ int register_function(lua_State* lua) {
                        "ERR callback argument given to redis.register_function must be a "
                        "function");
   }
+  const StackGuard guard(lua, {.pops = 2, .pushes = 2, .slots = 3});
   lua_getfield(lua, LUA_REGISTRYINDEX, kLoaded);
   push(lua, function.name);
   lua_rawget(lua, -2);
@@ -225,12 +235,14 @@ int register_function(lua_State* lua) {
   push(lua, function.name);
   lua_pushvalue(lua, -3);
   lua_rawset(lua, -3);
+  lua_pop(lua, 1);
   run_of(lua).add_output(lua, sizeof function + function.name.size() + function.description.size());
   library->functions.push_back(std::move(function));
   return 0;
 }
 
 int yes(lua_State* lua) {
+  const StackGuard guard(lua, {.pushes = 1});
   lua_pushboolean(lua, 1);
   return 1;
 }
@@ -244,6 +256,7 @@ int raise_error(lua_State* lua, ByteView text) {
 }
 
 bool take_arguments(lua_State* lua, std::vector<ByteView>& args) {
+  const StackGuard guard(lua, {.slots = 1});
   const int count = lua_gettop(lua);
   args.reserve(static_cast<std::size_t>(count));
   for (int i = 1; i <= count; ++i) {
@@ -260,6 +273,7 @@ bool take_arguments(lua_State* lua, std::vector<ByteView>& args) {
 }
 
 void open_redis(lua_State* lua) {
+  const StackGuard guard(lua, {.slots = 2});
   constexpr Named kFunctions[] = {
       {"call", call},
       {"pcall", protected_call},

@@ -13,6 +13,7 @@ int no_global(lua_State* lua) {
 int no_change(lua_State* lua) { raise(lua, "Attempt to modify a readonly table"); }
 
 void push_list(lua_State* lua, std::span<const ByteView> items) {
+  const StackGuard guard(lua, {.pushes = 1, .slots = 2});
   lua_createtable(lua, static_cast<int>(items.size()), 0);
   for (std::size_t i = 0; i < items.size(); ++i) {
     push(lua, items[i]);
@@ -22,6 +23,7 @@ void push_list(lua_State* lua, std::span<const ByteView> items) {
 
 // Of what was raised, which is at the top.
 Bytes field_of(lua_State* lua, const char* name) {
+  const StackGuard guard(lua, {.pops = 1, .pushes = 1, .slots = 1});
   push(lua, name);
   lua_rawget(lua, -2);
   Bytes text(raw_text(lua, -1));
@@ -29,9 +31,25 @@ Bytes field_of(lua_State* lua, const char* name) {
   return text;
 }
 
+Bytes pop_error(lua_State* lua, const Script& script) {
+  const StackGuard guard(lua, {.pops = 1});
+  Bytes error;
+  if (lua_istable(lua, -1)) {
+    const auto text = error_line(lua, field_of(lua, "err"));
+    error = fmt::format("{} script: {}, on {}:{}.", text.empty() ? "ERR unknown error" : text,
+                        script.function.empty() ? script.id : script.function,
+                        field_of(lua, "source"), field_of(lua, "line"));
+  } else {
+    error = fmt::format("ERR {}", raw_text(lua, -1));
+  }
+  lua_pop(lua, 1);
+  return error;
+}
+
 }  // namespace
 
 void guard_globals(lua_State* lua) {
+  const StackGuard guard(lua, {.slots = 5});
   lua_pushvalue(lua, LUA_GLOBALSINDEX);
   lua_setfield(lua, LUA_REGISTRYINDEX, kGlobalTable);
   lua_newtable(lua);  // what scripts see as _G
@@ -53,6 +71,8 @@ void guard_globals(lua_State* lua) {
 }
 
 int note_place(lua_State* lua) {
+  lua_settop(lua, 1);
+  const StackGuard guard(lua, {.pops = 1, .pushes = 1, .slots = 2});
   if (lua_type(lua, 1) != LUA_TTABLE) {
     lua_getglobal(lua, "tostring");
     lua_pushvalue(lua, 1);
@@ -63,8 +83,7 @@ int note_place(lua_State* lua) {
     lua_setfield(lua, -2, "err");
     lua_replace(lua, 1);
   }
-  lua_settop(lua, 1);
-  lua_Debug place;
+  lua_Debug place{};
   for (int level = 1; level <= 2 && lua_getstack(lua, level, &place) != 0; ++level) {
     lua_getinfo(lua, "Sl", &place);
     if (*place.what != 'C') {
@@ -132,19 +151,26 @@ Bytes compile_error(bool is_library, ByteView reason) {
 }
 
 Bytes register_functions(lua_State* lua) {
+  const StackGuard guard(lua, {.pops = 2, .slots = 1});
   lua_newtable(lua);
   lua_setfield(lua, LUA_REGISTRYINDEX, kLoaded);
+  Bytes error;
   if (lua_pcall(lua, 0, 0, 1) != 0) {
-    return fmt::format("ERR Error registering functions: {}",
-                       lua_istable(lua, -1) ? field_of(lua, "err") : "ERR it took too much");
+    error = fmt::format("ERR Error registering functions: {}",
+                        lua_istable(lua, -1) ? field_of(lua, "err") : "ERR it took too much");
+    lua_pop(lua, 1);
+  } else if (const auto& run = run_of(lua);
+             run.only_function.empty() && run.library->functions.empty()) {
+    error = "ERR No functions registered";
   }
-  const auto& run = run_of(lua);
-  return run.only_function.empty() && run.library->functions.empty() ? "ERR No functions registered"
-                                                                     : "";
+  lua_pop(lua, 1);
+  return error;
 }
 
-Bytes call_loaded(lua_State* lua, const Script& script, ReplyWriter& reply) {
+Bytes call_loaded(lua_State* lua, const Script& script, ReplyWriter& reply,
+                  void (*convert)(lua_State*, ReplyWriter&)) {
   lua_settop(lua, 0);
+  const StackGuard guard(lua, {.slots = 5});
   lua_pushcfunction(lua, note_place);
   lua_getfield(lua, LUA_REGISTRYINDEX, kLoaded);
   if (script.function.empty()) {
@@ -160,17 +186,14 @@ Bytes call_loaded(lua_State* lua, const Script& script, ReplyWriter& reply) {
     push_list(lua, script.keys);
     push_list(lua, script.args);
   }
+  Bytes error;
   if (lua_pcall(lua, script.function.empty() ? 0 : 2, 1, 1) == 0) {
-    say(lua, reply);
-    return {};
+    convert(lua, reply);
+  } else {
+    error = pop_error(lua, script);
   }
-  if (!lua_istable(lua, -1)) {
-    return fmt::format("ERR {}", raw_text(lua, -1));
-  }
-  const auto text = error_line(lua, field_of(lua, "err"));
-  return fmt::format("{} script: {}, on {}:{}.", text.empty() ? "ERR unknown error" : text,
-                     script.function.empty() ? script.id : script.function, field_of(lua, "source"),
-                     field_of(lua, "line"));
+  lua_pop(lua, script.function.empty() ? 1 : 2);
+  return error;
 }
 
 }  // namespace kvorum::script

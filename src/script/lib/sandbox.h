@@ -20,9 +20,11 @@ struct Header {
 void read_first_line(ByteView& text, bool is_library, bool is_v5, Header& header);
 Bytes compile_error(bool is_library, ByteView reason);
 
-// Runs a library's body. The stack holds note_place and the body. Returns the error, if any.
+// Runs a library's body. Pops note_place and the body, which are all that the stack holds. Returns
+// the error, if any.
 Bytes register_functions(lua_State* lua);
-// Runs what the registry has under kLoaded. Returns the error, if any.
-Bytes call_loaded(lua_State* lua, const Script& script, ReplyWriter& reply);
+// Runs what the registry has under kLoaded, and converts its result. Returns the error, if any.
+Bytes call_loaded(lua_State* lua, const Script& script, ReplyWriter& reply,
+                  void (*convert)(lua_State*, ReplyWriter&));
 
 }  // namespace kvorum::script

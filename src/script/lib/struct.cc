@@ -146,6 +146,7 @@ std::uint64_t integer_at(lua_State* lua, int at) {
 int struct_pack(lua_State* lua) {
   Format format(lua, text_at(lua, 1));
   Format::Item item{};
+  const StackGuard guard(lua, {.pushes = 1});
   Buffer out(lua);
   for (int arg = 2; format.next(item);) {
     out.append(format.gap(item, out.size()), '\0');
@@ -183,6 +184,7 @@ int struct_pack(lua_State* lua) {
 }
 
 void push_number(lua_State* lua, const Format::Item& item, ByteView bytes, bool big) {
+  const StackGuard guard(lua, {.pushes = 1});
   const auto bits = take_ordered(bytes, big);
   if (item.kind == 'f') {
     lua_pushnumber(lua, std::bit_cast<float>(static_cast<std::uint32_t>(bits)));
@@ -204,18 +206,22 @@ int struct_unpack(lua_State* lua) {
   luaL_argcheck(lua, start > 0, 3, "offset must be 1 or greater");
   auto at = static_cast<std::size_t>(start - 1);
   lua_settop(lua, 2);
+  StackGuard guard(lua, {.slots = 1});
+  int count = 0;
   for (Format::Item item{}; format.next(item);) {
     luaL_checkstack(lua, 2, "too many results");
     spend(lua, kValueSteps);
     at += format.gap(item, at);
     auto size = item.size;
     if (item.kind == 'c' && size == 0) {
-      if (lua_gettop(lua) == 2 || lua_type(lua, -1) != LUA_TNUMBER) {
+      if (count == 0 || lua_type(lua, -1) != LUA_TNUMBER) {
         raise(lua, "format 'c0' needs a previous size");
       }
       size = static_cast<std::size_t>(integer_at(lua, -1));
       lua_pop(lua, 1);
+      --count;
     }
+    count += item.kind != 'x' ? 1 : 0;
     luaL_argcheck(lua, at <= data.size() && size <= data.size() - at, 2, "data string too short");
     if (item.kind == 's') {
       const auto end = data.find('\0', at);
@@ -235,10 +241,11 @@ int struct_unpack(lua_State* lua) {
     at += size;
   }
   lua_pushinteger(lua, static_cast<lua_Integer>(at + 1));
-  return lua_gettop(lua) - 2;
+  return guard.pushed(count + 1);
 }
 
 int struct_size(lua_State* lua) {
+  const StackGuard guard(lua, {.pushes = 1});
   Format format(lua, text_at(lua, 1));
   std::size_t size = 0;
   for (Format::Item item{}; format.next(item);) {

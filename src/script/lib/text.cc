@@ -10,6 +10,7 @@ namespace {
 constexpr ByteView kSpecial = "^$*+?.([%-";
 
 int find_plain(lua_State* lua, ByteView text, ByteView wanted, std::size_t from) {
+  StackGuard guard(lua, {.pushes = 1, .slots = 2});
   if (run_of(lua).is_v5) {
     spend(lua, (text.size() - from) / kBytesAStep);
   }
@@ -22,7 +23,7 @@ int find_plain(lua_State* lua, ByteView text, ByteView wanted, std::size_t from)
       add_new_work(lua, (at - from) / kCopiedBytesPerWork);
       lua_pushinteger(lua, static_cast<lua_Integer>(at + 1));
       lua_pushinteger(lua, static_cast<lua_Integer>(at + wanted.size()));
-      return 2;
+      return guard.pushed(2);
     }
   }
   add_new_work(lua, (text.size() - from) / kCopiedBytesPerWork);
@@ -41,15 +42,16 @@ int search(lua_State* lua, bool find) {
                pattern.substr(0, pattern.find('\0')).find_first_of(kSpecial) == ByteView::npos)) {
     return find_plain(lua, text, pattern, from);
   }
+  StackGuard guard(lua, {.pushes = 1, .slots = 2});
   Matcher matcher(lua, text, pattern);
   for (auto at = from; at <= text.size(); ++at) {
     if (const auto end = matcher.match(at); end != Matcher::kNone) {
       if (!find) {
-        return matcher.push_captures(at, end, true);
+        return guard.pushed(matcher.push_captures(at, end, true));
       }
       lua_pushinteger(lua, static_cast<lua_Integer>(at + 1));
       lua_pushinteger(lua, static_cast<lua_Integer>(end));
-      return matcher.push_captures(at, end, false) + 2;
+      return guard.pushed(matcher.push_captures(at, end, false) + 2);
     }
     if (matcher.is_anchored()) {
       break;
@@ -64,6 +66,7 @@ int match(lua_State* lua) { return search(lua, false); }
 
 // Upvalues: text, pattern, where to go on.
 int next_match(lua_State* lua) {
+  StackGuard guard(lua, {.slots = 1});
   const auto text = raw_text(lua, lua_upvalueindex(1));
   Matcher matcher(lua, text, raw_text(lua, lua_upvalueindex(2)), false);
   for (auto at = static_cast<std::size_t>(lua_tointeger(lua, lua_upvalueindex(3)));
@@ -71,7 +74,7 @@ int next_match(lua_State* lua) {
     if (const auto end = matcher.match(at); end != Matcher::kNone) {
       lua_pushinteger(lua, static_cast<lua_Integer>(end + (end == at ? 1 : 0)));
       lua_replace(lua, lua_upvalueindex(3));
-      return matcher.push_captures(at, end, true);
+      return guard.pushed(matcher.push_captures(at, end, true));
     }
   }
   return 0;
@@ -81,6 +84,7 @@ int gmatch(lua_State* lua) {
   text_at(lua, 1);
   text_at(lua, 2);
   lua_settop(lua, 2);
+  const StackGuard guard(lua, {.pops = 2, .pushes = 1, .slots = 1});
   lua_pushinteger(lua, 0);
   lua_pushcclosure(lua, next_match, 3);
   return 1;
@@ -88,6 +92,7 @@ int gmatch(lua_State* lua) {
 
 // What a match becomes by the third argument, at the end of `out`.
 void replace(lua_State* lua, Matcher& matcher, ByteView whole, std::size_t at, Bytes& out) {
+  const StackGuard guard(lua, {.slots = 1});
   const auto end = at + whole.size();
   const int type = lua_type(lua, 3);
   if (type == LUA_TSTRING || type == LUA_TNUMBER) {
@@ -141,6 +146,7 @@ int gsub(lua_State* lua) {
       "string/function/table expected");
   const auto most = luaL_optinteger(lua, 4, static_cast<lua_Integer>(text.size() + 1));
   lua_settop(lua, 3);
+  const StackGuard guard(lua, {.pushes = 2});
   Buffer out(lua);
   lua_Integer count = 0;
   std::size_t at = 0;

@@ -1,17 +1,18 @@
 // Between Lua's values and replies, by the rules of Redis.
+#include "script/lib/values.h"
+
 #include <algorithm>
 #include <cmath>
 #include <limits>
 
-#include "base/check.h"
-#include "script/lib/lua.h"
 #include "script/lib/number.h"
 #include "script/v5/script.h"
 
 namespace kvorum::script {
 namespace {
 
-constexpr int kDeepest = 200;  // arrays in one another
+// For one level of nesting, in either direction.
+constexpr int kSlotsPerLevel = 8;
 
 // As a cast does it on x86-64, whatever the machine.
 std::int64_t whole(double number) {
@@ -20,90 +21,91 @@ std::int64_t whole(double number) {
                                           : std::numeric_limits<std::int64_t>::min();
 }
 
-// Whether the table at the top has that field, which is then above it.
-bool has_field(lua_State* lua, const char* name, int type) {
-  lua_pushstring(lua, name);
-  lua_rawget(lua, -2);
-  if (lua_type(lua, -1) == type) {
-    run_of(lua).add_output(lua, type == LUA_TSTRING ? lua_objlen(lua, -1) : 0);
-    return true;
+void reserve_level(lua_State* lua, bool too_deep) {
+  if (too_deep || lua_checkstack(lua, kSlotsPerLevel) == 0) {
+    raise(lua, "reached lua stack limit");
   }
-  lua_pop(lua, 1);
-  return false;
 }
 
-void say_at(lua_State* lua, ReplyWriter& reply, int depth);
-
-std::size_t count_pairs(lua_State* lua) {
-  std::size_t count = 0;
-  for (lua_pushnil(lua); lua_next(lua, -2) != 0; lua_pop(lua, 1)) {
-    ++count;
-  }
-  return count;
-}
+void write_value(lua_State* lua, ReplyWriter& reply, int depth);
 
 // Of {map={...}} and {set={...}}.
-void say_pairs(lua_State* lua, ReplyWriter& reply, int depth, bool with_values) {
+void write_pairs(lua_State* lua, ReplyWriter& reply, int depth, bool with_values) {
+  const StackGuard guard(lua, {.pops = 1, .slots = 3});
+  // The collector must not remove pairs from a weak table once they are counted.
+  lua_pushnil(lua);
+  lua_setmetatable(lua, -2);
   const auto count = count_pairs(lua);
   with_values ? reply.map(count) : reply.set(count);
   for (lua_pushnil(lua); lua_next(lua, -2) != 0;) {
-    if (with_values) {
-      lua_pushvalue(lua, -2);
-      say_at(lua, reply, depth);
-      say_at(lua, reply, depth);
-    } else {
-      lua_pop(lua, 1);
-      lua_pushvalue(lua, -1);
-      say_at(lua, reply, depth);
-    }
-  }
-}
-
-void say_array(lua_State* lua, ReplyWriter& reply, int depth) {
-  int count = 0;
-  for (bool more = true; more;) {
-    lua_rawgeti(lua, -1, count + 1);
-    more = !lua_isnil(lua, -1);
-    count += more ? 1 : 0;
-    lua_pop(lua, 1);
-  }
-  reply.array(static_cast<std::size_t>(count));
-  for (int i = 1; i <= count; ++i) {
-    lua_rawgeti(lua, -1, i);
-    say_at(lua, reply, depth);
-  }
-}
-
-void say_table(lua_State* lua, ReplyWriter& reply, int depth) {
-  if (has_field(lua, "err", LUA_TSTRING)) {
-    reply.error({ErrorCode::kScript, error_line(lua, Bytes(raw_text(lua, -1)))});
-  } else if (has_field(lua, "ok", LUA_TSTRING)) {
-    reply.status(raw_text(lua, -1));
-  } else if (has_field(lua, "double", LUA_TNUMBER)) {
-    const auto number = lua_tonumber(lua, -1);
-    reply.real(run_of(lua).is_v5 ? fmt::format("{:.17g}", number) : format_number(number));
-  } else if (has_field(lua, "map", LUA_TTABLE)) {
-    say_pairs(lua, reply, depth, true);
-  } else if (has_field(lua, "set", LUA_TTABLE)) {
-    say_pairs(lua, reply, depth, false);
-  } else if (has_field(lua, "big_number", LUA_TSTRING)) {
-    reply.bulk(raw_text(lua, -1));
-  } else if (has_field(lua, "verbatim_string", LUA_TTABLE) &&
-             has_field(lua, "string", LUA_TSTRING)) {
-    reply.bulk(raw_text(lua, -1));
-    lua_pop(lua, 1);
-  } else {
-    return say_array(lua, reply, depth);
+    lua_pushvalue(lua, -2);
+    write_value(lua, reply, depth);
+    with_values ? write_value(lua, reply, depth) : lua_pop(lua, 1);
   }
   lua_pop(lua, 1);
 }
 
-void say_at(lua_State* lua, ReplyWriter& reply, int depth) {
-  if (depth == 0 || lua_checkstack(lua, 8) == 0) {
-    raise(lua, "reached lua stack limit");
+void write_array(lua_State* lua, ReplyWriter& reply, int depth) {
+  const StackGuard guard(lua, {.pops = 1, .pushes = 1, .slots = 1});
+  const int count = count_elements(lua);
+  reply.array(static_cast<std::size_t>(count));
+  for (int i = 1; i <= count; ++i) {
+    lua_rawgeti(lua, -1, i);
+    write_value(lua, reply, depth);
   }
+}
+
+bool write_string_field(lua_State* lua, const char* name, ReplyWriter& reply) {
+  const StackGuard guard(lua, {.pops = 1, .pushes = 1, .slots = 1});
+  if (!push_field(lua, name, LUA_TSTRING)) {
+    return false;
+  }
+  reply.bulk(raw_text(lua, -1));
+  lua_pop(lua, 1);
+  return true;
+}
+
+bool write_verbatim_string(lua_State* lua, ReplyWriter& reply) {
+  const StackGuard guard(lua, {.pops = 1, .pushes = 1, .slots = 1});
+  if (!push_field(lua, "verbatim_string", LUA_TTABLE)) {
+    return false;
+  }
+  const bool written = write_string_field(lua, "string", reply);
+  lua_pop(lua, 1);
+  return written;
+}
+
+void write_table(lua_State* lua, ReplyWriter& reply, int depth) {
+  const StackGuard guard(lua, {.pops = 1, .pushes = 1, .slots = 1});
+  if (reply_with_line(lua, reply)) {
+    return;
+  }
+  if (push_field(lua, "map", LUA_TTABLE)) {
+    write_pairs(lua, reply, depth, true);
+  } else if (push_field(lua, "set", LUA_TTABLE)) {
+    write_pairs(lua, reply, depth, false);
+  } else if (!write_string_field(lua, "big_number", reply) && !write_verbatim_string(lua, reply)) {
+    write_array(lua, reply, depth);
+  }
+}
+
+void write_value(lua_State* lua, ReplyWriter& reply, int depth) {
+  const StackGuard guard(lua, {.pops = 1});
+  begin_reply_value(lua, depth);
+  lua_istable(lua, -1) ? write_table(lua, reply, depth - 1) : reply_with_scalar(lua, reply);
+  lua_pop(lua, 1);
+}
+
+}  // namespace
+
+void begin_reply_value(lua_State* lua, int depth) {
+  reserve_level(lua, depth == 0);
   spend(lua, kValueSteps);
   run_of(lua).add_output(lua, sizeof(lua_Number));
+}
+
+void reply_with_scalar(lua_State* lua, ReplyWriter& reply) {
+  const StackGuard guard(lua, {.pops = 1, .pushes = 1});
   switch (lua_type(lua, -1)) {
     case LUA_TSTRING:
       spend(lua, lua_objlen(lua, -1) / kBytesAStep);
@@ -120,18 +122,64 @@ void say_at(lua_State* lua, ReplyWriter& reply, int depth) {
         run_of(lua).resp3 && !run_of(lua).is_v5 ? reply.integer(0) : reply.nil();
       }
       break;
-    case LUA_TTABLE:
-      say_table(lua, reply, depth - 1);
-      break;
     default:
       reply.nil();
   }
-  lua_pop(lua, 1);
 }
 
-}  // namespace
+bool reply_with_line(lua_State* lua, ReplyWriter& reply) {
+  const StackGuard guard(lua, {.pops = 1, .pushes = 1, .slots = 1});
+  if (push_field(lua, "err", LUA_TSTRING)) {
+    reply.error({ErrorCode::kScript, error_line(lua, Bytes(raw_text(lua, -1)))});
+  } else if (push_field(lua, "ok", LUA_TSTRING)) {
+    reply.status(raw_text(lua, -1));
+  } else if (push_field(lua, "double", LUA_TNUMBER)) {
+    const auto number = lua_tonumber(lua, -1);
+    reply.real(run_of(lua).is_v5 ? fmt::format("{:.17g}", number) : format_number(number));
+  } else {
+    return false;
+  }
+  lua_pop(lua, 1);
+  return true;
+}
 
-void say(lua_State* lua, ReplyWriter& reply) { say_at(lua, reply, kDeepest); }
+bool push_field(lua_State* lua, const char* name, int type) {
+  StackGuard guard(lua, {.pops = 1, .pushes = 1, .slots = 1});
+  lua_pushstring(lua, name);
+  lua_rawget(lua, -2);
+  if (lua_type(lua, -1) == type) {
+    run_of(lua).add_output(lua, type == LUA_TSTRING ? lua_objlen(lua, -1) : 0);
+    guard.pushed(2);
+    return true;
+  }
+  lua_pop(lua, 1);
+  return false;
+}
+
+std::size_t count_pairs(lua_State* lua) {
+  const StackGuard guard(lua, {.pops = 1, .pushes = 1, .slots = 2});
+  std::size_t count = 0;
+  for (lua_pushnil(lua); lua_next(lua, -2) != 0; lua_pop(lua, 1)) {
+    ++count;
+  }
+  return count;
+}
+
+int count_elements(lua_State* lua) {
+  const StackGuard guard(lua, {.pops = 1, .pushes = 1, .slots = 1});
+  int count = 0;
+  for (bool more = true; more;) {
+    lua_rawgeti(lua, -1, count + 1);
+    more = !lua_isnil(lua, -1);
+    count += more ? 1 : 0;
+    lua_pop(lua, 1);
+  }
+  return count;
+}
+
+void reply_with_value(lua_State* lua, ReplyWriter& reply) {
+  write_value(lua, reply, kMaxReplyDepth);
+}
 
 Bytes error_line(lua_State* lua, Bytes text) {
   if (!run_of(lua).is_v5) {
@@ -141,38 +189,46 @@ Bytes error_line(lua_State* lua, Bytes text) {
   return text;
 }
 
-void ToLua::field(const char* name, ByteView text) {
-  lua_createtable(lua_, 0, 1);
-  push(lua_, text);
-  lua_setfield(lua_, -2, name);
+template <class Push>
+void ToLua::add(int slots, Push push_value) {
+  {
+    const StackGuard guard(lua_, {.pushes = 1, .slots = slots});
+    push_value();
+  }
   placed();
+}
+
+void ToLua::field(const char* name, ByteView text) {
+  add(2, [&] {
+    lua_createtable(lua_, 0, 1);
+    push(lua_, text);
+    lua_setfield(lua_, -2, name);
+  });
 }
 
 void ToLua::integer(std::int64_t value) {
-  lua_pushnumber(lua_, static_cast<lua_Number>(value));
-  placed();
+  add(1, [&] { lua_pushnumber(lua_, static_cast<lua_Number>(value)); });
 }
 
 void ToLua::bulk(ByteView bytes) {
-  push(lua_, bytes);
-  placed();
+  add(1, [&] { push(lua_, bytes); });
 }
 
 void ToLua::nil() {
-  resp3_ ? lua_pushnil(lua_) : lua_pushboolean(lua_, 0);
-  placed();
+  add(1, [&] { resp3_ ? lua_pushnil(lua_) : lua_pushboolean(lua_, 0); });
 }
 
 void ToLua::real(ByteView number) {
   if (!resp3_) {
     return bulk(number);
   }
-  lua_createtable(lua_, 0, 1);
-  push(lua_, number);
-  lua_pushnumber(lua_, lua_tonumber(lua_, -1));
-  lua_setfield(lua_, -3, "double");
-  lua_pop(lua_, 1);
-  placed();
+  add(3, [&] {
+    lua_createtable(lua_, 0, 1);
+    push(lua_, number);
+    lua_pushnumber(lua_, lua_tonumber(lua_, -1));
+    lua_setfield(lua_, -3, "double");
+    lua_pop(lua_, 1);
+  });
 }
 
 void ToLua::map(std::size_t pairs) { open(resp3_ ? Kind::kMap : Kind::kArray, 2 * pairs); }
@@ -184,13 +240,13 @@ void ToLua::pair() {
 }
 
 void ToLua::open(Kind kind, std::size_t count) {
-  if (lua_checkstack(lua_, 8) == 0) {
-    raise(lua_, "reached lua stack limit");
-  }
+  reserve_level(lua_, false);
   const auto size = static_cast<int>(std::min<std::size_t>(count, v5::kMostBytes));
   if (kind == Kind::kArray) {
+    const StackGuard guard(lua_, {.pushes = 1});
     lua_createtable(lua_, size, 0);
   } else {
+    const StackGuard guard(lua_, {.pushes = 2});
     lua_createtable(lua_, 0, 1);
     lua_createtable(lua_, 0, kind == Kind::kMap ? size / 2 : size);
   }
@@ -202,6 +258,7 @@ void ToLua::open(Kind kind, std::size_t count) {
 
 void ToLua::close() {
   if (open_.back().kind != Kind::kArray) {
+    const StackGuard guard(lua_, {.pops = 2, .pushes = 1});
     lua_setfield(lua_, -2, open_.back().kind == Kind::kMap ? "map" : "set");
   }
   open_.pop_back();
@@ -215,19 +272,23 @@ void ToLua::placed() {
     return;
   }
   auto& in = open_.back();
-  if (in.kind == Kind::kArray) {
-    lua_rawseti(lua_, -2, in.next++);
-  } else if (in.kind == Kind::kMap && !in.has_key) {
-    in.has_key = true;
-  } else {
-    if (in.kind == Kind::kSet) {
-      lua_pushboolean(lua_, 1);
-    }
-    in.has_key = false;
-    lua_rawset(lua_, -3);
-  }
+  store(in);
   if (--in.left == 0) {
     close();
+  }
+}
+
+void ToLua::store(Open& in) {
+  if (in.kind == Kind::kArray) {
+    const StackGuard guard(lua_, {.pops = 2, .pushes = 1});
+    lua_rawseti(lua_, -2, in.next++);
+  } else if (in.kind == Kind::kSet) {
+    const StackGuard guard(lua_, {.pops = 2, .pushes = 1, .slots = 1});
+    lua_pushboolean(lua_, 1);
+    lua_rawset(lua_, -3);
+  } else if (std::exchange(in.has_key, !in.has_key)) {
+    const StackGuard guard(lua_, {.pops = 3, .pushes = 1});
+    lua_rawset(lua_, -3);
   }
 }
 

@@ -18,6 +18,7 @@ int counted_next(lua_State*, int) asm("__wrap_lua_next");
 int counted_checkstack(lua_State*, int) asm("__wrap_lua_checkstack");
 // The loops of table.sort, concat, insert and remove call this for each element.
 void counted_rawgeti(lua_State*, int, int) asm("__wrap_lua_rawgeti");
+int checked_resume(lua_State*, int) asm("__wrap_lua_resume");
 
 void* counted_intern(lua_State* lua, const char* bytes, std::size_t size) {
   return run_of(lua).intern(lua, {bytes, size});
@@ -47,6 +48,9 @@ void counted_gc_step(lua_State* lua) { run_of(lua).gc_step(lua); }
 
 int counted_next(lua_State* lua, int at) {
   constexpr std::size_t kSmallTableSlots = 256;
+  if (!lua_istable(lua, at)) {
+    fail_stack_check(lua, "lua_next");
+  }
   add_work(lua, kElementWork);
   const auto& table = internals::table_at(lua, at);
   if (run_of(lua).is_v5 || table.slot_count() <= kSmallTableSlots) {
@@ -64,6 +68,17 @@ int counted_checkstack(lua_State* lua, int slots) { return run_of(lua).grow_stac
 void counted_rawgeti(lua_State* lua, int at, int index) {
   internals::real_rawgeti(lua, at, index);
   add_new_work(lua, 2 * kElementWork);
+}
+
+// When a C++ exception ends a coroutine, Lua takes the unused slot above the stack as its error.
+// In version 5 that slot always holds a valid value, which old scripts may have seen.
+int checked_resume(lua_State* lua, int arguments) {
+  constexpr int kForeignException = -1;
+  const int status = internals::real_resume(lua, arguments);
+  if (status == kForeignException && !run_of(lua).is_v5) {
+    internals::thread(lua).top[-1].type = LUA_TNIL;
+  }
+  return status;
 }
 
 }  // namespace kvorum::script

@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/fiber.h"
 #include "script/lib/sandbox.h"
+#include "script/v5/reply.h"
 #include "script/v5/script.h"
 #include "script/v5/steps.h"
 
@@ -28,6 +29,9 @@ constexpr std::size_t kMaxWork = 2'000'000'000;
 // has a run to end.
 constexpr std::size_t kShortStringBytes = 256;
 constexpr int kFewStackSlots = 64;
+// One string can appear thousands of times in a command, a reply or a library's metadata, and each
+// may be copied. This limit only ends scripts that exhaust a node's memory.
+constexpr std::size_t kMaxCopiedBytes = std::size_t{1} << 30;
 
 // Tries the multiples of 4 GiB below the kernel's own choice, to map no more than the arena needs.
 char* map_arena() {
@@ -67,6 +71,10 @@ class Arena {
     }
     if (block != nullptr && block != made) {
       std::memcpy(made, block, std::min(old_size, size));
+    }
+    // Lua can read a stack slot that it never wrote (see checked_resume()). Zeros are a nil.
+    if (size > old_size) {
+      std::memset(made + old_size, 0, size - old_size);
     }
     last_ = made;
     next_ = made + whole;
@@ -120,15 +128,18 @@ struct Loading {
 int load_text(lua_State* lua) {
   auto& [text, is_library, loaded] = *static_cast<Loading*>(lua_touserdata(lua, 1));
   lua_settop(lua, 0);
+  const StackGuard guard(lua, {.slots = 2});
   lua_pushcfunction(lua, note_place);
   const bool binary = text.starts_with(LUA_SIGNATURE[0]);
   const char* const name = is_library ? "@user_function" : "@user_script";
   if (binary || luaL_loadbuffer(lua, text.data(), text.size(), name) != 0) {
     loaded.error = compile_error(is_library, binary ? "it is no text" : raw_text(lua, -1));
+    lua_pop(lua, binary ? 1 : 2);
     return 0;
   }
   if (!is_library) {
     lua_setfield(lua, LUA_REGISTRYINDEX, kLoaded);
+    lua_pop(lua, 1);
     return 0;
   }
   loaded.error = register_functions(lua);
@@ -148,7 +159,7 @@ void fail(Task& task, Bytes error) {
 
 int run_task(lua_State* lua) {
   auto& task = *static_cast<Task*>(lua_touserdata(lua, 1));
-  if (auto error = call_loaded(lua, task.script, task.reply); !error.empty()) {
+  if (auto error = call_loaded(lua, task.script, task.reply, reply_as_released); !error.empty()) {
     fail(task, std::move(error));
   }
   return 0;
@@ -157,6 +168,7 @@ int run_task(lua_State* lua) {
 struct Budget {
   std::int64_t steps = kMostSteps;  // left
   std::size_t work = 0;             // done; see add_work()
+  std::size_t output = 0;           // bytes; see add_output()
   bool stopping = false;            // the next allocation is that of stop()
   bool out_of_bytes = false;
   bool interrupted = false;  // by the host
@@ -179,6 +191,7 @@ class Engine final : public Run {
   Engine() : Run(true) {
     lua_ = lua_newstate(&Engine::allocate, static_cast<Run*>(this));
     CHECK(lua_ != nullptr && lua_cpcall(lua_, open_all, nullptr) == 0);
+    lua_atpanic(lua_, internals::throw_out_of_memory);
     lua_gc(lua_, LUA_GCSTOP, 0);
     lua_sethook(lua_, count_steps, LUA_MASKCOUNT, kStepsAtOnce);
     fresh_ = arena_.copy();
@@ -209,7 +222,9 @@ class Engine final : public Run {
     if (loaded.error.empty()) {
       Loading loading{text, is_library, loaded};
       if (lua_cpcall(lua_, load_text, &loading) != 0 || run_.steps < 0 || run_.out_of_bytes) {
-        loaded.error = "ERR the script is too long";
+        loaded.error = failed_stack_check != nullptr ? stack_check_error(failed_stack_check)
+                                                     : "ERR the script is too long";
+        loaded.library = {};
       }
     }
     library = nullptr;
@@ -239,7 +254,9 @@ class Engine final : public Run {
     chance = Prng(script.seed);
     const bool broke = lua_cpcall(lua_, run_task, &task) != 0;
     outcome.steps = kMostSteps - std::max<std::int64_t>(run_.steps, 0);
-    if (run_.interrupted) {
+    if (failed_stack_check != nullptr) {
+      fail(task, stack_check_error(failed_stack_check));
+    } else if (run_.interrupted) {
       outcome.end = End::kInterrupted;
     } else if (run_.steps < 0 || run_.out_of_bytes) {
       outcome.end = End::kOverdrawn;
@@ -288,19 +305,27 @@ class Engine final : public Run {
   }
 
   void call(lua_State* lua, std::span<const ByteView> args, ReplyWriter& reply) override {
-    // One string can be passed thousands of times, and the command may copy each.
-    constexpr std::size_t kMaxCommandBytes = std::size_t{1} << 30;
     std::size_t bytes = 0;
     for (const auto arg : args) {
       bytes += arg.size();
     }
-    add_work(lua, bytes > kMaxCommandBytes ? kMaxWork + 1 : bytes / kCopiedBytesPerWork);
+    add_work(lua, bytes > kMaxCopiedBytes ? kMaxWork + 1 : bytes / kCopiedBytesPerWork);
     const auto steps = run_.host->call(args, reply);
     if (!steps) {
       run_.interrupted = true;
       stop(lua);
     }
     spend(lua, static_cast<std::size_t>(*steps));
+  }
+
+  void add_output(lua_State* lua, std::size_t bytes) override {
+    run_.output += bytes;
+    require_memory(lua, run_.output > kMaxCopiedBytes ? run_.output : 0);
+  }
+
+  void stop_for_stack_check(lua_State* lua) override {
+    run_.steps = -1;
+    stop(lua);
   }
 
   // A string that exists already takes no memory, but is compared in full.

@@ -40,6 +40,7 @@ int by_place(lua_State* lua) {
 }
 
 int less(lua_State* lua) {
+  const StackGuard guard(lua, {.pushes = 1});
   spend(lua, 1);
   lua_pushboolean(lua, lua_lessthan(lua, 1, 2));
   return 1;
@@ -51,6 +52,7 @@ int sort(lua_State* lua) {
   add_work(lua, size * static_cast<std::size_t>(std::bit_width(size)) * kElementWork);
   if (lua_isnoneornil(lua, 2)) {
     lua_settop(lua, 1);
+    const StackGuard guard(lua, {.pushes = 1});
     lua_pushcfunction(lua, less);
   }
   return go_on(lua);
