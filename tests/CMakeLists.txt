@@ -6,7 +6,7 @@ set(everyday cluster cut clients check leaderless http shell saved session text 
     blocking pubsub scripts backup
     users tls rights)
 set(more clock fault sim run target seeds fronts quiz bench memory operations connect tour
-    memory_limit console
+    client_memory memory_limit console
     released upgrade disk pipeline repair)
 list(APPEND everyday sentinel import export)
 list(APPEND more sentinel_clients)
@@ -33,7 +33,7 @@ endforeach()
 set_tests_properties(e2e/hosts e2e/names PROPERTIES SKIP_RETURN_CODE 77)  # no user namespaces
 
 # Once more with I/O threads, which a machine with few cores does not start by default.
-foreach(name blocking pubsub tls pipeline fronts)
+foreach(name blocking pubsub tls pipeline fronts client_memory)
   add_test(NAME e2e/io_threads/${name}
            COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/e2e/${name}_test.py)
   set_tests_properties(e2e/io_threads/${name} PROPERTIES TIMEOUT 900 COST 1 LABELS more

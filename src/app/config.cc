@@ -318,6 +318,7 @@ MaybeError read_top(const toml::value& root, const std::string& file_name, Clust
              config.max_value_bytes);
   top.number("reserve_bytes", 0, INT64_MAX, config.reserve_bytes);
   top.number("command_memory_bytes", 1, INT64_MAX, config.command_memory_bytes);
+  top.number("maxmemory_clients", 0, INT64_MAX, config.maxmemory_clients);
   top.number("max_pipeline_bytes", 1, INT64_MAX, config.max_pipeline_bytes);
   top.number("io_threads", 0, kMaxIoThreads, config.io_threads);
   top.number("memory_budget_bytes", 0, INT64_MAX, config.memory_budget_bytes);
@@ -473,6 +474,9 @@ std::string format_config(const ClusterConfig& config) {
   }
   if (config.script_memory_bytes) {
     out += fmt::format("script_memory_bytes = {}\n", *config.script_memory_bytes);
+  }
+  if (config.maxmemory_clients) {
+    out += fmt::format("maxmemory_clients = {}\n", *config.maxmemory_clients);
   }
   if (config.max_pipeline_bytes) {
     out += fmt::format("max_pipeline_bytes = {}\n", *config.max_pipeline_bytes);

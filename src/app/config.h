@@ -54,6 +54,7 @@ struct ClusterConfig {
   std::uint64_t max_value_bytes = std::uint64_t{16} << 20;
   std::uint64_t reserve_bytes = std::uint64_t{64} << 20;
   std::optional<std::uint64_t> command_memory_bytes;  // none: follows the memory
+  std::optional<std::uint64_t> maxmemory_clients;     // none: follows the memory; 0: no limit
   std::optional<std::uint64_t> max_pipeline_bytes;    // none: the default of net::ServerOptions
   std::optional<std::uint64_t> io_threads;            // none: follows the cores (cpu_share.h)
   // 0: no bound. None named: a share of the machine's (memory_share.h).

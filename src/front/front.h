@@ -53,10 +53,8 @@ class Front {
                                               // elements go to writer(). Returns false if the
   // protocol has no such messages.
   virtual bool push(std::size_t /*elements*/) { return false; }
-  // A whole such message, given as a RESP2 array of bulk strings.
-  virtual void push_encoded(ByteView /*array*/) {}
-  // A whole such message that is one line.
-  virtual void push_status(ByteView /*text*/) {}
+  // The version of RESP in which such messages are encoded; 0 for other protocols.
+  virtual int resp_version() const { return 0; }
   // Discards so many of the next replies.
   virtual void mute(std::uint64_t /*replies*/) {}
 
@@ -74,6 +72,18 @@ class Front {
   // many bytes of a request are buffered, drops the request, which gets this error, or first sends
   // the request's own credentials. Returns whether next() has that to do.
   virtual bool refuse_above(std::size_t /*bytes*/, const Error&) { return false; }
+
+  struct Memory {
+    std::size_t input_bytes = 0;
+    std::size_t reply_bytes = 0;  // that are not in the output yet
+  };
+  virtual Memory memory() const = 0;
+  // After kNeedMore: what input_bytes will be when the announced rest of the request has arrived.
+  virtual std::size_t needed_bytes() const { return 0; }
+  // After that returned more than 0: drops the request, which gets this error from next(). Returns
+  // false if the request must not be refused.
+  virtual bool refuse_incomplete(const Error&) { return false; }
+
   // How long the client may take: within a request from its first byte, else between two.
   virtual Duration patience() const { return Duration::max(); }
   // It took longer: says so, if the protocol has words for it. The connection ends then.

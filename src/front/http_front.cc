@@ -1,5 +1,6 @@
 #include "front/http_front.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/ascii.h"
@@ -47,6 +48,24 @@ bool HttpFront::refuse_above(std::size_t bytes, const Error& error) {
   return true;
 }
 
+// Only the first exchange has replies of the node.
+Front::Memory HttpFront::memory() const {
+  return {buffer_.capacity() + parser_.memory_bytes() + request_bytes_,
+          replies_.memory_bytes() + (pending_.empty() ? 0 : pending_.front().held)};
+}
+
+std::size_t HttpFront::needed_bytes() const {
+  const auto needed = ended_ ? 0 : parser_.needed_bytes();
+  return needed == 0 ? 0 : buffer_.capacity() + needed + request_bytes_;
+}
+
+bool HttpFront::refuse_incomplete(const Error& error) {
+  if (parser_.within_body()) {
+    deny(error);
+  }
+  return parser_.within_body();
+}
+
 void HttpFront::deny(const Error& error) {
   early_.denial = error;
   parser_.drop_body();
@@ -69,6 +88,11 @@ Front::Status HttpFront::next() {
     auto& last = pending_.back();
     words_ = std::move(last.commands[last.sent++]);
     args_.assign(words_.begin(), words_.end());
+    for (const auto arg : args_) {  // the body has moved here, and the node charges its copy
+      const auto moved = std::min(arg.size(), last.request_bytes);
+      last.request_bytes -= moved;
+      request_bytes_ -= moved;
+    }
     return Status::kRequest;
   }
   if (early_.stage == EarlyLogin::Stage::kDue) {
@@ -110,6 +134,8 @@ Front::Status HttpFront::begin_request() {
   auto request = std::move(parser_.request());  // an idle connection keeps none of it
   auto& pending = pending_.emplace_back();
   pending.framing = {request.method == Method::kHead, !request.keep_alive, request.http10};
+  pending.request_bytes = sizeof(pending) + request.memory_bytes();
+  request_bytes_ += pending.request_bytes;
   ended_ = !request.keep_alive;
   auto login = parse_login(request.field(Field::kAuthorization));
   if (auto denial = std::exchange(early_, {}).denial) {
@@ -181,6 +207,9 @@ void HttpFront::step(Pending& pending, Step step) {
   pending.commands.clear();
   pending.response = std::move(std::get<HttpResponse>(step));
   pending.done = true;
+  // It may wait behind a slow request.
+  pending.request_bytes += pending.response.body.size();
+  request_bytes_ += pending.response.body.size();
   flush();
 }
 
@@ -266,6 +295,7 @@ void HttpFront::flush() {
       first.framing.date = options_.date();
     }
     append_response(first.response, first.framing, out_);
+    request_bytes_ -= first.request_bytes;
     pending_.pop_front();
   }
   tell_to_go_on();

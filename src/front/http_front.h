@@ -31,6 +31,9 @@ class HttpFront final : public Front {
   bool finished() const override { return ended_ && pending_.empty(); }
   bool within_request() const override { return !buffer_.rest().empty() || parser_.within_body(); }
   bool refuse_above(std::size_t bytes, const Error& error) override;
+  Memory memory() const override;
+  std::size_t needed_bytes() const override;
+  bool refuse_incomplete(const Error& error) override;
   Duration patience() const override;
   void expire() override;
   void on_passwords_changed() override { login_in_doubt_ = true; }
@@ -57,6 +60,7 @@ class HttpFront final : public Front {
       nil();
     }
     std::uint64_t replies() const { return tree_.replies(); }
+    std::size_t memory_bytes() const { return tree_.memory_bytes(); }
 
    private:
     void look() {
@@ -80,6 +84,7 @@ class HttpFront final : public Front {
     std::vector<ReplyTree::Taken> answers;
     std::size_t held = 0;   // bytes: what an exchange with steps keeps, and replies of this step
     HttpResponse response;  // once done
+    std::size_t request_bytes = 0;  // counted in request_bytes_
     Framing framing;
     std::optional<Login> login;
     Bytes origin;  // to be told that it may see the response; empty: no one to tell
@@ -111,6 +116,7 @@ class HttpFront final : public Front {
   HttpParser parser_;
   Replies replies_{*this};
   std::deque<Pending> pending_;
+  std::size_t request_bytes_ = 0;  // that the exchanges of pending_ keep of their requests
   EarlyLogin early_;
   Bytes keyspace_ = "main";      // of the connection, as the node has it; empty: one that is gone
   std::optional<Login> login_;   // the same; nothing: as it began

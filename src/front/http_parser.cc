@@ -9,6 +9,8 @@
 #include <boost/beast/http/error.hpp>
 #include <utility>
 
+#include "wire/stream_buffer.h"
+
 namespace kvorum::front {
 namespace {
 
@@ -98,6 +100,15 @@ class HttpParser::Message final : public http::basic_parser<true> {
   explicit Message(HttpRequest& request) : request_(request) {}
 
   std::size_t hosts() const { return hosts_; }
+  // The capacity of the body when it is complete, or when it has grown once more.
+  std::size_t needed_body_bytes() const {
+    if (drops_body_) {
+      return 0;
+    }
+    const auto& body = request_.body;
+    const auto next = body.size() < body.capacity() / 2 ? body.capacity() : 2 * body.size();
+    return announced_bytes_ > 0 ? std::max(announced_bytes_, body.capacity()) : next;
+  }
   void drop_body() {
     drops_body_ = true;
     Bytes().swap(request_.body);
@@ -139,9 +150,14 @@ class HttpParser::Message final : public http::basic_parser<true> {
   }
   void on_header_impl(ErrorOf&) override {}
   void on_body_init_impl(const boost::optional<std::uint64_t>& size, ErrorOf&) override {
+    announced_bytes_ = size.value_or(0);
     request_.body.reserve(size ? std::min(*size, kReservedBytes) : 0);
   }
   std::size_t on_body_impl(View part, ErrorOf&) override {
+    if (request_.body.size() >= wire::StreamBuffer::kTrustedBytes &&
+        request_.body.capacity() < announced_bytes_) {
+      request_.body.reserve(announced_bytes_);
+    }
     request_.body.append(drops_body_ ? ByteView() : view(part));
     return part.size();
   }
@@ -153,6 +169,7 @@ class HttpParser::Message final : public http::basic_parser<true> {
 
   HttpRequest& request_;
   std::size_t hosts_ = 0;
+  std::size_t announced_bytes_ = 0;  // 0: the body is chunked
   bool drops_body_ = false;
 };
 
@@ -204,6 +221,21 @@ HttpParser::Status HttpParser::next(ByteView bytes, std::size_t& used) {
 bool HttpParser::within_body() const { return message_ != nullptr && message_->is_header_done(); }
 
 void HttpParser::drop_body() { message_->drop_body(); }
+
+std::size_t HttpRequest::memory_bytes() const {
+  auto bytes = target.capacity() + body.capacity();
+  for (const auto& value : fields) {
+    bytes += value.size();
+  }
+  return bytes;
+}
+
+std::size_t HttpParser::memory_bytes() const { return request_.memory_bytes(); }
+
+std::size_t HttpParser::needed_bytes() const {
+  const auto body = within_body() ? message_->needed_body_bytes() : 0;
+  return body == 0 ? 0 : memory_bytes() - request_.body.capacity() + body;
+}
 
 bool HttpParser::take_continue() {
   return within_body() && !request_.http10 && !continue_told_ &&

@@ -42,6 +42,7 @@ struct HttpRequest {
   bool http10 = false;
 
   const Bytes& field(Field name) const { return fields[static_cast<std::size_t>(name)]; }
+  std::size_t memory_bytes() const;
 };
 
 // Why a request was refused while it was parsed, as an HTTP status.
@@ -79,6 +80,9 @@ class HttpParser {
   bool take_continue();
   // Frees the body of the incomplete request, and discards the rest of it as it arrives.
   void drop_body();
+  // Of the incomplete request, now and once its body is complete.
+  std::size_t memory_bytes() const;
+  std::size_t needed_bytes() const;
 
  private:
   class Message;

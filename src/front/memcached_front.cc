@@ -45,6 +45,14 @@ Duration MemcachedFront::patience() const {
   return parser_.within_request() ? kPatience : Duration::max();
 }
 
+Front::Memory MemcachedFront::memory() const {
+  const auto changed =
+      change_ ? change_->data.capacity() + change_->old.capacity() + change_->fresh.capacity() : 0;
+  // An Owed holds a key or a line of about that size.
+  return {parser_.memory_bytes() + changed,
+          owed_.size() * (sizeof(Owed) + MemcachedParser::kMaxKeyBytes)};
+}
+
 void MemcachedFront::expire() {
   out_ += "CLIENT_ERROR timed out waiting for the rest of the request";
   out_ += kEnd;

@@ -47,6 +47,12 @@ class MemcachedFront final : public Front {
   bool refuse_above(std::size_t bytes, const Error& error) override {
     return parser_.refuse_above(bytes, "SERVER_ERROR " + to_string(error));
   }
+  Memory memory() const override;
+  std::size_t needed_bytes() const override { return parser_.needed_bytes(); }
+  bool refuse_incomplete(const Error& error) override {
+    parser_.refuse_incomplete("SERVER_ERROR " + to_string(error));
+    return true;
+  }
   Duration patience() const override;
   void expire() override;
   void reject_pipeline(const Error& error) override;

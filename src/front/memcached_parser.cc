@@ -75,10 +75,22 @@ bool MemcachedParser::refuse_above(std::size_t bytes, Bytes answer) {
   if (buffer_.rest().size() <= bytes) {
     return false;
   }
+  refuse_incomplete(std::move(answer));
+  return true;
+}
+
+std::size_t MemcachedParser::needed_bytes() const {
+  if (!within_request() || answer_ != nullptr) {
+    return 0;
+  }
+  const auto bytes = stage_ == Stage::kData ? data_bytes_ : buffer_.rest().size();
+  return memory_bytes() - buffer_.capacity() + buffer_.capacity_for(bytes);
+}
+
+void MemcachedParser::refuse_incomplete(Bytes answer) {
   own_answer_ = std::move(answer);
   answer_ = own_answer_.c_str();
   stage_ = stage_ == Stage::kLine ? Stage::kSkip : stage_;
-  return true;
 }
 
 void MemcachedParser::consume(std::size_t count) {
@@ -247,6 +259,9 @@ MemcachedParser::Status MemcachedParser::read_data() {
   }
   const auto rest = buffer_.rest();
   if (rest.size() < data_bytes_) {
+    if (rest.size() >= wire::StreamBuffer::kTrustedBytes) {
+      buffer_.expect(data_bytes_);
+    }
     return Status::kNeedMore;
   }
   const auto end = rest.substr(data_bytes_, 2);

@@ -79,6 +79,13 @@ class MemcachedParser {
   // After kNeedMore: if more than so many bytes are buffered, drops the incomplete request, which
   // ends in kRefused with this answer. Returns whether it did.
   bool refuse_above(std::size_t bytes, Bytes answer);
+  // After kNeedMore: the same, whatever is buffered.
+  void refuse_incomplete(Bytes answer);
+  std::size_t memory_bytes() const {
+    return buffer_.capacity() + line_.capacity() + words_.capacity() * sizeof(ByteView);
+  }
+  // After kNeedMore: memory_bytes() once the request is complete.
+  std::size_t needed_bytes() const;
 
  private:
   enum class Stage : std::uint8_t { kLine, kData, kSkip };

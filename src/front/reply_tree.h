@@ -30,6 +30,8 @@ class ReplyTree final : public ReplyWriter {
   // Replies that are whole, elements not counted.
   std::uint64_t replies() const { return replies_; }
   bool is_whole() const { return whole_; }
+  // Of the reply that is not taken yet.
+  std::size_t memory_bytes() const { return memory_bytes_; }
   // The reply, and the last error that is, or is in, it. A new one begins.
   struct Taken {
     wire::Reply reply;
@@ -37,6 +39,7 @@ class ReplyTree final : public ReplyWriter {
   };
   Taken take() {
     whole_ = false;
+    memory_bytes_ = 0;
     return {std::move(root_), std::exchange(error_, std::nullopt)};
   }
 
@@ -64,6 +67,7 @@ class ReplyTree final : public ReplyWriter {
     open_.back().reply.elements.reserve(std::min(count, kReserved));
   }
   void add(wire::Reply reply) {
+    memory_bytes_ += sizeof(reply) + reply.text.size();
     while (!open_.empty()) {
       auto& parent = open_.back();
       parent.reply.elements.push_back(std::move(reply));
@@ -82,6 +86,7 @@ class ReplyTree final : public ReplyWriter {
   wire::Reply root_;
   std::optional<Error> error_;
   std::uint64_t replies_ = 0;
+  std::size_t memory_bytes_ = 0;
   bool whole_ = false;
 };
 

@@ -37,13 +37,20 @@ class RespFront final : public Front {
     writer_.push(elements);
     return true;
   }
-  void push_encoded(ByteView array) override { writer_.push_encoded(array); }
-  void push_status(ByteView text) override { writer_.push_status(text); }
+  int resp_version() const override { return writer_.protocol(); }
   void mute(std::uint64_t replies) override { writer_.mute(replies); }
   void set_protocol(int version) override { writer_.set_protocol(version); }
   bool within_request() const override { return parser_.buffered() > 0; }
   bool refuse_above(std::size_t bytes, const Error& error) override {
     return parser_.buffered() > bytes && parser_.refuse_incomplete(error);
+  }
+  Memory memory() const override { return {parser_.memory_bytes(), 0}; }
+  std::size_t needed_bytes() const override { return parser_.needed_bytes(); }
+  // The error says that nothing was done, which may be untrue of a repeated KV.ONCE. And an EXEC
+  // that is pipelined behind a refused WATCH would run unguarded.
+  bool refuse_incomplete(const Error& error) override {
+    return !parser_.incomplete_has("KV.ONCE") && !parser_.incomplete_has("WATCH") &&
+           parser_.refuse_incomplete(error);
   }
 
  private:

@@ -38,6 +38,7 @@ class ThreeByteFront final : public Front {
   std::uint64_t replies() const override { return replies_.replies(); }
   bool finished() const override { return ending_ && owed_.empty(); }
   bool within_request() const override { return !buffer_.rest().empty(); }
+  Memory memory() const override { return {buffer_.capacity(), owed_.size() * sizeof(Owed)}; }
   Duration patience() const override;
   void expire() override;
   void reject_pipeline(const Error& error) override;

@@ -55,7 +55,45 @@ Set read_one(ByteView pattern, std::size_t& at) {
   return Set().set(static_cast<unsigned char>(pattern[at++]));
 }
 
+// Whether the element at `at`, no '*', allows the character. Moves `at` behind it.
+bool element_allows(ByteView pattern, std::size_t& at, char c) {
+  const char first = pattern[at];
+  if (first == '[' || first == '\\') {
+    return read_one(pattern, at)[static_cast<unsigned char>(c)];
+  }
+  ++at;
+  return first == c || first == '?';
+}
+
 }  // namespace
+
+// On a mismatch the last '*' takes one more character. Earlier ones never have to.
+bool glob_matches(ByteView pattern, ByteView text) {
+  constexpr std::size_t kMaxShortTextBytes = 512;
+  std::size_t at = 0;
+  std::size_t retry_at = ByteView::npos;  // behind the last '*'
+  std::size_t retry_position = 0;
+  for (std::size_t position = 0; position < text.size();) {
+    if (at < pattern.size() && pattern[at] == '*') {
+      if (++at == pattern.size()) {
+        return true;
+      }
+      if (text.size() > kMaxShortTextBytes) {
+        return Glob(pattern).matches(text);
+      }
+      retry_at = at;
+      retry_position = position;
+    } else if (at < pattern.size() && element_allows(pattern, at, text[position])) {
+      ++position;
+    } else if (retry_at != ByteView::npos) {
+      at = retry_at;
+      position = ++retry_position;
+    } else {
+      return false;
+    }
+  }
+  return pattern.find_first_not_of('*', at) == ByteView::npos;
+}
 
 Glob::Glob(ByteView pattern)
     : is_plain_(pattern.find_first_of("*?[\\") >=

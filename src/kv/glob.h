@@ -20,6 +20,10 @@ class Glob {
     return is_plain_ ? text.starts_with(plain_) && (goes_on_ || text.size() == plain_.size())
                      : matches_parts(text, steps);
   }
+  std::size_t memory_bytes() const {
+    return sizeof(*this) + plain_.capacity() + places_.capacity() * sizeof(places_[0]) +
+           parts_.capacity() * sizeof(Part);
+  }
 
  private:
   // Places [begin, end) of the pattern, with no '*' among them.
@@ -44,5 +48,9 @@ class Glob {
   std::vector<std::uint64_t> places_;  // for each character, words_ of bits: where it may stand
   std::vector<Part> parts_;            // what the '*' separate
 };
+
+// The same result without a Glob, which takes 2 KB or more. For short patterns: the time is up to
+// the product of both lengths, unless the text is long.
+bool glob_matches(ByteView pattern, ByteView text);
 
 }  // namespace kvorum::kv

@@ -7,7 +7,7 @@
 namespace kvorum::net {
 
 ClientPort::ClientPort(Loop& loop, const ServerOptions& options, FrontPort front,
-                       std::size_t number, node::ClientFigures& figures)
+                       std::size_t number, const Shared& shared)
     : loop_(loop),
       options_(options),
       front_(std::move(front)),
@@ -16,7 +16,8 @@ ClientPort::ClientPort(Loop& loop, const ServerOptions& options, FrontPort front
       poller_(loop, [this](std::uint64_t key,
                            Poller::Events events) { on_ready(node::ConnId(key), events); }),
       read_buffer_(std::make_unique<std::array<char, kReadBytes>>()),
-      figures_(figures),
+      figures_(shared.figures),
+      guard_(shared.guard),
       lingering_(loop, kLinger, [](ClientSession& session) { session.close(); }),
       slow_(loop, options.output_patience, [](ClientSession& session) { session.check_slow(); }),
       patience_(loop.io()) {}
@@ -127,6 +128,14 @@ ClientSession* ClientPort::find(node::ConnId conn) {
     return nullptr;
   }
   return slots_[slot].get();
+}
+
+void ClientPort::list_sessions(std::vector<ClientSession*>& sessions) const {
+  for (const auto& session : slots_) {
+    if (session != nullptr && !session->is_closed()) {
+      sessions.push_back(session.get());
+    }
+  }
 }
 
 ReplyWriter& ClientPort::reply(node::ConnId conn) {

@@ -16,6 +16,7 @@
 #include "net/listener.h"
 #include "net/log_limit.h"
 #include "net/loop.h"
+#include "net/memory_guard.h"
 #include "net/poller.h"
 #include "net/server.h"
 #include "node/node.h"
@@ -30,9 +31,15 @@ class ClientPort {
   static constexpr unsigned kSlotBits = 20;
   static constexpr std::size_t kMaxClients = std::size_t{1} << kSlotBits;
 
-  // `number`, from 0, tells the server's ports apart; `figures` are those of all of them.
+  // Of all ports together.
+  struct Shared {
+    node::ClientFigures& figures;
+    MemoryGuard& guard;
+  };
+
+  // `number`, from 0, tells the server's ports apart.
   ClientPort(Loop& loop, const ServerOptions& options, FrontPort front, std::size_t number,
-             node::ClientFigures& figures);
+             const Shared& shared);
 
   // For connections from now on; null: none.
   void set_tls(std::shared_ptr<const Tls> tls) {
@@ -61,6 +68,8 @@ class ClientPort {
 
   ReplyWriter& reply(node::ConnId conn);
   ClientSession* find(node::ConnId conn);
+  // Appends those that are not closed.
+  void list_sessions(std::vector<ClientSession*>& sessions) const;
   void pause(bool on);
 
   // For sessions.
@@ -71,7 +80,8 @@ class ClientPort {
   std::unique_ptr<front::Front> make_front(Bytes& out) const { return front_.make(out); }
   node::Node& node() { return *node_; }
   node::ClientFigures& figures() { return figures_; }
-  std::size_t& backlog_bytes() { return backlog_bytes_; }
+  MemoryGuard& guard() { return guard_; }
+  bool has_tls() const { return tls_ != nullptr; }
   bool paused() const { return paused_ || shutting_down_; }
   std::uint64_t turn() const { return turn_; }
   std::array<char, kReadBytes>& read_buffer() { return *read_buffer_; }
@@ -113,9 +123,9 @@ class ClientPort {
   std::vector<std::shared_ptr<ClientSession>> slots_;
   std::vector<std::size_t> free_slots_;
   node::ClientFigures& figures_;
+  MemoryGuard& guard_;
   LogLimit log_limit_;  // of refusals
   LogLimit tls_log_limit_;
-  std::size_t backlog_bytes_ = 0;  // of all its sessions
   std::uint64_t serial_ = 0;
   std::uint64_t turn_ = 0;
 

@@ -13,9 +13,10 @@ namespace {
 Error pipeline_error(std::size_t limit_bytes) {
   return {ErrorCode::kGeneric,
           fmt::format("pipeline too long: max_pipeline_bytes allows {} bytes of waiting requests "
-                      "per connection, and {} times that per port. This request and all later ones "
-                      "were not executed. Read the replies sooner, or raise the limit",
-                      limit_bytes, ClientBacklog::kPortLimitFactor)};
+                      "per connection, and maxmemory-clients limits all connections together. This "
+                      "request and all later ones were not executed. Read the replies sooner, or "
+                      "raise the limit",
+                      limit_bytes)};
 }
 
 }  // namespace
@@ -29,13 +30,20 @@ ClientSession::ClientSession(ClientPort& port, int socket, std::unique_ptr<Trans
       transport_(std::move(transport)),
       id_(id),
       front_(port.make_front(out_.bytes())),
-      backlog_(port.options().max_pipeline_bytes, port.backlog_bytes()),
+      account_(port.guard().memory().open_account()),
+      memory_{{*account_, node::MemoryKind::kConnections, fixed_bytes()},
+              {*account_, node::MemoryKind::kInput},
+              {*account_, node::MemoryKind::kOutput}},
       quiet_since_(Loop::now().mono) {
   front_->writer().count_errors(port_.figures().errors);
 }
 
 ReplyWriter* ClientSession::writer() {
-  if (closed_ || closing_ || overflow_ || cut_) {
+  if (closed_) {
+    return nullptr;
+  }
+  port_.guard().before_write(*this, out_.bytes());
+  if (closing_ || overflow_ || cut_) {
     return nullptr;
   }
   // Asked before each reply, which bounds the memory of a turn's replies. The short replies that
@@ -50,6 +58,20 @@ ReplyWriter* ClientSession::writer() {
   return overflow_ ? nullptr : &front_->writer();
 }
 
+ReplyWriter* ClientSession::push(std::size_t elements) {
+  auto* const out = writer();
+  has_pushes_ = out != nullptr && front_->push(elements);
+  return has_pushes_ ? out : nullptr;
+}
+
+void ClientSession::push(Broadcast& message) {
+  port_.mark_dirty(*this);
+  if (writer() != nullptr && front_->resp_version() != 0) {
+    has_pushes_ = true;
+    message.append_to(out_, front_->resp_version() == 3);
+  }
+}
+
 bool ClientSession::is_flushed() {
   if (closed_ || out_.unsent() > 0) {
     return closed_;
@@ -59,13 +81,23 @@ bool ClientSession::is_flushed() {
 }
 
 bool ClientSession::has_room() {
-  wants_room_ = !closing_ && out_.unsent() > port_.options().output_pause_bytes;
+  wants_room_ = !closing_ && is_output_full();
   return !wants_room_;
 }
 
-bool ClientSession::may_parse() const {
+// Only flush() ends the throttling, because it also resumes what waited.
+bool ClientSession::is_output_full() {
+  const auto unsent = out_.unsent();
+  if (unsent > kThrottledOutputBytes && !throttled_) {
+    throttled_ = is_restricted();
+  }
+  return unsent > port_.options().output_pause_bytes ||
+         (throttled_ && unsent > kThrottledOutputBytes);
+}
+
+bool ClientSession::may_parse() {
   return !closed_ && !closing_ && !cut_ && !fatal_ && !port_.paused() && open() < window_ &&
-         out_.unsent() <= port_.options().output_pause_bytes;
+         !is_output_full() && !is_queue_full();
 }
 
 void ClientSession::parse() {
@@ -86,7 +118,11 @@ void ClientSession::parse() {
       } else if (limit_unauthenticated()) {
         continue;
       }
+      hungry_ = hungry_ && reserve_input();
       return;
+    }
+    if (std::exchange(memory_.reserved_bytes, 0) > 0) {
+      memory_.input.set(backlog_.memory_bytes());  // the node charges the request from here on
     }
     if (status == Status::kWaits) {
       return;
@@ -128,6 +164,8 @@ void ClientSession::take(ByteView bytes, const wire::ScannedRequests& scanned) {
   scanned.requests.empty() ? front_->feed(bytes) : front_->feed_scanned(bytes, scanned);
   parse();
   front_->keep();
+  update_charges();
+  port_.guard().enforce();
 }
 
 void ClientSession::go_on() {
@@ -137,6 +175,7 @@ void ClientSession::go_on() {
   if (!hungry_) {
     parse();
     front_->keep();
+    update_charges();
   }
   if (hungry_ && (eof_ || pipeline_rejected_)) {
     return after_flush();
@@ -157,6 +196,10 @@ void ClientSession::on_ready(Poller::Events events) {
     port_.on_drained();
   }
   read();
+  if (!hungry_ || events.writable) {  // the backlog or the transport's buffers may have changed
+    update_charges();
+    port_.guard().enforce();
+  }
   close_if_abandoned();
 }
 
@@ -166,23 +209,27 @@ bool ClientSession::close_if_abandoned() {
   if (!(hung_up_ || eof_) || closed_ || !port_.node().is_blocking(id_)) {
     return false;
   }
-  out_.send(*transport_);
+  if (!cut_) {
+    out_.send(*transport_);
+  }
   close();
   return true;
 }
 
 // Whether the connection can make no progress until the client reads.
-bool ClientSession::is_output_blocked() const {
-  return writing_ && (ignores_input() || out_.unsent() > port_.options().output_pause_bytes);
+bool ClientSession::is_output_blocked() {
+  return writing_ && (ignores_input() || is_output_full());
 }
 
+// Backlogs stop at half the limit, because executing them takes memory too.
 bool ClientSession::is_backlog_full() const {
-  return backlog_.is_full() ||
-         (backlog_.bytes() > kMaxUnauthenticatedBytes && !port_.node().is_authenticated(id_));
+  return backlog_.bytes() >= port_.options().max_pipeline_bytes ||
+         (account_->memory().is_half_full() && !account_->is_small(kNarrowBytes)) ||
+         (account_->bytes() > kMaxUnauthenticatedBytes && !port_.node().is_authenticated(id_));
 }
 
-bool ClientSession::wants_input() const {
-  return readable_ && !eof_ &&
+bool ClientSession::wants_input() {
+  return readable_ && !eof_ && !cut_ &&
          (hungry_ || (is_output_blocked() && (ignores_input() || !is_backlog_full())));
 }
 
@@ -207,16 +254,23 @@ void ClientSession::read() {
 
 void ClientSession::read_socket() {
   using Kind = Received::Kind;
+  transport_->set_narrow(!has_authenticated() ||
+                         (account_->is_under_pressure() && memory_.reserved_bytes == 0));
   const auto received = transport_->receive(port_.read_buffer());
   readable_ = received.more;
   switch (received.kind) {
     case Kind::kData:
       readable_ = readable_ || hung_up_;  // no further event announces the end
       port_.figures().bytes_in += received.bytes.size();
-      if (!ignores_input()) {
-        hungry_ ? take(received.bytes, received.scanned) : backlog_.push(received.bytes);
+      memory_.transferred_bytes += received.bytes.size();
+      if (ignores_input()) {
+        return;
       }
-      return;
+      if (hungry_) {
+        return take(received.bytes, received.scanned);
+      }
+      backlog_.push(received.bytes);
+      return update_charges();
     case Kind::kNothing:
       return;
     case Kind::kEnd:
@@ -248,10 +302,12 @@ void ClientSession::check_deadlock(Instant now) {
   port_.serve_next_turn(*this);  // other connections may have made room
   deadlocked_since_ = is_backlog_full() ? std::min(deadlocked_since_, now) : Instant::max();
   if (deadlocked_since_ <= now - port_.options().output_patience) {
-    spdlog::warn("client {} exceeded max_pipeline_bytes without reading its replies",
-                 remote_address(socket_));
+    const bool is_own_limit = backlog_.bytes() >= port_.options().max_pipeline_bytes;
+    spdlog::warn("client {} exceeded {} without reading its replies", remote_address(socket_),
+                 is_own_limit ? "max_pipeline_bytes" : "its share of client memory");
     pipeline_rejected_ = true;
     backlog_.clear();
+    update_charges();
   }
 }
 
@@ -265,8 +321,12 @@ void ClientSession::flush() {
   adapt_window();
   if (!writing_) {
     const auto unsent = out_.unsent();
+    // An I/O thread gets a copy of what it is to send.
+    transport_->set_narrow(out_.shared_bytes() > 0 || account_->is_under_pressure() ||
+                           !has_authenticated());
     const auto sent = out_.send(*transport_);
     port_.figures().bytes_out += unsent - out_.unsent();
+    memory_.transferred_bytes += unsent - out_.unsent();
     if (out_.unsent() < unsent) {
       deadlocked_since_ = Instant::max();
     }
@@ -281,6 +341,9 @@ void ClientSession::flush() {
     }
   }
   flushed_unsent_ = out_.unsent();
+  has_pushes_ = has_pushes_ && flushed_unsent_ > 0;
+  throttled_ = false;
+  update_charges();
   if (overflow_) {
     return cut_off();
   }
@@ -320,6 +383,7 @@ void ClientSession::check_patience(Instant now) {
     return now - quiet_since_ > kGreetingPatience ? close() : void();
   }
   check_deadlock(now);
+  check_memory(now);
   const bool within = front_->within_request();
   if (open() > 0 || out_.unsent() > 0 || within != within_request_ || port_.paused()) {
     within_request_ = within;
@@ -378,10 +442,10 @@ void ClientSession::after_flush() {
 }
 
 void ClientSession::close() {
-  backlog_.clear();
   if (!closed_) {
     closed_ = true;
     port_.forget(*this);
+    release_memory();
   }
   if (std::exchange(socket_, -1) >= 0) {
     transport_->close();
@@ -393,9 +457,9 @@ void ClientSession::close() {
 // delivered yet. So only the sending side is closed; what still comes is thrown away until the
 // client closes too, or its time is up.
 void ClientSession::end_politely() {
-  backlog_.clear();
   closed_ = true;
   port_.forget(*this);
+  release_memory();
   port_.close_soon(shared_from_this());
   transport_->end();
   discard();

@@ -9,7 +9,7 @@
 
 #include "front/front.h"
 #include "net/client_backlog.h"
-#include "net/out_buffer.h"
+#include "net/client_output.h"
 #include "net/poller.h"
 #include "net/transport.h"
 #include "node/node.h"
@@ -20,7 +20,8 @@ class ClientPort;
 
 class ClientSession : public std::enable_shared_from_this<ClientSession> {
  public:
-  // Of one request, or of waiting requests, from a client that has not authenticated.
+  // Of one request, or of waiting requests and unsent replies together, for a client that has not
+  // authenticated.
   static constexpr std::size_t kMaxUnauthenticatedBytes = std::size_t{64} << 10;
 
   ClientSession(ClientPort& port, int socket, std::unique_ptr<Transport> transport,
@@ -49,20 +50,8 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   ReplyWriter* writer();
   // Whether the client reads its replies, so that more may be written; else the node is told when.
   bool has_room();
-  ReplyWriter* push(std::size_t elements) {
-    auto* const out = writer();
-    return out != nullptr && front_->push(elements) ? out : nullptr;
-  }
-  void push_encoded(ByteView array) {
-    if (writer() != nullptr) {
-      front_->push_encoded(array);
-    }
-  }
-  void push_status(ByteView text) {
-    if (writer() != nullptr) {
-      front_->push_status(text);
-    }
-  }
+  ReplyWriter* push(std::size_t elements);
+  void push(Broadcast& message);
   void mute(std::uint64_t replies) { front_->mute(replies); }
   void omit_reply() { --requests_; }
   void set_protocol(int version) { front_->set_protocol(version); }
@@ -70,12 +59,34 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   void close_after_replies() { closing_ = true; }
   void cut() { cut_ = true; }  // with the next flush()
 
-  bool dirty = false;        // flush() is due this turn; the port keeps it
-  bool waiting = false;      // go_on() is due next turn; the port keeps it
-  bool unencrypted = false;  // although the port has TLS; the port keeps it
+  // Client memory (client_session_memory.cc).
+  node::ClientAccount& account() const { return *account_; }
+  // What disconnecting it could free: its account, and the messages that it shares with others.
+  std::size_t memory_bytes() const { return account_->bytes() + out_.shared_bytes(); }
+  void update_charges();
+  // Frees the buffer that it keeps for the next replies.
+  void trim();
+  // Whether a reply of this size may be written. If not, the node is told when.
+  bool has_memory(std::size_t bytes);
+  // The memory that it waited for is available.
+  void resume();
+  // Whether its memory goes away once it is served. Messages and blocked requests are open-ended.
+  bool may_overdraw() const;
+  // Since when the client has neither completed its request nor read; else Instant::max().
+  Instant stalled_since() const { return stalled_since_; }
+  // Drops its buffers now, and closes it with the next flush().
+  void evict();
+  bool is_closed() const { return closed_; }
+  bool is_ending() const { return closed_ || cut_; }
+
+  bool dirty = false;            // flush() is due this turn; the port keeps it
+  bool waiting = false;          // go_on() is due next turn; the port keeps it
+  bool unencrypted = false;      // although the port has TLS; the port keeps it
+  std::size_t wanted_bytes = 0;  // that it waits for; the MemoryGuard keeps it
 
  private:
-  static constexpr std::size_t kKeptOutput = 16384;
+  // Replaces output_pause_bytes before authentication, and while client memory is short.
+  static constexpr std::size_t kThrottledOutputBytes = std::size_t{8} << 10;
   static constexpr int kReadsPerTurn = 4;
   static constexpr Duration kGreetingPatience = 10s;       // of TLS
   static constexpr std::uint64_t kRequestsPerTurn = 1024;  // so that no client starves the others
@@ -86,15 +97,16 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
 
   void read();
   void read_socket();
-  bool wants_input() const;
-  bool is_output_blocked() const;
+  bool wants_input();
+  bool is_output_full();
+  bool is_output_blocked();
   bool ignores_input() const { return pipeline_rejected_ || fatal_ || closing_; }
   void check_deadlock(Instant now);
   bool is_backlog_full() const;
   void take(ByteView bytes, const wire::ScannedRequests& scanned);
   bool limit_unauthenticated();
   void parse();
-  bool may_parse() const;
+  bool may_parse();
   std::uint64_t open() const { return requests_ - front_->replies(); }
   void adapt_window();
   void watch();
@@ -104,13 +116,37 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   void end_politely();
   void discard();
 
+  std::size_t fixed_bytes() const;
+  bool has_authenticated();
+  bool is_restricted();
+  bool is_queue_full() const;
+  bool reserve_input();
+  void check_memory(Instant now);
+  void release_memory();
+
   ClientPort& port_;
   int socket_;  // -1 once it is closed
   std::unique_ptr<Transport> transport_;
   node::ConnId id_;
-  OutBuffer out_{kKeptOutput};
-  std::unique_ptr<front::Front> front_;
+  ClientOutput out_;
+  std::unique_ptr<front::Front> front_;  // null once it is closed
   ClientBacklog backlog_;
+
+  struct Memory {
+    node::Charge fixed;
+    node::Charge input;
+    node::Charge output;
+    std::size_t reserved_bytes = 0;        // for the whole of the incomplete request
+    Instant waits_since = Instant::max();  // for that reservation
+    std::uint64_t transferred_bytes = 0;   // in both directions, since the last check_memory()
+  };
+  node::AccountPtr account_;
+  Memory memory_;
+  Instant stalled_since_ = Instant::max();
+  bool has_authenticated_ = false;  // at some time
+  bool throttled_ = false;   // kThrottledOutputBytes applies, at least until the next flush()
+  bool has_pushes_ = false;  // in its output
+
   // When the backlog was found full, if the client has read nothing since.
   Instant deadlocked_since_ = Instant::max();
   bool pipeline_rejected_ = false;  // an error follows the replies to what the front already has

@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "base/parse.h"
-#include "net/client_backlog.h"
 #include "net/test_node.h"
 
 namespace kvorum::net {
@@ -312,21 +311,6 @@ TEST_P(Client, AnUnauthenticatedOneMayNotUseThePipelineLimit) {
   EXPECT_EQ(client.text({"LOGOUT"}), "OK");
   client.send(long_pipeline());
   EXPECT_THAT(client.read_to_end(), HasSubstr("ERR pipeline too long"));
-}
-
-TEST(ClientBacklog, ConnectionsShareTheLimitOfTheirPort) {
-  std::size_t port_bytes = 0;
-  const ClientBacklog idle(3, port_bytes);
-  std::vector<ClientBacklog> busy(ClientBacklog::kPortLimitFactor, idle);
-  for (auto& backlog : busy) {
-    EXPECT_FALSE(idle.is_full());
-    backlog.push("abc");
-    EXPECT_TRUE(backlog.is_full());
-  }
-  EXPECT_TRUE(idle.is_full());
-  EXPECT_EQ(busy[0].pop(), "abc");
-  busy[1].clear();
-  EXPECT_EQ(port_bytes, 3 * (busy.size() - 2));
 }
 
 TEST_P(Client, OneThatNeverReadsIsCutOff) {

@@ -52,6 +52,7 @@ class Letters final : public front::Front {
   std::uint64_t replies() const override { return count_; }
   bool finished() const override { return ended_; }
   bool within_request() const override { return !text_.empty(); }
+  Memory memory() const override { return {text_.capacity(), 0}; }
   Duration patience() const override { return 50ms; }
   void expire() override { out_ += text_.empty() ? "idle" : "late"; }
 

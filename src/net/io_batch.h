@@ -18,6 +18,9 @@ namespace kvorum::net {
 inline constexpr std::size_t kInputWindowBytes = kReadBytes;
 inline constexpr std::size_t kOutputWindowBytes = std::size_t{1} << 20;
 inline constexpr std::size_t kAcknowledgeBytes = std::size_t{64} << 10;
+// A connection begins with a narrow input window. The logic thread acknowledges the rest, as if it
+// had been received, once the transport is not narrow.
+inline constexpr std::size_t kWithheldInputBytes = kInputWindowBytes - kNarrowBytes;
 // A batch with so many bytes is published before the end of the event-loop iteration.
 inline constexpr std::size_t kFullBatchBytes = std::size_t{512} << 10;
 
@@ -67,6 +70,7 @@ struct IoEvents {
     node::ConnId conn;  // the descriptor may belong to a newer connection when this arrives
     std::size_t size = 0;
     std::size_t unsent = 0;
+    std::size_t buffer_bytes = 0;  // allocated for those
     Received::Kind received = Received::Kind::kNothing;
     bool is_resp = false;
     wire::RequestScanner::Range scanned = {};

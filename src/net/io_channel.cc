@@ -18,7 +18,12 @@ class IoChannel::Remote final : public Transport {
   node::ConnId conn() const { return conn_; }
   // Borrows the received bytes until keep(). Returns what the session is to be told.
   Poller::Events on_event(const IoEvents::Event& event, const Received& received);
-  void keep() { kept_.append(std::exchange(borrowed_, {}).bytes); }
+  // Returns whether there was anything to keep.
+  bool keep() {
+    const auto bytes = std::exchange(borrowed_, {}).bytes;
+    kept_.append(bytes);
+    return !bytes.empty();
+  }
 
   Received receive(std::span<char> buffer) override;
   std::optional<std::size_t> send(ByteView bytes) override;
@@ -27,6 +32,7 @@ class IoChannel::Remote final : public Transport {
   void end() override { channel_.order(IoOrders::Kind::kEnd, socket_); }
   void close() override;
   bool in_handshake() const override { return in_handshake_; }
+  Memory memory() const override;
 
  private:
   using Kind = Received::Kind;
@@ -34,6 +40,7 @@ class IoChannel::Remote final : public Transport {
   bool is_broken() const { return status_ == Kind::kBroken || status_ == Kind::kTlsFailed; }
   Poller::Events on_received(const Received& received);
   Received take_status();
+  void request_acknowledgements();
 
   IoChannel& channel_;
   int socket_;
@@ -42,9 +49,10 @@ class IoChannel::Remote final : public Transport {
   Bytes kept_;                    // input that the session did not take when it arrived
   Kind status_ = Kind::kNothing;  // follows the input
   Bytes tls_failure_;
-  std::size_t consumed_ = 0;   // input that is not acknowledged yet
-  std::size_t in_flight_ = 0;  // output that is not acknowledged yet
+  std::size_t consumed_ = kWithheldInputBytes;  // input that is not acknowledged yet
+  std::size_t in_flight_ = 0;                   // output that is not acknowledged yet
   std::size_t unsent_ = 0;
+  std::size_t buffer_bytes_ = 0;  // that the thread has allocated for those
   bool in_handshake_;
   bool acknowledges_all_ = false;
 };
@@ -56,6 +64,7 @@ Poller::Events IoChannel::Remote::on_event(const IoEvents::Event& event, const R
     case IoEvents::Kind::kSent:
       in_flight_ -= event.size;
       unsent_ = event.unsent;
+      buffer_bytes_ = event.buffer_bytes;
       return {.writable = true};
     case IoEvents::Kind::kHungUp:
       return {.readable = true, .hung_up = true};
@@ -91,8 +100,10 @@ Received IoChannel::Remote::receive(std::span<char> buffer) {
   }
   received.more = status_ != Kind::kNothing;
   consumed_ += received.bytes.size();
-  if (consumed_ >= kAcknowledgeBytes) {
-    channel_.order(IoOrders::Kind::kConsumed, socket_, std::exchange(consumed_, 0));
+  const auto withheld = is_narrow() ? kWithheldInputBytes : 0;
+  if (consumed_ >= withheld + (is_narrow() ? kNarrowBytes / 2 : kAcknowledgeBytes)) {
+    channel_.order(IoOrders::Kind::kConsumed, socket_, consumed_ - withheld);
+    consumed_ = withheld;
   }
   return received;
 }
@@ -107,7 +118,12 @@ std::optional<std::size_t> IoChannel::Remote::send(ByteView bytes) {
   if (is_broken()) {
     return std::nullopt;
   }
-  bytes = bytes.substr(0, kOutputWindowBytes - in_flight_);
+  const auto window = is_narrow() ? kNarrowBytes : kOutputWindowBytes;
+  const auto room = window - std::min(window, in_flight_);
+  if (is_narrow() && bytes.size() > room) {
+    request_acknowledgements();
+  }
+  bytes = bytes.substr(0, room);
   if (!bytes.empty()) {
     in_flight_ += bytes.size();
     channel_.send(socket_, bytes);
@@ -119,10 +135,20 @@ bool IoChannel::Remote::is_flushed() {
   if (in_flight_ == 0 || is_broken()) {
     return true;
   }
+  request_acknowledgements();
+  return false;
+}
+
+void IoChannel::Remote::request_acknowledgements() {
   if (!std::exchange(acknowledges_all_, true)) {
     channel_.order(IoOrders::Kind::kAcknowledgeAll, socket_);
   }
-  return false;
+}
+
+// Less than one acknowledgement's worth of output may have been sent long ago.
+Transport::Memory IoChannel::Remote::memory() const {
+  const bool is_exact = acknowledges_all_ || in_flight_ >= kAcknowledgeBytes;
+  return {kept_.capacity(), std::max(buffer_bytes_, is_exact ? in_flight_ : 0)};
 }
 
 void IoChannel::Remote::close() {
@@ -184,8 +210,9 @@ void IoChannel::on_events(const IoEvents& batch) {
     if (auto* const remote = find(event)) {
       ready_(event.conn.value(), remote->on_event(event, received));
     }
-    if (auto* const remote = find(event)) {  // the session may have closed it
-      remote->keep();
+    // The session may have closed it.
+    if (auto* const remote = find(event); remote != nullptr && remote->keep()) {
+      ready_(event.conn.value(), {});  // so that it is charged
     }
   }
 }

@@ -157,6 +157,7 @@ void IoThread::acknowledge(Connection& connection) {
     auto& event = report(connection, IoEvents::Kind::kSent);
     event.size = std::exchange(connection.unacknowledged, 0);
     event.unsent = connection.reported_unsent = connection.out.unsent();
+    event.buffer_bytes = event.unsent > 0 ? connection.out.capacity() : 0;
   }
 }
 

@@ -39,8 +39,9 @@ class IoThread {
     int socket;
     bool is_resp;
     SocketTransport transport;
-    OutBuffer out{0};                 // what the socket did not take
-    std::size_t unconsumed = 0;       // input that the logic thread has not acknowledged
+    OutBuffer out{0};  // what the socket did not take
+    // Input that the logic thread has not acknowledged.
+    std::size_t unconsumed = kWithheldInputBytes;
     std::size_t unacknowledged = 0;   // output that was sent
     std::size_t reported_unsent = 0;  // of `out`
     bool in_handshake;

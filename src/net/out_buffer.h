@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <utility>
 
 #include "base/bytes.h"
 #include "net/tls.h"
@@ -35,6 +36,12 @@ class OutBuffer {
 
   Bytes& bytes() { return bytes_; }  // append only
   std::size_t unsent() const { return bytes_.size() - sent_; }
+  std::size_t capacity() const { return bytes_.capacity(); }
+  // Removes and returns what is unsent.
+  Bytes take() {
+    bytes_.erase(0, std::exchange(sent_, 0));
+    return std::exchange(bytes_, {});
+  }
 
   // Sends what the socket takes at once. `tls`: on that socket; null: none.
   Sent send(int socket, TlsStream* tls) {

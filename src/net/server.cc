@@ -3,20 +3,12 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
-#include <boost/asio/signal_set.hpp>
 #include <csignal>
 #include <utility>
 
 #include "front/resp_front.h"
-#include "net/client_port.h"
-#include "net/disk_thread.h"
-#include "net/fault_caller.h"
-#include "net/loop.h"
-#include "net/peer_link.h"
-#include "net/peer_port.h"
 #include "net/prober.h"
-#include "net/tls_loader.h"
-#include "wire/resp_writer.h"
+#include "net/server_impl.h"
 
 namespace kvorum::net {
 namespace {
@@ -51,78 +43,24 @@ FrontPort resp_port(Address address, const wire::RequestLimits& limits, node::Do
           true};
 }
 
-class Server::Impl {
- public:
-  explicit Impl(ServerOptions options);
-
-  Result<void> open();
-  int run(node::Node& node, node::Disk& disk);
-  void stop() {
-    asio::post(loop_.io(), [this] { begin_shutdown(); });
-  }
-
-  ClientPort& clients(node::ConnId conn) { return *clients_[ClientPort::number_of(conn)]; }
-  const ClientPort& clients(std::size_t number) const { return *clients_[number]; }
-  void pause(bool on);
-  node::ClientFigures& figures() { return figures_; }
-  const PeerPort& peers() const { return peers_; }
-  const TlsLoader& tls() const { return tls_; }
-  PeerLink* link(NodeId node);
-
- private:
-  void use_tls();
-  void turn();
-  void flush_clients();
-  void apply_faults();
-  void apply_peers(const std::vector<node::PeerRoute>& routes);
-  void send_messages();
-  void arm_timer(Instant wake_at);
-  void on_timer();
-  void watch_signals();
-  void begin_shutdown();
-  void stop_reading_when_due();
-  PeerHello hello() const;
-
-  ServerOptions options_;
-  Loop loop_;
-  node::ClientFigures figures_;
-  IoChannels channels_;
-  std::vector<std::unique_ptr<ClientPort>> clients_;  // RESP's, then those of options_.fronts
-  PeerPort peers_;
-  std::vector<std::unique_ptr<PeerLink>> links_;
-  std::vector<std::unique_ptr<PeerLink>> retired_;  // handlers may still refer to them
-  FaultCaller fault_caller_;
-  TlsLoader tls_;
-  asio::signal_set signals_;
-  Timer timer_;
-  Timer patience_;
-
-  node::Node* node_ = nullptr;
-  DiskThread* disk_ = nullptr;
-  DiskThread* fetcher_ = nullptr;  // of rows that are on disk alone: never behind a sync
-  node::Output out_;
-  Instant wake_at_ = Instant::max();  // what the node wants
-  Instant armed_ = Instant::max();    // what the timer is set to; never later
-  bool read_first_ = false;           // the timer was late, and rings once more
-  bool shutting_down_ = false;
-  int exit_code_ = 0;
-};
-
-Server::Impl::Impl(ServerOptions options)
+Server::Impl::Impl(ServerOptions options, node::ClientMemory& memory)
     : options_(std::move(options)),
+      guard_(loop_, memory, options_.output_patience, [this] { return list_sessions(); }),
       peers_(loop_, options_),
       fault_caller_(loop_, options_),
       tls_(loop_, options_.tls),
       signals_(loop_.io()),
       timer_(loop_.io()),
       patience_(loop_.io()) {
+  memory.set_limit(options_.client_memory_bytes);
   CHECK(options_.fronts.size() < ClientPort::kMaxPorts);
   const auto resp = resp_port(options_.clients, options_.requests, node::Door::kLogin,
                               "-ERR this port requires TLS: redis-cli needs --tls --cacert FILE, "
                               "and kvorum needs KVORUM_CACERT=FILE\r\n");
   for (std::size_t i = 0; i <= options_.fronts.size(); ++i) {
-    clients_.push_back(std::make_unique<ClientPort>(
-        loop_, options_, i == 0 ? resp : options_.fronts[i - 1], i, figures_));
+    clients_.push_back(std::make_unique<ClientPort>(loop_, options_,
+                                                    i == 0 ? resp : options_.fronts[i - 1], i,
+                                                    ClientPort::Shared{figures_, guard_}));
   }
   for (std::size_t i = 0; i < options_.io_threads; ++i) {
     channels_.push_back(
@@ -219,6 +157,7 @@ int Server::Impl::run(node::Node& node, node::Disk& disk) {
   for (const auto& port : clients_) {
     port->start(node, channels_);
   }
+  guard_.start();
   peers_.start(
       node, [this] { return hello(); }, [this](NodeId id) { return link(id); });
   for (const auto& link : links_) {
@@ -284,10 +223,19 @@ void Server::Impl::turn() {
 
 void Server::Impl::flush_clients() {
   std::ranges::for_each(clients_, &ClientPort::flush);
+  guard_.end_turn();
   if (shutting_down_ && node_->idle() && std::ranges::all_of(clients_, &ClientPort::all_sent)) {
     loop_.io().stop();
   }
   std::ranges::for_each(channels_, &IoChannel::end_turn);
+}
+
+std::vector<ClientSession*> Server::Impl::list_sessions() const {
+  std::vector<ClientSession*> sessions;
+  for (const auto& port : clients_) {
+    port->list_sessions(sessions);
+  }
+  return sessions;
 }
 
 void Server::Impl::apply_peers(const std::vector<node::PeerRoute>& routes) {
@@ -456,15 +404,16 @@ void Server::Impl::stop_reading_when_due() {
   }
 }
 
-Server::Server(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+Server::Server(ServerOptions options)
+    : impl_(std::make_unique<Impl>(std::move(options), memory())) {}
 Server::~Server() = default;
 
 Result<std::unique_ptr<Server>> Server::open(ServerOptions options) {
-  auto impl = std::make_unique<Impl>(std::move(options));
-  if (auto opened = impl->open(); !opened) {
+  std::unique_ptr<Server> server(new Server(std::move(options)));
+  if (auto opened = server->impl_->open(); !opened) {
     return tl::unexpected(opened.error());
   }
-  return std::unique_ptr<Server>(new Server(std::move(impl)));
+  return server;
 }
 
 std::uint16_t Server::client_port() const { return impl_->clients(std::size_t{0}).port(); }
@@ -481,114 +430,5 @@ void Server::set_peer_address(NodeId peer, Address address) {
 
 int Server::run(node::Node& node, node::Disk& disk) { return impl_->run(node, disk); }
 void Server::stop() { impl_->stop(); }
-
-ReplyWriter& Server::reply(node::ConnId conn) { return impl_->clients(conn).reply(conn); }
-
-void Server::omit_reply(node::ConnId conn) {
-  auto& port = impl_->clients(conn);
-  if (auto* const session = port.find(conn)) {
-    session->omit_reply();
-    port.mark_dirty(*session);
-  }
-}
-
-ReplyWriter* Server::push(node::ConnId conn, std::size_t elements) {
-  auto& port = impl_->clients(conn);
-  auto* const session = port.find(conn);
-  if (session == nullptr) {
-    return nullptr;
-  }
-  port.mark_dirty(*session);
-  return session->push(elements);
-}
-
-void Server::broadcast(std::span<const node::ConnId> conns, std::span<const ByteView> elements) {
-  constexpr std::size_t kUsualHeadBytes = 128;  // all but the payload
-  Bytes array;
-  array.reserve(kUsualHeadBytes + elements.back().size());
-  wire::RespWriter writer(array);
-  writer.array(elements.size());
-  for (const auto element : elements) {
-    writer.bulk(element);
-  }
-  for (const auto conn : conns) {
-    auto& port = impl_->clients(conn);
-    if (auto* const session = port.find(conn)) {
-      port.mark_dirty(*session);
-      session->push_encoded(array);
-    }
-  }
-}
-
-void Server::push_status(node::ConnId conn, ByteView text) {
-  auto& port = impl_->clients(conn);
-  if (auto* const session = port.find(conn)) {
-    port.mark_dirty(*session);
-    session->push_status(text);
-  }
-}
-
-void Server::mute(node::ConnId conn, std::uint64_t replies) {
-  if (auto* const session = impl_->clients(conn).find(conn)) {
-    session->mute(replies);
-  }
-}
-
-node::ClientSocket Server::socket(node::ConnId conn) {
-  const auto* const session = impl_->clients(conn).find(conn);
-  return session == nullptr
-             ? node::ClientSocket()
-             : node::ClientSocket{local_address(session->socket()), session->socket()};
-}
-
-std::uint64_t Server::error_replies() const { return impl_->figures().errors.total; }
-
-void Server::reset_figures() {
-  auto& figures = impl_->figures();
-  figures = {
-      .connected = figures.connected, .limit = figures.limit, .unencrypted = figures.unencrypted};
-}
-
-void Server::set_protocol(node::ConnId conn, int version) {
-  if (auto* const session = impl_->clients(conn).find(conn)) {
-    session->set_protocol(version);
-  }
-}
-
-void Server::on_passwords_changed(node::ConnId conn) {
-  if (auto* const session = impl_->clients(conn).find(conn)) {
-    session->on_passwords_changed();
-  }
-}
-
-void Server::close_after_replies(node::ConnId conn) {
-  auto& clients = impl_->clients(conn);
-  if (auto* const session = clients.find(conn)) {
-    session->close_after_replies();
-    clients.mark_dirty(*session);  // there may be no reply that it waits for
-  }
-}
-
-void Server::cut(node::ConnId conn) {
-  auto& clients = impl_->clients(conn);
-  if (auto* const session = clients.find(conn)) {
-    session->cut();
-    clients.mark_dirty(*session);
-  }
-}
-
-std::size_t Server::unread(node::ConnId conn) {
-  const auto* const session = impl_->clients(conn).find(conn);
-  return session == nullptr ? 0 : session->unsent();
-}
-
-void Server::pause(bool on) { impl_->pause(on); }
-node::ClientFigures Server::figures() const { return impl_->figures(); }
-std::optional<WallMs> Server::certificate_expiry() const { return impl_->tls().expiry(); }
-
-bool Server::has_room(node::ConnId conn) {
-  auto* const session = impl_->clients(conn).find(conn);
-  return session == nullptr || session->has_room();
-}
 
 }  // namespace kvorum::net

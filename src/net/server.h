@@ -72,6 +72,8 @@ struct ServerOptions {
   // Requests buffered for a client that is not reading its replies. At the limit the server stops
   // reading, and ends the connection with an error if the client reads nothing for output_patience.
   std::size_t max_pipeline_bytes = std::size_t{256} << 20;
+  // Of all clients together (node/client_memory.h), until CONFIG SET replaces it. 0: no limit.
+  std::size_t client_memory_bytes = 0;
   std::size_t peer_queue_bytes = std::size_t{64}
                                  << 20;  // unsent bytes to one peer; above: messages are dropped
   Duration handshake_timeout = 2s;
@@ -109,7 +111,7 @@ class Server final : public node::Connections {
   void omit_reply(node::ConnId conn) override;
   ReplyWriter* push(node::ConnId conn, std::size_t elements) override;
   void broadcast(std::span<const node::ConnId> conns, std::span<const ByteView> elements) override;
-  void push_status(node::ConnId conn, ByteView text) override;
+  void broadcast_status(std::span<const node::ConnId> conns, ByteView text) override;
   void mute(node::ConnId conn, std::uint64_t replies) override;
   void set_protocol(node::ConnId conn, int version) override;
   void close_after_replies(node::ConnId conn) override;
@@ -118,6 +120,8 @@ class Server final : public node::Connections {
   std::size_t unread(node::ConnId conn) override;
   void pause(bool on) override;
   bool has_room(node::ConnId conn) override;
+  node::AccountPtr open_account(node::ConnId conn) override;
+  bool has_memory(node::ConnId conn, std::size_t bytes) override;
   node::ClientSocket socket(node::ConnId conn) override;
   node::ClientFigures figures() const override;
   std::optional<WallMs> certificate_expiry() const override;
@@ -126,7 +130,9 @@ class Server final : public node::Connections {
 
  private:
   class Impl;
-  explicit Server(std::unique_ptr<Impl> impl);
+  explicit Server(ServerOptions options);
+
+  void push_encoded(std::span<const node::ConnId> conns, Bytes encoded);
 
   std::unique_ptr<Impl> impl_;
 };

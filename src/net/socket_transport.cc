@@ -26,6 +26,9 @@ Received SocketTransport::receive(std::span<char> buffer) {
       return first;
     }
   }
+  if (is_narrow() && !discards_input_) {
+    buffer = buffer.first(kNarrowBytes);
+  }
   return tls_ == nullptr || discards_input_ ? receive_plain(buffer) : receive_tls(buffer);
 }
 

@@ -14,6 +14,8 @@ namespace kvorum::net {
 
 // The most that one receive() returns.
 inline constexpr std::size_t kReadBytes = std::size_t{256} << 10;
+// What a narrow transport receives at once, and buffers in each direction.
+inline constexpr std::size_t kNarrowBytes = std::size_t{16} << 10;
 
 struct Received {
   enum class Kind : std::uint8_t {
@@ -48,6 +50,21 @@ class Transport {
   virtual void close() = 0;
   // On a TLS port: the client has not completed a handshake, or begun with plain text.
   virtual bool in_handshake() const = 0;
+
+  struct Memory {
+    std::size_t input_bytes = 0;
+    std::size_t output_bytes = 0;
+  };
+  // Of its own buffers.
+  virtual Memory memory() const { return {}; }
+  // Trades throughput for memory, in the calls that follow.
+  void set_narrow(bool narrow) { is_narrow_ = narrow; }
+
+ protected:
+  bool is_narrow() const { return is_narrow_; }
+
+ private:
+  bool is_narrow_ = false;
 };
 
 }  // namespace kvorum::net

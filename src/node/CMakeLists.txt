@@ -1,5 +1,6 @@
 kvorum_library(node
-  SOURCES disk.cc fault_table.cc outbox.cc output.cc replica.cc runtime.cc version.cc
+  SOURCES client_memory.cc
+          disk.cc fault_table.cc outbox.cc output.cc replica.cc runtime.cc version.cc
           auth/acl_command.cc auth/authorizer.cc auth/cluster_password.cc auth/denial_log.cc
           auth/guesses.cc auth/login_log.cc auth/login_request.cc auth/logins.cc auth/module.cc
           auth/quotas.cc auth/script_caller.cc auth/user_directory.cc auth/user_store.cc
@@ -38,7 +39,7 @@ kvorum_library(node
           ordered/read_index.cc ordered/repair_command.cc ordered/repair_source.cc
           ordered/repair_target.cc ordered/snapshot_receiver.cc ordered/voter_recovery.cc
           ordered/watches.cc ordered/write.cc ordered/write_replies.cc
-          cluster/settings.cc cluster/value_limit.cc
+          cluster/client_memory_setting.cc cluster/settings.cc cluster/value_limit.cc
           pubsub/batch_stream.cc pubsub/cluster_subscribers.cc pubsub/dispatch_hooks.cc
           pubsub/logged_messages.cc pubsub/module.cc pubsub/relay.cc pubsub/relay_format.cc
           pubsub/requests.cc pubsub/subscription_start.cc
@@ -78,7 +79,7 @@ kvorum_library(node
         ordered/evaluation_parts_test.cc tests/evaluation_test.cc
         pubsub/pubsub_parts_test.cc tests/subscription_test.cc tests/command_table_test.cc
         query/query_server_test.cc
-        resources/budgets_test.cc
+        resources/budgets_test.cc tests/client_memory_test.cc
         session/pipeline_test.cc session/test_connections.cc
         staleness/meter_test.cc tests/staleness_test.cc
         stats/stats_module_test.cc

@@ -413,6 +413,7 @@ void Server::feed(Input& input, Now now) {
     if (conns_.contains(closed->conn)) {
       node_->disconnect(closed->conn);  // may still reply
       conns_.erase(closed->conn);
+      check_client_memory();
     }
   } else {
     node_->step(std::move(std::get<node::DiskDone>(input)), now);
@@ -522,9 +523,16 @@ void Server::flush() {
     if (conn.closing) {
       conns_.erase(found);
       node_->disconnect(id);
+      check_client_memory();
       host_.hang_up(id);
     }
   }
+}
+
+void Server::check_client_memory() {
+  const auto held = memory().used() - memory().used(node::MemoryKind::kPeerSubscriptions);
+  CHECK(!conns_.empty() || held == 0, "node {} has no clients, and holds {} bytes for them",
+        id_.value(), held);
 }
 
 }  // namespace kvorum::sim

@@ -157,6 +157,7 @@ class Server final : private node::Connections {
   void send_messages();
   void reset_links();
   void flush();
+  void check_client_memory();
   void exit(bool disk_damaged);
 
   NodeId id_;

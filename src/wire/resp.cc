@@ -13,9 +13,6 @@
 namespace kvorum::wire {
 namespace {
 
-// Once so much of a value has arrived, room for all of it is allocated at once.
-constexpr std::size_t kTrustedBulkBytes = std::size_t{1} << 20;
-
 constexpr std::size_t kMaxNumberLine = 32;  // a size line without an end by then is none
 constexpr int kMaxDigits = 18;              // fits 64 bits
 constexpr std::size_t kKeptArgs = 1024;     // capacity kept from one request to the next
@@ -57,6 +54,17 @@ void RequestParser::feed(ByteView bytes, const ScannedRequests& scanned) {
   buffer_.feed(bytes);
 }
 
+void RequestParser::keep() {
+  scanned_ = {};
+  buffer_.keep();
+  if (args_.capacity() > kKeptArgs) {
+    std::vector<ByteView>().swap(args_);
+  }
+  if (inline_text_.capacity() > StreamBuffer::kKeptCapacity) {
+    Bytes().swap(inline_text_);
+  }
+}
+
 void RequestParser::clear() {
   reset();
   scanned_ = {};
@@ -70,6 +78,27 @@ bool RequestParser::refuse_incomplete(Error error) {
   }
   refuse(std::move(error));
   return true;
+}
+
+bool RequestParser::incomplete_has(ByteView word) const {
+  constexpr std::size_t kMaxPrefixArgs = 8;  // KV.RECEIPT, KV.AT and the like come first
+  return std::ranges::any_of(
+      std::span(pieces_).first(std::min(pieces_.size(), kMaxPrefixArgs)), [&](const Piece& piece) {
+        return same_word(buffer_.rest().substr(piece.offset, piece.size), word);
+      });
+}
+
+std::size_t RequestParser::memory_bytes() const {
+  return buffer_.capacity() + inline_text_.capacity() + args_.capacity() * sizeof(ByteView) +
+         pieces_.capacity() * sizeof(Piece);
+}
+
+std::size_t RequestParser::needed_bytes() const {
+  if (args_left_ <= 0 || refused_) {
+    return 0;
+  }
+  const auto bytes = at_ + static_cast<std::size_t>(std::max<std::int64_t>(bulk_size_, 0));
+  return memory_bytes() - buffer_.capacity() + buffer_.capacity_for(bytes);
 }
 
 bool RequestParser::is_within_limits(std::size_t bytes, std::size_t args) const {
@@ -309,7 +338,7 @@ RequestParser::Step RequestParser::read_bulk() {
   }
   const auto rest = buffer_.rest();
   if (rest.size() - at_ < size + 2) {
-    if (rest.size() - at_ >= kTrustedBulkBytes) {
+    if (rest.size() - at_ >= StreamBuffer::kTrustedBytes) {
       buffer_.expect(at_ + size + 2);
     }
     return Step::kNeedMore;

@@ -60,10 +60,7 @@ class RequestParser {
   // The same, with the result of scanning them, which saves work and changes no outcome.
   void feed(ByteView bytes, const ScannedRequests& scanned);
   // Ends the borrowing. Not between next() and the use of its args().
-  void keep() {
-    scanned_ = {};
-    buffer_.keep();
-  }
+  void keep();
   // Forgets all input; a new stream begins.
   void clear();
 
@@ -78,6 +75,11 @@ class RequestParser {
   // After kNeedMore: drops the incomplete request, which ends in kRefused with this error. Returns
   // false if no array has begun.
   bool refuse_incomplete(Error error);
+  // Whether this word, in capitals, is among the first arguments of the incomplete request.
+  bool incomplete_has(ByteView word) const;
+  std::size_t memory_bytes() const;
+  // After kNeedMore: memory_bytes() once the argument that is being read is complete.
+  std::size_t needed_bytes() const;
 
  private:
   enum class Step : std::uint8_t { kNeedMore, kGoOn, kDone, kFatal };

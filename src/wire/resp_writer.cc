@@ -121,12 +121,6 @@ void RespWriter::mute(std::uint64_t replies) {
   out_ = replies == 0 ? &client_ : &discarded_;
 }
 
-void RespWriter::push_status(ByteView text) {
-  out_ = &client_;
-  --replies_;
-  status(text);
-}
-
 void RespWriter::push(std::size_t elements) {
   out_ = &client_;
   number(resp3_ ? '>' : '*', static_cast<std::int64_t>(elements));

@@ -14,6 +14,7 @@ class RespWriter final : public ReplyWriter {
   RespWriter(const RespWriter&) = delete;
 
   void set_protocol(int version) { resp3_ = version >= 3; }
+  int protocol() const { return resp3_ ? 3 : 2; }
 
   void status(ByteView text) override;
   void integer(std::int64_t value) override;
@@ -38,14 +39,6 @@ class RespWriter final : public ReplyWriter {
 
   // Begins a message that answers no request, so it does not count among replies().
   void push(std::size_t elements);
-  // A whole such message, given as a RESP2 array of bulk strings.
-  void push_encoded(ByteView array) {
-    const auto start = client_.size();
-    client_.append(array);
-    client_[start] = resp3_ ? '>' : '*';
-  }
-  // A whole such message that is one line.
-  void push_status(ByteView text);
   // Discards so many of the next replies, which still count. Call it between two replies.
   void mute(std::uint64_t replies);
 

@@ -14,6 +14,8 @@ namespace kvorum::wire {
 class StreamBuffer {
  public:
   static constexpr std::size_t kKeptCapacity = 4096;  // an idle connection holds no more than this
+  // Once so much of a value has arrived, room for all of it is allocated at once.
+  static constexpr std::size_t kTrustedBytes = std::size_t{1} << 20;
 
   StreamBuffer() = default;
   StreamBuffer(const StreamBuffer&) = delete;
@@ -46,6 +48,9 @@ class StreamBuffer {
     }
     if (rest_.empty()) {
       release();
+    } else if (own_.size() - rest_.size() > std::max(rest_.size(), kMaxConsumedBytes)) {
+      Bytes(rest_).swap(own_);
+      rest_ = own_;
     }
   }
 
@@ -58,12 +63,21 @@ class StreamBuffer {
   // The message that rest() begins with has so many bytes: they are kept without growing in steps.
   void expect(std::size_t bytes) { expected_ = bytes; }
 
+  std::size_t capacity() const { return own_.capacity(); }
+  // The capacity that it takes to complete a message of at least so many bytes.
+  std::size_t capacity_for(std::size_t bytes) const {
+    const auto wanted = bytes + std::min(bytes, kReadAhead);
+    return wanted <= capacity() ? capacity() : std::max(wanted, 2 * capacity());
+  }
+
   ByteView rest() const { return rest_; }
   void consume(std::size_t count) { rest_.remove_prefix(count); }
 
  private:
   // The read that completes a message may bring the beginning of the next ones.
   static constexpr std::size_t kReadAhead = std::size_t{256} << 10;
+  // The start of the next message does not keep the buffer of a longer one.
+  static constexpr std::size_t kMaxConsumedBytes = std::size_t{64} << 10;
 
   void release() {
     rest_ = {};

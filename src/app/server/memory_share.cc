@@ -1,5 +1,7 @@
 #include "app/server/memory_share.h"
 
+#include <sys/resource.h>
+
 #include <algorithm>
 #include <fstream>
 #include <sstream>
@@ -18,6 +20,10 @@ constexpr std::uint64_t kDataEighths = 5;
 constexpr std::uint64_t kCommandPart = 4;
 // A small budget on a large machine still allows a union of a million members.
 constexpr std::uint64_t kOrdinaryCommandBytes = std::uint64_t{256} << 20;
+constexpr std::uint64_t kClientPart = 8;
+// What a small budget on a large machine allows, and what the smallest node does.
+constexpr std::uint64_t kOrdinaryClientBytes = std::uint64_t{128} << 20;
+constexpr std::uint64_t kMinClientBytes = std::uint64_t{32} << 20;
 // Where that is nothing: of all.
 constexpr std::uint64_t kLeastPart = 8;
 
@@ -51,15 +57,37 @@ std::uint64_t allowed_memory(const std::string& root) {
   return machine == 0 && bound == UINT64_MAX ? 0 : std::min(machine == 0 ? bound : machine, bound);
 }
 
-std::uint64_t memory_share(std::uint64_t allowed, std::size_t nodes) {
-  const auto share = allowed / std::max<std::size_t>(1, nodes);
-  const auto rows = share > kBesideRows ? (share - kBesideRows) / 8 * kDataEighths : 0;
-  return std::max(rows, share / kLeastPart);
+std::uint64_t address_space_limit() {
+  auto lowest = UINT64_MAX;
+  for (const auto resource : {RLIMIT_AS, RLIMIT_DATA}) {
+    rlimit limit{};
+    if (::getrlimit(resource, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY) {
+      lowest = std::min<std::uint64_t>(lowest, limit.rlim_cur);
+    }
+  }
+  return lowest;
+}
+
+// Stacks, libraries and the gaps between the allocator's blocks take addresses, but no memory.
+std::uint64_t within_address_space(std::uint64_t node_memory, std::uint64_t limit) {
+  return limit == UINT64_MAX ? node_memory
+                             : std::min(node_memory == 0 ? limit : node_memory, limit / 2);
+}
+
+std::uint64_t memory_share(std::uint64_t node_memory) {
+  const auto rows = node_memory > kBesideRows ? (node_memory - kBesideRows) / 8 * kDataEighths : 0;
+  return std::max(rows, node_memory / kLeastPart);
 }
 
 std::uint64_t command_memory(std::uint64_t node_memory, std::uint64_t budget) {
   const auto part = node_memory / kCommandPart;
   return budget == 0 ? part : std::min(part, std::max(budget, kOrdinaryCommandBytes));
+}
+
+std::uint64_t client_memory(std::uint64_t node_memory, std::uint64_t budget) {
+  const auto part = std::max(node_memory / kClientPart, kMinClientBytes);
+  const auto wanted = std::max(budget, kOrdinaryClientBytes);
+  return node_memory == 0 ? wanted : budget == 0 ? part : std::min(part, wanted);
 }
 
 }  // namespace kvorum::app

@@ -63,10 +63,24 @@ TEST(MemoryShare, CommandLimitFollowsNodeMemoryAndBudget) {
   EXPECT_EQ(command_memory(400 * kMega, 170 * kMega), 100 * kMega);
 }
 
+TEST(MemoryShare, ClientLimitFollowsNodeMemoryAndBudget) {
+  EXPECT_EQ(client_memory(8000 * kMega, 0), 1000 * kMega);
+  EXPECT_EQ(client_memory(8000 * kMega, 500 * kMega), 500 * kMega);
+  EXPECT_EQ(client_memory(8000 * kMega, 64 * kMega), 128 * kMega);
+  EXPECT_EQ(client_memory(100 * kMega, 12 * kMega), 32 * kMega);
+  EXPECT_EQ(client_memory(0, 0), 128 * kMega);
+}
+
+TEST(MemoryShare, IsAtMostHalfOfTheAddressSpace) {
+  EXPECT_EQ(within_address_space(8000 * kMega, UINT64_MAX), 8000 * kMega);
+  EXPECT_EQ(within_address_space(8000 * kMega, 1000 * kMega), 500 * kMega);
+  EXPECT_EQ(within_address_space(250 * kMega, 1000 * kMega), 250 * kMega);
+  EXPECT_EQ(within_address_space(0, 1000 * kMega), 500 * kMega);
+}
+
 TEST(MemoryShare, LeavesRoomForWhatIsNoRow) {
-  EXPECT_EQ(memory_share(1128 * kMega, 1), 625 * kMega);
-  EXPECT_EQ(memory_share(3 * 1128 * kMega, 3), 625 * kMega);
-  EXPECT_EQ(memory_share(80 * kMega, 1), 10 * kMega);
+  EXPECT_EQ(memory_share(1128 * kMega), 625 * kMega);
+  EXPECT_EQ(memory_share(80 * kMega), 10 * kMega);
 }
 
 }  // namespace

@@ -149,6 +149,7 @@ net::ServerOptions server_options(const ServerFlags& flags, const ClusterConfig&
     options.peers.push_back({node.id, {node.host, node.peer_port}});
   }
   options.max_pipeline_bytes = config.max_pipeline_bytes.value_or(options.max_pipeline_bytes);
+  options.client_memory_bytes = config.maxmemory_clients.value_or(0);
   options.io_threads = config.io_threads.value_or(0);
   auto& requests = options.requests;
   requests.bulk_bytes = config.max_value_bytes;
@@ -267,18 +268,21 @@ Result<void> check_without(const ServerFlags& flags, const ClusterConfig& config
 }
 
 void set_automatic_limits(ClusterConfig& config, const NodeConfig& self) {
-  const auto allowed = allowed_memory();
   const auto here = static_cast<std::size_t>(
       std::max<std::ptrdiff_t>(std::ranges::count(config.nodes, self.host, &NodeConfig::host), 1));
+  const auto share = within_address_space(allowed_memory() / here, address_space_limit());
   if (!config.memory_budget_bytes && config.store != "mem") {
-    config.memory_budget_bytes = memory_share(allowed, here);
+    config.memory_budget_bytes = memory_share(share);
   }
   if (!config.io_threads) {
     config.io_threads = default_io_threads(cores_within_quota(affinity_cores()), here);
   }
-  if (!config.command_memory_bytes && allowed != 0) {
-    config.command_memory_bytes =
-        command_memory(allowed / here, config.memory_budget_bytes.value_or(0));
+  const auto budget = config.memory_budget_bytes.value_or(0);
+  if (!config.command_memory_bytes && share != 0) {
+    config.command_memory_bytes = command_memory(share, budget);
+  }
+  if (!config.maxmemory_clients) {
+    config.maxmemory_clients = client_memory(share, budget);
   }
 }
 

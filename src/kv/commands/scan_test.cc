@@ -283,6 +283,7 @@ TEST(GlobTest, MatchesAsRedisDoes) {
   };
   for (const auto& row : rows) {
     EXPECT_EQ(Glob(row.pattern).matches(row.text), row.match) << row.pattern << " " << row.text;
+    EXPECT_EQ(glob_matches(row.pattern, row.text), row.match) << row.pattern << " " << row.text;
   }
 }
 
@@ -304,6 +305,8 @@ TEST(GlobTest, StepsGrowWithTheTextAlone) {
     EXPECT_LE(steps, 2 * text.size()) << pattern.substr(0, 20);
   }
   EXPECT_TRUE(Glob("*" + Bytes(200, 'a') + "?*").matches(text));
+  EXPECT_TRUE(glob_matches("a*a?[a]", text));
+  EXPECT_FALSE(glob_matches("*ab*", text));
   EXPECT_FALSE(Glob(Bytes(1'000'000, '?')).matches(text));
 }
 
@@ -333,6 +336,7 @@ TEST(GlobTest, MatchesAsOneThatTriesEverything) {
     const bool matches = slow(pattern, text);
     matched += matches ? 1 : 0;
     ASSERT_EQ(Glob(pattern).matches(text), matches) << pattern << " " << text;
+    ASSERT_EQ(glob_matches(pattern, text), matches) << pattern << " " << text;
   }
   EXPECT_GT(matched, 1'000u);
 }

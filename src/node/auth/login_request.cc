@@ -90,7 +90,9 @@ void LoginRequest::hello(Session& session, Args args, ReplyWriter& reply) {
         {ErrorCode::kNoAuth,
          "HELLO requires authentication: HELLO <protover> AUTH <username> <password>"});
   }
-  session.name = name;
+  if (const auto named = set_client_name(session, session.name, name); !named) {
+    return reply.error(named.error());
+  }
   session.protocol = protocol;
   sessions_.connections().set_protocol(session.id, protocol);
   auto& out = sessions_.reply(session);

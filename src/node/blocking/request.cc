@@ -1,5 +1,6 @@
 #include "node/blocking/request.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "kv/kept_reply.h"
@@ -42,6 +43,16 @@ BlockingRequest::BlockingRequest(const Deps& deps, const Terms& terms, Access it
 }
 
 Result<void> BlockingRequest::start(Session& session, const Command&) {
+  // Each key is in the command, in the waiter, and twice in the leader's queue.
+  constexpr std::size_t kKeyCopies = 4;
+  constexpr std::size_t kKeyOverheadBytes = 512;
+  const auto command = command_->command();
+  for (const auto arg : command.args) {
+    waiting_bytes_ += kKeyOverheadBytes + kKeyCopies * arg.size();
+  }
+  if (!session.account->has_room(waiting_bytes_)) {
+    return tl::unexpected(deps_.sessions.memory().refuse());
+  }
   waiter_ = &deps_.waiters.start(session.id, terms_.partition, std::move(command_));
   return {};
 }
@@ -60,7 +71,17 @@ bool BlockingRequest::ready(Session& session) {
              deps_.sessions.has_room(session)) {
     start_streaming(session);
   }
-  return successor_ != nullptr ? successor_->ready(session) : waiter_->has_result();
+  return successor_ != nullptr
+             ? successor_->ready(session)
+             : waiter_->has_result() &&
+                   deps_.sessions.has_memory(
+                       session, std::min(waiter_->recorded_reply().size(), kReplyPartBytes));
+}
+
+std::size_t BlockingRequest::held_bytes() const {
+  return successor_ != nullptr   ? successor_->held_bytes()
+         : waiter_->has_result() ? waiter_->reply.capacity()
+                                 : waiting_bytes_;
 }
 
 void BlockingRequest::reply(Session& session) {

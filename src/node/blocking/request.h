@@ -36,6 +36,7 @@ class BlockingRequest final : public DataRequest {
   void reply(Session& session) override;
   std::optional<Error> cancel(Session& session) override { return successor_->cancel(session); }
   bool is_streaming() const override { return successor_ != nullptr && successor_->is_streaming(); }
+  std::size_t held_bytes() const override;
   void on_disconnect(Session& session) override;
   std::optional<Error> on_keyspace_dropped(Session& session, bool started) override;
   bool is_blocked() const override;
@@ -51,6 +52,7 @@ class BlockingRequest final : public DataRequest {
   const Deps& deps_;
   std::unique_ptr<BlockingCommand> command_;  // until it starts
   Waiter* waiter_ = nullptr;                  // from then on
+  std::size_t waiting_bytes_ = 0;             // of its entries in the wait queues
   // Takes over from the waiter when XREAD has something to read, or when the reply is long.
   RequestPtr successor_;
 };

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "node/cluster/bootstrap.h"
+#include "node/cluster/client_memory_setting.h"
 #include "node/cluster/clock.h"
 #include "node/cluster/faults.h"
 #include "node/cluster/keyspaces.h"
@@ -44,6 +45,7 @@ struct ClusterModule {
   MetadataChange::Deps changes;
   ClusterSettings settings;
   ValueLimit value_limit;
+  ClientMemorySetting client_memory;
   Keyspaces keyspaces;
 };
 

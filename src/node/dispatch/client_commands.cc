@@ -21,7 +21,8 @@ namespace kvorum::node {
 namespace {
 
 void reset_settings(Session& session) {
-  session.name.clear();
+  static_cast<void>(set_client_name(session, session.name, {}));  // it only frees memory
+  session.account->evict_last = false;
   session.keyspace = KeyspaceId();
   session.read_level.reset();
   session.write_level.reset();
@@ -68,7 +69,7 @@ constexpr ByteView kClientHelp[] = {
     "NO-TOUCH (ON|OFF)",
     "    Keep this connection's reads from counting for LRU and LFU eviction.",
     "NO-EVICT (ON|OFF)",
-    "    Accepted, without effect.",
+    "    At the maxmemory-clients limit, disconnect other clients first.",
     "UNBLOCK <client-id> [TIMEOUT|ERROR]",
     "    Unblock a client of this node that waits in a blocking command.",
 };
@@ -175,8 +176,9 @@ void set_library_info(Session& session, ByteView option, ByteView value, ReplyWr
     return refuse(reply,
                   fmt::format("{} cannot contain spaces, newlines or special characters.", shown));
   }
-  (is_name ? session.client.library_name : session.client.library_version) = value;
-  reply.status("OK");
+  auto& field = is_name ? session.client.library_name : session.client.library_version;
+  const auto set = set_client_name(session, field, value);
+  set ? reply.status("OK") : reply.error(set.error());
 }
 
 void set_reply_mode(Session& session, ByteView mode, Connections& connections, ReplyWriter& reply) {
@@ -218,11 +220,9 @@ void ClientCommands::client(Session& session, Args args, ReplyWriter& reply) {
     return session.name.empty() ? reply.nil() : reply.bulk(session.name);
   }
   if (word == "SETNAME" && count == 3) {
-    if (const auto fits = check_client_name(args[2]); !fits) {
-      return reply.error(fits.error());
-    }
-    session.name = args[2];
-    return reply.status("OK");
+    const auto set = check_client_name(args[2]).and_then(
+        [&] { return set_client_name(session, session.name, args[2]); });
+    return set ? reply.status("OK") : reply.error(set.error());
   }
   if (word == "SETINFO" && count == 4) {
     return set_library_info(session, args[2], args[3], reply);
@@ -254,8 +254,8 @@ void ClientCommands::client(Session& session, Args args, ReplyWriter& reply) {
   }
   if ((word == "NO-EVICT" || word == "NO-TOUCH") && count == 3) {
     const auto on = upper(args[2]);
-    if (word == "NO-TOUCH" && (on == "ON" || on == "OFF")) {
-      session.client.no_touch = on == "ON";
+    if (on == "ON" || on == "OFF") {
+      (word == "NO-TOUCH" ? session.client.no_touch : session.account->evict_last) = on == "ON";
     }
     return on == "ON" || on == "OFF" ? reply.status("OK") : reply.error({ErrorCode::kSyntax, {}});
   }

@@ -76,12 +76,11 @@ void CommandFeed::send(const Session& sender, Args args) {
         spec->handler == Handler::kAuth ? i > 0 : spec->handler == Handler::kHello && i > 1;
     append_quoted(line, secret ? kRedacted : args[i]);
   }
-  for (const auto conn : subscribers_) {
-    // A client that leaves with RESET expects the reply to that next.
-    if (conn != sender.id || spec->handler != Handler::kReset) {
-      sessions_.connections().push_status(conn, line);
-    }
+  auto receivers = subscribers_;
+  if (spec->handler == Handler::kReset) {  // a client that leaves expects the reply to that next
+    std::erase(receivers, sender.id);
   }
+  sessions_.connections().broadcast_status(receivers, line);
 }
 
 }  // namespace kvorum::node

@@ -11,7 +11,9 @@
 namespace kvorum::node {
 
 void Dispatcher::dispatch(Session& session, Args args, Instant arrived) {
-  Pending pending{nullptr, arrived};
+  Pending pending{.request = nullptr,
+                  .arrived = arrived,
+                  .charge = {*session.account, MemoryKind::kRequests, request_bytes(args)}};
   if (session.settings > 0) {
     pending.request = std::make_unique<Deferred>(args);
     pending.is_once = is_once_write(args);
@@ -44,8 +46,7 @@ void Dispatcher::refuse_request(Session& session, Args args, Error error, bool i
 }
 
 void Dispatcher::reject(Session& session, const Error& error, bool close, Instant arrived) {
-  Pending pending{std::make_unique<Refusal>(deps_.sessions, error, close), arrived};
-  enqueue(session, pending, {});
+  readmit(session, {std::make_unique<Refusal>(deps_.sessions, error, close), arrived});
 }
 
 void Dispatcher::readmit(Session& session, Pending&& pending) {
@@ -54,6 +55,9 @@ void Dispatcher::readmit(Session& session, Pending&& pending) {
       return session.queue.push_back(std::move(pending));
     }
     return dispatch(session, deferred->args(), pending.arrived);
+  }
+  if (session.settings == 0) {  // else it comes here again, and MULTI may not have been parsed yet
+    session.transaction.refuse();
   }
   enqueue(session, pending, {});
 }
@@ -163,6 +167,7 @@ Result<void> Dispatcher::admit_command(Session& session, Args args, Pending& pen
       return tl::unexpected(std::move(command.error()));
     }
     parsed->command = std::move(*command);
+    pending.charge.set(request_bytes(parsed->command));
   } else if (handler == Handler::kWatch && transaction.is_open()) {
     pending.request = std::make_unique<Refusal>(
         deps_.sessions, Error{ErrorCode::kGeneric, "WATCH inside MULTI is not allowed"});

@@ -1,5 +1,6 @@
 #include "node/dispatch/transaction_builder.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <utility>
 
@@ -70,7 +71,19 @@ Result<void> TransactionBuilder::add(Session& session, Args args) {
     return tl::unexpected(inner.error());
   }
   auto& transaction = session.transaction;
+  if (transaction.state == Transaction::State::kRefused) {
+    transaction.note_refused(args);
+    return {};  // EXEC will run none of its commands
+  }
+  // The buffer doubles when it is full.
+  const auto needed = transaction.commands.size() + request_bytes(command);
+  const auto capacity = transaction.commands.capacity();
+  if (needed > capacity && !session.account->has_room(std::max(needed - capacity, capacity))) {
+    return tl::unexpected(session.account->memory().refuse());
+  }
   encode(command, transaction.commands);
+  transaction.commands_charge = {*session.account, MemoryKind::kTransactions,
+                                 string_bytes(transaction.commands.capacity())};
   transaction.writes = transaction.writes || is_write(command.op);
   transaction.walks = transaction.walks || command.op == Op::kKeys || command.op == Op::kScan ||
                       command.op == Op::kRandomKey;
@@ -86,6 +99,7 @@ Result<Command> TransactionBuilder::finish(Session& session, bool logged) {
     session.transaction = std::move(executed_);  // it goes on watching
     return fail(ErrorCode::kGeneric, "EXEC without MULTI");
   }
+  executed_.release_charges();  // the request is charged instead
   if (executed_.state == Transaction::State::kRefused) {
     return fail(ErrorCode::kExecAbort);
   }
@@ -123,6 +137,7 @@ Result<Command> TransactionBuilder::finish(Session& session, bool logged) {
 const Transaction& TransactionBuilder::discard(Session& session) {
   if (session.transaction.is_open()) {
     executed_ = std::exchange(session.transaction, {});
+    executed_.release_charges();
   }
   return executed_;
 }

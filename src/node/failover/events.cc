@@ -29,6 +29,7 @@ void SentinelEvents::subscribe(ConnId conn, bool patterns, Args names) {
     counts.push_back(changed.count());
   }
   subscribers_[conn] = std::move(changed);
+  update_charge(conn);
   for (std::size_t i = 0; i < names.size(); ++i) {
     confirm(conn, patterns ? "psubscribe" : "subscribe", names[i], counts[i]);
   }
@@ -48,10 +49,19 @@ void SentinelEvents::unsubscribe(ConnId conn, bool patterns, Args names) {
   if (removed.empty()) {
     confirm(conn, action, std::nullopt, subscriber.count());
   }
-  if (subscriber.count() == 0) {
-    subscribers_.erase(conn);
-  }
+  subscriber.count() == 0 ? on_disconnect(conn) : update_charge(conn);
   sessions_.connections().omit_reply(conn);
+}
+
+void SentinelEvents::update_charge(ConnId conn) {
+  const auto& subscriber = subscribers_.at(conn);
+  auto bytes = kTreeNodeBytes<Subscriber>;
+  for (const auto* names : {&subscriber.channels, &subscriber.patterns}) {
+    for (const auto& name : *names) {
+      bytes += kTreeNodeBytes<Bytes> + string_bytes(name.size());
+    }
+  }
+  charges_[conn] = {*sessions_.at(conn).account, MemoryKind::kSubscriptions, bytes};
 }
 
 void SentinelEvents::announce_changes() {

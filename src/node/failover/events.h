@@ -31,7 +31,10 @@ class SentinelEvents {
   void subscribe(ConnId conn, bool patterns, Args names);
   void unsubscribe(ConnId conn, bool patterns, Args names);
   bool is_subscriber(ConnId conn) const { return subscribers_.contains(conn); }
-  void on_disconnect(ConnId conn) { subscribers_.erase(conn); }
+  void on_disconnect(ConnId conn) {
+    subscribers_.erase(conn);
+    charges_.erase(conn);
+  }
 
   // Publishes what has changed since the last call.
   void announce_changes();
@@ -52,6 +55,7 @@ class SentinelEvents {
     std::uint16_t sentinel_port = 0;
   };
 
+  void update_charge(ConnId conn);
   void confirm(ConnId conn, ByteView action, std::optional<ByteView> name, std::size_t count);
   void publish(ByteView channel, ByteView message, Instant happened = Instant::max());
   void announce_switch();
@@ -66,6 +70,7 @@ class SentinelEvents {
   const NodeMonitor& monitor_;
   const Primary& primary_;
   std::map<ConnId, Subscriber> subscribers_;
+  std::map<ConnId, Charge> charges_;  // of the subscribers
   NodeId announced_primary_;
   std::optional<Switch> pending_switch_;
   std::map<NodeId, Announced> announced_;

@@ -80,6 +80,7 @@ void Coordinator::on_done(ConnId conn, std::uint64_t id) {
     deps_.leaderless.requests().forget(id);  // nobody wants it any more
     return;
   }
+  deps_.leaderless.requests().charge(id, *session->account);
   const auto& request = deps_.leaderless.requests().request(id);
   session->leaderless.open_reads -= request.write ? 0 : 1;
   session->leaderless.open_remote -= request.remote ? 1 : 0;

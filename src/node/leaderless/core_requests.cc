@@ -135,6 +135,17 @@ const CoreRequests::Progress& CoreRequests::request(std::uint64_t id) const {
   return requests_.at(id);
 }
 
+void CoreRequests::charge(std::uint64_t id, ClientAccount& account) {
+  auto& request = requests_.at(id);
+  std::size_t bytes = 0;
+  for (const auto& result : request.results) {
+    for (const auto& sibling : result.row.siblings) {
+      bytes += sibling.value.size();
+    }
+  }
+  request.charge = {account, MemoryKind::kRequests, bytes};
+}
+
 void CoreRequests::forget(std::uint64_t id) { requests_.erase(id); }
 
 void CoreRequests::take_result(dynamo::Result&& result,

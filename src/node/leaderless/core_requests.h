@@ -15,6 +15,7 @@
 #include "dynamo/version.h"
 #include "model/command.h"
 #include "model/keyspace.h"
+#include "node/client_memory.h"
 #include "node/leaderless/slots.h"
 #include "node/options.h"
 
@@ -44,6 +45,7 @@ class CoreRequests {
     std::vector<std::size_t> from_end;
     // For a write of several keys: the partition of each result, from the last to the first.
     std::vector<PartitionId> partitions;
+    Charge charge;  // for the values in `results`
 
     void begin_anew() {
       conn = ConnId();
@@ -52,6 +54,7 @@ class CoreRequests {
       results.clear();
       from_end = {};
       partitions = {};
+      charge = {};
     }
   };
 
@@ -74,6 +77,8 @@ class CoreRequests {
                       const Counts& counts, const std::optional<dynamo::Context>& seen, Now now);
   bool done(std::uint64_t id) const;
   const Progress& request(std::uint64_t id) const;
+  // Charges the results of a request that is done.
+  void charge(std::uint64_t id, ClientAccount& account);
   void forget(std::uint64_t id);
 
   // Takes the core's results, and appends the requests that they complete to `done`.

@@ -50,6 +50,12 @@ class LeaderlessOperation final : public DataRequest {
   // The core applies its own timeout, so there is nothing to cancel.
   bool ready(Session&) override { return deps_.leaderless.requests().done(id_); }
   void reply(Session& session) override;
+  // The coordinator forgets a request that completes later.
+  void on_disconnect(Session&) override {
+    if (deps_.leaderless.requests().done(id_)) {
+      deps_.leaderless.requests().forget(id_);
+    }
+  }
   std::optional<Error> on_keyspace_dropped(Session&, bool started) override;
 
   std::uint64_t id() const { return id_; }

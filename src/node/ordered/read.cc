@@ -50,7 +50,8 @@ bool is_short_range(const Partition& partition, const Command& command) {
 
 bool OrderedRead::reply_at_once(Session& session, const Command& command) {
   const bool waits = !session.queue.empty() || names_many(command) || !waits_for_nothing(session) ||
-                     needs_fiber(target_, command) || !fetch_values(session, command);
+                     needs_fiber(target_, command) || !fetch_values(session, command) ||
+                     !has_memory(session, command);
   if (waits && !(KVORUM_MUTANT(kOverrunOrder) && kind == kKind && !target_.is_locked())) {
     return false;
   }
@@ -145,6 +146,9 @@ bool OrderedRead::ready(Session& session) {
       short_at_ = Index();
     }
   }
+  if (deps_.sessions.memory().is_half_full() && !has_memory(session, decoded(saved_command))) {
+    return false;
+  }
   if (task_ != nullptr) {
     return continue_task(session);
   }
@@ -164,6 +168,22 @@ bool OrderedRead::await_unlocked(const Session& session) {
   return std::all_of(ids.begin(), ids.end(), [&](PartitionId id) {
     return deps_.partitions.at(id).worker().await_unlocked(session.id);
   });
+}
+
+bool OrderedRead::has_memory(const Session& session, const Command& command) const {
+  if (!deps_.sessions.memory().is_half_full()) {
+    return true;
+  }
+  const auto bytes = reply_bytes(command);
+  return bytes <= ClientMemory::kMinSmallBytes / 2 || deps_.sessions.has_memory(session, bytes);
+}
+
+std::size_t OrderedRead::reply_bytes(const Command& command) const {
+  const bool has_begun = task_ != nullptr && task_->state != ReadTask::State::kWaiting;
+  return has_begun || walk_ != nullptr || everywhere() || command.op == Op::kScan ||
+                 target_.is_locked()
+             ? 0
+             : target_.machine().value_bytes(command);
 }
 
 bool OrderedRead::continue_task(Session& session) {
@@ -210,6 +230,12 @@ std::optional<Error> OrderedRead::cancel(Session& session) {
   }
   if (target_.is_locked() && target_.raft().leader()) {
     return Error{ErrorCode::kTimeout, "the database is busy with a long command"};
+  }
+  if (is_new_enough(session) && deps_.sessions.memory().is_half_full()) {
+    const auto bytes = reply_bytes(decoded(saved_command));
+    if (bytes > 0 && !session.account->has_room(bytes)) {
+      return deps_.sessions.memory().refuse();
+    }
   }
   if (is_new_enough(session) && walk_ != nullptr) {
     return too_many_rows();

@@ -77,6 +77,11 @@ class OrderedRead : public DataRequest {
   bool is_streaming() const final {
     return (walk_ != nullptr && walk_->streaming) || (task_ != nullptr && task_->is_streaming());
   }
+  std::size_t held_bytes() const final {
+    return walk_ != nullptr   ? (walk_->walk.bytes() == SIZE_MAX ? 0 : walk_->walk.bytes())
+           : task_ != nullptr ? task_->result.reply.capacity()
+                              : 0;
+  }
 
   // Whether the write ahead of it stands in for a ReadIndex round.
   bool is_behind_write() const { return behind_write_; }
@@ -115,6 +120,10 @@ class OrderedRead : public DataRequest {
   void restart_rounds(Session& session);
   // Whether the values are in memory. If not, the session is woken once they are.
   bool fetch_values(const Session& session, const Command& command);
+  // Whether its reply fits into client memory. If not, the session is woken once it does.
+  bool has_memory(const Session& session, const Command& command) const;
+  // An upper bound, or 0 if there is no useful one.
+  std::size_t reply_bytes(const Command& command) const;
   bool continue_task(Session& session);
   // Reads the next slice, and returns true after the last. Each partition is read atomically.
   bool continue_scan(ConnId conn);

@@ -2,6 +2,7 @@
 // client reads it.
 #pragma once
 
+#include <algorithm>
 #include <utility>
 
 #include "kv/kept_reply.h"
@@ -24,9 +25,14 @@ class StreamedReply final : public DataRequest {
   }
 
   bool is_streaming() const override { return true; }
+  // Blocked readers may share one reply.
+  std::size_t held_bytes() const override {
+    return recorded_->capacity() / static_cast<std::size_t>(recorded_.use_count());
+  }
 
   bool ready(Session& session) override {
-    if (unsent_.empty() || !sessions_.has_room(session)) {
+    if (unsent_.empty() || !sessions_.has_room(session) ||
+        !sessions_.has_memory(session, std::min(unsent_.size(), kReplyPartBytes))) {
       return unsent_.empty();
     }
     unsent_ = kv::replay_some(unsent_, kReplyPartBytes, sessions_.reply(session));

@@ -10,8 +10,10 @@
 #include "node/version.h"
 
 namespace kvorum::node {
-
 namespace {
+
+// The vector has room for up to twice its elements.
+std::size_t watch_bytes(ByteView key) { return 2 * sizeof(Watched) + string_bytes(key.size()); }
 
 // A key's later condition follows from its first, so a repeated WATCH only wastes memory. Doing
 // this when the vector is full takes amortized constant time for each key.
@@ -58,13 +60,32 @@ bool Watches::prepare(const Session& session, const Command& command, bool& prop
 void Watches::watch(Session& session, const Command& command, ReplyWriter& reply) {
   const auto* keyspace = keyspaces_.of(session);
   auto& watched = session.transaction.watched;
+  auto& charge = session.transaction.watched_charge;
+  std::size_t bytes = 0;
+  for (const auto key : command.args) {
+    bytes += watch_bytes(key);
+  }
+  if (!session.account->has_room(bytes)) {
+    if (watched.empty()) {
+      const auto key = command.args[0];
+      watched.push_back({Bytes(key), keyspace->partition_of(slot_of(key)), {}, {}});
+    }
+    watched.front().version = Watched::kChanged;  // EXEC must abort
+    return reply.error(session.account->memory().refuse());
+  }
+  charge = {*session.account, MemoryKind::kTransactions, charge.bytes()};
   for (const auto key : command.args) {
     const auto id = keyspace->partition_of(slot_of(key));
     const auto& machine = partitions_.at(id).machine();
     if (watched.size() == watched.capacity()) {
       remove_repeated(watched);
+      charge.set(0);
+      for (const auto& one : watched) {
+        charge.add(watch_bytes(one.key));
+      }
     }
     watched.push_back({Bytes(key), id, machine.version_of(key), machine.applied()});
+    charge.add(watch_bytes(key));
   }
   reply.status("OK");
 }

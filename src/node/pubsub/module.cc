@@ -83,6 +83,7 @@ void PubSubModule::announce_commits() {
 void PubSubModule::deliver() {
   logged.flush();
   relay.process();
+  peers_charge_.set(relay.memory_bytes());
   tracking.flush();
 }
 

@@ -47,6 +47,7 @@ class PubSubModule {
 
  private:
   Deps deps_;
+  Charge peers_charge_{deps_.sessions.memory().shared(), MemoryKind::kPeerSubscriptions};
   LagMonitor lag_monitor_;
   bool isolated_ = false;
 };

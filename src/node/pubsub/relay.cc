@@ -102,6 +102,14 @@ bool Relay::has_subscribers() const {
   });
 }
 
+std::size_t Relay::memory_bytes() const {
+  std::size_t bytes = 0;
+  for (const auto& [node, peer] : peers_) {
+    bytes += peer.counts.memory_bytes();
+  }
+  return bytes;
+}
+
 std::uint64_t Relay::count(const Counts& counts, const Publication& message) {
   std::uint64_t total = 0;
   counts.match(message, [&](TopicKind, ByteView, std::uint64_t more) { total += more; });

@@ -56,6 +56,8 @@ class Relay {
   std::uint64_t incidents() const { return incidents_; }
 
   bool has_subscribers() const;
+  // Of the subscriptions that the peers have announced.
+  std::size_t memory_bytes() const;
   // Calls visit(counts) for each reachable peer.
   template <class Visit>
   void each_reachable(Visit visit) const {

@@ -1,7 +1,5 @@
 #include "node/pubsub/requests.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
 #include "base/ascii.h"
@@ -61,10 +59,8 @@ bool SubscribeRequest::ready(Session& session) {
 }
 
 void SubscribeRequest::reply(Session& session) {
-  if (over_limit_) {
-    return refuse(deps_.sessions.reply(session),
-                  fmt::format("too many subscriptions: their names may take {} bytes per node",
-                              Subscriptions::kMaxNameBytes));
+  if (!admitted_) {
+    return deps_.sessions.reply(session).error(admitted_.error());
   }
   auto& connections = deps_.sessions.connections();
   if (subscribes_ && deps_.relay.incidents() != incidents_ && !session.pushes.messages.empty()) {
@@ -101,8 +97,8 @@ bool SubscribeRequest::has_caught_up() {
 
 void SubscribeRequest::change(Session& session) {
   deps_.logged.flush();
-  over_limit_ = subscribes_ && !deps_.local.has_room_for(topic_kind_, names_);
-  if (over_limit_) {
+  admitted_ = subscribes_ ? deps_.local.check_room(session, topic_kind_, names_) : Result<void>();
+  if (!admitted_) {
     return;
   }
   if (names_.empty()) {

@@ -71,6 +71,9 @@ class SubscribeRequest final : public Request {
   std::optional<Error> cancel(Session&) override;
   // Holds messages back until the client has its confirmation.
   bool is_streaming() const override { return ticket_ != 0; }
+  std::size_t held_bytes() const override {
+    return names_.capacity() * sizeof(Bytes) + counts_.capacity() * sizeof(counts_[0]);
+  }
 
  private:
   bool has_caught_up();
@@ -87,7 +90,7 @@ class SubscribeRequest final : public Request {
   bool timed_out_ = false;
   std::uint64_t incidents_ = 0;  // Relay::incidents() at the change
   Relay::Ticket ticket_ = 0;
-  bool over_limit_ = false;
+  Result<void> admitted_;
 };
 
 }  // namespace kvorum::node

@@ -5,6 +5,14 @@
 #include <algorithm>
 
 namespace kvorum::node {
+namespace {
+
+// The subscriber's copy of the name, and its place among the receivers.
+std::size_t subscription_bytes(ByteView name) {
+  return kTreeNodeBytes<Bytes> + string_bytes(name.size()) + 2 * sizeof(void*);
+}
+
+}  // namespace
 
 std::vector<Bytes> Subscriptions::names_of(const Session& session, TopicKind kind) const {
   const auto found = subscribers_.find(session.id);
@@ -21,17 +29,36 @@ std::size_t Subscriptions::count(const Publication& message) const {
   return total;
 }
 
-bool Subscriptions::has_room_for(TopicKind kind, const std::vector<Bytes>& names) const {
-  auto bytes = name_bytes_;
+// Every node has a copy of all names and cannot refuse those of its peers. So together they get
+// only half of the client memory.
+Result<void> Subscriptions::check_room(const Session& session, TopicKind kind,
+                                       const std::vector<Bytes>& names) const {
+  auto& memory = sessions_.memory();
+  const auto used =
+      memory.used(MemoryKind::kSubscriptions) + memory.used(MemoryKind::kPeerSubscriptions);
+  auto name_bytes = name_bytes_;
+  std::size_t bytes = 0;
   for (const auto& name : names) {
-    bytes += table_.find(kind, name) == nullptr ? name.size() + kNameOverheadBytes : 0;
+    const bool is_new = table_.find(kind, name) == nullptr;
+    name_bytes += is_new ? name.size() + kNameOverheadBytes : 0;
+    if (name_bytes > kMaxNameBytes) {
+      return fail(ErrorCode::kGeneric,
+                  "too many subscriptions: their names may take {} bytes per node", kMaxNameBytes);
+    }
+    bytes += subscription_bytes(name) + (is_new ? Table::entry_bytes(kind, name) : 0);
+    if (!(used + bytes <= memory.limit() / 2 && session.account->fits(bytes)) &&
+        !session.account->is_small(bytes)) {
+      return tl::unexpected(memory.refuse());
+    }
   }
-  return bytes <= kMaxNameBytes;
+  return {};
 }
 
 void Subscriptions::add(Session& session, TopicKind kind, const Bytes& name) {
   auto& subscriber = subscribers_[session.id];
-  subscriber.session = &session;
+  if (std::exchange(subscriber.session, &session) == nullptr) {
+    subscriber.charge = {*session.account, MemoryKind::kSubscriptions, kTreeNodeBytes<Subscriber>};
+  }
   if (!subscriber.names[index_of(kind)].insert(name).second) {
     return;
   }
@@ -39,6 +66,8 @@ void Subscriptions::add(Session& session, TopicKind kind, const Bytes& name) {
   auto& receivers = table_.find_or_add(kind, name);
   name_bytes_ += receivers.empty() ? name.size() + kNameOverheadBytes : 0;
   receivers.push_back(&session);
+  subscriber.charge.add(subscription_bytes(name));
+  table_charge_.set(table_.memory_bytes());
   on_change_(kind, name, receivers.size(), true);
 }
 
@@ -54,6 +83,7 @@ void Subscriptions::remove(Session& session, TopicKind kind, const Bytes& name) 
     return;
   }
   --session.pubsub.subscriptions[index_of(kind)];
+  found->second.charge.subtract(subscription_bytes(name));
   if (!session.pubsub.is_subscribed()) {
     subscribers_.erase(found);
   }
@@ -63,6 +93,7 @@ void Subscriptions::remove(Session& session, TopicKind kind, const Bytes& name) 
   if (receivers.empty()) {
     name_bytes_ -= name.size() + kNameOverheadBytes;
     table_.erase(kind, name);
+    table_charge_.set(table_.memory_bytes());
   }
 }
 
@@ -112,23 +143,9 @@ void Subscriptions::disconnect_unauthorized() {
 }
 
 void Subscriptions::disconnect_slow() {
-  auto& connections = sessions_.connections();
-  std::vector<std::size_t> backlogs;
-  for (const auto& [conn, subscriber] : subscribers_) {
-    if (const auto bytes = connections.unread(conn); bytes > 0) {
-      backlogs.push_back(bytes);
-    }
-  }
-  std::sort(backlogs.begin(), backlogs.end());
-  std::size_t total = 0;
-  for (const auto bytes : backlogs) {
-    total += bytes;
-    if (bytes > kMaxUnreadBytes || total > kMaxTotalUnreadBytes) {
-      return disconnect_if("they left too many messages unread", [&](const Subscriber& one) {
-        return connections.unread(one.session->id) >= bytes;
-      });
-    }
-  }
+  disconnect_if("they left too many messages unread", [this](const Subscriber& one) {
+    return sessions_.connections().unread(one.session->id) > kMaxUnreadBytes;
+  });
 }
 
 bool Subscriptions::is_authorized(const Session& session, TopicKind kind, ByteView name) {

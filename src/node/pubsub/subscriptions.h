@@ -21,9 +21,8 @@ class Subscriptions {
   // For all names on one node, so that they fit into one frame to a peer.
   static constexpr std::size_t kMaxNameBytes = std::size_t{32} << 20;
   static constexpr std::size_t kNameOverheadBytes = 32;
-  // Output that one subscriber, and all of them together, may leave unread.
+  // Output that one subscriber may leave unread.
   static constexpr std::size_t kMaxUnreadBytes = std::size_t{32} << 20;
-  static constexpr std::size_t kMaxTotalUnreadBytes = std::size_t{512} << 20;
 
   using Table = TopicTable<std::vector<Session*>>;
   using OnChange = std::function<void(TopicKind, ByteView name, std::size_t count, bool added)>;
@@ -39,7 +38,8 @@ class Subscriptions {
   std::size_t count(const Publication& message) const;
 
   static bool is_authorized(const Session& session, TopicKind kind, ByteView name);
-  bool has_room_for(TopicKind kind, const std::vector<Bytes>& names) const;
+  Result<void> check_room(const Session& session, TopicKind kind,
+                          const std::vector<Bytes>& names) const;
   void add(Session& session, TopicKind kind, const Bytes& name);
   // The client has been told that it is subscribed, so it expects every later message.
   void confirm(const Session& session);
@@ -60,6 +60,7 @@ class Subscriptions {
     Session* session = nullptr;
     std::array<std::set<Bytes>, kTopicKinds.size()> names;
     bool confirmed = false;
+    Charge charge;
   };
 
   void disconnect_if(ByteView reason, const std::function<bool(const Subscriber&)>& matches);
@@ -69,6 +70,7 @@ class Subscriptions {
   Pipeline& pipeline_;
   OnChange on_change_;
   Table table_;
+  Charge table_charge_{sessions_.memory().shared(), MemoryKind::kSubscriptions};
   std::map<ConnId, Subscriber> subscribers_;
   std::size_t name_bytes_ = 0;
   std::uint64_t disconnections_ = 0;

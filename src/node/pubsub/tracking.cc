@@ -24,8 +24,20 @@ bool ignores_writer(const Session& session, ConnId writer) {
 
 }  // namespace
 
+std::size_t Tracking::prefix_bytes(const std::vector<ByteView>& prefixes) {
+  std::size_t bytes = 0;
+  for (const auto prefix : prefixes) {
+    bytes += kTreeNodeBytes<Bytes> + kTreeNodeBytes<std::pair<Bytes, Prefix>> +
+             kTreeNodeBytes<ConnId> + 2 * string_bytes(prefix.size());
+  }
+  return bytes;
+}
+
 void Tracking::enable(const Session& session, const std::vector<ByteView>& prefixes) {
   auto& client = clients_[session.id];
+  client.charge = {
+      *session.account, MemoryKind::kTracking,
+      std::max(client.charge.bytes(), kTreeNodeBytes<Client>) + prefix_bytes(prefixes)};
   for (const auto prefix : prefixes) {
     client.prefixes.emplace(prefix);
     prefixes_[Bytes(prefix)].clients.insert(session.id);
@@ -47,6 +59,7 @@ void Tracking::disable(Session& session) {
   }
   if (clients_.empty()) {
     table_ = {};
+    table_charge_.set(0);
     monitored_.clear();
   }
 }
@@ -79,10 +92,11 @@ void Tracking::on_read(const Session& session, PartitionId partition, Args keys,
       table_.add(key, session.id);
     }
   }
-  while (table_.is_over_limit()) {
+  while (table_.is_over_limit(sessions_.memory().limit())) {
     const auto key = table_.oldest();
     invalidate(key, table_.take(key), ConnId());
   }
+  table_charge_.set(table_.memory_bytes());
 }
 
 void Tracking::check_lag(LagMonitor& monitor, Instant now) {
@@ -104,6 +118,7 @@ void Tracking::check_lag(LagMonitor& monitor, Instant now) {
 }
 
 void Tracking::flush() {
+  table_charge_.set(table_.memory_bytes());
   if (!has_pending()) {
     return;
   }

@@ -25,6 +25,8 @@ class Tracking final : public KeyObserver {
   Tracking(Sessions& sessions, Pipeline& pipeline, Partitions& partitions)
       : sessions_(sessions), pipeline_(pipeline), partitions_(partitions) {}
 
+  // What enable() charges for them.
+  static std::size_t prefix_bytes(const std::vector<ByteView>& prefixes);
   // The mode is in `session.pubsub.tracking`. Prefixes are added to those that it has.
   void enable(const Session& session, const std::vector<ByteView>& prefixes);
   void disable(Session& session);
@@ -52,6 +54,7 @@ class Tracking final : public KeyObserver {
     std::set<Bytes> prefixes;
     // Changed by its running transaction or script, which may have read them before.
     std::set<Bytes, std::less<>> written;
+    Charge charge;
   };
   struct Prefix {
     std::set<ConnId> clients;
@@ -75,6 +78,7 @@ class Tracking final : public KeyObserver {
   Partitions& partitions_;
   std::map<ConnId, Client> clients_;
   TrackingTable table_;
+  Charge table_charge_{sessions_.memory().shared(), MemoryKind::kTracking};
   std::map<Bytes, Prefix> prefixes_;
   std::set<PartitionId> monitored_;  // clients may have cached keys of these
   std::vector<Invalidation> pending_;

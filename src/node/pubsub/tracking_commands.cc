@@ -168,6 +168,12 @@ Result<void> TrackingCommands::configure(Session& session, Args args) {
   return check_mode_change(session.pubsub.tracking, mode)
       .and_then([&] { return check_prefixes(session, prefixes); })
       .and_then([&] { return check_keyspace(session); })
+      .and_then([&]() -> Result<void> {
+        if (!session.account->has_room(Tracking::prefix_bytes(prefixes))) {
+          return tl::unexpected(sessions_.memory().refuse());
+        }
+        return {};
+      })
       .map([&] {
         if (mode.broadcast && prefixes.empty()) {
           prefixes.emplace_back();

@@ -48,7 +48,11 @@ class TrackingTable {
     return readers;
   }
 
-  bool is_over_limit() const { return key_bytes_ + items_ * sizeof(ConnId) > kMaxBytes; }
+  std::size_t memory_bytes() const { return key_bytes_ + items_ * sizeof(ConnId); }
+  // It is a cache, so it leaves most of the client memory to others.
+  bool is_over_limit(std::size_t client_memory_bytes = SIZE_MAX) const {
+    return memory_bytes() > std::min(kMaxBytes, client_memory_bytes / 4);
+  }
   Bytes oldest() const { return entries_.front().key; }
   std::size_t keys() const { return entries_.size(); }
   std::size_t items() const { return items_; }

@@ -45,6 +45,9 @@ class ScatterRead final : public DataRequest {
   bool ready(Session& session) override;
   void reply(Session& session) override;
   std::optional<Error> cancel(Session& session) override;
+  std::size_t held_bytes() const override {
+    return walk_ == nullptr || walk_->bytes() == SIZE_MAX ? 0 : walk_->bytes();
+  }
   void on_disconnect(Session& session) override { deps_.queries.take(session.id); }
   std::optional<Error> on_keyspace_dropped(Session& session, bool started) override;
 

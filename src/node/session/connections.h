@@ -8,6 +8,7 @@
 
 #include "base/time.h"
 #include "model/reply.h"
+#include "node/client_memory.h"
 #include "node/options.h"
 
 namespace kvorum::node {
@@ -50,8 +51,12 @@ class Connections {
       }
     }
   }
-  // Sends one line that answers no request, between two replies.
-  virtual void push_status(ConnId conn, ByteView text) { reply(conn).status(text); }
+  // Sends one line that answers no request to each of them, between two replies.
+  virtual void broadcast_status(std::span<const ConnId> conns, ByteView text) {
+    for (const auto conn : conns) {
+      reply(conn).status(text);
+    }
+  }
   // Discards so many of the next replies.
   virtual void mute(ConnId, std::uint64_t /*replies*/) {}
   virtual void set_protocol(ConnId conn, int version) = 0;  // 2 or 3, from the next reply on
@@ -61,6 +66,8 @@ class Connections {
   // Whether the client has read enough of its replies to get the next one. If not, Node::room()
   // tells when.
   virtual bool has_room(ConnId conn) = 0;
+  // Whether there is client memory for a reply of this size. If not, Node::room() tells when.
+  virtual bool has_memory(ConnId, std::size_t /*bytes*/) { return true; }
   // Soon, whatever it still should be sent.
   virtual void cut(ConnId conn) { close_after_replies(conn); }
   virtual std::size_t unread(ConnId) { return 0; }  // bytes of replies that wait for the client
@@ -72,6 +79,13 @@ class Connections {
   virtual void reset_figures() {}
   // When the node's TLS certificate, or a CA in its chain, expires. Empty without a certificate.
   virtual std::optional<WallMs> certificate_expiry() const { return std::nullopt; }
+
+  ClientMemory& memory() { return memory_; }
+  // For a new connection. Its buffers may already be charged to the account.
+  virtual AccountPtr open_account(ConnId) { return memory_.open_account(); }
+
+ private:
+  ClientMemory memory_;
 };
 
 }  // namespace kvorum::node

@@ -40,6 +40,7 @@ void Pipeline::advance(Session& session) {
       start_next(session);
     }
     if (!is_first_ready(session)) {
+      session.charges.first_request.set(session.queue.front().request->held_bytes());
       break;
     }
     const bool setting = session.queue.front().setting;
@@ -82,7 +83,8 @@ void Pipeline::pop(Session& session) {
     session.stalled = runtime_.now().mono;
   }
   session.queue.pop_front();
-  if (session.pushes.bytes > 0) {
+  session.charges.first_request.set(0);
+  if (session.pushes.charge.bytes() > 0) {
     release_pushes(session);
   }
 }
@@ -156,8 +158,10 @@ void Pipeline::push(Session& session, const PushMessage& message) {
     return write_push(session, message);
   }
   auto& held = session.pushes;
-  held.bytes += sizeof(message) + message.recorded->size();
-  if (held.bytes > kMaxHeldPushBytes) {
+  // At its full size, because each receiver gets a copy when it is released.
+  held.charge = {*session.account, MemoryKind::kOutput,
+                 held.charge.bytes() + sizeof(message) + message.recorded->size()};
+  if (held.charge.bytes() > kMaxHeldPushBytes) {
     held.messages.clear();
     return sessions_.connections().cut(session.id);
   }

@@ -8,6 +8,7 @@
 
 #include "model/command.h"
 #include "model/level.h"
+#include "node/client_memory.h"
 #include "node/commands/arguments.h"
 #include "node/commands/command_table.h"
 
@@ -66,6 +67,8 @@ class Request {
   }
   // Whether a part of a long reply has been written.
   virtual bool is_streaming() const { return false; }
+  // What it holds besides its arguments while it is first in its queue, such as a long reply.
+  virtual std::size_t held_bytes() const { return 0; }
   // Whether it waits for another client's write, or for the end of a pause.
   virtual bool is_blocked() const { return false; }
   // Ends that wait with the error, or else as a timeout. Returns whether there was one.
@@ -106,6 +109,7 @@ struct Pending {
   bool started = false;
   bool setting = false;  // changes the meaning of later requests, as SELECT does
   std::size_t owed = 0;  // counted in Session::owed
+  Charge charge = {};    // for the request and its arguments
   Brief brief = {};
   const CommandSpec* row = nullptr;  // of its command or subcommand, if that exists
   bool rejected = false;             // before it could run
@@ -121,6 +125,19 @@ struct Pending {
     return request->kind == Type::kKind ? static_cast<Type*>(request.get()) : nullptr;
   }
 };
+
+// What a request with these arguments takes while it waits.
+inline std::size_t request_bytes(Args args) {
+  constexpr std::size_t kRequestObjectBytes = 256;
+  auto bytes = sizeof(Pending) + kRequestObjectBytes + args.size_bytes();
+  for (const auto arg : args) {
+    bytes += arg.size();
+  }
+  return bytes;
+}
+inline std::size_t request_bytes(const Command& command) {
+  return request_bytes(Args(command.args.data(), command.args.size()));
+}
 
 // The consistency level that a data request asked for, and how it is served.
 struct Terms {

@@ -62,10 +62,18 @@ struct Session {
   // Push messages that wait for the end of a long reply.
   struct HeldPushes {
     std::vector<PushMessage> messages;
-    std::size_t bytes = 0;
+    Charge charge;
   };
+  struct Charges {
+    Charge fixed;
+    Charge names;
+    Charge first_request;  // its Request::held_bytes()
+  };
+  static constexpr std::size_t kQueueBlockSize = 16;
 
   ConnId id;
+  AccountPtr account;
+  Charges charges;
   std::string address;
   Door door = Door::kLogin;
   Instant since;
@@ -86,8 +94,9 @@ struct Session {
   LeaderlessState leaderless;
   Transaction transaction;
 
-  boost::container::deque<Pending, void,
-                          boost::container::deque_options_t<boost::container::block_size<16>>>
+  boost::container::deque<
+      Pending, void,
+      boost::container::deque_options_t<boost::container::block_size<kQueueBlockSize>>>
       queue;
   std::size_t started = 0;                // requests at the front of the queue
   std::optional<PartitionId> started_in;  // their ordered partition, if they share one
@@ -114,5 +123,7 @@ inline bool is_blocked(const Session& session) {
 std::string client_line(const Session& session, Connections& connections, Instant now);
 // A name must fit between the fields of that line.
 Result<void> check_client_name(ByteView name);
+// Sets the session's name, or its library's name or version, if client memory has room for it.
+Result<void> set_client_name(Session& session, std::string& field, ByteView value);
 
 }  // namespace kvorum::node

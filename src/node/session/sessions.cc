@@ -8,6 +8,12 @@ namespace kvorum::node {
 Session& Sessions::open(ConnId conn, ByteView address, Door door, Instant now) {
   auto session = std::make_unique<Session>();
   session->id = conn;
+  session->account = connections_.open_account(conn);
+  session->charges = {
+      {*session->account, MemoryKind::kConnections,
+       block_bytes(sizeof(Session)) + block_bytes(Session::kQueueBlockSize * sizeof(Pending))},
+      {*session->account, MemoryKind::kNames},
+      {*session->account, MemoryKind::kRequests}};
   session->address = address;
   session->door = door;
   session->since = session->client.last_active = now;

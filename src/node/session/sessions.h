@@ -42,9 +42,15 @@ class Sessions {
   bool idle() const;
 
   Connections& connections() const { return connections_; }
+  ClientMemory& memory() const { return connections_.memory(); }
   ReplyWriter& reply(const Session& session) const { return connections_.reply(session.id); }
   // Whether the client has read enough for the next reply to be written.
   bool has_room(Session& session);
+  // Whether a reply of this size fits into client memory. If not, the session is woken when it
+  // does.
+  bool has_memory(const Session& session, std::size_t reply_bytes) const {
+    return !memory().is_half_full() || connections_.has_memory(session.id, reply_bytes);
+  }
   void reply_receipt(Receipt receipt, ReplyWriter& reply) const;
 
   // Pauses reading from all clients while too many bytes of writes wait to be applied.

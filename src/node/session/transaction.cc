@@ -63,7 +63,8 @@ Result<void> begin_or_end(Transaction& transaction, Handler handler) {
       transaction = {};
       return {};
     case Handler::kUnwatch:
-      transaction.watched.clear();
+      std::vector<Watched>().swap(transaction.watched);
+      transaction.watched_charge = {};
       return {};
     default:
       return {};

@@ -11,6 +11,7 @@
 #include "base/error.h"
 #include "base/ids.h"
 #include "model/entry.h"
+#include "node/client_memory.h"
 #include "node/commands/commands.h"
 
 namespace kvorum::node {
@@ -33,6 +34,8 @@ struct Transaction {
   bool walks = false;      // its replies depend on where rows lie in memory
   std::int64_t count = 0;  // of its commands
   Bytes commands;          // encoded
+  Charge commands_charge;
+  Charge watched_charge;
   std::vector<Watched> watched;
   Bytes conditions;  // `watched`, encoded by EXEC
   Bytes absent_keys;
@@ -40,6 +43,10 @@ struct Transaction {
 
   bool is_open() const { return state != State::kNone; }
   void refuse() { state = is_open() ? State::kRefused : State::kNone; }
+  void release_charges() {
+    commands_charge = {};
+    watched_charge = {};
+  }
   // Remembers where a refused command's keys are: KV.ONCE has to find an earlier attempt there.
   void note_refused(std::span<const ByteView> args);
   // Of one of the keys that its commands name.

@@ -129,6 +129,13 @@ void Info::add_memory(const Sample& sample, std::string& text) const {
       "maxmemory_human:{5}\r\nmaxmemory_policy:{6}\r\n",
       human_size(resident), peak, human_size(peak), limit.total().bytes, limit.bytes(),
       human_size(limit.bytes()), limit.policy().name);
+  const auto& clients = deps_.sessions.memory();
+  text += fmt::format("maxmemory_clients:{}\r\nmem_clients_normal:{}\r\n",
+                      clients.limit() == SIZE_MAX ? 0 : clients.limit(), clients.used());
+  for (std::size_t i = 0; i < kMemoryKindNames.size(); ++i) {
+    text += fmt::format("mem_clients_{}:{}\r\n", kMemoryKindNames[i],
+                        clients.used(static_cast<MemoryKind>(i)));
+  }
 }
 
 void Info::add_persistence(const Sample&, std::string& text) const {
@@ -153,6 +160,8 @@ void Info::add_stats(const Sample& sample, std::string& text) const {
       clients.refused + deps_.quotas.rejected_connections(), expired,
       deps_.eviction.evictor.evicted(), counters.hits, counters.misses, errors,
       counters.messages_sent, counters.peer_bytes, counters.syncs);
+  text += fmt::format("evicted_clients:{}\r\nclient_memory_refusals:{}\r\n",
+                      deps_.sessions.memory().evictions(), deps_.sessions.memory().refusals());
   const auto& topics = deps_.pubsub.subscriptions.table();
   const auto& tracking = deps_.pubsub.tracking;
   text += fmt::format(

@@ -49,9 +49,11 @@ void Statistics::end_iteration(const Output& out) {
   reads_.end_turn(end);
   writes_.end_turn(end);
   slow_log_.end_turn(end, now, [this](ConnId conn) {
+    constexpr std::size_t kMaxLoggedNameBytes = 1024;  // each entry has a copy
     const auto* const session = sessions_.find(conn);
-    return session == nullptr ? SlowLog::Client()
-                              : SlowLog::Client{session->address, session->name};
+    return session == nullptr
+               ? SlowLog::Client()
+               : SlowLog::Client{session->address, session->name.substr(0, kMaxLoggedNameBytes)};
   });
 }
 

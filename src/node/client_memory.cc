@@ -1,0 +1,43 @@
+#include "node/client_memory.h"
+
+#include <numeric>
+
+namespace kvorum::node {
+
+ClientMemory::ClientMemory() : shared_(open_account()) {}
+ClientMemory::~ClientMemory() = default;
+
+AccountPtr ClientMemory::open_account() { return {new ClientAccount(*this)}; }
+
+std::size_t ClientMemory::small_bytes() const {
+  return std::clamp(limit_ / 4 / accounts_, kMinSmallBytes, kMaxSmallBytes);
+}
+
+std::size_t ClientMemory::counted() const {
+  const auto fixed = used(MemoryKind::kConnections) + used(MemoryKind::kPeerSubscriptions);
+  const auto overdraft = overdrawn_ != nullptr ? overdrawn_->transient_bytes() : 0;
+  return used_ - overdraft - fixed + std::min(fixed, limit_ / 2);
+}
+
+void ClientMemory::set_overdraft(AccountPtr account) { overdrawn_ = std::move(account); }
+
+Error ClientMemory::refuse() {
+  ++refusals_;
+  return {ErrorCode::kOom, "client memory has reached 'maxmemory-clients'; nothing was done"};
+}
+
+std::size_t ClientAccount::bytes() const {
+  return std::accumulate(bytes_.begin(), bytes_.end(), std::size_t{0}) -
+         bytes(MemoryKind::kConnections);
+}
+
+std::size_t ClientAccount::transient_bytes() const {
+  return bytes(MemoryKind::kInput) + bytes(MemoryKind::kRequests) + bytes(MemoryKind::kOutput);
+}
+
+bool ClientAccount::fits(std::size_t more) const {
+  const auto overdraft = memory_.overdrawn_ == this ? transient_bytes() : 0;
+  return memory_.counted() + overdraft + more <= memory_.soft_limit();
+}
+
+}  // namespace kvorum::node
