@@ -44,9 +44,13 @@ void Evaluator::follow_term() {
   const auto term = raft.role() == raft::Role::kLeader ? raft.term() : Term();
   if (std::exchange(term_, term) != term) {
     dequeue(queue_.size());
-    if (batch_ && !results_) {
-      worker_.cancel();
-    }
+    abandon_batch();
+  }
+}
+
+void Evaluator::abandon_batch() {
+  if (batch_ && !results_) {
+    worker_.cancel();
   }
 }
 

@@ -25,6 +25,8 @@ class Evaluator {
   bool submit(SharedBytes run, NodeId from, bool needs_evaluation, Now now);
   // An entry proposed now would void the evaluation in progress.
   bool is_evaluating() const { return batch_.has_value(); }
+  // Ends the evaluation in progress early, after such an entry. Its commands stay in the queue.
+  void abandon_batch();
   bool has_queue() const { return !queue_.empty(); }
   LongReplies& long_replies() { return long_replies_; }
 

@@ -230,12 +230,16 @@ bool Integrity::drain(const raft::Raft& raft, kv::Machine& machine, Output& out,
       save(batch);
     }
   }
+  send(out, now);
+  return outvoted;
+}
+
+void Integrity::send(Output& out, Instant now) {
   source_.drain(tally_, out.disk, outgoing_, now);
   for (const auto& message : outgoing_) {
     out.queries.push_back(to_query(message, deps_.runtime.self(), partition_));
   }
   outgoing_.clear();
-  return outvoted;
 }
 
 bool Integrity::decide(const raft::Raft& raft, const kv::Machine& machine, store::Batch& batch,

@@ -67,6 +67,8 @@ class Integrity {
   void lead(raft::Raft& raft, Now now) { proposer_.lead(raft, quarantined_, now); }
   // The state to install, once a repair is durable.
   std::optional<RepairTarget::Repaired> take_repaired();
+  // The part of drain() that needs no keys, so that a locked partition still serves a repair.
+  void send(Output& out, Instant now);
   // After applying: scans, decides and sends. True: quarantine began, so take a last checkpoint.
   bool drain(const raft::Raft& raft, kv::Machine& machine, Output& out, store::Batch& batch,
              Instant now);

@@ -66,12 +66,15 @@ bool LeaderBalancer::transfer(PartitionId id, NodeId target) {
   auto& group = partition.raft();
   const auto& tenure = tenures_.at(id);
   const bool may = tenure.since + kSettleTime <= deps_.runtime.now().mono &&
-                   group.term() > tenure.pinned_through && !partition.is_locked() &&
+                   group.term() > tenure.pinned_through &&
                    std::ranges::any_of(group.progress(), [&](const raft::Progress& peer) {
                      return peer.node == target && peer.voter && peer.trusted &&
                             deps_.reconfigurer.is_caught_up(group, peer);
                    });
-  if (may) {
+  if (may && partition.is_locked()) {
+    partition.when_idle(Partition::IdleAction::kBalance,
+                        [this, id, target] { transfer(id, target); });
+  } else if (may) {
     group.transfer(target, deps_.runtime.now());
   }
   return may;

@@ -15,6 +15,8 @@ namespace kvorum::node {
 
 struct BackupMarker {
   static constexpr Duration kMaxPause = 2s;
+  // The pause doubles with each attempt. From this one on, the marker interrupts an evaluation.
+  static constexpr Duration kUrgentPause = 1s;
 
   std::uint64_t id = 0;
   std::uint32_t partitions = 0;  // that get one

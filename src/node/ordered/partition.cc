@@ -164,6 +164,8 @@ void Partition::drain(Output& out, store::Batch& batch, Now now) {
   apply();
   if (!is_locked()) {
     check_integrity(out, batch, now);
+  } else {
+    integrity_.send(out, now.mono);
   }
   proposer_.on_applied(done_before, now);
   if (group_.others_miss_leader(effects_, now)) {
@@ -182,6 +184,7 @@ void Partition::drain(Output& out, store::Batch& batch, Now now) {
     wake_at_ = std::min(wake_at_, evaluator_.wake_at());
   }
   paused_ = applier_.is_paused();
+  worker_.defer_read_scripts(paused_);
   wake_at_ = paused_ ? std::min(wake_at_, applier_.paused_until()) : wake_at_;
 }
 
@@ -236,9 +239,26 @@ void Partition::propose(Output& out, Now now) {
   }
   if (!evaluator_.is_evaluating()) {
     integrity_.lead(raft(), group_.log_now(now));
-    if (const auto marker = std::exchange(marker_, std::nullopt)) {
-      raft().propose(EntryType::kEmpty, share(marker->encode()), NodeId(), group_.log_now(now));
+  }
+  if (marker_) {
+    propose_marker(now);
+  }
+  if (!idle_actions_.empty() && !evaluator_.is_evaluating() && !is_locked()) {
+    for (const auto& [kind, action] : std::exchange(idle_actions_, {})) {
+      action();
     }
+  }
+}
+
+// All partitions must commit their markers within one pause, which long scripts may never allow.
+// So the marker of a backup that has failed repeatedly does not wait for the evaluation.
+void Partition::propose_marker(Now now) {
+  if (evaluator_.is_evaluating() && marker_->pause < BackupMarker::kUrgentPause) {
+    return;
+  }
+  const auto marker = *std::exchange(marker_, std::nullopt);
+  if (raft().propose(EntryType::kEmpty, share(marker.encode()), NodeId(), group_.log_now(now))) {
+    evaluator_.abandon_batch();
   }
 }
 

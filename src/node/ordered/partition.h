@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <utility>
 
@@ -55,6 +56,8 @@ class Partition {
     KeyObservers observers = {};
   };
 
+  enum class IdleAction : std::uint8_t { kReconfigure, kBalance };
+
   Partition(PartitionId id, const Deps& deps);
   ~Partition() { abandon_work(); }
   // Ends suspended work without reporting it to anybody.
@@ -92,6 +95,11 @@ class Partition {
   std::optional<Instant> progress_of(ConnId owner);
   // Starts a checkpoint of everything applied so far, without waiting for the interval.
   void request_checkpoint(Instant now);
+  // Runs the action when the current task has ended, before the next evaluation starts. A periodic
+  // check would miss that moment. Replaces a waiting action of the same kind.
+  void when_idle(IdleAction kind, std::function<void()> action) {
+    idle_actions_[kind] = std::move(action);
+  }
   // Proposes the marker if this node leads the partition.
   void log_marker(const BackupMarker& marker);
   // Whether exactly the entries before that marker are applied.
@@ -131,6 +139,7 @@ class Partition {
   void install_new_state();
   void replace_state(std::unique_ptr<kv::Machine> machine, std::deque<Entry> backlog);
   void propose(Output& out, Now now);
+  void propose_marker(Now now);
   void restore_fetched();
   void note_markers();
   void apply();
@@ -158,7 +167,8 @@ class Partition {
   std::optional<store::Batch> checkpoint_;  // finished by the worker
   raft::Output effects_;                    // reused by each drain()
   std::optional<BackupMarker> marker_;      // waits for the end of an evaluation
-  bool paused_ = false;                     // at a marker, as of the last drain()
+  std::map<IdleAction, std::function<void()>> idle_actions_;
+  bool paused_ = false;  // at a marker, as of the last drain()
   bool had_input_ = true;
   Instant wake_at_ = Instant::max();
 };

@@ -31,22 +31,30 @@ void Reconfigurer::tick() {
   if (!deps_.version.allows(kVoterRecoverySince)) {
     return;
   }
+  for (const auto& [id, partition] : deps_.partitions) {
+    if (partition->evaluator().is_evaluating()) {
+      partition->when_idle(Partition::IdleAction::kReconfigure,
+                           [this, &idle = *partition] { propose_next(idle); });
+    } else {
+      propose_next(*partition);
+    }
+  }
+}
+
+void Reconfigurer::propose_next(Partition& partition) {
+  auto& group = partition.raft();
+  if (group.role() != raft::Role::kLeader || group.config_index() > group.commit()) {
+    return;
+  }
   const auto& list = deps_.membership.list();
   voters_ = list.version != 0 ? list.voters() : deps_.metadata.voters();
-  for (const auto& [id, partition] : deps_.partitions) {
-    auto& group = partition->raft();
-    if (group.role() != raft::Role::kLeader || group.config_index() > group.commit() ||
-        partition->evaluator().is_evaluating()) {
-      continue;
-    }
-    const auto peers = group.progress();
-    auto next = with_learners(group.config());
-    next = next ? next : with_voter(group, peers);
-    next = next ? next : without_voter(group, peers);
-    if (next) {
-      group.propose(EntryType::kConfig, share(raft::encode(*next)), NodeId(),
-                    partition->group().log_now(deps_.runtime.now()));
-    }
+  const auto peers = group.progress();
+  auto next = with_learners(group.config());
+  next = next ? next : with_voter(group, peers);
+  next = next ? next : without_voter(group, peers);
+  if (next) {
+    group.propose(EntryType::kConfig, share(raft::encode(*next)), NodeId(),
+                  partition.group().log_now(deps_.runtime.now()));
   }
 }
 

@@ -27,7 +27,7 @@ class Reconfigurer {
 
   explicit Reconfigurer(const Deps& deps) : deps_(deps) {}
 
-  // Proposes the next change in each group.
+  // Proposes the next change in each group, at once or after the evaluation in progress.
   void tick();
   // Whether the follower answers, with the disk that is to vote for it, and lags little.
   bool is_caught_up(const raft::Raft& group, const raft::Progress& peer) const;
@@ -35,13 +35,14 @@ class Reconfigurer {
  private:
   using Peers = std::vector<raft::Progress>;
 
+  void propose_next(Partition& partition);
   std::optional<raft::Config> with_learners(const raft::Config& config) const;
   std::optional<raft::Config> with_voter(const raft::Raft& group, const Peers& peers) const;
   std::optional<raft::Config> without_voter(raft::Raft& group, const Peers& peers) const;
   bool answers(const raft::Progress& peer) const;
 
   Deps deps_;
-  std::vector<NodeId> voters_;  // wanted, as of this tick
+  std::vector<NodeId> voters_;  // wanted; set by propose_next()
 };
 
 }  // namespace kvorum::node

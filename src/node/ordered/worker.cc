@@ -28,10 +28,26 @@ bool Worker::await_unlocked(ConnId conn) {
   if (!state_.machine->is_locked()) {
     return true;
   }
+  add_waiter(conn);
+  return false;
+}
+
+void Worker::add_waiter(ConnId conn) {
   if (conn && (waiters_.empty() || waiters_.back() != conn)) {
     waiters_.push_back(conn);
   }
-  return false;
+}
+
+void Worker::wake_waiters() {
+  for (const auto conn : std::exchange(waiters_, {})) {
+    runtime_.wake(conn);
+  }
+}
+
+void Worker::defer_read_scripts(bool defer) {
+  if (std::exchange(defers_read_scripts_, defer) && !defer) {
+    wake_waiters();
+  }
 }
 
 void Worker::start(Task task, std::function<void()> work) {
@@ -70,9 +86,7 @@ void Worker::end_slice(bool done) {
   }
   if (yielded_) {
     paused_in_ = task_ == Task::kRead || task_ == Task::kRestore ? paused_in_ : ran_in_;
-    for (const auto conn : std::exchange(waiters_, {})) {
-      runtime_.wake(conn);
-    }
+    wake_waiters();
   }
 }
 
@@ -97,6 +111,10 @@ std::shared_ptr<ReadTask> Worker::make_read(const Command& command, ConnId conn)
 
 bool Worker::try_read(const std::shared_ptr<ReadTask>& read, WallMs log_time) {
   if (read->state == ReadTask::State::kWaiting && !is_busy()) {
+    if (defers_read_scripts_ && read->conn && kv::holds_script(decoded(read->command))) {
+      add_waiter(read->conn);
+      return false;
+    }
     start(Task::kRead, [this, read, log_time] {
       const bool restarts =
           read->attempts++ < kUnlockedFetches && !kv::holds_script(decoded(read->command));

@@ -51,6 +51,8 @@ class Worker final : public kv::Supervisor {
   bool has_reads() const { return read_token_.use_count() > 1; }
   // Returns whether the read is done. If not, its connection is woken to try again.
   bool try_read(const std::shared_ptr<ReadTask>& read, WallMs log_time);
+  // While a backup needs the partition unlocked, no client's read-only script starts.
+  void defer_read_scripts(bool defer);
 
   // For the task itself.
   bool has_yielded() const { return yielded_; }
@@ -72,6 +74,8 @@ class Worker final : public kv::Supervisor {
     std::size_t log_lines = 0;
   };
 
+  void add_waiter(ConnId conn);
+  void wake_waiters();
   void end_slice(bool done);
   void note_progress();
 
@@ -84,6 +88,7 @@ class Worker final : public kv::Supervisor {
   Instant applied_at_;
   Instant progressed_at_;
   std::vector<ConnId> waiters_;
+  bool defers_read_scripts_ = false;
   std::shared_ptr<const void> read_token_ = std::make_shared<char>();
 
   // Of the current task.
