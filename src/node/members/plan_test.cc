@@ -215,7 +215,7 @@ TEST_F(PlanTest, EachGroupWithoutAMajorityContinuesFromItsBestLog) {
                                 node_ids("3,4,5"),
                                 {{PartitionId(0), NodeId(2)}, {PartitionId(1), NodeId(1)}},
                                 NodeId(1),
-                                PartitionId(3)}));
+                                table.next_partition}));
   EXPECT_EQ(RecoveryPlan::decode(plan.encode()), plan);
   EXPECT_EQ(Survey::decode(surveys[0].encode()), surveys[0]);
 }
