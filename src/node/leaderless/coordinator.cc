@@ -67,7 +67,9 @@ void Coordinator::enqueue_held() {
   deps_.leaderless.core().fetch({rows.data(), count});
   for (std::size_t i = 0; i < count; ++i) {
     auto& held = held_[i];
-    deps_.pipeline.enqueue(*deps_.sessions.find(held.conn), std::move(held.pending), commands[i]);
+    // A request that is answered at once is not moved from, and its slot would keep the charge.
+    auto pending = std::move(held.pending);
+    deps_.pipeline.enqueue(*deps_.sessions.find(held.conn), std::move(pending), commands[i]);
     if (held.command.capacity() > kHeldBytes) {
       Bytes().swap(held.command);
     }
