@@ -70,17 +70,17 @@ Result<Variant> parse_variant(std::string_view text) {
   const auto level = parse_level(parts.front());
   if (!level) {
     return fail(ErrorCode::kConfig,
-                "{} is not a consistency level: use linearizable, sequential, bounded:200ms, "
+                "'{}' is not a consistency level: use linearizable, sequential, bounded:200ms, "
                 "prefix, causal, session, eventual, one, quorum, all, or counts such as w=2,r=2",
-                quote(parts.front()));
+                printable(parts.front()));
   }
   Variant variant{to_string(*level), *level, {}};
   for (std::size_t i = 1; i < parts.size(); ++i) {
     if (!read_setting(parts[i], variant.settings)) {
       return fail(ErrorCode::kConfig,
-                  "{} is not a valid keyspace setting: use conflict, durability, n, w, r or "
+                  "'{}' is not a valid keyspace setting: use conflict, durability, n, w, r or "
                   "partitions, once each, as in eventual+conflict=siblings",
-                  quote(parts[i]));
+                  printable(parts[i]));
     }
     variant.name += '+' + parts[i];
   }
@@ -105,7 +105,7 @@ Result<std::vector<Variant>> parse_variants(std::string_view list) {
       return tl::unexpected(std::move(variant.error()));
     }
     if (std::ranges::count(variants, variant->name, &Variant::name) > 0) {
-      return fail(ErrorCode::kConfig, "{} is listed twice", quote(variant->name));
+      return fail(ErrorCode::kConfig, "'{}' is listed twice", printable(variant->name));
     }
     variants.push_back(std::move(*variant));
   }

@@ -47,9 +47,10 @@ std::string outcome(const std::string& application, std::string_view operations)
 
 TEST(CounterInvariant, AnIncrementWithAnUnknownOutcomeMayCountOnceOrNotAtAll) {
   const auto with_final = [](int value) {
-    return outcome("counter", fmt::format("0 incr counter1 +1=1 0-1; 0 incr counter1 +1 2-?;"
-                                          "1 incr counter1 +1 2-3 err; 9 get counter1 {} 9-9 final",
-                                          value));
+    return outcome("counter",
+                   fmt::format("0 incr counter1 +1=1 0-1; 0 incr counter1 +1= 2-?;"
+                               "1 incr counter1 +1= 2-3 err; 9 get counter1 {} 9-9 final",
+                               value));
   };
   EXPECT_EQ(with_final(0), "broken: 1 of 1 acknowledged increments are missing from the counters");
   EXPECT_THAT(with_final(1), StartsWith("kept: 0 of 1 "));
@@ -59,7 +60,7 @@ TEST(CounterInvariant, AnIncrementWithAnUnknownOutcomeMayCountOnceOrNotAtAll) {
 }
 
 TEST(CounterInvariant, ARunWithoutAcknowledgedRequestsProvesNothing) {
-  EXPECT_EQ(outcome("counter", "0 incr counter1 +1 2-?; 9 get counter1 1 9-9 final"),
+  EXPECT_EQ(outcome("counter", "0 incr counter1 +1= 2-?; 9 get counter1 1 9-9 final"),
             "undecided: too few requests succeeded to test the invariant");
 }
 
@@ -112,7 +113,7 @@ TEST(CartInvariant, SiblingsAreMerged) {
 
 TEST(BankInvariant, OverdraftsAndUnexplainedBalancesBreakIt) {
   const auto with_balances = [](int first, int second) {
-    return outcome("bank", fmt::format("0 incr bank1 -60=40 0-1; 0 incr bank2 +60 2-?;"
+    return outcome("bank", fmt::format("0 incr bank1 +-60=40 0-1; 0 incr bank2 +60= 2-?;"
                                        "9 get bank1 {} 9-9 final; 9 get bank2 {} 9-9 final",
                                        first, second));
   };
@@ -121,7 +122,7 @@ TEST(BankInvariant, OverdraftsAndUnexplainedBalancesBreakIt) {
   EXPECT_THAT(with_balances(100, 160), StartsWith("broken: 1 of 2 accounts ended with a balance"));
   EXPECT_THAT(with_balances(40, 220), StartsWith("broken: 1 of 2 accounts ended with a balance"));
   EXPECT_EQ(outcome("bank",
-                    "0 incr bank1 -60=40 0-1; 0 incr bank1 -60=-20 2-3;"
+                    "0 incr bank1 +-60=40 0-1; 0 incr bank1 +-60=-20 2-3;"
                     "9 get bank1 -20 9-9 final; 9 get bank2 100 9-9 final"),
             "broken: 1 of 2 transfers overdrew an account");
 }
