@@ -124,6 +124,7 @@ function hit(px, py) {
 const CHAR = 6.65;  // of the 11 px monospace font
 function label(o, room) {
   const fits = (s) => s.length * CHAR + 8 <= room;
+  if (KINDS[o.kind] === "incr" && o.value === null) return [words(o), `${o.by}`].find(fits) || "";
   const short = KINDS[o.kind] === "cas" ? `${shown(o.expect)}→${shown(o.value)}`
     : KINDS[o.kind] === "delete" ? data.keys[o.key]
     : `${data.keys[o.key]}=${o.ended === OK || KINDS[o.kind] !== "get" ? shown(o.value) : "?"}`;

@@ -46,7 +46,7 @@ function draw_ring(parent, cycle) {
     add_svg(svg, "circle", {cx, cy, r: NODE});
     add_svg(svg, "text", {x: cx, y: cy, class: "name"}, edge.from);
     const above = cy < -1 || (cycle.length > 4 && cy < 1);
-    add_svg(svg, "text", {x: cx, y: cy + (above ? -1 : 1) * (NODE + 9), class: "client"},
+    add_svg(svg, "text", {x: cx * 1.22, y: cy + (above ? -1 : 1) * (NODE + 9), class: "client"},
       client_of(edge.from));
     add_svg(svg, "text", {x: lx, y: ly}, edge.type);
   });
@@ -84,8 +84,9 @@ function fill_transactions(show_one) {
     if (o.ended !== OK) facts.push(o.ended === UNKNOWN ? "outcome unknown" : "failed");
     if (o.line) facts.push(`line ${o.line}`);
     add(cell, "div", facts.join(" · "), "dim");
-    for (const part of parts) part.no = n + 1;  // on the timeline
     const marks = data.anomaly.transactions[n].operations.map((i) => marked.has(i));
+    // The timeline highlights the operations that have a number.
+    parts.forEach((part, i) => { part.no = marks[i] || !marks.includes(true) ? n + 1 : 0; });
     list_operations(cell, parts, marks);
     row.addEventListener("click", () => show_one(o));
   });
