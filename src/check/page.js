@@ -72,7 +72,7 @@ function lasted(ns) {
 let rows = [], height = 0;
 function put_in_lanes(row, mine) {
   row.lanes = [];
-  mine.sort((a, b) => a.start - b.start || a.i - b.i).forEach((o, n) => {
+  mine.sort((a, b) => a.start - b.start || b.no - a.no || a.i - b.i).forEach((o, n) => {
     // An open end is drawn up to what the client did next.
     const next = mine.slice(n + 1, n + 3).find((p) => p.start > o.start);
     o.stop = o.end !== null ? o.end : next ? next.start : last + span * 0.03;
