@@ -62,7 +62,10 @@ TEST(FeaturesTest, TheCatalogChangesWhileItIsUsed) {
 }
 
 TEST(FeaturesTest, AClusterSurvivesTheReplacementOfAllDisks) {
-  EXPECT_GE(run_seeds(1, "replace_ms=300 vote_again_ms=200")["disks replaced"], 3U);
+  EXPECT_GE(
+      run_seeds(
+          1, "replace_ms=300 vote_again_ms=200 sync_ms=100 faults_end_ms=8000")["disks replaced"],
+      3U);
 }
 
 TEST(FeaturesTest, RecoveriesWithAndWithoutLossGiveAWorkingCluster) {
