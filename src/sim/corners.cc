@@ -46,8 +46,8 @@ constexpr std::string_view kCorners[] = {
     {"free_clients=4 free_keys=8 free_think_us=100000 talk_percent=100 session_deletes=1 "
      "sync_ms=20 hint_life_ms=200"},
     // A causal client has seen a crashed node's counter in one partition, and reads another.
-    {"nodes=5 free_clients=6 free_keys=8 free_operations=1500 free_think_us=50000 talk_percent=100 "
-     "crash_ms=3000 power_percent=0 fault_for_ms=300"},
+    {"nodes=5 free_clients=6 free_keys=8 free_think_us=600000 talk_percent=100 "
+     "crash_ms=1000 power_percent=0 fault_for_ms=300 faults_end_ms=15000"},
     // Partitions move while some nodes are late to hear of it, and rows are late to arrive.
     {"nodes=8 spares=5 member_ms=200 free_clients=16 free_operations=8000 free_keys=8 "
      "free_think_us=20000 read_percent=20 give_up_ms=300 sync_ms=100 loss_ppm=20000 "
