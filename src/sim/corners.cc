@@ -52,6 +52,8 @@ constexpr std::string_view kCorners[] = {
     {"nodes=8 spares=5 member_ms=200 free_clients=16 free_operations=8000 free_keys=8 "
      "free_think_us=20000 read_percent=20 give_up_ms=300 sync_ms=100 loss_ppm=20000 "
      "clog_ms=100 cut_ms=1500 fault_for_ms=500"},
+    // A backup's markers reach some leaders late, while writes go on through other nodes.
+    {"nodes=5 partitions=4 backup_ms=50 clog_ms=100 fault_for_ms=200"},
 };
 
 }  // namespace
