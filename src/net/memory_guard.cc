@@ -16,7 +16,7 @@ MemoryGuard::MemoryGuard(Loop& loop, node::ClientMemory& memory, Duration timeou
 
 bool MemoryGuard::admit(ClientSession& session, std::size_t bytes) {
   charge_last_write();
-  if (overdrawn_ == &session || session.account().has_room(bytes)) {
+  if (overdrawn_ == &session || fits(session, bytes, 0)) {
     return true;
   }
   has_denied_ = true;
@@ -32,11 +32,11 @@ bool MemoryGuard::admit(ClientSession& session, std::size_t bytes) {
 
 void MemoryGuard::end_turn() {
   charge_last_write();
-  if (!memory_.is_half_full()) {
-    next_search_bytes_ = 0;
+  if (next_search_bytes_ > 0) {  // the sessions that were disconnected have released their memory
+    next_search_bytes_ =
+        memory_.counted() > memory_.limit() ? std::min(next_search_bytes_, next_search()) : 0;
   }
-  if (overdrawn_ != nullptr && (overdrawn_->account().fits(0) || !overdrawn_->may_overdraw() ||
-                                overdrawn_->account().transient_bytes() <= memory_.small_bytes())) {
+  if (overdrawn_ != nullptr && !needs_overdraft(*overdrawn_)) {
     set_overdraft(nullptr);
   }
   enforce();
@@ -45,7 +45,7 @@ void MemoryGuard::end_turn() {
     if (session->is_ending()) {
       return true;
     }
-    if (session->account().has_room(promised + session->wanted_bytes)) {
+    if (fits(*session, session->wanted_bytes, promised)) {
       promised += session->wanted_bytes;
     } else if (overdrawn_ == nullptr && session->may_overdraw()) {
       set_overdraft(session.get());
@@ -66,6 +66,21 @@ void MemoryGuard::on_closed(const ClientSession& session) {
   if (overdrawn_ == &session) {
     set_overdraft(nullptr);
   }
+}
+
+// Whatever needs more than half the limit takes the overdraft, so that only one does at a time.
+bool MemoryGuard::fits(const ClientSession& session, std::size_t bytes,
+                       std::size_t promised_bytes) const {
+  const auto& account = session.account();
+  return account.is_small(bytes) ||
+         (bytes <= memory_.limit() / 2 && account.fits(promised_bytes + bytes));
+}
+
+bool MemoryGuard::needs_overdraft(const ClientSession& session) const {
+  const auto& account = session.account();
+  const auto bytes = account.transient_bytes();
+  return bytes > memory_.small_bytes() && (bytes > memory_.limit() / 2 || !account.fits(0)) &&
+         session.may_overdraw();
 }
 
 void MemoryGuard::charge_last_write() {
@@ -100,8 +115,7 @@ void MemoryGuard::evict_largest() {
   if (memory_.counted() > limit) {
     evict(sessions, limit - limit / 8);
   }
-  // Some of the memory is released only when the iteration ends.
-  next_search_bytes_ = memory_.counted() + limit / 16;
+  next_search_bytes_ = next_search();
 }
 
 void MemoryGuard::evict_stalled(Instant now) {

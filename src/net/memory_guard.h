@@ -49,6 +49,10 @@ class MemoryGuard {
  private:
   static constexpr Duration kCheckInterval = 1s;
 
+  // Without the overdraft. `promised_bytes` are for sessions that were resumed before it.
+  bool fits(const ClientSession& session, std::size_t bytes, std::size_t promised_bytes) const;
+  bool needs_overdraft(const ClientSession& session) const;
+  std::size_t next_search() const { return memory_.counted() + memory_.limit() / 16; }
   void charge_last_write();
   void set_overdraft(ClientSession* session);
   void evict_largest();

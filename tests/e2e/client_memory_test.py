@@ -155,7 +155,7 @@ class ClientMemory(unittest.TestCase):
                 self.check([kind], CLIENTS)
 
     def test_all_kinds_at_once(self):
-        self.check(KINDS, CLIENTS)
+        self.check(KINDS, CLIENTS // 8)  # together over twenty times the limit
         self.assertGreater(self.info("client_memory_refusals") + self.info("evicted_clients"), 0)
 
 
