@@ -1,6 +1,7 @@
 #include "kv/glob.h"
 
 #include <algorithm>
+#include <bit>
 #include <bitset>
 #include <boost/container/small_vector.hpp>
 #include <climits>
@@ -120,8 +121,10 @@ Glob::Glob(ByteView pattern)
   words_ = (sets.size() + kWordBits - 1) / kWordBits;
   places_.resize(words_ * Set().size());
   for (std::size_t place = 0; place < sets.size(); ++place) {
-    for (std::size_t c = 0; c < sets[place].size(); ++c) {
-      if (sets[place][c]) {
+    auto rest = sets[place];
+    for (std::size_t first = 0; rest.any(); first += kWordBits, rest >>= kWordBits) {
+      for (auto bits = (rest & Set(UINT64_MAX)).to_ullong(); bits != 0; bits &= bits - 1) {
+        const auto c = first + static_cast<std::size_t>(std::countr_zero(bits));
         places_[c * words_ + place / kWordBits] |= std::uint64_t{1} << place % kWordBits;
       }
     }

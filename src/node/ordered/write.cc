@@ -33,6 +33,8 @@ Result<void> OrderedWrite::start(Session& session, const Command& command) {
             partition && !target.is_locked() ? target.machine().value_bytes(command) : 0;
         bytes > 0) {
       session.queue[session.started - 1].owed = bytes;
+      // In advance, because one log entry may produce the replies of many clients.
+      session.queue[session.started - 1].charge.add(bytes);
       session.owed += bytes;
     }
     target.cold().prefetch(command);
