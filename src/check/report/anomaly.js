@@ -1,4 +1,8 @@
 // The transactions and dependency cycles of an anomaly.
+/**
+ * @typedef {{from: string, to: string, type: string, why: string, assumed?: boolean}} Edge
+ * @typedef {(operation: object) => void} ShowOne
+ */
 const DEPENDENCIES = {
   ww: "the second overwrote or extended what the first wrote",
   wr: "the second read what the first wrote",
@@ -7,9 +11,10 @@ const DEPENDENCIES = {
 const MAX_DRAWN = 10;  // transactions in one ring
 const MAX_UNCOLLAPSED = 6;  // operations of one transaction
 
+/** @type {(parent: Element, tag: string, attributes: object, text?: string) => Element} */
 function add_svg(parent, tag, attributes, text) {
   const node = document.createElementNS(parent.namespaceURI, tag);
-  for (const [name, value] of Object.entries(attributes)) node.setAttribute(name, value);
+  for (const [name, value] of Object.entries(attributes)) node.setAttribute(name, `${value}`);
   if (text !== undefined) node.textContent = text;
   return parent.appendChild(node);
 }
@@ -19,17 +24,23 @@ function add_svg(parent, tag, attributes, text) {
  * @returns {string}
  */
 function client_of(name) {
-  const n = data.anomaly.transactions.findIndex((one) => one.name === name);
+  /** @type {{name: string}[]} */
+  const transactions = data.anomaly.transactions;
+  const n = transactions.findIndex((one) => one.name === name);
   const client = named(ops[data.transactions[n][0]].client);
   return client.length > 14 ? "…" + client.slice(-13) : client;
 }
 
 // The transactions lie on an ellipse, clockwise from the left.
+/** @type {(parent: Element, cycle: Edge[]) => void} */
 function draw_ring(parent, cycle) {
-  const svg = parent.appendChild($("ring").content.firstElementChild.cloneNode());
+  const template = /** @type {HTMLTemplateElement} */ ($("ring")).content.firstElementChild;
+  const svg = parent.appendChild(/** @type {Element} */ (template.cloneNode()));
   const NODE = 15, rx = 84, ry = cycle.length === 2 ? 36 : 66, step = 2 * Math.PI / cycle.length;
   svg.setAttribute("viewBox", `-130 ${-ry - 34} 260 ${2 * ry + 68}`);
+  /** @type {(angle: number, out?: number) => number[]} */
   const at = (angle, out = 0) => [-(rx + out) * Math.cos(angle), -(ry + out) * Math.sin(angle)];
+  /** @type {(point: number[], angle: number) => number} */
   const away = (point, angle) => Math.hypot(point[0] - at(angle)[0], point[1] - at(angle)[1]);
   cycle.forEach((edge, n) => {
     const start = n * step, end = start + step;
@@ -71,11 +82,14 @@ function list_operations(cell, parts, marks) {
   }
 }
 
+/** @type {(show_one: ShowOne) => void} */
 function fill_transactions(show_one) {
   const marked = new Set(data.anomaly.marked);
   $("details").querySelector("h2").textContent = "Transactions";
   $("core").replaceChildren();
-  data.transactions.forEach((places, n) => {
+  /** @type {number[][]} */
+  const transactions = data.transactions;
+  transactions.forEach((places, n) => {
     const parts = places.map((i) => ops[i]), o = parts[0];
     const row = add($("core"), "tr", undefined, "pick");
     add(add(row, "td", undefined, "num"), "span", data.anomaly.transactions[n].name, "no");
@@ -84,7 +98,9 @@ function fill_transactions(show_one) {
     if (o.ended !== OK) facts.push(o.ended === UNKNOWN ? "outcome unknown" : "failed");
     if (o.line) facts.push(`line ${o.line}`);
     add(cell, "div", facts.join(" · "), "dim");
-    const marks = data.anomaly.transactions[n].operations.map((i) => marked.has(i));
+    /** @type {number[]} */
+    const operations = data.anomaly.transactions[n].operations;
+    const marks = operations.map((i) => marked.has(i));
     // The timeline highlights the operations that have a number.
     parts.forEach((part, i) => { part.no = marks[i] || !marks.includes(true) ? n + 1 : 0; });
     list_operations(cell, parts, marks);
@@ -93,17 +109,20 @@ function fill_transactions(show_one) {
 }
 
 // Replaces the single operations and their order, which fill_verdict() has listed.
+/** @type {(show_one: ShowOne) => void} */
 function fill_anomaly(show_one) {
   $("details").classList.add("anomaly");
   fill_transactions(show_one);
   $("facts").replaceChildren();
-  for (const cycle of data.anomaly.cycles) {
+  /** @type {Edge[][]} */
+  const cycles = data.anomaly.cycles;
+  for (const cycle of cycles) {
     const box = add($("cycles"), "div", undefined, "cycle");
     if (cycle.length <= MAX_DRAWN) draw_ring(box, cycle);
     const list = add(box, "dl");
     for (const edge of cycle) fact(list, `${edge.from} → ${edge.to} (${edge.type})`, edge.why);
   }
-  const used = new Set(data.anomaly.cycles.flat().map((edge) => edge.type));
+  const used = new Set(cycles.flat().map((edge) => edge.type));
   const terms = Object.entries(DEPENDENCIES).filter(([type]) => used.has(type));
   if (terms.length) {
     add($("cycles"), "p", terms.map(([type, text]) => `${type}: ${text}.`).join(" "), "glossary");

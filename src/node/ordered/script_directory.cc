@@ -41,7 +41,7 @@ void ScriptDirectory::advance_catalog() const {
     return false;
   });
   if (highest > catalog().catalog_state().revision && !KVORUM_MUTANT(kRecoverOldCatalog)) {
-    group0.outbox().push({.op = Op::kCatalogFence, .number = highest}, ConnId());
+    group0.outbox().push({.op = Op::kCatalogFence, .number = highest, .args = {}}, ConnId());
   }
 }
 
