@@ -3,6 +3,14 @@
 #include "kv/kept_reply.h"
 
 namespace kvorum::kv {
+namespace {
+
+constexpr char kRefusalTag = '\xff';  // begins no recorded reply
+constexpr std::size_t kRefusalHeadBytes = 1 + sizeof(Version::packed);
+
+bool is_refusal(ByteView kept) { return kept.size() > kRefusalHeadBytes && kept[0] == kRefusalTag; }
+
+}  // namespace
 
 void NodeClient::save(Bytes& out) const { put_varint(out, next); }
 
@@ -27,6 +35,25 @@ void OnceClient::keep(std::uint64_t seq, Bytes reply) {
   replies.emplace(seq, std::move(reply));
 }
 
+void OnceClient::keep_refusal(std::uint64_t seq, ByteView reply, Version version) {
+  Bytes kept(1, kRefusalTag);
+  put_fixed(kept, version.packed);
+  keep(seq, std::move(kept.append(reply)));
+}
+
+Version OnceClient::refusal_of(std::uint64_t seq) const {
+  const auto kept = replies.find(seq);
+  return kept != replies.end() && is_refusal(kept->second)
+             ? Version{Reader(ByteView(kept->second).substr(1)).fixed<std::uint64_t>()}
+             : Version();
+}
+
+Bytes OnceClient::take_refusal(std::uint64_t seq) {
+  const auto kept = replies.extract(seq);
+  bytes -= kept.mapped().size();
+  return kept.mapped().substr(kRefusalHeadBytes);
+}
+
 void OnceClient::save(Bytes& out) const {
   put_varint(out, mark);
   put_varint(out, replies.size());
@@ -46,7 +73,8 @@ bool OnceClient::load(Reader& reader) {
   for (std::uint64_t i = 0; i < count && reader.ok(); ++i) {
     const auto seq = reader.varint();
     const auto reply = reader.bytes();
-    if (!reader.ok() || seq < mark || replies.contains(seq) || !replay(reply, nobody)) {
+    if (!reader.ok() || seq < mark || replies.contains(seq) ||
+        !replay(is_refusal(reply) ? reply.substr(kRefusalHeadBytes) : reply, nobody)) {
       return false;
     }
     keep(seq, Bytes(reply));

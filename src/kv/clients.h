@@ -15,6 +15,7 @@
 #include "base/codec.h"
 #include "base/ids.h"
 #include "base/time.h"
+#include "model/entry.h"
 #include "model/reply.h"
 
 namespace kvorum::kv {
@@ -37,6 +38,11 @@ struct OnceClient {
   bool admits(ByteView user) const { return owner.empty() || owner == user; }
   void raise_mark(std::uint64_t to);
   void keep(std::uint64_t seq, Bytes reply);
+  // A refusal binds only the attempts that were made without knowing of it. It is kept with the
+  // version of the last command that got it, which a later attempt names.
+  void keep_refusal(std::uint64_t seq, ByteView reply, Version version);
+  Version refusal_of(std::uint64_t seq) const;  // 0 unless a refusal is kept
+  Bytes take_refusal(std::uint64_t seq);        // returns its reply
   void save(Bytes& out) const;
   bool load(Reader& reader);
 };

@@ -24,8 +24,6 @@ namespace {
 constexpr std::size_t kNodeClients = 1024;
 // KV.ONCE clients that may be open at a time; above: kBusy.
 constexpr std::size_t kMaxOnceClients = 16384;
-// From this cluster version on, a full window returns kUnknown: another attempt may still follow.
-constexpr std::uint32_t kFullWindowUnknownSince = 7;
 // Of prepared commands, what is kept for the next run.
 constexpr std::size_t kKeptPrepared = 1024;
 constexpr std::size_t kKeptArgs = 64;
@@ -244,7 +242,11 @@ void Machine::State::open_client(ClientId id, ByteView user, ReplyWriter& reply)
 
 void Machine::State::once(const Command& command, Place place, const RunInner& run_inner) {
   const auto seq = static_cast<std::uint64_t>(command.number2);
-  const auto mark = parse_number<std::uint64_t>(command.args[1]);
+  const auto colon = command.args[1].find(':');
+  const auto mark = parse_number<std::uint64_t>(command.args[1].substr(0, colon));
+  const auto known_refusal = colon == ByteView::npos
+                                 ? std::nullopt
+                                 : parse_number<std::uint64_t>(command.args[1].substr(colon + 1));
   Reader reader(command.args[0]);
   Command inner;
   if (command.number2 < 0 || !mark || !kvorum::decode(reader, inner) || !reader.done() ||
@@ -260,29 +262,34 @@ void Machine::State::once(const Command& command, Place place, const RunInner& r
   if (seq < client->mark) {
     return place.reply.error({ErrorCode::kUnknown, {}});
   }
+  if (const auto refusal = client->refusal_of(seq); refusal != Version()) {
+    const auto refused = client->take_refusal(seq);
+    if (known_refusal != refusal.packed) {
+      client->keep_refusal(seq, refused, place.version);
+      return replay_own(refused, place.reply);
+    }
+  }
   if (const auto kept = client->replies.find(seq);
       kept != client->replies.end() && !KVORUM_MUTANT(kSkipDedup)) {
     CHECK(replay(kept->second, place.reply));
     return;
   }
   if (client->replies.size() >= options.once_window || client->bytes >= options.once_bytes) {
-    return place.reply.error(cluster_version < kFullWindowUnknownSince
-                                 ? Error{ErrorCode::kBusy, {}}
-                                 : Error{ErrorCode::kUnknown,
-                                         "this KV.ONCE client has too many unacknowledged replies; "
-                                         "retry with a higher answered-below"});
+    return place.reply.error({ErrorCode::kBusy, {}});
   }
   auto kept = run_inner(inner);
   CHECK(replay(kept, place.reply));
-  client->keep(seq, std::move(kept));
+  inner.op == Op::kRefuse&& known_refusal ? client->keep_refusal(seq, kept, place.version)
+                                          : client->keep(seq, std::move(kept));
 }
 
 // No permission is checked for this read, so an id without an owner is nobody's.
 void Machine::State::repeat_reply(const Command& command, ReplyWriter& reply) const {
   const auto* client = once_clients.find(ClientId(static_cast<std::uint64_t>(command.number)));
   if (client != nullptr && !client->owner.empty() && client->owner == command.args[0]) {
-    if (const auto kept = client->replies.find(static_cast<std::uint64_t>(command.number2));
-        kept != client->replies.end()) {
+    const auto seq = static_cast<std::uint64_t>(command.number2);
+    if (const auto kept = client->replies.find(seq);
+        kept != client->replies.end() && client->refusal_of(seq) == Version()) {
       return replay_own(kept->second, reply);
     }
   }
@@ -345,6 +352,11 @@ void Machine::each(const std::function<void(ByteView, ByteView)>& visit) const {
 }
 
 std::uint64_t Machine::next_of(ClientId client) const { return state_->next_of(client); }
+
+Version Machine::refusal_of(ClientId client, std::uint64_t seq) const {
+  const auto* known = state_->once_clients.find(client);
+  return known != nullptr ? known->refusal_of(seq) : Version();
+}
 
 const Table& Machine::table() const { return state_->table; }
 Index Machine::applied() const { return locked_ ? locked_->applied : state_->applied; }

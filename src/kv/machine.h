@@ -202,6 +202,9 @@ class Machine {
   // The number that the next run of a node's client begins with: what lies below has been applied.
   std::uint64_t next_of(ClientId client) const;
 
+  // OnceClient::refusal_of(). While the machine is locked, it may not be committed.
+  Version refusal_of(ClientId client, std::uint64_t seq) const;
+
   Index applied() const;
   Term applied_term() const;
   WallMs log_time() const;

@@ -37,9 +37,10 @@ enum class Op : std::uint8_t {
   kOpenClient = 16,   // number = client id (of KV.ONCE); answers it
   kCloseClient = 17,  // number = client id; answers 1 or 0
   kOnce = 18,  // a numbered command of a KV.ONCE client: number = client id, number2 = sequence,
-               // args[0] = the encoded inner command, args[1] = answered-below mark as decimal text
-  kExec = 19,  // a transaction: args conditions, commands (model/transaction.h)
-  kCall = 20,  // number = a Call that writes (model/calls.h); args as the client gave them
+  // args[0] = the encoded inner command, args[1] = answered-below mark as decimal text,
+  // then from version 7 optionally ":" and the refusal that it knows (kv/clients.h)
+  kExec = 19,           // a transaction: args conditions, commands (model/transaction.h)
+  kCall = 20,           // number = a Call that writes (model/calls.h); args as the client gave them
   kLoadScript = 21,     // args text; answers its name
   kForgetScripts = 22,  // no args
   kLoadLibrary = 23,    // args text; flag kIfPresent: it may replace one; answers its name. With

@@ -204,8 +204,11 @@ Result<void> Dispatcher::admit_data_command(Session& session, Command& command, 
   }
   deps_.eviction.limit.on_dispatched(command, **request);
   deps_.router.attach_script(session, command, **request);
-  pending.request = std::move(*request);
   pending.is_once = is_once(command.op);
+  if (pending.is_once) {
+    deps_.once_refusals.name_known_refusal(command, **request);
+  }
+  pending.request = std::move(*request);
   pending.setting = command.op == Op::kWatch;
   session.settings += pending.setting ? 1 : 0;
   enqueue(session, pending, command);

@@ -16,8 +16,8 @@ DispatchModule::DispatchModule(const Deps& deps)
               deps.cluster.value_limit),
       transactions(deps.cluster.metadata, deps.cluster.version, deps.cluster.keyspaces, builder),
       once(deps.runtime, deps.cluster.version, builder, transactions),
-      once_refusals(
-          {deps.sessions, deps.cluster.version, deps.cluster.keyspaces, deps.auth.users, router}),
+      once_refusals({deps.sessions, deps.cluster.version, deps.cluster.keyspaces, deps.auth.users,
+                     router, deps.partitions}),
       pause(deps.runtime),
       feed(deps.runtime, deps.sessions),
       dispatcher({deps.sessions, deps.pipeline, deps.handlers, deps.pubsub.hooks, deps.auth.quotas,

@@ -1,5 +1,7 @@
 #include "node/dispatch/once_refusals.h"
 
+#include <fmt/format.h>
+
 #include <memory>
 #include <utility>
 
@@ -13,6 +15,8 @@
 
 namespace kvorum::node {
 namespace {
+
+constexpr std::uint32_t kReplaceableRefusalsSince = 7;  // cluster version
 
 // Errors in the request itself, and that of a connection which has not said whose it is.
 bool refuses_every_attempt(ErrorCode code, bool is_exec) {
@@ -60,6 +64,7 @@ std::optional<OnceRefusals::Replacement> OnceRefusals::replace(const Session& se
     if (may_log(session, args, error)) {
       auto command = logged_refusal(session, *numbers, error);
       if (auto request = deps_.router.route_to(slot, session, command, around.receipt)) {
+        name_known_refusal(command, **request, true);
         return Replacement{std::move(*request), std::move(command)};
       }
     }
@@ -73,6 +78,20 @@ std::optional<OnceRefusals::Replacement> OnceRefusals::replace(const Session& se
     }
   }
   return Replacement{std::make_unique<Refusal>(deps_.sessions, std::move(unknown))};
+}
+
+void OnceRefusals::name_known_refusal(Command& command, const Request& routed, bool is_refusal) {
+  const auto* partition = routed.partition ? deps_.partitions.find(*routed.partition) : nullptr;
+  if (partition == nullptr || !deps_.version.allows(kReplaceableRefusalsSince)) {
+    return;
+  }
+  const auto known =
+      partition->machine().refusal_of(ClientId(static_cast<std::uint64_t>(command.number)),
+                                      static_cast<std::uint64_t>(command.number2));
+  if (is_refusal || known != Version()) {
+    mark_ = fmt::format("{}:{}", command.args[1], known.packed);
+    command.args[1] = mark_;
+  }
 }
 
 bool OnceRefusals::may_log(const Session& session, Args once, const Error& error) const {

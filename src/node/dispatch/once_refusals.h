@@ -2,7 +2,8 @@
 // first attempt, and another attempt may be applied already, or still be on its way.
 //
 // - A verdict on the command, such as OOM or NOPERM, is logged in the command's place. The attempt
-//   that comes first in the log decides the reply of all of them.
+//   that comes first in the log decides the reply of those on their way. An attempt that is made
+//   later names the refusal, and replaces it.
 // - A condition of this node, such as a full disk or a quota, writes nothing. A linearizable read
 //   returns the stored reply, or else UNKNOWN, so that the client can retry elsewhere or later.
 #pragma once
@@ -27,6 +28,7 @@ class OnceRefusals {
     const Keyspaces& keyspaces;
     const UserStore& users;
     const Router& router;
+    const Partitions& partitions;
   };
   struct Replacement {
     RequestPtr request;
@@ -39,6 +41,9 @@ class OnceRefusals {
   // because the request is no KV.ONCE write, or every attempt gets that error.
   std::optional<Replacement> replace(const Session& session, Args args, const Error& error,
                                      const Transaction* executed);
+  // Lets a routed KV.ONCE write replace the refusal that this node has applied for its number. The
+  // command then borrows from this object until the next call.
+  void name_known_refusal(Command& command, const Request& routed, bool is_refusal = false);
 
  private:
   bool may_log(const Session& session, Args once, const Error& error) const;
@@ -46,6 +51,7 @@ class OnceRefusals {
 
   Deps deps_;
   Bytes argument_;  // of the last command
+  Bytes mark_;
 };
 
 }  // namespace kvorum::node

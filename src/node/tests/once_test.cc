@@ -56,8 +56,9 @@ TEST_F(OnceTest, ARetryGetsTheFirstReplyAndANewWriteTheVerdict) {
       EXPECT_EQ(client(follower).ask(first), "1");
       EXPECT_THAT(client(follower).ask(second), StartsWith(gate.error));
       ASSERT_EQ(admin(gate.open), "OK");
-      EXPECT_THAT(client(leader).ask(second), StartsWith(gate.error)) << "a delayed attempt";
       EXPECT_EQ(value_of(key), "\"1\"");
+      EXPECT_EQ(client(leader).ask(second), "2") << "a refused number can be used again";
+      EXPECT_EQ(client(follower).ask(second), "2");
     }
   }
 }
@@ -114,6 +115,35 @@ TEST_F(OnceTest, AnAttemptInFlightGetsTheRefusalThatItsRetryGot) {
   EXPECT_EQ(value_of("n"), "nil");
 }
 
+TEST_F(OnceTest, ASecondRefusalBindsTheAttemptThatKnewOnlyTheFirst) {
+  auto slow = client(follower);
+  ASSERT_EQ(admin("ACL SETUSER bob -del"), "OK");
+  ASSERT_THAT(slow.ask("KV.ONCE 7 2 DEL other"), StartsWith("-NOPERM"));
+  ASSERT_EQ(admin("ACL SETUSER bob +del"), "OK");
+  ASSERT_EQ(client(leader).ask("SET other kept"), "OK");
+  cluster.isolate(follower);
+  slow.send("KV.ONCE 7 2 DEL other");
+  cluster.run_for(1500ms);
+  ASSERT_THAT(admin("ACL SETUSER bob -del"), StartsWith("-UNKNOWN")) << "one node has not heard";
+  EXPECT_THAT(client(leader).ask("KV.ONCE 7 2 DEL other"), StartsWith("-NOPERM"));
+  cluster.heal();
+  cluster.run_for(10s);
+  EXPECT_EQ(value_of("other"), "\"kept\"");
+}
+
+TEST_F(OnceTest, AScriptReplacesARefusalThatWasReadFromDisk) {
+  const auto* const script = "KV.ONCE 7 1 EVAL return(redis.call('INCR',KEYS[1])) 1 n";
+  ASSERT_EQ(admin("ACL SETUSER bob -eval"), "OK");
+  ASSERT_THAT(client(follower).ask(script), StartsWith("-NOPERM"));
+  ASSERT_EQ(admin("ACL SETUSER bob +eval"), "OK");
+  cluster.run_for(20s);  // past a checkpoint
+  cluster.crash(follower);
+  cluster.start(follower);
+  cluster.run_for(3s);
+  EXPECT_EQ(client(follower).ask(script), "1");
+  EXPECT_EQ(client(leader).ask(script), "1");
+}
+
 TEST_F(OnceTest, ANodeWithoutALeaderDoesNotClaimThatNothingWasDone) {
   auto bob = client(follower);
   ASSERT_EQ(client(leader).ask("KV.ONCE 7 1 INCR n"), "1");
@@ -123,11 +153,11 @@ TEST_F(OnceTest, ANodeWithoutALeaderDoesNotClaimThatNothingWasDone) {
   EXPECT_THAT(bob.ask("KV.ONCE 7 1 INCR n"), StartsWith("-UNKNOWN"));
 }
 
-TEST_F(OnceTest, AFullWindowLeavesTheOutcomeOpen) {
+TEST_F(OnceTest, AFullWindowLeavesTheNumberFree) {
   auto bob = client(leader);
   ASSERT_EQ(bob.ask("SETRANGE big 2000000 x"), "2000001");
   ASSERT_GT(bob.ask("KV.ONCE 7 1:1 GETDEL big").size(), 2'000'000U);
-  EXPECT_THAT(bob.ask("KV.ONCE 7 2:1 INCR big"), StartsWith("-UNKNOWN"));
+  EXPECT_THAT(bob.ask("KV.ONCE 7 2:1 INCR big"), StartsWith("-BUSY"));
   EXPECT_EQ(bob.ask("KV.ONCE 7 2:2 INCR big"), "1");
 }
 
