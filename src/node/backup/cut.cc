@@ -90,7 +90,14 @@ void BackupCut::check_markers() {
   if (!committed_ && elapsed >= safe_part(marker_.pause)) {
     fail_attempt("a partition was too slow to commit, or busy with a long command");
   } else if (elapsed >= kCaptureTimeout) {
+    const bool is_busy = std::ranges::any_of(pending_, [this](const auto& one) {
+      const auto* const partition = deps_.partitions.find(one.first);
+      return partition != nullptr && partition->is_locked();
+    });
     fail_attempt("this node was too slow to apply its log and write a checkpoint");
+    if (is_busy) {  // between two attempts, the next long script would start
+      retry_at_ = deps_.runtime.now().mono;
+    }
   } else {
     committed_ = committed_ || deps_.gate.is_complete(marker_.id);
   }

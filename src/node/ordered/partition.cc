@@ -184,7 +184,13 @@ void Partition::drain(Output& out, store::Batch& batch, Now now) {
     wake_at_ = std::min(wake_at_, evaluator_.wake_at());
   }
   paused_ = applier_.is_paused();
-  worker_.defer_read_scripts(paused_);
+  const auto is_awaited_marker = [&](const Entry& entry) {
+    const auto marker = BackupMarker::of(entry);
+    return marker && now.mono < deps_.marker_gate.closed_until(id(), *marker);
+  };
+  worker_.defer_read_scripts(
+      paused_ ||
+      (worker_.has_reads() && std::ranges::any_of(applier_.backlog(), is_awaited_marker)));
   wake_at_ = paused_ ? std::min(wake_at_, applier_.paused_until()) : wake_at_;
 }
 
