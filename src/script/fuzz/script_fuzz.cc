@@ -39,11 +39,6 @@ void generate_reply(Choices& choices, ReplyWriter& reply) {
       return reply.error({ErrorCode::kGeneric, Bytes(choices.bytes(8))});
     case 6:
       return reply.real(choices.pick(kReals));
-    case 7:
-      for (auto depth = 40 * choices.below(256); depth > 0; --depth) {
-        reply.array(1);
-      }
-      return generate_reply(choices, reply);
     default:
       return generate_aggregate(choices, reply);
   }
@@ -75,6 +70,9 @@ bool serve(std::span<const ByteView> args, ReplyWriter& reply) {
   Choices choices(args.back().substr(0, kMaxBytes));
   if (choices.one_in(256)) {
     return false;
+  }
+  for (auto depth = choices.one_in(12) ? 40 * choices.below(256) : 0; depth > 0; --depth) {
+    reply.array(1);
   }
   generate_reply(choices, reply);
   return true;
