@@ -80,8 +80,33 @@ Result<void> check_links(const Surveys& surveys, const node::RecoveryPlan& plan)
   return {};
 }
 
+// An interrupted PREPARE leaves survivors with different bootstrap ids, and they refuse new links.
+// A lost node that has returned looks the same, so the operator must decide.
+Result<void> check_bootstrap_id(Admin& admin, Admin& other) {
+  const auto ours = admin.members();
+  const auto theirs = other.members();
+  if (!ours || !theirs || !ours->formation || !theirs->formation ||
+      ours->formation == theirs->formation) {
+    return {};
+  }
+  std::vector<NodeId> linked;
+  for (const auto& member : theirs->members) {
+    if (member.up) {
+      linked.push_back(member.id);
+    }
+  }
+  return fail(
+      ErrorCode::kGeneric,
+      "node {0} is not lost: it answers at {1}, but has another bootstrap id than node {2}. "
+      "If an interrupted recovery listed both as surviving, send `KV.RECOVER PREPARE "
+      "{3:016x} {4}` to node {0}, and run this command again. Otherwise stop the node that "
+      "was lost for good",
+      theirs->node.value(), printable(to_string(other.endpoint())), ours->node.value(),
+      ours->formation.value(), join_nodes(linked));
+}
+
 // One that answers from here may be on the other side of a network partition.
-Result<void> check_silent(const MemberList& list, const std::vector<NodeId>& lost) {
+Result<void> check_silent(Admin& admin, const MemberList& list, const std::vector<NodeId>& lost) {
   for (const auto& member : list.members) {
     if (!has_node(lost, member.id) || member.state == MemberState::kLost) {
       continue;
@@ -90,6 +115,9 @@ Result<void> check_silent(const MemberList& list, const std::vector<NodeId>& los
     Admin node(client::Options{{{address.host, address.client_port}}, kLinkTimeout, kLinkTimeout});
     if (const auto ready = node.call({"KV.READY"});
         ready || ready.error().code != ErrorCode::kIo || is_login_failure(ready.error())) {
+      if (auto same = check_bootstrap_id(admin, node); !same) {
+        return same;
+      }
       return fail(ErrorCode::kGeneric,
                   "node {} is not lost: it answers at {}. Repair the network between the nodes, or "
                   "stop it for good",
@@ -112,7 +140,7 @@ Result<Surveys> settled_survey(Admin& admin) {
 }
 
 Result<Surveys> survey_for_recovery(Admin& admin) {
-  return settled_survey(admin).and_then([](const Surveys& surveys) -> Result<Surveys> {
+  return settled_survey(admin).and_then([&admin](const Surveys& surveys) -> Result<Surveys> {
     const auto plan = node::RecoveryPlan::of(surveys);
     const auto list = node::newest_table(surveys).members;
     const auto voters = list.voters();
@@ -123,7 +151,7 @@ Result<Surveys> survey_for_recovery(Admin& admin) {
                   "remove` removes a node that is lost");
     }
     return check_links(surveys, plan)
-        .and_then([&] { return check_silent(list, plan.lost); })
+        .and_then([&] { return check_silent(admin, list, plan.lost); })
         .map([&] { return surveys; });
   });
 }
