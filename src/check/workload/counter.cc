@@ -68,16 +68,19 @@ Verdict check_counter(const History& history) {
   Verdict first;
   for (std::uint32_t i = 0; i < history.operations.size(); ++i) {
     const auto& op = history.operations[i];
-    if (op.is_write() || !op.observes()) {
+    // An increment that returned a value is also a read, and includes its own amount.
+    if (!op.observes() || (op.is_write() && op.value == kAbsent)) {
       continue;
     }
     ++reads;
     const auto& sums = counters.at(op.key);
     const Sum initial = number_of(history, history.initial_of(op.key));
-    const auto lower =
-        initial + sums.acknowledged_up.until(op.start_ns - 1) + sums.begun_down.until(op.end_ns);
-    const auto upper =
-        initial + sums.begun_up.until(op.end_ns) + sums.acknowledged_down.until(op.start_ns - 1);
+    const std::int64_t own = op.is_write() ? op.by : 0;
+    const auto lower = initial + std::max<std::int64_t>(own, 0) +
+                       sums.acknowledged_up.until(op.start_ns - 1) +
+                       sums.begun_down.until(op.end_ns);
+    const auto upper = initial + std::min<std::int64_t>(own, 0) + sums.begun_up.until(op.end_ns) +
+                       sums.acknowledged_down.until(op.start_ns - 1);
     const auto value = number_of(history, op.value);
     if ((value < lower || value > upper) && wrong++ == 0) {
       first = violated(fmt::format("{}, but the increments allow only {} to {}",

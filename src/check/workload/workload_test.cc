@@ -68,6 +68,17 @@ TEST(Workloads, CounterAndSetTakeIndependentKeys) {
   EXPECT_THAT(checked("set", adds + call("read", "[0 #{1}]")), StartsWith("unknown"));
 }
 
+TEST(Workloads, CounterChecksTheResultsOfIncrements) {
+  const auto incr = [](int result, int start) {
+    return fmt::format(R"({{"client":0,"op":"incr","key":"x","value":{},"ok":true,)"
+                       R"("start_ns":{},"end_ns":{}}})",
+                       result, start, start + 1) +
+           '\n';
+  };
+  EXPECT_THAT(checked("counter", incr(1, 0) + incr(2, 5)), StartsWith("ok"));
+  EXPECT_THAT(checked("counter", incr(1, 0) + incr(1, 5)), StartsWith("violation"));
+}
+
 TEST(Workloads, SetFullChecksEveryRead) {
   const auto stale = call("add", "1") + call("read", "[]") + call("read", "[1]");
   EXPECT_EQ(checked("set-full", stale), "ok: elements: 1, none lost, 1 stale in some read");
