@@ -123,6 +123,12 @@ class SetCheck {
         }
       }
     }
+    const auto is_acknowledged = [this](const auto& item) {
+      return item.second.known_by != kNoOperation && op(item.second.known_by).is_write();
+    };
+    if (known == 0 && std::ranges::any_of(elements_, is_acknowledged)) {
+      return unproven("unsupported", "nothing to check: a set was not read after any of its adds");
+    }
     if (lost.empty()) {
       return {};
     }

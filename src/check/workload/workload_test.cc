@@ -79,6 +79,10 @@ TEST(Workloads, CounterChecksTheResultsOfIncrements) {
   EXPECT_THAT(checked("counter", incr(1, 0) + incr(1, 5)), StartsWith("violation"));
 }
 
+TEST(Workloads, SetNeedsAReadAfterAnAdd) {
+  EXPECT_THAT(checked("set", call("read", "[]") + call("add", "1")), StartsWith("unknown"));
+}
+
 TEST(Workloads, SetFullChecksEveryRead) {
   const auto stale = call("add", "1") + call("read", "[]") + call("read", "[1]");
   EXPECT_EQ(checked("set-full", stale), "ok: elements: 1, none lost, 1 stale in some read");
