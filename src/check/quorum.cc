@@ -369,6 +369,15 @@ Verdict check_one_key(const History& history, const Budget& budget) {
 
 Verdict check_all_keys(const History& history, const Budget& budget) {
   Verdict result;
+  for (const auto& operation : history.operations) {
+    if (operation.quorum.n == 0 && !operation.final && operation.level != kAbsent &&
+        !parse_level(history.texts[operation.level])) {
+      result = undecided("unsupported",
+                         fmt::format("line {}: '{}' is not a consistency level", operation.line,
+                                     shown(history.texts[operation.level])));
+      break;
+    }
+  }
   for (const auto& [key, operations] : by_key(history)) {
     if (std::ranges::any_of(operations, [&history](auto i) {
           return history.operations[i].op > HistoryOp::kDelete;
