@@ -62,6 +62,17 @@ bool kept_invariant(const LevelResult& result) {
   return result.invariant && result.invariant->state() == InvariantState::kKept;
 }
 
+// The `w` and `r` settings of a variant replace the counts of its level.
+Level effective_level(const LevelResult& result) {
+  auto level = result.level;
+  if (result.keyspace.leaderless() && level.kind >= LevelKind::kEventual && !level.sloppy) {
+    level.kind = LevelKind::kQuorum;
+    level.w = result.keyspace.w;
+    level.r = result.keyspace.r;
+  }
+  return level;
+}
+
 }  // namespace
 
 double LevelResult::worst_wait_of_all_ms() const {
@@ -105,8 +116,10 @@ std::vector<std::string> weakest_that_kept_invariant(const std::vector<LevelResu
   for (const auto& result : results) {
     const auto is_weaker = [&result](const LevelResult& other) {
       const auto replicas = result.keyspace.n;
-      return kept_invariant(other) && implies(result.level, other.level, replicas) &&
-             !implies(other.level, result.level, replicas);
+      const auto level = effective_level(result);
+      const auto other_level = effective_level(other);
+      return kept_invariant(other) && implies(level, other_level, replicas) &&
+             !implies(other_level, level, replicas);
     };
     if (kept_invariant(result) && std::ranges::none_of(results, is_weaker)) {
       names.push_back(result.name());
