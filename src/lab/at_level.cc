@@ -68,11 +68,15 @@ check::Model promised_model(const Scenario& scenario) {
   const auto& level = scenario.level;
   const bool may_intersect = (level.kind == LevelKind::kQuorum || level.kind == LevelKind::kAll) &&
                              !level.sloppy && (level.w != 1 || level.r != 1);
-  if (scenario.conflict == "siblings" && level.kind != LevelKind::kCausal) {
+  if (scenario.conflict == "siblings" && level.kind != LevelKind::kCausal &&
+      level.kind != LevelKind::kSession) {
     // No other model can check siblings.
     return {may_intersect ? check::ModelKind::kQuorum : check::ModelKind::kConvergence, 0};
   }
-  return level.kind == LevelKind::kSession || may_intersect || has_other_levels(scenario)
+  const bool has_larger_counts = level.kind >= LevelKind::kEventual &&
+                                 (scenario.w.value_or(1) > 1 || scenario.r.value_or(1) > 1);
+  return level.kind == LevelKind::kSession || may_intersect || has_larger_counts ||
+                 has_other_levels(scenario)
              ? check::Model{check::ModelKind::kLevels, 0}
              : check::models_of(level).front();
 }
