@@ -77,7 +77,7 @@ function list_operations(cell, parts, marks) {
       parent = add(cell, "details");
       add(parent, "summary", `${end - begin} other operations`, "dim");
     }
-    const style = marks[begin] && marks.includes(false) ? "mono marked" : "mono";
+    const style = marks[begin] ? "mono marked" : "mono";
     for (const part of parts.slice(begin, end)) add(parent, "div", words(part), style);
   }
 }
