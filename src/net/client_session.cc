@@ -19,6 +19,15 @@ Error pipeline_error(std::size_t limit_bytes) {
                       limit_bytes)};
 }
 
+// Whether half of the memory that the fixed costs leave is in use. They are left out, because many
+// idle connections would otherwise leave no room for any pipeline.
+bool is_half_used(const node::ClientMemory& memory) {
+  const auto fixed = memory.used(node::MemoryKind::kConnections) +
+                     memory.used(node::MemoryKind::kPeerSubscriptions);
+  const auto available = memory.limit() - std::min(fixed, memory.limit() / 2);
+  return memory.used() - fixed > available / 2;
+}
+
 }  // namespace
 
 using Status = front::Front::Status;
@@ -224,7 +233,7 @@ bool ClientSession::is_output_blocked() {
 // Backlogs stop at half the limit, because executing them takes memory too.
 bool ClientSession::is_backlog_full() const {
   return backlog_.bytes() >= port_.options().max_pipeline_bytes ||
-         (account_->memory().is_half_full() && !account_->is_small(kNarrowBytes)) ||
+         (is_half_used(account_->memory()) && !account_->is_small(kNarrowBytes)) ||
          (account_->bytes() > kMaxUnauthenticatedBytes && !port_.node().is_authenticated(id_));
 }
 
