@@ -164,8 +164,10 @@ void MemoryGuard::evict(std::vector<ClientSession*> candidates, std::size_t targ
 
 void MemoryGuard::check_periodically() {
   next_search_bytes_ = 0;
+  // Idle connections alone can keep used() above the soft limit, although no client lacks memory.
+  const auto overdraft = overdrawn_ != nullptr ? overdrawn_->account().transient_bytes() : 0;
   if (std::exchange(has_denied_, false) || !waiting_.empty() ||
-      memory_.used() > memory_.soft_limit()) {
+      memory_.counted() + overdraft > memory_.soft_limit()) {
     evict_stalled(Loop::now().mono);
     enforce();
   }
