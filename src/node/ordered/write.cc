@@ -1,5 +1,7 @@
 #include "node/ordered/write.h"
 
+#include <algorithm>
+
 #include "base/mutant.h"
 #include "model/partitions.h"
 #include "node/cluster/keyspace_change.h"
@@ -12,6 +14,16 @@ namespace {
 
 // Of Session::owed: above, no further write begins.
 constexpr std::size_t kOwedBytes = std::size_t{4} << 20;
+
+// Only a string's size is exact. Any other estimate is an upper limit, such as a whole sorted set
+// for one member, so it must not get a request refused or a client disconnected.
+std::size_t advance_charge(const ClientMemory& memory, Op op, std::size_t estimate) {
+  if (op == Op::kSet || op == Op::kGetDel || op == Op::kGetEx) {
+    return estimate;
+  }
+  const auto half = memory.limit() / 2;
+  return std::min(estimate, half - std::min(memory.used(), half));
+}
 
 }  // namespace
 
@@ -34,7 +46,8 @@ Result<void> OrderedWrite::start(Session& session, const Command& command) {
         bytes > 0) {
       session.queue[session.started - 1].owed = bytes;
       // In advance, because one log entry may produce the replies of many clients.
-      session.queue[session.started - 1].charge.add(bytes);
+      session.queue[session.started - 1].charge.add(
+          advance_charge(session.account->memory(), command.op, bytes));
       session.owed += bytes;
     }
     target.cold().prefetch(command);

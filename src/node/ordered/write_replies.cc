@@ -97,7 +97,7 @@ void WriteReplies::after_write(ConnId conn, const Applied& applied, Bytes long_r
                                                     share(std::move(long_reply)));
     streamed->reads = std::move(write.reads);
     first.request = std::move(streamed);
-    first.charge.subtract(first.owed);  // the estimate is replaced by the reply's size
+    first.charge.set(0);  // the reply's size replaces the arguments and the estimate
     session->charges.first_request.set(first.request->held_bytes());
     return deps_.runtime.wake(conn);
   }
