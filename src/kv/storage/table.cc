@@ -351,7 +351,9 @@ void Table::include(const KeyRef& ref, const Row& row) {
   if (const FieldTtls ttls(collection); !ttls.empty()) {
     expiring_hashes_.add(ttls.earliest(), row.key());
   }
-  note_length(ref, row);
+  if (!row.cold()) {  // put_back(): its length was noted before
+    note_length(ref, row);
+  }
 }
 
 void Table::before_change(const Spot& spot) {
