@@ -203,7 +203,10 @@ int check_files(const CheckOptions& options, const std::vector<std::string>& fil
     const auto initial = initial_values_of_run(files.front());
     load.initial.insert(load.initial.begin(), initial.begin(), initial.end());
   }
-  const auto history = check::load(files, load);
+  auto history = check::load(files, load);
+  if (history && files.size() > 1 && options.files.size() == 1) {
+    history->source = options.files.front();
+  }
   if (!history) {
     return complain(kBadInput, history.error().detail);
   }
