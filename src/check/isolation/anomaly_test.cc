@@ -156,15 +156,15 @@ TEST(Anomalies, EveryReportExplainsTheCycle) {
   EXPECT_FALSE(unstated_initial(history, verdict));
 }
 
-TEST(WholeTransactions, NoModelHoldsForATornTransaction) {
+TEST(WholeTransactions, OnlyReadCommittedHoldsForATornTransaction) {
   const auto history = small_history(
       "0 put a 1 0-9 exec=1; 0 put b 1 0-9 exec=1; 1 get b - 0-9 exec=1; 1 get a 1 0-9 exec=1");
   const auto ranking = judge_all(history, {});
   EXPECT_FALSE(ranking.strongest);
-  EXPECT_FALSE(strongest_model(history, {}));
+  EXPECT_EQ(strongest_model(history, {}), (Model{ModelKind::kReadCommitted, 0}));
   EXPECT_EQ(checked(history, "sequential").answer, Answer::kViolation);
-  for (const auto* model :
-       {"causal", "cm", "prefix", "bounded:1s", "bounded:1v", "monotonic-reads"}) {
+  EXPECT_EQ(checked(history, "causal").answer, Answer::kViolation);
+  for (const auto* model : {"cm", "prefix", "bounded:1s", "bounded:1v", "monotonic-reads"}) {
     EXPECT_EQ(checked(history, model).answer, Answer::kUnknown) << model;
   }
 }

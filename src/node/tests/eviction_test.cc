@@ -144,8 +144,9 @@ TEST_F(EvictionTest, WritesInFlightCountWithWhatTheyWillStore) {
         "SUNIONSTORE s{0} set", "ZDIFFSTORE s{0} 1 set", "SORT set ALPHA STORE s{0}",
         "MULTI;COPY seed c{0};EXEC", "KV.ONCE 7 {1} COPY seed c{0}",
         "EVAL return(redis.call('SETRANGE',ARGV[1],10000,'x')) 0 s{0}"}) {
-    for (const std::string& line : {std::string("FLUSHDB"), std::string("KV.ONCE OPEN 7"),
-                                    "MSET seed " + seed + " c0 " + seed, "SADD set " + seed}) {
+    for (const std::string& line :
+         {std::string("FLUSHDB"), std::string("KV.ONCE OPEN 7"),
+          fmt::format("MSET seed {0} c0 {0}", seed), "SADD set " + seed}) {
       cluster.ask(follower, line);
     }
     const auto conn = cluster.connect(follower);

@@ -35,8 +35,8 @@ constexpr ByteView kValues[] = {
     "coroutine.resume(coroutine.create($F), $v)",
     "coroutine.wrap($F)(unpack({}, 1, $N))",
     "(function(...) return $v, ... end)(unpack({}, 1, $N))",
-    "(function(...) local function r(n) if n > 0 then return (select(2, pcall(r, n - 1))) end "
-    "return ($F)() end return r($N) end)()",
+    ("(function(...) local function r(n) if n > 0 then return (select(2, pcall(r, n - 1))) end "
+     "return ($F)() end return r($N) end)()"),
     "(function(...) local t = {} for a, b in string.gmatch($s, $p) do t[a] = b end return t end)()",
     "cjson.decode(cjson.encode(($v)))",
     "cmsgpack.unpack(cmsgpack.pack($v))",
