@@ -68,8 +68,7 @@ check::Model promised_model(const Scenario& scenario) {
   const auto& level = scenario.level;
   const bool may_intersect = (level.kind == LevelKind::kQuorum || level.kind == LevelKind::kAll) &&
                              !level.sloppy && (level.w != 1 || level.r != 1);
-  if (scenario.conflict == "siblings" && level.kind != LevelKind::kCausal &&
-      level.kind != LevelKind::kSession) {
+  if (scenario.conflict == "siblings" && level.kind != LevelKind::kCausal) {
     // No other model can check siblings.
     return {may_intersect ? check::ModelKind::kQuorum : check::ModelKind::kConvergence, 0};
   }
