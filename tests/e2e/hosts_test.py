@@ -134,7 +134,7 @@ class Membership(HostsTest):
         start_single_node(three, SINGLE_NODE.replace("5eed", "beef"))
         three.wait_ready()
         three.stop()
-        self.refused(three, "holds a node of another cluster", *join, one.address)
+        self.refused(three, "holds a cluster of its own", *join, one.address)
         self.refused(three, "copy cluster.toml from a member", "server", "--data", "other",
                      "--config", "cluster.toml", "--join", one.address)
         self.assertEqual([row["host"] for row in one.members().values()], ["127.0.0.1"])
