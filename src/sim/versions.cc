@@ -532,9 +532,11 @@ std::string Versions::unrest() const {
 
 // Whether it is as it should be that an acknowledged version is not there.
 bool Versions::explained(const Dot& dot) const {
-  const auto& version = made_.at(dot).version;
-  return version.deleted || version.deadline || replaced_.contains(dot) || losers_.contains(dot) ||
-         lost_.contains(dot);
+  const auto& made = made_.at(dot);
+  // A move does not wait for a fenced replica, so what only such replicas had is gone.
+  const bool given_up = !made.seen_by.empty() && std::ranges::includes(given_up_, made.seen_by);
+  return made.version.deleted || made.version.deadline || replaced_.contains(dot) ||
+         losers_.contains(dot) || lost_.contains(dot) || given_up;
 }
 
 void Versions::judge() {
@@ -565,7 +567,9 @@ void Versions::judge() {
   for (const auto& dot : acked_) {
     if (!present.contains(dot) && !explained(dot)) {
       fail_("acknowledged writes stay",
-            fmt::format("{} is neither there, nor replaced, nor a known loser", told(dot)));
+            fmt::format("{} is neither there, nor replaced, nor a known loser; seen by nodes {}",
+                        told(dot),
+                        join_nodes({made_.at(dot).seen_by.begin(), made_.at(dot).seen_by.end()})));
     }
     for (const auto& old : made_.at(dot).replaced) {
       if (present.contains(old) && !lost_.contains(dot)) {
