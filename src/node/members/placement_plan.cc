@@ -89,9 +89,11 @@ void change_skipped(Placement& placement, const NodeSet& skipped) {
   } else if (placement.phase == MovePhase::kSync || placement.phase == MovePhase::kDrain) {
     placement.phase = switched ? MovePhase::kSwitch : MovePhase::kJoint;
   }
-  for (std::size_t i = 0; switched && i < placement.replicas.size(); ++i) {
+  // Also if the move was abandoned just now: a partition's new replicas may be all that is left.
+  const bool may_swap = placement.phase >= MovePhase::kSwitch;
+  for (std::size_t i = 0; may_swap && i < placement.replicas.size(); ++i) {
     if (all_among(placement.replicas[i], skipped) && !all_among(placement.others[i], skipped)) {
-      std::swap(placement.replicas[i], placement.others[i]);  // only the old ones have data left
+      std::swap(placement.replicas[i], placement.others[i]);  // only the others have data left
       placement.nodes.clear();
     }
   }
