@@ -141,7 +141,9 @@ void Watch::check_stamp(const Server& server, PartitionId id, const Entry& entry
   const auto& log = logs_[{server.id(), id}];
   const auto& entries = groups_[id].entries;
   const auto before = entries.find({entry.index.prev(), log.at(entry.index.prev())});
-  if (before == entries.end() || log.started > before->second.at) {
+  // A recovery's first entry in a group that never had a leader comes before any time is known.
+  if (before == entries.end() || log.started > before->second.at ||
+      (entry.index == Index(2) && before->second.stamp < WallMs(Clock::kEpochMs / 2))) {
     return;
   }
   const auto passed = (now_ - before->second.at) / 1ms;
