@@ -150,7 +150,7 @@ class Lessons(unittest.TestCase):
             self.skipTest("needs the mutants build")
         self.check_failures(row for row in REMOVALS if not callable(row[2]))
 
-    def test_the_quorum_model_detects_a_read_of_one_replica_too_few(self):
+    def test_the_quorum_model_detects_the_mutant_that_reads_too_few(self):
         if run("--mutants", check=False).returncode != 0:
             self.skipTest("needs the mutants build")
         for model in ("quorum", "levels"):
