@@ -116,7 +116,12 @@ Disaster::Surveys Disaster::run_step(Caller::Args args) {
   last_error_ = reply.is_error() ? reply.text : "no error";
   Surveys surveys;
   for (const auto& element : reply.elements) {
-    surveys.push_back(node::Survey::decode(element.text).value());
+    auto survey = node::Survey::decode(element.text);
+    if (!survey) {  // the tool also treats this as a failed step
+      last_error_ = "a survey cannot be decoded";
+      return {};
+    }
+    surveys.push_back(std::move(*survey));
   }
   return surveys;
 }
