@@ -19,7 +19,9 @@ kvorum_library(kv
           storage/chunks.cc storage/chunks_disk.cc storage/deadlines.cc storage/deletions.cc
           storage/durable.cc storage/large.cc storage/packed.cc storage/rows.cc storage/scrub.cc
           storage/table.cc storage/table_large.cc
-          commands/dump.cc rdb/decode.cc rdb/encode.cc rdb/export.cc
+          commands/dump.cc rdb/export.cc legacy/dump_payload.cc
+          types/common.cc types/descriptor.cc
+          types/hash.cc types/list.cc types/set.cc types/stream.cc types/string.cc types/zset.cc
   DEPS base model rdb script store
   TESTS apply_test.cc clients_test.cc model_test.cc
         memory_limit_test.cc yield_test.cc
@@ -29,4 +31,5 @@ kvorum_library(kv
         commands/strings_test.cc
         commands/cost_test.cc commands/dump_test.cc
         storage/cold_test.cc storage/deletions_test.cc storage/durable_test.cc
-        storage/large_test.cc storage/scrub_test.cc)
+        storage/large_test.cc storage/scrub_test.cc
+        types/type_test.cc)

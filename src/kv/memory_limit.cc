@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kv/commands/execute.h"
+#include "kv/legacy/rules.h"
 #include "kv/state.h"
 #include "model/transaction.h"
 
@@ -63,7 +64,7 @@ MemoryScope::MemoryScope(const Command& command, const Table& table, ReplyWriter
       limit_(command.memory_limit_kb != 0 ? memory_limit_of(command)
              : outer_ != nullptr          ? outer_->limit_
                                           : SIZE_MAX),
-      exact_(command.memory_limit_kb != 0 ? command.has(kExactReplySize)
+      exact_(command.memory_limit_kb != 0 ? !legacy::estimates_reply_size(command)
                                           : outer_ != nullptr && outer_->exact_) {}
 
 MemoryScope::~MemoryScope() {

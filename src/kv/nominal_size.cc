@@ -4,7 +4,7 @@
 #include <bit>
 #include <vector>
 
-#include "kv/storage/stream.h"
+#include "kv/types/descriptor.h"
 
 namespace kvorum::kv {
 namespace {
@@ -28,12 +28,8 @@ std::size_t nominal_chunks(const Table& table, const Row& row) {
   if (large == nullptr || row.is_paged()) {
     return 0;
   }
-  // A sorted set stores each member a second time, ordered by name.
-  const auto bytes = large->type() == Type::kZset ? 2 * large->value_bytes() + large->size()
-                                                  : large->value_bytes();
-  const auto extra =
-      large->type() == Type::kStream ? Stream(*large).group_bytes() : FieldTtls(large).bytes();
-  return kNominalCollection + bytes + extra +
+  const auto [bytes, metadata] = descriptor_of(row.type()).nominal_bytes(*large);
+  return kNominalCollection + bytes + metadata +
          std::min(bytes / kNominalChunk + 1, large->size()) * kNominalChunkHead;
 }
 

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "kv/commands/execute.h"
+#include "kv/legacy/rules.h"
 #include "kv/opcodes.h"
 #include "kv/scripts.h"
 #include "model/calls.h"
@@ -198,8 +199,9 @@ void change_catalog(const Command& command, const WriteStep& step) {
 bool uses_catalog(const Command& command) {
   return any_command(command, [](const Command& one) {
     const auto call = static_cast<Call>(one.number);
-    return one.has(kVersion6) && (one.op == Op::kKnowsScripts || one.op == Op::kLibraries ||
-                                  (is_script(one) && call != Call::eval && call != Call::eval_ro));
+    return !legacy::ignores_script_catalog(one) &&
+           (one.op == Op::kKnowsScripts || one.op == Op::kLibraries ||
+            (is_script(one) && call != Call::eval && call != Call::eval_ro));
   });
 }
 

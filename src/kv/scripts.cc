@@ -6,6 +6,7 @@
 #include "base/sha1.h"
 #include "kv/commands/execute.h"
 #include "kv/glob.h"
+#include "kv/legacy/rules.h"
 #include "rdb/payload.h"
 #include "script/v5/script.h"
 
@@ -282,7 +283,7 @@ void list_libraries(const Command& command, const ReadStep& step) {
   const Glob glob(command.args.empty() ? ByteView("*") : command.args[0]);
   // Copies, because matching and replying may yield while other partitions change.
   std::vector<Scripts::Library> shown;
-  if (command.has(kVersion6)) {
+  if (!legacy::ignores_script_catalog(command)) {
     for (const auto& [name, library] : step.scripts.resolve_libraries()) {
       shown.push_back(*library);
     }

@@ -8,6 +8,7 @@
 #include "base/parse.h"
 #include "kv/commands/execute.h"
 #include "kv/glob.h"
+#include "kv/legacy/rules.h"
 #include "kv/number.h"
 
 namespace kvorum::kv {
@@ -44,7 +45,7 @@ void refuse(const CallStep& step, std::string text) {
 }
 
 Bytes format_score(const CallStep& step, double score) {
-  return step.command.has(kVersion6) ? format_shortest(score) : format_double(score);
+  return legacy::prints_long_scores(step.command) ? format_double(score) : format_shortest(score);
 }
 
 std::optional<std::int64_t> integer(const CallStep& step, std::size_t at) {
@@ -212,7 +213,7 @@ void draw_elements(const CallStep& step, Type type, ByteView word) {
       step.reply.pair();
     }
     step.reply.bulk(one.name);
-    if (whole && type == Type::kHash) {
+    if (whole && is_map(type)) {
       step.reply.bulk(one.value);
     } else if (whole) {
       step.reply.real(format_score(step, one.score));
@@ -245,8 +246,8 @@ std::optional<ScanOptions> scan_options(const CallStep& step, Type type) {
       options.count = static_cast<std::size_t>(std::min(*count, kScanRows));
     } else if (more && same_word(step.arg(i), "MATCH")) {
       options.glob.emplace(step.arg(i + 1));
-    } else if (step.command.has(kVersion6) && same_word(step.arg(i), "NOVALUES")) {
-      if (type != Type::kHash) {
+    } else if (!legacy::lacks_scan_novalues(step.command) && same_word(step.arg(i), "NOVALUES")) {
+      if (!is_map(type)) {
         refuse(step, "NOVALUES option can only be used in HSCAN");
         return std::nullopt;
       }
@@ -294,12 +295,12 @@ void scan_elements(const CallStep& step, Type type) {
   }
   step.reply.array(2);
   step.reply.bulk(std::to_string(next));
-  step.reply.array(type == Type::kSet || options->only_names ? found.size() : 2 * found.size());
+  step.reply.array(is_plain_set(type) || options->only_names ? found.size() : 2 * found.size());
   for (const auto& element : found) {
     step.reply.bulk(element.name);
-    if (type == Type::kHash && !options->only_names) {
+    if (is_map(type) && !options->only_names) {
       step.reply.bulk(element.value);
-    } else if (type == Type::kZset) {
+    } else if (has_scores(type)) {
       step.reply.bulk(format_score(step, element.score));
     }
   }

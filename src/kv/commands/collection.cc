@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "kv/commands/call.h"
+#include "kv/legacy/rules.h"
 
 namespace kvorum::kv {
 namespace {
@@ -16,7 +17,7 @@ bool put_value(const CallStep& step, const Spot& spot, const Packed& value,
     }
     return true;
   }
-  if (step.command.has(kMayBeLarge) && step.table.is_large(value.bytes())) {
+  if (!legacy::keeps_collections_packed(step.command) && step.table.is_large(value.bytes())) {
     step.target->put(spot, step.target->make_large(value.elements()), step.version, deadline);
     return true;
   }
@@ -48,7 +49,7 @@ std::optional<Elements> elements_of(const CallStep& step, ByteView key, Type typ
 
 std::optional<Collection> open(const CallStep& step, ByteView key, Type type) {
   auto spot = step.table.look(key);
-  if (type == Type::kHash && spot.row != nullptr && step.table.expiring_hashes().is_due(step.now)) {
+  if (is_map(type) && spot.row != nullptr && step.table.expiring_hashes().is_due(step.now)) {
     // Any argument may name a field. HINCRBYFLOAT must change nothing if it fails.
     const bool is_float = step.command.number == static_cast<std::int64_t>(Call::hincrbyfloat);
     const std::span names(step.command.args.data() + 1, is_float ? 1 : step.count() - 1);
@@ -102,7 +103,7 @@ Large& Collection::changed() {
 void Collection::add(const Element& element) {
   if (large_ != nullptr) {
     changed().add(element);
-  } else if (packed_.type() == Type::kZset) {
+  } else if (has_scores(packed_.type())) {
     packed_.insert_scored(element.score, element.name);
   } else {
     packed_.append(element);

@@ -1,56 +1,25 @@
-// DUMP and RESTORE. From cluster version 6 on, payloads have Redis' format. Before, DUMP returned
-// the legacy format: the type, the value as kvorum packs it, "kv1" and a checksum. RESTORE takes
-// both.
-#include <cmath>
+// DUMP and RESTORE. Payloads have Redis' format. RESTORE also takes kvorum's earlier format
+// (kv/legacy/dump_payload.h).
 #include <limits>
 
 #include "base/ascii.h"
-#include "base/checksum.h"
 #include "base/codec.h"
 #include "kv/commands/call.h"
-#include "kv/rdb/decode.h"
-#include "kv/rdb/encode.h"
+#include "kv/legacy/dump_payload.h"
+#include "kv/legacy/rules.h"
 #include "kv/rdb/limits.h"
-#include "kv/storage/string_value.h"
+#include "kv/types/descriptor.h"
 #include "rdb/payload.h"
-#include "rdb/writer.h"
 
 namespace kvorum::kv::calls {
 namespace {
 
-constexpr ByteView kLegacyMark = "kv1";
-constexpr std::size_t kLegacyTail = kLegacyMark.size() + sizeof(std::uint64_t);
-
-Bytes legacy_payload(const Table& table, const Row& row) {
-  Bytes dumped(1, static_cast<char>(row.type()));
-  if (row.is_paged()) {
-    dumped += StringValue(table, &row).read();
-  } else if (const auto* const large = table.large(row)) {
-    const Elements elements(*large);
-    auto whole = Packed::emptied(elements);
-    whole.reserve(large->value_bytes() + Elements::kHeadBytes);
-    for (const auto& element : elements) {
-      whole.append(element);
-    }
-    dumped.reserve(1 + whole.bytes().size() + kLegacyTail);
-    work::in_steps(whole.bytes(), [&dumped](ByteView piece) { dumped += piece; });
-  } else {
-    dumped += row.value();
-  }
-  dumped += kLegacyMark;
-  put_fixed(dumped, checksum(dumped));
-  return dumped;
-}
-
 Bytes rdb_payload(const Table& table, const Row& row) {
-  const auto kind = rdb_kind(row.type());
+  const auto& descriptor = descriptor_of(row.type());
+  const auto value = table.elements(row);
   Bytes payload;
-  put_fixed(payload, rdb_encoding(row.type(), table.large(row)));
-  if (row.stored_type() == Type::kString) {
-    rdb::put_string(payload, row.value());
-  } else {
-    put_rdb_value(payload, kind, table.elements(row));
-  }
+  put_fixed(payload, descriptor.rdb_encoding(value));
+  descriptor.write_rdb(payload, value);
   rdb::seal_payload(payload);
   return payload;
 }
@@ -62,56 +31,17 @@ bool reserve_restore(const CallStep& step, std::size_t elements, std::size_t byt
                         {.working = elements * kWorkElementBytes + 2 * bytes, .output = bytes});
 }
 
-// Empty if the elements are malformed.
-std::optional<Packed> legacy_collection(Type type, ByteView bytes) {
-  Reader reader(bytes);
-  const auto count = reader.fixed<std::uint32_t>();
-  reader.fixed<std::uint8_t>();
-  Packed value(type);
-  work::Set<ByteView> names;
-  double last = -INFINITY;
-  for (std::uint32_t i = 0; i < count && reader.ok(); ++i) {
-    const auto score = type == Type::kZset ? reader.fixed<double>() : 0;
-    const auto name = reader.bytes();
-    if (type == Type::kZset) {
-      if (!(score >= last)) {
-        return std::nullopt;
-      }
-      last = score;
-      value.append(Element{name, {}, score});
-    } else {
-      value.append(name, type == Type::kHash ? reader.bytes() : ByteView());
-    }
-    if (type != Type::kList && !names.insert(name).second) {
-      return std::nullopt;
-    }
-  }
-  return reader.done() && count > 0 ? std::optional(std::move(value)) : std::nullopt;
-}
-
-// Without its checksum and mark. Empty if it is not an intact legacy payload.
-std::optional<ByteView> open_legacy_payload(ByteView payload) {
-  if (payload.size() <= kLegacyTail) {
-    return std::nullopt;
-  }
-  const auto summed = payload.substr(0, payload.size() - sizeof(std::uint64_t));
-  const bool intact =
-      summed.ends_with(kLegacyMark) &&
-      Reader(payload.substr(summed.size())).fixed<std::uint64_t>() == checksum(summed) &&
-      static_cast<Type>(payload.front()) < Type::kStream;
-  return intact ? std::optional(payload.substr(0, payload.size() - kLegacyTail)) : std::nullopt;
-}
-
 // These three return nothing after they have sent an error.
 std::optional<RestoredValue> decode_legacy_payload(const CallStep& step, ByteView body) {
   const auto type = static_cast<Type>(body.front());
   const auto bytes = body.substr(1);
   if (type != Type::kString) {
-    if (auto collection = legacy_collection(type, bytes)) {
+    if (auto collection = legacy::read_collection(type, bytes)) {
       return std::move(*collection);
     }
     refuse(step, "Bad data format");
-  } else if (step.command.has(kVersion6) && bytes.size() > step.max_value_bytes) {
+  } else if (bytes.size() > step.max_value_bytes &&
+             !legacy::restores_strings_of_any_size(step.command)) {
     refuse(step, ErrorCode::kTooLong);
   } else {
     return Bytes(bytes);
@@ -133,7 +63,7 @@ std::optional<RestoredValue> decode_rdb_payload(const CallStep& step,
     refuse(step, ErrorCode::kTooLong);
   } else if (info->kind == rdb::Kind::kString ||
              reserve_restore(step, info->elements, info->bytes)) {
-    if (auto decoded = decode_rdb_value(*step.target, value, *info, step.now)) {
+    if (auto decoded = read_rdb_value(*step.target, {value, *info, step.now})) {
       return decoded;
     }
     refuse(step, "Bad data format");
@@ -142,10 +72,11 @@ std::optional<RestoredValue> decode_rdb_payload(const CallStep& step,
 }
 
 std::optional<RestoredValue> decode_payload(const CallStep& step, ByteView payload) {
-  if (const auto body = open_legacy_payload(payload)) {
+  if (const auto body = legacy::open_payload(payload)) {
     return decode_legacy_payload(step, *body);
   }
-  if (const auto value = step.command.has(kVersion6) ? rdb::open_payload(payload) : std::nullopt) {
+  if (const auto value =
+          legacy::lacks_rdb_payloads(step.command) ? std::nullopt : rdb::open_payload(payload)) {
     return decode_rdb_payload(step, *value);
   }
   refuse(step, "DUMP payload version or checksum are wrong");
@@ -191,13 +122,14 @@ void dump(const CallStep& step) {
   if (row == nullptr) {
     return step.reply.nil();
   }
-  // Only version 6 has streams.
-  const bool legacy = !step.command.has(kVersion6) && row->type() != Type::kStream;
-  const auto payload = legacy ? legacy_payload(step.table, *row) : rdb_payload(step.table, *row);
-  if (!legacy && payload.size() > kMaxPayloadBytes) {
+  const bool is_legacy =
+      legacy::lacks_rdb_payloads(step.command) && legacy::has_payload(row->type());
+  const auto payload =
+      is_legacy ? legacy::make_payload(step.table, *row) : rdb_payload(step.table, *row);
+  if (!is_legacy && payload.size() > kMaxPayloadBytes) {
     return refuse(step, fmt::format("the payload would exceed {} bytes", kMaxPayloadBytes));
   }
-  if (legacy || row->type() == Type::kString ||
+  if (is_legacy || row->type() == Type::kString ||
       reserve_restore(step, step.table.elements(*row).size(),
                       std::max(payload.size(), step.table.value_bytes(*row)))) {
     work::charge_bytes(payload.size());

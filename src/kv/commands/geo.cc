@@ -6,6 +6,7 @@
 #include "base/ascii.h"
 #include "kv/commands/call.h"
 #include "kv/commands/geo_cover.h"
+#include "kv/legacy/rules.h"
 #include "kv/number.h"
 
 namespace kvorum::kv {
@@ -246,7 +247,8 @@ bool read_geo_option(const CallStep& step, std::size_t& at, GeoQuery& query) {
       return false;
     }
     query.count = *count;
-  } else if ((word == "STORE" || word == "STOREDIST") && !step.command.has(kVersion6)) {
+  } else if ((word == "STORE" || word == "STOREDIST") &&
+             legacy::lacks_georadius_store(step.command)) {
     refuse(step, "GEORADIUS only reads: use GEOSEARCHSTORE");
     return false;
   } else {
@@ -310,7 +312,7 @@ std::optional<GeoQuery> read_geo_query(const CallStep& step, std::size_t at, boo
     bool fits = true;
     const bool repeats =
         (word.starts_with("FROM") && centers > 0) || (word.starts_with("BY") && shapes > 0);
-    if (repeats && step.command.has(kVersion6)) {
+    if (repeats && !legacy::checks_geo_syntax_late(step.command)) {
       refuse(step, ErrorCode::kSyntax);
       fits = false;
     } else if (word == "FROMMEMBER" && left >= 1) {
@@ -398,8 +400,8 @@ void search_radius(const CallStep& step, std::size_t at) {
   if (!no_member && !read_radius(step, at, query)) {
     return;
   }
-  const bool may_store =
-      step.command.has(kVersion6) && !cmd::spec_of(step.command).name.ends_with("_ro");
+  const bool may_store = !legacy::lacks_georadius_store(step.command) &&
+                         !cmd::spec_of(step.command).name.ends_with("_ro");
   bool stores = false;  // a valid request with STORE has become GEOSEARCHSTORE
   for (at += 2; at < step.count(); ++at) {
     if (may_store && at + 1 < step.count() &&
@@ -452,7 +454,7 @@ void geoadd(const CallStep& step) {
                        [option](ByteView given) { return same_word(given, option); });
   };
   if (at == step.count() || (step.count() - at) % 3 != 0 ||
-      (step.command.has(kVersion6) && has("NX") && has("XX"))) {
+      (!legacy::checks_geo_syntax_late(step.command) && has("NX") && has("XX"))) {
     return refuse(step, ErrorCode::kSyntax);
   }
   std::vector<Bytes> scores((step.count() - at) / 3);
@@ -492,7 +494,7 @@ void geohash(const CallStep& step) {
 }
 
 void geodist(const CallStep& step) {
-  if (step.count() > 4 && step.command.has(kVersion6)) {
+  if (step.count() > 4 && !legacy::checks_geo_syntax_late(step.command)) {
     return refuse(step, ErrorCode::kSyntax);
   }
   const auto unit = step.count() > 3 ? unit_at(step, 3) : std::optional<double>(1);

@@ -12,15 +12,16 @@
 
 #include "kv/commands/call.h"
 #include "kv/commands/execute.h"
+#include "kv/legacy/rules.h"
 #include "kv/storage/string_value.h"
 
 namespace kvorum::kv {
 namespace {
 
 void refuse_corrupted(const CallStep& step) {
-  step.command.has(kVersion6)
-      ? step.reply.error({ErrorCode::kScript, "INVALIDOBJ Corrupted HLL object detected"})
-      : refuse(step, "Corrupted HLL object detected");
+  legacy::lacks_invalidobj_error(step.command)
+      ? refuse(step, "Corrupted HLL object detected")
+      : step.reply.error({ErrorCode::kScript, "INVALIDOBJ Corrupted HLL object detected"});
 }
 
 constexpr std::size_t kRegisters = 16384;
@@ -258,7 +259,7 @@ std::int64_t estimate(const Registers& registers) {
 // A dense copy of the key's sketch. Empty if an error was sent.
 std::optional<Bytes> dense_copy(const CallStep& step, ByteView key) {
   const auto* row = step.table.find(key);
-  if (row != nullptr && row->stored_type() == Type::kString && is_dense(row->value())) {
+  if (row != nullptr && row->is_flat_string() && is_dense(row->value())) {
     return dense_header().append(row->value().substr(kSketchHead));
   }
   Registers registers{};
@@ -271,11 +272,10 @@ void store_sketch(const CallStep& step, ByteView key, ByteView sketch) {
                    spot.row != nullptr ? step.table.deadline(*spot.row) : std::nullopt);
 }
 
-// Earlier cluster versions store only dense sketches.
 bool may_stay_sparse(const CallStep& step, ByteView key) {
   const auto* row = step.table.find(key);
-  return step.command.has(kVersion6) &&
-         (row == nullptr || (row->stored_type() == Type::kString && is_sparse(row->value())));
+  return !legacy::keeps_sketches_dense(step.command) &&
+         (row == nullptr || (row->is_flat_string() && is_sparse(row->value())));
 }
 
 void add_to_sparse(const CallStep& step) {

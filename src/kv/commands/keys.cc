@@ -2,9 +2,10 @@
 #include "base/ascii.h"
 #include "base/shown_text.h"
 #include "kv/commands/call.h"
+#include "kv/legacy/rules.h"
 #include "kv/nominal_size.h"
-#include "kv/number.h"
 #include "kv/storage/string_value.h"
+#include "kv/types/descriptor.h"
 
 namespace kvorum::kv::calls {
 namespace {
@@ -52,28 +53,13 @@ void move_key(const CallStep& step, bool may_replace) {
   may_replace ? step.reply.status("OK") : step.reply.integer(1);
 }
 
-constexpr std::size_t kShortString = 44;
-
-// As Redis 7.0 would keep it.
-ByteView encoding_of(const Row& row, const Table& table) {
-  const auto& words = words_of(row.type());
-  if (row.stored_type() == Type::kString && parse_integer(row.value())) {
-    return "int";
-  }
-  if (!FieldTtls(table.large(row)).empty() && table.elements(row).marks() == 0) {
-    return "listpackex";
-  }
-  const bool is_long = row.type() == Type::kString ? table.value_bytes(row) > kShortString
-                                                   : table.elements(row).marks() != 0;
-  return is_long ? words.long_encoding : words.short_encoding;
-}
-
 }  // namespace
 
 void memory(const CallStep& step) {
   if (!same_word(step.arg(0), "USAGE")) {
-    return refuse(step, fmt::format("unknown subcommand '{}'. Try {}.", printable(step.arg(0)),
-                                    step.command.has(kVersion6) ? "MEMORY HELP" : "USAGE"));
+    return refuse(
+        step, fmt::format("unknown subcommand '{}'. Try {}.", printable(step.arg(0)),
+                          legacy::lacks_help_subcommands(step.command) ? "USAGE" : "MEMORY HELP"));
   }
   const bool samples = step.count() == 4 && same_word(step.arg(2), "SAMPLES");
   if (step.count() != 2 && (!samples || !positive(step, 3))) {
@@ -112,12 +98,12 @@ void copy(const CallStep& step) {
 void object(const CallStep& step) {
   const auto* row = step.table.find(step.arg(1));
   const auto word = upper(step.arg(0));
-  const bool asks_frequency = word == "FREQ" && step.command.has(kVersion6);
+  const bool asks_frequency = word == "FREQ" && !legacy::lacks_object_freq(step.command);
   if (word != "ENCODING" && word != "REFCOUNT" && word != "IDLETIME" && !asks_frequency) {
-    return refuse(
-        step, fmt::format(
-                  "unknown subcommand '{}'. Try {}.", printable(step.arg(0)),
-                  step.command.has(kVersion6) ? "OBJECT HELP" : "ENCODING, IDLETIME or REFCOUNT"));
+    return refuse(step, fmt::format("unknown subcommand '{}'. Try {}.", printable(step.arg(0)),
+                                    legacy::lacks_help_subcommands(step.command)
+                                        ? "ENCODING, IDLETIME or REFCOUNT"
+                                        : "OBJECT HELP"));
   }
   if (step.count() != 2) {
     return refuse(step,
@@ -127,7 +113,7 @@ void object(const CallStep& step) {
     return step.reply.nil();
   }
   if (word == "ENCODING") {
-    return step.reply.bulk(encoding_of(*row, step.table));
+    return step.reply.bulk(descriptor_of(row->type()).object_encoding(step.table, *row));
   }
   const bool is_tracked = step.command.has(kHasAccess);
   if (asks_frequency && !is_tracked) {

@@ -4,14 +4,16 @@
 #include <numeric>
 
 #include "base/work_containers.h"
+#include "kv/commands/call.h"
 #include "kv/commands/execute.h"
-#include "kv/commands/stream_call.h"
+#include "kv/legacy/rules.h"
 #include "kv/memory_limit.h"
 #include "kv/nominal_size.h"
 #include "kv/number.h"
 #include "kv/reply_meter.h"
 #include "kv/storage/string_value.h"
 #include "kv/storage/value.h"
+#include "kv/types/descriptor.h"
 #include "model/calls.h"
 #include "model/keys.h"
 #include "model/transaction.h"
@@ -246,23 +248,7 @@ bool keys_fit(const Command& command) {
 
 void reply_whole(const Table& table, const Row& row, ReplyWriter& reply,
                  Bytes (*format_score)(double)) {
-  if (row.type() == Type::kString) {
-    return reply_string(table, row, reply);
-  }
-  const auto elements = table.elements(row);
-  if (row.type() == Type::kStream) {
-    return streams::reply_entries(reply, Stream(*elements.large()), Span{0, elements.size()});
-  }
-  const bool maps = row.type() == Type::kHash || row.type() == Type::kZset;
-  maps ? reply.map(elements.size()) : reply.array(elements.size());
-  for (const auto& element : elements) {
-    reply.bulk(element.name);
-    if (row.type() == Type::kHash) {
-      reply.bulk(element.value);
-    } else if (maps) {
-      reply.real(format_score(element.score));
-    }
-  }
+  descriptor_of(row.type()).reply(table, row, reply, format_score);
 }
 
 bool is_string(const Row* row) { return row == nullptr || row->type() == Type::kString; }
@@ -410,7 +396,7 @@ void read_rest(const Command& command, const ReadStep& step) {
       return reply_time(command, step);
     case Op::kType: {
       const auto* row = step.table.find(command.args[0]);
-      return step.reply.status(row != nullptr ? words_of(row->type()).word : "none");
+      return step.reply.status(row != nullptr ? descriptor_of(row->type()).name() : "none");
     }
     case Op::kAsk:
       return ask(command, step);
@@ -462,9 +448,9 @@ RowRead read_admitted(const Command& command, const ReadStep& step) {
       return {};
     }
     step.reply.map(1);
-    step.reply.bulk(words_of(row->type()).word);
+    step.reply.bulk(descriptor_of(row->type()).name());
     reply_whole(step.table, *row, step.reply,
-                command.has(kVersion6) ? format_shortest : format_double);
+                legacy::prints_long_scores(command) ? format_double : format_shortest);
     return {row->version(), 0};
   }
   reply_value(step, row);

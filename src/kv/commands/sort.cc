@@ -6,6 +6,7 @@
 #include "kv/commands/execute.h"
 #include "kv/number.h"
 #include "kv/storage/string_value.h"
+#include "kv/types/descriptor.h"
 #include "model/keys.h"
 
 namespace kvorum::kv {
@@ -155,7 +156,7 @@ std::optional<std::vector<Sorted>> sortable(const CallStep& step) {
   if (row == nullptr) {
     return items;
   }
-  if (row->type() == Type::kString || row->type() == Type::kHash || row->type() == Type::kStream) {
+  if (!descriptor_of(row->type()).is_sortable()) {
     refuse(step, ErrorCode::kWrongType);
     return std::nullopt;
   }

@@ -5,6 +5,7 @@
 #include "kv/commands/call.h"
 #include "kv/commands/execute.h"
 #include "kv/kept_reply.h"
+#include "kv/legacy/rules.h"
 #include "kv/opcodes.h"
 #include "kv/state.h"
 
@@ -76,7 +77,7 @@ std::optional<Effects> Effects::of(const Command& command) {
 
 bool needs_evaluation(const Command& command) {
   return any_command(command, [](const Command& one) {
-    return one.has(kVersion6) && cmd::spec_of(one).has(cmd::kEvaluated);
+    return !legacy::runs_on_every_replica(one) && cmd::spec_of(one).has(cmd::kEvaluated);
   });
 }
 

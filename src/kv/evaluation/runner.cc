@@ -9,6 +9,7 @@
 #include "kv/commands/execute.h"
 #include "kv/evaluation/script_host.h"
 #include "kv/kept_reply.h"
+#include "kv/legacy/rules.h"
 #include "kv/memory_limit.h"
 #include "model/keys.h"
 
@@ -121,7 +122,7 @@ void Runner::run(const Command& command, Bytes& out) {
   } else if (uses_catalog(command) && !state_.scripts.is_current()) {
     // A read between two pipelined writes cannot wait.
     failure_ = Error{ErrorCode::kTimeout, "this node is still receiving the loaded scripts"};
-  } else if (command.op == Op::kKnowsScripts && command.has(kVersion6)) {
+  } else if (command.op == Op::kKnowsScripts && !legacy::ignores_script_catalog(command)) {
     report_known_scripts(command, out);
   } else if (is_script(command)) {
     NoReply nobody;

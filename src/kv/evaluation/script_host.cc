@@ -10,6 +10,7 @@
 #include "base/work.h"
 #include "kv/commands/execute.h"
 #include "kv/kept_reply.h"
+#include "kv/legacy/rules.h"
 #include "kv/memory_limit.h"
 #include "kv/number.h"
 #include "model/keys.h"
@@ -202,7 +203,7 @@ Result<void> ScriptHost::prepare(Command& command) {
   mark_version6(command);
   raise_value_limit(command, command_.value_limit);
   limit_memory(command, runner_.state_.options.command_memory_bytes);
-  if (command_.has(kExactReplySize)) {
+  if (!legacy::estimates_reply_size(command_)) {
     count_exact_reply_size(command);
   }
   if (cmd::is_call(command.op)) {

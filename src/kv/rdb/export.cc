@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "base/shown_text.h"
-#include "kv/rdb/encode.h"
 #include "kv/storage/stored_row.h"
+#include "kv/types/descriptor.h"
 #include "rdb/writer.h"
 
 namespace kvorum::kv {
@@ -12,6 +12,13 @@ namespace {
 
 tl::unexpected<Error> malformed_key(ByteView key) {
   return fail(ErrorCode::kCorrupt, "the stored data of key {} is malformed", shown(key));
+}
+
+void put_rdb_record(Bytes& out, ByteView key, Type type, const Elements& value) {
+  const auto& descriptor = descriptor_of(type);
+  put_fixed(out, descriptor.rdb_encoding(value));
+  rdb::put_string(out, key);
+  descriptor.write_rdb(out, value);
 }
 
 // Moves the cursor.
@@ -25,15 +32,16 @@ Result<LoadedChunks> read_chunks(store::RowCursor& cursor, std::uint64_t id, Byt
       break;
     }
     const auto stored = cursor.value();
-    if (stored.empty() || static_cast<unsigned char>(stored.front()) >= kTypes) {
+    const auto type = type_of_chunk(stored);
+    if (!type) {
       return malformed_key(key);
     }
     if ((bytes += stored.size()) > max_bytes) {
       return fail(ErrorCode::kTooLong, "key {} is larger than half of command_memory_bytes",
                   shown(key));
     }
-    chunks[id].emplace_back(place->number, Chunks::load(static_cast<Type>(stored.front()),
-                                                        place->number, stored.substr(1), false));
+    chunks[id].emplace_back(place->number,
+                            Chunks::load(*type, place->number, stored.substr(1), false));
   }
   return chunks;
 }
@@ -48,14 +56,11 @@ Result<void> export_large(store::RowCursor& cursor, const StoredRow& row, std::u
     return tl::unexpected(chunks.error());
   }
   const ChunkRoom room;
-  const auto large =
-      Large::load(room, row.type == kPagedString ? Type::kList : row.type, record, *chunks);
+  const auto large = Large::load(room, collection_type(row.type), record, *chunks);
   if (!large) {
     return malformed_key(key);
   }
-  put_fixed(out, rdb_encoding(row.type, &*large));
-  rdb::put_string(out, key);
-  put_rdb_value(out, rdb_kind(row.type), Elements(*large));
+  put_rdb_record(out, key, row.type == kPagedString ? Type::kString : row.type, Elements(*large));
   cursor.seek(position);
   return {};
 }
@@ -73,14 +78,10 @@ Result<void> export_key(store::RowCursor& cursor, const ExportLimits& limits, By
   if (const auto id = Large::id_of(row->type, row->value)) {
     return export_large(cursor, *row, *id, limits.memory_bytes / 2, out);
   }
-  if (row->type == kPagedString || row->type == Type::kStream) {
+  if (row->type == kPagedString || has_stream_layout(row->type)) {
     return malformed_key(key);
   }
-  const auto kind = rdb_kind(row->type);
-  put_fixed(out, rdb::plain_encoding(kind));
-  rdb::put_string(out, key);
-  row->type == Type::kString ? rdb::put_string(out, row->value)
-                             : put_rdb_value(out, kind, Elements(row->type, row->value));
+  put_rdb_record(out, key, row->type, Elements(row->type, row->value));
   return {};
 }
 

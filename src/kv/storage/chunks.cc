@@ -42,11 +42,11 @@ Chunks::Sums sums_of(Type type, ByteView elements) {
 }
 
 std::uint64_t first_order(Type type, ByteView elements) {
-  if (elements.empty() || type == Type::kList) {
+  if (elements.empty() || is_sequence(type)) {
     return 0;
   }
   const auto first = read_element(type, elements, 0);
-  return type == Type::kZset ? order_of(first.score) : order_of(first.name);
+  return has_scores(type) ? order_of(first.score) : order_of(first.name);
 }
 
 // In place if there is room; else with little more than it needs, since there are many chunks.
@@ -546,7 +546,7 @@ void Chunks::write(const Put& put, const Gone& gone, std::vector<std::uint32_t>&
 
 void Chunks::write(Branch& branch, unsigned height, const Put& put,
                    std::vector<std::uint32_t>& all) {
-  if (type_ == Type::kStream && branch.sums.dirty == 0) {
+  if (has_stream_layout(type_) && branch.sums.dirty == 0) {
     return;
   }
   work::charge(work::kCompareNs);

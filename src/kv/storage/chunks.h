@@ -35,6 +35,11 @@ struct ChunkRoom {
 
 // Of the row that holds a chunk (kv/storage/durable.cc).
 constexpr char kChunkType = 'e';
+// Of a chunk's record in the store. Empty if the record is empty or its type is unknown.
+inline std::optional<Type> type_of_chunk(ByteView stored) {
+  return stored.empty() ? std::nullopt
+                        : type_from_number(static_cast<std::uint8_t>(stored.front()));
+}
 Bytes chunk_key(std::uint64_t collection, std::uint32_t number);
 struct ChunkPlace {
   std::uint64_t collection = 0;

@@ -12,7 +12,7 @@ namespace {
 // nothing: theirs are found by place.
 Bytes signpost(Type type, ByteView elements) {
   Bytes kept;
-  if (type != Type::kList) {
+  if (!is_sequence(type)) {
     auto first = read_element(type, elements, 0);
     first.value = {};
     put_element(kept, type, first);
@@ -23,7 +23,7 @@ Bytes signpost(Type type, ByteView elements) {
 void chill(Type type, Chunks::Branch& chunk) {
   auto kept = signpost(type, chunk.node->bytes);
   if (4 * kept.size() > 3 * chunk.node->bytes.size() ||
-      (type == Type::kStream && is_resident_stream_chunk(read_element(type, kept, 0).name))) {
+      (has_stream_layout(type) && is_resident_stream_chunk(read_element(type, kept, 0).name))) {
     return;
   }
   chunk.node = new Chunks::Node;

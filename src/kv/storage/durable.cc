@@ -92,7 +92,7 @@ std::optional<StoredRow> decode_row(ByteView bytes) {
   StoredRow row;
   row.version = Version{reader.fixed<std::uint64_t>()};
   const auto kind = reader.fixed<std::uint8_t>();
-  const auto type = kind % kTagged / 2;
+  const auto type = static_cast<std::uint8_t>(kind % kTagged / 2);
   row.type = static_cast<Type>(type);
   if (kind % 2 == 1) {
     row.deadline = WallMs(reader.fixed<std::int64_t>());
@@ -101,8 +101,8 @@ std::optional<StoredRow> decode_row(ByteView bytes) {
     row.tag = reader.fixed<std::uint32_t>();
   }
   row.value = reader.rest();
-  return reader.ok() && (type < kTypes || row.type == kPagedString) ? std::optional(row)
-                                                                    : std::nullopt;
+  const bool is_known = type_from_number(type) || row.type == kPagedString;
+  return reader.ok() && is_known ? std::optional(row) : std::nullopt;
 }
 
 std::size_t Machine::dirty_bytes() const { return state_->table.dirty_bytes(); }

@@ -31,9 +31,8 @@ class FieldTtls {
  public:
   // Null, or another type, counts as a hash without TTLs.
   explicit FieldTtls(const Large* hash)
-      : map_(hash != nullptr && hash->type() == Type::kHash && hash->names_.size() > 0
-                 ? &hash->names_
-                 : nullptr) {}
+      : map_(hash != nullptr && is_map(hash->type()) && hash->names_.size() > 0 ? &hash->names_
+                                                                                : nullptr) {}
 
   bool empty() const { return map_ == nullptr; }
   std::size_t bytes() const { return empty() ? 0 : map_->sums().bytes; }

@@ -75,8 +75,8 @@ void fill_by_names(const Elements& from, Chunks& target) {
   work::sort(all, [](const Named& a, const Named& b) {
     return a.hash != b.hash ? a.hash < b.hash : a.name < b.name;
   });
-  const bool scored = from.type() == Type::kZset;
-  SequenceBuilder builder(target, scored ? Type::kHash : from.type());
+  const bool scored = has_scores(from.type());
+  SequenceBuilder builder(target, scored ? kScoreIndexChunk : from.type());
   for (const auto& one : all) {
     scored ? builder.add({one.name, packed_score(one.score)}) : builder.add({one.name, one.value});
   }
@@ -93,7 +93,7 @@ void fill_by_scores(const Elements& from, Chunks& target) {
   if (!std::is_sorted(members.begin(), members.end(), work::charging(std::less<>()))) {
     work::sort(members);
   }
-  SequenceBuilder builder(target, Type::kZset);
+  SequenceBuilder builder(target, from.type());
   for (const auto& [score, name] : members) {
     builder.add({name, {}, score});
   }
@@ -126,23 +126,23 @@ Large::Large(const ChunkRoom& room, std::uint64_t id, Type type, std::uint8_t ma
 
 Large::Large(const ChunkRoom& room, std::uint64_t id, const Elements& from)
     : Large(room, id, from.type(), from.marks()) {
-  if (type_ == Type::kZset) {
+  if (has_scores(type_)) {
     fill_by_scores(from, order_);
-  } else if (type_ == Type::kList) {
+  } else if (is_sequence(type_)) {
     fill_in_order(from, order_);
   } else {
     fill_by_names(from, order_);
   }
-  if (type_ == Type::kZset) {
+  if (has_scores(type_)) {
     fill_by_names(from, names_);
   }
 }
 
 std::uint64_t Large::digest() const {
-  if (type_ == Type::kStream) {
+  if (has_stream_layout(type_)) {
     return stream_digest();
   }
-  const auto field_ttls = type_ == Type::kHash ? std::rotl(names_.sums().digest, 32) : 0;
+  const auto field_ttls = is_map(type_) ? std::rotl(names_.sums().digest, 32) : 0;
   return order_.sums().digest + marks_ * order_.sums().power + field_ttls;
 }
 
@@ -178,10 +178,10 @@ std::uint64_t Large::place_of(double score, ByteView name) const {
 }
 
 std::optional<Element> Large::find(ByteView name) const {
-  if (type_ != Type::kZset) {
+  if (!has_scores(type_)) {
     return find_in(order_, type_, name);
   }
-  auto found = find_in(names_, Type::kHash, name);
+  auto found = find_in(names_, kScoreIndexChunk, name);
   if (found) {
     found->score = score_in(*found);
     found->value = {};
@@ -193,14 +193,14 @@ void Large::add(const Element& element) {
   marks_ = Packed::marks_with(type_, marks_, size() + 1, element);
   Bytes piece;
   put_element(piece, type_, element);
-  const auto place = type_ == Type::kList   ? size()
-                     : type_ == Type::kZset ? place_of(element.score, element.name)
-                                            : NameOrder(element.name).in(order_).place;
+  const auto place = is_sequence(type_)  ? size()
+                     : has_scores(type_) ? place_of(element.score, element.name)
+                                         : NameOrder(element.name).in(order_).place;
   order_.insert(place, piece);
-  if (type_ == Type::kZset) {
+  if (has_scores(type_)) {
     const auto score = packed_score(element.score);
     piece.clear();
-    put_element(piece, Type::kHash, {element.name, score});
+    put_element(piece, kScoreIndexChunk, {element.name, score});
     names_.insert(NameOrder(element.name).in(names_).place, piece);
   }
 }
@@ -234,27 +234,27 @@ void Large::set_score(const Element& element, double score) {
   order_.insert(place_of(score, name), piece);
   const auto bytes = packed_score(score);
   piece.clear();
-  put_element(piece, Type::kHash, {name, bytes});
+  put_element(piece, kScoreIndexChunk, {name, bytes});
   names_.replace(NameOrder(name).in(names_).place, piece);
 }
 
 void Large::erase(const Element& element) {
-  if (type_ == Type::kHash) {
+  if (is_map(type_)) {
     FieldTtls::set(*this, element.name, std::nullopt);
   }
-  const auto place = type_ == Type::kZset ? place_of(element.score, element.name) : element.begin;
+  const auto place = has_scores(type_) ? place_of(element.score, element.name) : element.begin;
   erase({place, place + 1});
 }
 
 void Large::erase(Span places) {
   constexpr std::size_t kKeptPerErased = 4;  // members that stay for each one that goes
   const bool many = kKeptPerErased * places.size() > size() - places.size() && cold() == 0;
-  if (type_ == Type::kZset && many) {  // sooner than finding each
+  if (has_scores(type_) && many) {  // sooner than finding each
     order_.erase(places.first, places.size());
     names_.erase(0, names_.size());
     return fill_by_names(Elements(*this), names_);
   }
-  if (type_ == Type::kZset) {
+  if (has_scores(type_)) {
     auto element = Elements(*this).from(places.first);
     for (auto left = places.size(); left > 0; --left, ++element) {
       names_.erase(NameOrder(element->name).in(names_).place, 1);
@@ -263,9 +263,8 @@ void Large::erase(Span places) {
   order_.erase(places.first, places.size());
 }
 
-std::optional<std::uint64_t> Large::id_of(Type type, ByteView handle) {
-  if (type == Type::kString || handle.size() < kHandleBytes ||
-      (handle[Elements::kHeadBytes - 1] & Packed::kLarge) == 0) {
+std::optional<std::uint64_t> Large::id_of(ByteView handle) {
+  if (handle.size() < kHandleBytes || (handle[Elements::kHeadBytes - 1] & Packed::kLarge) == 0) {
     return std::nullopt;
   }
   std::uint64_t id = 0;
@@ -289,14 +288,14 @@ void Large::move_to(std::uint64_t id) {
 Bytes Large::write(const Chunks::Put& put, const Chunks::Gone& gone) {
   auto bytes = handle();
   put_fixed(bytes, digest());
-  if (type_ == Type::kStream) {
+  if (has_stream_layout(type_)) {
     write_stream(put, gone, bytes);
     return bytes;
   }
   for (auto* sequence : {&order_, &names_}) {
     std::vector<std::uint32_t> numbers;
     sequence->write(put, gone, numbers);
-    if (sequence == &names_ && type_ == Type::kHash) {
+    if (sequence == &names_ && is_map(type_)) {
       numbers.clear();  // see load_sorted()
     }
     put_varint(bytes, numbers.size());
@@ -314,7 +313,7 @@ std::optional<Large> Large::load(const ChunkRoom& room, Type type, ByteView stor
   const auto id = reader.fixed<std::uint64_t>();
   const auto digest = reader.fixed<std::uint64_t>();
   Large large(room, id, type, static_cast<std::uint8_t>(marks));
-  if (type == Type::kStream) {
+  if (has_stream_layout(type)) {
     const bool intact = large.load_stream(reader, chunks) && large.digest() == digest;
     return intact ? std::optional(std::move(large)) : std::nullopt;
   }
@@ -338,7 +337,7 @@ std::optional<Large> Large::load(const ChunkRoom& room, Type type, ByteView stor
   auto& unlisted = found.mapped();
   std::erase_if(unlisted, [](const auto& one) { return one.second.node == nullptr; });
   const bool whole = reader.done() &&
-                     (type == Type::kHash ? large.load_sorted(unlisted) : unlisted.empty()) &&
+                     (is_map(type) ? large.load_sorted(unlisted) : unlisted.empty()) &&
                      large.digest() == digest;
   return whole ? std::optional(std::move(large)) : std::nullopt;
 }

@@ -65,7 +65,11 @@ class Large {
 
   // What stands in the row's value in memory.
   static constexpr std::size_t kHandleBytes = Elements::kHeadBytes + sizeof(std::uint64_t);
-  static std::optional<std::uint64_t> id_of(Type type, ByteView handle);
+  // Empty if the value is not a handle. The first form does not take the bytes of a flat string.
+  static std::optional<std::uint64_t> id_of(ByteView handle);
+  static std::optional<std::uint64_t> id_of(Type stored_type, ByteView handle) {
+    return stored_type == Type::kString ? std::nullopt : id_of(handle);
+  }
   Bytes handle() const;
 
   // Of a copy: makes it another collection.
@@ -75,7 +79,7 @@ class Large {
   std::vector<std::uint32_t> rows() const;  // numbers of those that the disk has of it
   // Of the elements in the chunk with that number.
   Type type_of(std::uint32_t number) const {
-    return number % 2 == 1 ? type_ : type_ == Type::kZset ? Type::kHash : Type::kStream;
+    return number % 2 == 1 ? type_ : has_scores(type_) ? kScoreIndexChunk : kSortedMapChunk;
   }
   bool restore(std::uint32_t number, const ColdRow& asked, std::optional<ByteView> stored);
   // As Chunks::evict; places go on behind those of the first sequence. 0: it went through all.
@@ -92,7 +96,7 @@ class Large {
   std::uint64_t stream_digest() const;
   void write_stream(const Chunks::Put& put, const Chunks::Gone& gone, Bytes& record);
   bool load_stream(Reader& record, LoadedChunks& chunks);
-  // Loads the chunks of Type::kStream, which the key's record does not list.
+  // Loads the chunks of sorted maps, which the key's record does not list.
   bool load_sorted(LoadedChunks::mapped_type& chunks);
 
   Type type_;
@@ -122,8 +126,8 @@ inline double score_in(const Element& member) { return Reader(member.value).fixe
 template <class Visit>
 std::uint64_t Large::scan(std::uint64_t cursor, std::size_t count, const Visit& visit) const {
   constexpr unsigned kDropped = 16;  // bits of the hash, so that cursors stay below 2^48
-  const auto& names = type_ == Type::kZset ? names_ : order_;
-  const auto type = type_ == Type::kZset ? Type::kHash : type_;
+  const auto& names = has_scores(type_) ? names_ : order_;
+  const auto type = has_scores(type_) ? kScoreIndexChunk : type_;
   const auto position = [](const Element& element) { return order_of(element.name) >> kDropped; };
   const auto is_before = [&](const Element& element) { return position(element) < cursor; };
   auto place = cursor << kDropped >> kDropped == cursor
@@ -144,7 +148,7 @@ std::uint64_t Large::scan(std::uint64_t cursor, std::size_t count, const Visit& 
       }
       last = here;
       offset = element.end;
-      if (type_ == Type::kZset) {
+      if (has_scores(type_)) {
         element.score = score_in(element);
       }
       visit(element);

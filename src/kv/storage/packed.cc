@@ -24,11 +24,11 @@ void put_element(Bytes& out, Type type, const Element& element) {
   const auto bytes = element.name.size() + element.value.size();
   work::charge_element(bytes);
   work::make_room(out, bytes + kMaxElementHeadBytes);
-  if (type == Type::kZset) {
+  if (has_scores(type)) {
     put_fixed(out, element.score);
   }
   put_bytes(out, element.name);
-  if (type == Type::kHash || type == Type::kStream) {
+  if (has_values(type)) {
     put_bytes(out, element.value);
   }
 }
@@ -78,7 +78,7 @@ std::uint8_t Elements::marks() const {
 }
 
 std::optional<Element> Elements::find(ByteView name) const {
-  if (large_ != nullptr && type_ != Type::kList) {
+  if (large_ != nullptr && !is_sequence(type_)) {
     return large_->find(name);
   }
   for (const auto& element : *this) {
@@ -102,14 +102,14 @@ void Packed::set_size(std::size_t size) {
 
 std::uint8_t Packed::marks_with(Type type, std::uint8_t marks, std::size_t count,
                                 const Element& added) {
-  if (type == Type::kSet) {
+  if (is_plain_set(type)) {
     if (marks == 0 && !parse_integer(added.name)) {
       marks |= kTexts;
     }
     return count > kSmallCount ? marks | kBig : marks;
   }
   const bool is_long = added.name.size() > kSmallBytes || added.value.size() > kSmallBytes;
-  const auto most = type == Type::kZset ? kSmallScored : kSmallCount;
+  const auto most = has_scores(type) ? kSmallScored : kSmallCount;
   return count > most || is_long ? marks | kBig : marks;
 }
 

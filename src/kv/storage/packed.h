@@ -22,7 +22,7 @@ class Large;
 
 struct Element {
   ByteView name;   // the field, the member, or the element itself
-  ByteView value;  // kHash
+  ByteView value;  // if the type has_values()
   double score = 0;
   std::size_t begin = 0;  // where it lies: a buffer's bytes, or its place among a large one's
   std::size_t end = 0;
@@ -37,11 +37,11 @@ void on_damaged_element();  // stops the process
   Reader reader({elements.data() + skipped, elements.size() - skipped});
   Element element;
   element.begin = at;
-  if (type == Type::kZset) {
+  if (has_scores(type)) {
     element.score = reader.fixed<double>();
   }
   element.name = reader.bytes();
-  if (type == Type::kHash || type == Type::kStream) {
+  if (has_values(type)) {
     element.value = reader.bytes();
   }
   if (!reader.ok()) [[unlikely]] {

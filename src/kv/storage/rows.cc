@@ -52,7 +52,7 @@ void Row::set_timer(std::uint32_t timer) {
   std::memcpy(reinterpret_cast<char*>(this) + sizeof(Row), &timer, sizeof timer);
 }
 
-void Row::set_tag(std::uint32_t tag) {
+void Row::set_tag_field(std::uint32_t tag) {
   CHECK(room().tagged);
   std::memcpy(const_cast<char*>(key_data()) - sizeof tag, &tag, sizeof tag);
 }
@@ -156,12 +156,12 @@ void Rows::reshape(Link link, std::size_t value_size, Room room, std::size_t kee
   row->set_dirty(old->dirty());
   row->set_gone(old->gone());
   row->set_used(old->used());
-  row->set_type(old->stored_type());
+  row->set_type_code(old->type_code());
   if (room.timed && old->room().timed) {
     row->set_timer(old->timer());
   }
   if (room.tagged) {
-    row->set_tag(old->tag());
+    row->set_tag_field(old->tag_field());
   }
   std::memcpy(row->value_data(), old->value().data(), keep);
   *link = row;

@@ -11,7 +11,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
-#include <iterator>
 #include <memory>
 #include <vector>
 
@@ -20,6 +19,7 @@
 #include "base/checksum.h"
 #include "base/ids.h"
 #include "base/prefetch.h"
+#include "kv/types/type.h"
 #include "model/entry.h"
 
 namespace kvorum::kv {
@@ -33,33 +33,24 @@ struct KeyRef {
   Slot slot;
 };
 
-enum class Type : std::uint8_t {  // of a row's value
-#define KVORUM_TYPE(name, number, ...) name = number,
-#include "kv/storage/types.def"
-#undef KVORUM_TYPE
-};
-struct TypeWords {
-  const char* word;
-  const char* short_encoding;
-  const char* long_encoding;
-};
-inline constexpr TypeWords kTypeWords[] = {
-#define KVORUM_TYPE(name, number, ...) {__VA_ARGS__},
-#include "kv/storage/types.def"
-#undef KVORUM_TYPE
-};
-inline constexpr unsigned kTypes = std::size(kTypeWords);
-inline const TypeWords& words_of(Type type) { return kTypeWords[static_cast<unsigned>(type)]; }
+// A type and a tag in the form that a row stores. The row's head has three bits for the type. A
+// type with a higher number goes in place of the tag, which only strings have.
+struct TypeFields {
+  TypeFields(Type type, std::uint32_t string_tag) : code(type), tag(string_tag) {
+    if (type > kPagedString) [[unlikely]] {
+      code = kWideTypeEscape;
+      tag = static_cast<std::uint32_t>(type);
+    }
+  }
 
-// What a paged string's record has in place of its type, in memory and on disk
-// (kv/storage/string_value.h).
-inline constexpr Type kPagedString{7};
-static_assert(kTypes <= static_cast<unsigned>(kPagedString));
+  Type code;
+  std::uint32_t tag;  // the row needs room for it unless it is 0
+};
 
 // What a row has room for between its head and its key.
 struct Room {
   bool timed = false;   // a timer: its place among the deadlines (kv/storage/deadlines.h)
-  bool tagged = false;  // a tag: memcached's flags, 0 without it
+  bool tagged = false;  // a tag: memcached's flags, 0 without it; see also TypeFields
 
   std::size_t bytes() const {
     return sizeof(std::uint32_t) * ((timed ? 1U : 0U) + (tagged ? 1U : 0U));
@@ -94,13 +85,24 @@ class Row {
   bool gone() const { return (key_bits_ & kGone) != 0; }
   void set_gone(bool on) { set_bit(kGone, on); }
 
-  Type type() const { return is_paged() ? Type::kString : stored_type(); }
+  Type type() const {
+    if (type_code() < kWideTypeEscape) [[likely]] {
+      return type_code();
+    }
+    return is_paged() ? Type::kString : stored_type();
+  }
   // If so, value() is only a handle: read the string through StringValue.
-  bool is_paged() const { return stored_type() == kPagedString; }
-  Type stored_type() const { return static_cast<Type>(key_bits_ >> kTypeShift & kTypeMask); }
-  void set_type(Type type) {
-    key_bits_ = (key_bits_ & ~(kTypeMask << kTypeShift)) | static_cast<std::uint32_t>(type)
-                                                               << kTypeShift;
+  bool is_paged() const { return type_code() == kPagedString; }
+  bool is_flat_string() const { return type_code() == Type::kString; }
+  // As on disk: the type, or kPagedString.
+  Type stored_type() const {
+    return type_code() == kWideTypeEscape ? static_cast<Type>(tag_field()) : type_code();
+  }
+  void set_type(TypeFields fields) {
+    set_type_code(fields.code);
+    if (fields.tag != 0) {
+      set_tag_field(fields.tag);
+    }
   }
 
   bool cold() const { return (value_bits_ & kCold) != 0; }
@@ -122,13 +124,8 @@ class Row {
   }
   void set_timer(std::uint32_t timer);
   std::uint32_t tag() const {
-    std::uint32_t tag = 0;
-    if (room().tagged) {
-      std::memcpy(&tag, key_data() - sizeof tag, sizeof tag);
-    }
-    return tag;
+    return room().tagged && type_code() != kWideTypeEscape ? tag_field() : 0;
   }
-  void set_tag(std::uint32_t tag);
 
   std::size_t bytes() const { return key_size() + value_size(); }
 
@@ -146,6 +143,20 @@ class Row {
   static constexpr std::uint32_t kSizeMask = kUsed - 1;
   static_assert(kMaxBytes <= kSizeMask);
   static constexpr std::size_t kSumBytes = sizeof(std::uint64_t);
+
+  Type type_code() const { return static_cast<Type>(key_bits_ >> kTypeShift & kTypeMask); }
+  void set_type_code(Type code) {
+    key_bits_ = (key_bits_ & ~(kTypeMask << kTypeShift)) | static_cast<std::uint32_t>(code)
+                                                               << kTypeShift;
+  }
+  std::uint32_t tag_field() const {
+    std::uint32_t tag = 0;
+    if (room().tagged) {
+      std::memcpy(&tag, key_data() - sizeof tag, sizeof tag);
+    }
+    return tag;
+  }
+  void set_tag_field(std::uint32_t tag);
 
   // Bytes behind the key.
   std::size_t stored_size() const { return cold() ? kSumBytes : value_size(); }

@@ -54,7 +54,7 @@ ScrubStep Machine::scrub(std::size_t budget) { return state_->scrubber.step(*sta
 bool Machine::corrupt(ByteView key, bool silently) {
   auto& table = state_->table;
   const auto spot = table.look(key);
-  if (spot.row == nullptr || spot.row->stored_type() != Type::kString || spot.row->cold() ||
+  if (spot.row == nullptr || !spot.row->is_flat_string() || spot.row->cold() ||
       spot.row->value_size() == 0) {
     return false;
   }

@@ -20,7 +20,7 @@ Location locate(const Chunks& map, ByteView name) {
       map.last_from(std::nullopt, [name](const Element& first) { return first.name <= name; });
   Location location{chunk.first};
   for (std::size_t offset = 0; offset < chunk.bytes.size(); ++location.position) {
-    const auto element = read_element(Type::kStream, chunk.bytes, offset);
+    const auto element = read_element(kSortedMapChunk, chunk.bytes, offset);
     location.cold = element.name.empty();
     if (location.cold || element.name >= name) {
       location.value = element.name == name ? std::optional(element.value) : std::nullopt;
@@ -57,7 +57,7 @@ std::optional<Bytes> put(Chunks& map, ByteView name, ByteView value) {
     return previous;
   }
   Bytes element;
-  put_element(element, Type::kStream, {name, value});
+  put_element(element, kSortedMapChunk, {name, value});
   previous ? map.replace(location.position, element) : map.insert(location.position, element);
   return previous;
 }
@@ -70,7 +70,7 @@ std::optional<Bytes> erase(Chunks& map, ByteView name) {
 }
 
 void insert(Chunks& map, ByteView elements) {
-  if (const auto location = locate(map, read_element(Type::kStream, elements, 0).name);
+  if (const auto location = locate(map, read_element(kSortedMapChunk, elements, 0).name);
       !location.cold) {
     map.insert(location.position, elements);
   }

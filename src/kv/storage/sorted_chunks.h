@@ -1,4 +1,5 @@
-// Chunks as an ordered map: elements of Type::kStream, sorted by their names, which are not empty.
+// Chunks as an ordered map: elements of kSortedMapChunk, sorted by their names, which are not
+// empty.
 //
 // In a trial, the elements of a cold chunk read as empty names with empty values. Results are then
 // wrong, but every function stays within the sequence.
@@ -39,7 +40,7 @@ void each(const Chunks& map, Span positions, const Visit& visit) {
     work::charge_bytes(part.bytes.size());
     position = part.first;
     for (std::size_t offset = 0; offset < part.bytes.size() && position < end; ++position) {
-      const auto element = read_element(Type::kStream, part.bytes, offset);
+      const auto element = read_element(kSortedMapChunk, part.bytes, offset);
       offset = element.end;
       if (position >= positions.first) {
         work::charge(kVisitNs);

@@ -218,7 +218,7 @@ void StreamEditor::append(const StreamEntry& entry) {
   constexpr std::size_t kMaxEntryOverhead = 24;
   Bytes element;
   element.reserve(entry.fields.size() + kMaxEntryOverhead);
-  put_element(element, Type::kStream, {entry_name(entry.id), entry.fields});
+  put_element(element, kSortedMapChunk, {entry_name(entry.id), entry.fields});
   entries_.push_back(element);
   header_.last_id = header_.newest_id = entry.id;
   ++header_.entries_added;
@@ -322,8 +322,8 @@ void StreamEditor::put_pending(const ConsumerGroup& group, std::span<const Strea
   Bytes records;
   Bytes owned;
   for (const auto id : known) {
-    put_element(records, Type::kStream, {pending_record(group, id), value});
-    put_element(owned, Type::kStream, {owned_record(group, consumer.number, id), {}});
+    put_element(records, kSortedMapChunk, {pending_record(group, id), value});
+    put_element(owned, kSortedMapChunk, {owned_record(group, consumer.number, id), {}});
   }
   sorted_chunks::insert(groups_, records);
   sorted_chunks::insert(groups_, owned);

@@ -37,7 +37,7 @@ bool Large::load_sorted(LoadedChunks::mapped_type& chunks) {
   std::vector<Chunks::Branch> first;
   std::vector<Chunks::Branch> second;
   for (auto& [number, chunk] : chunks) {
-    if (chunk.sums.elements == 0 || type_of(number) != Type::kStream) {
+    if (chunk.sums.elements == 0 || !has_stream_layout(type_of(number))) {
       return false;
     }
     (number % 2 == 1 ? first : second).push_back(std::move(chunk));

@@ -122,7 +122,7 @@ void StringWriter::write(std::size_t offset, ByteView bytes) {
 
 Spot StringWriter::prepare_metadata_change() {
   const auto spot = table_.look(key_);
-  const bool converts = may_convert_ && spot.row->stored_type() == Type::kString &&
+  const bool converts = may_convert_ && spot.row->is_flat_string() &&
                         spot.row->value_size() > kFlatPagesOnMetadataChange * table_.page_bytes();
   return converts ? convert(spot) : spot;
 }
@@ -130,7 +130,7 @@ Spot StringWriter::prepare_metadata_change() {
 Spot StringWriter::convert(const Spot& spot) {
   Bytes empty_list(Elements::kHeadBytes, '\0');
   empty_list.back() = static_cast<char>(Packed::kPages);
-  auto pages = table_.make_large(Elements(Type::kList, empty_list));
+  auto pages = table_.make_large(Elements(kPageChunk, empty_list));
   if (spot.row == nullptr) {
     table_.put(spot, std::move(pages), version_, std::nullopt);
   } else {

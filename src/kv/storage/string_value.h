@@ -4,13 +4,14 @@
 // elements all have the page size, except the last. Each page is one chunk, so the digest, Undo,
 // checkpoints and eviction handle only the pages that a command touches.
 //
-// The digest depends on the representation. Therefore only a logged command with the flag kVersion6
-// converts a string to pages, and the string stays paged until its whole value is replaced.
+// The digest depends on the representation. Therefore only a logged command converts a string to
+// pages, and the string stays paged until its whole value is replaced.
 #pragma once
 
 #include <boost/container/small_vector.hpp>
 #include <cstddef>
 
+#include "kv/legacy/rules.h"
 #include "kv/storage/table.h"
 #include "model/command.h"
 #include "model/reply.h"
@@ -55,7 +56,10 @@ inline void reply_string(const Table& table, const Row& row, ReplyWriter& reply)
 class StringWriter {
  public:
   StringWriter(Table& table, const KeyRef& key, const Command& command, Version version)
-      : table_(table), key_(key), may_convert_(command.has(kVersion6)), version_(version) {}
+      : table_(table),
+        key_(key),
+        may_convert_(!legacy::keeps_strings_flat(command)),
+        version_(version) {}
 
   // Whether the string is paged after a write that ends at this offset.
   bool uses_pages(std::size_t end) const { return uses_pages(table_.look(key_).row, end); }

@@ -77,8 +77,7 @@ void Table::prefetch(std::span<const KeyRef> keys) const {
 }
 
 void Table::note_length(const KeyRef& ref, const Row& row) {
-  const bool is_handle =
-      row.stored_type() != Type::kString && Large::id_of(row.stored_type(), row.value());
+  const bool is_handle = !row.is_flat_string() && Large::id_of(row.value());
   if (row.value_size() > kShortValueBytes || is_handle) {
     long_keys_.set(ref.hash % long_keys_.size());
   }
@@ -104,7 +103,8 @@ void Table::put(const Spot& spot, ByteView value, Version version, std::optional
                 Type type, std::uint32_t tag) {
   note_before(spot);
   Rows::Link link = spot.link;
-  const Room room{deadline.has_value(), tag != 0};
+  const TypeFields fields(type, tag);
+  const Room room{deadline.has_value(), fields.tag != 0};
   std::size_t bytes_before = 0;
   if (link == nullptr) {
     link = rows_.insert(spot.ref, value.size(), room);
@@ -124,10 +124,7 @@ void Table::put(const Spot& spot, ByteView value, Version version, std::optional
     reshape(link, value.size(), room, 0);
   }
   Row& row = **link;
-  row.set_type(type);
-  if (tag != 0) {
-    row.set_tag(tag);
-  }
+  row.set_type(fields);
   work::in_steps(value, [to = row.value_data()](ByteView piece) mutable {
     to = std::copy(piece.begin(), piece.end(), to);
   });
@@ -231,8 +228,7 @@ bool Table::load(ByteView key, const StoredRow& stored, bool cold) {
   const auto& deadline = stored.deadline;
   auto value = stored.value;
   if (Large::id_of(stored.type, value)) {
-    const auto type = stored.type == kPagedString ? Type::kList : stored.type;
-    auto large = Large::load(room_, type, value, loaded_);
+    auto large = Large::load(room_, collection_type(stored.type), value, loaded_);
     if (!large) {
       return false;
     }
@@ -247,17 +243,15 @@ bool Table::load(ByteView key, const StoredRow& stored, bool cold) {
     put(spot, value, stored.version, deadline, stored.type, stored.tag);
     return true;
   }
-  Row& row = **rows_.insert(spot.ref, value.size(), {deadline.has_value(), stored.tag != 0});
-  if (stored.tag != 0) {
-    row.set_tag(stored.tag);
-  }
+  const TypeFields fields(stored.type, stored.tag);
+  Row& row = **rows_.insert(spot.ref, value.size(), {deadline.has_value(), fields.tag != 0});
   if (!value.empty()) {
     std::memcpy(row.value_data(), value.data(), value.size());
   }
   if (deadline) {
     deadlines_.set(&row, *deadline);
   }
-  row.set_type(stored.type);
+  row.set_type(fields);
   row.set_version(stored.version);
   include(spot.ref, row);
   if (cold && large(row) == nullptr && Rows::worth_chilling(row)) {

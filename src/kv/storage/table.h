@@ -74,7 +74,7 @@ class Table {
   std::size_t value_bytes(const Row& row) const;
   // Null: its value lies in the row.
   const Large* large(const Row& row) const {
-    return row.stored_type() == Type::kString ? nullptr : large_of_collection(row);
+    return row.is_flat_string() ? nullptr : large_of_collection(row);
   }
   bool is_large(ByteView bytes) const { return bytes.size() > 4 * room_.most; }
   Large make_large(const Elements& from) { return {room_, ++last_id_, from}; }

@@ -12,7 +12,7 @@ namespace kvorum::kv {
 namespace {
 
 std::optional<std::uint64_t> id_in(const Row& row) {
-  return row.cold() ? std::nullopt : Large::id_of(row.stored_type(), row.value());
+  return row.is_flat_string() || row.cold() ? std::nullopt : Large::id_of(row.value());
 }
 
 }  // namespace
@@ -135,11 +135,11 @@ void Table::take_gone(const GoneChunk& gone) {
 
 bool Table::load_chunk(ByteView key, ByteView value, bool cold) {
   const auto place = place_of_chunk(key);
-  if (!place || value.empty() || static_cast<unsigned char>(value.front()) >= kTypes) {
+  const auto type = type_of_chunk(value);
+  if (!place || !type) {
     return false;
   }
-  const auto type = static_cast<Type>(value.front());
-  auto chunk = Chunks::load(type, place->number, value.substr(1), cold);
+  auto chunk = Chunks::load(*type, place->number, value.substr(1), cold);
   large_bytes_ += Chunks::memory_of(chunk.sums);
   loaded_[place->collection].emplace_back(place->number, std::move(chunk));
   return true;

@@ -9,7 +9,7 @@
 #include "base/parse.h"
 #include "base/shown_text.h"
 #include "kv/number.h"
-#include "kv/storage/packed.h"
+#include "kv/types/descriptor.h"
 #include "model/calls.h"
 #include "node/commands/command_table.h"
 #include "node/commands/instead.h"
@@ -271,10 +271,8 @@ Result<void> decode_scan(Args args, Command& command) {
       return fail(ErrorCode::kSyntax);
     }
   }
-  for (unsigned i = 0; type && i < kv::kTypes; ++i) {
-    if (same_word(*type, kv::words_of(static_cast<kv::Type>(i)).word)) {
-      command.flags = static_cast<std::uint16_t>(i + 1);
-    }
+  if (const auto known = type ? kv::type_from_name(*type) : std::nullopt) {
+    command.flags = static_cast<std::uint16_t>(static_cast<unsigned>(*known) + 1);
   }
   if (type && command.flags == 0) {
     pattern = kMatchesNothing;

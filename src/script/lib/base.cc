@@ -3,6 +3,7 @@
 #include <cstring>
 
 #include "base/check.h"
+#include "script/lib/legacy_rules.h"
 #include "script/lib/lua.h"
 
 namespace kvorum::script {
@@ -259,7 +260,7 @@ void open_base(lua_State* lua) {
                                         "load",           "loadfile", "module", "newproxy",
                                         "print",          "require",  "setfenv"};
   remove(lua, "_G", kNoGlobals);
-  if (run_of(lua).is_v5) {
+  if (legacy::lacks_string_dump(lua)) {
     constexpr const char* kNoTexts[] = {"dump"};
     remove(lua, "string", kNoTexts);
   }

@@ -3,6 +3,7 @@
 #include <bit>
 #include <stdexcept>
 
+#include "script/lib/legacy_rules.h"
 #include "script/lib/lua.h"
 
 namespace kvorum::script {
@@ -53,7 +54,7 @@ int to_hex(lua_State* lua) {
   const StackGuard guard(lua, {.pushes = 1});
   const auto bits = bits_at(lua, 1);
   const auto digits = lua_isnone(lua, 2) ? 8 : static_cast<std::int32_t>(bits_at(lua, 2));
-  if (digits == INT32_MIN && run_of(lua).is_v5) {
+  if (digits == INT32_MIN && legacy::throws_in_tohex(lua)) {
     // It cannot be negated. Version 0.2.0 failed with this exception, which Lua catches, and logged
     // scripts must fail alike.
     throw std::out_of_range("bit.tohex");

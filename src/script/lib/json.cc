@@ -3,6 +3,7 @@
 #include <cstdlib>
 
 #include "base/ascii.h"
+#include "script/lib/legacy_rules.h"
 #include "script/lib/lua.h"
 
 namespace kvorum::script {
@@ -237,8 +238,8 @@ class JsonReader {
       lua_pushboolean(lua_, text_[at_ - 2] == 'u' ? 1 : 0);
     } else if (takes("null")) {
       lua_pushlightuserdata(lua_, nullptr);
-    } else if (!run_of(lua_).is_v5 && json_options(lua_).decode_invalid_numbers != 0 &&
-               at_invalid_number()) {
+    } else if (!legacy::lacks_json_number_words(lua_) &&
+               json_options(lua_).decode_invalid_numbers != 0 && at_invalid_number()) {
       read_number();
     } else {
       wrong("value");

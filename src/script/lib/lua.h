@@ -2,7 +2,7 @@
 // objects on the way are destroyed.
 //
 // Old log entries run this code through script/v5. Where Run::is_v5 is true, no result, no call of
-// spend() or add_work() and no allocation in Lua may change.
+// spend() or add_work() and no allocation in Lua may change. legacy_rules.h has the differences.
 #pragma once
 
 #include <fmt/format.h>

@@ -3,6 +3,7 @@
 
 #include "base/ascii.h"
 #include "base/sha1.h"
+#include "script/lib/legacy_rules.h"
 #include "script/lib/lua.h"
 #include "script/lib/number.h"
 
@@ -22,7 +23,7 @@ void push_formatted(lua_State* lua, double number) {
     const fmt::format_int digits(static_cast<std::int64_t>(number));
     return push(lua, {digits.data(), digits.size()});
   }
-  push(lua, run_of(lua).is_v5 ? fmt::format("{:.17g}", number) : format_number(number));
+  push(lua, legacy::prints_17_digits(lua) ? fmt::format("{:.17g}", number) : format_number(number));
 }
 
 int run_command(lua_State* lua, bool raises) {
@@ -60,7 +61,7 @@ int error_reply(lua_State* lua) {
   }
   auto text = raw_text(lua, 1);
   text.remove_prefix(text.starts_with('-') ? 1 : 0);
-  if (!run_of(lua).is_v5) {
+  if (!legacy::keeps_line_breaks_in_errors(lua)) {
     text = text.substr(0, text.find_last_not_of("\r\n") + 1);
   }
   return give_error(lua,
@@ -84,7 +85,8 @@ int sha1hex(lua_State* lua) {
     return raise_error(lua, "ERR wrong number of arguments");
   }
   // Scripts pass the result of GET, which is false for a missing key.
-  const auto text = run_of(lua).is_v5 || lua_isstring(lua, 1) != 0 ? text_at(lua, 1) : ByteView();
+  const auto text =
+      legacy::hashes_only_strings(lua) || lua_isstring(lua, 1) != 0 ? text_at(lua, 1) : ByteView();
   spend(lua, text.size());
   push(lua, sha1_hex(text));
   return 1;
@@ -125,8 +127,10 @@ void read_flags(lua_State* lua, Function& function) {
   const StackGuard guard(lua, {.pops = 1, .pushes = 1, .slots = 1});
   for (int i = 1;; ++i) {
     lua_rawgeti(lua, -1, i);
-    const auto flag = run_of(lua).is_v5 ? Bytes(raw_text(lua, -1)) : lower(raw_text(lua, -1));
-    const bool is_end = run_of(lua).is_v5 ? flag.empty() : lua_isnil(lua, -1);
+    const auto flag = legacy::reads_function_flags_literally(lua) ? Bytes(raw_text(lua, -1))
+                                                                  : lower(raw_text(lua, -1));
+    const bool is_end =
+        legacy::reads_function_flags_literally(lua) ? flag.empty() : lua_isnil(lua, -1);
     lua_pop(lua, 1);
     if (is_end) {
       return;
@@ -196,21 +200,22 @@ int register_function(lua_State* lua) {
     lua_getfield(lua, 1, "flags");
     if (lua_istable(lua, -1)) {
       read_flags(lua, function);
-    } else if (!lua_isnil(lua, -1) && !run_of(lua).is_v5) {
+    } else if (!lua_isnil(lua, -1) && !legacy::skips_registration_checks(lua)) {
       return raise_error(lua,
                          "ERR flags argument to redis.register_function must be a table "
                          "representing function flags");
     }
     lua_getfield(lua, 1, "function_name");
     lua_getfield(lua, 1, "callback");
-  } else if (named && !run_of(lua).is_v5) {
+  } else if (named && !legacy::skips_registration_checks(lua)) {
     return raise_error(lua,
                        "ERR calling redis.register_function with a single argument is only "
                        "applicable to Lua table (representing named arguments).");
   } else if (lua_gettop(lua) != 2) {
     return raise_error(lua, "ERR wrong number of arguments to redis.register_function");
   }
-  if (const auto error = registration_error(lua, named); !error.empty() && !run_of(lua).is_v5) {
+  if (const auto error = registration_error(lua, named);
+      !error.empty() && !legacy::skips_registration_checks(lua)) {
     return raise_error(lua, error);
   }
   function.name = raw_text(lua, -2);

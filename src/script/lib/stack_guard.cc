@@ -1,6 +1,7 @@
 #include "script/lib/stack_guard.h"
 
 #include "base/check.h"
+#include "script/lib/legacy_rules.h"
 #include "script/lib/lua.h"
 
 namespace kvorum::script {
@@ -34,7 +35,8 @@ void StackGuard::reserve(int slots) {
     thread.frame->top = thread.top + slots;
     return;
   }
-  CHECK(!kIsFuzzing || !run_of(lua_).is_v5, "{} allocates, and version 5 did not", function_);
+  CHECK(!kIsFuzzing || !legacy::forbids_stack_growth(lua_), "{} allocates, and version 5 did not",
+        function_);
   luaL_checkstack(lua_, slots, function_);
 }
 

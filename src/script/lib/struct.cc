@@ -3,6 +3,7 @@
 #include <bit>
 #include <cctype>
 
+#include "script/lib/legacy_rules.h"
 #include "script/lib/lua.h"
 #include "script/v5/script.h"
 
@@ -65,7 +66,7 @@ class Format {
     if (rest_.empty() || std::isdigit(static_cast<unsigned char>(rest_.front())) == 0) {
       return otherwise;
     }
-    const std::size_t largest = run_of(lua_).is_v5 ? v5::kMostBytes : INT_MAX;
+    const std::size_t largest = legacy::limits_struct_sizes(lua_) ? v5::kMostBytes : INT_MAX;
     std::size_t value = 0;
     while (!rest_.empty() && std::isdigit(static_cast<unsigned char>(rest_.front())) != 0) {
       add_work(lua_, 1);

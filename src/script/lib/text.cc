@@ -1,6 +1,7 @@
 // string.find, match, gmatch and gsub.
 #include <cctype>
 
+#include "script/lib/legacy_rules.h"
 #include "script/lib/pattern.h"
 #include "script/v5/script.h"
 
@@ -11,7 +12,7 @@ constexpr ByteView kSpecial = "^$*+?.([%-";
 
 int find_plain(lua_State* lua, ByteView text, ByteView wanted, std::size_t from) {
   StackGuard guard(lua, {.pushes = 1, .slots = 2});
-  if (run_of(lua).is_v5) {
+  if (legacy::charges_search_in_advance(lua)) {
     spend(lua, (text.size() - from) / kBytesAStep);
   }
   add_work(lua, lua_toboolean(lua, 4) != 0 ? 0 : wanted.size());  // searched for special characters
@@ -100,7 +101,7 @@ void replace(lua_State* lua, Matcher& matcher, ByteView whole, std::size_t at, B
     spend(lua, by.size() / kBytesAStep);
     for (std::size_t i = 0; i < by.size(); ++i) {
       // Captures multiply the size.
-      if (run_of(lua).is_v5 && out.size() > 2 * v5::kMostBytes) {
+      if (legacy::limits_gsub_by_steps(lua) && out.size() > 2 * v5::kMostBytes) {
         spend(lua, v5::kMostSteps);
       }
       add_new_work(lua, by[i] == '%' ? 2 + whole.size() / 2 : 2);

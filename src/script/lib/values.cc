@@ -5,6 +5,7 @@
 #include <cmath>
 #include <limits>
 
+#include "script/lib/legacy_rules.h"
 #include "script/lib/number.h"
 #include "script/v5/script.h"
 
@@ -119,7 +120,7 @@ void reply_with_scalar(lua_State* lua, ReplyWriter& reply) {
       if (lua_toboolean(lua, -1) != 0) {
         reply.integer(1);
       } else {
-        run_of(lua).resp3 && !run_of(lua).is_v5 ? reply.integer(0) : reply.nil();
+        run_of(lua).resp3 && !legacy::replies_nil_for_false(lua) ? reply.integer(0) : reply.nil();
       }
       break;
     default:
@@ -135,7 +136,8 @@ bool reply_with_line(lua_State* lua, ReplyWriter& reply) {
     reply.status(raw_text(lua, -1));
   } else if (push_field(lua, "double", LUA_TNUMBER)) {
     const auto number = lua_tonumber(lua, -1);
-    reply.real(run_of(lua).is_v5 ? fmt::format("{:.17g}", number) : format_number(number));
+    reply.real(legacy::prints_17_digits(lua) ? fmt::format("{:.17g}", number)
+                                             : format_number(number));
   } else {
     return false;
   }
@@ -182,7 +184,7 @@ void reply_with_value(lua_State* lua, ReplyWriter& reply) {
 }
 
 Bytes error_line(lua_State* lua, Bytes text) {
-  if (!run_of(lua).is_v5) {
+  if (!legacy::keeps_line_breaks_in_errors(lua)) {
     std::ranges::replace_if(
         text, [](char c) { return c == '\r' || c == '\n'; }, ' ');
   }

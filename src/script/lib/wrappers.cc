@@ -3,6 +3,7 @@
 #include <cstring>
 
 #include "base/work.h"
+#include "script/lib/legacy_rules.h"
 #include "script/lib/lua.h"
 #include "script/v5/steps.h"
 
@@ -53,7 +54,7 @@ int counted_next(lua_State* lua, int at) {
   }
   add_work(lua, kElementWork);
   const auto& table = internals::table_at(lua, at);
-  if (run_of(lua).is_v5 || table.slot_count() <= kSmallTableSlots) {
+  if (legacy::ignores_skipped_slots(lua) || table.slot_count() <= kSmallTableSlots) {
     return internals::real_next(lua, at);
   }
   // One call skips any number of slots whose elements were removed.
@@ -75,7 +76,7 @@ void counted_rawgeti(lua_State* lua, int at, int index) {
 int checked_resume(lua_State* lua, int arguments) {
   constexpr int kForeignException = -1;
   const int status = internals::real_resume(lua, arguments);
-  if (status == kForeignException && !run_of(lua).is_v5) {
+  if (status == kForeignException && !legacy::keeps_value_after_exception(lua)) {
     internals::thread(lua).top[-1].type = LUA_TNIL;
   }
   return status;

@@ -1,0 +1,76 @@
+// Every rule that only old log entries need. An entry must have the same effect and reply whenever
+// it is applied, so a change of behavior takes a new flag in the command, and a rule here for
+// commands without that flag. Nodes also make such commands until the cluster version is raised.
+//
+// Each function returns true if the command follows the old rule. Handlers ask these functions, and
+// never test the flags themselves.
+#pragma once
+
+#include "model/command.h"
+
+namespace kvorum::kv::legacy {
+
+// Only for the rules below, and only for the commands that mark_version6() marks.
+inline bool predates_version6(const Command& command) { return !command.has(kVersion6); }
+
+// Representations. They affect the digest.
+
+// A collection stays in one buffer, and a write that would exceed the value size limit fails.
+inline bool keeps_collections_packed(const Command& command) { return !command.has(kMayBeLarge); }
+
+// A flat string is never converted to pages.
+inline bool keeps_strings_flat(const Command& command) { return predates_version6(command); }
+
+// A HyperLogLog is always stored in the dense encoding.
+inline bool keeps_sketches_dense(const Command& command) { return predates_version6(command); }
+
+// Scripts.
+
+// Every replica runs the command when it applies the entry; scripts use the frozen engine
+// (kv/commands/script.cc). Now the leader evaluates it, and logs its effects.
+inline bool runs_on_every_replica(const Command& command) { return predates_version6(command); }
+
+// Scripts and libraries are looked up only in the partition, not in the catalog of group 0.
+inline bool ignores_script_catalog(const Command& command) { return predates_version6(command); }
+
+// DUMP and RESTORE.
+
+// DUMP returns the format of kv/legacy/dump_payload.h, and RESTORE refuses Redis' format.
+inline bool lacks_rdb_payloads(const Command& command) { return predates_version6(command); }
+
+// RESTORE does not apply the value size limit to strings.
+inline bool restores_strings_of_any_size(const Command& command) {
+  return predates_version6(command);
+}
+
+// Arguments.
+
+// GEORADIUS and GEORADIUSBYMEMBER refuse STORE and STOREDIST.
+inline bool lacks_georadius_store(const Command& command) { return predates_version6(command); }
+
+// GEOSEARCH reports a repeated center or shape late, GEOADD leaves NX with XX to ZADD, and GEODIST
+// checks its unit before its argument count. Now each of these is a syntax error at once.
+inline bool checks_geo_syntax_late(const Command& command) { return predates_version6(command); }
+
+// NOVALUES is a syntax error in HSCAN, SSCAN and ZSCAN.
+inline bool lacks_scan_novalues(const Command& command) { return predates_version6(command); }
+
+// FREQ is an unknown subcommand of OBJECT.
+inline bool lacks_object_freq(const Command& command) { return predates_version6(command); }
+
+// Replies.
+
+// Scores are printed by format_double(), not with the fewest digits that identify them.
+inline bool prints_long_scores(const Command& command) { return predates_version6(command); }
+
+// The error for an unknown subcommand of MEMORY or OBJECT lists the known ones instead of HELP.
+inline bool lacks_help_subcommands(const Command& command) { return predates_version6(command); }
+
+// The error for a corrupt HyperLogLog starts with ERR instead of INVALIDOBJ.
+inline bool lacks_invalidobj_error(const Command& command) { return predates_version6(command); }
+
+// Before cluster version 7, the memory limit counts a reply by formulas that miss some of its
+// parts. Only for a command that has a limit.
+inline bool estimates_reply_size(const Command& command) { return !command.has(kExactReplySize); }
+
+}  // namespace kvorum::kv::legacy
