@@ -8,6 +8,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -21,6 +22,8 @@
 
 namespace kvorum::raft {
 
+struct SnapshotWrite;
+
 struct Options {
   NodeId self;
   std::uint64_t seed = 1;             // of the election jitter
@@ -32,6 +35,9 @@ struct Options {
   std::size_t inflight_messages = 64;                  // per follower
   std::size_t window_bytes = std::size_t{64} << 20;  // applied entries kept in memory for followers
   std::size_t uncommitted_bytes = std::size_t{64} << 20;  // beyond: propose() refuses
+  // Receives each new chunk of a snapshot, in order, before it is acknowledged. Returning false
+  // rejects the chunk, and the leader restarts the transfer.
+  std::function<bool(const SnapshotWrite&)> load_chunk = {};
 };
 
 // What the disk held at start.

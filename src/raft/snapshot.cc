@@ -113,8 +113,16 @@ void Raft::Core::on_snapshot(const Message& message) {
     return;
   }
   if (message.chunk == incoming_->next) {
+    SnapshotWrite write{meta, message.chunk, message.last_chunk, message.data};
+    if (options_.load_chunk && !options_.load_chunk(write)) {
+      trace("rejects the malformed chunk {} of n{}", message.chunk, message.from.value());
+      incoming_.reset();
+      reply.reject = true;
+      send(std::move(reply));
+      return;
+    }
     ++incoming_->next;
-    snapshot_writes_.push_back({meta, message.chunk, message.last_chunk, message.data});
+    snapshot_writes_.push_back(std::move(write));
     if (message.last_chunk) {
       install(meta);
     }

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 
 #include "base/check.h"
 #include "base/mutant.h"
@@ -46,7 +47,8 @@ Result<void> Partition::open(const store::Store& store, const raft::Config& fall
       .and_then([&] { return load_log(store, id(), restored); })
       .and_then([&] { return checkpointer_.open(store); })
       .and_then([&] {
-        group_.open(std::move(restored), now);
+        group_.open(std::move(restored), std::bind_front(&SnapshotReceiver::load, &snapshots_),
+                    now);
         return integrity_.open(store, now.mono);
       });
 }

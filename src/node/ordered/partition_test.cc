@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/codec.h"
 #include "node/cluster/test_metadata.h"
 
 namespace kvorum::node::partition_test {
@@ -194,6 +195,61 @@ TEST_F(PartitionTest, ReopensFromCheckpoint) {
   open();
   EXPECT_EQ(partition->checkpointer().durable_applied(), applied);
   EXPECT_EQ(partition->machine().get("k"), "a");
+}
+
+struct PartitionSnapshotTest : PartitionTest {
+  static constexpr Index kIndex{100};
+
+  static raft::Config config() { return {{NodeId(2)}, {}, {NodeId(1)}, {}}; }
+  static Bytes chunk(Index applied = kIndex, const Bytes& members = raft::encode(config())) {
+    Bytes data;
+    put_bytes(data, kv::Machine::encode({Generation(1), applied, Term(1), WallMs(), members}));
+    return data;
+  }
+  // Node 2 sends these chunks as the leader of a new term. Returns which ones were rejected.
+  std::vector<bool> transfer(const std::vector<Bytes>& chunks) {
+    raft::Message message;
+    message.type = raft::MessageType::kSnapshot;
+    message.from = NodeId(2);
+    message.to = options.self;
+    message.term = partition->raft().term().next();
+    message.snapshot = {kIndex, message.term, config()};
+    for (const auto& data : chunks) {
+      message.data = data;
+      message.last_chunk = message.chunk + 1 == chunks.size();
+      partition->step(message, now());
+      ++message.chunk;
+    }
+    out.messages.clear();
+    run();
+    std::vector<bool> rejected(chunks.size());
+    for (const auto& sent : out.messages) {
+      if (sent.message.type == raft::MessageType::kSnapshotReply && sent.message.reject) {
+        rejected.at(sent.message.chunk) = true;
+      }
+    }
+    return rejected;
+  }
+};
+
+TEST_F(PartitionSnapshotTest, RejectsMalformedChunksAndAcceptsTheNextTransfer) {
+  append("a");
+  run();
+  auto unknown_row = chunk();
+  put_bytes(unknown_row, "x");
+  put_bytes(unknown_row, "value");
+  const std::vector<Bytes> malformed{
+      "", "garbage", unknown_row, chunk() + "\x05k", chunk(Index(99)), chunk(kIndex, "")};
+  for (const auto& data : malformed) {
+    EXPECT_THAT(transfer({data}), ElementsAre(true));
+    EXPECT_EQ(partition->machine().get("k"), "a");
+  }
+  EXPECT_THAT(transfer({chunk(), unknown_row, chunk()}), ElementsAre(false, true, true));
+  EXPECT_EQ(partition->machine().get("k"), "a");
+
+  EXPECT_THAT(transfer({chunk(), chunk()}), ElementsAre(false, false));
+  EXPECT_EQ(partition->machine().applied(), kIndex);
+  EXPECT_FALSE(partition->machine().get("k"));
 }
 
 TEST_F(PartitionTest, ReadDoesNotJoinRoundInFlight) {

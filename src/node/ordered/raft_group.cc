@@ -16,13 +16,15 @@ constexpr std::size_t kWindowBytes = std::size_t{16} << 20;  // of log kept in m
 
 }  // namespace
 
-void RaftGroup::open(raft::Restored restored, Now now) {
+void RaftGroup::open(raft::Restored restored,
+                     std::function<bool(const raft::SnapshotWrite&)> load_chunk, Now now) {
   raft::Options group;
   group.self = runtime_.self();
   group.seed = runtime_.options().seed * 1000003 + id_.value();
   group.election_timeout = runtime_.options().election_timeout;
   group.heartbeat = runtime_.options().heartbeat;
   group.window_bytes = std::min<std::uint64_t>(kWindowBytes, runtime_.options().log_keep_bytes);
+  group.load_chunk = std::move(load_chunk);
   clock_ = LogClock(restored.last_stamp, now.mono);
   core_ = std::make_unique<raft::Raft>(group, std::move(restored), now);
 }

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <memory>
 
 #include "node/cluster/clock.h"
@@ -21,7 +22,9 @@ class RaftGroup {
   RaftGroup(PartitionId id, Runtime& runtime, const Membership& membership,
             ClusterClock& cluster_clock)
       : id_(id), runtime_(runtime), membership_(membership), cluster_clock_(cluster_clock) {}
-  void open(raft::Restored restored, Now now);
+  // `load_chunk` is raft::Options::load_chunk.
+  void open(raft::Restored restored, std::function<bool(const raft::SnapshotWrite&)> load_chunk,
+            Now now);
 
   PartitionId id() const { return id_; }
   raft::Raft& raft() const { return *core_; }
