@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "model/meta.h"
 #include "sim/chance.h"
 #include "sim/probe.h"
@@ -117,10 +118,7 @@ Disaster::Surveys Disaster::run_step(Caller::Args args) {
   Surveys surveys;
   for (const auto& element : reply.elements) {
     auto survey = node::Survey::decode(element.text);
-    if (!survey) {  // the tool also treats this as a failed step
-      last_error_ = "a survey cannot be decoded";
-      return {};
-    }
+    CHECK(survey.has_value(), "a survey cannot be decoded");
     surveys.push_back(std::move(*survey));
   }
   return surveys;

@@ -93,10 +93,12 @@ Result<void> LeaderlessCopy::take_answers(const Keyspace& keyspace) {
   if (pages_.empty()) {
     const auto replicas =
         keyspace.replicas(remaining_.front(), deps_.cluster.membership.founders());
+    // The replicas may have changed since they were asked.
+    const auto reason = missing_.find({keyspace.name, replicas.front()});
     return fail(ErrorCode::kNoQuorum,
                 "no replica of a partition of keyspace '{}' could be read from {}: {}",
                 keyspace.name, name_nodes(replicas),
-                missing_.at({keyspace.name, replicas.front()}));
+                reason != missing_.end() ? reason->second : "the partition has just moved");
   }
   return {};
 }

@@ -1,6 +1,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "node/cluster/peer_request.h"
 #include "node/cluster/test_metadata.h"
 
 namespace kvorum::node::cluster_module_test {
@@ -22,6 +23,15 @@ TEST_F(MembershipTest, TracksLinksSeparatelyFromMembers) {
   EXPECT_FALSE(cluster.membership.is_up(NodeId(2)));
   EXPECT_TRUE(cluster.membership.contains(NodeId(2)));
   EXPECT_FALSE(cluster.membership.contains(NodeId(4)));
+}
+
+TEST_F(MembershipTest, SendReportsAReceiverThatWasRemovedBeforeTheReply) {
+  const std::vector<ByteView> args{"KV.SEND", "3", "hello"};
+  SendRequest request(runtime, sessions, cluster.membership, cluster.queries, args);
+  ASSERT_TRUE(request.start(session, {}));
+  cluster.membership.adopt({2, options.members, {{NodeId(1)}, {NodeId(2)}}, {NodeId(3)}, {}});
+  request.reply(session);
+  EXPECT_THAT(replies(), ElementsAre("[[3 \"down\"]]"));
 }
 
 TEST_F(BootstrapTest, VotesOnceAllNodesReportEmptyLogs) {

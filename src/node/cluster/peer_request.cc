@@ -34,17 +34,18 @@ std::optional<Error> PeerRequest::cancel(Session& session) {
 Result<void> SendRequest::start(Session& session, const Command&) {
   sent_ = runtime_.now().wall;
   const auto args = unpack(words_);
-  const auto to = receivers(args);
+  auto to = receivers(args);
   if (!to) {
     return tl::unexpected(to.error());
   }
+  receivers_ = std::move(*to);
   Command command;
   command.op = Op::kTell;
   command.number = runtime_.now().wall.value();
   command.args = {args[2]};
   Bytes encoded;
   encode(command, encoded);
-  for (const auto node : *to) {
+  for (const auto node : receivers_) {
     if (node == runtime_.self()) {
       log_message(runtime_, node, command);
     } else if (membership_.is_up(node)) {
@@ -55,11 +56,10 @@ Result<void> SendRequest::start(Session& session, const Command&) {
 }
 
 void SendRequest::reply(Session& session) {
-  const auto to = *receivers(unpack(words_));
   const auto asked = queries_.take(session.id);
   auto& reply = sessions_.reply(session);
-  reply.array(to.size());
-  for (const auto node : to) {
+  reply.array(receivers_.size());
+  for (const auto node : receivers_) {
     const auto found = std::find_if(asked.begin(), asked.end(), [node](const Queries::Asked& one) {
       return one.query.to == node;
     });

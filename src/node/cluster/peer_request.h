@@ -51,6 +51,7 @@ class SendRequest final : public PeerRequest {
   const Membership& membership_;
   Bytes words_;  // packed
   WallMs sent_;
+  std::vector<NodeId> receivers_;  // as at the start: one may be removed before the reply
 };
 
 // Logs the text of a KV.SEND with the sender's and the receiver's time.

@@ -10,9 +10,7 @@ Result<void> MemberChange::start(Session& session, const Command&) {
   }
   const auto view = observer_.view();
   auto table = deps_.metadata.keyspaces();
-  if (table.members.version == 0) {
-    store_founders(table, deps_.membership);
-  }
+  store_founders(table, deps_.membership);
   const auto* removal = std::get_if<Removal>(&action_);
   auto changed = removal != nullptr
                      ? remove_member(table, removal->node, removal->force, view)

@@ -148,6 +148,9 @@ bool is_released(const KeyspaceTable& table, NodeId node, const ClusterView& vie
 
 void store_founders(KeyspaceTable& table, const Membership& membership) {
   auto& list = table.members;
+  if (list.version != 0) {
+    return;
+  }
   list.founders = membership.founders();
   for (const auto node : list.founders) {
     const auto peer = membership.peers().find(node);

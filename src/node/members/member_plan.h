@@ -18,7 +18,7 @@ struct Applicant {
   std::string via = {};  // the host at which it reached this node
 };
 
-// Stores the founders and their leaderless placement in a table that has no member list yet.
+// Stores the founders and their leaderless placement in the table, unless it has a member list.
 void store_founders(KeyspaceTable& table, const Membership& membership);
 
 // Returns the applicant's id. One with the address of a member that is down is that member.

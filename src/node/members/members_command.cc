@@ -166,9 +166,7 @@ void MembersCommand::reply(Args args, ReplyWriter& reply) const {
 void MembersCommand::list(ReplyWriter& reply) const {
   const auto view = observer_.view();
   auto table = cluster_.metadata.keyspaces();
-  if (table.members.version == 0) {
-    store_founders(table, cluster_.membership);
-  }
+  store_founders(table, cluster_.membership);
   const auto& list = table.members;
   const bool settled = !is_changing(table) && view.groups_settled && view.voteless.empty() &&
                        view.configurations.size() == 1 &&

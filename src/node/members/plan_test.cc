@@ -120,6 +120,43 @@ TEST_F(PlanTest, DataReturnsToItsOldOwnerIfTheNewOneIsLostAfterTheSwitch) {
   EXPECT_EQ(fast().placement.replicas, before);
 }
 
+TEST_F(PlanTest, AnAbandonedMoveKeepsTheNewReplicasIfAllOldOnesAreLost) {
+  found("1,2,3", {"leaderless", "n=1"});
+  join(4);
+  while (step() != MovePhase::kSync) {
+  }
+  // One partition moves from lost node 2 to node 4, and one from node 1 to node 2.
+  auto& placement = fast().placement;
+  placement.replicas[0] = placement.others[1] = node_ids("2");
+  placement.others[0] = node_ids("4");
+  placement.replicas[1] = node_ids("1");
+  std::erase(view.up, NodeId(2));
+  keep_survivors(table.members, view.up, view);
+
+  ASSERT_EQ(step(), MovePhase::kSwitch);
+  EXPECT_EQ(fast().placement.replicas[0], node_ids("4"));
+  EXPECT_EQ(fast().placement.replicas[1], node_ids("1"));
+}
+
+TEST_F(PlanTest, FoundersAreNotAddedToAStoredList) {
+  found("1,2,3");
+  const auto stored = table;
+  store_founders(table, Membership(options));
+  EXPECT_EQ(table, stored);
+}
+
+TEST(RecoveryPlanDecoding, RefusesPlansThatRaftCannotApply) {
+  const auto decodes = [](std::uint64_t term, ByteView survivors) {
+    const RecoveryPlan plan{Term(term), node_ids(survivors), {}, {}};
+    return RecoveryPlan::decode(plan.encode()).has_value();
+  };
+  EXPECT_TRUE(decodes(5, "1,2"));
+  EXPECT_FALSE(decodes(5, "1,2,2"));
+  EXPECT_FALSE(decodes(5, "2,1"));
+  EXPECT_FALSE(decodes(0, "1,2"));
+  EXPECT_FALSE(decodes(UINT64_MAX, "1,2"));
+}
+
 TEST_F(PlanTest, ReplicasFollowTheSizeOfASmallCluster) {
   found("1");
   for (const std::uint32_t id : {2, 3, 4}) {

@@ -125,8 +125,9 @@ Survey Recovery::survey() const {
   if (membership.list().version != 0) {
     survey.table.members = membership.list();
   } else {
+    // After a COMMIT, group 0 may apply a first list that Membership does not adopt.
     store_founders(survey.table, membership);
-    survey.table.members.version = 1;
+    survey.table.members.version = std::max<std::uint64_t>(survey.table.members.version, 1);
   }
   for (const auto& [id, partition] : deps_.partitions) {
     const auto& group = partition->raft();

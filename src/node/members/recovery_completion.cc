@@ -100,9 +100,7 @@ void RecoveryCompletion::propose_disks(const RecoveryPlan& plan) const {
 void RecoveryCompletion::propose_members(const Pending& pending) const {
   const auto& known = deps_.cluster.metadata.keyspaces();
   auto table = known;
-  if (table.members.version == 0) {
-    store_founders(table, deps_.cluster.membership);
-  }
+  store_founders(table, deps_.cluster.membership);
   adopt_newer_list(table.members, deps_.cluster.membership.list());
   keep_survivors(table.members, pending.plan.survivors, deps_.observer.view());
   table.members.recovery = pending.id;

@@ -1,6 +1,7 @@
 #include "node/members/recovery_plan.h"
 
 #include <algorithm>
+#include <functional>
 #include <set>
 #include <tuple>
 #include <utility>
@@ -10,6 +11,9 @@
 
 namespace kvorum::node {
 namespace {
+
+// Leaves room for later elections.
+constexpr Term kMaxRecoveryTerm{std::uint64_t{1} << 62};
 
 bool take_nodes(Reader& reader, std::vector<NodeId>& nodes) {
   auto read = split_nodes(reader.bytes());
@@ -158,8 +162,10 @@ std::optional<RecoveryPlan> RecoveryPlan::decode(ByteView bytes) {
   Reader reader(bytes);
   RecoveryPlan plan;
   plan.term = take_id<Term>(reader);
-  const bool whole = take_nodes(reader, plan.survivors) && take_nodes(reader, plan.lost) &&
-                     std::ranges::is_sorted(plan.survivors);
+  const bool whole =
+      take_nodes(reader, plan.survivors) && take_nodes(reader, plan.lost) &&
+      std::ranges::adjacent_find(plan.survivors, std::greater_equal()) == plan.survivors.end() &&
+      plan.term != Term() && plan.term <= kMaxRecoveryTerm;
   while (!reader.rest().empty()) {
     const auto partition = take_id<PartitionId>(reader);
     if (const auto heir = take_id<NodeId>(reader)) {
