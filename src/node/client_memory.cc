@@ -2,6 +2,8 @@
 
 #include <numeric>
 
+#include "base/check.h"
+
 namespace kvorum::node {
 
 ClientMemory::ClientMemory() : shared_(open_account()) {}
@@ -24,6 +26,11 @@ void ClientMemory::set_overdraft(AccountPtr account) { overdrawn_ = std::move(ac
 Error ClientMemory::refuse() {
   ++refusals_;
   return {ErrorCode::kOom, "client memory has reached 'maxmemory-clients'; nothing was done"};
+}
+
+ClientAccount::~ClientAccount() {
+  CHECK(bytes_ == BytesByKind{}, "an account is closed with bytes that no charge holds");
+  --memory_.accounts_;
 }
 
 std::size_t ClientAccount::bytes() const {

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "base/bytes.h"
+#include "base/check.h"
 #include "base/error.h"
 
 namespace kvorum::node {
@@ -113,7 +114,7 @@ class ClientAccount
     : public boost::intrusive_ref_counter<ClientAccount, boost::thread_unsafe_counter> {
  public:
   explicit ClientAccount(ClientMemory& memory) : memory_(memory) { ++memory_.accounts_; }
-  ~ClientAccount() { --memory_.accounts_; }
+  ~ClientAccount();
   ClientAccount(const ClientAccount&) = delete;
   ClientAccount& operator=(const ClientAccount&) = delete;
 
@@ -178,7 +179,10 @@ class Charge {
     }
   }
   void add(std::size_t bytes) { set(bytes_ + bytes); }
-  void subtract(std::size_t bytes) { set(bytes_ - bytes); }
+  void subtract(std::size_t bytes) {
+    CHECK_LE(bytes, bytes_);
+    set(bytes_ - bytes);
+  }
 
  private:
   AccountPtr account_;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "model/partitions.h"
 #include "node/backup/rdb_layout.h"
 
@@ -11,6 +12,12 @@ namespace {
 
 constexpr int kRestFactor = 9;  // times as long as the last piece took
 constexpr Duration kMaxRest = 50ms;
+
+// For a job without a cursor, the disk would open one on newer data.
+std::shared_ptr<store::RowCursor> take_cursor(BackupCut::Captured& captured) {
+  CHECK(captured.cursor != nullptr, "the cursor of the cut is in use or closed");
+  return std::move(captured.cursor);
+}
 
 }  // namespace
 
@@ -103,7 +110,7 @@ void Backup::read_ordered() {
     phase_ = Phase::kLeaderless;
   } else if (!std::exchange(reading_, true)) {
     auto& [id, captured] = *cut_.captured().begin();
-    read_ = {cut_.id(), id, std::move(captured.cursor)};
+    read_ = {cut_.id(), id, take_cursor(captured)};
   }
 }
 
@@ -119,7 +126,7 @@ void Backup::read_ordered_as_rdb() {
       }
       const kv::ExportLimits limits{Disk::kChunkBytes,
                                     deps_.runtime.options().kv.command_memory_bytes};
-      read_ = {cut_.id(), id, std::move(captured.cursor), limits};
+      read_ = {cut_.id(), id, take_cursor(captured), limits};
       reading_ = true;
       return;
     }
@@ -134,6 +141,8 @@ void Backup::on_cursor(CursorDone done) {
   if (done.job.id != cut_.id()) {
     return;
   }
+  CHECK(phase_ == Phase::kOrdered && reading_, "records arrive that were not requested");
+  CHECK(piece_.empty(), "records arrive before the previous piece was sent");
   const auto id = done.job.partition;
   auto& captured = cut_.captured().at(id);
   if (format_ == Format::kRdb) {
@@ -158,6 +167,7 @@ Result<void> Backup::read_leaderless() {
     for (const auto& text : leaderless_ ? leaderless_->warnings() : std::vector<std::string>()) {
       encoder_.add(BackupWarning{text}, piece_);
     }
+    CHECK(cut_.captured().empty(), "the backup ends without all ordered partitions");
     encoder_.add(BackupEnd{}, piece_);
     phase_ = Phase::kEnded;
     return {};

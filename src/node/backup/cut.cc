@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "model/partitions.h"
 #include "node/backup/messages.h"
 
@@ -36,6 +37,7 @@ void BackupCut::drain(Output& out) {
   check_markers();
   capture(out);
   if (marker_.id != 0 && committed_ && pending_.empty() && cursors_ == captured_.size()) {
+    CHECK_EQ(captured_.size(), marker_.partitions);
     outcome_.emplace();
   }
 }
@@ -48,6 +50,8 @@ Instant BackupCut::wake_at() const {
 }
 
 void BackupCut::begin_attempt() {
+  CHECK(!committed_ && pending_.empty() && captured_.empty() && cursors_ == 0,
+        "a cut must not mix two attempts");
   keyspaces_ = deps_.metadata.keyspaces();
   std::set<PartitionId> ids{kMetaPartition};
   for (const auto& keyspace : keyspaces_.keyspaces) {
@@ -135,6 +139,7 @@ void BackupCut::on_cursor(CursorDone done) {
     return;
   }
   auto& captured = captured_.at(done.job.partition);
+  CHECK(captured.cursor == nullptr, "a partition is captured twice");
   const auto& cursor = done.job.cursor;
   const auto record = cursor != nullptr && cursor->partition_record()
                           ? kv::Machine::decode(*cursor->partition_record())

@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "base/check.h"
 #include "model/partitions.h"
 #include "node/backup/messages.h"
 #include "node/cluster/forming.h"
@@ -48,6 +49,7 @@ Result<std::optional<LeaderlessCopy::Page>> LeaderlessCopy::next_page() {
 }
 
 void LeaderlessCopy::ask_replicas(const Keyspace& keyspace) {
+  CHECK(pages_.empty() && !reads_own_, "the previous page is not merged yet");
   const auto& membership = deps_.cluster.membership;
   const auto self = deps_.runtime.self();
   const BackupMessage message{BackupMessage::Type::kReadPage, remaining_.front(), first_hash_};

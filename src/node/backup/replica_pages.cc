@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "base/check.h"
 #include "dynamo/table.h"
 #include "node/backup/format.h"
 #include "node/backup/messages.h"
@@ -118,6 +119,7 @@ Result<std::optional<ReplicaPage>> PageReader::read(PartitionId partition, std::
     return std::nullopt;
   }
   ReplicaPage page{cold != items.end() ? cold->hash : next_hash, !core.refilled(partition), {}};
+  CHECK(!page.next_hash || *page.next_hash > first_hash, "a page must make progress");
   for (const auto& item : items) {
     if (!page.next_hash || item.hash < *page.next_hash) {
       put_bytes(page.records, item.key);

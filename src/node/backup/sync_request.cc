@@ -4,6 +4,8 @@
 
 #include <utility>
 
+#include "base/check.h"
+
 namespace kvorum::node {
 namespace {
 
@@ -61,6 +63,7 @@ void SyncRequest::reply(Session& session) {
   if (failed || !outcome_) {
     return connections.cut(session.id);  // the protocol has no errors inside the file
   }
+  CHECK(is_streaming() && sent_ == piece_.size(), "the RDB file ends before all of it is sent");
   Bytes end;
   put_fixed(end, rdb::Opcode::kEnd);
   checksum_.add(end);

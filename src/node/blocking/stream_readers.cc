@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <iterator>
 
+#include "base/check.h"
+
 namespace kvorum::node {
 
 void StreamReaders::add(PartitionId partition, WaiterId id, BlockingCommand& command) {
@@ -26,6 +28,7 @@ void StreamReaders::remove(PartitionId partition, WaiterId id) {
     blocked.touched.erase(id);
   }
   if (blocked.commands.empty()) {
+    CHECK(blocked.by_key.empty() && blocked.touched.empty(), "a key outlives its reader");
     blocked_.erase(found);
   }
 }

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
+
 namespace kvorum::node {
 
 void WaitQueue::on_update(NodeId from, WaitUpdate update, Instant now) {
@@ -76,6 +78,7 @@ void WaitQueue::grant(const Supply& supply, const std::vector<NodeId>& nodes, In
     const auto source =
         std::find_if(demand.sources.begin(), demand.sources.end(),
                      [&](const WaitSource& one) { return unreserved.contains(one); });
+    CHECK(source != demand.sources.end(), "a younger waiter took the oldest one's elements");
     const auto index = static_cast<std::size_t>(source - demand.sources.begin());
     auto& left = unreserved.at(*source);
     const auto count = std::min(left, demand.count);
@@ -131,11 +134,14 @@ void WaitQueue::forget(NodeId node) {
     remove(node, waiters.granted.begin()->first);
   }
   nodes_.erase(node);
+  CHECK(!nodes_.empty() || (lines_.empty() && changed_.empty()), "a queue outlives its waiters");
 }
 
 void WaitQueue::end_reservation(Granted& granted) {
   if (granted.reserved > 0) {
     const auto line = lines_.find(granted.source);
+    CHECK(line != lines_.end() && line->second.reserved >= granted.reserved,
+          "more is released than was reserved");
     line->second.reserved -= std::exchange(granted.reserved, 0);
     changed_.insert(granted.source);
     erase_if_unused(line);
@@ -144,6 +150,7 @@ void WaitQueue::end_reservation(Granted& granted) {
 
 void WaitQueue::erase_if_unused(Lines::iterator line) {
   if (line->second.waiting.empty() && line->second.reserved == 0) {
+    CHECK_EQ(line->second.wanted, 0U);
     changed_.erase(line->first);
     lines_.erase(line);
   }

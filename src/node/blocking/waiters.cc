@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <chrono>
 
+#include "base/check.h"
+
 namespace kvorum::node {
 namespace {
 
@@ -11,6 +13,10 @@ constexpr std::chrono::milliseconds kLongestWait = std::chrono::years(100);
 
 ConnId outbox_owner(const Waiter& waiter) { return ConnId(waiter.id | kDetachedWrite); }
 WaiterId waiter_of(ConnId owner) { return owner.value() & ~kDetachedWrite; }
+
+bool has_write(const Waiter& waiter) {
+  return waiter.phase == Waiter::Phase::kPopping || waiter.phase == Waiter::Phase::kPuttingBack;
+}
 
 }  // namespace
 
@@ -48,6 +54,7 @@ bool Waiters::interrupt(Waiter& waiter, std::optional<Error> error) {
 }
 
 void Waiters::release(Waiter& waiter, bool delivered) {
+  CHECK(waiter.conn, "a waiter is released twice");
   waiter.conn = ConnId();
   deps_.scheduler.remove(waiter.partition, waiter.id);
   if (waiter.phase == Waiter::Phase::kPopping && !withdraw(waiter)) {
@@ -215,6 +222,8 @@ Result<void> Waiters::authorize(const Waiter& waiter) const {
 }
 
 void Waiters::pop(Waiter& waiter, const Command& command) {
+  CHECK(waiter.is_waiting() && waiter.reply.empty(),
+        "a second pop would lose the first one's elements");
   enter(waiter, Waiter::Phase::kPopping, request_deadline());
   auto& outbox = deps_.partitions.at(waiter.partition).outbox();
   waiter.seals = outbox.seals();
@@ -227,6 +236,7 @@ bool Waiters::withdraw(const Waiter& waiter) {
 }
 
 void Waiters::on_written(Waiter& waiter) {
+  CHECK(has_write(waiter), "a write is applied for a waiter that has none");
   if (waiter.phase == Waiter::Phase::kPuttingBack) {
     erase(waiter);
   } else if (!waiter.conn) {
@@ -268,6 +278,8 @@ void Waiters::finish(Waiter& waiter, std::optional<Error> error) {
 }
 
 void Waiters::put_back(Waiter& waiter) {
+  CHECK(!waiter.conn, "elements are put back that a client may still receive");
+  CHECK(waiter.phase != Waiter::Phase::kPuttingBack, "elements are put back twice");
   auto* partition = deps_.partitions.find(waiter.partition);
   const auto commands = waiter.command->put_back(waiter.reply);
   if (partition == nullptr || commands.empty()) {
@@ -281,11 +293,14 @@ void Waiters::put_back(Waiter& waiter) {
 }
 
 void Waiters::erase(Waiter& waiter) {
+  CHECK(!waiter.conn, "a request still refers to the waiter");
   enter(waiter, Waiter::Phase::kDone, Instant::max());
   waiters_.erase(waiters_.find(waiter.id));
 }
 
 void Waiters::enter(Waiter& waiter, Waiter::Phase phase, Instant timer) {
+  CHECK(waiter.phase < Waiter::Phase::kDone || phase >= Waiter::Phase::kDone,
+        "a finished waiter waits again");
   confirming_.erase({waiter.partition, waiter.barrier, waiter.id});
   timers_.erase({waiter.timer, waiter.id});
   waiter.phase = phase;

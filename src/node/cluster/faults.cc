@@ -35,6 +35,7 @@ Faults::Faults(const Options& options, const Membership& membership)
       table_(options.self, membership.nodes()) {}
 
 void Faults::begin(ConnId conn, std::span<const ByteView> words, Now now) {
+  CHECK(!open_.contains(conn), "a connection has one fault command at a time");
   auto& open = open_[conn] = Open{};
   if (!allowed_) {
     open.error = generic(std::string(kForbidden));
@@ -105,6 +106,7 @@ bool Faults::settled(ConnId conn) const {
 void Faults::finish(ConnId conn, ReplyWriter& reply, Now now) {
   const auto found = open_.find(conn);
   CHECK(found != open_.end(), "a fault command that was never begun");
+  CHECK_EQ(found->second.calls, 0U);
   const auto open = std::move(found->second);
   open_.erase(found);
   if (open.error) {
@@ -158,6 +160,7 @@ std::optional<ConnId> Faults::answered(const FaultAnswer& answer) {
   const auto [conn, to] = found->second;
   calls_.erase(found);
   auto& open = open_.at(conn);
+  CHECK_GT(open.calls, 0U);
   --open.calls;
   if (open.command.verb == FaultCommand::Verb::kRule) {
     settle_rule(conn, open, to, answer);

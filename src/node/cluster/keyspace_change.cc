@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "base/check.h"
 #include "model/level.h"
 
 namespace kvorum::node {
@@ -34,6 +35,7 @@ Result<void> KeyspaceChange::start(Session& session, const Command&) {
 void KeyspaceChange::reply(Session& session) {
   NodeId silent;
   for (const auto& asked : deps_.queries.take(session.id)) {
+    CHECK(asked.answer.has_value(), "the change is confirmed before all nodes have answered");
     silent = asked.answer->refused == ErrorCode::kTimeout ? asked.query.to : silent;
   }
   auto& receipt = session.receipt;

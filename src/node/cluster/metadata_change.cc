@@ -1,5 +1,6 @@
 #include "node/cluster/metadata_change.h"
 
+#include "base/check.h"
 #include "model/keyspace.h"
 #include "model/query.h"
 
@@ -39,6 +40,7 @@ void MetadataChange::on_applied(Session& session) {
 }
 
 void MetadataChange::start_again(Session& session) {
+  CHECK(session.started == 1, "no request may start behind a metadata change");
   deps_.runtime.wake(session.id);
   session.queue.front().started = false;
   --session.started;

@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "base/check.h"
 #include "node/output.h"
 
 namespace kvorum::node {
@@ -47,6 +48,7 @@ std::vector<Queries::Asked> Queries::take(ConnId conn) {
   for (const auto& asked : questions) {
     conns_.erase(asked.query.id);
   }
+  CHECK(!open_.empty() || conns_.empty(), "a query outlives its request");
   return questions;
 }
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "model/command.h"
 #include "model/meta.h"
 #include "node/cluster/version_marker.h"
@@ -57,6 +58,7 @@ std::uint32_t VersionGate::possible_without(const std::vector<NodeId>& nodes) co
 }
 
 void VersionGate::propose(std::uint32_t version, ConnId owner) {
+  CHECK_GT(version, stored_);
   const auto before = std::to_string(stored_);
   const auto after = std::to_string(version);
   const auto formation = bootstrap_.new_formation_id();

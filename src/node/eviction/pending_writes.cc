@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/ascii.h"
+#include "base/check.h"
 #include "base/checksum.h"
 #include "kv/memory_limit.h"
 #include "model/calls.h"
@@ -245,6 +246,7 @@ void PendingWrites::on_measured(const Partitions& partitions) {
         partition != nullptr && partition->is_locked()) {
       ++at;
     } else {
+      CHECK_GE(totals_->bytes, at->second);
       totals_->bytes -= at->second;
       at = finished.erase(at);
     }

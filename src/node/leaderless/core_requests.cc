@@ -182,6 +182,7 @@ void CoreRequests::fail_all() {
     if (request.open > tickets[id].size()) {
       tickets[id].push_back(id);
     }
+    CHECK_EQ(tickets[id].size(), request.open);
   });
   for (auto& [id, parts] : tickets) {
     std::sort(parts.begin(), parts.end());

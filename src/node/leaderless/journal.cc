@@ -4,6 +4,8 @@
 #include <functional>
 #include <utility>
 
+#include "base/check.h"
+
 namespace kvorum::node {
 namespace {
 
@@ -141,6 +143,7 @@ void Journal::go_on(Log& log, PartitionId partition, dynamo::Table& table, std::
   });
   batch.operations.push_back(store::ChangeRows{partition, log.generation, std::move(changes)});
   if (done) {
+    CHECK_LE(log.covers, log.last);
     batch.operations.push_back(
         store::CompactLog{partition, log.covers.next(), Term(log.generation.value())});
     log.covers = Index();

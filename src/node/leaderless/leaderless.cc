@@ -256,6 +256,8 @@ void Leaderless::write(store::Batch& batch) {
 }
 
 void Leaderless::ticketed(std::uint64_t ticket) {
+  CHECK(pending_.has_value(), "nothing waits for this write");
+  CHECK(flights_.empty() || flights_.back().ticket <= ticket, "disk tickets must not decrease");
   pending_->ticket = ticket;
   flights_.push_back(std::move(*pending_));
   pending_.reset();

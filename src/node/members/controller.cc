@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "base/check.h"
 #include "model/meta.h"
 #include "node/members/member_plan.h"
 #include "node/members/placement_plan.h"
@@ -15,6 +16,7 @@ constexpr Duration kStopTimeout = 15s;
 
 TableUpdate::TableUpdate(const KeyspaceTable& before, KeyspaceTable& after)
     : expected(encode(before)) {
+  CHECK_GE(after.members.version, before.members.version);
   after.version = before.version + 1;
   after.members.version += after.members != before.members ? 1 : 0;
   value = encode(after);
@@ -80,6 +82,7 @@ void MemberController::lead(KeyspaceTable& table) {
 
 void MemberController::propose(KeyspaceTable& table) {
   if (const auto& known = deps_.cluster.metadata.keyspaces(); table != known) {
+    check_member_transitions(known.members, table.members);
     deps_.meta.propose(TableUpdate(known, table).command(), ConnId());
   }
 }

@@ -23,6 +23,7 @@ Result<void> MemberChange::start(Session& session, const Command&) {
   if (!version_.allows(kMembershipSince)) {
     return raise_version(session, view);
   }
+  check_member_transitions(deps_.metadata.keyspaces().members, table.members);
   const TableUpdate update(deps_.metadata.keyspaces(), table);
   propose(session, update.command(), table.version);
   return {};

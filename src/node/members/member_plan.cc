@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "node/cluster/forming.h"
 
 namespace kvorum::node {
@@ -267,6 +268,9 @@ void keep_survivors(MemberList& list, const std::vector<NodeId>& survivors,
     }
   }
   fill_voters(list, view);
+  for (const auto voter : list.voters()) {
+    CHECK(has_node(survivors, voter), "lost node {} keeps its vote", voter.value());
+  }
 }
 
 void advance_members(KeyspaceTable& table, const ClusterView& view, bool overdue) {
@@ -292,6 +296,35 @@ void advance_members(KeyspaceTable& table, const ClusterView& view, bool overdue
   }
   std::erase_if(list.members, [&](const ClusterMember& one) { return has_node(gone, one.id); });
   list.removed.insert(list.removed.end(), gone.begin(), gone.end());
+}
+
+void check_member_transitions(const MemberList& before, const MemberList& after) {
+  if (before.version == 0) {
+    return;
+  }
+  for (const auto& was : before.members) {
+    const auto* member = after.find(was.id);
+    if (member == nullptr) {
+      CHECK(was.state >= MemberState::kLeaving, "node {} vanishes without a removal",
+            was.id.value());
+      CHECK(after.is_removed(was.id), "id {} could be reused", was.id.value());
+      continue;
+    }
+    CHECK(member->state >= was.state, "node {} goes back from {} to {}", was.id.value(),
+          to_string(was.state), to_string(member->state));
+    CHECK(was.voter || !member->voter || member->state == MemberState::kActive,
+          "node {} gets a vote while it is {}", was.id.value(), to_string(member->state));
+  }
+  for (const auto& member : after.members) {
+    if (before.find(member.id) == nullptr) {
+      CHECK(member.state == MemberState::kJoining && !member.voter,
+            "node {} does not join as a learner", member.id.value());
+    }
+  }
+  CHECK_LE(after.voters().size(), std::max(kMaxVoters, before.voters().size()));
+  CHECK(before.in_state(MemberState::kActive).empty() ||
+            !after.in_state(MemberState::kActive).empty(),
+        "no active member is left");
 }
 
 bool is_changing(const KeyspaceTable& table) {

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "base/check.h"
 #include "base/error.h"
 #include "model/keyspace.h"
 #include "node/cluster/membership.h"
@@ -37,6 +38,8 @@ void keep_survivors(MemberList& list, const std::vector<NodeId>& survivors,
 // Takes each member that joins or leaves to its next state, if it is ready for that.
 // `overdue`: stopping nodes are no longer waited for.
 void advance_members(KeyspaceTable& table, const ClusterView& view, bool overdue);
+// CHECKs the rules for any change of the list except a recovery.
+void check_member_transitions(const MemberList& before, const MemberList& after);
 // Whether advance_members() or advance_placement() has anything left to do.
 bool is_changing(const KeyspaceTable& table);
 

@@ -6,6 +6,7 @@
 #include <memory>
 
 #include "base/ascii.h"
+#include "base/check.h"
 #include "base/parse.h"
 #include "node/members/member_change.h"
 #include "node/members/placement_plan.h"
@@ -109,7 +110,8 @@ class MembersCommand::ProbeRequest final : public Request {
       : command_(command), address_(std::move(address)) {}
 
   Result<void> start(Session& session, const Command&) override {
-    command_.probes_[session.id].reset();
+    const bool is_only = command_.probes_.try_emplace(session.id).second;
+    CHECK(is_only, "a connection has one probe at a time");
     command_.outgoing_.push_back({session.id, address_.host, address_.peer_port});
     return {};
   }

@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "base/check.h"
 #include "base/mutant.h"
 
 namespace kvorum::node {
@@ -120,6 +121,19 @@ void end_phase(Keyspace& keyspace) {
   }
 }
 
+void check_placement_step(const Placement& before, const Placement& after) {
+  const bool changed = after.phase != before.phase || after.replicas != before.replicas ||
+                       after.others != before.others || after.skipped != before.skipped;
+  CHECK(!changed || after.number == before.number + 1, "a new placement needs a new number");
+  CHECK_EQ(after.replicas.size(), before.replicas.size());
+  CHECK_EQ(after.others.size(), after.is_moving() ? after.replicas.size() : 0);
+  for (std::size_t i = 0; i < after.replicas.size(); ++i) {
+    CHECK(after.replicas[i] == before.replicas[i] ||
+              (before.is_moving() && after.replicas[i] == before.others[i]),
+          "partition {} switches to replicas that were not part of its move", i);
+  }
+}
+
 }  // namespace
 
 std::optional<Placement::Sets> spread_replicas(Placement::Sets sets, std::size_t n,
@@ -149,6 +163,10 @@ std::optional<Placement::Sets> spread_replicas(Placement::Sets sets, std::size_t
   }
   while (!open.empty() && shift_one(sets, load, std::ranges::max(open, {}, load_of),
                                     std::ranges::min(open, {}, load_of))) {
+  }
+  for (const auto& set : sets) {
+    CHECK(set.size() == n && all_among(set, nodes), "{} are not {} of the nodes {}",
+          join_nodes(set), n, join_nodes(nodes));
   }
   return sets;
 }
@@ -192,6 +210,7 @@ void advance_placement(Keyspace& keyspace, const MemberList& list, const Cluster
   if (!progress.unaware.empty()) {
     return;
   }
+  const auto before = keyspace.placement;
   if (!keyspace.placement.is_moving()) {
     begin_move(keyspace, list, skipped);
   } else if (keyspace.placement.skipped != skipped) {
@@ -199,6 +218,7 @@ void advance_placement(Keyspace& keyspace, const MemberList& list, const Cluster
   } else if (progress.busy.empty()) {
     end_phase(keyspace);
   }
+  check_placement_step(before, keyspace.placement);
 }
 
 }  // namespace kvorum::node

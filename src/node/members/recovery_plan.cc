@@ -6,6 +6,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/check.h"
 #include "base/codec.h"
 #include "base/mutant.h"
 
@@ -109,6 +110,7 @@ KeyspaceTable newest_table(const std::vector<Survey>& surveys) {
 }
 
 RecoveryPlan RecoveryPlan::of(const std::vector<Survey>& surveys) {
+  CHECK(!surveys.empty(), "a recovery needs a survivor");
   RecoveryPlan plan;
   std::set<PartitionId> groups;
   for (const auto& survey : surveys) {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "base/prng.h"
 #include "node/cluster/identity.h"
 #include "node/members/messages.h"
@@ -131,6 +132,7 @@ void RollbackGuard::persisted(std::uint64_t ticket) {
   if (!write_ || write_->ticket == 0 || write_->ticket > ticket) {
     return;
   }
+  CHECK(!durable_ || durable_->count != write_->mark.count, "a disk mark is used twice");
   durable_ = write_->mark;
   write_.reset();
   for (const auto& [node, peer] : deps_.cluster.membership.peers()) {

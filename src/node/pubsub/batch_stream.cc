@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "base/mutant.h"
 
 namespace kvorum::node {
@@ -37,6 +38,8 @@ void BatchSender::on_acknowledged(std::uint64_t seq) {
     silent_ticks_ = 0;
     resend_ = false;
   }
+  CHECK(!batches_.empty() || (closed_bytes_ == 0 && sent_ == 0 && sent_bytes_ == 0),
+        "the window counts batches that are gone");
 }
 
 bool BatchSender::tick() {

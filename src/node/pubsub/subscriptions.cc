@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "base/check.h"
+
 namespace kvorum::node {
 namespace {
 
@@ -88,13 +90,16 @@ void Subscriptions::remove(Session& session, TopicKind kind, const Bytes& name) 
     subscribers_.erase(found);
   }
   auto& receivers = table_.find_or_add(kind, name);
-  std::erase(receivers, &session);
+  const auto erased = std::erase(receivers, &session);
+  CHECK_EQ(erased, 1U);
   on_change_(kind, name, receivers.size(), false);
   if (receivers.empty()) {
     name_bytes_ -= name.size() + kNameOverheadBytes;
     table_.erase(kind, name);
     table_charge_.set(table_.memory_bytes());
   }
+  CHECK(!subscribers_.empty() || (table_.empty() && name_bytes_ == 0),
+        "a subscription outlives its subscriber");
 }
 
 void Subscriptions::remove_all(Session& session) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "base/mutant.h"
 #include "kv/kept_reply.h"
 #include "model/meta.h"
@@ -52,12 +53,14 @@ void Tracking::disable(Session& session) {
   session.pubsub.tracking = {};
   for (const auto& name : client.mapped().prefixes) {
     const auto prefix = prefixes_.find(name);
+    CHECK(prefix != prefixes_.end(), "a prefix was removed before its last client");
     prefix->second.clients.erase(session.id);
     if (prefix->second.clients.empty()) {
       prefixes_.erase(prefix);
     }
   }
   if (clients_.empty()) {
+    CHECK(prefixes_.empty(), "a prefix outlives its clients");
     table_ = {};
     table_charge_.set(0);
     monitored_.clear();

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <memory>
 
+#include "base/check.h"
 #include "kv/kept_reply.h"
 #include "node/commands/arguments.h"
 #include "node/session/immediate.h"
@@ -247,6 +248,7 @@ bool Pipeline::is_overdue(const Session& session) const {
 }
 
 void Pipeline::readmit_deferred(Session& session) {
+  CHECK(session.started == 0, "a request has started behind a setting");
   for (auto& pending : std::exchange(session.queue, {})) {
     readmit_(session, std::move(pending));
   }

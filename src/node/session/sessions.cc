@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
+
 namespace kvorum::node {
 
 Session& Sessions::open(ConnId conn, ByteView address, Door door, Instant now) {
@@ -17,10 +19,13 @@ Session& Sessions::open(ConnId conn, ByteView address, Door door, Instant now) {
   session->address = address;
   session->door = door;
   session->since = session->client.last_active = now;
-  return *all_.emplace(conn, std::move(session)).first->second;
+  const auto [entry, is_new] = all_.emplace(conn, std::move(session));
+  CHECK(is_new, "connection {} is already open", conn.value());
+  return *entry->second;
 }
 
 void Sessions::close(Session& session) {
+  CHECK_LE(session.started, session.queue.size());
   for (std::size_t i = 0; i < session.started; ++i) {
     session.queue[i].request->on_disconnect(session);
   }
