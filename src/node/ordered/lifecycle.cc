@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
@@ -59,8 +60,13 @@ Result<void> PartitionLifecycle::open_cataloged(const store::Store& store) {
 }
 
 void PartitionLifecycle::close_dropped() {
-  for (auto* session : deps_.sessions.select([this](const Session& one) {
-         return deps_.metadata.keyspaces().find(one.keyspace) == nullptr;
+  // A numbered database may have been dropped and created again, with new partitions.
+  const auto uses_dropped = [this](const Pending& pending) {
+    return deps_.metadata.is_dropped(pending.request->receipt().partition);
+  };
+  for (auto* session : deps_.sessions.select([&](const Session& one) {
+         return deps_.metadata.keyspaces().find(one.keyspace) == nullptr ||
+                std::any_of(one.queue.begin(), one.queue.end(), uses_dropped);
        })) {
     deps_.pipeline.on_keyspace_dropped(*session);
   }

@@ -1,6 +1,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "model/meta.h"
 #include "node/tests/test_client.h"
 
 namespace kvorum::node::dropped_keyspace_test {
@@ -21,6 +22,25 @@ TEST_F(DroppedKeyspaceTest, LeadIsRefused) {
   TestClient client(cluster, 1, "scratch");
   ASSERT_EQ(cluster.ask(1, "KV.KEYSPACE DROP scratch"), "OK");
   EXPECT_THAT(client.ask("KV.LEAD"), HasSubstr("keyspace was dropped"));
+}
+
+TEST_F(DroppedKeyspaceTest, BlockedClientIsRefusedIfItsDatabaseIsCreatedAgainAtOnce) {
+  ASSERT_EQ(cluster.ask(1, "KV.KEYSPACE CREATE db9 ordered"), "OK");
+  const auto leader = cluster.node(1).node->group(kMetaPartition)->leader().value();
+  const auto follower = leader % 3 + 1;
+  TestClient client(cluster, follower, "db9");
+  client.send("BLPOP k 0");
+  cluster.run_for(2s);
+
+  // The follower applies both changes together.
+  cluster.deaf.insert({NodeId(follower), kMetaPartition});
+  for (const auto* line : {"KV.KEYSPACE DROP db9", "KV.KEYSPACE CREATE db9 ordered"}) {
+    cluster.send(leader, cluster.connect(leader), words(line));
+    cluster.run_for(100ms);
+  }
+  cluster.deaf.clear();
+  ASSERT_TRUE(cluster.run_until([&] { return client.last() != "OK"; }));
+  EXPECT_THAT(client.last(), HasSubstr("keyspace was dropped"));
 }
 
 TEST_F(DroppedKeyspaceTest, WaitingWatchIsRefused) {
