@@ -1,3 +1,15 @@
+if(GTest_FOUND)
+  add_executable(complexity_cases_test complexity_cases_test.cc)
+  target_link_libraries(complexity_cases_test PRIVATE kvorum_model GTest::gtest GTest::gtest_main)
+  add_test(NAME bench/complexity_cases COMMAND complexity_cases_test)
+  add_dependencies(unit_tests complexity_cases_test)
+endif()
+
+find_package(benchmark QUIET)
+if(NOT benchmark_FOUND)
+  return()
+endif()
+
 function(kvorum_bench source library)
   get_filename_component(name ${source} NAME_WE)
   add_executable(${name} ${source})

@@ -1,6 +1,6 @@
 // Runs every data command at two sizes, 100 times apart, and prints how its cost grows: the time,
 // the time inside an Undo that is rolled back (as in a script), and the bytes that it makes dirty.
-// Fails if a cost grows faster than Redis documents, or if a command has no case.
+// Fails if a cost grows faster than Redis documents.
 //
 //   complexity_bench [COMMAND...]
 #include <algorithm>
@@ -156,22 +156,6 @@ class Database {
   Bytes dumped_;
 };
 
-bool every_command_has_a_case() {
-  auto covered = split(kNotMeasured);
-  for (const auto& test : kCases) {
-    const auto names = split(test.names);
-    covered.insert(covered.end(), names.begin(), names.end());
-  }
-  bool complete = true;
-  for (const auto& entry : twin::catalog()) {
-    if (entry.reaches_machine && std::count(covered.begin(), covered.end(), entry.name) == 0) {
-      fmt::print("FAILED: {} has no case in bench/complexity_cases.h\n", entry.name);
-      complete = false;
-    }
-  }
-  return complete;
-}
-
 bool report(const Case& test, const Cost& small, const Cost& large) {
   constexpr double kChunkBytes = 1024;  // how full the last chunk is varies
   const auto plain = large.plain_ns / small.plain_ns;
@@ -208,6 +192,5 @@ bool run_cases(const std::set<Bytes>& selected) {
 }  // namespace kvorum::complexity
 
 int main(int argc, char** argv) {
-  const bool passed = kvorum::complexity::run_cases({argv + 1, argv + argc});
-  return kvorum::complexity::every_command_has_a_case() && passed ? 0 : 1;
+  return kvorum::complexity::run_cases({argv + 1, argv + argc}) ? 0 : 1;
 }

@@ -71,6 +71,12 @@ inline constexpr Case kCases[] = {
     {"hlen hrandfield", "hash"},
     {"hscan", "hash 0"},
     {"hgetall hkeys hvals", "hash", kLinear},
+    {"hexpire hpexpire hexpireat hpexpireat", "hash 100# FIELDS 1 m#"},
+    {"httl hpttl hexpiretime hpexpiretime hpersist", "hash FIELDS 1 m#", kLog,
+     "hexpire hash 100 FIELDS 1 m#"},
+    {"hgetdel", "hash FIELDS 1 m#"},
+    {"hgetex", "hash EX 100 FIELDS 1 m#"},
+    {"hsetex", "hash EX 100 FIELDS 1 new# 1"},
 
     {"sadd", "set new#"},
     {"srem sismember smismember", "set m#"},
