@@ -67,11 +67,13 @@ class Reader {
   bool done() const { return ok_ && rest_.empty(); }
   ByteView rest() const { return rest_; }
 
- private:
+  // For a value that was read, but is not valid.
   void fail() {
     ok_ = false;
     rest_ = {};
   }
+
+ private:
   struct Varint {
     std::uint64_t value = 0;
     std::size_t bytes = 0;  // 0: malformed

@@ -124,6 +124,23 @@ TEST_F(ApplyTest, AnUnknownOpcodeOrVersionStopsTheProcess) {
   EXPECT_DEATH(log_.apply(newer), "needs cluster version");
 }
 
+TEST_F(ApplyTest, AnUnknownFlagOrCallNumberIsNotTakenForAKnownOne) {
+  const Spec hset = spec_from("hset h f v");
+  EXPECT_TRUE(is_supported(hset.command()));
+  Spec flagged = hset;
+  flagged.flags |= kFirstUnknownFlag;
+  EXPECT_FALSE(is_supported(flagged.command()));
+  EXPECT_FALSE(is_supported(Spec{Op::kExec, {"", flagged.encoded()}, 0, 1}.command()));
+  for (const std::int64_t offset : {256, 1024, 65536, -1024}) {
+    Spec write = hset;
+    write.number += offset;
+    EXPECT_FALSE(is_supported(write.command())) << offset;
+    Spec read = spec_from("hlen h");
+    read.number += offset;
+    EXPECT_EQ(log_.read(read), "-ERR malformed command") << offset;
+  }
+}
+
 bool needs_newer_program(ByteView payload) {
   Reader reader(payload);
   Command command;

@@ -1,32 +1,13 @@
 // Hears what committed entries do to the keys. Trials and evaluations report nothing.
 #pragma once
 
-#include <cstdint>
-
 #include "base/bytes.h"
 #include "model/command.h"
+#include "model/event_class.h"
 
 namespace kvorum::kv {
 
 class Table;
-
-// The flags of the setting notify-keyspace-events (kv/notifications.h).
-using EventClasses = std::uint16_t;
-enum EventClass : EventClasses {
-  kGenericEvents = 1 << 0,
-  kStringEvents = 1 << 1,
-  kListEvents = 1 << 2,
-  kSetEvents = 1 << 3,
-  kHashEvents = 1 << 4,
-  kZsetEvents = 1 << 5,
-  kExpiredEvents = 1 << 6,
-  kEvictedEvents = 1 << 7,
-  kStreamEvents = 1 << 8,
-  kNewKeyEvents = 1 << 10,
-  kKeyspaceChannel = 1 << 11,
-  kEventChannel = 1 << 12,
-  kMissEvents = 1 << 13,
-};
 
 struct KeyEvent {
   EventClass type;

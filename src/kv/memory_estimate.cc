@@ -99,120 +99,97 @@ class Estimator {
   void reply_string(ByteView key) { need_.output += read(key, 0).string_bytes(); }
 
   void add(const Command& command) {
-    if (!needs_values(command)) {
-      return;
-    }
-    const auto key = command.args[0];
-    switch (command.op) {
-      case Op::kCall:
-      case Op::kAsk:
-        return add_call(command);
-      case Op::kMGet:
-        for (const auto one : command.args) {
-          reply_string(one);
-        }
-        return;
-      case Op::kGet:
-        return command.number != 0 ? reply_all(read(key)) : reply_string(key);
-      case Op::kSearch:
-        return reply_all(read(key));
-      case Op::kSet:
-      case Op::kGetDel:
-      case Op::kGetEx:
-        return reply_string(key);
-      case Op::kGetRange: {
-        const auto size = static_cast<std::int64_t>(read(key, 0).string_bytes());
-        const auto at = [size](std::int64_t i) {
-          return std::clamp<std::int64_t>(i < 0 ? i + size : i, 0, size);
-        };
-        need_.output += static_cast<std::size_t>(
-            std::max<std::int64_t>(at(command.number2) - at(command.number), 0));
-        return;
-      }
-      case Op::kSetRange:
-        return grow_string(key, static_cast<std::size_t>(command.number));
-      default:
-        read(key, 0);
-    }
-  }
-
-  void add_call(const Command& command) {
+    using cmd::Memory;
     const auto& args = command.args;
-    switch (static_cast<Call>(command.number)) {
-      case Call::hgetall:
-      case Call::hkeys:
-      case Call::hvals:
-      case Call::smembers:
-        return reply_all(read(args[0]));
-      case Call::dump:
-        use(size_of(args[0]).bytes);
-        return reply_all(read(args[0]));
-      case Call::copy:
-        return store(args[1], read(args[0]).bytes);
-      case Call::sort:
-      case Call::sort_ro:
-        return use(read(args[0]).elements * kWorkElementBytes);
-      case Call::hget:
-      case Call::hmget:
-      case Call::hgetex:
-      case Call::hgetdel:
-      case Call::smismember:
-      case Call::zmscore:
-      case Call::geopos:
-      case Call::geohash:
-        return void(read(args[0], args.size() - 1));
-      case Call::spop:
-      case Call::srandmember:
-      case Call::hrandfield:
-      case Call::zrandmember:
-        return void(read(args[0], args.size() > 1 ? magnitude_of(args[1]) : 1));
-      case Call::setbit:
-        return grow_string(args[0], magnitude_of(args[1]) / 8);
-      case Call::bitfield:
-        return grow_string(args[0], bitfield_end(command));
-      case Call::bitop:
-        return grow_string(args[1], read_sources(command, kAllElements).bytes);
-      default:
-        return add_combination(command);
-    }
-  }
-
-  void add_combination(const Command& command) {
-    auto lookups = kAllElements;
-    switch (static_cast<Call>(command.number)) {
-      case Call::sunion:
-      case Call::sunionstore:
-      case Call::zunion:
-      case Call::zunionstore: {
-        const auto largest = read_sources(command, kAllElements);
-        use(largest.elements * kWorkElementBytes);
-        return is_write(command.op) ? store(command.args[0], largest.bytes) : reply_all(largest);
-      }
-      case Call::sinter:
-      case Call::sinterstore:
-      case Call::sintercard:
-      case Call::zinter:
-      case Call::zinterstore:
-      case Call::zintercard:
-        each_source(command,
-                    [&](ByteView key) { lookups = std::min(lookups, size_of(key).elements); });
-        break;
-      case Call::sdiff:
-      case Call::sdiffstore:
-      case Call::zdiff:
-      case Call::zdiffstore:
-        each_source(command, [&](ByteView key) {
-          lookups = lookups == kAllElements ? size_of(key).elements : lookups;
-        });
-        break;
-      default:
-        if (in_transaction_ || command.args.size() > kMinCommandValues) {
+    switch (cmd::spec_of(command).behavior.memory) {
+      case Memory::kNone:
+        return;
+      case Memory::kSmall:
+      case Memory::kMeasured:
+        if (in_transaction_ || args.size() > kMinCommandValues) {
           each_key(command, [this](ByteView key) { read(key, 0); });
         }
         return;
+      case Memory::kNamed:
+      case Memory::kNamedMeasured:
+        return void(read(args[0], args.size() - 1));
+      case Memory::kRandom:
+        return void(read(args[0], args.size() > 1 ? magnitude_of(args[1]) : 1));
+      case Memory::kWholeReply:
+        return reply_all(read(args[0]));
+      case Memory::kDump:
+        use(size_of(args[0]).bytes);
+        return reply_all(read(args[0]));
+      case Memory::kCopy:
+        return store(args[1], read(args[0]).bytes);
+      case Memory::kSort:
+        return use(read(args[0]).elements * kWorkElementBytes);
+      case Memory::kUnion:
+        return add_union(command);
+      case Memory::kIntersection:
+        return add_lookups(command, smallest_source(command));
+      case Memory::kDifference:
+        return add_lookups(command, first_source(command));
+      case Memory::kValue:
+        return void(read(args[0], 0));
+      case Memory::kString:
+        return reply_string(args[0]);
+      case Memory::kOldString:
+        return needs_values(command) ? reply_string(args[0]) : void();
+      case Memory::kStringOrAny:
+        return command.number != 0 ? reply_all(read(args[0])) : reply_string(args[0]);
+      case Memory::kStrings:
+        for (const auto key : args) {
+          reply_string(key);
+        }
+        return;
+      case Memory::kSubstring:
+        return reply_substring(command);
+      case Memory::kSetRange:
+        return grow_string(args[0], static_cast<std::size_t>(command.number));
+      case Memory::kSetBit:
+        return grow_string(args[0], magnitude_of(args[1]) / 8);
+      case Memory::kBitField:
+        return grow_string(args[0], bitfield_end(command));
+      case Memory::kBitOp:
+        return grow_string(args[1], read_sources(command, kAllElements).bytes);
     }
+  }
+
+  void reply_substring(const Command& command) {
+    const auto size = static_cast<std::int64_t>(read(command.args[0], 0).string_bytes());
+    const auto at = [size](std::int64_t i) {
+      return std::clamp<std::int64_t>(i < 0 ? i + size : i, 0, size);
+    };
+    need_.output += static_cast<std::size_t>(
+        std::max<std::int64_t>(at(command.number2) - at(command.number), 0));
+  }
+
+  void add_union(const Command& command) {
+    const auto largest = read_sources(command, kAllElements);
+    use(largest.elements * kWorkElementBytes);
+    is_write(command.op) ? store(command.args[0], largest.bytes) : reply_all(largest);
+  }
+
+  // The command looks up this many elements in each source.
+  void add_lookups(const Command& command, std::size_t lookups) {
     read_sources(command, lookups);
     use(lookups == kAllElements ? 0 : lookups * kWorkElementBytes);
+  }
+
+  // These two return a number of elements, or kAllElements if there is no source.
+  std::size_t smallest_source(const Command& command) const {
+    auto elements = kAllElements;
+    each_source(command,
+                [&](ByteView key) { elements = std::min(elements, size_of(key).elements); });
+    return elements;
+  }
+  std::size_t first_source(const Command& command) const {
+    auto elements = kAllElements;
+    each_source(command, [&](ByteView key) {
+      elements = elements == kAllElements ? size_of(key).elements : elements;
+    });
+    return elements;
   }
 
   // A write's first key is its destination.

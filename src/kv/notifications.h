@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "kv/key_listener.h"
 #include "model/command.h"
+#include "model/commands/behavior.h"
 
 namespace kvorum::kv {
 
@@ -19,7 +20,7 @@ inline constexpr EventClasses kWriteEvents = kGenericEvents | kStringEvents | kL
 Result<EventClasses> parse_event_classes(ByteView text);
 Bytes event_classes_text(EventClasses classes);
 
-// Derives the events of one write from its name and the keys that it changed. A command whose
+// Derives the events of one write from its row and the keys that it changed. A command whose
 // events do not follow from these reports them itself, with notify().
 class WriteEvents {
  public:
@@ -33,10 +34,12 @@ class WriteEvents {
  private:
   void add(EventClass type, ByteView name, ByteView key);
   void add_if_deleted(ByteView key, const Table& table);
-  void add_for_op(const Command& command, ByteView key, const Table& table);
-  void add_for_call(const Command& command, ByteView key, const Table& table);
+  // False: the key no longer exists, and "del" was added instead.
+  bool add_unless_deleted(EventClass type, ByteView name, ByteView key, const Table& table);
+  void add_for_key(const Command& command, const cmd::Events& rule, ByteView key,
+                   const Table& table);
   // Returns false if the command does not move anything between two keys.
-  bool add_for_move(const Command& command, const Table& table);
+  bool add_for_move(const Command& command, const cmd::Events& rule, const Table& table);
 
   std::set<ByteView> absent_;  // before the command; only filled for kNewKeyEvents
   std::vector<Bytes> changed_;

@@ -8,7 +8,8 @@ namespace kvorum::kv {
 
 bool is_supported(const Command& command) {
   return !any_command(command, [](const Command& one) {
-    return cmd::is_call(one.op) ? cmd::spec_of(one).name.empty() : !is_known(one.op);
+    return one.flags >= kFirstUnknownFlag ||
+           !(cmd::is_call(one.op) ? cmd::is_known_call(one.number) : is_known(one.op));
   });
 }
 

@@ -8,8 +8,8 @@
 
 namespace kvorum::kv {
 
-// Whether this program knows the command's opcode, and those of the commands inside it. Wrong
-// arguments are another matter: every program answers them with the same error.
+// Whether this program knows the opcode, call number and flags of the command, and of the commands
+// inside it. Wrong arguments are another matter: every program answers them with the same error.
 bool is_supported(const Command& command);
 
 // The cluster version that the command needs. 0: one before kFirstNamedVersion.

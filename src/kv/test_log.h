@@ -78,7 +78,7 @@ struct Spec {
   Command command() const {
     Command out;
     out.op = op;
-    out.flags = static_cast<std::uint16_t>(flags);
+    out.flags = static_cast<std::uint32_t>(flags);
     out.number = number;
     out.number2 = number2;
     out.args.assign(args.begin(), args.end());

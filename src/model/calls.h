@@ -10,7 +10,7 @@
 
 namespace kvorum {
 
-enum class Call : std::uint8_t {
+enum class Call : std::uint16_t {
 #define KVORUM_CALL(name, number, ...) name = number,
 #include "model/commands/all.def"
 };

@@ -10,8 +10,6 @@ namespace kvorum {
 namespace {
 
 constexpr unsigned kRunCountBits = 24;
-// Beyond Command::flags: Command::value_limit follows the memory limit.
-constexpr std::uint32_t kHasValueLimit = 1 << 16;
 
 std::uint64_t zigzag(std::int64_t n) {
   return (static_cast<std::uint64_t>(n) << 1) ^ static_cast<std::uint64_t>(n >> 63);
@@ -48,7 +46,7 @@ void encode(const Command& command, Bytes& out) {
   };
   *at++ = static_cast<char>(command.op);
   add(command.flags | (command.memory_limit_kb != 0 ? unsigned{kHasMemoryLimit} : 0U) |
-      (command.value_limit != 0 ? kHasValueLimit : 0U));
+      (command.value_limit != 0 ? unsigned{kHasValueLimit} : 0U));
   if (command.memory_limit_kb != 0) {
     add(command.memory_limit_kb);
   }
@@ -74,11 +72,17 @@ bool decode(Reader& from, Command& command) {
   auto reader = from;  // a copy can stay in registers
   command.op = static_cast<Op>(reader.fixed<std::uint8_t>());
   const auto flags = reader.varint();
-  command.flags = static_cast<std::uint16_t>(flags & ~std::uint64_t{kHasMemoryLimit});
+  command.flags = static_cast<std::uint32_t>(flags) & ~unsigned{kHasMemoryLimit | kHasValueLimit};
   command.memory_limit_kb =
       (flags & kHasMemoryLimit) != 0 ? static_cast<std::uint32_t>(reader.varint()) : 0;
-  command.value_limit =
-      (flags & kHasValueLimit) != 0 ? static_cast<std::uint32_t>(reader.varint()) : 0;
+  command.value_limit = 0;
+  if (flags >= kHasValueLimit) {
+    if (flags > UINT32_MAX) {
+      reader.fail();
+    } else if ((flags & kHasValueLimit) != 0) {
+      command.value_limit = static_cast<std::uint32_t>(reader.varint());
+    }
+  }
   command.number = unzigzag(reader.varint());
   command.number2 = unzigzag(reader.varint());
   const auto count = reader.varint();

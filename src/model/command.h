@@ -129,13 +129,15 @@ constexpr bool is_transaction(Op op) {
 inline constexpr std::uint32_t kNewestVersion = 7;
 inline constexpr std::uint32_t kFirstNamedVersion = 6;
 
-enum CommandFlag : std::uint16_t {
+// Encoded as a varint. Names share a bit only if no command can have both. A new flag takes the bit
+// of kFirstUnknownFlag and moves that up; it may be logged only from a new cluster version on.
+enum CommandFlag : std::int32_t {
   kIfAbsent = 1 << 0,
   kUncounted = 1 << 0,  // pub/sub calls: the reply is stored, so it must not depend on the node
   kIfPresent = 1 << 1,
   kReturnOld = 1 << 2,
   kKeepTtl = 1 << 3,
-  kIfGreater = 1 << 4,
+  kIfGreater = 1 << 4,   // kExpire
   kIfEqual = 1 << 4,     // kSet
   kEvicts = 1 << 4,      // kDel: for maxmemory
   kHasAccess = 1 << 4,   // OBJECT IDLETIME and FREQ: number2 is the reply
@@ -152,8 +154,11 @@ enum CommandFlag : std::uint16_t {
   // Made under cluster version 6 or later: it uses that version's script engine, representations
   // and limits. See mark_version6().
   kVersion6 = 1 << 13,
-  kFloatResult = 1 << 15,     // SET or HSET as the effect of a floating-point increment
   kHasMemoryLimit = 1 << 14,  // only in the encoding: Command::memory_limit_kb follows the flags
+  kFloatResult = 1 << 15,     // SET or HSET as the effect of a floating-point increment
+  kHasValueLimit = 1 << 16,   // only in the encoding: Command::value_limit follows that
+  // This bit and those above it come from a newer program (kv::is_supported()).
+  kFirstUnknownFlag = 1 << 17,
 };
 
 // The highest that the maximum size of a value can be set to.
@@ -162,7 +167,7 @@ inline constexpr std::uint64_t kMaxValueBytes = std::uint64_t{512} << 20;
 // Borrows its arguments from the request's or the entry's bytes.
 struct Command {
   Op op = Op::kNoop;
-  std::uint16_t flags = 0;
+  std::uint32_t flags = 0;
   std::int64_t number = 0;
   std::int64_t number2 = 0;
   boost::container::small_vector<ByteView, 4> args;

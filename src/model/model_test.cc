@@ -33,6 +33,48 @@ TEST(Command, RoundTripsWithEveryField) {
   EXPECT_EQ(back.args, command.args);
 }
 
+TEST(Command, KeepsTheEncodingOfReleasedFlags) {
+  const Command command{.op = Op::kCall,
+                        .flags = kFloatResult | kVersion6,
+                        .number = 226,
+                        .args = {"k"},
+                        .memory_limit_kb = 5,
+                        .value_limit = 6};
+  Bytes out;
+  encode(command, out);
+  EXPECT_EQ(out, ByteView("\x14\x80\xc0\x07\x05\x06\xc4\x03\x00\x01\x01k", 12));
+}
+
+TEST(Command, HighFlagsAndCallNumbersRoundTripBesideTheLimits) {
+  for (unsigned bit = 17; bit < 32; ++bit) {
+    const Command command{.op = Op::kCall,
+                          .flags = 1U << bit | kVersion6,
+                          .number = 1000,
+                          .args = {"k"},
+                          .memory_limit_kb = bit % 2,
+                          .value_limit = bit % 3};
+    Bytes out;
+    encode(command, out);
+    Reader reader(out);
+    Command back;
+    ASSERT_TRUE(decode(reader, back) && reader.done()) << bit;
+    EXPECT_EQ(back.flags, command.flags);
+    EXPECT_EQ(back.number, 1000);
+    EXPECT_EQ(back.memory_limit_kb, command.memory_limit_kb);
+    EXPECT_EQ(back.value_limit, command.value_limit);
+  }
+}
+
+TEST(Command, FlagsBeyond32BitsAreRefused) {
+  Bytes out(1, static_cast<char>(Op::kNoop));
+  put_varint(out, std::uint64_t{1} << 32);
+  out.append(3, '\0');  // both numbers, and the number of arguments
+  Reader reader(out);
+  Command command;
+  EXPECT_FALSE(decode(reader, command));
+  EXPECT_FALSE(reader.ok());
+}
+
 TEST(Command, EveryTruncationIsRefused) {
   Command command;
   command.op = Op::kMSet;

@@ -18,15 +18,17 @@ constexpr std::int64_t kMostRepeats = 1'000'000;  // that one reply may have
 
 using Function = void (*)(const CallStep&);
 
-constexpr std::array<Function, 256> make_functions() {
-  std::array<Function, 256> functions{};
+constexpr std::array<Function, cmd::kCallNumbers> make_functions() {
+  std::array<Function, cmd::kCallNumbers> functions{};
 #define KVORUM_CALL(name, number, ...) functions[number] = &calls::name;
 #include "model/commands/all.def"
   return functions;
 }
 constexpr auto kFunctions = make_functions();
 
-void run(const CallStep& step) { kFunctions[static_cast<std::uint8_t>(step.command.number)](step); }
+void run(const CallStep& step) {
+  kFunctions[static_cast<std::size_t>(step.command.number) % cmd::kCallNumbers](step);
+}
 
 }  // namespace
 

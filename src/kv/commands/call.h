@@ -44,7 +44,7 @@ void refuse(const CallStep& step, std::string text);
 
 Bytes format_score(const CallStep& step, double score);
 
-// Reports a keyspace notification that does not follow from the rules in kv/notifications.cc.
+// Reports a keyspace notification that does not follow from the command's row.
 inline void notify(const CallStep& step, const KeyEvent& event) {
   if (auto* listener = step.table.listener()) {
     listener->on_event(event);

@@ -41,94 +41,43 @@ std::int64_t count_option(const Command& command, std::int64_t otherwise) {
   return count > 0 ? count : otherwise;
 }
 
-std::size_t reached_by_others(const Command& command, const Large& large) {
-  switch (static_cast<Call>(command.number)) {
-    case Call::xrange:
-    case Call::xrevrange:
-    case Call::xread:
-    case Call::xreadgroup:
-      return bytes_of(large, count_option(command, INT64_MAX));
-    case Call::xautoclaim:
-    case Call::xinfo:
-      return bytes_of(large, count_option(command, 100));
-    case Call::xadd:
-    case Call::xack:
-      return 0;
-    default:
-      return bytes_of(large, static_cast<std::int64_t>(command.args.size()));
-  }
-}
-
 }  // namespace
 
 std::size_t reached_bytes(const Command& command, const Large& large, Reach reach) {
   const auto number = [&command](std::size_t at) {
     return at < command.args.size() ? parse_integer(command.args[at]).value_or(1) : 1;
   };
-  switch (static_cast<Call>(command.number)) {
-    case Call::hgetall:
-    case Call::hkeys:
-    case Call::hvals:
-    case Call::smembers:
-    case Call::sunion:
-    case Call::sunionstore:
-    case Call::sdiff:
-    case Call::sdiffstore:
-    case Call::lrem:
-    case Call::linsert:
-    case Call::lpos:
-    case Call::zunion:
-    case Call::zunionstore:
-    case Call::zinter:
-    case Call::zinterstore:
-    case Call::zintercard:
-    case Call::zdiff:
-    case Call::zdiffstore:
-    case Call::sort:
-    case Call::sort_ro:
-    case Call::dump:
-    case Call::geosearch:
-    case Call::geosearchstore:
-    case Call::georadius:
-    case Call::georadius_ro:
-    case Call::georadiusbymember:
-    case Call::georadiusbymember_ro:
+  const auto by_score = [&] { return reach == Reach::kAnswer ? large.value_bytes() : kFewBytes; };
+  switch (cmd::spec_of_call(command.number).behavior.reach) {
+    case cmd::Reach::kByOpcode:
+    case cmd::Reach::kNothing:
+      break;
+    case cmd::Reach::kPerArgument:
+      return bytes_of(large, static_cast<std::int64_t>(command.args.size()));
+    case cmd::Reach::kAll:
       return large.value_bytes();
-    case Call::zrangebyscore:
-    case Call::zrevrangebyscore:
-    case Call::zrangebylex:
-    case Call::zrevrangebylex:
-      return reach == Reach::kAnswer ? large.value_bytes() : kFewBytes;
-    case Call::zrange:
-    case Call::zrevrange:
+    case cmd::Reach::kIndexRange:
+      return bytes_between(large, number(1), number(2));
+    case cmd::Reach::kScoreRange:
+      return by_score();
+    case cmd::Reach::kEitherRange:
       if (!parse_integer(command.args[1]) || !parse_integer(command.args[2]) ||
-          command.args.size() > 4) {  // maybe of scores
-        return reach == Reach::kAnswer ? large.value_bytes() : kFewBytes;
+          command.args.size() > 4) {
+        return by_score();
       }
       return bytes_between(large, number(1), number(2));
-    case Call::lrange:
-      return bytes_between(large, number(1), number(2));
-    case Call::lpop:
-    case Call::rpop:
-    case Call::spop:
-    case Call::zpopmin:
-    case Call::zpopmax:
-    case Call::hrandfield:
-    case Call::srandmember:
-    case Call::zrandmember:
+    case cmd::Reach::kCount:
       return bytes_of(large, number(1));
-    case Call::lmpop:
-    case Call::zmpop:
-    case Call::blmpop:
-    case Call::bzmpop:
+    case cmd::Reach::kCountLast:
       return bytes_of(large, number(command.args.size() - 1));
-    case Call::hscan:
-    case Call::sscan:
-    case Call::zscan:
+    case cmd::Reach::kCountOrAll:
+      return bytes_of(large, count_option(command, INT64_MAX));
+    case cmd::Reach::kCountOr100:
+      return bytes_of(large, count_option(command, 100));
+    case cmd::Reach::kOneScanPage:
       return bytes_of(large, kScanRows);
-    default:
-      return reached_by_others(command, large);
   }
+  return 0;
 }
 
 }  // namespace kvorum::kv

@@ -105,12 +105,6 @@ void digest(const ReadStep& step) {
   step.reply.bulk({text.data(), text.size()});
 }
 
-// The most common such writes.
-bool replies_with_number(Call call) {
-  return call == Call::hset || call == Call::hincrby || call == Call::sadd || call == Call::zadd ||
-         call == Call::lpush || call == Call::rpush;
-}
-
 struct Arity {
   std::size_t least = 0;
   std::size_t most = 0;
@@ -260,8 +254,9 @@ bool is_known(Op op) {
 
 bool well_formed(const Command& command) {
   if (cmd::is_call(command.op)) {
-    const auto& spec = cmd::spec_of(command);
-    if (spec.op != command.op || !spec.accepts(given_args(command) + 1)) {
+    const auto& spec = cmd::spec_of_call(command.number);
+    if (spec.op != command.op || spec.preset_number != command.number ||
+        !spec.accepts(given_args(command) + 1)) {
       return false;
     }
   }
@@ -330,7 +325,7 @@ std::size_t value_bytes(const Command& command, const Table& table, Reach reach)
     case Op::kAsk: {
       std::size_t sum = 0;
       const bool may_skip = command.op == Op::kCall && reach == Reach::kAnswer;
-      if (may_skip && replies_with_number(static_cast<Call>(command.number))) {
+      if (may_skip && cmd::spec_of_call(command.number).has(cmd::kIntegerReply)) {
         return 0;
       }
       each_key(command, [&](ByteView key) {
@@ -465,10 +460,9 @@ bool needs_measuring(const Command& command, const Table& table) {
            (command.op == Op::kGet && command.number != 0 &&
             !is_string(table.find(command.args[0])));
   }
-  const auto call = static_cast<Call>(command.number);
-  return call == Call::xpending || call == Call::xinfo ||
-         (command.args.size() > kFewArguments &&
-          (call == Call::geopos || call == Call::geohash || call == Call::zmscore));
+  const auto memory = cmd::spec_of_call(command.number).behavior.memory;
+  return memory == cmd::Memory::kMeasured ||
+         (memory == cmd::Memory::kNamedMeasured && command.args.size() > kFewArguments);
 }
 
 // Runs the read without storing its reply. False: the command has been answered.

@@ -9,31 +9,52 @@
 namespace kvorum::cmd {
 namespace {
 
-constexpr CommandSpec call_row(std::uint8_t number, CommandSpec spec) {
-  spec.op = spec.has(kWrite) ? Op::kCall : Op::kAsk;
-  spec.script_id = number;
-  spec.preset_number = number;
+// Not constexpr: a row that reaches this call does not compile, and the error shows the reason.
+void invalid_row(const char* /*reason*/) {}
+
+constexpr CommandSpec checked_row(CommandSpec spec) {
+  using Kind = Behavior::Kind;
+  if (spec.op == Op::kNoop) {
+    return spec;  // a subcommand that its command's row describes
+  }
+  if (spec.behavior.kind != (is_write(spec.op) ? Kind::kWrite : Kind::kRead)) {
+    invalid_row("a write needs .behavior = writing(...), and a read .behavior = reading(...)");
+  }
+  if (is_call(spec.op) == (spec.behavior.reach == Reach::kByOpcode)) {
+    invalid_row("Reach::kByOpcode is for opcodes, and the other values are for calls");
+  }
   return spec;
 }
 
+constexpr CommandSpec call_row(std::uint16_t number, CommandSpec spec) {
+  if (number == 0 || (number >= 256 && number < 512) || number >= kCallNumbers) {
+    invalid_row("call numbers are 1 to 255, and 512 to kCallNumbers - 1");
+  }
+  spec.op = spec.has(kWrite) ? Op::kCall : Op::kAsk;
+  spec.script_id = number;
+  spec.preset_number = number;
+  return checked_row(spec);
+}
+
 constexpr CommandSpec kTable[] = {
-#define KVORUM_OP(command, opcode, ...) {.name = command, .op = Op::opcode, __VA_ARGS__},
+#define KVORUM_OP(command, opcode, ...) \
+  checked_row({.name = command, .op = Op::opcode, __VA_ARGS__}),
 #define KVORUM_CALL(command, number, ...) call_row(number, {.name = #command, __VA_ARGS__}),
 #define KVORUM_NODE(command, id, ...) {.name = command, .handler = Handler::id, __VA_ARGS__},
 #include "model/commands/all.def"
 };
 
 constexpr CommandSpec kSubcommands[] = {
-#define KVORUM_SUBCOMMAND(command, ...) {.name = command, __VA_ARGS__},
+#define KVORUM_SUBCOMMAND(command, ...) checked_row({.name = command, __VA_ARGS__}),
 #include "model/commands/all.def"
 };
 
 constexpr CommandSpec kEmptyRow;
 
 // Maps each nonzero key_of(row) to the first such row. Subcommands take precedence.
-template <class KeyOf>
-constexpr ByteIndex<const CommandSpec*> index_by(KeyOf key_of) {
-  ByteIndex<const CommandSpec*> index{};
+template <std::size_t kSize = 256, class KeyOf>
+constexpr std::array<const CommandSpec*, kSize> index_by(KeyOf key_of) {
+  std::array<const CommandSpec*, kSize> index{};
   index.fill(&kEmptyRow);
   const auto add = [&](const CommandSpec& spec) {
     const auto key = static_cast<std::size_t>(key_of(spec));
@@ -85,8 +106,21 @@ constexpr ByteIndex<const CommandSpec*> kByHandler =
     index_by([](const CommandSpec& spec) { return spec.handler; });
 constexpr ByteIndex<const CommandSpec*> kByOp =
     index_by([](const CommandSpec& spec) { return is_call(spec.op) ? Op::kNoop : spec.op; });
-constexpr ByteIndex<const CommandSpec*> kByCall =
-    index_by([](const CommandSpec& spec) { return is_call(spec.op) ? spec.preset_number : 0; });
+constexpr std::array<const CommandSpec*, kCallNumbers> kByCall = index_by<kCallNumbers>(
+    [](const CommandSpec& spec) { return is_call(spec.op) ? spec.preset_number : 0; });
+
+static_assert(std::all_of(std::begin(kTable), std::end(kTable),
+                          [](const CommandSpec& spec) {
+                            return !is_call(spec.op) || kByCall[spec.script_id]->name == spec.name;
+                          }),
+              "two rows have the same call number");
+static_assert(std::all_of(std::begin(kTable), std::end(kTable),
+                          [](const CommandSpec& spec) {
+                            return spec.op == Op::kNoop || is_call(spec.op) ||
+                                   kByOp[static_cast<std::uint8_t>(spec.op)]->behavior ==
+                                       spec.behavior;
+                          }),
+              "rows that share an opcode must have the same behavior");
 
 constexpr ByteIndex<bool> kSingleKeyOps = [] {
   ByteIndex<bool> single{};

@@ -8,6 +8,7 @@
 
 #include "base/bytes.h"
 #include "model/command.h"
+#include "model/commands/behavior.h"
 #include "model/commands/key_spec.h"
 
 namespace kvorum::cmd {
@@ -81,6 +82,10 @@ enum Flag : std::uint32_t {
   kEvaluated = 1 << 16,       // the leader runs it, and logs its effects (kv/evaluation/)
   // Its subcommand rows are complete and have arities, which the parser checks.
   kStrictSubcommands = 1 << 24,
+  kNoTouch = 1 << 25,  // a read that eviction does not count as a use of the key
+  // Optional shortcuts for common commands.
+  kIntegerReply = 1 << 26,    // a write whose reply is always short
+  kKnownReplySize = 1 << 27,  // a read without kFast that needs no fiber if its reach is small
 };
 
 struct CommandSpec {
@@ -94,13 +99,14 @@ struct CommandSpec {
   ByteView acl = {};        // its ACL categories, such as "@read @fast"
   std::uint32_t since = 1;  // the cluster version that it needs
   // Identifies the command in the permissions that are logged with a script, so it never changes.
-  // A call has its call number, other commands count from 256. 0: not allowed in scripts.
+  // A call has its call number, other commands have 256 to 511. 0: not allowed in scripts.
   std::uint16_t script_id = 0;
   Decode decode = Decode::kPlain;  // must leave the keys at their positions
-  std::uint16_t preset_flags = 0;  // Command::flags before decoding
+  std::uint32_t preset_flags = 0;  // Command::flags before decoding
   std::int64_t preset_number = 0;  // Command::number before decoding
   std::uint8_t wrapped_at = 0;     // of a prefix such as KV.AT: the position of its command
   std::uint8_t subcommand_rank = UINT8_MAX;  // ACL CAT lists subcommands by this, then by row
+  Behavior behavior = {};                    // a data command without it does not compile
   ByteView syntax = {};
   ByteView summary = {};
 
@@ -120,12 +126,16 @@ std::span<const CommandSpec> subcommands_of(const CommandSpec& command);
 const CommandSpec* find_command(ByteView name);
 const CommandSpec* find_subcommand(const CommandSpec& command, ByteView name);
 
+// Call numbers are 1 to 255, and 512 to this limit. Those between are left for `script_id`. No
+// stored format depends on the limit.
+inline constexpr std::size_t kCallNumbers = 1024;
+
 // Indexes that the compiler derives from the rows. A value without a row maps to an empty one.
 template <class Value>
 using ByteIndex = std::array<Value, 256>;
 extern const ByteIndex<const CommandSpec*> kByHandler;
 extern const ByteIndex<const CommandSpec*> kByOp;
-extern const ByteIndex<const CommandSpec*> kByCall;
+extern const std::array<const CommandSpec*, kCallNumbers> kByCall;
 extern const ByteIndex<bool> kSingleKeyOps;  // the first argument is the only key
 
 constexpr bool is_call(Op op) { return op == Op::kCall || op == Op::kAsk; }
@@ -133,11 +143,18 @@ constexpr bool is_call(Op op) { return op == Op::kCall || op == Op::kAsk; }
 inline const CommandSpec& spec_of(Handler handler) {
   return *kByHandler[static_cast<std::uint8_t>(handler)];
 }
-// Commands that share an opcode agree on key positions, `since` and the internal flags.
+// Commands that share an opcode agree on key positions, `since`, `behavior` and the internal
+// flags.
 inline const CommandSpec& spec_of(Op op) { return *kByOp[static_cast<std::uint8_t>(op)]; }
+// A number beyond kCallNumbers yields an unrelated row: check untrusted input with is_known_call().
+inline const CommandSpec& spec_of_call(std::int64_t number) {
+  return *kByCall[static_cast<std::size_t>(number) % kCallNumbers];
+}
+inline bool is_known_call(std::int64_t number) {
+  return number != 0 && spec_of_call(number).preset_number == number;
+}
 inline const CommandSpec& spec_of(const Command& command) {
-  return is_call(command.op) ? *kByCall[static_cast<std::uint8_t>(command.number)]
-                             : spec_of(command.op);
+  return is_call(command.op) ? spec_of_call(command.number) : spec_of(command.op);
 }
 
 }  // namespace kvorum::cmd

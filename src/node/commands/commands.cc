@@ -92,7 +92,7 @@ const TtlOption* find_ttl_option(ByteView word) {
 struct WordOption {
   ByteView word;
   CommandFlag flag;
-  std::uint16_t excludes;
+  std::uint32_t excludes;
 };
 constexpr WordOption kSetWords[] = {{"NX", kIfAbsent, kIfPresent | kIfEqual},
                                     {"XX", kIfPresent, kIfAbsent | kIfEqual},

@@ -42,7 +42,7 @@ struct Case {
   const char* request;
   Op op;
   const char* args;
-  int flags = 0;
+  std::uint32_t flags = 0;
   std::int64_t number = 0;
   std::int64_t number2 = 0;
 };

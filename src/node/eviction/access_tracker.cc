@@ -19,13 +19,6 @@ std::uint64_t access_hash(PartitionId partition, ByteView key) {
   return checksum(key) ^ partition.value() * std::uint64_t{0x9e3779b97f4a7c15};
 }
 
-// These look at a key without using it, as in Redis.
-bool only_inspects(const CommandSpec& spec) {
-  const auto op = spec.op;
-  return op == Op::kTtl || op == Op::kExpireTime || op == Op::kType || op == Op::kWatch ||
-         spec.name == "exists" || spec.name == "memory";
-}
-
 }  // namespace
 
 void AccessTracker::configure(const EvictionPolicy& policy) {
@@ -53,7 +46,7 @@ void AccessTracker::on_command(const Session& session, PartitionId partition,
     return;
   }
   const bool reads = !is_write(command.op) || is_transaction(command.op) || is_script(command);
-  if (!reads || only_inspects(spec) || (session.client.no_touch && spec.name != "touch")) {
+  if (!reads || spec.has(cmd::kNoTouch) || (session.client.no_touch && spec.name != "touch")) {
     return;
   }
   each_key(command, [&](ByteView key) {

@@ -102,16 +102,8 @@ class PendingWrites::Estimator {
       // The leader checks each script against the size that the earlier ones have left.
       write_.store(argument_bytes(command));
       each_key(command, [this](ByteView key) { write_.grow(key, {.scripts = 1}); });
-    } else if (command.op == Op::kCall) {
-      add_call(command);
-    } else if (command.op == Op::kMSet || command.op == Op::kMSetNx) {
-      for (std::size_t i = 0; i + 1 < command.args.size(); i += 2) {
-        store(command.args[i], command.args[i + 1].size());
-      }
-    } else if (command.op == Op::kSetRange) {
-      store(command.args[0], argument_bytes(command) + padding(command));
     } else {
-      add_arguments(command);
+      add_growth(command);
     }
   }
 
@@ -127,12 +119,6 @@ class PendingWrites::Estimator {
   void store(ByteView key, std::uint64_t bytes) {
     write_.store(kNewKeyBytes + key.size() + bytes);
     write_.grow(key, {bytes});
-  }
-
-  void add_arguments(const Command& command) {
-    if (cmd::spec_of(command).has(cmd::kDenyOom) && !command.args.empty()) {
-      store(command.args[0], argument_bytes(command));
-    }
   }
 
   // The zeros between the end of a string and the offset of the write.
@@ -177,44 +163,38 @@ class PendingWrites::Estimator {
     }
   }
 
-  void add_call(const Command& command) {
+  void add_growth(const Command& command) {
+    using cmd::Growth;
     const auto& args = command.args;
-    switch (static_cast<Call>(command.number)) {
-      case Call::copy:
-        return store(args[1], size_of(args[0]));
-      case Call::sunionstore:
-      case Call::zunionstore:
-        return store(args[0], sources(command, args[0]).total);
-      case Call::sinterstore:
-      case Call::sdiffstore:
-      case Call::zinterstore:
-      case Call::zdiffstore:
-      case Call::zrangestore:
-      case Call::geosearchstore:
-        return store(args[0], sources(command, args[0]).largest);
-      case Call::bitop:
-        return store(args[1], sources(command, args[1]).largest);
-      case Call::sort:
-        return add_sort(command);
-      case Call::setbit:
-      case Call::bitfield:
+    switch (cmd::spec_of(command).behavior.growth) {
+      case Growth::kNone:
+        return;
+      case Growth::kArguments:
+        return args.empty() ? void() : store(args[0], argument_bytes(command));
+      case Growth::kPairs:
+        for (std::size_t i = 0; i + 1 < args.size(); i += 2) {
+          store(args[i], args[i + 1].size());
+        }
+        return;
+      case Growth::kPadded:
         return store(args[0], argument_bytes(command) + padding(command));
-      case Call::pfadd:
-      case Call::pfmerge:
-        return store(args[0], kDenseHyperLogLogBytes);
-      case Call::restore:
-        return store(args[0], kMaxPayloadExpansion * args[2].size());
-      case Call::rename:
-      case Call::renamenx:
-      case Call::smove:
-      case Call::lmove:
-      case Call::blmove:
-      case Call::rpoplpush:
-      case Call::brpoplpush:  // the data only changes its key
+      case Growth::kCopy:
+        return store(args[1], size_of(args[0]));
+      case Growth::kMove:
         write_.store(kNewKeyBytes + args[1].size());
         return write_.grow(args[1], {size_of(args[0])});
-      default:
-        return add_arguments(command);
+      case Growth::kAllSources:
+        return store(args[0], sources(command, args[0]).total);
+      case Growth::kLargestSource:
+        return store(args[0], sources(command, args[0]).largest);
+      case Growth::kBitOp:
+        return store(args[1], sources(command, args[1]).largest);
+      case Growth::kSort:
+        return add_sort(command);
+      case Growth::kHyperLogLog:
+        return store(args[0], kDenseHyperLogLogBytes);
+      case Growth::kRestore:
+        return store(args[0], kMaxPayloadExpansion * args[2].size());
     }
   }
 

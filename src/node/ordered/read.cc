@@ -38,11 +38,8 @@ bool needs_fiber(const Partition& partition, const Command& command) {
 // cost of a task.
 bool is_short_range(const Partition& partition, const Command& command) {
   constexpr std::size_t kMaxShortRangeBytes = std::size_t{32} << 10;
-  constexpr Call kRanges[] = {Call::lrange, Call::zrange, Call::zrevrange, Call::hgetall,
-                              Call::smembers};
   return command.op == Op::kAsk && !partition.is_locked() &&
-         std::count(std::begin(kRanges), std::end(kRanges), static_cast<Call>(command.number)) >
-             0 &&
+         cmd::spec_of_call(command.number).has(cmd::kKnownReplySize) &&
          partition.machine().value_bytes(command) <= kMaxShortRangeBytes;
 }
 

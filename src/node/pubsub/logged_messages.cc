@@ -15,11 +15,11 @@ void LoggedMessages::each_notification(PartitionId partition, const kv::KeyEvent
   if (keyspace == nullptr) {
     return;
   }
-  if ((classes_ & kv::kKeyspaceChannel) != 0) {
+  if ((classes_ & kKeyspaceChannel) != 0) {
     const auto channel = fmt::format("__keyspace@{}__:{}", keyspace->id.value(), event.key);
     visit(Publication{TopicKind::kChannel, channel, event.name});
   }
-  if ((classes_ & kv::kEventChannel) != 0) {
+  if ((classes_ & kEventChannel) != 0) {
     const auto channel = fmt::format("__keyevent@{}__:{}", keyspace->id.value(), event.name);
     visit(Publication{TopicKind::kChannel, channel, event.key});
   }
@@ -33,7 +33,7 @@ void LoggedMessages::tick(Instant now) {
 }
 
 void LoggedMessages::on_miss(PartitionId partition, ByteView key) {
-  each_notification(partition, {kv::kMissEvents, "keymiss", key}, [&](const Publication& message) {
+  each_notification(partition, {kMissEvents, "keymiss", key}, [&](const Publication& message) {
     relay_.publish(message);
     enqueue(message);
   });

@@ -33,8 +33,8 @@ class LoggedMessages final : public KeyObserver {
   }
   void on_disconnect(ConnId conn) { early_.erase(conn); }
   void tick(Instant now);
-  void configure(kv::EventClasses classes) { classes_ = classes; }
-  bool reports_misses() const { return is_enabled(kv::kMissEvents); }
+  void configure(EventClasses classes) { classes_ = classes; }
+  bool reports_misses() const { return is_enabled(kMissEvents); }
   // Only the node that served the read knows of it, so this event goes through the relay.
   void on_miss(PartitionId partition, ByteView key);
   void flush();
@@ -52,9 +52,8 @@ class LoggedMessages final : public KeyObserver {
   void on_state_replaced(PartitionId partition) override;
 
  private:
-  bool is_enabled(kv::EventClasses classes) const {
-    return (classes_ & classes) != 0 &&
-           (classes_ & (kv::kKeyspaceChannel | kv::kEventChannel)) != 0;
+  bool is_enabled(EventClasses classes) const {
+    return (classes_ & classes) != 0 && (classes_ & (kKeyspaceChannel | kEventChannel)) != 0;
   }
   template <class Visit>
   void each_notification(PartitionId partition, const kv::KeyEvent& event, Visit visit) const;
@@ -65,7 +64,7 @@ class LoggedMessages final : public KeyObserver {
   Partitions& partitions_;
   Subscriptions& local_;
   Relay& relay_;
-  kv::EventClasses classes_ = 0;
+  EventClasses classes_ = 0;
   std::map<ConnId, SubscriptionStart> early_;
   std::set<ConnId> in_doubt_;                      // of those, with a message in pending_
   std::map<PartitionId, kv::WriteEvents> writes_;  // in progress; a long one can be suspended

@@ -14,57 +14,24 @@ namespace {
 constexpr Duration kDiskRetry = 200ms;
 constexpr Duration kIdleDiskCheck = 1s;
 
-bool removes_elements(const Command& command) {
-  switch (static_cast<Call>(command.number)) {
-    case Call::hdel:
-    case Call::hgetdel:
-    case Call::hexpire:
-    case Call::hpexpire:
-    case Call::hexpireat:
-    case Call::hpexpireat:
-    case Call::lpop:
-    case Call::rpop:
-    case Call::lmpop:
-    case Call::lrem:
-    case Call::ltrim:
-    case Call::srem:
-    case Call::spop:
-    case Call::zrem:
-    case Call::zpopmin:
-    case Call::zpopmax:
-    case Call::zmpop:
-    case Call::zremrangebyrank:
-    case Call::zremrangebyscore:
-    case Call::zremrangebylex:
-    case Call::xack:
-    case Call::xdel:
-    case Call::xtrim:
-    case Call::blpop:
-    case Call::brpop:
-    case Call::blmpop:
-    case Call::bzpopmin:
-    case Call::bzpopmax:
-    case Call::bzmpop:
+bool row_frees_space(const Command& command) {
+  switch (cmd::spec_of(command).behavior.frees) {
+    case cmd::Frees::kNo:
+      break;
+    case cmd::Frees::kYes:
       return true;
-    case Call::xgroup:
+    case cmd::Frees::kUnlessPersist:
+      return !command.has(kPersistTtl);
+    case cmd::Frees::kIfDestroys:
       return same_word(command.args[0], "DESTROY") || same_word(command.args[0], "DELCONSUMER");
-    default:
-      return false;
   }
+  return false;
 }
 
+// The opcodes named here have no row: they wrap other commands, or belong to KV.ONCE.
 bool frees_space(const Command& command) {
   switch (command.op) {
-    case Op::kCall:
-      return removes_elements(command);
-    case Op::kDel:
-    case Op::kGetDel:
-    case Op::kFlush:
-    case Op::kExpire:
     case Op::kCloseClient:
-      return true;
-    case Op::kGetEx:
-      return !command.has(kPersistTtl);
     case Op::kUserClient:
       return closes_client(command);
     case Op::kUserOnce:
@@ -79,7 +46,7 @@ bool frees_space(const Command& command) {
       return each_command(
           command, [](const Command& each) { return !is_write(each.op) || frees_space(each); });
     default:
-      return false;
+      return row_frees_space(command);
   }
 }
 
