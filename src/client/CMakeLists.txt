@@ -1,5 +1,5 @@
 kvorum_library(client
-  SOURCES client.cc connection.cc login.cc status.cc
+  SOURCES client.cc connection.cc error_reply.cc login.cc
   DEPS base model wire
   LIBS OpenSSL::SSL Threads::Threads
   TESTS client_test.cc)

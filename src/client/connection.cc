@@ -14,6 +14,7 @@
 #include <optional>
 #include <utility>
 
+#include "client/error_reply.h"
 #include "client/login.h"
 #include "wire/resp.h"
 
@@ -187,8 +188,10 @@ Result<void> Connection::log_in(Duration timeout) {
   if (!reply) {
     return tl::unexpected(reply.error());
   }
-  return reply->is_error() ? fail(ErrorCode::kIo, "{} refused the login of '{}': {}",
-                                  to_string(endpoint()), (*login)->user, reply->text)
+  const auto code =
+      has_error_code(*reply, ErrorCode::kWrongPass) ? ErrorCode::kLoginRefused : ErrorCode::kIo;
+  return reply->is_error() ? fail(code, "{} refused the login of '{}': {}", to_string(endpoint()),
+                                  (*login)->user, reply->text)
                            : Result<void>();
 }
 
@@ -211,7 +214,7 @@ Result<wire::Reply> Connection::receive(Duration timeout) {
   while (true) {
     auto reply = state_->parser.next();
     if (!reply) {
-      return tl::unexpected(std::move(reply.error()));
+      return fail(reply.error().code, "{}: {}", to_string(endpoint()), reply.error().detail);
     }
     if (*reply) {
       return std::move(**reply);

@@ -24,7 +24,7 @@ struct Endpoint {
 
 std::string to_string(const Endpoint& endpoint);
 
-// Every error is kIo or kProtocol, and the connection is of no further use after it.
+// Every error is kIo, kProtocol or kLoginRefused, and the connection is of no further use after it.
 class Connection {
  public:
   // With TLS and a login, where the environment says so (login.h).

@@ -5,10 +5,10 @@ kvorum_library(front
           http_origin.cc http_parser.cc http_response.cc http_router.cc http_scan.cc http_target.cc
           json_body.cc json_value.cc memcached_front.cc memcached_parser.cc metrics.cc
           three_byte_front.cc
-          http_cluster.cc http_console.cc http_replicas.cc http_trust.cc info_records.cc
+          http_cluster.cc http_console.cc http_replicas.cc http_trust.cc status_json.cc
   DEPS base model wire access
   LIBS nlohmann_json::nlohmann_json prometheus-cpp::core fmt
-  TESTS http_console_test.cc
+  TESTS http_admin_test.cc http_console_test.cc
         http_login_test.cc http_test.cc memcached_front_test.cc three_byte_front_test.cc)
 
 kvorum_page(front console/page.html kConsolePage)

@@ -1,71 +1,45 @@
 // GET /v1/cluster and POST /v1/faults.
 #include <fmt/format.h>
 
-#include <algorithm>
 #include <sstream>
 
 #include "front/http_console.h"
-#include "front/info_records.h"
+#include "front/status_exchange.h"
+#include "front/status_json.h"
 
 namespace kvorum::front {
 namespace {
 
 constexpr std::size_t kMaxFaultBytes = 1024;
 
-bool is_decimal(ByteView text) {
-  const auto is_digits = [](ByteView part) {
-    return !part.empty() && part.find_first_not_of("0123456789") == ByteView::npos;
-  };
-  const auto point = text.find('.');
-  return is_digits(text.substr(0, point)) &&
-         (point == ByteView::npos || is_digits(text.substr(point + 1)));
-}
-
-std::string json_records(ByteView info, ByteView kind) {
-  std::vector<std::string> objects;
-  for (const auto& record : info_records(info, kind)) {
-    std::vector<std::string> members;
-    members.reserve(record.size());
-    for (const auto& [name, value] : record) {
-      members.push_back(json_text(name) + ':' +
-                        (is_decimal(value) ? Bytes(value) : json_text(value)));
-    }
-    objects.push_back(fmt::format("{{{}}}", fmt::join(members, ",")));
-  }
-  return fmt::format("[{}]", fmt::join(objects, ","));
-}
-
-class ClusterExchange final : public Exchange {
+class ClusterExchange final : public StatusExchange {
  public:
-  explicit ClusterExchange(const HttpOptions& options) : Exchange(Ask()), options_(options) {}
+  explicit ClusterExchange(const HttpOptions& options) : options_(options) {}
 
   Step begin() override {
     return std::vector<Words>{{"KV.STATUS"}, {"INFO", "topology", "staleness"}};
   }
 
-  Step answered(std::vector<ReplyTree::Taken> replies) override {
-    for (const auto& one : replies) {
-      if (one.error) {
-        return error_response(*one.error);
-      }
-    }
+ private:
+  HttpResponse respond() const override {
     std::vector<std::string> consoles;
     for (const auto& node : options_.machines) {
       consoles.push_back(fmt::format(R"({{"node":{},"host":{},"port":{}}})", node.id.value(),
                                      json_text(node.host), node.http_port));
     }
-    const auto& info = replies[1].reply.text;
     return json_response(
-        200, fmt::format(R"({{"cluster":"{:016x}","fault_injection":{},"consoles":[{}],"nodes":{},)"
-                         R"("links":{},"faults":{},"keyspaces":{},"staleness":{},"status":{}}})"
-                         "\n",
-                         options_.cluster.value(), options_.faults, fmt::join(consoles, ","),
-                         json_records(info, "node"), json_records(info, "link"),
-                         json_records(info, "fault"), json_records(info, "keyspace"),
-                         json_records(info, "staleness"), status_json(replies[0].reply.text)));
+        200,
+        fmt::format(R"({{"cluster":"{:016x}","fault_injection":{},"consoles":[{}],"nodes":{},)"
+                    R"("links":{},"faults":{},"keyspaces":{},"staleness":{},"status":{}}})"
+                    "\n",
+                    options_.cluster.value(), options_.faults, fmt::join(consoles, ","),
+                    records_json(info(), status::kNodeRecord),
+                    records_json(info(), status::kLinkRecord),
+                    records_json(info(), status::kFaultRecord),
+                    records_json(info(), status::kKeyspaceRecord),
+                    records_json(info(), status::kStalenessRecord), status_json(node_status())));
   }
 
- private:
   const HttpOptions& options_;
 };
 

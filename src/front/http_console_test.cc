@@ -7,6 +7,7 @@
 
 #include "front/http_front.h"
 #include "front/test_client.h"
+#include "model/status/status_reply.h"
 
 namespace kvorum::front::console_test {
 namespace {
@@ -18,11 +19,30 @@ using testing::HasSubstr;
 using testing::IsEmpty;
 using testing::StartsWith;
 
-constexpr ByteView kInfoText =
-    "# Topology\r\nfault_injection:1\r\nnode1:id=1,reporting=1,reads_per_sec=2.5,alarms=none\r\n"
-    "fault1_0:node=1,rule=delay 1 2 50ms\r\n\r\n# Staleness\r\n"
-    "staleness0:keyspace=main,replica=2,source=leader,state=current,staleness_usec=50000,"
-    "samples=2,sum_usec=150000,recent=2,last_usec=1,p50_usec=60000,p99_usec=90000\r\n";
+status::Info cluster_info() {
+  status::Section section{"Topology", {{"fault_injection", true}}, {}};
+  section.records = {{status::kNodeRecord,
+                      "1",
+                      {{"id", 1},
+                       {"reporting", true},
+                       {"reads_per_sec", status::Decimal{2.5, 1}},
+                       {"alarms", "none"}}},
+                     {status::kFaultRecord, "1_0", {{"node", 1}, {"rule", "delay 1 2 50ms"}}},
+                     {status::kKeyspaceRecord, "2", {{"name", "007"}, {"partitions", 4}}},
+                     {status::kStalenessRecord,
+                      "0",
+                      {{"keyspace", "main"},
+                       {"replica", 2},
+                       {"source", "leader"},
+                       {"state", "current"},
+                       {"staleness_usec", 50000},
+                       {"samples", 2},
+                       {"sum_usec", 150000},
+                       {"recent", 2},
+                       {"p50_usec", 60000},
+                       {"p99_usec", 90000}}}};
+  return {{section}};
+}
 
 class Console : public testing::Test {
  protected:
@@ -63,8 +83,12 @@ class Console : public testing::Test {
       search(reply);
     } else if (request[0] == "KV.CONFLICTS") {
       reply.error({ErrorCode::kNoPerm, {}});
+    } else if (request[0] == "INFO") {
+      reply.report({cluster_info()});
+    } else if (request[0] == "KV.STATUS") {
+      reply.report({status::NodeStatus()});
     } else {
-      reply.bulk(request[0] == "INFO" ? kInfoText : "node:1 role:leader\n");
+      reply.bulk("OK");
     }
   }
 
@@ -133,6 +157,7 @@ TEST_F(Console, TheClusterAndTheMetricsComeFromInfo) {
   EXPECT_EQ(cluster["nodes"],
             json::parse(R"([{"id":1,"reporting":1,"reads_per_sec":2.5,"alarms":"none"}])"));
   EXPECT_EQ(cluster["faults"], json::parse(R"([{"node":1,"rule":"delay 1 2 50ms"}])"));
+  EXPECT_EQ(cluster["keyspaces"], json::parse(R"([{"name":"007","partitions":4}])"));
   EXPECT_EQ(cluster["staleness"][0]["staleness_usec"], 50000);
   const Bytes labels = R"({keyspace="main",replica="2",source="leader")";
   EXPECT_THAT(

@@ -79,6 +79,8 @@ class Exchange {
   virtual Step answered(std::vector<ReplyTree::Taken> replies) = 0;
   // What stands behind a reply, before that is answered().
   virtual void take(const Receipt&, const Marks&) {}
+  // The reply of INFO, KV.STATUS or KV.READY, for which answered() then gets a nil.
+  virtual void take_report(StatusReply&&) {}
   // Bytes that it keeps from step to step.
   virtual std::size_t held() const { return 0; }
   // Everything it asks the node, it asks with its first step.
@@ -118,7 +120,5 @@ Routed list_exchange(const HttpRequest& request, const HttpTarget& target);
 Routed older_exchange(HttpRequest& request, const HttpTarget& target, const HttpOptions& options);
 // /v1/status, /metrics, /healthz, /readyz (http_admin.cc).
 Routed admin_exchange(const HttpTarget& target, const HttpOptions& options);
-// The text of KV.STATUS as /v1/status returns it.
-std::string status_json(ByteView status);
 
 }  // namespace kvorum::front

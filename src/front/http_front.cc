@@ -235,6 +235,11 @@ void HttpFront::take(const Receipt& receipt, const Marks& marks) {
   pending_.front().exchange->take(receipt, marks);
 }
 
+void HttpFront::take_report(StatusReply&& reply) {
+  CHECK(!pending_.empty() && !pending_.front().done, "a status that no exchange waits for");
+  pending_.front().exchange->take_report(std::move(reply));
+}
+
 // The node's next reply: it belongs to the first exchange, as each is asked in order, and one that
 // has more steps is the last one.
 void HttpFront::take(ReplyTree::Taken reply) {

@@ -59,6 +59,10 @@ class HttpFront final : public Front {
       front_.take(receipt, marks);
       nil();
     }
+    void report(StatusReply&& reply) override {
+      front_.take_report(std::move(reply));
+      nil();
+    }
     std::uint64_t replies() const { return tree_.replies(); }
     std::size_t memory_bytes() const { return tree_.memory_bytes(); }
 
@@ -104,6 +108,7 @@ class HttpFront final : public Front {
   void prepare(Pending& pending);
   void step(Pending& pending, Step step);
   void take(const Receipt& receipt, const Marks& marks);
+  void take_report(StatusReply&& reply);
   void take(ReplyTree::Taken reply);
   void flush();
   bool tell_to_go_on();

@@ -4,12 +4,12 @@
 #include <prometheus/text_serializer.h>
 
 #include <algorithm>
-#include <charconv>
+#include <limits>
 #include <map>
 #include <optional>
 #include <vector>
 
-#include "front/info_records.h"
+#include "model/status/text.h"
 
 namespace kvorum::front {
 namespace {
@@ -137,11 +137,27 @@ constexpr Source kLeaderless[] = {
 
 using Labels = std::vector<prometheus::ClientMetric::Label>;
 
-std::optional<double> number(ByteView text) {
-  double value = 0;
-  const auto end = text.data() + text.size();
-  const auto [at, failed] = std::from_chars(text.data(), end, value);
-  return failed == std::errc() && at == end && !text.empty() ? std::optional(value) : std::nullopt;
+const status::Value* find_value(const status::Fields& fields, ByteView name) {
+  const auto field = std::ranges::find(fields, name, &status::Field::name);
+  return field == fields.end() ? nullptr : &field->value;
+}
+
+// Empty if the field is missing or is not a number.
+std::optional<double> number(const status::Fields& fields, ByteView name) {
+  const auto* value = find_value(fields, name);
+  if (const auto* count = std::get_if<std::uint64_t>(value)) {
+    return static_cast<double>(*count);
+  }
+  if (const auto* integer = std::get_if<std::int64_t>(value)) {
+    return static_cast<double>(*integer);
+  }
+  const auto* decimal = std::get_if<status::Decimal>(value);
+  return decimal == nullptr ? std::nullopt : std::optional(decimal->value);
+}
+
+std::string label_value(const status::Fields& fields, ByteView name) {
+  const auto* value = find_value(fields, name);
+  return value == nullptr ? "" : status::to_text(*value);
 }
 
 class Families {
@@ -162,10 +178,9 @@ class Families {
   }
 
   template <std::size_t N>
-  void add_all(const Source (&sources)[N], const Told& words, const Labels& labels) {
+  void add_all(const Source (&sources)[N], const status::Fields& fields, const Labels& labels) {
     for (const auto& source : sources) {
-      const auto word = words.find(source.word);
-      if (const auto value = word == words.end() ? std::nullopt : number(word->second)) {
+      if (const auto value = number(fields, source.word)) {
         add(source, *value * source.unit, labels);
       }
     }
@@ -183,47 +198,35 @@ class Families {
   std::map<std::string, MetricFamily> by_name_;
 };
 
-void add_status(ByteView status, Families& families) {
-  while (!status.empty()) {
-    const auto end = status.find('\n');
-    const auto line = status.substr(0, end);
-    status = end == ByteView::npos ? ByteView() : status.substr(end + 1);
-    const auto words = words_of(line);
-    if (line.starts_with("partition:")) {
-      families.add_all(kPartition, words, {{"partition", std::string(words.at("partition"))}});
-    } else if (line.starts_with("leaderless:")) {
-      families.add_all(kLeaderless, words, {});
-    } else if (line.starts_with("peer:")) {
-      families.add(
-          {nullptr, "kvorum_peer_up", "Whether the link to that node is up", MetricType::Gauge},
-          words.count("link") != 0 && words.at("link") == "up" ? 1 : 0,
-          {{"peer", std::string(words.at("peer"))}});
-      families.add_all(kPeer, words, {{"peer", std::string(words.at("peer"))}});
-    }
+void add_status(const status::NodeStatus& node, Families& families) {
+  for (const auto& partition : node.partitions) {
+    families.add_all(kPartition, status::fields_of(partition),
+                     {{"partition", std::to_string(partition.id)}});
+  }
+  families.add_all(kLeaderless, status::fields_of(node.leaderless), {});
+  for (const auto& peer : node.peers) {
+    const Labels labels{{"peer", std::to_string(peer.id)}};
+    families.add(
+        {nullptr, "kvorum_peer_up", "Whether the link to that node is up", MetricType::Gauge},
+        peer.is_up() ? 1 : 0, labels);
+    families.add_all(kPeer, status::fields_of(peer), labels);
   }
 }
 
-// "100=5,250=9,inf=10,sum=3010": answers within so many microseconds, and the sum of all.
-void add_latency(ByteView kind, ByteView text, Families& families) {
-  prometheus::ClientMetric metric;
-  metric.label = {{"kind", std::string(kind)}};
-  auto& histogram = metric.histogram;
-  while (!text.empty()) {
-    const auto end = text.find(',');
-    const auto part = text.substr(0, end);
-    text = end == ByteView::npos ? ByteView() : text.substr(end + 1);
-    const auto equals = std::min(part.find('='), part.size() - 1);
-    const auto name = part.substr(0, equals);
-    const auto value = number(part.substr(equals + 1)).value_or(0);
-    if (name == "sum") {
-      histogram.sample_sum = value / 1e6;
-      continue;
-    }
-    const auto count = static_cast<std::uint64_t>(value);
-    const auto bound = number(name).value_or(0) / 1e6;  // of "inf", too
-    histogram.sample_count = count;
-    histogram.bucket.push_back({count, bound});
+void add_latency(const char* kind, const status::Value* value, Families& families) {
+  const auto* latency = std::get_if<status::Histogram>(value);
+  if (latency == nullptr) {
+    return;
   }
+  prometheus::ClientMetric metric;
+  metric.label = {{"kind", kind}};
+  auto& histogram = metric.histogram;
+  for (const auto& bucket : latency->buckets) {
+    histogram.bucket.push_back({bucket.count, static_cast<double>(bucket.limit_usec) / 1e6});
+  }
+  histogram.bucket.push_back({latency->count, std::numeric_limits<double>::infinity()});
+  histogram.sample_count = latency->count;
+  histogram.sample_sum = static_cast<double>(latency->sum_usec) / 1e6;
   families.add(
       {nullptr, "kvorum_request_duration_seconds",
        "Time from a request's arrival to the end of the event-loop iteration that answered it",
@@ -231,39 +234,26 @@ void add_latency(ByteView kind, ByteView text, Families& families) {
       std::move(metric));
 }
 
-void add_info(const Told& words, Families& families) {
-  families.add_all(kInfo, words, {});
-  double cpu = 0;
-  for (const auto& [word, value] : words) {
-    constexpr ByteView kError = "errorstat_";
-    constexpr ByteView kCount = "count=";
-    if (word.starts_with(kError) && value.starts_with(kCount)) {
-      families.add({nullptr, "kvorum_errors_total", "Errors returned to clients, by error code",
-                    MetricType::Counter},
-                   number(value.substr(kCount.size())).value_or(0),
-                   {{"code", std::string(word.substr(kError.size()))}});
-    } else if (word == "reads" || word == "writes") {
+void add_section(const status::Fields& fields, Families& families) {
+  families.add_all(kInfo, fields, {});
+  for (const auto* requests : {"reads", "writes"}) {
+    if (const auto* state = std::get_if<std::string>(find_value(fields, requests))) {
       families.add({nullptr, "kvorum_ready", "Whether requests at the default level are served",
                     MetricType::Gauge},
-                   value == "ready" ? 1 : 0, {{"requests", std::string(word)}});
-    } else if (word == "read_usec" || word == "write_usec") {
-      add_latency(word.substr(0, word.find('_')), value, families);
-    } else if (word == "used_cpu_sys" || word == "used_cpu_user") {
-      cpu += number(value).value_or(0);
+                   *state == "ready" ? 1 : 0, {{"requests", requests}});
     }
   }
-  families.add({nullptr, "process_cpu_seconds_total", "Processor time, user and system",
-                MetricType::Counter},
-               cpu, {});
+  add_latency("read", find_value(fields, "read_usec"), families);
+  add_latency("write", find_value(fields, "write_usec"), families);
 }
 
-void add_staleness(InfoRecord record, Families& families) {
+void add_staleness(const status::Fields& record, Families& families) {
   const auto seconds = [&record](ByteView field) {
-    return number(record[field]).value_or(0) / 1e6;
+    return number(record, field).value_or(0) / 1e6;
   };
   Labels labels;
   for (const auto* name : {"keyspace", "replica", "source"}) {
-    labels.push_back({name, std::string(record[name])});
+    labels.push_back({name, label_value(record, name)});
   }
   families.add({nullptr, "kvorum_staleness_seconds",
                 "Age of the newest moment up to which the replica has all writes of the source",
@@ -272,12 +262,12 @@ void add_staleness(InfoRecord record, Families& families) {
   families.add({nullptr, "kvorum_staleness_current",
                 "Whether the staleness is a recent measurement, and not a growing upper limit",
                 MetricType::Gauge},
-               record["state"] == "current" ? 1 : 0, labels);
+               label_value(record, "state") == "current" ? 1 : 0, labels);
   prometheus::ClientMetric metric;
   metric.label = std::move(labels);
-  metric.summary.sample_count = static_cast<std::uint64_t>(number(record["samples"]).value_or(0));
+  metric.summary.sample_count = static_cast<std::uint64_t>(number(record, "samples").value_or(0));
   metric.summary.sample_sum = seconds("sum_usec");
-  if (record.contains("recent")) {
+  if (number(record, "recent")) {
     metric.summary.quantile = {{0.5, seconds("p50_usec")}, {0.99, seconds("p99_usec")}};
   }
   families.add(
@@ -288,26 +278,27 @@ void add_staleness(InfoRecord record, Families& families) {
 
 }  // namespace
 
-Told words_of(ByteView text) {
-  Told out;
-  while (!text.empty()) {
-    const auto end = text.find_first_of(" \r\n");
-    const auto word = text.substr(0, end);
-    text = end == ByteView::npos ? ByteView() : text.substr(end + 1);
-    if (const auto colon = word.find(':'); colon != ByteView::npos) {
-      out[word.substr(0, colon)] = word.substr(colon + 1);
+std::string metrics_text(const status::Info& info, const status::NodeStatus& node) {
+  Families families;
+  double cpu = 0;
+  for (const auto& section : info.sections) {
+    add_section(section.fields, families);
+    cpu += number(section.fields, "used_cpu_sys").value_or(0) +
+           number(section.fields, "used_cpu_user").value_or(0);
+    for (const auto& record : section.records) {
+      if (record.kind == status::kStalenessRecord) {
+        add_staleness(record.fields, families);
+      } else if (record.kind == status::kErrorRecord) {
+        families.add({nullptr, "kvorum_errors_total", "Errors returned to clients, by error code",
+                      MetricType::Counter},
+                     number(record.fields, "count").value_or(0), {{"code", record.id}});
+      }
     }
   }
-  return out;
-}
-
-std::string metrics_text(ByteView info, ByteView status) {
-  Families families;
-  add_info(words_of(info), families);
-  add_status(status, families);
-  for (auto& record : info_records(info, "staleness")) {
-    add_staleness(std::move(record), families);
-  }
+  families.add({nullptr, "process_cpu_seconds_total", "Processor time, user and system",
+                MetricType::Counter},
+               cpu, {});
+  add_status(node, families);
   return families.text();
 }
 

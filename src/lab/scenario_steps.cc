@@ -22,12 +22,9 @@ void read_links(const Object& object, const std::vector<std::string>& words, std
   for (std::uint32_t node = 1; node <= nodes; ++node) {
     members.emplace_back(node);
   }
-  const auto command = parse_fault(std::vector<ByteView>(words.begin(), words.end()), members);
+  const auto command = parse_fault(std::vector<ByteView>(words.begin(), words.end()), members, "");
   if (!command) {
-    constexpr std::string_view kCommand = "KV.FAULT: ";
-    const auto& why = command.error().detail;
-    object.problem().add(object.path_of("do"), "{}",
-                         why.starts_with(kCommand) ? why.substr(kCommand.size()) : why);
+    object.problem().add(object.path_of("do"), "{}", command.error().detail);
   }
   if (object.find("node") != nullptr) {
     object.problem().add(object.path_of("node"), "the nodes of '{}' must be given in its arguments",

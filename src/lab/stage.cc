@@ -2,9 +2,8 @@
 
 #include <fmt/format.h>
 
-#include "base/parse.h"
-#include "client/status.h"
 #include "lab/nearest.h"
+#include "model/status/decode.h"
 
 namespace kvorum::lab {
 
@@ -19,10 +18,9 @@ Result<wire::Reply> Stage::ask(const std::vector<std::string>& words, client::Re
 }
 
 std::optional<NodeId> Stage::leader() {
-  const auto status = ask({"KV.STATUS"}, client::Repeat::kHarmless);
-  const auto id = status ? parse_number<std::uint32_t>(client::status_word(status->text, "leader"))
-                         : std::nullopt;
-  return id && *id > 0 ? std::optional(NodeId(*id)) : std::nullopt;
+  const auto reply = ask({"KV.STATUS"}, client::Repeat::kHarmless);
+  const auto id = reply ? status::decode_status(reply->text).node.leader : 0;
+  return id > 0 ? std::optional(NodeId(id)) : std::nullopt;
 }
 
 Result<void> Stage::put_links(const FaultCommand& /*command*/, const std::string& words) {

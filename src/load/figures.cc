@@ -1,45 +1,19 @@
 #include "load/figures.h"
 
-#include <charconv>
-
-#include "base/parse.h"
 #include "client/client.h"
+#include "client/error_reply.h"
+#include "model/status/decode.h"
 
 namespace kvorum::load {
-namespace {
-
-// The value behind "name:" at the begin of a line.
-ByteView field(ByteView info, ByteView name) {
-  while (!info.empty()) {
-    const auto end = info.find("\r\n");
-    const auto line = info.substr(0, end);
-    if (line.starts_with(name) && line.substr(name.size()).starts_with(':')) {
-      return line.substr(name.size() + 1);
-    }
-    info = end == ByteView::npos ? ByteView() : info.substr(end + 2);
-  }
-  return {};
-}
-
-std::optional<double> seconds(ByteView text) {
-  double value = 0;
-  const auto* const end = text.data() + text.size();
-  const auto [at, failed] = std::from_chars(text.data(), end, value);
-  return failed == std::errc() && at == end && value >= 0 ? std::optional(value) : std::nullopt;
-}
-
-}  // namespace
 
 std::optional<NodeFigures> parse_figures(ByteView info) {
-  const auto user = seconds(field(info, "used_cpu_user"));
-  const auto system = seconds(field(info, "used_cpu_sys"));
-  const auto messages = parse_number<std::uint64_t>(field(info, "peer_messages_sent"));
-  const auto bytes = parse_number<std::uint64_t>(field(info, "peer_bytes_sent"));
-  const auto syncs = parse_number<std::uint64_t>(field(info, "disk_syncs"));
-  if (!user || !system || !messages || !bytes || !syncs) {
+  const auto node = status::decode_info(info);
+  if (!node.used_cpu_user || !node.used_cpu_sys || !node.peer_messages_sent ||
+      !node.peer_bytes_sent || !node.disk_syncs) {
     return std::nullopt;
   }
-  return NodeFigures{*user + *system, *messages, *bytes, *syncs};
+  return NodeFigures{node.used_cpu_user->value + node.used_cpu_sys->value, *node.peer_messages_sent,
+                     *node.peer_bytes_sent, *node.disk_syncs};
 }
 
 Result<NodeFigures> look_at(const client::Endpoint& node) {
@@ -49,7 +23,7 @@ Result<NodeFigures> look_at(const client::Endpoint& node) {
   if (!reply) {
     return tl::unexpected(reply.error());
   }
-  if (reply->is_error() && reply->text.starts_with("NOPERM")) {
+  if (client::has_error_code(*reply, ErrorCode::kNoPerm)) {
     return fail(ErrorCode::kNoPerm);
   }
   const auto figures = parse_figures(reply->text);

@@ -252,6 +252,7 @@ Result<std::vector<std::optional<NodeFigures>>> Run::look() const {
     }
     const auto found = look_at(target);
     if (!found && found.error().code != ErrorCode::kIo &&
+        found.error().code != ErrorCode::kLoginRefused &&
         found.error().code != ErrorCode::kNoPerm) {
       return tl::unexpected(found.error());
     }

@@ -91,8 +91,7 @@ class FaultParser {
   template <class... Args>
   void complain(fmt::format_string<Args...> text, Args&&... args) {
     if (!error_) {
-      error_ =
-          Error{ErrorCode::kGeneric, "KV.FAULT: " + fmt::format(text, std::forward<Args>(args)...)};
+      error_ = Error{ErrorCode::kGeneric, fmt::format(text, std::forward<Args>(args)...)};
     }
   }
 
@@ -224,8 +223,11 @@ class FaultParser {
 
 }  // namespace
 
-Result<FaultCommand> parse_fault(std::span<const ByteView> words, std::span<const NodeId> members) {
-  return FaultParser(words, members).parse();
+Result<FaultCommand> parse_fault(std::span<const ByteView> words, std::span<const NodeId> members,
+                                 ByteView error_prefix) {
+  return FaultParser(words, members).parse().map_error([error_prefix](const Error& error) {
+    return Error{error.code, std::string(error_prefix) + error.detail};
+  });
 }
 
 }  // namespace kvorum

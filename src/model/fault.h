@@ -51,7 +51,8 @@ struct FaultCommand {
 };
 
 // The words behind KV.FAULT, in any case. The error names the word that is wrong.
-Result<FaultCommand> parse_fault(std::span<const ByteView> words, std::span<const NodeId> members);
+Result<FaultCommand> parse_fault(std::span<const ByteView> words, std::span<const NodeId> members,
+                                 ByteView error_prefix = "KV.FAULT: ");
 
 // Between nodes, over a connection that no fault touches: a command, or the answer to one.
 struct FaultFrame {

@@ -20,6 +20,7 @@ struct ErrorCounts : std::array<std::uint64_t, kErrorCodes> {
 
 struct Marks;
 struct Receipt;
+struct StatusReply;
 
 class ReplyWriter {
  public:
@@ -49,6 +50,8 @@ class ReplyWriter {
   virtual void map(std::size_t pairs) = 0;    // RESP3 map; an array of 2 * pairs in RESP2
   // What the request got, behind its answer: a map, unless the writer takes it as it is.
   virtual void receipt(const Receipt& receipt, const Marks& marks);
+  // The reply of INFO, KV.STATUS or KV.READY: its text, unless the writer takes it as it is.
+  virtual void report(StatusReply&& reply);
   virtual void nil_array() { nil(); }  // in place of an array; RESP2 tells it from nil()
   virtual void set(std::size_t count) { array(count); }  // RESP3 set; an array in RESP2
   virtual void real(ByteView number) { bulk(number); }   // RESP3 double; a bulk in RESP2

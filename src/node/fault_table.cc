@@ -54,7 +54,7 @@ std::pair<ByteView, ByteView> words_of(FaultKind kind) {
   return {"?", "?"};
 }
 
-std::string describe(const FaultRule& rule, NodeId self, Instant now) {
+std::string describe(const FaultRule& rule, NodeId self, Instant now, bool with_counts) {
   const bool both = rule.out && rule.in;
   const auto [verb, done] = words_of(rule.kind);
   const auto a = rule.out && (!rule.in || self < rule.peer) ? self : rule.peer;
@@ -65,6 +65,9 @@ std::string describe(const FaultRule& rule, NodeId self, Instant now) {
   if (rule.until != Instant::max()) {
     const auto left = std::chrono::duration<double>(std::max(rule.until - now, Duration()));
     text += fmt::format(" for {:.1f}s", left.count());
+  }
+  if (!with_counts) {
+    return text;
   }
   if (!done.empty()) {
     text += fmt::format(": {} {}", rule.use->messages, done);
@@ -137,10 +140,10 @@ Instant FaultTable::next_expiry() const {
   return next;
 }
 
-std::vector<std::string> FaultTable::describe(Instant now) const {
+std::vector<std::string> FaultTable::describe(Instant now, bool with_counts) const {
   std::vector<std::string> lines;
   for (const auto& rule : rules_) {
-    lines.push_back(node::describe(rule, self_, now));
+    lines.push_back(node::describe(rule, self_, now, with_counts));
   }
   return lines;
 }

@@ -56,7 +56,7 @@ class FaultTable {
 
   const std::vector<FaultRule>& rules() const { return rules_; }
   // "delay 1 2 50ms jitter 10ms seed 7 for 8.2s: 12 delayed"
-  std::vector<std::string> describe(Instant now) const;
+  std::vector<std::string> describe(Instant now, bool with_counts = true) const;
 
  private:
   void apply_to(NodeId peer, const FaultCommand& command, std::uint64_t default_seed, Instant now);

@@ -6,7 +6,7 @@
 #include <array>
 #include <utility>
 
-#include "base/parse.h"
+#include "model/status/decode.h"
 #include "sim/chance.h"
 #include "sim/regular.h"
 
@@ -33,10 +33,7 @@ constexpr Duration kLimitPause = 400ms;
 
 // From the reply to INFO memory.
 std::int64_t logical_size(const wire::Reply& info) {
-  constexpr ByteView kField = "used_memory_logical:";
-  const auto at = info.text.find(kField);
-  const auto rest = at == Bytes::npos ? ByteView() : ByteView(info.text).substr(at + kField.size());
-  return parse_number<std::int64_t>(rest.substr(0, rest.find('\r'))).value_or(0);
+  return status::decode_info(info.text).used_memory_logical.value_or(0);
 }
 
 }  // namespace

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "base/words.h"
+#include "model/status/decode.h"
 #include "node/members/member_plan.h"
 #include "sim/chance.h"
 
@@ -13,9 +13,7 @@ constexpr Duration kReadyInterval = 20ms;
 
 // /readyz returns 200 if every field of KV.READY says so.
 bool reports_ready(const wire::Reply& reply) {
-  return !reply.is_error() && std::ranges::all_of(split_words(reply.text), [](ByteView field) {
-    return field.ends_with(":ready");
-  });
+  return !reply.is_error() && status::decode_readiness(reply.text).is_ready();
 }
 
 }  // namespace

@@ -128,8 +128,8 @@ Result<void> RocksStore::make_folder() {
 Result<void> RocksStore::inspect() {
   rocksdb::FileLock* lock = nullptr;
   if (const auto status = env_->LockFile(at("LOCK"), &lock); !status.ok()) {
-    return fail(ErrorCode::kIo, "another process is using the database in {} ({})", options_.path,
-                status.ToString());
+    return fail(ErrorCode::kLocked, "another process is using the database in {} ({})",
+                options_.path, status.ToString());
   }
   Result<void> done;
   if (!fresh_) {

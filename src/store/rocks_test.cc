@@ -177,7 +177,7 @@ TEST_F(RocksTest, AnUnknownColumnFamilyIsAFormatFromTheFuture) {
 TEST_F(RocksTest, TwoStoresCantShareADatabase) {
   const auto first = open(true);
   const auto error = refusal();
-  EXPECT_EQ(error.code, ErrorCode::kIo);
+  EXPECT_EQ(error.code, ErrorCode::kLocked);
   EXPECT_THAT(error.detail, HasSubstr("another process is using the database in " + path_));
   append(*first, 1);
 }
@@ -199,7 +199,7 @@ TEST_F(RocksTest, AnotherProcessHoldsTheDatabase) {
   char byte;
   ASSERT_EQ(::read(ready[0], &byte, 1), 1);
   const auto error = refusal();
-  EXPECT_EQ(error.code, ErrorCode::kIo);
+  EXPECT_EQ(error.code, ErrorCode::kLocked);
   EXPECT_THAT(error.detail, HasSubstr("another process is using the database"));
   kill(child, SIGKILL);
   waitpid(child, nullptr, 0);

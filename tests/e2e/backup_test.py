@@ -1,5 +1,6 @@
 """kvorum backup and kvorum restore, with real processes and files."""
 
+import fcntl
 import gzip
 import os
 import pathlib
@@ -108,6 +109,23 @@ class Backups(ClusterTest):
         self.assertEqual(limited.returncode, 1, limited.stderr)
         self.assertFalse(self.new.exists())
         self.assertEqual(self.cluster.ask(1, "STRLEN", "k"), 100_000)
+
+    def test_a_failed_restore_never_empties_a_directory_that_another_process_holds(self):
+        self.cluster.ask(1, "SET", "k", "x" * 4_000_000)
+        self.back_up()
+        command = [BINARY, "restore", "-", "--data", self.new]
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE) as restore:
+            restore.stdin.write(self.file.read_bytes()[:-1])
+            restore.stdin.flush()
+            wait_for((self.new / "node3" / "CURRENT").exists, "the data directories")
+            # With a new lock file, this process can take the database over.
+            held = self.new / "node1"
+            (held / "LOCK").unlink()
+            lock = self.enterContext((held / "LOCK").open("w"))
+            fcntl.lockf(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            self.assertIn(b"nothing was restored", restore.communicate()[1])
+        self.assertTrue((held / "CURRENT").exists())
+        self.assertEqual(list(self.new.iterdir()), [held])
 
     def test_an_interrupted_backup_leaves_the_previous_file(self):
         self.file.write_text("previous")

@@ -11,6 +11,7 @@
 #include "app/trust.h"
 #include "app/verbs.h"
 #include "client/client.h"
+#include "client/error_reply.h"
 #include "node/backup/checker.h"
 
 namespace kvorum::app {
@@ -25,13 +26,6 @@ struct BackupFlags {
   std::string verify;
 };
 
-std::string explained(const std::string& error) {
-  if (error.starts_with("ERR unknown command")) {
-    return "this server is not kvorum 0.3.0 or later";
-  }
-  return error.starts_with("NOAUTH") ? error + " Set KVORUM_PASSWORD." : error;
-}
-
 class NodeSource {
  public:
   explicit NodeSource(const client::Endpoint& endpoint)
@@ -45,13 +39,12 @@ class NodeSource {
       return fail(ErrorCode::kIo, "the connection to {} broke", to_string(client_.endpoint()));
     }
     if (!reply) {
-      const auto address = to_string(client_.endpoint());
-      const auto& cause = reply.error().detail;
-      return fail(ErrorCode::kIo, "{}{}",
-                  cause.find(address) == std::string::npos ? address + ": " : "", cause);
+      return fail(ErrorCode::kIo, "{}", reply.error().detail);
     }
     if (reply->is_error()) {
-      return fail(ErrorCode::kIo, "{}: {}", to_string(client_.endpoint()), explained(reply->text));
+      return fail(ErrorCode::kIo, "{}: {}", to_string(client_.endpoint()),
+                  client::is_unknown_command(*reply) ? "this server is not kvorum 0.3.0 or later"
+                                                     : client::explain_error(*reply));
     }
     started_ = true;
     return std::move(reply->text);

@@ -64,9 +64,11 @@ RestoreTarget::~RestoreTarget() {
   stores_.clear();
   std::error_code ignored;
   for (const auto& directory : filled_) {
-    for (const auto& path : directory_contents(directory)) {
-      std::filesystem::remove_all(path, ignored);
-    }
+    unless_in_use(directory.string(), [&] {
+      for (const auto& path : directory_contents(directory)) {
+        std::filesystem::remove_all(path, ignored);
+      }
+    });
   }
   std::for_each(created_.rbegin(), created_.rend(),
                 [&ignored](const auto& directory) { std::filesystem::remove(directory, ignored); });
@@ -166,7 +168,7 @@ Result<void> RestoreTarget::open_store(NodeId node, const std::filesystem::path&
     created_.insert(created_.begin() + known, path);
   }
   auto store = open_data_directory(directory.string(), config_);
-  if (store || !store.error().detail.starts_with("another process")) {
+  if (store || store.error().code != ErrorCode::kLocked) {
     filled_.push_back(directory);
   }
   if (!store) {

@@ -12,6 +12,7 @@
 #include "app/verbs.h"
 #include "base/ascii.h"
 #include "base/text_in.h"
+#include "client/error_reply.h"
 #include "wire/inline_args.h"
 
 namespace kvorum::app {
@@ -165,7 +166,7 @@ LineResult CliSession::tell(const Result<wire::Reply>& reply, const std::string&
   if (!where.empty()) {
     say(where + error);
   }
-  if (reply->text.starts_with("ERR unknown command") && !options_.json) {
+  if (client::is_unknown_command(*reply) && !options_.json) {
     say("help lists the commands");
   }
   return LineResult::kFailed;
@@ -185,7 +186,8 @@ LineResult CliSession::tell_failure(const Error& error, const std::string& where
   if (!options_.json || !where.empty()) {
     say(where + format_failure(text, {.colour = options_.colour}));
   }
-  return error.code == ErrorCode::kIo ? LineResult::kNoNode : LineResult::kFailed;
+  const bool has_no_node = error.code == ErrorCode::kIo || error.code == ErrorCode::kLoginRefused;
+  return has_no_node ? LineResult::kNoNode : LineResult::kFailed;
 }
 
 int CliSession::run_script(std::FILE* in) {

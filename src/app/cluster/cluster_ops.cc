@@ -15,7 +15,6 @@
 #include "app/verbs.h"
 #include "base/parse.h"
 #include "base/shown_text.h"
-#include "client/status.h"
 #include "node/cluster/forming.h"
 
 namespace kvorum::app {
@@ -27,12 +26,11 @@ Result<NodeId> find_leader(const ClusterDir& dir, const ClusterConfig& config) {
   std::optional<NodeId> leader;
   for (const auto& node : config.nodes) {
     const auto status = dir.find(node.id) ? ask_status(node) : fail(ErrorCode::kGeneric, "down");
-    if (!status || client::status_word(*status, "role") != "leader") {
+    if (!status || status->node.role != "leader") {
       continue;
     }
-    const auto term = parse_number<std::uint64_t>(client::status_word(*status, "term"));
-    if (!leader || term.value_or(0) > highest) {
-      highest = term.value_or(0);
+    if (!leader || status->node.term > highest) {
+      highest = status->node.term;
       leader = node.id;
     }
   }
@@ -45,15 +43,15 @@ Result<NodeId> find_leader(const ClusterDir& dir, const ClusterConfig& config) {
 void print_row(const NodeConfig& node, const std::optional<Process>& process) {
   const auto pid = process ? std::to_string(process->pid()) : "-";
   const auto status = process ? ask_status(node) : fail(ErrorCode::kGeneric, "down");
-  const auto word = [&](const char* key) {
-    const auto value = status ? client::status_word(*status, key) : "";
-    return value.empty() ? "-" : value;
+  const auto cell = [&](auto member) {
+    return status ? fmt::to_string(status->node.*member) : "-";
   };
   fmt::print("{:<5} {:<7} {:>8} {:>6}  {:<10} {:>6} {:>8} {:>12}{}\n", node.id.value(),
              status    ? "up"
              : process ? "silent"
                        : "down",
-             pid, node.resp_port, word("role"), word("leader"), word("term"), word("applied"),
+             pid, node.resp_port, cell(&status::Node::role), cell(&status::Node::leader),
+             cell(&status::Node::term), cell(&status::Node::applied),
              process && !status ? "  " + printable(status.error().detail) : "");
 }
 

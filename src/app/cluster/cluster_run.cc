@@ -11,7 +11,8 @@
 
 #include "app/verbs.h"
 #include "client/client.h"
-#include "client/status.h"
+#include "client/error_reply.h"
+#include "model/status/decode.h"
 
 namespace kvorum::app {
 namespace {
@@ -38,18 +39,19 @@ Result<bool> is_ready(const NodeConfig& node, Readiness readiness) {
   if (!ready || readiness == Readiness::kAnswers) {
     return ready.map([](const auto&) { return true; });
   }
-  return ask_node(node, {"KV.STATUS"}).map([&node](const std::string& status) {
-    return status.find("link:down") == std::string::npos &&
-           (client::status_word(status, "role") == "learner" ||
+  return ask_node(node, {"KV.STATUS"}).map([&node](const std::string& text) {
+    const auto state = status::decode_status(text);
+    return std::ranges::all_of(state.peers, &status::Peer::is_up) &&
+           (state.node.role == "learner" ||
             ask_node(node, {"KV.AT", "quorum", "GET", "kvorum:ready"}).has_value());
   });
 }
 
-}  // namespace
-
 bool is_login_failure(const Error& error) {
-  return error.detail.starts_with("NOAUTH") || error.detail.find("WRONGPASS") != std::string::npos;
+  return error.code == ErrorCode::kNoAuth || error.code == ErrorCode::kLoginRefused;
 }
+
+}  // namespace
 
 client::Endpoint endpoint_of(const NodeConfig& node) { return {node.host, node.resp_port}; }
 
@@ -184,12 +186,13 @@ Result<std::string> ask_node(const NodeConfig& node, const std::vector<ByteView>
                          .connect_timeout = kConnectTimeout,
                          .request_timeout = kAnswerTimeout});
   return client.call(request, client::Repeat::kHarmless).and_then([](const auto& reply) {
-    return reply.is_error() ? fail(ErrorCode::kGeneric, "{}", reply.text)
-                            : Result<std::string>(reply.text);
+    const auto code = client::has_error_code(reply, ErrorCode::kNoAuth) ? ErrorCode::kNoAuth
+                                                                        : ErrorCode::kGeneric;
+    return reply.is_error() ? fail(code, "{}", reply.text) : Result<std::string>(reply.text);
   });
 }
 
-Result<std::string> ask_status(const NodeConfig& node) {
+Result<status::NodeStatus> ask_status(const NodeConfig& node) {
   constexpr ByteView kRequest[] = {"KV.STATUS"};
   client::Client client({.endpoints = {endpoint_of(node)},
                          .connect_timeout = kConnectTimeout,
@@ -201,7 +204,7 @@ Result<std::string> ask_status(const NodeConfig& node) {
   if (reply->is_error()) {
     return fail(ErrorCode::kGeneric, "{}", reply->text);
   }
-  return std::move(reply->text);
+  return status::decode_status(reply->text);
 }
 
 }  // namespace kvorum::app

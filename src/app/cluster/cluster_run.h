@@ -9,6 +9,7 @@
 #include "app/cluster/process.h"
 #include "app/config.h"
 #include "client/connection.h"
+#include "model/status/node_status.h"
 
 namespace kvorum::app {
 
@@ -20,7 +21,6 @@ struct Member {
   Process process;
 };
 
-bool is_login_failure(const Error& error);
 client::Endpoint endpoint_of(const NodeConfig& node);
 
 // One line that names the first of the node's ports that somebody listens on.
@@ -56,6 +56,6 @@ int held_signal(Duration timeout);
 // The text of the node's reply to a command that is safe to repeat. An error reply is an error.
 Result<std::string> ask_node(const NodeConfig& node, const std::vector<ByteView>& request);
 // KV.STATUS of the node, or why there is none.
-Result<std::string> ask_status(const NodeConfig& node);
+Result<status::NodeStatus> ask_status(const NodeConfig& node);
 
 }  // namespace kvorum::app

@@ -10,7 +10,6 @@
 #include "app/cluster/cluster_dir.h"
 #include "app/cluster/cluster_run.h"
 #include "app/cluster/process.h"
-#include "client/status.h"
 
 namespace kvorum::app {
 namespace {
@@ -110,15 +109,6 @@ TEST_F(ClusterDirTest, AProcessIsFoundByItsArgumentsSignalledAndAwaited) {
   found->signal(SIGTERM);
   EXPECT_TRUE(process->wait(30s));
   EXPECT_FALSE(Process::find(process->pid(), {"--data", "here"}));
-}
-
-TEST(StatusWord, IsReadFromTheFirstLineOnly) {
-  const std::string status = "node:1 role:leader term:3 leader:1\npartition:1 term:9 lag:4\n";
-  EXPECT_EQ(client::status_word(status, "role"), "leader");
-  EXPECT_EQ(client::status_word(status, "term"), "3");
-  EXPECT_EQ(client::status_word(status, "leader"), "1");
-  EXPECT_EQ(client::status_word(status, "lag"), "");
-  EXPECT_EQ(client::status_word("", "role"), "");
 }
 
 }  // namespace

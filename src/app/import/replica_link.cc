@@ -6,6 +6,7 @@
 #include "app/units.h"
 #include "base/parse.h"
 #include "base/shown_text.h"
+#include "model/status/decode.h"
 #include "rdb/format.h"
 #include "wire/resp.h"
 
@@ -20,7 +21,6 @@ constexpr std::size_t kMaxSyncLineBytes = 4096;
 }  // namespace
 
 Result<std::uint64_t> current_offset(const SourceServer& server) {
-  constexpr ByteView kField = "\nmaster_repl_offset:";
   auto link = ReplicaLink::open(server);
   const auto info = link.and_then([](ReplicaLink& open) {
     return open.ask({"INFO", "replication"});
@@ -28,10 +28,7 @@ Result<std::uint64_t> current_offset(const SourceServer& server) {
   if (!info) {
     return tl::unexpected(info.error());
   }
-  const auto at = info->text.find(kField);
-  const auto rest =
-      at == Bytes::npos ? ByteView() : ByteView(info->text).substr(at + kField.size());
-  const auto offset = parse_number<std::uint64_t>(rest.substr(0, rest.find('\r')));
+  const auto offset = status::decode_info(info->text).master_repl_offset;
   if (!offset) {
     return link->refusal("INFO", info->is_error() ? info->text : "it has no replication offset");
   }

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/parse.h"
+#include "client/error_reply.h"
 #include "wire/resp.h"
 
 namespace kvorum::app::importer {
@@ -105,15 +106,15 @@ bool Target::repeat_first() {
 
 void Target::receive_one() {
   const auto reply = connection_.receive(kTargetReplyTimeout);
-  if (reply && reply->is_error() && reply->text.starts_with("TIMEOUT ") && repeat_first()) {
+  if (reply && client::has_error_code(*reply, ErrorCode::kTimeout) && repeat_first()) {
     return;
   }
   timing_out_since_.reset();
   if (!reply) {
     status_ = fail(ErrorCode::kIo, "the target disconnected: {}", reply.error().detail);
   } else if (reply->is_error() && !concerns_only_its_command(reply->text)) {
-    status_ = fail(ErrorCode::kIo, "the target {} replied: {}{}", to_string(connection_.endpoint()),
-                   reply->text, reply->text.starts_with("NOAUTH") ? " Set KVORUM_PASSWORD." : "");
+    status_ = fail(ErrorCode::kIo, "the target {} replied: {}", to_string(connection_.endpoint()),
+                   client::explain_error(*reply));
   } else {
     awaited_.front().on_reply(*reply);
     awaited_bytes_ -= awaited_.front().bytes;

@@ -3,6 +3,7 @@
 #include "app/import/console.h"
 #include "base/parse.h"
 #include "model/keyspace.h"
+#include "model/status/decode.h"
 #include "node/commands/commands.h"
 
 namespace kvorum::app::importer {
@@ -11,14 +12,11 @@ namespace {
 constexpr std::uint32_t kImportSince = 6;
 
 Result<void> check_cluster_version(Target& target) {
-  constexpr ByteView kField = " cluster-version:";
-  const auto status = target.call({"KV.STATUS"});
+  const auto reply = target.call({"KV.STATUS"});
   if (!target.status()) {
     return target.status();
   }
-  const auto at = status ? status->text.find(kField) : Bytes::npos;
-  const auto rest = at == Bytes::npos ? "" : status->text.substr(at + kField.size());
-  if (parse_number<std::uint32_t>(rest.substr(0, rest.find_first_of(" \r\n"))) < kImportSince) {
+  if (!reply || status::decode_status(reply->text).node.cluster_version < kImportSince) {
     return fail(ErrorCode::kConfig,
                 "the target must be a running kvorum cluster whose nodes all have version 0.3.0 or "
                 "later");
@@ -82,11 +80,8 @@ std::string TargetInfo::obstacle(const rdb::Key& key) const {
 }
 
 std::uint64_t evicted_keys(Target& target) {
-  constexpr ByteView kField = "\nevicted_keys:";
   const auto info = target.call({"INFO", "stats"});
-  const auto at = info ? info->text.find(kField) : Bytes::npos;
-  const auto rest = at == Bytes::npos ? "" : info->text.substr(at + kField.size());
-  return parse_number<std::uint64_t>(rest.substr(0, rest.find('\r'))).value_or(0);
+  return info ? status::decode_info(info->text).evicted_keys.value_or(0) : 0;
 }
 
 Result<TargetInfo> inspect_target(Target& target) {

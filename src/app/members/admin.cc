@@ -12,6 +12,8 @@
 #include "app/cluster/cluster_run.h"
 #include "app/verbs.h"
 #include "base/parse.h"
+#include "base/words.h"
+#include "client/error_reply.h"
 
 namespace kvorum::app {
 namespace {
@@ -29,20 +31,19 @@ std::uint16_t port_field(const wire::Reply& map, ByteView name) {
   return static_cast<std::uint16_t>(field_of(map, name).integer);
 }
 
-Error error_of_reply(const std::string& text) {
-  const auto code = text.substr(0, text.find(' '));
-  const auto detail = text.substr(std::min(code.size() + 1, text.size()));
-  if (text.starts_with("ERR unknown command")) {
+Error error_of_reply(const wire::Reply& reply) {
+  if (client::is_unknown_command(reply)) {
     return {ErrorCode::kGeneric, "this is not the Redis port of kvorum 0.3.0 or later"};
   }
-  if (code == "NOAUTH") {
-    return {ErrorCode::kNoAuth,
-            "the cluster needs an administrator's password: set KVORUM_PASSWORD"};
+  if (client::has_error_code(reply, ErrorCode::kNoAuth)) {
+    return {ErrorCode::kNoAuth, client::explain_error(reply)};
   }
-  return {std::ranges::count(kTransientErrors, code) > 0 ? ErrorCode::kBusy
-          : code == "REFUSED" && text.ends_with("FORCE") ? ErrorCode::kRefused
-                                                         : ErrorCode::kGeneric,
-          detail};
+  ByteView detail = reply.text;
+  const auto code = take_until(detail, ' ');
+  return {std::ranges::count(kTransientErrors, code) > 0       ? ErrorCode::kBusy
+          : client::has_error_code(reply, ErrorCode::kRefused) ? ErrorCode::kRefused
+                                                               : ErrorCode::kGeneric,
+          std::string(detail)};
 }
 
 std::string progress_text(const MemberTable& table) {
@@ -79,12 +80,11 @@ Result<wire::Reply> Admin::call(const std::vector<std::string>& args) {
   auto reply =
       client_.call(std::vector<ByteView>(args.begin(), args.end()), client::Repeat::kHarmless);
   if (!reply) {
-    const auto address = to_string(client_.endpoint());
-    const auto& cause = reply.error().detail;
-    return fail(ErrorCode::kIo, "{}{}",
-                cause.find(address) == std::string::npos ? address + ": " : "", cause);
+    const auto& cause = reply.error();
+    return fail(cause.code == ErrorCode::kLoginRefused ? cause.code : ErrorCode::kIo, "{}",
+                cause.detail);
   }
-  return reply->is_error() ? tl::unexpected(error_of_reply(reply->text)) : reply;
+  return reply->is_error() ? tl::unexpected(error_of_reply(*reply)) : reply;
 }
 
 Result<MemberTable> Admin::members() {
@@ -147,10 +147,18 @@ Result<MemberTable> Admin::wait_until_settled(NodeId node, bool gone) {
   }
 }
 
+bool Admin::is_down(NodeId node) {
+  const auto table = members();
+  const auto* member = table ? table->find(node) : nullptr;
+  return member != nullptr && !member->up;
+}
+
+// A removal is also refused while the cluster version is too old. If the node is down as well,
+// the request with FORCE reports that, and changes nothing.
 Result<void> Admin::remove(NodeId node, bool force) {
   std::vector<std::string> args{"KV.MEMBERS", "REMOVE", std::to_string(node.value())};
   auto removed = call(args);
-  if (!removed && removed.error().code == ErrorCode::kRefused) {
+  if (!removed && removed.error().code == ErrorCode::kRefused && is_down(node)) {
     const auto warning = fmt::format(
         "node {} is down. Removing it now loses the writes to leaderless keyspaces that no other "
         "node has",

@@ -52,8 +52,8 @@ class Admin {
   explicit Admin(client::Options options) : client_(std::move(options)) {}
   explicit Admin(const client::Endpoint& endpoint) : Admin(client::Options{{endpoint}}) {}
 
-  // An error reply is an error. kBusy: it may succeed later; kRefused: it needs FORCE; kIo: no node
-  // answered. Every command of this class may be sent twice.
+  // An error reply is an error. kBusy: it may succeed later; kRefused: the node replied
+  // REFUSED; kIo: no node answered. Every command of this class may be sent twice.
   Result<wire::Reply> call(const std::vector<std::string>& args);
   Result<MemberTable> members();
   // Also says on standard error what it waits for. It goes on with other members if this node
@@ -64,6 +64,8 @@ class Admin {
   const client::Endpoint& endpoint() const { return client_.endpoint(); }
 
  private:
+  bool is_down(NodeId node);
+
   client::Client client_;
 };
 

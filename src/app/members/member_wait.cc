@@ -10,7 +10,7 @@
 
 #include "app/verbs.h"
 #include "base/shown_text.h"
-#include "client/status.h"
+#include "model/status/decode.h"
 #include "node/cluster/forming.h"
 
 namespace kvorum::app {
@@ -28,10 +28,10 @@ std::string missing_at(const MemberTable::Row& member) {
   if (!reply) {
     return {};
   }
-  auto reads = client::status_word(reply->text, "reads");
-  return reads == "not-formed" || reads == "catching-up"
-             ? reads
-             : client::status_word(reply->text, "redundancy");
+  const auto state = status::decode_readiness(reply->text);
+  return state.reads == "not-formed" || state.reads == "catching-up"
+             ? state.reads
+             : state.redundancy.value_or("");
 }
 
 std::string unready_members(const MemberTable& table) {

@@ -113,8 +113,7 @@ Result<void> check_silent(Admin& admin, const MemberList& list, const std::vecto
     }
     const auto& address = member.address;
     Admin node(client::Options{{{address.host, address.client_port}}, kLinkTimeout, kLinkTimeout});
-    if (const auto ready = node.call({"KV.READY"});
-        ready || ready.error().code != ErrorCode::kIo || is_login_failure(ready.error())) {
+    if (const auto ready = node.call({"KV.READY"}); ready || ready.error().code != ErrorCode::kIo) {
       if (auto same = check_bootstrap_id(admin, node); !same) {
         return same;
       }

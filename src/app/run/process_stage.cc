@@ -137,7 +137,7 @@ Result<void> ProcessStage::await_whole() {
   for (const auto& node : config_.nodes) {
     for (;;) {
       const auto status = ask_status(node);
-      if (status && status->find(" refilling:0") != std::string::npos) {
+      if (status && status->leaderless.refilling == 0) {
         break;
       }
       if (interrupted()) {

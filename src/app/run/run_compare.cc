@@ -13,7 +13,6 @@
 #include "app/run/process_stage.h"
 #include "app/run/run_folder.h"
 #include "app/verbs.h"
-#include "base/parse.h"
 #include "base/shown_text.h"
 #include "client/client.h"
 #include "lab/comparison.h"
@@ -22,19 +21,12 @@
 #include "lab/play.h"
 #include "lab/sim_play.h"
 #include "lab/variant.h"
+#include "model/status/decode.h"
 
 namespace kvorum::app {
 namespace {
 
 namespace fs = std::filesystem;
-
-std::int64_t field(const std::string& info, const std::string& name) {
-  const auto at = info.find(name + ':');
-  const auto from = at == std::string::npos ? at : at + name.size() + 1;
-  const auto text =
-      from == std::string::npos ? std::string() : info.substr(from, info.find('\r', from) - from);
-  return parse_number<std::int64_t>(text).value_or(0);
-}
 
 // Adds up what the nodes count. Each process counts from 0, so one that a fault ends is read first.
 class Meter {
@@ -49,8 +41,10 @@ class Meter {
       error_ = reply.error();
       return;
     }
-    by_process_[field(reply->text, "process_id")] = {field(reply->text, "peer_messages_sent"),
-                                                     field(reply->text, "disk_syncs")};
+    const auto info = status::decode_info(reply->text);
+    by_process_[info.process_id.value_or(0)] = {
+        static_cast<std::int64_t>(info.peer_messages_sent.value_or(0)),
+        static_cast<std::int64_t>(info.disk_syncs.value_or(0))};
   }
 
   // Of all nodes together, until now.
@@ -71,7 +65,7 @@ class Meter {
 
  private:
   std::vector<client::Endpoint> endpoints_;
-  std::map<std::int64_t, lab::Cost> by_process_;
+  std::map<std::uint64_t, lab::Cost> by_process_;
   std::optional<Error> error_;
 };
 

@@ -12,6 +12,7 @@
 #include "app/endpoint.h"
 #include "lab/applications/application.h"
 #include "lab/play.h"
+#include "model/status/decode.h"
 
 namespace kvorum::app {
 namespace {
@@ -88,16 +89,12 @@ Result<void> check(const lab::Scenario& scenario, const Target& target) {
   return {};
 }
 
-// Valkey tells both versions, of which Redis's is the one it is like.
-std::string system_of(const std::string& info) {
-  for (const auto& [field, name] :
-       {std::pair("valkey_version:", "Valkey"), std::pair("redis_version:", "Redis")}) {
-    if (const auto at = info.find(field); at != std::string::npos) {
-      const auto from = at + std::string_view(field).size();
-      return fmt::format("{} {}", name, info.substr(from, info.find('\r', from) - from));
-    }
+// Valkey also reports the version of Redis that it is compatible with.
+std::string system_of(const status::RemoteInfo& info) {
+  if (info.valkey_version) {
+    return "Valkey " + *info.valkey_version;
   }
-  return "Redis";
+  return info.redis_version ? "Redis " + *info.redis_version : "Redis";
 }
 
 wire::Reply integer(std::int64_t value) {
@@ -187,7 +184,7 @@ Result<void> TargetStage::look() {
                 to_string(endpoints_.front()));
   }
   const auto info = ask_node(master_, {"INFO", "server"}, client::Repeat::kHarmless);
-  system_ = info ? system_of(info->text) : "Redis";
+  system_ = info ? system_of(status::decode_info(info->text)) : "Redis";
   const auto size = ask_node(master_, {"DBSIZE"}, client::Repeat::kHarmless);
   if (!size || size->integer != 0) {
     return fail(ErrorCode::kGeneric, "{} holds keys; a scenario needs an empty server",

@@ -1,8 +1,11 @@
 #include "app/server/data_directory.h"
 
+#include <fcntl.h>
 #include <spdlog/spdlog.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <filesystem>
 #include <system_error>
 
@@ -19,6 +22,19 @@ constexpr std::uint64_t kOwnReserveBytes = std::uint64_t{16} << 20;
 bool is_data_directory(const std::string& path) {
   std::error_code unreadable;
   return std::filesystem::exists(std::filesystem::path(path) / "CURRENT", unreadable);
+}
+
+// RocksDB holds a POSIX write lock on the whole file LOCK.
+void unless_in_use(const std::string& path, const std::function<void()>& change) {
+  const int file = ::open((path + "/LOCK").c_str(), O_RDWR | O_CLOEXEC);
+  struct flock lock {};
+  lock.l_type = F_WRLCK;
+  if (file < 0 ? errno == ENOENT : ::fcntl(file, F_SETLK, &lock) == 0) {
+    change();
+  }
+  if (file >= 0) {
+    ::close(file);
+  }
 }
 
 Result<std::unique_ptr<store::Store>> open_data_directory(const std::string& path,

@@ -1,6 +1,7 @@
 // Opens a node's data directory with the settings of its cluster.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -12,7 +13,11 @@ namespace kvorum::app {
 // Whether a node has stored anything there.
 bool is_data_directory(const std::string& path);
 
-// Creates it if it does not exist.
+// Calls `change` while holding the database's lock; does nothing if another process holds it. This
+// process must not have the database open.
+void unless_in_use(const std::string& path, const std::function<void()>& change);
+
+// Creates it if it does not exist. kLocked: another process has it open.
 Result<std::unique_ptr<store::Store>> open_data_directory(const std::string& path,
                                                           const ClusterConfig& config);
 

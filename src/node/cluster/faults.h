@@ -44,8 +44,8 @@ class Faults {
   // settled by it.
   std::optional<ConnId> answered(const FaultAnswer& answer);
 
-  // This node's rules, as KV.FAULT STATUS lists them.
-  std::vector<std::string> rules(Instant now) const { return table_.describe(now); }
+  // This node's rules, without their message counts.
+  std::vector<std::string> rules(Instant now) const { return table_.describe(now, false); }
 
   void on_members() { table_.set_members(membership_.nodes()); }
   void drain(Output& out, Now now);

@@ -207,25 +207,22 @@ void MembersCommand::list(ReplyWriter& reply) const {
   }
 }
 
-std::string MembersCommand::status_lines() const {
+void MembersCommand::fill_status(status::NodeStatus& result) const {
   const auto& table = cluster_.metadata.keyspaces();
   if (table.members.version == 0 || !is_changing(table)) {
-    return {};
+    return;
   }
-  std::string text;
   for (const auto& member : table.members.members) {
     if (member.state != MemberState::kActive) {
-      text += fmt::format("member:{} state:{}\n", member.id.value(), to_string(member.state));
+      result.members.push_back({member.id.value(), to_string(member.state)});
     }
   }
   const auto view = observer_.view();
   for (const auto* keyspace : unsettled_keyspaces(table)) {
     const auto progress = progress_of(*keyspace, table.members, view);
-    text += fmt::format("rebalancing:{} phase:{} done:{} total:{} waiting-for:{}\n", keyspace->name,
-                        phase_name(*keyspace), progress.copied, progress.total,
-                        awaited(progress, view));
+    result.rebalancing.push_back({keyspace->name, phase_name(*keyspace), progress.copied,
+                                  progress.total, awaited(progress, view)});
   }
-  return text;
 }
 
 void MembersCommand::on_probed(ConnId conn, const std::string& failure) {

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "model/status/node_status.h"
 #include "node/cluster/module.h"
 #include "node/members/observer.h"
 #include "node/output.h"
@@ -21,8 +22,8 @@ class MembersCommand {
   // Null for the subcommands that reply() answers.
   Result<RequestPtr> make_request(Args args);
   void reply(Args args, ReplyWriter& reply) const;
-  // For KV.STATUS: a line for each member that joins or leaves, and each keyspace that moves.
-  std::string status_lines() const;
+  // Adds the members that are joining or leaving, and the keyspaces that are being moved.
+  void fill_status(status::NodeStatus& result) const;
 
   void on_probed(ConnId conn, const std::string& failure);
   void drain(Output& out);

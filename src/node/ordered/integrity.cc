@@ -65,14 +65,18 @@ void Integrity::note(LogLevel level, ByteView text) {
   deps_.runtime.log(level, fmt::format("partition {}: {}", partition_.value(), text));
 }
 
-std::string Integrity::status() const {
-  const char* state = quarantined_   ? "quarantined"
-                      : damaged_     ? "damaged"
-                      : no_majority_ ? "no-majority"
-                                     : "ok";
-  return fmt::format("integrity:{} alarm:{:d} verified:{} scans:{} repairs:{}{}", state,
-                     has_alarm(), tally_.verified().value(), scan_.passes(), repairs_,
-                     copy_ ? fmt::format(" damaged-copy:{}", copy_.value()) : "");
+void Integrity::fill_status(status::Partition& line) const {
+  line.integrity = quarantined_   ? "quarantined"
+                   : damaged_     ? "damaged"
+                   : no_majority_ ? "no-majority"
+                                  : "ok";
+  line.alarm = has_alarm();
+  line.verified = tally_.verified().value();
+  line.scans = scan_.passes();
+  line.repairs = repairs_;
+  if (copy_) {
+    line.damaged_copy = copy_.value();
+  }
 }
 
 Result<void> Integrity::keep_this_replica() {

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "model/status/node_status.h"
 #include "node/ordered/background_scan.h"
 #include "node/ordered/check_proposer.h"
 #include "node/ordered/digest_tally.h"
@@ -40,7 +41,7 @@ class Integrity {
   }
   bool accepts_entries() const { return !target_ || !target_->is_full(); }
   std::size_t memory_bytes() const { return target_ ? target_->memory_bytes() : 0; }
-  std::string status() const;  // fields of the partition's line in KV.STATUS
+  void fill_status(status::Partition& line) const;
   std::uint64_t repairs() const { return repairs_; }
   BackgroundScan& scan() { return scan_; }
 

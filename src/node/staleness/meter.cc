@@ -1,7 +1,5 @@
 #include "node/staleness/meter.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <chrono>
 
@@ -13,18 +11,24 @@ const char* state_name(StalenessReading::State state) {
   return kNames[static_cast<std::size_t>(state)];
 }
 
-std::string reading_fields(const StalenessReading& reading) {
+void add_reading(const StalenessReading& reading, status::Fields& fields) {
   const auto usec = [](Duration time) { return time / std::chrono::microseconds(1); };
   const auto& visibility = reading.visibility;
-  auto text = fmt::format("source={},state={},staleness_usec={},samples={},sum_usec={}",
-                          reading.source ? std::to_string(reading.source.value()) : "leader",
-                          state_name(reading.state), usec(reading.staleness), visibility.count,
-                          usec(visibility.sum));
-  if (visibility.recent > 0) {
-    text += fmt::format(",recent={},last_usec={},p50_usec={},p99_usec={}", visibility.recent,
-                        usec(visibility.last), usec(visibility.p50), usec(visibility.p99));
+  if (reading.source) {
+    fields.emplace_back("source", reading.source.value());
+  } else {
+    fields.emplace_back("source", "leader");
   }
-  return text;
+  fields.insert(fields.end(), {{"state", state_name(reading.state)},
+                               {"staleness_usec", usec(reading.staleness)},
+                               {"samples", visibility.count},
+                               {"sum_usec", usec(visibility.sum)}});
+  if (visibility.recent > 0) {
+    fields.insert(fields.end(), {{"recent", visibility.recent},
+                                 {"last_usec", usec(visibility.last)},
+                                 {"p50_usec", usec(visibility.p50)},
+                                 {"p99_usec", usec(visibility.p99)}});
+  }
 }
 
 }  // namespace
@@ -170,16 +174,16 @@ StalenessReading StalenessMeter::reading_of(const ReplicaLayout::Series& series)
   return reading;
 }
 
-std::string StalenessMeter::info() const {
-  std::string text;
-  std::size_t line = 0;
+std::vector<status::Record> StalenessMeter::records() const {
+  std::vector<status::Record> lines;
   for (const auto& series : layout_.series()) {
     if (const auto* keyspace = cluster_.metadata.keyspaces().find(series.keyspace)) {
-      text += fmt::format("staleness{}:keyspace={},replica={},{}\r\n", line++, keyspace->name,
-                          series.replica.value(), reading_fields(reading_of(series)));
+      status::Fields fields{{"keyspace", keyspace->name}, {"replica", series.replica.value()}};
+      add_reading(reading_of(series), fields);
+      lines.push_back({status::kStalenessRecord, std::to_string(lines.size()), std::move(fields)});
     }
   }
-  return text;
+  return lines;
 }
 
 const StalenessMeter::Report* StalenessMeter::report_of(NodeId node) const {

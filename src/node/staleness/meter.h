@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "model/query.h"
+#include "model/status/info.h"
 #include "node/cluster/module.h"
 #include "node/runtime.h"
 #include "node/staleness/lag_tracker.h"
@@ -50,7 +51,7 @@ class StalenessMeter {
   Instant wake_at() const { return report_at_; }
 
   // The lines of INFO staleness: one for each keyspace, replica and source.
-  std::string info() const;
+  std::vector<status::Record> records() const;
   // Null if the node has not reported yet.
   const Report* report_of(NodeId node) const;
   bool is_overdue(const Report& report) const {

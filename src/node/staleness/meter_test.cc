@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "model/status/text.h"
 #include "node/cluster/test_metadata.h"
 
 namespace kvorum::node::meter_test {
@@ -51,7 +52,7 @@ struct StalenessMeterTest : ClusterFixture {
     meter.drain();
   }
   std::string line(const std::string& series = "keyspace=main,replica=1") const {
-    const auto text = meter.info();
+    const auto text = status::to_text(meter.records());
     const auto start = text.find(series);
     return start == std::string::npos ? "" : text.substr(start, text.find('\r', start) - start);
   }
@@ -205,7 +206,7 @@ TEST_F(StalenessMeterTest, SendsNothingWhileAnOlderNodeMayBeAMember) {
   meter.observe(kMain);
   run_for(1s);
   EXPECT_THAT(sent(), IsEmpty());
-  EXPECT_EQ(meter.info(), "");
+  EXPECT_THAT(meter.records(), IsEmpty());
   meta.set(kVersionRowKey, std::to_string(kStalenessSince));
   commit();
   run_for(1s);

@@ -56,7 +56,7 @@ struct StalenessReading {
 // What a node reports about itself at regular intervals.
 struct NodeReport {
   std::vector<StalenessReading> readings;
-  Bytes summary;  // text for INFO, which the meter only carries
+  Bytes summary;  // a status::NodeSummary as text, which the meter only carries
 
   friend bool operator==(const NodeReport&, const NodeReport&) = default;
 };

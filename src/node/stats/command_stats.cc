@@ -1,7 +1,5 @@
 #include "node/stats/command_stats.h"
 
-#include <fmt/format.h>
-
 #include <chrono>
 #include <map>
 
@@ -26,7 +24,7 @@ void CommandStats::end_iteration(Instant now) {
   answered_.clear();
 }
 
-std::string CommandStats::text() const {
+std::vector<status::Record> CommandStats::records() const {
   std::map<ByteView, Counters> by_name;
   // tidy: allow pure, because the rows are sorted by name
   for (const auto& [row, counters] : rows_) {
@@ -35,17 +33,19 @@ std::string CommandStats::text() const {
   for (const auto& batch : answered_) {
     by_name[batch.row->name].calls += batch.calls;
   }
-  std::string text;
+  std::vector<status::Record> lines;
   for (const auto& [name, counters] : by_name) {
     const auto usec = std::chrono::duration<double, std::micro>(counters.time).count();
-    text += fmt::format(
-        "cmdstat_{}:calls={},usec={:.0f},usec_per_call={:.2f},rejected_calls={},failed_calls={}"
-        "\r\n",
-        name, counters.calls, usec,
-        counters.calls == 0 ? 0 : usec / static_cast<double>(counters.calls), counters.rejected,
-        counters.failed);
+    const auto per_call = counters.calls == 0 ? 0 : usec / static_cast<double>(counters.calls);
+    lines.push_back({"cmdstat_",
+                     std::string(name),
+                     {{"calls", counters.calls},
+                      {"usec", status::Decimal{usec, 0}},
+                      {"usec_per_call", status::Decimal{per_call, 2}},
+                      {"rejected_calls", counters.rejected},
+                      {"failed_calls", counters.failed}}});
   }
-  return text;
+  return lines;
 }
 
 }  // namespace kvorum::node

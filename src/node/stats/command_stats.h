@@ -3,10 +3,10 @@
 
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <cstdint>
-#include <string>
 #include <vector>
 
 #include "base/time.h"
+#include "model/status/info.h"
 #include "node/commands/commands.h"
 
 namespace kvorum::node {
@@ -18,7 +18,7 @@ class CommandStats {
   // The replies of this iteration leave now.
   void end_iteration(Instant now);
 
-  std::string text() const;
+  std::vector<status::Record> records() const;
 
  private:
   struct Counters {

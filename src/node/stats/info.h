@@ -2,8 +2,7 @@
 // Kvorum.
 #pragma once
 
-#include <string>
-
+#include "model/status/info.h"
 #include "node/auth/logins.h"
 #include "node/auth/quotas.h"
 #include "node/auth/user_store.h"
@@ -53,7 +52,7 @@ class Info {
   explicit Info(const Deps& deps) : deps_(deps) {}
 
   // The default sections if none is named.
-  std::string text(Args sections) const;
+  status::Info collect(Args sections) const;
   void reset_statistics();
 
  private:
@@ -62,23 +61,25 @@ class Info {
     ClientFigures clients;
   };
 
-  void add_server(const Sample& sample, std::string& text) const;
-  void add_clients(const Sample& sample, std::string& text) const;
-  void add_memory(const Sample& sample, std::string& text) const;
-  void add_persistence(const Sample&, std::string& text) const;
-  void add_stats(const Sample& sample, std::string& text) const;
-  void add_replication(const Sample&, std::string& text) const;
-  void add_cpu(const Sample& sample, std::string& text) const;
-  void add_modules(const Sample&, std::string&) const {}
-  void add_commands(const Sample&, std::string& text) const;
-  void add_cluster(const Sample&, std::string& text) const;
+  void add_server(const Sample& sample, status::Section& out) const;
+  void add_clients(const Sample& sample, status::Section& out) const;
+  void add_memory(const Sample& sample, status::Section& out) const;
+  void add_persistence(const Sample&, status::Section& out) const;
+  void add_stats(const Sample& sample, status::Section& out) const;
+  void add_replication(const Sample&, status::Section& out) const;
+  void add_cpu(const Sample& sample, status::Section& out) const;
+  void add_modules(const Sample&, status::Section&) const {}
+  void add_commands(const Sample&, status::Section& out) const;
+  void add_cluster(const Sample&, status::Section& out) const;
   // Several codes of ours may have the same word.
-  void add_errors(const Sample& sample, std::string& text) const;
+  void add_errors(const Sample& sample, status::Section& out) const;
   // Tombstones are no keys; what has expired is one until it is forgotten.
-  void add_keyspaces(const Sample&, std::string& text) const;
-  void add_node(const Sample& sample, std::string& text) const;
-  void add_topology(const Sample&, std::string& text) const { text += deps_.topology.info(); }
-  void add_staleness(const Sample&, std::string& text) const { text += deps_.staleness.info(); }
+  void add_keyspaces(const Sample&, status::Section& out) const;
+  void add_node(const Sample& sample, status::Section& out) const;
+  void add_topology(const Sample&, status::Section& out) const { deps_.topology.fill(out); }
+  void add_staleness(const Sample&, status::Section& out) const {
+    out.records = deps_.staleness.records();
+  }
   bool is_voter() const;
   std::uint64_t expired_keys() const;
 

@@ -1,7 +1,5 @@
 #include "node/stats/latency.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <chrono>
 
@@ -25,14 +23,16 @@ void Latency::end_turn(Instant now) {
   open_.clear();
 }
 
-std::string Latency::text() const {
-  std::string text;
-  std::uint64_t within = 0;
+status::Histogram Latency::histogram() const {
+  status::Histogram result;
+  result.buckets.reserve(kBounds.size());
   for (std::size_t i = 0; i < kBounds.size(); ++i) {
-    within += buckets_[i];
-    text += fmt::format("{}={},", kBounds[i], within);
+    result.count += buckets_[i];
+    result.buckets.push_back({kBounds[i], result.count});
   }
-  return text + fmt::format("inf={},sum={}", within + buckets_.back(), microseconds(sum_));
+  result.count += buckets_.back();
+  result.sum_usec = microseconds(sum_);
+  return result;
 }
 
 }  // namespace kvorum::node

@@ -5,10 +5,10 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <string>
 #include <vector>
 
 #include "base/time.h"
+#include "model/status/fields.h"
 
 namespace kvorum::node {
 
@@ -28,8 +28,7 @@ class Latency {
   // The turn's answers leave now.
   void end_turn(Instant now);
 
-  // "100=5,250=9,...,inf=10,sum=3010": answers within so many microseconds, and the sum of all.
-  std::string text() const;
+  status::Histogram histogram() const;
   using Buckets = std::array<std::uint64_t, kBounds.size() + 1>;
   const Buckets& buckets() const { return buckets_; }
 

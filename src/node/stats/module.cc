@@ -2,6 +2,7 @@
 
 #include "base/ascii.h"
 #include "model/reply.h"
+#include "model/status/status_reply.h"
 #include "node/commands/arguments.h"
 #include "node/commands/commands.h"
 #include "node/session/session.h"
@@ -27,12 +28,14 @@ StatsModule::StatsModule(const Deps& deps)
   deps.staleness.summarize_with([this] { return topology.summarize(); });
   auto& handlers = deps.handlers;
   handlers.on_reply(Handler::kInfo, [this](Session&, Args args, ReplyWriter& reply) {
-    reply.bulk(info.text(args.subspan(1)));
+    reply.report({info.collect(args.subspan(1))});
   });
-  handlers.on_reply(Handler::kKvStatus,
-                    [this](Session&, Args, ReplyWriter& reply) { reply.bulk(status.text()); });
-  handlers.on_reply(Handler::kKvReady,
-                    [this](Session&, Args, ReplyWriter& reply) { reply.bulk(readiness.text()); });
+  handlers.on_reply(Handler::kKvStatus, [this](Session&, Args, ReplyWriter& reply) {
+    reply.report({status.collect()});
+  });
+  handlers.on_reply(Handler::kKvReady, [this](Session&, Args, ReplyWriter& reply) {
+    reply.report({readiness.collect()});
+  });
   handlers.on_reply(Handler::kConfig, [this](Session&, Args args, ReplyWriter& reply) {
     if (args.size() != 2 || !same_word(args[1], "RESETSTAT")) {
       return config.run(args, reply);

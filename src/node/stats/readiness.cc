@@ -1,7 +1,5 @@
 #include "node/stats/readiness.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
 #include "base/mutant.h"
@@ -74,12 +72,12 @@ bool Readiness::is_refilling() const {
   return false;
 }
 
-std::string Readiness::text() const {
+status::Readiness Readiness::collect() const {
   const ByteView reads = state(false);
   const ByteView lack =
       reads == "ready" && !KVORUM_MUTANT(kReadyWithoutVote) ? redundancy() : "ready";
-  return fmt::format("reads:{} writes:{}{}", reads, state(true),
-                     lack == "ready" ? "" : fmt::format(" redundancy:{}", lack));
+  return {std::string(reads), state(true),
+          lack == "ready" ? std::nullopt : std::optional(std::string(lack))};
 }
 
 const char* Readiness::leaderless_state(const Keyspace& keyspace, bool write) const {

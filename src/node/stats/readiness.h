@@ -2,9 +2,8 @@
 // another node may be taken down.
 #pragma once
 
-#include <string>
-
 #include "model/keyspace.h"
+#include "model/status/node_status.h"
 #include "node/auth/user_store.h"
 #include "node/cluster/membership.h"
 #include "node/cluster/metadata.h"
@@ -38,7 +37,7 @@ class Readiness {
   // "ready" if this node can stand in for another one, or else the reason in one word.
   const char* redundancy() const;
   // The reply of KV.READY.
-  std::string text() const;
+  status::Readiness collect() const;
 
  private:
   bool is_refilling() const;

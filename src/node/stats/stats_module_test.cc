@@ -1,6 +1,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "model/status/text.h"
 #include "node/commands/command_table.h"
 #include "node/dispatch/test_dispatch.h"
 #include "node/staleness/module.h"
@@ -27,8 +28,8 @@ TEST_F(StatisticsTest, CountsHitsAndMeasuresUntilEndOfIteration) {
   statistics.end_iteration(out);
   EXPECT_EQ(statistics.counters().hits, 2U);
   EXPECT_EQ(statistics.counters().misses, 1U);
-  EXPECT_THAT(statistics.reads().text(), HasSubstr("inf=3,sum=6000"));
-  EXPECT_THAT(statistics.writes().text(), HasSubstr("inf=0"));
+  EXPECT_THAT(status::to_text(statistics.reads().histogram()), HasSubstr("inf=3,sum=6000"));
+  EXPECT_THAT(status::to_text(statistics.writes().histogram()), HasSubstr("inf=0"));
 }
 
 struct StatsModuleTest : DispatchFixture {

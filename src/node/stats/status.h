@@ -1,9 +1,11 @@
-// KV.STATUS: one line of key:value fields for the node, each partition and each peer, then notes
-// for the operator.
+// Collects the reply of KV.STATUS: the node, each partition and each peer, and notes for the
+// operator.
 #pragma once
 
 #include <string>
+#include <vector>
 
+#include "model/status/node_status.h"
 #include "node/auth/user_store.h"
 #include "node/cluster/clock.h"
 #include "node/cluster/membership.h"
@@ -45,11 +47,13 @@ class Status {
 
   explicit Status(const Deps& deps) : deps_(deps) {}
 
-  std::string text() const;
+  status::NodeStatus collect() const;
 
  private:
-  std::string peer_lines(const raft::Raft& raft) const;
-  std::string notes() const;
+  status::Node describe_node(const Partition& shown) const;
+  status::Leaderless describe_leaderless() const;
+  std::vector<status::Peer> peers(const raft::Raft& raft) const;
+  std::vector<std::string> notes() const;
 
   Deps deps_;
 };

@@ -1,7 +1,5 @@
 #include "node/stats/topology.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
@@ -10,55 +8,66 @@
 #include <utility>
 
 #include "model/meta.h"
+#include "model/status/decode.h"
+#include "model/status/text.h"
 
 namespace kvorum::node {
 namespace {
 
 // A percentile is the upper limit of its bucket, or the last limit if it is beyond all.
-std::string rate_fields(ByteView kind, const Latency::Buckets& before, Latency::Buckets counts,
-                        Duration elapsed) {
+status::RequestRate request_rate(const Latency::Buckets& before, Latency::Buckets counts,
+                                 Duration elapsed) {
   std::ranges::transform(counts, before, counts.begin(), std::minus());
   std::partial_sum(counts.begin(), counts.end(), counts.begin());
   const auto total = counts.back();
   if (total == 0 || elapsed <= Duration()) {
-    return fmt::format(",{}s_per_sec=0", kind);
+    return {};
   }
   const auto percentile = [&](std::uint64_t percent) {
     const auto bucket = std::ranges::lower_bound(counts, (total * percent + 99) / 100);
     const auto index = static_cast<std::size_t>(bucket - counts.begin());
     return Latency::kBounds[std::min(index, Latency::kBounds.size() - 1)];
   };
-  return fmt::format(",{0}s_per_sec={1:.1f},{0}_p50_usec={2},{0}_p99_usec={3}", kind,
-                     static_cast<double>(total) / std::chrono::duration<double>(elapsed).count(),
-                     percentile(50), percentile(99));
+  const auto per_sec = static_cast<double>(total) / std::chrono::duration<double>(elapsed).count();
+  return {{per_sec, 1}, percentile(50), percentile(99)};
 }
 
 }  // namespace
 
-std::string Topology::info() const {
-  std::string text = fmt::format("fault_injection:{:d}\r\n", deps_.runtime.options().faults);
+void Topology::fill(status::Section& section) const {
+  section.fields.emplace_back("fault_injection", deps_.runtime.options().faults);
   for (const auto node : deps_.cluster.membership.nodes()) {
     const auto* report = deps_.meter.report_of(node);
     const bool is_recent = report != nullptr && !deps_.meter.is_overdue(*report);
-    text += fmt::format("node{0}:id={0},reporting={1:d}{2}", node.value(), is_recent,
-                        is_recent ? report->content.summary : "\r\n");
+    section.records.push_back({status::kNodeRecord,
+                               std::to_string(node.value()),
+                               {{"id", node.value()}, {"reporting", is_recent}}});
+    if (is_recent) {
+      const auto summary = status::decode_summary(report->content.summary);
+      status::NodeSummary::each_field(summary,
+                                      status::FieldCollector(section.records.back().fields));
+      status::append_link_records(summary, section.records);
+    }
   }
-  return text + keyspace_lines();
+  add_keyspaces(section);
 }
 
 std::string Topology::summarize() {
-  std::uint64_t leads = 0;
-  std::uint64_t lag = 0;
+  status::NodeSummary summary;
   for (const auto& [id, partition] : deps_.partitions) {
-    leads += id != kMetaPartition && partition->raft().role() == raft::Role::kLeader ? 1 : 0;
-    lag += partition->lag();
+    summary.leads +=
+        id != kMetaPartition && partition->raft().role() == raft::Role::kLeader ? 1 : 0;
+    summary.lag += partition->lag();
   }
-  return fmt::format(",reads={},writes={},leads={},lag={},alarms={}{}\r\n{}",
-                     deps_.readiness.state(false), deps_.readiness.state(true), leads, lag,
-                     alarms(), request_fields(), link_lines());
+  summary.reads = deps_.readiness.state(false);
+  summary.writes = deps_.readiness.state(true);
+  summary.alarms = alarms();
+  add_rates(summary);
+  add_links(summary);
+  return status::to_text(summary);
 }
 
-std::string Topology::request_fields() {
+void Topology::add_rates(status::NodeSummary& summary) {
   const Counts now{deps_.runtime.now().mono, deps_.statistics.reads().buckets(),
                    deps_.statistics.writes().buckets()};
   const bool was_reset =
@@ -73,8 +82,8 @@ std::string Topology::request_fields() {
     history_.pop_front();
   }
   const auto& oldest = history_.front();
-  return rate_fields("read", oldest.reads, now.reads, now.at - oldest.at) +
-         rate_fields("write", oldest.writes, now.writes, now.at - oldest.at);
+  summary.read_rate = request_rate(oldest.reads, now.reads, now.at - oldest.at);
+  summary.write_rate = request_rate(oldest.writes, now.writes, now.at - oldest.at);
 }
 
 std::string Topology::alarms() const {
@@ -97,43 +106,37 @@ std::string Topology::alarms() const {
   return text.empty() ? "none" : text;
 }
 
-std::string Topology::link_lines() const {
+void Topology::add_links(status::NodeSummary& summary) const {
   const auto self = deps_.runtime.self();
-  std::string text;
   for (const auto peer : deps_.cluster.membership.nodes()) {
     if (peer == self) {
       continue;
     }
-    text += fmt::format("link{0}_{1}:from={0},to={1},up={2:d}", self.value(), peer.value(),
-                        deps_.cluster.membership.is_up(peer));
+    summary.links.push_back({self.value(), peer.value(), deps_.cluster.membership.is_up(peer), {}});
     if (const auto round_trip = deps_.meter.round_trip(peer)) {
-      text += fmt::format(",rtt_usec={}", *round_trip / std::chrono::microseconds(1));
+      summary.links.back().rtt_usec = *round_trip / std::chrono::microseconds(1);
     }
-    text += "\r\n";
   }
-  std::size_t number = 0;
   for (const auto& rule : deps_.cluster.faults.rules(deps_.runtime.now().mono)) {
-    // The message counts follow a colon.
-    text += fmt::format("fault{0}_{1}:node={0},rule={2}\r\n", self.value(), number++,
-                        rule.substr(0, rule.find(':')));
+    summary.faults.push_back({self.value(), rule});
   }
-  return text;
 }
 
-std::string Topology::keyspace_lines() const {
-  std::string text;
+void Topology::add_keyspaces(status::Section& section) const {
   for (const auto& keyspace : deps_.cluster.metadata.keyspaces().keyspaces) {
-    text += fmt::format("keyspace{}:name={},core={},first_partition={},partitions={}",
-                        keyspace.id.value(), keyspace.name,
-                        keyspace.leaderless() ? "leaderless" : "ordered",
-                        keyspace.first_partition.value(), keyspace.partitions);
+    status::Fields fields{{"name", keyspace.name},
+                          {"core", keyspace.leaderless() ? "leaderless" : "ordered"},
+                          {"first_partition", keyspace.first_partition.value()},
+                          {"partitions", keyspace.partitions}};
     if (keyspace.leaderless()) {
-      text += fmt::format(",n={},w={},r={},conflict={}", keyspace.n, keyspace.w, keyspace.r,
-                          to_string(keyspace.conflict));
+      fields.insert(fields.end(), {{"n", keyspace.n},
+                                   {"w", keyspace.w},
+                                   {"r", keyspace.r},
+                                   {"conflict", to_string(keyspace.conflict)}});
     }
-    text += "\r\n";
+    section.records.push_back(
+        {status::kKeyspaceRecord, std::to_string(keyspace.id.value()), std::move(fields)});
   }
-  return text;
 }
 
 }  // namespace kvorum::node

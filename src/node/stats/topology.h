@@ -6,6 +6,7 @@
 #include <deque>
 #include <string>
 
+#include "model/status/info.h"
 #include "node/cluster/module.h"
 #include "node/leaderless/module.h"
 #include "node/ordered/partitions.h"
@@ -37,9 +38,9 @@ class Topology {
 
   explicit Topology(const Deps& deps) : deps_(deps) {}
 
-  std::string info() const;
-  // This node's fields, then a line for each of its links and fault rules. Rates and latencies
-  // cover the last kRateWindow calls.
+  void fill(status::Section& section) const;
+  // This node's summary, encoded for the other nodes. Rates and latencies cover the last
+  // kRateWindow calls.
   std::string summarize();
 
  private:
@@ -51,10 +52,10 @@ class Topology {
     Latency::Buckets writes;
   };
 
-  std::string request_fields();
+  void add_rates(status::NodeSummary& summary);
   std::string alarms() const;
-  std::string link_lines() const;
-  std::string keyspace_lines() const;
+  void add_links(status::NodeSummary& summary) const;
+  void add_keyspaces(status::Section& section) const;
 
   Deps deps_;
   std::deque<Counts> history_;

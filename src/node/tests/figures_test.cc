@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "model/status/text.h"
 #include "node/stats/latency.h"
 #include "node/tests/test_client.h"
 
@@ -139,7 +140,7 @@ TEST(Latency, CountsAnswersByHowLongTheyTook) {
   latency.end_turn(start + 200ms);
   latency.answered(start);
   latency.end_turn(start + 10s);
-  EXPECT_EQ(latency.text(),
+  EXPECT_EQ(status::to_text(latency.histogram()),
             "100=0,250=0,500=0,1000=0,2500=0,5000=0,10000=1,25000=1,50000=1,100000=3,250000=3,"
             "500000=3,1000000=3,2500000=3,5000000=3,inf=4,sum=10210000");
 }

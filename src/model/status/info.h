@@ -1,0 +1,127 @@
+// The reply of INFO, and the summaries that nodes exchange for its Topology section.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "model/status/fields.h"
+
+namespace kvorum::status {
+
+// A line with several values: `<kind><id>:name=value,name=value`.
+struct Record {
+  ByteView kind;  // a literal
+  std::string id;
+  Fields fields;
+};
+
+struct Section {
+  ByteView title;  // a literal
+  Fields fields;
+  std::vector<Record> records;
+};
+
+struct Info {
+  std::vector<Section> sections;
+};
+
+// The kinds of records that the JSON and metrics renderers select.
+inline constexpr ByteView kErrorRecord = "errorstat_";
+inline constexpr ByteView kNodeRecord = "node";
+inline constexpr ByteView kLinkRecord = "link";
+inline constexpr ByteView kFaultRecord = "fault";
+inline constexpr ByteView kKeyspaceRecord = "keyspace";
+inline constexpr ByteView kStalenessRecord = "staleness";
+
+// What the tools read from the INFO of another process: kvorum, Redis or Valkey.
+struct RemoteInfo {
+  std::optional<std::string> redis_version;
+  std::optional<std::string> valkey_version;
+  std::optional<std::uint64_t> process_id;
+  std::optional<std::int64_t> used_memory_logical;
+  std::optional<std::uint64_t> evicted_keys;
+  std::optional<std::uint64_t> peer_messages_sent;
+  std::optional<std::uint64_t> peer_bytes_sent;
+  std::optional<std::uint64_t> disk_syncs;
+  std::optional<std::uint64_t> master_repl_offset;
+  std::optional<Decimal> used_cpu_sys;
+  std::optional<Decimal> used_cpu_user;
+
+  static void each_field(auto& self, const auto& field) {
+    field("redis_version", self.redis_version);
+    field("valkey_version", self.valkey_version);
+    field("process_id", self.process_id);
+    field("used_memory_logical", self.used_memory_logical);
+    field("evicted_keys", self.evicted_keys);
+    field("peer_messages_sent", self.peer_messages_sent);
+    field("peer_bytes_sent", self.peer_bytes_sent);
+    field("disk_syncs", self.disk_syncs);
+    field("master_repl_offset", self.master_repl_offset);
+    field("used_cpu_sys", self.used_cpu_sys);
+    field("used_cpu_user", self.used_cpu_user);
+  }
+};
+
+struct Link {
+  std::uint32_t from = 0;
+  std::uint32_t to = 0;
+  bool up = false;
+  std::optional<std::int64_t> rtt_usec;
+
+  static void each_field(auto& self, const auto& field) {
+    field("from", self.from);
+    field("to", self.to);
+    field("up", self.up);
+    field("rtt_usec", self.rtt_usec);
+  }
+};
+
+struct Fault {
+  std::uint32_t node = 0;
+  std::string rule;
+
+  static void each_field(auto& self, const auto& field) {
+    field("node", self.node);
+    field("rule", self.rule);
+  }
+};
+
+// The percentiles are absent if there were no requests.
+struct RequestRate {
+  Decimal per_sec;
+  std::optional<std::int64_t> p50_usec;
+  std::optional<std::int64_t> p99_usec;
+};
+
+struct NodeSummary {
+  std::string reads;
+  std::string writes;
+  std::uint64_t leads = 0;
+  std::uint64_t lag = 0;
+  std::string alarms;
+  RequestRate read_rate;
+  RequestRate write_rate;
+  std::vector<Link> links;
+  std::vector<Fault> faults;
+
+  static void each_field(auto& self, const auto& field) {
+    field("reads", self.reads);
+    field("writes", self.writes);
+    field("leads", self.leads);
+    field("lag", self.lag);
+    field("alarms", self.alarms);
+    field("reads_per_sec", self.read_rate.per_sec);
+    field("read_p50_usec", self.read_rate.p50_usec);
+    field("read_p99_usec", self.read_rate.p99_usec);
+    field("writes_per_sec", self.write_rate.per_sec);
+    field("write_p50_usec", self.write_rate.p50_usec);
+    field("write_p99_usec", self.write_rate.p99_usec);
+  }
+};
+
+// Appends a record for each link and each fault rule.
+void append_link_records(const NodeSummary& summary, std::vector<Record>& records);
+
+}  // namespace kvorum::status
