@@ -10,6 +10,7 @@
 #include "base/ascii.h"
 #include "base/parse.h"
 #include "base/shown_text.h"
+#include "base/units.h"
 #include "base/words.h"
 
 namespace kvorum::access {
@@ -32,9 +33,16 @@ Result<void> bad_syntax() { return fail(ErrorCode::kSyntax, "Syntax error"); }
 Result<void> read_quota(ByteView rule, Quota& quota) {
   const auto equals = std::min(rule.find('='), rule.size());
   for (const auto& [name, bound] : kQuotas) {
-    const auto number =
-        parse_number<std::uint64_t>(rule.substr(equals).substr(equals < rule.size()));
-    if (same_word(rule.substr(0, equals), name) && number) {
+    if (!same_word(rule.substr(0, equals), name)) {
+      continue;
+    }
+    const auto value = rule.substr(equals).substr(equals < rule.size());
+    if (bound == &Quota::unread) {
+      return parse_size(value, {.max = UINT64_MAX}).map([&quota](std::uint64_t bytes) {
+        quota.unread = bytes;
+      });
+    }
+    if (const auto number = parse_number<std::uint64_t>(value)) {
       quota.*bound = *number;
       return {};
     }

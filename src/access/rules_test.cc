@@ -76,6 +76,7 @@ TEST(Rules, TellUsersAsRedisDoes) {
             "(~x* %R~y resetchannels -@all +set) (~* &* -@all +@write)");
   EXPECT_EQ(text_of({"max-commands=50", "MAX-connections=7", "max-unread=9", "max-unread=0"}),
             "off max-connections=7 max-commands=50 resetchannels -@all");
+  EXPECT_EQ(text_of({"max-unread=2kb"}), "off max-unread=2048 resetchannels -@all");
   EXPECT_EQ(text_of({"%R~a", "%W~a", "+client|id", "+CLIENT", "-get", "+get"}),
             "off ~a resetchannels -@all +client +get");
   EXPECT_EQ(text_of({"on", ">a", "nopass", "~a", "(+get ~b)", "reset"}), "off resetchannels -@all");

@@ -16,6 +16,7 @@
 #include "app/files.h"
 #include "base/ascii.h"
 #include "base/parse.h"
+#include "base/units.h"
 #include "base/utf8.h"
 
 namespace kvorum::app {
@@ -64,6 +65,36 @@ class Section {
     } else {
       out = static_cast<typename Out::value_type>(value->as_integer());
     }
+  }
+
+  // Reads a number of milliseconds, or a string with a unit.
+  void milliseconds(const char* key, std::int64_t least, auto& out) {
+    const auto* value = find(key);
+    if (value == nullptr || !value->is_string()) {
+      return number(key, least, kMaxMs, out);
+    }
+    const auto duration = parse_duration(
+        toml::get<std::string>(*value),
+        {.bare_unit = 1ms, .resolution = 1ms, .min = least * 1ms, .max = kMaxMs * 1ms});
+    if (!duration) {
+      return complain(*value, fmt::format("{}: {}", key, duration.error().detail));
+    }
+    out = *duration / 1ms;
+  }
+
+  // Reads a number of bytes, or a string with a unit.
+  void size(const char* key, std::int64_t least, std::int64_t most, auto& out) {
+    const auto* value = find(key);
+    if (value == nullptr || !value->is_string()) {
+      return number(key, least, most, out);
+    }
+    const auto bytes = parse_size(
+        toml::get<std::string>(*value),
+        {.min = static_cast<std::uint64_t>(least), .max = static_cast<std::uint64_t>(most)});
+    if (!bytes) {
+      return complain(*value, fmt::format("{}: {}", key, bytes.error().detail));
+    }
+    out = *bytes;
   }
 
   void text(const char* key, std::string& out) {
@@ -309,19 +340,18 @@ MaybeError read_top(const toml::value& root, const std::string& file_name, Clust
   }
   config.cluster = ClusterId(id.value_or(0));
   top.number("databases", 1, kMostDatabases, config.databases);
-  top.number("election_timeout_ms", 10, kMaxMs, config.election_timeout_ms);
-  top.number("heartbeat_ms", 1, kMaxMs, config.heartbeat_ms);
-  top.number("request_timeout_ms", 1, kMaxMs, config.request_timeout_ms);
-  top.number("script_timeout_ms", 1, kMaxMs, config.script_timeout_ms);
-  top.number("script_memory_bytes", 1 << 20, INT64_MAX, config.script_memory_bytes);
-  top.number("max_value_bytes", 1, static_cast<std::int64_t>(kMaxValueBytes),
-             config.max_value_bytes);
-  top.number("reserve_bytes", 0, INT64_MAX, config.reserve_bytes);
-  top.number("command_memory_bytes", 1, INT64_MAX, config.command_memory_bytes);
-  top.number("maxmemory_clients", 0, INT64_MAX, config.maxmemory_clients);
-  top.number("max_pipeline_bytes", 1, INT64_MAX, config.max_pipeline_bytes);
+  top.milliseconds("election_timeout_ms", 10, config.election_timeout_ms);
+  top.milliseconds("heartbeat_ms", 1, config.heartbeat_ms);
+  top.milliseconds("request_timeout_ms", 1, config.request_timeout_ms);
+  top.milliseconds("script_timeout_ms", 1, config.script_timeout_ms);
+  top.size("script_memory_bytes", 1 << 20, INT64_MAX, config.script_memory_bytes);
+  top.size("max_value_bytes", 1, static_cast<std::int64_t>(kMaxValueBytes), config.max_value_bytes);
+  top.size("reserve_bytes", 0, INT64_MAX, config.reserve_bytes);
+  top.size("command_memory_bytes", 1, INT64_MAX, config.command_memory_bytes);
+  top.size("maxmemory_clients", 0, INT64_MAX, config.maxmemory_clients);
+  top.size("max_pipeline_bytes", 1, INT64_MAX, config.max_pipeline_bytes);
   top.number("io_threads", 0, kMaxIoThreads, config.io_threads);
-  top.number("memory_budget_bytes", 0, INT64_MAX, config.memory_budget_bytes);
+  top.size("memory_budget_bytes", 0, INT64_MAX, config.memory_budget_bytes);
   top.choice("store", is_store, "rocks, mem", config.store);
   top.texts("http_origins", config.http_origins);
   read_password(top, config);
@@ -400,7 +430,9 @@ std::string explain(std::string_view line, const std::string& what) {
   if (line.starts_with("requirepass")) {
     return "a string needs quotes";  // and a password is not for the screen
   }
-  if (!value.empty() && lower(value.front()) >= 'a' && lower(value.front()) <= 'z') {
+  const auto is_letter = [](char c) { return lower(c) >= 'a' && lower(c) <= 'z'; };
+  const bool has_unit = parse_duration(value) || (parse_size(value) && is_letter(value.back()));
+  if (has_unit || (!value.empty() && is_letter(value.front()))) {
     return fmt::format("a string needs quotes: {} = \"{}\"", without_blanks(line.substr(0, equals)),
                        value);
   }

@@ -50,6 +50,26 @@ TEST(Config, TheDocumentedExampleIsReadAndHasEveryDefault) {
   EXPECT_EQ(config->nodes[2].http_port, 9003);
 }
 
+TEST(Config, DurationsAndSizesMayHaveUnits) {
+  const auto file = [](const std::string& lines) { return lines + "\n" + kGood; };
+  const auto config = parse_config(
+      file("memory_budget_bytes = \"48MB\"\nreserve_bytes = \"1g\"\nrequest_timeout_ms = \"1.5s\"\n"
+           "script_timeout_ms = \"200\"\nheartbeat_ms = 20"),
+      "c.toml");
+  ASSERT_TRUE(config) << config.error().detail;
+  EXPECT_EQ(config->memory_budget_bytes, 48U << 20);
+  EXPECT_EQ(config->reserve_bytes, 1U << 30);
+  EXPECT_EQ(config->request_timeout_ms, 1500);
+  EXPECT_EQ(config->script_timeout_ms, 200);
+  EXPECT_EQ(config->heartbeat_ms, 20);
+  EXPECT_EQ(error_of(file("heartbeat_ms = \"1500us\"")),
+            "c.toml:1: heartbeat_ms: '1500us' is not a multiple of 1ms");
+  EXPECT_EQ(error_of(file("max_value_bytes = \"1GB\"")),
+            "c.toml:1: max_value_bytes: '1GB' is not a size from 1 to 536870912 bytes");
+  EXPECT_EQ(error_of(file("reserve_bytes = 48MB")),
+            "c.toml:1: a string needs quotes: reserve_bytes = \"48MB\"");
+}
+
 TEST(Config, NodesAreSortedAndOptionalKeysMayMiss) {
   const auto config = parse_config(kGood, "c.toml");
   ASSERT_TRUE(config) << config.error().detail;

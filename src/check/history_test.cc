@@ -73,6 +73,7 @@ TEST(Model, WordsGoBothWays) {
     EXPECT_EQ(to_string(*model), word);
   }
   EXPECT_EQ(parse_model("bounded:2000ms"), parse_model("bounded:2s"));
+  EXPECT_EQ(to_string(parse_model("bounded:1.5m").value()), "bounded:90s");
   for (const char* word : {"", "strong", "bounded:", "bounded:5", "bounded:-1v", "bounded:5vv",
                            "bounded:99999999999999999s", "consistency"}) {
     EXPECT_FALSE(parse_model(word).has_value()) << word;

@@ -3,9 +3,10 @@
 #include <fmt/format.h>
 
 #include <array>
-#include <charconv>
 #include <utility>
 
+#include "base/parse.h"
+#include "base/units.h"
 #include "model/spelling.h"
 
 namespace kvorum::check {
@@ -47,29 +48,14 @@ constexpr std::array<std::pair<std::string_view, ModelKind>, 32> kWords = {{
     {"eventual", ModelKind::kConvergence},
 }};
 
-struct Unit {
-  std::string_view name;
-  std::int64_t ns;
-};
-constexpr std::array<Unit, 4> kUnits = {
-    {{"s", 1'000'000'000}, {"ms", 1'000'000}, {"us", 1'000}, {"ns", 1}}};
-
 std::optional<Model> parse_bound(std::string_view text) {
-  std::int64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc() || number < 0) {
-    return std::nullopt;
+  if (text.ends_with('v')) {
+    const auto versions = parse_number<std::int64_t>(text.substr(0, text.size() - 1)).value_or(-1);
+    return versions < 0 ? std::nullopt
+                        : std::optional(Model{ModelKind::kBoundedVersions, versions});
   }
-  const std::string_view unit(end, text.data() + text.size() - end);
-  if (unit == "v") {
-    return Model{ModelKind::kBoundedVersions, number};
-  }
-  for (const auto& [name, ns] : kUnits) {
-    if (unit == name && number <= kNever / 4 / ns) {
-      return Model{ModelKind::kBoundedTime, number * ns};
-    }
-  }
-  return std::nullopt;
+  const auto age = parse_duration(text, {.max = Duration(kNever / 4)});
+  return age ? std::optional(Model{ModelKind::kBoundedTime, age->count()}) : std::nullopt;
 }
 
 }  // namespace
@@ -94,11 +80,7 @@ std::string to_string(const Model& model) {
     return fmt::format("bounded:{}v", model.bound);
   }
   if (model.kind == ModelKind::kBoundedTime) {
-    for (const auto& [name, ns] : kUnits) {
-      if (model.bound % ns == 0) {
-        return fmt::format("bounded:{}{}", model.bound / ns, name);
-      }
-    }
+    return "bounded:" + format_duration(Duration(model.bound));
   }
   for (const auto& [name, kind] : kWords) {
     if (kind == model.kind) {

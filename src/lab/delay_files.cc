@@ -1,8 +1,8 @@
 // Delays of links out of the files of older systems.
-#include <cmath>
 #include <sstream>
 
 #include "base/parse.h"
+#include "base/units.h"
 #include "lab/json_reader.h"
 #include "lab/scenario.h"
 
@@ -15,18 +15,6 @@ constexpr Word kMatrixFields[] = {{"addresses", "addresses"}, {"delays", "delays
 std::optional<std::uint16_t> parse_port(ByteView word) {
   const auto port = parse_number<std::uint16_t>(word);
   return port && *port != 0 ? port : std::nullopt;
-}
-
-// "1.5", up to a day.
-std::optional<Duration> parse_time(ByteView word, Duration unit) {
-  double value = 0;
-  const auto [end, failed] = std::from_chars(word.data(), word.data() + word.size(), value);
-  const auto ns = value * static_cast<double>(unit.count());
-  if (failed != std::errc() || end != word.data() + word.size() || !(ns >= 0) ||
-      ns > static_cast<double>(kMostMs) * 1'000'000) {
-    return std::nullopt;
-  }
-  return Duration(static_cast<std::int64_t>(std::llround(ns)));
 }
 
 class ServerList {
@@ -63,9 +51,10 @@ class ServerList {
 
  private:
   void delay(const std::string& at, const std::vector<std::string>& words) {
-    const auto least = parse_time(words[0], unit_);
-    const auto most = words.size() == 2 ? parse_time(words[1], unit_) : std::nullopt;
-    if (!least || !most) {
+    const DurationRules rules{.bare_unit = unit_, .max = kMostMs * 1ms};
+    const auto least = parse_duration(words.front(), rules);
+    const auto most = parse_duration(words.back(), rules);
+    if (words.size() != 2 || !least || !most) {
       return problem_.add(at, "must be the minimum and the maximum delay, up to a day");
     }
     if (*least > *most) {

@@ -5,6 +5,8 @@
 #include <cmath>
 #include <set>
 
+#include "base/units.h"
+
 namespace kvorum::lab {
 namespace {
 
@@ -106,6 +108,15 @@ Duration from_ms(double ms) {
 }
 
 std::optional<Duration> read_ms(const Json& json, const std::string& path, Problem& problem) {
+  if (json.is_string()) {
+    const auto duration =
+        parse_duration(json.get<std::string>(), {.bare_unit = 1ms, .max = kMostMs * 1ms});
+    if (!duration) {
+      problem.add(path, "{}", duration.error().detail);
+      return std::nullopt;
+    }
+    return *duration;
+  }
   if (!json.is_number()) {
     problem.add(path, "must be a number of milliseconds, or [min, max]");
     return std::nullopt;

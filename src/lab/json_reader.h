@@ -51,7 +51,7 @@ class Problem {
 
 // Milliseconds that are not whole are fine; up to a day.
 inline constexpr std::int64_t kMostMs = 86'400'000;
-// "ms": 5 or "ms": [0, 10].
+// "ms": 5, "ms": "2s" or "ms": [0, 10].
 DelayRange read_range(const Json& json, const std::string& path, Problem& problem);
 // A text as it is, a whole number as its digits; anything else is a problem.
 std::string read_value(const Json& json, const std::string& path, Problem& problem);

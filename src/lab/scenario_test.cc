@@ -55,6 +55,17 @@ constexpr const char* kOlder = R"({
   ]
 })";
 
+TEST(Scenario, TimesMayHaveUnits) {
+  const auto scenario = parse_scenario(
+      R"({"clients": [{"requests": []}], "delays": [{"from": 1, "to": 2, "ms": ["500us", 3]}],
+          "faults": [{"at_ms": "2s", "do": "cut 1 2 for 1m"}]})",
+      "x");
+  ASSERT_TRUE(scenario) << scenario.error().detail;
+  EXPECT_EQ(scenario->delays.at(0).delay.least, std::chrono::microseconds(500));
+  EXPECT_EQ(scenario->delays.at(0).delay.most, 3ms);
+  EXPECT_EQ(scenario->faults.at(0).at, 2s);
+}
+
 TEST(Scenario, AnOlderFileKeepsItsMeaning) {
   const auto scenario = parsed(kOlder);
   EXPECT_EQ(scenario.name, "file");
@@ -317,7 +328,7 @@ TEST(ScenarioErrors, UnknownWords) {
   EXPECT_EQ(error_with(R"("faults": [{"do": "kil", "node": 1}])"),
             "faults[0].do: 'kil' is not a valid fault; did you mean 'kill'?");
   EXPECT_EQ(error_with(R"("faults": [{"do": "cut 1 2 for 5"}])"),
-            "faults[0].do: '5' is not a duration such as 500us, 50ms or 2s, up to a day");
+            "faults[0].do: '5' is not a duration such as 500ms, 10s or 2m");
   EXPECT_EQ(error_with(R"("expect": {"never": [{"klient0": "a=0"}]})"),
             "expect.never[0].klient0: must be 'client' and its number");
 }
@@ -336,6 +347,8 @@ TEST(ScenarioErrors, WrongTypes) {
   EXPECT_EQ(error_with(R"("seed": -1)"), "seed: must be a whole number, 0 or more");
   EXPECT_EQ(error_with(R"("delays": [{"ms": [1]}])"),
             "delays[0].ms: must be a number of milliseconds, or [min, max]");
+  EXPECT_EQ(error_with(R"("delays": [{"ms": "2d"}])"),
+            "delays[0].ms: '2d' is not a duration from 0s to 86400s");
   EXPECT_EQ(error_with(R"("delays": [{"from": "all", "ms": 1}])"),
             "delays[0].from: must be a node's number or \"*\"");
   EXPECT_EQ(error_with(R"("delays": [{"from": 1}])"), "delays[0]: 'ms' is missing");

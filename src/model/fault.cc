@@ -6,6 +6,7 @@
 
 #include "base/ascii.h"
 #include "base/parse.h"
+#include "base/units.h"
 
 namespace kvorum {
 namespace {
@@ -13,7 +14,10 @@ namespace {
 using Verb = FaultCommand::Verb;
 
 constexpr std::size_t kLongestWord = 32;
-constexpr Duration kLongest = std::chrono::hours(24);
+constexpr DurationRules kFaultTimeRules{.resolution = std::chrono::microseconds(1),
+                                        .max = std::chrono::hours(24)};
+// Earlier releases read the number before the unit into 32 bits.
+constexpr Duration kMaxInMicroseconds = std::chrono::microseconds(UINT32_MAX);
 
 enum Takes : std::uint8_t {
   kNoNodes = 0,
@@ -104,6 +108,8 @@ class FaultParser {
     if (words_[0].size() > kLongestWord) {
       complain("unknown argument '{}...'", word);
     }
+    command_.text += command_.text.empty() ? "" : " ";
+    command_.text += words_[0].substr(0, kLongestWord);
     words_ = words_.subspan(1);
     return word;
   }
@@ -132,21 +138,20 @@ class FaultParser {
     }
   }
 
-  // Without its first `skipped` characters, a sign.
+  // Reads a duration that follows a sign of `skipped` characters, and normalizes it in the text.
   Duration time(ByteView what, std::size_t skipped = 0) {
     const auto word = next(what).substr(skipped);
-    const auto digits = std::min(word.find_first_not_of("0123456789"), word.size());
-    const auto count = parse_number<std::uint32_t>(ByteView(word).substr(0, digits));
-    const auto unit = ByteView(word).substr(digits);
-    const Duration one = unit == "us"   ? std::chrono::microseconds(1)
-                         : unit == "ms" ? Duration(1ms)
-                                        : 1s;
-    const bool known = unit == "us" || unit == "ms" || unit == "s";
-    if (!count || !known || *count > kLongest / one) {
-      complain("'{}' is not a duration such as 500us, 50ms or 2s, up to a day", word);
+    const auto duration = parse_duration(word, kFaultTimeRules);
+    if (!duration) {
+      complain("{}", duration.error().detail);
       return {};
     }
-    return *count * one;
+    if (*duration > kMaxInMicroseconds && *duration % 1ms != Duration()) {
+      complain("'{}' is not a multiple of 1ms", word);
+    }
+    command_.text.resize(command_.text.size() - word.size());
+    command_.text += format_duration(*duration);
+    return *duration;
   }
 
   std::uint32_t chance() {

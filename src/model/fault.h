@@ -42,6 +42,8 @@ struct FaultCommand {
   std::uint32_t percent = 0;
   std::optional<std::uint64_t> seed;
   Duration lasts{};  // 0: until healed
+  // The arguments for other nodes, with durations in a spelling that every release accepts.
+  Bytes text;
 
   // Whether it is about the link between two nodes, or, of the same one, about that node.
   bool covers(NodeId x, NodeId y) const {

@@ -56,6 +56,14 @@ TEST(Fault, EveryCommandIsUnderstood) {
   }
 }
 
+TEST(Fault, OtherNodesGetDurationsInAReleasedSpelling) {
+  EXPECT_EQ(parse("cut 1 2 for 1m")->lasts, 60s);
+  EXPECT_EQ(parse("CUT 1 * FOR 1M")->text, "CUT 1 * FOR 60s");
+  EXPECT_EQ(parse("delay 1 2 1.5ms jitter 500us oneway for 0.25s")->text,
+            "delay 1 2 1500us jitter 500us oneway for 250ms");
+  EXPECT_EQ(parse("clock 2 -1h")->text, "clock 2 -3600s");
+}
+
 TEST(Fault, WhatIsWrongIsNamed) {
   const std::pair<const char*, const char*> cases[] = {
       {"", "the subcommand is missing"},
@@ -75,16 +83,17 @@ TEST(Fault, WhatIsWrongIsNamed) {
       {"heal 1 2 for 3s", "unknown argument 'for'"},
       {"status 1", "unknown argument '1'"},
       {"delay 1 2", "a delay is missing"},
-      {"delay 1 2 50", "'50' is not a duration such as 500us, 50ms or 2s, up to a day"},
-      {"delay 1 2 ms", "'ms' is not a duration such as 500us, 50ms or 2s, up to a day"},
-      {"delay 1 2 -5ms", "'-5ms' is not a duration such as 500us, 50ms or 2s, up to a day"},
-      {"delay 1 2 86401s", "'86401s' is not a duration such as 500us, 50ms or 2s, up to a day"},
-      {"delay 1 2 99999999999s",
-       "'99999999999s' is not a duration such as 500us, 50ms or 2s, up to a day"},
+      {"delay 1 2 50", "'50' is not a duration such as 500ms, 10s or 2m"},
+      {"delay 1 2 ms", "'ms' is not a duration such as 500ms, 10s or 2m"},
+      {"delay 1 2 -5ms", "'-5ms' is not a duration from 0s to 86400s"},
+      {"delay 1 2 86401s", "'86401s' is not a duration from 0s to 86400s"},
+      {"delay 1 2 99999999999s", "'99999999999s' is not a duration from 0s to 86400s"},
+      {"delay 1 2 500ns", "'500ns' is not a multiple of 1us"},
+      {"cut 1 2 for 4294967297us", "'4294967297us' is not a multiple of 1ms"},
       {"delay 1 2 5ms jitter 6ms", "the jitter cannot exceed the delay"},
       {"disk * 5ms", "this subcommand needs one specific node"},
-      {"disk 1 -5ms", "'-5ms' is not a duration such as 500us, 50ms or 2s, up to a day"},
-      {"clock 1 --5ms", "'-5ms' is not a duration such as 500us, 50ms or 2s, up to a day"},
+      {"disk 1 -5ms", "'-5ms' is not a duration from 0s to 86400s"},
+      {"clock 1 --5ms", "'-5ms' is not a duration from 0s to 86400s"},
       {"disk 1 5ms oneway", "unknown argument 'oneway'"},
       {"delay 1 2 5ms seed x", "'x' is not a seed: use a number from 0 to 2^64 - 1"},
       {"drop 1 2 101%", "'101%' is not a probability such as 20%, up to 100%"},

@@ -7,6 +7,7 @@
 
 #include "base/checksum.h"
 #include "base/parse.h"
+#include "base/units.h"
 #include "base/words.h"
 
 namespace kvorum {
@@ -31,17 +32,19 @@ bool take(std::optional<Int> value, Int least, Int most, Int& into) {
   return value && *value >= least && *value <= most;
 }
 
-bool take_durability(ByteView word, std::uint32_t& flush_ms) {
+// Returns the flush interval in milliseconds, or 0 for fsync. The error has a text only if the word
+// is an invalid interval.
+Result<std::uint32_t> parse_durability(ByteView word) {
   constexpr ByteView kInterval = "interval:";
-  flush_ms = 0;
   if (word == "fsync") {
-    return true;
+    return 0U;
   }
-  if (!word.starts_with(kInterval) || !word.ends_with("ms")) {
-    return false;
+  if (!word.starts_with(kInterval)) {
+    return fail(ErrorCode::kGeneric);
   }
-  const auto ms = word.substr(kInterval.size(), word.size() - kInterval.size() - 2);
-  return take<std::uint32_t>(parse_number<std::uint32_t>(ms), 1, Keyspace::kMaxFlushMs, flush_ms);
+  return parse_duration(word.substr(kInterval.size()),
+                        {.resolution = 1ms, .min = 1ms, .max = Keyspace::kMaxFlushMs * 1ms})
+      .map([](Duration interval) { return static_cast<std::uint32_t>(interval / 1ms); });
 }
 
 // "2:00000000000000ab 5:..."
@@ -82,13 +85,14 @@ std::optional<Keyspace> decode_keyspace(ByteView line) {
     return std::nullopt;
   }
   const auto conflict = parse_conflict(take_until(line, ' '));
-  const bool durable = take_durability(take_until(line, ' '), keyspace.flush_ms);
+  const auto flush_ms = parse_durability(take_until(line, ' '));
   const auto generation = parse_number<std::uint64_t>(take_until(line, ' '));
   keyspace.causal = line == kCausalWord;
-  if (!conflict || !durable || !generation || (!line.empty() && !keyspace.causal)) {
+  if (!conflict || !flush_ms || !generation || (!line.empty() && !keyspace.causal)) {
     return std::nullopt;
   }
   keyspace.conflict = *conflict;
+  keyspace.flush_ms = *flush_ms;
   keyspace.generation = Generation(*generation);
   return keyspace;
 }
@@ -108,8 +112,9 @@ bool decode_addition(ByteView line, Keyspace& keyspace) {
   return voters && learners;
 }
 
-// One word of KV.KEYSPACE CREATE. False: there is no such word, or not with that value.
-bool take_word(ByteView word, Keyspace& keyspace) {
+// Applies one option of KV.KEYSPACE CREATE. Returns false if its name or value is invalid, and may
+// then say why in `reason`.
+bool take_word(ByteView word, Keyspace& keyspace, std::string& reason) {
   const auto equals = word.find('=');
   const auto name = word.substr(0, equals);
   const auto value = equals == ByteView::npos ? ByteView() : word.substr(equals + 1);
@@ -140,7 +145,13 @@ bool take_word(ByteView word, Keyspace& keyspace) {
     keyspace.conflict = conflict.value_or(Conflict::kLww);
     return conflict.has_value();
   }
-  return name == "durability" && take_durability(value, keyspace.flush_ms);
+  if (name == "durability") {
+    const auto flush_ms = parse_durability(value);
+    keyspace.flush_ms = flush_ms.value_or(0);
+    reason = flush_ms ? "" : flush_ms.error().detail;
+    return flush_ms.has_value();
+  }
+  return false;
 }
 
 }  // namespace
@@ -321,9 +332,11 @@ Result<Keyspace> parse_keyspace(ByteView name, const std::vector<ByteView>& word
   bool core_named = false;
   for (const auto word : words) {
     const bool core = word == "ordered" || word == "leaderless";
-    if (core ? std::exchange(core_named, true) : !take_word(word, keyspace)) {
-      return fail(ErrorCode::kGeneric, "'{}' is not a valid option for {} keyspace", word,
-                  keyspace.leaderless() ? "a leaderless" : "an ordered");
+    std::string reason;
+    if (core ? std::exchange(core_named, true) : !take_word(word, keyspace, reason)) {
+      return fail(ErrorCode::kGeneric, "'{}' is not a valid option for {} keyspace{}{}", word,
+                  keyspace.leaderless() ? "a leaderless" : "an ordered", reason.empty() ? "" : ": ",
+                  reason);
     }
   }
   if (keyspace.causal && keyspace.conflict == Conflict::kLexical) {

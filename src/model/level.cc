@@ -9,6 +9,7 @@
 
 #include "base/ascii.h"
 #include "base/parse.h"
+#include "base/units.h"
 #include "model/level_table.h"
 #include "model/spelling.h"
 
@@ -16,25 +17,22 @@ namespace kvorum {
 namespace {
 
 std::optional<Level> parse_bound(ByteView bound) {
-  Level level{.kind = LevelKind::kBounded};
-  const auto ends = [&](ByteView unit) {
-    return bound.size() > unit.size() && bound.ends_with(unit);
-  };
-  const auto amount = [&](std::size_t unit) {
-    return parse_number<std::int64_t>(bound.substr(0, bound.size() - unit));
-  };
-  std::optional<std::int64_t> value;
-  if (ends("ms")) {
-    value = level.bound_ms = amount(2).value_or(-1);
-  } else if (ends("s")) {
-    value = level.bound_ms = amount(1).value_or(-1) * 1000;
-  } else if (ends("v")) {
-    value = level.bound_versions = amount(1).value_or(-1);
+  constexpr std::int64_t kMaxBound = 86'400'000;  // versions or milliseconds
+  constexpr DurationRules kAgeRules{.max = kMaxBound * 1ms};
+  if (bound.ends_with('v')) {
+    const auto versions =
+        parse_number<std::int64_t>(bound.substr(0, bound.size() - 1)).value_or(-1);
+    if (versions < 0 || versions > kMaxBound) {
+      return std::nullopt;
+    }
+    return Level{.kind = LevelKind::kBounded, .bound_versions = versions};
   }
-  if (!value || *value < 0 || *value > 86'400'000) {
+  const auto age = parse_duration(bound, kAgeRules);
+  if (!age) {
     return std::nullopt;
   }
-  return level;
+  // Rounding down makes the bound stricter, so the guarantee that was asked for still holds.
+  return Level{.kind = LevelKind::kBounded, .bound_ms = *age / 1ms};
 }
 
 std::optional<Level> parse_counts(ByteView word) {

@@ -136,6 +136,32 @@ TEST(Level, OtherSpellingsAreAccepted) {
   }
 }
 
+TEST(Level, ABoundIsRoundedDownToWholeMilliseconds) {
+  for (const auto& [typed, name] : {std::pair("bounded:2s", "bounded:2000ms"),
+                                    {"BOUNDED:5MS", "bounded:5ms"},
+                                    {"bounded:1.5m", "bounded:90000ms"},
+                                    {"bounded:1d", "bounded:86400000ms"},
+                                    {"bounded:1999us", "bounded:1ms"},
+                                    {"bounded:500us", "bounded:0ms"}}) {
+    EXPECT_EQ(to_string(parse_level(typed).value()), name);
+  }
+  EXPECT_FALSE(parse_level("bounded:86401s"));
+  EXPECT_FALSE(parse_level("bounded:18446744073709552s"));
+}
+
+TEST(Durability, AnIntervalIsStoredInMilliseconds) {
+  const auto stored = [](ByteView option) {
+    const auto keyspace = parse_keyspace("name", {"leaderless", option}, 3);
+    return keyspace ? durability_word(*keyspace) : keyspace.error().detail;
+  };
+  EXPECT_EQ(stored("durability=interval:20ms"), "interval:20ms");
+  EXPECT_EQ(stored("durability=interval:1s"), "interval:1000ms");
+  EXPECT_EQ(stored("durability=fsync"), "fsync");
+  EXPECT_EQ(stored("durability=interval:2m"),
+            "'durability=interval:2m' is not a valid option for a leaderless keyspace: '2m' is not "
+            "a duration from 1ms to 60s");
+}
+
 TEST(Level, NonsenseIsRefused) {
   for (const auto* word :
        {"", "strong", "w=", "w=0", "w=2,w=3", "x=1", "w=2,,r=1", "bounded:", "bounded:-1ms",

@@ -4,10 +4,12 @@
 
 #include <algorithm>
 #include <initializer_list>
+#include <optional>
 #include <vector>
 
 #include "base/parse.h"
 #include "base/prng.h"
+#include "base/units.h"
 #include "sim/chance.h"
 #include "sim/corners.h"
 
@@ -97,6 +99,27 @@ constexpr OptionInfo kTable[] = {
     {"fault_for_ms", &Options::fault_for_ms, 1, kHour},
     {"faults_end_ms", &Options::faults_end_ms, 0, kHour},
 };
+
+// Parses a plain number, or a duration or size, into the unit that the option's name ends in.
+std::optional<std::int64_t> parse_option_value(std::string_view name, std::string_view text) {
+  if (const auto number = parse_number<std::int64_t>(text)) {
+    return number;
+  }
+  if (name.ends_with("_ms") || name.ends_with("_us")) {
+    const Duration unit = name.ends_with("_ms") ? Duration(1ms) : std::chrono::microseconds(1);
+    const auto duration = parse_duration(text, {.resolution = unit});
+    return duration ? std::optional(*duration / unit) : std::nullopt;
+  }
+  if (name.ends_with("_kb") || name.ends_with("_bytes") || name == "memory_budget") {
+    const std::uint64_t unit = name.ends_with("_kb") ? 1024 : 1;
+    const auto bytes = parse_size(text);
+    // Without a unit, the text would count bytes even where the option counts KiB.
+    if (bytes && text.back() > '9' && *bytes % unit == 0) {
+      return static_cast<std::int64_t>(*bytes / unit);
+    }
+  }
+  return std::nullopt;
+}
 
 class Draw {
  public:
@@ -420,7 +443,7 @@ Result<void> set(Options& options, std::string_view assignment) {
     return fail(ErrorCode::kConfig, "'{}' is not NAME=NUMBER with the name of a simulator option",
                 assignment);
   }
-  const auto value = parse_number<std::int64_t>(assignment.substr(equals + 1));
+  const auto value = parse_option_value(name, assignment.substr(equals + 1));
   if (!value || *value < found->min || *value > found->max) {
     return fail(ErrorCode::kConfig, "{} takes a number from {} to {}, not '{}'", name, found->min,
                 found->max, assignment.substr(equals + 1));

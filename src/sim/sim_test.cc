@@ -485,6 +485,20 @@ TEST(OptionsTest, GoThroughTextAndRefuseNonsense) {
   EXPECT_EQ(to_string(read), before);
 }
 
+TEST(OptionsTest, DurationsAndSizesMayHaveUnits) {
+  Options options;
+  for (const char* good : {"crash_ms=2s", "think_us=1.5ms", "log_keep_kb=2mb", "value_bytes=1k"}) {
+    ASSERT_TRUE(set(options, good)) << good;
+  }
+  EXPECT_EQ(options.crash_ms, 2000);
+  EXPECT_EQ(options.think_us, 1500);
+  EXPECT_EQ(options.log_keep_kb, 2048);
+  EXPECT_EQ(options.value_bytes, 1024);
+  for (const char* bad : {"crash_ms=500us", "log_keep_kb=1500b", "log_keep_kb=2048.0", "keys=1k"}) {
+    EXPECT_FALSE(set(options, bad)) << bad;
+  }
+}
+
 TEST(OptionsTest, EveryDrawIsWithinItsRange) {
   for (std::uint64_t seed = 0; seed < 200; ++seed) {
     const auto options = draw(seed);

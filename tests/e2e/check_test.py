@@ -138,6 +138,8 @@ class Forms(Check):
         self.assertIn(f"{a} {b}: violation ops=2", done.stdout)
         self.assertIn("--together", done.stdout)
         self.check("--together", "--initial", "x=0", "--clock-error", "2ms", a, b)
+        self.check("--together", "--initial", "x=0", "--clock-error", "2MS", "--budget", "10",
+                   "--memory", "512mb", a, b)
 
     def test_the_logs_of_a_run_are_one_history(self):
         wait = {"type": "await", "client": 0, "requests": 1}
@@ -290,8 +292,8 @@ class BadInput(Check):
         self.assertIn("'all' cannot be combined with other models",
                       self.one_line("--model", "all,cc", good))
         self.assertIn("'' is not a model", self.one_line("--model", "cc,", good))
-        self.assertIn("'soon' is not a time", self.one_line("--budget", "soon", good))
-        self.assertIn("'-1s' is not a time", self.one_line("--budget=-1s", good))
+        self.assertIn("'soon' is not a duration", self.one_line("--budget", "soon", good))
+        self.assertIn("'-1s' is not a duration", self.one_line("--budget=-1s", good))
         self.assertIn("'4X' is not a size", self.one_line("--memory", "4X", good))
         self.assertIn("'x' is not KEY=VALUE", self.one_line("--initial", "x", good))
         self.assertIn("one history", self.one_line("--html", "out", good, good))

@@ -4,7 +4,6 @@
 
 #include <CLI/CLI.hpp>
 #include <cstdio>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -14,6 +13,7 @@
 #include "app/config.h"
 #include "app/endpoint.h"
 #include "app/files.h"
+#include "app/unit_flags.h"
 #include "app/verbs.h"
 #include "client/login.h"
 #include "load/report.h"
@@ -32,15 +32,10 @@ struct BenchFlags {
   std::string data;
   double reads_percent = 50;
   std::string distribution = "uniform";
-  std::optional<double> duration_s;
-  double warm_up_s = 1;
+  std::optional<Duration> duration;
   std::string json;
   bool quiet = false;
 };
-
-Duration duration_of(double seconds) {
-  return std::chrono::duration_cast<Duration>(std::chrono::duration<double>(seconds));
-}
 
 Result<void> find_targets(const BenchFlags& flags, load::Options& options) {
   if (!flags.data.empty()) {
@@ -101,10 +96,9 @@ int run_bench(const BenchFlags& flags) {
   options.plan.reads = flags.reads_percent / 100;
   options.plan.distribution =
       flags.distribution == "zipfian" ? load::Distribution::kZipfian : load::Distribution::kUniform;
-  if (flags.duration_s || options.requests > 0) {
-    options.duration = duration_of(flags.duration_s.value_or(0));
+  if (flags.duration || options.requests > 0) {
+    options.duration = flags.duration.value_or(Duration());
   }
-  options.warm_up = duration_of(flags.warm_up_s);
   auto ready = find_targets(flags, options);
   ready = ready ? check(options) : ready;
   if (!ready) {
@@ -152,12 +146,16 @@ void add_work_options(CLI::App* bench, BenchFlags& flags) {
   bench->add_option("--keys", plan.keys, "Number of distinct keys")
       ->check(CLI::Range(std::uint64_t{1}, load::kMostKeys))
       ->capture_default_str();
-  bench->add_option("--key-size", plan.key_size, "Key size in bytes")
-      ->check(CLI::Range(1u, 65536u))
-      ->capture_default_str();
-  bench->add_option("--value-size", plan.value_size, "Value size in bytes")
-      ->check(CLI::Range(0u, 512u << 20))
-      ->capture_default_str();
+  add_size_flag(
+      bench, "--key-size", {.min = 1, .max = 65536},
+      [&plan](std::uint64_t bytes) { plan.key_size = bytes; }, "Key size")
+      ->transform(c_integer_to_decimal)
+      ->default_str(std::to_string(plan.key_size));
+  add_size_flag(
+      bench, "--value-size", {.max = 512U << 20},
+      [&plan](std::uint64_t bytes) { plan.value_size = bytes; }, "Value size")
+      ->transform(c_integer_to_decimal)
+      ->default_str(std::to_string(plan.value_size));
   bench
       ->add_option("--distribution", flags.distribution,
                    "Key distribution: uniform, or zipfian as in YCSB (0.99)")
@@ -174,7 +172,6 @@ void add_work_options(CLI::App* bench, BenchFlags& flags) {
 }
 
 void add_pace_options(CLI::App* bench, BenchFlags& flags) {
-  const std::map<std::string, double> units{{"ms", 0.001}, {"s", 1}, {"m", 60}};
   auto& options = flags.options;
   bench
       ->add_option("--clients", options.clients,
@@ -196,15 +193,15 @@ void add_pace_options(CLI::App* bench, BenchFlags& flags) {
       ->check(CLI::Range(0.001, 1e9));
   bench->add_option("--requests", options.requests, "Stop after this many requests")
       ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{1'000'000'000'000}));
-  bench
-      ->add_option("--duration", flags.duration_s,
-                   "Stop after this time, such as 500ms, 10s or 2m (default 5s without --requests)")
-      ->transform(CLI::AsNumberWithUnit(units))
-      ->check(CLI::Range(0.001, 1e6));
-  bench->add_option("--warm-up", flags.warm_up_s, "Duration of the warm-up, which is not measured")
-      ->transform(CLI::AsNumberWithUnit(units))
-      ->check(CLI::Range(0.0, 1e6))
-      ->default_str("1s");
+  add_duration_flag(
+      bench, "--duration", kTimeLimitRules,
+      [&flags](Duration duration) { flags.duration = duration; },
+      "Stop after this time, such as 500ms, 10s or 2m (default 5s without --requests)");
+  add_duration_flag(
+      bench, "--warm-up", {.bare_unit = 1s, .max = kTimeLimitRules.max},
+      [&options](Duration duration) { options.warm_up = duration; },
+      "Duration of the warm-up, which is not measured")
+      ->default_str(format_duration(options.warm_up));
 }
 
 }  // namespace

@@ -7,9 +7,9 @@
 #include <chrono>
 #include <memory>
 
-#include "app/units.h"
 #include "app/verbs.h"
 #include "base/shown_text.h"
+#include "base/units.h"
 #include "check/judge.h"
 #include "model/spelling.h"
 
@@ -88,21 +88,21 @@ std::string read_words(const CheckWords& words, CheckOptions& out) {
   if (auto wrong = read_models(words.models, out); !wrong.empty()) {
     return wrong;
   }
-  const auto budget = parse_time(words.budget);
-  const auto memory = parse_size(words.memory);
-  const auto clock_error = parse_time(words.clock_error);
+  const auto budget = parse_duration(words.budget, {.bare_unit = 1s});
+  const auto memory = parse_size(words.memory, {.round_down = true});
+  const auto clock_error = parse_duration(words.clock_error);
   if (!budget) {
-    return needs("a time such as 60s or 500ms", words.budget);
+    return "--budget: " + budget.error().detail;
   }
   if (!memory) {
-    return needs("a size such as 4G or 500M", words.memory);
+    return "--memory: " + memory.error().detail;
   }
   if (!clock_error) {
-    return needs("a time such as 5ms", words.clock_error);
+    return "--clock-error: " + clock_error.error().detail;
   }
-  out.budget = std::chrono::nanoseconds(*budget);
-  out.memory = static_cast<std::size_t>(*memory);
-  out.load.clock_error_ns = *clock_error;
+  out.budget = *budget;
+  out.memory = *memory;
+  out.load.clock_error_ns = clock_error->count();
   for (const auto& word : words.initial) {
     const auto equals = word.find('=');
     if (equals == std::string::npos) {

@@ -4,7 +4,7 @@
 
 #include "app/cluster/cluster_ops.h"
 #include "app/config.h"
-#include "app/units.h"
+#include "app/unit_flags.h"
 #include "app/verbs.h"
 #include "model/spelling.h"
 

@@ -320,8 +320,12 @@ Result<void> check_unchanged(const StartOptions& options, const ClusterConfig& c
   }
   auto wanted = without_implied_quorums(options.main, config.nodes.size());
   wanted.level = config.level;
-  if (const auto possible = describe_main(wanted, config.nodes.size()); !possible) {
+  const auto possible = describe_main(wanted, config.nodes.size());
+  if (!possible) {
     return tl::unexpected(possible.error());
+  }
+  if (wanted.durability) {
+    wanted.durability = durability_word(*possible);  // interval:1s is interval:1000ms
   }
   const auto& main = config.main;
   const auto same_partitions = differs("--partitions", wanted.partitions, main.partitions);

@@ -13,6 +13,7 @@
 #include "app/files.h"
 #include "app/run/run_play.h"
 #include "app/run/target_stage.h"
+#include "app/unit_flags.h"
 #include "app/verbs.h"
 #include "base/shown_text.h"
 #include "lab/side_by_side.h"
@@ -138,9 +139,10 @@ void add_run_verb(CLI::App& app, int& exit_code) {
   run->add_option("--unit", flags->unit, "Unit of the delays in a list of servers")
       ->check(CLI::IsMember({"s", "ms"}))
       ->capture_default_str();
-  run->add_option("--budget", flags->budget_s, "Time limit for each check, in seconds")
-      ->check(CLI::Range(0.001, 1e6))
-      ->capture_default_str();
+  add_duration_flag(
+      run, "--budget", kTimeLimitRules, [flags](Duration budget) { flags->budget = budget; },
+      "Time limit for each check")
+      ->default_str(format_duration(flags->budget));
   auto* target = run->add_option("--target", flags->target,
                                  "Use a running Redis or Valkey instead: "
                                  "redis://host:port,host:port,..., the primary first")
@@ -172,9 +174,10 @@ void add_run_verb(CLI::App& app, int& exit_code) {
                     "with --compare=LEVEL,LEVEL,... of those levels, and with --compare=all of all")
           ->excludes(target)
           ->excludes(level);
-  run->add_option("--delay", flags->delay_ms,
-                  "Delay of each message between nodes, in milliseconds")
-      ->check(CLI::Range(0.0, 60'000.0))
+  add_duration_flag(
+      run, "--delay", {.bare_unit = 1ms, .max = 60s},
+      [flags](Duration delay) { flags->delay = delay; },
+      "Delay of each message between nodes; without a unit, in milliseconds")
       ->needs(compare);
   run->callback([flags, &exit_code] {
     const auto feed = parse_endpoint(flags->feed, kFeedPort, "--feed");

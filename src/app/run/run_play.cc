@@ -76,7 +76,7 @@ Result<lab::RunRecord> Runner::play_once(lab::Stage* stage, std::uint64_t seed) 
   auto record = stage != nullptr ? lab::play(scenario_, *stage, options)
                                  : lab::play_simulated(scenario_, options);
   if (record) {
-    lab::judge(lab::history_of(*record), flags_.budget(), *record);
+    lab::judge(lab::history_of(*record), flags_.budget, *record);
   }
   return record;
 }
@@ -118,9 +118,9 @@ Result<void> Runner::play_all(lab::Stage* stage) {
       return tl::unexpected(std::move(record.error()));
     }
     if (flags_.beside) {
-      lab::add_play(*record, flags_.budget(), side_);
+      lab::add_play(*record, flags_.budget, side_);
     } else if (sums_up_) {
-      lab::add_play(*record, flags_.budget(), side_.tally);
+      lab::add_play(*record, flags_.budget, side_.tally);
     }
     take(std::move(*record));
     show_progress(i + 1);
@@ -206,16 +206,14 @@ Result<void> Runner::prepare_folder(const char* result_file) {
 }
 
 int Runner::compare_levels() {
-  const auto delay = std::chrono::duration<double, std::milli>(flags_.delay_ms);
-  const auto plan =
-      plan_comparison(scenario_, flags_.compare, std::chrono::duration_cast<Duration>(delay));
+  const auto plan = plan_comparison(scenario_, flags_.compare, flags_.delay);
   if (!plan) {
     return complain(kBadInput, "--compare: " + plan.error().detail);
   }
   if (const auto prepared = prepare_folder("comparison.txt"); !prepared) {
     return complain_of(prepared.error());
   }
-  return run_comparison(*plan, {folder_, seed_, scenario_.repeat, flags_.budget(), flags_.sim});
+  return run_comparison(*plan, {folder_, seed_, scenario_.repeat, flags_.budget, flags_.sim});
 }
 
 int Runner::run_here() {

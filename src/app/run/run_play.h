@@ -1,7 +1,6 @@
 // One scenario, played as often as it asks for.
 #pragma once
 
-#include <chrono>
 #include <cstdint>
 #include <filesystem>
 #include <optional>
@@ -11,6 +10,7 @@
 #include "app/run/process_stage.h"
 #include "app/run/run_folder.h"
 #include "app/run/target_stage.h"
+#include "base/time.h"
 #include "lab/applications/invariant.h"
 #include "lab/expect.h"
 #include "lab/run_record.h"
@@ -29,7 +29,7 @@ struct RunFlags {
   std::string level;  // empty: the scenario's own
   std::optional<std::uint64_t> seed;
   std::optional<std::uint32_t> repeat;
-  double budget_s = 10;
+  Duration budget = 10s;
   std::string feed;
   std::string mode = "remote-write";
   bool quiet = false;
@@ -40,11 +40,7 @@ struct RunFlags {
   bool beside = false;
   bool sim = false;
   std::string compare;  // "true" for the bare flag, "all", or a list; empty: no comparison
-  double delay_ms = 0;
-
-  std::chrono::nanoseconds budget() const {
-    return std::chrono::nanoseconds(static_cast<std::int64_t>(budget_s * 1e9));
-  }
+  Duration delay{};
 };
 
 class Runner {

@@ -28,7 +28,7 @@
 #include "app/server/memory_share.h"
 #include "app/server/process_figures.h"
 #include "app/server/trace_file.h"
-#include "app/units.h"
+#include "app/unit_flags.h"
 #include "app/verbs.h"
 #include "app/version.h"
 #include "kv/rdb/limits.h"

@@ -18,6 +18,7 @@
 #include "app/cli/shell_line.h"
 #include "app/files.h"
 #include "app/sim/sim_report.h"
+#include "app/unit_flags.h"
 #include "app/verbs.h"
 #include "base/parse.h"
 #include "base/shown_text.h"
@@ -33,15 +34,11 @@ struct SimFlags {
   std::string scenario;
   std::vector<std::string> settings;
   std::string out = "kvorum-sim";
-  double budget_s = 2;
+  Duration budget = 2s;
   unsigned jobs = 0;
   bool trace = false;
   bool shrink = false;
   bool first = false;
-
-  std::chrono::nanoseconds budget() const {
-    return std::chrono::nanoseconds(static_cast<std::int64_t>(budget_s * 1e9));
-  }
 };
 
 struct SeedRange {
@@ -104,7 +101,7 @@ void report(const sim::Options& options, const lab::SeedRun& run, const SimFlags
   failure.folder =
       std::filesystem::path(flags.out) /
       (flags.scenario.empty() ? fmt::format("seed-{}", options.seed) : scenario.stem().string());
-  failure.budget = flags.budget();
+  failure.budget = flags.budget;
   failure.shrink = flags.shrink;
   report_failure(options, run, failure);
 }
@@ -119,7 +116,7 @@ int run_one(const sim::Options& options, const SimFlags& flags) {
   if (flags.trace) {
     trace = [](const std::string& line) { fmt::print("{}\n", line); };
   }
-  const auto run = lab::run_seed(options, flags.budget(), trace);
+  const auto run = lab::run_seed(options, flags.budget, trace);
   fmt::print("{}", count_text(run.outcome.counts));
   fmt::print("simulated {} ms in {} events, trace {:016x}, {} operations judged\n",
              run.outcome.simulated_ms, run.outcome.events, run.outcome.trace_hash,
@@ -173,7 +170,7 @@ sim::Options Sweep::options_of(std::uint64_t seed) const {
 void Sweep::work() {
   for (auto seed = next_++; seed <= range_.last && !stop_; seed = next_++) {
     const auto options = options_of(seed);
-    auto run = lab::run_seed(options, flags_.budget());
+    auto run = lab::run_seed(options, flags_.budget);
     const std::lock_guard lock(mutex_);
     tell(options, run);
     if (failed(run)) {
@@ -310,9 +307,10 @@ void add_sim_verb(CLI::App& app, int& exit_code) {
   verb->add_option("--out", flags->out,
                    "directory for the trace, history and report of a failing run")
       ->capture_default_str();
-  verb->add_option("--budget", flags->budget_s, "time limit for checking a run, in seconds")
-      ->check(CLI::Range(0.001, 1e6))
-      ->capture_default_str();
+  add_duration_flag(
+      verb, "--budget", kTimeLimitRules, [flags](Duration budget) { flags->budget = budget; },
+      "time limit for checking a run")
+      ->default_str(format_duration(flags->budget));
   verb->add_option("--jobs", flags->jobs, "seeds that run at once (default: one per core)")
       ->check(CLI::Range(1, 1024));
   verb->add_flag("--trace", flags->trace, "print every event of a single run");

@@ -14,15 +14,6 @@ namespace {
 constexpr ByteView kForbidden =
     "KV.FAULT is disabled: this server was started without --faults, or runs in the simulator";
 
-Bytes join(std::span<const ByteView> words) {
-  Bytes text;
-  for (const auto word : words) {
-    text += text.empty() ? "" : " ";
-    text += word;
-  }
-  return text;
-}
-
 Error generic(std::string text) { return {ErrorCode::kGeneric, std::move(text)}; }
 
 }  // namespace
@@ -47,7 +38,6 @@ void Faults::begin(ConnId conn, std::span<const ByteView> words, Now now) {
     return;
   }
   open.command = *command;
-  open.text = join(words);
   if (command->verb != FaultCommand::Verb::kStatus) {
     start(conn, open, now);
   }
@@ -56,7 +46,7 @@ void Faults::begin(ConnId conn, std::span<const ByteView> words, Now now) {
 void Faults::start(ConnId conn, Open& open, Now now) {
   const auto& command = open.command;
   if (command.verb != FaultCommand::Verb::kRule) {
-    put_in_force(command, open.text, now);
+    put_in_force(command, now);
     for (const auto node : membership_.nodes()) {
       if (node != self_ && could_have(node, command)) {
         call(conn, open, node);
@@ -65,7 +55,7 @@ void Faults::start(ConnId conn, Open& open, Now now) {
     return;
   }
   if (command.a == self_ || command.b == self_) {
-    put_in_force(command, open.text, now);
+    put_in_force(command, now);
     return;
   }
   for (const auto end : {command.b, command.a}) {
@@ -83,19 +73,19 @@ bool Faults::could_have(NodeId node, const FaultCommand& command) const {
                      [&](NodeId other) { return other != node && command.covers(node, other); });
 }
 
-bool Faults::put_in_force(const FaultCommand& command, const Bytes& text, Now now) {
+bool Faults::put_in_force(const FaultCommand& command, Now now) {
   if (!table_.apply(command, prng_.next(), now.mono)) {
     return false;
   }
   changed_ = true;
-  log_.push_back({LogLevel::kWarn, "KV.FAULT " + text});
+  log_.push_back({LogLevel::kWarn, "KV.FAULT " + command.text});
   return true;
 }
 
 void Faults::call(ConnId conn, Open& open, NodeId to) {
   ++open.calls;
   calls_[next_call_] = {conn, to};
-  outgoing_.push_back({next_call_++, to, open.text});
+  outgoing_.push_back({next_call_++, to, open.command.text});
 }
 
 bool Faults::settled(ConnId conn) const {
@@ -145,7 +135,7 @@ Result<void> Faults::apply(ByteView text, Now now) {
   if (!command) {
     return tl::unexpected(command.error());
   }
-  if (command->verb == FaultCommand::Verb::kStatus || !put_in_force(*command, Bytes(text), now)) {
+  if (command->verb == FaultCommand::Verb::kStatus || !put_in_force(*command, now)) {
     return fail(ErrorCode::kGeneric, "KV.FAULT: the command does not apply to node {}",
                 self_.value());
   }

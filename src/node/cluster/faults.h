@@ -53,7 +53,6 @@ class Faults {
  private:
   struct Open {
     FaultCommand command;
-    Bytes text;
     std::vector<NodeId> ends;  // kRule: who else may be asked, the next one last
     std::size_t calls = 0;     // without an answer
     std::optional<Error> error;
@@ -64,7 +63,7 @@ class Faults {
   };
 
   void start(ConnId conn, Open& open, Now now);
-  bool put_in_force(const FaultCommand& command, const Bytes& text, Now now);
+  bool put_in_force(const FaultCommand& command, Now now);
   void call(ConnId conn, Open& open, NodeId to);
   void settle_rule(ConnId conn, Open& open, NodeId to, const FaultAnswer& answer);
   static void settle_healing(Open& open, NodeId to, const FaultAnswer& answer);

@@ -6,7 +6,7 @@
 
 #include "base/ascii.h"
 #include "base/codec.h"
-#include "base/parse.h"
+#include "base/units.h"
 #include "model/meta.h"
 
 namespace kvorum::node {
@@ -68,17 +68,8 @@ class SettingsChange final : public MetadataChange {
 }  // namespace
 
 Result<std::uint64_t> parse_memory_value(ByteView text) {
-  constexpr std::pair<ByteView, std::uint64_t> kUnits[] = {
-      {"", 1},          {"b", 1},        {"k", 1000},          {"kb", 1 << 10},
-      {"m", 1'000'000}, {"mb", 1 << 20}, {"g", 1'000'000'000}, {"gb", 1 << 30}};
-  const auto digits = std::min(text.find_first_not_of("0123456789"), text.size());
-  const auto number = parse_number<std::uint64_t>(text.substr(0, digits));
-  for (const auto& [unit, bytes] : kUnits) {
-    if (number && same_word(text.substr(digits), unit) && *number <= UINT64_MAX / bytes) {
-      return *number * bytes;
-    }
-  }
-  return fail(ErrorCode::kGeneric, "argument must be a memory value");
+  const auto bytes = parse_size(text, {.max = UINT64_MAX, .redis_units = true});
+  return bytes ? bytes : fail(ErrorCode::kGeneric, "argument must be a memory value");
 }
 
 const ClusterSettings::Definition* ClusterSettings::find(ByteView name) const {

@@ -11,7 +11,7 @@
 
 namespace kvorum::node {
 
-// With the units of Redis: k is 1000 bytes, and kb 1024.
+// Parses a size with the units and the error message of Redis: k is 1000 bytes, and kb 1024.
 Result<std::uint64_t> parse_memory_value(ByteView text);
 
 class ClusterSettings {

@@ -45,7 +45,8 @@ TEST(EvictionPolicyTest, ReadsTheUnitsOfRedis) {
   EXPECT_EQ(parse_memory_value("2k"), 2000U);
   EXPECT_EQ(parse_memory_value("2KB"), 2048U);
   EXPECT_EQ(parse_memory_value("3gb"), std::uint64_t{3} << 30);
-  for (const auto* bad : {"", "-1", "1.5gb", "mb", "1 mb", "99999999999999gb"}) {
+  EXPECT_EQ(parse_memory_value("1.5kb"), 1536U);
+  for (const auto* bad : {"", "-1", "0.5", "mb", "99999999999999gb"}) {
     EXPECT_FALSE(parse_memory_value(bad)) << bad;
   }
 }

@@ -10,6 +10,7 @@
 
 #include "base/ascii.h"
 #include "base/shown_text.h"
+#include "base/units.h"
 #include "kv/glob.h"
 #include "kv/number.h"
 #include "node/commands/subcommands.h"
@@ -21,6 +22,7 @@ struct ConfigCommand::Setting {
   std::string text;
   std::int64_t* changes = nullptr;  // null: it belongs to the start
   std::int64_t least = 0;
+  Duration unit{};  // of the number, if the setting is a duration
 };
 
 namespace {
@@ -33,6 +35,21 @@ tl::unexpected<Error> bad_setting(const Setting& setting, std::string why) {
               why);
 }
 
+Result<std::int64_t> parse_setting_number(const Setting& setting, ByteView text) {
+  if (const auto number = kv::parse_integer(text)) {
+    return *number;
+  }
+  // Text that is no duration at all gets the error of Redis.
+  if (setting.unit == Duration() || !parse_duration(text)) {
+    return bad_setting(setting, "couldn't be parsed into an integer");
+  }
+  const auto duration = parse_duration(text, {.resolution = setting.unit});
+  if (!duration) {
+    return bad_setting(setting, duration.error().detail);
+  }
+  return *duration / setting.unit;
+}
+
 Result<void> check_setting(const Setting& setting, ByteView text) {
   if (setting.changes == nullptr) {
     // What clients set to be sure of it, and is so, is fine.
@@ -42,9 +59,9 @@ Result<void> check_setting(const Setting& setting, ByteView text) {
                                        "can't set immutable config",
                                        setting.name);
   }
-  const auto number = kv::parse_integer(text);
+  const auto number = parse_setting_number(setting, text);
   if (!number) {
-    return bad_setting(setting, "couldn't be parsed into an integer");
+    return tl::unexpected(number.error());
   }
   return *number >= setting.least
              ? Result<void>()
@@ -69,7 +86,7 @@ Result<void> set_all(std::span<const Setting> known, Args pairs, bool dry_run) {
           return fits;
         }
       } else if (setting->changes != nullptr && !dry_run) {
-        *setting->changes = *kv::parse_integer(pairs[i + 1]);
+        *setting->changes = *parse_setting_number(*setting, pairs[i + 1]);
       }
     }
   }
@@ -80,18 +97,18 @@ Result<void> set_all(std::span<const Setting> known, Args pairs, bool dry_run) {
 
 std::vector<Setting> ConfigCommand::settings() {
   auto& slow = statistics_.slow_log().settings;
-  const auto changes = [](ByteView name, std::int64_t& value, std::int64_t least) {
-    return Setting{name, std::to_string(value), &value, least};
+  const auto changes = [](ByteView name, std::int64_t& value, std::int64_t least, Duration unit) {
+    return Setting{name, std::to_string(value), &value, least, unit};
   };
   std::vector<Setting> known = {
       {"appendonly", "yes"},
       {"databases",
        std::to_string(std::max(metadata_.keyspaces().next_id.value(), KeyspaceId::rep{1}))},
-      changes("latency-monitor-threshold", slow.spike_ms, 0),
+      changes("latency-monitor-threshold", slow.spike_ms, 0, 1ms),
       {"maxclients", std::to_string(sessions_.connections().figures().limit)},
       {"save", ""},
-      changes("slowlog-log-slower-than", slow.log_above_us, -1),
-      changes("slowlog-max-len", slow.most_kept, 0),
+      changes("slowlog-log-slower-than", slow.log_above_us, -1, std::chrono::microseconds(1)),
+      changes("slowlog-max-len", slow.most_kept, 0, Duration()),
       {"timeout", "0"},
   };
   for (const auto& definition : cluster_settings_.definitions()) {

@@ -50,6 +50,11 @@ TEST(ConfigSet, ChangesAllOrNothing) {
   EXPECT_THAT(client.ask("CONFIG SET slowlog-max-len x"), HasSubstr("couldn't be parsed"));
   EXPECT_EQ(client.ask("CONFIG GET slowlog*"),
             "[\"slowlog-log-slower-than\" \"-1\" \"slowlog-max-len\" \"5\"]");
+  EXPECT_EQ(client.ask("CONFIG SET slowlog-log-slower-than 10ms"), "OK");
+  EXPECT_EQ(client.ask("CONFIG GET slowlog-log*"), "[\"slowlog-log-slower-than\" \"10000\"]");
+  EXPECT_THAT(client.ask("CONFIG SET latency-monitor-threshold 500us"),
+              HasSubstr("argument '500us' is not a multiple of 1ms"));
+  EXPECT_THAT(client.ask("CONFIG SET slowlog-max-len 5s"), HasSubstr("couldn't be parsed"));
 }
 
 TEST(RequestsThatTookLong, AreToldByTheNode) {
