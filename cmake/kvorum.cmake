@@ -119,17 +119,26 @@ endfunction()
 
 # kvorum_fuzz(NAME SOURCE [folders...])
 #
-# The libFuzzer program NAME from SOURCE, linked with the folders' libraries. Its seeds live in
-# tests/corpus/NAME/. Does nothing unless KVORUM_FUZZ is on.
+# The fuzz target NAME from SOURCE, linked with the folders' libraries. Its seeds live in
+# tests/corpus/NAME/. With KVORUM_FUZZ it is a libFuzzer program. A build that includes tests/ makes
+# it the test fuzz/NAME instead, which runs each seed once.
 function(kvorum_fuzz name source)
-  if(NOT KVORUM_FUZZ)
+  if(NOT KVORUM_FUZZ AND (KVORUM_UNIT_ONLY OR NOT GTest_FOUND))
     return()
   endif()
   set(deps ${ARGN})
   list(TRANSFORM deps PREPEND kvorum_)
   add_executable(${name} ${source})
   target_link_libraries(${name} PRIVATE kvorum_flags ${deps})
-  target_link_options(${name} PRIVATE -fsanitize=fuzzer)
+  if(KVORUM_FUZZ)
+    target_link_options(${name} PRIVATE -fsanitize=fuzzer)
+  else()
+    target_link_libraries(${name} PRIVATE fuzz_replay)
+    target_compile_options(${name} PRIVATE -O0)
+    add_test(NAME fuzz/${name} COMMAND ${name} ${CMAKE_SOURCE_DIR}/tests/corpus/${name})
+    set_tests_properties(fuzz/${name} PROPERTIES TIMEOUT 300)
+    add_dependencies(unit_tests ${name})
+  endif()
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/fuzzers)
   add_dependencies(fuzzers ${name})
 endfunction()

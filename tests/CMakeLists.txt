@@ -4,10 +4,10 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 # `./dev test` runs the first list; the tests labelled `more` belong to `./dev test processes`.
 set(everyday cluster cut clients check leaderless http shell saved session text forming manual redis
     blocking pubsub scripts backup
-    users tls rights)
+    users tls rights upgrade)
 set(more clock fault sim run target seeds fronts quiz bench memory operations connect tour
     client_memory memory_limit console
-    released upgrade disk pipeline repair)
+    released disk pipeline repair)
 list(APPEND everyday sentinel import export)
 list(APPEND more sentinel_clients)
 list(APPEND everyday members tools conformance)
@@ -20,6 +20,9 @@ add_library(glibc_malloc MODULE e2e/glibc_malloc.cc)  # for e2e/clock
 add_library(disk_quota MODULE e2e/disk_quota.cc)  # for e2e/resources
 add_dependencies(unit_tests glibc_malloc disk_quota)
 
+add_library(fuzz_replay STATIC fuzz_replay.cc)  # for kvorum_fuzz
+target_link_libraries(fuzz_replay PRIVATE kvorum_flags)
+
 foreach(name ${everyday} ${more})
   add_test(NAME e2e/${name}
            COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/e2e/${name}_test.py)
@@ -31,6 +34,7 @@ foreach(name ${everyday} ${more})
 endforeach()
 
 set_tests_properties(e2e/hosts e2e/names PROPERTIES SKIP_RETURN_CODE 77)  # no user namespaces
+set_tests_properties(e2e/upgrade PROPERTIES SKIP_REGULAR_EXPRESSION "names no older program")
 
 # Once more with I/O threads, which a machine with few cores does not start by default.
 foreach(name blocking pubsub tls pipeline fronts client_memory)

@@ -16,7 +16,9 @@ foreach(symbol _Z12luaS_newlstrP9lua_StatePKcm _Z10luaO_str2dPKcPd _Z9luaC_stepP
 endforeach()
 
 kvorum_fuzz(script_fuzz fuzz/script_fuzz.cc script)
-if(KVORUM_FUZZ)
+if(TARGET script_fuzz)
   target_sources(script_fuzz PRIVATE fuzz/generator.cc)
+endif()
+if(KVORUM_FUZZ)
   target_compile_definitions(kvorum_script PRIVATE KVORUM_FUZZ)  # a failed stack check aborts
 endif()
