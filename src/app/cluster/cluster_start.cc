@@ -324,9 +324,8 @@ Result<void> check_unchanged(const StartOptions& options, const ClusterConfig& c
   if (!possible) {
     return tl::unexpected(possible.error());
   }
-  if (wanted.durability) {
-    wanted.durability = durability_word(*possible);  // interval:1s is interval:1000ms
-  }
+  // In the stored spelling, so that interval:1s equals interval:1000ms.
+  wanted.durability = wanted.durability ? std::optional(durability_word(*possible)) : std::nullopt;
   const auto& main = config.main;
   const auto same_partitions = differs("--partitions", wanted.partitions, main.partitions);
   const auto same_n = differs("-N", wanted.n, main.n);
