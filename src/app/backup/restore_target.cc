@@ -9,7 +9,7 @@
 #include "app/cli/shell_line.h"
 #include "app/draw.h"
 #include "app/server/data_directory.h"
-#include "app/units.h"
+#include "app/unit_flags.h"
 #include "app/verbs.h"
 #include "node/cluster/identity.h"
 
