@@ -48,6 +48,7 @@ void TestCluster::start(std::uint32_t id, bool init) {
   if (tune_) {
     tune_(options);
   }
+  node.node.reset();  // it refers to the connections
   node.connections = std::make_unique<TextConnections>();
   node.disk = std::make_unique<Disk>(*node.store);
   node.fetcher = std::make_unique<Disk>(*node.store);
