@@ -175,6 +175,7 @@ void PeerLink::on_hello(const PeerHello& hello) {
   plain_next_ = false;
   incarnation_ = hello.incarnation;
   reads_parts_ = hello.program >= wire::kPartsSince;
+  reads_batches_ = hello.program >= wire::kHeartbeatBatchesSince;
   backoff_ = options_.min_redial;
   timer_.cancel();
   spdlog::info("link to node {} at {}:{} is up", peer_.node.value(), peer_.address.host,
@@ -260,9 +261,23 @@ void PeerLink::queue(const char* what, bool urgent, Encode encode) {
       size, [this, urgent, frame = std::move(frame)] { out_.place(urgent).append(frame); });
 }
 
+void PeerLink::queue_heartbeats() {
+  if (!heartbeats_.empty()) {
+    queue("batch of heartbeats", true, [this](Bytes& out) {
+      heartbeats_.encode(out);
+      return true;
+    });
+    heartbeats_.clear();
+  }
+}
+
 // What keeps leaders in office and elects them goes ahead of entries and rows. It says nothing that
 // rests on their order.
 void PeerLink::send(PartitionId partition, const raft::Message& message) {
+  if (reads_batches_ && heartbeats_.add(partition, message)) {
+    return;
+  }
+  queue_heartbeats();
   if (!message.entries.empty() && sends_in_parts(*message.entries.back().payload)) {
     if (may_queue()) {
       auto bare = message;
@@ -312,6 +327,7 @@ void PeerLink::tell_moving() {
 }
 
 void PeerLink::flush() {
+  queue_heartbeats();
   if (writing_ || out_.unsent() == 0 || state_ < State::kGreeting) {
     return;
   }

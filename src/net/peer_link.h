@@ -86,6 +86,7 @@ class PeerLink {
   template <class Encode>
   void queue(const char* what, bool urgent, Encode encode);
   bool may_queue();
+  void queue_heartbeats();
   bool sends_in_parts(const Bytes& payload) const;
   void tell_moving();
 
@@ -106,13 +107,15 @@ class PeerLink {
   Timer timer_;  // until the next attempt, or the end of this one's patience
   wire::FrameParser parser_{wire::kMaxHelloBytes};
   PeerQueue out_;
+  wire::HeartbeatBatch heartbeats_;  // of this turn, not yet in out_
   Moving moving_;
   std::size_t chunk_ = 0;  // of out_, that moving_ is about
   LinkFaults faults_;
-  bool plain_next_ = false;   // the peer may speak no TLS yet
-  bool reads_parts_ = false;  // the peer does
-  bool writing_ = false;      // waiting until the socket takes more
-  bool overfull_ = false;     // told once per link that messages are dropped
+  bool plain_next_ = false;     // the peer may speak no TLS yet
+  bool reads_parts_ = false;    // the peer does
+  bool reads_batches_ = false;  // of heartbeats
+  bool writing_ = false;        // waiting until the socket takes more
+  bool overfull_ = false;       // told once per link that messages are dropped
   std::optional<Incarnation> incarnation_;
 
   Duration backoff_;

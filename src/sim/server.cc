@@ -481,18 +481,36 @@ void Server::count_output() {
   }
 }
 
-void Server::send_messages() {
-  // Queries go first: a long reply has to arrive before the log entry that it belongs to.
-  for (const auto& query : out_.queries) {
-    CHECK(wire::encode_query(query, outgoing_[query.to]), "a question beyond the frame limit");
-  }
+void Server::send_raft_messages() {
+  const auto end_batch = [this](NodeId to, wire::HeartbeatBatch& batch) {
+    if (!batch.empty()) {
+      batch.encode(outgoing_[to]);
+      batch.clear();
+    }
+  };
   for (const auto& [partition, message] : out_.messages) {
+    auto& batch = heartbeats_[message.to];
+    if (options_.split == 0 && batch.add(partition, message)) {
+      continue;
+    }
+    end_batch(message.to, batch);
     auto& frames = outgoing_[message.to];
     CHECK(wire::encode_message(partition, message, frames), "a message beyond the frame limit");
     if (options_.split != 0) {
       host_.send(id_, message.to, std::exchange(frames, {}));
     }
   }
+  for (auto& [to, batch] : heartbeats_) {
+    end_batch(to, batch);
+  }
+}
+
+void Server::send_messages() {
+  // Queries go first: a long reply has to arrive before the log entry that it belongs to.
+  for (const auto& query : out_.queries) {
+    CHECK(wire::encode_query(query, outgoing_[query.to]), "a question beyond the frame limit");
+  }
+  send_raft_messages();
   for (const auto& forward : out_.forwards) {
     auto& frames = outgoing_[forward.to];
     CHECK(wire::encode_forward(forward, frames), "a run beyond the frame limit");

@@ -16,6 +16,7 @@
 #include "sim/events.h"
 #include "sim/options.h"
 #include "sim/trace.h"
+#include "wire/heartbeats.h"
 #include "wire/peer.h"
 #include "wire/resp.h"
 #include "wire/resp_writer.h"
@@ -154,6 +155,7 @@ class Server final : private node::Connections {
   void feed_packet(NodeId from, ByteView frames, Now now);
   void feed_request(ConnId conn, ByteView bytes, Now now);
   void count_output();
+  void send_raft_messages();
   void send_messages();
   void reset_links();
   void flush();
@@ -187,6 +189,7 @@ class Server final : private node::Connections {
   std::map<ConnId, std::unique_ptr<Conn>> conns_;
   std::vector<ConnId> touched_;
   std::map<NodeId, Bytes> outgoing_;
+  std::map<NodeId, wire::HeartbeatBatch> heartbeats_;
   Incarnation incarnation_;
   bool frozen_ = false;
   bool thawed_ = false;  // since its last turn, so much has piled up

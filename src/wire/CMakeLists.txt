@@ -11,12 +11,12 @@ add_custom_command(
 set_source_files_properties(${generated}/peer.pb.cc PROPERTIES COMPILE_OPTIONS "-w")
 
 kvorum_library(wire
-  SOURCES inline_args.cc peer.cc peer_dynamo.cc peer_query.cc reply_parser.cc resp.cc
-          resp_scanner.cc resp_writer.cc ${generated}/peer.pb.cc
+  SOURCES heartbeats.cc inline_args.cc peer.cc peer_dynamo.cc peer_query.cc reply_parser.cc
+          resp.cc resp_scanner.cc resp_writer.cc ${generated}/peer.pb.cc
   DEPS base model raft dynamo
   LIBS protobuf-lite
   TESTS resp_test.cc resp_scanner_test.cc reply_test.cc peer_test.cc peer_dynamo_test.cc
-        peer_query_test.cc
+        peer_query_test.cc heartbeats_test.cc
   TEST_LIBS rapidcheck)
 target_include_directories(kvorum_wire SYSTEM PRIVATE ${generated})
 

@@ -354,11 +354,17 @@ Result<std::optional<Frame>> FrameParser::decode(ByteView bytes) {
   if (head.kind() == pb::KIND_PART) {
     return add_part(reader.rest(), head.payload_bytes()).map([] { return std::optional<Frame>(); });
   }
+  const bool has_payload = has_parts() && payload_.size() == payload_bytes_;
+  if (head.kind() == pb::KIND_HEARTBEATS && !has_payload) {
+    return heartbeats_
+        .decode(NodeId(head.from()), NodeId(head.to()), WallMs(head.wall_ms()), reader.rest())
+        .map([] { return std::optional<Frame>(); });
+  }
   auto frame = decode_frame(head, reader.rest());
   if (!frame) {
     return tl::unexpected(frame.error());
   }
-  if (has_parts() && payload_.size() == payload_bytes_) {
+  if (has_payload) {
     if (const auto attached = attach_payload(*frame); !attached) {
       return tl::unexpected(attached.error());
     }
@@ -368,6 +374,13 @@ Result<std::optional<Frame>> FrameParser::decode(ByteView bytes) {
 
 Result<std::optional<Frame>> FrameParser::next() {
   while (!error_) {
+    if (!heartbeats_.empty()) {
+      Result<std::optional<Frame>> frame(tl::in_place, std::in_place,
+                                         std::in_place_type<PeerMessage>);
+      auto& [partition, message] = std::get<PeerMessage>(**frame);
+      partition = heartbeats_.take(message);
+      return frame;
+    }
     Reader reader(buffer_.rest());
     const auto size = reader.fixed<std::uint32_t>();
     const auto sum = reader.fixed<std::uint64_t>();

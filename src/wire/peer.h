@@ -15,6 +15,7 @@
 #include "model/forward.h"
 #include "model/query.h"
 #include "raft/message.h"
+#include "wire/heartbeats.h"
 #include "wire/stream_buffer.h"
 
 namespace kvorum::wire {
@@ -69,6 +70,7 @@ class FrameParser {
     error_.reset();
     payload_ = {};
     payload_bytes_ = 0;
+    heartbeats_.clear();
   }
 
   // Appends bytes, borrowed until keep().
@@ -84,11 +86,12 @@ class FrameParser {
   bool has_parts() const { return payload_bytes_ > 0; }
 
  private:
-  // Empty for a part.
+  // Empty for a part, and for a batch of heartbeats, whose messages next() returns one by one.
   Result<std::optional<Frame>> decode(ByteView bytes);
   Result<void> add_part(ByteView part, std::size_t payload_bytes);
   Result<void> attach_payload(Frame& frame);
 
+  HeartbeatBatch heartbeats_;
   Bytes payload_;
   std::size_t payload_bytes_ = 0;  // once it is complete
   std::size_t max_frame_bytes_;

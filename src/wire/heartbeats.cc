@@ -1,0 +1,97 @@
+#include "wire/heartbeats.h"
+
+#include "base/check.h"
+#include "base/codec.h"
+#include "wire/peer_frame.h"
+
+namespace kvorum::wire {
+namespace {
+
+bool is_plain_heartbeat(const raft::Message& message) {
+  return (message.type == raft::MessageType::kHeartbeat ||
+          message.type == raft::MessageType::kHeartbeatReply) &&
+         !message.reject && !message.force && !message.log_index && !message.log_term &&
+         !message.hint_index && !message.hint_term && message.tag == 0 && !message.disk &&
+         message.entries.empty() && message.chunk == 0 && !message.last_chunk &&
+         message.data.empty() && message.snapshot == raft::SnapshotMeta{};
+}
+
+}  // namespace
+
+bool HeartbeatBatch::add(PartitionId partition, const raft::Message& message) {
+  const bool belongs = empty() || (message.from == from_ && message.to == to_ &&
+                                   message.wall == wall_ && beats_.size() < kMaxMessages);
+  if (!belongs || !is_plain_heartbeat(message)) {
+    return false;
+  }
+  from_ = message.from;
+  to_ = message.to;
+  wall_ = message.wall;
+  beats_.push_back({partition, message.type == raft::MessageType::kHeartbeatReply, message.term,
+                    message.commit, message.round, message.log_time});
+  return true;
+}
+
+void HeartbeatBatch::clear() {
+  beats_.clear();
+  taken_ = 0;
+}
+
+void HeartbeatBatch::encode(Bytes& out) const {
+  body_.clear();
+  for (const auto& beat : beats_) {
+    put_varint(body_, std::uint64_t{beat.partition.value()} << 1 | (beat.is_reply ? 1 : 0));
+    put_varint(body_, beat.term.value());
+    put_varint(body_, beat.commit.value());
+    put_varint(body_, beat.round);
+    put_fixed(body_, beat.log_time.value());
+  }
+  pb::Head head;
+  head.set_kind(pb::KIND_HEARTBEATS);
+  head.set_from(from_.value());
+  head.set_to(to_.value());
+  head.set_wall_ms(wall_.value());
+  const auto start = out.size();
+  CHECK(begin_frame(head, body_.size(), out));
+  out.append(body_);
+  seal(start, out);
+}
+
+Result<void> HeartbeatBatch::decode(NodeId from, NodeId to, WallMs wall, ByteView body) {
+  clear();
+  from_ = from;
+  to_ = to;
+  wall_ = wall;
+  Reader reader(body);
+  do {
+    const auto name = reader.varint();
+    const Beat beat{PartitionId(static_cast<std::uint32_t>(name >> 1)),
+                    (name & 1) != 0,
+                    Term(reader.varint()),
+                    Index(reader.varint()),
+                    reader.varint(),
+                    WallMs(reader.fixed<std::int64_t>())};
+    if (!reader.ok() || beat.partition.value() != name >> 1 || beats_.size() == kMaxMessages) {
+      clear();
+      return fail(ErrorCode::kProtocol, "malformed heartbeats");
+    }
+    beats_.push_back(beat);
+  } while (!reader.rest().empty());
+  return {};
+}
+
+PartitionId HeartbeatBatch::take(raft::Message& message) {
+  CHECK(!empty());
+  const auto& beat = beats_[taken_++];
+  message.type = beat.is_reply ? raft::MessageType::kHeartbeatReply : raft::MessageType::kHeartbeat;
+  message.from = from_;
+  message.to = to_;
+  message.wall = wall_;
+  message.term = beat.term;
+  message.commit = beat.commit;
+  message.round = beat.round;
+  message.log_time = beat.log_time;
+  return beat.partition;
+}
+
+}  // namespace kvorum::wire
