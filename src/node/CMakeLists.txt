@@ -1,6 +1,7 @@
 kvorum_library(node
   SOURCES client_memory.cc
-          disk.cc fault_table.cc outbox.cc output.cc replica.cc runtime.cc version.cc
+          disk.cc fault_table.cc outbox.cc output.cc replica.cc runtime.cc timer_queue.cc
+          version.cc
           auth/acl_command.cc auth/authorizer.cc auth/cluster_password.cc auth/denial_log.cc
           auth/guesses.cc auth/login_log.cc auth/login_request.cc auth/logins.cc auth/module.cc
           auth/quotas.cc auth/script_caller.cc auth/user_directory.cc auth/user_store.cc
@@ -80,6 +81,7 @@ kvorum_library(node
         pubsub/pubsub_parts_test.cc tests/subscription_test.cc tests/command_table_test.cc
         query/query_server_test.cc
         resources/budgets_test.cc tests/client_memory_test.cc
+        scheduling_test.cc tests/idle_partitions_test.cc
         session/pipeline_test.cc session/test_connections.cc
         staleness/meter_test.cc tests/staleness_test.cc
         stats/stats_module_test.cc

@@ -17,7 +17,6 @@ namespace {
 
 constexpr int kRounds = 16;                 // of work that follows from work within one turn
 constexpr Duration kSweepInterval = 100ms;  // between looks for requests whose time ran out
-constexpr Duration kMonitorInterval = 1s;
 
 }  // namespace
 
@@ -66,6 +65,8 @@ Replica::Replica(Options options, Connections& connections, Now now)
     return eviction_.limit.is_exhausted_at(id, bytes);
   };
   memory_.add(partitions_);
+  sweep_.set(now.mono);
+  monitor_.set(now.mono);
   if (options_.observer != nullptr) {
     options_.observer->on_start();
   }
@@ -183,8 +184,8 @@ void Replica::peer_up(const PeerHello& peer, Now now) {
   if (options_.observer != nullptr) {
     options_.observer->on_link(peer.node, true);
   }
-  drains_all_ = true;
   runtime_.set_now(now);
+  partitions_.wake_all();
   cluster_.membership.on_peer_up(peer, now.mono);
   pubsub_.relay.on_link(peer.node, true);
   cluster_.clock.on_peer_time(peer.node, WallMs(peer.wall_ms));
@@ -202,8 +203,8 @@ void Replica::peer_down(NodeId peer, Now now) {
   if (options_.observer != nullptr) {
     options_.observer->on_link(peer, false);
   }
-  drains_all_ = true;
   runtime_.set_now(now);
+  partitions_.wake_all();
   cluster_.membership.on_peer_down(peer, now.mono);
   pubsub_.relay.on_link(peer, false);
   leaderless_.replica.peer(peer, false, Incarnation(), cluster_.clock.now());
@@ -257,14 +258,8 @@ void Replica::step(dynamo::Message message, Now now) {
 
 void Replica::step(const Query& query, Now now) {
   runtime_.set_now(now);
-  if (!blocking_.scheduler.on_query(query) && !failover_.on_query(query) &&
-      !pubsub_.relay.on_query(query) && !backup_.on_query(query) &&
-      !eviction_.access.on_query(query) && !staleness_.meter().on_query(query) &&
-      !dispatch_.replica_waits.on_query(query)) {
-    drains_all_ = true;
-    if (!members_.on_query(query)) {
-      query_.server.on_query(query);
-    }
+  if (!cluster_.query_router.route(query)) {
+    query_.server.on_query(query);
   }
 }
 
@@ -287,17 +282,16 @@ void Replica::fault_answered(const FaultAnswer& answer, Now now) {
 }
 
 void Replica::step(DiskDone done, Now now) {
-  drains_all_ = drains_all_ || !std::holds_alternative<WriteDone>(done);
   runtime_.set_now(now);
   if (const auto* written = std::get_if<WriteDone>(&done)) {
-    for (const auto& [id, partition] : partitions_) {
-      partition->persisted(written->ticket, now);
-    }
+    partitions_.ready().each(
+        [&](Partition& partition) { partition.persisted(written->ticket, now); });
     leaderless_.replica.persisted(written->ticket, cluster_.clock.now());
     members_.recovery.persisted(written->ticket);
     members_.rollback.persisted(written->ticket);
   } else if (const auto* space = std::get_if<DiskSpace>(&done)) {
     disk_.on_space(space->space);
+    partitions_.wake_all();
   } else if (const auto* failed = std::get_if<DiskFailed>(&done)) {
     runtime_.stop("disk: " + to_string(failed->error));
   } else if (auto* fetched = std::get_if<FetchDone>(&done)) {
@@ -316,12 +310,9 @@ void Replica::step(DiskDone done, Now now) {
 }
 
 void Replica::tick(Now now) {
-  drains_all_ = true;
   runtime_.set_now(now);
-  for (const auto& [id, partition] : partitions_) {
-    partition->tick(now);
-  }
-  leaderless_.coordinator.tick();
+  runtime_.timers().fire_due(now.mono);
+  // These follow the leadership of group 0, which any tick may have changed.
   cluster_.bootstrap.tick();
   if (cluster_.registration.is_due() &&
       cluster_.registration.begin_attempt(leaderless_.fencing.is_registered())) {
@@ -329,70 +320,66 @@ void Replica::tick(Now now) {
     cluster_.registration.propose(auth_.users.directory().password_update());
   }
   cluster_.version.raise();
-  if (now.mono >= sweep_at_) {
-    auth_.logins.tick();
-    pubsub_.tick();
-    pipeline_.cancel_overdue();
-    auth_.quotas.count_unread();
-    partitions_.grant_scan_step(now.mono);
-    ordered_.reconfigurer.tick();
-    ordered_.script_directory.advance_catalog();
-    members_.tick();
-    sweep_at_ = now.mono + kSweepInterval;
-  }
   leaderless_.fencing.tick();
-  if (now.mono >= monitor_at_) {
-    cluster_.clock.check_skew();
-    cluster_.health.log_changes();
-    ordered_.voter_recovery.request_vote();
-    ordered_.balancer.tick();
-    leaderless_.fencing.fence_silent();
-    monitor_at_ = now.mono + kMonitorInterval;
-  }
 }
 
+void Replica::sweep() {
+  const auto now = runtime_.now().mono;
+  auth_.logins.tick();
+  pubsub_.tick();
+  pipeline_.cancel_overdue();
+  auth_.quotas.count_unread();
+  partitions_.grant_scan_step(now);
+  ordered_.reconfigurer.tick();
+  ordered_.script_directory.advance_catalog();
+  members_.tick();
+  sweep_.set(now + kSweepInterval);
+}
+
+void Replica::monitor() {
+  partitions_.wake_all();
+  cluster_.clock.check_skew();
+  cluster_.health.log_changes();
+  ordered_.voter_recovery.request_vote();
+  ordered_.balancer.tick();
+  leaderless_.fencing.fence_silent();
+  monitor_.set(runtime_.now().mono + Partition::kHousekeepingInterval);
+}
+
+// The phases are those of docs/architecture.md, Event loop.
 void Replica::drain(Output& out, Now now) {
   runtime_.set_now(now);
-  store::Batch batch;
+  // Resume.
   failover_.drain();
-  dispatch_.pause.tick();
-  dispatch_.replica_waits.tick();
   runtime_.resume_yielded();
   query_.server.continue_scans();
   pubsub_.announce_commits();
   ordered_.script_checker.drain();
-  bool more = true;
-  for (int round = 0; more && round < kRounds; ++round) {
-    more = run_round(out, batch, round == 0);
+  // Rounds.
+  store::Batch batch;
+  for (int round = 0; run_round(out, batch, round == 0); ++round) {
+    if (round + 1 == kRounds) {
+      runtime_.continue_at_once();
+      break;
+    }
   }
-  drains_all_ = false;
   staleness_.drain();
-  ordered_.lifecycle.persist(batch);
-  cluster_.bootstrap.vouch(out);
-  cluster_.bootstrap.persist(batch);
-  cluster_.membership.persist(batch);
-  auth_.users.persist(batch);
-  cluster_.version.persist(batch);
-  members_.rollback.persist(batch);
+  // Persist.
+  persist(batch);
   submit(std::move(batch), out);
+  // Limits.
   disk_.drain(out);
   sessions_.throttle(partitions_.outbox_bytes());
-  out.wake_at = more || runtime_.has_yielded() || query_.server.has_scans()
-                    ? now.mono
-                    : std::min({sweep_at_, disk_.wake_at(), cluster_.registration.wake_at(),
-                                cluster_.bootstrap.wake_at(), leaderless_.replica.wake_at()});
-  for (const auto& [id, partition] : partitions_) {
-    out.wake_at = std::min(out.wake_at, partition->wake_at());
-  }
-  out.wake_at = std::min({out.wake_at, blocking_.wake_at(), failover_.wake_at(), backup_.wake_at(),
-                          dispatch_.pause.wake_at(), dispatch_.replica_waits.wake_at(),
-                          staleness_.meter().wake_at()});
   memory_.drain(out);
+  // Send.
+  cluster_.bootstrap.vouch(out);
   cluster_.faults.drain(out, now);
   members_.command.drain(out);
   cluster_.queries.drain(out);
   pubsub_.drain(out);
   cluster_.membership.drain(out);
+  // Sleep.
+  partitions_.end_iteration();
   statistics_.end_iteration(out);
   runtime_.drain(out);
   if (options_.observer != nullptr) {
@@ -400,8 +387,16 @@ void Replica::drain(Output& out, Now now) {
   }
 }
 
+void Replica::persist(store::Batch& batch) {
+  ordered_.lifecycle.persist(batch);
+  cluster_.bootstrap.persist(batch);
+  cluster_.membership.persist(batch);
+  auth_.users.persist(batch);
+  cluster_.version.persist(batch);
+  members_.rollback.persist(batch);
+}
+
 void Replica::begin_shutdown(Now now) {
-  drains_all_ = true;
   runtime_.set_now(now);
   failover_.begin_shutdown([this] {
     leaderless_.coordinator.flush();
@@ -432,15 +427,18 @@ bool Replica::writes(PartitionId id) const {
   return partition != nullptr && !partition->outbox().empty();
 }
 
+bool Replica::is_scheduled() const {
+  return !partitions_.any([](const Partition& partition) { return !partition.is_scheduled(); });
+}
+
 bool Replica::run_round(Output& out, store::Batch& batch, bool first) {
   leaderless_.coordinator.flush();
-  for (const auto& [id, partition] : partitions_) {
-    if ((first && (drains_all_ || partition->is_active(runtime_.now().mono))) ||
-        partition->needs_drain()) {
-      partition->drain(out, batch, runtime_.now());
-      staleness_.meter().observe(id);
+  partitions_.ready().each([&](Partition& partition) {
+    if (partition.needs_drain() || (first && partition.needs_slice())) {
+      partition.drain(out, batch, runtime_.now());
+      staleness_.meter().observe(partition.id());
     }
-  }
+  });
   if (partitions_.take_metadata_repair()) {
     cluster_.metadata.invalidate();
     auth_.users.invalidate();
@@ -465,7 +463,8 @@ bool Replica::run_round(Output& out, store::Batch& batch, bool first) {
   backup_.drain(out);
   return leaderless_.coordinator.holds() || runtime_.has_woken() ||
          blocking_.scheduler.needs_drain() || pubsub_.has_pending() ||
-         partitions_.any([](const Partition& partition) { return partition.needs_drain(); });
+         partitions_.ready().any(
+             [](const Partition& partition) { return partition.needs_drain(); });
 }
 
 void Replica::refresh_metadata() {
@@ -496,11 +495,9 @@ void Replica::refresh_members() {
 void Replica::submit(store::Batch batch, Output& out) {
   const bool recovers = members_.recovery.waits_for_disk();
   batch.sync = batch.sync || recovers;
-  bool waits = !batch.empty() || leaderless_.replica.waits_for_disk() || recovers;
-  for (auto& [id, partition] : partitions_) {
-    waits = waits || partition->log().waits_for_disk();
-  }
-  if (!waits) {
+  if (batch.empty() && !leaderless_.replica.waits_for_disk() && !recovers &&
+      !partitions_.ready().any(
+          [](Partition& partition) { return partition.log().waits_for_disk(); })) {
     return;
   }
   const auto ticket = next_ticket_++;
@@ -508,11 +505,11 @@ void Replica::submit(store::Batch batch, Output& out) {
   backup_.on_disk_write();
   members_.rollback.ticketed(ticket);
   out.disk.push_back(WriteJob{ticket, std::move(batch)});
-  for (auto& [id, partition] : partitions_) {
-    if (partition->log().waits_for_disk()) {
-      partition->log().ticketed(ticket);
+  partitions_.ready().each([ticket](Partition& partition) {
+    if (partition.log().waits_for_disk()) {
+      partition.log().ticketed(ticket);
     }
-  }
+  });
   if (leaderless_.replica.waits_for_disk()) {
     leaderless_.replica.ticketed(ticket);
   }

@@ -86,9 +86,15 @@ class Replica final : public Node {
   const kv::Machine* machine(PartitionId id) const override;
   const dynamo::Core* leaderless() const override { return &leaderless_.replica.core(); }
   bool writes(PartitionId id) const override;
+  bool is_scheduled() const override;
   void add_peer_bytes(std::size_t sent) override { statistics_.on_peer_bytes(sent); }
 
  private:
+  // The node-wide periodic work: every 100 ms, and every second.
+  void sweep();
+  void monitor();
+  // Collects what the modules store of their own state.
+  void persist(store::Batch& batch);
   // Drains both cores and resumes the sessions. Returns whether that made more work.
   bool run_round(Output& out, store::Batch& batch, bool first);
   // Has each module adopt what group 0 has applied.
@@ -120,11 +126,9 @@ class Replica final : public Node {
   StalenessModule staleness_;
   StatsModule stats_;
   FailoverModule failover_;
-  // Idle partitions are skipped unless an input may concern any of them, as each tick does.
-  bool drains_all_ = true;
   std::uint64_t next_ticket_ = 1;
-  Instant sweep_at_ = runtime_.started();
-  Instant monitor_at_ = runtime_.started();
+  Timer sweep_{runtime_.timers(), [this] { sweep(); }};
+  Timer monitor_{runtime_.timers(), [this] { monitor(); }};
 };
 
 }  // namespace kvorum::node

@@ -22,6 +22,7 @@ void Runtime::drain(Output& out) {
   std::move(log_.begin(), log_.end(), std::back_inserter(out.log));
   log_.clear();
   out.fatal = fatal_;
+  out.wake_at = std::exchange(continues_, false) || !yielded_.empty() ? now_.mono : timers_.next();
   ++iteration_;
 }
 

@@ -1,5 +1,5 @@
 // What every module of a node may use: the options, the time of the current input, the random
-// generator, the log, and the list of connections to resume. It refers to no module.
+// generator, the log, the timers, and the list of connections to resume. It refers to no module.
 #pragma once
 
 #include <string>
@@ -9,6 +9,7 @@
 #include "base/prng.h"
 #include "node/options.h"
 #include "node/output.h"
+#include "node/timer_queue.h"
 
 namespace kvorum::node {
 
@@ -27,6 +28,10 @@ class Runtime {
   Instant started() const { return started_; }
   std::uint64_t iteration() const { return iteration_; }  // of the event loop, from 1
 
+  TimerQueue& timers() { return timers_; }
+  // Starts the next iteration at once, for work that is done in slices.
+  void continue_at_once() { continues_ = true; }
+
   void log(LogLevel level, std::string text) { log_.push_back({level, std::move(text)}); }
   std::vector<LogLine>& log_lines() { return log_; }
   // Stops the process at the end of this iteration; nothing more is acknowledged.
@@ -39,8 +44,8 @@ class Runtime {
   void resume_yielded();
   std::vector<ConnId> take_woken() { return std::exchange(woken_, {}); }
   bool has_woken() const { return !woken_.empty(); }
-  bool has_yielded() const { return !yielded_.empty(); }
 
+  // Ends the iteration.
   void drain(Output& out);
 
  private:
@@ -50,6 +55,8 @@ class Runtime {
   std::uint64_t iteration_ = 1;
   ClientId client_id_;
   Prng random_;
+  TimerQueue timers_;
+  bool continues_ = false;
   std::vector<LogLine> log_;
   std::string fatal_;
   std::vector<ConnId> woken_;

@@ -318,7 +318,7 @@ void Raft::Core::drain(Output& out, Now now) {
       }
     }
     if (now.mono >= heartbeat_at_) {
-      heartbeat_at_ = now.mono + options_.heartbeat;
+      heartbeat_at_ = next_heartbeat(now.mono, options_.heartbeat);
     }
     advance_transfer();
   } else {
@@ -390,7 +390,7 @@ Instant Raft::Core::wake_at() const {
   if (role_ != Role::kLeader) {
     return std::min(at, election_at_);
   }
-  at = std::min({at, heartbeat_at_, quorum_lost_at()});
+  at = std::min({at, peers_.empty() ? Instant::max() : heartbeat_at_, quorum_lost_at()});
   if (transfer_) {
     at = std::min(at, transfer_->deadline);
   }

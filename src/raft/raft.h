@@ -165,6 +165,13 @@ struct Progress {
   Instant last_heard;
 };
 
+// The next multiple of the interval. All groups of a node send their heartbeats then, so that they
+// can travel together.
+inline Instant next_heartbeat(Instant now, Duration interval) {
+  const auto past = now.time_since_epoch() % interval;
+  return now - past + (past < Duration() ? Duration() : interval);
+}
+
 class Raft {
  public:
   Raft(const Options& options, Restored restored, Now now);

@@ -40,7 +40,7 @@ std::shared_ptr<const access::Users> UserStore::refresh() {
   if (!directory_.refresh(meta_.machine(), has_joined())) {
     return nullptr;
   }
-  meta_.request_checkpoint(runtime_.now().mono);
+  meta_.request_checkpoint();
   if (directory_.overrides_file() && !overrode_file) {
     runtime_.log(LogLevel::kWarn, std::string(kFileOverridden));
   }

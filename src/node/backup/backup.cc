@@ -30,8 +30,8 @@ Backup::Backup(const Deps& deps, ConnId conn, Format format)
 
 Result<std::optional<Bytes>> Backup::next_piece() {
   const auto now = deps_.runtime.now().mono;
-  resting_ = now < rest_until_;
-  if (resting_) {
+  if (now < rest_until_) {
+    rest_.set(rest_until_);
     return std::nullopt;
   }
   const auto begun = piece_begun_.value_or(now);
@@ -180,10 +180,6 @@ Result<void> Backup::read_leaderless() {
 }
 
 void Backup::drain(Output& out) {
-  if (resting_ && deps_.runtime.now().mono >= rest_until_) {
-    resting_ = false;
-    deps_.runtime.wake(conn_);
-  }
   if (!cut_.outcome()) {
     cut_.drain(out);
     if (cut_.outcome()) {

@@ -33,7 +33,6 @@ class Backup {
   void on_cursor(CursorDone done);
   // While the node writes to its disk, the backup rests between two pieces.
   void on_disk_write() { saw_write_ = true; }
-  Instant wake_at() const { return resting_ ? rest_until_ : cut_.wake_at(); }
   // Hands the open cursors to the disk, because closing one can delete files.
   void close(Output& out);
 
@@ -62,7 +61,7 @@ class Backup {
 
   std::optional<Instant> piece_begun_;
   Instant rest_until_;
-  bool resting_ = false;  // a request waits for that time
+  Timer rest_{deps_.runtime.timers(), [this] { deps_.runtime.wake(conn_); }};
   bool saw_write_ = false;
 };
 

@@ -25,9 +25,16 @@ Duration safe_part(Duration pause) { return pause / 5 * 4; }
 BackupCut::BackupCut(const Deps& deps)
     : deps_(deps),
       deadline_(deps.runtime.now().mono + kCutTimeout),
-      retry_at_(deps.runtime.now().mono) {}
+      retry_at_(deps.runtime.now().mono) {
+  timer_.set(retry_at_);
+}
 
 void BackupCut::drain(Output& out) {
+  advance(out);
+  timer_.set(next_deadline());
+}
+
+void BackupCut::advance(Output& out) {
   if (!outcome_ && marker_.id == 0 && deps_.runtime.now().mono >= retry_at_) {
     begin_attempt();
   }
@@ -42,7 +49,7 @@ void BackupCut::drain(Output& out) {
   }
 }
 
-Instant BackupCut::wake_at() const {
+Instant BackupCut::next_deadline() const {
   return outcome_          ? Instant::max()
          : marker_.id == 0 ? retry_at_
          : committed_      ? started_ + kCaptureTimeout
@@ -129,7 +136,7 @@ void BackupCut::capture(Output& out) {
       deps_.gate.release(current->first);
       pending_.erase(current);
     } else if (!std::exchange(current->second, true)) {
-      partition->request_checkpoint(deps_.runtime.now().mono);
+      partition->request_checkpoint();
     }
   }
 }

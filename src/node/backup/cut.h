@@ -39,7 +39,6 @@ class BackupCut {
   // Makes attempts until there is an outcome.
   void drain(Output& out);
   void on_cursor(CursorDone done);
-  Instant wake_at() const;
 
   const std::optional<Result<void>>& outcome() const { return outcome_; }
   // After a success.
@@ -48,12 +47,15 @@ class BackupCut {
   std::map<PartitionId, Captured>& captured() { return captured_; }
 
  private:
+  void advance(Output& out);
+  Instant next_deadline() const;
   void begin_attempt();
   void check_markers();
   void capture(Output& out);
   void fail_attempt(const std::string& reason);
 
   Deps deps_;
+  Timer timer_{deps_.runtime.timers()};
   Instant deadline_;
   Instant retry_at_;
   std::optional<Result<void>> outcome_;

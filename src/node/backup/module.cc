@@ -63,6 +63,7 @@ BackupModule::BackupModule(const Deps& deps)
     : deps_(deps),
       pages_(deps.leaderless.replica, deps.leaderless.fencing, deps.cluster.queries,
              deps.runtime.self()) {
+  deps.cluster.query_router.add(Op::kBackup, *this);
   deps.handlers.on_request(Handler::kKvBackup, [this](Args args) -> Result<RequestPtr> {
     const bool starts = same_word(args[1], "START");
     if (!starts && !same_word(args[1], "NEXT")) {
@@ -125,7 +126,7 @@ Result<void> BackupModule::start(ConnId conn, Backup::Format format) {
       Backup::Deps{deps_.runtime, deps_.cluster, deps_.partitions, deps_.ordered.marker_gate,
                    deps_.leaderless.replica, pages_},
       conn, format);
-  expires_ = deps_.runtime.now().mono + kBackupIdleTimeout;
+  expiry_.set(deps_.runtime.now().mono + kBackupIdleTimeout);
   deps_.runtime.log(LogLevel::kInfo, "backup started");
   return {};
 }
@@ -136,7 +137,7 @@ Result<std::optional<Bytes>> BackupModule::next_piece(ConnId conn) {
                 "this connection has no backup in progress; one ends after {} idle minutes",
                 kBackupIdleTimeout / std::chrono::minutes(1));
   }
-  expires_ = deps_.runtime.now().mono + kBackupIdleTimeout;
+  expiry_.set(deps_.runtime.now().mono + kBackupIdleTimeout);
   auto piece = backup_->next_piece();
   if (!piece) {
     end("failed: " + piece.error().detail);
@@ -151,6 +152,7 @@ void BackupModule::end(ByteView outcome) {
   deps_.cluster.queries.take(backup_->conn());
   deps_.ordered.marker_gate.release_all();
   deps_.runtime.wake(backup_->conn());
+  expiry_.cancel();
   ended_.push_back(std::move(backup_));
 }
 
@@ -187,7 +189,7 @@ void BackupModule::on_disconnect(ConnId conn) {
 }
 
 void BackupModule::drain(Output& out) {
-  if (backup_ != nullptr && deps_.runtime.now().mono >= expires_) {
+  if (backup_ != nullptr && expiry_.is_due(deps_.runtime.now().mono)) {
     end("cancelled: its client was idle");
   }
   for (const auto& ended : std::exchange(ended_, {})) {
@@ -196,10 +198,6 @@ void BackupModule::drain(Output& out) {
   if (backup_ != nullptr) {
     backup_->drain(out);
   }
-}
-
-Instant BackupModule::wake_at() const {
-  return backup_ != nullptr ? std::min(backup_->wake_at(), expires_) : Instant::max();
 }
 
 }  // namespace kvorum::node

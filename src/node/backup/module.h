@@ -28,14 +28,13 @@ class BackupModule {
   explicit BackupModule(const Deps& deps);
   BackupModule(const BackupModule&) = delete;  // its parts refer to one another
 
-  // Returns false if the query is for another module.
+  // Returns false if the query is malformed.
   bool on_query(const Query& query);
   void on_cursor(CursorDone done);
   void on_fetched() { pages_.on_fetched(); }
   void on_disk_write();
   void on_disconnect(ConnId conn);
   void drain(Output& out);
-  Instant wake_at() const;
 
  private:
   class PieceRequest;
@@ -48,8 +47,8 @@ class BackupModule {
 
   Deps deps_;
   PageReader pages_;
-  std::unique_ptr<Backup> backup_;  // one at a time
-  Instant expires_;
+  std::unique_ptr<Backup> backup_;        // one at a time
+  Timer expiry_{deps_.runtime.timers()};  // of a backup whose client is idle
   std::set<ConnId> wants_rdb_only_;
   std::vector<std::unique_ptr<Backup>> ended_;  // until the next drain()
 };

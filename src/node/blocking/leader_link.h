@@ -31,7 +31,7 @@ class LeaderLink {
   Instant heard() const { return heard_; }
   std::vector<WaiterId> waiters() const;
   bool is_idle() const { return waiters_.empty() && reserved_.empty(); }
-  Instant wake_at() const { return is_idle() ? Instant::max() : heartbeat_at_; }
+  Instant heartbeat_at() const { return is_idle() ? Instant::max() : heartbeat_at_; }
 
  private:
   static constexpr std::size_t kMaxReservedSources = 16384;

@@ -1,8 +1,6 @@
 // Builds the parts of blocking/.
 #pragma once
 
-#include <algorithm>
-
 #include "node/auth/module.h"
 #include "node/blocking/request.h"
 #include "node/blocking/scheduler.h"
@@ -30,7 +28,6 @@ struct BlockingModule {
       waiters.drain();
     }
   }
-  Instant wake_at() const { return std::min(waiters.wake_at(), scheduler.wake_at()); }
 
   WaitScheduler scheduler;
   StreamReaders readers;

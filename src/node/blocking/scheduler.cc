@@ -42,15 +42,12 @@ WaitScheduler::Events WaitScheduler::drain() {
   for (auto queue = queues_.begin(); queue != queues_.end();) {
     queue = drain_queue(queue->first, queue->second) ? std::next(queue) : queues_.erase(queue);
   }
-  return std::exchange(events_, {});
-}
-
-Instant WaitScheduler::wake_at() const {
   auto earliest = Instant::max();
   for (const auto& [id, link] : links_) {
-    earliest = std::min(earliest, link.wake_at());
+    earliest = std::min(earliest, link.heartbeat_at());
   }
-  return std::max(earliest, runtime_.now().mono);
+  heartbeat_.set(earliest);
+  return std::exchange(events_, {});
 }
 
 void WaitScheduler::on_key_changed(PartitionId partition, ByteView key) {

@@ -37,7 +37,6 @@ class WaitScheduler final : public KeyObserver {
   Events drain();
   bool needs_drain() const { return has_updates_; }
   bool empty() const { return links_.empty() && queues_.empty(); }
-  Instant wake_at() const;
 
   bool observes(PartitionId partition) const override { return queues_.contains(partition); }
   void on_key_changed(PartitionId partition, ByteView key) override;
@@ -59,6 +58,7 @@ class WaitScheduler final : public KeyObserver {
   std::map<PartitionId, LeaderLink> links_;
   std::map<PartitionId, WaitQueue> queues_;
   Events events_;
+  Timer heartbeat_{runtime_.timers()};  // of the link that is next
   bool has_updates_ = false;
 };
 

@@ -92,7 +92,7 @@ void Waiters::drain() {
     interrupt(waiter, unavailable(waiter.partition));
   }
   inspect_confirmed();
-  while (wake_at() <= deps_.runtime.now().mono) {
+  while (first_timer_.is_due(deps_.runtime.now().mono)) {
     on_timer(waiters_.at(timers_.begin()->second));
   }
 }
@@ -311,6 +311,7 @@ void Waiters::enter(Waiter& waiter, Waiter::Phase phase, Instant timer) {
   if (timer != Instant::max()) {
     timers_.emplace(timer, waiter.id);
   }
+  first_timer_.set(timers_.empty() ? Instant::max() : timers_.begin()->first);
 }
 
 Instant Waiters::request_deadline() const {

@@ -86,7 +86,6 @@ class Waiters final : public WriteListener {
   void begin_shutdown();
 
   void drain();
-  Instant wake_at() const { return timers_.empty() ? Instant::max() : timers_.begin()->first; }
   bool empty() const { return waiters_.empty(); }
 
   ReplyWriter& before_write(ConnId owner) override;
@@ -124,6 +123,7 @@ class Waiters final : public WriteListener {
   // One for each blocked connection, and for each undelivered pop in an outbox.
   std::map<WaiterId, Waiter> waiters_;
   std::set<std::pair<Instant, WaiterId>> timers_;
+  Timer first_timer_{deps_.runtime.timers()};
   std::set<std::tuple<PartitionId, std::uint64_t, WaiterId>> confirming_;  // by ReadIndex round
   std::vector<WaiterId> written_;                                          // since the last drain
   bool stopping_ = false;

@@ -197,10 +197,9 @@ void Bootstrap::on_peer_up(const PeerHello& peer) {
 
 void Bootstrap::tick() {
   if (formation_ || !is_blank() || !runtime_.options().init) {
-    forming_at_ = Instant::max();
+    forming_.cancel();
     return;
   }
-  auto& group = meta_.raft();
   if (!may_vote()) {
     if (!missing_nodes().empty() && !KVORUM_MUTANT(kFormAlone)) {
       return;
@@ -210,24 +209,24 @@ void Bootstrap::tick() {
       return;
     }
     // A node that lost its disk since may have voted up to there.
-    auto newest = group.term();
+    auto newest = meta_.raft().term();
     for (const auto& [node, peer] : membership_.peers()) {
       newest = std::max(newest, peer.hello.term);
     }
     if (newest) {
-      group.skip(newest, runtime_.now());
+      meta_.mutable_raft().skip(newest, runtime_.now());
     }
     set_vote(true);
     // The first one does not wait for its time-out: there is no leader whom it could disturb.
     const bool first =
         std::all_of(membership_.nodes().begin(), membership_.nodes().end(),
                     [this](NodeId node) { return node >= runtime_.self() || is_left_out(node); });
-    forming_at_ = first ? runtime_.now().mono : Instant::max();
+    forming_.set(first ? runtime_.now().mono : Instant::max());
   }
-  if (runtime_.now().mono >= forming_at_) {
-    group.stand(runtime_.now());
-    forming_at_ =
-        runtime_.now().mono + runtime_.options().heartbeat;  // the others may not have met all yet
+  if (forming_.is_due(runtime_.now().mono)) {
+    meta_.mutable_raft().stand(runtime_.now());
+    // The others may not have met all nodes yet.
+    forming_.set(runtime_.now().mono + runtime_.options().heartbeat);
   }
 }
 

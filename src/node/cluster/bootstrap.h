@@ -51,7 +51,6 @@ class Bootstrap {
   std::string objection(const PeerHello& peer) const;
   void on_peer_up(const PeerHello& peer);
   void tick();
-  Instant wake_at() const { return forming_at_; }
   // Adopts the formation id and the voting right that group 0 has applied.
   void refresh();
   // A voter with another incarnation than the registered one has lost its disk. Its votes and
@@ -76,8 +75,8 @@ class Bootstrap {
   MetadataGroup& meta_;
   Formation formation_;
   bool may_vote_ = runtime_.options().may_vote;
-  Instant forming_at_ = Instant::max();  // when the first node stands for election again
-  bool identity_due_ = false;            // not on disk yet
+  Timer forming_{runtime_.timers()};  // when the first node stands for election again
+  bool identity_due_ = false;         // not on disk yet
   bool formation_due_ = false;
 };
 

@@ -18,12 +18,13 @@ Error generic(std::string text) { return {ErrorCode::kGeneric, std::move(text)};
 
 }  // namespace
 
-Faults::Faults(const Options& options, const Membership& membership)
-    : allowed_(options.faults),
-      self_(options.self),
+Faults::Faults(Runtime& runtime, const Membership& membership)
+    : allowed_(runtime.options().faults),
+      self_(runtime.self()),
       membership_(membership),
-      prng_(options.seed),
-      table_(options.self, membership.nodes()) {}
+      prng_(runtime.options().seed),
+      table_(runtime.self(), membership.nodes()),
+      expiry_(runtime.timers()) {}
 
 void Faults::begin(ConnId conn, std::span<const ByteView> words, Now now) {
   CHECK(!open_.contains(conn), "a connection has one fault command at a time");
@@ -207,7 +208,7 @@ void Faults::drain(Output& out, Now now) {
   outgoing_.clear();
   std::move(log_.begin(), log_.end(), std::back_inserter(out.log));
   log_.clear();
-  out.wake_at = std::min(out.wake_at, table_.next_expiry());
+  expiry_.set(table_.next_expiry());
 }
 
 }  // namespace kvorum::node

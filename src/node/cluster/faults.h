@@ -21,12 +21,13 @@
 #include "node/fault_table.h"
 #include "node/options.h"
 #include "node/output.h"
+#include "node/runtime.h"
 
 namespace kvorum::node {
 
 class Faults {
  public:
-  Faults(const Options& options, const Membership& membership);
+  Faults(Runtime& runtime, const Membership& membership);
 
   // A client's command has come to the front of its connection's queue. `words` stand behind
   // KV.FAULT.
@@ -74,6 +75,7 @@ class Faults {
   const Membership& membership_;
   Prng prng_;
   FaultTable table_;
+  Timer expiry_;
   bool changed_ = false;
   std::map<ConnId, Open> open_;
   std::map<std::uint64_t, Call> calls_;

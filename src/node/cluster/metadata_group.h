@@ -14,12 +14,13 @@ class MetadataGroup {
  public:
   virtual ~MetadataGroup() = default;
 
-  virtual raft::Raft& raft() = 0;
+  virtual const raft::Raft& raft() = 0;
+  virtual raft::Raft& mutable_raft() = 0;
   virtual const kv::Machine& machine() const = 0;
   virtual const LogClock& clock() const = 0;
   virtual Outbox& outbox() = 0;
   // Starts a synced checkpoint of everything applied so far.
-  virtual void request_checkpoint(Instant now) = 0;
+  virtual void request_checkpoint() = 0;
   virtual Index durable_applied() const = 0;
 
   // `owner` is the connection that waits for the result, or none.

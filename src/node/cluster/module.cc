@@ -18,7 +18,7 @@ ClusterModule::ClusterModule(const Deps& deps)
       version(deps.runtime, membership, metadata, deps.meta, bootstrap),
       registration(deps.runtime, membership, metadata, deps.meta, bootstrap),
       queries(deps.runtime.random().next()),
-      faults(deps.runtime.options(), membership),
+      faults(deps.runtime, membership),
       changes{deps.runtime, deps.sessions, membership, metadata, deps.meta, health, queries},
       settings(changes, version),
       value_limit(deps.runtime.options(), settings),

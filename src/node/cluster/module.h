@@ -11,6 +11,7 @@
 #include "node/cluster/metadata_change.h"
 #include "node/cluster/metadata_group.h"
 #include "node/cluster/queries.h"
+#include "node/cluster/query_router.h"
 #include "node/cluster/quorum_health.h"
 #include "node/cluster/registration.h"
 #include "node/cluster/settings.h"
@@ -41,6 +42,7 @@ struct ClusterModule {
   VersionGate version;
   Registration registration;
   Queries queries;
+  QueryRouter query_router;
   Faults faults;
   MetadataChange::Deps changes;
   ClusterSettings settings;

@@ -18,7 +18,7 @@ constexpr Duration kMetaRetry = 200ms;
 bool Registration::begin_attempt(bool replica_registered) {
   const auto now = runtime_.now().mono;
   const bool settled = is_registered() && metadata_.is_formed() && replica_registered;
-  retry_at_ = settled ? Instant::max() : now + kMetaRetry;
+  retry_.set(settled ? Instant::max() : now + kMetaRetry);
   return meta_.raft().leader() && !meta_.has_proposals();
 }
 

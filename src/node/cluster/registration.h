@@ -22,16 +22,17 @@ class Registration {
         membership_(membership),
         metadata_(metadata),
         meta_(meta),
-        bootstrap_(bootstrap) {}
+        bootstrap_(bootstrap) {
+    retry_.set(runtime_.started());
+  }
 
-  bool is_due() const { return runtime_.now().mono >= retry_at_ || forms(); }
+  bool is_due() const { return retry_.is_due(runtime_.now().mono) || forms(); }
   // Schedules the next attempt, and returns whether to propose now. Attempts go on until the
   // node's leaderless replica is registered too.
   bool begin_attempt(bool replica_registered);
   // `password` is the first value of kPasswordKey, if this node forms the cluster.
   void propose(const std::optional<Bytes>& password);
-  void retry_now() { retry_at_ = std::min(retry_at_, runtime_.now().mono); }
-  Instant wake_at() const { return retry_at_; }
+  void retry_now() { retry_.set(std::min(retry_.at(), runtime_.now().mono)); }
 
  private:
   KeyspaceTable first_keyspaces() const;
@@ -43,7 +44,7 @@ class Registration {
   const Metadata& metadata_;
   MetadataGroup& meta_;
   Bootstrap& bootstrap_;
-  Instant retry_at_ = runtime_.started();
+  Timer retry_{runtime_.timers()};
 };
 
 }  // namespace kvorum::node

@@ -39,10 +39,11 @@ class FakeMetadataGroup final : public MetadataGroup {
   }
 
   raft::Raft& raft() override { return *raft_; }
+  raft::Raft& mutable_raft() override { return *raft_; }
   const kv::Machine& machine() const override { return machine_; }
   const LogClock& clock() const override { return clock_; }
   Outbox& outbox() override { return outbox_; }
-  void request_checkpoint(Instant) override {}
+  void request_checkpoint() override {}
   Index durable_applied() const override { return machine_.applied(); }
   void set_trust(const raft::Trust& trust) override {
     const auto& [node, counts, disk] = trust;

@@ -31,20 +31,14 @@ void ClientPause::begin(Args args, ReplyWriter& reply) {
   }
   const auto until = runtime_.now().mono + std::min(std::chrono::milliseconds(*ms), kLongestPause);
   all_ = all_ || all;
-  until_ = is_on() ? std::max<Instant>(until_, until) : until;
+  until_.set(is_on() ? std::max<Instant>(until_.at(), until) : until);
   reply.status("OK");
 }
 
 void ClientPause::end() {
-  until_ = Instant::max();
+  until_.cancel();
   all_ = false;
   gate_.wake_if_open();
-}
-
-void ClientPause::tick() {
-  if (runtime_.now().mono >= until_) {
-    end();
-  }
 }
 
 RequestPtr ClientPause::admit(const Session& session, const CommandSpec& spec, Args args) {

@@ -20,16 +20,14 @@ class ClientPause {
   // timeout [WRITE|ALL]
   void begin(Args args, ReplyWriter& reply);
   void end();
-  void tick();
-  Instant wake_at() const { return until_; }
 
-  bool is_on() const { return until_ != Instant::max(); }
+  bool is_on() const { return until_.is_set(); }
   // During a pause: the request that holds the command, or null if it may proceed.
   RequestPtr admit(const Session& session, const CommandSpec& spec, Args args);
 
  private:
   Runtime& runtime_;
-  Instant until_ = Instant::max();
+  Timer until_{runtime_.timers(), [this] { end(); }};
   bool all_ = false;
   CommandGate gate_;
 };

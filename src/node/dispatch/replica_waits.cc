@@ -92,6 +92,7 @@ class ReplicaWaits::WaitRequest final : public Request {
 };
 
 void ReplicaWaits::bind(Handlers& handlers) {
+  deps_.cluster.query_router.add(Op::kReplicated, *this);
   handlers.on_request(Handler::kWait, [this](Args args) -> Result<RequestPtr> {
     const auto wanted = kv::parse_integer(args[1]);
     const auto timeout_ms = kv::parse_integer(args[2]);
@@ -122,7 +123,7 @@ std::uint64_t ReplicaWaits::begin(const Session& session, std::int64_t wanted,
     wait.deadline = Instant::min();
   } else {
     ask(id, wait);
-    wake_at_ = std::min({wake_at_, wait.ask_at, wait.deadline});
+    timer_.set(std::min({timer_.at(), wait.ask_at, wait.deadline}));
   }
   return id;
 }
@@ -220,12 +221,9 @@ bool ReplicaWaits::on_query(const Query& query) {
   return true;
 }
 
-void ReplicaWaits::tick() {
+void ReplicaWaits::on_timer() {
   const auto now = deps_.runtime.now().mono;
-  if (now < wake_at_) {
-    return;
-  }
-  wake_at_ = Instant::max();
+  auto next = Instant::max();
   for (auto& [id, wait] : waits_) {
     if (now >= wait.ask_at && !is_over(wait)) {
       ask(id, wait);
@@ -234,9 +232,10 @@ void ReplicaWaits::tick() {
       wait.deadline = Instant::min();  // the count may fall again before the client reads
       deps_.runtime.wake(wait.conn);
     } else {
-      wake_at_ = std::min({wake_at_, wait.ask_at, wait.deadline});
+      next = std::min({next, wait.ask_at, wait.deadline});
     }
   }
+  timer_.set(next);
 }
 
 void ReplicaWaits::begin_shutdown() {

@@ -34,9 +34,6 @@ class ReplicaWaits {
   void bind(Handlers& handlers);
   // Returns whether the query was a question or an answer of WAIT.
   bool on_query(const Query& query);
-  // Repeats the questions and ends the waits that are due.
-  void tick();
-  Instant wake_at() const { return wake_at_; }
   // From now on, every WAIT returns its count at once.
   void begin_shutdown();
 
@@ -56,6 +53,8 @@ class ReplicaWaits {
 
   // Returns the id of the wait.
   std::uint64_t begin(const Session& session, std::int64_t wanted, std::int64_t timeout_ms);
+  // Repeats the questions and ends the waits that are due.
+  void on_timer();
   std::int64_t count(const Wait& wait) const;
   bool is_over(const Wait& wait) const;
   void ask(std::uint64_t id, Wait& wait);
@@ -65,7 +64,7 @@ class ReplicaWaits {
   Deps deps_;
   std::uint64_t next_id_;  // differs between starts, so that no old answer fits
   std::map<std::uint64_t, Wait> waits_;
-  Instant wake_at_ = Instant::max();
+  Timer timer_{deps_.runtime.timers(), [this] { on_timer(); }};
   bool stopping_ = false;
 };
 

@@ -22,9 +22,7 @@ constexpr ConnId kEvictionOwner(ConnId::rep{1} << 62);
 }  // namespace
 
 bool Evictor::is_responsible() const {
-  const auto largest = std::ranges::max_element(limit_.by_partition(), {},
-                                                [](const auto& item) { return item.second.bytes; });
-  return partitions_.at(largest->first).raft().role() == raft::Role::kLeader;
+  return partitions_.at(limit_.largest()).raft().role() == raft::Role::kLeader;
 }
 
 bool Evictor::is_batch_pending() {

@@ -19,29 +19,64 @@ bool adds_data(const Transaction& transaction) {
 
 }  // namespace
 
-void MemoryLimit::refresh() {
+void MemoryLimit::measure_all() {
   std::erase_if(by_partition_,
                 [this](const auto& item) { return partitions_.find(item.first) == nullptr; });
   total_ = {};
-  outbox_bytes_ = 0;
-  is_writing_ = false;
-  for (const auto& [id, partition] : partitions_) {
-    if (id == kMetaPartition) {
-      continue;
-    }
-    auto& usage = by_partition_[id];
-    if (!partition->is_locked()) {
-      const auto& table = partition->machine().table();
-      const auto candidates = policy_.only_volatile ? table.deadlines().size() : table.size();
-      usage = {table.logical_bytes(), table.size(),
-               policy_.order == EvictionPolicy::Order::kNone ? 0 : candidates};
-    }
-    outbox_bytes_ += partition->outbox().bytes();
-    is_writing_ = is_writing_ || !partition->outbox().empty() || partition->is_locked();
+  for (const auto& [id, usage] : by_partition_) {
     total_.bytes += usage.bytes;
     total_.keys += usage.keys;
     total_.candidates += usage.candidates;
   }
+  for (const auto& [id, partition] : partitions_) {
+    measure(*partition);
+  }
+  largest_.reset();
+}
+
+void MemoryLimit::measure(const Partition& partition) {
+  if (partition.id() == kMetaPartition) {
+    return;
+  }
+  auto& usage = by_partition_[partition.id()];
+  if (partition.is_locked()) {
+    return;
+  }
+  const auto& table = partition.machine().table();
+  const auto candidates = policy_.only_volatile ? table.deadlines().size() : table.size();
+  const auto before =
+      std::exchange(usage, {table.logical_bytes(), table.size(),
+                            policy_.order == EvictionPolicy::Order::kNone ? 0 : candidates});
+  total_.bytes += usage.bytes - before.bytes;
+  total_.keys += usage.keys - before.keys;
+  total_.candidates += usage.candidates - before.candidates;
+  if (usage.bytes != before.bytes) {
+    largest_.reset();
+  }
+}
+
+PartitionId MemoryLimit::largest() const {
+  if (!largest_) {
+    largest_ = std::ranges::max_element(by_partition_, {}, [](const auto& item) {
+                 return item.second.bytes;
+               })->first;
+  }
+  return *largest_;
+}
+
+void MemoryLimit::refresh() {
+  if (std::exchange(measured_revision_, partitions_.revision()) != partitions_.revision()) {
+    measure_all();
+  }
+  outbox_bytes_ = 0;
+  is_writing_ = false;
+  partitions_.ready().each([this](Partition& partition) {
+    measure(partition);
+    if (partition.id() != kMetaPartition) {
+      outbox_bytes_ += partition.outbox().bytes();
+      is_writing_ = is_writing_ || !partition.outbox().empty() || partition.is_locked();
+    }
+  });
   pending_.on_measured(partitions_);
   gate_.wake_if_open();
 }

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <map>
+#include <optional>
 
 #include "node/eviction/pending_writes.h"
 #include "node/eviction/policy.h"
@@ -28,15 +29,24 @@ class MemoryLimit {
         gate_(
             runtime, [this] { return must_wait(); }, Error{ErrorCode::kOom, {}}) {}
 
-  void set_bytes(std::uint64_t bytes) { bytes_ = bytes; }
-  void set_policy(const EvictionPolicy& policy) { policy_ = policy; }
+  void set_bytes(std::uint64_t bytes) {
+    bytes_ = bytes;
+    measured_revision_.reset();
+  }
+  void set_policy(const EvictionPolicy& policy) {
+    policy_ = policy;
+    measured_revision_.reset();
+  }
   std::uint64_t bytes() const { return bytes_; }  // 0: no limit
   const EvictionPolicy& policy() const { return policy_; }
 
-  // Measures the partitions, and resumes the writes that waited for eviction.
+  // Measures the partitions that may have changed, and resumes the writes that waited for
+  // eviction. Must be called in every iteration while there is a limit.
   void refresh();
   const Usage& total() const { return total_; }
   const std::map<PartitionId, Usage>& by_partition() const { return by_partition_; }
+  // There must be one besides group 0.
+  PartitionId largest() const;
 
   // This node's writes count from when they are dispatched.
   void on_dispatched(const Command& command, Request& request);
@@ -58,6 +68,8 @@ class MemoryLimit {
   bool must_wait() const {
     return is_reached() && !is_exhausted() && (total_.bytes >= bytes_ || is_writing_);
   }
+  void measure_all();
+  void measure(const Partition& partition);
   std::uint64_t bytes_of(PartitionId id) const;
 
   const Partitions& partitions_;
@@ -68,6 +80,8 @@ class MemoryLimit {
   std::uint64_t outbox_bytes_ = 0;  // includes the writes whose clients have gone
   bool is_writing_ = false;
   std::map<PartitionId, Usage> by_partition_;
+  std::optional<std::uint64_t> measured_revision_;  // of the set of partitions
+  mutable std::optional<PartitionId> largest_;
   CommandGate gate_;
 };
 

@@ -14,6 +14,7 @@ FailoverModule::FailoverModule(const Deps& deps)
       stranded_(deps.runtime, deps.sessions, deps.cluster.keyspaces, monitor_, primary_),
       departure_(deps.runtime, deps.sessions, deps.pipeline, deps.cluster.membership, monitor_,
                  primary_) {
+  deps.cluster.query_router.add(Op::kNodeHeartbeat, *this);
   deps.dispatch.dispatcher.on_sentinel_port(std::bind_front(&SentinelPort::make_request, &port_));
   deps.dispatch.client_commands.on_maint_notifications(
       std::bind_front(&Departure::configure, &departure_));
@@ -35,6 +36,13 @@ bool FailoverModule::on_query(const Query& query) {
   return heartbeat.has_value();
 }
 
+void FailoverModule::on_metadata() {
+  changed_ = true;
+  if (monitor_.is_active()) {
+    deps_.runtime.continue_at_once();
+  }
+}
+
 void FailoverModule::on_disconnect(ConnId conn) {
   events_.on_disconnect(conn);
   departure_.on_disconnect(conn);
@@ -47,7 +55,7 @@ void FailoverModule::begin_shutdown(std::function<void()> done) {
 }
 
 void FailoverModule::drain() {
-  if (deps_.runtime.now().mono >= wake_at()) {
+  if (monitor_.is_active() && (changed_ || monitor_.is_send_due())) {
     changed_ = false;
     primary_.refresh(main_leader());
     monitor_.set_state(ByteView(deps_.readiness.state(true)) == "ready", departure_.has_begun(),
@@ -59,13 +67,6 @@ void FailoverModule::drain() {
     stranded_.check();
   }
   departure_.advance();
-}
-
-Instant FailoverModule::wake_at() const {
-  if (!monitor_.is_active()) {
-    return Instant::max();
-  }
-  return changed_ ? deps_.runtime.now().mono : monitor_.send_at();
 }
 
 NodeId FailoverModule::main_leader() const {

@@ -35,10 +35,10 @@ class FailoverModule {
   explicit FailoverModule(const Deps& deps);
   FailoverModule(const FailoverModule&) = delete;  // its parts refer to one another
 
-  // Returns false if the query is for another module.
+  // Returns false if the query is malformed.
   bool on_query(const Query& query);
   void on_transfer(NodeId peer) { monitor_.on_transfer(peer); }
-  void on_metadata() { changed_ = true; }
+  void on_metadata();
   void on_disconnect(ConnId conn);
   // Calls `done` when clients have had their chance to move, which may be at once.
   void begin_shutdown(std::function<void()> done);
@@ -48,7 +48,6 @@ class FailoverModule {
   }
 
   void drain();
-  Instant wake_at() const;
 
  private:
   NodeId main_leader() const;

@@ -57,6 +57,7 @@ std::optional<Heartbeat> parse_heartbeat(const Query& query) {
 
 NodeMonitor::NodeMonitor(Runtime& runtime, ClusterModule& cluster)
     : runtime_(runtime), cluster_(cluster), enabled_(runtime.options().sentinel_port != 0) {
+  send_.set(runtime.started());
   own_.sequence = runtime.options().boot << kSequenceBits;
   own_.sentinel_port = runtime.options().sentinel_port;
 }
@@ -93,7 +94,7 @@ void NodeMonitor::set_state(bool ready, bool stopping, std::uint64_t epoch) {
     health = stopping ? NodeHealth::kDown : NodeHealth::kReady;
   }
   if (health != own_.health || epoch != own_.epoch) {
-    send_at_ = now;
+    send_.set(now);
   }
   own_.health = health;
   own_.epoch = epoch;
@@ -101,15 +102,15 @@ void NodeMonitor::set_state(bool ready, bool stopping, std::uint64_t epoch) {
 
 void NodeMonitor::probe() {
   own_.wants_reply = true;
-  send_at_ = runtime_.now().mono;
+  send_.set(runtime_.now().mono);
 }
 
 void NodeMonitor::send_due() {
   const auto now = runtime_.now().mono;
-  if (now < send_at_) {
+  if (!is_send_due()) {
     return;
   }
-  send_at_ = now + interval();
+  send_.set(now + interval());
   ++own_.sequence;
   const bool wants_reply = std::exchange(own_.wants_reply, false);
   for (const auto node : cluster_.membership.nodes()) {

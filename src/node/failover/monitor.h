@@ -48,7 +48,7 @@ class NodeMonitor {
   // Sends the next round early, and has the peers reply at once.
   void probe();
   void send_due();
-  Instant send_at() const { return send_at_; }
+  bool is_send_due() const { return send_.is_due(runtime_.now().mono); }
 
   NodeHealth health(NodeId node) const;
   std::uint16_t sentinel_port(NodeId node) const;
@@ -74,7 +74,7 @@ class NodeMonitor {
   Heartbeat own_;
   std::map<NodeId, Peer> peers_;
   Instant ready_at_ = runtime_.started();
-  Instant send_at_ = runtime_.started();
+  Timer send_{runtime_.timers()};
 };
 
 }  // namespace kvorum::node

@@ -50,6 +50,7 @@ void Coordinator::drain(Output& out, store::Batch& batch) {
     deps_.leaderless.enable_frontiers();
   }
   deps_.leaderless.drain(out, batch, done_, now);
+  timer_.set(deps_.leaderless.tick_at());
   for (const auto& [conn, id] : done_) {
     on_done(conn, id);
   }

@@ -60,7 +60,6 @@ class Coordinator {
     }
   }
 
-  void tick();
   // Collects the core's effects, and wakes the sessions whose requests are done.
   void drain(Output& out, store::Batch& batch);
 
@@ -71,6 +70,7 @@ class Coordinator {
     Bytes command;  // keeps its capacity
   };
 
+  void tick();
   dynamo::ClockSource clock_source() const;
   void enqueue_held();
   void on_done(ConnId conn, std::uint64_t id);
@@ -78,6 +78,7 @@ class Coordinator {
   void conflicts(const Session& session, Args args, ReplyWriter& reply) const;
 
   Deps deps_;
+  Timer timer_{deps_.runtime.timers(), [this] { tick(); }};
   std::array<Held, dynamo::Table::kFetch> held_;
   std::size_t held_count_ = 0;
   std::vector<std::pair<ConnId, std::uint64_t>> done_;

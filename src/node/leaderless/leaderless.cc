@@ -191,7 +191,6 @@ void Leaderless::drain(Output& out, store::Batch& batch,
   }
   append(persisted_sends_);
   append(turn_.send_now);
-  wake_at_ = turn_.wake_at;
   write(batch);
 }
 

@@ -100,7 +100,8 @@ class Leaderless final : public MemoryUser {
   bool waits_for_disk() const { return pending_.has_value(); }
   void ticketed(std::uint64_t ticket);
   void persisted(std::uint64_t ticket, Now now);
-  Instant wake_at() const { return wake_at_; }
+  // When the core needs its next tick(), as of the last drain().
+  Instant tick_at() const { return turn_.wake_at; }
 
   // Rows colder than memory. Whether that key's value is here; if not, it is fetched, and `conn`
   // woken when it is there.
@@ -164,7 +165,6 @@ class Leaderless final : public MemoryUser {
   std::optional<LeaderlessFlight> pending_;
   std::deque<LeaderlessFlight> flights_;
   std::vector<dynamo::Message> persisted_sends_;
-  Instant wake_at_ = Instant::max();
   bool stopping_ = false;
   bool stopped_ = false;
 };

@@ -26,7 +26,7 @@ void RecoveryCompletion::begin(Formation id, RecoveryPlan plan) {
     if (partition != nullptr && heir == self) {
       take_over(*partition, plan);
     } else if (partition != nullptr) {
-      partition->raft().skip(plan.term.prev(), partition->group().log_now(now));
+      partition->mutable_raft().skip(plan.term.prev(), partition->log_now(now));
     }
   }
   deps_.cluster.membership.await_recovery(id);
@@ -63,7 +63,7 @@ void RecoveryCompletion::take_over(Partition& partition, const RecoveryPlan& pla
   const auto self = deps_.runtime.self();
   raft::Config config{{self}, {}, plan.survivors, {{self, deps_.runtime.options().incarnation}}};
   std::erase(config.learners, self);
-  partition.raft().take_over(config, plan.term, partition.group().log_now(deps_.runtime.now()));
+  partition.mutable_raft().take_over(config, plan.term, partition.log_now(deps_.runtime.now()));
 }
 
 // No survivor has an entry of such a group, so any of them can be its heir.

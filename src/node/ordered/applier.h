@@ -56,6 +56,7 @@ class Applier final : private kv::Observer {
   bool is_paused() const { return deps_.runtime.now().mono < paused_until(); }
   // Committed and not applied.
   std::deque<Entry>& backlog() { return backlog_; }
+  bool has_backlog() const { return !backlog_.empty(); }
   // Whether this node's command with that number is in the backlog.
   bool is_committed(std::uint64_t seq) const;
   // Nothing is applied while a copy of this exists.

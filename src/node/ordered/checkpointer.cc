@@ -29,7 +29,7 @@ Result<void> Checkpointer::open(const store::Store& store) {
   }
   const auto applied = state_.machine->applied();
   durable_applied_ = applied;
-  checkpoint_at_ = runtime_.now().mono + runtime_.options().checkpoint_interval;
+  timer_.set(runtime_.now().mono + runtime_.options().checkpoint_interval);
   const auto behind = [&](Index index) {
     return store.log_bytes(state_.id, index.next(), applied);
   };
@@ -69,12 +69,12 @@ bool Checkpointer::checkpoint(store::Batch& batch, bool allowed, Now now) {
   if (!is_due(now)) {
     return false;
   }
-  checkpoint_at_ = now.mono + runtime_.options().checkpoint_interval;
+  timer_.set(now.mono + runtime_.options().checkpoint_interval);
   if (checkpointing_ || !allowed || state_.machine->applied() == durable_applied_) {
     return false;
   }
   if (state_.id != kMetaPartition && writing_.total() >= memory_.plan().writing_bytes) {
-    checkpoint_at_ = now.mono + kPostponement;
+    timer_.set(now.mono + kPostponement);
     return false;
   }
   const auto dirty = state_.machine->dirty_bytes();

@@ -17,8 +17,13 @@ namespace kvorum::node {
 
 class Checkpointer {
  public:
-  Checkpointer(Runtime& runtime, DiskBudget& disk, MemoryBudget& memory, AppliedState& state)
-      : runtime_(runtime), disk_(disk), memory_(memory), state_(state) {}
+  Checkpointer(Runtime& runtime, DiskBudget& disk, MemoryBudget& memory, AppliedState& state,
+               Timer::Callback on_timer)
+      : runtime_(runtime),
+        disk_(disk),
+        memory_(memory),
+        state_(state),
+        timer_(runtime.timers(), std::move(on_timer)) {}
   // Finds where the stored log can be truncated. Otherwise a log that grows little between restarts
   // would never be.
   Result<void> open(const store::Store& store);
@@ -28,12 +33,11 @@ class Checkpointer {
     replay_.set(replay_.bytes() + entry.byte_size());
   }
   // Makes one attempt now, without waiting for the interval.
-  void hurry(Instant now) { checkpoint_at_ = now; }
+  void hurry(Instant now) { timer_.set(now); }
   // Keeps trying until everything applied so far is in a checkpoint.
   void require() { checkpoint_wanted_ = state_.machine->applied(); }
   bool is_due(Now now) const {
-    return now.mono >= checkpoint_at_ || has_much_to_write() ||
-           durable_applied_ < checkpoint_wanted_;
+    return timer_.is_due(now.mono) || has_much_to_write() || durable_applied_ < checkpoint_wanted_;
   }
   // Adds a checkpoint to the batch if one is due and `allowed`. Returns whether it did. On a fiber
   // it may be suspended; the state must not change meanwhile.
@@ -48,7 +52,6 @@ class Checkpointer {
 
   bool is_writing() const { return checkpointing_; }
   Index durable_applied() const { return durable_applied_; }
-  Instant wake_at() const { return checkpoint_at_; }
 
  private:
   // A place where the log may be truncated.
@@ -66,7 +69,7 @@ class Checkpointer {
   AppliedState& state_;
   Index durable_applied_;
   Index checkpoint_wanted_;
-  Instant checkpoint_at_;
+  Timer timer_;
   bool checkpointing_ = false;
   std::deque<Mark> marks_;
   std::uint64_t log_bytes_ = 0;  // of the applied entries, including those found at the start

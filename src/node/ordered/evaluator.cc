@@ -55,8 +55,8 @@ void Evaluator::abandon_batch() {
 }
 
 void Evaluator::drain(Output& out, Now now) {
-  if (retry_at_ && now.mono >= *retry_at_) {
-    retry_at_.reset();
+  if (retry_.is_due(now.mono)) {
+    retry_.cancel();
   }
   if (!has_queue() && !batch_) {
     return;
@@ -73,7 +73,8 @@ void Evaluator::drain(Output& out, Now now) {
 }
 
 bool Evaluator::may_start() const {
-  return !batch_ && !retry_at_ && worker_.is_free() && state_.machine->scripts().is_current() &&
+  return !batch_ && !retry_.is_set() && worker_.is_free() &&
+         state_.machine->scripts().is_current() &&
          (state_.machine->applied() == group_.raft().last_index() || KVORUM_MUTANT(kEvaluateStale));
 }
 
@@ -122,7 +123,7 @@ void Evaluator::propose_results(Output& out, Now now) {
 
 void Evaluator::propose_replayable(Now now) {
   std::size_t done = 0;
-  while (!batch_ && !retry_at_ && done < queue_.size() && !queue_[done].needs_evaluation &&
+  while (!batch_ && !retry_.is_set() && done < queue_.size() && !queue_[done].needs_evaluation &&
          propose(EntryType::kCommands, queue_[done].run, queue_[done].from, group_.log_now(now))) {
     ++done;
   }
@@ -131,9 +132,9 @@ void Evaluator::propose_replayable(Now now) {
 
 bool Evaluator::propose(EntryType type, SharedBytes payload, NodeId from, Now log_now) {
   if (!group_.raft().propose(type, std::move(payload), from, log_now)) {
-    retry_at_ = log_now.mono + runtime_.options().heartbeat;
+    retry_.set(log_now.mono + runtime_.options().heartbeat);
   }
-  return !retry_at_;
+  return !retry_.is_set();
 }
 
 void Evaluator::send_long_replies(kv::EvaluatedRun& result, NodeId to, Output& out) {

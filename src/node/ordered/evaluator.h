@@ -18,8 +18,13 @@ class Evaluator {
  public:
   static constexpr std::size_t kMaxQueuedBytes = std::size_t{64} << 20;
 
-  Evaluator(Runtime& runtime, AppliedState& state, RaftGroup& group, Worker& worker)
-      : runtime_(runtime), state_(state), group_(group), worker_(worker) {}
+  Evaluator(Runtime& runtime, AppliedState& state, RaftGroup& group, Worker& worker,
+            Timer::Callback on_timer)
+      : runtime_(runtime),
+        state_(state),
+        group_(group),
+        worker_(worker),
+        retry_(runtime.timers(), std::move(on_timer)) {}
 
   // Proposes the run, or queues it. False: it was not taken, and has to be submitted again.
   bool submit(SharedBytes run, NodeId from, bool needs_evaluation, Now now);
@@ -32,7 +37,6 @@ class Evaluator {
 
   bool needs_drain() const { return has_queue() && may_start(); }
   void drain(Output& out, Now now);
-  Instant wake_at() const { return retry_at_.value_or(Instant::max()); }
 
  private:
   struct Queued {
@@ -61,8 +65,8 @@ class Evaluator {
   Term term_;  // in which this node leads; 0 if it does not
   std::vector<Queued> queue_;
   std::size_t queued_bytes_ = 0;
-  std::optional<Instant> retry_at_;  // after Raft has refused an entry
-  bool expiry_proposed_ = false;     // for the next batch
+  Timer retry_;                   // after Raft has refused an entry
+  bool expiry_proposed_ = false;  // for the next batch
 
   std::optional<kv::EvaluationBatch> batch_;  // of the first runs in the queue
   Term batch_term_;

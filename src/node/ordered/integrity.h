@@ -44,6 +44,7 @@ class Integrity {
   void fill_status(status::Partition& line) const;
   std::uint64_t repairs() const { return repairs_; }
   BackgroundScan& scan() { return scan_; }
+  const BackgroundScan& scan() const { return scan_; }
 
   // Operator commands.
   Result<void> keep_this_replica();

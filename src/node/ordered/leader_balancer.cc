@@ -63,7 +63,7 @@ void LeaderBalancer::balance(const Keyspace& keyspace) {
 
 bool LeaderBalancer::transfer(PartitionId id, NodeId target) {
   auto& partition = deps_.partitions.at(id);
-  auto& group = partition.raft();
+  const auto& group = partition.raft();
   const auto& tenure = tenures_.at(id);
   const bool may = tenure.since + kSettleTime <= deps_.runtime.now().mono &&
                    group.term() > tenure.pinned_through &&
@@ -75,7 +75,7 @@ bool LeaderBalancer::transfer(PartitionId id, NodeId target) {
     partition.when_idle(Partition::IdleAction::kBalance,
                         [this, id, target] { transfer(id, target); });
   } else if (may) {
-    group.transfer(target, deps_.runtime.now());
+    partition.mutable_raft().transfer(target, deps_.runtime.now());
   }
   return may;
 }

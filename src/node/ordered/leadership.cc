@@ -73,9 +73,9 @@ void Leadership::on_leader_unreachable(PartitionId id) {
 std::int64_t Leadership::transfer(const Query& query) {
   std::int64_t count = 0;
   for (const auto id : query.partitions) {
-    auto& raft = deps_.partitions.at(id).raft();
-    if (raft.role() == raft::Role::kLeader) {
-      raft.transfer(query.from, deps_.runtime.now());
+    auto& partition = deps_.partitions.at(id);
+    if (partition.raft().role() == raft::Role::kLeader) {
+      partition.mutable_raft().transfer(query.from, deps_.runtime.now());
       ++count;
     }
   }
@@ -85,7 +85,7 @@ std::int64_t Leadership::transfer(const Query& query) {
 void Leadership::transfer_all() {
   for (const auto& [id, partition] : deps_.partitions) {
     if (partition->raft().role() == raft::Role::kLeader) {
-      partition->raft().transfer(NodeId(), deps_.runtime.now());
+      partition->mutable_raft().transfer(NodeId(), deps_.runtime.now());
     }
   }
 }

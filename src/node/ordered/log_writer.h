@@ -34,6 +34,7 @@ class LogWriter {
   void add_repair();
 
   bool waits_for_disk() const { return needs_ticket_; }
+  bool has_writes_in_flight() const { return !flights_.empty(); }
   // The current batch went to the disk under this node-wide ticket.
   void ticketed(std::uint64_t ticket);
   // All batches up to this ticket are on disk.

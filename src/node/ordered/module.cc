@@ -48,6 +48,7 @@ OrderedModule::OrderedModule(const Deps& deps)
       partition_deps{deps.runtime,
                      deps.disk,
                      deps.memory,
+                     deps.partitions.lists(),
                      deps.cluster.membership,
                      deps.cluster.clock,
                      deps.cluster.version,

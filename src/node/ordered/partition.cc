@@ -16,17 +16,23 @@ namespace kvorum::node {
 
 Partition::Partition(PartitionId id, const Deps& deps)
     : deps_(deps),
+      ready_(deps.lists.ready, *this),
+      evictable_(deps.lists.evictable, *this),
+      recorded_(deps.lists.memory),
+      raft_timer_(deps.runtime.timers(), on_timer()),
+      poll_(deps.runtime.timers(), on_timer()),
+      pause_(deps.runtime.timers(), on_timer()),
       state_{id},
       group_(id, deps.runtime, deps.membership, deps.clock),
-      proposer_(deps.runtime, deps.version, group_),
+      proposer_(deps.runtime, deps.version, group_, on_timer()),
       read_index_(deps.runtime),
       cold_(deps.runtime, state_, proposer_.outbox(), deps.listener),
       worker_(deps.runtime, state_, cold_),
-      evaluator_(deps.runtime, state_, group_, worker_),
+      evaluator_(deps.runtime, state_, group_, worker_, on_timer()),
       events_(id, deps.observers),
       applier_({state_, proposer_, cold_, worker_, evaluator_.long_replies(), deps.listener,
                 deps.runtime, deps.marker_gate, events_}),
-      checkpointer_(deps.runtime, deps.disk, deps.memory, state_),
+      checkpointer_(deps.runtime, deps.disk, deps.memory, state_, on_timer()),
       snapshots_(deps.runtime, deps.memory, state_),
       integrity_(id, {deps.runtime, deps.disk, deps.memory, deps.membership, deps.version}),
       log_(group_, state_, checkpointer_, snapshots_, integrity_) {}
@@ -49,6 +55,7 @@ Result<void> Partition::open(const store::Store& store, const raft::Config& fall
       .and_then([&] {
         group_.open(std::move(restored), std::bind_front(&SnapshotReceiver::load, &snapshots_),
                     now);
+        wake();
         return integrity_.open(store, now.mono);
       });
 }
@@ -70,14 +77,14 @@ std::optional<Instant> Partition::progress_of(ConnId owner) {
   return seq && applier_.is_committed(*seq) ? std::optional(at) : std::nullopt;
 }
 
-void Partition::request_checkpoint(Instant now) {
+void Partition::request_checkpoint() {
   checkpointer_.require();
-  wake_at_ = now;
+  wake();
 }
 
 void Partition::log_marker(const BackupMarker& marker) {
   marker_ = marker;
-  wake_at_ = deps_.runtime.now().mono;
+  wake();
 }
 
 bool Partition::waits_at_marker(std::uint64_t id) const {
@@ -86,24 +93,25 @@ bool Partition::waits_at_marker(std::uint64_t id) const {
 }
 
 void Partition::step(const raft::Message& message, Now now) {
-  had_input_ = true;
+  wake();
   group_.observe(message, now);
   if (message.entries.empty() || integrity_.accepts_entries()) {
-    raft().step(message, group_.log_now(now));
+    group_.raft().step(message, group_.log_now(now));
   }
 }
 
 void Partition::step(SnapshotDone done, Now now) {
   if (done.for_repair) {
-    return integrity_.on_chunk_read(std::move(done.chunk));
+    return mutable_integrity().on_chunk_read(std::move(done.chunk));
   }
   if (integrity_.has_alarm()) {  // a copy would give doubtful data a majority
     done.chunk.meta.reset();
   }
-  raft().step(std::move(done.chunk), group_.log_now(now));
+  mutable_raft().step(std::move(done.chunk), group_.log_now(now));
 }
 
 void Partition::fetched(FetchDone done) {
+  wake();
   if (done.job.id == BackgroundScan::kFetchId) {
     scanned_ = std::move(done);
   } else {
@@ -122,27 +130,38 @@ void Partition::restore_fetched() {
 }
 
 void Partition::moving(NodeId peer, Instant since, Now now) {
-  raft().moving(peer, since, group_.log_now(now));
+  group_.raft().moving(peer, since, group_.log_now(now));
   proposer_.on_transfer(peer, now);
 }
 
-void Partition::tick(Now now) {
-  proposer_.tick(now);
-  raft().tick(group_.log_now(now));
+void Partition::persisted(std::uint64_t ticket, Now now) {
+  if (log_.persisted(ticket, now)) {
+    wake();
+  }
 }
 
-bool Partition::is_active(Instant now) const {
-  if (had_input_ || worker_.is_busy() || now >= wake_at_) {
-    return true;
-  }
+Timer::Callback Partition::on_timer() {
+  return [this] {
+    const auto now = deps_.runtime.now();
+    proposer_.tick(now);
+    mutable_raft().tick(group_.log_now(now));
+  };
+}
+
+bool Partition::has_key_due_by(Instant time) const {
   const auto deadline = machine().next_deadline();
-  return deadline && *deadline <= clock().at(now);
+  return deadline && *deadline <= clock().at(time);
+}
+
+bool Partition::needs_slice() const {
+  return resumes_ || worker_.is_busy() || has_key_due_by(deps_.runtime.now().mono);
 }
 
 void Partition::drain(Output& out, store::Batch& batch, Now now) {
-  had_input_ = worker_.is_busy();  // what waits for this task runs in the next iteration
+  woken_ = false;
+  resumes_ = worker_.is_busy();  // what waits for this task runs in the next iteration
   group_.advance_clock(now);
-  const auto done_before = outbox().done();
+  const auto done_before = proposer_.outbox().done();
   if (worker_.is_busy() && !evaluator_.is_evaluating()) {
     state_.machine->set_listener(events_.listener());
   }
@@ -176,16 +195,11 @@ void Partition::drain(Output& out, store::Batch& batch, Now now) {
   read_index_.on_applied(machine().applied());
   read_index_.finish_rounds(effects_, machine().applied());
   checkpoint(batch, now);
-  wake_at_ = std::min({effects_.wake_at, proposer_.wake_at()});
-  if (!is_locked()) {
-    wake_at_ = state_.machine->free_some() || applier_.has_work() || cold_.has_arrived()
-                   ? now.mono
-                   : std::min(wake_at_, checkpointer_.wake_at());
-  }
-  if (!integrity_.quarantined()) {
-    wake_at_ = std::min(wake_at_, evaluator_.wake_at());
-  }
+  raft_timer_.set(effects_.wake_at);
+  has_more_ =
+      !is_locked() && (state_.machine->free_some() || applier_.has_work() || cold_.has_arrived());
   paused_ = applier_.is_paused();
+  pause_.set(paused_ ? applier_.paused_until() : Instant::max());
   const auto is_awaited_marker = [&](const Entry& entry) {
     const auto marker = BackupMarker::of(entry);
     return marker && now.mono < deps_.marker_gate.closed_until(id(), *marker);
@@ -193,7 +207,30 @@ void Partition::drain(Output& out, store::Batch& batch, Now now) {
   worker_.defer_read_scripts(
       paused_ ||
       (worker_.has_reads() && std::ranges::any_of(applier_.backlog(), is_awaited_marker)));
-  wake_at_ = paused_ ? std::min(wake_at_, applier_.paused_until()) : wake_at_;
+}
+
+bool Partition::end_iteration() {
+  auto& runtime = deps_.runtime;
+  const auto now = runtime.now().mono;
+  if (has_more_ || worker_.is_runnable() || needs_drain()) {
+    resumes_ = true;
+    runtime.continue_at_once();
+  }
+  const bool idle = is_idle();
+  if (!poll_.is_pending() && (!idle || has_key_due_by(now + kHousekeepingInterval))) {
+    poll_.set(raft::next_heartbeat(now, runtime.options().heartbeat));
+  }
+  mark_evictable();
+  if (idle) {
+    recorded_.set(memory_bytes());
+  }
+  return !idle;
+}
+
+bool Partition::is_idle() const {
+  return !resumes_ && !worker_.is_busy() && proposer_.outbox().empty() &&
+         !read_index_.has_rounds() && !log_.has_writes_in_flight() && !applier_.has_backlog() &&
+         !evaluator_.has_queue() && !marker_ && idle_actions_.empty() && !needs_drain();
 }
 
 void Partition::checkpoint(store::Batch& batch, Now now) {
@@ -232,9 +269,11 @@ void Partition::fetch(Output& out) {
 
 bool Partition::evict(std::size_t rows) {
   const bool written = !checkpointer_.is_writing() || KVORUM_MUTANT(kEvictEarly);
-  return id() != kMetaPartition && written && !snapshots_.is_installing() &&
-         !cold_.blocks_apply() && !cold_.is_partly_restored() && !is_locked() &&
-         state_.machine->evict(rows);
+  const bool more = id() != kMetaPartition && written && !snapshots_.is_installing() &&
+                    !cold_.blocks_apply() && !cold_.is_partly_restored() && !is_locked() &&
+                    state_.machine->evict(rows);
+  recorded_.set(memory_bytes());
+  return more;
 }
 
 void Partition::propose(Output& out, Now now) {
@@ -246,7 +285,7 @@ void Partition::propose(Output& out, Now now) {
     propose_expiry(now);
   }
   if (!evaluator_.is_evaluating()) {
-    integrity_.lead(raft(), group_.log_now(now));
+    integrity_.lead(group_.raft(), group_.log_now(now));
   }
   if (marker_) {
     propose_marker(now);
@@ -265,15 +304,14 @@ void Partition::propose_marker(Now now) {
     return;
   }
   const auto marker = *std::exchange(marker_, std::nullopt);
-  if (raft().propose(EntryType::kEmpty, share(marker.encode()), NodeId(), group_.log_now(now))) {
+  if (group_.raft().propose(EntryType::kEmpty, share(marker.encode()), NodeId(),
+                            group_.log_now(now))) {
     evaluator_.abandon_batch();
   }
 }
 
 void Partition::propose_expiry(Now now) {
-  const auto deadline = state_.machine->next_deadline();
-  if (deadline && *deadline <= clock().at(now.mono) &&
-      group_.raft().role() == raft::Role::kLeader &&
+  if (has_key_due_by(now.mono) && group_.raft().role() == raft::Role::kLeader &&
       group_.raft().commit() == group_.raft().last_index() && applier_.backlog().empty() &&
       !integrity_.quarantined()) {
     group_.raft().propose(EntryType::kEmpty, share({}), NodeId(), group_.log_now(now));

@@ -1,4 +1,5 @@
-// One ordered partition on this node. It owns its parts and runs them in order in each iteration.
+// One ordered partition on this node. It owns its parts, and runs them in order when an input or a
+// timer has put it on the ready list (docs/architecture.md, Event loop).
 #pragma once
 
 #include <cstdint>
@@ -22,6 +23,7 @@
 #include "node/ordered/integrity.h"
 #include "node/ordered/key_events.h"
 #include "node/ordered/log_writer.h"
+#include "node/ordered/partition_lists.h"
 #include "node/ordered/proposer.h"
 #include "node/ordered/raft_group.h"
 #include "node/ordered/read_index.h"
@@ -46,6 +48,7 @@ class Partition {
     Runtime& runtime;
     DiskBudget& disk;
     MemoryBudget& memory;
+    PartitionLists& lists;
     const Membership& membership;
     ClusterClock& clock;
     const VersionGate& version;
@@ -55,6 +58,9 @@ class Partition {
     std::function<void(PartitionId)> on_leader_unreachable;
     KeyObservers observers = {};
   };
+
+  // Every partition is drained this often, for its checks of intervals and of node-wide limits.
+  static constexpr Duration kHousekeepingInterval = 1s;
 
   enum class IdleAction : std::uint8_t { kReconfigure, kBalance };
 
@@ -68,23 +74,37 @@ class Partition {
   void discard_keys();
 
   PartitionId id() const { return state_.id; }
-  raft::Raft& raft() const { return group_.raft(); }
+  const raft::Raft& raft() const { return group_.raft(); }
   const kv::Machine& machine() const { return *state_.machine; }
   // Long work is suspended in the middle of a command: the keys may not be read.
   bool is_locked() const { return machine().is_locked(); }
   const LogClock& clock() const { return group_.clock(); }
-  Outbox& outbox() { return proposer_.outbox(); }
-  RaftGroup& group() { return group_; }
-  Proposer& proposer() { return proposer_; }
-  ReadIndex& read_index() { return read_index_; }
+  Now log_now(Now now) { return group_.log_now(now); }
+  const RaftGroup& group() const { return group_; }
+  bool is_evaluating() const { return evaluator_.is_evaluating(); }
   void expect_read(ByteView key) { prefetcher_.add(machine(), key); }
-  ColdFetcher& cold() { return cold_; }
-  Worker& worker() { return worker_; }
-  Evaluator& evaluator() { return evaluator_; }
   const Applier& applier() const { return applier_; }
   const Checkpointer& checkpointer() const { return checkpointer_; }
-  Integrity& integrity() { return integrity_; }
+  const Integrity& integrity() const { return integrity_; }
   LogWriter& log() { return log_; }
+
+  // A part that may be given work is reached only through these, which put the partition on the
+  // ready list. The reference must not be kept beyond the iteration.
+  Outbox& outbox() { return listed(proposer_.outbox()); }
+  Proposer& proposer() { return listed(proposer_); }
+  ReadIndex& read_index() { return listed(read_index_); }
+  ColdFetcher& cold() { return listed(cold_); }
+  Worker& worker() { return listed(worker_); }
+  Evaluator& evaluator() { return listed(evaluator_); }
+  // These two cannot tell whether they have work, so the partition is drained in any case.
+  raft::Raft& mutable_raft() {
+    wake();
+    return group_.raft();
+  }
+  Integrity& mutable_integrity() {
+    wake();
+    return integrity_;
+  }
 
   // Committed entries that are not applied, as far as this node knows.
   std::uint64_t lag() const { return group_.known_commit().value() - machine().applied().value(); }
@@ -94,11 +114,11 @@ class Partition {
   // if the owner's first write is committed and has not timed out by this rule.
   std::optional<Instant> progress_of(ConnId owner);
   // Starts a checkpoint of everything applied so far, without waiting for the interval.
-  void request_checkpoint(Instant now);
+  void request_checkpoint();
   // Runs the action when the current task has ended, before the next evaluation starts. A periodic
   // check would miss that moment. Replaces a waiting action of the same kind.
   void when_idle(IdleAction kind, std::function<void()> action) {
-    idle_actions_[kind] = std::move(action);
+    listed(idle_actions_)[kind] = std::move(action);
   }
   // Proposes the marker if this node leads the partition.
   void log_marker(const BackupMarker& marker);
@@ -106,33 +126,57 @@ class Partition {
   bool waits_at_marker(std::uint64_t id) const;
   // For KV.FAULT CORRUPT.
   bool corrupt(ByteView key, bool silently) {
+    wake();
     return !is_locked() && state_.machine->corrupt(key, silently);
   }
 
   void step(const raft::Message& message, Now now);
-  void step(LoadDone done, Now now) { raft().step(std::move(done.loaded), group_.log_now(now)); }
+  void step(LoadDone done, Now now) {
+    mutable_raft().step(std::move(done.loaded), group_.log_now(now));
+  }
   void step(SnapshotDone done, Now now);
   void fetched(FetchDone done);
   void moving(NodeId peer, Instant since, Now now);
-  void persisted(std::uint64_t ticket, Now now) { had_input_ |= log_.persisted(ticket, now); }
-  void tick(Now now);
+  void persisted(std::uint64_t ticket, Now now);
+  // The follower hears of a new commit index in the next drain(), without waiting for a heartbeat.
+  void announce_commit(NodeId follower) { group_.raft().announce_commit(follower); }
 
+  // Has the partition drained in this iteration, or in one that follows at once.
+  void wake() { listed(woken_) = true; }
+  // Whether it has to be drained in the next round of this iteration.
   bool needs_drain() const {
-    return proposer_.needs_drain() || read_index_.is_round_due() ||
+    return woken_ || proposer_.needs_drain() || read_index_.is_round_due() ||
            (paused_ && !applier_.is_paused()) ||
            (evaluator_.needs_drain() && !integrity_.quarantined());
   }
-  // Whether it has had an input since the last drain(), or has something due.
-  bool is_active(Instant now) const;
+  // Whether it has work that is done once in each iteration.
+  bool needs_slice() const;
   void drain(Output& out, store::Batch& batch, Now now);
-  Instant wake_at() const { return worker_.is_runnable() ? deps_.runtime.now().mono : wake_at_; }
+  // Sets the time of the next drain. Returns whether the partition stays on the ready list.
+  bool end_iteration();
+  // For invariant checks: false if it has work or has changed, and is not on the ready list.
+  bool is_scheduled() const { return ready_.is_listed() || (is_idle() && unrecorded_bytes() == 0); }
 
   std::size_t memory_bytes() const;
+  // The change of memory_bytes(), modulo 2^64, that PartitionLists::memory lacks.
+  std::size_t unrecorded_bytes() const { return memory_bytes() - recorded_.bytes(); }
   void fetch(Output& out);
+  void mark_evictable() { evictable_.add(); }
   // A value may leave memory once its checkpoint is written, unless an entry is waiting for values.
+  // Returns whether more could be evicted.
   bool evict(std::size_t rows);
 
  private:
+  template <class Part>
+  Part& listed(Part& part) {
+    ready_.add();
+    return part;
+  }
+  // For the timers of the partition and its parts.
+  Timer::Callback on_timer();
+  // Whether nothing is in progress, so that only an input or a timer can make work.
+  bool is_idle() const;
+  bool has_key_due_by(Instant time) const;
   // Keys expire by log time, which only an entry advances.
   void propose_expiry(Now now);
   // From a finished snapshot or repair.
@@ -149,6 +193,12 @@ class Partition {
   void check_integrity(Output& out, store::Batch& batch, Now now);
 
   const Deps& deps_;
+  ReadyList<Partition>::Entry ready_;
+  ReadyList<Partition>::Entry evictable_;
+  SharedTotal::Part recorded_;
+  Timer raft_timer_;
+  Timer poll_;   // stands in for heartbeats, which a group of one node does not have
+  Timer pause_;  // ends the wait at a backup marker
   AppliedState state_;
   RaftGroup group_;
   Proposer proposer_;
@@ -169,8 +219,9 @@ class Partition {
   std::optional<BackupMarker> marker_;      // waits for the end of an evaluation
   std::map<IdleAction, std::function<void()>> idle_actions_;
   bool paused_ = false;  // at a marker, as of the last drain()
-  bool had_input_ = true;
-  Instant wake_at_ = Instant::max();
+  bool woken_ = false;
+  bool resumes_ = false;   // is drained in the next iteration, whenever that comes
+  bool has_more_ = false;  // the last drain() stopped at its limit of work
 };
 
 }  // namespace kvorum::node

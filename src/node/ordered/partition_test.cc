@@ -51,7 +51,7 @@ struct CheckpointerTest : RuntimeFixture {
   MemoryBudget memory{runtime};
   AppliedState state{PartitionId(1), std::make_unique<kv::Machine>(PartitionId(1), options.kv)};
   kv::TestLog log{*state.machine};
-  Checkpointer checkpointer{runtime, disk, memory, state};
+  Checkpointer checkpointer{runtime, disk, memory, state, {}};
   store::Batch batch;
 };
 
@@ -110,8 +110,8 @@ TEST_F(CheckpointerTest, DiscardedStateIsFreedInSlices) {
   memory.discard(std::move(state.machine));
   int slices = 0;
   for (out.wake_at = now().mono; out.wake_at == now().mono; ++slices) {
-    out.wake_at = Instant::max();
     memory.drain(out);
+    runtime.drain(out);
   }
   EXPECT_EQ(slices, 3);
 }
@@ -142,7 +142,7 @@ struct PartitionTest : ClusterFixture {
   void run(bool disk_completes = true) {
     for (int i = 0; i < 20; ++i) {
       elapse(options.heartbeat);
-      partition->tick(now());
+      runtime.timers().fire_due(now().mono);
       store::Batch batch;
       partition->drain(out, batch, now());
       ASSERT_TRUE(storage->write({&batch}));
@@ -160,11 +160,28 @@ struct PartitionTest : ClusterFixture {
   MemoryBudget memory{runtime};
   FakeListener listener{connections};
   MarkerGate gate{runtime};
-  Partition::Deps deps{runtime,  disk, memory, cluster.membership, cluster.clock, cluster.version,
-                       listener, gate, {}};
+  PartitionLists lists;
+  Partition::Deps deps{runtime,         disk,     memory, lists, cluster.membership, cluster.clock,
+                       cluster.version, listener, gate,   {}};
   std::optional<Partition> partition;
   std::uint64_t ticket = 0;
 };
+
+TEST_F(PartitionTest, IsOnTheReadyListOnlyWhileItHasWork) {
+  const auto is_ready = [this] {
+    lists.ready.retain([](Partition& one) { return one.end_iteration(); });
+    return !lists.ready.empty();
+  };
+  EXPECT_FALSE(is_ready());
+  append("a");
+  run(false);
+  EXPECT_TRUE(is_ready());
+  run();
+  EXPECT_FALSE(is_ready());
+  EXPECT_EQ(lists.memory.bytes(), partition->memory_bytes());
+  run();
+  EXPECT_TRUE(lists.ready.empty()) << "a group of one node has no heartbeats";
+}
 
 TEST_F(PartitionTest, ReportsWritesInOrderOnceDurable) {
   append("a");
@@ -189,7 +206,7 @@ TEST_F(PartitionTest, AppliesNothingWhileHeld) {
 TEST_F(PartitionTest, ReopensFromCheckpoint) {
   append("a");
   run();
-  partition->request_checkpoint(now().mono);
+  partition->request_checkpoint();
   run();
   const auto applied = partition->machine().applied();
   open();
@@ -255,7 +272,8 @@ TEST_F(PartitionSnapshotTest, RejectsMalformedChunksAndAcceptsTheNextTransfer) {
 TEST_F(PartitionTest, ReadDoesNotJoinRoundInFlight) {
   auto& reads = partition->read_index();
   const auto first = reads.request(session.id, now().mono);
-  reads.start_rounds(partition->group(), now());
+  store::Batch batch;
+  partition->drain(out, batch, now());
   const auto second = reads.request(session.id, now().mono);
   EXPECT_GT(second, first);
   run();

@@ -10,47 +10,53 @@ void Partitions::add(std::unique_ptr<Partition> partition) {
   const auto id = partition->id();
   group0_ = id == kMetaPartition ? partition.get() : group0_;
   all_.emplace(id, std::move(partition));
+  ++revision_;
+}
+
+void Partitions::wake_all() const {
+  for (const auto& [id, partition] : all_) {
+    partition->wake();
+  }
+}
+
+void Partitions::end_iteration() {
+  lists_.ready.retain([](Partition& partition) { return partition.end_iteration(); });
 }
 
 std::size_t Partitions::outbox_bytes() const {
   std::size_t bytes = 0;
-  for (const auto& [id, partition] : all_) {
-    bytes += partition->outbox().bytes();
-  }
+  ready().each([&bytes](Partition& partition) { bytes += partition.outbox().bytes(); });
   return bytes;
 }
 
 void Partitions::grant_scan_step(Instant now) {
   const auto due_at = [](const auto& one) { return one.second->integrity().scan().due_at(); };
-  std::ranges::min_element(all_, {}, due_at)->second->integrity().scan().grant_step(now);
+  const auto& first = *std::ranges::min_element(all_, {}, due_at);
+  if (due_at(first) <= now) {
+    first.second->mutable_integrity().scan().grant_step(now);
+  }
 }
 
 void Partitions::set_trust(const raft::Trust& trust) {
   for (const auto& [id, partition] : all_) {
-    partition->raft().step(trust);
+    partition->mutable_raft().step(trust);
   }
 }
 
 std::size_t Partitions::memory_bytes() const {
-  std::size_t bytes = 0;
-  for (const auto& [id, partition] : all_) {
-    bytes += partition->memory_bytes();
-  }
+  auto bytes = lists_.memory.bytes();
+  ready().each([&bytes](const Partition& partition) { bytes += partition.unrecorded_bytes(); });
   return bytes;
 }
 
 void Partitions::fetch(Output& out) {
-  for (const auto& [id, partition] : all_) {
-    partition->fetch(out);
-  }
+  ready().each([&out](Partition& partition) { partition.fetch(out); });
 }
 
 bool Partitions::evict(std::size_t keys) {
-  bool more = false;
-  for (const auto& [id, partition] : all_) {
-    more = partition->evict(keys) || more;
-  }
-  return more;
+  ready().each([](Partition& partition) { partition.mark_evictable(); });
+  lists_.evictable.retain([keys](Partition& partition) { return partition.evict(keys); });
+  return !lists_.evictable.empty();
 }
 
 }  // namespace kvorum::node

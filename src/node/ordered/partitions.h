@@ -19,7 +19,7 @@ namespace kvorum::node {
 class Partitions final : public MetadataGroup, public MemoryUser {
  public:
   void add(std::unique_ptr<Partition> partition);
-  void remove(PartitionId id) { all_.erase(id); }
+  void remove(PartitionId id) { revision_ += all_.erase(id); }
 
   Partition* find(PartitionId id) const {
     const auto found = all_.find(id);
@@ -37,6 +37,16 @@ class Partitions final : public MetadataGroup, public MemoryUser {
   void wake_after_apply(PartitionId id, ConnId conn) const {
     at(id).read_index().wait_applied(at(id).machine().applied().next(), conn);
   }
+
+  PartitionLists& lists() { return lists_; }
+  const ReadyList<Partition>& ready() const { return lists_.ready; }
+  // For an event that concerns all partitions.
+  void wake_all() const;
+  // Takes the idle partitions off the ready list.
+  void end_iteration();
+  // Changes whenever a partition is opened or closed.
+  std::uint64_t revision() const { return revision_; }
+
   // Size of this node's writes that are not applied yet.
   std::size_t outbox_bytes() const;
   // Lets the background scan that has been due for longest take one step.
@@ -48,11 +58,12 @@ class Partitions final : public MetadataGroup, public MemoryUser {
   }
 
   // MetadataGroup
-  raft::Raft& raft() override { return group0_->raft(); }
+  const raft::Raft& raft() override { return group0_->raft(); }
+  raft::Raft& mutable_raft() override { return group0_->mutable_raft(); }
   const kv::Machine& machine() const override { return group0_->machine(); }
   const LogClock& clock() const override { return group0_->clock(); }
   Outbox& outbox() override { return group0_->outbox(); }
-  void request_checkpoint(Instant now) override { group0_->request_checkpoint(now); }
+  void request_checkpoint() override { group0_->request_checkpoint(); }
   Index durable_applied() const override { return group0_->checkpointer().durable_applied(); }
   void set_trust(const raft::Trust& trust) override;
 
@@ -63,7 +74,9 @@ class Partitions final : public MetadataGroup, public MemoryUser {
   bool evict(std::size_t keys) override;
 
  private:
+  PartitionLists lists_;
   std::map<PartitionId, std::unique_ptr<Partition>> all_;
+  std::uint64_t revision_ = 0;
   Partition* group0_ = nullptr;
   std::uint64_t metadata_repairs_ = 0;
 };

@@ -1,5 +1,6 @@
 #include "node/ordered/proposer.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "model/entry.h"
@@ -37,8 +38,9 @@ void Proposer::on_forward(const Forward& forward) {
 }
 
 void Proposer::on_transfer(NodeId peer, Now now) {
-  if (peer == sent_to_ && resend_at_ != Instant::max()) {
-    resend_at_ = std::max(resend_at_, now.mono + 2 * runtime_.options().election_timeout);
+  if (peer == sent_to_ && resend_timer_.is_set()) {
+    resend_timer_.set(
+        std::max(resend_timer_.at(), now.mono + 2 * runtime_.options().election_timeout));
   }
 }
 
@@ -49,15 +51,15 @@ void Proposer::on_applied(std::uint64_t done_before, Now now) {
     return;
   }
   awaited_ = outbox_.has_open() ? outbox_.open_commands() + done : 0;
-  gather_until_ = awaited_ == 0
-                      ? Instant::max()
-                      : now.mono + std::min((now.mono - sealed_at_) / kGatherPart, kGatherMost);
+  gather_.set(awaited_ == 0
+                  ? Instant::max()
+                  : now.mono + std::min((now.mono - sealed_at_) / kGatherPart, kGatherMost));
 }
 
 void Proposer::tick(Now now) {
-  if (now.mono >= gather_until_) {
+  if (gather_.is_due(now.mono)) {
     awaited_ = 0;
-    gather_until_ = Instant::max();
+    gather_.cancel();
   }
 }
 
@@ -86,13 +88,13 @@ void Proposer::drain(Evaluator& evaluator, Output& out, Now now) {
   follow_leader();
   const auto leader = sent_to_;
   if (!leader) {
-    resend_at_ = Instant::max();
+    resend_timer_.cancel();
     forwarded_.clear();
     return;  // what is open stays open: a command that times out now was never sent
   }
   const bool leads = leader == runtime_.self();
   const auto least = 2 * runtime_.options().election_timeout;
-  if (!leads && now.mono >= resend_at_) {
+  if (!leads && resend_timer_.is_due(now.mono)) {
     resend_ = true;
     resend_wait_ = std::min(2 * std::max(resend_wait_, least), kResendMost * least);
   }
@@ -100,13 +102,15 @@ void Proposer::drain(Evaluator& evaluator, Output& out, Now now) {
     unsent_runs_ += outbox_.seal(version_.current());
     sealed_at_ = now.mono;
     awaited_ = 0;
-    gather_until_ = Instant::max();
+    gather_.cancel();
   }
   const auto& runs = outbox_.runs();
   auto fresh = std::min(resend_ ? runs.size() : unsent_runs_, runs.size());
   if (fresh == 0 && forwarded_.empty()) {
     resend_ = false;
-    resend_at_ = runs.empty() ? Instant::max() : resend_at_;
+    if (runs.empty()) {
+      resend_timer_.cancel();
+    }
     return;
   }
   resend_ = false;
@@ -126,10 +130,10 @@ void Proposer::drain(Evaluator& evaluator, Output& out, Now now) {
   }
   forwarded_.clear();
   // What a leader proposed stays in its log while it leads; what it could not propose waits here.
-  resend_at_ = runs.empty()       ? Instant::max()
-               : !leads           ? now.mono + std::max(resend_wait_, least)
-               : unsent_runs_ > 0 ? now.mono + runtime_.options().heartbeat
-                                  : Instant::max();
+  resend_timer_.set(runs.empty()       ? Instant::max()
+                    : !leads           ? now.mono + std::max(resend_wait_, least)
+                    : unsent_runs_ > 0 ? now.mono + runtime_.options().heartbeat
+                                       : Instant::max());
 }
 
 bool Proposer::holds_back() const {

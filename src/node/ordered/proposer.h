@@ -2,7 +2,6 @@
 // and forwards and resends them elsewhere.
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
 #include <vector>
 
@@ -18,8 +17,14 @@ namespace kvorum::node {
 
 class Proposer {
  public:
-  Proposer(Runtime& runtime, const VersionGate& version, RaftGroup& group)
-      : runtime_(runtime), version_(version), group_(group), outbox_(runtime.client_id()) {}
+  Proposer(Runtime& runtime, const VersionGate& version, RaftGroup& group,
+           const Timer::Callback& on_timer)
+      : runtime_(runtime),
+        version_(version),
+        group_(group),
+        outbox_(runtime.client_id()),
+        gather_(runtime.timers(), on_timer),
+        resend_timer_(runtime.timers(), on_timer) {}
 
   Outbox& outbox() { return outbox_; }
   const Outbox& outbox() const { return outbox_; }
@@ -36,7 +41,6 @@ class Proposer {
 
   bool needs_drain() const;
   void drain(Evaluator& evaluator, Output& out, Now now);
-  Instant wake_at() const { return std::min(resend_at_, gather_until_); }
 
  private:
   struct Forwarded {
@@ -54,11 +58,11 @@ class Proposer {
   RaftGroup& group_;
   Outbox outbox_;
   Instant sealed_at_;        // of the last run
-  std::size_t awaited_ = 0;  // commands that the open run waits for, until gather_until_
-  Instant gather_until_ = Instant::max();
+  std::size_t awaited_ = 0;  // commands that the open run waits for, until gather_ is due
+  Timer gather_;
   std::size_t unsent_runs_ = 0;  // at the back of the outbox, refused by Raft for now
   bool resend_ = false;
-  Instant resend_at_ = Instant::max();
+  Timer resend_timer_;
   Duration resend_wait_{};  // doubles with each resend that had no effect
   std::vector<Forwarded> forwarded_;
   NodeId sent_to_;

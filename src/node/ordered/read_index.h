@@ -31,6 +31,7 @@ class ReadIndex {
   void wait_applied(Index index, ConnId conn) { index_waiters_.push_back({index, conn}); }
   void on_applied(Index applied_index);
 
+  bool has_rounds() const { return !waiting_.empty(); }
   bool is_round_due() const { return barrier_open_ && waiting_.size() == 1; }
   void start_rounds(RaftGroup& group, Now now);
   // Takes Raft's results, and wakes the reads whose index is applied.

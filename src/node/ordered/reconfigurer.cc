@@ -32,7 +32,7 @@ void Reconfigurer::tick() {
     return;
   }
   for (const auto& [id, partition] : deps_.partitions) {
-    if (partition->evaluator().is_evaluating()) {
+    if (partition->is_evaluating()) {
       partition->when_idle(Partition::IdleAction::kReconfigure,
                            [this, &idle = *partition] { propose_next(idle); });
     } else {
@@ -42,7 +42,7 @@ void Reconfigurer::tick() {
 }
 
 void Reconfigurer::propose_next(Partition& partition) {
-  auto& group = partition.raft();
+  const auto& group = partition.raft();
   if (group.role() != raft::Role::kLeader || group.config_index() > group.commit()) {
     return;
   }
@@ -51,10 +51,10 @@ void Reconfigurer::propose_next(Partition& partition) {
   const auto peers = group.progress();
   auto next = with_learners(group.config());
   next = next ? next : with_voter(group, peers);
-  next = next ? next : without_voter(group, peers);
+  next = next ? next : without_voter(partition, peers);
   if (next) {
-    group.propose(EntryType::kConfig, share(raft::encode(*next)), NodeId(),
-                  partition.group().log_now(deps_.runtime.now()));
+    partition.mutable_raft().propose(EntryType::kConfig, share(raft::encode(*next)), NodeId(),
+                                     partition.log_now(deps_.runtime.now()));
   }
 }
 
@@ -103,8 +103,9 @@ std::optional<raft::Config> Reconfigurer::with_voter(const raft::Raft& group,
   return std::nullopt;
 }
 
-std::optional<raft::Config> Reconfigurer::without_voter(raft::Raft& group,
+std::optional<raft::Config> Reconfigurer::without_voter(Partition& partition,
                                                         const Peers& peers) const {
+  const auto& group = partition.raft();
   const auto counts = [this](const raft::Progress& peer) {
     return peer.voter && peer.trusted && answers(peer);
   };
@@ -129,7 +130,7 @@ std::optional<raft::Config> Reconfigurer::without_voter(raft::Raft& group,
       return counts(peer) && is_wanted(peer) && is_caught_up(group, peer);
     });
     if (heir != peers.end()) {
-      group.transfer(heir->node, deps_.runtime.now());
+      partition.mutable_raft().transfer(heir->node, deps_.runtime.now());
     }
   }
   return std::nullopt;

@@ -38,7 +38,7 @@ class Reconfigurer {
   void propose_next(Partition& partition);
   std::optional<raft::Config> with_learners(const raft::Config& config) const;
   std::optional<raft::Config> with_voter(const raft::Raft& group, const Peers& peers) const;
-  std::optional<raft::Config> without_voter(raft::Raft& group, const Peers& peers) const;
+  std::optional<raft::Config> without_voter(Partition& partition, const Peers& peers) const;
   bool answers(const raft::Progress& peer) const;
 
   Deps deps_;

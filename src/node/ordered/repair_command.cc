@@ -24,7 +24,7 @@ void repair_command(std::span<const ByteView> args, const Partitions& all, Reply
     return reply.error({ErrorCode::kSyntax, {}});
   }
   if (auto* const partition = partition_named(args[2], all, reply)) {
-    auto& integrity = partition->integrity();
+    auto& integrity = partition->mutable_integrity();
     const auto done = keep ? integrity.keep_this_replica() : integrity.discard_copy();
     done ? reply.status("OK") : reply.error(done.error());
   }

@@ -36,6 +36,7 @@ PubSubModule::PubSubModule(const Deps& deps)
       deps_(deps) {
   deps.ordered.partition_deps.observers.push_back(&logged);
   deps.ordered.partition_deps.observers.push_back(&tracking);
+  deps.cluster.query_router.add(Op::kRelay, relay);
   deps.pipeline.on_reads(std::bind_front(&PubSubHooks::on_replied, &hooks));
   for (const auto form : kSubscribeForms) {
     deps.handlers.on_request(form.handler, [this, form](Args args) -> RequestPtr {
@@ -74,9 +75,8 @@ void PubSubModule::tick() {
 
 void PubSubModule::announce_commits() {
   relay.each_listener([this](NodeId node) {
-    for (const auto& [id, partition] : deps_.partitions) {
-      partition->raft().announce_commit(node);
-    }
+    deps_.partitions.ready().each(
+        [node](Partition& partition) { partition.announce_commit(node); });
   });
 }
 

@@ -18,7 +18,7 @@ namespace kvorum::node {
 void QueryServer::on_query(const Query& query) {
   if (auto message = integrity_message(query)) {
     if (auto* const partition = deps_.partitions.find(query.partitions.front())) {
-      partition->integrity().on_message(std::move(*message), deps_.runtime.now().mono);
+      partition->mutable_integrity().on_message(std::move(*message), deps_.runtime.now().mono);
     }
     return;
   }
@@ -57,6 +57,7 @@ void QueryServer::continue_scans() {
     if (keyspace == nullptr) {
       send_answer(asked.query, tl::unexpected(deps_.keyspaces.missing()));
     } else if (!deps_.reader.continue_scan(ConnId(), *keyspace, asked.walk)) {
+      deps_.runtime.continue_at_once();
       return false;
     } else if (const auto held = deps_.reader.check_held(*keyspace, asked.query.partitions);
                !held) {
@@ -149,6 +150,7 @@ Result<std::optional<Bytes>> QueryServer::evaluate(const Query& query) {
   }
   if (command.op == Op::kKeys || command.op == Op::kDbSize) {
     asked_walks_.push_back({query, Walk(command, query.partitions)});
+    deps_.runtime.continue_at_once();
     return std::nullopt;
   }
   return deps_.reader.check_size(query.partitions.front(), command).map([&] {

@@ -43,7 +43,6 @@ class QueryServer {
   void retry_locked();
   // Scans one slice for each query that reads many keys.
   void continue_scans();
-  bool has_scans() const { return !asked_walks_.empty(); }
 
  private:
   // Whether the value that the query reads is in memory. If not, it is fetched.

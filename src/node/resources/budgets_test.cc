@@ -42,7 +42,7 @@ TEST_F(DiskBudgetTest, ReservationsUseUpRemainingSpace) {
 TEST_F(DiskBudgetTest, RetriesOncePerReport) {
   disk.drain(out);
   EXPECT_TRUE(out.disk.empty());
-  elapse(disk.wake_at() - now().mono);
+  elapse(runtime.timers().next() - now().mono);
   disk.drain(out);
   disk.drain(out);
   EXPECT_EQ(out.disk.size(), 1U);

@@ -60,7 +60,7 @@ void DiskBudget::on_space(const store::Space& space) {
                   : "disk space is available again: writes are accepted");
   }
   known_ = space;
-  retry_at_ = space.low ? runtime_.now().mono + kDiskRetry : Instant::max();
+  retry_.set(space.low ? runtime_.now().mono + kDiskRetry : Instant::max());
 }
 
 bool DiskBudget::accepts(const Command& command) const {
@@ -93,9 +93,9 @@ bool DiskBudget::reserve(const dynamo::Message& message) {
 }
 
 void DiskBudget::drain(Output& out) {
-  if (runtime_.now().mono >= retry_at_) {
+  if (retry_.is_due(runtime_.now().mono)) {
     out.disk.push_back(RetryJob{});
-    retry_at_ = Instant::max();  // until the disk has answered
+    retry_.cancel();  // until the disk has answered
   }
   // Other programs can fill a real process's disk. The disk answers only if space became low.
   if (!known_.low && runtime_.options().process && runtime_.now().mono >= check_at_) {

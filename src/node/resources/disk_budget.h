@@ -28,12 +28,11 @@ class DiskBudget {
 
   // Has the disk checked from time to time, and more often while space is low.
   void drain(Output& out);
-  Instant wake_at() const { return retry_at_; }
 
  private:
   Runtime& runtime_;
   store::Space known_;
-  Instant retry_at_ = Instant::max();
+  Timer retry_{runtime_.timers()};
   Instant check_at_{};  // while space is not low; other timers wake the node often enough
 };
 

@@ -54,24 +54,24 @@ void MemoryBudget::discard(std::unique_ptr<kv::Machine> machine) {
   discarded_.push_back(std::move(machine));
 }
 
-void MemoryBudget::free_discarded(Output& out) {
+void MemoryBudget::free_discarded() {
   if (!discarded_.empty() && !discarded_.back()->free_some()) {
     discarded_.pop_back();
   }
   if (!discarded_.empty()) {
-    out.wake_at = runtime_.now().mono;
+    runtime_.continue_at_once();
   }
 }
 
 void MemoryBudget::drain(Output& out) {
-  free_discarded(out);
+  free_discarded();
   if (runtime_.options().memory_budget == 0) {
     return;
   }
   for (auto* user : tracked_) {
     user->fetch(out);
   }
-  evict(out);
+  evict();
   if (available() > 0) {
     above_since_.reset();
   } else if (!above_since_) {
@@ -88,7 +88,7 @@ void MemoryBudget::drain(Output& out) {
   }
 }
 
-void MemoryBudget::evict(Output& out) {
+void MemoryBudget::evict() {
   if (available() > 0) {
     return;
   }
@@ -99,7 +99,7 @@ void MemoryBudget::evict(Output& out) {
   const auto share = std::max(kEvictRows / partitions, kEvictLeast);
   for (auto* user : tracked_) {
     if (user->evict(share)) {
-      out.wake_at = runtime_.now().mono;
+      runtime_.continue_at_once();
     }
   }
 }

@@ -54,8 +54,8 @@ class MemoryBudget {
   void drain(Output& out);
 
  private:
-  void evict(Output& out);
-  void free_discarded(Output& out);
+  void evict();
+  void free_discarded();
 
   Runtime& runtime_;
   std::vector<MemoryUser*> tracked_;

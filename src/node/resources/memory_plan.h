@@ -58,6 +58,8 @@ class SharedTotal {
     std::size_t bytes_ = 0;
   };
 
+  std::size_t bytes() const { return bytes_; }
+
  private:
   std::size_t bytes_ = 0;
   std::size_t parts_ = 0;  // that are not empty

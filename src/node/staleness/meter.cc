@@ -90,8 +90,8 @@ void StalenessMeter::observe(PartitionId partition) {
 
 void StalenessMeter::drain() {
   tracker_.poll();
-  if (runtime_.now().mono >= report_at_) {
-    report_at_ = runtime_.now().mono + kProbeInterval;
+  if (report_.is_due(runtime_.now().mono)) {
+    report_.set(runtime_.now().mono + kProbeInterval);
     refresh_layout();
     send_reports();
   }

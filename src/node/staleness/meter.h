@@ -36,8 +36,10 @@ class StalenessMeter {
     Instant arrived;
   };
 
-  StalenessMeter(const Runtime& runtime, ClusterModule& cluster, const WritePositions& positions)
-      : runtime_(runtime), cluster_(cluster), positions_(positions), tracker_(runtime, positions) {}
+  StalenessMeter(Runtime& runtime, ClusterModule& cluster, const WritePositions& positions)
+      : runtime_(runtime), cluster_(cluster), positions_(positions), tracker_(runtime, positions) {
+    report_.set(runtime.started());
+  }
 
   // Sets the source of NodeReport::summary.
   void summarize_with(std::function<Bytes()> summarize) { summarize_ = std::move(summarize); }
@@ -48,7 +50,6 @@ class StalenessMeter {
   void observe(PartitionId partition);
   // After the replicas have applied the writes of this iteration.
   void drain();
-  Instant wake_at() const { return report_at_; }
 
   // The lines of INFO staleness: one for each keyspace, replica and source.
   std::vector<status::Record> records() const;
@@ -73,7 +74,7 @@ class StalenessMeter {
   void send(NodeId to, std::vector<WriteMark> marks, std::optional<NodeReport> report);
   StalenessReading reading_of(const ReplicaLayout::Series& series) const;
 
-  const Runtime& runtime_;
+  Runtime& runtime_;
   ClusterModule& cluster_;
   const WritePositions& positions_;
   std::function<Bytes()> summarize_;
@@ -83,7 +84,7 @@ class StalenessMeter {
   std::map<NodeId, Report> reports_;               // including this node's
   std::map<PartitionId, std::uint64_t> observed_;  // positions, where this node is a source
   std::map<KeyspaceId, Instant> sample_at_;
-  Instant report_at_ = runtime_.started();
+  Timer report_{runtime_.timers()};
 };
 
 }  // namespace kvorum::node

@@ -15,14 +15,16 @@ namespace kvorum::node {
 class StalenessModule final : private WritePositions {
  public:
   struct Deps {
-    const Runtime& runtime;
+    Runtime& runtime;
     const Partitions& partitions;
     ClusterModule& cluster;
     const Leaderless& leaderless;
   };
 
   explicit StalenessModule(const Deps& deps)
-      : deps_(deps), meter_(deps.runtime, deps.cluster, *this) {}
+      : deps_(deps), meter_(deps.runtime, deps.cluster, *this) {
+    deps.cluster.query_router.add(Op::kStaleness, meter_);
+  }
   StalenessModule(const StalenessModule&) = delete;  // the meter refers to it
 
   StalenessMeter& meter() { return meter_; }

@@ -1,0 +1,40 @@
+// The table that routes a peer's query to the module that handles its opcode.
+#pragma once
+
+#include <boost/container/flat_map.hpp>
+#include <functional>
+#include <utility>
+
+#include "base/check.h"
+#include "base/codec.h"
+#include "model/command.h"
+#include "model/query.h"
+
+namespace kvorum::node {
+
+class QueryRouter {
+ public:
+  // Returns false if the query is malformed.
+  using Handler = std::function<bool(const Query&)>;
+
+  // Routes the opcode to part.on_query().
+  template <class Part>
+  void add(Op op, Part& part) {
+    add(op, Handler(std::bind_front(&Part::on_query, &part)));
+  }
+  void add(Op op, Handler handler) {
+    const bool is_new = handlers_.emplace(op, std::move(handler)).second;
+    CHECK(is_new, "opcode {} has two handlers", static_cast<int>(op));
+  }
+
+  // Returns false if the opcode has no handler, or the query is malformed.
+  bool route(const Query& query) const {
+    const auto found = handlers_.find(Reader(query.command).fixed<Op>());
+    return found != handlers_.end() && found->second(query);
+  }
+
+ private:
+  boost::container::flat_map<Op, Handler> handlers_;
+};
+
+}  // namespace kvorum::node
