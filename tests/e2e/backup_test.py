@@ -127,6 +127,18 @@ class Backups(ClusterTest):
         self.assertTrue((held / "CURRENT").exists())
         self.assertEqual(list(self.new.iterdir()), [held])
 
+    def test_a_path_through_a_missing_directory_does_not_hide_existing_data(self):
+        self.back_up()
+        config = self.folder / "new.toml"
+        config.write_text('cluster = "aa"\n[[node]]\nid = 1\nresp_port = 7001\npeer_port = 8001\n')
+        self.new.mkdir()
+        (self.new / "file").write_text("kept")
+        done = run("restore", self.file, "--config", config, "--node", 1,
+                   "--data", self.folder / "missing" / ".." / "new", check=False)
+        self.assertEqual(done.returncode, 2)
+        self.assertIn("never overwrites", done.stderr)
+        self.assertEqual(list(self.new.iterdir()), [self.new / "file"])
+
     def test_an_interrupted_backup_leaves_the_previous_file(self):
         self.file.write_text("previous")
         for node in (1, 3):

@@ -34,6 +34,11 @@ bool is_below_a_file(const std::filesystem::path& directory) {
          error == std::errc::not_a_directory;
 }
 
+tl::unexpected<Error> target_not_empty(const std::filesystem::path& directory) {
+  return fail(ErrorCode::kConfig, "{} is not empty; a restore never overwrites data",
+              directory.string());
+}
+
 }  // namespace
 
 void add_target_flags(CLI::App* verb, TargetFlags& flags) {
@@ -103,7 +108,9 @@ Result<ClusterConfig> RestoreTarget::choose_config(const node::BackupHeader& hea
 
 std::map<NodeId, std::filesystem::path> RestoreTarget::directories() const {
   if (is_one_node()) {
-    return {{NodeId(flags_.node), std::filesystem::absolute(flags_.cluster.data)}};
+    // Unresolved, "missing/../full" looks empty until the restore has created "missing".
+    const auto path = std::filesystem::absolute(flags_.cluster.data);
+    return {{NodeId(flags_.node), std::filesystem::weakly_canonical(path).lexically_normal()}};
   }
   std::map<NodeId, std::filesystem::path> all;
   for (const auto& node : config_.nodes) {
@@ -131,8 +138,7 @@ Result<void> RestoreTarget::open(const node::BackupHeader& header) {
                   directory.string());
     }
     if (!directory_contents(directory).empty()) {
-      return fail(ErrorCode::kConfig, "{} is not empty; a restore never overwrites data",
-                  directory.string());
+      return target_not_empty(directory);
     }
   }
   // With the original's id, a restored node would look like one of the original's members.
@@ -168,6 +174,12 @@ Result<void> RestoreTarget::open_store(NodeId node, const std::filesystem::path&
     created_.insert(created_.begin() + known, path);
   }
   auto store = open_data_directory(directory.string(), config_);
+  if (store) {
+    // Another process may have filled the directory between the check in open() and the lock.
+    if (const auto owner = node::read_identity(**store); !owner || owner->has_value()) {
+      return target_not_empty(directory);
+    }
+  }
   if (store || store.error().code != ErrorCode::kLocked) {
     filled_.push_back(directory);
   }
