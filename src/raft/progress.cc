@@ -47,6 +47,7 @@ void Peer::probe_from(Index from) {
 void Peer::replicate_after_match() {
   probe_from(match.next());
   state = PeerState::kReplicate;
+  snapshot_pause = Duration::zero();
 }
 
 bool Peer::may_send(const Options& options) const {

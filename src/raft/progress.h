@@ -80,6 +80,7 @@ struct Peer {
   Index probe_last;                // of the probe that is out
   std::optional<Index> load_prev;  // a LoadRequest is out, for the entries behind this one
   std::optional<SnapshotSend> snapshot;
+  Duration snapshot_pause{};  // before a new transfer, if it rejects this one
 
   Instant last_heard;
   Instant moved_at = Instant::min();  // bytes of a long message from it, or to it

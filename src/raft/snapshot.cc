@@ -1,5 +1,6 @@
 // Snapshots for followers that need entries which are gone (Raft paper, section 7), chunk by chunk.
 #include <algorithm>
+#include <utility>
 
 #include "raft/core.h"
 
@@ -69,7 +70,16 @@ void Raft::Core::on_snapshot_reply(const Message& message) {
   peer->retry_wait = Duration::zero();
   if (message.reject) {
     trace("n{} wants the snapshot from its beginning", peer->node.value());
-    begin_snapshot(*peer);
+    // One rejection is normal after a restart. More suggest that the next transfer will fail too.
+    const auto next_pause = std::clamp(2 * peer->snapshot_pause, options_.election_timeout,
+                                       8 * options_.election_timeout);
+    if (const auto pause = std::exchange(peer->snapshot_pause, next_pause);
+        pause == Duration::zero()) {
+      begin_snapshot(*peer);
+    } else {
+      stream.outstanding.reset();
+      peer->retry_at = now_.mono + pause;
+    }
   } else if (stream.outstanding->last_chunk) {
     trace("n{} has the snapshot at {}", peer->node.value(), stream.meta->index.value());
     on_ack(*peer, stream.meta->index);

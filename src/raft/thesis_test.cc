@@ -255,6 +255,25 @@ TEST(Section7, ACrashBeforeTheLastChunkIsOnDiskLeavesTheOldState) {
   ASSERT_TRUE(cluster.run_until([&] { return cluster.node(3).machine.applied == Index(21); }));
 }
 
+TEST(Section7, ALeaderPausesBetweenSnapshotsThatAreRejected) {
+  bool accepts = false;
+  int rejections = 0;
+  auto setup = no_window();
+  setup.options.load_chunk = [&](const SnapshotWrite& write) {
+    // The limit ends the test if the leader never pauses.
+    return accepts || !write.last || ++rejections > 100;
+  };
+  Cluster cluster(setup);
+  fall_behind(cluster);
+  ASSERT_TRUE(cluster.run_until([&] { return rejections > 0; }));
+  // It pauses for 0, 1, 2, 4 and 8 election timeouts.
+  cluster.run_for(10 * setup.options.election_timeout);
+  EXPECT_EQ(rejections, 5);
+  accepts = true;
+  cluster.run_for(8 * setup.options.election_timeout);
+  EXPECT_EQ(cluster.node(3).machine.digest, cluster.node(1).machine.digest);
+}
+
 TEST(Section7, NothingIsAppliedBehindASnapshotBeforeItIsOnDisk) {
   Cluster cluster({});
   Message chunk = message(MessageType::kSnapshot, 2, 1, 3);
