@@ -2,12 +2,11 @@
 
 #include <algorithm>
 
-#include "base/check.h"
 #include "base/codec.h"
 
 namespace kvorum::node {
 
-ClusterPassword ClusterPassword::decode(ByteView value) {
+std::optional<ClusterPassword> ClusterPassword::decode(ByteView value) {
   ClusterPassword password;
   if (value.empty()) {
     return password;
@@ -19,8 +18,7 @@ ClusterPassword ClusterPassword::decode(ByteView value) {
     file.hash = reader.bytes();
     file.ignored = reader.fixed<std::uint8_t>() != 0;
   }
-  CHECK(reader.done(), "the cluster's password record is malformed");
-  return password;
+  return reader.done() ? std::optional(password) : std::nullopt;
 }
 
 Bytes ClusterPassword::encode() const {

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 
 #include "base/bytes.h"
 #include "base/ids.h"
@@ -20,8 +21,8 @@ struct PasswordSetting {
 
 class ClusterPassword {
  public:
-  // An absent key is an empty value.
-  static ClusterPassword decode(ByteView value);
+  // An absent key is an empty value. Returns nothing if the value is malformed.
+  static std::optional<ClusterPassword> decode(ByteView value);
   Bytes encode() const;
 
   // The state after a node has reported its setting. The cluster keeps its password while any file

@@ -10,7 +10,7 @@ class ClusterPasswordTest : public testing::Test {
   // Returns the password that the node then requires.
   Bytes start(std::uint32_t node, const Bytes& hash, bool joining = false) {
     const PasswordSetting setting{NodeId(node), hash, joining};
-    state_ = ClusterPassword::decode(state_.with(setting).encode());
+    state_ = ClusterPassword::decode(state_.with(setting).encode()).value();
     EXPECT_TRUE(state_.with(setting) == state_) << "the node would report again and again";
     return state_.required_at(setting);
   }

@@ -17,6 +17,13 @@ std::string default_rules(const access::Users& users) {
   return to_text(*users.find(access::kDefaultUser));
 }
 
+// For a damaged record: nobody may log in until group 0 is repaired.
+access::Users locked_out_users(const access::Catalog& catalog) {
+  auto users = access::first_users(catalog, {});
+  users.all.begin()->second.on = false;
+  return users;
+}
+
 }  // namespace
 
 UserDirectory::UserDirectory(const access::Catalog& catalog, NodeId self, Bytes password)
@@ -125,28 +132,29 @@ void UserDirectory::read_applied(const kv::Machine& meta) {
   password_update_.reset();
   if (const auto stored = meta.get(kUsersRowKey)) {
     auto users = access::decode_users(catalog_, *stored);
-    if (!users) {  // damaged: nobody may log in until group 0 is repaired
-      users = access::first_users(catalog_, {});
-      users->all.begin()->second.on = false;
-    }
-    applied_ = std::make_shared<const access::Users>(std::move(*users));
+    applied_ = std::make_shared<const access::Users>(users ? std::move(*users)
+                                                           : locked_out_users(catalog_));
     return;
   }
   applied_ = std::make_shared<const access::Users>(users_for(password_record_));
   const auto password = ClusterPassword::decode(password_record_);
-  auto next = password.with(setting_);
+  if (!password) {
+    return;
+  }
+  auto next = password->with(setting_);
   const auto table = decode_keyspaces(meta.get(kKeyspacesRowKey).value_or(Bytes()));
   for (const auto node : table ? table->members.removed : std::vector<NodeId>()) {
     next = next.with({node, {}, true});  // its file must not keep an old password in force
   }
-  if (next != password) {
+  if (next != *password) {
     password_update_ = next.encode();
   }
 }
 
 access::Users UserDirectory::users_for(ByteView password_record) const {
-  return access::first_users(catalog_,
-                             ClusterPassword::decode(password_record).required_at(setting_));
+  const auto password = ClusterPassword::decode(password_record);
+  return password ? access::first_users(catalog_, password->required_at(setting_))
+                  : locked_out_users(catalog_);
 }
 
 void UserDirectory::enforce() {
@@ -160,8 +168,11 @@ void UserDirectory::enforce() {
 }
 
 bool UserDirectory::overrides_file() const {
-  return applied_->version == 0 &&
-         ClusterPassword::decode(password_record_).required_at(setting_) != setting_.hash;
+  if (applied_->version != 0) {
+    return false;
+  }
+  const auto password = ClusterPassword::decode(password_record_);
+  return password && password->required_at(setting_) != setting_.hash;
 }
 
 bool UserDirectory::on_checkpoint(Index durable) {

@@ -69,6 +69,14 @@ TEST_F(UserDirectoryTest, AChangeIsDroppedWhenALaterTermOverwritesIt) {
   EXPECT_EQ(accepted(), "old;both;");
 }
 
+TEST_F(UserDirectoryTest, ADamagedPasswordRecordAdmitsNobody) {
+  directory_.refresh(meta_, true);
+  ASSERT_EQ(accepted(), "old;both;new;");
+  log_.apply(kv::Spec{Op::kSet, {Bytes(kPasswordKey), "damaged"}});
+  EXPECT_TRUE(directory_.refresh(meta_, true));
+  EXPECT_EQ(accepted(), "");
+}
+
 TEST_F(UserDirectoryTest, APasswordInAnUnappliedBootstrapEntryIsRequired) {
   const auto password = ClusterPassword().with({NodeId(2), access::hash_password("new")});
   restore({Op::kMSetNx, {"other", "1", Bytes(kPasswordKey), password.encode()}}, Term(3));

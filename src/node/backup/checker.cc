@@ -5,6 +5,7 @@
 #include "dynamo/version.h"
 #include "model/meta.h"
 #include "model/partitions.h"
+#include "node/auth/cluster_password.h"
 
 namespace kvorum::node {
 
@@ -70,6 +71,10 @@ Result<void> BackupChecker::end_partition() {
                 "the data of partition {} does not match its digest: the node that took the backup "
                 "had a damaged replica",
                 partition_.id.value());
+  }
+  if (partition_.id == kMetaPartition &&
+      !ClusterPassword::decode(machine->get(kPasswordKey).value_or(Bytes()))) {
+    return fail(ErrorCode::kCorrupt, "the backup's password record is damaged");
   }
   return on_partition_ ? on_partition_(partition_, *machine) : Result<void>();
 }

@@ -7,6 +7,7 @@
 #include <functional>
 #include <utility>
 
+#include "base/check.h"
 #include "base/mutant.h"
 #include "dynamo/version.h"
 #include "model/meta.h"
@@ -172,8 +173,9 @@ void Restorer::rewrite_metadata(kv::Machine& group0) const {
   const auto origin = encode(Origin{header_.id, group0.applied().next()});
   Command set{.op = Op::kMSet, .args = {kKeyspacesRowKey, keyspaces, kOriginRowKey, origin}};
   const auto stored_password = group0.get(kPasswordKey);
-  const auto password =
-      ClusterPassword::decode(stored_password.value_or(Bytes())).without_nodes().encode();
+  const auto old_password = ClusterPassword::decode(stored_password.value_or(Bytes()));
+  CHECK(old_password.has_value(), "BackupChecker has validated it");
+  const auto password = old_password->without_nodes().encode();
   if (stored_password) {
     set.args.insert(set.args.end(), {kPasswordKey, password});
   }

@@ -1,6 +1,8 @@
 // Backups of running clusters, and the clusters that are restored from them.
 #include <gmock/gmock.h>
 
+#include "kv/test_log.h"
+#include "model/meta.h"
 #include "node/backup/restorer.h"
 #include "node/cluster/identity.h"
 #include "node/tests/test_cluster.h"
@@ -103,6 +105,32 @@ std::unique_ptr<TestCluster> restored(ByteView file, std::uint32_t nodes) {
   }
   settle(*cluster);
   return cluster;
+}
+
+TEST(Restore, RefusesADamagedPasswordRecord) {
+  kv::Machine meta(kMetaPartition, {});
+  kv::TestLog(meta).apply(kv::Spec{Op::kSet, {Bytes(kPasswordKey), "damaged"}});
+  store::Batch batch;
+  meta.take_dirty({}, batch);
+  const auto source = store::open_mem();
+  ASSERT_TRUE(source->write({&batch}));
+  Bytes records;
+  for (const auto rows = source->rows(kMetaPartition, meta.generation()); rows->valid();
+       rows->next()) {
+    put_bytes(records, rows->key());
+    put_bytes(records, rows->value());
+  }
+  const auto record = kv::Machine::decode(source->partition_record(kMetaPartition).value().value());
+  BackupHeader header;
+  header.max_value_bytes = kv::Options().max_value_bytes;
+
+  Restorer restorer({NodeId(1)}, {});
+  ASSERT_TRUE(restorer.add(header));
+  ASSERT_TRUE(restorer.add(BackupPartition{kMetaPartition, record.value(), meta.state_digest()}));
+  ASSERT_TRUE(restorer.add(BackupRecords{kMetaPartition, 0, records}));
+  const auto ended = restorer.add(BackupEnd{});
+  ASSERT_FALSE(ended);
+  EXPECT_EQ(ended.error().detail, "the backup's password record is damaged");
 }
 
 class Backups : public testing::Test {
