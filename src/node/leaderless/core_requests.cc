@@ -174,6 +174,7 @@ void CoreRequests::take_result(dynamo::Result&& result,
 
 // Nobody is left to end them: a write may have been done.
 void CoreRequests::fail_all() {
+  refused_.clear();  // their tickets are still open, and must not get two results
   std::map<std::uint64_t, std::vector<std::uint64_t>> tickets;  // by request; sorted below
   for (const auto& [ticket, part] : parts_) {                   // tidy: allow pure
     tickets[part.request].push_back(ticket);
