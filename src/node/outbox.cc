@@ -130,8 +130,10 @@ std::optional<std::uint64_t> Outbox::first_of(ConnId owner) const {
   return std::nullopt;
 }
 
-void Outbox::applied(std::uint64_t seq, std::vector<ConnId>& missed) {
-  CHECK_LT(seq, next_seq_);
+bool Outbox::applied(std::uint64_t seq, std::vector<ConnId>& missed) {
+  if (seq >= next_seq_) {
+    return false;
+  }
   while (done_ < seq && !runs_.empty()) {
     auto& run = runs_.front();
     const auto last = std::min(seq, run.last_seq());
@@ -145,22 +147,24 @@ void Outbox::applied(std::uint64_t seq, std::vector<ConnId>& missed) {
     done_ = last;
     if (last < run.last_seq()) {
       run.owners[last - run.first_seq] = ConnId();
-      return;
+      break;
     }
     closed_bytes_ -= run.bytes->size();
     runs_.pop_front();
   }
+  return true;
 }
 
-void Outbox::passed(std::uint64_t next, std::vector<ConnId>& missed) {
+bool Outbox::passed(std::uint64_t next, std::vector<ConnId>& missed) {
   if (next <= done_ + 1) {
-    return;
+    return true;
   }
   const auto last = owner(next - 1);
-  applied(next - 1, missed);
+  const bool known = applied(next - 1, missed);
   if (last) {
     missed.push_back(last);
   }
+  return known;
 }
 
 void Outbox::on_leader_changed() {

@@ -54,10 +54,11 @@ class Outbox {
   // The number of the connection's first sent command.
   std::optional<std::uint64_t> first_of(ConnId owner) const;
   // Commands up to and including `seq` were applied. Owners whose command was passed over unseen
-  // (its effect came with a snapshot) are appended to `missed`.
-  void applied(std::uint64_t seq, std::vector<ConnId>& missed);
-  // All below `next` came with a snapshot.
-  void passed(std::uint64_t next, std::vector<ConnId>& missed);
+  // (its effect came with a snapshot) are appended to `missed`. Returns false, and changes nothing,
+  // if this outbox has not used that number.
+  bool applied(std::uint64_t seq, std::vector<ConnId>& missed);
+  // All below `next` came with a snapshot. Returns false as applied() does.
+  bool passed(std::uint64_t next, std::vector<ConnId>& missed);
 
   // The connection gives up on its first waiting command: true if it was never sent and now never
   // will be, false if it may take effect yet.

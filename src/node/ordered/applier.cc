@@ -1,5 +1,7 @@
 #include "node/ordered/applier.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <iterator>
 #include <utility>
@@ -23,6 +25,16 @@ bool replies_directly(const Command& command) {
   // The script engine of cluster version 5 never yields.
   return command.op == Op::kSet || command.op == Op::kIncrBy ||
          (command.op != Op::kEffects && kv::holds_script(command));
+}
+
+// Two starts from the same state of a data directory have the same client id. The log would skip
+// this one's writes as duplicates, and answer them with the other's replies.
+[[gnu::cold]] void stop_for_reused_client_id(Runtime& runtime, PartitionId partition) {
+  runtime.stop(fmt::format(
+      "partition {} has writes in this node's name that it did not make: the node runs on an "
+      "older copy of its data directory, or a second process uses a copy of it. Stop any such "
+      "process, and start this node with an empty data directory",
+      partition.value()));
 }
 
 }  // namespace
@@ -69,8 +81,9 @@ bool Applier::is_committed(std::uint64_t seq) const {
 
 void Applier::on_state_replaced() {
   missed_.clear();
-  if (!KVORUM_MUTANT(kForgetPassed)) {
-    outbox().passed(deps_.state.machine->next_of(outbox().client()), missed_);
+  if (!KVORUM_MUTANT(kForgetPassed) &&
+      !outbox().passed(deps_.state.machine->next_of(outbox().client()), missed_)) {
+    stop_for_reused_client_id(deps_.runtime, deps_.state.id);
   }
   for (const auto waiting : missed_) {
     deps_.listener.write_missed(waiting);
@@ -115,7 +128,9 @@ void Applier::reply_ahead(std::uint64_t seq) {
 ReplyWriter& Applier::begin_reply(std::uint64_t seq) {
   missed_.clear();
   applying_ = outbox().owner(seq);
-  outbox().applied(seq, missed_);
+  if (!outbox().applied(seq, missed_)) {
+    stop_for_reused_client_id(deps_.runtime, deps_.state.id);
+  }
   for (const auto waiting : missed_) {
     deps_.listener.write_missed(waiting);
   }

@@ -33,7 +33,7 @@ class Applier final : private kv::Observer {
     Worker& worker;
     LongReplies& long_replies;
     WriteListener& listener;
-    const Runtime& runtime;
+    Runtime& runtime;
     const MarkerGate& gate;
     KeyEvents& events;
   };

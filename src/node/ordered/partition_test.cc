@@ -193,6 +193,20 @@ TEST_F(PartitionTest, ReportsWritesInOrderOnceDurable) {
   EXPECT_THAT(listener.sequence, ElementsAre(1, 2));
 }
 
+TEST_F(PartitionTest, StopsTheNodeAtAWriteInItsNameThatItDidNotMake) {
+  append("a");
+  run();
+  runtime.drain(out);
+  ASSERT_THAT(out.fatal, IsEmpty());
+  const auto foreign = kv::run_of(runtime.client_id(), 2, {kv::Spec{Op::kSet, {"k", "b"}}});
+  ASSERT_TRUE(partition->mutable_raft().propose(EntryType::kCommands, share(Bytes(foreign)),
+                                                NodeId(), partition->log_now(now())));
+  run();
+  runtime.drain(out);
+  EXPECT_THAT(out.fatal, testing::HasSubstr("writes in this node's name"));
+  EXPECT_THAT(listener.sequence, ElementsAre(1));
+}
+
 TEST_F(PartitionTest, AppliesNothingWhileHeld) {
   auto hold = partition->applier().hold();
   append("a");
