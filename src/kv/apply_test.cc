@@ -4,6 +4,7 @@
 
 #include "base/prng.h"
 #include "kv/opcodes.h"
+#include "kv/storage/packed.h"
 #include "kv/test_log.h"
 
 namespace kvorum::kv::apply_test {
@@ -139,6 +140,21 @@ TEST_F(ApplyTest, AnUnknownFlagOrCallNumberIsNotTakenForAKnownOne) {
     read.number += offset;
     EXPECT_EQ(log_.read(read), "-ERR malformed command") << offset;
   }
+}
+
+TEST_F(ApplyTest, AnEffectStoresOnlyATypeThatCanBePacked) {
+  Packed value(Type::kList);
+  value.append("x");
+  const auto type_after_storing = [&](std::int64_t type) {
+    const Spec store{Op::kStore, {"k", value.bytes()}, 0, type};
+    log_.apply({Op::kEffects, {"", store.encoded(), "", ""}});
+    return log_.read({Op::kType, {"k"}});
+  };
+  const auto list = static_cast<std::int64_t>(Type::kList);
+  for (const auto type : std::vector<std::int64_t>{0, 5, 6, 7, 63, 255, -1, 256 + list}) {
+    EXPECT_EQ(type_after_storing(type), "+none") << type;
+  }
+  EXPECT_EQ(type_after_storing(list), "+list");
 }
 
 bool needs_newer_program(ByteView payload) {

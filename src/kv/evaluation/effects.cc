@@ -1,5 +1,7 @@
 #include "kv/evaluation/effects.h"
 
+#include <utility>
+
 #include "base/mutant.h"
 #include "base/work.h"
 #include "kv/commands/call.h"
@@ -14,13 +16,25 @@ namespace {
 
 constexpr std::size_t kMaxShortReadArgs = 256;
 
+// Empty unless the number names a type whose elements can be packed into one buffer.
+std::optional<Type> packed_type_of(std::int64_t number) {
+  const auto type = std::in_range<std::uint8_t>(number)
+                        ? type_from_number(static_cast<std::uint8_t>(number))
+                        : std::nullopt;
+  return type && *type != Type::kString && !has_stream_layout(*type) ? type : std::nullopt;
+}
+
 void store_collection(const Command& command, Machine::State& state, Machine::State::Place place) {
+  const auto type = packed_type_of(command.number);
+  if (!type) {
+    return;  // skipped like any malformed effect; the digest check then reports the entry
+  }
   const CallStep step{command,       state.table,    &state.table, state.options.max_value_bytes,
                       place.version, state.log_time, place.reply,  state.scripts};
   if (auto* listener = state.table.listener()) {
     listener->before_write(command, state.table);
   }
-  replace(step, command.args[0], Packed(static_cast<Type>(command.number), command.args[1]));
+  replace(step, command.args[0], Packed(*type, command.args[1]));
   if (auto* listener = state.table.listener()) {
     listener->after_write(command, state.table);
   }
