@@ -118,9 +118,18 @@ void Writes::refuse_waiting() {
   waiting_.clear();
 }
 
+// The wait for the clock can end between two ticks, and then the clock asks for no further one.
+// The end of a fetch resumes the writes by itself.
 Instant Writes::wake_at() const {
-  return waiting_.empty() ? Instant::max()
-                          : std::min(waiting_.front()->deadline, self_.clock.wake_at());
+  if (waiting_.empty()) {
+    return Instant::max();
+  }
+  const Write& first = *waiting_.front();
+  const Partition* partition = partitions_.find(first.request.partition);
+  const bool fetches =
+      partition != nullptr && (partition->cold.asked != 0 || !partition->cold.next.rows.empty());
+  return self_.clock.can_stamp() && !fetches ? self_.now.mono
+                                             : std::min(first.deadline, self_.clock.wake_at());
 }
 
 // Its row has what the session has seen, now.

@@ -159,6 +159,17 @@ TEST(Stamps, AfterAStartWritesWaitBrieflyForTheTimeOfTheCluster) {
   }
 }
 
+TEST(Stamps, AWriteGetsItsTickIfAnotherInputComesFirstAfterItsWait) {
+  Cluster cluster({.nodes = 1, .replicas = {1}});
+  cluster.core(1).set_clock_source(ClockSource::kOwn, cluster.now(1));
+  const auto ticket = cluster.put(1, "k", "v");
+  cluster.run_for(990ms);
+  ASSERT_EQ(cluster.result(1, ticket), nullptr);
+  cluster.pass(10ms);
+  cluster.drain(1);
+  EXPECT_LE(cluster.node(1).wake_at, cluster.now(1).mono);
+}
+
 TEST(Stamps, ALifetimeIsCountedFromNowWhateverTheStamp) {
   Cluster cluster({});
   cluster.run_for(1s);
