@@ -6,7 +6,10 @@
 
 namespace kvorum::dynamo {
 
-void Partition::want(ByteView key, std::uint64_t print) { cold.next.rows.emplace_back(key, print); }
+void Partition::want(ByteView key, std::uint64_t print) {
+  cold.next.rows.emplace_back(key, print);
+  self->may_fetch = true;
+}
 
 bool Partition::want_if_cold(ByteView key) {
   if (!table.is_cold(key)) {
@@ -48,6 +51,9 @@ void Partition::park(const Message& message) {
 
 std::vector<Missing> Core::Impl::take_missing() {
   std::vector<Missing> missing;
+  if (!std::exchange(self.may_fetch, false)) {
+    return missing;
+  }
   for (auto& [id, partition] : partitions) {
     auto& cold = partition.cold;
     const bool idle = cold.next.rows.empty() && cold.next.reads.empty();
@@ -76,6 +82,7 @@ bool Core::Impl::restore(const Missing& missing, const std::vector<std::optional
   }
   auto& cold = partition->cold;
   cold.asked = 0;
+  self.may_fetch = true;  // what was wanted during this fetch
   const auto waiting = std::exchange(cold.under_way, {});
   bool whole = true;
   const bool same = missing.generation == partition->config.generation;

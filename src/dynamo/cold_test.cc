@@ -29,6 +29,33 @@ std::optional<Bytes> packed(const Row& row) {
   return bytes;
 }
 
+TEST(Memory, TheTotalFollowsWritesEvictionsFlushesAndRemovals) {
+  Cluster cluster({.partitions = 3, .cold = true});
+  auto& core = cluster.core(1);
+  const auto sum = [&core] {
+    std::size_t bytes = 0;
+    for (std::uint32_t id = 0; id <= 3; ++id) {
+      const auto* table = core.table(PartitionId(id));
+      bytes += table != nullptr ? table->memory_bytes() : 0;
+    }
+    return bytes;
+  };
+  const auto empty = core.memory_bytes();
+  EXPECT_EQ(empty, sum());
+  for (int i = 0; i < 20; ++i) {
+    cluster.put_now(1, fmt::format("k{}", i), lengthy("v"));
+  }
+  cluster.run_for(1s);
+  EXPECT_GT(core.memory_bytes(), empty);
+  EXPECT_EQ(core.memory_bytes(), sum());
+  cluster.config().generation = cluster.config().generation.next();
+  cluster.configure();
+  EXPECT_EQ(core.memory_bytes(), empty);
+  core.remove(PartitionId(1));
+  EXPECT_LT(core.memory_bytes(), empty);
+  EXPECT_EQ(core.memory_bytes(), sum());
+}
+
 class ColdTable : public testing::Test {
  protected:
   void put(const std::string& key, const Row& row) { table_.replace(key, row); }

@@ -90,13 +90,7 @@ void Core::flush() {
 }
 void Core::drain(Output& out, Now now) { impl_->at(now).drain(out); }
 
-std::size_t Core::memory_bytes() const {
-  std::size_t bytes = 0;
-  for (const auto& [id, partition] : impl_->partitions) {
-    bytes += partition.table.memory_bytes();
-  }
-  return bytes;
-}
+std::size_t Core::memory_bytes() const { return impl_->self.table_bytes; }
 void Core::on_disk(PartitionId id, const KeyPrint& row) {
   if (Partition* partition = impl_->partitions.find(id)) {
     partition->table.on_disk(row);

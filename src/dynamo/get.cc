@@ -149,6 +149,7 @@ void Reads::wait_for_values(Partition& partition, std::uint64_t id, const Read& 
   partition.want_if_cold(key);
   partition.cold.read.insert(Table::hash_of(key));
   partition.cold.next.reads.push_back(id);
+  self_.may_fetch = true;
 }
 
 void Reads::answer_alone(Partition& partition, Read& read) {

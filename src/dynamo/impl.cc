@@ -81,6 +81,7 @@ void Core::Impl::remove(PartitionId id) {
     for (const auto& light : reads.take_lights(*partition)) {
       reads.refuse(light.request, {ErrorCode::kNoKeyspace, "no such partition"});
     }
+    self.table_bytes -= partition->table.memory_bytes();
     partitions.erase(id);
   }
 }

@@ -14,6 +14,7 @@ void Partition::reset() {
   fresh.config = std::move(config);
   fresh.owners = std::move(owners);
   fresh.cold = std::move(cold);  // who waits goes on when the fetch is done
+  self->table_bytes -= table.memory_bytes();
   *this = std::move(fresh);
 }
 

@@ -98,7 +98,7 @@ struct Partition {
     bool cold = false;
   };
 
-  explicit Partition(Self& node) : self(&node) {}
+  explicit Partition(Self& node) : self(&node) { table.count_memory_in(node.table_bytes); }
   void reset();  // its rows are dropped
 
   // partition.cc

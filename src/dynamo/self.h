@@ -55,6 +55,8 @@ struct Self {
   std::vector<NodeId> retired;       // Core::retire()
   Row merged;                        // scratch: what a write or another replica's row makes of ours
   Instant scan_at = Instant::max();  // the first partition's
+  std::size_t table_bytes = 0;       // the memory of all partitions' tables
+  bool may_fetch = false;            // Core::take_missing() may find something
   ClockSource clock_source = ClockSource::kLeader;
   bool flushing = false;  // in this turn
   bool flushed = false;   // nothing is issued any more

@@ -102,6 +102,18 @@ Table::Table() : leaves_(std::size_t{1} << (kBits * kDepth)) {
   memory_bytes_ += leaves_.size() * sizeof(Leaf);
 }
 
+void Table::count_memory_in(std::size_t& total) {
+  memory_total_ = &total;
+  total += memory_bytes_;
+}
+
+void Table::add_memory(std::size_t bytes) {
+  memory_bytes_ += bytes;
+  if (memory_total_ != nullptr) {
+    *memory_total_ += bytes;
+  }
+}
+
 // Of what put() has encoded. A row that is as long as the one before takes its place.
 void Table::pack(Slot& slot, Head head, ByteView key) {
   const auto bytes = sizeof head + key.size() + packed_.size();
@@ -244,7 +256,7 @@ void Table::count(const Slot& slot, bool added) {
   rows_ += sign;
   cold_ += sign * head.cold;
   tombstones_ += sign * head.tombstone;
-  memory_bytes_ += sign * slot.memory_bytes();
+  add_memory(sign * slot.memory_bytes());
   row_bytes_ += sign * slot.memory_bytes();
   leaves_[leaf_of(slot.hash)].sum += sign * head.fingerprint;
   digest_ += sign * head.fingerprint;
@@ -318,7 +330,7 @@ void Table::put(ByteView key, const Row& row, bool changed, bool on_disk) {
     slots.reserve(room + room / 4 + 1);
   }
   slots.insert(slots.begin() + static_cast<std::ptrdiff_t>(place.at), std::move(fresh));
-  memory_bytes_ += (slots.capacity() - room) * sizeof(Slot);
+  add_memory((slots.capacity() - room) * sizeof(Slot));
   last_.known = true;
 }
 

@@ -47,6 +47,8 @@ class Table {
   static Range range_of(std::uint64_t hash, int level);
 
   Table();
+  // Adds memory_bytes() and all its later changes to `total`.
+  void count_memory_in(std::size_t& total);
 
   // Null: nothing is known of that key. Rows are kept packed: good until the next find() or change.
   // Of a cold row: without its values.
@@ -170,6 +172,7 @@ class Table {
   void pack(Slot& slot, Head head, ByteView key);
   std::span<const Leaf> leaves(Range range) const;
   void count(const Slot& slot, bool added);
+  void add_memory(std::size_t bytes);  // modulo 2^64
 
   std::vector<Leaf> leaves_;
   mutable Place last_;                   // what was looked up last: a change mostly follows
@@ -183,6 +186,7 @@ class Table {
   std::size_t tombstones_ = 0;
   Expiring expiring_;
   std::size_t memory_bytes_ = 0;
+  std::size_t* memory_total_ = nullptr;
   std::size_t row_bytes_ = 0;
   std::size_t cold_ = 0;
   std::size_t hand_ = 0;  // of the clock: a leaf
