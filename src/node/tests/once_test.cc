@@ -69,6 +69,7 @@ TEST_F(OnceTest, ARetriedTransactionGetsTheFirstReplyThoughItsCommandsAreRefused
     const std::vector<std::string> transaction = {"MULTI", "INCR " + key,
                                                   fmt::format("KV.ONCE 7 {} EXEC", ++seq)};
     ASSERT_EQ(client(leader).packet(transaction).back(), "[1]");
+    cluster.run_for(100ms);  // until the follower has applied it, and so is above the limit
     ASSERT_EQ(admin("CONFIG SET maxmemory 1"), "OK");
     EXPECT_THAT(client(follower).packet(transaction), ElementsAre("OK", StartsWith("-OOM"), "[1]"));
     ASSERT_EQ(admin("CONFIG SET maxmemory 0"), "OK");
