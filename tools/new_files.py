@@ -2,9 +2,9 @@
 """Linters for new files: clang-tidy for C++, flake8 for Python, ESLint for JavaScript, shellcheck
 for shell scripts, and the type checkers mypy and tsc outside tests/.
 
-tools/older_files.txt names the files that are older than these checks. `./dev lint` configures the
-release build first, for its generated headers. What passed once is remembered in build/lint/ until
-the file, or a header of ours that it includes, changes.
+tools/older_files.txt names the files that are older than these checks. `./dev lint` generates the
+release build's headers first. What passed once is remembered in build/lint/ until the file, or a
+header of ours that it includes, changes.
 """
 
 import collections

@@ -8,6 +8,8 @@ add_custom_command(
           ${CMAKE_CURRENT_SOURCE_DIR}/peer.proto
   DEPENDS peer.proto
   VERBATIM)
+# The linter reads this header before anything is compiled.
+add_custom_target(peer_header DEPENDS ${generated}/peer.pb.h)
 set_source_files_properties(${generated}/peer.pb.cc PROPERTIES COMPILE_OPTIONS "-w")
 
 kvorum_library(wire
@@ -19,6 +21,7 @@ kvorum_library(wire
         peer_query_test.cc heartbeats_test.cc
   TEST_LIBS rapidcheck)
 target_include_directories(kvorum_wire SYSTEM PRIVATE ${generated})
+add_dependencies(kvorum_wire peer_header)
 
 kvorum_fuzz(request_fuzz request_fuzz.cc wire)
 kvorum_fuzz(reply_fuzz reply_fuzz.cc wire)
