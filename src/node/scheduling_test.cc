@@ -6,7 +6,7 @@
 #include <optional>
 
 #include "base/prng.h"
-#include "node/ready_list.h"
+#include "base/ready_list.h"
 #include "node/timer_queue.h"
 
 namespace kvorum::node::scheduling_test {

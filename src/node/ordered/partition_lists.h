@@ -1,7 +1,7 @@
 // What partitions maintain together, so that no event-loop iteration has to visit all of them.
 #pragma once
 
-#include "node/ready_list.h"
+#include "base/ready_list.h"
 #include "node/resources/memory_plan.h"
 
 namespace kvorum::node {

@@ -5,7 +5,7 @@
 #include <cstddef>
 #include <vector>
 
-namespace kvorum::node {
+namespace kvorum {
 
 // Must outlive its entries. No item may be destroyed while the list is being visited.
 template <class Item>
@@ -70,4 +70,4 @@ class ReadyList {
   std::vector<Entry*> entries_;
 };
 
-}  // namespace kvorum::node
+}  // namespace kvorum
