@@ -1,5 +1,6 @@
 """BullMQ jobs lost and repeated under faults, on kvorum and on Redis with Sentinel:
-./dev bench --lost-jobs. Exits with 1 if kvorum loses a job. docs/benchmarks.md has the method."""
+./dev bench --lost-jobs. Exits with 1 if kvorum loses a job.
+docs/reference/feature-benchmarks.md has the method."""
 
 import argparse
 import contextlib

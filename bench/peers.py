@@ -6,7 +6,8 @@ usage: peers.py [--valkey] [--rounds N] [--json FILE] [--write]
   --valkey  run only the comparison with Valkey
   --rounds  of each work (5)
   --json    write every figure of the run there
-  --write   write the comparison of docs/benchmarks.md and docs/levels.svg from this run
+  --write   write the comparison of docs/reference/benchmarks.md and docs/images/levels.svg from
+            this run
 
 A peer that is not installed is left out, and it is said how to install it. KVORUM_BIN is the
 program, and VALKEY_SERVER is valkey-server if that is not on the PATH.
@@ -30,8 +31,8 @@ import valkey_loads
 from systems import LIMITER, NODES, PEERS, ROOT, Etcd, Ours, Redis, Valkey, ZooKeeper, installed
 from works import KEYS, Figures, Places, build_loads, levels, measure, shown, works, zk_load
 
-PAGE = os.path.join(ROOT, "docs", "benchmarks.md")
-PLOT = os.path.join(ROOT, "docs", "levels.svg")
+PAGE = os.path.join(ROOT, "docs", "reference", "benchmarks.md")
+PLOT = os.path.join(ROOT, "docs", "images", "levels.svg")
 MANY = 1_000_000  # keys, for memory and restarts
 CLIENTS = (1, 4, 16, 64, 128)  # steps of the plot
 LEVEL_ROUNDS, RESTARTS = 2, 3
@@ -345,7 +346,7 @@ def lines_of_page(run, told):
     for row in run.rows:
         yield f"| {' | '.join(cells(row)[:shown_columns])} |"
     yield ""
-    yield "![Throughput and p99 latency of each consistency level](levels.svg)"
+    yield "![Throughput and p99 latency of each consistency level](../images/levels.svg)"
 
 
 def replaced(text, name, lines):

@@ -1,4 +1,4 @@
-"""The plot of docs/levels.svg: what throughput costs in latency, a line for each level."""
+"""The plot of docs/images/levels.svg: what throughput costs in latency, a line for each level."""
 
 import math
 

@@ -1,5 +1,5 @@
 """Queue workloads beside Redis with two replicas and appendfsync always: ./dev bench --queues.
-docs/benchmarks.md has the method."""
+docs/reference/feature-benchmarks.md has the method."""
 
 import argparse
 import contextlib

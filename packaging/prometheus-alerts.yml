@@ -1,5 +1,5 @@
 # Alert rules for Prometheus. Add this file to `rule_files`, and scrape every node's HTTP port in a
-# job named `kvorum`. docs/monitoring.md describes the metrics.
+# job named `kvorum`. docs/operating/monitoring.md describes the metrics.
 groups:
   - name: kvorum
     rules:
@@ -36,7 +36,7 @@ groups:
         annotations:
           summary: >-
             Partition {{ $labels.partition }} on {{ $labels.instance }} has diverged or is damaged
-          description: See Replica divergence and corruption in docs/troubleshooting.md.
+          description: See Replica divergence and corruption in docs/operating/troubleshooting.md.
 
       - alert: KvorumReplicaRepaired
         expr: increase(kvorum_partition_repairs_total[1h]) > 0
@@ -91,7 +91,7 @@ groups:
         annotations:
           summary: >-
             {{ $labels.instance }} keeps returning {{ $labels.code }} errors
-          description: See Common errors in docs/troubleshooting.md.
+          description: See Common errors in docs/operating/troubleshooting.md.
 
       - alert: KvorumSlowWrites
         expr: >-
@@ -153,7 +153,8 @@ groups:
         annotations:
           summary: >-
             The TLS certificate of {{ $labels.instance }} expires within 30 days
-          description: Renew it and reload the node. See Rotating certificates in docs/security.md.
+          description: Renew it and reload the node.
+            See Rotating certificates in docs/operating/security.md.
 
       - alert: KvorumCertificateExpiryImminent
         expr: kvorum_tls_certificate_expiry_timestamp_seconds - time() < 3 * 86400
@@ -170,4 +171,4 @@ groups:
         annotations:
           summary: >-
             Other machines can use {{ $labels.instance }} without authentication
-          description: See docs/security.md.
+          description: See docs/operating/security.md.

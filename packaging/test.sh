@@ -55,7 +55,7 @@ test "$(stat -c %a /var/lib/kvorum)" = 750
 
 : the documentation is there
 cd /usr/share/doc/kvorum
-ls README.md docs/operations.md scenarios/linearizable.json copyright changelog.gz \
+ls README.md docs/operating/installation.md scenarios/linearizable.json copyright changelog.gz \
   /usr/share/man/man1/kvorum.1.gz /usr/share/kvorum/prometheus-alerts.yml
 cd /
 

@@ -1,9 +1,9 @@
-"""Which folder of src/ may see which: the table of docs/architecture.md, read from there."""
+"""Which folder of src/ may see which: the table of docs/internals/modules.md, read from there."""
 
 import pathlib
 import re
 
-PAGE = pathlib.Path(__file__).resolve().parent.parent / "docs" / "architecture.md"
+PAGE = pathlib.Path(__file__).resolve().parent.parent / "docs" / "internals" / "modules.md"
 
 
 def read_table(page: str) -> dict[str, list[str]]:
@@ -33,7 +33,7 @@ def check_node_include(path: str, include: str, is_test: bool) -> str | None:
     if include in ("node/node.h", "node/replica.h") or target == "tests":
         return f"a module and its tests work without a Replica, so without {include}"
     if own and own not in NODE_MODULES:
-        return f"docs/architecture.md has no row of node/{own}/"
+        return f"docs/internals/modules.md has no row of node/{own}/"
     if is_test or target in ("", own, *NODE_MODULES.get(own, [])):
         return None
     return f"node/{own or name} may not use node/{target}"

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Iterator
 
 LINK = re.compile(r"\]\(([^)\s]+)\)")
-PAGE = re.compile(r"(?<![\w/.-])docs/[\w-]+(?:\.\w+)+")
+PAGE = re.compile(r"(?<![\w/.-])docs/(?:[\w-]+/)*[\w-]+(?:\.\w+)+")
 CODE = re.compile(r"`[^`]*`")
 
 

@@ -1,4 +1,5 @@
-// Durations and sizes as text: the syntax of all flags, settings and commands (docs/units.md).
+// Durations and sizes as text: the syntax of all flags, settings and commands
+// (docs/reference/units.md).
 #pragma once
 
 #include <cstdint>

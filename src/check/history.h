@@ -1,4 +1,4 @@
-// A history ready to be judged: operations over interned texts. docs/checking.md has the
+// A history ready to be judged: operations over interned texts. docs/reference/checking.md has the
 // definitions.
 #pragma once
 

@@ -1,4 +1,4 @@
-// The queue model (docs/checking.md, Job queues). Each key is a queue of unique jobs.
+// The queue model (docs/reference/workloads.md, Job queues). Each key is a queue of unique jobs.
 #include <fmt/format.h>
 
 #include <algorithm>

@@ -1,5 +1,6 @@
-// The guarantees of leaderless keyspaces (docs/consistency.md): no read returns a value that nobody
-// wrote, and with R + W > N a read sees every write that was acknowledged before it began.
+// The guarantees of leaderless keyspaces (docs/developing/leaderless.md): no read returns a value
+// that nobody wrote, and with R + W > N a read sees every write that was acknowledged before it
+// began.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // The four session guarantees (Terry and others: Session guarantees for weakly consistent
-// replicated data, PDIS 1994), with visibility: docs/checking.md has the definitions.
+// replicated data, PDIS 1994), with visibility: docs/reference/checking.md has the definitions.
 //
 // What each observation must see at least follows from what it saw, by the guarantee's rule. Every
 // other write of its key that it must see comes, in the one order of writes (arbitration), before

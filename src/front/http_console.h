@@ -1,4 +1,5 @@
-// The web console (docs/console.md): its files, and the endpoints that it uses beside /v1/kv.
+// The web console (docs/getting-started/console.md): its files, and the endpoints that it uses
+// beside /v1/kv.
 #pragma once
 
 #include "front/http_exchange.h"

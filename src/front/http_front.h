@@ -1,5 +1,5 @@
 // HTTP clients: requests to exchanges, exchanges to commands for the node, responses in the order
-// of the requests. docs/http.md has what is served.
+// of the requests. docs/developing/http.md has what is served.
 #pragma once
 
 #include <deque>

@@ -1,5 +1,5 @@
-// The forms of an older system, which a quiz website is written against (docs/older-systems.md):
-// PUT /put, GET or POST /get and /get-prefix, DELETE /delete.
+// The forms of an older system, which a quiz website is written against
+// (docs/reference/older-systems.md): PUT /put, GET or POST /get and /get-prefix, DELETE /delete.
 #include <algorithm>
 
 #include "base/text_in.h"

@@ -1,4 +1,5 @@
-// Which host names and web origins the HTTP port trusts (docs/http.md, Browsers and CORS).
+// Which host names and web origins the HTTP port trusts (docs/developing/http.md, Browsers and
+// CORS).
 #pragma once
 
 #include "base/bytes.h"

@@ -3,7 +3,7 @@
 //
 // append, prepend, incr and decr are a read and a compare-and-set, again while another writer comes
 // in between; so they are as atomic as memcached's. The number of gets and cas is the row's
-// version. docs/api.md has what differs.
+// version. docs/reference/protocols.md has what differs.
 #pragma once
 
 #include <cstddef>

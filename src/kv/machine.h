@@ -141,8 +141,8 @@ class Machine {
   void set_listener(KeyListener* listener);
 
   // Turns the first runs of the batch into entries whose evaluated commands are replaced by their
-  // effects (docs/architecture.md, "Evaluation"). The state is the same afterwards. Returns one
-  // result for each run that it began, and none if it was aborted.
+  // effects (docs/internals/evaluation.md, "Evaluation"). The state is the same afterwards. Returns
+  // one result for each run that it began, and none if it was aborted.
   std::vector<EvaluatedRun> evaluate(const EvaluationBatch& batch, Supervisor& supervisor);
   // Whether, since the last call, effects have met or left another digest than at the leader.
   bool take_digest_mismatch();
@@ -257,8 +257,9 @@ class Machine {
   // Whether the store's key is that of a client's key, and not of a chunk or other state.
   static bool is_client_key(ByteView stored_key);
 
-  // Rows colder than memory (docs/architecture.md): their keys, versions, deadlines and digests are
-  // here, their values on the disk alone. Whoever applies or reads asks first what is missing.
+  // Rows colder than memory (docs/internals/state-machine.md): their keys, versions, deadlines and
+  // digests are here, their values on the disk alone. Whoever applies or reads asks first what is
+  // missing.
 
   std::size_t cold() const;  // such rows
   // Adds the cold rows whose values the command, or a command of the entry, needs; some twice.

@@ -1,5 +1,6 @@
 // A scenario: a cluster, clients that each do their requests in order and all at once, faults, and
-// what is expected of it. docs/scenarios.md describes the file; `kvorum run` plays it.
+// what is expected of it. docs/reference/scenario-files.md describes the file; `kvorum run` plays
+// it.
 #pragma once
 
 #include <cstdint>

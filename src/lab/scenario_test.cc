@@ -264,7 +264,7 @@ TEST(Scenario, WithoutAModelAViolationOfTheLevelsOwnIsEnough) {
 }
 
 TEST(Scenario, TheExampleOfTheDocsIsOne) {
-  std::ifstream file("docs/scenarios.md");
+  std::ifstream file("docs/reference/scenario-files.md");
   std::ostringstream docs;
   docs << file.rdbuf();
   const std::string fence = "```json\n";

@@ -10,7 +10,7 @@ namespace kvorum::load {
 // Some lines, the last one with its end.
 std::string table(const Options& options, const Measured& measured);
 
-// One object, indented; docs/benchmarks.md names its fields.
+// One object, indented; docs/reference/bench.md names its fields.
 std::string json(const Options& options, const Measured& measured);
 
 }  // namespace kvorum::load

@@ -1,4 +1,5 @@
-// Versions of leaderless keys (docs/consistency.md): who wrote what, after having seen what.
+// Versions of leaderless keys (docs/developing/leaderless.md): who wrote what, after having seen
+// what.
 #pragma once
 
 #include <compare>

@@ -1,4 +1,4 @@
-// The log's unit. docs/wire.md has the byte layout.
+// The log's unit. docs/internals/wire.md has the byte layout.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
 // One operation of a client as a recorder saw it: what workloads write down and `kvorum check`
-// judges. docs/checking.md describes the file, one JSON object a line.
+// judges. docs/reference/histories.md describes the file, one JSON object a line.
 #pragma once
 
 #include <cstdint>

@@ -19,7 +19,7 @@ namespace kvorum {
 
 enum class Core : std::uint8_t { kOrdered, kLeaderless };
 
-// How a leaderless keyspace settles concurrent writes (docs/consistency.md).
+// How a leaderless keyspace settles concurrent writes (docs/developing/leaderless.md).
 enum class Conflict : std::uint8_t {
   kLww,       // the greatest (stamp, replica, counter) stays
   kSiblings,  // all stay until a write that has seen them supersedes them

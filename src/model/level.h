@@ -1,4 +1,5 @@
-// The dial (docs/consistency.md): which promise a request asks for, and what an answer says it got.
+// The dial (docs/developing/consistency.md): which promise a request asks for, and what an answer
+// says it got.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// The members of a cluster, as group 0 stores them (docs/architecture.md, Membership changes).
+// The members of a cluster, as group 0 stores them (docs/internals/cluster.md, Membership changes).
 #pragma once
 
 #include <cstddef>

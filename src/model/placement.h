@@ -1,5 +1,5 @@
 // Which nodes hold the partitions of a leaderless keyspace, and how that changes
-// (docs/leaderless.md, Rebalancing).
+// (docs/internals/leaderless.md, Rebalancing).
 #pragma once
 
 #include <algorithm>

@@ -1,6 +1,6 @@
-// The memory that a node holds because of its clients, of all protocols (docs/limits.md, Client
-// memory). Each holder owns a Charge on its connection's ClientAccount, and all accounts add up in
-// one ClientMemory. This file counts and compares; net/memory_guard.h pauses and disconnects.
+// The memory that a node holds because of its clients, of all protocols (docs/operating/limits.md,
+// Client memory). Each holder owns a Charge on its connection's ClientAccount, and all accounts add
+// up in one ClientMemory. This file counts and compares; net/memory_guard.h pauses and disconnects.
 #pragma once
 
 #include <algorithm>

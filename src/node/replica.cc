@@ -346,7 +346,7 @@ void Replica::monitor() {
   monitor_.set(runtime_.now().mono + Partition::kHousekeepingInterval);
 }
 
-// The phases are those of docs/architecture.md, Event loop.
+// The phases are those of docs/internals/architecture.md, Event loop.
 void Replica::drain(Output& out, Now now) {
   runtime_.set_now(now);
   // Resume.

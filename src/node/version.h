@@ -1,5 +1,5 @@
 // What the nodes of a cluster may log, send and store is numbered: the cluster's version is the
-// newest one that all of them can read (docs/architecture.md, Versions). Ask
+// newest one that all of them can read (docs/internals/cluster.md, Versions). Ask
 // VersionGate::allows() before writing what an older one cannot read.
 #pragma once
 

@@ -14,7 +14,7 @@ using Type = wire::Reply::Type;
 
 struct WeakLevel {
   const char* asked;
-  const char* judged;  // what docs/consistency.md promises for it in an ordered keyspace
+  const char* judged;  // what docs/developing/consistency.md promises for it in an ordered keyspace
 };
 constexpr WeakLevel kWeak[] = {
     {"sequential", "sequential"}, {"session", "sequential"},        {"causal", "sequential"},

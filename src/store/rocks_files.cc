@@ -1,5 +1,5 @@
 // The files of a database as bytes: the mark of its format, a torn tail told from damage, and what
-// is cut off once all has been looked at. docs/store.md tells the rules.
+// is cut off once all has been looked at. docs/internals/store.md tells the rules.
 #include <rocksdb/convenience.h>
 
 #include <algorithm>

@@ -1,4 +1,5 @@
-// The keys that the store on RocksDB writes, and its small values. docs/store.md shows them.
+// The keys that the store on RocksDB writes, and its small values. docs/internals/store.md shows
+// them.
 #pragma once
 
 #include <optional>

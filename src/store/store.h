@@ -1,6 +1,6 @@
 // The durable truth of one node: Raft logs, hard states, rows and a few named records, written in
 // atomic batches. Two makers, `mem` and `rocks`, one conformance suite (store/conformance.h).
-// docs/store.md has the format.
+// docs/internals/store.md has the format.
 #pragma once
 
 #include <cstddef>

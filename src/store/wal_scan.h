@@ -15,7 +15,7 @@ namespace kvorum::store {
 // been synced.
 struct WalMark {
   std::uint64_t synced = 0;  // sequence numbers up to here were synced before this write began
-  std::uint64_t seal = 0;    // the newest seal when it began (docs/store.md)
+  std::uint64_t seal = 0;    // the newest seal when it began (docs/internals/store.md)
 };
 inline constexpr std::size_t kWalMarkBytes = 16;
 

@@ -1,5 +1,5 @@
 // The twin test: state machines with different histories apply the same random commands. Replies,
-// script steps and digests must agree, and every state must reload (docs/testing.md).
+// script steps and digests must agree, and every state must reload (docs/internals/testing.md).
 #pragma once
 
 #include <vector>

@@ -1,4 +1,4 @@
-// Heartbeats of many Raft groups, and the replies to them, as one frame (docs/wire.md).
+// Heartbeats of many Raft groups, and the replies to them, as one frame (docs/internals/wire.md).
 #pragma once
 
 #include <cstddef>

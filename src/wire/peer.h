@@ -1,5 +1,5 @@
 // Frames between nodes: length, checksum, version, a short protobuf head, then raw bytes
-// (docs/wire.md).
+// (docs/internals/wire.md).
 #pragma once
 
 #include <cstddef>

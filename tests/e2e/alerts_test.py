@@ -104,7 +104,7 @@ class Alerts(ClusterTest):
 
     def test_the_rules_use_metrics_that_exist(self):
         used = set(re.findall(r"\b((?:kvorum|process)_\w+?)(?:_bucket)?\b", rules_text()))
-        self.assertEqual(used - table_words("monitoring.md", "Prometheus metrics"), set())
+        self.assertEqual(used - table_words("operating/monitoring.md", "Prometheus metrics"), set())
         address = f"http://127.0.0.1:{self.cluster.port(1) + 2000}/metrics"
         with urllib.request.urlopen(address, timeout=15) as answer:
             self.promtool("check", "metrics", text=answer.read().decode())

@@ -13,7 +13,7 @@ import unittest
 
 from harness import (BINARY, ClusterTest, Connection, encode, free_base_port, run, wait_for)
 
-PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs" / "backup.md"
+PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs" / "operating" / "backup.md"
 ACCOUNTS = 50
 
 

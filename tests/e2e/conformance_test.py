@@ -23,7 +23,7 @@ SKIPPED = re.compile(r"B[LRZ].*(POP|MOVE|PUSH|MIN|MAX)$|.*SUBSCRIBE|MONITOR|P?SY
 # Only their errors are compared.
 OWN_REPLY = re.compile(r".*HELP|.*SCAN|.*RAND|SPOP|DUMP|P?TTL|P?EXPIRETIME|OBJECT|XADD|XINFO|"
                        r"XPENDING|SORT|.*BYLEX|ZLEXCOUNT|HP?TTL|HP?EXPIRETIME")
-# What docs/migrating.md lists, as patterns for "request => our reply".
+# What docs/developing/migrating.md lists, as patterns for "request => our reply".
 KNOWN = re.compile("|".join([
     r"(LATENCY GRAPH|CONFIG REWRITE|SCRIPT DEBUG|MEMORY (DOCTOR|MALLOC|PURGE|STATS))",
     r"COPY .* stays in its database", r".*invalid cursor", r"OBJECT FREQ", r"GETEX.*not an integer",

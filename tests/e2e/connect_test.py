@@ -1,4 +1,5 @@
-"""The programs of docs/connect.md, as they stand there, while the node that they talk to dies."""
+"""The programs of docs/developing/connect.md, as they stand there, while the node that they
+talk to dies."""
 
 import os
 import re
@@ -10,7 +11,7 @@ import unittest
 from harness import ClusterTest, node_clients, wait_for
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-PAGE = os.path.join(HERE, "..", "..", "docs", "connect.md")
+PAGE = os.path.join(HERE, "..", "..", "docs", "developing", "connect.md")
 DEBIAN_PYTHON = "/usr/bin/python3"  # the one that sees Debian's python3-redis
 
 

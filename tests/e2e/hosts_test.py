@@ -26,7 +26,7 @@ class HostsTest(unittest.TestCase):
         start_single_node(hosts[0])
         hosts[0].wait_ready()
         hosts[0].ask("SET", "k", "v")
-        join, wait = manual_commands("membership.md", "Adding a node")[:2]
+        join, wait = manual_commands("operating/membership.md", "Adding a node")[:2]
         for host in hosts[1:]:
             host.start(*self.arguments(join, host))
             host.wait_ready()
@@ -73,14 +73,15 @@ class Membership(HostsTest):
     def test_the_manual_replaces_and_removes_nodes(self):
         one, two, three = self.three_nodes()
         four, = self.hosts(4)
-        join, replace = manual_commands("membership.md", "Replacing a node")
+        join, replace = manual_commands("operating/membership.md", "Replacing a node")
         four.start(*self.arguments(join, four))
         wait_for(lambda: 4 in one.members(), "node 4")
         self.succeeds(one, replace)
         self.assertEqual(two.server.wait(30), 0)
-        self.succeeds(one, manual_commands("membership.md", "Removing a node")[0])
+        self.succeeds(one, manual_commands("operating/membership.md", "Removing a node")[0])
         self.assertEqual(three.server.wait(30), 0)
-        listed = self.succeeds(one, manual_commands("membership.md", "Listing the members")[0])
+        listed = self.succeeds(
+            one, manual_commands("operating/membership.md", "Listing the members")[0])
         self.assertEqual(re.findall(r"^(\d) +(\S+) +active +voter +up$", listed, re.M),
                          [("1", "10.0.0.1:7001"), ("4", "10.0.0.4:7001")])
         self.assertEqual(four.ask("GET", "k"), "v")
@@ -145,7 +146,8 @@ class Membership(HostsTest):
         self.succeeds(one, "kvorum init 10.0.0.1 --folder cluster", env=secret)
         one.start("server", "--node", 1, "--config", "cluster/cluster.toml", "--data", "data",
                   "--init", "--bind", one.address)
-        issue, join = manual_commands("membership.md", "Adding a node to a secured cluster")
+        issue, join = manual_commands("operating/membership.md",
+                                      "Adding a node to a secured cluster")
         self.succeeds(one, issue)
         shutil.copy(os.path.join(one.dir, "cluster", "cluster.toml"), four.dir)
         shutil.copy(os.path.join(one.dir, "cluster", four.address, "nodes.pem"), four.dir)
@@ -168,7 +170,7 @@ class Recovery(HostsTest):
     def test_the_manual_recovers_one_survivor_and_grows_again(self):
         one, two, three = self.three_nodes()
         token = one.ask("KV.SESSION")
-        recover, = manual_commands("recovery.md", "Recovering from a lost majority")
+        recover, = manual_commands("operating/recovery.md", "Recovering from a lost majority")
         self.refused(one, "nothing to recover", *self.arguments(recover, one))
         two.power_off()
         # Node 3 runs, and only node 1 cannot reach it.

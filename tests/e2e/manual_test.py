@@ -1,4 +1,4 @@
-"""The tables of docs/api.md name the commands and errors that there are."""
+"""The tables of docs/reference/ name the commands and errors that there are."""
 
 import os
 import sys
@@ -18,7 +18,11 @@ class Manual(ClusterTest):
         connection = self.cluster.connect(1)
         self.addCleanup(connection.close)
         self.assertEqual(pages.read(pages.API_PAGE), pages.api_page(connection.ask),
-                         "docs/api.md is old; ./dev seeds --write")
+                         "docs/reference/commands.md is old; ./dev seeds --write")
+
+    def test_the_page_of_errors_is_as_the_error_table_says(self):
+        self.assertEqual(pages.read(pages.ERRORS_PAGE), pages.errors_page(),
+                         "docs/reference/errors.md is old; ./dev seeds --write")
 
 
 if __name__ == "__main__":

@@ -58,7 +58,7 @@ class Membership(ClusterTest):
         cluster = self.cluster
         cluster.nodes = 4
         fill(cluster, 1, "fast", 500)
-        add, remove = manual_commands("membership.md", "On one machine")
+        add, remove = manual_commands("operating/membership.md", "On one machine")
         self.assertIn("node 4 has joined", self.local(add))
         self.assertIn("node 2 is removed", self.local(remove))
         self.assertIsNone(cluster.pid(2))
@@ -161,7 +161,7 @@ class Recovery(unittest.TestCase):
         fill(cluster, 1, "main", 200)  # only node 1 survives with these
         run("cluster", "kill", 1, "--data", cluster.data)
         self.lose(cluster, 3, 4, 5)
-        line, = manual_commands("recovery.md", "On one machine")
+        line, = manual_commands("operating/recovery.md", "On one machine")
         shown = run(*shlex.split(line.replace("./kvorum-data", cluster.data))[1:],
                     input="yes\n").stdout
         self.assertRegex(shown, r"main +\d+ +\d+ +node 1\n")
@@ -221,7 +221,7 @@ class Recovery(unittest.TestCase):
         data = os.path.join(cluster.data, "node2")
         self.assertIn("another process", failure("recover", "--reset-password", "--data", data))
         cluster.kill(2)
-        line = manual_commands("recovery.md", "Resetting a lost password")[1]
+        line = manual_commands("operating/recovery.md", "Resetting a lost password")[1]
         arguments = shlex.split(line.replace("/var/lib/kvorum", data))
         shown = run(*arguments[arguments.index("recover"):]).stdout
         password = re.search(r"default: (\S+)", shown)[1]

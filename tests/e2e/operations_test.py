@@ -1,4 +1,5 @@
-"""docs/operations.md and docs/monitoring.md list every setting, status field and metric."""
+"""docs/operating/configuration.md and docs/operating/monitoring.md list every setting,
+status field and metric."""
 
 import os
 import re
@@ -27,13 +28,13 @@ class Page(ClusterTest):
     def test_configuration(self):
         keys = set(re.findall(r"^(?:# )?(\w+) = ", read("cluster.example.toml"), re.M))
         self.assertGreater(len(keys), 15)
-        self.assertEqual(keys - table_words("operations.md", "Configuration"), set())
+        self.assertEqual(keys - table_words("operating/configuration.md", "Configuration"), set())
 
     def test_status(self):
         self.cluster.ask(1, "SET", "k", "v")
         told = set(re.findall(r"([\w-]+):", self.cluster.ask(self.cluster.leader(), "KV.STATUS")))
         self.assertIn("lag", told)
-        self.assertEqual(told - table_words("monitoring.md", "Node status"), set())
+        self.assertEqual(told - table_words("operating/monitoring.md", "Node status"), set())
 
     def http(self, node, path):
         """The status and the text."""
@@ -52,7 +53,7 @@ class Page(ClusterTest):
                    "aof_rewrite_in_progress", "evicted_keys", "role", "connected_slaves",
                    "used_cpu_sys", "used_cpu_user"}
         self.assertIn("lag", told)
-        self.assertEqual(told - obvious - table_words("monitoring.md", "INFO"), set())
+        self.assertEqual(told - obvious - table_words("operating/monitoring.md", "INFO"), set())
 
     def test_readiness(self):
         self.assertEqual(self.http(1, "/readyz"), (200, '{"reads":"ready","writes":"ready"}\n'))
@@ -72,7 +73,8 @@ class Page(ClusterTest):
         with self.assertRaises(RespError):
             self.cluster.ask(leader, "GET")
         names = set(re.findall(r"^# TYPE (\w+)", self.http(leader, "/metrics")[1], re.M))
-        named = {word for word in table_words("monitoring.md", "Prometheus metrics") if "_" in word}
+        named = {word for word in table_words("operating/monitoring.md", "Prometheus metrics")
+                 if "_" in word}
         self.assertEqual(names, named - {"kvorum_tls_certificate_expiry_timestamp_seconds"})
 
 

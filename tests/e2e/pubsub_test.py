@@ -79,8 +79,8 @@ class SameAsRedis(BesideRedis):
                 self.both(scenario)
 
 
-# SPOP is random, LTRIM and SETBIT differ when they change nothing (docs/pubsub.md), and the others
-# changed between Redis 7.0 and 7.2.
+# SPOP is random, LTRIM and SETBIT differ when they change nothing (docs/developing/pubsub.md),
+# and the others changed between Redis 7.0 and 7.2.
 NOT_COMPARED = {"SPOP", "LTRIM", "SETBIT", "XSETID", "XREADGROUP", "XCLAIM", "XAUTOCLAIM"}
 
 

@@ -1,4 +1,4 @@
-"""Stock clients, configured as docs/connect.md says, continue when their node fails."""
+"""Stock clients, configured as docs/developing/connect.md says, continue when their node fails."""
 
 import signal
 import unittest

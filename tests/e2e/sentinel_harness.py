@@ -1,4 +1,5 @@
-"""A cluster with Sentinel ports, and stock clients configured as docs/connect.md says."""
+"""A cluster with Sentinel ports, and stock clients configured as
+docs/developing/connect.md says."""
 
 import os
 import pathlib
@@ -11,7 +12,7 @@ import time
 
 from harness import Cluster, Connection, node_clients, run, wait_for
 
-PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs" / "connect.md"
+PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs" / "developing" / "connect.md"
 NODES = (1, 2, 3)
 
 # Each loop writes, prints a line and pauses. It handles no errors: that is up to the client.

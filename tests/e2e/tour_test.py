@@ -1,4 +1,5 @@
-"""docs/tour.md up to "Scenarios": its commands, and what their comments say of the outcome."""
+"""docs/getting-started/tutorial.md up to "Scenarios": its commands, and what their comments say
+of the outcome."""
 
 import os
 import re
@@ -7,7 +8,8 @@ import unittest
 
 from harness import BINARY, ClusterTest, wait_for
 
-PAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "docs", "tour.md")
+PAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "docs",
+                    "getting-started", "tutorial.md")
 TOLD = re.compile(r' # (OK|[A-Z]{5,}|"[^"]+")')  # what a comment begins with if it is an outcome
 FAILED = "(?m)^(ERR|kvorum:|bash:|curl:)"
 END = "the command has ended"

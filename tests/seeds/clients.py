@@ -258,12 +258,13 @@ def texts(lab):
 
 
 @row(42, "A page about the client's side", "task of all",
-     "[api.md](../../docs/api.md), [consistency.md](../../docs/consistency.md), "
-     "[architecture.md](../../docs/architecture.md), "
-     "[benchmarks.md](../../docs/benchmarks.md)",
+     "[api.md](../../docs/reference/commands.md), "
+     "[consistency.md](../../docs/developing/consistency.md), "
+     "[architecture.md](../../docs/internals/architecture.md), "
+     "[benchmarks.md](../../docs/reference/benchmarks.md)",
      "each command, level, receipt word and error code; it is compared with `COMMAND` and with the "
      "table of errors")
 def api_page(lab):
     import pages  # it imports this module
     must(pages.read(pages.API_PAGE) == pages.api_page(lab.cluster(1).connect(1).ask),
-         "docs/api.md is old; ./dev seeds --write")
+         "docs/reference/commands.md is old; ./dev seeds --write")

@@ -1,4 +1,4 @@
-"""The generated tables: the rows of README.md here, and those of docs/api.md."""
+"""The generated tables: the rows of README.md here, and those of docs/reference/."""
 
 import os
 import re
@@ -11,7 +11,8 @@ import web  # noqa: F401
 from lab import ROOT, ROWS
 
 ROWS_PAGE = os.path.join(ROOT, "tests", "seeds", "README.md")
-API_PAGE = os.path.join(ROOT, "docs", "api.md")
+API_PAGE = os.path.join(ROOT, "docs", "reference", "commands.md")
+ERRORS_PAGE = os.path.join(ROOT, "docs", "reference", "errors.md")
 ERROR = re.compile(r'KVORUM_ERROR\(k\w+, "(\w+)", (kDefinite|kUnknown),\s*"([^"]*)"')
 GROUPS = {"string": "Strings", "hash": "Hashes", "set": "Sets", "list": "Lists",
           "sorted-set": "Sorted sets", "geo": "Geospatial", "scripting": "Scripts",
@@ -67,7 +68,7 @@ def command_lines(ask):
         raise AssertionError(f"other groups of commands: {sorted(groups)}")
     lines = []
     for group, title in GROUPS.items():
-        lines += ["", f"### {title}", "", "| command | what it does |", "|---|---|", *groups[group]]
+        lines += ["", f"## {title}", "", "| command | what it does |", "|---|---|", *groups[group]]
     return lines[1:]
 
 
@@ -82,11 +83,15 @@ def error_lines():
 
 
 def api_page(ask):
-    text = replaced(read(API_PAGE), "commands", command_lines(ask))
-    return replaced(text, "errors", error_lines())
+    return replaced(read(API_PAGE), "commands", command_lines(ask))
+
+
+def errors_page():
+    return replaced(read(ERRORS_PAGE), "errors", error_lines())
 
 
 def write(ask):
-    for path, text in ((ROWS_PAGE, rows_page()), (API_PAGE, api_page(ask))):
+    for path, text in ((ROWS_PAGE, rows_page()), (API_PAGE, api_page(ask)),
+                       (ERRORS_PAGE, errors_page())):
         with open(path, "w", encoding="utf-8") as file:
             file.write(text)

@@ -257,7 +257,7 @@ def leader(lab):
      "`kvorum cluster kill 3 --hard`; `KV.STATUS`; `io_threads = 2` in cluster.toml; "
      "`kvorum cluster restart 3`",
      "`peer:3 link:down`, then `link:up`; sequential reads are served by the node asked meanwhile. "
-     "Then two [I/O threads](../../docs/operations.md#io-threads) "
+     "Then two [I/O threads](../../docs/operating/configuration.md#io-threads) "
      "share the connections of concurrent "
      "readers, and one thread executes the reads without locks. The row checks that both threads "
      "work; `./dev bench --io-threads` measures the gain, so far only on two cores")

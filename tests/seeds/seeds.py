@@ -2,7 +2,7 @@
 """Shows, row by row, what tests/seeds/README.md says: runs each command and looks at the outcome.
 
 usage: seeds.py [--write] [ROW]...
-  --write  makes the tables of tests/seeds/README.md and docs/api.md anew
+  --write  makes the tables of tests/seeds/README.md and docs/reference/ anew
 
 Prints a line for each row and exits 1 if one that is said to work does not.
 """

@@ -53,7 +53,7 @@ void add_main(CLI::App* start, MainWords& main) {
 void add_links(CLI::App* start, StartOptions& options) {
   auto* links = start->add_option(
       "--links", options.links,
-      "A delay file: a list of servers, or a matrix of delays (docs/older-systems.md)");
+      "A delay file: a list of servers, or a matrix of delays (docs/reference/older-systems.md)");
   links->excludes("--nodes")->excludes("--base-port");
   start->add_option("--unit", options.links_unit, "Unit of the delays in a list of servers")
       ->check(CLI::IsMember({"s", "ms"}))

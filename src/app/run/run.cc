@@ -127,15 +127,17 @@ void add_run_verb(CLI::App& app, int& exit_code) {
   auto* run = app.add_subcommand(
       "run", "Run a fault-injection scenario on a temporary cluster, and check its history");
   const auto flags = std::make_shared<RunFlags>();
-  run->add_option("scenario", flags->scenario, "The file (docs/scenarios.md)")->required();
+  run->add_option("scenario", flags->scenario, "The file (docs/reference/scenario-files.md)")
+      ->required();
   run->add_option("--out", flags->out, "Output directory (default kvorum-run/NAME)");
   auto* level = run->add_option("--level", flags->level,
                                 "Use this consistency level, and expect what it guarantees");
   run->add_option("--seed", flags->seed, "Seed for random requests, sleeps and delays");
   run->add_option("--repeat", flags->repeat, "Number of runs, each with the next seed")
       ->check(CLI::Range(1u, 1'000'000u));
-  run->add_option("--links", flags->links,
-                  "A delay file: a list of servers, or a matrix of delays (docs/older-systems.md)");
+  run->add_option(
+      "--links", flags->links,
+      "A delay file: a list of servers, or a matrix of delays (docs/reference/older-systems.md)");
   run->add_option("--unit", flags->unit, "Unit of the delays in a list of servers")
       ->check(CLI::IsMember({"s", "ms"}))
       ->capture_default_str();
@@ -161,7 +163,7 @@ void add_run_verb(CLI::App& app, int& exit_code) {
       ->excludes(target);
   run->add_option("--feed", flags->feed,
                   "Send the servers' logs to HOST:PORT as UDP datagrams, for a visualizer "
-                  "(docs/older-systems.md)");
+                  "(docs/reference/older-systems.md)");
   auto* quiet = run->add_flag("--quiet", flags->quiet, "Print only the verdict");
   run->add_flag("--verbose", flags->verbose, "Print each request and reply, also on a terminal")
       ->excludes(quiet);

@@ -22,8 +22,8 @@ struct Target {
 // redis://host:port,host:port,... Errors: kConfig.
 Result<std::vector<client::Endpoint>> parse_target(const std::string& url);
 
-// What docs/scenarios.md says of faults: a node is killed by SHUTDOWN, a replica that is cut off
-// from its master follows nobody, and the next node takes a dead master's place.
+// What docs/getting-started/scenarios.md says of faults: a node is killed by SHUTDOWN, a replica
+// that is cut off from its master follows nobody, and the next node takes a dead master's place.
 class TargetStage final : public lab::Stage {
  public:
   // Signals must be held. Errors: kConfig, such a scenario can't be played on a target; else the

@@ -12,7 +12,7 @@
 namespace kvorum::app {
 namespace {
 
-// Recent writes, logs and caches of a busy node (docs/limits.md, Memory usage).
+// Recent writes, logs and caches of a busy node (docs/operating/limits.md, Memory usage).
 constexpr std::uint64_t kBesideRows = std::uint64_t{128} << 20;
 // Data takes five eighths of the remainder. The rest is for what node/resources/memory_plan.h
 // limits, for commands, and for the allocator's losses.

@@ -1,5 +1,5 @@
 // Jepsen's workloads that have an invariant of their own. They are expressed in the ordinary
-// operations (docs/checking.md):
+// operations (docs/reference/workloads.md):
 //
 //   bank       a transfer is a transaction of incrs, and a read is a transaction of gets
 //   counter    incr and get

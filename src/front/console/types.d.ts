@@ -1,4 +1,4 @@
-// The JSON of the HTTP API, as far as the console uses it (docs/console.md).
+// The JSON of the HTTP API, as far as the console uses it (docs/getting-started/console.md).
 
 interface ClusterNode {
   id: number;

@@ -1,4 +1,4 @@
-// How the state lies on disk and travels in snapshots (docs/store.md).
+// How the state lies on disk and travels in snapshots (docs/internals/store.md).
 //
 //   row           'r' slot(u16, big-endian) key  version(u64) kind(u8) [deadline(i64)] [tag(u32)]
 //                                                bytes; kind: twice the Type, 1 with a deadline,

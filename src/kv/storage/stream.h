@@ -1,5 +1,5 @@
 // A stream is a Large whose two sequences are ordered maps (kv/storage/sorted_chunks.h): one holds
-// the entries, the other the consumer groups. docs/store.md has the format.
+// the entries, the other the consumer groups. docs/internals/store.md has the format.
 //
 // The header, groups and consumers are always in memory. Entries and pending entries can be cold.
 #pragma once

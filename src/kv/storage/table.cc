@@ -26,8 +26,8 @@ std::uint64_t mix(std::uint64_t z) {
 
 }  // namespace
 
-// Summed, not XORed, so that equal differences don't cancel out (docs/consistency.md). Each part
-// goes through the mixer behind the one before, so exchanging two parts changes the result.
+// Summed, not XORed, so that equal differences don't cancel out (docs/internals/repair.md). Each
+// part goes through the mixer behind the one before, so exchanging two parts changes the result.
 std::uint64_t Table::fingerprint(const Row& row, const Large* collection) const {
   auto h = mix(checksum(row.key()) + 0x9e3779b97f4a7c15);
   h = mix(h + row.version().packed);

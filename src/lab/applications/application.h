@@ -1,4 +1,5 @@
-// Workloads that behave like an application, each with an invariant (docs/scenarios.md).
+// Workloads that behave like an application, each with an invariant
+// (docs/reference/scenario-files.md).
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-// The backup file: a signature, then frames. docs/store.md has the layout.
+// The backup file: a signature, then frames. docs/internals/store.md has the layout.
 #pragma once
 
 #include <cstdint>

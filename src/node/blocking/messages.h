@@ -1,5 +1,5 @@
 // The messages between a node with blocked clients and the leader of their partition
-// (docs/wire.md). Any of them may be lost, repeated or reordered.
+// (docs/internals/wire.md). Any of them may be lost, repeated or reordered.
 #pragma once
 
 #include <compare>

@@ -1,5 +1,5 @@
 // This node's blocking commands, from their start until their reply is delivered or its elements
-// are put back (docs/architecture.md, Blocking commands).
+// are put back (docs/internals/requests.md, Blocking commands).
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // How a cluster begins, and how its nodes tell one another from those of another cluster
-// (docs/architecture.md, Bootstrap).
+// (docs/internals/cluster.md, Bootstrap).
 #pragma once
 
 #include <string>

@@ -1,5 +1,5 @@
-// Who a data directory belongs to (docs/architecture.md, Identity). Formed once, synced, checked at
-// every start.
+// Who a data directory belongs to (docs/internals/cluster.md, Identity). Formed once, synced,
+// checked at every start.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // Keeps log entries and snapshots away from programs that cannot apply them
-// (docs/architecture.md, Versions).
+// (docs/internals/cluster.md, Versions).
 #pragma once
 
 #include <cstdint>

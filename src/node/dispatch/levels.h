@@ -1,4 +1,4 @@
-// Decides at which consistency level a keyspace serves a request (docs/consistency.md).
+// Decides at which consistency level a keyspace serves a request (docs/developing/consistency.md).
 #pragma once
 
 #include <optional>

@@ -1,4 +1,4 @@
-// KV.MEMBERS (docs/membership.md).
+// KV.MEMBERS (docs/operating/membership.md).
 #pragma once
 
 #include <map>

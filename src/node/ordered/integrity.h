@@ -1,5 +1,5 @@
 // Keeps one replica of a partition equal to the others: check entries, alarms, quarantine and
-// repair (docs/architecture.md, "Digest check and repair").
+// repair (docs/internals/repair.md, "Digest check and repair").
 #pragma once
 
 #include <deque>

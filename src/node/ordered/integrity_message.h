@@ -1,5 +1,6 @@
-// What the replicas of a partition exchange for the digest check and for repair (docs/wire.md).
-// Each message travels as a Query that gets no Answer, and may be lost, repeated or reordered.
+// What the replicas of a partition exchange for the digest check and for repair
+// (docs/internals/wire.md). Each message travels as a Query that gets no Answer, and may be lost,
+// repeated or reordered.
 #pragma once
 
 #include <cstdint>

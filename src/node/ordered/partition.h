@@ -1,5 +1,5 @@
 // One ordered partition on this node. It owns its parts, and runs them in order when an input or a
-// timer has put it on the ready list (docs/architecture.md, Event loop).
+// timer has put it on the ready list (docs/internals/architecture.md, Event loop).
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// What nodes exchange for pub/sub (docs/wire.md).
+// What nodes exchange for pub/sub (docs/internals/wire.md).
 #pragma once
 
 #include <cstdint>

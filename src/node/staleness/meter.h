@@ -1,6 +1,7 @@
-// The staleness meter (docs/console.md). A source of writes sends marks to the other replicas: one
-// for each partition at regular intervals, and one at once for a sample of its writes. Each replica
-// measures when it has reached them, and reports its results to all nodes. Nothing is stored.
+// The staleness meter (docs/getting-started/console.md). A source of writes sends marks to the
+// other replicas: one for each partition at regular intervals, and one at once for a sample of its
+// writes. Each replica measures when it has reached them, and reports its results to all nodes.
+// Nothing is stored.
 #pragma once
 
 #include <cstdint>
