@@ -24,24 +24,6 @@ inline bool may_block(const Command& command) {
   return cmd::is_call(command.op) && cmd::spec_of(command).has(cmd::kBlocking);
 }
 
-// Whether it has an option that version 6 added to an older command.
-inline bool has_version6_option(const Command& command) {
-  const auto call = static_cast<Call>(command.number);
-  switch (command.op) {
-    case Op::kSet:
-      return command.has(kIfEqual);
-    case Op::kLoadLibrary:
-    case Op::kLibraries:
-      return command.number != 0;
-    case Op::kCall:
-      return call == Call::geosearchstore && command.has(kFromRadius);
-    case Op::kAsk:
-      return (call == Call::zrank || call == Call::zrevrank) && command.args.size() > 2;
-    default:
-      return false;
-  }
-}
-
 // Whose keys show only when it runs.
 inline bool finds_keys(const Command& command) {
   return cmd::is_call(command.op) && cmd::spec_of(command).has(cmd::kUndeclaredKeys);

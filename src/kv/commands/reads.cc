@@ -268,28 +268,10 @@ bool well_formed(const Command& command) {
 }
 
 bool needs_values(const Command& command) {
-  switch (command.op) {
-    case Op::kAppend:
-    case Op::kSetRange:
-    case Op::kIncrBy:
-    case Op::kIncrByFloat:
-    case Op::kExpire:   // a row goes to the disk as a whole
-    case Op::kPersist:  // and so here
-    case Op::kGetDel:
-    case Op::kGetEx:
-    case Op::kCas:
-    case Op::kGet:
-    case Op::kMGet:
-    case Op::kGetRange:
-    case Op::kSearch:
-    case Op::kCall:
-    case Op::kAsk:
-      return true;
-    case Op::kSet:
-      return command.has(kReturnOld) || command.has(kIfEqual);
-    default:
-      return false;
+  if (command.op == Op::kSet) {
+    return command.has(kReturnOld) || command.has(kIfEqual);
   }
+  return cmd::is_call(command.op) || cmd::spec_of(command.op).behavior.memory != cmd::Memory::kNone;
 }
 
 std::size_t value_bytes(const Command& command, const Table& table, Reach reach) {

@@ -10,6 +10,7 @@
 #include "kv/commands/call.h"
 #include "kv/commands/execute.h"
 #include "kv/kept_reply.h"
+#include "kv/legacy/version5.h"
 #include "kv/number.h"
 #include "kv/scripts.h"
 #include "kv/state.h"
@@ -28,17 +29,6 @@ constexpr std::int64_t kRightsBytesAStep = 4;
 // What the caller may do; empty: all.
 ByteView rights_of(const Command& command) {
   return command.has(kOfUser) ? command.args.back() : ByteView();
-}
-
-// A script gets another error for a command that version 5 lacked than for one that it forbade.
-bool is_unknown_to_version5(const cmd::CommandSpec& spec) {
-  constexpr ByteView kForbidden =
-      " acl auth client command config discard exec flushall flushdb function hello info kv.at"
-      " kv.conflicts kv.context kv.digest kv.dump kv.fault kv.if kv.keyspace kv.lead kv.level"
-      " kv.once kv.ready kv.receipt kv.search kv.send kv.session kv.status kv.where latency multi"
-      " quit randomkey reset script select slowlog unwatch wait watch ";
-  return spec.since >= kFirstNamedVersion ||
-         (spec.script_id == 0 && kForbidden.find(fmt::format(" {} ", spec.name)) == ByteView::npos);
 }
 
 // Runs a script's commands on the rows.
@@ -100,18 +90,18 @@ class Caller final : public script::v5::Host {
       return fail(ErrorCode::kGeneric, "scripts have no commands here");
     }
     const auto* spec = cmd::find_command(args[0]);
-    if (spec != nullptr && is_unknown_to_version5(*spec)) {
+    if (spec != nullptr && legacy::is_unknown_to_version5(*spec)) {
       return fail(ErrorCode::kGeneric, "Unknown Redis command called from script");
     }
     auto command = translate_(args);
     if (!command) {
       return command;
     }
-    if (command->op == Op::kCall && has_version6_option(*command)) {
+    if (command->op == Op::kCall && legacy::has_version6_option(*command)) {
       // GEORADIUS with STORE is a read here, which fails when it reaches that option.
       *command = {spec->op, 0, spec->preset_number, 0, {args.begin() + 1, args.end()}};
     }
-    if (has_version6_option(*command)) {
+    if (legacy::has_version6_option(*command)) {
       return command->op == Op::kSet
                  ? fail(ErrorCode::kSyntax)
                  : fail(ErrorCode::kGeneric,

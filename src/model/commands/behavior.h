@@ -29,6 +29,7 @@ enum class Reach : std::uint8_t {
 };
 
 // The memory that a command needs, as far as the sizes of its keys show it (kv/memory_estimate.cc).
+// An opcode with anything but kNone also waits for its cold values (kv::needs_values()).
 enum class Memory : std::uint8_t {
   kNone,           // it reads no value
   kSmall,          // little, or the handler reserves it with reserve_memory()

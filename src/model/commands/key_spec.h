@@ -26,7 +26,8 @@ struct KeySpec {
     kOneOrAll,
     kAll,
     kSortOptions,
-    kStreams
+    kStreams,
+    kBitField
   };
   Kind kind = Kind::kNone;
   std::uint8_t position = 0;
@@ -61,6 +62,11 @@ constexpr KeySpec key_or_all_keys(std::uint8_t position, KeyUse use) {
 // BY, GET and STORE. Their keys are not routed: SORT checks their partition when it runs.
 constexpr KeySpec sort_options(std::uint8_t position) {
   return {KeySpec::Kind::kSortOptions, position};
+}
+
+// Only in `direct_keys`: the key is only read, unless SET or INCRBY follows it.
+constexpr KeySpec bitfield_key(std::uint8_t position) {
+  return {KeySpec::Kind::kBitField, position, kReads};
 }
 
 // The options of XREAD start at `position`. The keys are the first half of what follows STREAMS.

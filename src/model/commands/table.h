@@ -95,6 +95,9 @@ struct CommandSpec {
   Group group = Group::kString;
   int arity = 0;  // includes the name; negative: at least that many
   KeySpecs keys = {};
+  // Only for the released calls whose `keys` ask for more permissions than Redis does. ACL checks
+  // outside scripts use these instead. Scripts keep `keys`, because old entries replay with them.
+  KeySpecs direct_keys = {};
   std::uint32_t flags = 0;
   ByteView acl = {};        // its ACL categories, such as "@read @fast"
   std::uint32_t since = 1;  // the cluster version that it needs

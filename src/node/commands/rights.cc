@@ -110,32 +110,25 @@ const ByteView* denied_key(const access::Selector& selector, const cmd::KeySpecs
   return denied;
 }
 
-// The table asks for more than Redis does on the keys of these commands. Scripts keep its rules,
-// because logs of cluster version 5 are replayed with them.
+// The call's `direct_keys` if it has any, and otherwise `in_table`.
 cmd::KeySpecs keys_outside_scripts(const Command& command, const cmd::KeySpecs& in_table) {
-  const auto is_change = [](ByteView word) {
-    return same_word(word, "SET") || same_word(word, "INCRBY");
-  };
+  using Kind = cmd::KeySpec::Kind;
   if (command.op != Op::kCall) {
     return in_table;
   }
-  switch (static_cast<Call>(command.number)) {
-    case Call::bitfield:
-      return std::any_of(command.args.begin() + 1, command.args.end(), is_change)
-                 ? in_table
-                 : cmd::KeySpecs{cmd::key_at(1, cmd::kReads)};
-    case Call::bitop:
-      return {cmd::key_at(2, cmd::kWrites), cmd::keys_from(3, cmd::kReads)};
-    case Call::geoadd:
-    case Call::pfadd:
-      return {cmd::key_at(1, cmd::kWrites)};
-    case Call::geosearchstore:
-      return {cmd::key_at(1, cmd::kWrites), cmd::key_at(2, cmd::kReads)};
-    case Call::pfmerge:
-      return {cmd::key_at(1, cmd::kReadsWrites), cmd::keys_from(2, cmd::kReads)};
-    default:
-      return in_table;
+  const auto& direct = cmd::spec_of_call(command.number).direct_keys;
+  if (direct[0].kind == Kind::kNone) {
+    return in_table;
   }
+  if (direct[0].kind != Kind::kBitField) {
+    return direct;
+  }
+  const auto is_change = [](ByteView word) {
+    return same_word(word, "SET") || same_word(word, "INCRBY");
+  };
+  return std::any_of(command.args.begin() + direct[0].position, command.args.end(), is_change)
+             ? in_table
+             : cmd::KeySpecs{cmd::key_at(direct[0].position, direct[0].use)};
 }
 
 // The first channel that the selector does not allow, or null.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "kv/legacy/version5.h"
 #include "kv/rdb/limits.h"
 #include "model/calls.h"
 #include "model/keys.h"
@@ -16,7 +17,7 @@ constexpr std::uint32_t kExactReplySizeSince = 7;  // cluster version
 
 // Since which version of the cluster its nodes know the command.
 std::uint32_t known_since(const Command& command) {
-  if (has_version6_option(command)) {
+  if (kv::legacy::has_version6_option(command)) {
     return kFirstNamedVersion;
   }
   return command.op == Op::kSet && tag_of(command) != 0 ? kTagsSince : cmd::spec_of(command).since;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/checksum.h"
+#include "kv/legacy/rules.h"
 #include "model/keys.h"
 #include "model/level.h"
 #include "model/meta.h"
@@ -156,7 +157,7 @@ Result<RequestPtr> Router::route_ordered(const Keyspace& keyspace, const Command
   if (!is_write(command.op)) {
     return std::make_unique<OrderedRead>(deps_.ordered_reads, terms, everywhere);
   }
-  if (command.has(kVersion6) && changes_scripts(command.op)) {
+  if (!kv::legacy::ignores_script_catalog(command) && changes_scripts(command.op)) {
     return std::make_unique<ScriptChange>(deps_.script_changes, terms);
   }
   using Scope = OrderedWrite::Scope;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "kv/legacy/rules.h"
 #include "model/calls.h"
 #include "model/keyspace.h"
 #include "model/meta.h"
@@ -48,7 +49,7 @@ void ScriptDirectory::advance_catalog() const {
 void ScriptDirectory::attach_text(const Session& session, Command& command,
                                   PartitionId target) const {
   if (command.op != Op::kCall || command.number != static_cast<std::int64_t>(Call::evalsha) ||
-      !command.has(kVersion6) || catalog().find(command.args[0]) != nullptr) {
+      kv::legacy::ignores_script_catalog(command) || catalog().find(command.args[0]) != nullptr) {
     return;
   }
   const auto& scripts = partitions_.at(target).machine().scripts();

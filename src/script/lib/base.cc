@@ -106,7 +106,7 @@ int repeat(lua_State* lua) {
   while (out.size() < times * text.size()) {  // doubles
     const auto piece = std::min({out.size(), longest_piece, times * text.size() - out.size()});
     out.append(out, 0, piece);
-    add_new_work(lua, piece / 2);
+    legacy::add_new_work(lua, piece / 2);
   }
   push(lua, out);
   return 1;
@@ -171,7 +171,7 @@ bool compile(lua_State* lua, ByteView text, const char* name) {
   run_of(lua).compiling = true;
   const bool compiled = lua_load(lua, read, &text, name) == 0;
   run_of(lua).compiling = false;
-  add_new_work(lua, 0);  // lua_load() also catches the error that ends the script
+  legacy::add_new_work(lua, 0);  // lua_load() also catches the error that ends the script
   return compiled;
 }
 

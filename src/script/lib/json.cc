@@ -18,7 +18,7 @@ void encode_text(lua_State* lua, ByteView text, Bytes& out) {
   out.push_back('"');
   for (std::size_t done = 0; const char c : text) {
     if (++done % kJsonPieceBytes == 0) {
-      add_new_work(lua, 4 * kJsonPieceBytes);
+      legacy::add_new_work(lua, 4 * kJsonPieceBytes);
     }
     constexpr ByteView kPlain = "\"\\/\b\t\n\f\r";
     constexpr ByteView kNames = "\"\\/btnfr";
@@ -323,7 +323,7 @@ class JsonReader {
     for (++at_; at_ < text_.size() && text_[at_] != '"'; ++at_) {
       if (out.size() >= counted + kJsonPieceBytes) {
         counted = out.size();
-        add_new_work(lua_, 4 * kJsonPieceBytes);
+        legacy::add_new_work(lua_, 4 * kJsonPieceBytes);
       }
       if (text_[at_] == '\\') {
         read_escape(expected, out);

@@ -1,9 +1,6 @@
 // Where the shared libraries behave differently for the frozen engine of cluster version 5, which
-// runs the scripts in old log entries. Each function returns true if the script follows the old
+// runs the scripts in old log entries. Each predicate returns true if the script follows the old
 // rule. None of these rules may change or go.
-//
-// Two more differences need no predicate: add_new_work() in lua.h, and the stricter parsing of a
-// script's first line in read_first_line(), which runs without a Lua state.
 #pragma once
 
 #include "script/lib/lua.h"
@@ -54,5 +51,22 @@ inline bool keeps_value_after_exception(lua_State* lua) { return run_of(lua).is_
 
 // Library functions must not grow the Lua stack where version 5 did not, because that allocates.
 inline bool forbids_stack_growth(lua_State* lua) { return run_of(lua).is_v5; }
+
+// Counts work that version 5 ignores.
+inline void add_new_work(lua_State* lua, std::size_t work) {
+  if (auto& run = run_of(lua); !run.is_v5) {
+    run.add_work(lua, work);
+  }
+}
+
+// How a script's first line (`#!lua ...`) is parsed, which happens without a Lua state.
+struct FirstLineRules {
+  ByteView blanks;
+  bool matches_case;  // of a library's engine, and of `name`
+  bool quotes_names;  // an error quotes the name of the engine or option, not the whole word
+};
+constexpr FirstLineRules first_line_rules(bool is_v5) {
+  return {.blanks = is_v5 ? " " : " \t\r", .matches_case = is_v5, .quotes_names = is_v5};
+}
 
 }  // namespace kvorum::script::legacy

@@ -108,12 +108,6 @@ inline constexpr std::size_t kBytesAStep = 8;    // that are copied or looked at
 inline void spend(lua_State* lua, std::size_t steps) { run_of(lua).spend(lua, steps); }
 // Counts work that costs no steps in version 5. A unit takes about a nanosecond.
 inline void add_work(lua_State* lua, std::size_t work) { run_of(lua).add_work(lua, work); }
-// Counts work that version 5 ignores.
-inline void add_new_work(lua_State* lua, std::size_t work) {
-  if (auto& run = run_of(lua); !run.is_v5) {
-    run.add_work(lua, work);
-  }
-}
 inline constexpr std::size_t kElementWork = 8;  // a table element that is visited or moved
 inline constexpr std::size_t kCopiedBytesPerWork = 32;
 

@@ -1,6 +1,7 @@
 #include "script/lib/sandbox.h"
 
 #include "base/ascii.h"
+#include "script/lib/legacy_rules.h"
 
 namespace kvorum::script {
 namespace {
@@ -104,31 +105,32 @@ void read_first_line(ByteView& text, bool is_library, bool is_v5, Header& header
   }
   auto line = text.substr(0, text.find('\n'));
   text.remove_prefix(line.size());
-  const ByteView blanks = is_v5 ? " " : " \t\r";
+  const auto rules = legacy::first_line_rules(is_v5);
   const auto take = [](ByteView& from, ByteView ends) {
     const auto word = from.substr(0, from.find_first_of(ends));
     from.remove_prefix(std::min(word.size() + 1, from.size()));
     return word;
   };
-  const auto shebang = take(line, blanks);
+  const auto shebang = take(line, rules.blanks);
   if (const auto engine = shebang.substr(2);
-      engine != "lua" && (is_v5 || !is_library || lower(engine) != "lua")) {
+      engine != "lua" && (rules.matches_case || !is_library || lower(engine) != "lua")) {
     header.error = is_library ? fmt::format("ERR Engine '{}' not found", engine)
                               : fmt::format("ERR Unexpected engine in script shebang: {}",
-                                            is_v5 ? engine : shebang);
+                                            rules.quotes_names ? engine : shebang);
     return;
   }
   while (!line.empty() && header.error.empty()) {
     // A library that a release stored with a tab or CR in its name must keep that name.
-    const auto option = take(line, is_library && line.starts_with("name=") ? " " : blanks);
+    const auto option = take(line, is_library && line.starts_with("name=") ? " " : rules.blanks);
     auto word = option;
     const auto name = take(word, "=");
-    if (is_library && (is_v5 ? name == "name" : same_word(name, "name"))) {
+    const auto quoted = rules.quotes_names ? name : option;
+    if (is_library && (rules.matches_case ? name == "name" : same_word(name, "name"))) {
       header.library.name = word;
     } else if (is_library && !name.empty()) {
-      header.error = fmt::format("ERR Invalid metadata value given: {}", is_v5 ? name : option);
+      header.error = fmt::format("ERR Invalid metadata value given: {}", quoted);
     } else if (name != "flags" && !name.empty()) {
-      header.error = fmt::format("ERR Unknown lua shebang option: {}", is_v5 ? name : option);
+      header.error = fmt::format("ERR Unknown lua shebang option: {}", quoted);
     }
     while (!is_library && !word.empty() && header.error.empty()) {
       const auto flag = take(word, ",");

@@ -227,7 +227,7 @@ int struct_unpack(lua_State* lua) {
     if (item.kind == 's') {
       const auto end = data.find('\0', at);
       if (end == ByteView::npos) {
-        add_new_work(lua, data.size() / kCopiedBytesPerWork);
+        legacy::add_new_work(lua, data.size() / kCopiedBytesPerWork);
         raise(lua, "unfinished string in data");
       }
       push(lua, data.substr(at, end - at));

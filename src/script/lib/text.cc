@@ -21,13 +21,13 @@ int find_plain(lua_State* lua, ByteView text, ByteView wanted, std::size_t from)
        at = text.find(wanted.substr(0, 1), at + 1)) {
     spend(lua, 2 + wanted.size() / kBytesAStep);
     if (text.substr(at).starts_with(wanted)) {
-      add_new_work(lua, (at - from) / kCopiedBytesPerWork);
+      legacy::add_new_work(lua, (at - from) / kCopiedBytesPerWork);
       lua_pushinteger(lua, static_cast<lua_Integer>(at + 1));
       lua_pushinteger(lua, static_cast<lua_Integer>(at + wanted.size()));
       return guard.pushed(2);
     }
   }
-  add_new_work(lua, (text.size() - from) / kCopiedBytesPerWork);
+  legacy::add_new_work(lua, (text.size() - from) / kCopiedBytesPerWork);
   lua_pushnil(lua);
   return 1;
 }
@@ -104,7 +104,7 @@ void replace(lua_State* lua, Matcher& matcher, ByteView whole, std::size_t at, B
       if (legacy::limits_gsub_by_steps(lua) && out.size() > 2 * v5::kMostBytes) {
         spend(lua, v5::kMostSteps);
       }
-      add_new_work(lua, by[i] == '%' ? 2 + whole.size() / 2 : 2);
+      legacy::add_new_work(lua, by[i] == '%' ? 2 + whole.size() / 2 : 2);
       if (by[i] != '%') {
         out.push_back(by[i]);
       } else if (const char c = ++i < by.size() ? by[i] : '\0';

@@ -269,7 +269,7 @@ void ToLua::close() {
 
 // The top value is whole: it belongs into the table below it, if there is one.
 void ToLua::placed() {
-  add_new_work(lua_, 4 * kElementWork);
+  legacy::add_new_work(lua_, 4 * kElementWork);
   if (open_.empty()) {
     return;
   }

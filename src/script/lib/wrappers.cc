@@ -68,7 +68,7 @@ int counted_checkstack(lua_State* lua, int slots) { return run_of(lua).grow_stac
 
 void counted_rawgeti(lua_State* lua, int at, int index) {
   internals::real_rawgeti(lua, at, index);
-  add_new_work(lua, 2 * kElementWork);
+  legacy::add_new_work(lua, 2 * kElementWork);
 }
 
 // When a C++ exception ends a coroutine, Lua takes the unused slot above the stack as its error.
