@@ -18,6 +18,7 @@
 
 #include "base/mutant.h"
 #include "dynamo/reads.h"
+#include "model/error_markers.h"
 
 namespace kvorum::dynamo {
 
@@ -127,14 +128,15 @@ void Reads::refuse_stale(const Partition& partition, Read& read) {
          "no reachable replica has all data from before the last rebalancing; retry later"});
   }
   const auto* why = code == ErrorCode::kToken
-                        ? "this session refers to writes of node {} that do not exist: its token "
+                        ? "this session refers to {}{} that do not exist: its token "
                           "is invalid; start a new session (KV.SESSION NEW)"
                     : code == ErrorCode::kLost
-                        ? "this session has seen writes of node {} that were lost when that node "
+                        ? "this session has seen {}{} that were lost when that node "
                           "was killed; start a new session (KV.SESSION NEW)"
-                        : "this session has seen writes of node {} that no reachable replica is "
+                        : "this session has seen {}{} that no reachable replica is "
                           "known to have; retry later, or start a new session (KV.SESSION NEW)";
-  finish(read, Ended::kRefused, {code, fmt::format(fmt::runtime(why), makers)});
+  finish(read, Ended::kRefused,
+         {code, fmt::format(fmt::runtime(why), kMissingWritesMarker, makers)});
 }
 
 // In the order in which they leave: the rows that are queued for a node all do, before any answer.

@@ -116,7 +116,7 @@ Result<NodeId> Director::find_leader() {
 }
 
 Result<void> Director::act_on_links(Recorder& recorder, const std::string& words) {
-  recorder.add(EventKind::kFault, -1, NodeId(), words);
+  recorder.add_fault(FaultVerb::kLinks, NodeId(), words);
   const auto asked_ns = recorder.now_ns();
   const auto command = put_links(words);
   if (!command) {
@@ -141,7 +141,7 @@ Result<void> Director::act(Recorder& recorder, const FaultAction& action) {
     node = *leader;
   }
   const auto text = fmt::format("{} node {}", to_string(action.verb), node->value());
-  recorder.add(EventKind::kFault, -1, *node, text);
+  recorder.add_fault(action.verb, *node, text);
   faults_.node(action.verb, *node, recorder.now_ns());
   return venue_.act(action.verb, *node);
 }

@@ -49,10 +49,8 @@ std::vector<Holding> holdings_of(const RunTrace& trace) {
 // A node that is killed records no change of role.
 void end_at_exit(const RunRecord& record, Leading& leading) {
   for (const auto& event : record.events) {
-    if (event.kind == EventKind::kFault && event.node == leading.node &&
-        event.at_ns >= leading.from_ns &&
-        (event.text.starts_with(to_string(FaultVerb::kKill)) ||
-         event.text.starts_with(to_string(FaultVerb::kStop)))) {
+    if ((event.verb == FaultVerb::kKill || event.verb == FaultVerb::kStop) &&
+        event.node == leading.node && event.at_ns >= leading.from_ns) {
       leading.to_ns = std::min(leading.to_ns, event.at_ns);
     }
   }

@@ -66,6 +66,11 @@ void Recorder::add(EventKind kind, std::int32_t client, NodeId node, std::string
   push(std::move(event));
 }
 
+void Recorder::add_fault(FaultVerb verb, NodeId node, std::string text) {
+  const std::lock_guard lock(mutex_);
+  push({.kind = EventKind::kFault, .node = node, .text = std::move(text), .verb = verb});
+}
+
 bool Recorder::wait_for(const Await& what) {
   std::unique_lock lock(mutex_);
   changed_.wait(lock, [&] { return stopped_ || behind_[what.client] >= what.requests; });

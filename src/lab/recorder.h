@@ -30,6 +30,7 @@ class Recorder {
   // Its answer has come now, or it was given up. Counts as behind its client.
   void end(std::size_t number, HistoryRecord record);
   void add(EventKind kind, std::int32_t client, NodeId node, std::string text);
+  void add_fault(FaultVerb verb, NodeId node, std::string text);
 
   bool has_happened(const Await& what);
   std::size_t behind();  // requests of all clients that have ended

@@ -26,11 +26,12 @@ enum class EventKind : std::uint8_t {
 
 struct Event {
   EventKind kind = EventKind::kNote;
-  std::int64_t at_ns = 0;       // since the clients began
-  std::int32_t client = -1;     // -1: nobody's
-  NodeId node;                  // 0: none
-  std::int32_t operation = -1;  // kRequest, kReply: index into RunRecord::history
-  std::string text;             // for people, without time and client
+  std::int64_t at_ns = 0;                        // since the clients began
+  std::int32_t client = -1;                      // -1: nobody's
+  NodeId node;                                   // 0: none
+  std::int32_t operation = -1;                   // kRequest, kReply: index into RunRecord::history
+  std::string text;                              // for people, without time and client
+  std::optional<FaultVerb> verb = std::nullopt;  // kFault
 };
 
 // A time in which something was wrong.

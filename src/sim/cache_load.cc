@@ -8,6 +8,7 @@
 
 #include "model/status/decode.h"
 #include "sim/chance.h"
+#include "sim/errors.h"
 #include "sim/regular.h"
 
 namespace kvorum::sim {
@@ -109,7 +110,7 @@ void CacheLoad::use_key(Client& client) {
                      record.value = reply.text;
                    }
                    history_.push_back(std::move(record));
-                   if (op != HistoryOp::kPut && has_code(reply, "OOM")) {
+                   if (op != HistoryOp::kPut && has_code(reply, ErrorCode::kOom)) {
                      caller_.cluster().fail(Failure::kSafety, "replies",
                                             args[0] + " was answered -OOM");
                    }
@@ -130,7 +131,8 @@ void CacheLoad::use_once(Client& client) {
     const bool is_current = id == fmt::to_string(client.once_id);
     if (is_current && retries) {
       ++retries_;
-      if (reply.is_error() ? has_code(reply, "OOM") : reply.integer != client.first_reply) {
+      if (reply.is_error() ? has_code(reply, ErrorCode::kOom)
+                           : reply.integer != client.first_reply) {
         caller_.cluster().fail(
             Failure::kSafety, "a retry gets the first reply",
             fmt::format("{} returned {}, and then {}", fmt::join(args, " "), client.first_reply,
@@ -150,7 +152,7 @@ void CacheLoad::finish(Client& client, const wire::Reply& reply) {
   if (reply.is_error() && !is_unavailable(reply)) {
     cluster.fail(Failure::kSafety, "replies", "a cache client was answered -" + reply.text);
   }
-  refusals_ += has_code(reply, "OOM") ? 1 : 0;
+  refusals_ += has_code(reply, ErrorCode::kOom) ? 1 : 0;
   cluster.events().after(draw_exponential(random_, kCachePause), [this, &client] { act(client); });
 }
 

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/shown_text.h"
+#include "sim/errors.h"
 #include "wire/resp.h"
 
 namespace kvorum::sim {
@@ -17,9 +18,10 @@ constexpr Duration kAwaitTimeout = 10s;
 constexpr Duration kInsistTimeout = 30s;
 constexpr Duration kPollInterval = 10ms;
 
-constexpr std::array<ByteView, 12> kUnavailableCodes = {
-    "UNKNOWN", "IO",      "NOKEYSPACE", "DISKFULL", "NOLEADER", "TIMEOUT",
-    "BUSY",    "LOADING", "REFUSED",    "NOQUORUM", "CLOCK",    "OOM"};
+constexpr std::array<ErrorCode, 12> kUnavailableCodes = {
+    ErrorCode::kUnknown,  ErrorCode::kIo,       ErrorCode::kNoKeyspace, ErrorCode::kDiskFull,
+    ErrorCode::kNoLeader, ErrorCode::kTimeout,  ErrorCode::kBusy,       ErrorCode::kLoading,
+    ErrorCode::kRefused,  ErrorCode::kNoQuorum, ErrorCode::kClock,      ErrorCode::kOom};
 
 wire::Reply error_reply(const char* text) {
   wire::Reply reply;
@@ -38,15 +40,10 @@ Caller::Args create_command(const std::string& keyspace) {
 
 }  // namespace
 
-bool has_code(const wire::Reply& reply, ByteView code) {
-  return reply.is_error() && ByteView(reply.text).substr(0, reply.text.find(' ')) == code;
-}
-
-// Any script can exceed its time limit, because its node can be paused while it runs.
 bool is_unavailable(const wire::Reply& reply) {
   return std::ranges::any_of(kUnavailableCodes,
-                             [&reply](ByteView code) { return has_code(reply, code); }) ||
-         (reply.is_error() && reply.text.find("(script_timeout_ms)") != Bytes::npos);
+                             [&reply](ErrorCode code) { return has_code(reply, code); }) ||
+         (reply.is_error() && is_script_timeout(reply.text));
 }
 
 NodeId Caller::any_node(Prng& random) {
@@ -107,7 +104,8 @@ void Caller::call(const Target& target, const Args& args, const Done& done, Dura
     if (!reply.is_error()) {
       return send(conn, args, timeout, finish);
     }
-    finish(error_reply(has_code(reply, "ERR") ? "NOKEYSPACE not created" : "IO not selected"));
+    finish(error_reply(has_code(reply, ErrorCode::kGeneric) ? "NOKEYSPACE not created"
+                                                            : "IO not selected"));
   });
 }
 
@@ -117,11 +115,11 @@ void Caller::record(const Target& target, const Args& args, const Recorded& done
     record.node = target.node.value();
     record.start_ns = start.time_since_epoch().count();
     record.end_ns = cluster_.now().time_since_epoch().count();
-    record.ended = !reply.is_error()            ? Ended::kOk
-                   : has_code(reply, "UNKNOWN") ? Ended::kUnknown
-                                                : Ended::kFailed;
+    record.ended = !reply.is_error()                      ? Ended::kOk
+                   : has_code(reply, ErrorCode::kUnknown) ? Ended::kUnknown
+                                                          : Ended::kFailed;
     record.err = record.ended == Ended::kFailed ? reply.text : "";
-    if (has_code(reply, "NOKEYSPACE")) {
+    if (has_code(reply, ErrorCode::kNoKeyspace)) {
       call({target.node}, create_command(target.keyspace), [](const wire::Reply&) {});
     }
     done(std::move(record), reply);
@@ -159,7 +157,8 @@ wire::Reply Caller::insist(const Target& target, const Args& args) {
   auto reply = error_reply("UNKNOWN the run has failed");
   const bool served = run_until(kInsistTimeout, [&] {
     reply = await(target, args);
-    return !is_unavailable(reply) || has_code(reply, "OOM") || has_code(reply, "NOKEYSPACE");
+    return !is_unavailable(reply) || has_code(reply, ErrorCode::kOom) ||
+           has_code(reply, ErrorCode::kNoKeyspace);
   });
   if (!served) {
     cluster_.fail(Failure::kLiveness, "not converged",

@@ -24,7 +24,6 @@ struct Target {
 };
 
 // Whether the reply is an error with this code.
-bool has_code(const wire::Reply& reply, ByteView code);
 // Whether the reply is an error that a fault or a limit can cause.
 bool is_unavailable(const wire::Reply& reply);
 

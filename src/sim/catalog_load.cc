@@ -7,6 +7,7 @@
 
 #include "base/sha1.h"
 #include "sim/chance.h"
+#include "sim/errors.h"
 #include "sim/regular.h"
 
 namespace kvorum::sim {
@@ -151,7 +152,7 @@ void CatalogLoad::on_called(std::size_t item, HistoryRecord record, const wire::
   if (!reply.is_error()) {
     record.value = reply.text;
     ++hits_;
-  } else if (!has_code(reply, "NOSCRIPT") && reply.text != "ERR Function not found") {
+  } else if (!has_code(reply, ErrorCode::kNoScript) && reply.text != "ERR Function not found") {
     caller_.cluster().fail(Failure::kSafety, "replies",
                            fmt::format("{} was answered -{}", item_name(item), reply.text));
   }

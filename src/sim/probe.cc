@@ -4,6 +4,7 @@
 
 #include "base/checksum.h"
 #include "model/partitions.h"
+#include "sim/errors.h"
 
 namespace kvorum::sim {
 namespace {
@@ -18,9 +19,10 @@ std::string key_in(const Keyspace& keyspace, PartitionId partition) {
 
 // Returns false for -OOM.
 bool expect_reply(Caller& caller, const Target& target, const Caller::Args& args, ByteView text) {
-  caller.run_until(10s, [&] { return !has_code(caller.await(target, {"PING"}), "NOKEYSPACE"); });
+  caller.run_until(
+      10s, [&] { return !has_code(caller.await(target, {"PING"}), ErrorCode::kNoKeyspace); });
   const auto reply = caller.insist(target, args);
-  if (reply.text != text && !has_code(reply, "OOM")) {
+  if (reply.text != text && !has_code(reply, ErrorCode::kOom)) {
     caller.cluster().fail(Failure::kSafety, "the cluster works",
                           fmt::format("node {} answers {} in '{}' with {}", target.node.value(),
                                       args.front(), target.keyspace, reply.text));

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "node/node.h"
+#include "sim/errors.h"
 
 namespace kvorum::sim {
 namespace {
@@ -17,7 +18,8 @@ constexpr std::uint32_t kFrontiersVersion = 7;  // of the cluster
 std::vector<NodeId> nodes_in_refusal(const std::string& error) {
   std::vector<NodeId> nodes;
   std::uint32_t id = 0;
-  for (const char c : ByteView(error).substr(std::min(error.find("of node "), error.size()))) {
+  for (const char c :
+       ByteView(error).substr(std::min(error.find(kMissingWritesMarker), error.size()))) {
     if (c >= '0' && c <= '9') {
       id = 10 * id + static_cast<std::uint32_t>(c - '0');
     } else if (id != 0) {
@@ -67,9 +69,9 @@ void Refusals::on_iteration(const Server& server, const dynamo::Stats& stats, In
 }
 
 void Refusals::check(const FreeRefusal& refusal, Instant now) const {
-  if (refusal.error.starts_with("LOST ")) {
+  if (has_code(refusal.error, ErrorCode::kLost)) {
     check_lost(refusal);
-  } else if (refusal.error.starts_with("STALE ")) {
+  } else if (has_code(refusal.error, ErrorCode::kStale)) {
     check_stale(refusal, now);
   }
 }

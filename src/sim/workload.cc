@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "sim/chance.h"
+#include "sim/errors.h"
 #include "wire/resp.h"
 
 namespace kvorum::sim {
@@ -17,14 +18,15 @@ namespace {
 constexpr int kTries = 5;  // of a numbered write
 
 // Errors that a correct store may answer a correct request with.
-constexpr std::array<ByteView, 12> kExpected = {"UNKNOWN",   "DISKFULL",  "NOLEADER", "TIMEOUT",
-                                                "STALE",     "BUSY",      "LOADING",  "TOKEN",
-                                                "CROSSSLOT", "EXECABORT", "NOSCRIPT", "REFUSED"};
+constexpr std::array<ErrorCode, 12> kExpected = {
+    ErrorCode::kUnknown,   ErrorCode::kDiskFull,  ErrorCode::kNoLeader, ErrorCode::kTimeout,
+    ErrorCode::kStale,     ErrorCode::kBusy,      ErrorCode::kLoading,  ErrorCode::kToken,
+    ErrorCode::kCrossSlot, ErrorCode::kExecAbort, ErrorCode::kNoScript, ErrorCode::kRefused};
 
-// Any script can exceed its time limit, because its node can be paused while it runs.
 bool is_expected(ByteView error) {
-  return std::ranges::find(kExpected, error.substr(0, error.find(' '))) != kExpected.end() ||
-         error.find("(script_timeout_ms)") != ByteView::npos;
+  return std::ranges::any_of(kExpected,
+                             [error](ErrorCode code) { return has_code(error, code); }) ||
+         is_script_timeout(error);
 }
 
 enum class Purpose : std::uint8_t { kLoad, kOpen, kToken, kResume };
@@ -330,7 +332,7 @@ void Workload::answered(Client& client, const wire::Reply& reply) {
   client.waiting.pop_front();
   const bool recorded = waiting.open.request.answer != Answer::kNotRecorded;
   if (recorded && reply.is_error() && !is_expected(reply.text) &&
-      !(options_.eviction > 0 && reply.text.starts_with("OOM "))) {
+      !(options_.eviction > 0 && has_code(reply, ErrorCode::kOom))) {
     return fail_(fmt::format("{} {} was answered -{}", waiting.open.request.args.front(),
                              waiting.open.request.record.key, reply.text));
   }
@@ -362,7 +364,7 @@ void Workload::answered(Client& client, const wire::Reply& reply) {
     client.again = std::move(waiting);
     return;
   }
-  if (reply.is_error() && reply.text.starts_with("LOADING")) {
+  if (has_code(reply, ErrorCode::kLoading)) {
     --issued_;  // the cluster is still forming
   }
   // A definite error says nothing of the tries before it.

@@ -6,6 +6,7 @@
 
 #include "base/shown_text.h"
 #include "kv/evaluation/effects.h"
+#include "model/error_markers.h"
 #include "model/meta.h"
 #include "node/commands/arguments.h"
 
@@ -173,9 +174,8 @@ std::optional<Error> Worker::script_interruption() const {
   if (const auto limit = runtime_.options().script_timeout;
       runtime_.now().mono - command_.started >= limit) {
     return Error{ErrorCode::kGeneric,
-                 fmt::format("the script ran for more than {} ms (script_timeout_ms); nothing was "
-                             "done",
-                             limit / 1ms)};
+                 fmt::format("the script ran for more than {} ms {}; nothing was done", limit / 1ms,
+                             kScriptTimeoutMarker)};
   }
   return std::nullopt;
 }
