@@ -422,8 +422,9 @@ std::size_t line_to_blame(std::string_view text, std::size_t number) {
 
 // Why the line is no TOML: the usual slips in our words, the others in the parser's.
 std::string explain(std::string_view line, const std::string& what) {
-  const auto equals = std::min(line.find('='), line.size());
-  const auto value = without_blanks(line.substr(equals).substr(equals < line.size() ? 1 : 0));
+  const auto code = line.substr(0, line.find('#'));  // without its comment
+  const auto equals = std::min(code.find('='), code.size());
+  const auto value = without_blanks(code.substr(equals).substr(equals < code.size() ? 1 : 0));
   if (!is_utf8(line)) {
     return "not UTF-8: save the file as UTF-8";
   }

@@ -68,6 +68,8 @@ TEST(Config, DurationsAndSizesMayHaveUnits) {
             "c.toml:1: max_value_bytes: '1GB' is not a size from 1 to 536870912 bytes");
   EXPECT_EQ(error_of(file("reserve_bytes = 48MB")),
             "c.toml:1: a string needs quotes: reserve_bytes = \"48MB\"");
+  EXPECT_EQ(error_of(file("memory_budget_bytes = 48MB # comment")),
+            "c.toml:1: a string needs quotes: memory_budget_bytes = \"48MB\"");
 }
 
 TEST(Config, NodesAreSortedAndOptionalKeysMayMiss) {

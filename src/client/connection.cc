@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <array>
 #include <boost/asio/buffer.hpp>
 #include <boost/asio/io_context.hpp>
@@ -16,6 +17,7 @@
 
 #include "client/error_reply.h"
 #include "client/login.h"
+#include "model/login_delay.h"
 #include "wire/resp.h"
 
 namespace kvorum::client {
@@ -184,7 +186,7 @@ Result<void> Connection::log_in(Duration timeout) {
   if (auto sent = send(bytes, timeout); !sent) {
     return sent;
   }
-  const auto reply = receive(timeout);
+  const auto reply = receive(std::max<Duration>(timeout, kMaxLoginDelay + 1s));
   if (!reply) {
     return tl::unexpected(reply.error());
   }

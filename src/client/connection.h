@@ -27,7 +27,8 @@ std::string to_string(const Endpoint& endpoint);
 // Every error is kIo, kProtocol or kLoginRefused, and the connection is of no further use after it.
 class Connection {
  public:
-  // With TLS and a login, where the environment says so (login.h).
+  // With TLS and a login, where the environment says so (login.h). The login may take longer
+  // than `timeout`, because a node delays it after wrong passwords.
   static Result<Connection> open(const Endpoint& endpoint, Duration timeout);
   // With this TLS configuration, if any, and without a login.
   static Result<Connection> open(const Endpoint& endpoint, const std::optional<Trust>& trust,

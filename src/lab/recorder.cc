@@ -68,7 +68,12 @@ void Recorder::add(EventKind kind, std::int32_t client, NodeId node, std::string
 
 void Recorder::add_fault(FaultVerb verb, NodeId node, std::string text) {
   const std::lock_guard lock(mutex_);
-  push({.kind = EventKind::kFault, .node = node, .text = std::move(text), .verb = verb});
+  Event event;
+  event.kind = EventKind::kFault;
+  event.node = node;
+  event.text = std::move(text);
+  event.verb = verb;
+  push(std::move(event));
 }
 
 bool Recorder::wait_for(const Await& what) {

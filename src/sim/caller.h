@@ -23,7 +23,6 @@ struct Target {
   std::string keyspace = "main";
 };
 
-// Whether the reply is an error with this code.
 // Whether the reply is an error that a fault or a limit can cause.
 bool is_unavailable(const wire::Reply& reply);
 

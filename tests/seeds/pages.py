@@ -13,7 +13,8 @@ from lab import ROOT, ROWS
 ROWS_PAGE = os.path.join(ROOT, "tests", "seeds", "README.md")
 API_PAGE = os.path.join(ROOT, "docs", "reference", "commands.md")
 ERRORS_PAGE = os.path.join(ROOT, "docs", "reference", "errors.md")
-ERROR = re.compile(r'KVORUM_ERROR\(k\w+, "(\w+)", (kDefinite|kUnknown),\s*"([^"]*)"')
+ERROR = re.compile(r'KVORUM_ERROR\(k\w+, "(\w+)", (kDefinite|kUnknown),\s*"([^"]*)"'
+                   r'(?!\)  // never sent)')
 GROUPS = {"string": "Strings", "hash": "Hashes", "set": "Sets", "list": "Lists",
           "sorted-set": "Sorted sets", "geo": "Geospatial", "scripting": "Scripts",
           "generic": "Keys", "stream": "Stream commands", "pubsub": "Pub/sub",

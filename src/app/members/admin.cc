@@ -14,6 +14,7 @@
 #include "base/parse.h"
 #include "base/words.h"
 #include "client/error_reply.h"
+#include "model/error_markers.h"
 
 namespace kvorum::app {
 namespace {
@@ -123,7 +124,8 @@ Result<MemberTable> Admin::wait_until_settled(NodeId node, bool gone) {
     }
     if (!table) {
       if (std::chrono::steady_clock::now() - heard > kSilenceTimeout ||
-          table.error().code == ErrorCode::kNoAuth) {
+          table.error().code == ErrorCode::kNoAuth ||
+          table.error().code == ErrorCode::kLoginRefused) {
         return table;
       }
       continue;
@@ -147,22 +149,13 @@ Result<MemberTable> Admin::wait_until_settled(NodeId node, bool gone) {
   }
 }
 
-bool Admin::is_down(NodeId node) {
-  const auto table = members();
-  const auto* member = table ? table->find(node) : nullptr;
-  return member != nullptr && !member->up;
-}
-
-// A removal is also refused while the cluster version is too old. If the node is down as well,
-// the request with FORCE reports that, and changes nothing.
+// A removal is also refused while the cluster version is too old, which FORCE does not change.
 Result<void> Admin::remove(NodeId node, bool force) {
   std::vector<std::string> args{"KV.MEMBERS", "REMOVE", std::to_string(node.value())};
   auto removed = call(args);
-  if (!removed && removed.error().code == ErrorCode::kRefused && is_down(node)) {
-    const auto warning = fmt::format(
-        "node {} is down. Removing it now loses the writes to leaderless keyspaces that no other "
-        "node has",
-        node.value());
+  if (!removed && removed.error().code == ErrorCode::kRefused &&
+      removed.error().detail.find(kNeedsForceMarker) != std::string::npos) {
+    const auto warning = fmt::format("node {} is down. {}", node.value(), kNeedsForceMarker);
     if (force) {
       complain(kOk, "warning: " + warning);
     } else if (::isatty(STDIN_FILENO) == 0 || !confirm(warning + ". Remove it?")) {

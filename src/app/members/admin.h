@@ -64,8 +64,6 @@ class Admin {
   const client::Endpoint& endpoint() const { return client_.endpoint(); }
 
  private:
-  bool is_down(NodeId node);
-
   client::Client client_;
 };
 

@@ -6,12 +6,13 @@
 
 #include "base/bytes.h"
 #include "base/time.h"
+#include "model/login_delay.h"
 
 namespace kvorum::node {
 
 class Guesses {
  public:
-  static constexpr Duration kLongest = 3s;
+  static constexpr Duration kLongest = kMaxLoginDelay;
 
   // How long the next login as this user from there has to wait.
   Duration wait(ByteView user, ByteView address, Instant now) const;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "model/error_markers.h"
 #include "node/cluster/forming.h"
 
 namespace kvorum::node {
@@ -228,10 +229,8 @@ Result<void> remove_member(KeyspaceTable& table, NodeId node, bool force, const 
       .and_then([&]() -> Result<void> {
         if (!up && !force && holds_leaderless_data(table, node) && has_node(view.replicas, node) &&
             !has_node(view.fenced, node)) {
-          return fail(ErrorCode::kRefused,
-                      "node {} is down. Removing it now loses the writes to leaderless keyspaces "
-                      "that no other node has. Start it first, or use FORCE",
-                      node.value());
+          return fail(ErrorCode::kRefused, "node {} is down. {}. Start it first, or use FORCE",
+                      node.value(), kNeedsForceMarker);
         }
         return {};
       });
