@@ -75,6 +75,7 @@ kvorum_library(node
         commands/commands_test.cc
         dispatch/dispatch_module_test.cc
         failover/failover_test.cc
+        leaderless/core_requests_test.cc
         leaderless/journal_test.cc leaderless/leaderless_module_test.cc leaderless/slots_test.cc
         ordered/catch_up_test.cc ordered/integrity_parts_test.cc ordered/partition_test.cc
         ordered/evaluation_parts_test.cc tests/evaluation_test.cc tests/long_scripts_test.cc
