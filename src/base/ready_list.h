@@ -53,6 +53,11 @@ class ReadyList {
   bool any(Test test) const {
     return std::ranges::any_of(entries_, [&](const Entry* entry) { return test(entry->item_); });
   }
+  template <class Less>
+  void sort(Less less) {
+    std::sort(entries_.begin(), entries_.end(),
+              [&](const Entry* a, const Entry* b) { return less(a->item_, b->item_); });
+  }
   // Removes the items for which `stays`, which may add none, returns false.
   template <class Test>
   void retain(Test stays) {

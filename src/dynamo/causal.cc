@@ -51,20 +51,40 @@ void Partition::leave_own(Context& context, const Row& row) const {
   context = std::move(own);
 }
 
-// Replicas that are no more: all that is left of them has reached every replica of each partition.
-void Partitions::note_closed() {
-  closed_.clear();
-  std::vector<ReplicaId> open;
-  for (const auto& [id, partition] : partitions_) {
-    for (const Actor& actor : partition.actors) {
-      if (actor.gone) {
-        (partition.cut.of(actor.replica) == kClosed ? closed_ : open).push_back(actor.replica);
-      }
+std::vector<GoneActor> Partition::gone_actors() const {
+  std::vector<GoneActor> gone;
+  for (const Actor& actor : actors) {
+    if (actor.gone) {
+      gone.push_back({actor.replica, cut.of(actor.replica) == kClosed});
     }
   }
-  std::erase_if(closed_, [&](ReplicaId replica) {
-    return std::find(open.begin(), open.end(), replica) != open.end();
+  return gone;
+}
+
+void Partitions::count_actors(const Partition& partition, int sign) {
+  for (const auto& [replica, closed] : partition.counted_actors) {
+    ActorCounts& counts = gone_[replica];
+    (closed ? counts.closed : counts.open) += sign;
+    if (counts.open == 0 && counts.closed == 0) {
+      gone_.erase(replica);
+    }
+  }
+}
+
+// Finds the former replicas whose surviving writes have reached every replica of each partition.
+void Partitions::note_closed() {
+  visit(self_.schedule.actors_changed, [this](Partition& partition) {
+    count_actors(partition, -1);
+    partition.counted_actors = partition.gone_actors();
+    count_actors(partition, 1);
+    return false;
   });
+  closed_.clear();
+  for (const auto& [replica, counts] : gone_) {
+    if (counts.open == 0) {
+      closed_.push_back(replica);
+    }
+  }
 }
 
 bool Partitions::is_closed(ReplicaId replica) const {

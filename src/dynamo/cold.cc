@@ -8,7 +8,7 @@ namespace kvorum::dynamo {
 
 void Partition::want(ByteView key, std::uint64_t print) {
   cold.next.rows.emplace_back(key, print);
-  self->may_fetch = true;
+  ready->fetching.add();
 }
 
 bool Partition::want_if_cold(ByteView key) {
@@ -32,10 +32,15 @@ bool Partition::lacks_values(const WriteRequest& request) {
   return lacks && want_if_cold(request.key);
 }
 
-// What waits for several rows may lose one while another one comes. Then they stay until it has
-// all of them.
-bool Partition::evict(std::size_t count) {
-  return !cold.next.again && !cold.under_way.again && table.evict(count);
+// A partition has one fetch in progress at most.
+bool Partition::may_fetch() const {
+  return cold.asked == 0 && (!cold.next.rows.empty() || !cold.next.reads.empty());
+}
+
+// A message that needs several values can lose one while another is fetched. Eviction then pauses
+// until it has all of them.
+bool Partition::may_evict() const {
+  return !cold.next.again && !cold.under_way.again && table.may_evict();
 }
 
 // To be taken up again, as a whole, when its rows are there.
@@ -51,27 +56,24 @@ void Partition::park(const Message& message) {
 
 std::vector<Missing> Core::Impl::take_missing() {
   std::vector<Missing> missing;
-  if (!std::exchange(self.may_fetch, false)) {
-    return missing;
-  }
-  for (auto& [id, partition] : partitions) {
-    auto& cold = partition.cold;
-    const bool idle = cold.next.rows.empty() && cold.next.reads.empty();
-    if (idle || cold.asked != 0) {
-      continue;
+  partitions.visit(self.schedule.fetching, [&](Partition& partition) {
+    if (!partition.may_fetch()) {
+      return false;
     }
+    auto& cold = partition.cold;
     cold.under_way = std::exchange(cold.next, {});
     cold.asked = self.timers.new_id();
     auto& rows = cold.under_way.rows;
     std::sort(rows.begin(), rows.end());
     rows.erase(std::unique(rows.begin(), rows.end()), rows.end());
-    Missing one{id, partition.config.generation, cold.asked, {}};
+    Missing one{partition.config.id, partition.config.generation, cold.asked, {}};
     for (const auto& [key, print] : rows) {
       one.keys.push_back(key);
     }
     self.stats.fetches += rows.size();
     missing.push_back(std::move(one));
-  }
+    return false;
+  });
   return missing;
 }
 
@@ -82,7 +84,8 @@ bool Core::Impl::restore(const Missing& missing, const std::vector<std::optional
   }
   auto& cold = partition->cold;
   cold.asked = 0;
-  self.may_fetch = true;  // what was wanted during this fetch
+  partition->ready->fetching.add();  // what was wanted during this fetch
+  partition->ready->evictable.add();
   const auto waiting = std::exchange(cold.under_way, {});
   bool whole = true;
   const bool same = missing.generation == partition->config.generation;

@@ -381,7 +381,7 @@ TEST_F(Cold, AnAnswerToAnEarlierAttemptDoesNotEndAReadThatWaitsForItsValue) {
   }
   const auto asks = of_type(cluster.network(), MessageType::kRead);
   ASSERT_EQ(asks.size(), 1u);
-  cluster.core(1).evict(kPartition, kAll);
+  cluster.core(1).evict(kAll);
   ASSERT_EQ(cluster.core(1).stats().cold, 1u);
   const unsigned third = asks.front().to == NodeId(2) ? 3 : 2;
   cluster.crash(third, kAll);

@@ -94,11 +94,19 @@ std::size_t Core::memory_bytes() const { return impl_->self.table_bytes; }
 void Core::on_disk(PartitionId id, const KeyPrint& row) {
   if (Partition* partition = impl_->partitions.find(id)) {
     partition->table.on_disk(row);
+    partition->ready->evictable.add();
   }
 }
-bool Core::evict(PartitionId id, std::size_t rows) {
-  Partition* partition = impl_->partitions.find(id);
-  return partition != nullptr && partition->evict(rows);
+std::vector<PartitionId> Core::evict(std::size_t rows) {
+  std::vector<PartitionId> unfinished;
+  impl_->partitions.visit(impl_->self.schedule.evictable, [&](Partition& partition) {
+    const bool more = partition.may_evict() && partition.table.evict(rows);
+    if (more) {
+      unfinished.push_back(partition.config.id);
+    }
+    return more;
+  });
+  return unfinished;
 }
 bool Core::fetch_values(PartitionId id, ByteView key) {
   Partition* partition = impl_->partitions.find(id);
@@ -158,6 +166,7 @@ void Core::each(PartitionId partition,
   }
 }
 const std::deque<Loss>& Core::ledger() const { return impl_->self.ledger; }
+std::size_t Core::partitions() const { return impl_->partitions.all().size(); }
 Stats Core::stats() const {
   Stats stats = impl_->self.stats;
   stats.hints = impl_->hints.size();
@@ -165,7 +174,7 @@ Stats Core::stats() const {
   for (const auto& [node, peer] : impl_->self.peers.all()) {
     stats.peers_up += peer.up ? 1 : 0;
   }
-  for (const auto& [id, partition] : impl_->partitions) {
+  for (const auto& [id, partition] : impl_->partitions.all()) {
     stats.rows += partition.table.rows();
     stats.tombstones += partition.table.tombstones();
     stats.refilling += partition.mine && partition.is_refilling() ? 1 : 0;

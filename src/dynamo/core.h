@@ -255,6 +255,7 @@ struct Stats {
   std::uint64_t peers_up = 0;
   std::uint64_t disconnects = 0;
   std::uint64_t clock_rewinds = 0;  // Clock::rewind()
+  std::uint64_t visits = 0;         // of partitions, in search of work
 };
 
 // Where the wall clock that the core receives comes from.
@@ -322,8 +323,9 @@ class Core {
   // Rows colder than memory (table.h).
   std::size_t memory_bytes() const;
   void on_disk(PartitionId partition, const KeyPrint& row);
-  // Looks at about so many rows of it. False: none can leave at present.
-  bool evict(PartitionId partition, std::size_t rows);
+  // Examines about this many records in each partition that may have values to evict. Returns the
+  // partitions that may have more, in ascending order.
+  std::vector<PartitionId> evict(std::size_t rows);
   // For who looks at a row from outside. False: its value is fetched.
   bool fetch_values(PartitionId partition, ByteView key);
   // What is missing, one fetch of a partition at a time; after drain(), and after fetch_values().
@@ -350,7 +352,10 @@ class Core {
   const Table* table(PartitionId partition) const;  // null: not here
   Table* table(PartitionId partition);              // for Table::take_unput() alone
   const std::deque<Loss>& ledger() const;
+  std::size_t partitions() const;  // including those of which this node has no replica
   Stats stats() const;
+  // For tests: aborts if a partition has work that is not scheduled (schedule.h).
+  void check_schedule() const;
 
  private:
   class Impl;

@@ -173,7 +173,7 @@ void Outbox::skip_rows(NodeId to) { receivers_[to].rows = self_.clock.counter();
 
 // Every partition keeps what the origin's chain and frontier have shown so far.
 void Partitions::keep_covers(ReplicaId origin) {
-  for (auto& [id, partition] : partitions_) {
+  for (auto& [id, partition] : *this) {
     if (partition.mine && partition.has_replica(origin.node)) {
       partition.seen.add({origin, partition.cover_of(origin)});
     }

@@ -1,5 +1,6 @@
 // The stable cut: what every replica has seen, and so what may be forgotten (core.h).
 #include <algorithm>
+#include <utility>
 
 #include "base/mutant.h"
 #include "dynamo/partitions.h"
@@ -30,7 +31,7 @@ void Partition::note_actors(const Context& context) {
   for (const auto& [replica, counter] : context.seen()) {
     if (!has_replica(replica.node)) {
       // It makes no versions here (causal.cc), or no more (move.cc).
-      (lacks_moved() ? move.foreign : known).add({replica, counter});
+      lacks_moved() ? move.foreign.add({replica, counter}) : add_known({replica, counter});
       continue;
     }
     const auto at = std::lower_bound(
@@ -54,6 +55,7 @@ void Partition::judge_actors() {
         (node == self->id.node && actor.replica != self->id) || is_fenced(actor.replica);
     if (gone && !actor.gone) {
       actor.gone = self->now.mono;
+      ready->actors_changed.add();
     }
   }
 }
@@ -65,6 +67,7 @@ void Partition::replace_actors(ReplicaId present, Instant before) {
     if (actor.replica.node == present.node && actor.replica != present && actor.noted < before &&
         !actor.gone) {
       actor.gone = self->now.mono;
+      ready->actors_changed.add();
     }
   }
 }
@@ -86,7 +89,7 @@ void Partition::close_actors() {
       return !waits_for(node) || (pair.finished && *pair.finished >= *actor.gone + patience);
     });
     if (all) {
-      known.add({actor.replica, kClosed});
+      add_known({actor.replica, kClosed});
     }
   }
 }
@@ -115,7 +118,8 @@ void Partition::judge_sure() {
   });
   if (all) {
     sure_of = kAnyRead;
-    refilled = write_cut = true;
+    refilled = true;
+    store_cut();
     return;
   }
   const auto may_be_sure_of = [&](int r) {
@@ -145,10 +149,15 @@ void Partition::hear(const Message& message) {
   raise_cut();
 }
 
+void Partition::add_known(const Dot& dot) {
+  known.add(dot);
+  ready->known_changed.add();
+}
+
 void Partition::learn(const Context& theirs) {
   for (const auto& [replica, counter] : theirs.seen()) {
     if (replica != self->id) {
-      known.add({replica, counter});
+      add_known({replica, counter});
     }
   }
   mark_known();
@@ -157,7 +166,7 @@ void Partition::learn(const Context& theirs) {
 // What we know is to be told: to the disk first, for all partitions together, as that is a sync.
 void Partition::mark_known() {
   if (config.causal && claims_own()) {  // contexts name what we made in other partitions
-    known.add({self->id, self->clock.last_dot()});
+    add_known({self->id, self->clock.last_dot()});
   }
   if (known != told) {
     self->disk.tell_known();
@@ -165,6 +174,7 @@ void Partition::mark_known() {
 }
 
 void Partition::raise_cut() {
+  ready->actors_changed.add();
   Stage fresh{told, known};
   for (const auto& [node, pair] : pairs) {
     if (!waits_for(node)) {
@@ -196,20 +206,28 @@ bool Partition::may_drop() const {
 }
 
 void Partition::plan_scan(Duration wait) {
-  scan_at = std::min(scan_at, self->now.mono + wait);
-  self->scan_at = std::min(self->scan_at, scan_at);
+  if (const Instant at = self->now.mono + wait; at < scan_at) {
+    cancel_scan();
+    scan_at = at;
+    self->schedule.scans.emplace(at, config.id);
+  }
+}
+
+void Partition::cancel_scan() {
+  self->schedule.scans.erase({std::exchange(scan_at, Instant::max()), config.id});
 }
 
 void Partitions::scan() {
-  if (self_.scan_at > self_.now.mono) {
-    return;
-  }
-  self_.scan_at = Instant::max();
-  for (auto& [id, partition] : partitions_) {
-    if (partition.scan_at <= self_.now.mono) {
-      partition.scan();
+  std::vector<PartitionId> due;
+  for (const auto& [at, id] : self_.schedule.scans) {
+    if (at > self_.now.mono) {
+      break;
     }
-    self_.scan_at = std::min(self_.scan_at, partition.scan_at);
+    due.push_back(id);
+  }
+  self_.stats.visits += due.size();
+  for (const PartitionId id : due) {
+    find(id)->scan();
   }
 }
 
@@ -252,7 +270,7 @@ void Partition::scan() {
   // The longer nothing could be dropped, the seldomer it is tried.
   const bool again = std::exchange(scan_again, false) || !may;
   scan_range = 0;
-  scan_at = Instant::max();
+  cancel_scan();
   if (again) {
     plan_scan(self->options.sync_idle_interval * (1 << scans_in_vain));
     scans_in_vain = std::min(scans_in_vain + 1, 4);

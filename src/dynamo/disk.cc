@@ -56,15 +56,23 @@ void Disk::drain(Partitions& partitions, Output& out) {
     known_at_ = Instant::max();
     known_written_ = self_.now.mono;
   }
+  if (known) {
+    partitions.visit(self_.schedule.known_changed, [](Partition& partition) {
+      const bool differs = partition.mine && partition.known != partition.told;
+      if (differs) {
+        partition.store_cut();
+      }
+      return differs;
+    });
+  }
   if (due || known || work_) {
-    for (auto& [id, partition] : partitions) {
-      partition.write_cut =
-          partition.write_cut || (known && partition.mine && partition.known != partition.told);
+    partitions.visit(self_.schedule.unwritten, [&](Partition& partition) {
       const bool full = partition.table.changed() >= kChangedRows;
       if (due || full || partition.config.fsync || partition.write_cut) {
         write(partition, out, batch);
       }
-    }
+      return partition.table.changed() > 0;
+    });
     if (due) {
       write_at_ = Instant::max();
     }

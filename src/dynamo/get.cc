@@ -149,7 +149,7 @@ void Reads::wait_for_values(Partition& partition, std::uint64_t id, const Read& 
   partition.want_if_cold(key);
   partition.cold.read.insert(Table::hash_of(key));
   partition.cold.next.reads.push_back(id);
-  self_.may_fetch = true;
+  partition.ready->fetching.add();
 }
 
 void Reads::answer_alone(Partition& partition, Read& read) {
@@ -386,6 +386,7 @@ void Reads::ask(Partition& partition, NodeId node, const Asker& asker, ByteView 
                             [node](const AskBatch& one) { return one.to == node; });
   if (batch == asks.end()) {
     self_.outbox.leaves_now(node);
+    partition.ready->sending.add();
     batch = asks.insert(batch, {node, {}, {}});
   } else if (batch->askers.size() == kReadKeys) {
     send_ask(partition, std::exchange(*batch, {node, {}, {}}));

@@ -34,8 +34,13 @@ void Core::Impl::configure(const PartitionConfig& config) {
     const bool attends = attends_ && !gains;
     partition->refilled = mine && (attends || (!added && was_mine));
     partition->sure_of = mine && attends ? kAnyRead : 0;
-    partition->write_cut = partition->sure_of == kAnyRead || copied != 0;
+    if (partition->sure_of == kAnyRead || copied != 0) {
+      partition->store_cut();
+    }
   }
+  partition->ready->known_changed.add();
+  partition->ready->actors_changed.add();
+  partition->ready->evictable.add();
   if (fenced) {
     self.say(fmt::format("partition {}: this replica is fenced; it needs another incarnation",
                          config.id.value()));
@@ -44,7 +49,7 @@ void Core::Impl::configure(const PartitionConfig& config) {
   partition->coordinates = mine && has_node(config.replicas, self.id.node);
   if ((added || drops) && partition->claims_own()) {
     // All own dots so far are in our rows, as there are none, or as those are still to be loaded.
-    partition->known.add({self.id, self.clock.counter()});
+    partition->add_known({self.id, self.clock.counter()});
   }
   rounds.pair_up(*partition);
   if (moves) {
@@ -82,7 +87,7 @@ void Core::Impl::remove(PartitionId id) {
       reads.refuse(light.request, {ErrorCode::kNoKeyspace, "no such partition"});
     }
     self.table_bytes -= partition->table.memory_bytes();
-    partitions.erase(id);
+    partitions.erase(*partition);
   }
 }
 
@@ -96,6 +101,7 @@ bool Core::Impl::load_row(PartitionId id, ByteView key, ByteView value, bool on_
   }
   partition->note_actors(row.context);
   partition->table.load(key, row, on_disk, cold);
+  partition->ready->evictable.add();
   return true;
 }
 
@@ -110,7 +116,7 @@ bool Core::Impl::load_cut(const CutWrite& cut) {
   }
   partition->refilled = partition->refilled || cut.refilled;
   partition->sure_of = cut.refilled ? kAnyRead : partition->sure_of;
-  partition->write_cut = true;  // that nothing was lost may hold no more
+  partition->store_cut();  // that nothing was lost may hold no more
   partition->move.copied = std::max(partition->move.copied, cut.copied);
   partition->known.merge(cut.known);
   add_all(cut.known, partition->seen);
@@ -119,6 +125,8 @@ bool Core::Impl::load_cut(const CutWrite& cut) {
   partition->cut = cut.cut;
   add_all(cut.cut, partition->dropped);
   partition->note_actors(cut.known);
+  partition->ready->known_changed.add();
+  partition->ready->actors_changed.add();
   return true;
 }
 
@@ -128,7 +136,8 @@ void Core::Impl::attend(bool ever) {
   }
   for (auto& [id, partition] : partitions) {
     if (partition.mine) {
-      partition.refilled = partition.write_cut = true;
+      partition.refilled = true;
+      partition.store_cut();
       partition.sure_of = kAnyRead;
     }
   }
@@ -160,7 +169,7 @@ void Core::Impl::peer(NodeId node, bool up, Incarnation incarnation) {
     if (other || !was_up) {
       // What it missed, or lost: soon, but not all partitions at once.
       pair->second.failures = 0;
-      rounds.schedule(pair->second, self.options.sync_interval / 20);
+      rounds.schedule(partition, node, self.options.sync_interval / 20);
     }
     if (other) {
       // The others may have answered before they had what this one lost in between.
@@ -379,11 +388,12 @@ void Core::Impl::send_queued() {
   if (!self.outbox.open()) {
     return;
   }
-  for (auto& [id, partition] : partitions) {
+  partitions.visit(self.schedule.sending, [this](Partition& partition) {
     self.outbox.send_rows(partition);
     reads.send_asks(partition);
     self.outbox.send_prints(partition);  // behind the rows, which they may be of
-  }
+    return partition.has_queued();
+  });
   self.outbox.close();
 }
 
@@ -405,8 +415,8 @@ void Core::Impl::drain(Output& out) {
     return reads.has(id) || writes.has(id) || self.outbox.has_sent(id);
   });
   out.wake_at =
-      std::min({self.disk.wake_at(), self.scan_at, self.timers.wake_at(), self.outbox.wake_at(),
-                hints.wake_at(), rounds.wake_at(), writes.wake_at()});
+      std::min({self.disk.wake_at(), self.schedule.next_scan(), self.timers.wake_at(),
+                self.outbox.wake_at(), hints.wake_at(), rounds.wake_at(), writes.wake_at()});
 }
 
 }  // namespace kvorum::dynamo

@@ -48,10 +48,10 @@ void Partition::judge_copied(std::uint64_t shown) {
                                due && (!owes || KVORUM_MUTANT(kLeaveEarly)) ? config.placement : 0);
   if (copied > move.copied) {
     move.copied = copied;
-    write_cut = true;
+    store_cut();
     self->disk.write_now();
     if (claims_own()) {
-      known.add({self->id, self->clock.counter()});
+      add_known({self->id, self->clock.counter()});
     }
   }
   adopt_foreign();
@@ -60,6 +60,7 @@ void Partition::judge_copied(std::uint64_t shown) {
 void Partition::adopt_foreign() {
   if (!move.foreign.empty() && !lacks_moved()) {
     known.merge(move.foreign);
+    ready->known_changed.add();
     move.foreign.clear();
   }
 }

@@ -9,8 +9,16 @@
 
 namespace kvorum::dynamo {
 
+Partition::Partition(Self& node)
+    : self(&node), ready(std::make_unique<ScheduleEntries>(node.schedule, *this)) {
+  table.count_memory_in(node.table_bytes);
+}
+
 void Partition::reset() {
+  cancel_scan();
   Partition fresh(*self);
+  fresh.ready = std::move(ready);
+  fresh.counted_actors = std::move(counted_actors);
   fresh.config = std::move(config);
   fresh.owners = std::move(owners);
   fresh.cold = std::move(cold);  // who waits goes on when the fetch is done
@@ -39,6 +47,7 @@ bool Partition::counts(std::size_t r, std::size_t replicas, bool refills,
 
 void Partition::store(ByteView key, const Row& row) {
   table.replace(key, row);
+  ready->unwritten.add();
   if (config.fsync || table.changed() >= kChangedRows) {
     self->disk.write_now();
   } else {
@@ -50,6 +59,11 @@ void Partition::store(ByteView key, const Row& row) {
     scan_again = true;  // a scan under way may have passed it
     plan_scan(self->options.sync_idle_interval);
   }
+}
+
+void Partition::store_cut() {
+  write_cut = true;
+  ready->unwritten.add();
 }
 
 // Merges what came from elsewhere. Nothing is refused for its stamp: it is stored elsewhere, and
@@ -238,6 +252,7 @@ RowsBatch& Partition::batch_of(NodeId to, NodeId hint_for, std::size_t bytes) {
   if (at != batches.end()) {
     return *at;
   }
+  ready->sending.add();
   RowsBatch& fresh = batches.emplace_back(RowsBatch{to, hint_for, {}, {}});
   fresh.rows.reserve(kFirstBatchBytes);
   return fresh;
@@ -264,7 +279,7 @@ void Partition::drop(ByteView key) {
   ++self->stats.tombstones_dropped;
   scans_in_vain = 0;
   // With the rows that it lets go. Another row may be made of an older message at any time.
-  write_cut = true;
+  store_cut();
   self->disk.write_now();
 }
 

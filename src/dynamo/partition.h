@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -82,6 +83,11 @@ struct Actor {  // who made dots of this partition
   Instant noted;
   std::optional<Instant> gone;  // since when we know that it makes no more
 };
+struct GoneActor {
+  ReplicaId replica;
+  bool closed = false;  // by the stable cut
+  friend bool operator==(const GoneActor&, const GoneActor&) = default;
+};
 struct Stage {  // of the stable cut: `cut` may be dropped once all have seen `made`
   Context cut;
   Context made;
@@ -98,7 +104,7 @@ struct Partition {
     bool cold = false;
   };
 
-  explicit Partition(Self& node) : self(&node) { table.count_memory_in(node.table_bytes); }
+  explicit Partition(Self& node);
   void reset();  // its rows are dropped
 
   // partition.cc
@@ -117,12 +123,15 @@ struct Partition {
   bool answer_hashes(const Message& message, Message& answer);
   void queue_row(Purpose purpose, NodeId to, ByteView key, ByteView row, std::uint64_t request,
                  NodeId hint_for = NodeId());
+  bool has_queued() const { return !batches.empty() || !asks.empty() || !prints.empty(); }
+  void store_cut();  // with the next write to disk
 
   // cold.cc
   void want(ByteView key, std::uint64_t print);
   bool want_if_cold(ByteView key);
   bool lacks_values(const WriteRequest& request);
-  bool evict(std::size_t count);
+  bool may_fetch() const;
+  bool may_evict() const;
   void park(const Message& message);
 
   // cover.cc
@@ -134,6 +143,7 @@ struct Partition {
   bool is_behind(const WriteRequest& request) const;
   void leave_own(Context& context, const Row& row) const;
   void add_dropped(const Context& by, Row& row) const;
+  std::vector<GoneActor> gone_actors() const;
 
   // move.cc
   bool lacks_moved() const { return move.copied < config.complete; }
@@ -158,13 +168,16 @@ struct Partition {
   void judge_refilled();
   void judge_sure();
   void hear(const Message& message);
+  void add_known(const Dot& dot);
   void learn(const Context& theirs);
   void mark_known();
   void raise_cut();
   void plan_scan(Duration wait);
+  void cancel_scan();
   void scan();
 
   Self* self;
+  std::unique_ptr<ScheduleEntries> ready;  // a pointer, so that reset() can keep them
   PartitionConfig config;
   Owners owners;
   MoveState move;
@@ -183,9 +196,10 @@ struct Partition {
   std::optional<Stage> stage;
   std::map<NodeId, Context> heard;  // what another replica knows, in its present incarnation
   std::map<NodeId, Pair> pairs;
-  std::vector<Actor> actors;  // ascending
-  bool write_cut = false;
-  std::vector<RowsBatch> batches;  // what is queued: one for each receiver
+  std::vector<Actor> actors;              // ascending
+  std::vector<GoneActor> counted_actors;  // as of the last Partitions::note_closed()
+  bool write_cut = false;                 // set by store_cut()
+  std::vector<RowsBatch> batches;         // what is queued: one for each receiver
   std::vector<AskBatch> asks;
   std::vector<PrintBatch> prints;
   // Looking for rows that can be dropped: when next, and where.

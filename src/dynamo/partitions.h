@@ -23,14 +23,30 @@ class Partitions {
     by_id_[id] = &at->second;
     return {&at->second, added};
   }
-  void erase(PartitionId id) {
+  void erase(Partition& partition) {
+    const PartitionId id = partition.config.id;
+    partition.cancel_scan();
+    count_actors(partition, -1);
     by_id_.erase(id);
     partitions_.erase(id);
   }
-  auto begin() { return partitions_.begin(); }
+  const std::map<PartitionId, Partition>& all() const { return partitions_; }
+  // For rare events that concern every partition.
+  auto begin() {
+    self_.stats.visits += partitions_.size();
+    return partitions_.begin();
+  }
   auto end() { return partitions_.end(); }
-  auto begin() const { return partitions_.begin(); }
-  auto end() const { return partitions_.end(); }
+  // Calls `work` for the listed partitions in ascending order, and removes those for which it
+  // returns false. It must add none to this list.
+  template <class Work>
+  void visit(PartitionList& list, const Work& work) {
+    list.sort([](const Partition& a, const Partition& b) { return a.config.id < b.config.id; });
+    list.retain([&](Partition& partition) {
+      ++self_.stats.visits;
+      return work(partition);
+    });
+  }
 
   // cover.cc
   void keep_covers(ReplicaId origin);
@@ -43,13 +59,20 @@ class Partitions {
   void scan();
 
  private:
+  struct ActorCounts {  // of the partitions in which a replica is gone
+    int open = 0;
+    int closed = 0;
+  };
+
+  void count_actors(const Partition& partition, int sign);
   bool is_closed(ReplicaId replica) const;
   bool is_everywhere(const Context::Seen& seen) const;
 
   Self& self_;
   std::map<PartitionId, Partition> partitions_;
   boost::unordered_flat_map<PartitionId, Partition*> by_id_;  // the same, for find()
-  std::vector<ReplicaId> closed_;                             // some twice
+  std::map<ReplicaId, ActorCounts> gone_;
+  std::vector<ReplicaId> closed_;
 };
 
 }  // namespace kvorum::dynamo

@@ -230,7 +230,7 @@ std::optional<Error> Writes::apply(Partition& partition, const WriteRequest& req
   fresh.value = request.value;
   fresh.tag = request.tag;
   result.dot = fresh.dot;
-  partition.known.add(fresh.dot);
+  partition.add_known(fresh.dot);
   partition.last_counter = fresh.dot.counter;
   self_.frontiers.on_write(partition.config, fresh.dot.counter);
   self_.last_written = partition.config.id;

@@ -80,6 +80,7 @@ void Reads::print_to_others(Partition& partition, ByteView key, std::uint64_t pr
       auto batch = std::find_if(batches.begin(), batches.end(),
                                 [node](const PrintBatch& one) { return one.to == node; });
       if (batch == batches.end()) {
+        partition.ready->sending.add();
         batch = batches.insert(batch, {node, {}, {}});
       }
       batch->keys.add(key);

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
-#include <tuple>
+#include <utility>
 
 #include "base/mutant.h"
 
@@ -30,23 +30,25 @@ std::map<std::uint64_t, std::uint64_t> combine(const std::vector<KeyPrint>& prin
 
 }  // namespace
 
-void Rounds::schedule(Pair& pair, Duration wait) {
+void Rounds::schedule(Partition& partition, NodeId peer, Duration wait) {
+  Instant& at = partition.pairs.at(peer).next_at;
+  starts_.erase({at, partition.config.id, peer});
   const auto quarter = static_cast<std::uint64_t>(wait.count() / 4 + 1);
-  pair.next_at = self_.now.mono + wait - wait / 8 + Duration(self_.prng.below(quarter));
-  next_at_ = std::min(next_at_, pair.next_at);
+  at = self_.now.mono + wait - wait / 8 + Duration(self_.prng.below(quarter));
+  starts_.emplace(at, partition.config.id, peer);
+  next_at_ = std::min(next_at_, at);
 }
 
 void Rounds::pair_up(Partition& partition) {
-  std::map<NodeId, Pair> pairs;
+  auto before = std::exchange(partition.pairs, {});
   for (const NodeId node : partition.owners.all()) {
     if (partition.mine && node != self_.id.node) {
-      Pair& pair = pairs[node] = partition.pairs[node];
+      const Pair& pair = partition.pairs[node] = before[node];
       if (pair.next_at == Instant() || partition.owes_round(node, pair)) {
-        schedule(pair, Duration());
+        schedule(partition, node, Duration());
       }
     }
   }
-  partition.pairs = std::move(pairs);
   if (!partition.mine) {  // what they have found is gone
     std::erase_if(rounds_,
                   [&](const auto& item) { return item.second.partition == partition.config.id; });
@@ -82,30 +84,32 @@ void Rounds::run() {
       advance(round);
     }
   }
-  if (next_at_ > self_.now.mono) {
-    return;
+  if (next_at_ <= self_.now.mono) {
+    begin_due();
   }
+}
+
+// The pair that has waited longest goes first. When a round ends, this runs again.
+void Rounds::begin_due() {
   next_at_ = Instant::max();
-  std::vector<std::tuple<Instant, PartitionId, NodeId>> due;
-  for (auto& [id, partition] : partitions_) {
-    for (auto& [node, pair] : partition.pairs) {
-      if (!self_.peers.is_up(node) || pair.active) {
-        continue;  // Core::peer() and end() come back to it
-      }
-      if (pair.next_at <= self_.now.mono) {
-        due.emplace_back(pair.next_at, id, node);
-      } else {
-        next_at_ = std::min(next_at_, pair.next_at);
-      }
-    }
-  }
-  std::sort(due.begin(), due.end());  // who has waited longest
-  for (const auto& [at, id, node] : due) {
-    if (rounds_.size() >= kRounds) {
-      break;  // when one ends, the others are looked at again
-    }
-    if (Partition& partition = *partitions_.find(id); may_begin(partition, node)) {
-      begin(partition, node);
+  auto start = starts_.begin();
+  while (start != starts_.end() && rounds_.size() < kRounds) {
+    const auto [at, id, peer] = *start;
+    ++self_.stats.visits;
+    Partition* partition = partitions_.find(id);
+    const Pair* pair = partition != nullptr && partition->pairs.contains(peer)
+                           ? &partition->pairs.at(peer)
+                           : nullptr;
+    if (pair == nullptr || pair->next_at != at || pair->active || !self_.peers.is_up(peer)) {
+      start = starts_.erase(start);  // end() and Core::peer() schedule the pair again
+    } else if (at > self_.now.mono) {
+      next_at_ = at;
+      return;
+    } else if (may_begin(*partition, peer)) {
+      start = starts_.erase(start);
+      begin(*partition, peer);
+    } else {
+      ++start;
     }
   }
 }
@@ -237,7 +241,7 @@ void Rounds::end(std::uint64_t id, bool finished) {
       !self_.peers.is_current({round.peer, round.incarnation})) {
     pair.failures =
         partition->owes_round(round.peer, pair) ? 0 : std::min(pair.failures + 1, kMaxFailures);
-    return schedule(pair, self_.options.sync_interval * (1 << pair.failures));
+    return schedule(*partition, round.peer, self_.options.sync_interval * (1 << pair.failures));
   }
   pair.failures = 0;
   ++self_.stats.sync_rounds;
@@ -245,9 +249,10 @@ void Rounds::end(std::uint64_t id, bool finished) {
   finish(*partition, pair,
          {round.begun, round.known, round.cover, round.cut, round.sure_of, round.copied,
           round.placement});
-  schedule(pair, partition->owes_round(round.peer, pair) ? Duration()
-                 : round.differed                        ? self_.options.sync_interval
-                                                         : self_.options.sync_idle_interval);
+  schedule(*partition, round.peer,
+           partition->owes_round(round.peer, pair) ? Duration()
+           : round.differed                        ? self_.options.sync_interval
+                                                   : self_.options.sync_idle_interval);
 }
 
 // We have now all that the other side had when the round began.
@@ -309,7 +314,7 @@ void Rounds::on_sync(const Message& message) {
            {self_.now.mono, message.known, message.cover, message.cut, message.sure_of,
             message.copied, message.placement});
     if (!pair->second.active && !partition.owes_round(message.from, pair->second)) {
-      schedule(pair->second, self_.options.sync_idle_interval);
+      schedule(partition, message.from, self_.options.sync_idle_interval);
     }
   }
   self_.stats.sync_bytes_sent += size_of(answer);

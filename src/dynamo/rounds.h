@@ -17,6 +17,8 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <set>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -26,10 +28,13 @@ namespace kvorum::dynamo {
 
 class Rounds {
  public:
+  using Start = std::tuple<Instant, PartitionId, NodeId>;  // when a pair begins its next round
+
   Rounds(Self& self, Partitions& partitions)
       : self_(self), partitions_(partitions), next_at_(self.now.mono), paid_until_(self.now.mono) {}
 
-  void schedule(Pair& pair, Duration wait);
+  void schedule(Partition& partition, NodeId peer, Duration wait);
+  bool is_scheduled(const Start& start) const { return starts_.contains(start); }
   // Gives the partition a pair for each other holder, and hurries those that a move waits for.
   void pair_up(Partition& partition);
   void run();
@@ -77,6 +82,7 @@ class Rounds {
     std::uint64_t placement = 0;  // that was committed by then
   };
 
+  void begin_due();
   void begin(Partition& partition, NodeId peer);
   void advance(Round& round);
   void take_pushes(Partition& partition, Round& round, Message& message);
@@ -92,8 +98,9 @@ class Rounds {
   Self& self_;
   Partitions& partitions_;
   std::map<std::uint64_t, Round> rounds_;
-  Instant next_at_;     // when a round may begin
-  Instant paid_until_;  // up to when anti-entropy has used its bytes
+  std::set<Start> starts_;  // begin_due() drops those that are obsolete
+  Instant next_at_;         // when a round may begin
+  Instant paid_until_;      // up to when anti-entropy has used its bytes
 };
 
 }  // namespace kvorum::dynamo

@@ -14,6 +14,7 @@
 #include "dynamo/limits.h"
 #include "dynamo/outbox.h"
 #include "dynamo/peers.h"
+#include "dynamo/schedule.h"
 #include "dynamo/timers.h"
 
 namespace kvorum::dynamo {
@@ -47,16 +48,15 @@ struct Self {
   Timers timers;
   Outbox outbox;
   Disk disk;
+  Schedule schedule;
   std::vector<Result> results;   // of this turn
   std::vector<std::string> log;  // of this turn
   std::deque<Loss> ledger;
   Stats stats;
-  PartitionId last_written;          // Core::last_written()
-  std::vector<NodeId> retired;       // Core::retire()
-  Row merged;                        // scratch: what a write or another replica's row makes of ours
-  Instant scan_at = Instant::max();  // the first partition's
-  std::size_t table_bytes = 0;       // the memory of all partitions' tables
-  bool may_fetch = false;            // Core::take_missing() may find something
+  PartitionId last_written;     // Core::last_written()
+  std::vector<NodeId> retired;  // Core::retire()
+  Row merged;                   // scratch: what a write or another replica's row makes of ours
+  std::size_t table_bytes = 0;  // the memory of all partitions' tables
   ClockSource clock_source = ClockSource::kLeader;
   bool flushing = false;  // in this turn
   bool flushed = false;   // nothing is issued any more

@@ -411,9 +411,7 @@ void Table::chill(Slot& slot) {
 }
 
 bool Table::evict(std::size_t count) {
-  // The third time round: the first may have begun anywhere, the second took what the first left.
-  constexpr unsigned kLaps = 3;
-  for (std::size_t seen = 0; seen < count && laps_ < kLaps;) {
+  for (std::size_t seen = 0; seen < count && may_evict();) {
     auto& slots = leaves_[hand_].slots;
     seen += slots.size();
     for (Slot& slot : slots) {
@@ -431,7 +429,7 @@ bool Table::evict(std::size_t count) {
       ++laps_;
     }
   }
-  return laps_ < kLaps;
+  return may_evict();
 }
 
 bool Table::restore(ByteView key, std::uint64_t print, const std::optional<Bytes>& stored) {
@@ -487,6 +485,9 @@ void Table::take_changed(const std::function<void(ByteView key, ByteView packed)
 }
 
 std::uint64_t Table::sum(Range range) const {
+  if (range == Range()) {
+    return digest_;  // all that anti-entropy needs of an idle partition
+  }
   std::uint64_t sum = 0;
   for (const auto& leaf : leaves(range)) {
     sum += leaf.sum;

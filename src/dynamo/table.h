@@ -100,6 +100,7 @@ class Table {
   // that nobody looked up since the last time round. False: no row is left that could become cold,
   // until the next on_disk() or restore().
   bool evict(std::size_t count);
+  bool may_evict() const { return laps_ < kLaps; }
   // Gives a cold row its values back; empty: the disk has no such row. False: the row that is cold
   // here has this fingerprint, and the disk has another one.
   bool restore(ByteView key, std::uint64_t print, const std::optional<Bytes>& stored);
@@ -124,6 +125,9 @@ class Table {
             const std::function<bool(const std::string& key, const Row& row)>& visit) const;
 
  private:
+  // The first lap of the clock may start anywhere, and the third evicts what the second unmarked.
+  static constexpr unsigned kLaps = 3;
+
   // A row is one block: Head, key, encoded row. Of a cold one: the bytes that its row had, then the
   // row with empty values.
   struct Head {

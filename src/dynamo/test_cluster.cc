@@ -142,6 +142,7 @@ void Cluster::meet(NodeId a, NodeId b) {
 void Cluster::collect(Node& node) {
   Output& out = node.last;
   out.clear();
+  node.core->check_schedule();
   node.core->drain(out, now(node.id.value()));
   CHECK(out.ticket != 0 ||
         (out.rows.empty() && out.cuts.empty() && !out.bounds && out.send_after_persist.empty()));
@@ -178,9 +179,7 @@ void Cluster::collect(Node& node) {
 
 void Cluster::evict(Node& node) {
   constexpr std::size_t kAll = 1'000'000;
-  for (unsigned partition = 1; partition <= partitions_; ++partition) {
-    node.core->evict(PartitionId(partition), kAll);
-  }
+  node.core->evict(kAll);
 }
 
 std::uint64_t Cluster::write(unsigned id, WriteRequest request) {

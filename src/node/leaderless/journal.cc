@@ -73,6 +73,7 @@ Result<void> Journal::open(const store::Store& store, PartitionId partition, Gen
     return tl::unexpected(extent.error());
   }
   Log& log = logs_[partition];
+  grown_.insert(partition);
   log.last = extent->last;
   log.generation = generation;
   dynamo::RowList rows;
@@ -98,6 +99,7 @@ void Journal::note(Log& log, const dynamo::RowList& rows) {
 
 void Journal::write(dynamo::RowsWrite write, dynamo::Table* table, store::Batch& batch) {
   Log& log = logs_[write.partition];
+  grown_.insert(write.partition);
   log.generation = write.generation;
   note(log, write.rows);
   const auto rows = write.rows.size();
@@ -155,6 +157,11 @@ bool Journal::may_hurry(PartitionId partition) const {
   return log != logs_.end() && (log->second.covers || log->second.bytes > least_ / kHurry);
 }
 
+std::vector<PartitionId> Journal::to_hurry() {
+  std::erase_if(grown_, [this](PartitionId partition) { return !may_hurry(partition); });
+  return {grown_.begin(), grown_.end()};
+}
+
 void Journal::hurry(PartitionId partition, dynamo::Table& table, std::size_t rows,
                     store::Batch& batch) {
   Log& log = logs_[partition];
@@ -178,6 +185,7 @@ void Journal::drop_rows(PartitionId partition, Generation generation, store::Bat
 void Journal::drop(PartitionId partition, store::Batch& batch) {
   batch.operations.push_back(store::DropPartition{partition});
   logs_.erase(partition);
+  grown_.erase(partition);
 }
 
 }  // namespace kvorum::node

@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -38,10 +39,10 @@ class Journal {
                     const RowVisit& visit);
   // `table`: the partition's, as it stands; null: not here.
   void write(dynamo::RowsWrite write, dynamo::Table* table, store::Batch& batch);
-  // Memory is short, and rows leave it only when they are on the disk as rows: looks at about
-  // `rows` of the table's for those that the log alone tells of, whether it is long or not. May it:
-  // there are such.
-  bool may_hurry(PartitionId partition) const;
+  // Values can be evicted only after a checkpoint. Returns the partitions whose log is worth an
+  // early one, in ascending order.
+  std::vector<PartitionId> to_hurry();
+  // Begins or continues that checkpoint, over about `rows` records of the table.
   void hurry(PartitionId partition, dynamo::Table& table, std::size_t rows, store::Batch& batch);
   // What was given to batches as rows since the last call, each as it stood then.
   std::vector<std::pair<PartitionId, dynamo::KeyPrint>> take_put() {
@@ -63,6 +64,7 @@ class Journal {
     std::size_t next = 0;
   };
 
+  bool may_hurry(PartitionId partition) const;
   static void note(Log& log, const dynamo::RowList& rows);
   static void begin_checkpoint(Log& log, PartitionId partition, const dynamo::Table& table,
                                store::Batch& batch);
@@ -71,6 +73,7 @@ class Journal {
 
   std::size_t least_;
   std::map<PartitionId, Log> logs_;
+  std::set<PartitionId> grown_;  // includes all for which may_hurry() is true
   std::vector<std::pair<PartitionId, dynamo::KeyPrint>> put_;
 };
 

@@ -288,12 +288,6 @@ void Leaderless::each_partition(const std::function<void(PartitionId partition)>
   }
 }
 
-std::size_t Leaderless::partitions() const {
-  std::size_t count = 0;
-  each_partition([&count](PartitionId) { ++count; });
-  return count;
-}
-
 void Leaderless::heard(Now now) {
   paused_ = false;
   record_.heard_at = now.wall;

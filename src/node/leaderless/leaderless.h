@@ -114,7 +114,7 @@ class Leaderless final : public MemoryUser {
   // has cannot, so its checkpoint is hurried. True: there is more to do.
   bool evict(std::size_t rows) override;
   std::size_t memory_bytes() const override { return core_->memory_bytes(); }
-  std::size_t partitions() const override;
+  std::size_t partitions() const override { return core_->partitions(); }
 
   // For an orderly stop: everything to disk. Nothing is served afterwards.
   void stop();

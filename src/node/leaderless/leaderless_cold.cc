@@ -49,17 +49,13 @@ bool Leaderless::fetched(const FetchDone& done, Now now, std::vector<ConnId>& wo
 }
 
 bool Leaderless::evict(std::size_t rows) {
-  bool more = false;
-  in_a_hurry_.clear();
+  const auto unfinished = core_->evict(rows);
   hurried_rows_ = rows;
-  each_partition([&](PartitionId id) {
-    if (core_->evict(id, rows)) {
-      more = true;
-    } else if (core_->table(id) != nullptr && journal_.may_hurry(id)) {
-      in_a_hurry_.push_back(id);
-    }
+  in_a_hurry_ = journal_.to_hurry();
+  std::erase_if(in_a_hurry_, [&](PartitionId id) {
+    return std::binary_search(unfinished.begin(), unfinished.end(), id) || !core_->holds(id);
   });
-  return more || (!in_a_hurry_.empty() && !writes_rows());
+  return !unfinished.empty() || (!in_a_hurry_.empty() && !writes_rows());
 }
 
 }  // namespace kvorum::node
