@@ -185,7 +185,8 @@ void Reads::complete(Partition& partition, std::uint64_t id, Read& read) {
       for (const Answer& answer : read.answers) {
         answered.push_back(answer.node);
       }
-      print_to_others(partition, read.request.key, read.print, answered);
+      print_to_others(partition, read.request.key, {Table::hash_of(read.request.key), read.print},
+                      {answered.data(), answered.size()});
     }
   } else {
     Row whole = read.ours;

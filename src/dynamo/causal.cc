@@ -99,11 +99,7 @@ bool Partitions::is_everywhere(const Context::Seen& seen) const {
   });
 }
 
-// All that is left of closed replicas is everywhere, so nobody waits for more of them: neither who
-// reads what they made, or what was made after a write that is lost, nor a session for what it has
-// seen of them and is everywhere.
-void Partitions::note_read(const Row& row, bool causal, WallMs now, Token& token) const {
-  const Context before = closed_.empty() ? Context() : token.seen;
+void Partitions::add_to_token(const Row& row, bool causal, WallMs now, Token& token) const {
   token.note(row, now);
   if (causal) {
     token.seen.merge(row.context);
@@ -112,9 +108,17 @@ void Partitions::note_read(const Row& row, bool causal, WallMs now, Token& token
     token.seen.leave_out(
         [this](const Context::Seen& entry) { return has_node(self_.retired, entry.replica.node); });
   }
+}
+
+// All that is left of closed replicas is everywhere, so nobody waits for more of them: neither who
+// reads what they made, or what was made after a write that is lost, nor a session for what it has
+// seen of them and is everywhere.
+void Partitions::note_read(const Row& row, bool causal, WallMs now, Token& token) const {
   if (closed_.empty()) {
-    return;
+    return add_to_token(row, causal, now, token);
   }
+  const Context before = token.seen;
+  add_to_token(row, causal, now, token);
   Context seen;
   for (Context::Seen entry : token.seen.seen()) {
     const bool closed = is_closed(entry.replica);

@@ -19,11 +19,12 @@ const Row* Reads::read_here(PartitionId id, ByteView key, bool values, const Con
       (since != nullptr && !partition->has_seen(*since))) {
     return nullptr;
   }
-  const Row* row = partition->table.find(key);
-  if (row != nullptr && values && row->cold()) {
+  KeyPrint print;
+  const Row* row = partition->table.find(key, print);
+  if (values && partition->table.cold() > 0 && row != nullptr && row->cold()) {
     return nullptr;
   }
-  print_to_others(*partition, key, partition->table.print(key), {self_.id.node});
+  print_to_others(*partition, key, print, {&self_.id.node, 1});
   if (row != nullptr && !row->siblings.empty()) {
     return row;
   }
@@ -153,10 +154,11 @@ void Reads::wait_for_values(Partition& partition, std::uint64_t id, const Read& 
 }
 
 void Reads::answer_alone(Partition& partition, Read& read) {
-  const Row* row = partition.table.find(read.request.key);
+  KeyPrint print;
+  const Row* row = partition.table.find(read.request.key, print);
   read.ours = row != nullptr ? *row : Row();
-  read.print = partition.table.print(read.request.key);
-  print_to_others(partition, read.request.key, read.print, {self_.id.node});
+  read.print = print.fingerprint;
+  print_to_others(partition, read.request.key, print, {&self_.id.node, 1});
   read.answers.push_back({self_.id.node, partition.shared_cut(), partition.is_refilling(),
                           partition.sure_of, nullptr});
   read.refilling = !is_sure(1, partition.is_refilling(), partition.sure_of);

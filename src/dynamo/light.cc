@@ -3,6 +3,7 @@
 // timer of their own. What is out of the ordinary lets one grow into a read like any other: the
 // rows differ, ours was changed or left memory meanwhile, the node is silent, or may lack rows.
 #include <algorithm>
+#include <array>
 
 #include "dynamo/reads.h"
 
@@ -50,11 +51,12 @@ void Reads::end_light(Partition& partition, const Asker& asker, ByteView key, No
   result.ticket = asker.id;
   result.acks = 2;
   result.coordinator = self_.id.node;
-  if (const Row* row = partition.table.find(key)) {
+  KeyPrint print;  // still asker.print
+  if (const Row* row = partition.table.find(key, print)) {
     result.row = *row;
   }
   partition.add_dropped(partition.dropped, result.row);
-  print_to_others(partition, key, asker.print, {self_.id.node, node});
+  print_to_others(partition, key, print, std::array{self_.id.node, node});
 }
 
 // Becomes a read that has neither looked nor asked yet. Its number.

@@ -14,6 +14,7 @@ namespace kvorum::dynamo {
 inline constexpr std::size_t kRequests = 100'000;                 // open at a time
 inline constexpr std::size_t kBatchBytes = std::size_t{1} << 20;  // of rows in one message
 inline constexpr std::size_t kFirstBatchBytes = 4096;  // that it has room for from the beginning
+inline constexpr std::size_t kFirstBatchPrints = 64;   // reserved in a new batch of fingerprints
 inline constexpr std::size_t kReadKeys = 256;          // in one kRead
 inline constexpr std::size_t kSpareReads = 1000;       // kept for those to come, ...
 inline constexpr std::size_t kSpareKeyBytes = 256;     // ... if they were of no longer a key

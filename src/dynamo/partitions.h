@@ -65,6 +65,7 @@ class Partitions {
   };
 
   void count_actors(const Partition& partition, int sign);
+  void add_to_token(const Row& row, bool causal, WallMs now, Token& token) const;
   bool is_closed(ReplicaId replica) const;
   bool is_everywhere(const Context::Seen& seen) const;
 

@@ -21,7 +21,7 @@ std::size_t acks_needed(const Partition& partition, const WriteRequest& request,
 
 // Those who store nothing of the partition are stand-ins, or have given it up since.
 bool Writes::has_quorum(const Partition& partition, const WriteRequest& request,
-                        const Nodes& acked) {
+                        std::span<const NodeId> acked) {
   const auto is_met = [&](const Owners::Set& set) {
     std::size_t count = KVORUM_MUTANT(kAckEarly) && request.w > 1 && acked.size() > 0 ? 1 : 0;
     for (const NodeId node : acked) {
@@ -43,8 +43,8 @@ void Writes::write(WriteRequest request) {
 const Result* Writes::write_here(const WriteRequest& request) {
   Partition* partition = partitions_.find(request.partition);
   if (partition == nullptr || !partition->coordinates || partition->config.fsync ||
-      request.w != 1 || !waiting_.empty() || !has_quorum(*partition, request, {self_.id.node}) ||
-      why_refused(*partition, request)) {
+      request.w != 1 || !waiting_.empty() ||
+      !has_quorum(*partition, request, {&self_.id.node, 1}) || why_refused(*partition, request)) {
     return nullptr;
   }
   if (partition->is_behind(request) || partition->lacks_values(request)) {
@@ -54,13 +54,12 @@ const Result* Writes::write_here(const WriteRequest& request) {
   if (held != nullptr) {
     self_.clock.note(*held);
   }
-  if (!self_.clock.can_stamp() || apply(*partition, request, held, written_)) {
+  if (!self_.clock.can_stamp() || apply(*partition, request, held, written_.row, written_)) {
     return nullptr;
   }
   spread(*partition, request, 0);
   written_.acks = 1;
   written_.coordinator = self_.id.node;
-  std::swap(written_.row, self_.merged);
   return &written_;
 }
 
@@ -165,11 +164,12 @@ void Writes::stamp(Partition& partition, std::unique_ptr<Write> write) {
     return forward(partition, std::move(write));
   }
   const WriteRequest& request = write->request;
-  if (auto why = apply(partition, request, partition.table.find(request.key), write->result)) {
+  if (auto why = apply(partition, request, partition.table.find(request.key), self_.merged,
+                       write->result)) {
     self_.say(fmt::format("a write was refused: {}", why->detail));
     return refuse(*write, std::move(*why));
   }
-  const bool waits = partition.config.fsync || !has_quorum(partition, request, {self_.id.node});
+  const bool waits = partition.config.fsync || !has_quorum(partition, request, {&self_.id.node, 1});
   std::swap(write->result.row, self_.merged);
   const std::uint64_t id = waits ? self_.timers.set() : 0;
   spread(partition, request, id);
@@ -191,10 +191,10 @@ void Writes::stamp(Partition& partition, std::unique_ptr<Write> write) {
   writes_.emplace(id, std::move(write));
 }
 
-// Into our own row, which is `merged` then. Something: refused, and nothing happened.
+// Applies the write to `held`, stores the new record and leaves it in `row`. After an error,
+// nothing is stored.
 std::optional<Error> Writes::apply(Partition& partition, const WriteRequest& request,
-                                   const Row* held, Result& result) {
-  Row& row = self_.merged;
+                                   const Row* held, Row& row, Result& result) {
   if (held != nullptr) {
     row = *held;
   } else {
@@ -325,8 +325,9 @@ bool Writes::ack(std::uint64_t id, NodeId node) {
   }
   write.acked.push_back(node);
   const Partition* partition = partitions_.find(write.request.partition);
-  if (partition != nullptr ? has_quorum(*partition, write.request, write.acked)
-                           : write.acked.size() >= write.request.w) {
+  if (partition != nullptr
+          ? has_quorum(*partition, write.request, {write.acked.data(), write.acked.size()})
+          : write.acked.size() >= write.request.w) {
     finish(write, Ended::kDone);
     writes_.erase(at);
   }

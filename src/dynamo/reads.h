@@ -10,6 +10,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "dynamo/writes.h"
@@ -150,8 +151,8 @@ class Reads {
 
   // repair.cc
   bool write_back(std::uint64_t id, Read& read, Partition& partition, const Row& whole);
-  void print_to_others(Partition& partition, ByteView key, std::uint64_t print,
-                       const Nodes& answered);
+  void print_to_others(Partition& partition, ByteView key, KeyPrint print,
+                       std::span<const NodeId> answered);
 
   Self& self_;
   Partitions& partitions_;

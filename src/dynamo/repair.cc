@@ -43,7 +43,8 @@ bool Reads::write_back(std::uint64_t id, Read& read, Partition& partition, const
     const auto& key = read.request.key;
     const auto& merged = *read.merged;
     const auto print = merged.context.empty() ? 0 : fingerprint(key, merged);
-    print_to_others(partition, key, print, answered);
+    print_to_others(partition, key, {Table::hash_of(key), print},
+                    {answered.data(), answered.size()});
   }
   read.writes_back = waits && !is_written_back(partition, read) && !KVORUM_MUTANT(kNoWriteBack);
   return !read.writes_back;
@@ -57,9 +58,9 @@ bool Reads::is_written_back(const Partition& partition, const Read& read) {
   });
 }
 
-// Behind a read: do the replicas that were not asked have the same?
-void Reads::print_to_others(Partition& partition, ByteView key, std::uint64_t print,
-                            const Nodes& answered) {
+// After a read, sends the record's fingerprint to the replicas that did not answer it.
+void Reads::print_to_others(Partition& partition, ByteView key, KeyPrint print,
+                            std::span<const NodeId> answered) {
   if (printed_until_ <= self_.now.mono) {
     printed_.clear();
     printed_until_ = self_.now.mono + 1s;
@@ -68,23 +69,23 @@ void Reads::print_to_others(Partition& partition, ByteView key, std::uint64_t pr
       printed_.size() >= kPrintsPerSecond) {
     return;
   }
-  const auto hash = Table::hash_of(key);
-  if (!printed_.insert(hash + partition.config.id.value()).second) {
+  if (!printed_.insert(print.hash + partition.config.id.value()).second) {
     return;
   }
   ++prints_of_turn_;
   for (const NodeId node : partition.owners.readable()) {
-    if (self_.peers.is_up(node) &&
-        std::find(answered.begin(), answered.end(), node) == answered.end()) {
+    if (std::find(answered.begin(), answered.end(), node) == answered.end() &&
+        self_.peers.is_up(node)) {
       auto& batches = partition.prints;
       auto batch = std::find_if(batches.begin(), batches.end(),
                                 [node](const PrintBatch& one) { return one.to == node; });
       if (batch == batches.end()) {
         partition.ready->sending.add();
         batch = batches.insert(batch, {node, {}, {}});
+        batch->prints.reserve(kFirstBatchPrints);
       }
       batch->keys.add(key);
-      batch->prints.push_back({hash, print});
+      batch->prints.push_back(print);
       self_.outbox.may_wait(node, key.size() + sizeof(KeyPrint));
     }
   }

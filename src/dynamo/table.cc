@@ -207,11 +207,18 @@ void Table::fetch(std::span<const std::uint64_t> hashes) const {
 }
 
 const Row* Table::find(ByteView key) const {
+  KeyPrint print;
+  return find(key, print);
+}
+
+const Row* Table::find(ByteView key, KeyPrint& print) const {
   const auto place = look_up(key);
+  print = {place.hash, 0};
   if (!place.known) {
     return nullptr;
   }
   const auto& slot = leaves_[leaf_of(place.hash)].slots[place.at];
+  print.fingerprint = slot.head().fingerprint;
   use(slot);
   if (found_bytes_ > kFoundBytes) {
     found_ = {};

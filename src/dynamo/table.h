@@ -53,6 +53,8 @@ class Table {
   // Null: nothing is known of that key. Rows are kept packed: good until the next find() or change.
   // Of a cold row: without its values.
   const Row* find(ByteView key) const;
+  // Also returns the key's hash and print(key), without a second lookup.
+  const Row* find(ByteView key, KeyPrint& print) const;
   // Asks memory for the rows of these keys, by their hashes, at once, to wait for it once and not
   // for each: a large table is not in any cache. What comes next finds or replaces them.
   static constexpr std::size_t kFetch = 16;  // at a time, as many as a cache takes

@@ -112,14 +112,18 @@ void Context::add(const Dot& dot) {
   if (dot.counter == 0) {
     return;
   }
-  const auto at =
-      std::lower_bound(seen_.begin(), seen_.end(), dot.replica,
-                       [](const Seen& seen, ReplicaId replica) { return seen.replica < replica; });
-  if (at != seen_.end() && at->replica == dot.replica) {
-    at->counter = std::max(at->counter, dot.counter);
-  } else {
-    seen_.insert(at, {dot.replica, dot.counter});
+  for (auto& seen : seen_) {
+    if (seen.replica == dot.replica) {
+      seen.counter = std::max(seen.counter, dot.counter);
+      return;
+    }
   }
+  insert({dot.replica, dot.counter});
+}
+
+// Not inlined, so that add() needs no stack frame for a replica that is already there.
+[[gnu::noinline]] void Context::insert(Seen seen) {
+  seen_.insert(std::lower_bound(seen_.begin(), seen_.end(), seen), seen);
 }
 
 void Context::merge(const Context& other) {

@@ -56,6 +56,8 @@ class Context {
   friend bool operator==(const Context&, const Context&) = default;
 
  private:
+  void insert(Seen seen);
+
   boost::container::small_vector<Seen, 2> seen_;
 };
 

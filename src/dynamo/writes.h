@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 
 #include "dynamo/hints.h"
 #include "dynamo/partitions.h"
@@ -66,10 +67,10 @@ class Writes {
   void begin(std::unique_ptr<Write> write);
   std::optional<Error> why_refused(const Partition& partition, const WriteRequest& request) const;
   static bool has_quorum(const Partition& partition, const WriteRequest& request,
-                         const Nodes& acked);
+                         std::span<const NodeId> acked);
   void stamp(Partition& partition, std::unique_ptr<Write> write);
   std::optional<Error> apply(Partition& partition, const WriteRequest& request, const Row* held,
-                             Result& result);
+                             Row& row, Result& result);
   void spread(Partition& partition, const WriteRequest& request, std::uint64_t id);
   Nodes stand_ins(const Partition& partition, ByteView key) const;
   void finish(Write& write, Ended ended, Error error = {});

@@ -13,14 +13,15 @@ namespace kvorum::node {
 namespace {
 
 void reply_value(const dynamo::Row* row, WallMs now, ReplyWriter& reply) {
-  const auto live = row != nullptr ? live_siblings(*row, now) : LiveSiblings();
-  if (live.empty()) {
+  const auto live = row != nullptr ? look(*row, now) : Live();
+  if (live.count == 0) {
     return reply.nil();
   }
-  if (live.size() > 1) {
-    reply.array(live.size());
+  if (live.count == 1) {
+    return reply.bulk(live.newest->value);
   }
-  for (const auto* sibling : live) {
+  reply.array(live.count);
+  for (const auto* sibling : live_siblings(*row, now)) {
     reply.bulk(sibling->value);
   }
 }
