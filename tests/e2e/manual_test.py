@@ -1,4 +1,4 @@
-"""The tables of docs/reference/ name the commands and errors that there are."""
+"""The generated pages of docs/reference/ agree with the program."""
 
 import os
 import sys
@@ -19,6 +19,12 @@ class Manual(ClusterTest):
         self.addCleanup(connection.close)
         self.assertEqual(pages.read(pages.API_PAGE), pages.api_page(connection.ask),
                          "docs/reference/commands.md is old; ./dev seeds --write")
+
+
+class WithoutCluster(unittest.TestCase):
+    def test_the_page_of_the_command_line_is_as_the_help_says(self):
+        self.assertEqual(pages.read(pages.COMMAND_LINE_PAGE), pages.command_line_page(),
+                         "docs/reference/command-line.md is old; ./dev seeds --write")
 
     def test_the_page_of_errors_is_as_the_error_table_says(self):
         self.assertEqual(pages.read(pages.ERRORS_PAGE), pages.errors_page(),

@@ -9,6 +9,7 @@ import resource
 import socket
 import time
 
+import pages
 from harness import encode, wait_for
 from lab import fast, local_rows, must, row
 from run_test import THREE, older, servers_of
@@ -19,10 +20,7 @@ OLD_LINE = re.compile(r"\d+,(?P<client>\d+),(?P<op>get|put),\w+,(?P<ms>\d+),(?P<
                       r"[^,\s]*")
 
 
-@row(9, "Shell: put, get, delay, dump, exit; from a file too", "S1 S4",
-     "`printf 'put x 1\\ndelay 400\\nget x\\ndump\\nexit\\n' \\| kvorum cli`, or `--file`",
-     "the values, 400 ms later; the pairs of the node; a wrong word gets a usage line, and the "
-     "shell goes on; lines typed during a delay run after it")
+@row(9, "Shell: put, get, delay, dump, exit; from a file too")
 def shell(lab):
     cluster = lab.cluster()
     began = time.monotonic()
@@ -36,10 +34,7 @@ def shell(lab):
     must(again == (0, ["OK", '"3"'], []), again)
 
 
-@row(10, "Shell: insert, update, delete, show-all, search", "S4",
-     "`kvorum cli insert k v`, twice; `update none 1`; `show-all`; `search k`",
-     "`REFUSED \"k\" exists already; use update`; `... does not exist; use insert`; the pairs; the "
-     "nodes that hold the key, with values and versions. The last two repair nothing")
+@row(10, "Shell: insert, update, delete, show-all, search")
 def words(lab):
     cluster = lab.cluster()
     _, out, err = lab.cli(cluster, 1, "insert k 1\ninsert k 2\nupdate none 1\ndelete none\n"
@@ -59,11 +54,7 @@ def words(lab):
     return f"{len(holders)} lines of holders"
 
 
-@row(20, "Client moves on to the next id, round the ring, and repeats the command", "S1",
-     "`kvorum cli -p 7002`; `kvorum cluster kill 2 --hard`; then in the shell `append k w` and "
-     "`get k`",
-     "`(node 2 is unreachable; now connected to node 3)` and the answer, with nothing typed "
-     "again; the value was appended once")
+@row(20, "Client moves on to the next id, round the ring, and repeats the command")
 def fail_over(lab):
     cluster = lab.cluster()
     cluster.ask(1, "SET", "k", "v")
@@ -78,10 +69,7 @@ def fail_over(lab):
     must(err == ["(node 2 is unreachable; now connected to node 3)"], err)
 
 
-@row(24, "Scenario files, one process for each server", "S3",
-     "`kvorum run FILE`, of six files in the form of 2024, in both spellings",
-     "connected, request, reply, slept and finished lines of each client; it ends when the clients "
-     "do; the ports are chosen if the file names none")
+@row(24, "Scenario files, one process for each server")
 def old_files(lab):
     for level, writes, spelling in (
             ("linearizability", THREE, ("type", "set", "get")),
@@ -98,11 +86,7 @@ def old_files(lab):
             must(len(set(re.findall(rf"client (\d+) +{kind} ", log))) == len(writes), log)
 
 
-@row(25, "Driver of random load", "wish of S0",
-     "`kvorum run` of `\"workload\": {\"clients\": 2, \"operations\": 10, \"keys\": \"a-d\", "
-     "\"think_ms\": [0, 5]}`",
-     "20 requests by two clients at once; each get has a value that was put, or none; "
-     "`latency.txt` has the time of each client")
+@row(25, "Driver of random load")
 def load(lab):
     played = lab.play({"workload": {"clients": 2, "operations": 10, "keys": "a-d",
                                     "think_ms": [0, 5]}})
@@ -114,10 +98,7 @@ def load(lab):
     return played.read("latency.txt").splitlines()[-1].strip()
 
 
-@row(27, "Log with seven fields, asked at arrival and answered at the answer", "S1",
-     "`kvorum run FILE`; `output_log1.txt` and so on",
-     "`session,client,op,key,ms,req\\|resp,value` in each line; with 30 ms a message no "
-     "linearizable answer before 60 ms; client ids are unique over the servers")
+@row(27, "Log with seven fields, asked at arrival and answered at the answer")
 def old_log(lab):
     played = lab.play({"delays": [{"ms": 30}], "clients": [
         {"requests": [{"type": "put", "key": "x", "value": i}, {"type": "get", "key": "x"}]}
@@ -138,12 +119,7 @@ def old_log(lab):
     return f"least {min(least)} ms"
 
 
-@row(28, "The visualizer of S1 is fed; a picture of our own", "S1",
-     "`kvorum run FILE --feed 127.0.0.1:1234`; `report.html`",
-     "`START,session` and then the lines of the logs, a datagram each, no two with the same "
-     "millisecond. The page has a row per client; the newest read green, the second newest gold, "
-     "older ones red, each with the write that it came from; a read that overlaps a write is not "
-     "called old")
+@row(28, "The feed for a visualizer, and the HTML report")
 def picture(lab):
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as door:
         door.bind(("127.0.0.1", 0))
@@ -169,11 +145,7 @@ def picture(lab):
     return f"{len(lines)} lines"
 
 
-
-
-@row(32, "One command starts four servers, with a log each", "S2 S3",
-     "`kvorum cluster start --nodes 4 --base-port 5000 --detach`; `kvorum cluster stop`",
-     "four nodes serve, `node1.log` to `node4.log`; all stop")
+@row(32, "One command starts four servers, with a log each")
 def four_servers(lab):
     cluster = lab.cluster(4)
     for node in range(1, 5):
@@ -185,10 +157,7 @@ def four_servers(lab):
     return done.stdout.strip()
 
 
-@row(35, "Any key and any value; first values are optional", "limits of S1 S3",
-     "`redis-cli`: `set` and `get` of Unicode, empty and 1 MB values, in both kinds of keyspace",
-     "the same bytes; a key that is not there is `(nil)`, or what `initial` of a scenario says; in "
-     "a file with `num_servers` that is 0")
+@row(35, "Any key and any value; first values are optional")
 def anything(lab):
     cluster = lab.cluster()
     big = random.Random(1).randbytes(1 << 20).decode("latin-1")
@@ -224,9 +193,7 @@ async def ask_all(port):
     return sum(good for _, good in answered)
 
 
-@row(36, "Many clients at one server, with requests in a row", "limits of S0 S1 S3",
-     "1,000 connections to one node, each with two writes and two reads in a row, at four levels",
-     "4,000 right answers")
+@row(36, "Many clients at one server, with requests in a row")
 def many_clients(lab):
     _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
@@ -236,10 +203,7 @@ def many_clients(lab):
     must(good == CONNECTIONS, f"{good} of {CONNECTIONS} were answered as they should be")
 
 
-@row(41, "send and bcast, with the system's time at both ends", "S4 of 2015",
-     "`KV.FAULT delay 1 2 50ms oneway`; `kvorum cli send 2 hi`; `kvorum cli bcast hi`",
-     "`node 2: sent ..., arrived ... (50 ms)` or more; the line is in the log of the other node, "
-     "in the order of sending")
+@row(41, "send and bcast, with the system's time at both ends")
 def texts(lab):
     cluster = lab.cluster()
     wait_for(lambda: lab.cli(cluster, 1, "bcast ready\n")[1][2].startswith("node 3: sent"), "links")
@@ -257,14 +221,7 @@ def texts(lab):
     return out[0]
 
 
-@row(42, "A page about the client's side", "task of all",
-     "[api.md](../../docs/reference/commands.md), "
-     "[consistency.md](../../docs/developing/consistency.md), "
-     "[architecture.md](../../docs/internals/architecture.md), "
-     "[benchmarks.md](../../docs/reference/benchmarks.md)",
-     "each command, level, receipt word and error code; it is compared with `COMMAND` and with the "
-     "table of errors")
+@row(42, "A page about the client's side")
 def api_page(lab):
-    import pages  # it imports this module
     must(pages.read(pages.API_PAGE) == pages.api_page(lab.cluster(1).connect(1).ask),
          "docs/reference/commands.md is old; ./dev seeds --write")

@@ -11,11 +11,7 @@ def three_bytes(cluster, node, *pieces):
     return talk(cluster.port(node) + THREE_BYTE, *pieces)
 
 
-@row(8, "The protocol of three bytes: `px2`, `gx`, `d`", "S1",
-     "`kvorum cluster start --three-byte`; `printf px2 \\| nc -N 127.0.0.1 11001`; `printf gx`; "
-     "`printf d`",
-     "`A`; `2`, at any node; `A`, and 26 lines in the node's log. Bytes may come split or joined; "
-     "what is no success begins with an `E`")
+@row(8, "The protocol of three bytes: `px2`, `gx`, `d`")
 def wire_protocol(lab):
     cluster = lab.cluster(3, "--three-byte")
     must(three_bytes(cluster, 1, b"px2") == b"A", "px2")
@@ -31,11 +27,7 @@ def wire_protocol(lab):
     return f"{len(lines)} lines"
 
 
-@row(34, "Exchangeable store below; text protocols of Redis and memcached", "task of S0",
-     "`kvorum cluster start --memcached --store mem`, or `rocks`; `redis-cli set a 5`; `redis-cli "
-     "get a`; `printf 'set a 0 0 1\\r\\n6\\r\\nget a\\r\\n' \\| nc -N 127.0.0.1 10001`",
-     "`OK`, `\"5\"`; `STORED`, `VALUE a 0 1`, `6`, `END`; either sees what the other wrote; a "
-     "value of 5,000 bytes too")
+@row(34, "Exchangeable store below; text protocols of Redis and memcached")
 def stores(lab):
     for store in ("mem", "rocks"):
         cluster = lab.cluster(1, "--store", store, "--memcached")

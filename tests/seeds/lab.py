@@ -17,25 +17,20 @@ from harness import Cluster, RespError, run, wait_for  # noqa: E402  behind its 
 
 @dataclass
 class Row:
-    """A row of the page; its texts are Markdown. `missing` says why it does not work yet; then
-    `check`, if there is one, shows what of it is there."""
+    """A numbered check."""
 
     number: int
     feature: str
-    systems: str  # those that have it, or wished for it
-    command: str
-    prints: str
-    missing: str = ""
-    check: object = None
+    check: object
 
 
 ROWS = {}
 
 
-def row(number, feature, systems, command, prints, missing=""):
+def row(number, feature):
     """Declares a row; the function below it shows it, and may return a few words of evidence."""
     def declare(function):
-        add(Row(number, feature, systems, command, prints, missing, function))
+        add(Row(number, feature, function))
         return function
     return declare
 

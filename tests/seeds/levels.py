@@ -16,11 +16,7 @@ def silent(*connections):
     return not select.select([one.sock for one in connections], [], [], 0)[0]
 
 
-@row(1, "Linearizable level", "S1 S3 (task of S0)",
-     "`kvorum run scenarios/three-writers-linearizable.json`; "
-     "`kvorum run scenarios/mutual-reads.json`; `kvorum sim --seeds 1..8`",
-     "`yes  linearizable holds`; of 20 plays none in which both readers see the first value; "
-     "8 seeds with faults, and no violation (`--seeds 1..1000` for longer)")
+@row(1, "Linearizable level")
 def linearizable(lab):
     played = lab.play("three-writers-linearizable.json").says("linearizable holds")
     lab.judge("linearizable", os.path.join(played.folder, "history.jsonl"))
@@ -31,11 +27,7 @@ def linearizable(lab):
     return done.stdout.splitlines()[-1]
 
 
-@row(2, "Sequential level: local reads, ordered writes", "S0 S3",
-     "`kvorum run scenarios/two-writers-two-readers.json`; "
-     "`kvorum run scenarios/sequential-not-linearizable.json`",
-     "`yes  sequential holds` in 20 of 20 plays; with a node held back also "
-     "`yes  linearizable is violated`, and which read was stale")
+@row(2, "Sequential level: local reads, ordered writes")
 def sequential(lab):
     played = lab.play("two-writers-two-readers.json").says("sequential holds")
     must("20 of 20 plays as expected" in played.text, played.text)
@@ -47,10 +39,7 @@ def sequential(lab):
     must(re.search(r"client 1 get x = 1 .* although client 0 put x = 2", explained), explained)
 
 
-@row(3, "Eventual level, the last writer wins", "S1 S2 S3 S4",
-     "`kvorum run scenarios/four-writers.json`; "
-     "`kvorum run scenarios/stale-read-under-partition.json`",
-     "`yes  convergence holds`, and the same value and version on all four; a stale read before")
+@row(3, "Eventual level, the last writer wins")
 def eventual(lab):
     played = lab.play("four-writers.json").says("convergence holds")
     last = [line["value"] for line in played.history() if line.get("final")]
@@ -58,11 +47,7 @@ def eventual(lab):
     lab.play("stale-read-under-partition.json").says("once: client 1 read x = old")
 
 
-@row(4, "Causal level, and a test that tells it from sequential", "task of S0 S3, wish of S3",
-     "`kvorum run scenarios/causal-not-sequential.json`; "
-     "`kvorum run scenarios/question-and-answer.json`",
-     "`yes  causal holds` and `yes  sequential is violated` of two writes that two readers see "
-     "in opposite orders; nobody reads an answer and not its question")
+@row(4, "Causal level, and a test that tells it from sequential")
 def causal(lab):
     played = lab.play("causal-not-sequential.json")
     played.says("causal holds", "sequential is violated")
@@ -75,11 +60,7 @@ def causal(lab):
         "causal holds", "never client 2 read answer = so. and client 2 read question = absent")
 
 
-@row(5, "A level per request", "task of S0, S4 of 2015",
-     "`printf 'put x 1 linearizable\\nget x eventual\\n' \\| kvorum cli`; "
-     "`kvorum cli --rules 2015` with levels 1 to 4; "
-     "`kvorum check --model levels` of a run with mixed levels",
-     "the values; `KV.RECEIPT` names the level of each number; `ok`")
+@row(5, "A level per request")
 def per_request(lab):
     cluster = lab.cluster()
     code, out, err = lab.cli(cluster, 2, "put x 1 linearizable\nget x sequential\n"
@@ -96,11 +77,7 @@ def per_request(lab):
     lab.judge("levels", os.path.join(mixed.folder, "history.jsonl"))
 
 
-@row(6, "W and R on the command line", "S1",
-     "`kvorum cluster start --level eventual -W 2 -R 2`, then one node of three is left; "
-     "`kvorum run scenarios/quorum-intersection.json`",
-     "W = 2 is refused with `NOQUORUM`, W = 1 answers; no read at W + R > N is stale; two "
-     "writes whose acknowledgements are held are both unanswered until the release")
+@row(6, "W and R on the command line")
 def counts(lab):
     acks_are_a_requests_own(lab)
     cluster = lab.cluster(3, "--level", "eventual", "-W", "2", "-R", "2")
@@ -130,9 +107,7 @@ def acks_are_a_requests_own(lab):
         must((one.read(), two.read()) == ("OK", "OK"), "both are answered after the release")
 
 
-@row(7, "Levels ONE and ALL, also 1 and 9", "S4",
-     "`KV.FAULT hold 1 3`; `KV.AT one GET k`; `KV.AT all GET k`",
-     "the first is answered at once; the second not before the link is released")
+@row(7, "Levels ONE and ALL, also 1 and 9")
 def one_and_all(lab):
     cluster = lab.cluster()
     with fast(cluster, 1) as connection, fast(cluster, 1) as waiting:
@@ -170,9 +145,7 @@ EARLY = """9,0,get,x,100,req,
 """
 
 
-@row(26, "Test of program order, of every client", "S0",
-     "`kvorum check --model program-order LOG`", "`ok`; with two lines exchanged `violation`, and "
-     "which client at which line")
+@row(26, "Test of program order, of every client")
 def program_order(lab):
     line = '{{"client":{},"op":"put","key":"k","value":"{}","ok":true,"start_ns":{},"end_ns":{}}}\n'
     lines = [line.format(client, 10 * i + client, 100 * i + client, 100 * i + 50)
@@ -184,12 +157,7 @@ def program_order(lab):
     return swapped.splitlines()[1].strip()
 
 
-@row(29, "Judge of histories: linearizable, sequential, causal, eventual", "all",
-     "`kvorum check --model MODEL --initial x=0 LOG`, of logs in the form `session,client,op,key,"
-     "ms,req\\|resp,value`",
-     "a good log: `ok` at each level; a client that overlaps itself: linearizable `ok`, sequential "
-     "`violation`; a read before its write: linearizable `violation`, sequential `ok`; "
-     "replicas that end with different values: convergence `violation`")
+@row(29, "Judge of histories: linearizable, sequential, causal, eventual")
 def judge(lab):
     for name, log, verdicts in (
             ("good", GOOD, {"linearizable": 0, "sequential": 0, "causal": 0}),
@@ -211,10 +179,7 @@ def judge(lab):
     lab.judge("sequential", history, 1)
 
 
-@row(33, "The levels compared by performance", "S3, task of S0",
-     "`kvorum run --compare scenarios/three-writers-eventual.json`",
-     "a table with a row per level: mean, p50, p99, messages and syncs of an operation; "
-     "`--delay` puts a delay on each link, and the table says so")
+@row(33, "The levels compared by performance")
 def compare(lab):
     folder = lab.path("comparison")
     done = lab.run("run", "--compare", os.path.join(ROOT, "scenarios",
@@ -227,10 +192,7 @@ def compare(lab):
     return "p50 " + ", ".join(f"{words[0]} {words[3]} ms" for words in rows)
 
 
-@row(39, "Continuous consistency: bounded staleness", "wish of S3",
-     "`KV.RECEIPT KV.AT bounded:200ms GET k`; `KV.RECEIPT KV.AT bounded:0ms GET k`",
-     "the first is met as asked, the second by `linearizable`; a leaderless keyspace "
-     "refuses the level. Bounds on the difference of values are not there")
+@row(39, "Continuous consistency: bounded staleness")
 def bounded(lab):
     cluster = lab.cluster()
     cluster.ask(1, "SET", "k", "v")

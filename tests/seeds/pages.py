@@ -1,18 +1,14 @@
-"""The generated tables: the rows of README.md here, and those of docs/reference/."""
+"""The generated pages of docs/reference/."""
 
 import os
 import re
 
-import clients  # noqa: F401  declares rows, as the next four do
-import fronts  # noqa: F401
-import levels  # noqa: F401
-import replicas  # noqa: F401
-import web  # noqa: F401
-from lab import ROOT, ROWS
+import command_line
+from lab import ROOT
 
-ROWS_PAGE = os.path.join(ROOT, "tests", "seeds", "README.md")
 API_PAGE = os.path.join(ROOT, "docs", "reference", "commands.md")
 ERRORS_PAGE = os.path.join(ROOT, "docs", "reference", "errors.md")
+COMMAND_LINE_PAGE = os.path.join(ROOT, "docs", "reference", "command-line.md")
 ERROR = re.compile(r'KVORUM_ERROR\(k\w+, "(\w+)", (kDefinite|kUnknown),\s*"([^"]*)"'
                    r'(?!\)  // never sent)')
 GROUPS = {"string": "Strings", "hash": "Hashes", "set": "Sets", "list": "Lists",
@@ -32,21 +28,6 @@ def replaced(text, name, lines):
     head, rest = text.split(begin)
     tail = rest[rest.index("<!-- end -->"):]
     return head + begin + "\n" + "\n".join(lines) + "\n\n" + tail
-
-
-def row_line(row):
-    here = f"{row.command} → {row.prints}" if row.command else ""
-    if row.missing:
-        here = f"**not yet**: {row.missing}" + (f". What is there: {here}" if here else "")
-    return f"| {row.number} | {row.feature} | {row.systems} | {here} |"
-
-
-def rows_page():
-    lines = ["| # | what | who | shown by → what it prints |", "|---|---|---|---|"]
-    lines += [row_line(ROWS[number]) for number in sorted(ROWS)]
-    works = sum(not row.missing for row in ROWS.values())
-    lines += ["", f"{works} of {len(ROWS)} work."]
-    return replaced(read(ROWS_PAGE), "rows", lines)
 
 
 def pairs(flat):
@@ -91,8 +72,12 @@ def errors_page():
     return replaced(read(ERRORS_PAGE), "errors", error_lines())
 
 
+def command_line_page():
+    return replaced(read(COMMAND_LINE_PAGE), "subcommands", command_line.lines())
+
+
 def write(ask):
-    for path, text in ((ROWS_PAGE, rows_page()), (API_PAGE, api_page(ask)),
-                       (ERRORS_PAGE, errors_page())):
+    for path, text in ((API_PAGE, api_page(ask)), (ERRORS_PAGE, errors_page()),
+                       (COMMAND_LINE_PAGE, command_line_page())):
         with open(path, "w", encoding="utf-8") as file:
             file.write(text)

@@ -21,9 +21,7 @@ def status_words(cluster, node, name):
                                                  cluster.ask(node, "KV.STATUS"))]
 
 
-@row(11, "Placement: R of N servers hold a key", "S4",
-     "`kvorum cluster start --nodes 4 --level eventual -N 3`; 12 keys; `KV.WHERE`; `KV.DUMP`",
-     "exactly the three nodes that `KV.WHERE` names hold a key; the keys 0 to 11 lie on all four")
+@row(11, "Placement: R of N servers hold a key")
 def placement(lab):
     cluster = lab.cluster(4, "--level", "eventual", "-N", "3")
     with cluster.connect(1) as connection:
@@ -44,11 +42,7 @@ def placement(lab):
     return f"keys per node: {sizes}"
 
 
-@row(12, "Read repair, in the background, at all levels", "S4 S1",
-     "`KV.FAULT hold 1 3`; a write at node 1; `KV.AT one GET k` at node 2; "
-     "`kvorum run scenarios/read-repair.json`",
-     "node 3 has the new value though its link to the writer is held; `read-repairs` of "
-     "`KV.STATUS` counts it")
+@row(12, "Read repair, in the background, at all levels")
 def read_repair(lab):
     cluster = lab.cluster()
     keys = (f"k{i}" for i in itertools.count())
@@ -69,9 +63,7 @@ def read_repair(lab):
     lab.play("read-repair.json").says("never client 1 read x = old", "in the end x = new")
 
 
-@row(13, "Periodic comparison of replicas", "wish of S2, S4 of 2015",
-     "`kvorum cluster kill 3 --hard`; 100 writes; `kvorum cluster restart 3`; `KV.DIGEST`",
-     "the same on all three, without a read")
+@row(13, "Periodic comparison of replicas")
 def anti_entropy(lab):
     cluster = lab.cluster()
     cluster.kill(3)
@@ -91,20 +83,13 @@ def anti_entropy(lab):
         must(len(local_rows(three)) == 100, "all rows are at node 3")
 
 
-@row(14, "Tombstones: a deleted key stays deleted", "S4, gap of S2",
-     "`kvorum run scenarios/deleted-key-stays-deleted.json`",
-     "`yes  once: client 1 read k = v` at the node that was cut off, and `yes  in the end "
-     "k = absent`")
+@row(14, "Tombstones: a deleted key stays deleted")
 def tombstones(lab):
     played = lab.play("deleted-key-stays-deleted.json")
     played.says("once: client 1 read k = v", "in the end k = absent")
 
 
-@row(15, "Version vectors: a conflict is found, and settled alike everywhere", "S2",
-     "`kvorum run scenarios/vector-clock-conflict.json`; `KV.FAULT cut 1 *`, a write on each side, "
-     "`KV.FAULT heal`; `KV.CONFLICTS`",
-     "all four hold the same; the loser is listed; two writes one after the other are no conflict "
-     "and the second stays")
+@row(15, "Version vectors: a conflict is found, and settled alike everywhere")
 def conflicts(lab):
     played = lab.play("vector-clock-conflict.json")
     played.says("in the end fruit = banana", "in the end k = a")
@@ -131,10 +116,7 @@ def conflicts(lab):
     return f"k = {rows[0]['k']} on all four"
 
 
-@row(16, "Links that can be held, released, cut, delayed and lossy; seeds", "wish of S2",
-     "`KV.FAULT` with `hold`, `release`, `delay`, `drop`, `cut`, `heal`; "
-     "`kvorum sim --seed 7 --trace`, twice",
-     "`KV.FAULT status` lists the rules and what they met; the two traces are the same")
+@row(16, "Links that can be held, released, cut, delayed and lossy; seeds")
 def links(lab):
     cluster = lab.cluster()
     rules = ("hold 1 2", "delay 1 3 10ms jitter 5ms seed 4", "drop 1 3 20% seed 4", "cut 2 3")
@@ -151,11 +133,7 @@ def links(lab):
     return f"{len(one.splitlines())} lines, twice the same"
 
 
-@row(17, "One order of all writes, with a rule for ties", "S3",
-     "`kvorum run scenarios/three-writers-sequential.json`; "
-     "`kvorum run scenarios/three-writers-eventual.json`",
-     "equal `order_N.txt`; all replicas end with the same `a`. The order is a leader's log where "
-     "S3 had Lamport clocks; without a leader, the stamp's node settles a tie")
+@row(17, "One order of all writes, with a rule for ties")
 def ties(lab):
     hashes, lines = orders(lab.play("three-writers-sequential.json"), 3)
     must(len(hashes) == 1 and len(lines) >= 3, lines)
@@ -164,8 +142,7 @@ def ties(lab):
     must(len(last) == 1, last)
 
 
-@row(18, "Total order, the same in each replica's delivery log", "S1, a sibling of S0",
-     "`kvorum run` of 15 mixed requests on three nodes; `sha256sum order_*.txt`", "one sum")
+@row(18, "Total order, the same in each replica's delivery log")
 def delivery_logs(lab):
     played = lab.play({"level": "sequential", "until_quiet": True, "workload": {
         "clients": 3, "operations": 5, "keys": "a-c", "read_percent": 30, "delete_percent": 20}})
@@ -175,18 +152,14 @@ def delivery_logs(lab):
     return next(iter(hashes))[:16]
 
 
-@row(19, "Death of one replica, the leader too", "S1, gap of S3",
-     "`kvorum run scenarios/leader-killed.json`; `kvorum run scenarios/no-split-brain.json`",
-     "writes go on, `yes  linearizable holds`; a minority refuses and never answers an old value")
+@row(19, "Death of one replica, the leader too")
 def crash(lab):
     played = lab.play("leader-killed.json").says("linearizable holds")
     must(" kill node " in played.read("log.txt"), "nobody was killed")
     lab.play("no-split-brain.json").says("never client 0 read x = before")
 
 
-@row(21, "Restart, catching up, and what was acknowledged stays", "wish of S2, siblings",
-     "`kvorum cluster kill --hard` of all nodes amid writes; `kvorum cluster restart`; `GET`",
-     "the newest acknowledged values")
+@row(21, "Restart, catching up, and what was acknowledged stays")
 def restart(lab):
     cluster = lab.cluster()
     done = {}
@@ -207,10 +180,7 @@ def restart(lab):
             must(got == value, f"node {node}: {key} = {got}, not {value}")
 
 
-@row(37, "Lossy links: repeats and duplicates", "gap of S1",
-     "`kvorum run` of a load with `drop 20%` on each link and messages that overtake; "
-     "`kvorum sim` with `loss_ppm`, `duplicate_ppm`, `reorder_ppm`",
-     "`yes  linearizable holds`, and the requests get through; no violation")
+@row(37, "Lossy links: repeats and duplicates")
 def lossy(lab):
     faults = [f"drop {a} {b} 20%" for a, b in ((1, 2), (1, 3), (2, 3))]
     requests = [{"type": "fault", "do": do} for do in faults]
@@ -229,11 +199,7 @@ def lossy(lab):
     return f"{done} of 60 requests done"
 
 
-@row(38, "Elected leader; remote-write and local-write of a primary", "wish of S3",
-     "`kvorum cluster kill LEADER --hard`; `KV.STATUS`; `SET` at a node that does not lead; "
-     "`KV.LEAD` there; `kvorum run scenarios/two-writers-two-readers.json --mode local-write`",
-     "another `leader:`, in a higher `term:`; the write is forwarded to it; after `KV.LEAD` that "
-     "node is the leader; `yes  sequential holds` in 20 of 20 plays")
+@row(38, "Elected leader; remote-write and local-write of a primary")
 def leader(lab):
     cluster = lab.cluster()
     old = cluster.leader()
@@ -253,14 +219,7 @@ def leader(lab):
     return f"leader {old}, then {new}, then {other}"
 
 
-@row(40, "Local reads without locks; heartbeats for membership", "wish of S3",
-     "`kvorum cluster kill 3 --hard`; `KV.STATUS`; `io_threads = 2` in cluster.toml; "
-     "`kvorum cluster restart 3`",
-     "`peer:3 link:down`, then `link:up`; sequential reads are served by the node asked meanwhile. "
-     "Then two [I/O threads](../../docs/operating/configuration.md#io-threads) "
-     "share the connections of concurrent "
-     "readers, and one thread executes the reads without locks. The row checks that both threads "
-     "work; `./dev bench --io-threads` measures the gain, so far only on two cores")
+@row(40, "Local reads without locks; heartbeats for membership")
 def heartbeats(lab):
     cluster = lab.cluster()
     cluster.ask(1, "SET", "k", "v")
@@ -281,10 +240,7 @@ def heartbeats(lab):
     return "the I/O threads took " + " and ".join(f"{one * 1000:.0f} ms" for one in used)
 
 
-@row(22, "Configuration: least and most delay, then `id ip port` lines", "S1",
-     "`kvorum run FILE --links config --unit ms`, or `s`",
-     "the ports of the file are used, and no answer at linearizable comes before a round trip of "
-     "the least delay")
+@row(22, "Configuration: least and most delay, then `id ip port` lines")
 def server_list(lab):
     base = free_base_port(4)
     text = "20 40\n" + "".join(f"{i + 1} 127.0.0.1 {base + i}\n" for i in range(4))
@@ -298,11 +254,7 @@ def server_list(lab):
     return f"least {min(took) / 1e6:.0f} ms"
 
 
-@row(23, "Configuration: addresses and an N x N matrix of mean delays", "S4",
-     "`kvorum run FILE --links matrix.json`",
-     "played with each delay drawn evenly from 0 to twice its mean, in order unless "
-     "`\"fifo\": false`; the draws themselves are tested in `src/net/fault_test.cc`. A node's "
-     "messages to itself take no time")
+@row(23, "Configuration: addresses and an N x N matrix of mean delays")
 def matrix(lab):
     base = free_base_port(3)
     links_file = lab.write("matrix.json", {

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Shows, row by row, what tests/seeds/README.md says: runs each command and looks at the outcome.
+"""Runs the compatibility checks (tests/seeds/README.md).
 
 usage: seeds.py [--write] [ROW]...
-  --write  makes the tables of tests/seeds/README.md and docs/reference/ anew
+  --write  regenerates the command, error and command-line references in docs/reference/
 
-Prints a line for each row and exits 1 if one that is said to work does not.
+Prints a line for each check, and exits with 1 if one fails.
 """
 
 import argparse
@@ -14,7 +14,12 @@ import time
 
 from lab import ROWS, Lab  # first: it tells Python where the other modules are
 
+import clients  # noqa: F401  declares rows, as all but pages do
+import fronts  # noqa: F401
+import levels  # noqa: F401
 import pages
+import replicas  # noqa: F401
+import web  # noqa: F401
 
 # A row mostly waits; more at a time would disturb each other's elections.
 AT_ONCE = 3
@@ -24,38 +29,32 @@ def show(row):
     """Runs a row's check: how long that took, a few words of evidence, and what went wrong."""
     began = time.monotonic()
     evidence, error = None, None
-    if row.check is not None:
-        lab = Lab()
-        try:
-            evidence = row.check(lab)
-        except Exception as problem:  # of whatever kind, it failed
-            error = f"{type(problem).__name__}: {problem}"
-        finally:
-            lab.close()
+    lab = Lab()
+    try:
+        evidence = row.check(lab)
+    except Exception as problem:  # of whatever kind, it failed
+        error = f"{type(problem).__name__}: {problem}"
+    finally:
+        lab.close()
     return time.monotonic() - began, evidence, error
 
 
 def line(row, evidence, error):
     if error is not None:
         return f"{row.number:>2} FAILED   {row.feature}: {error}"
-    if row.missing:
-        return f"{row.number:>2} not yet  {row.feature}: {row.missing}"
     return f"{row.number:>2} works    {row.feature}" + (f": {evidence}" if evidence else "")
 
 
 def run_rows(numbers):
     """Prints each row's line, in order; the number of those that failed."""
-    works = later = failed = 0
+    failed = 0
     began = time.monotonic()
     with concurrent.futures.ThreadPoolExecutor(AT_ONCE) as pool:
         rows = [ROWS[number] for number in numbers]
         for row, (took, evidence, error) in zip(rows, pool.map(show, rows), strict=True):
             failed += error is not None
-            later += error is None and bool(row.missing)
-            works += error is None and not row.missing
             print(f"{took:5.1f} s  {line(row, evidence, error)}", flush=True)
-    print(f"{works} of {len(rows)} work, {later} not yet, {failed} failed; "
-          f"{time.monotonic() - began:.0f} s")
+    print(f"{len(rows) - failed} of {len(rows)} work; {time.monotonic() - began:.0f} s")
     return failed
 
 

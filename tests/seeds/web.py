@@ -8,12 +8,7 @@ from http_test import ask
 from lab import must, row
 
 
-@row(30, "HTTP front: /get, /get-prefix, /put, /delete, /", "S2",
-     "`curl -X PUT -d '{\"key\":\"a\",\"value\":\"1\"}' .../put` at one of four nodes; "
-     "`.../get?key=a` at the others; `.../get-prefix?key=option:1`; `.../delete`",
-     "`1` at each; `option:1:0` without `option:10:0`; 404 for what is not there, or was deleted "
-     "anywhere; a put succeeds with a node dead; `/` lists the machines; pages of other origins "
-     "only with `--http-origin`")
+@row(30, "HTTP front: /get, /get-prefix, /put, /delete, /")
 def http(lab):
     cluster = lab.cluster(4, "--level", "eventual", "-W", "2", "-R", "2",
                           "--http-origin", "http://quiz.example")
@@ -44,11 +39,7 @@ def http(lab):
     wait_for(lambda: put(1, "b", "2") == 200 and get(2, "b") == "2", "a put with a node dead")
 
 
-@row(31, "The quiz website runs on it", "S2",
-     "`./dev quiz`; sign in and answer, edit options; `/settings`: another node; "
-     "`kvorum cluster kill 2 --hard --data ./kvorum-quiz`",
-     "the same data at each node; with its node dead the site says so and goes on at another one; "
-     "a node that is back has what it missed. `tests/e2e/quiz_test.py` does it in Chromium")
+@row(31, "The quiz website runs on it")
 def quiz(lab):
     cluster = lab.cluster(quiz_test.NODES, "--level", "eventual", "-W", "2", "-R", "2")
     site = quiz_test.Site(cluster)
