@@ -334,7 +334,7 @@ def lines_of_page(run, told):
     busy = ": the machine was not idle" if told["load_average_before"] > BUSY else ""
     versions = ", ".join(f"{name} {version}" for name, version in told["versions"].items())
     yield (f"{told['date']}, commit {told['commit']}, {versions}; {told['cores']} cores "
-           f"({told['cpu']}), Linux {told['kernel']}, {told['file_system']}; load average before "
+           f"({told['cpu']}), {told['file_system']}; load average before "
            f"the run {told['load_average_before']:.2f}{busy}. Rounds: {run.rounds}; "
            f"{told['seconds']} s.")
     if told["left_out"]:

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Draws what client 0 of a run beside Redis was told, step by step, on both systems.
 
-docs/images/lost-writes.svg is made so, after the run that README.md describes:
+docs/images/lost-writes.svg is made so, after the run that docs/getting-started/scenarios.md
+describes:
 
   tools/beside_picture.py scenarios/failover-keeps-acknowledged-writes.json \\
       kvorum-run/failover-keeps-acknowledged-writes docs/images/lost-writes.svg

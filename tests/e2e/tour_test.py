@@ -1,5 +1,5 @@
-"""docs/getting-started/tutorial.md up to "Scenarios": its commands, and what their comments say
-of the outcome."""
+"""The tutorial and the experiments of docs/getting-started/: their commands, and the outcomes that
+the comments state."""
 
 import os
 import re
@@ -8,8 +8,7 @@ import unittest
 
 from harness import BINARY, ClusterTest, wait_for
 
-PAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "docs",
-                    "getting-started", "tutorial.md")
+ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 TOLD = re.compile(r' # (OK|[A-Z]{5,}|"[^"]+")')  # what a comment begins with if it is an outcome
 FAILED = "(?m)^(ERR|kvorum:|bash:|curl:)"
 END = "the command has ended"
@@ -18,14 +17,14 @@ END = "the command has ended"
 class Tour(ClusterTest):
     extra = ("--databases", "16")  # as `./dev up` has them
 
-    def commands(self):
-        with open(PAGE, encoding="utf-8") as file:
-            page = file.read().split("\n## Scenarios\n")[0]
+    def commands(self, name):
+        with open(os.path.join(ROOT, "docs", "getting-started", name), encoding="utf-8") as file:
+            page = file.read()
         for line in re.findall(r"^    (.+)", page, re.M):
             for node in (1, 2, 3):
                 line = line.replace(f"700{node}", str(self.cluster.port(node)))
                 line = line.replace(f"900{node}", str(self.cluster.port(node) + 2000))
-            yield line.replace("kvorum cli ", f"kvorum cli -p {self.cluster.port(1)} ")
+            yield line.replace("kvorum cli", f"kvorum cli -p {self.cluster.port(1)}")
 
     def run_in(self, shell, line):
         """One line in a shell that stays, since later lines use its variables."""
@@ -33,7 +32,15 @@ class Tour(ClusterTest):
         shell.stdin.flush()
         return "".join(iter(shell.stdout.readline, f"{END}\n"))
 
-    def test_it(self):
+    def test_the_tutorial(self):
+        self.assertGreater(self.follow("tutorial.md"), 5)
+
+    def test_the_experiments(self):
+        self.assertGreater(self.follow("experiments.md"), 18)
+
+    def follow(self, name):
+        """Runs a page's commands, and returns the number of outcomes that it checked."""
+        os.symlink(os.path.join(ROOT, "scenarios"), os.path.join(self.cluster.dir, "scenarios"))
         os.symlink(self.cluster.data, os.path.join(self.cluster.dir, "kvorum-data"))
         path = f"{os.path.dirname(os.path.abspath(BINARY))}:{os.environ['PATH']}"
         shell = subprocess.Popen(["bash"], cwd=self.cluster.dir, text=True, stdin=subprocess.PIPE,
@@ -41,7 +48,7 @@ class Tour(ClusterTest):
                                  env={**os.environ, "PATH": path})
         self.addCleanup(shell.communicate)
         checked = 0
-        for line in self.commands():
+        for line in self.commands(name):
             if line.startswith("PATH="):
                 continue
             told = TOLD.search(line)
@@ -54,7 +61,7 @@ class Tour(ClusterTest):
                 wait_for(lambda line=line, words=words: words in self.run_in(shell, line), line)
             else:
                 self.assertIn(words, self.run_in(shell, line), line)
-        self.assertGreater(checked, 12)
+        return checked
 
 
 if __name__ == "__main__":
