@@ -4,3 +4,12 @@ kvorum_library(base
           fiber.cc text_in.cc units.cc utf8.cc
   LIBS fmt xxhash OpenSSL::Crypto ${BOOST_CONTEXT_LIBRARY}
   TESTS base_test.cc fiber_test.cc shown_text_test.cc text_in_test.cc units_test.cc)
+
+# On x86-64, the library can choose the processor's widest vector instructions at run time.
+include(CheckCXXSymbolExists)
+set(CMAKE_REQUIRED_LIBRARIES xxhash)
+set(CMAKE_REQUIRED_QUIET ON)
+check_cxx_symbol_exists(XXH3_64bits_dispatch xxh_x86dispatch.h KVORUM_XXH_DISPATCH)
+if(KVORUM_XXH_DISPATCH)
+  target_compile_definitions(kvorum_base PRIVATE KVORUM_XXH_DISPATCH)
+endif()

@@ -1,4 +1,5 @@
 #include <gtest/gtest.h>
+#include <xxhash.h>
 
 #include <optional>
 #include <thread>
@@ -35,6 +36,16 @@ TEST(Checksum, Crc16OfEveryLengthIsThatOfTheDefinition) {
   }
 }
 
+// Stored data has these checksums, whichever vector instructions the processor has.
+TEST(Checksum, IsTheLibrarysPortableXxh3AtEveryLength) {
+  Prng prng(1);
+  Bytes bytes;
+  for (int length = 0; length < 2200; ++length) {
+    EXPECT_EQ(checksum(bytes), XXH3_64bits(bytes.data(), bytes.size())) << length;
+    bytes.push_back(static_cast<char>(prng.below(256)));
+  }
+}
+
 TEST(Checksum, SlotHashesOnlyTheFirstNonEmptyTag) {
   EXPECT_EQ(slot_of("{user1000}.following"), slot_of("{user1000}.followers"));
   EXPECT_EQ(slot_of("foo{}{bar}"), Slot(static_cast<std::uint16_t>(crc16("foo{}{bar}") % 16384)));
@@ -56,6 +67,21 @@ TEST(Codec, RoundTripsAndStopsAtTheEnd) {
   EXPECT_TRUE(reader.done());
   EXPECT_EQ(reader.varint(), 0u);
   EXPECT_FALSE(reader.ok());
+}
+
+TEST(Codec, VarintsOfEveryLengthRoundTripAndFailWhenCutShort) {
+  for (unsigned shift = 0; shift < 64; ++shift) {
+    const auto value = std::uint64_t{0xf1e2d3c4b5a69788} >> shift;
+    Bytes out;
+    put_varint(out, value);
+    const auto followed = out + Bytes(10, '\xff');
+    Reader reader(followed);
+    EXPECT_EQ(reader.varint(), value);
+    EXPECT_EQ(reader.rest().size(), 10u);
+    Reader cut(ByteView(out).substr(0, out.size() - 1));
+    cut.varint();
+    EXPECT_FALSE(cut.ok()) << value;
+  }
 }
 
 TEST(Codec, ALengthBeyondTheEndFailsAndGivesNothing) {

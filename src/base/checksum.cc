@@ -5,6 +5,11 @@
 
 #include <array>
 
+#ifdef KVORUM_XXH_DISPATCH
+// Its header cannot be used together with XXH_INLINE_ALL.
+extern "C" std::uint64_t XXH3_64bits_dispatch(const void* input, std::size_t size);
+#endif
+
 namespace kvorum {
 namespace {
 
@@ -30,7 +35,14 @@ constexpr auto kCrc16Tables = make_crc16_tables();
 
 }  // namespace
 
-std::uint64_t checksum(ByteView bytes) { return XXH3_64bits(bytes.data(), bytes.size()); }
+std::uint64_t checksum(ByteView bytes) {
+#ifdef KVORUM_XXH_DISPATCH
+  if (bytes.size() > XXH3_MIDSIZE_MAX) {  // shorter inputs use no vector instructions
+    return XXH3_64bits_dispatch(bytes.data(), bytes.size());
+  }
+#endif
+  return XXH3_64bits(bytes.data(), bytes.size());
+}
 
 std::uint16_t crc16(ByteView bytes) {
   const auto& [last, third, second, first] = kCrc16Tables;

@@ -219,9 +219,11 @@ std::string durability_word(const Keyspace& keyspace) {
 }
 
 const Keyspace* KeyspaceTable::find(KeyspaceId id) const {
-  const auto at = std::find_if(keyspaces.begin(), keyspaces.end(),
-                               [id](const Keyspace& keyspace) { return keyspace.id == id; });
-  return at == keyspaces.end() ? nullptr : &*at;
+  if (id.value() < keyspaces.size() && keyspaces[id.value()].id == id) {
+    return &keyspaces[id.value()];  // no lower number is unused
+  }
+  const auto at = std::ranges::lower_bound(keyspaces, id, {}, &Keyspace::id);
+  return at == keyspaces.end() || at->id != id ? nullptr : &*at;
 }
 
 const Keyspace* KeyspaceTable::find(ByteView name_or_number) const {

@@ -76,11 +76,11 @@ constexpr std::size_t kLongestName = [] {
   return longest;
 }();
 
-// FNV-1a over the lower-case name.
+// FNV-1a, without the bit in which upper and lower case differ.
 constexpr std::size_t hash_of(ByteView name) {
   std::uint32_t hash = 2166136261u;
   for (const char c : name) {
-    hash = (hash ^ static_cast<unsigned char>(lower(c))) * 16777619u;
+    hash = (hash ^ (static_cast<unsigned char>(c) | 0x20u)) * 16777619u;
   }
   return (hash ^ (hash >> 15)) % kSlots;
 }
@@ -146,7 +146,7 @@ const CommandSpec* find_command(ByteView name) {
     return nullptr;
   }
   for (auto slot = hash_of(name); kByName[slot] != nullptr; slot = (slot + 1) % kSlots) {
-    if (same_word(kByName[slot]->name, name)) {
+    if (std::ranges::equal(kByName[slot]->name, name, {}, {}, [](char c) { return lower(c); })) {
       return kByName[slot];
     }
   }

@@ -138,8 +138,16 @@ Result<void> read_options(const CommandSpec& spec, Args options, std::span<const
   return {};
 }
 
+// For a few arguments, this is much faster than assigning them.
+void add_arguments(Args args, Command& command) {
+  command.args.reserve(args.size());
+  for (const auto arg : args) {
+    command.args.push_back(arg);
+  }
+}
+
 Result<void> decode_set(const CommandSpec& spec, Args args, Command& command) {
-  command.args = {args[1], args[2]};
+  add_arguments(args.subspan(1, 2), command);
   auto options = args.subspan(3);
   if (options.size() > 1 && same_word(options[0], "TAG")) {
     if (!parse_number<std::uint32_t>(options[1])) {
@@ -316,7 +324,7 @@ Result<void> decode(const CommandSpec& spec, Args args, const Limits& limits, Co
       }
       [[fallthrough]];
     case Decode::kPlain:
-      command.args.assign(args.begin() + 1, args.end());
+      add_arguments(args.subspan(1), command);
       return {};
     case Decode::kAtMostOne:
       return args.size() > 2 ? wrong_arity(spec) : Result<void>();

@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "model/meta.h"
-
 namespace kvorum::node {
 
 void Partitions::add(std::unique_ptr<Partition> partition) {

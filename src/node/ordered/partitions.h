@@ -6,6 +6,7 @@
 #include <memory>
 
 #include "kv/machine.h"
+#include "model/meta.h"
 #include "node/cluster/log_clock.h"
 #include "node/cluster/metadata_group.h"
 #include "node/ordered/partition.h"
@@ -26,7 +27,9 @@ class Partitions final : public MetadataGroup, public MemoryUser {
     return found == all_.end() ? nullptr : found->second.get();
   }
   // The partition must be open.
-  Partition& at(PartitionId id) const { return *all_.find(id)->second; }
+  Partition& at(PartitionId id) const {
+    return id == kMetaPartition ? *group0_ : *all_.find(id)->second;
+  }
   auto begin() const { return all_.begin(); }
   auto end() const { return all_.end(); }
   std::size_t size() const { return all_.size(); }

@@ -30,7 +30,13 @@ void Sessions::close(Session& session) {
     session.queue[i].request->on_disconnect(session);
   }
   const auto id = session.id;
+  last_found_ = nullptr;
   all_.erase(id);
+}
+
+Session* Sessions::look_up(ConnId conn) const {
+  const auto found = all_.find(conn);
+  return last_found_ = found == all_.end() ? nullptr : found->second.get();
 }
 
 std::vector<Session*> Sessions::select(const std::function<bool(const Session&)>& matches) const {

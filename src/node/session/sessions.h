@@ -26,8 +26,7 @@ class Sessions {
   void close(Session& session);
 
   Session* find(ConnId conn) const {
-    const auto found = all_.find(conn);
-    return found == all_.end() ? nullptr : found->second.get();
+    return last_found_ != nullptr && last_found_->id == conn ? last_found_ : look_up(conn);
   }
   Session& at(ConnId conn) const {
     auto* session = find(conn);
@@ -57,9 +56,12 @@ class Sessions {
   void throttle(std::size_t waiting_bytes);
 
  private:
+  Session* look_up(ConnId conn) const;
+
   Runtime& runtime_;
   Connections& connections_;
   boost::unordered_flat_map<ConnId, std::unique_ptr<Session>> all_;
+  mutable Session* last_found_ = nullptr;  // a client's pipelined requests come in a row
   bool paused_ = false;
 };
 
