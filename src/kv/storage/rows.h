@@ -27,6 +27,9 @@ namespace kvorum::kv {
 // A key with what its place in the table is made of.
 struct KeyRef {
   explicit KeyRef(ByteView k) : key(k), hash(checksum(k)), slot(slot_of(k)) {}
+  // With the hash and slot of an earlier KeyRef of the same key.
+  KeyRef(ByteView k, std::uint64_t its_hash, Slot its_slot)
+      : key(k), hash(its_hash), slot(its_slot) {}
 
   ByteView key;
   std::uint64_t hash;

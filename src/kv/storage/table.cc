@@ -382,14 +382,24 @@ void Table::mark(const KeyRef& ref, Row& row, std::size_t bytes_before) {
 
 void Undo::note(const Spot& spot) {
   const auto [at, is_new] = rows_.try_emplace(Bytes(spot.ref.key));
-  bytes_ += is_new ? kUndoEntryBytes + spot.ref.key.size() : 0;
-  if (is_new && spot.row != nullptr) {
+  if (!is_new) {
+    return;
+  }
+  bytes_ += kUndoEntryBytes + spot.ref.key.size();
+  auto& before = at->second;
+  before.hash = spot.ref.hash;
+  before.slot = spot.ref.slot;
+  if (spot.row != nullptr) {
     const auto& row = *spot.row;
     bytes_ += row.value().size();
-    at->second = {true,       Bytes(row.value()), row.version(), table_.deadline(row),
-                  row.type(), row.tag()};
+    before.there = true;
+    before.value.append(row.value());
+    before.version = row.version();
+    before.deadline = table_.deadline(row);
+    before.type = row.type();
+    before.tag = row.tag();
     if (const auto* large = table_.large(row)) {
-      at->second.large = *large;
+      before.large = *large;
     }
   }
 }
@@ -401,7 +411,7 @@ void Undo::roll_back() {
   // First what came, since a large collection may have moved from one key to another.
   for (const auto& [key, before] : noted) {
     work::charge(kRollBackNs);
-    const auto spot = table_.look(key);
+    const auto spot = table_.look(KeyRef(key, before.hash, before.slot));
     if (spot.row != nullptr && (!before.there || table_.large(*spot.row) != nullptr)) {
       table_.erase(spot);
     }
@@ -409,11 +419,12 @@ void Undo::roll_back() {
   for (; !noted.empty(); noted.erase(noted.begin())) {
     auto& [key, before] = *noted.begin();
     work::charge(kRollBackNs);
+    const KeyRef ref(key, before.hash, before.slot);
     if (before.large) {
-      table_.put(table_.look(key), std::move(*before.large), before.version, before.deadline,
+      table_.put(table_.look(ref), std::move(*before.large), before.version, before.deadline,
                  before.tag);
     } else if (before.there) {
-      table_.put(table_.look(key), before.value, before.version, before.deadline, before.type,
+      table_.put(table_.look(ref), before.value, before.version, before.deadline, before.type,
                  before.tag);
     }
   }
@@ -423,7 +434,7 @@ void Undo::roll_back() {
 
 Undo::~Undo() {
   table_.undo_ = outer_;
-  if (outer_ == nullptr) {
+  if (outer_ == nullptr || rows_.empty()) {
     return;
   }
   // The smaller map moves. Where both have a key, the outer record is the older one and stays.

@@ -272,6 +272,8 @@ class Undo {
 
  private:
   struct Before {
+    std::uint64_t hash = 0;  // of the key
+    Slot slot;
     bool there = false;
     Bytes value;
     Version version;
