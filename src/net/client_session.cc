@@ -263,7 +263,7 @@ void ClientSession::read() {
 
 void ClientSession::read_socket() {
   using Kind = Received::Kind;
-  transport_->set_narrow(!has_authenticated() ||
+  transport_->set_narrow(must_stay_narrow() ||
                          (account_->is_under_pressure() && memory_.reserved_bytes == 0));
   const auto received = transport_->receive(port_.read_buffer());
   readable_ = received.more;
@@ -332,7 +332,7 @@ void ClientSession::flush() {
     const auto unsent = out_.unsent();
     // An I/O thread gets a copy of what it is to send.
     transport_->set_narrow(out_.shared_bytes() > 0 || account_->is_under_pressure() ||
-                           !has_authenticated());
+                           must_stay_narrow());
     const auto sent = out_.send(*transport_);
     port_.figures().bytes_out += unsent - out_.unsent();
     memory_.transferred_bytes += unsent - out_.unsent();

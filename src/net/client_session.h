@@ -117,7 +117,7 @@ class ClientSession : public std::enable_shared_from_this<ClientSession> {
   void discard();
 
   std::size_t fixed_bytes() const;
-  bool has_authenticated();
+  bool must_stay_narrow();
   bool is_restricted();
   bool is_queue_full() const;
   bool reserve_input();

@@ -57,9 +57,15 @@ void ClientSession::evict() {
   port_.mark_dirty(*this);
 }
 
-bool ClientSession::has_authenticated() {
+// A wide transport fills its buffers without being admitted, so they have to fit between the soft
+// limit and the limit. Only some of a large number of connections fill them at the same moment.
+bool ClientSession::must_stay_narrow() {
+  constexpr std::size_t kWideBytes = std::size_t{512} << 10;
+  constexpr std::size_t kMaxFilledAtOnce = 64;
   has_authenticated_ = has_authenticated_ || port_.node().is_authenticated(id_);
-  return has_authenticated_;
+  const auto& memory = account_->memory();
+  return !has_authenticated_ || memory.limit() - memory.soft_limit() <
+                                    std::min(memory.accounts(), kMaxFilledAtOnce) * kWideBytes;
 }
 
 bool ClientSession::is_restricted() {

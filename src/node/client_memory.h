@@ -74,6 +74,7 @@ class ClientMemory {
   // Up to this size a connection is always served. Together such connections fit into the limit.
   std::size_t small_bytes() const;
 
+  std::size_t accounts() const { return accounts_; }
   std::size_t used() const { return used_; }
   std::size_t used(MemoryKind kind) const { return bytes_[static_cast<std::size_t>(kind)]; }
   // What is compared with the limits: used() without the overdraft, and without more than half the
