@@ -96,8 +96,8 @@ class Node {
   virtual const kv::Machine* machine(PartitionId partition) const = 0;
   virtual const dynamo::Core* leaderless() const = 0;
   virtual bool writes(PartitionId partition) const = 0;  // some of its writes are on their way
-  // Whether every partition that has work is on the ready list.
-  virtual bool is_scheduled() const { return true; }
+  // Aborts if a partition has work and is not on a ready list.
+  virtual void check_schedule() const {}
 
   virtual void add_peer_bytes(std::size_t sent) = 0;  // to other nodes, as frames, for INFO
 };

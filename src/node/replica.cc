@@ -427,8 +427,12 @@ bool Replica::writes(PartitionId id) const {
   return partition != nullptr && !partition->outbox().empty();
 }
 
-bool Replica::is_scheduled() const {
-  return !partitions_.any([](const Partition& partition) { return !partition.is_scheduled(); });
+void Replica::check_schedule() const {
+  for (const auto& [id, partition] : partitions_) {
+    CHECK(partition->is_scheduled(), "partition {} has work and is not on the ready list",
+          id.value());
+  }
+  leaderless_.replica.core().check_schedule();
 }
 
 bool Replica::run_round(Output& out, store::Batch& batch, bool first) {

@@ -59,7 +59,7 @@ void Watch::turn(const Server& server, const node::Output& out, Instant now) {
       }
     }
   }
-  CHECK(server.node().is_scheduled(), "a partition with work is not on the ready list");
+  server.node().check_schedule();
   for (const auto& message : out.messages) {
     check_message(server, message);
   }

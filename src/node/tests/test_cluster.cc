@@ -213,7 +213,7 @@ void TestCluster::turn() {
     busy = run_disk(node) || busy;
     node.out.clear();
     node.node->drain(node.out, now(node));
-    CHECK(node.node->is_scheduled(), "node {} has forgotten a partition", id.value());
+    node.node->check_schedule();
     if (!node.out.fatal.empty()) {
       CHECK(node.may_stop, "{}", node.out.fatal);
       crash(id.value());
