@@ -98,7 +98,7 @@ constexpr Source kPartition[] = {
     {"commit", "kvorum_partition_commit_index", "Committed entries", MetricType::Gauge},
     {"applied", "kvorum_partition_applied_index", "Applied entries", MetricType::Gauge},
     {"last", "kvorum_partition_last_index", "Entries in the log", MetricType::Gauge},
-    {"keys", "kvorum_partition_keys", "Rows", MetricType::Gauge},
+    {"keys", "kvorum_partition_keys", "Keys", MetricType::Gauge},
     {"alarm", "kvorum_partition_alarm", "Whether the digest check or the scan found a mismatch",
      MetricType::Gauge},
     {"verified", "kvorum_partition_verified_index", "Last digest check passed", MetricType::Gauge},
