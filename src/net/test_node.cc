@@ -303,6 +303,8 @@ TestServer::TestServer(const ServerOptions& options, const MakeNode& make_node) 
 }
 
 void TestServer::start() {
+  // spdlog is not instrumented, so ThreadSanitizer cannot see it create its logger safely.
+  static_cast<void>(spdlog::default_logger_raw());
   thread_ = std::thread([this] { exit_code_ = server_->run(*node_, *disk_); });
 }
 
