@@ -1,5 +1,7 @@
 #include "base/codec.h"
 
+#include <bit>
+
 namespace kvorum {
 
 void put_long_varint(Bytes& out, std::uint64_t value) {
@@ -20,13 +22,17 @@ void put_bytes(Bytes& out, ByteView bytes) {
 Reader::Varint Reader::read_long_varint(ByteView from) {
   std::uint64_t value = 0;
   std::size_t i = 0;
-  // Digests take nine or ten bytes. The first eight are packed together, in three steps.
-  constexpr std::uint64_t kContinues = 0x8080808080808080;
-  if (const auto word = Reader(from).fixed<std::uint64_t>(); (word & kContinues) == kContinues) {
-    value = (word & 0x007f007f007f007f) | (word & 0x7f007f007f007f00) >> 1;
+  if (from.size() >= sizeof value) {  // up to eight groups are packed together, in three steps
+    std::memcpy(&value, from.data(), sizeof value);
+    const auto ends = ~value & 0x8080808080808080;
+    value &= ends ^ (ends - 1);  // up to the first of them
+    value = (value & 0x007f007f007f007f) | (value & 0x7f007f007f007f00) >> 1;
     value = (value & 0x00003fff00003fff) | (value & 0x3fff00003fff0000) >> 2;
     value = (value & 0x000000000fffffff) | (value & 0x0fffffff00000000) >> 4;
-    i = sizeof word;
+    if (ends != 0) {
+      return {value, static_cast<std::size_t>(std::countr_zero(ends)) / 8 + 1};
+    }
+    i = sizeof value;
   }
   for (; i < 10 && i < from.size(); ++i) {
     const auto byte = static_cast<unsigned char>(from[i]);

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstring>
 #include <iterator>
+#include <utility>
 
 #include "base/ascii.h"
 #include "base/shown_text.h"
@@ -129,18 +130,20 @@ bool RequestParser::take_short() {
   const auto rest = buffer_.rest();
   const char* at = rest.data();
   const char* const end = at + std::min(rest.size(), kMaxShortBytes);
+  const auto is_line_end = [](const char* bytes) { return std::memcmp(bytes, "\r\n", 2) == 0; };
   // `type`, up to four digits, CR LF.
-  const auto read_length = [&at, end](char type, std::size_t& length) {
-    if (end - at < 4 || at[0] != type) {
+  const auto read_length = [&](char type, std::size_t& length) {
+    constexpr std::ptrdiff_t kMaxLineBytes = 7;
+    const auto digit = [&at] { return static_cast<unsigned char>(*at - '0'); };
+    const char* const line = at;
+    if (end - line < kMaxLineBytes || *at++ != type || digit() > 9) {
       return false;
     }
-    const char* const first = ++at;
-    const char* const last = first + std::min<std::ptrdiff_t>(4, end - first - 2);
-    for (length = 0; at != last && static_cast<unsigned char>(*at - '0') <= 9; ++at) {
-      length = length * 10 + static_cast<std::size_t>(*at - '0');
+    length = digit();
+    for (++at; digit() <= 9 && at != line + kMaxLineBytes - 2; ++at) {
+      length = length * 10 + digit();
     }
-    at += 2;
-    return at - 2 != first && at[-2] == '\r' && at[-1] == '\n';
+    return is_line_end(std::exchange(at, at + 2));
   };
   std::size_t count = 0;
   if (!read_length('*', count) || count == 0 || count > kMaxShortArgs ||
@@ -151,7 +154,7 @@ bool RequestParser::take_short() {
   for (auto& arg : args_) {
     std::size_t size = 0;
     if (!read_length('$', size) || static_cast<std::size_t>(end - at) < size + 2 ||
-        at[size] != '\r' || at[size + 1] != '\n') {
+        !is_line_end(at + size)) {
       return false;
     }
     arg = {at, size};

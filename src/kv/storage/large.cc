@@ -160,7 +160,9 @@ std::optional<Element> find_in(const Chunks& names, Type type, ByteView name) {
   for (std::size_t at = 0; at < chunk.bytes.size(); ++place) {
     auto element = read_element(type, chunk.bytes, at);
     at = element.end;
-    if (element.name == name) {
+    // Neighbors tend to share a prefix, so the last byte tells them apart soonest.
+    if (element.name.size() == name.size() &&
+        (name.empty() || element.name.back() == name.back()) && element.name == name) {
       element.begin = place;
       element.end = place + 1;
       return element;

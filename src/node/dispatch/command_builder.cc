@@ -89,10 +89,9 @@ void CommandBuilder::complete(Session& session, Command& command) {
     command.flags |= kOfUser;
     command.args.push_back(session.login.rights);
   }
-  const auto* keyspace = keyspaces_.of(session);
   if (command.op == Op::kRandomKey) {
     command.number = static_cast<std::int64_t>(runtime_.random().next());
-  } else if (finds_keys(command) && keyspace != nullptr) {
+  } else if (const auto* keyspace = finds_keys(command) ? keyspaces_.of(session) : nullptr) {
     command.number2 = reach_of(*keyspace, runtime_.random().next());
   } else if (command.op == Op::kAsk) {
     command.number2 = static_cast<std::int64_t>(runtime_.random().next());

@@ -61,8 +61,8 @@ Result<void> OrderedRead::start(Session& session, const Command& command) {
     encode(command, saved_command);
   }
   started_at_ = target_.machine().applied();
-  const auto all = partitions_of(*deps_.keyspaces.of(session));
   if (is_walk(command.op)) {
+    const auto all = partitions_of(*deps_.keyspaces.of(session));
     walk_.reset(new Scan{Walk(command, {all.begin(), all.end()}), {}, {}, {}});
   } else if (names_many(command)) {
     const auto kept = decoded(saved_command);
@@ -96,7 +96,7 @@ Result<void> OrderedRead::start(Session& session, const Command& command) {
     return {};
   }
   if (everywhere()) {
-    for (const auto id : all) {
+    for (const auto id : partitions_of(*deps_.keyspaces.of(session))) {
       barriers_.push_back(deps_.partitions.at(id).read_index().request(
           session.id, deps_.runtime.now().mono, bound));
     }
@@ -361,7 +361,7 @@ void OrderedRead::reply(Session& session, const Command& command) {
   if (terms_.with_receipt && !streaming) {
     reply.array(2);
   }
-  const auto* keyspace = deps_.keyspaces.of(session);
+  const auto keyspace = [&]() -> const Keyspace& { return *deps_.keyspaces.of(session); };
   kv::RowRead found;
   deps_.watches.check(session);
   if (command.op == Op::kWatch) {
@@ -373,9 +373,9 @@ void OrderedRead::reply(Session& session, const Command& command) {
     const bool too_long = !streaming && deps_.memory.is_too_long(walk->walk.bytes());
     too_long ? reply.error(MemoryBudget::too_long()) : walk->walk.reply(reply);
   } else if (everywhere()) {
-    deps_.keyspace_reader.read_all(*keyspace, command, reply);
-  } else if (command.op == Op::kScan && keyspace->partitions > 1) {
-    deps_.keyspace_reader.scan(*keyspace, target, command, reply);
+    deps_.keyspace_reader.read_all(keyspace(), command, reply);
+  } else if (command.op == Op::kScan && keyspace().partitions > 1) {
+    deps_.keyspace_reader.scan(keyspace(), target, command, reply);
   } else {
     found = target.machine().read(command, {target.clock().at(deps_.runtime.now().mono)}, reply);
     if (command.op == Op::kGet) {
@@ -392,8 +392,8 @@ void OrderedRead::reply(Session& session, const Command& command) {
 void OrderedRead::finish(Session& session, const Command& command, const kv::RowRead& found,
                          Index index, Partition& target) {
   const bool looks_inside = command.op == Op::kDump || command.op == Op::kDigest;
-  Receipt unused;
-  auto& receipt = looks_inside ? unused : session.receipt;
+  const auto unused = looks_inside ? std::make_unique<Receipt>() : nullptr;
+  auto& receipt = looks_inside ? *unused : session.receipt;
   receipt = this->receipt();
   receipt.path = barrier_ != 0 || !barriers_.empty() ? Path::kReadIndex
                  : behind_write_                     ? Path::kLog

@@ -15,7 +15,9 @@ class ReadPrefetcher {
     if (key.size() > kMaxKeyBytes || machine.is_locked()) {
       return;
     }
-    keys_.at(count_++) = key;
+    auto& copy = keys_.at(count_++);
+    copy.clear();
+    copy.append(key);  // cheaper than an assignment, which allows for overlap
     if (count_ == keys_.size()) {
       machine.prefetch(keys_);
       count_ = 0;

@@ -24,7 +24,8 @@ Bytes stack_check_error(const char* function);
 // Reserves the slots, and checks the height of the stack at the start and the end of its scope.
 class StackGuard {
  public:
-  StackGuard(lua_State* lua, StackEffect effect, const char* function = __builtin_FUNCTION())
+  [[gnu::always_inline]] StackGuard(lua_State* lua, StackEffect effect,
+                                    const char* function = __builtin_FUNCTION())
       : lua_(lua), function_(function), kept_(height() - effect.pops), pushes_(effect.pushes) {
     if (kept_ < 0) [[unlikely]] {
       fail_stack_check(lua_, function_);
@@ -36,7 +37,7 @@ class StackGuard {
   }
 
   // A Lua error leaves any height, and Lua restores the stack where it is caught.
-  ~StackGuard() noexcept(false) {
+  [[gnu::always_inline]] ~StackGuard() noexcept(false) {
     if ((height() != kept_ + pushes_ || free_slots() < 0) && std::uncaught_exceptions() == 0)
         [[unlikely]] {
       fail_stack_check(lua_, function_);
