@@ -1,15 +1,15 @@
 #!/usr/bin/env python3
 """What idle partitions cost, in instructions of the leader of a three-node cluster under callgrind.
 
-usage: idle.py [--partitions N] [--leaderless] [--pipeline N] [--profiles DIR]
+usage: idle.py [--partitions N] [--leaderless] [--profiles DIR]
   --partitions  idle partitions to add, in other keyspaces than the one that is read (1000)
   --leaderless  add leaderless partitions, and read a leaderless keyspace
-  --pipeline    pipeline depth of each of the 50 connections, 1 to 64 (16)
   --profiles    keep the leader's profiles there, for callgrind_annotate
 
 Counts a GET, and a second without requests, before and after the partitions are added. A GET's
-count excludes what the node would have spent in the same time without requests. Heartbeats are
-one second apart here. KVORUM_BIN is the program.
+count excludes what the node would have spent in the same time without requests. The 50 connections
+do not pipeline: long iterations would delay the periodic work, and too much would be excluded.
+Heartbeats are one second apart here. KVORUM_BIN is the program.
 """
 
 import argparse
@@ -26,8 +26,8 @@ from harness import BINARY, wait_for
 
 KEYSPACE_PARTITIONS = 100
 # Both span many heartbeats, so that one more or less hardly matters.
-IDLE_SECONDS = 15
-BUSY_SECONDS = 15
+IDLE_SECONDS = 20
+BUSY_SECONDS = 30
 
 
 class Cost(NamedTuple):
@@ -79,7 +79,7 @@ def compare(load: Load, options: argparse.Namespace) -> tuple[Cost, Cost]:
         return os.path.join(options.profiles, label) if options.profiles else ""
 
     with contextlib.ExitStack() as cleanup:
-        cluster = CountedCluster(BINARY, options.pipeline, cleanup)
+        cluster = CountedCluster(BINARY, 1, cleanup)
         requests = cluster.prepare(load)
         if requests is None:
             raise SystemExit("idle.py: the keys could not be written")
@@ -95,7 +95,6 @@ def main() -> None:
     parser = argparse.ArgumentParser(usage=__doc__)
     parser.add_argument("--partitions", type=int, default=1000)
     parser.add_argument("--leaderless", action="store_true")
-    parser.add_argument("--pipeline", type=int, choices=range(1, 65), default=16, metavar="N")
     parser.add_argument("--profiles")
     options = parser.parse_args()
     if options.partitions < 1:
