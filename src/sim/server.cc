@@ -245,8 +245,14 @@ void Server::connected(NodeId peer, Bytes hello) { take(PeerUp{peer, std::move(h
 void Server::disconnected(NodeId peer) { take(PeerDown{peer}); }
 void Server::packet(NodeId from, Bytes frames) { take(Packet{from, std::move(frames)}); }
 void Server::connect(ConnId conn) { take(Connect{conn}); }
-void Server::request(ConnId conn, Bytes bytes) { take(Request{conn, std::move(bytes)}); }
 void Server::disconnect(ConnId conn) { take(Disconnect{conn}); }
+
+void Server::request(ConnId conn, Bytes bytes) {
+  if (bytes.empty() && !running() && !in_service()) {
+    return host_.hang_up(conn);  // keepalive probes time out, since this machine never returns
+  }
+  take(Request{conn, std::move(bytes)});
+}
 
 ReplyWriter& Server::reply(ConnId conn) {
   auto& found = *conns_.at(conn);
