@@ -88,7 +88,7 @@ def compare(load: Load, options: argparse.Namespace) -> tuple[Cost, Cost]:
         after = measure(cluster, requests, profile("after"))
         if cluster.find_leader() != cluster.leader:
             raise SystemExit("idle.py: the leader changed during the run; run it again")
-        return before, after
+    return before, after
 
 
 def main() -> None:
