@@ -123,7 +123,7 @@ void Watch::append(const Server& server, const store::AppendLog& append) {
     log.terms.push_back(entry.term);
     const auto sum = checksum(*entry.payload) ^ static_cast<std::uint64_t>(entry.stamp.value());
     const auto [known, fresh] =
-        entries.try_emplace({entry.index, entry.term}, Seen{sum, entry.stamp, now_});
+        entries.try_emplace({entry.index, entry.term}, Seen{sum, entry.stamp, now_, entry.type});
     if (fresh) {
       check_stamp(server, append.partition, entry);
     } else if (known->second.sum != sum) {
@@ -146,6 +146,14 @@ void Watch::check_stamp(const Server& server, PartitionId id, const Entry& entry
   if (before == entries.end() || log.started > before->second.at ||
       (entry.index == Index(2) && before->second.stamp < WallMs(Clock::kEpochMs / 2))) {
     return;
+  }
+  // A survivor that has restarted writes the recovery's configuration before it knows the time.
+  if (const auto index = entry.index.prev().prev();
+      before->second.type == EntryType::kConfig && index >= log.base) {
+    const auto earlier = entries.find({index, log.at(index)});
+    if (earlier != entries.end() && log.started > earlier->second.at) {
+      return;
+    }
   }
   const auto passed = (now_ - before->second.at) / 1ms;
   const auto moved = entry.stamp - before->second.stamp;

@@ -82,6 +82,7 @@ class Watch {
     std::uint64_t sum = 0;
     WallMs stamp;
     Instant at;
+    EntryType type = EntryType::kEmpty;
   };
   struct Group {
     std::map<Term, NodeId> leaders;
