@@ -11,6 +11,7 @@
 #include "complexity_cases.h"
 #include "kv/commands/execute.h"
 #include "kv/state.h"
+#include "kv/storage/undo.h"
 #include "twin/catalog.h"
 
 namespace kvorum::complexity {

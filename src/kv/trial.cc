@@ -8,6 +8,7 @@
 #include "kv/commands/execute.h"
 #include "kv/memory_limit.h"
 #include "kv/state.h"
+#include "kv/storage/undo.h"
 #include "model/keys.h"
 
 namespace kvorum::kv {

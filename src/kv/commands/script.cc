@@ -14,6 +14,7 @@
 #include "kv/number.h"
 #include "kv/scripts.h"
 #include "kv/state.h"
+#include "kv/storage/undo.h"
 #include "model/keys.h"
 
 namespace kvorum::kv {

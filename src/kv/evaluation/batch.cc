@@ -10,6 +10,7 @@
 #include "kv/evaluation/runner.h"
 #include "kv/kept_reply.h"
 #include "kv/opcodes.h"
+#include "kv/storage/undo.h"
 #include "model/calls.h"
 
 namespace kvorum::kv {

@@ -11,6 +11,7 @@
 #include "kv/kept_reply.h"
 #include "kv/legacy/rules.h"
 #include "kv/memory_limit.h"
+#include "kv/storage/undo.h"
 #include "model/keys.h"
 
 namespace kvorum::kv {

@@ -13,6 +13,7 @@
 #include "kv/legacy/rules.h"
 #include "kv/memory_limit.h"
 #include "kv/number.h"
+#include "kv/storage/undo.h"
 #include "model/keys.h"
 
 namespace kvorum::kv {

@@ -1,6 +1,7 @@
 #include "kv/storage/deletions.h"
 
 #include "kv/storage/table.h"
+#include "kv/storage/undo.h"
 #include "kv/test_log.h"
 #include "model/transaction.h"
 

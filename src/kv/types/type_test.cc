@@ -3,6 +3,7 @@
 
 #include "base/codec.h"
 #include "kv/storage/stored_row.h"
+#include "kv/storage/undo.h"
 #include "kv/types/descriptor.h"
 
 namespace kvorum::kv::type_test {
