@@ -3,10 +3,13 @@
 #include <algorithm>
 #include <cmath>
 
+#include "base/check.h"
+
 namespace kvorum::load {
 
 void Histogram::merge(const Histogram& other) {
-  for (std::size_t i = 0; i < kCounts; ++i) {
+  CHECK(step_bits_ == other.step_bits_);
+  for (std::size_t i = 0; i < counts_.size(); ++i) {
     counts_[i] += other.counts_[i];
   }
   count_ += other.count_;
@@ -26,7 +29,7 @@ std::uint64_t Histogram::percentile(double percent) const {
   const auto rank = std::clamp(std::ceil(percent / 100 * static_cast<double>(count_)), 1.0,
                                static_cast<double>(count_));
   std::uint64_t left = static_cast<std::uint64_t>(rank);
-  for (std::size_t i = 0; i < kCounts; ++i) {
+  for (std::size_t i = 0; i < counts_.size(); ++i) {
     if (counts_[i] >= left) {
       return std::clamp(highest_of(i), min_, max_);
     }
@@ -35,16 +38,13 @@ std::uint64_t Histogram::percentile(double percent) const {
   return max_;
 }
 
-// The longest time that is counted there.
-std::uint64_t Histogram::highest_of(std::size_t index) {
-  if (index == kCounts - 1) {
+// Returns the longest time that falls into a bucket.
+std::uint64_t Histogram::highest_of(std::size_t index) const {
+  if (index == counts_.size() - 1) {
     return ~std::uint64_t{0};  // whatever was too long
   }
-  if (index < kLinear) {
-    return index;
-  }
-  const auto doublings = (index - kLinear) / (kLinear / 2) + 1;
-  const auto step = index - doublings * (kLinear / 2);
+  const auto doublings = std::max<std::size_t>(index >> step_bits_, 1) - 1;
+  const auto step = index - (doublings << step_bits_);
   return ((std::uint64_t{step} + 1) << doublings) - 1;
 }
 

@@ -13,7 +13,10 @@ namespace kvorum::load {
 // mean() are exact.
 class Histogram {
  public:
-  Histogram() : counts_(kCounts) {}
+  Histogram() : Histogram(kDefaultStepBits) {}
+  // Divides each doubling into 2^step_bits buckets. Fewer buckets need less memory, and make
+  // percentiles less precise.
+  explicit Histogram(unsigned step_bits) : step_bits_(step_bits), counts_(index_of(kLongest) + 1) {}
 
   void record(std::uint64_t ns) {
     ++counts_[index_of(ns < kLongest ? ns : kLongest)];
@@ -22,6 +25,7 @@ class Histogram {
     min_ = ns < min_ ? ns : min_;
     max_ = ns > max_ ? ns : max_;
   }
+  // Both histograms must have the same precision.
   void merge(const Histogram& other);
 
   std::uint64_t count() const { return count_; }
@@ -34,22 +38,18 @@ class Histogram {
   std::uint64_t percentile(double percent) const;
 
  private:
-  static constexpr int kLinearBits =
-      11;  // 2048 steps, of which each doubling reuses the upper half
-  static constexpr std::size_t kLinear = std::size_t{1} << kLinearBits;
+  static constexpr unsigned kDefaultStepBits = 10;
   static constexpr int kBits = 42;  // of the longest: 73 minutes
   static constexpr std::uint64_t kLongest = (std::uint64_t{1} << kBits) - 1;
-  static constexpr std::size_t kCounts = kLinear + (kBits - kLinearBits) * (kLinear / 2);
 
-  static std::size_t index_of(std::uint64_t ns) {
-    if (ns < kLinear) {
-      return ns;
-    }
-    const auto doublings = std::bit_width(ns) - kLinearBits;
-    return (static_cast<std::size_t>(doublings) * (kLinear / 2)) + (ns >> doublings);
+  // The first two doublings' worth of buckets are one nanosecond wide.
+  std::size_t index_of(std::uint64_t ns) const {
+    const auto doublings = static_cast<std::size_t>(std::bit_width(ns >> (step_bits_ + 1)));
+    return (doublings << step_bits_) + (ns >> doublings);
   }
-  static std::uint64_t highest_of(std::size_t index);
+  std::uint64_t highest_of(std::size_t index) const;
 
+  unsigned step_bits_;
   std::vector<std::uint64_t> counts_;
   std::uint64_t count_ = 0;
   std::uint64_t sum_ = 0;

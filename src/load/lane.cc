@@ -15,7 +15,9 @@ bool Lane::take(ByteView bytes, Instant now) {
     }
     auto& tally = tally_.of(request.kind);
     tally.absent += what == ReplyScanner::What::kNil ? 1 : 0;
-    tally.latency.record(static_cast<std::uint64_t>((now - request.due).count()));
+    const auto latency_ns = static_cast<std::uint64_t>((now - request.due).count());
+    tally.latency.record(latency_ns);
+    tally_.timeline.record(request.due - tally_.begin, latency_ns);
   };
   return scanner_.feed(bytes, on_reply) && asked_for;
 }

@@ -173,6 +173,21 @@ Json json_of(const KindTally& kind, double seconds) {
   return out;
 }
 
+Json json_of(const Timeline& timeline) {
+  Json out;
+  out["interval_ms"] = timeline.interval() / 1ms;
+  for (const char* column : {"requests", "p50_us", "p99_us", "max_us"}) {
+    out[column] = Json::array();
+  }
+  for (const auto& latency : timeline.intervals()) {
+    out["requests"].push_back(latency.count());
+    out["p50_us"].push_back(us(static_cast<double>(latency.percentile(50))));
+    out["p99_us"].push_back(us(static_cast<double>(latency.percentile(99))));
+    out["max_us"].push_back(us(static_cast<double>(latency.max())));
+  }
+  return out;
+}
+
 Json json_of(const Options& options) {
   Json out;
   out["targets"] = Json::array();
@@ -277,6 +292,7 @@ std::string json(const Options& options, const Measured& measured) {
     }
     out["nodes"].push_back(std::move(one));
   }
+  out["timeline"] = json_of(tally.timeline);
   return out.dump(2, ' ', false, Json::error_handler_t::replace) + '\n';
 }
 

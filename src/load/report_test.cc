@@ -66,6 +66,16 @@ TEST(Report, JsonHasTheSame) {
   EXPECT_EQ(out["options"]["read_level"], "sequential");
 }
 
+TEST(Report, JsonHasOneTimelineEntryPerInterval) {
+  Measured measured;
+  measured.tally.timeline.record(0ms, 2'000);
+  measured.tally.timeline.record(250ms, 7'000);
+  measured.tally.timeline.record(260ms, 7'000);
+  EXPECT_EQ(nlohmann::json::parse(json(Options(), measured))["timeline"], nlohmann::json::parse(R"(
+      {"interval_ms": 100, "requests": [1, 0, 2], "p50_us": [2, 0, 7], "p99_us": [2, 0, 7],
+       "max_us": [2, 0, 7]})"));
+}
+
 TEST(Report, AnEmptyLoadIsNoughtAndWhatIsNotKnownIsNull) {
   Measured measured;
   measured.ended = Ended::kFailed;

@@ -49,6 +49,7 @@ void Tally::merge(const Tally& other) {
     ours.count += theirs.count;
     ours.why = theirs.why;
   }
+  timeline.merge(other.timeline);
   bytes_sent += other.bytes_sent;
   bytes_received += other.bytes_received;
   left_over += other.left_over;

@@ -12,6 +12,7 @@
 #include "base/time.h"
 #include "load/histogram.h"
 #include "load/plan.h"
+#include "load/timeline.h"
 
 namespace kvorum::load {
 
@@ -41,6 +42,7 @@ struct Tally {
   std::array<KindTally, kKinds> kinds;                        // by Kind
   std::map<std::pair<Kind, std::string>, Failures> failures;  // by code
   std::map<std::string, Losses> losses;                       // by address
+  Timeline timeline;                                          // successful reads and writes
   std::uint64_t bytes_sent = 0;
   std::uint64_t bytes_received = 0;
   Instant begin = Instant::max();  // when the first request could be due

@@ -35,6 +35,7 @@ class Bench(ClusterTest):
         self.assertEqual(out["requests"], ended)
         self.assertEqual(sum(error["count"] for error in out["errors"]),
                          out["reads"]["failed"] + out["writes"]["failed"])
+        self.assertEqual(sum(out["timeline"]["requests"]), out["reads"]["ok"] + out["writes"]["ok"])
         self.assertLess(0, out["seconds"])
         self.assertAlmostEqual(out["per_second"], ended / out["seconds"], delta=1)
 
