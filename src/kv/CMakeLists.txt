@@ -31,5 +31,6 @@ kvorum_library(kv
         commands/strings_test.cc
         commands/cost_test.cc commands/dump_test.cc
         storage/cold_test.cc storage/deletions_test.cc storage/durable_test.cc
+        storage/undo_test.cc
         storage/large_test.cc storage/scrub_test.cc
         types/type_test.cc)

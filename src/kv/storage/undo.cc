@@ -10,52 +10,95 @@ constexpr std::int64_t kUndoRowNs = 500;
 
 }  // namespace
 
-void Undo::note(const Spot& spot) {
-  const auto [at, is_new] = rows_.try_emplace(Bytes(spot.ref.key));
-  if (!is_new) {
+std::size_t Undo::SavedRow::bytes() const {
+  return kUndoEntryBytes + key.size() + state.value.size();
+}
+
+Undo::SavedRow* Undo::find(std::uint64_t hash, ByteView key) const {
+  if (index_ != nullptr) {
+    const auto found = index_->find(IndexEntry{hash, key});
+    return found != index_->end() ? found->row : nullptr;
+  }
+  for (const auto& row : rows_) {
+    if (row->hash == hash && row->key == key) {
+      return row.get();
+    }
+  }
+  return nullptr;
+}
+
+void Undo::add(std::unique_ptr<SavedRow> row) {
+  rows_.push_back(std::move(row));
+  if (rows_.size() <= kFewRows) {
     return;
   }
-  bytes_ += kUndoEntryBytes + spot.ref.key.size();
-  auto& before = at->second;
-  before.hash = spot.ref.hash;
-  before.slot = spot.ref.slot;
+  if (index_ == nullptr) {
+    index_ = std::make_unique<RowIndex>();
+  }
+  for (auto i = index_->size(); i < rows_.size(); ++i) {
+    index_->insert(IndexEntry{rows_[i]->hash, rows_[i]->key, rows_[i].get()});
+  }
+}
+
+void Undo::note(const Spot& spot) {
+  if (find(spot.ref.hash, spot.ref.key) != nullptr) {
+    return;
+  }
+  auto saved = std::make_unique<SavedRow>(spot.ref);
   if (spot.row != nullptr) {
     const auto& row = *spot.row;
-    bytes_ += row.value().size();
-    before.there = true;
-    before.value.append(row.value());
-    before.version = row.version();
-    before.deadline = table_.deadline(row);
-    before.type = row.type();
-    before.tag = row.tag();
+    auto& state = saved->state;
+    state.exists = true;
+    state.value.append(row.value());
+    state.version = row.version();
+    state.deadline = table_.deadline(row);
+    state.type = row.type();
+    state.tag = row.tag();
     if (const auto* large = table_.large(row)) {
-      before.large = *large;
+      state.large = *large;
     }
+  }
+  bytes_ += saved->bytes();
+  add(std::move(saved));
+}
+
+// Also detaches the large collection that the key has now.
+void Undo::restore_unless_large(const SavedRow& row) {
+  const auto& state = row.state;
+  auto spot = table_.look(row.ref());
+  if (spot.row != nullptr && (!state.exists || table_.large(*spot.row) != nullptr)) {
+    table_.erase(spot);
+    if (!state.exists) {
+      return;
+    }
+    spot = table_.look(row.ref());
+  }
+  if (state.exists && !state.large) {
+    table_.put(spot, state.value, state.version, state.deadline, state.type, state.tag);
   }
 }
 
 void Undo::roll_back() {
   table_.undo_ = nullptr;
   bytes_ = 0;
-  auto noted = std::exchange(rows_, {});
-  // First what came, since a large collection may have moved from one key to another.
-  for (const auto& [key, before] : noted) {
-    work::charge(kUndoRowNs);
-    const auto spot = table_.look(KeyRef(key, before.hash, before.slot));
-    if (spot.row != nullptr && (!before.there || table_.large(*spot.row) != nullptr)) {
-      table_.erase(spot);
+  index_.reset();
+  auto rows = std::move(rows_);
+  rows_.clear();
+  for (auto& row : rows) {
+    work::charge(2 * kUndoRowNs);
+    restore_unless_large(*row);
+    if (!row->state.large) {
+      row.reset();
     }
   }
-  for (; !noted.empty(); noted.erase(noted.begin())) {
-    auto& [key, before] = *noted.begin();
-    work::charge(kUndoRowNs);
-    const KeyRef ref(key, before.hash, before.slot);
-    if (before.large) {
-      table_.put(table_.look(ref), std::move(*before.large), before.version, before.deadline,
-                 before.tag);
-    } else if (before.there) {
-      table_.put(table_.look(ref), before.value, before.version, before.deadline, before.type,
-                 before.tag);
+  // Large collections come last, because one may have moved from one key to another.
+  for (auto& row : rows) {
+    if (row != nullptr) {
+      work::charge(kUndoRowNs);
+      auto& state = row->state;
+      table_.put(table_.look(row->ref()), std::move(*state.large), state.version, state.deadline,
+                 state.tag);
+      row.reset();
     }
   }
   deletions_.roll_back();  // last, because erase() above records deletions too
@@ -64,22 +107,25 @@ void Undo::roll_back() {
 
 Undo::~Undo() {
   table_.undo_ = outer_;
-  if (outer_ == nullptr || rows_.empty()) {
+  if (outer_ == nullptr) {
     return;
   }
-  // The smaller map moves. Where both have a key, the outer record is the older one and stays.
-  auto& kept = outer_->rows_;
-  const bool swapped = kept.size() < rows_.size();
+  // The shorter list moves. Where both have a key, the outer state is the older one and stays.
+  const bool swapped = index_ != nullptr && outer_->rows_.size() < rows_.size();
   if (swapped) {
-    kept.swap(rows_);
+    rows_.swap(outer_->rows_);
+    index_.swap(outer_->index_);
   }
-  kept.merge(rows_);
-  // tidy: allow pure, because each key is handled on its own
-  for (auto& [key, before] : rows_) {
-    if (swapped) {
-      std::swap(before, kept.at(key));
+  for (auto& row : rows_) {
+    auto* const kept = outer_->find(row->hash, row->key);
+    if (kept == nullptr) {
+      outer_->add(std::move(row));
+      continue;
     }
-    bytes_ -= kUndoEntryBytes + key.size() + before.value.size();
+    if (swapped) {
+      std::swap(row->state, kept->state);
+    }
+    bytes_ -= row->bytes();
   }
   outer_->bytes_ += bytes_;
 }
