@@ -2,7 +2,7 @@
 # differ. The one that throws C++ exceptions.
 find_library(LUA_LIBRARY liblua5.1-c++.a REQUIRED)
 kvorum_library(script
-  SOURCES api.cc engine.cc json_options.cc state.cc table_guard.cc
+  SOURCES api.cc engine.cc json_options.cc launcher.cc state.cc table_guard.cc
           lib/base.cc lib/bits.cc lib/internals.cc lib/json.cc lib/msgpack.cc lib/number.cc
           lib/pattern.cc lib/redis.cc lib/sandbox.cc lib/stack_guard.cc lib/struct.cc lib/text.cc
           lib/values.cc lib/wrappers.cc
@@ -11,7 +11,7 @@ kvorum_library(script
   LIBS ${LUA_LIBRARY}
   TESTS crash_test.cc engine_test.cc v5/safety_test.cc v5/script_test.cc)
 foreach(symbol _Z12luaS_newlstrP9lua_StatePKcm _Z10luaO_str2dPKcPd _Z9luaC_stepP9lua_State lua_next
-               lua_checkstack lua_rawgeti lua_resume)
+               _Z11luaH_setnumP9lua_StateP5Tablei lua_checkstack lua_rawgeti lua_resume)
   target_link_options(kvorum_script INTERFACE LINKER:--wrap=${symbol})  # see lib/wrappers.cc
 endforeach()
 

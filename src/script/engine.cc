@@ -1,10 +1,12 @@
 // A pool of Lua states, each with a cache of compiled scripts.
+#include <functional>
 #include <map>
 #include <memory>
 
 #include "base/check.h"
 #include "base/work.h"
 #include "script/api.h"
+#include "script/launcher.h"
 #include "script/lib/sandbox.h"
 #include "script/state.h"
 #include "script/table_guard.h"
@@ -27,14 +29,24 @@ constexpr const char* kLoadLimitError = "ERR the script is too long";
 
 Outcome failure(Bytes error) { return {End::kFailed, std::move(error)}; }
 
+using Task = std::function<void()>;
+
+int run_task(lua_State* lua) {
+  (*static_cast<Task*>(lua_touserdata(lua, 1)))();
+  return 0;
+}
+
 class Interpreter {
  public:
   Interpreter() {
+    lua_pushcfunction(lua_, run_task);
+    run_task_ = luaL_ref(lua_, LUA_REGISTRYINDEX);
     const auto error = protect([&] {
       for (const auto open : {open_base, open_text, open_redis, open_json_with_options,
                               open_msgpack, open_bits, open_struct, extend_api, guard_globals}) {
         open(lua_);
       }
+      launcher_.open(lua_);
       state_.collect(lua_);
       guard_.record(lua_);
       return Bytes();
@@ -100,19 +112,24 @@ class Interpreter {
     if (script.text.starts_with("#!") && !host.admit_shebang()) {
       return {End::kStopped, {}};
     }
+    // A library's variables must not count towards the memory limit of a script.
+    if (script.function.empty() && std::exchange(holds_library_, false)) {
+      protect([&] {
+        forget_last_run();
+        return Bytes();
+      });
+    }
     state_.begin(&host, memory_limit, true);
     auto error = protect([&] {
       if (script.function.empty()) {
-        const StackGuard guard(lua_, {.slots = 1});
-        lua_rawgeti(lua_, LUA_REGISTRYINDEX, (*compiled)->reference);
-        lua_setfield(lua_, LUA_REGISTRYINDEX, kLoaded);
-      } else {
-        // The body runs for each call, which resets the library's variables.
-        Library unused;
-        state_.only_function = script.function;
-        if (auto failed = run_body(**compiled, unused); !failed.empty()) {
-          return failed;
-        }
+        state_.chance = Prng(script.seed);
+        return launcher_.call(lua_, (*compiled)->reference, script, reply);
+      }
+      // The body runs for each call, which resets the library's variables.
+      Library unused;
+      state_.only_function = script.function;
+      if (auto failed = run_body(**compiled, unused); !failed.empty()) {
+        return failed;
       }
       state_.chance = Prng(script.seed);
       return call_loaded(lua_, script, reply, reply_with_value);
@@ -173,12 +190,12 @@ class Interpreter {
   template <class Body>
   Bytes protect(Body body) {
     Bytes error;
-    auto task = [&] { error = body(); };
-    const auto enter = [](lua_State* lua) {
-      (*static_cast<decltype(task)*>(lua_touserdata(lua, 1)))();
-      return 0;
-    };
-    if (lua_cpcall(lua_, enter, &task) != 0) {
+    const auto action = [&] { error = body(); };
+    Task task = std::cref(action);
+    // Unlike lua_cpcall(), this allocates nothing.
+    internals::real_rawgeti(lua_, LUA_REGISTRYINDEX, run_task_);
+    lua_pushlightuserdata(lua_, &task);
+    if (lua_pcall(lua_, 1, 0, 0) != 0) {
       error = fmt::format("ERR {}", lua_type(lua_, -1) == LUA_TSTRING ? raw_text(lua_, -1) : "");
       lua_settop(lua_, 0);
     }
@@ -209,6 +226,7 @@ class Interpreter {
     const StackGuard guard(lua_, {.slots = 2});
     lua_pushcfunction(lua_, note_place);
     lua_rawgeti(lua_, LUA_REGISTRYINDEX, compiled.reference);
+    holds_library_ = true;
     state_.library = &library;
     auto error = register_functions(lua_);
     state_.library = nullptr;
@@ -218,9 +236,12 @@ class Interpreter {
 
   State state_;
   lua_State* const lua_ = state_.main_thread();
+  int run_task_ = LUA_NOREF;  // in the registry
+  Launcher launcher_;
   TableGuard guard_;
   std::map<Bytes, Compiled, std::less<>> scripts_;
   std::map<Bytes, Compiled, std::less<>> libraries_;
+  bool holds_library_ = false;  // under kLoaded
   bool was_stopped_ = false;
 };
 

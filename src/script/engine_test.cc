@@ -115,6 +115,31 @@ TEST(Engine, RepliesAndFailsLikeVersion5) {
   }
 }
 
+TEST(Engine, ChangesToKeysAndArgvEndWithTheRun) {
+  constexpr ByteView kInspect =
+      "local n = 0 for _, t in ipairs({KEYS, ARGV}) do "
+      "if getmetatable(t) then n = n + 100 end for _ in pairs(t) do n = n + 1 end end "
+      "return {KEYS[1], n}";
+  for (const auto* change : {"KEYS[1] = ARGV", "KEYS[1] = nil", "KEYS[2] = 1", "KEYS.a = 1",
+                             "ARGV[1] = 1", "ARGV.a = 1", "ARGV[0] = 1", "table.insert(ARGV, 1)",
+                             "setmetatable(KEYS, {})", "setmetatable(ARGV, {})"}) {
+    EXPECT_EQ(eval(change), "nil") << change;
+    EXPECT_EQ(eval(kInspect), "key 1") << change;
+  }
+}
+
+TEST(Engine, EveryKindOfWriteToALibraryTableEndsWithTheRun) {
+  constexpr ByteView kInspect = "return {math[1] or 0, math[7] or 0, math.a or 0, math.pi > 3}";
+  for (const auto* change :
+       {"math.a = 1", "math.pi = 1", "math[1] = 1", "rawset(math, 'pi', 1)", "rawset(math, 1, 1)",
+        "table.insert(math, 1)", "table.insert(math, 7, 1)",
+        "setmetatable(math, {__index = function() return 1 end})"}) {
+    EXPECT_EQ(eval("math.pi = math.pi"), "nil");  // written, but unchanged
+    EXPECT_EQ(eval(change), "nil") << change;
+    EXPECT_EQ(eval(kInspect), "0 0 0 1") << change;
+  }
+}
+
 TEST(Engine, HasTheApiThatVersion5MustStillLack) {
   const std::pair<const char*, const char*> cases[] = {
       {"return #cjson.decode('[NaN, Infinity, +1]')", "3"},

@@ -34,15 +34,24 @@ void TableGuard::record_top(lua_State* lua, int anchors) {
     lua_pushvalue(lua, -1);
     luaL_ref(lua, anchors);
   }
-  const auto& table = internals::table_at(lua, -1);
+  auto& table = *static_cast<internals::Table*>(internals::thread(lua).top[-1].payload);
+  table.flags |= internals::Table::kUnwritten;
   copies_.push_back({&table, table.metatable, Bytes(node_bytes(table))});
 }
 
-bool TableGuard::is_intact() const {
-  return std::all_of(copies_.begin(), copies_.end(), [](const Copy& copy) {
-    return copy.table->metatable == copy.metatable && copy.table->array_size == 0 &&
-           node_bytes(*copy.table) == copy.nodes;
-  });
+bool TableGuard::is_intact() {
+  for (const auto& [table, metatable, nodes] : copies_) {
+    if (table->metatable != metatable) {
+      return false;
+    }
+    if ((table->flags & internals::Table::kUnwritten) == 0) {
+      if (table->array_size != 0 || node_bytes(*table) != nodes) {
+        return false;
+      }
+      table->flags |= internals::Table::kUnwritten;
+    }
+  }
+  return true;
 }
 
 }  // namespace kvorum::script

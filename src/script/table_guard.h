@@ -1,5 +1,5 @@
 // Detects whether a script has changed a table that later runs would see, such as `string`.
-// Comparing the tables' few kilobytes is much faster than building or copying a state.
+// A table that was written is compared with a copy, which is much faster than building a state.
 #pragma once
 
 #include <vector>
@@ -12,11 +12,11 @@ class TableGuard {
  public:
   // Records the tables that scripts can reach, after a full collection.
   void record(lua_State* lua);
-  bool is_intact() const;
+  bool is_intact();
 
  private:
   struct Copy {
-    const internals::Table* table;
+    internals::Table* table;
     const internals::Table* metatable;
     Bytes nodes;
   };

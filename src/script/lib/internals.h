@@ -32,8 +32,13 @@ struct Node {
 };
 
 struct Table {
+  // A spare bit of `flags`, which every write clears: luaH_set() resets all the flags, and the
+  // wrapper of luaH_setnum() this one.
+  static constexpr std::uint8_t kUnwritten = 0x80;
+
   void* next;
-  std::uint8_t header[3];
+  std::uint8_t header[2];
+  std::uint8_t flags;  // the low five bits cache which metamethods are absent
   std::uint8_t log2_nodes;
   Table* metatable;
   Value* array;
@@ -122,6 +127,7 @@ void* real_intern(lua_State*, const char*,
                   std::size_t) asm("__real__Z12luaS_newlstrP9lua_StatePKcm");
 int real_to_number(const char*, lua_Number*) asm("__real__Z10luaO_str2dPKcPd");
 void real_gc_step(lua_State*) asm("__real__Z9luaC_stepP9lua_State");
+Value* real_set_index(lua_State*, Table*, int) asm("__real__Z11luaH_setnumP9lua_StateP5Tablei");
 int real_next(lua_State*, int) asm("__real_lua_next");
 int real_checkstack(lua_State*, int) asm("__real_lua_checkstack");
 int real_resume(lua_State*, int) asm("__real_lua_resume");

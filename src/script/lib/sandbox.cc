@@ -13,15 +13,6 @@ int no_global(lua_State* lua) {
 }
 int no_change(lua_State* lua) { raise(lua, "Attempt to modify a readonly table"); }
 
-void push_list(lua_State* lua, std::span<const ByteView> items) {
-  const StackGuard guard(lua, {.pushes = 1, .slots = 2});
-  lua_createtable(lua, static_cast<int>(items.size()), 0);
-  for (std::size_t i = 0; i < items.size(); ++i) {
-    push(lua, items[i]);
-    lua_rawseti(lua, -2, static_cast<int>(i + 1));
-  }
-}
-
 // Of what was raised, which is at the top.
 Bytes field_of(lua_State* lua, const char* name) {
   const StackGuard guard(lua, {.pops = 1, .pushes = 1, .slots = 1});
@@ -32,22 +23,16 @@ Bytes field_of(lua_State* lua, const char* name) {
   return text;
 }
 
-Bytes pop_error(lua_State* lua, const Script& script) {
-  const StackGuard guard(lua, {.pops = 1});
-  Bytes error;
-  if (lua_istable(lua, -1)) {
-    const auto text = error_line(lua, field_of(lua, "err"));
-    error = fmt::format("{} script: {}, on {}:{}.", text.empty() ? "ERR unknown error" : text,
-                        script.function.empty() ? script.id : script.function,
-                        field_of(lua, "source"), field_of(lua, "line"));
-  } else {
-    error = fmt::format("ERR {}", raw_text(lua, -1));
-  }
-  lua_pop(lua, 1);
-  return error;
-}
-
 }  // namespace
+
+void push_list(lua_State* lua, std::span<const ByteView> items) {
+  const StackGuard guard(lua, {.pushes = 1, .slots = 2});
+  lua_createtable(lua, static_cast<int>(items.size()), 0);
+  for (std::size_t i = 0; i < items.size(); ++i) {
+    push(lua, items[i]);
+    lua_rawseti(lua, -2, static_cast<int>(i + 1));
+  }
+}
 
 void guard_globals(lua_State* lua) {
   const StackGuard guard(lua, {.slots = 5});
@@ -164,6 +149,21 @@ Bytes register_functions(lua_State* lua) {
   } else if (const auto& run = run_of(lua);
              run.only_function.empty() && run.library->functions.empty()) {
     error = "ERR No functions registered";
+  }
+  lua_pop(lua, 1);
+  return error;
+}
+
+Bytes pop_error(lua_State* lua, const Script& script) {
+  const StackGuard guard(lua, {.pops = 1});
+  Bytes error;
+  if (lua_istable(lua, -1)) {
+    const auto text = error_line(lua, field_of(lua, "err"));
+    error = fmt::format("{} script: {}, on {}:{}.", text.empty() ? "ERR unknown error" : text,
+                        script.function.empty() ? script.id : script.function,
+                        field_of(lua, "source"), field_of(lua, "line"));
+  } else {
+    error = fmt::format("ERR {}", raw_text(lua, -1));
   }
   lua_pop(lua, 1);
   return error;

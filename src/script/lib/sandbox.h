@@ -27,4 +27,9 @@ Bytes register_functions(lua_State* lua);
 Bytes call_loaded(lua_State* lua, const Script& script, ReplyWriter& reply,
                   void (*convert)(lua_State*, ReplyWriter&));
 
+// Pushes an array of these strings.
+void push_list(lua_State* lua, std::span<const ByteView> items);
+// Pops what a failed call has left, and returns the error for the client.
+Bytes pop_error(lua_State* lua, const Script& script);
+
 }  // namespace kvorum::script

@@ -14,6 +14,8 @@ void* counted_intern(lua_State*, const char*,
 // luaO_str2d converts a string to a number.
 int counted_to_number(const char*, lua_Number*) asm("__wrap__Z10luaO_str2dPKcPd");
 void counted_gc_step(lua_State*) asm("__wrap__Z9luaC_stepP9lua_State");
+internals::Value* tracked_set_index(lua_State*, internals::Table*,
+                                    int) asm("__wrap__Z11luaH_setnumP9lua_StateP5Tablei");
 int counted_next(lua_State*, int) asm("__wrap_lua_next");
 // Functions that return many values call this first.
 int counted_checkstack(lua_State*, int) asm("__wrap_lua_checkstack");
@@ -46,6 +48,13 @@ int counted_to_number(const char* text, lua_Number* number) {
 }
 
 void counted_gc_step(lua_State* lua) { run_of(lua).gc_step(lua); }
+
+internals::Value* tracked_set_index(lua_State* lua, internals::Table* table, int index) {
+  if (!run_of(lua).is_v5) {
+    table->flags &= static_cast<std::uint8_t>(~internals::Table::kUnwritten);
+  }
+  return internals::real_set_index(lua, table, index);
+}
 
 int counted_next(lua_State* lua, int at) {
   constexpr std::size_t kSmallTableSlots = 256;
