@@ -154,24 +154,36 @@ Index Raft::Core::agree_at_most(Index index, Term term, Index floor) const {
 
 // ---- The leader.
 
+// A follower that lacks committed entries receives a limited amount in each iteration, so that its
+// return does not stall the leader. The limit grows with the write load, so it still catches up.
 void Raft::Core::replicate(Peer& peer) {
-  while (peer.next <= log_.last() && peer.may_send(options_) && send_entries(peer)) {
+  std::size_t budget = peer.next <= log_.commit()
+                           ? options_.catch_up_bytes + 2 * log_.uncommitted_bytes()
+                           : SIZE_MAX;
+  while (budget > 0 && has_entries_for(peer)) {
+    const auto limit = std::min(budget, options_.append_bytes);
+    budget -= std::min(budget, std::max(limit, send_entries(peer, limit)));
   }
 }
 
-bool Raft::Core::send_entries(Peer& peer) {
+bool Raft::Core::has_entries_for(const Peer& peer) const {
+  return peer.next <= log_.last() && peer.may_send(options_);
+}
+
+// Returns the bytes sent: none if the entries must be read from the disk first.
+std::size_t Raft::Core::send_entries(Peer& peer, std::size_t max_bytes) {
   const Index prev = peer.next.prev();
   const auto term = log_.term_at(prev);
   if (!term) {
     ask_for_older(peer);
-    return false;
+    return 0;
   }
   Message message = make(MessageType::kAppend, peer.node);
   message.log_index = prev;
   message.log_term = *term;
-  const auto bytes = log_.copy(peer.next, log_.last(), options_.append_bytes, message.entries);
+  const auto bytes = log_.copy(peer.next, log_.last(), max_bytes, message.entries);
   send_append(peer, std::move(message), bytes);
-  return true;
+  return bytes;
 }
 
 void Raft::Core::ask_for_older(Peer& peer) {

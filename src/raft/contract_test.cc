@@ -102,6 +102,26 @@ TEST(Flow, BytesUnderWayAreBounded) {
       2u);
 }
 
+TEST(Flow, AFollowerThatReturnsReceivesALimitedAmountPerIteration) {
+  ClusterSetup setup;
+  setup.options.catch_up_bytes = 2000;
+  Cluster cluster(setup);
+  cluster.elect(1);
+  cluster.isolate(2);
+  for (int i = 0; i < 30; ++i) {
+    ASSERT_TRUE(cluster.propose(1, std::string(800, 'x')));
+  }
+  cluster.run_for(900ms);
+  std::size_t most = 0;
+  cluster.on_deliver = [&most](const Message& message, bool) {
+    most = std::max(most, message.entries.size());
+  };
+  cluster.heal();
+  cluster.run_for(200ms);
+  EXPECT_EQ(progress_of(cluster, 1, 2).match, Index(31));
+  EXPECT_EQ(most, 2U);
+}
+
 TEST(Flow, AProbeIsOneMessageUntilItsAnswer) {
   Cluster cluster({});
   cluster.elect(1);

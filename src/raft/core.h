@@ -158,7 +158,8 @@ class Raft::Core {
   void on_lost_data(Peer& peer, const Message& message);
   Index agree_at_most(Index index, Term term, Index floor) const;
   void replicate(Peer& peer);
-  bool send_entries(Peer& peer);
+  bool has_entries_for(const Peer& peer) const;
+  std::size_t send_entries(Peer& peer, std::size_t max_bytes);
   void ask_for_older(Peer& peer);
   void send_append(Peer& peer, Message message, std::size_t bytes);
   bool is_silent(const Peer& peer) const;

@@ -396,6 +396,9 @@ Instant Raft::Core::wake_at() const {
   }
   for (const auto& [id, peer] : peers_) {
     at = std::min(at, peer.retry_at);
+    if (has_entries_for(peer)) {
+      at = std::min<Instant>(at, now_.mono + 1ms);
+    }
   }
   return at;
 }

@@ -31,6 +31,8 @@ struct Options {
   Duration heartbeat = 50ms;
   std::size_t append_bytes =
       std::size_t{1} << 20;  // one kAppend carries no more than this, but at least one entry
+  // Of committed entries, per follower and drain(); the rest follows within a millisecond.
+  std::size_t catch_up_bytes = std::size_t{64} << 10;
   std::size_t inflight_bytes = std::size_t{16} << 20;  // per follower, sent and not acknowledged
   std::size_t inflight_messages = 64;                  // per follower
   std::size_t window_bytes = std::size_t{64} << 20;  // applied entries kept in memory for followers
