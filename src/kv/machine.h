@@ -56,7 +56,7 @@ struct Options {
   std::size_t once_window = 256;                  // replies kept per KV.ONCE client
   std::size_t once_bytes = std::size_t{1} << 20;  // and their bytes
   std::int64_t client_idle_ms = 600'000;  // log time after which an idle KV.ONCE client is closed
-  std::size_t free_slice = 4096;  // rows of a dropped generation freed per call of free_some()
+  std::size_t free_slice = 1024;  // rows of a dropped generation freed per call of free_some()
   const ScriptDirectory* script_directory = nullptr;  // without it a partition sees only its own
   MakeTranslate translate = {};                       // without it scripts have no commands
   // Returns what `translate` has denied since the last call, in a form that can be concatenated.
