@@ -1,7 +1,7 @@
 kvorum_library(node
   SOURCES client_memory.cc
           disk.cc fault_table.cc outbox.cc output.cc replica.cc runtime.cc timer_queue.cc
-          version.cc
+          pacer.cc version.cc
           auth/acl_command.cc auth/authorizer.cc auth/cluster_password.cc auth/denial_log.cc
           auth/guesses.cc auth/login_log.cc auth/login_request.cc auth/logins.cc auth/module.cc
           auth/quotas.cc auth/script_caller.cc auth/user_directory.cc auth/user_store.cc
@@ -39,6 +39,7 @@ kvorum_library(node
           ordered/proposer.cc ordered/quarantine.cc ordered/raft_group.cc ordered/read.cc
           ordered/read_index.cc ordered/repair_command.cc ordered/repair_source.cc
           ordered/repair_target.cc ordered/snapshot_receiver.cc ordered/voter_recovery.cc
+          ordered/scan_scheduler.cc ordered/transfer_queue.cc
           ordered/watches.cc ordered/write.cc ordered/write_replies.cc
           cluster/client_memory_setting.cc cluster/settings.cc cluster/value_limit.cc
           pubsub/batch_stream.cc pubsub/cluster_subscribers.cc pubsub/dispatch_hooks.cc
@@ -79,6 +80,7 @@ kvorum_library(node
         leaderless/journal_test.cc leaderless/leaderless_module_test.cc leaderless/slots_test.cc
         ordered/catch_up_test.cc ordered/integrity_parts_test.cc ordered/partition_test.cc
         ordered/evaluation_parts_test.cc tests/evaluation_test.cc tests/long_scripts_test.cc
+        ordered/transfer_queue_test.cc tests/pacing_test.cc
         pubsub/pubsub_parts_test.cc tests/subscription_test.cc tests/command_table_test.cc
         query/query_server_test.cc
         resources/budgets_test.cc tests/client_memory_test.cc

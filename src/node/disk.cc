@@ -7,15 +7,19 @@
 namespace kvorum::node {
 namespace {
 
-// Appends keys and values until `out` has a chunk's size. Returns how many were keys of clients.
-std::uint64_t read_chunk(store::RowCursor& rows, Bytes& out) {
+// Appends about `max_bytes` of keys and values. Returns how many were keys of clients.
+std::uint64_t read_chunk(store::RowCursor& rows, std::size_t max_bytes, Bytes& out) {
   std::uint64_t keys = 0;
-  for (; rows.valid() && out.size() < Disk::kChunkBytes; rows.next()) {
+  for (const auto end = out.size() + max_bytes; rows.valid() && out.size() < end; rows.next()) {
     put_bytes(out, rows.key());
     put_bytes(out, rows.value());
     keys += kv::Machine::is_client_key(rows.key()) ? 1 : 0;
   }
   return keys;
+}
+
+DiskFailed damaged_partition_record() {
+  return {{ErrorCode::kCorrupt, "a partition's record is damaged"}};
 }
 
 DiskDone read_cursor(CursorJob job) {
@@ -24,7 +28,7 @@ DiskDone read_cursor(CursorJob job) {
   if (done.job.as_rdb) {
     done.exported = kv::export_keys(*cursor, *done.job.as_rdb, done.records);
   } else {
-    done.keys = read_chunk(*cursor, done.records);
+    done.keys = read_chunk(*cursor, done.job.max_bytes, done.records);
   }
   if (const auto status = cursor->status(); !status) {
     return DiskFailed{status.error()};
@@ -40,12 +44,10 @@ DiskDone read_cursor(CursorJob job) {
 void Disk::run(std::vector<DiskJob> jobs, std::vector<DiskDone>& done) {
   for (auto& job : jobs) {
     if (auto* write = std::get_if<WriteJob>(&job)) {
-      forget_dropped(write->batch);
       pending_.push_back(std::move(*write));
     } else if (std::holds_alternative<RetryJob>(job)) {
       retried_ = true;
     } else if (const auto* load_job = std::get_if<LoadJob>(&job)) {
-      write_pending(done);
       load(*load_job, done);
     } else if (auto* fetch_job = std::get_if<FetchJob>(&job)) {
       fetch(std::move(*fetch_job), done);
@@ -56,21 +58,10 @@ void Disk::run(std::vector<DiskJob> jobs, std::vector<DiskDone>& done) {
         done.push_back(read_cursor(std::move(*cursor_job)));
       }
     } else {
-      write_pending(done);
       read_snapshot(std::get<SnapshotJob>(job), done);
     }
   }
   write_pending(done);
-}
-
-// Nobody asks for the rest of their snapshots.
-void Disk::forget_dropped(const store::Batch& batch) {
-  for (const auto& operation : batch.operations) {
-    if (const auto* drop = std::get_if<store::DropPartition>(&operation)) {
-      std::erase_if(sending_,
-                    [drop](const auto& one) { return std::get<0>(one.first) == drop->partition; });
-    }
-  }
 }
 
 void Disk::write_pending(std::vector<DiskDone>& done) {
@@ -147,7 +138,12 @@ void Disk::open_cursor(CursorJob job, std::vector<DiskDone>& done) {
     done.push_back(DiskFailed{stored.error()});
     return;
   }
-  if (const auto record = *stored ? kv::Machine::decode(**stored) : std::nullopt) {
+  if (*stored) {
+    const auto record = kv::Machine::decode(**stored);
+    if (!record) {
+      done.push_back(damaged_partition_record());
+      return;
+    }
     job.cursor = store_.rows(job.partition, record->generation);
   }
   done.push_back(CursorDone{std::move(job)});
@@ -158,26 +154,27 @@ void Disk::read_snapshot(const SnapshotJob& job, std::vector<DiskDone>& done) {
   const auto key = std::tuple(job.partition, job.request.to, job.for_repair);
   SnapshotDone out{job.partition, {job.request.to, std::nullopt, job.request.chunk, false, {}}};
   out.for_repair = job.for_repair;
-  if (job.request.chunk == 0) {
+  if (job.request.chunk == 0 || job.request.chunk == SnapshotJob::kClose) {
     sending_.erase(key);
-    const auto stored = store_.partition_record(job.partition);
-    if (!stored) {
-      done.push_back(DiskFailed{stored.error()});
+  }
+  if (job.request.chunk == SnapshotJob::kClose) {
+    return;
+  }
+  if (job.cursor != nullptr) {
+    if (const auto status = job.cursor->status(); !status) {
+      done.push_back(DiskFailed{status.error()});
       return;
     }
-    const auto record = *stored ? kv::Machine::decode(**stored) : std::nullopt;
-    Sending sending;
-    const bool whole = record && raft::decode(record->config, sending.meta.config);
-    if (*stored && !whole) {
-      done.push_back(DiskFailed{{ErrorCode::kCorrupt, "a partition's record is damaged"}});
+    const auto record = kv::Machine::decode(job.cursor->partition_record().value_or(Bytes()));
+    Sending opened;
+    if (!record || !raft::decode(record->config, opened.meta.config)) {
+      done.push_back(damaged_partition_record());
       return;
     }
-    if (whole) {
-      sending.rows = store_.rows(job.partition, record->generation);
-      sending.meta.index = record->applied;
-      sending.meta.term = record->term;
-      sending_.emplace(key, std::move(sending));
-    }
+    opened.rows = job.cursor;
+    opened.meta.index = record->applied;
+    opened.meta.term = record->term;
+    sending_.emplace(key, std::move(opened));
   }
   const auto found = sending_.find(key);
   if (found == sending_.end() || found->second.next_chunk != job.request.chunk) {
@@ -189,7 +186,7 @@ void Disk::read_snapshot(const SnapshotJob& job, std::vector<DiskDone>& done) {
   auto& rows = *sending.rows;
   out.chunk.meta = sending.meta;
   put_bytes(out.chunk.data, rows.partition_record().value_or(Bytes()));
-  read_chunk(rows, out.chunk.data);
+  read_chunk(rows, job.max_bytes, out.chunk.data);
   if (const auto status = rows.status(); !status) {
     done.push_back(DiskFailed{status.error()});
     return;

@@ -20,6 +20,8 @@
 
 namespace kvorum::node {
 
+inline constexpr std::size_t kTransferChunkBytes = std::size_t{256} << 10;  // unless paced
+
 struct WriteJob {
   std::uint64_t ticket = 0;
   store::Batch batch;  // empty: completes once everything before it has
@@ -29,11 +31,14 @@ struct LoadJob {
   raft::LoadRequest request;
 };
 struct SnapshotJob {
-  static constexpr std::uint64_t kClose = UINT64_MAX;  // as a chunk number: closes the cursor
+  static constexpr std::uint64_t kClose =
+      UINT64_MAX;  // as a chunk number: closes the cursor, without an answer
 
   PartitionId partition;
   raft::SnapshotRead request;
   bool for_repair = false;  // has a cursor separate from Raft's
+  std::size_t max_bytes = kTransferChunkBytes;
+  std::shared_ptr<store::RowCursor> cursor = nullptr;  // with chunk 0, if there is a checkpoint
 };
 struct FetchJob {  // in no order with the others, so that it waits for no sync: a Disk of its own
   PartitionId partition;
@@ -50,6 +55,8 @@ struct CursorJob {
   PartitionId partition;
   std::shared_ptr<store::RowCursor> cursor = nullptr;
   std::optional<kv::ExportLimits> as_rdb = std::nullopt;  // reads the keys as RDB records instead
+  std::size_t max_bytes = kTransferChunkBytes;
+  NodeId peer = {};  // set if the cursor is for a snapshot
 };
 struct RetryJob {};  // while space is low: look again, and try the waiting writes again
 using DiskJob = std::variant<WriteJob, LoadJob, SnapshotJob, FetchJob, CursorJob, RetryJob>;
@@ -96,10 +103,7 @@ class Disk {
 
   store::Store& store() { return store_; }
 
-  static constexpr std::size_t kChunkBytes = std::size_t{256} << 10;  // of a snapshot
-
  private:
-  void forget_dropped(const store::Batch& batch);
   void write_pending(std::vector<DiskDone>& done);
   void tell_space(const store::Space& space, std::vector<DiskDone>& done);
   void load(const LoadJob& job, std::vector<DiskDone>& done);
@@ -108,7 +112,7 @@ class Disk {
   void read_snapshot(const SnapshotJob& job, std::vector<DiskDone>& done);
 
   struct Sending {
-    std::unique_ptr<store::RowCursor> rows;
+    std::shared_ptr<store::RowCursor> rows;
     raft::SnapshotMeta meta;
     std::uint64_t next_chunk = 0;
   };

@@ -5,6 +5,7 @@ namespace kvorum::node {
 void Output::clear() {
   disk.clear();
   fetches.clear();
+  transfers.clear();
   messages.clear();
   forwards.clear();
   leaderless.clear();

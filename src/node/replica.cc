@@ -134,6 +134,7 @@ bool Replica::is_authenticated(ConnId conn) const {
 void Replica::request(ConnId conn, Args args, Now now) {
   runtime_.set_now(now);
   statistics_.on_command();
+  runtime_.pacer().on_request();
   dispatch_.dispatcher.dispatch(sessions_.at(conn), args, now.mono);
 }
 
@@ -299,7 +300,11 @@ void Replica::step(DiskDone done, Now now) {
     query_.server.retry_held();
     backup_.on_fetched();
   } else if (auto* read = std::get_if<CursorDone>(&done)) {
-    backup_.on_cursor(std::move(*read));
+    if (read->job.peer) {
+      transfers_.on_opened(std::move(read->job));
+    } else {
+      backup_.on_cursor(std::move(*read));
+    }
   } else if (auto* loaded = std::get_if<LoadDone>(&done)) {
     if (auto* partition = partitions_.find(loaded->partition)) {
       partition->step(std::move(*loaded), now);
@@ -329,7 +334,8 @@ void Replica::sweep() {
   pubsub_.tick();
   pipeline_.cancel_overdue();
   auth_.quotas.count_unread();
-  partitions_.grant_scan_step(now);
+  runtime_.pacer().end_interval(now);
+  scans_.begin_round();
   ordered_.reconfigurer.tick();
   ordered_.script_directory.advance_catalog();
   members_.tick();
@@ -366,6 +372,7 @@ void Replica::drain(Output& out, Now now) {
   staleness_.drain();
   // Persist.
   persist(batch);
+  transfers_.drain(batch, out);
   submit(std::move(batch), out);
   // Limits.
   disk_.drain(out);
@@ -506,7 +513,6 @@ void Replica::submit(store::Batch batch, Output& out) {
   }
   const auto ticket = next_ticket_++;
   statistics_.on_write(batch);
-  backup_.on_disk_write();
   members_.rollback.ticketed(ticket);
   out.disk.push_back(WriteJob{ticket, std::move(batch)});
   partitions_.ready().each([ticket](Partition& partition) {

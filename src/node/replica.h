@@ -25,6 +25,8 @@
 #include "node/options.h"
 #include "node/ordered/module.h"
 #include "node/ordered/partitions.h"
+#include "node/ordered/scan_scheduler.h"
+#include "node/ordered/transfer_queue.h"
 #include "node/output.h"
 #include "node/pubsub/module.h"
 #include "node/query/module.h"
@@ -126,6 +128,8 @@ class Replica final : public Node {
   StalenessModule staleness_;
   StatsModule stats_;
   FailoverModule failover_;
+  TransferQueue transfers_{runtime_};
+  ScanScheduler scans_{runtime_, partitions_};
   std::uint64_t next_ticket_ = 1;
   Timer sweep_{runtime_.timers(), [this] { sweep(); }};
   Timer monitor_{runtime_.timers(), [this] { monitor(); }};

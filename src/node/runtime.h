@@ -9,6 +9,7 @@
 #include "base/prng.h"
 #include "node/options.h"
 #include "node/output.h"
+#include "node/pacer.h"
 #include "node/timer_queue.h"
 
 namespace kvorum::node {
@@ -28,6 +29,7 @@ class Runtime {
   Instant started() const { return started_; }
   std::uint64_t iteration() const { return iteration_; }  // of the event loop, from 1
 
+  Pacer& pacer() { return pacer_; }
   TimerQueue& timers() { return timers_; }
   // Starts the next iteration at once, for work that is done in slices.
   void continue_at_once() { continues_ = true; }
@@ -55,6 +57,7 @@ class Runtime {
   std::uint64_t iteration_ = 1;
   ClientId client_id_;
   Prng random_;
+  Pacer pacer_;
   TimerQueue timers_;
   bool continues_ = false;
   std::vector<LogLine> log_;

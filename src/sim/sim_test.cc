@@ -177,8 +177,8 @@ TEST(Store, EveryReadOfADamagedPartStopsTheNode) {
   raft::LoadRequest load;
   load.prev_index = load.last_index = Index(1);
   const std::map<Damage, node::DiskJob> readers = {{Damage::kLog, node::LoadJob{id, load}},
-                                                   {Damage::kRecord, node::SnapshotJob{id, {}}},
-                                                   {Damage::kRows, node::SnapshotJob{id, {}}}};
+                                                   {Damage::kRecord, node::CursorJob{1, id}},
+                                                   {Damage::kRows, node::CursorJob{1, id}}};
   for (const auto& [part, job] : readers) {
     SimStore store;
     ASSERT_TRUE(store.write({&batch}));
@@ -190,6 +190,10 @@ TEST(Store, EveryReadOfADamagedPartStopsTheNode) {
     store.damage(part, 9);
     EXPECT_FALSE(store.look_over());
     disk.run({job}, done);
+    if (const auto* opened = std::get_if<node::CursorDone>(&done.back())) {
+      disk.run({node::SnapshotJob{.partition = id, .request = {}, .cursor = opened->job.cursor}},
+               done);
+    }
     ASSERT_TRUE(std::holds_alternative<node::DiskFailed>(done.back())) << static_cast<int>(part);
     EXPECT_EQ(std::get<node::DiskFailed>(done.back()).error.code, ErrorCode::kCorrupt);
     EXPECT_TRUE(store.damage_read());

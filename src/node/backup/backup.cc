@@ -10,9 +10,6 @@
 namespace kvorum::node {
 namespace {
 
-constexpr int kRestFactor = 9;  // times as long as the last piece took
-constexpr Duration kMaxRest = 50ms;
-
 // For a job without a cursor, the disk would open one on newer data.
 std::shared_ptr<store::RowCursor> take_cursor(BackupCut::Captured& captured) {
   CHECK(captured.cursor != nullptr, "the cursor of the cut is in use or closed");
@@ -30,15 +27,14 @@ Backup::Backup(const Deps& deps, ConnId conn, Format format)
 
 Result<std::optional<Bytes>> Backup::next_piece() {
   const auto now = deps_.runtime.now().mono;
-  if (now < rest_until_) {
-    rest_.set(rest_until_);
+  auto& pacer = deps_.runtime.pacer();
+  if (const auto ready_at = pacer.ready_at(Pacer::kBackup); now < ready_at) {
+    pause_.set(ready_at);
     return std::nullopt;
   }
-  const auto begun = piece_begun_.value_or(now);
   auto piece = make_piece();
-  piece_begun_ = piece && *piece ? std::nullopt : std::optional(begun);
-  if (!piece_begun_ && std::exchange(saw_write_, false)) {
-    rest_until_ = now + std::min(kRestFactor * (now - begun), kMaxRest);
+  if (piece && *piece) {
+    pacer.on_chunk(Pacer::kBackup, (*piece)->size(), now);
   }
   return piece;
 }
@@ -105,12 +101,16 @@ BackupHeader Backup::header() {
           .keyspaces = cut_.keyspaces()};
 }
 
+std::size_t Backup::piece_bytes() const {
+  return deps_.runtime.pacer().chunk_bytes(Pacer::kBackup, kTransferChunkBytes);
+}
+
 void Backup::read_ordered() {
   if (cut_.captured().empty()) {
     phase_ = Phase::kLeaderless;
   } else if (!std::exchange(reading_, true)) {
     auto& [id, captured] = *cut_.captured().begin();
-    read_ = {cut_.id(), id, take_cursor(captured)};
+    read_ = {cut_.id(), id, take_cursor(captured), std::nullopt, piece_bytes()};
   }
 }
 
@@ -124,8 +124,7 @@ void Backup::read_ordered_as_rdb() {
         piece_ = std::move(*select);
         return;
       }
-      const kv::ExportLimits limits{Disk::kChunkBytes,
-                                    deps_.runtime.options().kv.command_memory_bytes};
+      const kv::ExportLimits limits{piece_bytes(), deps_.runtime.options().kv.command_memory_bytes};
       read_ = {cut_.id(), id, take_cursor(captured), limits};
       reading_ = true;
       return;

@@ -31,8 +31,6 @@ class Backup {
 
   void drain(Output& out);
   void on_cursor(CursorDone done);
-  // While the node writes to its disk, the backup rests between two pieces.
-  void on_disk_write() { saw_write_ = true; }
   // Hands the open cursors to the disk, because closing one can delete files.
   void close(Output& out);
 
@@ -42,6 +40,7 @@ class Backup {
   Result<std::optional<Bytes>> make_piece();
   Result<void> begin_file();
   BackupHeader header();
+  std::size_t piece_bytes() const;
   void read_ordered();
   void read_ordered_as_rdb();
   Result<void> read_leaderless();
@@ -58,11 +57,7 @@ class Backup {
   std::optional<CursorJob> read_;     // to be sent to the disk
   bool reading_ = false;
   Result<void> exported_;
-
-  std::optional<Instant> piece_begun_;
-  Instant rest_until_;
-  Timer rest_{deps_.runtime.timers(), [this] { deps_.runtime.wake(conn_); }};
-  bool saw_write_ = false;
+  Timer pause_{deps_.runtime.timers(), [this] { deps_.runtime.wake(conn_); }};
 };
 
 }  // namespace kvorum::node

@@ -69,6 +69,7 @@ BackupModule::BackupModule(const Deps& deps)
     if (!starts && !same_word(args[1], "NEXT")) {
       return fail(ErrorCode::kSyntax);
     }
+    deps_.runtime.pacer().discount_request();
     return std::make_unique<PieceRequest>(*this, starts);
   });
   deps.handlers.on_reply(Handler::kReplconf, std::bind_front(&BackupModule::configure_sync, this));
@@ -172,12 +173,6 @@ bool BackupModule::on_query(const Query& query) {
 void BackupModule::on_cursor(CursorDone done) {
   if (backup_ != nullptr) {
     backup_->on_cursor(std::move(done));
-  }
-}
-
-void BackupModule::on_disk_write() {
-  if (backup_ != nullptr) {
-    backup_->on_disk_write();
   }
 }
 

@@ -5,10 +5,10 @@
 namespace kvorum::node {
 
 bool BackgroundScan::run(kv::Machine& machine, std::vector<DiskJob>& fetches, Instant now) {
-  if (!std::exchange(granted_, false)) {
+  if (granted_ == 0) {
     return true;
   }
-  auto step = machine.scrub(kStepBytes);
+  auto step = machine.scrub(std::exchange(granted_, 0));
   due_at_ = step.finished ? now + kPause : now;
   passes_ += step.finished ? 1 : 0;
   reading_ = std::move(step.cold);

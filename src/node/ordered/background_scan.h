@@ -10,14 +10,13 @@ namespace kvorum::node {
 class BackgroundScan {
  public:
   static constexpr std::uint64_t kFetchId = UINT64_MAX;  // marks this class's FetchJobs
-  static constexpr std::size_t kStepBytes = std::size_t{512} << 10;
-  static constexpr Duration kPause = 5s;  // between passes
+  static constexpr Duration kPause = 5s;                 // between passes
 
   explicit BackgroundScan(PartitionId partition) : partition_(partition) {}
 
-  // A node grants one step at a time, to the partition that has been due for longest.
-  Instant due_at() const { return granted_ || !reading_.empty() ? Instant::max() : due_at_; }
-  void grant_step(Instant now) { granted_ = granted_ || due_at() <= now; }
+  // Instant::max() while a step is in progress. ScanScheduler grants the next one when it is due.
+  Instant due_at() const { return granted_ > 0 || !reading_.empty() ? Instant::max() : due_at_; }
+  void grant_step(std::size_t bytes) { granted_ = bytes; }
 
   // Both return false if they found damage.
   bool run(kv::Machine& machine, std::vector<DiskJob>& fetches, Instant now);
@@ -28,7 +27,7 @@ class BackgroundScan {
  private:
   PartitionId partition_;
   Instant due_at_;
-  bool granted_ = false;
+  std::size_t granted_ = 0;           // bytes
   std::vector<kv::ColdRow> reading_;  // of one step
   std::uint64_t passes_ = 0;
 };

@@ -11,6 +11,9 @@ namespace {
 // So much log that a restart would apply again calls for an early checkpoint.
 constexpr std::size_t kCheckpointLogBytes = std::size_t{128} << 20;
 
+// A follower needs all entries that are written while it receives a snapshot.
+constexpr std::uint64_t kTransferLogFactor = 16;
+
 constexpr std::size_t kScarceLogBytes = std::size_t{1} << 20;  // the same while the disk is full
 
 // So does this part of the rows' memory if there is no room: what the disk does not know yet cannot
@@ -112,7 +115,8 @@ void Checkpointer::trim_log_cache(raft::Raft& raft) {
 }
 
 std::optional<raft::Compacted> Checkpointer::compact(store::Batch& batch) {
-  const auto keep = disk_.is_low() ? 0 : runtime_.options().log_keep_bytes;
+  const auto factor = runtime_.now().mono < transfer_until_ ? kTransferLogFactor : 1;
+  const auto keep = disk_.is_low() ? 0 : factor * runtime_.options().log_keep_bytes;
   std::size_t cut = 0;
   for (std::size_t i = 1; i < marks_.size(); ++i) {
     if (marks_[i].applied <= durable_applied_ && log_bytes_ - marks_[i].log_bytes >= keep) {

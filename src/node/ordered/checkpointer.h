@@ -47,6 +47,8 @@ class Checkpointer {
   // Truncates at the newest durable checkpoint that leaves log_keep_bytes for lagging followers,
   // or at the newest one while the disk is short of space.
   std::optional<raft::Compacted> compact(store::Batch& batch);
+  // A follower is catching up from the disk. Until shortly after that, more of the log is kept.
+  void on_transfer() { transfer_until_ = runtime_.now().mono + 2s; }
   // Drops applied entries from memory while all partitions together hold too many.
   void trim_log_cache(raft::Raft& raft);
 
@@ -72,6 +74,7 @@ class Checkpointer {
   Timer timer_;
   bool checkpointing_ = false;
   std::deque<Mark> marks_;
+  Instant transfer_until_ = Instant::min();
   std::uint64_t log_bytes_ = 0;  // of the applied entries, including those found at the start
   SharedTotal::Part replay_{memory_.replay()};
   SharedTotal::Part writing_{memory_.writing()};

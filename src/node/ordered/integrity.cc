@@ -239,7 +239,7 @@ bool Integrity::drain(const raft::Raft& raft, kv::Machine& machine, Output& out,
 }
 
 void Integrity::send(Output& out, Instant now) {
-  source_.drain(tally_, out.disk, outgoing_, now);
+  source_.drain(tally_, out.transfers, outgoing_, now);
   for (const auto& message : outgoing_) {
     out.queries.push_back(to_query(message, deps_.runtime.self(), partition_));
   }

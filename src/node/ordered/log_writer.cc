@@ -49,10 +49,13 @@ void LogWriter::collect(raft::Output& effects, Output& out, store::Batch& batch,
   }
   batch.sync = batch.sync || (effects.must_sync && !KVORUM_MUTANT(kForgetSync));
   for (auto& request : effects.loads) {
-    out.disk.push_back(LoadJob{state_.id, request});
+    out.transfers.emplace_back(LoadJob{state_.id, request});
   }
   for (auto& request : effects.snapshot_reads) {
-    out.disk.push_back(SnapshotJob{state_.id, request});
+    out.transfers.emplace_back(SnapshotJob{state_.id, request});
+  }
+  if (!effects.loads.empty() || !effects.snapshot_reads.empty()) {
+    checkpointer_.on_transfer();
   }
   checkpointer_.trim_log_cache(group_.raft());
   flight.compacted = checkpointer_.compact(batch);

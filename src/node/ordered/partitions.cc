@@ -27,14 +27,6 @@ std::size_t Partitions::outbox_bytes() const {
   return bytes;
 }
 
-void Partitions::grant_scan_step(Instant now) {
-  const auto due_at = [](const auto& one) { return one.second->integrity().scan().due_at(); };
-  const auto& first = *std::ranges::min_element(all_, {}, due_at);
-  if (due_at(first) <= now) {
-    first.second->mutable_integrity().scan().grant_step(now);
-  }
-}
-
 void Partitions::set_trust(const raft::Trust& trust) {
   for (const auto& [id, partition] : all_) {
     partition->mutable_raft().step(trust);

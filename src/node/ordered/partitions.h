@@ -52,8 +52,6 @@ class Partitions final : public MetadataGroup, public MemoryUser {
 
   // Size of this node's writes that are not applied yet.
   std::size_t outbox_bytes() const;
-  // Lets the background scan that has been due for longest take one step.
-  void grant_scan_step(Instant now);
   // Whether group 0 was repaired since the last call.
   bool take_metadata_repair() {
     const auto repairs = group0_->integrity().repairs();

@@ -51,15 +51,15 @@ void RepairSource::cancel_all() {
   }
 }
 
-void RepairSource::drain(const DigestTally& tally, std::vector<DiskJob>& disk,
+void RepairSource::drain(const DigestTally& tally, std::vector<DiskJob>& reads,
                          std::vector<IntegrityMessage>& messages, Instant now) {
   for (auto& [peer, transfer] : transfers_) {
     if (now >= transfer.expires) {
-      disk.emplace_back(SnapshotJob{partition_, {peer, SnapshotJob::kClose}, true});
+      reads.emplace_back(SnapshotJob{partition_, {peer, SnapshotJob::kClose}, true});
       continue;
     }
     if (std::exchange(transfer.must_read, false)) {
-      disk.emplace_back(SnapshotJob{partition_, {peer, transfer.wanted}, true});
+      reads.emplace_back(SnapshotJob{partition_, {peer, transfer.wanted}, true});
     }
     if (!transfer.digest) {
       transfer.digest = tally.verified_digest(transfer.index);

@@ -24,7 +24,7 @@ class RepairSource {
   void on_checkpoint(Index index);
   void on_read(raft::SnapshotChunk chunk);
   void cancel_all();
-  void drain(const DigestTally& tally, std::vector<DiskJob>& disk,
+  void drain(const DigestTally& tally, std::vector<DiskJob>& reads,
              std::vector<IntegrityMessage>& messages, Instant now);
 
  private:

@@ -1,0 +1,37 @@
+#include "node/ordered/scan_scheduler.h"
+
+#include <algorithm>
+
+namespace kvorum::node {
+
+void ScanScheduler::begin_round() {
+  auto earliest = Instant::max();
+  for (const auto& [id, partition] : partitions_) {
+    if (const auto due_at = partition->integrity().scan().due_at(); due_at < earliest) {
+      earliest = due_at;
+      scanned_ = id;
+    }
+  }
+  remaining_ = earliest <= runtime_.now().mono ? kRoundBytes : 0;
+  step();
+}
+
+void ScanScheduler::step() {
+  const auto now = runtime_.now().mono;
+  auto* const partition = remaining_ > 0 ? partitions_.find(scanned_) : nullptr;
+  if (partition == nullptr) {
+    return;
+  }
+  const auto due_at = partition->integrity().scan().due_at();
+  if (due_at <= now) {
+    const auto bytes =
+        runtime_.pacer().is_busy() ? std::min(remaining_, kShortStepBytes) : remaining_;
+    partition->mutable_integrity().scan().grant_step(bytes);
+    remaining_ -= bytes;
+  } else if (due_at != Instant::max()) {  // the pass is complete
+    remaining_ = 0;
+  }
+  timer_.set(remaining_ > 0 ? now + kStepInterval : Instant::max());
+}
+
+}  // namespace kvorum::node

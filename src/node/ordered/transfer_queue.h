@@ -1,0 +1,41 @@
+// Passes the partitions' reads for other nodes (log entries, snapshots, repair) to the reading
+// thread, at the Pacer's rate. Reads for one peer keep their order, which Raft relies on.
+//
+// Only the cursor of a snapshot is opened on the writing thread, so that it sees a known
+// checkpoint. A log read needs no order with writes: it covers committed entries that are already
+// on disk, and returns nothing if they have been truncated meanwhile.
+#pragma once
+
+#include <deque>
+#include <map>
+
+#include "node/runtime.h"
+
+namespace kvorum::node {
+
+class TransferQueue {
+ public:
+  explicit TransferQueue(Runtime& runtime) : runtime_(runtime) {}
+
+  // Takes Output::transfers. Must precede the submission of the iteration's batch.
+  void drain(const store::Batch& batch, Output& out);
+  // The cursor that was requested for a snapshot.
+  void on_opened(CursorJob opened);
+
+ private:
+  struct Waiting {
+    DiskJob job;           // a LoadJob or a SnapshotJob
+    bool opening = false;  // waits for its cursor
+  };
+
+  void add(DiskJob job, Output& out);
+  void observe(const store::Batch& batch);
+  // Returns when to continue.
+  Instant release(NodeId peer, std::deque<Waiting>& queue, Output& out);
+
+  Runtime& runtime_;
+  std::map<NodeId, std::deque<Waiting>> queues_;  // of every peer that has ever had a transfer
+  Timer timer_{runtime_.timers()};
+};
+
+}  // namespace kvorum::node
