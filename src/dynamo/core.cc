@@ -83,6 +83,9 @@ void Core::tick(Now now) {
   all.expire();
   all.partitions.scan();
   all.rounds.run();
+  if (auto& tables = all.self.discarded; !tables.empty() && tables.front().release(kReleasedRows)) {
+    tables.pop_front();
+  }
 }
 void Core::flush() {
   impl_->writes.refuse_waiting();

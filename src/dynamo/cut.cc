@@ -231,7 +231,7 @@ void Partitions::scan() {
   }
 }
 
-// Drops what can be dropped from the next few ranges.
+// Takes one step of the scan, and drops the records in it that no replica needs any more.
 void Partition::scan() {
   if (pairs.empty()) {  // the only replica: no round will ever do this
     close_actors();
@@ -240,36 +240,36 @@ void Partition::scan() {
   }
   std::vector<std::string> gone;
   const bool may = may_drop();
-  const auto end = may ? std::min(scan_range + kScanRanges, kLeaves) : kLeaves;
-  for (; may && scan_range < end; ++scan_range) {
-    table.each({Table::kDepth, scan_range}, [&](const std::string& key, const Row& row) {
-      const auto& siblings = row.siblings;
-      const bool passed = KVORUM_MUTANT(kDropEarly) ||
-                          std::all_of(siblings.begin(), siblings.end(),
-                                      [&](const Sibling& s) { return limit.covers(s.dot); });
-      if (!is_gone(row)) {
-        scan_again |= std::any_of(siblings.begin(), siblings.end(),
-                                  [](const Sibling& s) { return s.deadline.has_value(); });
-      } else if (passed && (KVORUM_MUTANT(kDropEarly) || cut.covers(row.context))) {
-        gone.push_back(key);
-      } else {
-        scan_again = true;
-        if (config.placement != 0) {
-          note_actors(row.context);  // some may have left since
-        }
+  const auto examine = [&](ByteView key, const Row& row) {
+    const auto& siblings = row.siblings;
+    const bool passed = KVORUM_MUTANT(kDropEarly) ||
+                        std::all_of(siblings.begin(), siblings.end(),
+                                    [&](const Sibling& s) { return limit.covers(s.dot); });
+    if (!is_gone(row)) {
+      scan_again |= std::any_of(siblings.begin(), siblings.end(),
+                                [](const Sibling& s) { return s.deadline.has_value(); });
+    } else if (passed && (KVORUM_MUTANT(kDropEarly) || cut.covers(row.context))) {
+      gone.emplace_back(key);
+    } else {
+      scan_again = true;
+      if (config.placement != 0) {
+        note_actors(row.context);  // some may have left since
       }
-      return true;
-    });
-  }
+    }
+  };
+  // The step grows with the load, so that the scan is faster than clients can add to its work.
+  const auto scale = 1 + 4 * std::exchange(scan_debt, 0) / kScanSlice.rows;
+  const Table::Slice slice{kScanSlice.rows * scale, kScanSlice.bytes * scale, kScanSlice.leaves};
+  const bool done = !may || table.each_droppable(scan_next, slice, examine);
   for (const std::string& key : gone) {
     drop(key);
   }
-  if (end < kLeaves) {
+  if (!done) {
     return;  // the rest in the next turns
   }
   // The longer nothing could be dropped, the seldomer it is tried.
   const bool again = std::exchange(scan_again, false) || !may;
-  scan_range = 0;
+  scan_next = 0;
   cancel_scan();
   if (again) {
     plan_scan(self->options.sync_idle_interval * (1 << scans_in_vain));

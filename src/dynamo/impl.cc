@@ -87,6 +87,7 @@ void Core::Impl::remove(PartitionId id) {
       reads.refuse(light.request, {ErrorCode::kNoKeyspace, "no such partition"});
     }
     self.table_bytes -= partition->table.memory_bytes();
+    self.discard(std::move(partition->table));
     partitions.erase(*partition);
   }
 }
@@ -416,7 +417,8 @@ void Core::Impl::drain(Output& out) {
   });
   out.wake_at =
       std::min({self.disk.wake_at(), self.schedule.next_scan(), self.timers.wake_at(),
-                self.outbox.wake_at(), hints.wake_at(), rounds.wake_at(), writes.wake_at()});
+                self.outbox.wake_at(), hints.wake_at(), rounds.wake_at(), writes.wake_at(),
+                self.discarded.empty() ? Instant::max() : self.now.mono});
 }
 
 }  // namespace kvorum::dynamo

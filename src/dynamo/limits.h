@@ -21,8 +21,9 @@ inline constexpr std::size_t kSpareKeyBytes = 256;     // ... if they were of no
 // Background messages wait for the next urgent one: so long, or until there is so much.
 inline constexpr Duration kCompanyWait = 1ms;
 inline constexpr std::size_t kCompanyBytes = std::size_t{32} << 10;
-inline constexpr std::size_t kChangedRows =
-    50'000;  // of one partition: then they are written early
+// A partition with this many changed records is written before its interval ends. They are still in
+// the cache then, and the write is short.
+inline constexpr std::size_t kChangedRows = 256;
 inline constexpr std::size_t kPrintsPerTurn = 1000;
 inline constexpr std::size_t kPrintsPerSecond = 20'000;
 inline constexpr std::size_t kHintRows = 256;                     // in one message
@@ -34,7 +35,9 @@ inline constexpr std::size_t kPullPrints = 4096;
 inline constexpr std::size_t kPushBytes = std::size_t{256} << 10;
 inline constexpr std::uint32_t kLeaves = 1u << (4 * Table::kDepth);
 static_assert(Table::kFanOut == 1 << 4);
-inline constexpr std::uint32_t kScanRanges = 64;   // looked at in one turn, for what can be dropped
+// What one event-loop iteration examines in the search for records that can be dropped.
+inline constexpr Table::Slice kScanSlice{128, std::size_t{256} << 10, 64};
+inline constexpr std::size_t kReleasedRows = 512;  // of dropped tables, freed in one iteration
 inline constexpr std::size_t kActors = 1024;       // of one partition; beyond: nothing is dropped
 inline constexpr std::uint64_t kForwarded = 4096;  // numbers of a sender that are remembered
 inline constexpr std::size_t kSenders = 1024;

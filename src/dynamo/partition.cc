@@ -23,6 +23,7 @@ void Partition::reset() {
   fresh.owners = std::move(owners);
   fresh.cold = std::move(cold);  // who waits goes on when the fetch is done
   self->table_bytes -= table.memory_bytes();
+  self->discard(std::move(table));
   *this = std::move(fresh);
 }
 
@@ -57,6 +58,7 @@ void Partition::store(ByteView key, const Row& row) {
                       row.siblings.front().deadline.has_value();
   if (may_go && !row.context.empty()) {
     scan_again = true;  // a scan under way may have passed it
+    scan_debt += scan_next != 0 ? 1 : 0;
     plan_scan(self->options.sync_idle_interval);
   }
 }

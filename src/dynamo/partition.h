@@ -204,8 +204,9 @@ struct Partition {
   std::vector<PrintBatch> prints;
   // Looking for rows that can be dropped: when next, and where.
   Instant scan_at = Instant::max();
-  std::uint32_t scan_range = 0;
-  bool scan_again = false;  // something that is gone had to stay
+  std::uint64_t scan_next = 0;  // a hash; 0: no scan is in progress
+  std::size_t scan_debt = 0;    // droppable records that were stored since the scan's last step
+  bool scan_again = false;      // something that is gone had to stay
   int scans_in_vain = 0;
   Cold cold;
 

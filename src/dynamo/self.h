@@ -38,6 +38,13 @@ struct Self {
     }
   }
 
+  // Freeing a large table takes seconds, so Core::tick() does it in steps.
+  void discard(Table table) {
+    if (table.rows() > kReleasedRows) {
+      discarded.push_back(std::move(table));
+    }
+  }
+
   const Options options;
   const ReplicaId id;
   Now now;  // of this input
@@ -52,6 +59,7 @@ struct Self {
   std::vector<Result> results;   // of this turn
   std::vector<std::string> log;  // of this turn
   std::deque<Loss> ledger;
+  std::deque<Table> discarded;
   Stats stats;
   PartitionId last_written;     // Core::last_written()
   std::vector<NodeId> retired;  // Core::retire()

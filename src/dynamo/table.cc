@@ -348,27 +348,77 @@ void Table::each_of(std::uint64_t hash, const std::function<void(const Item& ite
   }
 }
 
-bool Table::take_unput(std::size_t& next, std::size_t count,
-                       const std::function<void(const Item& item)>& take) {
-  for (std::size_t seen = 0; seen < count && next < leaves_.size(); ++next) {
-    const std::span<Slot> slots(leaves_[next].slots);
-    seen += slots.size();
-    for (std::size_t n = 0; n < slots.size() + kFetch; ++n) {
-      if (n < slots.size()) {
-        bring_near(slots[n].block.get());
-        prefetch_rest(slots[n].block.get());
+// Visits slots from the hash `next` on, and deducts the work from `slice`. `visit` returns the
+// bytes that it used. Keys with equal hashes stay in one step, because `next` cannot separate them.
+template <class Visit>
+bool Table::walk(std::uint64_t& next, Slice& slice, const Visit& visit) {
+  const auto is_spent = [&] { return slice.rows == 0 || slice.bytes == 0 || slice.leaves == 0; };
+  for (auto leaf = leaf_of(next); leaf < leaves_.size(); ++leaf, --slice.leaves) {
+    next = std::max(next, std::uint64_t{leaf} << (64 - kBits * kDepth));
+    if (is_spent()) {
+      return false;
+    }
+    auto& slots = leaves_[leaf].slots;
+    const auto first = lower_bound(slots, next);
+    for (auto at = first, fetched = first; at < slots.size(); ++at) {
+      if (is_spent() && slots[at].hash != slots[at - 1].hash) {
+        next = slots[at].hash;
+        return false;
       }
-      if (n >= kFetch) {
-        Slot& slot = slots[n - kFetch];
-        if (auto head = slot.head(); head.put == 0) {
-          head.put = 1;
-          slot.set(head);
-          take(slot.item());
-        }
+      for (; fetched < std::min(slots.size(), at + std::min(kFetch, slice.rows)); ++fetched) {
+        bring_near(slots[fetched].block.get());
+        prefetch_rest(slots[fetched].block.get());
       }
+      const std::size_t bytes = visit(slots[at]);
+      slice.bytes -= std::min(slice.bytes, bytes);
+      slice.rows -= std::min<std::size_t>(slice.rows, 1);
     }
   }
-  return next == leaves_.size();
+  next = 0;
+  return true;
+}
+
+bool Table::take_unput(std::uint64_t& next, Slice slice,
+                       const std::function<void(const Item& item)>& take) {
+  return walk(next, slice, [&](Slot& slot) -> std::size_t {
+    auto head = slot.head();
+    if (head.put != 0) {
+      return 0;
+    }
+    head.put = 1;
+    slot.set(head);
+    take(slot.item());
+    return slot.key().size() + slot.row().size();
+  });
+}
+
+bool Table::each_droppable(std::uint64_t& next, Slice slice,
+                           const std::function<void(ByteView key, const Row& row)>& visit) {
+  if (tombstones_ == 0 && expiring_.rows() == 0) {
+    next = 0;
+    return true;
+  }
+  Row row;
+  return walk(next, slice, [&](const Slot& slot) -> std::size_t {
+    if (slot.head().tombstone == 0 && expiring_.rows() == 0) {
+      return 0;
+    }
+    unpack(slot, row);
+    visit(slot.key(), row);
+    return slot.key().size() + slot.row().size();
+  });
+}
+
+bool Table::release(std::size_t count) {
+  for (; !leaves_.empty(); leaves_.pop_back()) {
+    auto& slots = leaves_.back().slots;
+    if (slots.size() > count) {
+      slots.resize(slots.size() - count);
+      return false;
+    }
+    count -= slots.size();
+  }
+  return true;
 }
 
 void Table::on_disk(const KeyPrint& row) {
@@ -418,21 +468,18 @@ void Table::chill(Slot& slot) {
 }
 
 bool Table::evict(std::size_t count) {
-  for (std::size_t seen = 0; seen < count && may_evict();) {
-    auto& slots = leaves_[hand_].slots;
-    seen += slots.size();
-    for (Slot& slot : slots) {
-      auto head = slot.head();
-      const bool used = head.used != 0;
-      if (used) {
-        head.used = 0;
-        slot.set(head);
-      } else if (head.on_disk != 0 && head.changed == 0 && head.cold == 0) {
-        chill(slot);
-      }
+  const auto consider = [this](Slot& slot) -> std::size_t {
+    auto head = slot.head();
+    if (head.used != 0) {
+      head.used = 0;
+      slot.set(head);
+    } else if (head.on_disk != 0 && head.changed == 0 && head.cold == 0) {
+      chill(slot);
     }
-    if (++hand_ == leaves_.size()) {
-      hand_ = 0;
+    return 0;
+  };
+  for (Slice slice{count}; slice.rows > 0 && may_evict();) {
+    if (walk(hand_, slice, consider)) {
       ++laps_;
     }
   }
@@ -511,8 +558,10 @@ std::span<const Table::Leaf> Table::leaves(Range range) const {
 std::vector<KeyPrint> Table::prints(Range range) const {
   std::vector<KeyPrint> prints;
   for (const auto& leaf : leaves(range)) {
-    for (const auto& slot : leaf.slots) {
-      prints.push_back({slot.hash, slot.head().fingerprint});
+    const auto& slots = leaf.slots;
+    for (std::size_t at = 0; at < slots.size(); ++at) {
+      bring_near(slots[std::min(at + kFetch, slots.size() - 1)].block.get());
+      prints.push_back({slots[at].hash, slots[at].head().fingerprint});
     }
   }
   return prints;

@@ -88,11 +88,24 @@ class Table {
   Item item(ByteView key) const;
   // The rows of keys of that hash.
   void each_of(std::uint64_t hash, const std::function<void(const Item& item)>& visit) const;
-  // Takes, of about the next `count` rows, those that were not taken so since they were changed, to
-  // be put on the disk as rows of their own. Begins at the leaf `next`, which goes on; true: it
-  // came to the end.
-  bool take_unput(std::size_t& next, std::size_t count,
+
+  // The limits of one step of a pass over the table. The step ends when it reaches any of them.
+  struct Slice {
+    std::size_t rows = 0;          // examined
+    std::size_t bytes = SIZE_MAX;  // of the records that are passed to the caller
+    std::size_t leaves = SIZE_MAX;
+  };
+  // A step begins at the hash `next` and advances it. It returns true at the end of the table, and
+  // `next` is then 0. Callbacks must not change the table.
+  //
+  // Passes the records that have changed since this last passed them, for a checkpoint.
+  bool take_unput(std::uint64_t& next, Slice slice,
                   const std::function<void(const Item& item)>& take);
+  // Passes at least the tombstones and the records whose values all have deadlines.
+  bool each_droppable(std::uint64_t& next, Slice slice,
+                      const std::function<void(ByteView key, const Row& row)>& visit);
+  // Frees about `count` records of a table that has no further use. True: none is left.
+  bool release(std::size_t count);
 
   std::size_t cold() const { return cold_; }  // rows
   bool is_cold(ByteView key) const;
@@ -167,6 +180,8 @@ class Table {
   };
 
   void put(ByteView key, const Row& row, bool changed, bool on_disk);
+  template <class Visit>
+  bool walk(std::uint64_t& next, Slice& slice, const Visit& visit);
   void chill(Slot& slot);
   void repack(Slot& slot, Head head, const Row& row);
   void use(const Slot& slot) const;
@@ -195,8 +210,8 @@ class Table {
   std::size_t* memory_total_ = nullptr;
   std::size_t row_bytes_ = 0;
   std::size_t cold_ = 0;
-  std::size_t hand_ = 0;  // of the clock: a leaf
-  unsigned laps_ = 0;     // times that it came round since it last found a row to make cold
+  std::uint64_t hand_ = 0;  // of the clock: a hash
+  unsigned laps_ = 0;       // times that it came round since it last found a row to make cold
 };
 
 }  // namespace kvorum::dynamo

@@ -306,8 +306,8 @@ TEST(Table, WhatWasPutIsNotPutAgainUntilItChanges) {
   for (int round = 0; round < 20; ++round) {
     std::size_t puts = 0;
     std::size_t steps = 0;
-    for (std::size_t next = 0, done = 0; done == 0; ++steps) {
-      done = table.take_unput(next, 10, [&](const Table::Item& item) {
+    for (std::uint64_t next = 0, done = 0; done == 0; ++steps) {
+      done = table.take_unput(next, {10}, [&](const Table::Item& item) {
         const std::string key(item.key);
         EXPECT_FALSE(disk.contains(key) && disk[key] == rows[key]) << "it was there";
         EXPECT_EQ(item.hash, Table::hash_of(key));
@@ -341,8 +341,8 @@ TEST(Table, WhatTheDiskHasIsNotPut) {
   table.replace("key", row);
   std::vector<KeyPrint> put;
   const auto take = [&] {
-    std::size_t next = 0;
-    table.take_unput(next, SIZE_MAX, [&](const Table::Item& item) {
+    std::uint64_t next = 0;
+    table.take_unput(next, {SIZE_MAX}, [&](const Table::Item& item) {
       put.push_back({item.hash, item.print});
     });
   };
@@ -352,6 +352,63 @@ TEST(Table, WhatTheDiskHasIsNotPut) {
   table.on_disk(put[0]);
   take();
   EXPECT_EQ(put.size(), 1u);
+}
+
+Row row_with(const Bytes& value, bool deleted = false) {
+  Row row;
+  Sibling fresh;
+  fresh.dot = {replica(1), 1};
+  fresh.deleted = deleted;
+  fresh.value = value;
+  put(row, fresh, {});
+  return row;
+}
+
+TEST(Table, AStepEndsInsideALeafAtItsLimit) {
+  constexpr std::size_t kKeys = 20'000;  // about five in each leaf
+  for (const auto slice : {Table::Slice{2}, Table::Slice{SIZE_MAX, 200}}) {
+    Table table;
+    for (std::uint64_t n = 0; n < kKeys; ++n) {
+      table.replace(key_of(n), row_with(Bytes(100, 'v')));
+    }
+    std::size_t taken = 0;
+    std::uint64_t next = 0;
+    for (bool done = false; !done;) {
+      const auto before = taken;
+      done = table.take_unput(next, slice, [&](const Table::Item&) { ++taken; });
+      ASSERT_LE(taken - before, 2u);
+    }
+    EXPECT_EQ(taken, kKeys);
+    EXPECT_EQ(next, 0u);
+  }
+}
+
+TEST(Table, AScanVisitsOnlyTombstonesWhereNothingExpires) {
+  Table table;
+  for (std::uint64_t n = 0; n < 1000; ++n) {
+    table.replace(key_of(n), row_with("value"));
+  }
+  std::vector<std::string> keys;
+  const auto note = [&](ByteView key, const Row&) { keys.emplace_back(key); };
+  std::uint64_t next = 0;
+  EXPECT_TRUE(table.each_droppable(next, {10}, note)) << "it needs no pass";
+  table.replace(key_of(7), row_with("", true));
+  std::size_t steps = 1;
+  while (!table.each_droppable(next, {10}, note)) {
+    ++steps;
+  }
+  EXPECT_GE(steps, 100u);
+  EXPECT_EQ(keys, std::vector<std::string>{key_of(7)});
+}
+
+TEST(Table, IsReleasedInSteps) {
+  Table table;
+  for (std::uint64_t n = 0; n < 1000; ++n) {
+    table.replace(key_of(n), row_with("value"));
+  }
+  EXPECT_FALSE(table.release(400));
+  EXPECT_FALSE(table.release(400));
+  EXPECT_TRUE(table.release(400));
 }
 
 TEST(Table, AVisitCanStop) {

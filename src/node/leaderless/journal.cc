@@ -11,6 +11,8 @@ namespace {
 
 constexpr std::size_t kReadBytes = std::size_t{4} << 20;  // of a log, at a time
 constexpr std::size_t kHurry = 128;  // memory is short: a part of what a log else holds at least
+// A checkpoint step may write this much, however little the clients wrote.
+constexpr std::size_t kJournalStepBytes = std::size_t{16} << 10;
 
 // False: malformed.
 bool read_entry(const Entry& entry, dynamo::RowList& rows) {
@@ -102,7 +104,9 @@ void Journal::write(dynamo::RowsWrite write, dynamo::Table* table, store::Batch&
   grown_.insert(write.partition);
   log.generation = write.generation;
   note(log, write.rows);
-  const auto rows = write.rows.size();
+  // A checkpoint advances twice as fast as the table can grow, which limits the log's length.
+  const dynamo::Table::Slice slice{2 * write.rows.size(),
+                                   std::max(kJournalStepBytes, 2 * write.rows.bytes().size())};
   log.last = log.last.next();
   batch.operations.push_back(
       store::AppendLog{write.partition,
@@ -112,37 +116,36 @@ void Journal::write(dynamo::RowsWrite write, dynamo::Table* table, store::Batch&
     return;
   }
   if (!log.covers && log.bytes >= std::max(least_, table->row_bytes())) {
-    begin_checkpoint(log, write.partition, *table, batch);
+    begin_checkpoint(log);
   }
   if (log.covers) {
-    // Twice as fast as the table may grow meanwhile, so that the log does not get longer than twice
-    // what it may be.
-    go_on(log, write.partition, *table, 2 * rows, batch);
+    go_on(log, write.partition, *table, slice, batch);
   }
 }
 
-void Journal::begin_checkpoint(Log& log, PartitionId partition, const dynamo::Table& table,
-                               store::Batch& batch) {
-  store::RowChanges changes;
-  for (const Bytes& key : log.gone) {
-    if (table.print(key) == 0) {
-      changes.erase(key);
-    }
-  }
-  batch.operations.push_back(store::ChangeRows{partition, log.generation, std::move(changes)});
-  log.gone.clear();
+void Journal::begin_checkpoint(Log& log) {
+  log.to_erase = log.gone.size();
   log.bytes = 0;
   log.covers = log.last;
   log.next = 0;
 }
 
-void Journal::go_on(Log& log, PartitionId partition, dynamo::Table& table, std::size_t rows,
-                    store::Batch& batch) {
+// Takes one step of the checkpoint. Deleted keys come first: one that exists again is skipped, and
+// the pass over the table must still be able to write it.
+void Journal::go_on(Log& log, PartitionId partition, dynamo::Table& table,
+                    dynamo::Table::Slice slice, store::Batch& batch) {
   store::RowChanges changes;
-  const bool done = table.take_unput(log.next, rows, [&](const dynamo::Table::Item& item) {
-    changes.put(item.key, item.row);
-    put_.emplace_back(partition, dynamo::KeyPrint{item.hash, item.print});
-  });
+  for (; log.to_erase > 0 && slice.rows > 0; --log.to_erase, --slice.rows) {
+    if (table.print(log.gone.front()) == 0) {
+      changes.erase(log.gone.front());
+    }
+    log.gone.pop_front();
+  }
+  const bool done =
+      log.to_erase == 0 && table.take_unput(log.next, slice, [&](const dynamo::Table::Item& item) {
+        changes.put(item.key, item.row);
+        put_.emplace_back(partition, dynamo::KeyPrint{item.hash, item.print});
+      });
   batch.operations.push_back(store::ChangeRows{partition, log.generation, std::move(changes)});
   if (done) {
     CHECK_LE(log.covers, log.last);
@@ -166,9 +169,9 @@ void Journal::hurry(PartitionId partition, dynamo::Table& table, std::size_t row
                     store::Batch& batch) {
   Log& log = logs_[partition];
   if (!log.covers) {
-    begin_checkpoint(log, partition, table, batch);
+    begin_checkpoint(log);
   }
-  go_on(log, partition, table, rows, batch);
+  go_on(log, partition, table, {rows}, batch);
 }
 
 void Journal::drop_rows(PartitionId partition, Generation generation, store::Batch& batch) {

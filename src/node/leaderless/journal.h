@@ -11,6 +11,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <set>
@@ -57,18 +58,19 @@ class Journal {
   struct Log {
     Index last;
     Generation generation;
-    std::size_t bytes = 0;    // since the last checkpoint began
-    std::vector<Bytes> gone;  // keys that are so since then
-    // The checkpoint under way: what of the log it covers, and the leaf of the table that is next.
+    std::size_t bytes = 0;   // since the last checkpoint began
+    std::deque<Bytes> gone;  // deleted keys that no checkpoint has erased yet, oldest first
+    // The checkpoint in progress: the last entry that it covers, how many keys of `gone` it still
+    // has to erase, and the hash at which its pass over the table continues.
     Index covers;
-    std::size_t next = 0;
+    std::size_t to_erase = 0;
+    std::uint64_t next = 0;
   };
 
   bool may_hurry(PartitionId partition) const;
   static void note(Log& log, const dynamo::RowList& rows);
-  static void begin_checkpoint(Log& log, PartitionId partition, const dynamo::Table& table,
-                               store::Batch& batch);
-  void go_on(Log& log, PartitionId partition, dynamo::Table& table, std::size_t rows,
+  static void begin_checkpoint(Log& log);
+  void go_on(Log& log, PartitionId partition, dynamo::Table& table, dynamo::Table::Slice slice,
              store::Batch& batch);
 
   std::size_t least_;

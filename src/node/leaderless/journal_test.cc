@@ -118,6 +118,35 @@ TEST(Journal, ALongLogIsCutAndItsRowsStay) {
   EXPECT_EQ(world.held(), world.rows);
 }
 
+TEST(Journal, ACheckpointErasesDeletedKeysInSteps) {
+  World world(1 << 20);
+  const auto step = [&world](std::size_t rows) {
+    store::Batch batch;
+    world.journal->hurry(kPartition, *world.table, rows, batch);
+    world.apply(batch);
+  };
+  for (int i = 0; i < 100; ++i) {
+    world.put("key" + std::to_string(i), "value");
+  }
+  world.write();
+  step(1000);
+  ASSERT_EQ(world.in_table(), 100u);
+  for (int i = 0; i < 100; ++i) {
+    world.erase("key" + std::to_string(i));
+  }
+  world.write();
+  step(30);
+  EXPECT_EQ(world.in_table(), 70u);
+  EXPECT_EQ(world.in_log(), 1u);
+  world.put("key99", "again");
+  world.write();
+  step(1000);
+  EXPECT_EQ(world.in_table(), 1u);
+  EXPECT_EQ(world.in_log(), 1u) << "the entry that was written during the checkpoint";
+  world.restart();
+  EXPECT_EQ(world.held(), world.rows);
+}
+
 TEST(Journal, AFlushLeavesNothing) {
   World world(1000);
   for (int i = 0; i < 100; ++i) {
