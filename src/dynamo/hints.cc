@@ -165,19 +165,31 @@ void Hints::forget(NodeId node, const Key& key) {
   hints_[node].erase(at);
 }
 
-void Hints::expire() {
-  if (look_at_ <= self_.now.mono) {
-    // All are looked at, so seldom: late by an eighth of a hint's life at most.
-    for (auto& [node, hints] : hints_) {
-      for (auto at = hints.begin(); at != hints.end();) {
-        const auto& [key, hint] = *at++;
-        if (hint.expires <= self_.now.mono) {
-          ++self_.stats.hints_dropped;
-          forget(node, Key(key));
-        }
+// A pass examines all hints, a few in each call. Passes are rare, so a hint may outlive its time by
+// an eighth.
+void Hints::drop_expired() {
+  const auto [first_node, first_key] = std::exchange(look_from_, {});
+  std::size_t seen = 0;
+  for (auto& [node, hints] : hints_) {
+    auto at = node == first_node ? hints.lower_bound(first_key) : hints.begin();
+    while (node >= first_node && at != hints.end()) {
+      const auto& [key, hint] = *at++;
+      if (++seen > kHintRows) {
+        look_from_ = {node, key};
+        return;
+      }
+      if (hint.expires <= self_.now.mono) {
+        ++self_.stats.hints_dropped;
+        forget(node, Key(key));
       }
     }
-    look_at_ = count_ > 0 ? self_.now.mono + self_.options.hint_life / 8 : Instant::max();
+  }
+  look_at_ = count_ > 0 ? self_.now.mono + self_.options.hint_life / 8 : Instant::max();
+}
+
+void Hints::expire() {
+  if (look_at_ <= self_.now.mono) {
+    drop_expired();
   }
   for (auto& [node, flight] : flights_) {
     if (flight.id != 0 && flight.deadline <= self_.now.mono) {

@@ -45,6 +45,7 @@ class Hints {
   };
   // Merges it with the one that is kept already. False: it is malformed.
   bool keep_row(NodeId node, const Partition& partition, ByteView key, ByteView bytes);
+  void drop_expired();
   void forget(NodeId node, const Key& key);
 
   Self& self_;
@@ -54,6 +55,7 @@ class Hints {
   std::size_t count_ = 0;
   std::size_t bytes_ = 0;
   Instant look_at_ = Instant::max();  // when some may have expired
+  std::pair<NodeId, Key> look_from_;  // where the search for them continues
 };
 
 }  // namespace kvorum::dynamo

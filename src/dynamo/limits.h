@@ -26,12 +26,16 @@ inline constexpr std::size_t kCompanyBytes = std::size_t{32} << 10;
 inline constexpr std::size_t kChangedRows = 256;
 inline constexpr std::size_t kPrintsPerTurn = 1000;
 inline constexpr std::size_t kPrintsPerSecond = 20'000;
-inline constexpr std::size_t kHintRows = 256;                     // in one message
+inline constexpr std::size_t kHintRows = 256;                     // sent or examined at a time
 inline constexpr std::size_t kHintBytes = std::size_t{64} << 20;  // of rows kept for others
 inline constexpr std::size_t kRounds = 4;                         // of anti-entropy at a time
-inline constexpr std::size_t kListRanges = 64;  // listed at a time: 16,000 keys of a million
+inline constexpr std::size_t kListRanges = 64;                    // listed at a time, at most
 inline constexpr std::size_t kListPrints = 65'536;
-inline constexpr std::size_t kPullPrints = 4096;
+// Records that a round transfers, and fingerprints that it lists, in one message: this many for
+// each millisecond of the round trip, so that steps are short nearby and few across long links.
+inline constexpr std::size_t kStepRows = 128;
+inline constexpr std::size_t kStepPrints = 1024;
+inline constexpr std::int64_t kMaxStepScale = 32;
 inline constexpr std::size_t kPushBytes = std::size_t{256} << 10;
 inline constexpr std::uint32_t kLeaves = 1u << (4 * Table::kDepth);
 static_assert(Table::kFanOut == 1 << 4);

@@ -90,6 +90,17 @@ TEST(Hints, AreBoundedInNumberAndTimeAndTheRestIsAntiEntropys) {
   EXPECT_EQ(cluster.core(3).stats().rows, 100u);
 }
 
+TEST(Hints, AllExpireEvenIfOneStepCannotExamineThem) {
+  Cluster cluster(quick());
+  cluster.run_for(2s);
+  cluster.isolate(2);
+  cluster.isolate(3);
+  fill(cluster, 1, 0, 1000);
+  EXPECT_EQ(cluster.core(1).stats().hints, 2000u);
+  cluster.run_for(2s);
+  EXPECT_EQ(cluster.core(1).stats().hints, 0u);
+}
+
 TEST(Hints, AHintAfterADeleteBringsNothingBack) {
   Cluster cluster({});
   cluster.run_for(2s);
@@ -191,6 +202,23 @@ TEST(Sync, CostsWhatDiffers) {
     bytes_of_one = differing == 1 ? traffic.bytes : bytes_of_one;
     EXPECT_LE(traffic.bytes, bytes_of_one * keys);
   }
+}
+
+TEST(Sync, SendsSmallMessagesOnAShortLink) {
+  ClusterSetup setup;
+  setup.replicas = {1, 2};
+  setup.nodes = 2;
+  setup.options.hints = 0;
+  Cluster cluster(setup);
+  cluster.run_for(2s);
+  cluster.cut(1, 2);
+  fill(cluster, 1, 0, 20'000);  // over 300 in the 64 leaves of one list
+  std::size_t most = 0;
+  cluster.on_send = [&most](const Message& message) { most = std::max(most, message.rows.size()); };
+  cluster.heal();
+  EXPECT_TRUE(cluster.converge(60s));
+  cluster.on_send = {};
+  EXPECT_EQ(most, 128u);
 }
 
 TEST(Sync, IsThrottled) {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/mutant.h"
+#include "dynamo/each_row.h"
 
 namespace kvorum::dynamo {
 
@@ -19,13 +20,21 @@ Range part_of(Range range, int part) {
           range.number * Table::kFanOut + static_cast<std::uint32_t>(part)};
 }
 
-// Keys of one hash count as one.
-std::map<std::uint64_t, std::uint64_t> combine(const std::vector<KeyPrint>& prints) {
-  std::map<std::uint64_t, std::uint64_t> sums;
-  for (const KeyPrint& print : prints) {
-    sums[print.hash] += print.fingerprint;
+// Sorts by hash. Keys of one hash count as one.
+std::vector<KeyPrint> combine(std::vector<KeyPrint> prints) {
+  if (!std::ranges::is_sorted(prints)) {
+    std::ranges::sort(prints);
   }
-  return sums;
+  std::size_t count = 0;
+  for (const KeyPrint print : prints) {
+    if (count > 0 && prints[count - 1].hash == print.hash) {
+      prints[count - 1].fingerprint += print.fingerprint;
+    } else {
+      prints[count++] = print;
+    }
+  }
+  prints.resize(count);
+  return prints;
 }
 
 }  // namespace
@@ -157,12 +166,14 @@ void Rounds::advance(Round& round) {
     }
   } else if (!round.pulls.empty()) {
     message.type = MessageType::kPrints;
-    round.asked = std::min(round.pulls.size(), kPullPrints);
+    round.asked = std::min(round.pulls.size(), kStepRows * step_scale(round));
     const auto end = round.pulls.begin() + static_cast<std::ptrdiff_t>(round.asked);
     message.prints.assign(round.pulls.begin(), end);
     round.pulls.erase(round.pulls.begin(), end);
   } else if (!round.lists.empty()) {
-    const auto count = std::min(round.lists.size(), kListRanges);
+    const auto leaves = kStepPrints * step_scale(round) / round.leaf_prints;
+    const auto count =
+        std::min(round.lists.size(), std::clamp<std::size_t>(leaves, 1, kListRanges));
     message.ranges.assign(round.lists.begin(),
                           round.lists.begin() + static_cast<std::ptrdiff_t>(count));
   } else {
@@ -178,17 +189,24 @@ void Rounds::advance(Round& round) {
   entry.key() = round.id = message.id = self_.timers.new_id();
   rounds_.insert(std::move(entry));
   round.waits = true;
+  round.sent = self_.now.mono;
   round.deadline = self_.now.mono + self_.options.request_timeout;
   self_.stats.sync_bytes_sent += size_of(message);
   spend(round, size_of(message));
   self_.outbox.send(std::move(message));
 }
 
+std::size_t Rounds::step_scale(const Round& round) {
+  return static_cast<std::size_t>(
+      std::min<std::int64_t>(round.round_trip / 1ms + 1, kMaxStepScale));
+}
+
 // As many as one message takes, up to the first whose value is not here. If that is the first of
 // all, the round waits for what the next message would take.
 void Rounds::take_pushes(Partition& partition, Round& round, Message& message) {
   std::size_t bytes = 0;
-  while (!round.pushes.empty() && bytes < kPushBytes) {
+  const auto rows = kStepRows * step_scale(round);
+  while (!round.pushes.empty() && bytes < kPushBytes && message.rows.size() < rows) {
     auto& [key, row] = round.pushes.front();
     const auto held = row.empty() ? partition.table.item(key) : Table::Item();
     if (held.cold) {
@@ -206,7 +224,8 @@ void Rounds::take_pushes(Partition& partition, Round& round, Message& message) {
   self_.stats.sync_rows_sent += message.rows.size();
   round.cold = bytes == 0 && !round.pushes.empty();
   std::size_t wanted = 0;
-  for (std::size_t i = 0; round.cold && i < round.pushes.size() && wanted < kPushBytes; ++i) {
+  for (std::size_t i = 0;
+       round.cold && i < std::min(rows, round.pushes.size()) && wanted < kPushBytes; ++i) {
     const auto& [key, row] = round.pushes[i];
     const auto held = row.empty() ? partition.table.item(key) : Table::Item();
     wanted += key.size() + row.size() + held.bytes;
@@ -341,6 +360,7 @@ void Rounds::on_sync_done(const Message& message) {
   }
   partition.hear(message);
   round->waits = false;
+  round->round_trip = std::min<Duration>(round->round_trip, self_.now.mono - round->sent);
   spend(*round, size_of(message));
   for (const auto& [range, sum] : message.sums) {
     if (!Table::has(range) || partition.table.sum(range) == sum) {
@@ -354,6 +374,10 @@ void Rounds::on_sync_done(const Message& message) {
       round->lists.push_back(range);
     }
   }
+  if (!message.ranges.empty()) {
+    round->leaf_prints = 1 + std::max(message.prints.size() / message.ranges.size(),
+                                      partition.table.rows() / kLeaves);
+  }
   const auto theirs = combine(message.prints);
   for (const Range range : message.ranges) {
     if (round->lists.empty() || round->lists.front() != range) {
@@ -366,23 +390,29 @@ void Rounds::on_sync_done(const Message& message) {
 }
 
 void Rounds::compare_list(const Partition& partition, Range range,
-                          const std::map<std::uint64_t, std::uint64_t>& theirs, Round& round) {
+                          const std::vector<KeyPrint>& theirs, Round& round) {
   const auto ours = combine(partition.table.prints(range));
-  const std::uint64_t width = std::uint64_t{1} << (64 - 4 * Table::kDepth);
-  const std::uint64_t first = range.number * width;
-  const auto end = range.number + 1 == kLeaves ? theirs.end() : theirs.lower_bound(first + width);
-  for (auto at = theirs.lower_bound(first); at != end; ++at) {
-    const auto mine = ours.find(at->first);
-    const auto sum = mine == ours.end() ? 0 : mine->second;
-    if (sum != at->second && !(KVORUM_MUTANT(kSyncShort) && std::next(at) == theirs.end())) {
-      round.pulls.push_back({at->first, sum});
+  const auto leaf_of = [](const KeyPrint& print) {
+    return Table::range_of(print.hash, Table::kDepth).number;
+  };
+  auto mine = ours.begin();
+  const auto push_next = [&] {
+    partition.table.each_of((mine++)->hash, [&](const Table::Item& item) {
+      round.pushes.emplace_back(item.key, Bytes());
+    });
+  };
+  for (auto at = std::ranges::lower_bound(theirs, range.number, {}, leaf_of);
+       at != theirs.end() && leaf_of(*at) == range.number; ++at) {
+    while (mine != ours.end() && mine->hash < at->hash) {
+      push_next();
+    }
+    const auto sum = mine != ours.end() && mine->hash == at->hash ? (mine++)->fingerprint : 0;
+    if (sum != at->fingerprint && !(KVORUM_MUTANT(kSyncShort) && std::next(at) == theirs.end())) {
+      round.pulls.push_back({at->hash, sum});
     }
   }
-  for (const auto& [hash, sum] : ours) {
-    if (!theirs.contains(hash)) {
-      partition.table.each_of(
-          hash, [&](const Table::Item& item) { round.pushes.emplace_back(item.key, Bytes()); });
-    }
+  while (mine != ours.end()) {
+    push_next();
   }
 }
 
@@ -432,13 +462,14 @@ void Rounds::pull(const Message& message, Round& round) {
   }
   std::vector<std::pair<Bytes, Bytes>> pushes;
   bool cold = false;
-  for (const auto& [key, theirs] : message.rows) {
-    auto taken = partition.take_row(key, theirs);
+  each_row(message.rows, partition.table, [&](const RowList::Item& theirs) {
+    auto taken = partition.take_row(theirs.key, theirs.row);
     cold = cold || taken.cold;
     if (taken.answer) {
-      pushes.emplace_back(key, std::move(*taken.answer));
+      pushes.emplace_back(theirs.key, std::move(*taken.answer));
     }
-  }
+    return true;
+  });
   if (cold) {
     return partition.park(message);
   }

@@ -54,8 +54,11 @@ class Rounds {
     NodeId peer;
     Instant begun;
     Instant deadline;
-    bool waits = false;  // for an answer; else for the throttle
-    bool cold = false;   // ... or for values that are on the disk alone
+    Instant sent;                           // its last message
+    Duration round_trip = Duration::max();  // the shortest so far
+    std::size_t leaf_prints = kListPrints;  // in a leaf, by the last list; assumed large at first
+    bool waits = false;                     // for an answer; else for the throttle
+    bool cold = false;                      // ... or for values that are on the disk alone
     bool answered = false;
     bool differed = false;
     Incarnation incarnation;  // of the peer, with what it knew when the round began
@@ -85,11 +88,12 @@ class Rounds {
   void begin_due();
   void begin(Partition& partition, NodeId peer);
   void advance(Round& round);
+  static std::size_t step_scale(const Round& round);
   void take_pushes(Partition& partition, Round& round, Message& message);
   void end(std::uint64_t id, bool finished);
   void finish(Partition& partition, Pair& pair, const Shown& shown);
   static void compare_list(const Partition& partition, Range range,
-                           const std::map<std::uint64_t, std::uint64_t>& theirs, Round& round);
+                           const std::vector<KeyPrint>& theirs, Round& round);
   void pull(const Message& message, Round& round);
   Round* find(const Message& answer);
   void spend(const Round& round, std::size_t bytes);
