@@ -40,11 +40,12 @@ void Writes::write(WriteRequest request) {
   begin(std::move(write));
 }
 
+// If this node alone is a quorum, only overload can refuse the write.
 const Result* Writes::write_here(const WriteRequest& request) {
   Partition* partition = partitions_.find(request.partition);
   if (partition == nullptr || !partition->coordinates || partition->config.fsync ||
       request.w != 1 || !waiting_.empty() ||
-      !has_quorum(*partition, request, {&self_.id.node, 1}) || why_refused(*partition, request)) {
+      !has_quorum(*partition, request, {&self_.id.node, 1}) || is_overloaded()) {
     return nullptr;
   }
   if (partition->is_behind(request) || partition->lacks_values(request)) {
@@ -137,10 +138,12 @@ void Writes::go_on(std::unique_ptr<Write> write) {
   begin(std::move(write));
 }
 
+bool Writes::is_overloaded() const { return open() + reads_.open() >= kRequests; }
+
 std::optional<Error> Writes::why_refused(const Partition& partition,
                                          const WriteRequest& request) const {
   const auto replicas = partition.owners.largest_quorum();
-  if (open() + reads_.open() >= kRequests) {
+  if (is_overloaded()) {
     return Error{ErrorCode::kBusy, {}};
   }
   if (request.w < 1 || (request.share == Share::kCount && request.w > replicas)) {
@@ -226,6 +229,9 @@ std::optional<Error> Writes::apply(Partition& partition, const WriteRequest& req
   fresh.deadline = request.deadline;
   if (request.ttl_ms) {
     fresh.deadline = self_.now.wall + *request.ttl_ms;
+  }
+  if (stay == 0 && !row.siblings.empty() && !KVORUM_MUTANT(kKeepSeen)) {
+    fresh.value = std::move(row.siblings.front().value);  // reuses a superseded value's memory
   }
   fresh.value = request.value;
   fresh.tag = request.tag;

@@ -1,6 +1,8 @@
 #include "dynamo/version.h"
 
 #include <algorithm>
+#include <array>
+#include <cstring>
 #include <iterator>
 #include <limits>
 #include <tuple>
@@ -88,6 +90,49 @@ Siblings unsettled(const Row& a, const Row& b) {
   std::merge(a.siblings.begin(), a.siblings.end(), b.siblings.begin(), b.siblings.end(),
              std::back_inserter(both), before);
   return both;
+}
+
+// Encodes numbers as base/codec.h does, but collects them so that one append copies many.
+class FieldWriter {
+ public:
+  static constexpr std::size_t kGroupBytes = 64;  // may be written after each make_room()
+
+  explicit FieldWriter(Bytes& out) : out_(out) {}
+
+  void varint(std::uint64_t value) {
+    char* at = buffer_.data() + size_;
+    for (; value >= 0x80; value >>= 7) {
+      *at++ = static_cast<char>(value | 0x80);
+    }
+    *at++ = static_cast<char>(value);
+    size_ = static_cast<std::size_t>(at - buffer_.data());
+  }
+  template <class Int>
+  void fixed(Int value) {
+    std::memcpy(buffer_.data() + size_, &value, sizeof value);
+    size_ += sizeof value;
+  }
+  void make_room() {
+    if (size_ + kGroupBytes > buffer_.size()) {
+      flush();
+    }
+  }
+  void flush() { out_.append(buffer_.data(), std::exchange(size_, 0)); }
+
+ private:
+  Bytes& out_;
+  std::size_t size_ = 0;
+  std::array<char, 4 * kGroupBytes> buffer_;
+};
+
+void write_context(const Context& context, FieldWriter& fields) {
+  fields.varint(context.seen().size());
+  for (const auto& seen : context.seen()) {
+    fields.make_room();
+    fields.varint(seen.replica.node.value());
+    fields.fixed(seen.replica.incarnation.value());
+    fields.varint(seen.counter);
+  }
 }
 
 }  // namespace
@@ -203,12 +248,9 @@ void settle(Row& row, Conflict conflict, std::vector<Sibling>& losers) {
 }
 
 void encode(const Context& context, Bytes& out) {
-  put_varint(out, context.seen().size());
-  for (const auto& seen : context.seen()) {
-    put_varint(out, seen.replica.node.value());
-    put_fixed(out, seen.replica.incarnation.value());
-    put_varint(out, seen.counter);
-  }
+  FieldWriter fields(out);
+  write_context(context, fields);
+  fields.flush();
 }
 
 bool decode(Reader& reader, Context& context) {
@@ -234,28 +276,36 @@ bool decode(Reader& reader, Context& context) {
 }
 
 void encode(const Row& row, Bytes& out) {
-  encode(row.context, out);
-  put_varint(out, row.siblings.size());
+  FieldWriter fields(out);
+  write_context(row.context, fields);
+  fields.varint(row.siblings.size());
   const auto& seen = row.context.seen();
   for (const auto& sibling : row.siblings) {
-    CHECK(row.context.covers(sibling.dot), "a row has not seen its own sibling");
     const auto replica = std::find_if(seen.begin(), seen.end(), [&](const auto& entry) {
       return entry.replica == sibling.dot.replica;
     });
-    put_varint(out, static_cast<std::uint64_t>(replica - seen.begin()));
-    put_varint(out, sibling.dot.counter);
-    put_fixed(out, sibling.stamp.packed);
-    put_fixed(out, static_cast<std::uint8_t>((sibling.deleted ? kIsDeleted : 0) |
-                                             (sibling.deadline ? kHasDeadline : 0) |
-                                             (sibling.tag != 0 ? kHasTag : 0)));
+    CHECK(sibling.dot.counter <= (replica != seen.end() ? replica->counter : 0),
+          "a row has not seen its own sibling");
+    fields.make_room();
+    fields.varint(static_cast<std::uint64_t>(replica - seen.begin()));
+    fields.varint(sibling.dot.counter);
+    fields.fixed(sibling.stamp.packed);
+    fields.fixed(static_cast<std::uint8_t>((sibling.deleted ? kIsDeleted : 0) |
+                                           (sibling.deadline ? kHasDeadline : 0) |
+                                           (sibling.tag != 0 ? kHasTag : 0)));
     if (sibling.deadline) {
-      put_fixed(out, sibling.deadline->value());
+      fields.fixed(sibling.deadline->value());
     }
     if (sibling.tag != 0) {
-      put_fixed(out, sibling.tag);
+      fields.fixed(sibling.tag);
     }
     CHECK(!sibling.cold, "a row goes somewhere without its value");
-    put_bytes(out, sibling.value);
+    fields.varint(sibling.value.size());
+    fields.flush();
+    out.append(sibling.value);
+  }
+  if (row.siblings.empty()) {
+    fields.flush();
   }
 }
 
@@ -337,25 +387,27 @@ kvorum::Result<Context> parse_context(ByteView text) {
 std::uint64_t fingerprint(ByteView key, const Row& row) { return fingerprint(checksum(key), row); }
 
 std::uint64_t fingerprint(std::uint64_t key_sum, const Row& row) {
-  boost::container::small_vector<std::uint64_t, 32> words;
-  const auto add_dot = [&](ReplicaId replica, std::uint64_t counter) {
-    words.push_back(replica.node.value());
-    words.push_back(replica.incarnation.value());
-    words.push_back(counter);
-  };
-  words.push_back(key_sum);
   if (KVORUM_MUTANT(kPrintKey)) {
-    return words.front();
+    return key_sum;
   }
-  words.push_back(row.context.seen().size());  // tells where the siblings begin
+  boost::container::small_vector<std::uint64_t, 32> words(
+      2 + 3 * row.context.seen().size() + 6 * row.siblings.size(), boost::container::default_init);
+  std::uint64_t* next = words.data();
+  const auto add_dot = [&](ReplicaId replica, std::uint64_t counter) {
+    *next++ = replica.node.value();
+    *next++ = replica.incarnation.value();
+    *next++ = counter;
+  };
+  *next++ = key_sum;
+  *next++ = row.context.seen().size();  // tells where the siblings begin
   for (const auto& seen : row.context.seen()) {
     add_dot(seen.replica, seen.counter);
   }
   for (const auto& sibling : row.siblings) {
     add_dot(sibling.dot.replica, sibling.dot.counter);
-    words.push_back(sibling.stamp.packed);
-    words.push_back((sibling.deleted ? kIsDeleted : 0u) | (sibling.deadline ? kHasDeadline : 0u));
-    words.push_back(static_cast<std::uint64_t>(sibling.deadline.value_or(WallMs()).value()));
+    *next++ = sibling.stamp.packed;
+    *next++ = (sibling.deleted ? kIsDeleted : 0u) | (sibling.deadline ? kHasDeadline : 0u);
+    *next++ = static_cast<std::uint64_t>(sibling.deadline.value_or(WallMs()).value());
   }
   return checksum({reinterpret_cast<const char*>(words.data()), words.size() * sizeof words[0]});
 }

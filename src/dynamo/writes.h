@@ -65,6 +65,7 @@ class Writes {
     std::deque<bool> taken;  // front: highest
   };
   void begin(std::unique_ptr<Write> write);
+  bool is_overloaded() const;
   std::optional<Error> why_refused(const Partition& partition, const WriteRequest& request) const;
   static bool has_quorum(const Partition& partition, const WriteRequest& request,
                          std::span<const NodeId> acked);
