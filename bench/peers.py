@@ -2,12 +2,15 @@
 """Three nodes of ours beside Redis and Valkey with two replicas, three of etcd and three of
 ZooKeeper, on this machine, in turn, round by round; prints a table of ratios against our aims.
 
-usage: peers.py [--valkey] [--rounds N] [--json FILE] [--write]
-  --valkey  run only the comparison with Valkey
-  --rounds  of each work (5)
-  --json    write every figure of the run there
-  --write   write the comparison of docs/reference/benchmarks.md and docs/images/levels.svg from
-            this run
+usage: peers.py [--valkey] [--tail] [--memory] [--keys N ...] [--rounds N] [--json FILE] [--write]
+  --valkey  rates, and the leader's CPU time per request, beside Valkey
+  --tail    tail latency beside Valkey
+  --memory  memory per key, fill time and restart time beside Redis
+            Without any of these three, it runs all of them and the other comparisons.
+  --keys    the numbers of keys for --memory (1000000 10000000)
+  --rounds  runs of each workload (5; at most 3 for the tail latency)
+  --json    write every result to this file
+  --write   update the measured sections of docs/reference/benchmarks.md, and their plots
 
 A peer that is not installed is left out, and it is said how to install it. KVORUM_BIN is the
 program, and VALKEY_SERVER is valkey-server if that is not on the PATH.
@@ -27,15 +30,21 @@ import time
 
 import plot
 import recovery
+import tail
 import valkey_loads
 from systems import LIMITER, NODES, PEERS, ROOT, Etcd, Ours, Redis, Valkey, ZooKeeper, installed
 from works import KEYS, Figures, Places, build_loads, levels, measure, shown, works, zk_load
 
+from harness import thread_cpu_seconds
+
 PAGE = os.path.join(ROOT, "docs", "reference", "benchmarks.md")
-PLOT = os.path.join(ROOT, "docs", "images", "levels.svg")
-MANY = 1_000_000  # keys, for memory and restarts
+IMAGES = os.path.join(ROOT, "docs", "images")
+# The parts of a run, with the peers that each needs. Each part has a marked section in PAGE.
+PARTS = {"peers": (Redis, Etcd, ZooKeeper), "memory": (Redis,), "valkey": (Valkey,),
+         "tail": (Valkey,)}
+MANY = 1_000_000  # keys; above this, leaderless keyspaces and append-only files are not measured
 CLIENTS = (1, 4, 16, 64, 128)  # steps of the plot
-LEVEL_ROUNDS, RESTARTS = 2, 3
+LEVEL_ROUNDS, RESTARTS, TAIL_ROUNDS = 2, 3, 3
 BUSY = 0.5  # load average
 SETTLED = 6  # seconds
 WARM_UP = 3  # seconds; ZooKeeper's Java compiles what runs often
@@ -65,14 +74,17 @@ class Row:
 
 
 class Run:
-    def __init__(self, rounds, peers):
+    def __init__(self, rounds, peers, key_counts):
         self.rounds = rounds
+        self.key_counts = key_counts
         self.began = time.monotonic()
         self.load_average = os.getloadavg()[0]
         self.peers = installed(peers)
         self.left_out = [peer.name for peer in peers if peer not in self.peers]
         self.names = [peer.name for peer in self.peers]
-        self.rows = []
+        self.parts = {}  # the rows of each part
+        self.rows = []  # those of the current part
+        self.tail = None
         self.points = {}  # of the plot: (panel, level) -> [(clients, Figures)]
 
     def say(self, text):
@@ -91,7 +103,18 @@ class Run:
             for system in systems.values():
                 system.close()
 
-    def go(self):
+    def go(self, parts):
+        steps = {"peers": self.measure_peers, "memory": self.measure_memory,
+                 "valkey": self.measure_valkey, "tail": self.measure_tail}
+        for part in parts:
+            self.rows = self.parts[part] = []
+            steps[part]()
+        self.say("done")
+
+    def all_rows(self):
+        return [row for rows in self.parts.values() for row in rows]
+
+    def measure_peers(self):
         build_loads(self.peers)
         with self.up(Ours, Etcd) as systems:
             self.measure_recovery(systems)
@@ -101,10 +124,10 @@ class Run:
             for name in set(systems) - {Ours.name}:
                 systems.pop(name).close()
             self.measure_levels(at)
-        self.measure_many()
-        if Valkey in self.peers:
-            self.measure_valkey()
-        self.say("done")
+
+    def measure_tail(self):
+        self.say("tail latency")
+        self.tail = tail.measure(tail.Settings(rounds=min(self.rounds, TAIL_ROUNDS)), ["steady"])
 
     def measure_valkey(self):
         """On fresh systems, at our leader."""
@@ -121,18 +144,30 @@ class Run:
                 peer.ask("SCRIPT", "LOAD", LIMITER)
             for load in valkey_loads.LOADS:
                 self.say(f"beside Valkey: {load.name}")
-                found = {name: [] for name in (Ours.name, *load.peers)}
-                for _ in range(self.rounds):
-                    found[Ours.name].append(measure(
-                        load.arguments(ours.port(ours.leader()), sha, int(load.eventual))))
-                    for name in load.peers:
-                        found[name].append(measure(load.arguments(peers[name].port(1), sha)))
-                for name in load.peers:
-                    sides = found[Ours.name], found[name]
-                    rates = [[one.rate for one in side] for side in sides]
-                    p50 = tuple(statistics.median(one.p50 for one in side) for side in sides)
-                    self.rows.append(Row(load.name, "/s", rates[0], name, rates[1],
-                                         load.aims.get(name), p50))
+                self.measure_load(load, sha, {Ours.name: ours,
+                                              **{name: peers[name] for name in load.peers}})
+
+    def measure_load(self, load, sha, systems):
+        """Adds a row with the rate beside each peer, and one with the main thread's CPU time."""
+        found = {name: [] for name in systems}
+        cpu_us = {name: [] for name in systems}
+        for _ in range(self.rounds):
+            for name, system in systems.items():
+                leader = system.leader()
+                pid = system.pid(leader)
+                database = int(load.eventual and name == Ours.name)
+                before = thread_cpu_seconds(pid)[0]
+                found[name].append(measure(load.arguments(system.port(leader), sha, database)))
+                cpu_us[name].append((thread_cpu_seconds(pid)[0] - before) * 1e6 / load.requests)
+        for name in load.peers:
+            sides = found[Ours.name], found[name]
+            rates = [[one.rate for one in side] for side in sides]
+            p50 = tuple(statistics.median(one.p50 for one in side) for side in sides)
+            self.rows.append(Row(load.name, "/s", rates[0], name, rates[1], load.aims.get(name),
+                                 p50))
+        self.rows.append(Row(f"{load.name}: CPU time", "µs", cpu_us[Ours.name],
+                             valkey_loads.FROM_MEMORY, cpu_us[valkey_loads.FROM_MEMORY],
+                             load.cpu_aim))
 
     def measure_recovery(self, systems):
         """Ours beside etcd, which is too slow to be given more keys."""
@@ -206,37 +241,42 @@ class Run:
                 *(statistics.median(getattr(one, name) for one in runs)
                   for name in ("rate", "p50", "p99")))))
 
-    def measure_many(self):
-        """Memory of each key, and restarts, ours and Redis'."""
-        self.say(f"{MANY:,} keys, memory and restarts")
-        took, resident = {}, {}
-        for keyspace in ("main", "fast"):
+    def measure_memory(self):
+        for keys in self.key_counts:
+            self.say(f"{keys:,} keys: memory, fill time and restarts")
+            redis_bytes, redis_fill = {}, {}
+            with self.up(Redis) as systems:
+                for name, system in systems.items():
+                    grown, seconds = self.growth(system, keys)
+                    redis_bytes[name], redis_fill[name] = [grown[1]], [seconds]
+            work = f"memory of a key (16 + 64 bytes), {keys:,} keys, "
             with self.up(Ours) as systems:
-                resident[keyspace] = self.growth(systems[Ours.name], MANY, keyspace)
-                if keyspace == "main":
-                    took[Ours.name] = self.restarts(systems[Ours.name])
-        with self.up(*([Redis] if Redis in self.peers else [])) as systems:
-            theirs = [self.growth(system, MANY)[1] for system in systems.values()]
-        for keyspace, what in (("main", "ordered keyspace"), ("fast", "leaderless keyspace")):
-            grown = resident[keyspace]
-            work = f"memory of a key (16 + 64 bytes), {what}, "
-            if keyspace == "main":
-                self.rows.append(Row(work + "leader", "bytes", [grown["leader"]],
-                                     Redis.name if theirs else "", theirs, 1.0))
-            self.rows.append(Row(work + "largest node", "bytes",
-                                 [max(grown[node] for node in NODES)],
-                                 Redis.name if theirs else "", theirs, 1.0))
-        for what, flags in (("RDB file", ()), ("append-only file", recovery.APPEND_ONLY)):
-            beside = dict(took)
-            if theirs:
-                redis = Redis(0, flags)
-                try:
-                    redis.fill(MANY)
+                grown, seconds = self.growth(systems[Ours.name], keys, "main")
+                restarts = self.restarts(systems[Ours.name])
+            for what, size in (("leader", grown["leader"]), ("largest node", max(grown.values()))):
+                self.beside(f"{work}ordered keyspace, {what}", "bytes",
+                            {Ours.name: [size], **redis_bytes}, 1.0)
+            if keys <= MANY:
+                with self.up(Ours) as systems:
+                    grown, _ = self.growth(systems[Ours.name], keys, "fast")
+                self.beside(f"{work}leaderless keyspace, largest node", "bytes",
+                            {Ours.name: [max(grown.values())], **redis_bytes}, 1.0)
+            self.beside(f"fill with {keys:,} keys", "s", {Ours.name: [seconds], **redis_fill})
+            self.measure_restarts(keys, restarts)
+
+    def measure_restarts(self, keys, ours):
+        """Adds rows that compare our restart times with those of a single Redis server."""
+        files = [("RDB file", (), 1.0)]
+        if keys <= MANY:
+            files.append(("append-only file", recovery.APPEND_ONLY, None))
+        for what, flags, aim in files:
+            taken = {Ours.name: ours}
+            if Redis in self.peers:
+                with contextlib.closing(Redis(0, flags)) as redis:
+                    redis.fill(keys)
                     redis.save()
-                    beside[Redis.name] = self.restarts(redis)
-                finally:
-                    redis.close()
-            self.beside(f"restart with {MANY:,} keys; Redis loads its {what}", "s", beside)
+                    taken[Redis.name] = self.restarts(redis)
+            self.beside(f"restart with {keys:,} keys; Redis loads its {what}", "s", taken, aim)
 
     @staticmethod
     def restarts(system):
@@ -244,12 +284,15 @@ class Run:
 
     @staticmethod
     def growth(system, keys, *keyspace):
-        """Resident bytes of a key, by node and of the leader."""
+        """Fills a system. Returns the resident bytes per key, by node and for the leader, and the
+        seconds that filling took."""
         before = system.resident()
+        start = time.monotonic()
         system.fill(keys, *keyspace)
+        seconds = time.monotonic() - start
         after = settled(system)
         grown = {node: (after[node] - before[node]) / keys for node in after}
-        return {**grown, "leader": grown[system.leader()]}
+        return {**grown, "leader": grown[system.leader()]}, seconds
 
 
 def settled(system):
@@ -301,6 +344,7 @@ def circumstances(run):
 
 def number(value, unit):
     text = {"/s": f"{value:,.0f}/s", "bytes": f"{value:,.0f} B", "s": f"{value:.2f} s",
+            "µs": f"{value:.2f} µs",
             "ms": f"{value:,.0f} ms" if value >= 100 else f"{value:.2f} ms"}
     return text[unit]
 
@@ -330,23 +374,32 @@ def table(rows):
                      .rstrip() for line in lines)
 
 
-def lines_of_page(run, told):
+def lines_of_page(run, told, part):
+    """Yields the Markdown of one part's section."""
     busy = ": the machine was not idle" if told["load_average_before"] > BUSY else ""
-    versions = ", ".join(f"{name} {version}" for name, version in told["versions"].items())
+    names = [system.name for system in (Ours, *PARTS[part])]
+    versions = ", ".join(f"{name} {version}" for name, version in told["versions"].items()
+                         if name in names)
+    rounds = {"tail": min(run.rounds, TAIL_ROUNDS), "memory": 1}.get(part, run.rounds)
     yield (f"{told['date']}, commit {told['commit']}, {versions}; {told['cores']} cores "
            f"({told['cpu']}), {told['file_system']}; load average before "
-           f"the run {told['load_average_before']:.2f}{busy}. Rounds: {run.rounds}; "
-           f"{told['seconds']} s.")
-    if told["left_out"]:
-        yield f"Not installed there, so left out: {', '.join(told['left_out'])}."
+           f"the run {told['load_average_before']:.2f}{busy}. Rounds: {rounds}.")
+    left_out = [name for name in told["left_out"] if name in names]
+    if left_out:
+        yield f"Not installed there, so left out: {', '.join(left_out)}."
     yield ""
+    if part == "tail":
+        yield from (*tail.table(run.tail), "", *tail.notes(run.tail), "")
+        yield "![Median and maximum latency of each 100 ms](../images/tail.svg)"
+        return
     shown_columns = HEAD.index("Aim")
     yield f"| {' | '.join(HEAD[:shown_columns])} |"
     yield "|---" * shown_columns + "|"
-    for row in run.rows:
+    for row in run.parts[part]:
         yield f"| {' | '.join(cells(row)[:shown_columns])} |"
-    yield ""
-    yield "![Throughput and p99 latency of each consistency level](../images/levels.svg)"
+    if part == "peers":
+        yield ""
+        yield "![Throughput and p99 latency of each consistency level](../images/levels.svg)"
 
 
 def replaced(text, name, lines):
@@ -356,18 +409,28 @@ def replaced(text, name, lines):
     return head + begin + "\n" + "\n".join(lines) + "\n\n" + rest[rest.index("<!-- end -->"):]
 
 
-def write_page(run, told):
-    with open(PAGE, encoding="utf-8") as file:
-        text = replaced(file.read(), "peers", lines_of_page(run, told))
-    with open(PAGE, "w", encoding="utf-8") as file:
+def write_text(path, text):
+    with open(path, "w", encoding="utf-8") as file:
         file.write(text)
-    with open(PLOT, "w", encoding="utf-8") as file:
-        file.write(plot.svg(run.points))
+
+
+def write_page(run, told):
+    """Replaces the sections and plots of the parts that ran."""
+    with open(PAGE, encoding="utf-8") as file:
+        text = file.read()
+    for part in run.parts:
+        text = replaced(text, part, lines_of_page(run, told, part))
+    write_text(PAGE, text)
+    if run.points:
+        write_text(os.path.join(IMAGES, "levels.svg"), plot.svg(run.points))
+    if run.tail:
+        write_text(os.path.join(IMAGES, "tail.svg"), tail.svg(run.tail))
 
 
 def write_json(run, told, path):
     out = {**told, "rows": [{**dataclasses.asdict(row), "ratios": row.ratios()}
-                            for row in run.rows],
+                            for row in run.all_rows()],
+           "tail": run.tail and dataclasses.asdict(run.tail),
            "levels": [{"op": op, "level": level, "clients": clients, **dataclasses.asdict(figures)}
                       for (op, level), points in run.points.items()
                       for clients, figures in points],
@@ -385,16 +448,21 @@ def main():
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--json")
     parser.add_argument("--write", action="store_true")
-    parser.add_argument("--valkey", action="store_true")
+    parser.add_argument("--keys", type=int, nargs="+", default=[MANY, 10 * MANY])
+    for part in ("valkey", "tail", "memory"):
+        parser.add_argument(f"--{part}", action="store_true")
     options = parser.parse_args()
-    if options.valkey and options.write:
-        parser.error("--write replaces the whole comparison, so it cannot be used with --valkey")
-    run = Run(options.rounds, (Valkey,) if options.valkey else PEERS)
-    if options.valkey and not run.peers:
+    chosen = [part for part in PARTS if getattr(options, part, False)]
+    needed = [peer for peer in PEERS if any(peer in PARTS[part] for part in chosen or PARTS)]
+    run = Run(options.rounds, needed, options.keys)
+    if chosen and run.left_out:
         sys.exit(1)
-    run.measure_valkey() if options.valkey else run.go()
+    run.go(chosen or [part for part in PARTS if Valkey in run.peers or Valkey not in PARTS[part]])
     told = circumstances(run)
-    print(table(run.rows))
+    if run.all_rows():
+        print(table(run.all_rows()))
+    if run.tail:
+        print("", "Latency in ms:", *tail.table(run.tail), *tail.notes(run.tail), sep="\n")
     if options.json:
         write_json(run, told, options.json)
     if options.write:

@@ -1,4 +1,4 @@
-"""The plot of docs/images/levels.svg: what throughput costs in latency, a line for each level."""
+"""SVG plots: latency against throughput for each consistency level, and latency over time."""
 
 import math
 
@@ -96,4 +96,70 @@ def svg(points):
         lines = {level: line for (op, level), line in points.items() if op == panel}
         drawn = Panel(LEFT + number * (PANEL_WIDTH + GAP), lines, min(found), max(found))
         out += [*drawn.axes(title), *drawn.curves()]
+    return "\n".join([*out, "</svg>"]) + "\n"
+
+
+SYSTEM_COLOURS = ("#3d8fd1", "#d9822b")
+TIME_PANEL_HEIGHT, TIME_PLOT_HEIGHT, TIME_PLOT_WIDTH = 290, 200, WIDTH - LEFT - 24
+# A column of the timeline, its name in the legend, and the attributes of its line.
+SERIES = (("max_us", "maximum", 'stroke-width="1.4"'),
+          ("p50_us", "median", 'stroke-width="1.2" stroke-dasharray="2 2"'))
+
+
+def time_panel(top, title, timelines, low, high):
+    """Draws latency over time, from 10**low to 10**high ms on a logarithmic scale."""
+    seconds = max(len(one["requests"]) * one["interval_ms"] / 1000 for one in timelines)
+    bottom, right = top + TIME_PLOT_HEIGHT, LEFT + TIME_PLOT_WIDTH
+
+    def x(second):
+        return LEFT + TIME_PLOT_WIDTH * second / seconds
+
+    def y(ms):
+        return bottom - TIME_PLOT_HEIGHT * (math.log10(ms) - low) / (high - low)
+
+    yield text(LEFT, top - 12, title, "title", "start")
+    for power in range(low, high + 1):
+        level = y(10**power)
+        yield f'<line class="grid" x1="{LEFT}" y1="{level:.1f}" x2="{right}" y2="{level:.1f}"/>'
+        yield text(LEFT - 8, level + 4, f"{10.0**power:g}", anchor="end")
+    step = nice_step(seconds / 2)
+    for number in range(math.floor(seconds / step) + 1):
+        at = x(number * step)
+        yield f'<line class="grid" x1="{at:.1f}" y1="{top}" x2="{at:.1f}" y2="{bottom}"/>'
+        yield text(at, bottom + 18, f"{number * step:g}")
+    yield text((LEFT + right) / 2, bottom + 38, "seconds")
+    middle = (top + bottom) / 2
+    yield text(LEFT - 44, middle, "latency, ms",
+               more=f' transform="rotate(-90 {LEFT - 44} {middle})"')
+    # The first system is drawn last, on top of the other.
+    for timeline, colour in reversed(list(zip(timelines, SYSTEM_COLOURS, strict=False))):
+        interval = timeline["interval_ms"] / 1000
+        for column, _, attributes in SERIES:
+            points = " ".join(f"{x((index + 0.5) * interval):.1f},{y(us / 1000):.1f}"
+                              for index, us in enumerate(timeline[column]) if us > 0)
+            yield (f'<polyline fill="none" stroke-linejoin="round" stroke="{colour}" {attributes} '
+                   f'points="{points}"/>')
+
+
+def latency_svg(panels: dict[str, dict[str, dict]]) -> str:
+    """Panels: title -> system -> the `timeline` of `kvorum bench`. All have the same scale."""
+    values = [us / 1000 for systems in panels.values() for timeline in systems.values()
+              for column, _, _ in SERIES for us in timeline[column] if us > 0]
+    low, high = math.floor(math.log10(min(values))), math.floor(math.log10(max(values))) + 1
+    height = 24 + TIME_PANEL_HEIGHT * len(panels)
+    out = [f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {height}" '
+           f'width="{WIDTH}" height="{height}">', STYLE]
+    x = LEFT
+    first_panel = next(iter(panels.values()))
+    for system, colour in zip(first_panel, SYSTEM_COLOURS, strict=False):
+        for _, name, attributes in SERIES:
+            out.append(f'<line x1="{x}" y1="12" x2="{x + 18}" y2="12" stroke="{colour}" '
+                       f"{attributes}/>")
+            out.append(text(x + 24, 16, f"{system}, {name}", anchor="start"))
+            x += 165
+    interval = next(iter(first_panel.values()))["interval_ms"]
+    out.append(text(WIDTH - 24, 16, f"one point per {interval} ms", "small", "end"))
+    for number, (title, systems) in enumerate(panels.items()):
+        out += time_panel(TOP + number * TIME_PANEL_HEIGHT, title, list(systems.values()), low,
+                          high)
     return "\n".join([*out, "</svg>"]) + "\n"

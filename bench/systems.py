@@ -13,6 +13,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+from typing import Sequence
 
 ROOT = os.path.normpath(os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 sys.path.insert(0, os.path.join(ROOT, "tests", "e2e"))
@@ -26,6 +27,7 @@ NODES = (1, 2, 3)
 VALUE = "x" * 64
 LIMITER = ("local n = redis.call('INCR', KEYS[1]) "
            "if n == 1 then redis.call('PEXPIRE', KEYS[1], 60000) end return n")
+SAVE_TIMEOUT_SECONDS = 600
 TXN = 100  # keys that etcd is sent at once
 
 
@@ -51,8 +53,9 @@ class Ours:
     name = "kvorum"
     packages = ""
 
-    def __init__(self) -> None:
-        self.cluster = Cluster(3)
+    def __init__(self, nodes: int = 3) -> None:
+        self.cluster = Cluster(nodes)
+        self.pid = self.cluster.pid
         self.leader = self.cluster.leader
         self.port = self.cluster.port
 
@@ -64,7 +67,7 @@ class Ours:
     def ready(self):
         """Waits until every replica of the leaderless keyspaces counts for reads."""
         wait_for(lambda: all(" refilling:0" in self.cluster.ask(node, "KV.STATUS")
-                             for node in NODES), "whole replicas")
+                             for node in self.nodes()), "whole replicas")
 
     def create_quorum(self):
         """A leaderless keyspace with W = R = 2; its number."""
@@ -74,7 +77,7 @@ class Ours:
 
     def resident(self):
         """Of each node."""
-        return {node: resident_bytes(self.cluster.pid(node)) for node in NODES}
+        return {node: resident_bytes(self.pid(node)) for node in self.nodes()}
 
     def write(self, node, value):
         return self.cluster.ask(node, "SET", "failover", value) == "OK"
@@ -102,11 +105,10 @@ class Ours:
                 connection.ask("SELECT", keyspace)
                 return connection.ask("DBSIZE") == keys
 
-        wait_for(lambda: all(whole(node) for node in NODES), "all keys everywhere")
+        wait_for(lambda: all(whole(node) for node in self.nodes()), "all keys everywhere")
 
-    @staticmethod
-    def nodes():
-        return NODES
+    def nodes(self):
+        return NODES[:self.cluster.nodes]
 
     def save(self):
         """Whatever it needs to be told so that it keeps its rows; ours and etcd: nothing."""
@@ -146,6 +148,9 @@ class Processes:
 
     def nodes(self):
         return tuple(self.members)
+
+    def pid(self, node):
+        return self.members[node].pid
 
     def save(self):
         """As Ours.save()."""
@@ -201,7 +206,8 @@ class Redis(Processes):
 
     def save(self):
         if "yes" not in self.flags:  # else it appends
-            self.ask("SAVE")
+            with Connection(self.port(1), SAVE_TIMEOUT_SECONDS) as connection:
+                connection.ask("SAVE")
 
     @staticmethod
     def leader():
@@ -340,7 +346,7 @@ class ZooKeeper(Processes):
 PEERS = (Redis, Valkey, Etcd, ZooKeeper)
 
 
-def installed(peers):
+def installed(peers: Sequence[type]) -> list[type]:
     """Those of them that can be measured; of the others it is said how they could be."""
     there = [peer for peer in peers if not peer.missing()]
     for peer in peers:

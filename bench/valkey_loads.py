@@ -15,6 +15,7 @@ class Load:
     command: str  # a test of redis-benchmark, or "script"
     depth: int
     aims: dict[str, float]  # our rate divided by that peer's
+    cpu_aim: float  # CPU time of our leader's main thread, divided by that of Valkey from memory
     eventual: bool = False
 
     @property
@@ -28,25 +29,28 @@ class Load:
         """Syncing makes no difference to a read."""
         return (FROM_MEMORY,) if self.command == "get" else (FROM_MEMORY, SYNCING)
 
-    def arguments(self, port: int | str, script_sha: str, database: int = 0) -> list[str]:
+    @property
+    def requests(self) -> int:
         slow = self.command in ("script", "zadd")
-        requests = 30_000 if self.depth == 1 else 100_000 if slow else 300_000
+        return 30_000 if self.depth == 1 else 100_000 if slow else 300_000
+
+    def arguments(self, port: int | str, script_sha: str, database: int = 0) -> list[str]:
         what = (["evalsha", script_sha, "1", "r:__rand_int__"] if self.command == "script"
                 else ["-t", self.command])
         return ["redis-benchmark", "-p", str(port), "-c", "50", "-P", str(self.depth), "-d", "64",
-                "-r", str(KEYS), "-n", str(requests), "--dbnum", str(database), "--csv", *what]
+                "-r", str(KEYS), "-n", str(self.requests), "--dbnum", str(database), "--csv", *what]
 
 
 LOADS = (
-    Load("set", 1, {SYNCING: 1.2}),
-    Load("set", 16, {SYNCING: 1.7}),
-    Load("get", 1, {FROM_MEMORY: 0.95}),
-    Load("get", 16, {FROM_MEMORY: 0.85}),
-    Load("hset", 16, {SYNCING: 1.0}),
-    Load("lpush", 16, {SYNCING: 1.0}),
-    Load("zadd", 16, {SYNCING: 1.0}),
-    Load("script", 16, {SYNCING: 1.0}),
-    Load("set", 1, {FROM_MEMORY: 1.0}, eventual=True),
-    Load("set", 16, {FROM_MEMORY: 1.2}, eventual=True),
-    Load("get", 16, {FROM_MEMORY: 1.1}, eventual=True),
+    Load("set", 1, {SYNCING: 1.2}, 1.0),
+    Load("set", 16, {SYNCING: 1.7}, 1.0),
+    Load("get", 1, {FROM_MEMORY: 0.9}, 1.2),
+    Load("get", 16, {FROM_MEMORY: 0.85}, 1.0),
+    Load("hset", 16, {SYNCING: 1.2}, 1.2),
+    Load("lpush", 16, {SYNCING: 1.4}, 1.2),
+    Load("zadd", 16, {SYNCING: 1.0}, 1.2),
+    Load("script", 16, {SYNCING: 1.0}, 1.4),
+    Load("set", 1, {FROM_MEMORY: 1.0}, 1.0, eventual=True),
+    Load("set", 16, {FROM_MEMORY: 1.2}, 1.0, eventual=True),
+    Load("get", 16, {FROM_MEMORY: 1.1}, 1.0, eventual=True),
 )
