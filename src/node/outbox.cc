@@ -12,6 +12,7 @@ namespace kvorum::node {
 namespace {
 
 constexpr int kMaxLeaderChanges = 2;
+constexpr std::size_t kMaxExpectedBytes = std::size_t{256} << 10;
 
 Command refusal_of(const Command& command) {
   // An earlier attempt of a KV.ONCE command may have taken effect.
@@ -44,6 +45,7 @@ void withdraw_from(Outbox::Run& run) {
 
 void Outbox::push(const Command& command, ConnId owner) {
   if (open_bytes_.empty()) {
+    open_bytes_.reserve(expected_bytes_);
     open_bytes_.resize(
         kRunHeadBytes);  // room for the head: a run that is sent whole is never copied
   }
@@ -84,6 +86,11 @@ void Outbox::close_piece(std::size_t from, std::size_t to, std::uint32_t cluster
   if (whole) {
     bytes = std::move(open_bytes_);
     open_bytes_ = Bytes();
+    if (bytes.capacity() > 2 * bytes.size()) {  // the log counts only the size
+      bytes.shrink_to_fit();
+    }
+    expected_bytes_ = std::min(bytes.size() + bytes.size() / 8, kMaxExpectedBytes);
+    run.owners.reserve(open_.size());
     for (const auto& open : open_) {
       run.owners.push_back(open.owner);
     }

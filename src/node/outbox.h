@@ -89,6 +89,7 @@ class Outbox {
   bool may_withdraw_ = false;
   std::vector<Open> open_;
   Bytes open_bytes_;
+  std::size_t expected_bytes_ = 0;  // of the next run, judging by the last one
 };
 
 }  // namespace kvorum::node

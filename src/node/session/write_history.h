@@ -26,7 +26,8 @@ class WriteHistory {
   using Sources = boost::container::flat_map<Source, Progress>;
 
   void add(const Source& source, const Progress& write) {
-    auto& known = sources_[source];
+    const bool is_first = !sources_.empty() && sources_.begin()->first == source;
+    auto& known = is_first ? sources_.begin()->second : sources_[source];
     known = {std::max(known.position, write.position), std::min(known.acks, write.acks)};
   }
   // `voters`: how many the partition has.
