@@ -1,7 +1,6 @@
 #include "kv/machine.h"
 
 #include <algorithm>
-#include <boost/container/static_vector.hpp>
 #include <utility>
 
 #include "base/check.h"
@@ -311,13 +310,13 @@ RowRead Machine::read(const Command& command, const ReadContext& context,
                   {state_->table, std::max(context.now, state_->log_time), reply, state_->scripts});
 }
 
-void Machine::prefetch(std::span<const Bytes> keys) const {
-  boost::container::static_vector<KeyRef, Table::kPrefetchKeys> refs;
-  for (const auto& key : keys) {
-    refs.emplace_back(key);
-  }
-  state_->table.prefetch({refs.data(), refs.size()});
+RowRead Machine::get(const KeyRef& key, ReplyWriter& reply) const {
+  CHECK(!locked_ || KVORUM_MUTANT(kReadUncommitted));
+  return reply_get(state_->table.look(key).row,
+                   {state_->table, state_->log_time, reply, state_->scripts});
 }
+
+void Machine::prefetch(std::span<const KeyRef> keys) const { state_->table.prefetch(keys); }
 
 std::size_t Machine::value_bytes(const Command& command) const {
   CHECK(!locked_);

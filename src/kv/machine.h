@@ -27,6 +27,7 @@
 namespace kvorum::kv {
 
 class Table;
+struct KeyRef;
 
 // Rows that one kScan or kDump looks at, however many it is asked for, so that no read takes long.
 inline constexpr std::int64_t kScanRows = 4096;
@@ -176,12 +177,15 @@ class Machine {
   //
   // Tells of the row that kGet found.
   RowRead read(const Command& command, const ReadContext& context, ReplyWriter& reply) const;
-  // The same for a read that may run a script or take long. It fetches the cold data that it needs.
+  // As read() of a plain GET, whose key has been hashed already.
+  RowRead get(const KeyRef& key, ReplyWriter& reply) const;
+  // As read(), for a read that may run a script or take long. It fetches the cold data that it
+  // needs.
   LongRead read_supervised(const Command& command, const ReadContext& context,
                            Supervisor& supervisor);
 
   // Brings these keys' rows into the processor's cache. At most Table::kPrefetchKeys.
-  void prefetch(std::span<const Bytes> keys) const;
+  void prefetch(std::span<const KeyRef> keys) const;
 
   // Direct look at one row's value, without reply, for the node's own metadata. Empty optional:
   // absent or expired.

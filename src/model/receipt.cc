@@ -34,6 +34,8 @@ std::string to_string(const Dot& dot) {
                      dot.counter);
 }
 
+const Receipt kEmptyReceipt{};
+
 std::string version_text(const Receipt& receipt) {
   if (receipt.leaderless) {
     return receipt.dot.counter != 0 ? to_string(receipt.dot) : std::string();

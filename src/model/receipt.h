@@ -12,6 +12,9 @@
 
 namespace kvorum {
 
+// Copying it is several times faster than the block fill that compilers emit for `Receipt{}`.
+extern const Receipt kEmptyReceipt;
+
 // What a request to a leaderless keyspace had seen.
 struct Marks {
   std::string context;

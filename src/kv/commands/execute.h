@@ -58,6 +58,8 @@ struct ReadStep {
 
 // Ops from 64 on. Must be well formed. Tells of the row that kGet found.
 RowRead read(const Command& command, const ReadStep& step);
+// The reply of GET for this row, which may be null.
+RowRead reply_get(const Row* row, const ReadStep& step);
 
 // The value, whatever its type: a bulk, a map or an array.
 void reply_whole(const Table& table, const Row& row, ReplyWriter& reply,

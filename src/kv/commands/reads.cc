@@ -419,19 +419,14 @@ RowRead read_admitted(const Command& command, const ReadStep& step) {
     return {};
   }
   const auto* row = step.table.find(command.args[0]);
-  if (!is_string(row)) {
-    if (command.number == 0) {
-      step.reply.error({ErrorCode::kWrongType, {}});
-      return {};
-    }
+  if (command.number != 0 && !is_string(row)) {
     step.reply.map(1);
     step.reply.bulk(descriptor_of(row->type()).name());
     reply_whole(step.table, *row, step.reply,
                 legacy::prints_long_scores(command) ? format_double : format_shortest);
     return {row->version(), 0};
   }
-  reply_value(step, row);
-  return row != nullptr ? RowRead{row->version(), row->tag()} : RowRead{};
+  return reply_get(row, step);
 }
 
 // The reads whose replies can be much larger than what they reserve themselves.
@@ -455,6 +450,15 @@ bool reserve_measured(const Command& command, const ReadStep& step, MemoryScope&
 }
 
 }  // namespace
+
+RowRead reply_get(const Row* row, const ReadStep& step) {
+  if (!is_string(row)) {
+    step.reply.error({ErrorCode::kWrongType, {}});
+    return {};
+  }
+  reply_value(step, row);
+  return row != nullptr ? RowRead{row->version(), row->tag()} : RowRead{};
+}
 
 RowRead read(const Command& command, const ReadStep& step) {
   if (!MemoryScope::applies(command, step.table)) {

@@ -82,7 +82,7 @@ class Partition {
   Now log_now(Now now) { return group_.log_now(now); }
   const RaftGroup& group() const { return group_; }
   bool is_evaluating() const { return evaluator_.is_evaluating(); }
-  void expect_read(ByteView key) { prefetcher_.add(machine(), key); }
+  void expect_read(const kv::KeyRef& key) { prefetcher_.add(machine(), key); }
   const Applier& applier() const { return applier_; }
   const Checkpointer& checkpointer() const { return checkpointer_; }
   const Integrity& integrity() const { return integrity_; }

@@ -11,10 +11,9 @@ class Quarantine {
   Quarantine(const Metadata& metadata, Partitions& partitions)
       : metadata_(metadata), partitions_(partitions) {}
 
+  bool contains(PartitionId id) const { return partitions_.at(id).integrity().quarantined(); }
   Result<void> check(PartitionId id, bool whole_keyspace = false) const {
-    return whole_keyspace                                 ? check_keyspace(id)
-           : partitions_.at(id).integrity().quarantined() ? refusal(id)
-                                                          : Result<void>();
+    return whole_keyspace ? check_keyspace(id) : contains(id) ? refusal(id) : Result<void>();
   }
 
  private:

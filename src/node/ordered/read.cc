@@ -52,25 +52,44 @@ bool OrderedRead::reply_at_once(Session& session, const Command& command) {
   if (waits && !(KVORUM_MUTANT(kOverrunOrder) && kind == kKind && !target_.is_locked())) {
     return false;
   }
-  reply(session, command);
+  if (SavedKey::can_hold(command)) {
+    reply_get(session, kv::KeyRef(command.args[0]));
+  } else {
+    reply(session, command);
+  }
   return true;
 }
 
-Result<void> OrderedRead::start(Session& session, const Command& command) {
-  if (saved_command.empty()) {
+Command OrderedRead::command() const {
+  if (!key_.has_value()) {
+    return decoded(saved_command);
+  }
+  Command get;
+  get.op = Op::kGet;
+  get.args.push_back(key_.get(saved_command).key);
+  return get;
+}
+
+void OrderedRead::prepare(Session& session, const Command& command) {
+  if (command.op == Op::kGet) {
+    const kv::KeyRef key(command.args[0]);
+    target_.expect_read(key);
+    if (SavedKey::can_hold(command)) {
+      key_.set(key);
+    }
+  }
+  if (!key_.is_inline() && saved_command.empty()) {
     encode(command, saved_command);
   }
-  started_at_ = target_.machine().applied();
-  if (is_walk(command.op)) {
+  if (key_.has_value()) {
+    target_.cold().prefetch(command);
+  } else if (is_walk(command.op)) {
     const auto all = partitions_of(*deps_.keyspaces.of(session));
     walk_.reset(new Scan{Walk(command, {all.begin(), all.end()}), {}, {}, {}});
   } else if (names_many(command)) {
     const auto kept = decoded(saved_command);
     walk_.reset(new Scan{Walk(kept, {terms_.partition}), {}, {}, {}});
   } else if (!everywhere()) {
-    if (command.op == Op::kGet) {
-      target_.expect_read(command.args[0]);
-    }
     target_.cold().prefetch(command);
     const bool ranges = is_short_range(target_, command) && session.up_to_write == 0;
     short_at_ = ranges ? target_.machine().applied() : Index();
@@ -78,6 +97,11 @@ Result<void> OrderedRead::start(Session& session, const Command& command) {
                 ? target_.worker().make_read(command, session.id)
                 : nullptr;
   }
+}
+
+Result<void> OrderedRead::start(Session& session, const Command& command) {
+  started_at_ = target_.machine().applied();
+  prepare(session, command);
   // A linearizable read is not served by a write that was sent before it came, nor a bounded one by
   // a write that is older than its bound: the write's node may learn of its commit when others have
   // long overwritten what the read looks for.
@@ -138,12 +162,12 @@ bool OrderedRead::ready(Session& session) {
     return false;
   }
   if (short_at_ && short_at_ != target_.machine().applied()) {
-    if (const auto command = decoded(saved_command); !is_short_range(target_, command)) {
-      task_ = target_.worker().make_read(command, session.id);
+    if (const auto range = command(); !is_short_range(target_, range)) {
+      task_ = target_.worker().make_read(range, session.id);
       short_at_ = Index();
     }
   }
-  if (deps_.sessions.memory().is_half_full() && !has_memory(session, decoded(saved_command))) {
+  if (deps_.sessions.memory().is_half_full() && !has_memory(session, command())) {
     return false;
   }
   if (task_ != nullptr) {
@@ -152,8 +176,7 @@ bool OrderedRead::ready(Session& session) {
   if (walk_ != nullptr) {
     return continue_scan(session.id) && stream(session);
   }
-  return target_.machine().cold() == 0 ? await_unlocked(session)
-                                       : fetch_values(session, decoded(saved_command));
+  return target_.machine().cold() == 0 ? await_unlocked(session) : fetch_values(session, command());
 }
 
 bool OrderedRead::await_unlocked(const Session& session) {
@@ -185,7 +208,7 @@ std::size_t OrderedRead::reply_bytes(const Command& command) const {
 
 bool OrderedRead::continue_task(Session& session) {
   if (!task_->is_done() && !target_.machine().scripts().is_current() &&
-      kv::uses_catalog(decoded(saved_command))) {
+      kv::uses_catalog(command())) {
     deps_.partitions.wake_after_apply(kMetaPartition, session.id);
     return false;
   }
@@ -229,7 +252,7 @@ std::optional<Error> OrderedRead::cancel(Session& session) {
     return Error{ErrorCode::kTimeout, "the database is busy with a long command"};
   }
   if (is_new_enough(session) && deps_.sessions.memory().is_half_full()) {
-    const auto bytes = reply_bytes(decoded(saved_command));
+    const auto bytes = reply_bytes(command());
     if (bytes > 0 && !session.account->has_room(bytes)) {
       return deps_.sessions.memory().refuse();
     }
@@ -255,7 +278,9 @@ void OrderedRead::on_write_cancelled(const Session& session) {
 }
 
 bool OrderedRead::is_new_enough(const Session& session) const {
-  if (!is_streaming() && !deps_.quarantine.check(terms_.partition, everywhere())) {
+  const bool is_quarantined = everywhere() ? !deps_.quarantine.check(terms_.partition, true)
+                                           : target_.integrity().quarantined();
+  if (is_quarantined && !is_streaming()) {
     return false;
   }
   if (behind_write_) {
@@ -352,6 +377,25 @@ bool OrderedRead::stream(Session& session) {
   return true;
 }
 
+void OrderedRead::reply(Session& session) {
+  if (key_.has_value()) {
+    reply_get(session, key_.get(saved_command));
+  } else {
+    reply(session, command());
+  }
+}
+
+void OrderedRead::reply_get(Session& session, const kv::KeyRef& key) {
+  auto& reply = deps_.sessions.reply(session);
+  if (terms_.with_receipt) {
+    reply.array(2);
+  }
+  deps_.watches.check(session);
+  const auto found = target_.machine().get(key, reply);
+  hit = found.version != Version();
+  finish(session, Op::kGet, found, target_.machine().applied());
+}
+
 void OrderedRead::reply(Session& session, const Command& command) {
   auto& target = target_;
   auto& reply = deps_.sessions.reply(session);
@@ -382,19 +426,18 @@ void OrderedRead::reply(Session& session, const Command& command) {
       hit = found.version != Version();
     }
   }
-  finish(session, command, found,
+  finish(session, command.op, found,
          task_ != nullptr                   ? task_->index
          : walk != nullptr && !everywhere() ? walk->index
-                                            : target.machine().applied(),
-         target);
+                                            : target.machine().applied());
 }
 
-void OrderedRead::finish(Session& session, const Command& command, const kv::RowRead& found,
-                         Index index, Partition& target) {
-  const bool looks_inside = command.op == Op::kDump || command.op == Op::kDigest;
+void OrderedRead::finish(Session& session, Op op, const kv::RowRead& found, Index index) {
+  auto& target = target_;
+  const bool looks_inside = op == Op::kDump || op == Op::kDigest;
   const auto unused = looks_inside ? std::make_unique<Receipt>() : nullptr;
   auto& receipt = looks_inside ? *unused : session.receipt;
-  receipt = this->receipt();
+  begin_receipt(receipt);
   receipt.path = barrier_ != 0 || !barriers_.empty() ? Path::kReadIndex
                  : behind_write_                     ? Path::kLog
                                                      : Path::kLocal;
@@ -406,7 +449,7 @@ void OrderedRead::finish(Session& session, const Command& command, const kv::Row
   receipt.index = index;
   receipt.version = found.version;
   receipt.tag = found.tag;
-  if (command.op == Op::kOnceReply) {  // it stands for a write up to this index
+  if (op == Op::kOnceReply) {  // it stands for a write up to this index
     session.writes.add_committed(terms_.partition, index, target.raft().config().voters.size());
   }
   receipt.term = target.machine().applied_term();
@@ -430,7 +473,7 @@ void OrderedRead::finish(Session& session, const Command& command, const kv::Row
 
 bool WatchRequest::ready(Session& session) {
   return is_new_enough(session) && await_unlocked(session) &&
-         deps_.watches.prepare(session, decoded(saved_command), starts_tracking_);
+         deps_.watches.prepare(session, command(), starts_tracking_);
 }
 
 void WatchRequest::abort_exec(Session& session) const {

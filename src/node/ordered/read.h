@@ -25,6 +25,7 @@
 #include "node/ordered/partition.h"
 #include "node/ordered/partitions.h"
 #include "node/ordered/quarantine.h"
+#include "node/ordered/saved_key.h"
 #include "node/ordered/watches.h"
 #include "node/resources/memory_budget.h"
 #include "node/runtime.h"
@@ -69,7 +70,7 @@ class OrderedRead : public DataRequest {
   }
   Result<void> start(Session& session, const Command& command) final;
   bool ready(Session& session) override;
-  void reply(Session& session) final { reply(session, decoded(saved_command)); }
+  void reply(Session& session) final;
   std::optional<Error> cancel(Session& session) override;
   std::optional<Error> on_keyspace_dropped(Session&, bool) override {
     return deps_.keyspaces.missing();
@@ -83,6 +84,8 @@ class OrderedRead : public DataRequest {
                               : 0;
   }
 
+  // Only once it has started. The result borrows from the request.
+  Command command() const;
   // Whether the write ahead of it stands in for a ReadIndex round.
   bool is_behind_write() const { return behind_write_; }
   void on_write_cancelled(const Session& session);
@@ -115,6 +118,8 @@ class OrderedRead : public DataRequest {
   };
 
   bool everywhere() const { return !partition; }
+  // Keeps the command, and sets up the scan or the task that it needs.
+  void prepare(Session& session, const Command& command);
   bool waits_for_nothing(const Session& session);
   // For this read, which is the connection's first, and for the started reads behind it.
   void restart_rounds(Session& session);
@@ -130,9 +135,9 @@ class OrderedRead : public DataRequest {
   // Writes the next part of a long reply. Returns true when only reply() is left to do.
   bool stream(Session& session);
   void reply(Session& session, const Command& command);
+  void reply_get(Session& session, const kv::KeyRef& key);
   // Fills in the receipt, and records what the session has seen.
-  void finish(Session& session, const Command& command, const kv::RowRead& found, Index index,
-              Partition& target);
+  void finish(Session& session, Op op, const kv::RowRead& found, Index index);
 
   Partition& target_;  // the request is replaced before its keyspace is dropped
   bool behind_write_ = false;
@@ -141,6 +146,7 @@ class OrderedRead : public DataRequest {
   Index at_least_;                       // the applied index that it waits for
   Index started_at_;                     // the applied index when it began to wait
   Index short_at_;  // the applied index at which its range was too short for a task
+  SavedKey key_;
   std::unique_ptr<Scan> walk_;
   std::shared_ptr<ReadTask> task_;
 };

@@ -13,9 +13,11 @@ std::uint64_t ReadIndex::request(ConnId conn, Instant now, Duration bound) {
     }
     return waiting.tag;
   };
-  for (auto& waiting : waiting_) {
-    if (now - waiting.asked < bound) {
-      return join(waiting);
+  if (bound > Duration()) {
+    for (auto& waiting : waiting_) {
+      if (now - waiting.asked < bound) {
+        return join(waiting);
+      }
     }
   }
   if (!barrier_open_) {

@@ -5,7 +5,6 @@
 #include "base/mutant.h"
 #include "model/partitions.h"
 #include "node/cluster/keyspace_change.h"
-#include "node/commands/arguments.h"
 #include "node/options.h"
 #include "node/ordered/read.h"
 
@@ -34,28 +33,36 @@ bool OrderedWrite::may_follow(Session& session, const Request&) {
   if (!target_.worker().await_unlocked(session.id)) {
     return false;
   }
-  const auto owed = count_reads_ahead(session);
+  const bool follows_write = session.up_to_write == session.started;
+  const auto owed = follows_write ? session.owed : count_reads_ahead(session);
   return owed == 0 || (owed <= kOwedBytes && deps_.sessions.has_room(session));
 }
 
 Result<void> OrderedWrite::start(Session& session, const Command& command) {
-  for (const auto id : targets(session)) {
-    auto& target = partition ? target_ : deps_.partitions.at(id);
-    if (const auto bytes =
-            partition && !target.is_locked() ? target.machine().value_bytes(command) : 0;
-        bytes > 0) {
-      session.queue[session.started - 1].owed = bytes;
-      // In advance, because one log entry may produce the replies of many clients.
-      session.queue[session.started - 1].charge.add(
-          advance_charge(session.account->memory(), command.op, bytes));
-      session.owed += bytes;
+  if (!partition) {
+    for (const auto id : targets(session)) {
+      submit(deps_.partitions.at(id), command, session.id);
     }
-    target.cold().prefetch(command);
-    seals_ = target.outbox().seals();
-    target.outbox().push(command, session.id);
-    ++outstanding_;
+    return {};
   }
+  if (const auto bytes = target_.is_locked() ? 0 : target_.machine().value_bytes(command);
+      bytes > 0) {
+    auto& pending = session.queue[session.started - 1];
+    pending.owed = bytes;
+    // In advance, because one log entry may produce the replies of many clients.
+    pending.charge.add(advance_charge(session.account->memory(), command.op, bytes));
+    session.owed += bytes;
+  }
+  submit(target_, command, session.id);
   return {};
+}
+
+void OrderedWrite::submit(Partition& target, const Command& command, ConnId conn) {
+  target.cold().prefetch(command);
+  auto& outbox = target.outbox();
+  seals_ = outbox.seals();
+  outbox.push(command, conn);
+  ++outstanding_;
 }
 
 std::optional<Error> OrderedWrite::cancel(Session& session) {
@@ -123,9 +130,8 @@ std::size_t OrderedWrite::count_reads_ahead(Session& session) {
     if (read == nullptr || ahead.owed > 0) {
       break;
     }
-    ahead.owed = 1 + deps_.partitions.at(read->terms().partition)
-                         .machine()
-                         .value_bytes(decoded(read->saved_command));
+    ahead.owed =
+        1 + deps_.partitions.at(read->terms().partition).machine().value_bytes(read->command());
     session.owed += ahead.owed;
   }
   return session.owed;

@@ -56,6 +56,7 @@ class OrderedWrite final : public DataRequest {
   bool on_applied() { return --outstanding_ == 0; }
 
  private:
+  void submit(Partition& target, const Command& command, ConnId conn);
   boost::container::small_vector<PartitionId, 4> targets(const Session& session) const;
   // Adds the replies of the reads ahead to Session::owed, and returns that.
   std::size_t count_reads_ahead(Session& session);

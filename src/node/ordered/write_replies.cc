@@ -5,7 +5,6 @@
 #include "base/check.h"
 #include "model/level.h"
 #include "node/cluster/metadata_change.h"
-#include "node/commands/arguments.h"
 #include "node/ordered/read.h"
 #include "node/ordered/streamed_reply.h"
 #include "node/ordered/write.h"
@@ -80,7 +79,7 @@ void WriteReplies::after_write(ConnId conn, const Applied& applied, Bytes long_r
     return;
   }
   auto& receipt = session->receipt;
-  receipt = write.receipt();
+  write.begin_receipt(receipt);
   receipt.path = Path::kLog;
   receipt.partition = applied.partition;
   receipt.index = applied.version.index();
@@ -161,7 +160,7 @@ void WriteReplies::each_read(ConnId conn, const VisitRead& visit) {
   for (std::size_t i = 0; session != nullptr && i < session->started; ++i) {
     if (const auto* read = session->queue[i].as<OrderedRead>()) {
       if (read->task() == nullptr) {
-        visit(decoded(read->saved_command), writes);
+        visit(read->command(), writes);
       }
     } else if (!session->queue[i].is_answered()) {
       ++writes;

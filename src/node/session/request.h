@@ -8,6 +8,7 @@
 
 #include "model/command.h"
 #include "model/level.h"
+#include "model/receipt.h"
 #include "node/client_memory.h"
 #include "node/commands/arguments.h"
 #include "node/commands/command_table.h"
@@ -157,10 +158,15 @@ class DataRequest : public Request {
   const Terms& terms() const { return terms_; }
   Receipt receipt() const final {
     Receipt known;
-    known.asked = terms_.asked.value_or(terms_.met);
+    begin_receipt(known);
+    return known;
+  }
+  // The same in place.
+  void begin_receipt(Receipt& known) const {
+    known = kEmptyReceipt;
+    known.asked = terms_.asked ? *terms_.asked : terms_.met;
     known.met = terms_.met;
     known.partition = terms_.partition;
-    return known;
   }
 
  protected:
