@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "base/ascii.h"
 #include "kv/legacy/version5.h"
 #include "kv/rdb/limits.h"
 #include "model/calls.h"
@@ -36,6 +37,23 @@ Result<Parsed> CommandBuilder::parse_checked(Session& session, Args args) {
     }
   }
   return parsed;
+}
+
+const CommandSpec* CommandBuilder::parse_plain(const Session& session, Args args,
+                                               Command& command) const {
+  const bool is_get = args.size() == 2;
+  const auto name = is_get || args.size() == 3 ? args[0] : ByteView();
+  if (name.size() != 3 || lower(name[0]) != (is_get ? 'g' : 's') || lower(name[1]) != 'e' ||
+      lower(name[2]) != 't' || !session.login.may_do_all || args[1].size() > Limits{}.key_bytes ||
+      std::max(args[1].size(), args.back().size()) > value_limit_.bytes()) {
+    return nullptr;
+  }
+  command.op = is_get ? Op::kGet : Op::kSet;
+  command.args.push_back(args[1]);
+  if (!is_get) {
+    command.args.push_back(args[2]);
+  }
+  return is_get ? get_ : set_;
 }
 
 Result<void> CommandBuilder::check(Session& session, Args args, Parsed& parsed) {

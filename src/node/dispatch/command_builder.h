@@ -25,6 +25,9 @@ class CommandBuilder {
 
   // Refuses what the user may not do, and what not all nodes can read yet.
   Result<Parsed> parse_checked(Session& session, Args args);
+  // A shortcut for `GET key` and `SET key value` from a user who may do everything: builds the same
+  // command as parse_checked(), and returns its row. Returns null for all other requests.
+  const CommandSpec* parse_plain(const Session& session, Args args, Command& command) const;
   // Adds what only the node knows: a random number, and for a script the partitions of its
   // keyspace and the permissions of its caller.
   void complete(Session& session, Command& command);
@@ -39,6 +42,8 @@ class CommandBuilder {
   const Keyspaces& keyspaces_;
   Authorizer& authorizer_;
   const ValueLimit& value_limit_;
+  const CommandSpec* get_ = find_command("get");
+  const CommandSpec* set_ = find_command("set");
 };
 
 }  // namespace kvorum::node

@@ -53,6 +53,43 @@ TEST_F(RouterTest, KeysMustShareOnePartition) {
   EXPECT_FALSE(route("four", {"DBSIZE"}).value()->partition);
 }
 
+TEST_F(RouterTest, PlainRouteServesOnlyOrderedKeyspaces) {
+  const auto get = parse(std::vector<ByteView>{"GET", "a"}, {})->command;
+  session.keyspace = keyspace("four").id;
+  EXPECT_EQ(dispatch.router.route_plain(session, get)->partition,
+            keyspace("four").partition_of(slot_of("a")));
+  session.read_level = *parse_level("all");
+  EXPECT_EQ(dispatch.router.route_plain(session, get), nullptr);
+  session.keyspace = keyspace("fast").id;
+  EXPECT_EQ(dispatch.router.route_plain(session, get), nullptr);
+}
+
+using CommandBuilderTest = DispatchFixture;
+
+TEST_F(CommandBuilderTest, ShortcutBuildsSameCommandAsParser) {
+  session.login.may_do_all = true;
+  for (const auto& args : {std::vector<ByteView>{"gEt", "k"}, {"SET", "k", "v"}, {"set", "", ""}}) {
+    const auto parsed = dispatch.builder.parse_checked(session, args).value();
+    Command command;
+    EXPECT_EQ(dispatch.builder.parse_plain(session, args, command), parsed.spec);
+    EXPECT_EQ(encoded(command), encoded(parsed.command));
+  }
+}
+
+TEST_F(CommandBuilderTest, ShortcutLeavesOtherRequestsToParser) {
+  session.login.may_do_all = true;
+  const auto is_plain = [this](const std::vector<ByteView>& args) {
+    Command command;
+    return dispatch.builder.parse_plain(session, args, command) != nullptr;
+  };
+  EXPECT_FALSE(is_plain({"SET", "k"}));
+  EXPECT_FALSE(is_plain({"GET", "k", "v"}));
+  EXPECT_FALSE(is_plain({"SET", "k", "v", "NX"}));
+  EXPECT_FALSE(is_plain({"GET", Bytes(Limits{}.key_bytes + 1, 'k')}));
+  session.login.may_do_all = false;
+  EXPECT_FALSE(is_plain({"GET", "k"}));
+}
+
 using DispatcherTest = DispatchFixture;
 
 TEST_F(DispatcherTest, RoutesCommandBehindSelectToNewKeyspace) {

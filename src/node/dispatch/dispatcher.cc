@@ -122,7 +122,29 @@ Result<void> Dispatcher::admit(Session& session, Args args, bool controls, Pendi
       enqueue(session, pending, {});
     });
   }
+  if (!session.client.monitors && !PubSubHooks::intercepts_all(session)) {
+    Command command;
+    if (const auto* spec = deps_.builder.parse_plain(session, args, command)) {
+      return admit_plain(session, *spec, args, command, pending);
+    }
+  }
   return admit_command(session, args, pending);
+}
+
+Result<void> Dispatcher::admit_plain(Session& session, const CommandSpec& spec, Args args,
+                                     Command& command, Pending& pending) {
+  pending.brief = Brief(spec, args);
+  note_command(session, &spec, args, pending);
+  deps_.feed.publish(session, args);
+  if (!deps_.pubsub.prepares(session, command) && !deps_.eviction.access.is_on()) {
+    pending.request = deps_.router.route_plain(session, command);
+  }
+  if (pending.request == nullptr) {
+    return admit_data_command(session, command, Wrappers(), pending);
+  }
+  deps_.eviction.limit.on_dispatched(command, *pending.request);
+  enqueue(session, pending, command);
+  return {};
 }
 
 Result<void> Dispatcher::admit_command(Session& session, Args args, Pending& pending) {

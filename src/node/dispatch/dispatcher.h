@@ -69,6 +69,9 @@ class Dispatcher {
   // Enqueues the request unless it returns an error, which also aborts an open transaction.
   // `controls`: the command controls the open transaction and is not a part of it.
   Result<void> admit(Session& session, Args args, bool controls, Pending& pending);
+  // The short path, for a command from CommandBuilder::parse_plain().
+  Result<void> admit_plain(Session& session, const CommandSpec& spec, Args args, Command& command,
+                           Pending& pending);
   Result<void> admit_command(Session& session, Args args, Pending& pending);
   Result<void> admit_data_command(Session& session, Command& command, Wrappers&& around,
                                   Pending& pending);

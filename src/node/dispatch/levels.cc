@@ -28,6 +28,9 @@ Result<Level> Levels::resolve(const Keyspace& keyspace, const std::optional<Leve
 }
 
 Result<Level> Levels::resolve_ordered(const Level& asked, bool write) const {
+  if (asked.kind == LevelKind::kLinearizable) {
+    return Level{};
+  }
   const auto voters = metadata_.voters().size();
   const auto most = voters / 2 + 1;
   const bool counted = asked.kind == LevelKind::kQuorum;

@@ -99,6 +99,29 @@ Result<RequestPtr> Router::route(const Session& session, const Command& command,
   return route_ordered(*keyspace, command, terms);
 }
 
+RequestPtr Router::route_plain(const Session& session, const Command& command) const {
+  const auto* keyspace = deps_.keyspaces.of(session);
+  if (keyspace == nullptr || keyspace->leaderless()) {
+    return nullptr;
+  }
+  const bool write = is_write(command.op);
+  const auto& asked = write ? session.write_level : session.read_level;
+  const auto met = deps_.levels.resolve(*keyspace, asked, write);
+  const auto partition = keyspace->partitions == 1
+                             ? keyspace->first_partition
+                             : keyspace->partition_of(slot_of(command.args[0]));
+  if (!met || deps_.quarantine.contains(kMetaPartition) || deps_.quarantine.contains(partition) ||
+      (write && !deps_.disk.accepts(command))) {
+    return nullptr;
+  }
+  const Terms terms{.asked = asked, .met = *met, .partition = partition};
+  if (write) {
+    return std::make_unique<OrderedWrite>(deps_.ordered_writes, terms,
+                                          OrderedWrite::Scope::kPartition);
+  }
+  return std::make_unique<OrderedRead>(deps_.ordered_reads, terms, false);
+}
+
 Result<RequestPtr> Router::route_to(std::optional<Slot> slot, const Session& session,
                                     const Command& command, bool with_receipt) const {
   const auto* keyspace = deps_.keyspaces.of(session);

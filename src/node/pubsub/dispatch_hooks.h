@@ -23,9 +23,12 @@ class PubSubHooks {
 
   explicit PubSubHooks(const Deps& deps) : deps_(deps) {}
 
+  static bool intercepts_all(const Session& session) {
+    return session.pubsub.tracking.on || session.pubsub.is_subscribed();
+  }
   static bool intercepts(const Session& session, const Parsed& parsed) {
     return parsed.spec->has(cmd::kPubSub) || parsed.handler == Handler::kClient ||
-           session.pubsub.tracking.on || session.pubsub.is_subscribed();
+           intercepts_all(session);
   }
   // Returns the command's request, or null if it takes the ordinary path. `wrapped`: it has a
   // prefix such as KV.AT.
