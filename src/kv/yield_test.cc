@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "base/fiber.h"
+#include "kv/storage/table.h"
 #include "kv/test_log.h"
 
 namespace kvorum::kv::yield_test {
@@ -43,6 +44,26 @@ TEST(Yield, LongCommandsAndCheckpointsAreSuspendedAndKeepTheirResults) {
   const auto store = store::open_mem();
   EXPECT_GE(slices_of([&] { checkpoint(machine, *store); }), kMembers / 100);
   EXPECT_EQ(reload(*store, {}).digest(), plain.digest());
+}
+
+// Keys with the same hash tag share one slot, whose table is rehashed as a whole when it grows.
+TEST(Yield, TheGrowthOfOneSlotAndOfTheDeadlinesIsSuspended) {
+  constexpr int kKeys = 1 << 16;  // the next key makes both grow
+  Table table(Options().chunk_bytes);
+  const auto put = [&table](int number, std::optional<WallMs> deadline) {
+    const auto key = fmt::format("{{tag}}{}", number);
+    table.put(table.look(key), "v", Version{1}, deadline);
+  };
+  for (int i = 0; i < kKeys; ++i) {
+    put(i, WallMs(1000 + i));
+  }
+  EXPECT_GE(slices_of([&] { put(kKeys, std::nullopt); }), kKeys / 100);
+  EXPECT_GT(slices_of([&] { put(kKeys, WallMs(1000 + kKeys)); }), 1);
+  for (int i = 0; i <= kKeys; ++i) {
+    const auto* const row = table.find(fmt::format("{{tag}}{}", i));
+    ASSERT_NE(row, nullptr) << i;
+    ASSERT_EQ(table.deadline(*row), WallMs(1000 + i));
+  }
 }
 
 }  // namespace

@@ -59,7 +59,7 @@ class Collection {
   ~Collection();
 
   Elements elements() const { return large_ != nullptr ? Elements(*large_) : packed_.elements(); }
-  std::size_t size() const { return elements().size(); }
+  std::size_t size() const { return large_ != nullptr ? large_->size() : packed_.size(); }
   std::optional<Element> find(ByteView name) const { return elements().find(name); }
   // Null: it is a large one. So that one walk can serve many arguments.
   Packed* packed() { return large_ != nullptr ? nullptr : &packed_; }
@@ -82,7 +82,7 @@ class Collection {
   Large& changed();
 
   const CallStep* step_;
-  KeyRef key_;
+  Spot spot_;  // refresh it before use
   Packed packed_;
   const Large* large_ = nullptr;
   Large* changed_ = nullptr;

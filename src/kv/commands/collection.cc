@@ -77,7 +77,7 @@ void erase(const CallStep& step, ByteView key) {
 }
 
 Collection::Collection(const CallStep& step, const Spot& spot, Type type)
-    : step_(&step), key_(spot.ref), packed_(type) {
+    : step_(&step), spot_(spot), packed_(type) {
   const auto* const row = spot.row;
   large_ = row != nullptr ? step.table.large(*row) : nullptr;
   if (row != nullptr && large_ == nullptr) {
@@ -95,7 +95,7 @@ Collection::~Collection() {
 // Nothing is refused from here on.
 Large& Collection::changed() {
   if (changed_ == nullptr) {
-    changed_ = &step_->target->change(step_->target->look(key_));
+    changed_ = &step_->target->change(step_->target->refresh(spot_));
   }
   return *changed_;
 }
@@ -153,10 +153,10 @@ void Collection::make_large() {
   }
   auto& table = *step_->target;
   auto large = table.make_large(packed_.elements());
-  const auto spot = table.look(key_);
+  const auto spot = table.refresh(spot_);
   table.put(spot, std::move(large), step_->version,
             spot.row != nullptr ? table.deadline(*spot.row) : std::nullopt);
-  large_ = table.large(*table.look(key_).row);
+  large_ = table.large(*table.refresh(spot_).row);
 }
 
 void Collection::set_score(const Element& member, double score) {
@@ -177,7 +177,7 @@ void Collection::erase(Span places) {
 }
 
 bool keep(const CallStep& step, Collection& collection) {
-  const auto spot = step.target->look(collection.key_);
+  const auto& spot = step.target->refresh(collection.spot_);
   if (collection.large_ == nullptr) {
     return put_value(step, spot, collection.packed_,
                      spot.row != nullptr ? step.table.deadline(*spot.row) : std::nullopt);
@@ -186,7 +186,7 @@ bool keep(const CallStep& step, Collection& collection) {
   collection.changed_ = nullptr;
   step.target->changed(spot, step.version);
   if (collection.size() == 0) {
-    step.target->erase(step.target->look(collection.key_));
+    step.target->erase(step.target->refresh(collection.spot_));
   }
   return true;
 }

@@ -36,7 +36,32 @@ void* checked(void* block) {
   return block;
 }
 
+// Compares a word at a time, from the end, because keys tend to share a prefix. Only long keys are
+// worth a call of memcmp.
+bool is_same_key(ByteView a, ByteView b) {
+  constexpr std::size_t kWord = 8;
+  constexpr std::size_t kMaxInlineBytes = 64;
+  auto size = a.size();
+  if (size != b.size() || size > kMaxInlineBytes) {
+    return a == b;
+  }
+  if (size < kWord) {
+    while (size > 0 && a[size - 1] == b[size - 1]) {
+      --size;
+    }
+    return size == 0;
+  }
+  for (; size > kWord; size -= kWord) {
+    if (std::memcmp(a.data() + size - kWord, b.data() + size - kWord, kWord) != 0) {
+      return false;
+    }
+  }
+  return std::memcmp(a.data(), b.data(), kWord) == 0;
+}
+
 }  // namespace
+
+void Row::on_cold_value() { CHECK(false, "the value of a cold row is not in memory"); }
 
 std::uint64_t Row::value_sum() const {
   if (!cold()) {
@@ -71,6 +96,7 @@ Rows::Rows(Rows&& other) noexcept
       live_(std::exchange(other.live_, 0)),
       cold_(std::exchange(other.cold_, 0)),
       memory_bytes_(std::exchange(other.memory_bytes_, 0)),
+      epoch_(other.epoch_++),
       free_at_(std::exchange(other.free_at_, 0)) {}
 
 Rows& Rows::operator=(Rows&& other) noexcept {
@@ -79,6 +105,7 @@ Rows& Rows::operator=(Rows&& other) noexcept {
   std::swap(cold_, other.cold_);
   std::swap(memory_bytes_, other.memory_bytes_);
   std::swap(free_at_, other.free_at_);
+  epoch_ = other.epoch_ = std::max(epoch_, other.epoch_) + 1;
   return *this;
 }
 
@@ -97,7 +124,7 @@ Rows::Link Rows::find(const KeyRef& ref) const {
     return nullptr;
   }
   for (Link link = &in.buckets[in.bucket_of(ref.hash)]; *link != nullptr; link = &(*link)->next_) {
-    if ((*link)->key() == ref.key) {
+    if (is_same_key((*link)->key(), ref.key)) {
       return link;
     }
   }
@@ -110,6 +137,7 @@ Rows::Link Rows::insert(const KeyRef& ref, std::size_t value_size, Room room) {
 
 Row* Rows::detach(Slot slot, Link link) {
   Row* row = std::exchange(*link, (*link)->next_);
+  ++epoch_;
   --table(slot).rows;
   --live_;
   return row;
@@ -126,6 +154,7 @@ Rows::Link Rows::attach(const KeyRef& ref, Row* row) {
   Link link = &in.buckets[in.bucket_of(ref.hash)];
   row->next_ = *link;
   *link = row;
+  ++epoch_;
   ++in.rows;
   ++live_;
   return link;
@@ -193,6 +222,7 @@ void Rows::erase(Slot slot, Link link) {
 void Rows::unlink(SlotTable& in, Link link) {
   Row* row = *link;
   *link = row->next_;
+  ++epoch_;
   if (row->gone()) {
     --in.gone;
   } else {
@@ -213,13 +243,25 @@ void Rows::count_gone(Slot slot, bool gone) {
   }
 }
 
+// Prefetches the first two rows of the coming buckets, so that their cache misses overlap.
 void Rows::resize(SlotTable& in, unsigned bits) {
   const auto size = std::size_t{1} << bits;
   auto** buckets = static_cast<Row**>(checked(std::calloc(size, sizeof(Row*))));
   const auto old_size = in.size();
   Row** old = std::exchange(in.buckets, buckets);
   in.bits = bits & 63;
+  ++epoch_;
+  constexpr std::size_t kAhead = 8;
+  for (std::size_t i = 0; i < std::min(2 * kAhead, old_size); ++i) {
+    prefetched(old[i]);
+  }
   for (std::size_t i = 0; i < old_size; ++i) {
+    if (i + 2 * kAhead < old_size) {
+      prefetched(old[i + 2 * kAhead]);
+    }
+    if (i + kAhead < old_size && old[i + kAhead] != nullptr) {
+      prefetch_next(*old[i + kAhead]);
+    }
     for (Row* row = old[i]; row != nullptr;) {
       work::charge(work::kElementNs);
       Row* next = row->next_;

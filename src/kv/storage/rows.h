@@ -72,7 +72,9 @@ class Row {
   ByteView key() const { return {key_data(), key_size()}; }
   // Not of a cold row.
   ByteView value() const {
-    CHECK(!cold(), "the value of a cold row is not in memory");
+    if (cold()) [[unlikely]] {
+      on_cold_value();
+    }
     return {key_data() + key_size(), value_size()};
   }
   std::size_t value_size() const { return value_bits_ & kSizeMask; }
@@ -147,6 +149,7 @@ class Row {
   static_assert(kMaxBytes <= kSizeMask);
   static constexpr std::size_t kSumBytes = sizeof(std::uint64_t);
 
+  [[noreturn]] static void on_cold_value();  // out of line, so that value() is inlined
   Type type_code() const { return static_cast<Type>(key_bits_ >> kTypeShift & kTypeMask); }
   void set_type_code(Type code) {
     key_bits_ = (key_bits_ & ~(kTypeMask << kTypeShift)) | static_cast<std::uint32_t>(code)
@@ -191,6 +194,8 @@ class Rows {
 
   // Null: no such row. Rows that are gone are found too.
   Link find(const KeyRef& ref) const;
+  // Changes whenever a link may become invalid, or a key is added.
+  std::uint64_t epoch() const { return epoch_; }
   // Bring what find() will touch into the cache. Each step reads what the one before has asked for.
   void prefetch_slot(Slot slot) const { bring_near(&table(slot)); }
   void prefetch_bucket(Slot slot, std::uint64_t hash) const {
@@ -295,6 +300,7 @@ class Rows {
   std::size_t live_ = 0;
   std::size_t cold_ = 0;
   std::size_t memory_bytes_ = 0;
+  std::uint64_t epoch_ = 1;
   std::size_t free_at_ = 0;  // slots before this one are freed
 };
 

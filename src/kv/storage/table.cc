@@ -44,6 +44,7 @@ std::uint64_t Table::fingerprint(const Row& row, const Large* collection) const 
 Spot Table::look(const KeyRef& key) const {
   Spot spot(key);
   spot.link = rows_.find(spot.ref);
+  spot.epoch = rows_.epoch();
   if (spot.link != nullptr && !(*spot.link)->gone()) {
     (*spot.link)->set_used(true);
     spot.row = *spot.link;

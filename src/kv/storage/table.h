@@ -29,6 +29,7 @@ struct Spot {
   KeyRef ref;
   Rows::Link link = nullptr;  // may be a row that is gone
   const Row* row = nullptr;   // null: no such row for a reader
+  std::uint64_t epoch = 0;    // Rows::epoch() at the lookup
 };
 
 // As the disk has it.
@@ -56,6 +57,14 @@ class Table {
   const Row* find(ByteView key) const { return look(key).row; }
   Spot look(ByteView key) const { return look(KeyRef(key)); }
   Spot look(const KeyRef& key) const;
+  // Makes a spot valid again after changes. It searches only if rows were added or removed.
+  const Spot& refresh(Spot& spot) const {
+    if (spot.epoch != rows_.epoch()) {
+      return spot = look(spot.ref);
+    }
+    spot.row = spot.link != nullptr && !(*spot.link)->gone() ? *spot.link : nullptr;
+    return spot;
+  }
   std::optional<WallMs> deadline(const Row& row) const { return deadlines_.of(row); }
   // Brings the rows and deadlines of at most kPrefetchKeys keys into the processor's cache. Their
   // cache misses overlap, whereas those of one lookup follow one another.

@@ -11,21 +11,20 @@ namespace kvorum::kv {
 
 namespace {
 
-std::optional<std::uint64_t> id_in(const Row& row) {
-  return row.is_flat_string() || row.cold() ? std::nullopt : Large::id_of(row.value());
+// Null unless the row's value is a handle.
+template <class Larges>
+[[gnu::always_inline]] inline auto* large_named_by(Larges& larges, const Row& row) {
+  const auto id = row.is_flat_string() || row.cold() ? std::nullopt : Large::id_of(row.value());
+  return id ? &larges.at(*id) : nullptr;
 }
 
 }  // namespace
 
 const Large* Table::large_of_collection(const Row& row) const {
-  const auto id = id_in(row);
-  return id ? &larges_.at(*id) : nullptr;
+  return large_named_by(larges_, row);
 }
 
-Large* Table::find_large(const Row& row) {
-  const auto id = id_in(row);
-  return id ? &larges_.at(*id) : nullptr;
-}
+Large* Table::find_large(const Row& row) { return large_named_by(larges_, row); }
 
 Elements Table::elements(const Row& row) const {
   const auto* const large = this->large(row);
