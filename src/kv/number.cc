@@ -51,6 +51,9 @@ std::optional<std::int64_t> parse_integer(ByteView text) {
 std::optional<long double> parse_float(ByteView text) { return parse_whole(text, std::strtold); }
 std::optional<double> parse_double(ByteView text) {
   work::charge(work::kElementNs);
+  if (const auto integer = parse_integer(text)) {
+    return static_cast<double>(*integer);  // rounds as strtod() does
+  }
   return parse_whole(text, std::strtod);
 }
 

@@ -1,5 +1,6 @@
 // Sorted sets: members and their scores.
 #include <algorithm>
+#include <boost/container/small_vector.hpp>
 #include <cmath>
 
 #include "base/ascii.h"
@@ -47,8 +48,9 @@ std::optional<AddOptions> add_options(const CallStep& step, std::size_t& at) {
       {"LT", &AddOptions::less},     {"CH", &AddOptions::changes},  {"INCR", &AddOptions::adds},
   };
   for (; at < step.count(); ++at) {
+    const auto argument = step.arg(at);
     const auto* const word = std::find_if(std::begin(words), std::end(words), [&](const auto& one) {
-      return same_word(one.first, step.arg(at));
+      return same_word(one.first, argument);
     });
     if (word == std::end(words)) {
       break;
@@ -85,7 +87,7 @@ void reply_added(const CallStep& step, const AddOptions& options, const Added& l
 }
 
 void add(const CallStep& step, const AddOptions& options, std::size_t first) {
-  std::vector<double> scores;
+  boost::container::small_vector<double, 8> scores;
   for (auto i = first; i < step.count(); i += 2) {
     const auto score = parse_double(step.arg(i));
     if (!score) {
@@ -111,7 +113,7 @@ void add(const CallStep& step, const AddOptions& options, std::size_t first) {
   for (std::size_t i = 0; i < scores.size(); ++i) {
     const auto member = step.arg(first + 2 * i + 1);
     const auto place = packed != nullptr ? std::nullopt : set->find(member);
-    const auto known = places.find(member);
+    const auto known = packed != nullptr ? places.find(member) : places.end();
     const auto old = place                   ? std::optional(place->score)
                      : known != places.end() ? std::optional(all[known->second].first)
                                              : std::nullopt;
