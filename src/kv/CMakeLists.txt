@@ -15,6 +15,7 @@ kvorum_library(kv
           commands/stream_call.cc commands/stream_claim.cc
           commands/stream_entries.cc commands/stream_group.cc commands/stream_info.cc
           commands/stream_pending.cc commands/stream_read.cc commands/stream_wait.cc
+          storage/chunk_index.cc storage/chunks_sums.cc
           storage/sorted_chunks.cc storage/stream.cc storage/stream_disk.cc
           storage/chunks.cc storage/chunks_disk.cc storage/deadlines.cc storage/deletions.cc
           storage/durable.cc storage/large.cc storage/packed.cc storage/rows.cc storage/scrub.cc
@@ -32,5 +33,5 @@ kvorum_library(kv
         commands/cost_test.cc commands/dump_test.cc
         storage/cold_test.cc storage/deletions_test.cc storage/durable_test.cc
         storage/undo_test.cc
-        storage/large_test.cc storage/scrub_test.cc
+        storage/chunk_index_test.cc storage/large_test.cc storage/scrub_test.cc
         types/type_test.cc)

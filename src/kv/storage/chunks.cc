@@ -16,42 +16,14 @@ constexpr std::size_t kFork = 32;  // branches of a fork, at most
 // What a chunk takes besides its elements: its branch, its node and what malloc keeps with them.
 constexpr std::uint64_t kChunkOverhead =
     sizeof(Chunks::Branch) + sizeof(Chunks::Node) + 2 * sizeof(void*);
-constexpr std::uint64_t kFactor = 0x9e3779b97f4a7c15;  // of the digest; odd
-constexpr std::uint64_t kInverseFactor = 0xf1de83e19937733d;
-static_assert(kFactor * kInverseFactor == 1);
-
-// Bytes behind `count` elements from the offset `at` on.
-std::size_t behind(Type type, ByteView bytes, std::size_t at, std::uint64_t count) {
-  for (; count > 0; --count) {
-    at = read_element(type, bytes, at).end;
-  }
-  return at;
-}
-
-// Only the count, the digest and the power.
-Chunks::Sums sums_of(Type type, ByteView elements) {
-  Chunks::Sums sums;
-  for (std::size_t at = 0; at < elements.size();) {
-    const auto end = read_element(type, elements, at).end;
-    sums.digest += sums.power * checksum({elements.data() + at, end - at});
-    sums.power *= kFactor;
-    ++sums.elements;
-    at = end;
-  }
-  return sums;
-}
-
-std::uint64_t first_order(Type type, ByteView elements) {
-  if (elements.empty() || is_sequence(type)) {
-    return 0;
-  }
-  const auto first = read_element(type, elements, 0);
-  return has_scores(type) ? order_of(first.score) : order_of(first.name);
-}
 
 // In place if there is room; else with little more than it needs, since there are many chunks.
 void splice(Bytes& bytes, std::size_t begin, std::size_t end, ByteView piece) {
   const auto size = bytes.size() - (end - begin) + piece.size();
+  if (size == bytes.size()) {
+    piece.copy(bytes.data() + begin, piece.size());
+    return;
+  }
   if (size <= bytes.capacity() && 2 * size >= bytes.capacity()) {
     bytes.replace(begin, end - begin, piece);
     return;
@@ -135,15 +107,22 @@ ByteView Chunks::view(const Branch& chunk, std::uint64_t first) const {
   return ByteView(kZeros).substr(0, size);
 }
 
-// Anew, from its elements.
-void Chunks::sum_up(Type type, Branch& chunk) {
-  const ByteView bytes = chunk.node->bytes;
-  auto sums = sums_of(type, bytes);
-  sums.first = first_order(type, bytes);
-  sums.bytes = sums.hot = bytes.size();
-  sums.dirty = chunk.dirty ? bytes.size() : 0;
-  sums.chunks = 1;
-  chunk.sums = sums;
+// Counts from the nearer end.
+inline Chunks::Child Chunks::child_of(const Branch& fork, std::uint64_t count) {
+  const auto& branches = fork.node->branches;
+  const Branch* child = branches.data();
+  std::uint64_t preceding = 0;
+  if (2 * count <= fork.sums.elements) {
+    for (; preceding + child->sums.elements < count; ++child) {
+      preceding += child->sums.elements;
+    }
+  } else {
+    child += branches.size();
+    for (preceding = fork.sums.elements; preceding >= count;) {
+      preceding -= (--child)->sums.elements;
+    }
+  }
+  return {static_cast<std::size_t>(child - branches.data()), preceding};
 }
 
 Element Chunks::first_of(const Branch& branch, unsigned height) const {
@@ -159,13 +138,11 @@ Chunks::Part Chunks::part(std::uint64_t place) const {
   const Branch* at = &top_;
   std::uint64_t first = 0;
   for (auto height = height_; height > 0; --height) {
-    const auto* branch = at->node->branches.data();
-    for (; place - first >= branch->sums.elements; ++branch) {
-      first += branch->sums.elements;
-    }
-    at = branch;
+    const auto child = child_of(*at, place - first + 1);
+    first += child.preceding;
+    at = &at->node->branches[child.at];
   }
-  return {view(*at, first), first};
+  return {view(*at, first), first, &at->node->index};
 }
 
 std::uint64_t Chunks::offset_of(std::uint64_t place) const {
@@ -181,7 +158,10 @@ std::uint64_t Chunks::offset_of(std::uint64_t place) const {
       offset += at->sums.bytes;
     }
   }
-  return place == first ? offset : offset + behind(type_, view(*at, first), 0, place - first);
+  if (place == first) {
+    return offset;
+  }
+  return offset + at->node->index.skip(type_, view(*at, first), 0, {0, place - first});
 }
 
 // On trial the zeros of cold chunks mislead.
@@ -197,25 +177,39 @@ void Chunks::insert(std::uint64_t place, ByteView elements) {
   edit(change);
 }
 
-void Chunks::push_back(ByteView element) {
-  const Branch* last = &top_;
+void Chunks::push(ByteView element, bool front) {
+  const auto outermost = [front](auto& branches) {
+    return front ? &branches.front() : &branches.back();
+  };
+  const Branch* chunk = &top_;
   for (auto height = height_; height > 0; --height) {
-    last = &last->node->branches.back();
+    chunk = outermost(chunk->node->branches);
   }
-  if (!last->dirty || last->sums.bytes + element.size() > room_->most) {
-    return insert(size(), element);
+  if (!chunk->dirty || chunk->sums.bytes + element.size() > room_->most ||
+      !chunk->node->index.empty()) {
+    return insert(front ? 0 : size(), element);
   }
-  Sums added{.elements = 1, .digest = checksum(element), .power = kFactor};
+  auto added = sums_of_element(element);
   added.bytes = added.hot = added.dirty = element.size();
+  added.first = front ? first_order(type_, element) : 0;
+  const auto add_to = [&](Sums& sums) {
+    if (front) {
+      const auto following = std::exchange(sums, added);
+      sums += following;
+    } else {
+      sums += added;
+    }
+  };
   Branch* branch = &top_;
   for (auto height = height_; height > 0; --height) {
-    branch->sums += added;
-    branch = &own(*branch).branches.back();
+    add_to(branch->sums);
+    branch = outermost(own(*branch).branches);
   }
-  branch->sums += added;
+  add_to(branch->sums);
   branch->used = true;
   auto& bytes = own(*branch).bytes;
-  splice(bytes, bytes.size(), bytes.size(), element);
+  const auto offset = front ? 0 : bytes.size();
+  splice(bytes, offset, offset, element);
 }
 
 void Chunks::erase(std::uint64_t place, std::uint64_t count) {
@@ -272,19 +266,18 @@ void Chunks::edit(Edit& change) {
 
 void Chunks::edit(Branch& branch, unsigned height, Edit& change) {
   if (height == 0) {
-    const bool beside = change.remove == 0 && !change.bytes.empty() && is_oversized(branch);
-    return beside ? insert_beside(branch, change) : edit_chunk(branch, change);
+    return belongs_beside(branch, change) ? insert_beside(branch, change)
+                                          : edit_chunk(branch, change);
   }
   auto& branches = own(branch).branches;
-  std::size_t at = 0;
-  // What only comes may stand at a chunk's end; what goes is in it.
-  const std::uint64_t least = change.remove > 0 ? 1 : 0;
-  for (; branches[at].sums.elements < change.place + least; ++at) {
-    change.place -= branches[at].sums.elements;
+  // An insertion may be at the end of a chunk, whereas a removal starts inside it.
+  auto child = child_of(branch, change.place + (change.remove > 0 ? 1 : 0));
+  if (height == 1 && change.place > child.preceding && is_oversized(branches[child.at]) &&
+      child.at + 1 < branches.size()) {
+    child.preceding += branches[child.at++].sums.elements;  // the next chunk may have room
   }
-  if (height == 1 && change.place > 0 && is_oversized(branches[at]) && at + 1 < branches.size()) {
-    change.place -= branches[at++].sums.elements;  // the next chunk may have room
-  }
+  change.place -= child.preceding;
+  const auto at = child.at;
   const auto count = branches.size();
   const auto before = branches[at].sums;
   edit(branches[at], height - 1, change);
@@ -298,37 +291,10 @@ void Chunks::edit(Branch& branch, unsigned height, Edit& change) {
                     std::make_move_iterator(change.more.begin()),
                     std::make_move_iterator(change.more.end()));
     change.more.clear();
-  } else {
+  } else if (branches[at].sums.bytes < before.bytes) {
     join(branches, at, height - 1);
   }
-  branches.size() == count ? update_fork(branch, at, before) : divide_fork(branch, change.more);
-}
-
-// Only the branch `at` has changed.
-void Chunks::update_fork(Branch& fork, std::size_t at, const Sums& before) {
-  const auto& branches = fork.node->branches;
-  const auto& after = branches[at].sums;
-  auto& sums = fork.sums;
-  sums.elements += after.elements - before.elements;
-  sums.bytes += after.bytes - before.bytes;
-  sums.hot += after.hot - before.hot;
-  sums.dirty += after.dirty - before.dirty;
-  sums.chunks += after.chunks - before.chunks;
-  sums.cold += after.cold - before.cold;
-  sums.first = branches.front().sums.first;
-  std::uint64_t digest = 0;
-  std::uint64_t power = 1;
-  const auto end = after.power == before.power ? at : branches.size();
-  for (std::size_t i = 0; i < end; ++i) {
-    digest += power * branches[i].sums.digest;
-    power *= branches[i].sums.power;
-  }
-  if (after.power == before.power) {
-    sums.digest += power * (after.digest - before.digest);
-  } else {
-    sums.digest = digest;
-    sums.power = power;
-  }
+  branches.size() == count ? update_fork(branch, child, before) : divide_fork(branch, change.more);
 }
 
 // Into even parts, if it has too many branches.
@@ -350,7 +316,14 @@ void Chunks::divide_fork(Branch& fork, std::vector<Branch>& more) {
   fork.sums = total(branches);
 }
 
-// An oversized chunk holds one long element, which an insertion need not read or rewrite.
+// Whether the change is an insertion at one end of a chunk that has no room for it.
+bool Chunks::belongs_beside(const Branch& chunk, const Edit& change) const {
+  return change.remove == 0 && chunk.sums.bytes + change.bytes.size() > room_->most &&
+         !change.bytes.empty() && chunk.sums.elements > 0 &&
+         (change.place == 0 || change.place == chunk.sums.elements);
+}
+
+// Starts a new chunk, so that the full one is not read, hashed or written again.
 void Chunks::insert_beside(Branch& chunk, Edit& change) {
   const bool in_front = std::exchange(change.place, 0) == 0;
   Branch added;
@@ -360,33 +333,6 @@ void Chunks::insert_beside(Branch& chunk, Edit& change) {
     change.more.push_back(std::exchange(chunk, std::move(added)));
   } else {
     change.more.insert(change.more.begin(), std::move(added));
-  }
-}
-
-// For one element that comes, goes or is replaced at these bytes. The terms of the elements behind
-// it are scaled together, so only those in front are hashed again, and only if both exist.
-void Chunks::update_digest(Branch& chunk, const Edit& change, Span replaced) const {
-  const ByteView bytes = chunk.node->bytes;
-  auto& sums = chunk.sums;
-  const std::uint64_t added = change.bytes.empty() ? 0 : 1;
-  std::uint64_t power = 1;
-  for (auto left = change.place; left > 0; --left) {
-    power *= kFactor;
-  }
-  if (change.removed > 0) {
-    sums.digest -= power * checksum(bytes.substr(replaced.first, replaced.size()));
-  }
-  if (added != change.removed) {
-    const auto scale = added > 0 ? kFactor : kInverseFactor;
-    const auto front = replaced.end == bytes.size()
-                           ? sums.digest
-                           : sums_of(type_, bytes.substr(0, replaced.first)).digest;
-    sums.digest = front + scale * (sums.digest - front);
-    sums.power *= scale;
-    sums.elements += added - change.removed;
-  }
-  if (added > 0) {
-    sums.digest += power * checksum(change.bytes);
   }
 }
 
@@ -400,9 +346,10 @@ void Chunks::edit_chunk(Branch& chunk, Edit& change) {
     node.bytes = view(chunk, change.whole - change.place);
     chunk.cold = false;
   }
-  const auto begin = behind(type_, node.bytes, 0, change.place);
+  const auto begin = node.index.skip(type_, node.bytes, 0, {0, change.place});
   change.removed = std::min(change.remove, chunk.sums.elements - change.place);
-  const auto end = behind(type_, node.bytes, begin, change.removed);
+  const auto end =
+      node.index.skip(type_, node.bytes, begin, {change.place, change.place + change.removed});
   const bool is_small_change =
       chunk.sums.cold == 0 && chunk.sums.elements > 0 && change.removed <= 1 &&
       node.bytes.size() - (end - begin) + change.bytes.size() <= room_->most &&
@@ -413,7 +360,9 @@ void Chunks::edit_chunk(Branch& chunk, Edit& change) {
   splice(node.bytes, begin, end, change.bytes);
   chunk.dirty = chunk.used = true;
   if (is_small_change) {
-    chunk.sums.bytes = chunk.sums.hot = chunk.sums.dirty = node.bytes.size();
+    node.index.update(type_, change.place, change.removed > 0, change.bytes);
+    chunk.sums.bytes = chunk.sums.dirty = node.bytes.size();
+    chunk.sums.hot = node.bytes.size() + node.index.memory_bytes();
     chunk.sums.first = change.place == 0 ? first_order(type_, node.bytes) : chunk.sums.first;
     return;
   }

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "kv/machine.h"
+#include "kv/storage/chunk_index.h"
 #include "kv/storage/packed.h"
 
 namespace kvorum::kv {
@@ -75,12 +76,14 @@ class Chunks {
   };
   struct Node : boost::intrusive_ref_counter<Node, boost::thread_unsafe_counter> {
     Bytes bytes;                   // a chunk's elements; of a cold one what tells its place
+    ChunkIndex index;              // empty while the chunk is cold
     std::vector<Branch> branches;  // of a fork
   };
   // A chunk to be read.
   struct Part {
     ByteView bytes;
-    std::uint64_t first = 0;  // the place of its first element
+    std::uint64_t first = 0;            // the place of its first element
+    const ChunkIndex* index = nullptr;  // null if there is no chunk
   };
 
   // Numbers of its rows are even, or odd, as `last` is: that of the last one given out.
@@ -112,8 +115,9 @@ class Chunks {
 
   // Puts packed elements in front of the one at `place`.
   void insert(std::uint64_t place, ByteView elements);
-  // Appends one element, without reading or hashing the others in its chunk.
-  void push_back(ByteView element);
+  // These add one element, without reading or hashing the others in its chunk.
+  void push_front(ByteView element) { push(element, true); }
+  void push_back(ByteView element) { push(element, false); }
   void erase(std::uint64_t place, std::uint64_t count);
   void replace(std::uint64_t place, ByteView element);
 
@@ -157,19 +161,31 @@ class Chunks {
   };
   using Visit = std::function<void(Branch&)>;
 
+  struct Child {
+    std::size_t at = 0;           // among the branches of its fork
+    std::uint64_t preceding = 0;  // elements under the branches before it
+  };
+
+  // The child that holds the last of the fork's first `count` elements, or the first child.
+  static Child child_of(const Branch& fork, std::uint64_t count);
+  // Only the count, the digest and the power. `element` may be empty.
+  static Sums sums_of_element(ByteView element);
+  static std::uint64_t first_order(Type type, ByteView elements);
   static Sums total(const std::vector<Branch>& branches);
   static void divide_fork(Branch& fork, std::vector<Branch>& more);
-  static void update_fork(Branch& fork, std::size_t at, const Sums& before);
+  static void update_fork(Branch& fork, Child child, const Sums& before);
   void update_digest(Branch& chunk, const Edit& change, Span replaced) const;
   Node& own(Branch& branch) const;
   bool has(std::uint64_t place) const;
   ByteView view(const Branch& chunk, std::uint64_t first) const;
   static void sum_up(Type type, Branch& chunk);
+  void push(ByteView element, bool front);
   void edit(Edit& edit);
   void edit(Branch& branch, unsigned height, Edit& edit);
   bool is_oversized(const Branch& chunk) const {
     return chunk.sums.elements == 1 && chunk.sums.bytes > room_->most;
   }
+  bool belongs_beside(const Branch& chunk, const Edit& change) const;
   void insert_beside(Branch& chunk, Edit& edit);
   void edit_chunk(Branch& chunk, Edit& edit);
   void divide(Branch& chunk, std::size_t begin, std::size_t end, std::vector<Branch>& more) const;
@@ -202,23 +218,56 @@ Chunks::Part Chunks::last_from(std::optional<std::uint64_t> order, const Before&
   const Branch* at = &top_;
   for (auto height = height_; height > 0; --height) {
     const auto& branches = at->node->branches;
-    const auto behind =
-        std::partition_point(branches.begin() + 1, branches.end(), [&](const Branch& branch) {
-          return order && branch.sums.first != *order ? branch.sums.first < *order
-                                                      : is_before(first_of(branch, height - 1));
-        });
-    for (auto branch = branches.begin(); branch + 1 != behind; ++branch) {
-      place += branch->sums.elements;
+    const Branch* const begin = branches.data();
+    const Branch* const end = begin + branches.size();
+    const Branch* child = begin;
+    if (order) {
+      // Without jumps, since the processor cannot predict these comparisons.
+      for (auto count = branches.size(); count > 1; count -= count / 2) {
+        const auto* const middle = child + count / 2;
+        child = middle->sums.first <= *order ? middle : child;
+      }
     }
-    at = &*(behind - 1);
+    if (!order || child->sums.first == *order) {
+      const auto starts_before = [&](const Branch& branch) {
+        return (order && branch.sums.first < *order) || is_before(first_of(branch, height - 1));
+      };
+      child = std::partition_point(begin + 1, order ? child + 1 : end, starts_before) - 1;
+    }
+    if (child - begin < end - child) {
+      for (const auto* branch = begin; branch != child; ++branch) {
+        place += branch->sums.elements;
+      }
+    } else {
+      place += at->sums.elements;
+      for (const auto* branch = child; branch != end; ++branch) {
+        place -= branch->sums.elements;
+      }
+    }
+    at = child;
   }
-  return {view(*at, place), place};
+  return {view(*at, place), place, &at->node->index};
 }
 
 template <class Before>
 Chunks::Reached Chunks::lower(std::optional<std::uint64_t> order, const Before& is_before) const {
-  auto [bytes, place] = last_from(order, is_before);
+  auto [bytes, place, index] = last_from(order, is_before);
   std::size_t offset = 0;
+  if (index != nullptr && !index->empty()) {
+    Span range{0, index->size()};
+    while (range.size() > 0) {
+      const auto middle = range.first + range.size() / 2;
+      const auto element =
+          read_element(type_, bytes, index->skip(type_, bytes, offset, {range.first, middle}));
+      if (is_before(element)) {
+        range.first = middle + 1;
+        offset = element.end;
+      } else {
+        range.end = middle;
+      }
+    }
+    return {place + range.first, bytes.substr(offset)};
+  }
   for (; offset < bytes.size(); ++place) {
     const auto element = read_element(type_, bytes, offset);
     if (!is_before(element)) {

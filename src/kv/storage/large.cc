@@ -1,7 +1,9 @@
 #include "kv/storage/large.h"
 
 #include <algorithm>
+#include <array>
 #include <bit>
+#include <cstring>
 
 #include "base/check.h"
 #include "base/mutant.h"
@@ -32,6 +34,40 @@ Bytes packed_score(double score) {
   put_fixed(bytes, score);
   return bytes;
 }
+
+// One packed element. A short one needs no allocation.
+class PackedElement {
+ public:
+  PackedElement(Type type, const Element& element) {
+    if (element.name.size() > kMaxShortBytes || element.value.size() > kMaxShortBytes) {
+      put_element(long_, type, element);
+      return;
+    }
+    work::charge_element(element.name.size() + element.value.size());
+    if (has_scores(type)) {
+      std::memcpy(short_.data(), &element.score, sizeof element.score);
+      size_ = sizeof element.score;
+    }
+    append(element.name);
+    if (has_values(type)) {
+      append(element.value);
+    }
+  }
+
+  ByteView bytes() const { return long_.empty() ? ByteView(short_.data(), size_) : long_; }
+
+ private:
+  static constexpr std::size_t kMaxShortBytes = 127;  // so that a length takes one byte
+
+  void append(ByteView piece) {
+    short_[size_++] = static_cast<char>(piece.size());
+    size_ += piece.copy(short_.data() + size_, piece.size());
+  }
+
+  std::array<char, sizeof(double) + 2 * (1 + kMaxShortBytes)> short_;
+  std::size_t size_ = 0;
+  Bytes long_;
+};
 
 // Fills an empty sequence piece by piece, so that there is never a second copy of all elements.
 class SequenceBuilder {
@@ -152,23 +188,24 @@ std::size_t Large::memory_bytes() const {
 
 namespace {
 
-// Names are compared, and not hashed, within the one chunk that can have it.
+// In a trial it finds nothing in a cold chunk.
 std::optional<Element> find_in(const Chunks& names, Type type, ByteView name) {
+  const auto hash = order_of(name);
   const auto chunk =
-      names.last_from(order_of(name), [name](const Element& first) { return first.name <= name; });
-  auto place = chunk.first;
-  for (std::size_t at = 0; at < chunk.bytes.size(); ++place) {
-    auto element = read_element(type, chunk.bytes, at);
-    at = element.end;
-    // Neighbors tend to share a prefix, so the last byte tells them apart soonest.
-    if (element.name.size() == name.size() &&
-        (name.empty() || element.name.back() == name.back()) && element.name == name) {
-      element.begin = place;
-      element.end = place + 1;
-      return element;
-    }
+      names.last_from(hash, [name](const Element& first) { return first.name <= name; });
+  auto found =
+      chunk.index != nullptr ? chunk.index->find(type, chunk.bytes, name, hash) : std::nullopt;
+  if (found) {
+    found->begin += chunk.first;
+    found->end += chunk.first;
   }
-  return std::nullopt;
+  return found;
+}
+
+// The position of a sorted set's member among its names. Only a trial can fail to find it.
+std::uint64_t place_of_member(const Chunks& names, ByteView name) {
+  const auto found = find_in(names, kScoreIndexChunk, name);
+  return found ? found->begin : NameOrder(name).in(names).place;
 }
 
 }  // namespace
@@ -193,51 +230,44 @@ std::optional<Element> Large::find(ByteView name) const {
 
 void Large::add(const Element& element) {
   marks_ = Packed::marks_with(type_, marks_, size() + 1, element);
-  Bytes piece;
-  put_element(piece, type_, element);
-  const auto place = is_sequence(type_)  ? size()
-                     : has_scores(type_) ? place_of(element.score, element.name)
-                                         : NameOrder(element.name).in(order_).place;
-  order_.insert(place, piece);
-  if (has_scores(type_)) {
-    const auto score = packed_score(element.score);
-    piece.clear();
-    put_element(piece, kScoreIndexChunk, {element.name, score});
-    names_.insert(NameOrder(element.name).in(names_).place, piece);
+  const PackedElement packed(type_, element);
+  if (is_sequence(type_)) {
+    order_.push_back(packed.bytes());
+  } else if (has_scores(type_)) {
+    order_.insert(place_of(element.score, element.name), packed.bytes());
+    const PackedElement named(kScoreIndexChunk, {element.name, packed_score(element.score)});
+    names_.insert(NameOrder(element.name).in(names_).place, named.bytes());
+  } else {
+    order_.insert(NameOrder(element.name).in(order_).place, packed.bytes());
   }
 }
 
 void Large::insert(std::size_t place, ByteView name) {
   marks_ = Packed::marks_with(type_, marks_, size() + 1, {name, {}});
-  Bytes piece;
-  put_element(piece, type_, {name, {}});
-  order_.insert(place, piece);
+  const PackedElement packed(type_, {name, {}});
+  place == 0 ? order_.push_front(packed.bytes()) : order_.insert(place, packed.bytes());
 }
 
 void Large::set_name(const Element& element, ByteView name) {
   marks_ = Packed::marks_with(type_, marks_, size(), {name, {}});
-  Bytes piece;
-  put_element(piece, type_, {name, {}});
-  order_.replace(element.begin, piece);
+  order_.replace(element.begin, PackedElement(type_, {name, {}}).bytes());
 }
 
 void Large::set_value(const Element& element, ByteView value) {
   marks_ = Packed::marks_with(type_, marks_, size(), {element.name, value});
-  Bytes piece;
-  put_element(piece, type_, {element.name, value});
-  order_.replace(element.begin, piece);
+  if (value != element.value) {  // otherwise the next checkpoint need not write the chunk
+    order_.replace(element.begin, PackedElement(type_, {element.name, value}).bytes());
+  }
 }
 
 void Large::set_score(const Element& element, double score) {
-  const Bytes name(element.name);
+  // Both are copies, because the changes below invalidate the element's name.
+  const PackedElement scored(type_, {element.name, {}, score});
+  const PackedElement named(kScoreIndexChunk, {element.name, packed_score(score)});
+  const auto name = read_element(type_, scored.bytes(), 0).name;
   order_.erase(place_of(element.score, name), 1);
-  Bytes piece;
-  put_element(piece, type_, {name, {}, score});
-  order_.insert(place_of(score, name), piece);
-  const auto bytes = packed_score(score);
-  piece.clear();
-  put_element(piece, kScoreIndexChunk, {name, bytes});
-  names_.replace(NameOrder(name).in(names_).place, piece);
+  order_.insert(place_of(score, name), scored.bytes());
+  names_.replace(place_of_member(names_, name), named.bytes());
 }
 
 void Large::erase(const Element& element) {
@@ -259,19 +289,10 @@ void Large::erase(Span places) {
   if (has_scores(type_)) {
     auto element = Elements(*this).from(places.first);
     for (auto left = places.size(); left > 0; --left, ++element) {
-      names_.erase(NameOrder(element->name).in(names_).place, 1);
+      names_.erase(place_of_member(names_, element->name), 1);
     }
   }
   order_.erase(places.first, places.size());
-}
-
-std::optional<std::uint64_t> Large::id_of(ByteView handle) {
-  if (handle.size() < kHandleBytes || (handle[Elements::kHeadBytes - 1] & Packed::kLarge) == 0) {
-    return std::nullopt;
-  }
-  std::uint64_t id = 0;
-  std::memcpy(&id, handle.data() + Elements::kHeadBytes, sizeof id);
-  return id;
 }
 
 Bytes Large::handle() const {

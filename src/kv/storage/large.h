@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <cstring>
 #include <optional>
 #include <unordered_map>
 #include <utility>
@@ -106,6 +107,15 @@ class Large {
   Chunks names_;  // of a sorted set: member and score, as a hash has them; else a sorted map
   StreamHeader stream_;
 };
+
+inline std::optional<std::uint64_t> Large::id_of(ByteView handle) {
+  if (handle.size() < kHandleBytes || (handle[Elements::kHeadBytes - 1] & Packed::kLarge) == 0) {
+    return std::nullopt;
+  }
+  std::uint64_t id = 0;
+  std::memcpy(&id, handle.data() + Elements::kHeadBytes, sizeof id);
+  return id;
+}
 
 template <class Before>
 std::size_t Elements::lower(std::optional<double> score, const Before& is_before,

@@ -10,6 +10,14 @@
 namespace kvorum::kv::large_test {
 namespace {
 
+Bytes packed(const std::vector<Bytes>& elements) {
+  Bytes bytes;
+  for (const auto& element : elements) {
+    put_element(bytes, Type::kList, {element, {}});
+  }
+  return bytes;
+}
+
 TEST(ChunksTest, AreLikeAVector) {
   ChunkRoom room;
   room.most = 64;
@@ -17,13 +25,6 @@ TEST(ChunksTest, AreLikeAVector) {
   Chunks chunks(room, Type::kList, 1, 1);
   std::vector<Bytes> model;
   std::vector<std::pair<Chunks, std::vector<Bytes>>> copies;
-  const auto packed = [](const std::vector<Bytes>& elements) {
-    Bytes bytes;
-    for (const auto& element : elements) {
-      put_element(bytes, Type::kList, {element, {}});
-    }
-    return bytes;
-  };
   const auto all = [](const Chunks& from) {
     std::vector<Bytes> elements;
     while (elements.size() < from.size()) {
@@ -57,6 +58,12 @@ TEST(ChunksTest, AreLikeAVector) {
       const auto count = std::min(most, prng.chance(1, 20) ? prng.below(300) : 1);
       chunks.erase(place, count);
       model.erase(at, at + static_cast<std::ptrdiff_t>(count));
+    }
+    if (grows && prng.chance(1, 4)) {
+      const Bytes element(prng.below(12), 'p');
+      const bool front = prng.chance(1, 2);
+      front ? chunks.push_front(packed({element})) : chunks.push_back(packed({element}));
+      model.insert(front ? model.begin() : model.end(), element);
     }
     ASSERT_EQ(chunks.size(), model.size());
     if (i % 100 == 0) {
@@ -402,6 +409,15 @@ TEST_F(LargeTest, RowsThatDoNotBelongTogetherAreDamage) {
   EXPECT_FALSE(loads(at, rows.size()));               // a chunk is missing
   EXPECT_FALSE(loads(rows.size() - 1, rows.size()));  // the row that names them is
   EXPECT_FALSE(loads(rows.size(), at));               // a chunk is another one
+}
+
+TEST_F(LargeTest, AnUnchangedFieldDoesNotRewriteItsChunk) {
+  log_->run(call(Call::hset, many("h", 200, true)));
+  checkpoint(machine_, *store_);
+  EXPECT_EQ(log_->run(call(Call::hset, {"h", "7", "member107"})), ":0");
+  EXPECT_EQ(machine_.dirty_chunk_bytes(), 0U);
+  EXPECT_EQ(log_->run(call(Call::hset, {"h", "7", "other"})), ":0");
+  EXPECT_GT(machine_.dirty_chunk_bytes(), 0U);
 }
 
 TEST_F(LargeTest, AScanMeetsWhatIsThereThroughout) {

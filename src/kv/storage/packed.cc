@@ -59,10 +59,9 @@ Elements::Iterator Elements::from(std::size_t place) const {
     return {type_, nullptr, {}, 0, 0};
   }
   const auto part = large_ != nullptr ? large_->part(place) : Chunks::Part{bytes_, 0};
-  auto next = large_ != nullptr ? 0 : kHeadBytes;
-  for (auto left = place - part.first; left > 0; --left) {
-    next = read_element(type_, part.bytes, next).end;
-  }
+  const Span skipped{0, place - part.first};
+  const auto next = large_ != nullptr ? part.index->skip(type_, part.bytes, 0, skipped)
+                                      : ChunkIndex().skip(type_, bytes_, kHeadBytes, skipped);
   return {type_, large_, part.bytes, next, place};
 }
 

@@ -1,0 +1,126 @@
+#include "kv/storage/chunk_index.h"
+
+#include <algorithm>
+#include <cstring>
+
+#include "kv/storage/chunks.h"
+
+namespace kvorum::kv {
+namespace {
+
+// The stored size of an element with at least this many bytes. No other size has its bit.
+constexpr std::uint8_t kLongElementSize = 0x80;
+
+std::uint8_t index_tag(std::uint64_t hash) { return static_cast<std::uint8_t>(hash); }
+
+std::uint8_t index_size(std::size_t bytes) {
+  return static_cast<std::uint8_t>(std::min<std::size_t>(bytes, kLongElementSize));
+}
+
+// Adds eight sizes at a time, in the 16-bit lanes of a word. Empty if an element is long.
+std::optional<std::size_t> sum_of_sizes(const std::uint8_t* sizes, std::size_t count) {
+  constexpr std::uint64_t kLowBytes = 0x00ff00ff00ff00ff;
+  constexpr std::uint64_t kEachLane = 0x0001000100010001;
+  constexpr std::uint64_t kEachByte = 0x0101010101010101;
+  std::size_t sum = 0;
+  std::uint64_t bits = 0;
+  for (std::uint64_t word = 0; count >= sizeof word; count -= sizeof word, sizes += sizeof word) {
+    std::memcpy(&word, sizes, sizeof word);
+    sum += (((word + (word >> 8)) & kLowBytes) * kEachLane) >> 48;
+    bits |= word;
+  }
+  for (; count > 0; --count, ++sizes) {
+    sum += *sizes;
+    bits |= *sizes;
+  }
+  return (bits & kLongElementSize * kEachByte) == 0 ? std::optional(sum) : std::nullopt;
+}
+
+// Not inlined, so that callers with an index need not save registers.
+[[gnu::noinline]] std::size_t skip_by_decoding(Type type, ByteView elements, std::size_t offset,
+                                               std::size_t count) {
+  for (; count > 0; --count) {
+    offset = read_element(type, elements, offset).end;
+  }
+  return offset;
+}
+
+}  // namespace
+
+ChunkIndex::ChunkIndex(Type type, ByteView elements) {
+  if (is_sequence(type) || has_stream_layout(type)) {
+    return;
+  }
+  std::size_t count = 0;
+  for (std::size_t offset = 0; offset < elements.size(); ++count) {
+    offset = read_element(type, elements, offset).end;
+  }
+  bytes_.resize(2 * count);
+  for (std::size_t i = 0, offset = 0; i < count; ++i) {
+    const auto element = read_element(type, elements, offset);
+    bytes_[i] = index_tag(order_of(element.name));
+    bytes_[count + i] = index_size(element.end - offset);
+    offset = element.end;
+  }
+}
+
+std::optional<Element> ChunkIndex::find(Type type, ByteView elements, ByteView name,
+                                        std::uint64_t hash) const {
+  const auto* const tags = bytes_.data();
+  for (std::size_t position = 0, offset = 0; position < size();) {
+    // The C library compares 16 or more tags at once, with the processor's vector instructions.
+    const auto* const match = static_cast<const std::uint8_t*>(
+        std::memchr(tags + position, index_tag(hash), size() - position));
+    if (match == nullptr) {
+      break;
+    }
+    const auto candidate = static_cast<std::size_t>(match - tags);
+    auto element =
+        read_element(type, elements, skip(type, elements, offset, {position, candidate}));
+    position = candidate + 1;
+    offset = element.end;
+    if (element.name == name) {
+      element.begin = candidate;
+      element.end = position;
+      return element;
+    }
+  }
+  return std::nullopt;
+}
+
+std::size_t ChunkIndex::skip_some(Type type, ByteView elements, std::size_t offset,
+                                  Span positions) const {
+  if (!empty()) {
+    if (const auto sum = sum_of_sizes(bytes_.data() + size() + positions.first, positions.size())) {
+      return offset + *sum;
+    }
+  }
+  return skip_by_decoding(type, elements, offset, positions.size());
+}
+
+void ChunkIndex::update(Type type, std::size_t position, bool removed, ByteView added) {
+  if (empty()) {
+    return;
+  }
+  const auto at = [this](std::size_t i) { return bytes_.begin() + static_cast<std::ptrdiff_t>(i); };
+  const auto count = size();
+  if (added.empty()) {
+    if (removed) {
+      bytes_.erase(at(count + position));
+      bytes_.erase(at(position));
+    }
+    return;
+  }
+  if (!removed) {
+    if (bytes_.capacity() < bytes_.size() + 2) {
+      constexpr std::size_t kGrowthBytes = 16;  // doubling would waste memory in every chunk
+      bytes_.reserve(bytes_.size() + kGrowthBytes);
+    }
+    bytes_.insert(at(count + position), std::uint8_t{0});
+    bytes_.insert(at(position), std::uint8_t{0});
+  }
+  bytes_[position] = index_tag(order_of(read_element(type, added, 0).name));
+  bytes_[size() + position] = index_size(added.size());
+}
+
+}  // namespace kvorum::kv
