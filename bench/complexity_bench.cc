@@ -139,13 +139,7 @@ class Database {
 
   void checkpoint() {
     auto& table = state_.table;
-    const auto ignore = [](const auto&...) {};
-    table.take_dirty([&](const kv::Row& row, Slot) {
-      if (table.large(row) != nullptr) {
-        table.write_large(row, ignore, ignore);
-      }
-    });
-    table.take_gone(ignore);
+    kv::CheckpointEncoder(table).encode(INT64_MAX);
     while (table.free_some(state_.options.free_slice)) {
     }
   }

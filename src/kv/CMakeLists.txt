@@ -18,7 +18,7 @@ kvorum_library(kv
           storage/chunk_index.cc storage/chunks_sums.cc
           storage/sorted_chunks.cc storage/stream.cc storage/stream_disk.cc
           storage/chunks.cc storage/chunks_disk.cc storage/deadlines.cc storage/deletions.cc
-          storage/durable.cc storage/large.cc storage/packed.cc storage/rows.cc storage/scrub.cc
+          storage/checkpoint_encoder.cc storage/durable.cc storage/large.cc storage/packed.cc storage/rows.cc storage/scrub.cc
           storage/table.cc storage/table_large.cc storage/undo.cc
           commands/dump.cc rdb/export.cc legacy/dump_payload.cc
           types/common.cc types/descriptor.cc

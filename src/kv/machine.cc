@@ -198,6 +198,9 @@ void Machine::State::execute(const Command& command, const KeyRef& first, Place 
 }
 
 void Machine::State::flush() {
+  if (checkpoint) {
+    checkpoint->encoder.encode(INT64_MAX);
+  }
   garbage.push_back(table.drop());
   dropped = dropped.value_or(generation);
   generation = generation.next();
@@ -389,6 +392,7 @@ std::size_t Machine::memory_bytes() const {
 
 void Machine::drop_keys() {
   set_listener(nullptr);
+  state_->checkpoint.reset();
   state_->garbage.push_back(state_->table.drop());
 }
 

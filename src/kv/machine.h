@@ -232,13 +232,15 @@ class Machine {
   // Fault injection: flips a bit of a string in memory; `silently`: without updating the digest.
   bool corrupt(ByteView key, bool silently);
 
-  // Durability. Rows change in memory first; take_dirty() appends to the batch what changed since
-  // the last call: rows (their present value), dropped generations, clients, and the partition
-  // record with generation, applied index and term, log time. `config` is carried in the record for
-  // whoever reads a snapshot.
+  // Durability. A checkpoint holds what changed since the previous one: records, dropped
+  // generations, clients, and the partition record, in which `config` travels to whoever reads a
+  // snapshot. It is the state at begin_checkpoint(), though entries may be applied between the
+  // calls of continue_checkpoint(). That returns true once it has appended all of it to the batch.
   std::size_t dirty_bytes() const;
   std::size_t dirty_chunk_bytes() const;  // of them: chunks of large collections
-  void take_dirty(ByteView config, store::Batch& batch);
+  void begin_checkpoint(ByteView config);
+  bool continue_checkpoint(std::int64_t budget_ns, store::Batch& batch);
+  void take_dirty(ByteView config, store::Batch& batch);  // a whole checkpoint at once
 
   // Partition record: what a snapshot or a restart must know besides the rows.
   struct Record {
@@ -285,15 +287,15 @@ class Machine {
   // was missing, or is no longer cold, stays as it is. False: damage, the store has not the row
   // that this one is.
   bool restore(const ColdRow& row, const std::optional<Bytes>& stored);
-  // Looks at `count` rows and makes those cold that are used least; only when all that take_dirty()
-  // gave is written. False: none is left that could become cold before the next take_dirty() or
+  // Looks at `count` rows and makes those cold that are used least; only when the last checkpoint
+  // is written. False: none is left that could become cold before the next checkpoint or
   // restore().
   bool evict(std::size_t count);
 
   bool free_some();  // frees a slice of what FLUSHDB left behind; true while more is left
   void drop_keys();  // before destruction: hands all keys to free_some()
   Generation generation() const;
-  Generation stored_generation() const;  // as of the last take_dirty()
+  Generation stored_generation() const;  // as of the last checkpoint
 
   struct State;  // kv/state.h
 

@@ -11,6 +11,7 @@
 #include "kv/clients.h"
 #include "kv/machine.h"
 #include "kv/scripts.h"
+#include "kv/storage/checkpoint_encoder.h"
 #include "kv/storage/scrub.h"
 #include "kv/storage/table.h"
 
@@ -24,6 +25,15 @@ struct Machine::State {
   struct Place {
     Version version;
     ReplyWriter& reply;
+  };
+
+  struct Checkpoint {
+    Checkpoint(Table& table, std::optional<Generation> dropped_before, Record state_record)
+        : encoder(table), dropped(dropped_before), record(std::move(state_record)) {}
+
+    CheckpointEncoder encoder;
+    std::optional<Generation> dropped;
+    Record record;
   };
 
   std::uint64_t next_of(ClientId client) const;
@@ -59,10 +69,11 @@ struct Machine::State {
   WallMs log_time;
   std::uint32_t cluster_version = 0;  // see Machine::Record
   Generation generation{1};
-  std::optional<Generation> dropped;  // the first generation dropped since the last take_dirty()
-  std::vector<Command> prepared;      // reused from run to run
-  std::vector<KeyRef> first_keys;     // of the next few of them
-  std::vector<Rows> garbage;          // what FLUSHDB left behind, freed in slices
+  std::optional<Generation> dropped;     // the first generation dropped since the last checkpoint
+  std::optional<Checkpoint> checkpoint;  // that is being encoded
+  std::vector<Command> prepared;         // reused from run to run
+  std::vector<KeyRef> first_keys;        // of the next few of them
+  std::vector<Rows> garbage;             // what FLUSHDB left behind, freed in slices
   Scripts scripts;
   Scrubber scrubber;
   bool digest_mismatch = false;

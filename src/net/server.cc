@@ -145,6 +145,9 @@ int Server::Impl::run(node::Node& node, node::Disk& disk) {
   DiskThread thread(disk, deliver);
   node::Disk reading(disk.store());
   DiskThread fetcher(reading, deliver);
+  node::Disk ingesting(disk.store());
+  DiskThread ingester(ingesting, deliver);
+  ingester_ = &ingester;
   disk_ = &thread;
   fetcher_ = &fetcher;
   loop_.on_turn([this] { turn(); });
@@ -193,6 +196,7 @@ void Server::Impl::turn() {
   }
   disk_->push(out_.disk);
   fetcher_->push(out_.fetches);
+  ingester_->push(out_.checkpoints);
   apply_faults();
   for (const auto& target : out_.probes) {
     probe(loop_, {target.host, target.port}, nullptr, options_.handshake_timeout,
@@ -278,6 +282,7 @@ void Server::Impl::apply_faults() {
     }
     disk_->slow(disk);
     fetcher_->slow(disk);
+    ingester_->slow(disk);
     Loop::skew(clock);
   }
   for (const auto& call : out_.fault_calls) {

@@ -68,6 +68,7 @@ class Server::Impl {
   node::Node* node_ = nullptr;
   DiskThread* disk_ = nullptr;
   DiskThread* fetcher_ = nullptr;  // of rows that are on disk alone: never behind a sync
+  DiskThread* ingester_ = nullptr;
   node::Output out_;
   Instant wake_at_ = Instant::max();  // what the node wants
   Instant armed_ = Instant::max();    // what the timer is set to; never later

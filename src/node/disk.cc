@@ -51,6 +51,8 @@ void Disk::run(std::vector<DiskJob> jobs, std::vector<DiskDone>& done) {
       load(*load_job, done);
     } else if (auto* fetch_job = std::get_if<FetchJob>(&job)) {
       fetch(std::move(*fetch_job), done);
+    } else if (auto* ingest_job = std::get_if<IngestJob>(&job)) {
+      ingest(std::move(*ingest_job), done);
     } else if (auto* cursor_job = std::get_if<CursorJob>(&job)) {
       if (cursor_job->cursor == nullptr) {
         open_cursor(std::move(*cursor_job), done);
@@ -132,19 +134,31 @@ void Disk::fetch(FetchJob job, std::vector<DiskDone>& done) {
   done.push_back(FetchDone{std::move(job), std::move(*values)});
 }
 
+void Disk::ingest(IngestJob job, std::vector<DiskDone>& done) {
+  const auto ingested = store_.ingest(*job.checkpoint);
+  if (!ingested) {
+    done.push_back(DiskFailed{ingested.error()});
+    return;
+  }
+  done.push_back(IngestDone{job.partition, std::move(job.checkpoint), *ingested});
+}
+
 void Disk::open_cursor(CursorJob job, std::vector<DiskDone>& done) {
   const auto stored = store_.partition_record(job.partition);
   if (!stored) {
     done.push_back(DiskFailed{stored.error()});
     return;
   }
-  if (*stored) {
-    const auto record = kv::Machine::decode(**stored);
+  // An ingestion may change the generation between the two reads.
+  for (auto bytes = *stored; bytes;) {
+    const auto record = kv::Machine::decode(*bytes);
     if (!record) {
       done.push_back(damaged_partition_record());
       return;
     }
     job.cursor = store_.rows(job.partition, record->generation);
+    const auto& seen = job.cursor->partition_record();
+    bytes = seen != bytes ? seen : std::nullopt;
   }
   done.push_back(CursorDone{std::move(job)});
 }

@@ -58,8 +58,13 @@ struct CursorJob {
   std::size_t max_bytes = kTransferChunkBytes;
   NodeId peer = {};  // set if the cursor is for a snapshot
 };
+struct IngestJob {  // on a Disk of its own, so that it delays no other job
+  PartitionId partition;
+  std::shared_ptr<const store::Checkpoint> checkpoint;
+};
 struct RetryJob {};  // while space is low: look again, and try the waiting writes again
-using DiskJob = std::variant<WriteJob, LoadJob, SnapshotJob, FetchJob, CursorJob, RetryJob>;
+using DiskJob =
+    std::variant<WriteJob, LoadJob, SnapshotJob, FetchJob, CursorJob, IngestJob, RetryJob>;
 
 struct WriteDone {
   std::uint64_t ticket = 0;  // all writes up to this one are done
@@ -90,8 +95,13 @@ struct CursorDone {
   std::uint64_t keys = 0;  // those of clients among them
   Result<void> exported = {};
 };
-using DiskDone =
-    std::variant<WriteDone, DiskSpace, DiskFailed, LoadDone, SnapshotDone, FetchDone, CursorDone>;
+struct IngestDone {
+  PartitionId partition;
+  std::shared_ptr<const store::Checkpoint> checkpoint;
+  bool ingested = false;  // see store::Store::ingest()
+};
+using DiskDone = std::variant<WriteDone, DiskSpace, DiskFailed, LoadDone, SnapshotDone, FetchDone,
+                              CursorDone, IngestDone>;
 
 class Disk {
  public:
@@ -108,6 +118,7 @@ class Disk {
   void tell_space(const store::Space& space, std::vector<DiskDone>& done);
   void load(const LoadJob& job, std::vector<DiskDone>& done);
   void fetch(FetchJob job, std::vector<DiskDone>& done);
+  void ingest(IngestJob job, std::vector<DiskDone>& done);
   void open_cursor(CursorJob job, std::vector<DiskDone>& done);
   void read_snapshot(const SnapshotJob& job, std::vector<DiskDone>& done);
 

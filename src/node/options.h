@@ -66,6 +66,9 @@ struct Options {
   Duration script_timeout = 4s;
   Duration work_slice{Fiber::kSliceNs};  // estimated work after which a partition yields
   Duration checkpoint_interval = 15s;    // between writes of changed rows to disk
+  // A checkpoint of this size bypasses the log's write. A smaller one delays that write no more
+  // than an ingestion would.
+  std::size_t ingest_bytes = std::size_t{256} << 10;
   // That rows may take in memory; above, values stay on disk alone. 0: no bound.
   std::size_t memory_budget = 0;
   std::size_t outbox_bytes = std::size_t{64}

@@ -5,6 +5,7 @@ namespace kvorum::node {
 void Output::clear() {
   disk.clear();
   fetches.clear();
+  checkpoints.clear();
   transfers.clear();
   messages.clear();
   forwards.clear();

@@ -61,7 +61,8 @@ struct Output {
   std::vector<DiskJob> disk;  // to node::Disk, in order
   std::vector<DiskJob>
       fetches;  // to another node::Disk of the same store, which waits for no write
-  std::vector<DiskJob> transfers;  // within an iteration: from the partitions to TransferQueue
+  std::vector<DiskJob> transfers;    // within an iteration: from the partitions to TransferQueue
+  std::vector<DiskJob> checkpoints;  // to a third node::Disk
   std::vector<PeerMessage> messages;
   std::vector<Forward> forwards;
   std::vector<dynamo::Message> leaderless;  // each names its receiver

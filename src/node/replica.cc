@@ -305,6 +305,10 @@ void Replica::step(DiskDone done, Now now) {
     } else {
       backup_.on_cursor(std::move(*read));
     }
+  } else if (const auto* ingested = std::get_if<IngestDone>(&done)) {
+    if (auto* partition = partitions_.find(ingested->partition)) {
+      partition->ingested(*ingested);
+    }
   } else if (auto* loaded = std::get_if<LoadDone>(&done)) {
     if (auto* partition = partitions_.find(loaded->partition)) {
       partition->step(std::move(*loaded), now);

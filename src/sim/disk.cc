@@ -72,6 +72,14 @@ Result<void> SimStore::write(const std::vector<const store::Batch*>& batches) {
   return written;
 }
 
+// Becomes durable by itself: writes that were not synced can still be lost.
+Result<bool> SimStore::ingest(const store::Checkpoint& checkpoint) {
+  if (failed_ || room_ || checkpoint.withdrawn) {
+    return false;
+  }
+  return durable_->ingest(checkpoint).and_then([&](bool) { return live_->ingest(checkpoint); });
+}
+
 bool SimStore::fits(const std::vector<const store::Batch*>& batches) {
   std::uint64_t bytes = 0;
   for (const auto* batch : batches) {

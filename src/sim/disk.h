@@ -26,6 +26,7 @@ class SimStore final : public store::Store {
   SimStore();
 
   Result<void> write(const std::vector<const store::Batch*>& batches) override;
+  Result<bool> ingest(const store::Checkpoint& checkpoint) override;
   store::Space space() override { return room_ ? store::Space{true, *room_} : store::Space(); }
   Result<std::optional<Bytes>> record(ByteView name) const override;
   Result<std::vector<PartitionId>> partitions() const override;

@@ -11,6 +11,7 @@
 namespace kvorum::sim {
 namespace {
 
+constexpr std::int64_t kIngestSlowness = 5;  // compared with a write to the log
 constexpr ClusterId kCluster{7};
 constexpr Duration kWakeUp = std::chrono::microseconds(3);  // from an arrival to its turn
 constexpr Duration kScriptTimeout = std::chrono::milliseconds(100);
@@ -50,6 +51,7 @@ node::Options node_options(const Options& from, NodeId self, const node::Identit
   options.vote_again_after = std::chrono::milliseconds(from.vote_again_ms);
   options.memory_budget = static_cast<std::size_t>(from.memory_budget);
   options.kv.max_value_bytes = static_cast<std::size_t>(from.max_value_kb) << 10;
+  options.ingest_bytes = 200;   // so that checkpoints take both paths
   options.kv.chunk_bytes = 50;  // so that short collections have many chunks
   return options;
 }
@@ -71,6 +73,7 @@ Server::Chances::Chances(std::uint64_t seed, NodeId id)
       boots(chance_of(seed, "boot", id.value())),
       disks(chance_of(seed, "disk delay", id.value())),
       fetches(chance_of(seed, "fetch delay", id.value())),
+      ingests(chance_of(seed, "ingest delay", id.value())),
       crashes(chance_of(seed, "what a crash leaves", id.value())),
       turns(chance_of(seed, "order in a turn", id.value())) {}
 
@@ -137,6 +140,8 @@ void Server::start() {
       std::make_unique<SimDisk>(events_, *store_, options_, Prng(chances_.disks.next()), deliver);
   fetcher_ =
       std::make_unique<SimDisk>(events_, *store_, options_, Prng(chances_.fetches.next()), deliver);
+  ingester_ =
+      std::make_unique<SimDisk>(events_, *store_, options_, Prng(chances_.ingests.next()), deliver);
   slow_disk(disk_factor_);
   schedule(events_.now() + kWakeUp);
 }
@@ -147,6 +152,7 @@ void Server::crash(bool power) {
   disk_->crash(chances_.crashes, power);
   disk_.reset();
   fetcher_.reset();
+  ingester_.reset();
   node_.reset();
   inbox_.clear();
   held_.clear();
@@ -210,6 +216,7 @@ void Server::slow_disk(std::int64_t factor) {
   if (disk_) {
     disk_->slow(factor);
     fetcher_->slow(factor);
+    ingester_->slow(kIngestSlowness * factor);
   }
 }
 
@@ -333,6 +340,7 @@ void Server::turn() {
   count_output();
   disk_->push(out_.disk);
   fetcher_->push(out_.fetches);
+  ingester_->push(out_.checkpoints);
   send_messages();
   reset_links();
   flush();

@@ -129,7 +129,7 @@ class Server final : private node::Connections {
   // One for each purpose, so that more draws for one leave the others alone.
   struct Chances {
     Chances(std::uint64_t seed, NodeId id);
-    Prng incarnations, boots, disks, fetches, crashes, turns;
+    Prng incarnations, boots, disks, fetches, ingests, crashes, turns;
   };
 
   struct Conn {
@@ -179,6 +179,7 @@ class Server final : private node::Connections {
   MemberList joined_;  // what it was admitted with, and starts from with an empty disk
   std::unique_ptr<SimDisk> disk_;
   std::unique_ptr<SimDisk> fetcher_;  // on the same store
+  std::unique_ptr<SimDisk> ingester_;
   std::unique_ptr<node::Node> node_;
   node::Observer* observer_ = nullptr;
   node::Output out_;

@@ -70,11 +70,17 @@ class MemStore final : public Store {
   Result<void> write(const std::vector<const Batch*>& batches) override {
     const std::lock_guard lock(*mutex_);
     for (const auto* batch : batches) {
-      for (const auto& operation : batch->operations) {
-        std::visit([this](const auto& op) { apply(op); }, operation);
-      }
+      apply_all(*batch);
     }
     return {};
+  }
+  Result<bool> ingest(const Checkpoint& checkpoint) override {
+    const std::lock_guard lock(*mutex_);
+    if (checkpoint.withdrawn) {
+      return false;
+    }
+    apply_all(checkpoint.batch);
+    return true;
   }
 
   Result<std::optional<Bytes>> record(ByteView name) const override {
@@ -218,6 +224,12 @@ class MemStore final : public Store {
   void apply(const PutPartition& op) { partitions_[op.partition].record = op.value; }
   void apply(const PutHardState& op) { partitions_[op.partition].hard_state = op.state; }
   void apply(const RaiseFormat&) {}  // no other program can open this store
+  void apply(const PrepareIngest&) {}
+  void apply_all(const Batch& batch) {
+    for (const auto& operation : batch.operations) {
+      std::visit([this](const auto& op) { apply(op); }, operation);
+    }
+  }
   void apply(const PutRecord& op) { records_.insert_or_assign(op.name, op.value); }
 
   void apply(const AppendLog& op) {

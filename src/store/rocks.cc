@@ -25,56 +25,79 @@ constexpr std::size_t kOpenLogs = 16;  // for reading
 // Of blocks, once single rows are looked for.
 constexpr std::size_t kFindingCacheBytes = std::size_t{32} << 20;
 
+// `found` stays empty if the partition has no record.
+rocksdb::Status read_partition_record(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* data,
+                                      const rocksdb::Snapshot* snapshot, PartitionId partition,
+                                      std::optional<Bytes>& found) {
+  rocksdb::ReadOptions read;
+  read.snapshot = snapshot;
+  std::string record;
+  auto status = db.Get(read, data, keys::ingested_record_key(partition), &record);
+  if (status.IsNotFound() || (status.ok() && record.empty())) {
+    status = db.Get(read, data, keys::partition_key(keys::kPartitionPrefix, partition), &record);
+  }
+  if (status.ok()) {
+    found = std::move(record);
+  }
+  return status.IsNotFound() ? rocksdb::Status::OK() : status;
+}
+
+// Seeking may sort a memtable, so it is left to the thread that reads the first row.
 class RocksCursor final : public RowCursor {
  public:
   RocksCursor(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* data, PartitionId partition,
               Generation generation)
-      : begin_(keys::row_prefix(partition, generation)),
+      : db_(db),
+        data_(data),
+        begin_(keys::row_prefix(partition, generation)),
         end_(keys::after(begin_)),
         end_slice_(end_),
         snapshot_(&db) {
-    rocksdb::ReadOptions read;
-    read.snapshot = snapshot_.snapshot();
-    std::string record;
-    record_status_ =
-        db.Get(read, data, keys::partition_key(keys::kPartitionPrefix, partition), &record);
-    if (record_status_.ok()) {
-      record_ = std::move(record);
-    }
-    read.fill_cache = false;
-    read.iterate_upper_bound = &end_slice_;
-    iterator_.reset(db.NewIterator(read, data));
-    iterator_->Seek(begin_);
+    record_status_ = read_partition_record(db, data, snapshot_.snapshot(), partition, record_);
   }
 
   const std::optional<Bytes>& partition_record() const override { return record_; }
-  bool valid() const override { return iterator_->Valid(); }
-  ByteView key() const override { return view(iterator_->key()).substr(keys::kRowPrefixBytes); }
-  ByteView value() const override { return view(iterator_->value()); }
-  void next() override { iterator_->Next(); }
+  bool valid() const override { return iterator().Valid(); }
+  ByteView key() const override { return view(iterator().key()).substr(keys::kRowPrefixBytes); }
+  ByteView value() const override { return view(iterator().value()); }
+  void next() override { iterator().Next(); }
   void seek(ByteView key) override {
-    if (iterator_->status().ok()) {  // seeking would clear an error
-      iterator_->Seek(Bytes(begin_).append(key));
+    if (iterator().status().ok()) {  // seeking would clear an error
+      iterator().Seek(Bytes(begin_).append(key));
     }
   }
   Result<void> status() const override {
-    if (!record_status_.ok() && !record_status_.IsNotFound()) {
+    if (!record_status_.ok()) {
       return failed(record_status_, "reading a partition record");
     }
-    if (!iterator_->status().ok()) {
-      return failed(iterator_->status(), "reading records");
+    if (!iterator().status().ok()) {
+      return failed(iterator().status(), "reading records");
     }
     return {};
   }
 
  private:
+  rocksdb::Iterator& iterator() const {
+    if (iterator_ == nullptr) {
+      rocksdb::ReadOptions read;
+      read.snapshot = snapshot_.snapshot();
+      read.fill_cache = false;
+      read.iterate_upper_bound = &end_slice_;
+      iterator_.reset(db_.NewIterator(read, data_));
+      iterator_->Seek(begin_);
+    }
+    return *iterator_;
+  }
+
+  rocksdb::DB& db_;
+  rocksdb::ColumnFamilyHandle* data_;
   Bytes begin_;
   Bytes end_;
   Slice end_slice_;
-  rocksdb::ManagedSnapshot snapshot_;  // the iterator reads it whenever it enters another table
+  mutable rocksdb::ManagedSnapshot snapshot_;  // the iterator reads it in each table that it enters
   rocksdb::Status record_status_;
   std::optional<Bytes> record_;
-  std::unique_ptr<rocksdb::Iterator> iterator_;
+  mutable std::unique_ptr<rocksdb::Iterator> iterator_;
 };
 
 std::size_t bytes_of(const rocksdb::WriteBatch& batch) {
@@ -92,20 +115,39 @@ Result<void> RocksStore::write(const std::vector<const Batch*>& batches) {
   if (failed_) {
     return tl::unexpected(*failed_);
   }
-  builder_.begin(extents_, families_, mark_);
+  pacer_.on_log_write();
   bool sync = false;
+  std::vector<PartitionId> prepared;
   for (const auto* batch : batches) {
     sync |= batch->sync;
+    for (const auto& operation : batch->operations) {
+      if (const auto* const prepare = std::get_if<PrepareIngest>(&operation)) {
+        prepared.push_back(prepare->partition);
+      }
+    }
   }
+  if (!prepared.empty() && !mark_.previous) {
+    if (auto raised = raise_to_ingest_format(); !raised) {
+      return raised;
+    }
+  }
+  builder_.begin(extents_, families_, mark_);
   builder_.apply(batches);
   builder_.finish();
   if (builder_.empty()) {
-    return sync ? sync_log() : Result<void>();
+    prepare_ingest(prepared);
+    const auto done = sync ? sync_log() : Result<void>();
+    return done && rotation_wanted_ ? make_room_in_memory(sync) : done;
   }
   if (auto room = check_room(bytes_of(builder_.batch())); !room) {
     return room;
   }
   removed_ |= builder_.removes_rows();
+  if (const auto& changed = builder_.changed_data(); !changed.empty()) {
+    await_ingest(changed);
+    unflushed_.insert(changed.begin(), changed.end());
+  }
+  prepare_ingest(prepared);
   auto done = commit(sync);
   return done ? make_room_in_memory(sync) : done;
 }
@@ -122,8 +164,15 @@ Result<std::uint32_t> RocksStore::append(rocksdb::WriteBatch& batch, bool sync) 
   }
   CHECK_LE(end.bytes, UINT32_MAX);
   since_rotate_ += bytes_of(batch);
+  // An ingestion may take a sequence number at any time, so the record is asked, not the database.
+  const auto written = read_wal_record(batch.Data());
+  CHECK(written && written->sequence > last_sequence_, "RocksDB numbers the batch in place");
+  last_sequence_ = written->sequence + written->count - 1;
+  if (mark_.previous) {
+    mark_.previous = last_sequence_;
+  }
   if (options.sync) {
-    mark_.synced = db_->GetLatestSequenceNumber();
+    mark_.synced = last_sequence_;
   }
   if (end.file == before.file) {
     return static_cast<std::uint32_t>(before.bytes);
@@ -164,7 +213,7 @@ Result<void> RocksStore::commit(bool sync) {
 // begins one by itself, and slows writes down. Either way the present write-ahead log ends, so it
 // is synced first.
 Result<void> RocksStore::make_room_in_memory(bool synced) {
-  if (since_rotate_ < options_.rotate_bytes) {
+  if (since_rotate_ < options_.rotate_bytes && !rotation_wanted_) {
     return {};
   }
   const bool flushing = is_flushing();
@@ -188,7 +237,7 @@ Result<void> RocksStore::sync_log() {
   if (const auto status = db_->SyncWAL(); !status.ok()) {
     return tl::unexpected(stop(status, "syncing"));
   }
-  mark_.synced = db_->GetLatestSequenceNumber();
+  mark_.synced = last_sequence_;
   return {};
 }
 
@@ -223,6 +272,8 @@ Result<void> RocksStore::rotate() {
   }
   since_rotate_ = 0;
   removed_ = false;
+  unflushed_.clear();
+  rotation_wanted_ = false;
   {
     const std::lock_guard lock(mutex_);
     index_.end_file(ended.file, ended.bytes);
@@ -480,6 +531,17 @@ Result<Term> RocksStore::term_at(PartitionId partition, Index index) const {
                 partition.value());
   }
   return place->term;
+}
+
+Result<std::optional<Bytes>> RocksStore::partition_record(PartitionId partition) const {
+  rocksdb::ManagedSnapshot snapshot(db_.get());
+  std::optional<Bytes> record;
+  const auto status =
+      read_partition_record(*db_, families_[kData], snapshot.snapshot(), partition, record);
+  if (!status.ok()) {
+    return failed(status, "reading a partition record");
+  }
+  return record;
 }
 
 std::unique_ptr<RowCursor> RocksStore::rows(PartitionId partition, Generation generation) const {

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <array>
 #include <map>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -45,6 +46,7 @@ class BatchBuilder {
     extents_after_.clear();
     log_changes_.clear();
     removes_rows_ = false;
+    changed_data_.clear();
     batch_.PutLogData(encode(mark));
   }
 
@@ -100,6 +102,8 @@ class BatchBuilder {
 
   rocksdb::WriteBatch& batch() { return batch_; }
   bool removes_rows() const { return removes_rows_; }
+  // The partitions whose rows or record it changes.
+  const std::set<PartitionId>& changed_data() const { return changed_data_; }
   const std::vector<std::pair<PartitionId, LogExtent>>& extents_after() const {
     return extents_after_;
   }
@@ -154,6 +158,7 @@ class BatchBuilder {
   template <class Other>
   void to_logs(const Other&) {}
   void to_rows(const ChangeRows& op) {
+    changed_data_.insert(op.partition);
     const auto prefix = keys::row_prefix(op.partition, op.generation);
     auto* data = family(kData);
     std::array<rocksdb::Slice, 2> row{prefix, {}};
@@ -171,11 +176,16 @@ class BatchBuilder {
         });
   }
   void to_rows(const DropGeneration& op) {
+    changed_data_.insert(op.partition);
     removes_rows_ = true;
     const auto begin = keys::row_prefix(op.partition, op.generation);
     batch_.DeleteRange(family(kData), begin, keys::after(begin));
   }
   void to_rows(const PutPartition& op) {
+    changed_data_.insert(op.partition);
+    // Not a deletion: a table that overlaps nothing would be ingested into the last level, which
+    // compactions rarely reach.
+    batch_.Put(family(kData), keys::ingested_record_key(op.partition), {});
     batch_.Put(family(kData), keys::partition_key(keys::kPartitionPrefix, op.partition), op.value);
   }
   void to_rows(const PutHardState& op) {
@@ -189,6 +199,7 @@ class BatchBuilder {
     batch_.Put(family(kMeta), keys::kFormatKey, std::to_string(keys::kRaisedFormat));
   }
   void to_rows(const DropPartition& op) {
+    changed_data_.insert(op.partition);
     removes_rows_ = true;
     batch_.Delete(family(kMeta), keys::partition_key(keys::kHardStatePrefix, op.partition));
     batch_.Delete(family(kData), keys::partition_key(keys::kPartitionPrefix, op.partition));
@@ -225,6 +236,7 @@ class BatchBuilder {
   std::vector<std::pair<PartitionId, LogExtent>> extents_after_;
   std::vector<LogChange> log_changes_;
   bool removes_rows_ = false;
+  std::set<PartitionId> changed_data_;
   Bytes bytes_;
 };
 

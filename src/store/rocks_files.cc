@@ -34,16 +34,19 @@ Result<void> RocksStore::check_mark() {
   const auto version = text.ends_with('\n')
                            ? parse_number<std::uint32_t>(ByteView(text).substr(0, text.size() - 1))
                            : std::nullopt;
+  if (version == keys::kIngestFormat) {
+    mark_.previous = 0;
+  }
   return version ? check_version(*version) : fail(ErrorCode::kCorrupt, "{} is damaged", name);
 }
 
 Result<void> RocksStore::check_version(std::uint32_t version) const {
-  return version <= keys::kRaisedFormat
+  return version <= keys::kIngestFormat
              ? Result<void>()
              : fail(ErrorCode::kFormat,
                     "{} has format {}; this program knows {} at most. Nothing was changed: start "
                     "it with the version that wrote it",
-                    options_.path, version, keys::kRaisedFormat);
+                    options_.path, version, keys::kIngestFormat);
 }
 
 // The last write to a manifest may be torn. Were it damaged instead, a table or a write-ahead log
@@ -91,6 +94,9 @@ Result<void> RocksStore::check_logs_of_writes() {
       return done;
     }
   }
+  if (mark_.previous) {
+    mark_.previous = last_sequence_;
+  }
   return {};
 }
 
@@ -125,14 +131,15 @@ Result<void> RocksStore::read_log_of_writes(std::uint32_t number, bool newest, s
   std::string problem;
   const auto scan = scan_wal(bytes, [&](std::size_t at, ByteView record) {
     const auto known = read_wal_record(record);
-    if (next_sequence_ != 0 && known->sequence != next_sequence_) {
+    const auto previous = known->mark ? known->mark->previous : std::nullopt;
+    if (last_sequence_ != 0 && previous.value_or(known->sequence - 1) != last_sequence_) {
       if (at == 0) {
         gap_before_ = number;
       } else if (problem.empty()) {
         problem = fmt::format("records are missing before sequence number {}", known->sequence);
       }
     }
-    next_sequence_ = known->sequence + known->count;
+    last_sequence_ = known->sequence + known->count - 1;
     bool first = true;
     bool whole = true;
     const auto take = [&](ByteView changed) {
@@ -231,9 +238,9 @@ Result<void> RocksStore::keep_copy(const Tail& tail) {
 }
 
 // Whole or not at all: as another file first.
-Result<void> RocksStore::write_mark() {
+Result<void> RocksStore::write_format_file(std::uint32_t format) {
   const auto name = at(keys::kFormatFile);
-  const auto text = fmt::format("{}\n", keys::kFormat);
+  const auto text = fmt::format("{}\n", format);
   auto status = rocksdb::WriteStringToFile(env_, text, name + ".new", true);
   if (status.ok()) {
     status = env_->RenameFile(name + ".new", name);

@@ -359,6 +359,20 @@ IOStatus ForgetfulFileSystem::RenameFile(const std::string& from, const std::str
   return status;
 }
 
+IOStatus ForgetfulFileSystem::LinkFile(const std::string& from, const std::string& to,
+                                       const IOOptions& options, Context* context) {
+  const std::lock_guard lock(mutex_);
+  auto status = target()->LinkFile(from, to, options, context);
+  if (status.ok() && fills_) {  // deleting either name gives the size back
+    free_bytes_ -= std::min<std::uint64_t>(free_bytes_, fs::file_size(from));
+  }
+  if (status.ok() && change()) {
+    const auto [folder, leaf] = split(from);
+    name(to, folders_[folder].now.at(leaf));
+  }
+  return status;
+}
+
 IOStatus ForgetfulFileSystem::GetFreeSpace(const std::string&, const IOOptions&,
                                            std::uint64_t* bytes, Context*) {
   const std::lock_guard lock(mutex_);

@@ -70,6 +70,8 @@ class ForgetfulFileSystem final : public rocksdb::FileSystemWrapper {
   IOStatus DeleteFile(const std::string& name, const IOOptions& options, Context* context) override;
   IOStatus RenameFile(const std::string& from, const std::string& to, const IOOptions& options,
                       Context* context) override;
+  IOStatus LinkFile(const std::string& from, const std::string& to, const IOOptions& options,
+                    Context* context) override;
   IOStatus GetFreeSpace(const std::string& path, const IOOptions& options, std::uint64_t* bytes,
                         Context* context) override;
 

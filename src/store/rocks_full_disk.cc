@@ -6,6 +6,8 @@
 #include <chrono>
 #include <utility>
 
+#include "base/bytes.h"
+
 namespace kvorum::store {
 namespace {
 
@@ -21,6 +23,7 @@ constexpr std::chrono::milliseconds kLookAgain(100);  // while somebody waits fo
 // A merge that writes no more finds room like a log: it may have no rows left to write, and
 // RocksDB with its assertions on ends the process if such a one fails.
 constexpr std::uint64_t kSmallMerge = std::uint64_t{64} << 10;
+constexpr ByteView kStoppedMerge = "not enough disk space for a compaction";
 
 }  // namespace
 
@@ -147,9 +150,13 @@ bool FullDiskFileSystem::merge_fits(std::uint64_t bytes) {
 // a full disk it would stop more than that.
 IOStatus FullDiskFileSystem::stop_merge() {
   merge_stopped_ = true;
-  auto status = IOStatus::IOError("not enough disk space for a compaction");
+  auto status = IOStatus::IOError(kStoppedMerge);
   status.SetRetryable(true);
   return status;
+}
+
+bool FullDiskFileSystem::is_stopped_merge(const rocksdb::Status& status) {
+  return status.IsIOError() && status.getState() != nullptr && status.getState() == kStoppedMerge;
 }
 
 bool FullDiskFileSystem::find_room(Use use) {

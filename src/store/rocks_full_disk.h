@@ -54,6 +54,8 @@ class FullDiskFileSystem final : public rocksdb::FileSystemWrapper {
 
   // The file that RocksDB will open next under that name is a merge's.
   void begin_merge(const std::string& name);
+  // Whether the error is that of a merge which lacked room.
+  static bool is_stopped_merge(const rocksdb::Status& status);
   // Whether a merge was stopped for lack of room since this was last asked.
   bool merge_stopped() { return merge_stopped_.exchange(false); }
 

@@ -19,9 +19,14 @@ inline constexpr std::uint32_t kFormat = 4;
 // The same files, with contents of cluster version 6 or later. Only RaiseFormat sets it, and only
 // in the format record, which changes atomically with those contents.
 inline constexpr std::uint32_t kRaisedFormat = 5;
+// Tables may have been ingested, which leaves gaps in the sequence numbers of write-ahead logs.
+// Only PrepareIngest sets it, and only in the format file.
+inline constexpr std::uint32_t kIngestFormat = 6;
 // A file beside RocksDB's that names the format, too: read before anything else is, and written
 // before anything of that format.
 inline constexpr ByteView kFormatFile = "FORMAT";
+// The table that is being written for a checkpoint.
+inline constexpr ByteView kCheckpointFile = "CHECKPOINT";
 
 // Column family `log`: entries, in formats 1 to 3; empty since.
 inline constexpr std::size_t kLogKeyBytes = 12;
@@ -69,6 +74,11 @@ inline Bytes row_prefix(PartitionId partition, Generation generation) {
   auto key = partition_key(kRowPrefix, partition);
   put_big_endian(key, generation.value());
   return key;
+}
+// The partition record of an ingested table. It sorts next to the partition's rows, so that the
+// table overlaps no other partition. Empty or absent: the record under kPartitionPrefix applies.
+inline Bytes ingested_record_key(PartitionId partition) {
+  return partition_key(kRowPrefix, partition);
 }
 // The first key behind all that begin with the prefix, which is not all 0xff.
 inline Bytes after(Bytes prefix) {

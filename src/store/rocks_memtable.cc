@@ -1,9 +1,14 @@
 #include "store/rocks_memtable.h"
 
+#include <algorithm>
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <cstdint>
 #include <cstring>
+#include <list>
+#include <map>
 #include <mutex>
+#include <new>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -52,6 +57,12 @@ class KeyIndex {
   const char* entry() const { return at_ == kNone ? nullptr : entries_[at_].bytes; }
   void next() { at_ = entries_[at_].older; }
 
+  std::vector<const char*> all() const {
+    std::vector<const char*> all(entries_.size());
+    std::ranges::transform(entries_, all.begin(), &Entry::bytes);
+    return all;
+  }
+
   // Without what looking adds: RocksDB takes it for settled once nothing is inserted any more.
   std::size_t bytes() const { return entries_.size() * sizeof(Entry); }
 
@@ -86,59 +97,171 @@ class OfOneKey final : public MemTableRep::Iterator {
   KeyIndex& index_;
 };
 
-// RocksDB's vector, and the index.
 class Unsorted final : public MemTableRep {
  public:
-  Unsorted(std::unique_ptr<MemTableRep> all, const KeyComparator& order,
-           rocksdb::Allocator* allocator)
-      : MemTableRep(allocator), all_(std::move(all)), index_(order) {}
+  Unsorted(const KeyComparator& order, rocksdb::Allocator* allocator, const TablePacer& pacer)
+      : MemTableRep(allocator), order_(order), pacer_(pacer), index_(order) {}
 
   void Insert(rocksdb::KeyHandle handle) override {
-    all_->Insert(handle);
+    const auto* const entry = static_cast<const char*>(handle);
     const std::lock_guard lock(mutex_);
-    index_.add(static_cast<const char*>(handle));
+    index_.add(entry);
+    const auto [first, is_new] = firsts_.try_emplace(group_of(order_.decode_key(entry)), entry);
+    if (!is_new && order_(entry, first->second) < 0) {
+      first->second = entry;
+    }
   }
-  bool Contains(const char* key) const override { return all_->Contains(key); }
-  void MarkReadOnly() override { all_->MarkReadOnly(); }
+  bool Contains(const char* key) const override {
+    const std::lock_guard lock(mutex_);
+    return std::ranges::count(index_.all(), key) > 0;
+  }
   std::size_t ApproximateMemoryUsage() override {
     const std::lock_guard lock(mutex_);
-    return all_->ApproximateMemoryUsage() + index_.bytes();
+    return index_.bytes();
   }
   void Get(const rocksdb::LookupKey& key, void* state,
            bool (*take)(void* state, const char* entry)) override {
     const std::lock_guard lock(mutex_);
     MemTableRep::Get(key, state, take);
   }
-  Iterator* GetIterator(rocksdb::Arena* arena) override { return all_->GetIterator(arena); }
+  Iterator* GetIterator(rocksdb::Arena* arena) override;
   Iterator* GetDynamicPrefixIterator(rocksdb::Arena*) override { return &of_one_key_; }
 
  private:
-  std::unique_ptr<MemTableRep> all_;
-  std::mutex mutex_;  // guards what follows
+  class Sorted;
+  // RocksDB destroys an iterator without freeing it if it offered an arena, which only its own code
+  // can use. Such an iterator lives here. The thread that destroyed it may reuse the place.
+  struct IteratorPlace {
+    alignas(std::max_align_t) std::byte bytes[64];
+    std::thread::id free_for;
+  };
+
+  // The kind of record and the partition.
+  static ByteView group_of(const Slice& key) { return user_key(key).substr(0, 5); }
+
+  const KeyComparator& order_;
+  const TablePacer& pacer_;
+  mutable std::mutex mutex_;  // guards what follows
   KeyIndex index_;
   OfOneKey of_one_key_{index_};
+  std::map<ByteView, const char*> firsts_;  // the lowest entry of each group
+  std::list<IteratorPlace> places_;
 };
 
-class UnsortedFactory final : public rocksdb::MemTableRepFactory {
+// Sorts a copy of the entries once it has to. A seek to the start of a partition does not, because
+// an ingestion makes one while it holds up all writes.
+class Unsorted::Sorted final : public MemTableRep::Iterator {
  public:
-  const char* Name() const override { return "kvorum.Unsorted"; }
-  using MemTableRepFactory::CreateMemTableRep;
-  MemTableRep* CreateMemTableRep(const MemTableRep::KeyComparator& order,
-                                 rocksdb::Allocator* allocator,
-                                 const rocksdb::SliceTransform* prefixes,
-                                 rocksdb::Logger* log) override {
-    std::unique_ptr<MemTableRep> all(vectors_.CreateMemTableRep(order, allocator, prefixes, log));
-    return new Unsorted(std::move(all), order, allocator);  // RocksDB deletes it
+  Sorted(Unsorted& table, IteratorPlace* place) : table_(table), place_(place) {}
+  ~Sorted() override {
+    if (place_ != nullptr) {
+      const std::lock_guard lock(table_.mutex_);
+      place_->free_for = std::this_thread::get_id();
+    }
+  }
+  Sorted(const Sorted&) = delete;
+  Sorted& operator=(const Sorted&) = delete;
+
+  bool Valid() const override { return entry_ != nullptr; }
+  const char* key() const override { return entry_; }
+  void Next() override { move_to(position() + 1); }
+  void Prev() override { move_to(position() - 1); }
+  void Seek(const Slice& key, const char*) override {
+    if (entries_.empty() && seek_group(key)) {
+      return;
+    }
+    move_to(count_where([&](const char* entry) { return table_.order_(entry, key) < 0; }));
+  }
+  void SeekForPrev(const Slice& key, const char*) override {
+    move_to(count_where([&](const char* entry) { return table_.order_(entry, key) <= 0; }) - 1);
+  }
+  void SeekToFirst() override {
+    sort();
+    move_to(0);
+  }
+  void SeekToLast() override {
+    sort();
+    move_to(entries_.size() - 1);
   }
 
  private:
-  rocksdb::VectorRepFactory vectors_;
+  bool seek_group(const Slice& key) {
+    const std::lock_guard lock(table_.mutex_);
+    const auto first = table_.firsts_.lower_bound(group_of(key));
+    entry_ = first != table_.firsts_.end() ? first->second : nullptr;
+    return entry_ == nullptr || table_.order_(entry_, key) >= 0;
+  }
+  void sort() {
+    if (!entries_.empty()) {
+      return;
+    }
+    {
+      const std::lock_guard lock(table_.mutex_);
+      entries_ = table_.index_.all();
+    }
+    std::size_t comparisons = 0;
+    std::sort(entries_.begin(), entries_.end(),
+              TablePacer::with_pauses(
+                  [this](const char* a, const char* b) { return table_.order_(a, b) < 0; },
+                  [this] { table_.pacer_.pause(); }, comparisons));
+  }
+  template <class IsBefore>
+  std::size_t count_where(const IsBefore& is_before) {
+    sort();
+    return static_cast<std::size_t>(std::ranges::partition_point(entries_, is_before) -
+                                    entries_.begin());
+  }
+  std::size_t position() {
+    return !entries_.empty() ? at_ : count_where([this](const char* entry) {
+      return table_.order_(entry, entry_) < 0;
+    });
+  }
+  void move_to(std::size_t at) {
+    at_ = at;
+    entry_ = at < entries_.size() ? entries_[at] : nullptr;
+  }
+
+  Unsorted& table_;
+  IteratorPlace* place_;
+  std::vector<const char*> entries_;  // empty until they are sorted
+  std::size_t at_ = 0;
+  const char* entry_ = nullptr;
+};
+
+MemTableRep::Iterator* Unsorted::GetIterator(rocksdb::Arena* arena) {
+  static_assert(sizeof(Sorted) <= sizeof(IteratorPlace::bytes));
+  if (arena == nullptr) {
+    return new Sorted(*this, nullptr);  // RocksDB deletes it
+  }
+  const std::lock_guard lock(mutex_);
+  auto place = std::ranges::find(places_, std::this_thread::get_id(), &IteratorPlace::free_for);
+  if (place == places_.end()) {
+    place = places_.emplace(place);
+  }
+  place->free_for = {};
+  return new (place->bytes) Sorted(*this, &*place);
+}
+
+class UnsortedFactory final : public rocksdb::MemTableRepFactory {
+ public:
+  explicit UnsortedFactory(const TablePacer& pacer) : pacer_(pacer) {}
+
+  const char* Name() const override { return "kvorum.Unsorted"; }
+  using MemTableRepFactory::CreateMemTableRep;
+  MemTableRep* CreateMemTableRep(const MemTableRep::KeyComparator& order,
+                                 rocksdb::Allocator* allocator, const rocksdb::SliceTransform*,
+                                 rocksdb::Logger*) override {
+    return new Unsorted(order, allocator, pacer_);  // RocksDB deletes it
+  }
+
+ private:
+  const TablePacer& pacer_;
 };
 
 }  // namespace
 
-std::shared_ptr<rocksdb::MemTableRepFactory> unsorted_memtables() {
-  return std::make_shared<UnsortedFactory>();
+std::shared_ptr<rocksdb::MemTableRepFactory> unsorted_memtables(const TablePacer& pacer) {
+  return std::make_shared<UnsortedFactory>(pacer);
 }
 
 }  // namespace kvorum::store

@@ -19,7 +19,6 @@ namespace {
 using rocksdb::Slice;
 
 constexpr std::size_t kWriteBufferRotates = 4;  // rotate() comes first, unless flushes fall behind
-constexpr int kSlowFiles = 2 * kMergedFiles;    // with so many RocksDB slows writes down
 constexpr std::size_t kCacheBytes = std::size_t{8} << 20;
 // The newest that RocksDB 7.8 reads. With a later default, data could not move to Debian 12.
 constexpr std::uint32_t kTableFormat = 5;
@@ -62,7 +61,6 @@ rocksdb::Options database_options(const RocksOptions& options, rocksdb::Env* env
   db.max_background_jobs = 2;
   db.max_open_files = 256;
   db.max_manifest_file_size = std::size_t{4} << 20;
-  db.bytes_per_sync = std::size_t{1} << 20;
   db.info_log_level = rocksdb::InfoLogLevel::WARN_LEVEL;
   db.max_log_file_size = std::size_t{1} << 20;
   db.keep_log_file_num = 2;
@@ -207,8 +205,8 @@ Result<void> RocksStore::open_with(bool read_only) {
   rows_cache_ = rocksdb::NewLRUCache(kCacheBytes);
   data.table_factory = tables(rows_cache_, true);
   data.optimize_filters_for_hits = true;
-  data.memtable_factory = unsorted_memtables();
-  data.level0_slowdown_writes_trigger = kSlowFiles;
+  data.memtable_factory = unsorted_memtables(pacer_);
+  data.level0_slowdown_writes_trigger = merged_files_ + kExcessFiles;
   rocksdb::DB* db = nullptr;
   const auto status =
       read_only ? rocksdb::DB::OpenForReadOnly(options, options_.path, descriptors, &families_, &db)
@@ -250,6 +248,7 @@ Result<void> RocksStore::check_tables() {
 }
 
 Result<void> RocksStore::open_database() {
+  env_->DeleteFile(at(keys::kCheckpointFile)).PermitUncheckedError();  // a crash may leave it
   auto opened = open_with(false);
   return opened && format_ < keys::kFormat ? upgrade() : opened;
 }
@@ -257,10 +256,10 @@ Result<void> RocksStore::open_database() {
 // A creation, or an older format. Cut short, it is begun anew at the next start: the format's
 // record comes last, with the end of what was taken over.
 Result<void> RocksStore::upgrade() {
-  for (const auto step : {&RocksStore::write_mark, &RocksStore::take_over_log_family}) {
-    if (auto done = (this->*step)(); !done) {
-      return done;
-    }
+  if (auto done =
+          write_format_file(keys::kFormat).and_then([this] { return take_over_log_family(); });
+      !done) {
+    return done;
   }
   rocksdb::WriteBatch batch;
   batch.PutLogData(encode(mark_));

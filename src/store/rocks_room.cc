@@ -2,8 +2,10 @@
 #include <rocksdb/experimental.h>
 
 #include <algorithm>
+#include <bit>
 #include <utility>
 
+#include "base/parse.h"
 #include "store/rocks_store.h"
 
 namespace kvorum::store {
@@ -51,6 +53,7 @@ void RocksStore::look_at_space() {
   const auto merge = merge_bytes();
   needed_room_ = std::max(options_.low_bytes, options_.reserve_bytes + merge);
   steer_merges(merge);
+  set_pace();
   if (disk_->held() < options_.held_bytes && room_ > 2 * needed_room_ + options_.held_bytes) {
     disk_->hold(options_.held_bytes);
   }
@@ -85,11 +88,28 @@ void RocksStore::steer_merges(std::uint64_t next) {
                                                 : merged_files_usually();
   if (files != merged_files_) {
     const auto status = db_->SetOptions(
-        families_[kData], {{"level0_file_num_compaction_trigger", std::to_string(files)}});
+        families_[kData], {{"level0_file_num_compaction_trigger", std::to_string(files)},
+                           {"level0_slowdown_writes_trigger",
+                            std::to_string(merged_files_usually() + kExcessFiles)}});
     if (status.ok()) {
       merged_files_ = files;
     }
   }
+}
+
+int RocksStore::merged_files_usually() const {
+  const auto partitions =
+      std::bit_floor(std::clamp<std::size_t>(ingesters_.size(), 1, kMaxMergedFiles));
+  return std::min(kMaxMergedFiles,
+                  static_cast<int>(partitions) * (finds_rows_ ? kFindingFiles : kMergedFiles));
+}
+
+void RocksStore::set_pace() {
+  std::string text;
+  db_->GetProperty(families_[kData], rocksdb::DB::Properties::kNumFilesAtLevelPrefix + "0", &text);
+  const bool tables_pile_up = parse_number<int>(text) >= merged_files_usually() + kMergedFiles / 2;
+  const bool flush_is_late = since_rotate_ >= options_.rotate_bytes + options_.rotate_bytes / 4;
+  pacer_.set_behind(low_ || tables_pile_up || flush_is_late || rotation_wanted_);
 }
 
 Result<void> RocksStore::check_room(std::size_t bytes) {
@@ -110,6 +130,9 @@ Result<void> RocksStore::check_room(std::size_t bytes) {
 
 // Between two looks at the file system it trusts the last one less what was written since.
 Space RocksStore::space() {
+  if (rotation_wanted_ && !failed_ && !is_flushing()) {  // no further write may come
+    static_cast<void>(make_room_in_memory(false));       // an error stays, and is the next write's
+  }
   const auto needed = [this] {
     return needed_room_ + (low_ ? needed_room_ / kMorePart : 0) + since_room_;
   };

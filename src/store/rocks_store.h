@@ -15,10 +15,12 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <condition_variable>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -26,8 +28,10 @@
 #include "store/rocks_batch.h"
 #include "store/rocks_full_disk.h"
 #include "store/rocks_keys.h"
+#include "store/rocks_paced_files.h"
 #include "store/rocks_wal_files.h"
 #include "store/store.h"
+#include "store/table_pacer.h"
 #include "store/wal_scan.h"
 
 namespace kvorum::store {
@@ -41,6 +45,10 @@ inline constexpr std::uint64_t kEndlessBytes = std::uint64_t{1} << 62;
 // and what was merged before. Where single rows are looked up, more tables cost more.
 inline constexpr int kMergedFiles = 16;
 inline constexpr int kFindingFiles = 4;
+// An ingested table has only one partition, so those numbers count for each, up to this total.
+inline constexpr int kMaxMergedFiles = 128;
+// With this many more, RocksDB slows writes down.
+inline constexpr int kExcessFiles = 48;
 // Zeros are written ahead in a write-ahead log this many times between two rotations.
 inline constexpr std::size_t kWalSteps = 64;
 
@@ -103,9 +111,11 @@ class RocksStore final : public Store {
                                   : rocksdb::Env::Default()),
         disk_(std::make_shared<FullDiskFileSystem>(base_->GetFileSystem(), options.path,
                                                    options.reserve_bytes)),
-        environment_(base_, disk_, std::max<std::size_t>(1, options.rotate_bytes / kWalSteps)),
+        environment_(base_, std::make_shared<PacedFileSystem>(disk_, pacer_),
+                     std::max<std::size_t>(1, options.rotate_bytes / kWalSteps)),
         file_system_(environment_.GetFileSystem()) {}
   ~RocksStore() override {
+    pacer_.set_behind(true);
     disk_->give_up();
     close();
   }
@@ -113,6 +123,7 @@ class RocksStore final : public Store {
   Result<void> open();
 
   Result<void> write(const std::vector<const Batch*>& batches) override;
+  Result<bool> ingest(const Checkpoint& checkpoint) override;
   Space space() override;
   void give_up() override { disk_->give_up(); }
   Result<std::optional<Bytes>> record(ByteView name) const override {
@@ -128,9 +139,7 @@ class RocksStore final : public Store {
     return index_.bytes_of(partition, from, to);
   }
   Result<Term> term_at(PartitionId partition, Index index) const override;
-  Result<std::optional<Bytes>> partition_record(PartitionId partition) const override {
-    return get(kData, keys::partition_key(keys::kPartitionPrefix, partition));
-  }
+  Result<std::optional<Bytes>> partition_record(PartitionId partition) const override;
   std::unique_ptr<RowCursor> rows(PartitionId partition, Generation generation) const override;
   Result<std::vector<std::optional<Bytes>>> find_rows(
       PartitionId partition, Generation generation, const std::vector<Bytes>& keys) const override;
@@ -167,7 +176,7 @@ class RocksStore final : public Store {
   Result<void> cut_tails();
   Result<void> keep_copy(const Tail& tail);
   Result<void> open_database();
-  Result<void> write_mark();
+  Result<void> write_format_file(std::uint32_t format);
   Result<void> upgrade();
   Result<void> take_over_log_family();
 
@@ -182,7 +191,8 @@ class RocksStore final : public Store {
   std::size_t unmerged_tables() const;
   void steer_merges(std::uint64_t next);
   bool is_scarce(std::uint64_t wanted) const { return room_ < 2 * (needed_room_ + wanted); }
-  int merged_files_usually() const { return finds_rows_ ? kFindingFiles : kMergedFiles; }
+  int merged_files_usually() const;
+  void set_pace();
   Result<void> sync_log();
   Result<void> make_room_in_memory(bool synced);
   bool is_flushing() const;
@@ -196,6 +206,13 @@ class RocksStore final : public Store {
   void reclaim();
   Result<void> write_synced(rocksdb::WriteBatch& batch);
   Error stop(const rocksdb::Status& status, ByteView doing);
+
+  Result<void> raise_to_ingest_format();
+  void prepare_ingest(const std::vector<PartitionId>& partitions);
+  void await_ingest(const std::set<PartitionId>& partitions);
+  rocksdb::Status write_table(const Checkpoint& checkpoint, const std::string& path);
+  rocksdb::Status add_table(const Checkpoint& checkpoint, const std::string& path);
+  void await_flush(const Checkpoint& checkpoint) const;
 
   using LogFile = std::shared_ptr<rocksdb::FSRandomAccessFile>;
   struct Stored {
@@ -223,6 +240,7 @@ class RocksStore final : public Store {
   std::string at(ByteView name) const { return fmt::format("{}/{}", options_.path, name); }
 
   RocksOptions options_;
+  TablePacer pacer_;
   rocksdb::Env* const base_;
   const std::shared_ptr<FullDiskFileSystem> disk_;
   WalEnvironment environment_;
@@ -232,7 +250,6 @@ class RocksStore final : public Store {
   std::uint32_t format_ = 0;          // found
   std::uint64_t replayed_seal_ = 0;   // that the first replayed record names
   std::uint64_t first_replayed_ = 0;  // number of the first write-ahead log whose rows are needed
-  std::uint64_t next_sequence_ = 0;   // while write-ahead logs are read: of the next record; 0: any
   std::vector<Tail> tails_;           // found while all was looked at
   std::uint32_t gap_before_ = 0;  // the newest of them before which records are missing; 0: none
   std::shared_ptr<rocksdb::SstFileManager> merges_;  // lets them begin, or not
@@ -245,6 +262,9 @@ class RocksStore final : public Store {
   BatchBuilder builder_;
   std::optional<Error> failed_;
   WalMark mark_;
+  std::uint64_t last_sequence_ = 0;  // of the last record in a write-ahead log
+  std::set<PartitionId> unflushed_;  // with data in the current memtable
+  std::set<PartitionId> ingesters_;  // that have ingested a table
   std::size_t since_rotate_ = 0;
   std::size_t since_room_ = 0;
   int writes_since_room_ = kRoomWrites;  // so the first write looks
@@ -258,6 +278,11 @@ class RocksStore final : public Store {
   bool merges_may_shrink_ = false;
   std::size_t quiet_since_ = 0;  // written since the last rotation when it last was low
   std::size_t quiet_looks_ = 0;  // since somebody wrote, while it is low
+
+  std::atomic<bool> rotation_wanted_ = false;  // by an ingestion
+  std::mutex ingest_mutex_;
+  std::condition_variable ingested_;
+  std::optional<PartitionId> ingesting_;  // whose table RocksDB is adding; under that mutex
 
   // Guards what follows. The writing thread alone changes the first two, and reads them without.
   mutable std::mutex mutex_;

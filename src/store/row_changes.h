@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <initializer_list>
+#include <optional>
 
 #include "base/bytes.h"
 #include "base/check.h"
@@ -46,6 +47,19 @@ class RowChanges {
       }
     }
     CHECK(reader.ok(), "row changes are written here alone");
+  }
+
+  // The value that follows a key which each() has passed. Empty if the key is erased.
+  static std::optional<ByteView> value_after(ByteView key) {
+    std::size_t mark = 0;
+    const auto* at = key.data() + key.size();
+    for (unsigned shift = 0;; shift += 7) {
+      const auto byte = static_cast<unsigned char>(*at++);
+      mark |= std::size_t{byte & 0x7fU} << shift;
+      if (byte < 0x80) {
+        return mark != 0 ? std::optional(ByteView(at, mark - 1)) : std::nullopt;
+      }
+    }
   }
 
  private:

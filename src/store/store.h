@@ -3,6 +3,7 @@
 // docs/internals/store.md has the format.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -68,10 +69,15 @@ struct PutRecord {  // node-wide: identity, boot count
 };
 // From this write on, releases 0.1.0 and 0.2.0 refuse to open the store.
 struct RaiseFormat {};
+// Must be in a synced write before each Store::ingest(). No earlier release opens the store after
+// it.
+struct PrepareIngest {
+  PartitionId partition;
+};
 
 using Operation =
     std::variant<ChangeRows, DropGeneration, PutPartition, PutHardState, AppendLog, TruncateLog,
-                 CompactLog, ResetLog, DropPartition, PutRecord, RaiseFormat>;
+                 CompactLog, ResetLog, DropPartition, PutRecord, RaiseFormat, PrepareIngest>;
 
 struct Batch {
   std::vector<Operation> operations;
@@ -79,6 +85,15 @@ struct Batch {
       false;  // the write returns only once it, and every write before it, survives a power cut
 
   bool empty() const { return operations.empty(); }
+};
+
+// A checkpoint that is too large to go through the log's write. The flags may be set on any thread.
+struct Checkpoint {
+  // Of one partition: at most one DropGeneration, ChangeRows of another one, and last PutPartition.
+  Batch batch;
+  std::atomic<bool> urgent = false;  // lifts the limit on its rate
+  // It either takes effect before all writes that are made after this is set, or not at all.
+  std::atomic<bool> withdrawn = false;
 };
 
 // What a log holds. first == last + 1 when it is empty.
@@ -121,6 +136,10 @@ class Store {
 
   // Merges the batches into one atomic write, in order, synced if any of them asks for it.
   virtual Result<void> write(const std::vector<const Batch*>& batches) = 0;
+  // Makes the checkpoint visible and durable, atomically. From one thread at a time, and beside
+  // write(), which it does not make wait for its data. False: nothing was changed, because it was
+  // withdrawn or cannot be stored this way now; write() can take its batch instead.
+  virtual Result<bool> ingest(const Checkpoint& checkpoint) = 0;
   // Same thread as write().
   virtual Space space() = 0;
   // Whoever waits for room on the disk fails from now on: the process ends. Any thread.

@@ -21,7 +21,7 @@ enum FragmentType : std::uint8_t { kFull = 1, kFirst = 2, kMiddle = 3, kLast = 4
 
 constexpr char kLogDataTag = 3;              // a write batch's item that reaches the WAL only
 constexpr std::size_t kBatchHeadBytes = 12;  // sequence number and count
-constexpr std::size_t kRecordHeadBytes = kBatchHeadBytes + 2 + kWalMarkBytes;  // with a mark
+constexpr std::size_t kRecordHeadBytes = kBatchHeadBytes + 2 + kLongWalMarkBytes;  // with a mark
 
 struct Fragment {
   FragmentType type;
@@ -121,6 +121,9 @@ Bytes encode(const WalMark& mark) {
   Bytes out;
   put_fixed(out, mark.synced);
   put_fixed(out, mark.seal);
+  if (mark.previous) {
+    put_fixed(out, *mark.previous);
+  }
   return out;
 }
 
@@ -132,10 +135,14 @@ std::optional<WalRecord> read_wal_record(ByteView bytes) {
   if (!reader.ok()) {
     return std::nullopt;
   }
-  if (reader.fixed<char>() == kLogDataTag && reader.fixed<std::uint8_t>() == kWalMarkBytes) {
+  const auto size = reader.fixed<char>() == kLogDataTag ? reader.fixed<std::uint8_t>() : 0U;
+  if (size == kWalMarkBytes || size == kLongWalMarkBytes) {
     WalMark mark;
     mark.synced = reader.fixed<std::uint64_t>();
     mark.seal = reader.fixed<std::uint64_t>();
+    if (size == kLongWalMarkBytes) {
+      mark.previous = reader.fixed<std::uint64_t>();
+    }
     if (reader.ok()) {
       record.mark = mark;
     }

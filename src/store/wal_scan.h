@@ -16,8 +16,11 @@ namespace kvorum::store {
 struct WalMark {
   std::uint64_t synced = 0;  // sequence numbers up to here were synced before this write began
   std::uint64_t seal = 0;    // the newest seal when it began (docs/internals/store.md)
+  // From format 6 on: the last sequence number of the record before this one.
+  std::optional<std::uint64_t> previous = std::nullopt;
 };
 inline constexpr std::size_t kWalMarkBytes = 16;
+inline constexpr std::size_t kLongWalMarkBytes = 24;  // with `previous`
 
 Bytes encode(const WalMark& mark);
 

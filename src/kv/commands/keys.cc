@@ -25,11 +25,10 @@ void copy_value(const CallStep& step, const Row& row, ByteView to) {
 }
 
 void move_value(const CallStep& step, const Row& row) {
-  if (const auto* const large = step.table.large(row)) {
-    auto moved = *large;
+  if (step.table.large(row) != nullptr) {
     const auto deadline = step.table.deadline(row);
     const auto tag = row.tag();
-    erase(step, step.arg(0));
+    auto moved = step.target->extract(step.target->look(step.arg(0)));
     const auto to = step.target->look(step.arg(1));
     return step.target->put(to, std::move(moved), step.version, deadline, tag);
   }

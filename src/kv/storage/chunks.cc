@@ -510,7 +510,7 @@ void Chunks::write(Branch& branch, unsigned height, const Put& put,
     const bool is_new = branch.number == 0;
     branch.number = is_new ? last_ += 2 : branch.number;
     if (is_new || !KVORUM_MUTANT(kMissChunk)) {
-      put(branch.number, branch.node->bytes);
+      put(branch.number, branch.node);
     }
     branch.dirty = false;
     branch.sums.dirty = 0;

@@ -124,10 +124,10 @@ class Chunks {
   // Those of another collection: as if new to the disk. None may be cold.
   void move_to(std::uint64_t collection);
 
-  // For a checkpoint: calls put(number, elements) for chunks that changed, gone(number) for rows
+  // For a checkpoint: calls put(number, node) for chunks that changed, gone(number) for rows
   // that no chunk has any more, and adds all numbers in order (for a stream, only of changed
   // chunks).
-  using Put = std::function<void(std::uint32_t, ByteView)>;
+  using Put = std::function<void(std::uint32_t, const boost::intrusive_ptr<Node>&)>;
   using Gone = std::function<void(std::uint32_t)>;
   void write(const Put& put, const Gone& gone, std::vector<std::uint32_t>& all);
   // Adds the numbers of all rows that it has on the disk.

@@ -39,9 +39,6 @@ constexpr char kOnceType = 'o';
 constexpr std::uint8_t kRecordFormat = 1;
 constexpr std::uint8_t kVersionedRecordFormat = 2;
 constexpr unsigned kTagged = 128;  // in a row's kind
-// A checkpoint is built in pieces, so that no long buffer is ever reallocated.
-constexpr std::size_t kCheckpointPieceBytes = std::size_t{512} << 10;
-constexpr std::size_t kMaxChangeHead = 64;
 
 template <class Int>
 Bytes typed_key(char type, Int number) {
@@ -50,14 +47,26 @@ Bytes typed_key(char type, Int number) {
   return key;
 }
 
-Bytes row_key(const Row& row, Slot slot) {
-  auto key = typed_key(kRowType, slot.value());
-  key.append(row.key());
-  return key;
+Bytes row_key(const Row& row, Slot slot) { return stored_slot_key(slot).append(row.key()); }
+
+bool load_table_row(Table& table, ByteView key, ByteView bytes, bool cold) {
+  if (key.size() < kRowKeyHead || key.size() - kRowKeyHead >= Row::kMaxKeyBytes ||
+      big_endian<std::uint16_t>(key.substr(1)) != slot_of(key.substr(kRowKeyHead)).value()) {
+    return false;
+  }
+  auto row = decode_row(bytes);
+  if (row && KVORUM_MUTANT(kForgetTtl)) {
+    row->deadline.reset();
+  }
+  return row && row->value.size() <= Row::kMaxBytes &&
+         table.load(key.substr(kRowKeyHead), *row, cold);
 }
 
-// What stands before a row's value.
-Bytes row_head(const Row& row, std::optional<WallMs> deadline) {
+}  // namespace
+
+Bytes stored_slot_key(Slot slot) { return typed_key(kRowType, slot.value()); }
+
+Bytes stored_head(const Row& row, std::optional<WallMs> deadline) {
   const auto tag = row.tag();
   Bytes bytes;
   put_fixed(bytes, row.version().packed);
@@ -71,21 +80,6 @@ Bytes row_head(const Row& row, std::optional<WallMs> deadline) {
   }
   return bytes;
 }
-
-bool load_table_row(Table& table, ByteView key, ByteView bytes, bool cold) {
-  if (key.size() < kRowKeyHead || key.size() - kRowKeyHead >= Row::kMaxKeyBytes ||
-      bytes.size() >= Row::kMaxBytes ||
-      big_endian<std::uint16_t>(key.substr(1)) != slot_of(key.substr(kRowKeyHead)).value()) {
-    return false;
-  }
-  auto row = decode_row(bytes);
-  if (row && KVORUM_MUTANT(kForgetTtl)) {
-    row->deadline.reset();
-  }
-  return row && table.load(key.substr(kRowKeyHead), *row, cold);
-}
-
-}  // namespace
 
 std::optional<StoredRow> decode_row(ByteView bytes) {
   Reader reader(bytes);
@@ -108,63 +102,50 @@ std::optional<StoredRow> decode_row(ByteView bytes) {
 std::size_t Machine::dirty_bytes() const { return state_->table.dirty_bytes(); }
 std::size_t Machine::dirty_chunk_bytes() const { return state_->table.dirty_chunk_bytes(); }
 
-void Machine::take_dirty(ByteView config, store::Batch& batch) {
+void Machine::begin_checkpoint(ByteView config) {
   auto& s = *state_;
-  auto& out = batch.operations;
-  if (const auto dropped = std::exchange(s.dropped, std::nullopt)) {
-    out.push_back(store::DropGeneration{s.partition, *dropped});
-  }
-  store::RowChanges changes;
-  changes.reserve(std::min(s.table.dirty_bytes(), kCheckpointPieceBytes));
-  const auto make_room = [&](std::size_t bytes) {
-    work::charge(work::kKeyChangeNs);
-    work::charge_bytes(bytes);
-    if (changes.bytes() > 0 && changes.bytes() + bytes + kMaxChangeHead > kCheckpointPieceBytes) {
-      out.push_back(store::ChangeRows{s.partition, s.generation, std::exchange(changes, {})});
-      changes.reserve(kCheckpointPieceBytes);
-    }
-    if (bytes > kCheckpointPieceBytes) {
-      changes.reserve(bytes + kMaxChangeHead);
-    }
+  auto& checkpoint = s.checkpoint.emplace(
+      s.table, std::exchange(s.dropped, std::nullopt),
+      Record{s.generation, s.applied, s.term, s.log_time, Bytes(config), s.cluster_version});
+  const auto put = [&](ByteView key, ByteView value) {
+    checkpoint.encoder.piece_for(key.size() + value.size()).put(key, value);
   };
-  const auto put_chunk = [&](const Bytes& key, Type type, ByteView elements) {
-    const auto head = static_cast<char>(type);
-    make_room(elements.size());
-    changes.put({key}, {ByteView(&head, 1), elements});
-  };
-  const auto erase_chunk = [&](const Bytes& key) {
-    make_room(0);
-    changes.erase(key);
-  };
-  s.table.take_dirty([&](const Row& row, Slot slot) {
-    make_room(row.bytes());
-    if (row.gone()) {
-      return void(changes.erase(row_key(row, slot)));
-    }
-    const bool large = s.table.large(row) != nullptr;
-    const auto named = large ? s.table.write_large(row, put_chunk, erase_chunk) : Bytes();
-    changes.put({typed_key(kRowType, slot.value()), row.key()},
-                {row_head(row, s.table.deadline(row)), large ? ByteView(named) : row.value()});
-  });
-  s.table.take_gone(erase_chunk);
-  make_room(0);
+  const auto erase = [&](ByteView key) { checkpoint.encoder.piece_for(key.size()).erase(key); };
   const auto take_clients = [&](char type, auto& clients) {
     clients.take_dirty(
-        [&](ClientId id) { changes.erase(typed_key(type, id.value())); },
-        [&](ClientId id, const Bytes& bytes) { changes.put(typed_key(type, id.value()), bytes); });
+        [&](ClientId id) { erase(typed_key(type, id.value())); },
+        [&](ClientId id, const Bytes& bytes) { put(typed_key(type, id.value()), bytes); });
   };
   take_clients(kNodeType, s.nodes);
   take_clients(kOnceType, s.once_clients);
-  s.scripts.take_dirty(
-      s.cluster_version >= kFirstNamedVersion, [&](const Bytes& key) { changes.erase(key); },
-      [&](const Bytes& key, const Bytes& value) { changes.put(key, value); });
+  s.scripts.take_dirty(s.cluster_version >= kFirstNamedVersion, erase, put);
   if (const auto deletions = s.table.deletions().take_dirty()) {
-    changes.put(Deletions::kStoreKey, *deletions);
+    put(Deletions::kStoreKey, *deletions);
   }
-  out.push_back(store::ChangeRows{s.partition, s.generation, std::move(changes)});
-  out.push_back(
-      store::PutPartition{s.partition, encode(Record{s.generation, s.applied, s.term, s.log_time,
-                                                     Bytes(config), s.cluster_version})});
+}
+
+bool Machine::continue_checkpoint(std::int64_t budget_ns, store::Batch& batch) {
+  auto& s = *state_;
+  CHECK(s.checkpoint.has_value());
+  auto& [encoder, dropped, record] = *s.checkpoint;
+  if (!encoder.encode(budget_ns)) {
+    return false;
+  }
+  auto& out = batch.operations;
+  if (dropped) {
+    out.push_back(store::DropGeneration{s.partition, *dropped});
+  }
+  for (auto& piece : encoder.take_pieces()) {
+    out.push_back(store::ChangeRows{s.partition, record.generation, std::move(piece)});
+  }
+  out.push_back(store::PutPartition{s.partition, encode(record)});
+  s.checkpoint.reset();
+  return true;
+}
+
+void Machine::take_dirty(ByteView config, store::Batch& batch) {
+  begin_checkpoint(config);
+  continue_checkpoint(INT64_MAX, batch);
 }
 
 Bytes Machine::encode(const Record& record) {
@@ -348,7 +329,7 @@ bool Machine::matches(const ColdRow& asked, const std::optional<Bytes>& stored) 
   if (link == nullptr || !(*link)->cold() || (*link)->version() != asked.version) {
     return true;
   }
-  const auto head = row_head(**link, table.deadline(**link));
+  const auto head = stored_head(**link, table.deadline(**link));
   return stored && stored->starts_with(head) &&
          checksum(ByteView(*stored).substr(head.size())) == (*link)->value_sum();
 }

@@ -80,12 +80,17 @@ class Row {
   std::size_t value_size() const { return value_bits_ & kSizeMask; }
   std::uint64_t value_sum() const;  // checksum of the value, cold or not
   char* value_data() { return const_cast<char*>(key_data()) + key_size(); }
-  Version version() const { return version_; }
-  void set_version(Version version) { version_ = version; }
+  Version version() const { return Version{version_.packed & ~kEpoch}; }
+  void set_version(Version version) {
+    version_.packed = (version.packed & ~kEpoch) | (version_.packed & kEpoch);
+  }
 
   // Changed since it was last handed to the disk.
   bool dirty() const { return (key_bits_ & kDirty) != 0; }
   void set_dirty(bool on) { set_bit(kDirty, on); }
+  // Of a dirty row: alternates from one checkpoint to the next, and says which one takes the row.
+  bool epoch() const { return (version_.packed & kEpoch) != 0; }
+  void set_epoch(bool odd) { version_.packed = version().packed | (odd ? kEpoch : 0); }
   // Deleted, but the disk does not know yet: no reader sees it.
   bool gone() const { return (key_bits_ & kGone) != 0; }
   void set_gone(bool on) { set_bit(kGone, on); }
@@ -136,6 +141,7 @@ class Row {
 
  private:
   friend class Rows;
+  static constexpr std::uint64_t kEpoch = std::uint64_t{1} << 63;  // no log index gets that high
   static constexpr std::uint32_t kDirty = 1;
   static constexpr std::uint32_t kGone = 2;
   static constexpr std::uint32_t kTimed = 4;
@@ -246,6 +252,11 @@ class Rows {
   static std::uint64_t position(const KeyRef& ref) {
     return std::uint64_t{ref.slot.value()} << 48 | ref.hash >> 16;
   }
+  static Slot slot_at(std::uint64_t position) {
+    return Slot(static_cast<std::uint16_t>(position >> 48));
+  }
+  // Enough of the hash to find its bucket.
+  static std::uint64_t hash_at(std::uint64_t position) { return position << 16; }
   // Adds the rows of the first bucket at or after `position` that has any, from `position` on, gone
   // ones included, and moves `position` behind it: to kEnd when there is no more.
   void next_bucket(std::uint64_t& position, std::vector<const Row*>& out) const;

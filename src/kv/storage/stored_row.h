@@ -13,6 +13,10 @@ inline constexpr char kRowType = 'r';
 inline constexpr std::size_t kRowKeyHead = 3;
 
 // Borrows the bytes. Empty if they are malformed.
+// What precedes a client's key in its record's key, and its value in the record's value.
+Bytes stored_slot_key(Slot slot);
+Bytes stored_head(const Row& row, std::optional<WallMs> deadline);
+
 std::optional<StoredRow> decode_row(ByteView bytes);
 
 }  // namespace kvorum::kv

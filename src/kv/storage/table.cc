@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/checksum.h"
 #include "base/work_containers.h"
+#include "kv/storage/checkpoint_encoder.h"
 #include "kv/storage/undo.h"
 
 namespace kvorum::kv {
@@ -85,7 +86,9 @@ void Table::note_length(const KeyRef& ref, const Row& row) {
 }
 
 void Table::note_before(const Spot& spot) {
-  work::make_room(dirty_);  // mark() also runs in destructors, which cannot be suspended
+  if (encoder_ != nullptr && spot.link != nullptr) {
+    encoder_->before_change(**spot.link, spot.ref.slot);
+  }
   if (undo_ != nullptr) {
     undo_->note(spot);
   }
@@ -316,7 +319,7 @@ Rows Table::drop() {
   expiring_hashes_ = {};
   digest_ = scrub_digest_ = logical_bytes_ = 0;
   dirty_.clear();
-  dirty_bytes_ = dirty_chunk_bytes_ = 0;
+  dirty_row_bytes_ = dirty_chunk_bytes_ = 0;
   long_keys_.reset();
   hand_ = laps_ = 0;
   larges_.merge(detached_);
@@ -327,7 +330,7 @@ Rows Table::drop() {
 }
 
 std::size_t Table::memory_bytes() const {
-  return rows_.memory_bytes() + deadlines_.memory_bytes() + dirty_.capacity() * sizeof(DirtyRef) +
+  return rows_.memory_bytes() + deadlines_.memory_bytes() + dirty_.size() * sizeof(std::uint64_t) +
          large_bytes_ + expiring_hashes_.memory_bytes();
 }
 
@@ -373,12 +376,13 @@ void Table::mark(const KeyRef& ref, Row& row, std::size_t bytes_before) {
     listener_->on_key_changed(row.key());
   }
   if (row.dirty()) {
-    dirty_bytes_ += row.bytes() - bytes_before;  // wraps around where the row shrank
+    dirty_row_bytes_ += row.bytes() - bytes_before;  // wraps around where the row shrank
     return;
   }
   row.set_dirty(true);
-  dirty_.push_back({ref.hash, ref.slot});
-  dirty_bytes_ += row.bytes() + kDirtyOverhead;
+  row.set_epoch(epoch_);
+  dirty_.push_back(Rows::position(ref));
+  dirty_row_bytes_ += row.bytes() + kDirtyOverhead;
 }
 
 }  // namespace kvorum::kv

@@ -4,6 +4,7 @@
 
 #include <bitset>
 #include <cstdint>
+#include <deque>
 #include <optional>
 #include <span>
 #include <unordered_map>
@@ -41,6 +42,7 @@ struct StoredRow {
   ByteView value;
 };
 
+class CheckpointEncoder;
 class MemoryScope;
 class Undo;
 
@@ -88,6 +90,8 @@ class Table {
   bool is_large(ByteView bytes) const { return bytes.size() > 4 * room_.most; }
   Large make_large(const Elements& from) { return {room_, ++last_id_, from}; }
   Large copy_of(const Large& large);
+  // Deletes the key, and returns its large collection for put() under another key.
+  Large extract(const Spot& spot);
   void put(const Spot& spot, Large large, Version version, std::optional<WallMs> deadline,
            std::uint32_t tag = 0);
   // The page size of paged strings; part of the disk format.
@@ -132,16 +136,16 @@ class Table {
   std::size_t cold() const { return rows_.cold() + cold_chunks_; }
   std::size_t cold_chunks() const { return cold_chunks_; }
   // Second chance (CLOCK): makes those of the next `count` rows cold that nobody looked up since
-  // the last time round. Only of rows that the disk knows: call it only when what take_dirty() gave
-  // is written. False: no row is left that could become cold, until the next take_dirty() or
-  // restore().
+  // the last time round. Only of rows that the disk knows: call it only while no checkpoint is in
+  // progress. False: no row is left that could become cold, until the next checkpoint or restore().
   bool evict(std::size_t count);
   // Gives a cold row its value back.
   void restore(const Spot& spot, ByteView value);
   // The same of a chunk, from its row on the disk. False: damage.
   bool restore(const ColdRow& chunk, const std::optional<Bytes>& stored);
 
-  // Forgets every row and hands the memory over, to be freed at leisure.
+  // Forgets every row and hands the memory over, to be freed later. A checkpoint in progress must
+  // have encoded all records.
   Rows drop();
   // Frees some of the large collections that are gone; true while more is left.
   bool free_some(std::size_t count);
@@ -166,27 +170,14 @@ class Table {
   const Expiring& expiring() const { return deadlines_.expiring(); }
   std::uint64_t expired() const { return expired_; }  // rows that purge() deleted
 
-  // Rows that changed since the last call: visit(row), a row that is gone once more before it is
-  // freed.
-  std::size_t dirty_bytes() const { return dirty_bytes_; }
+  // Of what has changed and is not yet encoded for a checkpoint, roughly.
+  std::size_t dirty_bytes() const { return dirty_row_bytes_ + dirty_chunk_bytes_; }
   std::size_t dirty_chunk_bytes() const { return dirty_chunk_bytes_; }  // of them
-  template <class Visit>
-  void take_dirty(Visit visit);
-  // Within that: hands over what changed of a row's large collection, as put(key, type, elements)
-  // and gone(key), and answers what stands for it in the row.
-  using PutChunk = std::function<void(const Bytes& key, Type type, ByteView elements)>;
-  using GoneChunk = std::function<void(const Bytes& key)>;
-  Bytes write_large(const Row& row, const PutChunk& put, const GoneChunk& gone);
-  // Behind that: of large collections that are gone.
-  void take_gone(const GoneChunk& gone);
 
  private:
   friend Undo;
   friend class Scrubber;
-  struct DirtyRef {
-    std::uint64_t hash;
-    Slot slot;
-  };
+  friend class CheckpointEncoder;
 
   // `collection` is large(row).
   std::uint64_t fingerprint(const Row& row, const Large* collection) const;
@@ -220,6 +211,7 @@ class Table {
   bool evict_chunks(const Row& row, std::size_t& seen, std::size_t count);
 
   using Larges = std::unordered_map<std::uint64_t, Large>;
+  using ChunkLists = std::unordered_map<std::uint64_t, std::vector<std::uint32_t>>;
 
   Rows rows_;
   Deadlines deadlines_;
@@ -228,11 +220,13 @@ class Table {
   std::uint64_t digest_ = 0;
   std::uint64_t logical_bytes_ = 0;
   std::uint64_t scrub_position_ = 0;
-  std::uint64_t scrub_digest_ = 0;  // of the rows before that position, recomputed by the scrubber
-  std::vector<DirtyRef> dirty_;
-  std::size_t dirty_bytes_ = 0;
+  std::uint64_t scrub_digest_ = 0;   // of the rows before that position, recomputed by the scrubber
+  std::deque<std::uint64_t> dirty_;  // positions of the rows for the next checkpoint
+  bool epoch_ = false;               // of those rows
+  std::size_t dirty_row_bytes_ = 0;
   std::size_t dirty_chunk_bytes_ = 0;
-  std::bitset<4096> long_keys_;  // by hash; a bit stays set until drop()
+  CheckpointEncoder* encoder_ = nullptr;  // of the checkpoint in progress
+  std::bitset<4096> long_keys_;           // by hash; a bit stays set until drop()
   std::uint64_t expired_ = 0;
   std::uint64_t hand_ = 0;  // of the clock: a position among the rows
   unsigned laps_ = 0;       // times that it came round since it last found a row to make cold
@@ -248,7 +242,7 @@ class Table {
   std::size_t cold_chunks_ = 0;
   std::uint64_t chunk_hand_ = 0;  // of the clock, within a collection; 0: it is between rows
   std::uint64_t hand_in_ = 0;     // that collection
-  std::unordered_map<std::uint64_t, std::vector<std::uint32_t>> gone_;  // chunks that the disk has
+  ChunkLists gone_;               // chunks that the disk has
   // Values that lost their key. Listing their chunks for gone_ takes linear time, so it waits:
   // RENAME and Undo attach them again at once.
   Larges detached_;
@@ -257,30 +251,5 @@ class Table {
   std::vector<boost::intrusive_ptr<Chunks::Node>> loose_;
   std::vector<Larges> dropped_;
 };
-
-template <class Visit>
-void Table::take_dirty(Visit visit) {
-  constexpr std::size_t kAhead = 8;
-  for (std::size_t i = 0; i < dirty_.size(); ++i) {
-    if (i + 2 * kAhead < dirty_.size()) {
-      const auto& row = dirty_[i + kAhead];
-      const auto& bucket = dirty_[i + 2 * kAhead];
-      rows_.prefetch_row(row.slot, row.hash);
-      rows_.prefetch_bucket(bucket.slot, bucket.hash);
-    }
-    const auto& ref = dirty_[i];
-    // Another dirty row of the same bucket comes along; its own mark finds it clean then.
-    rows_.visit_bucket(ref.slot, ref.hash, [&](Row& row) {
-      if (row.dirty()) {
-        visit(static_cast<const Row&>(row), ref.slot);
-        row.set_dirty(false);
-      }
-      return row.gone();
-    });
-  }
-  dirty_.clear();
-  dirty_bytes_ = dirty_chunk_bytes_ = 0;
-  laps_ = 0;
-}
 
 }  // namespace kvorum::kv

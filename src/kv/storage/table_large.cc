@@ -42,14 +42,12 @@ std::size_t Table::value_bytes(const Row& row) const {
 void Table::count(const Large& large) {
   large_bytes_ += large.memory_bytes();
   cold_chunks_ += large.cold();
-  dirty_bytes_ += large.dirty_bytes();
   dirty_chunk_bytes_ += large.dirty_bytes();
 }
 
 void Table::discount(const Large& large) {
   large_bytes_ -= large.memory_bytes();
   cold_chunks_ -= large.cold();
-  dirty_bytes_ -= large.dirty_bytes();
   dirty_chunk_bytes_ -= large.dirty_bytes();
 }
 
@@ -89,6 +87,13 @@ Large Table::copy_of(const Large& large) {
   return copy;
 }
 
+Large Table::extract(const Spot& spot) {
+  note_before(spot);  // a checkpoint in progress may number its chunks
+  auto large = *find_large(*spot.row);
+  erase(spot);
+  return large;
+}
+
 void Table::put(const Spot& spot, Large large, Version version, std::optional<WallMs> deadline,
                 std::uint32_t tag) {
   const auto handle = large.handle();
@@ -108,28 +113,6 @@ Large& Table::change(const Spot& spot) {
 void Table::changed(const Spot& spot, Version version) {
   count(*find_large(*spot.row));
   after_change(spot.ref, **spot.link, version, spot.row->bytes());
-}
-
-Bytes Table::write_large(const Row& row, const PutChunk& put, const GoneChunk& gone) {
-  auto& large = *find_large(row);
-  const auto id = large.id();
-  discount(large);
-  auto stored = large.write(
-      [&](std::uint32_t number, ByteView elements) {
-        put(chunk_key(id, number), large.type_of(number), elements);
-      },
-      [&](std::uint32_t number) { gone(chunk_key(id, number)); });
-  count(large);
-  return stored;
-}
-
-void Table::take_gone(const GoneChunk& gone) {
-  release_detached(detached_.size());
-  for (const auto& [id, numbers] : std::exchange(gone_, {})) {
-    for (const auto number : numbers) {
-      gone(chunk_key(id, number));
-    }
-  }
 }
 
 bool Table::load_chunk(ByteView key, ByteView value, bool cold) {

@@ -16,6 +16,8 @@ constexpr Duration kFirstMarkerPause = 250ms;  // doubles with each attempt
 constexpr Duration kCaptureTimeout = 3s;       // below the default request timeout
 constexpr Duration kAttemptInterval = 1s;
 constexpr Duration kCutTimeout = 20s;
+constexpr Duration kMaxCheckpointWait = 1500ms;
+constexpr Duration kCheckpointPoll = 10ms;
 
 // The other nodes measure the pause with their own clocks, which may run faster.
 Duration safe_part(Duration pause) { return pause / 5 * 4; }
@@ -36,13 +38,18 @@ void BackupCut::drain(Output& out) {
 
 void BackupCut::advance(Output& out) {
   if (!outcome_ && marker_.id == 0 && deps_.runtime.now().mono >= retry_at_) {
-    begin_attempt();
+    if (should_wait_for_checkpoints()) {
+      retry_at_ = deps_.runtime.now().mono + kCheckpointPoll;
+    } else {
+      begin_attempt();
+    }
   }
   if (outcome_ || marker_.id == 0) {
     return;
   }
   check_markers();
-  capture(out);
+  capture();
+  open_cursors(out);
   if (marker_.id != 0 && committed_ && pending_.empty() && cursors_ == captured_.size()) {
     CHECK_EQ(captured_.size(), marker_.partitions);
     outcome_.emplace();
@@ -52,8 +59,18 @@ void BackupCut::advance(Output& out) {
 Instant BackupCut::next_deadline() const {
   return outcome_          ? Instant::max()
          : marker_.id == 0 ? retry_at_
-         : committed_      ? started_ + kCaptureTimeout
+         : committed_      ? started_ + timeout()
                            : started_ + safe_part(marker_.pause);
+}
+
+// No partition waits for the backup while the checkpoints are written.
+Duration BackupCut::timeout() const { return pending_.empty() ? kCutTimeout : kCaptureTimeout; }
+
+// A partition with a checkpoint in progress would have to wait at its marker until that is written.
+bool BackupCut::should_wait_for_checkpoints() const {
+  return deps_.runtime.now().mono < deadline_ - kCutTimeout + kMaxCheckpointWait &&
+         std::any_of(deps_.partitions.begin(), deps_.partitions.end(),
+                     [](const auto& one) { return one.second->checkpointer().is_writing(); });
 }
 
 void BackupCut::begin_attempt() {
@@ -100,7 +117,7 @@ void BackupCut::check_markers() {
   const auto elapsed = deps_.runtime.now().mono - started_;
   if (!committed_ && elapsed >= safe_part(marker_.pause)) {
     fail_attempt("a partition was too slow to commit, or busy with a long command");
-  } else if (elapsed >= kCaptureTimeout) {
+  } else if (elapsed >= timeout()) {
     const bool is_busy = std::ranges::any_of(pending_, [this](const auto& one) {
       const auto* const partition = deps_.partitions.find(one.first);
       return partition != nullptr && partition->is_locked();
@@ -114,7 +131,7 @@ void BackupCut::check_markers() {
   }
 }
 
-void BackupCut::capture(Output& out) {
+void BackupCut::capture() {
   for (auto next = pending_.begin(); next != pending_.end();) {
     const auto current = next++;
     auto* const partition = deps_.partitions.find(current->first);
@@ -127,16 +144,33 @@ void BackupCut::capture(Output& out) {
       continue;
     }
     const auto& machine = partition->machine();
-    if (partition->checkpointer().durable_applied() == machine.applied()) {
+    if (partition->checkpointer().newest() == machine.applied()) {
       auto& captured = captured_[current->first];
       captured.record.applied = machine.applied();
       captured.state_digest = machine.state_digest();
       captured.keys = machine.size();
-      out.disk.emplace_back(CursorJob{marker_.id, current->first});
+      writing_.insert(current->first);
       deps_.gate.release(current->first);
       pending_.erase(current);
     } else if (!std::exchange(current->second, true)) {
       partition->request_checkpoint();
+    }
+  }
+}
+
+// In the iteration in which a checkpoint is reported as written, so before the next one can be.
+void BackupCut::open_cursors(Output& out) {
+  for (auto next = writing_.begin(); next != writing_.end();) {
+    const auto id = *next;
+    const auto* const partition = deps_.partitions.find(id);
+    if (partition == nullptr) {
+      return fail_attempt("the keyspaces changed meanwhile");
+    }
+    if (partition->checkpointer().durable_applied() >= captured_.at(id).record.applied) {
+      out.disk.emplace_back(CursorJob{marker_.id, id});
+      next = writing_.erase(next);
+    } else {
+      ++next;
     }
   }
 }
@@ -165,6 +199,7 @@ void BackupCut::fail_attempt(const std::string& reason) {
   marker_.id = 0;
   committed_ = false;
   pending_.clear();
+  writing_.clear();
   captured_.clear();
   cursors_ = 0;
   retry_at_ = deps_.runtime.now().mono + kAttemptInterval;

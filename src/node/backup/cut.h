@@ -49,9 +49,12 @@ class BackupCut {
  private:
   void advance(Output& out);
   Instant next_deadline() const;
+  Duration timeout() const;
+  bool should_wait_for_checkpoints() const;
   void begin_attempt();
   void check_markers();
-  void capture(Output& out);
+  void capture();
+  void open_cursors(Output& out);
   void fail_attempt(const std::string& reason);
 
   Deps deps_;
@@ -66,6 +69,7 @@ class BackupCut {
   bool committed_ = false;
   KeyspaceTable keyspaces_;
   std::map<PartitionId, bool> pending_;  // true: its checkpoint is requested
+  std::set<PartitionId> writing_;        // captured, and their checkpoint is not yet written
   std::map<PartitionId, Captured> captured_;
   std::size_t cursors_ = 0;
 };

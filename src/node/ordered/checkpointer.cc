@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/check.h"
+#include "base/mutant.h"
 #include "model/meta.h"
 #include "raft/message.h"
 
@@ -23,6 +25,20 @@ constexpr std::size_t kMinDirtyBytes = std::size_t{32} << 10;
 
 constexpr Duration kPostponement = 10ms;  // while other checkpoints wait for the disk
 
+// With more changes than this many checkpoints take, writes slow down. One more limits them to 50
+// MB a second, two more to half of that, and so on.
+constexpr std::size_t kUnthrottledCheckpoints = 2;
+constexpr Duration kDelayPerByte{20};
+
+// A fraction of the interval that differs between nodes and between partitions. Multiples of the
+// golden ratio are spread evenly however many there are.
+Duration staggered(Duration interval, NodeId node, PartitionId partition) {
+  constexpr std::int64_t kSteps = 1024;
+  constexpr std::int64_t kGolden = 633;
+  const auto number = std::int64_t{node.value()} + 7 * std::int64_t{partition.value()};
+  return interval - interval / kSteps * (number * kGolden % kSteps);
+}
+
 }  // namespace
 
 Result<void> Checkpointer::open(const store::Store& store) {
@@ -32,7 +48,8 @@ Result<void> Checkpointer::open(const store::Store& store) {
   }
   const auto applied = state_.machine->applied();
   durable_applied_ = applied;
-  timer_.set(runtime_.now().mono + runtime_.options().checkpoint_interval);
+  timer_.set(runtime_.now().mono +
+             staggered(runtime_.options().checkpoint_interval, runtime_.self(), state_.id));
   const auto behind = [&](Index index) {
     return store.log_bytes(state_.id, index.next(), applied);
   };
@@ -56,49 +73,72 @@ Result<void> Checkpointer::open(const store::Store& store) {
   return {};
 }
 
+// Chunks count half: few changes make many bytes, which are copied faster than short records.
+std::size_t Checkpointer::dirty_weight() const {
+  return state_.machine->dirty_bytes() - state_.machine->dirty_chunk_bytes() / 2;
+}
+
 bool Checkpointer::has_much_to_write() const {
   const auto& machine = *state_.machine;
   const auto dirty = machine.dirty_bytes();
   const auto plan = memory_.plan();
-  // Chunks count half: few changes make many bytes, which are copied faster than short records.
-  return dirty - machine.dirty_chunk_bytes() / 2 >= plan.checkpoint_bytes ||
+  return dirty_weight() >= plan.checkpoint_bytes ||
          replay_.bytes() >= (disk_.is_low() ? kScarceLogBytes : kCheckpointLogBytes) ||
          replay_.should_shrink(plan.replay_bytes) ||
          (dirty >= kMinDirtyBytes + machine.memory_bytes() / kDirtyPart &&
           memory_.available_to(state_.id) == 0);
 }
 
-bool Checkpointer::checkpoint(store::Batch& batch, bool allowed, Now now) {
-  if (!is_due(now)) {
-    return false;
+void Checkpointer::begin_if_due(bool allowed, Now now) {
+  const bool is_needed = has_much_to_write() || newest() < checkpoint_wanted_;
+  const bool is_crowded = writing_.total() >= memory_.plan().writing_bytes;
+  if (writer_) {
+    // No value is evicted until it is written.
+    if (is_needed || is_crowded || memory_.available_to(state_.id) == 0) {
+      writer_->hurry();
+    }
+    return;
+  }
+  if (!is_needed && !timer_.is_due(now.mono)) {
+    return;
   }
   timer_.set(now.mono + runtime_.options().checkpoint_interval);
-  if (checkpointing_ || !allowed || state_.machine->applied() == durable_applied_) {
-    return false;
+  if (!allowed || state_.machine->applied() == durable_applied_) {
+    return;
   }
-  if (state_.id != kMetaPartition && writing_.total() >= memory_.plan().writing_bytes) {
+  if (state_.id != kMetaPartition && is_crowded) {
     timer_.set(now.mono + kPostponement);
-    return false;
+    return;
   }
   const auto dirty = state_.machine->dirty_bytes();
-  if (!disk_.reserve(dirty)) {  // until there is room the log has what they are
-    return false;
+  if (!disk_.reserve(dirty)) {  // the log keeps the changes until there is space
+    return;
   }
-  checkpointing_ = true;
   writing_.set(dirty);
   replay_.set(0);
-  state_.machine->take_dirty(raft::encode(state_.config), batch);
-  batch.sync =
-      batch.sync || state_.id == kMetaPartition;  // user changes are confirmed on this basis
+  writer_.emplace(runtime_, state_, on_timer_);
   state_.first_record.reset();
   marks_.push_back({state_.machine->applied(), state_.machine->applied_term(), log_bytes_});
-  return true;
 }
 
-void Checkpointer::on_written(Index index) {
+Index Checkpointer::on_written() {
+  CHECK(writer_.has_value());
+  const auto index = writer_->index();
   durable_applied_ = std::max(durable_applied_, index);
-  checkpointing_ = false;
+  writer_.reset();
   writing_.set(0);
+  return index;
+}
+
+Duration Checkpointer::write_delay(const Entry& entry) const {
+  if (!writer_) {
+    return {};
+  }
+  const auto limit = memory_.plan().checkpoint_bytes;
+  const auto backlog = dirty_weight();
+  const auto excess = backlog - std::min(backlog, kUnthrottledCheckpoints * limit);
+  const auto delayed_bytes = entry.byte_size() * excess / limit;
+  return kDelayPerByte * static_cast<std::int64_t>(delayed_bytes);
 }
 
 void Checkpointer::on_state_replaced() {
@@ -119,7 +159,8 @@ std::optional<raft::Compacted> Checkpointer::compact(store::Batch& batch) {
   const auto keep = disk_.is_low() ? 0 : factor * runtime_.options().log_keep_bytes;
   std::size_t cut = 0;
   for (std::size_t i = 1; i < marks_.size(); ++i) {
-    if (marks_[i].applied <= durable_applied_ && log_bytes_ - marks_[i].log_bytes >= keep) {
+    if ((marks_[i].applied <= durable_applied_ || KVORUM_MUTANT(kTruncateEarly)) &&
+        log_bytes_ - marks_[i].log_bytes >= keep) {
       cut = i;
     }
   }

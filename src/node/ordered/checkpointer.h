@@ -1,4 +1,4 @@
-// Writes changed keys to disk from time to time, and truncates the log at those checkpoints.
+// Decides when changed keys are written to disk, and truncates the log at those checkpoints.
 #pragma once
 
 #include <cstdint>
@@ -7,6 +7,7 @@
 
 #include "model/entry.h"
 #include "node/ordered/applied_state.h"
+#include "node/ordered/checkpoint_writer.h"
 #include "node/resources/disk_budget.h"
 #include "node/resources/memory_budget.h"
 #include "node/runtime.h"
@@ -23,7 +24,8 @@ class Checkpointer {
         disk_(disk),
         memory_(memory),
         state_(state),
-        timer_(runtime.timers(), std::move(on_timer)) {}
+        on_timer_(std::move(on_timer)),
+        timer_(runtime.timers(), on_timer_) {}
   // Finds where the stored log can be truncated. Otherwise a log that grows little between restarts
   // would never be.
   Result<void> open(const store::Store& store);
@@ -36,13 +38,14 @@ class Checkpointer {
   void hurry(Instant now) { timer_.set(now); }
   // Keeps trying until everything applied so far is in a checkpoint.
   void require() { checkpoint_wanted_ = state_.machine->applied(); }
-  bool is_due(Now now) const {
-    return timer_.is_due(now.mono) || has_much_to_write() || durable_applied_ < checkpoint_wanted_;
-  }
-  // Adds a checkpoint to the batch if one is due and `allowed`. Returns whether it did. On a fiber
-  // it may be suspended; the state must not change meanwhile.
-  bool checkpoint(store::Batch& batch, bool allowed, Now now);
-  void on_written(Index index);
+  // Begins a checkpoint if one is due and `allowed`. The keys must not be locked.
+  void begin_if_due(bool allowed, Now now);
+  // Of the checkpoint in progress; null if there is none.
+  CheckpointWriter* writer() { return writer_ ? &*writer_ : nullptr; }
+  // That checkpoint is durable. Returns its index.
+  Index on_written();
+  // How long new writes should wait after this entry, because checkpoints are falling behind.
+  Duration write_delay(const Entry& entry) const;
   void on_state_replaced();
   // Truncates at the newest durable checkpoint that leaves log_keep_bytes for lagging followers,
   // or at the newest one while the disk is short of space.
@@ -52,7 +55,9 @@ class Checkpointer {
   // Drops applied entries from memory while all partitions together hold too many.
   void trim_log_cache(raft::Raft& raft);
 
-  bool is_writing() const { return checkpointing_; }
+  bool is_writing() const { return writer_.has_value(); }
+  // The index of the newest checkpoint, even if that is still in progress.
+  Index newest() const { return writer_ ? writer_->index() : durable_applied_; }
   Index durable_applied() const { return durable_applied_; }
 
  private:
@@ -63,6 +68,7 @@ class Checkpointer {
     std::uint64_t log_bytes;  // up to there
   };
 
+  std::size_t dirty_weight() const;
   bool has_much_to_write() const;
 
   Runtime& runtime_;
@@ -71,8 +77,9 @@ class Checkpointer {
   AppliedState& state_;
   Index durable_applied_;
   Index checkpoint_wanted_;
+  Timer::Callback on_timer_;
   Timer timer_;
-  bool checkpointing_ = false;
+  std::optional<CheckpointWriter> writer_;
   std::deque<Mark> marks_;
   Instant transfer_until_ = Instant::min();
   std::uint64_t log_bytes_ = 0;  // of the applied entries, including those found at the start

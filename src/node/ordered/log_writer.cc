@@ -65,9 +65,11 @@ void LogWriter::collect(raft::Output& effects, Output& out, store::Batch& batch,
   }
 }
 
-void LogWriter::add_checkpoint(Index index) {
-  flights_.emplace_back().checkpoint = index;
-  needs_ticket_ = true;
+void LogWriter::add_checkpoint(CheckpointWriter::Added added) {
+  if (added != CheckpointWriter::Added::kNothing) {
+    flights_.emplace_back().checkpoint = added;
+    needs_ticket_ = true;
+  }
 }
 
 void LogWriter::add_repair() {
@@ -97,9 +99,10 @@ bool LogWriter::persisted(std::uint64_t ticket, Now now) {
         std::make_move_iterator(flight.messages.begin()),
         std::make_move_iterator(flight.messages.end()), std::back_inserter(persisted_sends_),
         [this](const raft::Message& message) { return message.term >= group_.raft().term(); });
-    if (flight.checkpoint) {
-      checkpointer_.on_written(*flight.checkpoint);
-      integrity_.on_checkpoint_written(*flight.checkpoint);
+    if (flight.checkpoint == CheckpointWriter::Added::kSync) {
+      checkpointer_.writer()->on_synced();
+    } else if (flight.checkpoint == CheckpointWriter::Added::kCheckpoint) {
+      integrity_.on_checkpoint_written(checkpointer_.on_written());
     }
     if (flight.repair) {
       integrity_.on_repair_written();

@@ -29,8 +29,8 @@ class LogWriter {
         integrity_(integrity) {}
 
   void collect(raft::Output& effects, Output& out, store::Batch& batch, Now now);
-  // The current batch also holds a checkpoint, or a part of a repair.
-  void add_checkpoint(Index index);
+  // The current batch also holds a step of a checkpoint, or a part of a repair.
+  void add_checkpoint(CheckpointWriter::Added added);
   void add_repair();
 
   bool waits_for_disk() const { return needs_ticket_; }
@@ -47,7 +47,7 @@ class LogWriter {
     std::uint64_t ticket = 0;
     std::uint64_t raft_ticket = 0;  // 0: none
     std::vector<raft::Message> messages;
-    std::optional<Index> checkpoint;
+    CheckpointWriter::Added checkpoint = CheckpointWriter::Added::kNothing;
     std::optional<raft::Compacted> compacted;
     bool repair = false;
   };

@@ -172,9 +172,8 @@ void Partition::drain(Output& out, store::Batch& batch, Now now) {
   group_.drain(effects_, now);
   if (std::any_of(effects_.snapshot_writes.begin(), effects_.snapshot_writes.end(),
                   [](const raft::SnapshotWrite& write) { return write.last; })) {
-    worker_.finish();  // a checkpoint must not reach the disk after the snapshot
+    flush_checkpoint(batch);
   }
-  submit_checkpoint(batch);
   install_new_state();  // before the next snapshot, whose first chunk may be among the effects
   log_.collect(effects_, out, batch, now);
   if (effects_.role_changed) {
@@ -194,7 +193,7 @@ void Partition::drain(Output& out, store::Batch& batch, Now now) {
   }
   read_index_.on_applied(machine().applied());
   read_index_.finish_rounds(effects_, machine().applied());
-  checkpoint(batch, now);
+  checkpoint(out, batch, now);
   raft_timer_.set(effects_.wake_at);
   has_more_ =
       !is_locked() && (state_.machine->free_some() || applier_.has_work() || cold_.has_arrived());
@@ -233,27 +232,32 @@ bool Partition::is_idle() const {
          !evaluator_.has_queue() && !marker_ && idle_actions_.empty() && !needs_drain();
 }
 
-void Partition::checkpoint(store::Batch& batch, Now now) {
-  if (is_locked() || !checkpointer_.is_due(now)) {
+void Partition::checkpoint(Output& out, store::Batch& batch, Now now) {
+  if (!is_locked()) {
+    checkpointer_.begin_if_due(integrity_.may_checkpoint(machine().applied()), now);
+  }
+  auto* const writer = checkpointer_.writer();
+  if (writer == nullptr) {
     return;
   }
-  const bool allowed = integrity_.may_checkpoint(machine().applied());
-  worker_.start(Worker::Task::kCheckpoint, [this, allowed, now] {
-    store::Batch own;
-    if (checkpointer_.checkpoint(own, allowed, now)) {
-      checkpoint_ = std::move(own);
-    }
-  });
-  submit_checkpoint(batch);
+  if (!is_locked() && writer->is_slice_due(now.mono)) {
+    worker_.start(Worker::Task::kCheckpoint, [writer, now] { writer->encode_slice(now.mono); });
+  }
+  const bool may_ingest = deps_.version.allows(kIngestSince) && !deps_.disk.is_low();
+  log_.add_checkpoint(writer->drain(batch, out, may_ingest));
 }
 
-void Partition::submit_checkpoint(store::Batch& batch) {
-  if (checkpoint_) {
-    auto& operations = checkpoint_->operations;
-    std::move(operations.begin(), operations.end(), std::back_inserter(batch.operations));
-    batch.sync = batch.sync || checkpoint_->sync;
-    checkpoint_.reset();
-    log_.add_checkpoint(machine().applied());
+void Partition::flush_checkpoint(store::Batch& batch) {
+  worker_.finish();
+  if (auto* const writer = checkpointer_.writer()) {
+    log_.add_checkpoint(writer->flush(batch));
+  }
+}
+
+void Partition::ingested(const IngestDone& done) {
+  wake();
+  if (auto* const writer = checkpointer_.writer(); writer != nullptr && writer->on_ingested(done)) {
+    integrity_.on_checkpoint_written(checkpointer_.on_written());
   }
 }
 
@@ -368,6 +372,7 @@ void Partition::apply() {
     applier_.apply([this](const Entry& entry) {
       const auto at = deps_.runtime.now().mono;
       checkpointer_.on_applied(entry);
+      proposer_.delay(checkpointer_.write_delay(entry));
       if (machine().scripts().last_kept() == entry.index && raft().role() == raft::Role::kLeader) {
         // Other databases use this script too. The round announces the commit before a heartbeat.
         read_index_.request(ConnId(), at);
@@ -387,6 +392,9 @@ void Partition::apply() {
 void Partition::check_integrity(Output& out, store::Batch& batch, Now now) {
   if (integrity_.drain(raft(), *state_.machine, out, batch, now.mono)) {
     checkpointer_.hurry(now.mono);
+  }
+  if (integrity_.quarantined()) {
+    flush_checkpoint(batch);
   }
   if (integrity_.repair(*state_.machine, applier_.backlog(), out, batch, now.mono)) {
     log_.add_repair();

@@ -136,6 +136,7 @@ class Partition {
   }
   void step(SnapshotDone done, Now now);
   void fetched(FetchDone done);
+  void ingested(const IngestDone& done);
   void moving(NodeId peer, Instant since, Now now);
   void persisted(std::uint64_t ticket, Now now);
   // The follower hears of a new commit index in the next drain(), without waiting for a heartbeat.
@@ -187,9 +188,9 @@ class Partition {
   void restore_fetched();
   void note_markers();
   void apply();
-  void checkpoint(store::Batch& batch, Now now);
-  // Moves a finished checkpoint to the batch.
-  void submit_checkpoint(store::Batch& batch);
+  void checkpoint(Output& out, store::Batch& batch, Now now);
+  // Before a snapshot or a repair replaces the stored state, which no checkpoint may overwrite.
+  void flush_checkpoint(store::Batch& batch);
   void check_integrity(Output& out, store::Batch& batch, Now now);
 
   const Deps& deps_;
@@ -213,10 +214,9 @@ class Partition {
   SnapshotReceiver snapshots_;
   Integrity integrity_;
   LogWriter log_;
-  std::optional<FetchDone> scanned_;        // waits for the lock
-  std::optional<store::Batch> checkpoint_;  // finished by the worker
-  raft::Output effects_;                    // reused by each drain()
-  std::optional<BackupMarker> marker_;      // waits for the end of an evaluation
+  std::optional<FetchDone> scanned_;    // waits for the lock
+  raft::Output effects_;                // reused by each drain()
+  std::optional<BackupMarker> marker_;  // waits for the end of an evaluation
   std::map<IdleAction, std::function<void()>> idle_actions_;
   bool paused_ = false;  // at a marker, as of the last drain()
   bool woken_ = false;

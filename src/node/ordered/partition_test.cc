@@ -45,7 +45,16 @@ struct CheckpointerTest : RuntimeFixture {
     write();
   }
   void write() { log.apply(kv::Spec{Op::kSet, {"k", "v"}}); }
-  bool checkpoint() { return checkpointer.checkpoint(batch, true, now()); }
+  // Whether a new checkpoint began. It is then completed in the batch.
+  bool checkpoint() {
+    const bool was_writing = checkpointer.is_writing();
+    checkpointer.begin_if_due(true, now());
+    if (was_writing || !checkpointer.is_writing()) {
+      return false;
+    }
+    checkpointer.writer()->flush(batch);
+    return true;
+  }
 
   DiskBudget disk{runtime};
   MemoryBudget memory{runtime};
@@ -62,7 +71,7 @@ TEST_F(CheckpointerTest, WaitsForIntervalAndForPreviousCheckpoint) {
   write();
   checkpointer.require();
   EXPECT_FALSE(checkpoint());
-  checkpointer.on_written(Index(1));
+  EXPECT_EQ(checkpointer.on_written(), Index(1));
   EXPECT_TRUE(checkpoint());
 }
 
@@ -71,7 +80,7 @@ TEST_F(CheckpointerTest, TruncatesLogOnlyAtDurableCheckpoint) {
   checkpointer.require();
   ASSERT_TRUE(checkpoint());
   EXPECT_FALSE(checkpointer.compact(batch));
-  checkpointer.on_written(Index(1));
+  EXPECT_EQ(checkpointer.on_written(), Index(1));
   EXPECT_TRUE(checkpointer.compact(batch));
 }
 

@@ -24,6 +24,7 @@ constexpr Duration kGatherMost = 1ms;
 // A follower that hears nothing of its runs sends them again. They may only be slow because they
 // are long, so each time it waits twice as long, up to so many times its first wait.
 constexpr int kResendMost = 8;
+constexpr Duration kMaxProposalDelay = 100ms;
 
 }  // namespace
 
@@ -56,6 +57,17 @@ void Proposer::on_applied(std::uint64_t done_before, Now now) {
                   : now.mono + std::min((now.mono - sealed_at_) / kGatherPart, kGatherMost));
 }
 
+void Proposer::delay(Duration time) {
+  if (time > Duration() && group_.raft().role() == raft::Role::kLeader) {
+    const auto now = runtime_.now().mono;
+    delay_.set(std::min((delay_.is_pending() ? delay_.at() : now) + time, now + kMaxProposalDelay));
+  }
+}
+
+bool Proposer::is_delayed() const {
+  return delay_.is_pending() && group_.raft().role() == raft::Role::kLeader;
+}
+
 void Proposer::tick(Now now) {
   if (gather_.is_due(now.mono)) {
     awaited_ = 0;
@@ -67,7 +79,7 @@ bool Proposer::needs_drain() const {
   const bool moved = group_.raft().leader() &&
                      (group_.raft().leader() != sent_to_ || group_.raft().term() != sent_in_);
   const bool runs = (outbox_.has_open() && !holds_back()) || resend_;
-  return (runs && group_.raft().leader()) || moved || !forwarded_.empty();
+  return moved || (!is_delayed() && ((runs && group_.raft().leader()) || !forwarded_.empty()));
 }
 
 void Proposer::follow_leader() {
@@ -91,6 +103,9 @@ void Proposer::drain(Evaluator& evaluator, Output& out, Now now) {
     resend_timer_.cancel();
     forwarded_.clear();
     return;  // what is open stays open: a command that times out now was never sent
+  }
+  if (is_delayed()) {
+    return;
   }
   const bool leads = leader == runtime_.self();
   const auto least = 2 * runtime_.options().election_timeout;

@@ -24,7 +24,8 @@ class Proposer {
         group_(group),
         outbox_(runtime.client_id()),
         gather_(runtime.timers(), on_timer),
-        resend_timer_(runtime.timers(), on_timer) {}
+        resend_timer_(runtime.timers(), on_timer),
+        delay_(runtime.timers(), on_timer) {}
 
   Outbox& outbox() { return outbox_; }
   const Outbox& outbox() const { return outbox_; }
@@ -37,6 +38,8 @@ class Proposer {
   void on_transfer(NodeId peer, Now now);
   // The commands after `done_before` were applied in this iteration.
   void on_applied(std::uint64_t done_before, Now now);
+  // On the leader: proposes nothing for that much longer.
+  void delay(Duration time);
   void tick(Now now);
 
   bool needs_drain() const;
@@ -49,6 +52,7 @@ class Proposer {
     bool needs_evaluation = false;
   };
 
+  bool is_delayed() const;
   void follow_leader();
   // Whether the open run waits for more commands.
   bool holds_back() const;
@@ -64,6 +68,7 @@ class Proposer {
   bool resend_ = false;
   Timer resend_timer_;
   Duration resend_wait_{};  // doubles with each resend that had no effect
+  Timer delay_;
   std::vector<Forwarded> forwarded_;
   NodeId sent_to_;
   Term sent_in_;

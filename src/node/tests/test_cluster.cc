@@ -54,6 +54,7 @@ void TestCluster::start(std::uint32_t id, bool init) {
   node.fetcher = std::make_unique<Disk>(*node.store);
   node.jobs.clear();
   node.fetches.clear();
+  node.ingests.clear();
   auto opened = Node::open(options, *node.store, *node.connections, now(node));
   CHECK(opened.has_value(), "{}", opened ? "" : to_string(opened.error()));
   node.node = std::move(*opened);
@@ -95,6 +96,7 @@ void TestCluster::crash(std::uint32_t id) {
   node(id).node.reset();
   node(id).jobs.clear();
   node(id).fetches.clear();
+  node(id).ingests.clear();
   std::erase_if(packets_, [&](const Packet& packet) {
     return packet.to == NodeId(id) || packet.from == NodeId(id);
   });
@@ -159,7 +161,8 @@ std::string TestCluster::ask(std::uint32_t id, const std::string& line) {
 
 bool TestCluster::run_disk(TestNode& node) {
   const bool wrote = run_jobs(node, *node.disk, node.jobs, node.disk_held);
-  return run_jobs(node, *node.fetcher, node.fetches, node.fetches_held) || wrote;
+  const bool ingested = run_jobs(node, *node.fetcher, node.ingests, node.ingests_held);
+  return run_jobs(node, *node.fetcher, node.fetches, node.fetches_held) || wrote || ingested;
 }
 
 bool TestCluster::run_jobs(TestNode& node, Disk& disk, std::vector<DiskJob>& jobs, bool held) {
@@ -228,6 +231,7 @@ void TestCluster::turn() {
     for (auto& job : node.out.fetches) {
       node.fetches.push_back(std::move(job));
     }
+    std::ranges::move(node.out.checkpoints, std::back_inserter(node.ingests));
     for (auto& message : node.out.messages) {
       const auto to = message.message.to;
       packets_.push_back({id, to, std::move(message)});
@@ -251,7 +255,8 @@ void TestCluster::turn() {
       }
     }
     busy = busy || (!node.jobs.empty() && !node.disk_held) ||
-           (!node.fetches.empty() && !node.fetches_held);
+           (!node.fetches.empty() && !node.fetches_held) ||
+           (!node.ingests.empty() && !node.ingests_held);
     wake_at = std::min(wake_at, node.out.wake_at);
   }
   busy = busy || !packets_.empty();

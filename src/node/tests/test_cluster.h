@@ -29,6 +29,8 @@ struct TestNode {
   std::unique_ptr<Disk> fetcher;
   std::vector<DiskJob> fetches;  // handed out and not run
   bool fetches_held = false;
+  std::vector<DiskJob> ingests;
+  bool ingests_held = false;
   Output out;
   std::string notes;      // its log, since it was made
   bool may_stop = false;  // by itself, which then counts as a crash

@@ -1,0 +1,140 @@
+#include "kv/storage/checkpoint_encoder.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/check.h"
+#include "base/mutant.h"
+#include "base/work.h"
+#include "kv/storage/stored_row.h"
+
+namespace kvorum::kv {
+namespace {
+
+// A checkpoint is built in pieces, so that no long buffer is ever reallocated.
+constexpr std::size_t kCheckpointPieceBytes = std::size_t{512} << 10;
+constexpr std::size_t kMaxChangeHead = 64;
+constexpr std::int64_t kEncodeRecordNs = 200;
+constexpr std::size_t kPrefetchDistance = 8;
+
+}  // namespace
+
+CheckpointEncoder::CheckpointEncoder(Table& table)
+    : table_(table), first_piece_bytes_(std::min(table.dirty_bytes(), kCheckpointPieceBytes)) {
+  CHECK(table.encoder_ == nullptr && table.undo_ == nullptr);
+  table.release_detached(table.detached_.size());
+  deleted_.swap(table.gone_);
+  positions_.swap(table.dirty_);
+  table.dirty_row_bytes_ = 0;
+  table.epoch_ = !table.epoch_;
+  table.laps_ = 0;
+  table.encoder_ = this;
+}
+
+void CheckpointEncoder::before_change(Row& row, Slot slot) {
+  if (is_pending(row) && !KVORUM_MUTANT(kMixedCheckpoint)) {
+    encode_row(row, slot);
+  }
+}
+
+bool CheckpointEncoder::encode(std::int64_t budget_ns) {
+  spent_ns_ = 0;
+  while (!chunks_.empty() || !positions_.empty() || !deleted_.empty()) {
+    if (spent_ns_ > budget_ns) {
+      return false;
+    }
+    if (!chunks_.empty()) {
+      encode_next_chunk();
+    } else if (!positions_.empty()) {
+      encode_next_bucket();
+    } else {
+      delete_next_chunk();
+    }
+  }
+  return true;
+}
+
+store::RowChanges& CheckpointEncoder::piece_for(std::size_t bytes) {
+  const auto cost = kEncodeRecordNs + static_cast<std::int64_t>(bytes / 2);
+  spent_ns_ += cost;
+  work::charge(cost);
+  const auto needed = bytes + kMaxChangeHead;
+  if (pieces_.empty() || pieces_.back().bytes() + needed > kCheckpointPieceBytes) {
+    const auto usual = pieces_.empty() ? first_piece_bytes_ : kCheckpointPieceBytes;
+    pieces_.emplace_back().reserve(std::max(usual, needed));
+  }
+  return pieces_.back();
+}
+
+void CheckpointEncoder::encode_row(Row& row, Slot slot) {
+  const auto slot_key = stored_slot_key(slot);
+  if (row.gone()) {
+    piece_for(row.bytes()).erase(Bytes(slot_key).append(row.key()));
+  } else {
+    auto* const large = table_.find_large(row);
+    const auto chunk_list = large != nullptr ? list_chunks(*large) : Bytes();
+    const auto value = large != nullptr ? ByteView(chunk_list) : row.value();
+    piece_for(row.key().size() + value.size())
+        .put({slot_key, row.key()}, {stored_head(row, table_.deadline(row)), value});
+  }
+  row.set_dirty(false);
+}
+
+// Queues the chunks that changed, and returns the value of the key's record.
+Bytes CheckpointEncoder::list_chunks(Large& large) {
+  const auto id = large.id();
+  table_.discount(large);
+  auto value = large.write(
+      [&](std::uint32_t number, const boost::intrusive_ptr<Chunks::Node>& node) {
+        chunks_.push_back({{id, number}, large.type_of(number), node});
+      },
+      [&](std::uint32_t number) {
+        chunks_.push_back({{id, number}, {}, nullptr});
+      });
+  table_.count(large);
+  return value;
+}
+
+void CheckpointEncoder::encode_next_bucket() {
+  auto& rows = table_.rows_;
+  if (positions_.size() > 2 * kPrefetchDistance) {
+    const auto near = positions_[kPrefetchDistance];
+    const auto far = positions_[2 * kPrefetchDistance];
+    rows.prefetch_row(Rows::slot_at(near), Rows::hash_at(near));
+    rows.prefetch_bucket(Rows::slot_at(far), Rows::hash_at(far));
+  }
+  const auto position = positions_.front();
+  positions_.pop_front();
+  const auto slot = Rows::slot_at(position);
+  spent_ns_ += work::kCompareNs;
+  rows.visit_bucket(slot, Rows::hash_at(position), [&](Row& row) {
+    if (!is_pending(row)) {
+      return false;
+    }
+    encode_row(row, slot);
+    return row.gone();  // frees it
+  });
+}
+
+void CheckpointEncoder::encode_next_chunk() {
+  const auto change = std::move(chunks_.front());
+  chunks_.pop_front();
+  const auto key = chunk_key(change.place.collection, change.place.number);
+  if (change.node == nullptr) {
+    piece_for(0).erase(key);
+    return;
+  }
+  const auto head = static_cast<char>(change.type);
+  piece_for(change.node->bytes.size()).put({key}, {ByteView(&head, 1), change.node->bytes});
+}
+
+void CheckpointEncoder::delete_next_chunk() {
+  auto& [id, numbers] = *deleted_.begin();
+  piece_for(0).erase(chunk_key(id, numbers.back()));
+  numbers.pop_back();
+  if (numbers.empty()) {
+    deleted_.erase(deleted_.begin());
+  }
+}
+
+}  // namespace kvorum::kv

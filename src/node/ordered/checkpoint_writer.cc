@@ -1,0 +1,103 @@
+#include "node/ordered/checkpoint_writer.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+#include <variant>
+
+#include "model/meta.h"
+#include "node/options.h"
+#include "raft/message.h"
+
+namespace kvorum::node {
+namespace {
+
+// In each period, encoding gets this part of a work slice: by default, a quarter of the time.
+constexpr Duration kEncodingPeriod = std::chrono::microseconds(400);
+constexpr std::int64_t kEncodingSlicePart = 20;
+
+}  // namespace
+
+CheckpointWriter::CheckpointWriter(Runtime& runtime, AppliedState& state, Timer::Callback on_timer)
+    : runtime_(runtime),
+      state_(state),
+      index_(state.machine->applied()),
+      slice_(runtime.timers(), std::move(on_timer)),
+      sliced_at_(runtime.now().mono - 2 * kEncodingPeriod) {
+  state.machine->begin_checkpoint(raft::encode(state.config));
+  slice_.set(runtime.now().mono);
+}
+
+// Slices grow with the time between them, so that long iterations do not starve the checkpoint.
+void CheckpointWriter::encode_slice(Instant now) {
+  const auto period = checkpoint_->urgent ? kEncodingPeriod / 2 : kEncodingPeriod;
+  const auto periods = std::max<std::int64_t>((now - std::exchange(sliced_at_, now)) / period, 1);
+  const auto budget_ns = state_.id == kMetaPartition
+                             ? INT64_MAX
+                             : periods * runtime_.options().work_slice.count() / kEncodingSlicePart;
+  if (state_.machine->continue_checkpoint(budget_ns, checkpoint_->batch)) {
+    step_ = Step::kEncoded;
+  }
+  slice_.set(step_ == Step::kEncoding ? now + period : Instant::max());
+}
+
+bool CheckpointWriter::is_large() const {
+  std::size_t bytes = 0;
+  for (const auto& operation : checkpoint_->batch.operations) {
+    const auto* const rows = std::get_if<store::ChangeRows>(&operation);
+    bytes += rows != nullptr ? rows->changes.bytes() : 0;
+  }
+  return bytes >= runtime_.options().ingest_bytes;
+}
+
+CheckpointWriter::Added CheckpointWriter::drain(store::Batch& batch, Output& out, bool may_ingest) {
+  if (step_ == Step::kEncoded && may_ingest && state_.id != kMetaPartition && is_large()) {
+    batch.operations.emplace_back(store::PrepareIngest{state_.id});
+    batch.sync = true;
+    step_ = Step::kSyncing;
+    return Added::kSync;
+  }
+  if (step_ == Step::kSynced) {
+    out.checkpoints.emplace_back(IngestJob{state_.id, checkpoint_});
+    step_ = Step::kIngesting;
+  }
+  return step_ == Step::kEncoded || step_ == Step::kRefused ? flush(batch) : Added::kNothing;
+}
+
+CheckpointWriter::Added CheckpointWriter::flush(store::Batch& batch) {
+  if (step_ == Step::kWriting) {
+    return Added::kNothing;
+  }
+  if (step_ == Step::kEncoding) {
+    state_.machine->continue_checkpoint(INT64_MAX, checkpoint_->batch);
+    slice_.cancel();
+  }
+  checkpoint_->withdrawn = true;
+  auto& operations = checkpoint_->batch.operations;
+  if (step_ ==
+      Step::kIngesting) {  // the other thread may be reading it; writing it twice is harmless
+    std::ranges::copy(operations, std::back_inserter(batch.operations));
+  } else {
+    std::ranges::move(operations, std::back_inserter(batch.operations));
+  }
+  batch.sync =
+      batch.sync || state_.id == kMetaPartition;  // user changes are confirmed on this basis
+  step_ = Step::kWriting;
+  return Added::kCheckpoint;
+}
+
+void CheckpointWriter::on_synced() {
+  if (step_ == Step::kSyncing) {
+    step_ = Step::kSynced;
+  }
+}
+
+bool CheckpointWriter::on_ingested(const IngestDone& done) {
+  if (done.checkpoint != checkpoint_ || step_ != Step::kIngesting) {
+    return false;
+  }
+  step_ = Step::kRefused;
+  return done.ingested;
+}
+
+}  // namespace kvorum::node

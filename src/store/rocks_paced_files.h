@@ -1,0 +1,35 @@
+// Writes table files in small steps, each of which goes to the device at once. A log sync then
+// never finds much in the device's queue or cache.
+#pragma once
+
+#include <rocksdb/file_system.h>
+
+#include <memory>
+#include <string>
+
+#include "store/table_pacer.h"
+
+namespace kvorum::store {
+
+class PacedFileSystem final : public rocksdb::FileSystemWrapper {
+ public:
+  PacedFileSystem(const std::shared_ptr<rocksdb::FileSystem>& system, const TablePacer& pacer)
+      : FileSystemWrapper(system), pacer_(pacer) {}
+
+  const char* Name() const override { return "kvorum.PacedFileSystem"; }
+  rocksdb::IOStatus NewWritableFile(const std::string& name, const rocksdb::FileOptions& options,
+                                    std::unique_ptr<rocksdb::FSWritableFile>* file,
+                                    rocksdb::IODebugContext* context) override;
+  // RocksDB uses the result for flushes as well.
+  rocksdb::FileOptions OptimizeForCompactionTableWrite(
+      const rocksdb::FileOptions& options,
+      const rocksdb::ImmutableDBOptions& database) const override;
+
+  // The options with which a table must be written.
+  static rocksdb::FileOptions for_table(rocksdb::FileOptions options);
+
+ private:
+  const TablePacer& pacer_;
+};
+
+}  // namespace kvorum::store

@@ -1,0 +1,29 @@
+#include "store/table_pacer.h"
+
+#include <algorithm>
+#include <thread>
+
+namespace kvorum::store {
+namespace {
+
+constexpr std::chrono::microseconds kBulkStep(150);
+constexpr std::chrono::microseconds kLongestBulkStep(1000);  // the rest was spent waiting
+constexpr int kSleepPerWork = 3;
+constexpr std::chrono::milliseconds kLogIdleAfter(100);
+
+}  // namespace
+
+void TablePacer::pause(bool urgent) const {
+  thread_local Clock::time_point resumed;
+  const auto now = Clock::now();
+  if (now - resumed < kBulkStep) {
+    return;
+  }
+  if (!urgent && !behind_ && now - log_written_.load() < kLogIdleAfter) {
+    std::this_thread::sleep_for(kSleepPerWork *
+                                std::min<Clock::duration>(now - resumed, kLongestBulkStep));
+  }
+  resumed = Clock::now();
+}
+
+}  // namespace kvorum::store

@@ -1,0 +1,41 @@
+// Keeps bulk work from delaying requests. Threads that write tables call pause() between small
+// steps, and sleep there for a multiple of the time that they have worked. That bounds their share
+// of the processors and of the device. Low thread priorities would not do: on a busy machine such a
+// thread starves, possibly while it holds a lock of RocksDB's.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstddef>
+
+namespace kvorum::store {
+
+class TablePacer {
+ public:
+  // Bulk work runs at full speed unless the log was written recently.
+  void on_log_write() { log_written_ = Clock::now(); }
+  // Flushes or compactions are falling behind, or somebody waits for them.
+  void set_behind(bool behind) { behind_ = behind; }
+
+  void pause(bool urgent = false) const;
+
+  // For std::sort(): `less` with pauses. `count` must outlive the result.
+  template <class Less, class Pause>
+  static auto with_pauses(Less less, Pause pause, std::size_t& count) {
+    return [less, pause, &count](const auto& a, const auto& b) {
+      constexpr std::size_t kComparisonsPerStep = 1024;
+      if (++count % kComparisonsPerStep == 0) {
+        pause();
+      }
+      return less(a, b);
+    };
+  }
+
+ private:
+  using Clock = std::chrono::steady_clock;
+
+  std::atomic<Clock::time_point> log_written_ = Clock::time_point();
+  std::atomic<bool> behind_ = false;
+};
+
+}  // namespace kvorum::store
