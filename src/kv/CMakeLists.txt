@@ -31,7 +31,7 @@ kvorum_library(kv
         commands/stream_test.cc commands/hash_ttl_test.cc
         commands/strings_test.cc
         commands/cost_test.cc commands/dump_test.cc
-        storage/cold_test.cc storage/deletions_test.cc storage/durable_test.cc
+        storage/checkpoint_encoder_test.cc storage/cold_test.cc storage/deletions_test.cc storage/durable_test.cc
         storage/undo_test.cc
         storage/chunk_index_test.cc storage/large_test.cc storage/scrub_test.cc
         types/type_test.cc)

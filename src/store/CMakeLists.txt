@@ -5,7 +5,7 @@ kvorum_library(store
   DEPS base model
   LIBS rocksdb
   TESTS conformance_test.cc crash_test.cc rocks_crc32c_test.cc rocks_files_test.cc
-        rocks_full_disk_test.cc
+        rocks_full_disk_test.cc rocks_ingest_test.cc
         rocks_forgetful_fs.cc rocks_test.cc)
 
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")

@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <fstream>
 #include <functional>
+#include <future>
 #include <memory>
 #include <sstream>
 #include <string>
@@ -77,6 +78,19 @@ inline std::vector<Entry> entries(std::uint64_t first, std::uint64_t last, std::
 inline Result<void> write(Store& store, std::vector<Operation> operations, bool sync = false) {
   const Batch batch{std::move(operations), sync};
   return store.write({&batch});
+}
+
+// Prepares and ingests a checkpoint, as a node does.
+inline Result<bool> ingest(Store& store, std::vector<Operation> operations) {
+  const auto partition = std::get<PutPartition>(operations.back()).partition;
+  return write(store, {PrepareIngest{partition}}, true).and_then([&] {
+    const Checkpoint checkpoint{{std::move(operations)}};
+    auto done = std::async(std::launch::async, [&] { return store.ingest(checkpoint); });
+    while (done.wait_for(std::chrono::milliseconds(5)) != std::future_status::ready) {
+      store.space();
+    }
+    return done.get();
+  });
 }
 
 // "index:term" of the entries, joined by blanks.

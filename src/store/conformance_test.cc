@@ -129,6 +129,53 @@ TEST_P(Conformance, NamesPartitionsThatHaveALogAHardStateOrARecord) {
       ::testing::ElementsAre(PartitionId(0), PartitionId(5), PartitionId(9), PartitionId(300)));
 }
 
+TEST_P(Conformance, IngestsACheckpointAsIfItWereWritten) {
+  ASSERT_TRUE(write(*store_, {ChangeRows{kOne, kFirst, RowChanges().put("a", "1").put("b", "1")},
+                              ChangeRows{kTwo, kFirst, RowChanges().put("a", "other")},
+                              PutPartition{kOne, "first"}}));
+  const auto before = store_->rows(kOne, kFirst);
+  ASSERT_TRUE(ingest(*store_,
+                     {ChangeRows{kOne, kFirst, RowChanges().put("d", "2").erase("c").put("e", "2")},
+                      ChangeRows{kOne, kFirst, RowChanges().erase("a").put("c", "").erase("e")},
+                      PutPartition{kOne, "second"}})
+                  .value());
+  EXPECT_EQ(before->partition_record(), "first");
+  EXPECT_EQ(show(*before), "a=1 b=1");
+  EXPECT_EQ(store_->partition_record(kOne).value(), "second");
+  EXPECT_EQ(store_->rows(kOne, kFirst)->partition_record(), "second");
+  EXPECT_EQ(rows(*store_, kOne, kFirst), "b=1 c= d=2");
+  EXPECT_EQ(rows(*store_, kTwo, kFirst), "a=other");
+}
+
+TEST_P(Conformance, AnIngestedCheckpointDropsAGenerationAndYieldsToLaterWrites) {
+  const auto next = kFirst.next();
+  ASSERT_TRUE(write(*store_, {ChangeRows{kOne, kFirst, RowChanges().put("a", "1")},
+                              PutPartition{kOne, "first"}}));
+  ASSERT_TRUE(ingest(*store_, {DropGeneration{kOne, kFirst},
+                               ChangeRows{kOne, next, RowChanges().put("b", "2")},
+                               PutPartition{kOne, "second"}})
+                  .value());
+  ASSERT_TRUE(write(
+      *store_, {ChangeRows{kOne, next, RowChanges().put("b", "3")}, PutPartition{kOne, "third"}}));
+  again();
+  EXPECT_EQ(rows(*store_, kOne, kFirst), "");
+  EXPECT_EQ(rows(*store_, kOne, next), "b=3");
+  EXPECT_EQ(store_->partition_record(kOne).value(), "third");
+  ASSERT_TRUE(ingest(*store_, {PutPartition{kOne, "fourth"}}).value());
+  ASSERT_TRUE(write(*store_, {DropPartition{kOne}}));
+  EXPECT_EQ(store_->partition_record(kOne).value(), std::nullopt);
+}
+
+TEST_P(Conformance, DoesNotIngestAWithdrawnCheckpoint) {
+  ASSERT_TRUE(write(*store_, {PutPartition{kOne, "first"}, PrepareIngest{kOne}}, true));
+  Checkpoint checkpoint{
+      {{ChangeRows{kOne, kFirst, RowChanges().put("a", "1")}, PutPartition{kOne, "second"}}}};
+  checkpoint.withdrawn = true;
+  EXPECT_FALSE(store_->ingest(checkpoint).value());
+  EXPECT_EQ(store_->partition_record(kOne).value(), "first");
+  EXPECT_EQ(rows(*store_, kOne, kFirst), "");
+}
+
 TEST_P(Conformance, AppendsToALogAndReadsPartsOfIt) {
   put({AppendLog{kOne, entries(1, 3, 1)}, AppendLog{kTwo, entries(1, 1, 9)}});
   put({AppendLog{kOne, entries(4, 5, 2)}});

@@ -58,6 +58,28 @@ class History {
     return batches_.back();
   }
 
+  // A checkpoint of a partition that has a record, which names the batches so far. Null: none has.
+  const Batch* grow_checkpoint() {
+    const auto partition = kPartitions[prng_.below(std::size(kPartitions))];
+    if (!model_->partition_record(partition).value()) {
+      return nullptr;
+    }
+    auto& operations = batches_.emplace_back().operations;
+    const auto target = prng_.below(kGenerations);
+    if (prng_.chance(1, 4)) {
+      operations.emplace_back(DropGeneration{partition, Generation((target + 1) % kGenerations)});
+    }
+    RowChanges changes;
+    for (auto count = prng_.below(30); count > 0; --count) {
+      prng_.chance(1, 4) ? changes.erase(key()) : changes.put(key(), std::to_string(prng_.next()));
+    }
+    operations.emplace_back(ChangeRows{partition, Generation(target), std::move(changes)});
+    operations.emplace_back(
+        PutPartition{partition, fmt::format("{}{}", kCounter, batches_.size())});
+    EXPECT_TRUE(model_->write({&batches_.back()}));
+    return &batches_.back();
+  }
+
   std::size_t size() const { return batches_.size(); }
 
   // Goes back to the first `count` batches; the state after them.
@@ -147,6 +169,7 @@ class Machine {
   }
 
   ForgetfulFileSystem& disk() { return *disk_; }
+  void ingest_too() { ingests_ = true; }
   int tails_cut() const { return tails_cut_; }
   int old_zeros() const { return old_zeros_; }  // logs that are not the newest and end in zeros
 
@@ -156,6 +179,10 @@ class Machine {
     const auto store = open_rocks(options_);
     ASSERT_TRUE(store) << to_string(store.error());
     while (disk_->power()) {
+      if (ingests_ && prng_.chance(1, 5)) {
+        ingest_checkpoint(**store);
+        continue;
+      }
       const Batch& batch = history_.grow();
       const auto done = (*store)->write({&batch});
       ASSERT_TRUE(done) << to_string(done.error());
@@ -174,7 +201,13 @@ class Machine {
       return {false, false, false, to_string(store.error())};
     }
     const auto counter = (*store)->record(kCounter).value();
-    const std::size_t found = counter ? std::stoul(*counter) : 0;
+    std::size_t found = counter ? std::stoul(*counter) : 0;
+    for (const auto partition : kPartitions) {
+      const auto record = (*store)->partition_record(partition).value().value_or("");
+      if (record.starts_with(kCounter)) {
+        found = std::max<std::size_t>(found, std::stoul(record.substr(kCounter.size())));
+      }
+    }
     if (found > history_.size()) {
       return {true, false, false, "batches that were never written"};
     }
@@ -193,6 +226,15 @@ class Machine {
   }
 
  private:
+  void ingest_checkpoint(Store& store) {
+    if (const auto* batch = history_.grow_checkpoint()) {
+      const auto ingested = ingest(store, batch->operations);
+      ASSERT_TRUE(ingested) << to_string(ingested.error());
+      ASSERT_TRUE(*ingested);
+      promised_ = disk_->power() ? history_.size() : promised_;
+    }
+  }
+
   void count_old_zeros() {
     std::map<std::string, bool> logs;
     if (fs::exists(options_.path)) {
@@ -215,6 +257,7 @@ class Machine {
   History history_;
   Prng prng_;
   std::size_t promised_ = 0;
+  bool ingests_ = false;
   int tails_cut_ = 0;
   int old_zeros_ = 0;
 };
@@ -265,6 +308,21 @@ TEST(Crash, KeepsEntriesThatMoved) {
       ASSERT_TRUE(verdict.good()) << verdict.detail;
     }
     EXPECT_EQ(machine.disk().early_logs(), 0u);
+  }
+}
+
+// Each length of life cuts the power at another step of an ingestion.
+TEST(Crash, KeepsAnIngestedCheckpointWholeOrNotAtAll) {
+  for (std::uint64_t changes = 30; changes < 130; ++changes) {
+    SCOPED_TRACE(changes);
+    Machine machine(changes / 50);
+    machine.ingest_too();
+    for (int life = 0; life < 2; ++life) {
+      machine.run(changes);
+      const auto verdict = machine.check((changes + life) % 2 == 0);
+      ASSERT_TRUE(verdict.good()) << verdict.detail;
+    }
+    EXPECT_EQ(machine.disk().early_logs(), 0U);
   }
 }
 

@@ -96,6 +96,29 @@ class FullDisk : public ::testing::Test {
   Prng chance_{1};
 };
 
+TEST_F(FullDisk, ACheckpointThatDoesNotFitIsNotIngestedAndLeavesTheReserve) {
+  RowChanges changes;
+  for (int row = 0; row < 100; ++row) {
+    Bytes value;
+    while (value.size() < 10'000) {
+      put_fixed(value, chance_.next());
+    }
+    changes.put(std::to_string(row), value);
+  }
+  const std::vector<Operation> checkpoint{ChangeRows{kOne, kFirst, changes},
+                                          PutPartition{kOne, "new"}};
+  ASSERT_TRUE(write(*store_, {PutPartition{kOne, "old"}}, true));
+  disk_->set_free_bytes(options_.reserve_bytes + 500'000);
+  EXPECT_FALSE(ingest(*store_, checkpoint).value());
+  EXPECT_FALSE(fs::exists(options_.path + "/CHECKPOINT"));
+  EXPECT_EQ(store_->partition_record(kOne).value(), "old");
+  EXPECT_EQ(rows(*store_, kOne, kFirst), "");
+  expect_votes(2);
+  disk_->set_free_bytes(40'000'000);
+  EXPECT_TRUE(ingest(*store_, checkpoint).value());
+  EXPECT_EQ(store_->partition_record(kOne).value(), "new");
+}
+
 TEST_F(FullDisk, RowsThatAreWrittenOverNeverFillIt) {
   put_with_patience(6'000, 300);  // 60 MB, of 3 MB at a time
 }

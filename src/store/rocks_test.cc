@@ -103,13 +103,13 @@ TEST_F(RocksTest, AMissingDatabaseIsAnErrorUnlessItIsToBeMade) {
 TEST_F(RocksTest, AFormatFromTheFutureIsRefusedAndLeftAlone) {
   open(true).reset();
   use_bare(path_, kThese, rocksdb::Env::Default(), [](rocksdb::DB& db, const Handles& handles) {
-    EXPECT_TRUE(db.Put({}, handles[2], "f", "6").ok());
+    EXPECT_TRUE(db.Put({}, handles[2], "f", "7").ok());
   });
   const auto log = newest_log(path_);
   const auto before = read_file(log);
   const auto error = refusal();
   EXPECT_EQ(error.code, ErrorCode::kFormat);
-  EXPECT_THAT(error.detail, HasSubstr("has format 6; this program knows 5"));
+  EXPECT_THAT(error.detail, HasSubstr("has format 7; this program knows 6"));
   EXPECT_EQ(read_file(log), before);
 }
 
@@ -129,13 +129,13 @@ TEST_F(RocksTest, OnlyAWriteRaisesTheFormatAndReopeningKeepsIt) {
 TEST_F(RocksTest, AFormatFromTheFutureIsKnownByItsMarkWhateverItsFilesLookLike) {
   append(*open(true), 20);
   EXPECT_EQ(read_file(path_ + "/FORMAT"), "4\n");
-  write_file(path_ + "/FORMAT", "6\n");
+  write_file(path_ + "/FORMAT", "7\n");
   const auto log = newest_log(path_);
-  const auto later = read_file(log) + "records that only format 6 can read";
+  const auto later = read_file(log) + "records that only format 7 can read";
   write_file(log, later);
   const auto error = refusal();
   EXPECT_EQ(error.code, ErrorCode::kFormat);
-  EXPECT_THAT(error.detail, HasSubstr("has format 6; this program knows 5"));
+  EXPECT_THAT(error.detail, HasSubstr("has format 7; this program knows 6"));
   EXPECT_EQ(read_file(log), later);
   write_file(path_ + "/FORMAT", "");
   EXPECT_EQ(refusal().code, ErrorCode::kCorrupt);
@@ -429,6 +429,17 @@ TEST_F(FailingDisk, AFailedSyncStopsAllFurtherWrites) {
   ASSERT_FALSE(later);
   EXPECT_EQ(to_string(later.error()), to_string(failed.error()));
   EXPECT_EQ(rows(*store_, kOne, kFirst), "k=1") << "reads go on";
+}
+
+TEST_F(FailingDisk, AFailedSyncOfACheckpointIsAnErrorAndChangesNothing) {
+  ASSERT_TRUE(ingest(*store_, {PutPartition{kOne, "old"}}).value());
+  disk_->fail_syncs(true);
+  const auto failed = store_->ingest(
+      {{{ChangeRows{kOne, kFirst, RowChanges().put("k", "2")}, PutPartition{kOne, "new"}}}});
+  ASSERT_FALSE(failed);
+  EXPECT_EQ(failed.error().code, ErrorCode::kIo);
+  EXPECT_EQ(rows(*store_, kOne, kFirst), "k=1");
+  disk_->fail_syncs(false);
 }
 
 TEST_F(FailingDisk, AFailedWriteStopsAllFurtherWrites) {

@@ -217,10 +217,12 @@ void Twin::age(const Twin& donor) {
     scrub();
   }
   const bool cold = history_ == History::kCold;
-  if (prng_.chance(1, cold ? 3 : 16)) {
-    checkpoint();
+  if (encoding_) {
+    continue_checkpoint(prng_.chance(1, 8) ? INT64_MAX : 0);
+  } else if (prng_.chance(1, cold ? 3 : 16)) {
+    prng_.chance(cold ? 7 : 2, 8) ? checkpoint() : begin_checkpoint();
   }
-  if (cold && prng_.chance(1, 4)) {
+  if (cold && !encoding_ && prng_.chance(1, 4)) {
     machine_.evict(prng_.chance(1, 3) ? prng_.below(200) : SIZE_MAX);
   }
   if (history_ == History::kNeverRestarted || !prng_.chance(1, 100)) {
@@ -247,10 +249,40 @@ void Twin::scrub() {
 }
 
 void Twin::checkpoint() {
+  if (encoding_) {
+    continue_checkpoint(INT64_MAX);
+  }
+  begin_checkpoint();
+  continue_checkpoint(INT64_MAX);
+}
+
+void Twin::begin_checkpoint() {
+  machine_.begin_checkpoint({});
+  encoding_.emplace(log_.size(), machine_.state_digest());
+}
+
+void Twin::continue_checkpoint(std::int64_t budget_ns) {
   store::Batch batch;
-  machine_.take_dirty({}, batch);
+  if (!machine_.continue_checkpoint(budget_ns, batch)) {
+    return;
+  }
   CHECK(store_->write({&batch}));
-  log_.clear();
+  const auto [covered, expected] = *std::exchange(encoding_, std::nullopt);
+  log_.erase(log_.begin(), log_.begin() + static_cast<std::ptrdiff_t>(covered));
+  CHECK(log_.empty() || load_checkpoint(true).state_digest() == expected,
+        "a checkpoint of twin '{}' is not the state at which it began", to_string(history_));
+}
+
+kv::Machine Twin::load_checkpoint(bool cold) const {
+  kv::Machine machine(kPartition, options_);
+  const auto record =
+      kv::Machine::decode(store_->partition_record(kPartition).value().value()).value();
+  for (auto rows = store_->rows(kPartition, record.generation); rows->valid(); rows->next()) {
+    CHECK(machine.load_row(rows->key(), rows->value(), cold), "the record {:?} does not load",
+          rows->key());
+  }
+  CHECK(machine.load_record(record), "the checkpoint does not load");
+  return machine;
 }
 
 void Twin::restart() {
@@ -258,14 +290,8 @@ void Twin::restart() {
   if (history_ == History::kRestarted) {
     displace_script_cache();
   }
-  machine_ = kv::Machine(kPartition, options_);
-  const auto record =
-      kv::Machine::decode(store_->partition_record(kPartition).value().value()).value();
-  for (auto rows = store_->rows(kPartition, record.generation); rows->valid(); rows->next()) {
-    CHECK(machine_.load_row(rows->key(), rows->value(), history_ == History::kCold),
-          "the record {:?} does not load", rows->key());
-  }
-  CHECK(machine_.load_record(record), "the checkpoint does not load");
+  encoding_.reset();
+  machine_ = load_checkpoint(history_ == History::kCold);
   for (const auto& entry : std::exchange(log_, {})) {
     apply(entry, {});
   }

@@ -2,6 +2,8 @@
 #pragma once
 
 #include <memory>
+#include <optional>
+#include <utility>
 #include <vector>
 
 #include "base/prng.h"
@@ -57,6 +59,9 @@ class Twin {
   std::vector<Bytes> apply(const Entry& entry, const std::vector<PipelinedRead>& reads);
   void read(const Command& command, ReplyWriter& reply);
   void scrub();
+  void begin_checkpoint();
+  void continue_checkpoint(std::int64_t budget_ns);
+  kv::Machine load_checkpoint(bool cold) const;
   Bytes read_keyspace(Command command);
   void restore(const std::vector<kv::ColdRow>& missing);
   void fetch(const std::function<void(std::vector<kv::ColdRow>&)>& find_missing);
@@ -68,6 +73,8 @@ class Twin {
   std::unique_ptr<store::Store> store_;
   kv::Machine machine_;
   std::vector<Entry> log_;  // since the last checkpoint
+  // Of the checkpoint in progress: the entries of that log which it covers, and the digest there.
+  std::optional<std::pair<std::size_t, std::uint64_t>> encoding_;
 };
 
 // Whether the order of its reply may differ between replicas. Such a reply is never stored.

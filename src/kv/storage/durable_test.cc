@@ -53,9 +53,10 @@ TEST_F(DurableTest, WritesOnlyWhatChangedAndEachRowOnce) {
     machine_.take_dirty("c", batch);
     EXPECT_EQ(Machine::decode(std::get<store::PutPartition>(batch.operations.back()).value)->config,
               "c");
-    std::get<store::ChangeRows>(batch.operations.front())
-        .changes.each([&](ByteView key, ByteView) { put.emplace_back(key); },
-                      [&](ByteView key) { gone.emplace_back(key); });
+    if (const auto* rows = std::get_if<store::ChangeRows>(&batch.operations.front())) {
+      rows->changes.each([&](ByteView key, ByteView) { put.emplace_back(key); },
+                         [&](ByteView key) { gone.emplace_back(key); });
+    }
   };
   std::vector<Bytes> put;
   std::vector<Bytes> gone;

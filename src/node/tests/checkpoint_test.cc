@@ -1,0 +1,123 @@
+// Large checkpoints, which reach the disk beside the log.
+#include <gtest/gtest.h>
+
+#include "node/resources/memory_plan.h"
+#include "node/tests/test_cluster.h"
+
+namespace kvorum::node::checkpoint_test {
+namespace {
+
+constexpr PartitionId kData{1};
+
+class Checkpoints : public testing::Test {
+ protected:
+  static void tune(Options& options) {
+    options.checkpoint_interval = 200ms;
+    options.ingest_bytes = 1;
+    options.log_keep_bytes = 1;
+  }
+  void SetUp() override {
+    leader_ = cluster_.wait_leader();
+    follower_ = leader_ % 3 + 1;
+    cluster_.run_for(2s);
+  }
+  void write(const std::string& line) { ASSERT_EQ(cluster_.ask(leader_, line), "OK"); }
+  // Returns once the node has a checkpoint that waits for its ingestion.
+  void hold_checkpoint(std::uint32_t id) {
+    auto& node = cluster_.node(id);
+    node.ingests_held = true;
+    write("SET held 1");
+    ASSERT_TRUE(cluster_.run_until([&] { return !node.ingests.empty(); }));
+  }
+  Index stored_index(std::uint32_t id) {
+    const auto bytes = cluster_.node(id).store->partition_record(kData).value();
+    return kv::Machine::decode(bytes.value()).value().applied;
+  }
+  const kv::Machine& machine(std::uint32_t id) { return *cluster_.node(id).node->machine(kData); }
+
+  TestCluster cluster_{3, 1, tune};
+  std::uint32_t leader_ = 0;
+  std::uint32_t follower_ = 0;
+};
+
+TEST_F(Checkpoints, RequestsGoOnAndTheLogStaysUntilOneIsDurable) {
+  hold_checkpoint(leader_);
+  const auto stored = stored_index(leader_);
+  write("SET held 2");
+  EXPECT_EQ(cluster_.ask(leader_, "GET held"), "\"2\"");
+  cluster_.run_for(1s);
+  EXPECT_EQ(stored_index(leader_), stored);
+  EXPECT_LE(cluster_.node(leader_).store->log(kData)->base, stored);
+  cluster_.node(leader_).ingests_held = false;
+  EXPECT_TRUE(
+      cluster_.run_until([&] { return stored_index(leader_) == machine(leader_).applied(); }));
+  EXPECT_TRUE(
+      cluster_.run_until([&] { return cluster_.node(leader_).store->log(kData)->base > stored; }));
+}
+
+TEST_F(Checkpoints, OneThatIsLateDoesNotOverwriteASnapshot) {
+  hold_checkpoint(follower_);
+  cluster_.isolate(follower_);
+  for (int i = 0; i < 5; ++i) {
+    write(fmt::format("SET held later{}", i));
+    cluster_.run_for(1s);
+  }
+  cluster_.heal();
+  auto& node = cluster_.node(follower_);
+  ASSERT_TRUE(cluster_.run_until(
+      [&] { return node.notes.find("partition 1: installed a snapshot") != std::string::npos; }));
+  const auto installed = stored_index(follower_);
+  std::vector<DiskDone> done;
+  node.fetcher->run({node.ingests.front()}, done);
+  EXPECT_FALSE(std::get<IngestDone>(done.at(0)).ingested);
+  EXPECT_EQ(stored_index(follower_), installed);
+}
+
+TEST_F(Checkpoints, OneThatTheStoreRefusesGoesThroughTheLog) {
+  hold_checkpoint(leader_);
+  auto& node = cluster_.node(leader_);
+  const auto stored = stored_index(leader_);
+  const auto job = std::get<IngestJob>(std::exchange(node.ingests, {}).at(0));
+  node.node->step(DiskDone(IngestDone{job.partition, job.checkpoint, false}), cluster_.now());
+  EXPECT_TRUE(cluster_.run_until([&] { return stored_index(leader_) > stored; }));
+}
+
+TEST_F(Checkpoints, WritesSlowDownGraduallyWhileTheyFallBehind) {
+  hold_checkpoint(leader_);
+  const Bytes value(plan_memory(0).checkpoint_bytes / 32, 'v');
+  std::vector<Duration> times;  // of writing as much as one checkpoint takes
+  for (int round = 0; round < 4; ++round) {
+    const auto began = cluster_.now().mono;
+    for (int i = 0; i < 32; ++i) {
+      write(fmt::format("SET {}/{} {}", round, i, value));
+    }
+    times.push_back(cluster_.now().mono - began);
+  }
+  EXPECT_LT(times[1], times[0] + 100ms);
+  EXPECT_GT(times[2], times[1] + 100ms);
+  EXPECT_GT(times[3], times[2] + 100ms);
+}
+
+TEST(CheckpointsBeforeVersion7, GoThroughTheLog) {
+  TestCluster cluster(3, 1, [](Options& options) {
+    options.checkpoint_interval = 200ms;
+    options.ingest_bytes = 1;
+  });
+  cluster.old_programs = {3};
+  cluster.old_version = 6;
+  for (const std::uint32_t id : {1U, 2U, 3U}) {
+    cluster.crash(id);
+    cluster.start(id);
+  }
+  cluster.wait_leader();
+  auto& node = cluster.node(1);
+  node.ingests_held = true;
+  ASSERT_EQ(cluster.ask(1, "SET k v"), "OK");
+  cluster.run_for(1s);
+  EXPECT_TRUE(node.ingests.empty());
+  EXPECT_EQ(kv::Machine::decode(*node.store->partition_record(kData).value())->applied,
+            node.node->machine(kData)->applied());
+}
+
+}  // namespace
+}  // namespace kvorum::node::checkpoint_test
