@@ -26,7 +26,7 @@ CheckpointEncoder::CheckpointEncoder(Table& table)
   deleted_.swap(table.gone_);
   positions_.swap(table.dirty_);
   table.dirty_row_bytes_ = 0;
-  table.epoch_ = !table.epoch_;
+  table.parity_ = !table.parity_;
   table.laps_ = 0;
   table.encoder_ = this;
 }

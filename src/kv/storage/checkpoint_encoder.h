@@ -38,7 +38,7 @@ class CheckpointEncoder {
     boost::intrusive_ptr<Chunks::Node> node;
   };
 
-  bool is_pending(const Row& row) const { return row.dirty() && row.epoch() != table_.epoch_; }
+  bool is_pending(const Row& row) const { return row.dirty() && row.parity() != table_.parity_; }
   void encode_row(Row& row, Slot slot);
   Bytes list_chunks(Large& large);
   void encode_next_bucket();

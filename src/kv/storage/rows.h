@@ -80,17 +80,17 @@ class Row {
   std::size_t value_size() const { return value_bits_ & kSizeMask; }
   std::uint64_t value_sum() const;  // checksum of the value, cold or not
   char* value_data() { return const_cast<char*>(key_data()) + key_size(); }
-  Version version() const { return Version{version_.packed & ~kEpoch}; }
+  Version version() const { return Version{version_.packed & ~kParity}; }
   void set_version(Version version) {
-    version_.packed = (version.packed & ~kEpoch) | (version_.packed & kEpoch);
+    version_.packed = (version.packed & ~kParity) | (version_.packed & kParity);
   }
 
   // Changed since it was last handed to the disk.
   bool dirty() const { return (key_bits_ & kDirty) != 0; }
   void set_dirty(bool on) { set_bit(kDirty, on); }
   // Of a dirty row: alternates from one checkpoint to the next, and says which one takes the row.
-  bool epoch() const { return (version_.packed & kEpoch) != 0; }
-  void set_epoch(bool odd) { version_.packed = version().packed | (odd ? kEpoch : 0); }
+  bool parity() const { return (version_.packed & kParity) != 0; }
+  void set_parity(bool odd) { version_.packed = version().packed | (odd ? kParity : 0); }
   // Deleted, but the disk does not know yet: no reader sees it.
   bool gone() const { return (key_bits_ & kGone) != 0; }
   void set_gone(bool on) { set_bit(kGone, on); }
@@ -141,7 +141,7 @@ class Row {
 
  private:
   friend class Rows;
-  static constexpr std::uint64_t kEpoch = std::uint64_t{1} << 63;  // no log index gets that high
+  static constexpr std::uint64_t kParity = std::uint64_t{1} << 63;  // no log index gets that high
   static constexpr std::uint32_t kDirty = 1;
   static constexpr std::uint32_t kGone = 2;
   static constexpr std::uint32_t kTimed = 4;

@@ -380,7 +380,7 @@ void Table::mark(const KeyRef& ref, Row& row, std::size_t bytes_before) {
     return;
   }
   row.set_dirty(true);
-  row.set_epoch(epoch_);
+  row.set_parity(parity_);
   dirty_.push_back(Rows::position(ref));
   dirty_row_bytes_ += row.bytes() + kDirtyOverhead;
 }

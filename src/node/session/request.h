@@ -129,7 +129,7 @@ struct Pending {
 
 // What a request with these arguments takes while it waits.
 inline std::size_t request_bytes(Args args) {
-  constexpr std::size_t kRequestObjectBytes = 256;
+  constexpr std::size_t kRequestObjectBytes = 320;
   auto bytes = sizeof(Pending) + kRequestObjectBytes + args.size_bytes();
   for (const auto arg : args) {
     bytes += arg.size();
