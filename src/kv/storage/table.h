@@ -222,7 +222,7 @@ class Table {
   std::uint64_t scrub_position_ = 0;
   std::uint64_t scrub_digest_ = 0;   // of the rows before that position, recomputed by the scrubber
   std::deque<std::uint64_t> dirty_;  // positions of the rows for the next checkpoint
-  bool parity_ = false;               // of those rows
+  bool parity_ = false;              // of those rows
   std::size_t dirty_row_bytes_ = 0;
   std::size_t dirty_chunk_bytes_ = 0;
   CheckpointEncoder* encoder_ = nullptr;  // of the checkpoint in progress

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/ascii.h"
+#include "base/parse.h"
 
 namespace kvorum::node {
 namespace {
