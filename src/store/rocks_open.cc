@@ -131,6 +131,7 @@ Result<void> RocksStore::inspect() {
   }
   Result<void> done;
   if (!fresh_) {
+    verifier_.emplace(database_options(options_, env_, nullptr), options_.path);
     for (const auto step :
          {&RocksStore::check_manifest, &RocksStore::check_families,
           &RocksStore::check_logs_of_writes, &RocksStore::read_database, &RocksStore::cut_tails}) {
@@ -138,6 +139,7 @@ Result<void> RocksStore::inspect() {
         break;
       }
     }
+    verifier_.reset();
   }
   env_->UnlockFile(lock).PermitUncheckedError();
   return done;
@@ -242,8 +244,9 @@ Result<void> RocksStore::check_format() {
   return check_version(*version);
 }
 
+// If the verifier has not found every table intact, RocksDB checks them again and names the damage.
 Result<void> RocksStore::check_tables() {
-  const auto status = db_->VerifyChecksum();
+  const auto status = verifier_->finish(*db_) ? rocksdb::Status::OK() : db_->VerifyChecksum();
   return status.ok() ? Result<void>() : failed(status, "checking " + options_.path);
 }
 

@@ -25,10 +25,12 @@
 #include <vector>
 
 #include "store/log_index.h"
+#include "store/read_ahead.h"
 #include "store/rocks_batch.h"
 #include "store/rocks_full_disk.h"
 #include "store/rocks_keys.h"
 #include "store/rocks_paced_files.h"
+#include "store/rocks_table_verifier.h"
 #include "store/rocks_wal_files.h"
 #include "store/store.h"
 #include "store/table_pacer.h"
@@ -141,6 +143,9 @@ class RocksStore final : public Store {
   Result<Term> term_at(PartitionId partition, Index index) const override;
   Result<std::optional<Bytes>> partition_record(PartitionId partition) const override;
   std::unique_ptr<RowCursor> rows(PartitionId partition, Generation generation) const override;
+  std::unique_ptr<RowCursor> all_rows(PartitionId partition, Generation generation) const override {
+    return read_ahead(rows(partition, generation));
+  }
   Result<std::vector<std::optional<Bytes>>> find_rows(
       PartitionId partition, Generation generation, const std::vector<Bytes>& keys) const override;
 
@@ -252,6 +257,7 @@ class RocksStore final : public Store {
   std::uint64_t first_replayed_ = 0;  // number of the first write-ahead log whose rows are needed
   std::vector<Tail> tails_;           // found while all was looked at
   std::uint32_t gap_before_ = 0;  // the newest of them before which records are missing; 0: none
+  std::optional<TableVerifier> verifier_;            // during inspect()
   std::shared_ptr<rocksdb::SstFileManager> merges_;  // lets them begin, or not
   std::unique_ptr<rocksdb::DB> db_;
   std::vector<rocksdb::ColumnFamilyHandle*> families_;

@@ -161,6 +161,10 @@ class Store {
   virtual Result<Term> term_at(PartitionId partition, Index index) const = 0;
   virtual Result<std::optional<Bytes>> partition_record(PartitionId partition) const = 0;
   virtual std::unique_ptr<RowCursor> rows(PartitionId partition, Generation generation) const = 0;
+  // Like rows(), for a caller that reads them all without a pause. It may use a second thread.
+  virtual std::unique_ptr<RowCursor> all_rows(PartitionId partition, Generation generation) const {
+    return rows(partition, generation);
+  }
   // The rows with these keys, in their order; empty: no such row. Writing rows costs more from the
   // first call on.
   virtual Result<std::vector<std::optional<Bytes>>> find_rows(

@@ -45,7 +45,7 @@ Result<void> visit_log(const store::Store& store, PartitionId partition,
 
 Result<void> visit_rows(const store::Store& store, PartitionId partition, Generation generation,
                         const RowVisit& visit) {
-  const auto rows = store.rows(partition, generation);
+  const auto rows = store.all_rows(partition, generation);
   for (; rows->valid(); rows->next()) {
     if (!visit(rows->key(), rows->value(), true)) {
       return fail(ErrorCode::kCorrupt, "a record of partition {} is damaged", partition.value());

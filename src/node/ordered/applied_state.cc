@@ -24,7 +24,7 @@ Result<void> load_checkpoint(const store::Store& store, const kv::Options& optio
                   state.id.value());
     }
     restored.base.config = restored.config;
-    auto rows = store.rows(state.id, record->generation);
+    auto rows = store.all_rows(state.id, record->generation);
     for (; rows->valid(); rows->next()) {
       const bool cold = state.machine->memory_bytes() >= room;
       if (!state.machine->load_row(rows->key(), rows->value(), cold)) {
