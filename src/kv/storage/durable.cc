@@ -50,16 +50,18 @@ Bytes typed_key(char type, Int number) {
 Bytes row_key(const Row& row, Slot slot) { return stored_slot_key(slot).append(row.key()); }
 
 bool load_table_row(Table& table, ByteView key, ByteView bytes, bool cold) {
-  if (key.size() < kRowKeyHead || key.size() - kRowKeyHead >= Row::kMaxKeyBytes ||
-      big_endian<std::uint16_t>(key.substr(1)) != slot_of(key.substr(kRowKeyHead)).value()) {
+  if (key.size() < kRowKeyHead || key.size() - kRowKeyHead >= Row::kMaxKeyBytes) {
+    return false;
+  }
+  const KeyRef ref(key.substr(kRowKeyHead));
+  if (big_endian<std::uint16_t>(key.substr(1)) != ref.slot.value()) {
     return false;
   }
   auto row = decode_row(bytes);
   if (row && KVORUM_MUTANT(kForgetTtl)) {
     row->deadline.reset();
   }
-  return row && row->value.size() <= Row::kMaxBytes &&
-         table.load(key.substr(kRowKeyHead), *row, cold);
+  return row && row->value.size() <= Row::kMaxBytes && table.load(ref, *row, cold);
 }
 
 }  // namespace

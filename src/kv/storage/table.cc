@@ -29,8 +29,9 @@ std::uint64_t mix(std::uint64_t z) {
 
 // Summed, not XORed, so that equal differences don't cancel out (docs/internals/repair.md). Each
 // part goes through the mixer behind the one before, so exchanging two parts changes the result.
-std::uint64_t Table::fingerprint(const Row& row, const Large* collection) const {
-  auto h = mix(checksum(row.key()) + 0x9e3779b97f4a7c15);
+std::uint64_t Table::fingerprint(std::uint64_t key_hash, const Row& row,
+                                 const Large* collection) const {
+  auto h = mix(key_hash + 0x9e3779b97f4a7c15);
   h = mix(h + row.version().packed);
   if (const auto deadline = deadlines_.of(row)) {
     h = mix(h + 1 + static_cast<std::uint64_t>(deadline->value()));
@@ -228,7 +229,7 @@ void Table::put_back(const std::vector<HiddenRow>& hidden) {
   }
 }
 
-bool Table::load(ByteView key, const StoredRow& stored, bool cold) {
+bool Table::load(const KeyRef& key, const StoredRow& stored, bool cold) {
   const auto& deadline = stored.deadline;
   auto value = stored.value;
   if (Large::id_of(stored.type, value)) {
@@ -248,7 +249,8 @@ bool Table::load(ByteView key, const StoredRow& stored, bool cold) {
     return true;
   }
   const TypeFields fields(stored.type, stored.tag);
-  Row& row = **rows_.insert(spot.ref, value.size(), {deadline.has_value(), fields.tag != 0});
+  auto* const link = rows_.insert(key, value.size(), {deadline.has_value(), fields.tag != 0});
+  Row& row = **link;
   if (!value.empty()) {
     std::memcpy(row.value_data(), value.data(), value.size());
   }
@@ -259,7 +261,7 @@ bool Table::load(ByteView key, const StoredRow& stored, bool cold) {
   row.set_version(stored.version);
   include(spot.ref, row);
   if (cold && large(row) == nullptr && Rows::worth_chilling(row)) {
-    chill(rows_.find(spot.ref));
+    chill(link);
   }
   return true;
 }
@@ -344,7 +346,7 @@ std::optional<WallMs> Table::next_deadline() const {
 
 void Table::include(const KeyRef& ref, const Row& row) {
   const auto* const collection = large(row);
-  add_to_digest(ref, fingerprint(row, collection));
+  add_to_digest(ref, fingerprint(ref.hash, row, collection));
   logical_bytes_ += logical_bytes(row, collection);
   if (const FieldTtls ttls(collection); !ttls.empty()) {
     expiring_hashes_.add(ttls.earliest(), row.key());

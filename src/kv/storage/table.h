@@ -127,7 +127,7 @@ class Table {
   }
   // Back from the disk: a row that it knows. `cold`: without its value, if that is worth it. False:
   // it is a large collection, and its chunks, which come first, are not all there.
-  bool load(ByteView key, const StoredRow& row, bool cold);
+  bool load(const KeyRef& key, const StoredRow& row, bool cold);
   bool load_chunk(ByteView key, ByteView value, bool cold);
   // Whether all chunks that came belong to a row.
   bool is_loaded() const { return loaded_.empty(); }
@@ -180,7 +180,10 @@ class Table {
   friend class CheckpointEncoder;
 
   // `collection` is large(row).
-  std::uint64_t fingerprint(const Row& row, const Large* collection) const;
+  std::uint64_t fingerprint(const Row& row, const Large* collection) const {
+    return fingerprint(checksum(row.key()), row, collection);
+  }
+  std::uint64_t fingerprint(std::uint64_t key_hash, const Row& row, const Large* collection) const;
   static std::size_t logical_bytes(const Row& row, const Large* collection) {
     constexpr std::size_t kKeyOverhead = 48;
     return kKeyOverhead + row.key().size() +
