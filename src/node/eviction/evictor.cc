@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "base/checksum.h"
 #include "base/mutant.h"
 #include "kv/storage/table.h"
 
@@ -14,6 +15,7 @@ namespace {
 constexpr std::uint64_t kStartPercentBelow = 2;
 constexpr std::uint64_t kStopPercentBelow = 3;
 constexpr std::size_t kMaxVictims = 1024;
+constexpr std::size_t kSliceVictims = 128;  // chosen in one event-loop iteration
 constexpr std::size_t kSamplesPerVictim = 10;
 constexpr std::size_t kMaxVisitedRows = 65536;  // deleted rows stay until the next checkpoint
 // In the outbox; no connection has this id.
@@ -78,41 +80,70 @@ Evictor::Candidate Evictor::rate(Partition& partition, const kv::Row& row) {
   return candidate;
 }
 
-void Evictor::drain() {
-  const auto& total = limit_.total();
-  const auto below_limit = [this](std::uint64_t percent) {
-    return limit_.bytes() - limit_.bytes() / 100 * percent;
-  };
-  if (limit_.bytes() == 0 || total.candidates == 0 ||
-      total.bytes < below_limit(kStartPercentBelow) || is_batch_pending() || !is_responsible()) {
-    return;
-  }
-  const auto excess = total.bytes - below_limit(kStopPercentBelow) + 1;
-  const auto victims = std::min<std::size_t>(excess / (total.bytes / total.keys) + 1, kMaxVictims);
+std::vector<Evictor::Candidate> Evictor::sorted_candidates(std::size_t victims) {
+  const auto total = limit_.total().candidates;
   std::vector<Candidate> candidates;
   for (const auto& [id, usage] : limit_.by_partition()) {
     auto& partition = partitions_.at(id);
     if (usage.candidates > 0 && !partition.is_locked() && partition.raft().leader() &&
         !partition.integrity().quarantined()) {
-      const auto share = victims * kSamplesPerVictim * usage.candidates / total.candidates + 1;
+      const auto share = victims * kSamplesPerVictim * usage.candidates / total + 1;
       for (const auto* row : sample(partition, share)) {
         candidates.push_back(rate(partition, *row));
       }
     }
   }
   std::ranges::stable_sort(candidates, {}, &Candidate::worth);
-  candidates.resize(std::min(candidates.size(), victims));
-  std::uint64_t freed = 0;
-  for (auto next = candidates.begin(); next != candidates.end() && freed < excess; ++next) {
-    auto& outbox = next->partition->outbox();
+  return candidates;
+}
+
+void Evictor::propose_slice() {
+  auto wanted = std::min(batch_.victims, kSliceVictims);
+  batch_.victims -= wanted;
+  for (const auto& [worth, partition, row] : sorted_candidates(wanted)) {
+    if (wanted == 0 || batch_.bytes == 0) {
+      break;
+    }
+    if (!batch_.chosen.emplace(partition->id(), checksum(row->key())).second) {
+      continue;
+    }
+    auto& outbox = partition->outbox();
     // A key that is written before this is applied has another version, and stays.
     outbox.push({.op = Op::kDel,
                  .flags = kIfVersion | kEvicts,
-                 .number2 = static_cast<std::int64_t>(next->row->version().packed),
-                 .args = {next->row->key()}},
+                 .number2 = static_cast<std::int64_t>(row->version().packed),
+                 .args = {row->key()}},
                 kEvictionOwner);
-    pending_[next->partition->id()] = outbox.seals();
-    freed += next->partition->machine().table().logical_bytes(*next->row);
+    pending_[partition->id()] = outbox.seals();
+    const std::uint64_t freed = partition->machine().table().logical_bytes(*row);
+    batch_.bytes -= std::min(batch_.bytes, freed);
+    --wanted;
+  }
+  if (wanted > 0 || batch_.bytes == 0) {
+    batch_.victims = 0;
+  }
+}
+
+void Evictor::drain() {
+  const auto& total = limit_.total();
+  const auto below_limit = [this](std::uint64_t percent) {
+    return limit_.bytes() - limit_.bytes() / 100 * percent;
+  };
+  const bool begins = batch_.victims == 0;
+  if (limit_.bytes() == 0 || total.candidates == 0 ||
+      total.bytes < below_limit(begins ? kStartPercentBelow : kStopPercentBelow) ||
+      (begins && is_batch_pending()) || !is_responsible()) {
+    batch_.victims = 0;
+    return;
+  }
+  const auto excess = total.bytes - below_limit(kStopPercentBelow) + 1;
+  if (begins) {
+    batch_ = {std::min<std::size_t>(excess / (total.bytes / total.keys) + 1, kMaxVictims), excess};
+  }
+  batch_.bytes = std::min(batch_.bytes, excess);
+  propose_slice();
+  if (batch_.victims > 0) {
+    runtime_.continue_at_once();
   }
 }
 

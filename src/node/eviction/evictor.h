@@ -4,6 +4,8 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
+#include <utility>
 #include <vector>
 
 #include "kv/storage/rows.h"
@@ -21,7 +23,7 @@ class Evictor final : public KeyObserver {
           const AccessTracker& access)
       : runtime_(runtime), partitions_(partitions), limit_(limit), access_(access) {}
 
-  // Proposes the next batch, if the last one is applied.
+  // Proposes the next slice of a batch. A batch begins when the last one is applied.
   void drain();
   std::uint64_t evicted() const { return evicted_; }  // as this node has applied them
   void reset_statistics() { evicted_ = 0; }
@@ -37,6 +39,15 @@ class Evictor final : public KeyObserver {
     const kv::Row* row = nullptr;
   };
 
+  // What is left to choose for the current batch.
+  struct Batch {
+    std::size_t victims = 0;
+    std::uint64_t bytes = 0;
+    std::set<std::pair<PartitionId, std::uint64_t>> chosen = {};  // by key hash
+  };
+
+  std::vector<Candidate> sorted_candidates(std::size_t victims);
+  void propose_slice();
   bool is_responsible() const;
   bool is_batch_pending();
   std::vector<const kv::Row*> sample(Partition& partition, std::size_t count);
@@ -47,6 +58,7 @@ class Evictor final : public KeyObserver {
   const MemoryLimit& limit_;
   const AccessTracker& access_;
   std::map<PartitionId, std::uint64_t> pending_;  // Outbox::seals() when the batch was added
+  Batch batch_;
   std::uint64_t evicted_ = 0;
 };
 

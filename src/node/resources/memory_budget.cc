@@ -10,9 +10,11 @@
 namespace kvorum::node {
 namespace {
 
-// Rows that one turn looks at for values to evict, so that no turn takes long; of each partition a
-// share.
-constexpr std::size_t kEvictRows = 2048;
+// Records that one iteration examines for values to evict, divided among the partitions. The higher
+// number applies once usage exceeds the budget by 1/kUrgentExcess of it.
+constexpr std::size_t kEvictRows = 512;
+constexpr std::size_t kUrgentEvictRows = 2048;
+constexpr std::size_t kUrgentExcess = 32;
 constexpr std::size_t kEvictLeast = 64;
 // With rows above the budget, some of them until the next checkpoint: then it is too small.
 constexpr Duration kPatience = 30s;
@@ -96,7 +98,9 @@ void MemoryBudget::evict() {
   for (const auto* user : tracked_) {
     partitions += user->partitions();
   }
-  const auto share = std::max(kEvictRows / partitions, kEvictLeast);
+  const auto budget = runtime_.options().memory_budget;
+  const auto rows = used() > budget + budget / kUrgentExcess ? kUrgentEvictRows : kEvictRows;
+  const auto share = std::max(rows / partitions, kEvictLeast);
   for (auto* user : tracked_) {
     if (user->evict(share)) {
       runtime_.continue_at_once();
