@@ -28,6 +28,14 @@ Core::~Core() = default;
 
 void Core::configure(const PartitionConfig& config, Now now) { impl_->at(now).configure(config); }
 void Core::remove(PartitionId partition) { impl_->remove(partition); }
+void Core::discard_tables_of(std::unique_ptr<Core> old) {
+  for (auto& table : old->impl_->self.discarded) {
+    impl_->self.discarded.push_back(std::move(table));
+  }
+  for (auto& [id, partition] : old->impl_->partitions) {
+    impl_->self.discard(std::move(partition.table));
+  }
+}
 bool Core::load_row(PartitionId partition, ByteView key, ByteView value, bool on_disk, bool cold) {
   return impl_->load_row(partition, key, value, on_disk, cold);
 }

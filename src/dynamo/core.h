@@ -275,6 +275,8 @@ class Core {
   // Adds a partition, or changes it. A new generation starts with no rows. Before any input for it.
   void configure(const PartitionConfig& config, Now now);
   void remove(PartitionId partition);
+  // Takes the tables of a core that this one replaces, and frees them a slice at a time in tick().
+  void discard_tables_of(std::unique_ptr<Core> old);
   // From now on this node is there when a partition or a generation begins, so that none of its
   // rows can have been lost here before. `ever`: so it was with those that it has.
   void attend(bool ever);

@@ -45,12 +45,38 @@ void Disk::write(Partition& partition, Output& out, Batch& batch) const {
   }
 }
 
+void Disk::write_partitions(Partitions& partitions, Output& out, Batch& batch, bool due) {
+  if (self_.flushing || (due && resume_at_ == Instant::max())) {
+    write_at_ = Instant::max();
+    next_due_ = PartitionId();
+  }
+  std::size_t rows = 0;
+  bool postponed = false;
+  partitions.visit(self_.schedule.unwritten, [&](Partition& partition) {
+    bool is_due = due && !postponed && partition.config.id >= next_due_;
+    if (is_due && rows >= kDueRows && !self_.flushing) {
+      is_due = false;
+      postponed = true;
+      next_due_ = partition.config.id;
+    }
+    const auto changed = partition.table.changed();
+    if (is_due || changed >= kChangedRows || partition.config.fsync || partition.write_cut) {
+      rows += changed;
+      write(partition, out, batch);
+    }
+    return partition.table.changed() > 0;
+  });
+  if (due) {
+    resume_at_ = postponed ? self_.now.mono : Instant::max();
+  }
+}
+
 // `out` has its messages already: some wait for this batch.
 void Disk::drain(Partitions& partitions, Output& out) {
   Batch batch;
   batch.bounds = out.bounds;
   out.must_sync = out.bounds.has_value() || self_.flushing;
-  const bool due = write_at_ <= self_.now.mono || self_.flushing;
+  const bool due = std::min(write_at_, resume_at_) <= self_.now.mono || self_.flushing;
   const bool known = known_at_ <= self_.now.mono || self_.flushing;
   if (known) {
     known_at_ = Instant::max();
@@ -66,16 +92,7 @@ void Disk::drain(Partitions& partitions, Output& out) {
     });
   }
   if (due || known || work_) {
-    partitions.visit(self_.schedule.unwritten, [&](Partition& partition) {
-      const bool full = partition.table.changed() >= kChangedRows;
-      if (due || full || partition.config.fsync || partition.write_cut) {
-        write(partition, out, batch);
-      }
-      return partition.table.changed() > 0;
-    });
-    if (due) {
-      write_at_ = Instant::max();
-    }
+    write_partitions(partitions, out, batch, due);
     work_ = false;
   }
   if (self_.frontiers.is_enabled() && (!out.cuts.empty() || self_.flushing)) {

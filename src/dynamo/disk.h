@@ -1,6 +1,7 @@
 // What the disk gets, and when.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <optional>
@@ -33,10 +34,11 @@ class Disk {
 
   void drain(Partitions& partitions, Output& out);
   std::optional<Batch> take_done(std::uint64_t ticket);
-  Instant wake_at() const { return std::min(write_at_, known_at_); }
+  Instant wake_at() const { return std::min({write_at_, known_at_, resume_at_}); }
 
  private:
   void write(Partition& partition, Output& out, Batch& batch) const;
+  void write_partitions(Partitions& partitions, Output& out, Batch& batch, bool due);
 
   Self& self_;
   std::vector<std::uint64_t> copies_;  // requests whose own row goes with the next batch
@@ -45,6 +47,9 @@ class Disk {
   Instant write_at_ = Instant::max();  // of the partitions that are not fsynced
   Instant known_at_ = Instant::max();  // when `known` of all partitions goes to the disk
   Instant known_written_;
+  // Set while the partitions from `next_due_` on are overdue: they are written in ascending order.
+  Instant resume_at_ = Instant::max();
+  PartitionId next_due_;
   bool work_ = true;  // something must be written in this turn. At first: bounds
 };
 

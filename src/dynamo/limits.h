@@ -24,6 +24,9 @@ inline constexpr std::size_t kCompanyBytes = std::size_t{32} << 10;
 // A partition with this many changed records is written before its interval ends. They are still in
 // the cache then, and the write is short.
 inline constexpr std::size_t kChangedRows = 256;
+// Once an iteration has written this many records at the end of an interval, the remaining
+// partitions wait for the next iteration.
+inline constexpr std::size_t kDueRows = 512;
 inline constexpr std::size_t kPrintsPerTurn = 1000;
 inline constexpr std::size_t kPrintsPerSecond = 20'000;
 inline constexpr std::size_t kHintRows = 256;                     // sent or examined at a time

@@ -62,7 +62,7 @@ class BackupModule::PieceRequest final : public Request {
 BackupModule::BackupModule(const Deps& deps)
     : deps_(deps),
       pages_(deps.leaderless.replica, deps.leaderless.fencing, deps.cluster.queries,
-             deps.runtime.self()) {
+             deps.runtime.pacer(), deps.runtime.self()) {
   deps.cluster.query_router.add(Op::kBackup, *this);
   deps.handlers.on_request(Handler::kKvBackup, [this](Args args) -> Result<RequestPtr> {
     const bool starts = same_word(args[1], "START");

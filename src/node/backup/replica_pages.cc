@@ -15,13 +15,15 @@ namespace {
 // A page ends at the first hash after either limit.
 constexpr std::size_t kReplicaPageBytes = std::size_t{256} << 10;
 constexpr std::size_t kReplicaPageRecords = 1024;
+constexpr std::size_t kBusyPageDivisor = 8;  // of both, while the node serves clients
 
 struct PageItems {
   std::vector<dynamo::Table::Item> items;
   std::optional<std::uint64_t> next_hash;
 };
 
-PageItems page_items(const dynamo::Table& table, std::uint64_t first_hash) {
+PageItems page_items(const dynamo::Table& table, std::uint64_t first_hash, bool is_busy) {
+  const std::size_t divisor = is_busy ? kBusyPageDivisor : 1;
   PageItems page;
   std::size_t bytes = 0;
   for (auto range = dynamo::Table::range_of(first_hash, dynamo::Table::kDepth);
@@ -31,7 +33,8 @@ PageItems page_items(const dynamo::Table& table, std::uint64_t first_hash) {
           (!page.items.empty() && page.items.back().hash == print.hash)) {
         continue;
       }
-      if (bytes >= kReplicaPageBytes || page.items.size() >= kReplicaPageRecords) {
+      if (bytes >= kReplicaPageBytes / divisor ||
+          page.items.size() >= kReplicaPageRecords / divisor) {
         page.next_hash = print.hash;
         return page;
       }
@@ -110,7 +113,7 @@ Result<std::optional<ReplicaPage>> PageReader::read(PartitionId partition, std::
   if (!core.has_data(partition)) {
     return fail(ErrorCode::kNoQuorum, "it has no replica of partition {}", partition.value());
   }
-  auto [items, next_hash] = page_items(*core.table(partition), first_hash);
+  auto [items, next_hash] = page_items(*core.table(partition), first_hash, pacer_.is_busy());
   const auto cold = std::ranges::find(items, true, &dynamo::Table::Item::cold);
   if (cold != items.end() && (!again || cold->hash == items.front().hash)) {
     for (const auto& item : items) {

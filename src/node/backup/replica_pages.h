@@ -10,6 +10,7 @@
 #include "node/cluster/queries.h"
 #include "node/leaderless/fencing.h"
 #include "node/leaderless/leaderless.h"
+#include "node/pacer.h"
 
 namespace kvorum::node {
 
@@ -34,8 +35,9 @@ Result<MergedPage> merge_pages(std::span<const ReplicaPage> pages, Conflict conf
 // This node's replicas.
 class PageReader {
  public:
-  PageReader(Leaderless& leaderless, const Fencing& fencing, Queries& queries, NodeId self)
-      : leaderless_(leaderless), fencing_(fencing), queries_(queries), self_(self) {}
+  PageReader(Leaderless& leaderless, const Fencing& fencing, Queries& queries, const Pacer& pacer,
+             NodeId self)
+      : leaderless_(leaderless), fencing_(fencing), queries_(queries), pacer_(pacer), self_(self) {}
 
   // Returns nothing while values are being fetched; `conn` is then woken. `again`: it has waited
   // before, and returns the records up to the first cold one, so that eviction cannot starve it.
@@ -50,6 +52,7 @@ class PageReader {
   Leaderless& leaderless_;
   const Fencing& fencing_;
   Queries& queries_;
+  const Pacer& pacer_;
   NodeId self_;
   std::vector<Query> held_;  // until values arrive
 };

@@ -313,7 +313,9 @@ void Leaderless::start_over(Incarnation fenced, Now now) {
   record_.started_over_from = fenced;
   requests_.fail_all();
   record_.self.incarnation = Incarnation(Prng(record_.self.incarnation.value()).next() | 1);
+  auto old = std::move(core_);
   create_core(ClientId(record_.self.incarnation.value()), true, now);
+  core_->discard_tables_of(std::move(old));
   for (const auto& keyspace : table_.keyspaces) {
     if (!keyspace.leaderless()) {
       continue;
