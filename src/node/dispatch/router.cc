@@ -116,10 +116,10 @@ RequestPtr Router::route_plain(const Session& session, const Command& command) c
   }
   const Terms terms{.asked = asked, .met = *met, .partition = partition};
   if (write) {
-    return std::make_unique<OrderedWrite>(deps_.ordered_writes, terms,
-                                          OrderedWrite::Scope::kPartition);
+    return make_pooled<OrderedWrite>(pool(), deps_.ordered_writes, terms,
+                                     OrderedWrite::Scope::kPartition);
   }
-  return std::make_unique<OrderedRead>(deps_.ordered_reads, terms, false);
+  return make_pooled<OrderedRead>(pool(), deps_.ordered_reads, terms, false);
 }
 
 Result<RequestPtr> Router::route_to(std::optional<Slot> slot, const Session& session,
@@ -138,13 +138,13 @@ Result<RequestPtr> Router::route_to(std::optional<Slot> slot, const Session& ses
     }
   }
   if (!is_write(command.op)) {
-    return std::make_unique<OrderedRead>(deps_.ordered_reads, terms, false);
+    return make_pooled<OrderedRead>(pool(), deps_.ordered_reads, terms, false);
   }
   if (!deps_.disk.accepts(command)) {
     return fail(ErrorCode::kDiskFull);
   }
-  return std::make_unique<OrderedWrite>(deps_.ordered_writes, terms,
-                                        OrderedWrite::Scope::kPartition);
+  return make_pooled<OrderedWrite>(pool(), deps_.ordered_writes, terms,
+                                   OrderedWrite::Scope::kPartition);
 }
 
 Result<RequestPtr> Router::route_ordered(const Keyspace& keyspace, const Command& command,
@@ -178,7 +178,7 @@ Result<RequestPtr> Router::route_ordered(const Keyspace& keyspace, const Command
     }
   }
   if (!is_write(command.op)) {
-    return std::make_unique<OrderedRead>(deps_.ordered_reads, terms, everywhere);
+    return make_pooled<OrderedRead>(pool(), deps_.ordered_reads, terms, everywhere);
   }
   if (!kv::legacy::ignores_script_catalog(command) && changes_scripts(command.op)) {
     return std::make_unique<ScriptChange>(deps_.script_changes, terms);
@@ -187,7 +187,7 @@ Result<RequestPtr> Router::route_ordered(const Keyspace& keyspace, const Command
   const auto scope = all_databases ? Scope::kAllDatabases
                      : everywhere  ? Scope::kKeyspace
                                    : Scope::kPartition;
-  return std::make_unique<OrderedWrite>(deps_.ordered_writes, terms, scope);
+  return make_pooled<OrderedWrite>(pool(), deps_.ordered_writes, terms, scope);
 }
 
 Result<RequestPtr> Router::route_leaderless(const Keyspace& keyspace, const Command& command,
@@ -212,8 +212,8 @@ Result<RequestPtr> Router::route_leaderless(const Keyspace& keyspace, const Comm
   if (!first || command.op == Op::kSearch) {
     return std::make_unique<ScatterRead>(deps_.scatter_reads, terms);
   }
-  return std::make_unique<LeaderlessOperation>(deps_.operations, terms, is_write(command.op),
-                                               std::move(around.context));
+  return make_pooled<LeaderlessOperation>(pool(), deps_.operations, terms, is_write(command.op),
+                                          std::move(around.context));
 }
 
 }  // namespace kvorum::node

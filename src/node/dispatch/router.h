@@ -55,6 +55,7 @@ class Router {
   }
 
  private:
+  BlockPool& pool() const { return deps_.ordered_writes.sessions.pool(); }
   Result<RequestPtr> route_ordered(const Keyspace& keyspace, const Command& command,
                                    Terms& terms) const;
   Result<RequestPtr> route_leaderless(const Keyspace& keyspace, const Command& command,

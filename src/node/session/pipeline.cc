@@ -249,7 +249,9 @@ bool Pipeline::is_overdue(const Session& session) const {
 
 void Pipeline::readmit_deferred(Session& session) {
   CHECK(session.started == 0, "a request has started behind a setting");
-  for (auto& pending : std::exchange(session.queue, {})) {
+  Session::Queue deferred(session.queue.get_allocator());
+  deferred.swap(session.queue);
+  for (auto& pending : deferred) {
     readmit_(session, std::move(pending));
   }
 }

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <utility>
 
 #include "model/command.h"
 #include "model/level.h"
@@ -12,6 +13,7 @@
 #include "node/client_memory.h"
 #include "node/commands/arguments.h"
 #include "node/commands/command_table.h"
+#include "node/session/block_pool.h"
 
 namespace kvorum::node {
 
@@ -39,6 +41,11 @@ class Request {
     Bytes keys;  // packed
     bool tracked = false;
     bool outdated = false;  // later commands of the same entry may have changed them
+  };
+  // Where make_pooled() took its memory from.
+  struct Block {
+    BlockPool* pool = nullptr;
+    std::size_t bytes = 0;
   };
   static constexpr Duration kNoTimeout = Duration::max();
 
@@ -91,8 +98,36 @@ class Request {
   std::optional<PartitionId> partition;
   std::optional<Duration> timeout;  // replaces Options::request_timeout
   Bytes saved_command;              // encoded, once the request outlives its arguments
+  Block pool_block;
 };
-using RequestPtr = std::unique_ptr<Request>;
+
+struct RequestDeleter {
+  RequestDeleter() = default;
+  template <class Type>
+  RequestDeleter(std::default_delete<Type>) {}  // accepts the result of std::make_unique()
+
+  void operator()(Request* request) const {
+    const auto block = request->pool_block;
+    if (block.pool == nullptr) {
+      delete request;
+      return;
+    }
+    void* const memory = dynamic_cast<void*>(request);
+    request->~Request();
+    block.pool->deallocate(memory, block.bytes);
+  }
+};
+using RequestPtr = std::unique_ptr<Request, RequestDeleter>;
+
+// For the frequent types of request.
+template <class Type, class... Arguments>
+RequestPtr make_pooled(BlockPool& pool, Arguments&&... arguments) {
+  static_assert(alignof(Type) <= alignof(std::max_align_t));
+  Request* const request =
+      new (pool.allocate(sizeof(Type))) Type(std::forward<Arguments>(arguments)...);
+  request->pool_block = {&pool, sizeof(Type)};
+  return RequestPtr(request);
+}
 
 // What stopped one attempt of a KV.ONCE write says nothing about its other attempts.
 inline Error unknown_outcome(const Error& cause) {

@@ -70,6 +70,11 @@ struct Session {
     Charge first_request;  // its Request::held_bytes()
   };
   static constexpr std::size_t kQueueBlockSize = 16;
+  using Queue = boost::container::deque<
+      Pending, PoolAllocator<Pending>,
+      boost::container::deque_options_t<boost::container::block_size<kQueueBlockSize>>>;
+
+  explicit Session(BlockPool& pool) : queue(PoolAllocator<Pending>(pool)) {}
 
   ConnId id;
   AccountPtr account;
@@ -94,10 +99,7 @@ struct Session {
   LeaderlessState leaderless;
   Transaction transaction;
 
-  boost::container::deque<
-      Pending, void,
-      boost::container::deque_options_t<boost::container::block_size<kQueueBlockSize>>>
-      queue;
+  Queue queue;
   std::size_t started = 0;                // requests at the front of the queue
   std::optional<PartitionId> started_in;  // their ordered partition, if they share one
   // A read of this partition saw a write that came after the reads behind it had started.

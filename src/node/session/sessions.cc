@@ -8,7 +8,7 @@
 namespace kvorum::node {
 
 Session& Sessions::open(ConnId conn, ByteView address, Door door, Instant now) {
-  auto session = std::make_unique<Session>();
+  auto session = std::make_unique<Session>(pool_);
   session->id = conn;
   session->account = connections_.open_account(conn);
   session->charges = {

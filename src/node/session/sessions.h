@@ -41,6 +41,7 @@ class Sessions {
   bool idle() const;
 
   Connections& connections() const { return connections_; }
+  BlockPool& pool() { return pool_; }
   ClientMemory& memory() const { return connections_.memory(); }
   ReplyWriter& reply(const Session& session) const { return connections_.reply(session.id); }
   // Whether the client has read enough for the next reply to be written.
@@ -60,6 +61,7 @@ class Sessions {
 
   Runtime& runtime_;
   Connections& connections_;
+  BlockPool pool_;  // outlives the sessions and their requests
   boost::unordered_flat_map<ConnId, std::unique_ptr<Session>> all_;
   mutable Session* last_found_ = nullptr;  // a client's pipelined requests come in a row
   bool paused_ = false;
