@@ -4,13 +4,18 @@
 
 namespace kvorum {
 
+void Entry::cache_checksum() {
+  constexpr std::size_t kMaxCachedBytes = std::size_t{512} << 10;
+  payload_sum = payload->size() <= kMaxCachedBytes ? checksum(*payload) : 0;
+}
+
 void encode_head(const Entry& entry, Bytes& out) {
   put_fixed(out, entry.term.value());
   put_fixed(out, entry.index.value());
   put_fixed(out, static_cast<std::uint8_t>(entry.type));
   put_fixed(out, entry.stamp.value());
   put_fixed(out, static_cast<std::uint32_t>(entry.payload->size()));
-  put_fixed(out, checksum(*entry.payload));
+  put_fixed(out, entry.payload_sum != 0 ? entry.payload_sum : checksum(*entry.payload));
 }
 
 void encode(const Entry& entry, Bytes& out) {
@@ -36,6 +41,7 @@ Entry decode_entry(Reader& reader) {
   }
   entry.type = static_cast<EntryType>(type);
   entry.payload = share(Bytes(payload));
+  entry.payload_sum = sum;
   return entry;
 }
 

@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 #include "base/bytes.h"
@@ -27,7 +28,16 @@ struct Entry {
   EntryType type = EntryType::kEmpty;
   WallMs stamp;  // log time, by the leader's clock; never below the previous entry's
   SharedBytes payload = share({});
+  std::uint64_t payload_sum = 0;  // the payload's checksum, or 0 if encoding has to compute it
 
+  // Computes the checksum once for the disk and all followers. A long payload goes to followers in
+  // parts that have their own checksums, so it is left to the disk's thread.
+  void cache_checksum();
+  // Returns the previous payload, and forgets its checksum.
+  SharedBytes replace_payload(SharedBytes bytes) {
+    payload_sum = 0;
+    return std::exchange(payload, std::move(bytes));
+  }
   std::size_t byte_size() const { return payload->size() + kHeadBytes; }
   static constexpr std::size_t kHeadBytes = 37;
 };

@@ -113,6 +113,22 @@ TEST(Entry, RoundTripsAndADamagedByteIsSeen) {
   EXPECT_FALSE(damaged.ok());
 }
 
+TEST(Entry, ACachedChecksumEncodesTheSameAndGoesWithItsPayload) {
+  const auto encoded = [](const Entry& entry) {
+    Bytes out;
+    encode(entry, out);
+    return out;
+  };
+  Entry plain{Term(3), Index(9), EntryType::kCommands, WallMs(1234), share("payload")};
+  auto cached = plain;
+  cached.cache_checksum();
+  EXPECT_NE(cached.payload_sum, 0U);
+  EXPECT_EQ(encoded(cached), encoded(plain));
+  plain.payload = share("other");
+  EXPECT_EQ(*cached.replace_payload(plain.payload), "payload");
+  EXPECT_EQ(encoded(cached), encoded(plain));
+}
+
 TEST(Level, WordsRoundTrip) {
   for (const auto* word : {"linearizable", "sequential", "prefix", "causal", "session", "eventual",
                            "one", "quorum", "all", "w=2", "r=2", "w=2,r=1", "w=2,sloppy",

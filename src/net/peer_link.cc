@@ -281,7 +281,7 @@ void PeerLink::send(PartitionId partition, const raft::Message& message) {
   if (!message.entries.empty() && sends_in_parts(*message.entries.back().payload)) {
     if (may_queue()) {
       auto bare = message;
-      auto& out = out_.place_after(std::exchange(bare.entries.back().payload, share({})));
+      auto& out = out_.place_after(bare.entries.back().replace_payload(share({})));
       CHECK(wire::encode_message(partition, bare, out));
     }
     return;

@@ -28,6 +28,7 @@ bool Raft::Core::propose(EntryType type, SharedBytes payload, NodeId notify, Now
 Index Raft::Core::append_own(EntryType type, SharedBytes payload) {
   last_stamp_ = std::max(last_stamp_, now_.wall);
   Entry entry{term_, log_.last().next(), type, last_stamp_, std::move(payload)};
+  entry.cache_checksum();
   const Index index = entry.index;
   if (type == EntryType::kConfig) {
     note_config(entry);

@@ -321,17 +321,16 @@ Result<void> FrameParser::add_part(ByteView part, std::size_t payload_bytes) {
 }
 
 Result<void> FrameParser::attach_payload(Frame& frame) {
-  SharedBytes* owner = nullptr;
-  if (auto* const forward = std::get_if<Forward>(&frame)) {
-    owner = &forward->runs;
-  } else if (auto* const peer = std::get_if<PeerMessage>(&frame);
-             peer != nullptr && !peer->message.entries.empty()) {
-    owner = &peer->message.entries.back().payload;
-  }
-  if (owner == nullptr || !(*owner)->empty()) {
+  auto* const forward = std::get_if<Forward>(&frame);
+  auto* const peer = std::get_if<PeerMessage>(&frame);
+  if (forward != nullptr && forward->runs->empty()) {
+    forward->runs = share(std::exchange(payload_, {}));
+  } else if (peer != nullptr && !peer->message.entries.empty() &&
+             peer->message.entries.back().payload->empty()) {
+    peer->message.entries.back().replace_payload(share(std::exchange(payload_, {})));
+  } else {
     return fail(ErrorCode::kProtocol, "a payload that belongs to no frame");
   }
-  *owner = share(std::exchange(payload_, {}));
   payload_bytes_ = 0;
   return {};
 }

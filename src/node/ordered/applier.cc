@@ -41,7 +41,7 @@ bool replies_directly(const Command& command) {
 
 void Applier::on_committed(std::vector<Entry>& entries) {
   if (KVORUM_MUTANT(kApplyOutOfOrder) && entries.size() > 1) {
-    std::swap(entries[0].payload, entries[1].payload);
+    entries[0].replace_payload(entries[1].replace_payload(entries[0].payload));
     std::swap(entries[0].type, entries[1].type);
   }
   std::move(entries.begin(), entries.end(), std::back_inserter(backlog_));
