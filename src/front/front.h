@@ -80,8 +80,10 @@ class Front {
   virtual Memory memory() const = 0;
   // After kNeedMore: what input_bytes will be when the announced rest of the request has arrived.
   virtual std::size_t needed_bytes() const { return 0; }
-  // After that returned more than 0: drops the request, which gets this error from next(). Returns
-  // false if the request must not be refused.
+  // Those bytes are charged, so a long value may get its whole buffer at once.
+  virtual void expect_needed() {}
+  // After needed_bytes() returned more than 0: drops the request, which gets this error from
+  // next(). Returns false if the request must not be refused.
   virtual bool refuse_incomplete(const Error&) { return false; }
 
   // How long the client may take: within a request from its first byte, else between two.

@@ -91,6 +91,7 @@ bool ClientSession::reserve_input() {
       return false;
     }
     memory_.reserved_bytes = needed;
+    front_->expect_needed();
   }
   memory_.waits_since = Instant::max();
   return true;

@@ -84,8 +84,8 @@ kvorum_library(node
         pubsub/pubsub_parts_test.cc tests/subscription_test.cc tests/command_table_test.cc
         query/query_server_test.cc
         resources/budgets_test.cc tests/client_memory_test.cc
-        scheduling_test.cc tests/idle_partitions_test.cc
-        session/pipeline_test.cc session/test_connections.cc
+        outbox_test.cc scheduling_test.cc tests/idle_partitions_test.cc
+        session/block_pool_test.cc session/pipeline_test.cc session/test_connections.cc
         staleness/meter_test.cc tests/staleness_test.cc
         stats/stats_module_test.cc
         tests/ask_test.cc tests/bounded_test.cc tests/calls_test.cc tests/clients_test.cc

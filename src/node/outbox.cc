@@ -49,6 +49,14 @@ void Outbox::push(const Command& command, ConnId owner) {
     open_bytes_.resize(
         kRunHeadBytes);  // room for the head: a run that is sent whole is never copied
   }
+  std::size_t bytes = 0;
+  for (const auto arg : command.args) {
+    bytes += arg.size();
+  }
+  if (bytes > kMaxExpectedBytes && open_bytes_.size() + bytes > open_bytes_.capacity()) {
+    // With room to spare, or the next command would move a long value again.
+    open_bytes_.reserve(open_bytes_.size() + bytes + std::min(bytes / 8, kMaxExpectedBytes));
+  }
   encode(command, open_bytes_);
   const bool plain = command.op == Op::kSet;
   const bool evaluated = !plain && kv::needs_evaluation(command);
@@ -77,24 +85,31 @@ std::size_t Outbox::seal(std::uint32_t cluster_version) {
 void Outbox::close_piece(std::size_t from, std::size_t to, std::uint32_t cluster_version) {
   Run run;
   run.first_seq = next_seq_;
-  bool whole = from == 0 && to == open_.size();
+  run.owners.reserve(to - from);
+  // A first piece that fills most of the buffer takes it over, and the rest is copied instead.
+  const auto end = open_[to - 1].end;
+  bool in_place = from == 0 && end > open_bytes_.size() / 2;
   for (std::size_t i = from; i < to; ++i) {
-    whole = whole && !open_[i].cancelled;
+    in_place = in_place && !open_[i].cancelled;
     run.needs_evaluation = run.needs_evaluation || open_[i].needs_evaluation;
   }
   Bytes bytes;
-  if (whole) {
+  if (in_place) {
     bytes = std::move(open_bytes_);
-    open_bytes_ = Bytes();
+    open_bytes_ = bytes.substr(end);
+    bytes.resize(end);
+    for (auto i = to - 1; i < open_.size(); ++i) {
+      open_[i].end -= end;
+    }
     if (bytes.capacity() > 2 * bytes.size()) {  // the log counts only the size
       bytes.shrink_to_fit();
     }
     expected_bytes_ = std::min(bytes.size() + bytes.size() / 8, kMaxExpectedBytes);
-    run.owners.reserve(open_.size());
-    for (const auto& open : open_) {
-      run.owners.push_back(open.owner);
+    for (std::size_t i = 0; i < to; ++i) {
+      run.owners.push_back(open_[i].owner);
     }
   } else {
+    bytes.reserve(end - (from == 0 ? kRunHeadBytes : open_[from - 1].end) + kRunHeadBytes);
     bytes.resize(kRunHeadBytes);
     for (std::size_t i = from; i < to; ++i) {
       const auto begin = i == 0 ? kRunHeadBytes : open_[i - 1].end;

@@ -102,6 +102,12 @@ std::size_t RequestParser::needed_bytes() const {
   return memory_bytes() - buffer_.capacity() + buffer_.capacity_for(bytes);
 }
 
+void RequestParser::expect_needed() {
+  if (!refused_ && bulk_size_ >= static_cast<std::int64_t>(StreamBuffer::kTrustedBytes)) {
+    buffer_.expect(at_ + static_cast<std::size_t>(bulk_size_));
+  }
+}
+
 bool RequestParser::is_within_limits(std::size_t bytes, std::size_t args) const {
   return args <= std::min(limits_.args, kKeptArgs) &&
          bytes + args * kPieceBytes <=

@@ -80,6 +80,8 @@ class RequestParser {
   std::size_t memory_bytes() const;
   // After kNeedMore: memory_bytes() once the argument that is being read is complete.
   std::size_t needed_bytes() const;
+  // After kNeedMore: if that argument is long, the next feed() allocates room for all of it.
+  void expect_needed();
 
  private:
   enum class Step : std::uint8_t { kNeedMore, kGoOn, kDone, kFatal };

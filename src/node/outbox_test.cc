@@ -1,0 +1,47 @@
+#include "node/outbox.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <vector>
+
+#include "model/entry.h"
+
+namespace kvorum::node::outbox_test {
+namespace {
+
+using testing::ElementsAre;
+
+// The sizes of the values that the run sets.
+std::vector<std::size_t> value_sizes(const Outbox::Run& run) {
+  Reader reader(*run.bytes);
+  const auto head = decode_run_head(reader).value();
+  EXPECT_EQ(head.first_seq, run.first_seq);
+  EXPECT_EQ(head.count, run.owners.size());
+  EXPECT_EQ(head.bytes, reader.rest().size());
+  std::vector<std::size_t> sizes;
+  for (Command command; !reader.rest().empty() && decode(reader, command);) {
+    sizes.push_back(command.args.at(1).size());
+  }
+  EXPECT_TRUE(reader.done());
+  return sizes;
+}
+
+TEST(OutboxSeal, CommandsBehindALongValueGoIntoTheNextRun) {
+  constexpr std::size_t kLongBytes = kMaxEntryBytes / 2;
+  Outbox outbox(ClientId(7));
+  std::uint64_t owner = 0;
+  for (const auto size : std::vector<std::size_t>{1, kLongBytes, 3, 4, 5}) {
+    const Bytes value(size, 'v');
+    outbox.push({.op = Op::kSet, .args = {"key", value}}, ConnId(++owner));
+  }
+  EXPECT_TRUE(outbox.abandon(ConnId(4)));
+  ASSERT_EQ(outbox.seal(kFirstNamedVersion), 2U);
+  EXPECT_THAT(value_sizes(outbox.runs()[0]), ElementsAre(1U, kLongBytes));
+  EXPECT_THAT(value_sizes(outbox.runs()[1]), ElementsAre(3U, 5U));
+  EXPECT_EQ(outbox.owner(4), ConnId(5));
+  EXPECT_EQ(outbox.open_bytes(), 0U);
+}
+
+}  // namespace
+}  // namespace kvorum::node::outbox_test
