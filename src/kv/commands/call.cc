@@ -34,7 +34,7 @@ void run(const CallStep& step) {
 
 void call(const Command& command, const WriteStep& step) {
   run({command, step.table, &step.table, step.max_value_bytes, step.version, step.now, step.reply,
-       step.scripts});
+       step.scripts, &step.first});
 }
 
 void ask(const Command& command, const ReadStep& step) {

@@ -25,7 +25,14 @@ struct CallStep {
   WallMs now;
   ReplyWriter& reply;
   Scripts& scripts;
+  const KeyRef* first = nullptr;  // of the first argument, if that has been hashed
 
+  // Avoids hashing the first argument again.
+  KeyRef ref_of(ByteView key) const {
+    const bool is_first =
+        first != nullptr && first->key.data() == key.data() && first->key.size() == key.size();
+    return is_first ? *first : KeyRef(key);
+  }
   // Reports work, so that every loop over the arguments yields.
   ByteView arg(std::size_t at) const {
     work::charge(work::kElementNs);

@@ -48,7 +48,7 @@ std::optional<Elements> elements_of(const CallStep& step, ByteView key, Type typ
 }
 
 std::optional<Collection> open(const CallStep& step, ByteView key, Type type) {
-  auto spot = step.table.look(key);
+  auto spot = step.table.look(step.ref_of(key));
   if (is_map(type) && spot.row != nullptr && step.table.expiring_hashes().is_due(step.now)) {
     // Any argument may name a field. HINCRBYFLOAT must change nothing if it fails.
     const bool is_float = step.command.number == static_cast<std::int64_t>(Call::hincrbyfloat);

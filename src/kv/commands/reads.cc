@@ -225,7 +225,9 @@ bool keys_fit(const Command& command) {
       return true;
     case Op::kCall:
     case Op::kAsk:
-      each_key(command, [&](ByteView key) { all = all && fits(key); });
+      if (!std::all_of(command.args.begin(), command.args.end(), fits)) {
+        each_key(command, [&](ByteView key) { all = all && fits(key); });
+      }
       return all;
     case Op::kMSet:
     case Op::kMSetNx:

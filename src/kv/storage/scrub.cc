@@ -122,7 +122,7 @@ std::optional<std::size_t> Scrubber::next_bucket(Table& table, ScrubStep& result
     if (row->gone()) {
       continue;
     }
-    table.scrub_digest_ += table.fingerprint(*row, table.large(*row));
+    table.scrub_digest_ += table.fingerprint(checksum(row->key()), *row, table.large(*row));
     cost += row->bytes();
     if (row->cold()) {
       result.cold.push_back({stored_key(*row), row->version()});

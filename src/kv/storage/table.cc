@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "base/check.h"
-#include "base/checksum.h"
 #include "base/work_containers.h"
 #include "kv/storage/checkpoint_encoder.h"
 #include "kv/storage/undo.h"
@@ -359,7 +358,7 @@ void Table::include(const KeyRef& ref, const Row& row) {
 void Table::before_change(const Spot& spot) {
   const auto& row = *spot.row;
   const auto* const collection = large(row);
-  add_to_digest(spot.ref, -fingerprint(row, collection));
+  add_to_digest(spot.ref, -fingerprint(spot.ref.hash, row, collection));
   logical_bytes_ -= logical_bytes(row, collection);
   if (const FieldTtls ttls(collection); !ttls.empty()) {
     expiring_hashes_.remove(ttls.earliest(), row.key());

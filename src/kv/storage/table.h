@@ -179,10 +179,7 @@ class Table {
   friend class Scrubber;
   friend class CheckpointEncoder;
 
-  // `collection` is large(row).
-  std::uint64_t fingerprint(const Row& row, const Large* collection) const {
-    return fingerprint(checksum(row.key()), row, collection);
-  }
+  // `key_hash` is the checksum of the row's key, and `collection` is large(row).
   std::uint64_t fingerprint(std::uint64_t key_hash, const Row& row, const Large* collection) const;
   static std::size_t logical_bytes(const Row& row, const Large* collection) {
     constexpr std::size_t kKeyOverhead = 48;

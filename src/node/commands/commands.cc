@@ -365,11 +365,16 @@ bool is_restore_payload(const Command& command, const ByteView& arg) {
 }
 
 Result<void> check_sizes(const Command& command, const Limits& limits) {
+  bool may_have_long_key = false;
   for (const auto& arg : command.args) {
+    may_have_long_key = may_have_long_key || arg.size() > limits.key_bytes;
     if (arg.size() > limits.value_bytes &&
         !(arg.size() <= limits.payload_bytes && is_restore_payload(command, arg))) {
       return fail(ErrorCode::kTooLong);
     }
+  }
+  if (!may_have_long_key) {
+    return {};
   }
   std::size_t longest = 0;
   each_key(command, [&](ByteView key) { longest = key.size() > longest ? key.size() : longest; });
