@@ -1,15 +1,20 @@
 // Free lists for the blocks that every request needs, so that a steady load does not allocate.
 #pragma once
 
-#include <sanitizer/asan_interface.h>
-
 #include <array>
 #include <cstddef>
 #include <new>
 
+#if __has_include(<sanitizer/asan_interface.h>)
+#include <sanitizer/asan_interface.h>
+#else
+#define ASAN_POISON_MEMORY_REGION(address, size) static_cast<void>(0)
+#define ASAN_UNPOISON_MEMORY_REGION(address, size) static_cast<void>(0)
+#endif
+
 namespace kvorum::node {
 
-// Must outlive its blocks. AddressSanitizer reports any access to a block that is in a list.
+// Must outlive its blocks. AddressSanitizer reports the use of a block that is in a list.
 class BlockPool {
  public:
   static constexpr std::size_t kMaxBlockBytes = 4096;                   // larger ones are not kept
@@ -48,7 +53,8 @@ class BlockPool {
     auto& list = list_of(size);
     list.first = new (block) FreeBlock{list.first};
     list.bytes += size;
-    ASAN_POISON_MEMORY_REGION(block, size);
+    // The link stays readable, or the leak check would not follow it.
+    ASAN_POISON_MEMORY_REGION(list.first + 1, size - sizeof(FreeBlock));
   }
 
   std::size_t free_bytes() const {
