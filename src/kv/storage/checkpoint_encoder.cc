@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
-#include "base/work.h"
+#include "base/work_containers.h"
 #include "kv/storage/stored_row.h"
 
 namespace kvorum::kv {

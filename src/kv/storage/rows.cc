@@ -173,6 +173,7 @@ void Rows::reshape(Link link, std::size_t value_size, Room room, std::size_t kee
     old->set_value_size(value_size);
     return;
   }
+  ++epoch_;  // the link to the next row of its bucket moves with it
   if (old->room() == room && keep > 0) {
     memory_bytes_ += after - before;
     *link = static_cast<Row*>(checked(std::realloc(static_cast<void*>(old), after)));
