@@ -18,7 +18,8 @@ kvorum_library(kv
           storage/chunk_index.cc storage/chunks_sums.cc
           storage/sorted_chunks.cc storage/stream.cc storage/stream_disk.cc
           storage/chunks.cc storage/chunks_disk.cc storage/deadlines.cc storage/deletions.cc
-          storage/checkpoint_encoder.cc storage/durable.cc storage/large.cc storage/packed.cc storage/rows.cc storage/scrub.cc
+          storage/checkpoint_encoder.cc storage/durable.cc storage/large.cc storage/packed.cc
+          storage/rows.cc storage/scrub.cc
           storage/table.cc storage/table_large.cc storage/undo.cc
           commands/dump.cc rdb/export.cc legacy/dump_payload.cc
           types/common.cc types/descriptor.cc
@@ -31,7 +32,8 @@ kvorum_library(kv
         commands/stream_test.cc commands/hash_ttl_test.cc
         commands/strings_test.cc
         commands/cost_test.cc commands/dump_test.cc
-        storage/checkpoint_encoder_test.cc storage/cold_test.cc storage/deletions_test.cc storage/durable_test.cc
+        storage/checkpoint_encoder_test.cc storage/cold_test.cc storage/deletions_test.cc
+        storage/durable_test.cc
         storage/undo_test.cc
         storage/chunk_index_test.cc storage/large_test.cc storage/scrub_test.cc
         types/type_test.cc)

@@ -44,7 +44,12 @@ void DiskThread::work() {
       if (stop_) {
         return;
       }
-      jobs.swap(waiting_);
+      if (std::holds_alternative<node::IngestJob>(waiting_.front())) {  // slow, so reported singly
+        jobs.push_back(std::move(waiting_.front()));
+        waiting_.erase(waiting_.begin());
+      } else {
+        jobs.swap(waiting_);
+      }
     }
     std::vector<node::DiskDone> done;
     disk_.run(std::move(jobs), done);

@@ -30,7 +30,8 @@ kvorum_library(node
           leaderless/leaderless_reply.cc leaderless/leaderless_scan.cc leaderless/module.cc
           leaderless/operation.cc leaderless/replica_record.cc leaderless/session_tokens.cc
           ordered/applied_state.cc ordered/applier.cc ordered/background_scan.cc
-          ordered/check_proposer.cc ordered/checkpoint_writer.cc ordered/checkpointer.cc ordered/cold_fetcher.cc
+          ordered/check_proposer.cc ordered/checkpoint_writer.cc ordered/checkpointer.cc
+          ordered/cold_fetcher.cc
           ordered/digest_tally.cc ordered/integrity.cc ordered/integrity_message.cc
           ordered/evaluator.cc ordered/long_replies.cc ordered/script_kill.cc ordered/worker.cc
           ordered/keyspace_reader.cc ordered/leadership.cc ordered/lifecycle.cc

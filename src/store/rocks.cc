@@ -131,6 +131,7 @@ Result<void> RocksStore::write(const std::vector<const Batch*>& batches) {
       return raised;
     }
   }
+  take_new_ingestions();
   builder_.begin(extents_, families_, mark_);
   builder_.apply(batches);
   builder_.finish();

@@ -70,6 +70,8 @@ class BatchBuilder {
     each([this](const auto& op) { to_rows(op); });
   }
 
+  void on_ingested(PartitionId partition, std::uint64_t number) { ingestions_[partition] = number; }
+
   // An entry that is on the disk already, encoded.
   void put_entry(PartitionId partition, ByteView entry) {
     bytes_.clear();
@@ -186,6 +188,10 @@ class BatchBuilder {
     // Not a deletion: a table that overlaps nothing would be ingested into the last level, which
     // compactions rarely reach.
     batch_.Put(family(kData), keys::ingested_record_key(op.partition), {});
+    if (const auto last = ingestions_.find(op.partition); last != ingestions_.end()) {
+      batch_.Put(family(kData), keys::needed_ingestion_key(op.partition),
+                 keys::encode_ingestion(last->second));
+    }
     batch_.Put(family(kData), keys::partition_key(keys::kPartitionPrefix, op.partition), op.value);
   }
   void to_rows(const PutHardState& op) {
@@ -199,6 +205,7 @@ class BatchBuilder {
     batch_.Put(family(kMeta), keys::kFormatKey, std::to_string(keys::kRaisedFormat));
   }
   void to_rows(const DropPartition& op) {
+    ingestions_.erase(op.partition);
     changed_data_.insert(op.partition);
     removes_rows_ = true;
     batch_.Delete(family(kMeta), keys::partition_key(keys::kHardStatePrefix, op.partition));
@@ -237,6 +244,7 @@ class BatchBuilder {
   std::vector<LogChange> log_changes_;
   bool removes_rows_ = false;
   std::set<PartitionId> changed_data_;
+  std::map<PartitionId, std::uint64_t> ingestions_;  // the last number of each partition
   Bytes bytes_;
 };
 

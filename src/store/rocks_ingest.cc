@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/prefetch.h"
 #include "store/rocks_store.h"
 
 namespace kvorum::store {
@@ -14,7 +15,8 @@ namespace {
 
 constexpr std::chrono::seconds kMaxFlushWait(5);
 constexpr std::chrono::milliseconds kFlushPoll(2);
-constexpr std::size_t kRecordsPerStep = 32;
+constexpr std::size_t kBytesPerStep = 4096;
+constexpr std::ptrdiff_t kChangesAhead = 48;
 
 // A checkpoint's operations, which are all of one partition and one generation.
 struct Contents {
@@ -52,9 +54,8 @@ std::uint64_t start_of(ByteView key) {
   return start;
 }
 
-// By key, and the changes of one key in their order.
 template <class Pause>
-std::vector<SortedChange> sort_changes(const Contents& contents, const Pause& pause) {
+std::vector<SortedChange> sort_by_start(const Contents& contents, const Pause& pause) {
   std::size_t count = 0;
   for (const auto* piece : contents.pieces) {
     count += piece->count();
@@ -69,13 +70,40 @@ std::vector<SortedChange> sort_changes(const Contents& contents, const Pause& pa
     piece->each(add, add);
     pause();
   }
-  const auto less = [](const SortedChange& a, const SortedChange& b) {
-    return a.start != b.start ? a.start < b.start
-                              : std::pair(a.key(), a.order) < std::pair(b.key(), b.order);
-  };
+  const auto less = [](const SortedChange& a, const SortedChange& b) { return a.start < b.start; };
   std::size_t comparisons = 0;
   std::sort(changes.begin(), changes.end(), TablePacer::with_pauses(less, pause, comparisons));
   return changes;
+}
+
+// Calls visit(key) for the last change of each key, in the order of the keys, until it returns
+// false. Keys with the same start are sorted just before their turn, so that each is fetched into
+// the processor's cache only once.
+template <class Pause, class Visit>
+void each_in_order(const Contents& contents, const Pause& pause, const Visit& visit) {
+  auto changes = sort_by_start(contents, pause);
+  const auto less = [](const SortedChange& a, const SortedChange& b) {
+    const auto order = a.key().compare(b.key());
+    return order != 0 ? order < 0 : a.order < b.order;
+  };
+  std::size_t comparisons = 0;
+  for (auto next = changes.begin(), sorted = next; next != changes.end(); ++next) {
+    if (changes.end() - next > kChangesAhead) {
+      const auto address = reinterpret_cast<std::uintptr_t>(next[kChangesAhead].data);
+      for (const auto line : {address, address + 64, address + 128}) {
+        bring_near(reinterpret_cast<const void*>(line));
+      }
+    }
+    if (next == sorted) {
+      sorted = std::find_if(next, changes.end(),
+                            [&](const auto& one) { return one.start != next->start; });
+      std::sort(next, sorted, TablePacer::with_pauses(less, pause, comparisons));
+    }
+    const bool is_replaced = next + 1 != sorted && next[1].key() == next->key();
+    if (!is_replaced && !visit(next->key())) {
+      return;
+    }
+  }
 }
 
 }  // namespace
@@ -100,6 +128,34 @@ void RocksStore::prepare_ingest(const std::vector<PartitionId>& partitions) {
   }
 }
 
+// A checkpoint that follows in the write-ahead log would hide the loss of an ingested one, which
+// only the end of the manifest records. So it names that one.
+Result<void> RocksStore::check_ingestions() {
+  const auto ids = mark_.previous ? partitions() : std::vector<PartitionId>();
+  if (!ids) {
+    return tl::unexpected(ids.error());
+  }
+  for (const auto id : *ids) {
+    const auto needed = get(kData, keys::needed_ingestion_key(id));
+    const auto found = get(kData, keys::ingestion_key(id));
+    if (!needed || !found) {
+      return tl::unexpected(needed ? found.error() : needed.error());
+    }
+    if (*found < *needed) {
+      return fail(ErrorCode::kCorrupt, "{}: a checkpoint of partition {} is missing", options_.path,
+                  id.value());
+    }
+  }
+  return {};
+}
+
+void RocksStore::take_new_ingestions() {
+  const std::lock_guard lock(ingest_mutex_);
+  for (const auto& [partition, number] : std::exchange(new_ingestions_, {})) {
+    builder_.on_ingested(partition, number);
+  }
+}
+
 // Called before a write that changes these partitions' data.
 void RocksStore::await_ingest(const std::set<PartitionId>& partitions) {
   std::unique_lock lock(ingest_mutex_);
@@ -114,13 +170,14 @@ Result<bool> RocksStore::ingest(const Checkpoint& checkpoint) {
       return failed(removed, "removing " + path);
     }
   }
-  auto status = write_table(checkpoint, path);
+  const auto number = db_->GetLatestSequenceNumber();
+  auto status = write_table(checkpoint, path, number);
   if (status.ok()) {
-    status = add_table(checkpoint, path);
+    status = add_table(checkpoint, path, number);
   }
   if (status.IsInvalidArgument()) {
     await_flush(checkpoint);
-    status = add_table(checkpoint, path);
+    status = add_table(checkpoint, path, number);
   }
   if (status.ok()) {
     return true;
@@ -134,11 +191,11 @@ Result<bool> RocksStore::ingest(const Checkpoint& checkpoint) {
       Error{ErrorCode::kIo, fmt::format("writing {}: {}", path, status.ToString())});
 }
 
-rocksdb::Status RocksStore::write_table(const Checkpoint& checkpoint, const std::string& path) {
+rocksdb::Status RocksStore::write_table(const Checkpoint& checkpoint, const std::string& path,
+                                        std::uint64_t number) {
   const Contents contents(checkpoint.batch);
   const auto partition = contents.record.partition;
-  const auto pause = [&] { pacer_.pause(checkpoint.urgent || checkpoint.withdrawn); };
-  const auto changes = sort_changes(contents, pause);
+  const auto pause = [&] { pacer_.pause(checkpoint.is_urgent() || checkpoint.withdrawn); };
   rocksdb::SstFileWriter table(PacedFileSystem::for_table({}), db_->GetOptions(families_[kData]),
                                families_[kData], false);
   disk_->begin_merge(path);  // so that it stops where it would take the log's reserve
@@ -146,34 +203,39 @@ rocksdb::Status RocksStore::write_table(const Checkpoint& checkpoint, const std:
   if (status.ok()) {
     status = table.Put(keys::ingested_record_key(partition), contents.record.value);
   }
+  if (status.ok()) {
+    status = table.Put(keys::ingestion_key(partition), keys::encode_ingestion(number));
+  }
   if (status.ok() && contents.dropped) {
     const auto begin = keys::row_prefix(partition, *contents.dropped);
     status = table.DeleteRange(begin, keys::after(begin));
   }
   auto key = keys::row_prefix(partition, contents.generation);
-  for (std::size_t i = 0; status.ok() && i < changes.size(); ++i) {
-    if (i + kRecordsPerStep / 4 < changes.size()) {
-      __builtin_prefetch(changes[i + kRecordsPerStep / 4].data);
-    }
-    if (i + 1 < changes.size() && changes[i + 1].key() == changes[i].key()) {
-      continue;
-    }
-    key.resize(keys::kRowPrefixBytes);
-    key.append(changes[i].key());
-    const auto value = RowChanges::value_after(changes[i].key());
-    status = value ? table.Put(key, *value) : table.Delete(key);
-    if (i % kRecordsPerStep == 0 || (value && value->size() > kRoomBytes / 256)) {
-      pause();
-    }
+  std::size_t unpaused = 0;
+  each_in_order(contents, pause, [&](ByteView name) {
     if (status.ok() && checkpoint.withdrawn) {
       status = rocksdb::Status::Aborted();
     }
-  }
+    if (!status.ok()) {
+      return false;
+    }
+    key.resize(keys::kRowPrefixBytes);
+    key.append(name);
+    const auto value = RowChanges::value_after(name);
+    status = value ? table.Put(key, *value) : table.Delete(key);
+    unpaused += key.size() + value.value_or(ByteView()).size();
+    if (unpaused >= kBytesPerStep) {
+      unpaused = 0;
+      pause();
+    }
+    return true;
+  });
   return status.ok() ? table.Finish() : status;
 }
 
 // InvalidArgument: a memtable still has records of the partition.
-rocksdb::Status RocksStore::add_table(const Checkpoint& checkpoint, const std::string& path) {
+rocksdb::Status RocksStore::add_table(const Checkpoint& checkpoint, const std::string& path,
+                                      std::uint64_t number) {
   {
     const std::lock_guard lock(ingest_mutex_);
     if (checkpoint.withdrawn) {
@@ -188,6 +250,9 @@ rocksdb::Status RocksStore::add_table(const Checkpoint& checkpoint, const std::s
   auto status = db_->IngestExternalFile(families_[kData], {path}, options);
   {
     const std::lock_guard lock(ingest_mutex_);
+    if (status.ok() && !checkpoint.withdrawn) {
+      new_ingestions_[*ingesting_] = number;
+    }
     ingesting_.reset();
   }
   ingested_.notify_all();

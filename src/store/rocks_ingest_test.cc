@@ -51,6 +51,19 @@ TEST_F(Ingest, AMissingWriteAheadLogIsStillDetected) {
   EXPECT_THAT(refusal().detail, ::testing::HasSubstr("records are missing"));
 }
 
+TEST_F(Ingest, ATableThatTheManifestLostIsDetectedDespiteALaterCheckpoint) {
+  auto store = open(true);
+  ASSERT_TRUE(ingest_value(*store, "1"));
+  auto name = read_file(path_ + "/CURRENT");
+  name.pop_back();
+  const auto manifest = read_file(path_ + "/" + name);
+  ASSERT_TRUE(ingest_value(*store, "2"));
+  ASSERT_TRUE(write(*store, {PutPartition{kOne, "3"}}, true));
+  store.reset();
+  write_file(path_ + "/" + name, manifest);
+  EXPECT_THAT(refusal().detail, ::testing::HasSubstr("a checkpoint of partition 1 is missing"));
+}
+
 TEST_F(Ingest, ALinkThatACrashLeftDoesNotDamageItsTable) {
   const auto store = open(true);
   ASSERT_TRUE(ingest(*store, {ChangeRows{kOne, kFirst, RowChanges().put("a", "1")},

@@ -176,7 +176,7 @@ class Unsorted::Sorted final : public MemTableRep::Iterator {
     move_to(count_where([&](const char* entry) { return table_.order_(entry, key) <= 0; }) - 1);
   }
   void SeekToFirst() override {
-    sort();
+    sort(true);  // only flushes begin this way
     move_to(0);
   }
   void SeekToLast() override {
@@ -191,7 +191,7 @@ class Unsorted::Sorted final : public MemTableRep::Iterator {
     entry_ = first != table_.firsts_.end() ? first->second : nullptr;
     return entry_ == nullptr || table_.order_(entry_, key) >= 0;
   }
-  void sort() {
+  void sort(bool paced = false) {
     if (!entries_.empty()) {
       return;
     }
@@ -203,7 +203,7 @@ class Unsorted::Sorted final : public MemTableRep::Iterator {
     std::sort(entries_.begin(), entries_.end(),
               TablePacer::with_pauses(
                   [this](const char* a, const char* b) { return table_.order_(a, b) < 0; },
-                  [this] { table_.pacer_.pause(); }, comparisons));
+                  [&] { table_.pacer_.pause(!paced); }, comparisons));
   }
   template <class IsBefore>
   std::size_t count_where(const IsBefore& is_before) {

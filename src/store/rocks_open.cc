@@ -179,8 +179,8 @@ Result<void> RocksStore::read_database() {
     return opened;
   }
   auto done = check_format();
-  for (const auto step :
-       {&RocksStore::check_tables, &RocksStore::load_logs, &RocksStore::check_seal}) {
+  for (const auto step : {&RocksStore::check_tables, &RocksStore::load_logs,
+                          &RocksStore::check_seal, &RocksStore::check_ingestions}) {
     if (done && !fresh_) {
       done = (this->*step)();
     }

@@ -20,6 +20,15 @@ class PacedFileSystem final : public rocksdb::FileSystemWrapper {
   rocksdb::IOStatus NewWritableFile(const std::string& name, const rocksdb::FileOptions& options,
                                     std::unique_ptr<rocksdb::FSWritableFile>* file,
                                     rocksdb::IODebugContext* context) override;
+  // RocksDB copies an ingested table only if links are reported as not supported. Linux reports
+  // EPERM.
+  rocksdb::IOStatus LinkFile(const std::string& from, const std::string& to,
+                             const rocksdb::IOOptions& options,
+                             rocksdb::IODebugContext* context) override {
+    auto status = target()->LinkFile(from, to, options, context);
+    return status.ok() || status.IsNoSpace() ? status
+                                             : rocksdb::IOStatus::NotSupported(status.ToString());
+  }
   // RocksDB uses the result for flushes as well.
   rocksdb::FileOptions OptimizeForCompactionTableWrite(
       const rocksdb::FileOptions& options,

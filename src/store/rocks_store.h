@@ -178,6 +178,7 @@ class RocksStore final : public Store {
   Result<void> check_gap();
   Result<void> check_log_family();
   Result<void> check_seal();
+  Result<void> check_ingestions();
   Result<void> cut_tails();
   Result<void> keep_copy(const Tail& tail);
   Result<void> open_database();
@@ -215,8 +216,11 @@ class RocksStore final : public Store {
   Result<void> raise_to_ingest_format();
   void prepare_ingest(const std::vector<PartitionId>& partitions);
   void await_ingest(const std::set<PartitionId>& partitions);
-  rocksdb::Status write_table(const Checkpoint& checkpoint, const std::string& path);
-  rocksdb::Status add_table(const Checkpoint& checkpoint, const std::string& path);
+  rocksdb::Status write_table(const Checkpoint& checkpoint, const std::string& path,
+                              std::uint64_t number);
+  rocksdb::Status add_table(const Checkpoint& checkpoint, const std::string& path,
+                            std::uint64_t number);
+  void take_new_ingestions();
   void await_flush(const Checkpoint& checkpoint) const;
 
   using LogFile = std::shared_ptr<rocksdb::FSRandomAccessFile>;
@@ -289,6 +293,8 @@ class RocksStore final : public Store {
   std::mutex ingest_mutex_;
   std::condition_variable ingested_;
   std::optional<PartitionId> ingesting_;  // whose table RocksDB is adding; under that mutex
+  std::map<PartitionId, std::uint64_t>
+      new_ingestions_;  // not yet known to the writing thread; likewise
 
   // Guards what follows. The writing thread alone changes the first two, and reads them without.
   mutable std::mutex mutex_;

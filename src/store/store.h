@@ -87,13 +87,18 @@ struct Batch {
   bool empty() const { return operations.empty(); }
 };
 
-// A checkpoint that is too large to go through the log's write. The flags may be set on any thread.
+// A checkpoint that is too large to go through the log's write. Its atomics may change on any
+// thread.
 struct Checkpoint {
   // Of one partition: at most one DropGeneration, ChangeRows of another one, and last PutPartition.
   Batch batch;
-  std::atomic<bool> urgent = false;  // lifts the limit on its rate
+  // How many checkpoints are urgent. One may be waiting behind this one, so any lifts the limit on
+  // its rate.
+  std::shared_ptr<const std::atomic<int>> urgent = nullptr;
   // It either takes effect before all writes that are made after this is set, or not at all.
   std::atomic<bool> withdrawn = false;
+
+  bool is_urgent() const { return urgent != nullptr && *urgent > 0; }
 };
 
 // What a log holds. first == last + 1 when it is empty.

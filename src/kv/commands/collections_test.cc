@@ -125,6 +125,20 @@ TEST_F(Collections, ThatAreTooLongAreRefusedAndStayAsTheyAre) {
   EXPECT_EQ(log.run(call(Call::llen, {"l"})), ":1");
 }
 
+// The destination's row moves as it grows, and may hold the link to the source's.
+TEST_F(Collections, MoveElementsBetweenKeysOfOneBucket) {
+  const Bytes element(200, 'e');
+  for (int tag = 0; tag < 16; ++tag) {
+    const auto from = fmt::format("{{{}}}from", tag);
+    const auto to = fmt::format("{{{}}}to", tag);
+    log_.run(spec_from(fmt::format("RPUSH {} a b {}", from, element)));
+    log_.run(spec_from(fmt::format("RPUSH {} x", to)));
+    log_.run(spec_from(fmt::format("LMOVE {} {} RIGHT LEFT", from, to)));
+    EXPECT_EQ(log_.run(spec_from("LLEN " + from)), "2");
+    EXPECT_EQ(log_.run(spec_from("LLEN " + to)), "2");
+  }
+}
+
 TEST_F(Collections, ChanceIsTheSameOnEveryNode) {
   Machine other(kTestPartition, {});
   TestLog log(other);

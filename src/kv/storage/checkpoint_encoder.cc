@@ -97,10 +97,16 @@ Bytes CheckpointEncoder::list_chunks(Large& large) {
 
 void CheckpointEncoder::encode_next_bucket() {
   auto& rows = table_.rows_;
-  if (positions_.size() > 2 * kPrefetchDistance) {
-    const auto near = positions_[kPrefetchDistance];
-    const auto far = positions_[2 * kPrefetchDistance];
-    rows.prefetch_row(Rows::slot_at(near), Rows::hash_at(near));
+  if (positions_.size() > 3 * kPrefetchDistance) {  // each step reads what the next has fetched
+    const auto row_at = [&](std::uint64_t position) {
+      return rows.prefetch_row(Rows::slot_at(position), Rows::hash_at(position));
+    };
+    if (const auto* const first = row_at(positions_[kPrefetchDistance])) {
+      Rows::prefetch_rest(*first);
+      Rows::prefetch_next(*first);
+    }
+    row_at(positions_[2 * kPrefetchDistance]);
+    const auto far = positions_[3 * kPrefetchDistance];
     rows.prefetch_bucket(Rows::slot_at(far), Rows::hash_at(far));
   }
   const auto position = positions_.front();

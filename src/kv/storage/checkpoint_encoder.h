@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "kv/storage/table.h"
-#include "store/row_changes.h"
+#include "store/store.h"
 
 namespace kvorum::kv {
 

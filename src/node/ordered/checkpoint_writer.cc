@@ -18,19 +18,33 @@ constexpr std::int64_t kEncodingSlicePart = 20;
 
 }  // namespace
 
-CheckpointWriter::CheckpointWriter(Runtime& runtime, AppliedState& state, Timer::Callback on_timer)
+CheckpointWriter::CheckpointWriter(Runtime& runtime, const DiskBudget& disk, AppliedState& state,
+                                   Timer::Callback on_timer)
     : runtime_(runtime),
       state_(state),
+      urgent_count_(*disk.urgent_checkpoints()),
       index_(state.machine->applied()),
       slice_(runtime.timers(), std::move(on_timer)),
       sliced_at_(runtime.now().mono - 2 * kEncodingPeriod) {
   state.machine->begin_checkpoint(raft::encode(state.config));
+  checkpoint_->urgent = disk.urgent_checkpoints();
   slice_.set(runtime.now().mono);
+}
+
+CheckpointWriter::~CheckpointWriter() {
+  checkpoint_->withdrawn = true;
+  urgent_count_ -= urgent_ ? 1 : 0;
+}
+
+void CheckpointWriter::hurry() {
+  if (!std::exchange(urgent_, true)) {
+    ++urgent_count_;
+  }
 }
 
 // Slices grow with the time between them, so that long iterations do not starve the checkpoint.
 void CheckpointWriter::encode_slice(Instant now) {
-  const auto period = checkpoint_->urgent ? kEncodingPeriod / 2 : kEncodingPeriod;
+  const auto period = urgent_ ? kEncodingPeriod / 2 : kEncodingPeriod;
   const auto periods = std::max<std::int64_t>((now - std::exchange(sliced_at_, now)) / period, 1);
   const auto budget_ns = state_.id == kMetaPartition
                              ? INT64_MAX

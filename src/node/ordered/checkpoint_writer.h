@@ -9,6 +9,7 @@
 #include "node/disk.h"
 #include "node/ordered/applied_state.h"
 #include "node/output.h"
+#include "node/resources/disk_budget.h"
 #include "node/runtime.h"
 #include "store/store.h"
 
@@ -22,14 +23,15 @@ class CheckpointWriter {
   // What the iteration's batch has received, and must be reported back once it is written.
   enum class Added : std::uint8_t { kNothing, kSync, kCheckpoint };
 
-  CheckpointWriter(Runtime& runtime, AppliedState& state, Timer::Callback on_timer);
-  ~CheckpointWriter() { checkpoint_->withdrawn = true; }
+  CheckpointWriter(Runtime& runtime, const DiskBudget& disk, AppliedState& state,
+                   Timer::Callback on_timer);
+  ~CheckpointWriter();
   CheckpointWriter(const CheckpointWriter&) = delete;
   CheckpointWriter& operator=(const CheckpointWriter&) = delete;
 
   Index index() const { return index_; }
   // Lifts the limits on its share of time.
-  void hurry() { checkpoint_->urgent = true; }
+  void hurry();
 
   bool is_slice_due(Instant now) const { return step_ == Step::kEncoding && slice_.is_due(now); }
   // On a fiber it may be suspended; the state must not change meanwhile.
@@ -58,6 +60,8 @@ class CheckpointWriter {
 
   Runtime& runtime_;
   AppliedState& state_;
+  std::atomic<int>& urgent_count_;
+  bool urgent_ = false;
   Index index_;
   Step step_ = Step::kEncoding;
   std::shared_ptr<store::Checkpoint> checkpoint_ = std::make_shared<store::Checkpoint>();

@@ -23,6 +23,7 @@ constexpr std::size_t kScarceLogBytes = std::size_t{1} << 20;  // the same while
 constexpr std::size_t kDirtyPart = 8;
 constexpr std::size_t kMinDirtyBytes = std::size_t{32} << 10;
 
+constexpr Duration kMaxEvictionPause = 200ms;
 constexpr Duration kPostponement = 10ms;  // while other checkpoints wait for the disk
 
 // With more changes than this many checkpoints take, writes slow down. One more limits them to 50
@@ -102,6 +103,10 @@ void Checkpointer::begin_if_due(bool allowed, Now now) {
   if (!is_needed && !timer_.is_due(now.mono)) {
     return;
   }
+  const bool is_requested = timer_.is_due(now.mono) || newest() < checkpoint_wanted_;
+  if (!is_requested && now.mono < evict_until_ && memory_.available_to(state_.id) == 0) {
+    return timer_.set(std::min(timer_.at(), evict_until_));
+  }
   timer_.set(now.mono + runtime_.options().checkpoint_interval);
   if (!allowed || state_.machine->applied() == durable_applied_) {
     return;
@@ -116,7 +121,8 @@ void Checkpointer::begin_if_due(bool allowed, Now now) {
   }
   writing_.set(dirty);
   replay_.set(0);
-  writer_.emplace(runtime_, state_, on_timer_);
+  writer_.emplace(runtime_, disk_, state_, on_timer_);
+  began_at_ = now.mono;
   state_.first_record.reset();
   marks_.push_back({state_.machine->applied(), state_.machine->applied_term(), log_bytes_});
 }
@@ -126,6 +132,8 @@ Index Checkpointer::on_written() {
   const auto index = writer_->index();
   durable_applied_ = std::max(durable_applied_, index);
   writer_.reset();
+  const auto now = runtime_.now().mono;
+  evict_until_ = now + std::min(now - began_at_, kMaxEvictionPause);
   writing_.set(0);
   return index;
 }

@@ -80,6 +80,9 @@ class Checkpointer {
   Timer::Callback on_timer_;
   Timer timer_;
   std::optional<CheckpointWriter> writer_;
+  Instant began_at_;
+  // Values are evicted only between checkpoints, so a full memory budget keeps them apart.
+  Instant evict_until_ = Instant::min();
   std::deque<Mark> marks_;
   Instant transfer_until_ = Instant::min();
   std::uint64_t log_bytes_ = 0;  // of the applied entries, including those found at the start

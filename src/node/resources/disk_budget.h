@@ -2,7 +2,9 @@
 // the rest as long as it fits.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
+#include <memory>
 
 #include "dynamo/message.h"
 #include "model/command.h"
@@ -26,12 +28,18 @@ class DiskBudget {
   bool reserve(const raft::Message& message);
   bool reserve(const dynamo::Message& message);
 
+  // See store::Checkpoint.
+  const std::shared_ptr<std::atomic<int>>& urgent_checkpoints() const {
+    return urgent_checkpoints_;
+  }
+
   // Has the disk checked from time to time, and more often while space is low.
   void drain(Output& out);
 
  private:
   Runtime& runtime_;
   store::Space known_;
+  std::shared_ptr<std::atomic<int>> urgent_checkpoints_ = std::make_shared<std::atomic<int>>(0);
   Timer retry_{runtime_.timers()};
   Instant check_at_{};  // while space is not low; other timers wake the node often enough
 };
