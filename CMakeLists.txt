@@ -10,7 +10,7 @@ include(cmake/kvorum.cmake)
 
 enable_testing()
 
-# One folder, one target; the order is the order of the floors (docs/internals/modules.md).
+# One folder, one target; the order is the order of the floors (docs/internals/architecture.md).
 foreach(folder base model quorum raft dynamo wire front store script rdb kv access node net client
         trace sim twin check lab load app)
   add_subdirectory(src/${folder})

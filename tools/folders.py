@@ -1,9 +1,9 @@
-"""Which folder of src/ may see which: the table of docs/internals/modules.md, read from there."""
+"""Which folder of src/ may see which: read from the tables in docs/internals/."""
 
 import pathlib
 import re
 
-PAGE = pathlib.Path(__file__).resolve().parent.parent / "docs" / "internals" / "modules.md"
+PAGES = pathlib.Path(__file__).resolve().parent.parent / "docs" / "internals"
 
 
 def read_table(page: str) -> dict[str, list[str]]:
@@ -20,8 +20,8 @@ def read_modules(page: str) -> dict[str, list[str]]:
     return {module: [] if names == "none" else names.split(", ") for module, names in rows}
 
 
-MAY_INCLUDE = read_table(PAGE.read_text(encoding="utf-8"))
-NODE_MODULES = read_modules(PAGE.read_text(encoding="utf-8"))
+MAY_INCLUDE = read_table((PAGES / "architecture.md").read_text(encoding="utf-8"))
+NODE_MODULES = read_modules((PAGES / "modules.md").read_text(encoding="utf-8"))
 
 
 def check_node_include(path: str, include: str, is_test: bool) -> str | None:

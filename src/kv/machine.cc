@@ -1,6 +1,7 @@
 #include "kv/machine.h"
 
 #include <algorithm>
+#include <boost/container/static_vector.hpp>
 #include <utility>
 
 #include "base/check.h"
@@ -129,6 +130,32 @@ void Machine::State::prefetch(std::span<const Command> commands) {
     first_keys.emplace_back(likely_key(command));
   }
   table.prefetch(first_keys);
+  if (table.has_large() && commands.size() > 1) {
+    prefetch_elements(commands);
+  }
+}
+
+// Guesses that a hash's field follows the key, and that a member is the last argument.
+void Machine::State::prefetch_elements(std::span<const Command> commands) const {
+  boost::container::static_vector<const Chunks::Node*, Table::kPrefetchKeys> chunks;
+  for (std::size_t i = 0; i < commands.size(); ++i) {
+    const auto& args = commands[i].args;
+    auto* const link =
+        commands[i].op == Op::kCall && args.size() > 1 ? table.rows().find(first_keys[i]) : nullptr;
+    const auto* const large = link != nullptr && !(*link)->gone() ? table.large(**link) : nullptr;
+    if (large == nullptr || is_sequence(large->type()) || has_stream_layout(large->type())) {
+      continue;
+    }
+    const auto name = is_map(large->type()) ? args[1] : args.back();
+    if (const auto* const chunk =
+            name.size() <= Table::kShortValueBytes ? large->likely_chunk(name) : nullptr) {
+      bring_near(chunk, sizeof *chunk);
+      chunks.push_back(chunk);
+    }
+  }
+  for (const auto* chunk : chunks) {
+    Chunks::prefetch(*chunk);
+  }
 }
 
 // False: nothing of it was applied.

@@ -41,6 +41,7 @@ struct Machine::State {
   bool prepare(ByteView body, std::uint32_t count);
   // Sets first_keys, and brings their rows into the processor's cache.
   void prefetch(std::span<const Command> commands);
+  void prefetch_elements(std::span<const Command> commands) const;
   bool apply_run(const RunHead& head, Version first, Observer& observer);
   void execute(const Command& command, const KeyRef& first, Place place);
   void flush();

@@ -22,6 +22,7 @@ class ChunkIndex {
 
   std::size_t size() const { return bytes_.size() / 2; }
   bool empty() const { return bytes_.empty(); }
+  const void* data() const { return bytes_.data(); }
   std::size_t memory_bytes() const { return bytes_.size(); }
 
   // `hash` is order_of(name). The result's begin and end are positions, not offsets.

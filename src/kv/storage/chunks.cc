@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/checksum.h"
 #include "base/mutant.h"
+#include "base/prefetch.h"
 #include "base/work_containers.h"
 
 namespace kvorum::kv {
@@ -89,6 +90,25 @@ Chunks::Node& Chunks::own(Branch& branch) const {
     branch.node = new Node(*branch.node);
   }
   return *branch.node;
+}
+
+const Chunks::Node* Chunks::likely_chunk(std::uint64_t order) const {
+  const Branch* at = &top_;
+  for (auto height = height_; height > 0; --height) {
+    const auto& branches = at->node->branches;
+    at = branches.data();
+    for (auto count = branches.size(); count > 1; count -= count / 2) {
+      const auto* const middle = at + count / 2;
+      at = middle->sums.first <= order ? middle : at;
+    }
+  }
+  return at->node.get();
+}
+
+void Chunks::prefetch(const Node& chunk) {
+  constexpr std::size_t kMaxBytes = 1024;
+  bring_near(chunk.index.data());
+  bring_near(chunk.bytes.data(), std::min(chunk.bytes.size(), kMaxBytes));
 }
 
 // Of a cold chunk zeros, which are as many empty elements.

@@ -17,6 +17,7 @@
 #include <optional>
 #include <vector>
 
+#include "base/prefetch.h"
 #include "kv/machine.h"
 #include "kv/storage/chunk_index.h"
 #include "kv/storage/packed.h"
@@ -112,6 +113,10 @@ class Chunks {
   // The last chunk whose first element it holds for, or the first one.
   template <class Before>
   Part last_from(std::optional<std::uint64_t> order, const Before& is_before) const;
+
+  // For prefetching: the chunk that probably has an element of this order. Null if there is none.
+  const Node* likely_chunk(std::uint64_t order) const;
+  static void prefetch(const Node& chunk);
 
   // Puts packed elements in front of the one at `place`.
   void insert(std::uint64_t place, ByteView elements);
@@ -254,6 +259,7 @@ Chunks::Reached Chunks::lower(std::optional<std::uint64_t> order, const Before& 
   auto [bytes, place, index] = last_from(order, is_before);
   std::size_t offset = 0;
   if (index != nullptr && !index->empty()) {
+    bring_near(bytes.data(), std::min(bytes.size(), room_->most));  // the probes' misses overlap
     Span range{0, index->size()};
     while (range.size() > 0) {
       const auto middle = range.first + range.size() / 2;

@@ -87,6 +87,7 @@ class Table {
   const Large* large(const Row& row) const {
     return row.is_flat_string() ? nullptr : large_of_collection(row);
   }
+  bool has_large() const { return !larges_.empty(); }
   bool is_large(ByteView bytes) const { return bytes.size() > 4 * room_.most; }
   Large make_large(const Elements& from) { return {room_, ++last_id_, from}; }
   Large copy_of(const Large& large);

@@ -12,9 +12,13 @@
 namespace kvorum::node {
 namespace {
 
-// In each period, encoding gets this part of a work slice: by default, a quarter of the time.
-constexpr Duration kEncodingPeriod = std::chrono::microseconds(400);
-constexpr std::int64_t kEncodingSlicePart = 20;
+// In each period, encoding gets this part of a work slice: by default, about 250 short records.
+constexpr Duration kEncodingPeriod = std::chrono::microseconds(600);
+constexpr std::int64_t kEncodingSlicePart = 32;
+// The first slice, so that a small checkpoint needs no other, and those of an urgent one.
+constexpr std::int64_t kLongSliceFactor = 4;
+// An urgent one also encodes about twice as much as was changed since its last slice.
+constexpr std::int64_t kNsPerChangedByte = 4;
 
 }  // namespace
 
@@ -24,8 +28,7 @@ CheckpointWriter::CheckpointWriter(Runtime& runtime, const DiskBudget& disk, App
       state_(state),
       urgent_count_(*disk.urgent_checkpoints()),
       index_(state.machine->applied()),
-      slice_(runtime.timers(), std::move(on_timer)),
-      sliced_at_(runtime.now().mono - 2 * kEncodingPeriod) {
+      slice_(runtime.timers(), std::move(on_timer)) {
   state.machine->begin_checkpoint(raft::encode(state.config));
   checkpoint_->urgent = disk.urgent_checkpoints();
   slice_.set(runtime.now().mono);
@@ -42,17 +45,20 @@ void CheckpointWriter::hurry() {
   }
 }
 
-// Slices grow with the time between them, so that long iterations do not starve the checkpoint.
 void CheckpointWriter::encode_slice(Instant now) {
-  const auto period = urgent_ ? kEncodingPeriod / 2 : kEncodingPeriod;
-  const auto periods = std::max<std::int64_t>((now - std::exchange(sliced_at_, now)) / period, 1);
-  const auto budget_ns = state_.id == kMetaPartition
-                             ? INT64_MAX
-                             : periods * runtime_.options().work_slice.count() / kEncodingSlicePart;
+  const auto dirty = state_.machine->dirty_bytes();
+  const auto before = std::exchange(dirty_at_slice_, dirty);
+  auto budget_ns = runtime_.options().work_slice.count() / kEncodingSlicePart;
+  if (urgent_ || !before) {
+    const auto changed = dirty - std::min(dirty, before.value_or(dirty));
+    budget_ns =
+        kLongSliceFactor * budget_ns + kNsPerChangedByte * static_cast<std::int64_t>(changed);
+  }
+  budget_ns = state_.id == kMetaPartition ? INT64_MAX : budget_ns;
   if (state_.machine->continue_checkpoint(budget_ns, checkpoint_->batch)) {
     step_ = Step::kEncoded;
   }
-  slice_.set(step_ == Step::kEncoding ? now + period : Instant::max());
+  slice_.set(step_ == Step::kEncoding ? now + kEncodingPeriod : Instant::max());
 }
 
 bool CheckpointWriter::is_large() const {

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 
 #include "node/disk.h"
 #include "node/ordered/applied_state.h"
@@ -66,7 +67,7 @@ class CheckpointWriter {
   Step step_ = Step::kEncoding;
   std::shared_ptr<store::Checkpoint> checkpoint_ = std::make_shared<store::Checkpoint>();
   Timer slice_;
-  Instant sliced_at_;
+  std::optional<std::size_t> dirty_at_slice_;  // empty before the first
 };
 
 }  // namespace kvorum::node

@@ -1,6 +1,7 @@
 #include "node/ordered/read.h"
 
 #include <algorithm>
+#include <boost/container/static_vector.hpp>
 #include <chrono>
 #include <utility>
 
@@ -73,7 +74,9 @@ Command OrderedRead::command() const {
 void OrderedRead::prepare(Session& session, const Command& command) {
   if (command.op == Op::kGet) {
     const kv::KeyRef key(command.args[0]);
-    target_.expect_read(key);
+    if (session.started == 1) {  // the others are prefetched just before their replies
+      target_.expect_read(key);
+    }
     if (SavedKey::can_hold(command)) {
       key_.set(key);
     }
@@ -379,10 +382,27 @@ bool OrderedRead::stream(Session& session) {
 
 void OrderedRead::reply(Session& session) {
   if (key_.has_value()) {
+    if (!prefetched_ && session.started > 1 && !target_.is_locked()) {
+      prefetch_pipeline(session);
+    }
     reply_get(session, key_.get(saved_command));
   } else {
     reply(session, command());
   }
+}
+
+void OrderedRead::prefetch_pipeline(const Session& session) const {
+  constexpr std::size_t kKeys = 16;
+  boost::container::static_vector<kv::KeyRef, kKeys> keys;
+  auto pending = session.queue.begin();
+  for (auto left = std::min(session.started, kKeys); left > 0; --left, ++pending) {
+    auto* const read = pending->as<OrderedRead>();
+    if (read != nullptr && read->key_.has_value() && &read->target_ == &target_) {
+      read->prefetched_ = true;
+      keys.push_back(read->key_.get(read->saved_command));
+    }
+  }
+  target_.machine().prefetch({keys.data(), keys.size()});
 }
 
 void OrderedRead::reply_get(Session& session, const kv::KeyRef& key) {

@@ -135,12 +135,15 @@ class OrderedRead : public DataRequest {
   // Writes the next part of a long reply. Returns true when only reply() is left to do.
   bool stream(Session& session);
   void reply(Session& session, const Command& command);
+  // Brings the records of the next pipelined GETs into the processor's cache, all at once.
+  void prefetch_pipeline(const Session& session) const;
   void reply_get(Session& session, const kv::KeyRef& key);
   // Fills in the receipt, and records what the session has seen.
   void finish(Session& session, Op op, const kv::RowRead& found, Index index);
 
   Partition& target_;  // the request is replaced before its keyspace is dropped
   bool behind_write_ = false;
+  bool prefetched_ = false;
   std::uint64_t barrier_ = 0;            // the ReadIndex round that it waits for
   std::vector<std::uint64_t> barriers_;  // one for each partition, if it reads all
   Index at_least_;                       // the applied index that it waits for

@@ -57,10 +57,15 @@ void MemoryBudget::discard(std::unique_ptr<kv::Machine> machine) {
 }
 
 void MemoryBudget::free_discarded() {
-  if (!discarded_.empty() && !discarded_.back()->free_some()) {
+  if (discarded_.empty() || free_pause_.is_pending()) {
+    return;
+  }
+  if (!discarded_.back()->free_some()) {
     discarded_.pop_back();
   }
-  if (!discarded_.empty()) {
+  if (!discarded_.empty() && runtime_.pacer().is_busy()) {
+    free_pause_.set(runtime_.now().mono + Pacer::kPause);
+  } else if (!discarded_.empty()) {
     runtime_.continue_at_once();
   }
 }

@@ -65,6 +65,7 @@ class MemoryBudget {
   SharedTotal writing_;
   SharedTotal log_cache_;
   std::vector<std::unique_ptr<kv::Machine>> discarded_;
+  Timer free_pause_{runtime_.timers()};
 };
 
 }  // namespace kvorum::node
