@@ -101,7 +101,7 @@ TEST(TypeTest, AWideTypeSurvivesEviction) {
     Table written(kChunkBytes);
     written.put(written.look("k"), value, Version{1}, std::nullopt, type);
     Table loaded(kChunkBytes);
-    ASSERT_TRUE(loaded.load("k", {Version{1}, std::nullopt, type, 0, value}, true));
+    ASSERT_TRUE(loaded.load(KeyRef("k"), {Version{1}, std::nullopt, type, 0, value}, true));
     ASSERT_TRUE(loaded.find("k")->cold());
     EXPECT_EQ(loaded.find("k")->type(), type);
     EXPECT_EQ(loaded.digest(), written.digest());
