@@ -194,7 +194,9 @@ void Raft::Core::ask_for_older(Peer& peer) {
     return;
   }
   peer.load_prev = prev;
-  loads_.push_back({peer.node, prev, log_.base().index, options_.append_bytes});
+  // Past the start of the entries in memory, which moves on while the disk is read.
+  const Index last = std::max(log_.base().index, std::min(log_.applied(), log_.persisted()));
+  loads_.push_back({peer.node, prev, last, options_.append_bytes});
 }
 
 void Raft::Core::step(Loaded loaded, Now now) {

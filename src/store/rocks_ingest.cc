@@ -170,7 +170,11 @@ Result<bool> RocksStore::ingest(const Checkpoint& checkpoint) {
       return failed(removed, "removing " + path);
     }
   }
-  const auto number = db_->GetLatestSequenceNumber();
+  const auto last = get(kData, keys::ingestion_key(Contents(checkpoint.batch).record.partition));
+  if (!last) {
+    return tl::unexpected(last.error());
+  }
+  const auto number = *last ? big_endian<std::uint64_t>(**last) + 1 : 1;
   auto status = write_table(checkpoint, path, number);
   if (status.ok()) {
     status = add_table(checkpoint, path, number);

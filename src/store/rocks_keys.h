@@ -81,7 +81,7 @@ inline Bytes ingested_record_key(PartitionId partition) {
   return partition_key(kRowPrefix, partition);
 }
 // The number of the partition's last ingested table, and of the one that its last checkpoint in a
-// write-ahead log builds on. Numbers do not decrease, and compare as their bytes do.
+// write-ahead log builds on. Numbers count from 1, and compare as their bytes do.
 inline Bytes ingestion_key(PartitionId partition) { return ingested_record_key(partition) + '\0'; }
 inline Bytes needed_ingestion_key(PartitionId partition) { return ingestion_key(partition) + '\0'; }
 inline Bytes encode_ingestion(std::uint64_t number) {

@@ -296,8 +296,11 @@ class Tools(unittest.TestCase):
         subscriber = self.connect(2)
         subscriber.ask("SUBSCRIBE", "__keyevent@0__:evicted")
         self.client.ask("SET", "k", "v" * 2000)
-        self.client.ask("CONFIG", "SET", "maxmemory", "1kb", "maxmemory-policy", "allkeys-lru",
-                        "notify-keyspace-events", "Ee")
+        self.client.ask("CONFIG", "SET", "notify-keyspace-events", "Ee")
+        for node in (1, 2, 3):  # settings and keys have separate logs
+            wait_for(lambda at=node: self.cluster.ask(at, "CONFIG", "GET",
+                                                      "notify-keyspace-events")[1], "the setting")
+        self.client.ask("CONFIG", "SET", "maxmemory", "1kb", "maxmemory-policy", "allkeys-lru")
         self.assertEqual(subscriber.read(), ["message", "__keyevent@0__:evicted", "k"])
         self.assertEqual(self.cluster.ask(3, "CONFIG", "GET", "maxmemory"), ["maxmemory", "1024"])
 

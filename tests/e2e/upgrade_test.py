@@ -126,7 +126,7 @@ class Upgrade(unittest.TestCase):
             capture_output=True, text=True, timeout=60)
         self.assertNotEqual(done.returncode, 0)
         self.assertRegex(done.stderr,
-                         "has format 5; this program knows 4|the cluster version is 7, but this")
+                         "has format [56]; this program knows|the cluster version is 7, but this")
         self.cluster.restart(3)
         wait_for(lambda: self.cluster.ask(3, "HGET", "hash", "field") == "value", "the last write")
 

@@ -134,8 +134,8 @@ TEST_F(Collections, MoveElementsBetweenKeysOfOneBucket) {
     log_.run(spec_from(fmt::format("RPUSH {} a b {}", from, element)));
     log_.run(spec_from(fmt::format("RPUSH {} x", to)));
     log_.run(spec_from(fmt::format("LMOVE {} {} RIGHT LEFT", from, to)));
-    EXPECT_EQ(log_.run(spec_from("LLEN " + from)), "2");
-    EXPECT_EQ(log_.run(spec_from("LLEN " + to)), "2");
+    EXPECT_EQ(log_.run(spec_from("LLEN " + from)), ":2");
+    EXPECT_EQ(log_.run(spec_from("LLEN " + to)), ":2");
   }
 }
 

@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <iterator>
+#include <set>
 #include <utility>
 #include <variant>
 
+#include "base/work_containers.h"
 #include "model/meta.h"
 #include "node/options.h"
 #include "raft/message.h"
@@ -19,29 +21,82 @@ constexpr std::int64_t kEncodingSlicePart = 32;
 constexpr std::int64_t kLongSliceFactor = 4;
 // An urgent one also encodes about twice as much as was changed since its last slice.
 constexpr std::int64_t kNsPerChangedByte = 4;
+constexpr Duration kCheckpointRetry = 500ms;
+
+// Puts the changes of the earlier checkpoint that `later` does not replace in front of it.
+void include_earlier(store::Batch earlier, store::Batch& later) {
+  if (earlier.empty()) {
+    return;
+  }
+  const auto drops = [](const store::Batch& batch) {
+    return std::holds_alternative<store::DropGeneration>(batch.operations.front());
+  };
+  auto& operations = later.operations;
+  if (drops(later)) {      // the generation of all earlier changes
+    if (drops(earlier)) {  // so the disk never had it
+      operations.front() = earlier.operations.front();
+    }
+    return;
+  }
+  std::set<ByteView> replaced;
+  const auto note = [&replaced](ByteView key, ByteView /*value*/ = {}) {
+    work::charge(work::kLookupNs);
+    replaced.insert(key);
+  };
+  for (const auto& operation : operations) {
+    if (const auto* const rows = std::get_if<store::ChangeRows>(&operation)) {
+      rows->changes.each(note, note);
+    }
+  }
+  earlier.operations.pop_back();  // its partition record
+  for (auto& operation : earlier.operations) {
+    if (auto* const rows = std::get_if<store::ChangeRows>(&operation)) {
+      store::RowChanges kept;
+      const auto keeps = [&replaced](ByteView key) {
+        work::charge(work::kLookupNs);
+        return !replaced.contains(key);
+      };
+      rows->changes.each(
+          [&](ByteView key, ByteView value) {
+            if (keeps(key)) {
+              kept.put(key, value);
+            }
+          },
+          [&](ByteView key) {
+            if (keeps(key)) {
+              kept.erase(key);
+            }
+          });
+      rows->changes = std::move(kept);
+    }
+  }
+  operations.insert(operations.begin(), std::make_move_iterator(earlier.operations.begin()),
+                    std::make_move_iterator(earlier.operations.end()));
+}
 
 }  // namespace
 
-CheckpointWriter::CheckpointWriter(Runtime& runtime, const DiskBudget& disk, AppliedState& state,
-                                   Timer::Callback on_timer)
+CheckpointWriter::CheckpointWriter(Runtime& runtime, DiskBudget& disk, AppliedState& state,
+                                   Timer::Callback on_timer, store::Batch unwritten)
     : runtime_(runtime),
       state_(state),
-      urgent_count_(*disk.urgent_checkpoints()),
+      disk_(disk),
       index_(state.machine->applied()),
-      slice_(runtime.timers(), std::move(on_timer)) {
+      unwritten_(std::move(unwritten)),
+      timer_(runtime.timers(), std::move(on_timer)) {
   state.machine->begin_checkpoint(raft::encode(state.config));
   checkpoint_->urgent = disk.urgent_checkpoints();
-  slice_.set(runtime.now().mono);
+  timer_.set(runtime.now().mono);
 }
 
 CheckpointWriter::~CheckpointWriter() {
   checkpoint_->withdrawn = true;
-  urgent_count_ -= urgent_ ? 1 : 0;
+  *disk_.urgent_checkpoints() -= urgent_ ? 1 : 0;
 }
 
 void CheckpointWriter::hurry() {
   if (!std::exchange(urgent_, true)) {
-    ++urgent_count_;
+    ++*disk_.urgent_checkpoints();
   }
 }
 
@@ -54,54 +109,87 @@ void CheckpointWriter::encode_slice(Instant now) {
     budget_ns =
         kLongSliceFactor * budget_ns + kNsPerChangedByte * static_cast<std::int64_t>(changed);
   }
-  budget_ns = state_.id == kMetaPartition ? INT64_MAX : budget_ns;
-  if (state_.machine->continue_checkpoint(budget_ns, checkpoint_->batch)) {
-    step_ = Step::kEncoded;
-  }
-  slice_.set(step_ == Step::kEncoding ? now + kEncodingPeriod : Instant::max());
+  encode(state_.id == kMetaPartition ? INT64_MAX : budget_ns);
+  timer_.set(step_ == Step::kEncoding ? now + kEncodingPeriod : Instant::max());
 }
 
-bool CheckpointWriter::is_large() const {
+void CheckpointWriter::encode(std::int64_t budget_ns) {
+  if (state_.machine->continue_checkpoint(budget_ns, checkpoint_->batch)) {
+    include_earlier(std::exchange(unwritten_, {}), checkpoint_->batch);
+    step_ = Step::kEncoded;
+  }
+}
+
+std::size_t CheckpointWriter::bytes() const {
   std::size_t bytes = 0;
   for (const auto& operation : checkpoint_->batch.operations) {
     const auto* const rows = std::get_if<store::ChangeRows>(&operation);
     bytes += rows != nullptr ? rows->changes.bytes() : 0;
   }
-  return bytes >= runtime_.options().ingest_bytes;
+  return bytes;
 }
 
 CheckpointWriter::Added CheckpointWriter::drain(store::Batch& batch, Output& out, bool may_ingest) {
-  if (step_ == Step::kEncoded && may_ingest && state_.id != kMetaPartition && is_large()) {
+  if (step_ == Step::kSynced) {
+    out.checkpoints.emplace_back(IngestJob{state_.id, checkpoint_});
+    step_ = Step::kIngesting;
+  }
+  return step_ == Step::kEncoded || is_stuck(runtime_.now().mono) ? write(batch, may_ingest)
+                                                                  : Added::kNothing;
+}
+
+// A write that finds no space holds up all later ones, so the space is reserved first.
+CheckpointWriter::Added CheckpointWriter::write(store::Batch& batch, bool may_ingest) {
+  const auto size = bytes();
+  if (may_ingest && !disk_.is_low() && state_.id != kMetaPartition &&
+      size >= runtime_.options().ingest_bytes) {
     batch.operations.emplace_back(store::PrepareIngest{state_.id});
     batch.sync = true;
     step_ = Step::kSyncing;
     return Added::kSync;
   }
-  if (step_ == Step::kSynced) {
-    out.checkpoints.emplace_back(IngestJob{state_.id, checkpoint_});
-    step_ = Step::kIngesting;
+  if (!disk_.reserve(size)) {
+    retry_later();
+    return Added::kNothing;
   }
-  return step_ == Step::kEncoded || step_ == Step::kRefused ? flush(batch) : Added::kNothing;
+  return flush(batch);
+}
+
+void CheckpointWriter::retry_later() {
+  step_ = Step::kRefused;
+  timer_.set(runtime_.now().mono + kCheckpointRetry);
 }
 
 CheckpointWriter::Added CheckpointWriter::flush(store::Batch& batch) {
+  return complete(batch, true);
+}
+
+CheckpointWriter::Added CheckpointWriter::abandon(store::Batch& batch) {
+  return complete(batch, false);
+}
+
+CheckpointWriter::Added CheckpointWriter::complete(store::Batch& batch, bool with_records) {
   if (step_ == Step::kWriting) {
     return Added::kNothing;
   }
   if (step_ == Step::kEncoding) {
-    state_.machine->continue_checkpoint(INT64_MAX, checkpoint_->batch);
-    slice_.cancel();
+    encode(INT64_MAX);
   }
+  timer_.cancel();
   checkpoint_->withdrawn = true;
-  auto& operations = checkpoint_->batch.operations;
-  if (step_ ==
-      Step::kIngesting) {  // the other thread may be reading it; writing it twice is harmless
-    std::ranges::copy(operations, std::back_inserter(batch.operations));
-  } else {
-    std::ranges::move(operations, std::back_inserter(batch.operations));
+  for (auto& operation : checkpoint_->batch.operations) {
+    if (!with_records && std::holds_alternative<store::ChangeRows>(operation)) {
+      continue;
+    }
+    // The other thread may be reading it, or have ingested it. Writing it twice is harmless.
+    if (step_ == Step::kIngesting) {
+      batch.operations.push_back(operation);
+    } else {
+      batch.operations.push_back(std::move(operation));
+    }
   }
-  batch.sync =
-      batch.sync || state_.id == kMetaPartition;  // user changes are confirmed on this basis
+  // User changes are confirmed once group 0's checkpoint is written.
+  batch.sync = batch.sync || state_.id == kMetaPartition;
   step_ = Step::kWriting;
   return Added::kCheckpoint;
 }
@@ -116,7 +204,9 @@ bool CheckpointWriter::on_ingested(const IngestDone& done) {
   if (done.checkpoint != checkpoint_ || step_ != Step::kIngesting) {
     return false;
   }
-  step_ = Step::kRefused;
+  if (!done.ingested) {
+    retry_later();
+  }
   return done.ingested;
 }
 

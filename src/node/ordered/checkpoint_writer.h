@@ -24,23 +24,30 @@ class CheckpointWriter {
   // What the iteration's batch has received, and must be reported back once it is written.
   enum class Added : std::uint8_t { kNothing, kSync, kCheckpoint };
 
-  CheckpointWriter(Runtime& runtime, const DiskBudget& disk, AppliedState& state,
-                   Timer::Callback on_timer);
+  // `unwritten` is the previous checkpoint if that was never written. This one then includes it.
+  CheckpointWriter(Runtime& runtime, DiskBudget& disk, AppliedState& state,
+                   Timer::Callback on_timer, store::Batch unwritten = {});
   ~CheckpointWriter();
   CheckpointWriter(const CheckpointWriter&) = delete;
   CheckpointWriter& operator=(const CheckpointWriter&) = delete;
 
   Index index() const { return index_; }
-  // Lifts the limits on its share of time.
+  // Lengthens its slices, and lifts the rate limit on tables.
   void hurry();
 
-  bool is_slice_due(Instant now) const { return step_ == Step::kEncoding && slice_.is_due(now); }
+  bool is_slice_due(Instant now) const { return step_ == Step::kEncoding && timer_.is_due(now); }
   // On a fiber it may be suspended; the state must not change meanwhile.
   void encode_slice(Instant now);
   Added drain(store::Batch& batch, Output& out, bool may_ingest);
   // Completes it in this batch, so that it cannot overwrite what follows there. No slice may be
   // suspended.
   Added flush(store::Batch& batch);
+  // The same without its records, if the batch goes on to replace the partition's whole state.
+  Added abandon(store::Batch& batch);
+
+  // It found no disk space, and is about to try again. A newer one may be smaller.
+  bool is_stuck(Instant now) const { return step_ == Step::kRefused && timer_.is_due(now); }
+  store::Batch take_unwritten() { return std::move(checkpoint_->batch); }
 
   void on_synced();
   // Returns whether this checkpoint is now durable.
@@ -57,16 +64,21 @@ class CheckpointWriter {
     kWriting
   };
 
-  bool is_large() const;
+  void encode(std::int64_t budget_ns);
+  std::size_t bytes() const;
+  Added write(store::Batch& batch, bool may_ingest);
+  Added complete(store::Batch& batch, bool with_records);
+  void retry_later();
 
   Runtime& runtime_;
   AppliedState& state_;
-  std::atomic<int>& urgent_count_;
+  DiskBudget& disk_;
   bool urgent_ = false;
   Index index_;
   Step step_ = Step::kEncoding;
   std::shared_ptr<store::Checkpoint> checkpoint_ = std::make_shared<store::Checkpoint>();
-  Timer slice_;
+  store::Batch unwritten_;
+  Timer timer_;                                // of the next slice, or the next attempt
   std::optional<std::size_t> dirty_at_slice_;  // empty before the first
 };
 

@@ -1,6 +1,7 @@
 #include "node/ordered/checkpointer.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/check.h"
 #include "base/mutant.h"
@@ -93,6 +94,10 @@ bool Checkpointer::has_much_to_write() const {
 void Checkpointer::begin_if_due(bool allowed, Now now) {
   const bool is_needed = has_much_to_write() || newest() < checkpoint_wanted_;
   const bool is_crowded = writing_.total() >= memory_.plan().writing_bytes;
+  if (writer_ && writer_->is_stuck(now.mono) && allowed && newest() < state_.machine->applied()) {
+    writing_.set(writing_.bytes() + state_.machine->dirty_bytes());
+    return begin(writer_->take_unwritten(), now);
+  }
   if (writer_) {
     // No value is evicted until it is written.
     if (is_needed || is_crowded || memory_.available_to(state_.id) == 0) {
@@ -116,12 +121,16 @@ void Checkpointer::begin_if_due(bool allowed, Now now) {
     return;
   }
   const auto dirty = state_.machine->dirty_bytes();
-  if (!disk_.reserve(dirty)) {  // the log keeps the changes until there is space
+  if (!disk_.has_room(dirty)) {  // the log keeps the changes until there is space
     return;
   }
   writing_.set(dirty);
+  begin({}, now);
+}
+
+void Checkpointer::begin(store::Batch unwritten, Now now) {
   replay_.set(0);
-  writer_.emplace(runtime_, disk_, state_, on_timer_);
+  writer_.emplace(runtime_, disk_, state_, on_timer_, std::move(unwritten));
   began_at_ = now.mono;
   state_.first_record.reset();
   marks_.push_back({state_.machine->applied(), state_.machine->applied_term(), log_bytes_});

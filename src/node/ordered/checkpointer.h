@@ -68,6 +68,7 @@ class Checkpointer {
     std::uint64_t log_bytes;  // up to there
   };
 
+  void begin(store::Batch unwritten, Now now);
   std::size_t dirty_weight() const;
   bool has_much_to_write() const;
 

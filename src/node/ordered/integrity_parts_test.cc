@@ -74,6 +74,11 @@ class StateTransfer : public ::testing::Test {
     std::vector<DiskDone> done;
     std::vector<IntegrityMessage> sent;
     source_.drain(tally_, jobs, sent, kStart);
+    for (auto& job : jobs) {  // as TransferQueue does
+      if (auto& read = std::get<SnapshotJob>(job); read.request.chunk == 0) {
+        read.cursor = store_->rows(kv::kTestPartition, Generation(1));
+      }
+    }
     disk_.run(std::move(jobs), done);
     for (auto& one : done) {
       source_.on_read(std::get<SnapshotDone>(one).chunk);

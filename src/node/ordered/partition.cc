@@ -172,7 +172,10 @@ void Partition::drain(Output& out, store::Batch& batch, Now now) {
   group_.drain(effects_, now);
   if (std::any_of(effects_.snapshot_writes.begin(), effects_.snapshot_writes.end(),
                   [](const raft::SnapshotWrite& write) { return write.last; })) {
-    flush_checkpoint(batch);
+    worker_.finish();
+    if (auto* const writer = checkpointer_.writer()) {  // it must not overwrite the snapshot
+      log_.add_checkpoint(writer->abandon(batch));
+    }
   }
   install_new_state();  // before the next snapshot, whose first chunk may be among the effects
   log_.collect(effects_, out, batch, now);
@@ -243,15 +246,7 @@ void Partition::checkpoint(Output& out, store::Batch& batch, Now now) {
   if (!is_locked() && writer->is_slice_due(now.mono)) {
     worker_.start(Worker::Task::kCheckpoint, [writer, now] { writer->encode_slice(now.mono); });
   }
-  const bool may_ingest = deps_.version.allows(kIngestSince) && !deps_.disk.is_low();
-  log_.add_checkpoint(writer->drain(batch, out, may_ingest));
-}
-
-void Partition::flush_checkpoint(store::Batch& batch) {
-  worker_.finish();
-  if (auto* const writer = checkpointer_.writer()) {
-    log_.add_checkpoint(writer->flush(batch));
-  }
+  log_.add_checkpoint(writer->drain(batch, out, deps_.version.allows(kIngestSince)));
 }
 
 void Partition::ingested(const IngestDone& done) {
@@ -393,8 +388,8 @@ void Partition::check_integrity(Output& out, store::Batch& batch, Now now) {
   if (integrity_.drain(raft(), *state_.machine, out, batch, now.mono)) {
     checkpointer_.hurry(now.mono);
   }
-  if (integrity_.quarantined()) {
-    flush_checkpoint(batch);
+  if (auto* const writer = checkpointer_.writer(); writer != nullptr && integrity_.quarantined()) {
+    log_.add_checkpoint(writer->flush(batch));  // it must not overwrite the repair
   }
   if (integrity_.repair(*state_.machine, applier_.backlog(), out, batch, now.mono)) {
     log_.add_repair();

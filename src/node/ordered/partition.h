@@ -189,8 +189,6 @@ class Partition {
   void note_markers();
   void apply();
   void checkpoint(Output& out, store::Batch& batch, Now now);
-  // Before a snapshot or a repair replaces the stored state, which no checkpoint may overwrite.
-  void flush_checkpoint(store::Batch& batch);
   void check_integrity(Output& out, store::Batch& batch, Now now);
 
   const Deps& deps_;

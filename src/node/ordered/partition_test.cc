@@ -232,6 +232,7 @@ TEST_F(PartitionTest, ReopensFromCheckpoint) {
   partition->request_checkpoint();
   run();
   const auto applied = partition->machine().applied();
+  options.checkpoint_interval = 3600s;
   open();
   EXPECT_EQ(partition->checkpointer().durable_applied(), applied);
   EXPECT_EQ(partition->machine().get("k"), "a");

@@ -22,6 +22,7 @@ class DiskBudget {
   void on_space(const store::Space& space);
   bool is_low() const { return known_.low; }
   bool accepts(const Command& command) const;
+  bool has_room(std::uint64_t bytes) const { return !known_.low || bytes <= known_.room; }
   // Returns false if there is no room. A message without room is dropped as if the network had
   // lost it: its sender retries, and this node keeps voting.
   bool reserve(std::uint64_t bytes);

@@ -1,6 +1,7 @@
 // Large checkpoints, which reach the disk beside the log.
 #include <gtest/gtest.h>
 
+#include "kv/test_log.h"
 #include "node/resources/memory_plan.h"
 #include "node/tests/test_cluster.h"
 
@@ -73,13 +74,33 @@ TEST_F(Checkpoints, OneThatIsLateDoesNotOverwriteASnapshot) {
   EXPECT_EQ(stored_index(follower_), installed);
 }
 
-TEST_F(Checkpoints, OneThatTheStoreRefusesGoesThroughTheLog) {
-  hold_checkpoint(leader_);
+TEST_F(Checkpoints, OneThatFindsNoSpaceIsReplacedByANewerOneThatFits) {
   auto& node = cluster_.node(leader_);
-  const auto stored = stored_index(leader_);
-  const auto job = std::get<IngestJob>(std::exchange(node.ingests, {}).at(0));
-  node.node->step(DiskDone(IngestDone{job.partition, job.checkpoint, false}), cluster_.now());
-  EXPECT_TRUE(cluster_.run_until([&] { return stored_index(leader_) > stored; }));
+  for (const auto* frees : {"DEL large", "FLUSHDB"}) {
+    SCOPED_TRACE(frees);
+    cluster_.run_for(1s);
+    node.ingests_held = true;
+    write(fmt::format("MSET small {} large {}", frees[0], Bytes(100'000, 'v')));
+    ASSERT_TRUE(cluster_.run_until([&] { return !node.ingests.empty(); }));
+    const auto stored = stored_index(leader_);
+    const auto job = std::get<IngestJob>(std::exchange(node.ingests, {}).at(0));
+    node.node->step(DiskDone(IngestDone{job.partition, job.checkpoint, false}), cluster_.now());
+    const auto run_on_full_disk = [&] {
+      const auto end = cluster_.now().mono + 2s;
+      cluster_.run_until([&] {
+        node.node->step(DiskDone(DiskSpace{{true, 10'000}}), cluster_.now());
+        return cluster_.now().mono >= end;
+      });
+    };
+    run_on_full_disk();
+    EXPECT_EQ(stored_index(leader_), stored);
+    cluster_.ask(leader_, frees);
+    run_on_full_disk();
+    EXPECT_EQ(kv::reload(*node.store, {}).digest(), machine(leader_).digest());
+    EXPECT_GT(stored_index(leader_), stored);
+    node.node->step(DiskDone(DiskSpace{}), cluster_.now());
+    node.ingests_held = false;
+  }
 }
 
 TEST_F(Checkpoints, WritesSlowDownGraduallyWhileTheyFallBehind) {

@@ -52,7 +52,7 @@ TEST(Pacing, AFollowerCatchesUpWithOneSnapshotInSmallChunks) {
     const auto* const group = cluster.node(follower).node->group(kMain);
     return group != nullptr && group->last_index() >= sender.node->group(kMain)->commit();
   };
-  ASSERT_TRUE(cluster.run_until(has_caught_up));
+  ASSERT_TRUE(cluster.run_until(has_caught_up)) << cluster.ask(leader, "KV.STATUS");
   EXPECT_EQ(snapshots, 1);
   EXPECT_GT(last_chunk, 2'000'000 / (2 * Pacer::kSmallChunkBytes));
 }
