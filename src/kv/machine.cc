@@ -137,7 +137,7 @@ void Machine::State::prefetch(std::span<const Command> commands) {
 
 // Guesses that a hash's field follows the key, and that a member is the last argument.
 void Machine::State::prefetch_elements(std::span<const Command> commands) const {
-  boost::container::static_vector<const Chunks::Node*, Table::kPrefetchKeys> chunks;
+  boost::container::static_vector<Chunks::Prefetch, Table::kPrefetchKeys> searches;
   for (std::size_t i = 0; i < commands.size(); ++i) {
     const auto& args = commands[i].args;
     auto* const link =
@@ -147,14 +147,14 @@ void Machine::State::prefetch_elements(std::span<const Command> commands) const 
       continue;
     }
     const auto name = is_map(large->type()) ? args[1] : args.back();
-    if (const auto* const chunk =
-            name.size() <= Table::kShortValueBytes ? large->likely_chunk(name) : nullptr) {
-      bring_near(chunk, sizeof *chunk);
-      chunks.push_back(chunk);
+    if (name.size() <= Table::kShortValueBytes) {
+      searches.push_back(large->prefetch(name));
     }
   }
-  for (const auto* chunk : chunks) {
-    Chunks::prefetch(*chunk);
+  for (bool more = true; std::exchange(more, false);) {
+    for (auto& search : searches) {
+      more = search.step() || more;
+    }
   }
 }
 

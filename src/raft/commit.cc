@@ -26,6 +26,7 @@ void Raft::Core::advance_commit() {
   }
   busy_until_ = now_.mono + 2 * grace();  // first this node applies it, then the others
   log_.commit_to(at);
+  committing_until_ = now_.mono + options_.heartbeat / 2;
   trace("commits {}", at.value());
   while (!notify_.empty() && notify_.front().first <= at) {
     if (Peer* peer = find_peer(notify_.front().second)) {

@@ -122,6 +122,34 @@ TEST(Flow, AFollowerThatReturnsReceivesALimitedAmountPerIteration) {
   EXPECT_EQ(most, 2U);
 }
 
+TEST(Flow, AFollowerThatReturnsIsPacedOnlyWhileOthersCommit) {
+  for (const bool is_needed : {false, true}) {
+    ClusterSetup setup;
+    setup.options.catch_up_bytes = setup.options.append_bytes = 2000;
+    Cluster cluster(setup);
+    cluster.elect(1);
+    cluster.isolate(2);
+    for (int i = 0; i < 100; ++i) {
+      ASSERT_TRUE(cluster.propose(1, std::string(800, 'x')));
+    }
+    cluster.run_for(100ms);
+    cluster.heal();
+    if (is_needed) {
+      cluster.isolate(3);
+    }
+    const auto write_for = [&](int steps) {
+      for (int i = 0; i < steps; ++i) {
+        ASSERT_TRUE(cluster.propose(1, "x"));
+        cluster.run_for(5ms);
+      }
+    };
+    write_for(60);
+    EXPECT_EQ(progress_of(cluster, 1, 2).match > Index(101), is_needed);
+    write_for(200);
+    EXPECT_GT(progress_of(cluster, 1, 2).match, Index(350));
+  }
+}
+
 TEST(Flow, AProbeIsOneMessageUntilItsAnswer) {
   Cluster cluster({});
   cluster.elect(1);

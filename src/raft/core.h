@@ -217,6 +217,7 @@ class Raft::Core {
   NodeId vote_;
   Log log_;
   WallMs last_stamp_;
+  Instant committing_until_ = Instant::min();  // shortly after the last commit as the leader
   std::vector<std::pair<Index, Config>>
       configs_;  // by the index they took effect at; the last one rules
 

@@ -199,7 +199,11 @@ rocksdb::Status RocksStore::write_table(const Checkpoint& checkpoint, const std:
                                         std::uint64_t number) {
   const Contents contents(checkpoint.batch);
   const auto partition = contents.record.partition;
-  const auto pause = [&] { pacer_.pause(checkpoint.is_urgent() || checkpoint.withdrawn); };
+  const auto pause = [&] {
+    if (!checkpoint.is_urgent() && !checkpoint.withdrawn) {
+      pacer_.pause(TablePacer::Work::kCheckpoint);
+    }
+  };
   rocksdb::SstFileWriter table(PacedFileSystem::for_table({}), db_->GetOptions(families_[kData]),
                                families_[kData], false);
   disk_->begin_merge(path);  // so that it stops where it would take the log's reserve

@@ -203,7 +203,12 @@ class Unsorted::Sorted final : public MemTableRep::Iterator {
     std::sort(entries_.begin(), entries_.end(),
               TablePacer::with_pauses(
                   [this](const char* a, const char* b) { return table_.order_(a, b) < 0; },
-                  [&] { table_.pacer_.pause(!paced); }, comparisons));
+                  [&] {
+                    if (paced) {
+                      table_.pacer_.pause(TablePacer::Work::kFlush);
+                    }
+                  },
+                  comparisons));
   }
   template <class IsBefore>
   std::size_t count_where(const IsBefore& is_before) {

@@ -207,6 +207,7 @@ Result<void> RocksStore::open_with(bool read_only) {
   rows_cache_ = rocksdb::NewLRUCache(kCacheBytes);
   data.table_factory = tables(rows_cache_, true);
   data.optimize_filters_for_hits = true;
+  data.compaction_filter = &compaction_pauses_;
   data.memtable_factory = unsorted_memtables(pacer_);
   data.level0_slowdown_writes_trigger = merged_files_ + kExcessFiles;
   rocksdb::DB* db = nullptr;

@@ -31,7 +31,8 @@ class PacedFile final : public rocksdb::FSWritableFileOwnerWrapper {
         synced_ += kTableSyncBytes;
       }
       if (pacer_ != nullptr) {
-        pacer_->pause();
+        const bool compacts = GetIOPriority() == rocksdb::Env::IO_LOW;
+        pacer_->pause(compacts ? TablePacer::Work::kCompaction : TablePacer::Work::kFlush);
       }
     }
     return status;

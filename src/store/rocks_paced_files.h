@@ -2,6 +2,7 @@
 // never finds much in the device's queue or cache.
 #pragma once
 
+#include <rocksdb/compaction_filter.h>
 #include <rocksdb/file_system.h>
 
 #include <memory>
@@ -36,6 +37,22 @@ class PacedFileSystem final : public rocksdb::FileSystemWrapper {
 
   // The options with which a table must be written.
   static rocksdb::FileOptions for_table(rocksdb::FileOptions options);
+
+ private:
+  const TablePacer& pacer_;
+};
+
+// Keeps every record. It pauses a compaction that drops most of its input, and so writes little.
+class CompactionPauses final : public rocksdb::CompactionFilter {
+ public:
+  explicit CompactionPauses(const TablePacer& pacer) : pacer_(pacer) {}
+
+  const char* Name() const override { return "kvorum.CompactionPauses"; }
+  bool Filter(int /*level*/, const rocksdb::Slice& /*key*/, const rocksdb::Slice& /*value*/,
+              std::string* /*new_value*/, bool* /*changed*/) const override {
+    pacer_.pause(TablePacer::Work::kCompaction);
+    return false;
+  }
 
  private:
   const TablePacer& pacer_;

@@ -107,9 +107,13 @@ int RocksStore::merged_files_usually() const {
 void RocksStore::set_pace() {
   std::string text;
   db_->GetProperty(families_[kData], rocksdb::DB::Properties::kNumFilesAtLevelPrefix + "0", &text);
-  const bool tables_pile_up = parse_number<int>(text) >= merged_files_usually() + kMergedFiles / 2;
-  const bool flush_is_late = since_rotate_ >= options_.rotate_bytes + options_.rotate_bytes / 4;
-  pacer_.set_behind(low_ || tables_pile_up || flush_is_late || rotation_wanted_);
+  const auto excess = std::max(parse_number<int>(text).value_or(0) - merged_files_usually(), 0);
+  // Compactions speed up in steps, and no longer sleep well before RocksDB would slow writes down.
+  constexpr int kFilesPerStep = kExcessFiles / (TablePacer::kUsualSleep + 2);
+  pacer_.set_sleep(TablePacer::Work::kCompaction,
+                   low_ ? 0 : TablePacer::kUsualSleep - excess / kFilesPerStep);
+  const bool flush_is_late = since_rotate_ >= options_.rotate_bytes + options_.rotate_bytes / 2;
+  pacer_.set_sleep(TablePacer::Work::kFlush, low_ || flush_is_late ? 0 : TablePacer::kUsualSleep);
 }
 
 Result<void> RocksStore::check_room(std::size_t bytes) {

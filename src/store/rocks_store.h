@@ -117,7 +117,6 @@ class RocksStore final : public Store {
                      std::max<std::size_t>(1, options.rotate_bytes / kWalSteps)),
         file_system_(environment_.GetFileSystem()) {}
   ~RocksStore() override {
-    pacer_.set_behind(true);
     disk_->give_up();
     close();
   }
@@ -250,6 +249,7 @@ class RocksStore final : public Store {
 
   RocksOptions options_;
   TablePacer pacer_;
+  CompactionPauses compaction_pauses_{pacer_};
   rocksdb::Env* const base_;
   const std::shared_ptr<FullDiskFileSystem> disk_;
   WalEnvironment environment_;

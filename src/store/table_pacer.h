@@ -4,9 +4,11 @@
 // thread starves, possibly while it holds a lock of RocksDB's.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 
 namespace kvorum::store {
 
@@ -14,10 +16,12 @@ class TablePacer {
  public:
   // Bulk work runs at full speed unless the log was written recently.
   void on_log_write() { log_written_ = Clock::now(); }
-  // Flushes or compactions are falling behind, or somebody waits for them.
-  void set_behind(bool behind) { behind_ = behind; }
+  enum class Work : std::uint8_t { kCheckpoint, kFlush, kCompaction };
+  static constexpr int kUsualSleep = 3;
+  // The multiple for that kind of work. It is lowered while the work falls behind.
+  void set_sleep(Work work, int multiple) { sleep_[static_cast<std::size_t>(work)] = multiple; }
 
-  void pause(bool urgent = false) const;
+  void pause(Work work) const;
 
   // For std::sort(): `less` with pauses. `count` must outlive the result.
   template <class Less, class Pause>
@@ -35,7 +39,7 @@ class TablePacer {
   using Clock = std::chrono::steady_clock;
 
   std::atomic<Clock::time_point> log_written_ = Clock::time_point();
-  std::atomic<bool> behind_ = false;
+  std::array<std::atomic<int>, 3> sleep_{kUsualSleep, kUsualSleep, kUsualSleep};
 };
 
 }  // namespace kvorum::store

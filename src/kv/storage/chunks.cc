@@ -92,23 +92,35 @@ Chunks::Node& Chunks::own(Branch& branch) const {
   return *branch.node;
 }
 
-const Chunks::Node* Chunks::likely_chunk(std::uint64_t order) const {
-  const Branch* at = &top_;
-  for (auto height = height_; height > 0; --height) {
-    const auto& branches = at->node->branches;
-    at = branches.data();
-    for (auto count = branches.size(); count > 1; count -= count / 2) {
-      const auto* const middle = at + count / 2;
-      at = middle->sums.first <= order ? middle : at;
-    }
-  }
-  return at->node.get();
-}
-
-void Chunks::prefetch(const Node& chunk) {
+bool Chunks::Prefetch::step() {
   constexpr std::size_t kMaxBytes = 1024;
-  bring_near(chunk.index.data());
-  bring_near(chunk.bytes.data(), std::min(chunk.bytes.size(), kMaxBytes));
+  if (at_ == nullptr) {
+    return false;
+  }
+  if (count_ > 1) {
+    const auto* const middle = at_ + count_ / 2;
+    at_ = middle->sums.first <= order_ ? middle : at_;
+    count_ -= count_ / 2;
+  } else if (at_->node == nullptr) {
+    at_ = nullptr;
+    return false;
+  } else if (count_ == 1) {
+    bring_near(at_->node.get(), sizeof(Node));
+    count_ = 0;
+    return true;
+  } else if (height_ > 0) {
+    const auto& branches = at_->node->branches;
+    at_ = branches.data();
+    count_ = branches.size();
+    --height_;
+  } else {
+    const auto& chunk = *std::exchange(at_, nullptr)->node;
+    bring_near(chunk.index.data());
+    bring_near(chunk.bytes.data(), std::min(chunk.bytes.size(), kMaxBytes));
+    return false;
+  }
+  bring_near(count_ > 1 ? static_cast<const void*>(&at_[count_ / 2].sums.first) : at_);
+  return true;
 }
 
 // Of a cold chunk zeros, which are as many empty elements.

@@ -114,9 +114,21 @@ class Chunks {
   template <class Before>
   Part last_from(std::optional<std::uint64_t> order, const Before& is_before) const;
 
-  // For prefetching: the chunk that probably has an element of this order. Null if there is none.
-  const Node* likely_chunk(std::uint64_t order) const;
-  static void prefetch(const Node& chunk);
+  // Prefetches the chunk that probably has an element of some order, one cache miss at a time. The
+  // misses of several searches overlap if they take their steps in turn.
+  class Prefetch {
+   public:
+    Prefetch(const Chunks& chunks, std::uint64_t order)
+        : at_(&chunks.top_), order_(order), height_(chunks.height_) {}
+    // Returns false once it is done. The sequence must not change between the steps.
+    bool step();
+
+   private:
+    const Branch* at_;
+    std::uint64_t order_;
+    unsigned height_;
+    std::size_t count_ = 1;  // branches from at_ on that may have it; 0: at_ has it
+  };
 
   // Puts packed elements in front of the one at `place`.
   void insert(std::uint64_t place, ByteView elements);

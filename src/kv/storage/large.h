@@ -50,9 +50,9 @@ class Large {
   }
   // Not of a list; of a sorted set without its place.
   std::optional<Element> find(ByteView name) const;
-  // For prefetching: the chunk that find() would probably read. Null if there is none.
-  const Chunks::Node* likely_chunk(ByteView name) const {
-    return (has_scores(type_) ? names_ : order_).likely_chunk(order_of(name));
+  // Of the chunk that find() would read.
+  Chunks::Prefetch prefetch(ByteView name) const {
+    return {has_scores(type_) ? names_ : order_, order_of(name)};
   }
   // Calls visit(element) for about `count` of them, but not of a list, from a cursor on; answers
   // the next one, 0 at the end. Of a sorted set elements have their scores.

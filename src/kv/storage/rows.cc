@@ -353,6 +353,9 @@ bool Rows::free_slice(std::size_t count) {
     }
     auto& in = (*page)[free_at_ % kPageSlots];
     for (std::size_t i = in.size(); i-- > 0;) {
+      if (constexpr std::size_t kAhead = 16; i >= kAhead) {
+        bring_near(in.buckets[i - kAhead]);
+      }
       while (Row* row = in.buckets[i]) {
         if (freed++ == count) {
           return true;

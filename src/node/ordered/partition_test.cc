@@ -118,9 +118,11 @@ TEST_F(CheckpointerTest, DiscardedStateIsFreedInSlices) {
   }
   memory.discard(std::move(state.machine));
   int slices = 0;
-  for (out.wake_at = now().mono; out.wake_at == now().mono; ++slices) {
+  for (auto next = now().mono; next != Instant::max(); ++slices) {
+    elapse(next - now().mono);
+    runtime.timers().fire_due(next);
     memory.drain(out);
-    runtime.drain(out);
+    next = runtime.timers().next();
   }
   EXPECT_EQ(slices, 3);
 }

@@ -6,6 +6,11 @@
 #include "base/check.h"
 
 namespace kvorum::node {
+namespace {
+
+constexpr Duration kMaxTransferRest = 4ms;
+
+}  // namespace
 
 void TransferQueue::drain(const store::Batch& batch, Output& out) {
   for (auto& job : out.transfers) {
@@ -27,11 +32,15 @@ void TransferQueue::add(DiskJob job, Output& out) {
   if (opens) {
     out.disk.emplace_back(CursorJob{.partition = snapshot->partition, .peer = peer});
   }
-  queues_[peer].push_back({std::move(job), opens});
+  // A paced transfer rests for as long as its last chunk took, so it slows down on loaded machines.
+  auto& queue = queues_[peer];
+  const auto now = runtime_.now().mono;
+  const auto took = now - std::min(now, queue.released_at);
+  queue.jobs.push_back({std::move(job), opens, now + std::min(took, kMaxTransferRest)});
 }
 
 void TransferQueue::on_opened(CursorJob opened) {
-  auto& queue = queues_[opened.peer];
+  auto& queue = queues_[opened.peer].jobs;
   const auto first = std::ranges::find_if(queue, &Waiting::opening);
   CHECK(first != queue.end(), "a cursor arrives that was not requested");
   std::get<SnapshotJob>(first->job).cursor = std::move(opened.cursor);
@@ -49,7 +58,8 @@ void TransferQueue::observe(const store::Batch& batch) {
     } else if (const auto* drop = std::get_if<store::DropPartition>(&operation)) {
       for (auto& [peer, queue] : queues_) {
         for (const bool for_repair : {false, true}) {
-          queue.push_back({SnapshotJob{drop->partition, {peer, SnapshotJob::kClose}, for_repair}});
+          queue.jobs.push_back(
+              {SnapshotJob{drop->partition, {peer, SnapshotJob::kClose}, for_repair}});
         }
       }
     }
@@ -59,16 +69,19 @@ void TransferQueue::observe(const store::Batch& batch) {
   }
 }
 
-Instant TransferQueue::release(NodeId peer, std::deque<Waiting>& queue, Output& out) {
+Instant TransferQueue::release(NodeId peer, Queue& queue, Output& out) {
   auto& pacer = runtime_.pacer();
   const auto now = runtime_.now().mono;
-  for (; !queue.empty() && !queue.front().opening; queue.pop_front()) {
-    auto& job = queue.front().job;
+  for (auto& jobs = queue.jobs; !jobs.empty() && !jobs.front().opening; jobs.pop_front()) {
+    auto& job = jobs.front().job;
     auto* const snapshot = std::get_if<SnapshotJob>(&job);
     if (snapshot == nullptr || snapshot->request.chunk != SnapshotJob::kClose) {
-      if (const auto ready_at = pacer.ready_at(peer); now < ready_at) {
-        return ready_at;
+      if (const auto paced_to = pacer.ready_at(peer); paced_to != Instant::min()) {
+        if (const auto ready_at = std::max(paced_to, jobs.front().rested_at); now < ready_at) {
+          return ready_at;
+        }
       }
+      queue.released_at = now;
       auto& bytes =
           snapshot != nullptr ? snapshot->max_bytes : std::get<LoadJob>(job).request.max_bytes;
       bytes = pacer.chunk_bytes(peer, bytes);

@@ -26,15 +26,20 @@ class TransferQueue {
   struct Waiting {
     DiskJob job;           // a LoadJob or a SnapshotJob
     bool opening = false;  // waits for its cursor
+    Instant rested_at = Instant::min();
+  };
+  struct Queue {
+    std::deque<Waiting> jobs;
+    Instant released_at = Instant::max();  // of the last job
   };
 
   void add(DiskJob job, Output& out);
   void observe(const store::Batch& batch);
   // Returns when to continue.
-  Instant release(NodeId peer, std::deque<Waiting>& queue, Output& out);
+  Instant release(NodeId peer, Queue& queue, Output& out);
 
   Runtime& runtime_;
-  std::map<NodeId, std::deque<Waiting>> queues_;  // of every peer that has ever had a transfer
+  std::map<NodeId, Queue> queues_;  // of every peer that has ever had a transfer
   Timer timer_{runtime_.timers()};
 };
 

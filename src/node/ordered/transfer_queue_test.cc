@@ -52,6 +52,16 @@ TEST_F(TransferQueueTest, ABusyNodePausesBetweenSmallChunksForEachPeer) {
   EXPECT_EQ(runtime.timers().next(), Instant::max());
 }
 
+TEST_F(TransferQueueTest, ABusyNodeRestsForAsLongAsTheLastChunkTook) {
+  make_busy();
+  EXPECT_EQ(drain({load()}), 1U);
+  elapse(3ms);
+  EXPECT_EQ(drain({load()}), 0U);
+  EXPECT_EQ(runtime.timers().next(), now().mono + 3ms);
+  elapse(3ms);
+  EXPECT_EQ(drain(), 1U);
+}
+
 TEST_F(TransferQueueTest, APeerOutrunsTheWritesAndABackupDoesNot) {
   make_busy();
   runtime.pacer().on_chunk(Pacer::kBackup, Pacer::kSmallChunkBytes, now().mono);

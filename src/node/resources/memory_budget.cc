@@ -18,6 +18,7 @@ constexpr std::size_t kUrgentExcess = 32;
 constexpr std::size_t kEvictLeast = 64;
 // With rows above the budget, some of them until the next checkpoint: then it is too small.
 constexpr Duration kPatience = 30s;
+constexpr Duration kFreePause = 5ms;  // between slices of discarded keys, unless memory is short
 constexpr std::size_t kAlwaysAllowedReplyBytes = std::size_t{16} << 20;
 
 }  // namespace
@@ -63,8 +64,8 @@ void MemoryBudget::free_discarded() {
   if (!discarded_.back()->free_some()) {
     discarded_.pop_back();
   }
-  if (!discarded_.empty() && runtime_.pacer().is_busy()) {
-    free_pause_.set(runtime_.now().mono + Pacer::kPause);
+  if (!discarded_.empty() && available() > 0) {
+    free_pause_.set(runtime_.now().mono + kFreePause);
   } else if (!discarded_.empty()) {
     runtime_.continue_at_once();
   }
