@@ -351,6 +351,10 @@ Result<std::size_t> RocksStore::move(const std::vector<LogIndex::Located>& entri
 
 // What was written since their entries went has been synced.
 Result<void> RocksStore::remove_old_logs() {
+  // A read that begins later needs none of these files. One in progress postpones their removal.
+  if (!std::unique_lock(reading_logs_, std::try_to_lock).owns_lock()) {
+    return {};
+  }
   while (!index_.files().empty()) {
     const auto& [number, file] = *index_.files().begin();
     if (file.entries > 0 || number == environment_.files().end().file) {
@@ -485,6 +489,7 @@ Result<void> RocksStore::visit_entries(const std::vector<Stored>& entries,
 
 Result<std::vector<Entry>> RocksStore::read_log(PartitionId partition, Index from, Index to,
                                                 std::size_t max_bytes) const {
+  const std::shared_lock reading(reading_logs_);
   std::vector<Entry> entries;
   std::vector<Stored> stored;
   {

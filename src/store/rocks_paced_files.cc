@@ -1,5 +1,7 @@
 #include "store/rocks_paced_files.h"
 
+#include <fcntl.h>
+
 #include <algorithm>
 #include <cstdint>
 #include <utility>
@@ -63,6 +65,18 @@ rocksdb::IOStatus PacedFileSystem::NewWritableFile(const std::string& name,
   const bool is_checkpoint = name.ends_with(rocks_keys::kCheckpointFile);
   if (status.ok() && (is_checkpoint || name.ends_with(".sst"))) {
     *file = std::make_unique<PacedFile>(std::move(*file), is_checkpoint ? nullptr : &pacer_);
+  }
+  return status;
+}
+
+rocksdb::IOStatus PacedFileSystem::DeleteFile(const std::string& name,
+                                              const rocksdb::IOOptions& options,
+                                              rocksdb::IODebugContext* context) {
+  const bool is_large = name.ends_with(".sst") || name.ends_with(".log");
+  const int descriptor = is_large ? ::open(name.c_str(), O_WRONLY | O_CLOEXEC) : -1;
+  auto status = target()->DeleteFile(name, options, context);
+  if (descriptor >= 0) {
+    shrinker_.add(descriptor);
   }
   return status;
 }

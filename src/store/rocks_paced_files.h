@@ -1,5 +1,5 @@
 // Writes table files in small steps, each of which goes to the device at once. A log sync then
-// never finds much in the device's queue or cache.
+// never finds much in the device's queue or cache. Deletes files in small steps as well.
 #pragma once
 
 #include <rocksdb/compaction_filter.h>
@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 
+#include "store/file_shrinker.h"
 #include "store/table_pacer.h"
 
 namespace kvorum::store {
@@ -30,6 +31,8 @@ class PacedFileSystem final : public rocksdb::FileSystemWrapper {
     return status.ok() || status.IsNoSpace() ? status
                                              : rocksdb::IOStatus::NotSupported(status.ToString());
   }
+  rocksdb::IOStatus DeleteFile(const std::string& name, const rocksdb::IOOptions& options,
+                               rocksdb::IODebugContext* context) override;
   // RocksDB uses the result for flushes as well.
   rocksdb::FileOptions OptimizeForCompactionTableWrite(
       const rocksdb::FileOptions& options,
@@ -40,6 +43,7 @@ class PacedFileSystem final : public rocksdb::FileSystemWrapper {
 
  private:
   const TablePacer& pacer_;
+  FileShrinker shrinker_{pacer_};
 };
 
 // Keeps every record. It pauses a compaction that drops most of its input, and so writes little.

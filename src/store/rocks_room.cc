@@ -14,6 +14,8 @@ namespace {
 // A write leaves so much, of what is free and what is held: its write-ahead log and the next one's
 // beginning come on top of it.
 constexpr std::uint64_t kLeastRoom = std::uint64_t{1} << 20;
+// Deleted files may hold about this much for a while. With less to spare they are freed at once.
+constexpr std::uint64_t kShrinkingBytes = std::uint64_t{1} << 30;
 // Space is low until this part of the bound is free beyond it.
 constexpr std::uint64_t kMorePart = 8;
 // Tables that flushes made, before they are merged, once space gets scarce: garbage then goes
@@ -112,6 +114,7 @@ void RocksStore::set_pace() {
   constexpr int kFilesPerStep = kExcessFiles / (TablePacer::kUsualSleep + 2);
   pacer_.set_sleep(TablePacer::Work::kCompaction,
                    low_ ? 0 : TablePacer::kUsualSleep - excess / kFilesPerStep);
+  pacer_.set_sleep(TablePacer::Work::kDeletion, low_ || is_scarce(kShrinkingBytes) ? 0 : 1);
   const bool flush_is_late = since_rotate_ >= options_.rotate_bytes + options_.rotate_bytes / 2;
   pacer_.set_sleep(TablePacer::Work::kFlush, low_ || flush_is_late ? 0 : TablePacer::kUsualSleep);
 }

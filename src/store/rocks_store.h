@@ -21,6 +21,7 @@
 #include <mutex>
 #include <optional>
 #include <set>
+#include <shared_mutex>
 #include <string>
 #include <vector>
 
@@ -295,6 +296,8 @@ class RocksStore final : public Store {
   std::optional<PartitionId> ingesting_;  // whose table RocksDB is adding; under that mutex
   std::map<PartitionId, std::uint64_t>
       new_ingestions_;  // not yet known to the writing thread; likewise
+
+  mutable std::shared_mutex reading_logs_;  // a deleted file shrinks, so nobody may be reading it
 
   // Guards what follows. The writing thread alone changes the first two, and reads them without.
   mutable std::mutex mutex_;

@@ -12,14 +12,18 @@ constexpr std::chrono::milliseconds kLogIdleAfter(100);
 
 }  // namespace
 
+int TablePacer::sleep_of(Work work) const {
+  const bool is_idle = Clock::now() - log_written_.load() >= kLogIdleAfter;
+  return is_idle ? 0 : std::max(sleep_[static_cast<std::size_t>(work)].load(), 0);
+}
+
 void TablePacer::pause(Work work) const {
   thread_local Clock::time_point resumed;
   const auto now = Clock::now();
   if (now - resumed < kBulkStep) {
     return;
   }
-  const int multiple = sleep_[static_cast<std::size_t>(work)];
-  if (multiple > 0 && now - log_written_.load() < kLogIdleAfter) {
+  if (const int multiple = sleep_of(work); multiple > 0) {
     std::this_thread::sleep_for(multiple *
                                 std::min<Clock::duration>(now - resumed, kLongestBulkStep));
   }

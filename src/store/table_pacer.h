@@ -16,11 +16,13 @@ class TablePacer {
  public:
   // Bulk work runs at full speed unless the log was written recently.
   void on_log_write() { log_written_ = Clock::now(); }
-  enum class Work : std::uint8_t { kCheckpoint, kFlush, kCompaction };
+  enum class Work : std::uint8_t { kCheckpoint, kFlush, kCompaction, kDeletion };
   static constexpr int kUsualSleep = 3;
   // The multiple for that kind of work. It is lowered while the work falls behind.
   void set_sleep(Work work, int multiple) { sleep_[static_cast<std::size_t>(work)] = multiple; }
 
+  // 0 if the work runs at full speed now.
+  int sleep_of(Work work) const;
   void pause(Work work) const;
 
   // For std::sort(): `less` with pauses. `count` must outlive the result.
@@ -39,7 +41,7 @@ class TablePacer {
   using Clock = std::chrono::steady_clock;
 
   std::atomic<Clock::time_point> log_written_ = Clock::time_point();
-  std::array<std::atomic<int>, 3> sleep_{kUsualSleep, kUsualSleep, kUsualSleep};
+  std::array<std::atomic<int>, 4> sleep_{kUsualSleep, kUsualSleep, kUsualSleep, kUsualSleep};
 };
 
 }  // namespace kvorum::store

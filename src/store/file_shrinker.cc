@@ -1,0 +1,71 @@
+#include "store/file_shrinker.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+
+namespace kvorum::store {
+namespace {
+
+constexpr std::chrono::milliseconds kShrinkPeriod(20);
+constexpr std::int64_t kMinShrinkBytes = std::int64_t{512} << 10;
+constexpr std::int64_t kShrinkPart = 500;  // of all waiting bytes, so that it keeps up
+
+}  // namespace
+
+FileShrinker::~FileShrinker() {
+  {
+    const std::lock_guard lock(mutex_);
+    stop_ = true;
+  }
+  wake_.notify_one();
+  if (thread_.joinable()) {
+    thread_.join();
+  }
+}
+
+void FileShrinker::add(int descriptor) {
+  struct stat file = {};
+  if (::fstat(descriptor, &file) != 0 || file.st_nlink > 0 || file.st_size <= kMinShrinkBytes ||
+      pacer_.sleep_of(TablePacer::Work::kDeletion) == 0) {
+    ::close(descriptor);
+    return;
+  }
+  const std::lock_guard lock(mutex_);
+  files_.push_back({descriptor, file.st_size});
+  bytes_ += file.st_size;
+  if (!thread_.joinable()) {
+    thread_ = std::thread([this] { work(); });
+  }
+  wake_.notify_one();
+}
+
+void FileShrinker::work() {
+  std::unique_lock lock(mutex_);
+  while (true) {
+    wake_.wait(lock, [this] { return stop_ || !files_.empty(); });
+    if (files_.empty()) {
+      return;
+    }
+    const bool paced = !stop_ && pacer_.sleep_of(TablePacer::Work::kDeletion) > 0;
+    const auto step = paced ? std::max(kMinShrinkBytes, bytes_ / kShrinkPart) : bytes_;
+    const auto freed = std::min(step, files_.front().bytes);
+    bytes_ -= freed;
+    files_.front().bytes -= freed;
+    const auto file = files_.front();
+    if (file.bytes == 0) {
+      files_.pop_front();
+    }
+    lock.unlock();
+    // After a failed truncation, closing frees the space.
+    [[maybe_unused]] const int ignored =
+        file.bytes == 0 ? ::close(file.descriptor) : ::ftruncate(file.descriptor, file.bytes);
+    lock.lock();
+    if (paced) {
+      wake_.wait_for(lock, kShrinkPeriod, [this] { return stop_; });
+    }
+  }
+}
+
+}  // namespace kvorum::store

@@ -1,0 +1,43 @@
+// Frees the space of deleted files a little at a time. A file system that is mounted with `discard`
+// tells the device of all freed blocks in its next commit, and log syncs wait meanwhile.
+#pragma once
+
+#include <condition_variable>
+#include <cstdint>
+#include <deque>
+#include <mutex>
+#include <thread>
+
+#include "store/table_pacer.h"
+
+namespace kvorum::store {
+
+class FileShrinker {
+ public:
+  explicit FileShrinker(const TablePacer& pacer) : pacer_(pacer) {}
+  ~FileShrinker();
+  FileShrinker(const FileShrinker&) = delete;
+  FileShrinker& operator=(const FileShrinker&) = delete;
+
+  // Takes a writable descriptor of a file that nobody reads any more, and closes it in the end. A
+  // file that still has a name keeps its contents. Any thread.
+  void add(int descriptor);
+
+ private:
+  struct File {
+    int descriptor = -1;
+    std::int64_t bytes = 0;
+  };
+
+  void work();
+
+  const TablePacer& pacer_;
+  std::mutex mutex_;
+  std::condition_variable wake_;
+  std::deque<File> files_;
+  std::int64_t bytes_ = 0;  // of them all
+  bool stop_ = false;
+  std::thread thread_;  // starts with the first file
+};
+
+}  // namespace kvorum::store
