@@ -209,7 +209,8 @@ def check_declared(declared):
             continue
         table = MAY_INCLUDE.get(folder)
         if table is None:
-            yield entry["path"], entry["line"], f"docs/internals/architecture.md has no row of {folder}/"
+            yield (entry["path"], entry["line"],
+                   f"docs/internals/architecture.md has no row of {folder}/")
             continue
         names = {row.split("/")[0] for row in table}
         test_names = names | set(TESTS_MAY_INCLUDE.get(folder, []))

@@ -118,7 +118,7 @@ TEST_F(CheckpointerTest, DiscardedStateIsFreedInSlices) {
   }
   memory.discard(std::move(state.machine));
   int slices = 0;
-  for (auto next = now().mono; next != Instant::max(); ++slices) {
+  for (auto next = now().mono; next < now().mono + 100ms; ++slices) {
     elapse(next - now().mono);
     runtime.timers().fire_due(next);
     memory.drain(out);

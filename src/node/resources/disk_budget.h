@@ -29,7 +29,7 @@ class DiskBudget {
   bool reserve(const raft::Message& message);
   bool reserve(const dynamo::Message& message);
 
-  // See store::Checkpoint.
+  // tidy: allow pure, because only the store reads it (store::Checkpoint)
   const std::shared_ptr<std::atomic<int>>& urgent_checkpoints() const {
     return urgent_checkpoints_;
   }
@@ -40,6 +40,7 @@ class DiskBudget {
  private:
   Runtime& runtime_;
   store::Space known_;
+  // tidy: allow pure, because only the store reads it
   std::shared_ptr<std::atomic<int>> urgent_checkpoints_ = std::make_shared<std::atomic<int>>(0);
   Timer retry_{runtime_.timers()};
   Instant check_at_{};  // while space is not low; other timers wake the node often enough
