@@ -17,6 +17,7 @@ constexpr std::chrono::seconds kMaxFlushWait(5);
 constexpr std::chrono::milliseconds kFlushPoll(2);
 constexpr std::size_t kBytesPerStep = 4096;
 constexpr std::ptrdiff_t kChangesAhead = 48;
+constexpr std::size_t kPrefetchedBytes = 192;
 
 // A checkpoint's operations, which are all of one partition and one generation.
 struct Contents {
@@ -89,10 +90,7 @@ void each_in_order(const Contents& contents, const Pause& pause, const Visit& vi
   std::size_t comparisons = 0;
   for (auto next = changes.begin(), sorted = next; next != changes.end(); ++next) {
     if (changes.end() - next > kChangesAhead) {
-      const auto address = reinterpret_cast<std::uintptr_t>(next[kChangesAhead].data);
-      for (const auto line : {address, address + 64, address + 128}) {
-        bring_near(reinterpret_cast<const void*>(line));
-      }
+      bring_near(next[kChangesAhead].data, kPrefetchedBytes);
     }
     if (next == sorted) {
       sorted = std::find_if(next, changes.end(),
