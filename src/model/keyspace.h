@@ -2,6 +2,7 @@
 // one row of the metadata group, changed by compare-and-set, so no two have a number in common.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -14,6 +15,7 @@
 #include "base/ids.h"
 #include "model/members.h"
 #include "model/placement.h"
+#include "model/policy.h"
 
 namespace kvorum {
 
@@ -45,6 +47,9 @@ struct Keyspace {
   Core core = Core::kOrdered;
   PartitionId first_partition{1};
   std::uint32_t partitions = 1;
+  std::optional<Level> level;  // for requests that get none from a connection, prefix or user
+  PrefixPolicies prefixes;
+  std::optional<Transition> transition;
   // Ordered ones: whose votes count when it begins, of nodes that had lost their first disks.
   std::map<NodeId, Incarnation> disks;
   // Ordered ones: the members when it was created. Empty: the cluster's founders.
@@ -61,6 +66,13 @@ struct Keyspace {
   Generation generation{1};      // of the rows of all its partitions; FLUSHDB begins another
 
   bool leaderless() const { return core == Core::kLeaderless; }
+  // `w` and `flush_ms` as they apply now: during a transition, the stronger of old and new.
+  std::uint8_t current_w() const {
+    return transition ? std::min(n, std::max(w, transition->least_w)) : w;
+  }
+  std::uint32_t current_flush_ms() const {
+    return transition ? std::min(flush_ms, transition->flush_ms) : flush_ms;
+  }
   // Whether it is `main`, or "db5" with the number 5: what clients of Redis choose by number, and
   // FLUSHALL empties together.
   bool is_database() const;

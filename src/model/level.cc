@@ -136,8 +136,15 @@ const char* to_string(Path path) {
       return "none";
     case Path::kCoordinator:
       return "coordinator";
+    case Path::kLease:
+      return "lease";
   }
   return "?";
+}
+
+const char* to_string(LevelSource source) {
+  constexpr std::array kNames{"request", "connection", "prefix", "user", "keyspace", "cluster"};
+  return kNames.at(static_cast<std::size_t>(source));
 }
 
 Result<SessionToken> parse_token(ByteView text) {

@@ -24,6 +24,7 @@ enum class LevelKind : std::uint8_t {
   kEventual,
   kQuorum,  // by counts: w and r, 0 = not named
   kAll,
+  kLease,
 };
 
 // A level as asked for. Words: linearizable sequential bounded:200ms bounded:5v prefix causal
@@ -45,14 +46,26 @@ Result<Level> parse_level(ByteView word);
 std::string to_string(const Level& level);
 
 // How an answer was come by.
-enum class Path : std::uint8_t { kLog, kReadIndex, kLocal, kNone, kCoordinator };
+enum class Path : std::uint8_t { kLog, kReadIndex, kLocal, kNone, kCoordinator, kLease };
 const char* to_string(Path path);
+
+// What chose a request's level, in order of precedence.
+enum class LevelSource : std::uint8_t {
+  kRequest,
+  kConnection,
+  kPrefix,
+  kUser,
+  kKeyspace,
+  kCluster
+};
+const char* to_string(LevelSource source);
 
 // What a request got, as numbers; formatted only when asked for (KV.RECEIPT).
 struct Receipt {
   Level asked;
   Level met;
   Path path = Path::kNone;
+  LevelSource source = LevelSource::kCluster;
   PartitionId partition;
   Index index;            // log index at which a read was served or a write took effect
   Version version;        // of the row written or read by GET; packed 0 for all else

@@ -179,6 +179,7 @@ inline std::size_t request_bytes(const Command& command) {
 struct Terms {
   std::optional<Level> asked;  // else the keyspace's own
   Level met;
+  LevelSource source = LevelSource::kCluster;
   PartitionId partition;      // of several keys the first one's
   bool with_receipt = false;  // KV.RECEIPT <command>
   bool in_session = false;    // leaderless: it answers no less than its session has seen
@@ -201,6 +202,7 @@ class DataRequest : public Request {
     known = kEmptyReceipt;
     known.asked = terms_.asked ? *terms_.asked : terms_.met;
     known.met = terms_.met;
+    known.source = terms_.source;
     known.partition = terms_.partition;
   }
 

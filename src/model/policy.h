@@ -1,0 +1,54 @@
+// Consistency levels that the cluster stores for keyspaces, key prefixes and users
+// (docs/developing/policies.md).
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "base/bytes.h"
+#include "model/level.h"
+
+namespace kvorum {
+
+struct PrefixPolicy {
+  Bytes prefix;
+  Level level;
+  friend bool operator==(const PrefixPolicy&, const PrefixPolicy&) = default;
+};
+
+// The policies of one keyspace, sorted by prefix.
+class PrefixPolicies {
+ public:
+  static constexpr std::size_t kMaxPrefixBytes = 256;
+  static constexpr std::size_t kMaxPerCluster = 256;
+
+  bool empty() const { return policies_.empty(); }
+  std::span<const PrefixPolicy> all() const { return policies_; }
+  // The policy with the longest prefix of `key`, or null.
+  const PrefixPolicy* match(ByteView key) const;
+  // `prefix` is not empty.
+  void set(ByteView prefix, const Level& level);
+  // Returns whether there was such a policy.
+  bool erase(ByteView prefix);
+  friend bool operator==(const PrefixPolicies&, const PrefixPolicies&) = default;
+
+ private:
+  std::vector<PrefixPolicy> policies_;
+};
+
+// A change of a keyspace's policies that is not yet in force everywhere. It ends once every member
+// has stored it and, in a leaderless keyspace, a later anti-entropy round has completed.
+struct Transition {
+  std::uint64_t version = 0;  // of the keyspace table that last began or extended it
+  // Leaderless keyspaces use at least these earlier values meanwhile.
+  std::uint8_t least_w = 1;    // for every write
+  std::uint8_t w = 1;          // for writes at the keyspace's default level
+  std::uint8_t r = 1;          // for reads at that level
+  std::uint32_t flush_ms = 0;  // the shorter interval is the stronger one
+  friend bool operator==(const Transition&, const Transition&) = default;
+};
+
+}  // namespace kvorum
