@@ -41,6 +41,9 @@ status::Info cluster_info() {
                        {"recent", 2},
                        {"p50_usec", 60000},
                        {"p99_usec", 90000}}}};
+  section.records.push_back(
+      {status::kLevelRecord, "lease_read",
+       status::fields_of(status::LevelStatistics{"lease", "read", 9, 4, 2'000'000, 3})});
   return {{section}};
 }
 
@@ -165,6 +168,14 @@ TEST_F(Console, TheClusterAndTheMetricsComeFromInfo) {
       AllOf(HasSubstr("kvorum_staleness_seconds" + labels + "} 0.05"),
             HasSubstr("kvorum_write_visibility_seconds_count" + labels + "} 2"),
             HasSubstr("kvorum_write_visibility_seconds" + labels + ",quantile=\"0.5\"} 0.0")));
+}
+
+TEST_F(Console, TheMetricsHaveTheStatisticsOfEachLevel) {
+  const Bytes labels = R"(_total{level="lease",kind="read"} )";
+  EXPECT_THAT(ask("GET /metrics"), AllOf(HasSubstr("kvorum_level_requests" + labels + "9"),
+                                         HasSubstr("kvorum_level_waits" + labels + "4"),
+                                         HasSubstr("kvorum_level_wait_seconds" + labels + "2"),
+                                         HasSubstr("kvorum_level_refusals" + labels + "3")));
 }
 
 TEST_F(Console, ReplicasShowTombstonesBinaryValuesAndTheStartOfLongOnes) {

@@ -91,6 +91,17 @@ constexpr Source kInfo[] = {
      MetricType::Counter},
 };
 
+constexpr Source kLevelMetrics[] = {
+    {"requests", "kvorum_level_requests_total", "Data commands, by consistency level",
+     MetricType::Counter},
+    {"waits", "kvorum_level_waits_total", "Data commands that were not answered on arrival",
+     MetricType::Counter},
+    {"wait_usec", "kvorum_level_wait_seconds_total", "Time that data commands waited",
+     MetricType::Counter, 1e-6},
+    {"refusals", "kvorum_level_refusals_total",
+     "Data commands that failed because their level could not be provided", MetricType::Counter},
+};
+
 constexpr Source kPartition[] = {
     {"term", "kvorum_partition_term", "Raft term", MetricType::Gauge},
     {"leader", "kvorum_partition_leader", "Id of the leader known to this node; 0: none",
@@ -288,6 +299,10 @@ std::string metrics_text(const status::Info& info, const status::NodeStatus& nod
     for (const auto& record : section.records) {
       if (record.kind == status::kStalenessRecord) {
         add_staleness(record.fields, families);
+      } else if (record.kind == status::kLevelRecord) {
+        families.add_all(kLevelMetrics, record.fields,
+                         {{"level", label_value(record.fields, "level")},
+                          {"kind", label_value(record.fields, "kind")}});
       } else if (record.kind == status::kErrorRecord) {
         families.add({nullptr, "kvorum_errors_total", "Errors returned to clients, by error code",
                       MetricType::Counter},

@@ -45,6 +45,16 @@ struct Level {
 Result<Level> parse_level(ByteView word);
 std::string to_string(const Level& level);
 
+// The group of requests in which the statistics count one.
+struct LevelClass {
+  LevelKind kind = LevelKind::kLinearizable;
+  bool write = false;
+};
+inline LevelClass class_of(const Level& level, bool write) {
+  const bool is_one = level.w == 1 && level.r == 1 && level.kind == LevelKind::kQuorum;
+  return {is_one ? LevelKind::kEventual : level.kind, write};
+}
+
 // How an answer was come by.
 enum class Path : std::uint8_t { kLog, kReadIndex, kLocal, kNone, kCoordinator, kLease };
 const char* to_string(Path path);

@@ -16,6 +16,7 @@ namespace kvorum {
 // How many errors clients were told, by ErrorCode.
 struct ErrorCounts : std::array<std::uint64_t, kErrorCodes> {
   std::uint64_t total = 0;
+  ErrorCode last = ErrorCode::kGeneric;
 };
 
 struct Marks;
@@ -43,6 +44,7 @@ class ReplyWriter {
     if (counts_ != nullptr) {
       ++(*counts_)[static_cast<std::size_t>(error.code)];
       ++counts_->total;
+      counts_->last = error.code;
     }
     put_error(error);
   }

@@ -53,7 +53,7 @@ kvorum_library(node
           session/handlers.cc session/immediate.cc session/pipeline.cc session/session.cc
           session/sessions.cc session/transaction.cc session/walk.cc
           stats/config_command.cc stats/info.cc stats/latency.cc stats/module.cc stats/readiness.cc
-          stats/slow_log.cc stats/statistics.cc stats/status.cc
+          stats/level_stats.cc stats/slow_log.cc stats/statistics.cc stats/status.cc
           backup/backup.cc backup/checker.cc backup/cut.cc backup/format.cc
           backup/leaderless_copy.cc backup/module.cc backup/replica_pages.cc backup/restorer.cc
           backup/rdb_layout.cc backup/sync_request.cc
@@ -88,7 +88,7 @@ kvorum_library(node
         outbox_test.cc scheduling_test.cc tests/idle_partitions_test.cc
         session/block_pool_test.cc session/pipeline_test.cc session/test_connections.cc
         staleness/meter_test.cc tests/staleness_test.cc
-        stats/stats_module_test.cc
+        stats/stats_module_test.cc tests/level_stats_test.cc
         tests/ask_test.cc tests/bounded_test.cc tests/calls_test.cc tests/clients_test.cc
         tests/clock_test.cc tests/cluster_test.cc tests/cold_pipeline_test.cc
         tests/credentials_test.cc tests/dropped_keyspace_test.cc tests/fault_test.cc

@@ -29,6 +29,7 @@ struct Info {
 
 // The kinds of records that the JSON and metrics renderers select.
 inline constexpr ByteView kErrorRecord = "errorstat_";
+inline constexpr ByteView kLevelRecord = "level_";
 inline constexpr ByteView kNodeRecord = "node";
 inline constexpr ByteView kLinkRecord = "link";
 inline constexpr ByteView kFaultRecord = "fault";
@@ -61,6 +62,25 @@ struct RemoteInfo {
     field("master_repl_offset", self.master_repl_offset);
     field("used_cpu_sys", self.used_cpu_sys);
     field("used_cpu_user", self.used_cpu_user);
+  }
+};
+
+// The reads or the writes at one consistency level.
+struct LevelStatistics {
+  std::string level;
+  std::string kind;  // "read" or "write"
+  std::uint64_t requests = 0;
+  std::uint64_t waits = 0;
+  std::int64_t wait_usec = 0;
+  std::uint64_t refusals = 0;
+
+  static void each_field(auto& self, const auto& field) {
+    field("level", self.level);
+    field("kind", self.kind);
+    field("requests", self.requests);
+    field("waits", self.waits);
+    field("wait_usec", self.wait_usec);
+    field("refusals", self.refusals);
   }
 };
 

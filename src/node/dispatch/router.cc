@@ -79,6 +79,7 @@ Result<RequestPtr> Router::route(const Session& session, const Command& command,
   terms.asked = around.level ? around.level : write ? session.write_level : session.read_level;
   const auto met = deps_.levels.resolve(*keyspace, terms.asked, write);
   if (!met) {
+    deps_.levels.count_refusal(class_of(terms.asked.value_or(Level{}), write));
     return tl::unexpected(met.error());
   }
   terms.met = *met;

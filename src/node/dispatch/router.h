@@ -35,7 +35,7 @@ class Router {
     const Fencing& fencing;
     const LeaderlessOperation::Deps& operations;
     const ScatterRead::Deps& scatter_reads;
-    const Levels& levels;
+    Levels& levels;
   };
 
   explicit Router(const Deps& deps) : deps_(deps) {}

@@ -219,7 +219,9 @@ void Pipeline::start(Session& session, Pending& pending, const Command& command)
   }
   ++session.started;
   if (auto started = pending.request->start(session, command); !started) {
+    const auto level_class = request.level_class;
     pending.request = std::make_unique<Refusal>(sessions_, std::move(started.error()));
+    pending.request->level_class = level_class;
   }
 }
 

@@ -91,7 +91,8 @@ class Request {
 
   const Kind kind;
   const Access access;
-  std::optional<bool> hit;  // whether a GET found its key
+  std::optional<bool> hit;                // whether a GET found its key
+  std::optional<LevelClass> level_class;  // of a data command
   std::unique_ptr<Reads> reads;
   std::shared_ptr<const void> pending_write;  // counts against maxmemory while it exists
   // Requests to the same ordered partition are pipelined.
@@ -190,7 +191,11 @@ struct Terms {
 class DataRequest : public Request {
  public:
   DataRequest(Kind its_kind, Access its_access, const Terms& terms)
-      : Request(its_kind, its_access), terms_(terms) {}
+      : Request(its_kind, its_access), terms_(terms) {
+    if (its_access != Access::kNone && its_kind != Kind::kMetadataChange) {
+      level_class = class_of(terms.asked ? *terms.asked : terms.met, its_access == Access::kWrite);
+    }
+  }
   const Terms& terms() const { return terms_; }
   Receipt receipt() const final {
     Receipt known;

@@ -59,6 +59,7 @@ status::Info Info::collect(Args sections) const {
       {"Cluster", &Info::add_cluster},
       {"Keyspace", &Info::add_keyspaces},
       {"Kvorum", &Info::add_node},
+      {"Levels", &Info::add_levels, false},
       {"Topology", &Info::add_topology, false},
       {"Staleness", &Info::add_staleness, false},
   };
@@ -84,6 +85,7 @@ status::Info Info::collect(Args sections) const {
 
 void Info::reset_statistics() {
   deps_.statistics.reset(expired_keys());
+  deps_.levels.reset_refusals();
   deps_.eviction.evictor.reset_statistics();
 }
 

@@ -10,6 +10,7 @@
 #include "node/cluster/membership.h"
 #include "node/cluster/metadata.h"
 #include "node/commands/arguments.h"
+#include "node/dispatch/levels.h"
 #include "node/eviction/module.h"
 #include "node/leaderless/leaderless.h"
 #include "node/options.h"
@@ -42,6 +43,7 @@ class Info {
     const VoterRecovery& voter_recovery;
     Leaderless& leaderless;
     Statistics& statistics;
+    Levels& levels;
     const Readiness& readiness;
     const PubSubModule& pubsub;
     EvictionModule& eviction;
@@ -76,6 +78,9 @@ class Info {
   // Tombstones are no keys; what has expired is one until it is forgotten.
   void add_keyspaces(const Sample&, status::Section& out) const;
   void add_node(const Sample& sample, status::Section& out) const;
+  void add_levels(const Sample&, status::Section& out) const {
+    out.records = deps_.statistics.levels().records(deps_.levels);
+  }
   void add_topology(const Sample&, status::Section& out) const { deps_.topology.fill(out); }
   void add_staleness(const Sample&, status::Section& out) const {
     out.records = deps_.staleness.records();

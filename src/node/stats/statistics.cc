@@ -21,6 +21,16 @@ void Statistics::on_finished(const Session& session, const Pending& pending) {
     commands_.on_answered(*pending.row, may_have_blocked ? runtime_.now().mono : pending.arrived,
                           failed);
   }
+  if (const auto level = request.level_class) {
+    levels_.on_request(*level);
+    // A request that is answered on arrival never enters the queue.
+    if (!session.queue.empty() && request.kind != Request::Kind::kBlocking) {
+      levels_.on_wait(*level, runtime_.now().mono - pending.arrived);
+    }
+    if (failed) {
+      levels_.on_error(*level, sessions_.connections().figures().errors.last);
+    }
+  }
   if (request.hit) {
     ++(*request.hit ? counters_.hits : counters_.misses);
   }
@@ -30,6 +40,7 @@ void Statistics::reset(std::uint64_t expired) {
   counters_ = {.expired_before = expired};
   reads_ = writes_ = {};
   commands_ = {};
+  levels_ = {};
   slow_log_.reset_histograms();
   sessions_.connections().reset_figures();
   error_replies_ = sampled_commands_ = 0;

@@ -11,6 +11,7 @@
 #include "node/session/sessions.h"
 #include "node/stats/command_stats.h"
 #include "node/stats/latency.h"
+#include "node/stats/level_stats.h"
 #include "node/stats/slow_log.h"
 #include "store/store.h"
 
@@ -41,6 +42,7 @@ class Statistics final : public RequestObserver {
   void reset(std::uint64_t expired);
 
   const CommandStats& commands() const { return commands_; }
+  const LevelStats& levels() const { return levels_; }
   std::uint64_t commands_per_second() const { return commands_per_second_; }
   const Counters& counters() const { return counters_; }
   const Latency& reads() const { return reads_; }
@@ -55,6 +57,7 @@ class Statistics final : public RequestObserver {
   Latency writes_;
   SlowLog slow_log_;
   CommandStats commands_;
+  LevelStats levels_;
   std::uint64_t error_replies_ = 0;  // when the last request finished
   Instant sampled_at_ = runtime_.started();
   std::uint64_t sampled_commands_ = 0;
