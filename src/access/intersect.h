@@ -12,7 +12,7 @@ inline constexpr std::size_t kMaxCommonSelectors = 64;
 
 // Never allows a login or a command that one of the lists refuses. It may allow less than both do:
 // a key pattern is kept only if the other list has the same pattern or `*`. The result is meant for
-// permission checks; to_text() does not describe its commands.
+// permission checks; to_text() does not describe its commands. Levels are those of `a`.
 Users intersect(const Users& a, const Users& b);
 
 }  // namespace kvorum::access

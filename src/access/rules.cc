@@ -153,6 +153,8 @@ class RuleReader {
       return {};  // of RESTORE in Redis
     } else if (same_word(rule.substr(0, kQuotaWord.size()), kQuotaWord)) {
       return read_quota(rule, user.quota);
+    } else if (same_word(rule.substr(0, kLevelWord.size()), kLevelWord)) {
+      return read_level(rule.substr(kLevelWord.size()), user);
     } else if (!rule.empty() && ByteView("><#!").find(rule[0]) != ByteView::npos) {
       return read_password(rule[0], rule.substr(1), draft);
     } else {
@@ -163,6 +165,15 @@ class RuleReader {
 
  private:
   static constexpr ByteView kQuotaWord = "max-";
+  static constexpr ByteView kLevelWord = "level=";
+
+  static Result<void> read_level(ByteView name, User& user) {
+    if (same_word(name, "default")) {
+      user.level.reset();
+      return {};
+    }
+    return parse_level(name).map([&user](const Level& level) { user.level = level; });
+  }
 
   static Result<void> read_password(char sign, ByteView text, UserDraft& draft) {
     const bool hashed = sign == '#' || sign == '!';
@@ -464,6 +475,7 @@ std::string to_text(const User& user) {
   text += user.without_password ? " nopass" : "";
   text += user.passwords.empty() ? "" : " " + joined(user.passwords, "#");
   text += quota_text(user.quota);
+  text += user.level ? " level=" + to_string(*user.level) : "";
   text += " " + selector_text(user.selectors.front());
   for (std::size_t i = 1; i < user.selectors.size(); ++i) {
     text += " (" + selector_text(user.selectors[i]) + ")";

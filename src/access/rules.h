@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <span>
 #include <string>
@@ -11,6 +12,7 @@
 #include "access/catalog.h"
 #include "base/error.h"
 #include "kv/glob.h"
+#include "model/level.h"
 
 namespace kvorum::access {
 
@@ -52,6 +54,7 @@ struct Quota {
 struct User {
   Bytes name;
   Quota quota;
+  std::optional<Level> level;  // for requests that get none from a connection or a prefix
   bool on = false;
   bool without_password = false;                               // any password is right
   std::vector<Bytes> passwords;                                // as hash_password() gives them

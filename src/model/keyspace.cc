@@ -5,10 +5,15 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/ascii.h"
 #include "base/checksum.h"
 #include "base/parse.h"
+#include "base/percent.h"
+#include "base/shown_text.h"
 #include "base/units.h"
 #include "base/words.h"
+#include "model/level_table.h"
+#include "model/provided_level.h"
 
 namespace kvorum {
 namespace {
@@ -17,6 +22,7 @@ constexpr std::size_t kMaxName = 64;
 // Divisible by every number of members up to four, and by six: all hold as many.
 constexpr std::uint32_t kLeaderlessPartitions = 12;
 constexpr ByteView kCausalWord = "level=causal";
+constexpr ByteView kLevelOption = "level=";
 
 bool is_name(ByteView name) {
   const auto is_letter = [](char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z'); };
@@ -112,8 +118,52 @@ bool decode_addition(ByteView line, Keyspace& keyspace) {
   return voters && learners;
 }
 
-// Applies one option of KV.KEYSPACE CREATE. Returns false if its name or value is invalid, and may
-// then say why in `reason`.
+// The lines of a keyspace's policies start with '+', as no other line does.
+void encode_policies(const Keyspace& keyspace, Bytes& out) {
+  if (keyspace.level) {
+    out += fmt::format("+level {}\n", to_string(*keyspace.level));
+  }
+  for (const auto& [prefix, level] : keyspace.prefixes.all()) {
+    out += fmt::format("+prefix {} ", to_string(level));
+    for (const char byte : prefix) {
+      const bool plain = byte > ' ' && byte <= '~' && byte != '%';
+      out += plain ? Bytes(1, byte) : fmt::format("%{:02x}", static_cast<unsigned char>(byte));
+    }
+    out += '\n';
+  }
+  if (const auto& open = keyspace.transition) {
+    out += fmt::format("+transition {} {} {} {} {}\n", open->version, open->least_w, open->w,
+                       open->r, open->flush_ms);
+  }
+}
+
+bool decode_policy(ByteView line, Keyspace& keyspace) {
+  const auto kind = take_until(line, ' ');
+  if (kind == "+transition") {
+    const auto number = [&line]<class Int>(Int& into) {
+      const auto value = parse_number<Int>(take_until(line, ' '));
+      into = value.value_or(Int());
+      return value.has_value();
+    };
+    auto& open = keyspace.transition.emplace();
+    return number(open.version) && number(open.least_w) && number(open.w) && number(open.r) &&
+           number(open.flush_ms) && line.empty();
+  }
+  const auto level = parse_level(take_until(line, ' '));
+  const auto prefix = percent_decode(line);
+  if (!level || !prefix || kind != (prefix->empty() ? "+level" : "+prefix")) {
+    return false;
+  }
+  if (prefix->empty()) {
+    keyspace.level = *level;
+  } else {
+    keyspace.prefixes.set(*prefix, *level);
+  }
+  return true;
+}
+
+// Applies one option of KV.KEYSPACE CREATE or ALTER, other than the level. Returns false if its
+// name or value is invalid, and may then say why in `reason`.
 bool take_word(ByteView word, Keyspace& keyspace, std::string& reason) {
   const auto equals = word.find('=');
   const auto name = word.substr(0, equals);
@@ -127,9 +177,6 @@ bool take_word(ByteView word, Keyspace& keyspace, std::string& reason) {
   }
   if (!keyspace.leaderless()) {
     return false;
-  }
-  if (word == kCausalWord) {
-    return keyspace.causal = true;
   }
   if (name == "n") {
     return count(keyspace.n);
@@ -152,6 +199,64 @@ bool take_word(ByteView word, Keyspace& keyspace, std::string& reason) {
     return flush_ms.has_value();
   }
   return false;
+}
+
+Result<void> take_option(ByteView option, Keyspace& keyspace) {
+  if (std::string reason; !take_word(option, keyspace, reason)) {
+    return fail(ErrorCode::kGeneric, "'{}' is not a valid option for {} keyspace{}{}",
+                printable(option.substr(0, kMaxName)),
+                keyspace.leaderless() ? "a leaderless" : "an ordered", reason.empty() ? "" : ": ",
+                reason);
+  }
+  return {};
+}
+
+// The last level= among the options, or `level` if there is none.
+Result<std::optional<Level>> level_among(std::span<const ByteView> options,
+                                         std::optional<Level> level) {
+  for (const auto option : options) {
+    if (!option.starts_with(kLevelOption)) {
+      continue;
+    }
+    level.reset();
+    if (const auto name = option.substr(kLevelOption.size()); !same_word(name, "default")) {
+      const auto parsed = parse_level(name);
+      if (!parsed) {
+        return tl::unexpected(parsed.error());
+      }
+      level = *parsed;
+    }
+  }
+  return level;
+}
+
+// Lets w= and r= among the options replace the counts of a leaderless keyspace's level.
+Result<void> apply_counts_to_level(std::span<const ByteView> options, Keyspace& keyspace) {
+  if (!keyspace.leaderless() || !keyspace.level) {
+    return {};
+  }
+  const auto names = [options](ByteView name) {
+    return std::ranges::any_of(options, [name](ByteView one) { return one.starts_with(name); });
+  };
+  auto settled = keyspace;
+  settled.transition.reset();
+  const auto met = provided_by_default(settled);
+  if (!met) {
+    return tl::unexpected(met.error());
+  }
+  auto counts = *met;
+  counts.w = names("w=") ? keyspace.w : counts.w;
+  counts.r = names("r=") ? keyspace.r : counts.r;
+  if (counts == *met) {
+    return {};
+  }
+  if (counts.kind == LevelKind::kSession) {
+    return fail(ErrorCode::kLevel, "level=session reads one replica; r={} needs level=default",
+                keyspace.r);
+  }
+  const bool is_default = counts.w == keyspace.w && counts.r == keyspace.r && !counts.sloppy;
+  keyspace.level = is_default ? std::nullopt : std::optional(counts);
+  return {};
 }
 
 }  // namespace
@@ -275,6 +380,7 @@ Bytes encode(const KeyspaceTable& table) {
       out +=
           fmt::format("group {} {}\n", join_nodes(keyspace.voters), join_nodes(keyspace.learners));
     }
+    encode_policies(keyspace, out);
   }
   return table.members.version == 0 ? out : out + encode(table.members);
 }
@@ -296,6 +402,11 @@ std::optional<KeyspaceTable> decode_keyspaces(ByteView value) {
     const bool goes_on = value.starts_with("placement ") || value.starts_with("group ");
     if (!keyspace || (goes_on && !decode_addition(take_until(value, '\n'), *keyspace))) {
       return std::nullopt;
+    }
+    while (value.starts_with('+')) {
+      if (!decode_policy(take_until(value, '\n'), *keyspace)) {
+        return std::nullopt;
+      }
     }
     table.keyspaces.push_back(std::move(*keyspace));
   }
@@ -321,24 +432,30 @@ Result<Keyspace> parse_keyspace(ByteView name, const std::vector<ByteView>& word
   Keyspace keyspace;
   keyspace.name = name;
   keyspace.n = static_cast<std::uint8_t>(std::min<std::size_t>(keyspace.n, members));
-  if (has(kCausalWord) && has("ordered")) {
+  const auto level = level_among(words, std::nullopt);
+  if (!level) {
+    return tl::unexpected(level.error());
+  }
+  keyspace.causal = *level && (*level)->kind == LevelKind::kCausal;
+  keyspace.level = keyspace.causal ? std::nullopt : *level;
+  if (keyspace.causal && has("ordered")) {
     return fail(ErrorCode::kGeneric,
                 "an ordered keyspace already serves 'causal' and stronger levels on request (KV.AT "
                 "causal); '{}' creates a leaderless one",
                 kCausalWord);
   }
-  if (has("leaderless") || has(kCausalWord)) {
+  if (has("leaderless") || (*level && !has("ordered") && !needs_order(**level))) {
     keyspace.core = Core::kLeaderless;
     keyspace.partitions = kLeaderlessPartitions;
   }
   bool core_named = false;
   for (const auto word : words) {
     const bool core = word == "ordered" || word == "leaderless";
-    std::string reason;
-    if (core ? std::exchange(core_named, true) : !take_word(word, keyspace, reason)) {
-      return fail(ErrorCode::kGeneric, "'{}' is not a valid option for {} keyspace{}{}", word,
-                  keyspace.leaderless() ? "a leaderless" : "an ordered", reason.empty() ? "" : ": ",
-                  reason);
+    if (word.starts_with(kLevelOption) || (core && !std::exchange(core_named, true))) {
+      continue;
+    }
+    if (auto taken = take_option(word, keyspace); !taken) {
+      return tl::unexpected(std::move(taken.error()));
     }
   }
   if (keyspace.causal && keyspace.conflict == Conflict::kLexical) {
@@ -353,7 +470,40 @@ Result<Keyspace> parse_keyspace(ByteView name, const std::vector<ByteView>& word
                 "n={} w={} r={}: n must not exceed the {} nodes, and w and r must not exceed n",
                 keyspace.n, keyspace.w, keyspace.r, members);
   }
-  return keyspace;
+  return apply_counts_to_level(words, keyspace).map([&] { return keyspace; });
+}
+
+Result<void> alter_keyspace(Keyspace& keyspace, std::span<const ByteView> options) {
+  for (const auto option : options) {
+    const auto name = option.substr(0, option.find('='));
+    if (name == "n" || name == "conflict" || name == "partitions" || name == "ordered" ||
+        name == "leaderless") {
+      return fail(ErrorCode::kGeneric,
+                  "'{}' is fixed when a keyspace is created; ALTER changes level, w, r and "
+                  "durability",
+                  name);
+    }
+    if (auto taken =
+            option.starts_with(kLevelOption) ? Result<void>() : take_option(option, keyspace);
+        !taken) {
+      return taken;
+    }
+  }
+  if (keyspace.leaderless() && (keyspace.w > keyspace.n || keyspace.r > keyspace.n)) {
+    return fail(ErrorCode::kGeneric, "n={} w={} r={}: w and r must not exceed n", keyspace.n,
+                keyspace.w, keyspace.r);
+  }
+  const auto level = level_among(options, keyspace.level);
+  if (!level) {
+    return tl::unexpected(level.error());
+  }
+  if (*level && ((*level)->kind == LevelKind::kCausal) != keyspace.causal) {
+    return fail(ErrorCode::kLevel,
+                "ALTER cannot add or remove causality, and keyspace '{}' was created {} {}",
+                keyspace.name, keyspace.causal ? "with" : "without", kCausalWord);
+  }
+  keyspace.level = keyspace.causal ? std::nullopt : *level;
+  return apply_counts_to_level(options, keyspace);
 }
 
 }  // namespace kvorum

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -121,9 +122,12 @@ Bytes encode(const KeyspaceTable& table);
 std::optional<KeyspaceTable> decode_keyspaces(ByteView value);
 
 // KV.KEYSPACE CREATE's words behind the name: [ordered|leaderless] [n=3] [w=1] [r=1]
-// [conflict=lww|siblings|lexical] [partitions=12] [durability=fsync|interval:100ms] [level=causal].
-// kGeneric: with the bad word.
+// [conflict=lww|siblings|lexical] [partitions=12] [durability=fsync|interval:100ms] [level=L].
+// The caller checks that the keyspace provides the level.
 Result<Keyspace> parse_keyspace(ByteView name, const std::vector<ByteView>& words,
                                 std::size_t members);
+// Applies the options of KV.KEYSPACE ALTER: [level=L|default] [w=] [r=] [durability=]. After an
+// error, the keyspace may be partly changed.
+Result<void> alter_keyspace(Keyspace& keyspace, std::span<const ByteView> options);
 
 }  // namespace kvorum

@@ -41,5 +41,7 @@ constexpr const LevelRow& row_of(LevelKind kind) {
   return kLevelRows[static_cast<std::size_t>(kind)];
 }
 inline bool is_ordered(const Level& level) { return row_of(level.kind).own == OwnLevel::kOrdered; }
+// Whether only an ordered keyspace provides it.
+inline bool needs_order(const Level& level) { return row_of(level.kind).ordered == level.kind; }
 
 }  // namespace kvorum

@@ -36,7 +36,11 @@ class PrefixPolicies {
   friend bool operator==(const PrefixPolicies&, const PrefixPolicies&) = default;
 
  private:
+  void link_parents();
+
   std::vector<PrefixPolicy> policies_;
+  // For each policy, the one with its longest proper prefix, counted from 1; 0 if there is none.
+  std::vector<std::size_t> parents_;
 };
 
 // A change of a keyspace's policies that is not yet in force everywhere. It ends once every member

@@ -43,9 +43,9 @@ std::string version_text(const Receipt& receipt) {
   return receipt.version.packed != 0 ? std::to_string(receipt.version.packed) : std::string();
 }
 
-boost::container::small_vector<ReceiptField, 16> fields_of(const Receipt& receipt,
+boost::container::small_vector<ReceiptField, 18> fields_of(const Receipt& receipt,
                                                            const Marks& marks) {
-  boost::container::small_vector<ReceiptField, 16> fields;
+  boost::container::small_vector<ReceiptField, 18> fields;
   const auto text = [&fields](const char* name, ByteView value) {
     fields.push_back({name, std::nullopt, std::string(value)});
   };
@@ -87,6 +87,7 @@ boost::container::small_vector<ReceiptField, 16> fields_of(const Receipt& receip
     text("waited-for", marks.waited_for.empty() ? "none" : marks.waited_for);
     text("session", marks.token);
   }
+  text("source", to_string(receipt.source));
   return fields;
 }
 

@@ -29,7 +29,7 @@ struct ReceiptField {
   std::optional<std::int64_t> number;  // else the text
   std::string text;
 };
-boost::container::small_vector<ReceiptField, 16> fields_of(const Receipt& receipt,
+boost::container::small_vector<ReceiptField, 18> fields_of(const Receipt& receipt,
                                                            const Marks& marks);
 
 // Of the row written or read; empty: it has none.

@@ -65,6 +65,7 @@ kvorum_library(node
           members/recovery_completion.cc members/disk_history.cc members/rollback_guard.cc
           eviction/access_table.cc eviction/access_tracker.cc eviction/evictor.cc
           eviction/memory_limit.cc eviction/module.cc eviction/pending_writes.cc eviction/policy.cc
+          policy/policy_change.cc policy/policy_commands.cc
           dispatch/client_pause.cc dispatch/command_feed.cc stats/command_stats.cc
           staleness/lag_tracker.cc staleness/meter.cc staleness/module.cc staleness/peer_clock.cc
           staleness/probe.cc staleness/replica_layout.cc staleness/visibility_window.cc
@@ -81,7 +82,7 @@ kvorum_library(node
         leaderless/journal_test.cc leaderless/leaderless_module_test.cc leaderless/slots_test.cc
         ordered/catch_up_test.cc ordered/integrity_parts_test.cc ordered/partition_test.cc
         ordered/evaluation_parts_test.cc tests/evaluation_test.cc tests/long_scripts_test.cc
-        ordered/transfer_queue_test.cc tests/pacing_test.cc tests/checkpoint_test.cc
+        ordered/transfer_queue_test.cc tests/pacing_test.cc tests/policy_test.cc tests/checkpoint_test.cc
         pubsub/pubsub_parts_test.cc tests/subscription_test.cc tests/command_table_test.cc
         query/query_server_test.cc
         resources/budgets_test.cc tests/client_memory_test.cc

@@ -487,6 +487,7 @@ void Replica::refresh_metadata() {
     cluster_.membership.adopt(cluster_.metadata.keyspaces().members);
     leaderless_.replica.configure(cluster_.metadata.keyspaces(), cluster_.clock.now());
     query_.server.retry_held();
+    policies_.wake_waiting();
   }
   refresh_members();
   if (cluster_.settings.refresh()) {

@@ -28,6 +28,7 @@
 #include "node/ordered/scan_scheduler.h"
 #include "node/ordered/transfer_queue.h"
 #include "node/output.h"
+#include "node/policy/policy_commands.h"
 #include "node/pubsub/module.h"
 #include "node/query/module.h"
 #include "node/resources/disk_budget.h"
@@ -116,6 +117,7 @@ class Replica final : public Node {
   Partitions partitions_;
   ClusterModule cluster_;
   AuthModule auth_;
+  PolicyCommands policies_{handlers_, cluster_, auth_.users};
   OrderedModule ordered_;
   BlockingModule blocking_;
   PubSubModule pubsub_;

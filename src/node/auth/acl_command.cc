@@ -91,7 +91,7 @@ void reply_selector(const access::Selector& selector, ReplyWriter& reply) {
 
 void reply_user(const access::User& user, ReplyWriter& reply) {
   const auto quota = quota_text(user.quota);
-  reply.map(quota.empty() ? 6 : 7);
+  reply.map(6 + (quota.empty() ? 0 : 1) + (user.level ? 1 : 0));
   if (!quota.empty()) {
     reply.bulk("limits");
     reply.bulk(ByteView(quota).substr(1));
@@ -110,6 +110,10 @@ void reply_user(const access::User& user, ReplyWriter& reply) {
   for (std::size_t i = 1; i < user.selectors.size(); ++i) {
     reply.map(3);
     reply_selector(user.selectors[i], reply);
+  }
+  if (user.level) {
+    reply.bulk("level");
+    reply.bulk(to_string(*user.level));
   }
 }
 

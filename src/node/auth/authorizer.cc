@@ -71,13 +71,16 @@ void Authorizer::audit(const Session& session, Handler handler, Args args) {
       handler == Handler::kData || is_users_change(handler, args) || handler == Handler::kKvLead ||
       handler == Handler::kKvRepair || handler == Handler::kSync || handler == Handler::kMonitor ||
       ((handler == Handler::kKvMembers || handler == Handler::kKvRecover) && args.size() > 2) ||
+      (handler == Handler::kKvPolicy && args.size() > 3) ||
       (handler == Handler::kKvBackup && same_word(args[1], "START")) ||
       ((handler == Handler::kKvKeyspace || handler == Handler::kKvFault) && args.size() > 2);
   if (!told) {
     return;
   }
+  const bool changes_policy = handler == Handler::kKvPolicy ||
+                              (handler == Handler::kKvKeyspace && same_word(args[1], "ALTER"));
   std::string words;
-  for (const auto word : args.first(std::min<std::size_t>(args.size(), 3))) {
+  for (const auto word : args.first(std::min<std::size_t>(args.size(), changes_policy ? 7 : 3))) {
     // A password rule takes the place of the user name if the client forgot that.
     const bool secret = handler == Handler::kAcl && word.find_first_of("><#!") != ByteView::npos;
     words += ' ' + printable(secret ? kRedacted : word.substr(0, kShownWord));

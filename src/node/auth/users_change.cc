@@ -100,6 +100,10 @@ Result<access::Users> UsersChange::next_users() {
       return fail(ErrorCode::kRefused,
                   "user quotas are not available until all nodes run this version");
     }
+    if (user.level && !version_.allows(kPoliciesSince)) {
+      return fail(ErrorCode::kRefused,
+                  "user levels are not available until all nodes run this version");
+    }
   }
   if (encode(users).size() > access::Users::kMostBytes) {
     return fail(ErrorCode::kTooLong,

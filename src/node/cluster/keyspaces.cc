@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/ascii.h"
+#include "model/provided_level.h"
 #include "node/cluster/keyspace_change.h"
 #include "node/commands/commands.h"
 #include "node/version.h"
@@ -73,8 +74,20 @@ Result<RequestPtr> Keyspaces::make_change(Args args) const {
       return fail(ErrorCode::kRefused,
                   "'causal' is not available until all nodes run this version");
     }
+    if (keyspace->level) {
+      if (!version_.allows(kPoliciesSince)) {
+        return fail(ErrorCode::kRefused,
+                    "policies are not available until all nodes run this version");
+      }
+      if (auto met = provided_level(*keyspace, *keyspace->level, metadata_.voters().size()); !met) {
+        return tl::unexpected(std::move(met.error()));
+      }
+    }
     return std::make_unique<KeyspaceChange>(changes_, KeyspaceChange::Action::kCreate,
                                             std::move(*keyspace));
+  }
+  if (word == "ALTER" && args.size() > 3) {
+    return alter_(args);
   }
   if (word == "DROP" && args.size() == 3) {
     Keyspace named;
@@ -98,7 +111,7 @@ void Keyspaces::describe(Args args, ReplyWriter& reply) const {
     return reply.error({ErrorCode::kGeneric,
                         "KV.KEYSPACE LIST | DESCRIBE name | DROP name | CREATE name "
                         "[ordered|leaderless] [n=] [w=] [r=] [conflict=] [partitions=] "
-                        "[durability=] [level=causal]"});
+                        "[durability=] [level=] | ALTER name [level=] [w=] [r=] [durability=]"});
   }
   const auto* keyspace = metadata_.keyspaces().find(args[2]);
   if (keyspace == nullptr) {
@@ -112,7 +125,9 @@ void Keyspaces::describe(Args args, ReplyWriter& reply) const {
     reply.bulk(name);
     reply.bulk(value);
   };
-  reply.map(keyspace->causal ? 11 : keyspace->leaderless() ? 10 : 4);
+  const bool has_level = keyspace->causal || keyspace->level;
+  reply.map((keyspace->leaderless() ? 10 : 4) + (has_level ? 1 : 0) +
+            (keyspace->transition ? 1 : 0));
   text("name", keyspace->name);
   number("id", keyspace->id.value());
   text("core", keyspace->leaderless() ? "leaderless" : "ordered");
@@ -125,8 +140,11 @@ void Keyspaces::describe(Args args, ReplyWriter& reply) const {
     text("durability", durability_word(*keyspace));
     number("generation", static_cast<std::int64_t>(keyspace->generation.value()));
   }
-  if (keyspace->causal) {
-    text("level", "causal");
+  if (has_level) {
+    text("level", keyspace->causal ? "causal" : to_string(*keyspace->level));
+  }
+  if (keyspace->transition) {
+    text("transition", "yes");
   }
 }
 

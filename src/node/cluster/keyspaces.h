@@ -1,6 +1,8 @@
 // The keyspace catalog as clients see it: SELECT and KV.KEYSPACE.
 #pragma once
 
+#include <utility>
+
 #include "model/keyspace.h"
 #include "model/reply.h"
 #include "node/cluster/membership.h"
@@ -25,6 +27,7 @@ class Keyspaces {
         version_(version),
         changes_(changes) {}
   void bind(Handlers& handlers);
+  void on_alter(Handlers::Factory factory) { alter_ = std::move(factory); }
 
   // Null if the session's keyspace was dropped, or the cluster has not formed.
   const Keyspace* of(const Session& session) const {
@@ -46,6 +49,7 @@ class Keyspaces {
   const QuorumHealth& health_;
   const VersionGate& version_;
   const MetadataChange::Deps& changes_;
+  Handlers::Factory alter_;
 };
 
 }  // namespace kvorum::node

@@ -23,9 +23,13 @@ void MetadataChange::on_applied(Session& session) {
   // A write that begins after the answer must not be of what is gone, or meet nodes that lack what
   // is new: all that are up have heard of it by then.
   applied_ = true;
+  announce(session, proposed_);
+}
+
+void MetadataChange::announce(const Session& session, std::uint64_t version) {
   Command command;
   command.op = Op::kHear;
-  command.number = static_cast<std::int64_t>(proposed_);
+  command.number = static_cast<std::int64_t>(version);
   if (key_ != kKeyspacesRowKey) {
     command.args = {key_};
   }

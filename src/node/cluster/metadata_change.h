@@ -52,6 +52,8 @@ class MetadataChange : public DataRequest {
  protected:
   // `version` is that of the value which the compare-and-set writes.
   void propose(const Session& session, const Command& command, std::uint64_t version);
+  // Asks all running nodes to confirm that they have applied this version.
+  void announce(const Session& session, std::uint64_t version);
   void start_again(Session& session);
   std::uint64_t proposed() const { return proposed_; }
 

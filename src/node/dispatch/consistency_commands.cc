@@ -71,11 +71,13 @@ void ConsistencyCommands::set_level(Session& session, Args args, ReplyWriter& re
   if (args.size() > 1) {
     return reply.status("OK");
   }
+  const auto* user = session.login.user;
+  const auto users_level = user != nullptr ? user->level : std::nullopt;
   reply.map(2);
   reply.bulk("read");
-  reply.bulk(to_string(read.value_or(*met_read)));
+  reply.bulk(to_string(read.value_or(users_level.value_or(*met_read))));
   reply.bulk("write");
-  reply.bulk(to_string(write.value_or(*met_write)));
+  reply.bulk(to_string(write.value_or(users_level.value_or(*met_write))));
 }
 
 void ConsistencyCommands::session_token(Session& session, Args args, ReplyWriter& reply) {

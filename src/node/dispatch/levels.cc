@@ -1,55 +1,232 @@
 #include "node/dispatch/levels.h"
 
-#include "model/level_table.h"
-#include "node/leaderless/leaderless.h"
+#include <algorithm>
+#include <boost/container/small_vector.hpp>
+#include <cstdint>
+#include <utility>
+#include <vector>
+
+#include "model/calls.h"
+#include "model/keys.h"
+#include "model/provided_level.h"
+#include "model/transaction.h"
+#include "node/commands/arguments.h"
 #include "node/version.h"
 
 namespace kvorum::node {
+namespace {
+
+constexpr Level kLinearizableLevel;
+
+// Whether a policy may only strengthen the read. An application expects these to see current data
+// even among keys that it otherwise reads as a cache.
+bool resists_weakening(const Session& session, const Command& command) {
+  return !session.transaction.watched.empty() || command.op == Op::kWatch ||
+         is_transaction(command.op) || is_script(command) || may_block(command);
+}
+
+// What holds for all keys of a leaderless command.
+Terms weakest_terms(const std::vector<Terms>& levels, const Terms& others) {
+  auto common = levels.front().met;
+  bool in_session = false;
+  for (const auto& one : levels) {
+    const auto& met = one.met;
+    common.kind = met.kind == LevelKind::kQuorum || common.kind == LevelKind::kCausal ? met.kind
+                                                                                      : common.kind;
+    common.w = std::min(common.w, met.w);
+    common.r = std::min(common.r, met.r);
+    common.sloppy = common.sloppy || met.sloppy;
+    in_session = in_session || one.in_session;
+  }
+  const auto same = std::ranges::find(levels, common, &Terms::met);
+  auto terms = others;
+  terms.asked = same != levels.end() ? same->asked : std::nullopt;
+  terms.source = same != levels.end() ? same->source : LevelSource::kPrefix;
+  terms.met = common;
+  terms.in_session = in_session;
+  terms.causal = levels.front().causal;
+  return terms;
+}
+
+}  // namespace
+
+Levels::Choice Levels::of_policy(const Session& session, const Keyspace& keyspace,
+                                 const PrefixPolicy* policy) {
+  if (policy != nullptr) {
+    return {&policy->level, LevelSource::kPrefix};
+  }
+  if (const auto* user = session.login.user; user != nullptr && user->level) {
+    return {&*user->level, LevelSource::kUser};
+  }
+  if (keyspace.level) {
+    return {&*keyspace.level, LevelSource::kKeyspace};
+  }
+  return {nullptr, keyspace.leaderless() ? LevelSource::kKeyspace : LevelSource::kCluster};
+}
 
 Result<Level> Levels::resolve(const Keyspace& keyspace, const std::optional<Level>& asked,
                               bool write) const {
-  if (!keyspace.leaderless()) {
-    return resolve_ordered(asked.value_or(write ? Level{} : runtime_.options().read_level), write);
-  }
-  const auto counts = leaderless_counts(keyspace, asked);
-  if (!counts) {
-    return tl::unexpected(counts.error());
-  }
-  const auto kind = asked ? asked->kind : keyspace.causal ? LevelKind::kCausal : LevelKind::kQuorum;
-  const bool keeps = keyspace.conflict == Conflict::kSiblings;
-  if (kind == LevelKind::kSession && !version_.allows(keeps ? kCausalSince : kSessionsSince)) {
-    return fail(ErrorCode::kLevel, "'session' is not available until all nodes run this version");
-  }
-  const bool in_session = kind == LevelKind::kSession || kind == LevelKind::kCausal;
-  return Level{.kind = in_session ? kind : LevelKind::kQuorum,
-               .w = counts->w,
-               .r = counts->r,
-               .sloppy = counts->sloppy};
+  const auto& level = asked ? asked : keyspace.level;
+  return provide(
+      keyspace, {level ? &*level : nullptr, asked ? LevelSource::kRequest : LevelSource::kKeyspace},
+      write);
 }
 
-Result<Level> Levels::resolve_ordered(const Level& asked, bool write) const {
-  if (asked.kind == LevelKind::kLinearizable) {
-    return Level{};
+Result<Level> Levels::provide(const Keyspace& keyspace, Choice choice, bool write) const {
+  if (!keyspace.leaderless()) {
+    const auto& asked = choice.level != nullptr ? *choice.level
+                        : write                 ? kLinearizableLevel
+                                                : runtime_.options().read_level;
+    return provided_ordered(asked, metadata_.voters().size(), write);
   }
-  const auto voters = metadata_.voters().size();
-  const auto most = voters / 2 + 1;
-  const bool counted = asked.kind == LevelKind::kQuorum;
-  if (asked.kind == LevelKind::kAll || (counted && (asked.w > most || asked.r > most))) {
-    return fail(ErrorCode::kLevel,
-                "an ordered keyspace commits on a majority ({} of {}); '{}' would wait for more",
-                most, voters, to_string(asked));
+  if (choice.source == LevelSource::kKeyspace) {
+    return provided_by_default(keyspace);
   }
-  if (write) {
-    return Level{.kind = LevelKind::kLinearizable};
+  auto met = provided_leaderless(keyspace, *choice.level);
+  if (met && met->kind == LevelKind::kSession &&
+      !version_.allows(keyspace.conflict == Conflict::kSiblings ? kCausalSince : kSessionsSince)) {
+    return fail(ErrorCode::kLevel, "'session' is not available until all nodes run this version");
   }
-  if (counted && asked.r == 1) {
-    return Level{.kind = LevelKind::kPrefix};
+  return met;
+}
+
+Result<void> Levels::apply(const Keyspace& keyspace, Choice choice, bool write,
+                           Terms& terms) const {
+  auto met = provide(keyspace, choice, write);
+  if (choice.level != nullptr) {
+    terms.asked = *choice.level;
   }
-  if (asked.kind == LevelKind::kBounded) {
-    // One by versions, or of no time at all, is kept by reading the newest state.
-    return asked.bound_ms > 0 ? asked : Level{};
+  if (!met) {
+    if (choice.source == LevelSource::kUser) {
+      met.error().detail += "; it is this user's level, which KV.LEVEL overrides";
+    }
+    return tl::unexpected(std::move(met.error()));
   }
-  return Level{.kind = row_of(asked.kind).ordered};
+  terms.met = *met;
+  terms.source = choice.source;
+  if (keyspace.leaderless()) {
+    if (choice.source == LevelSource::kKeyspace && keyspace.transition) {
+      terms.asked.reset();  // the counts apply, which may exceed those of the level's name
+    }
+    terms.causal = keyspace.causal;
+    terms.in_session = met->kind != LevelKind::kQuorum || (write && keyspace.causal);
+    terms.catches_up = keyspace.causal || keyspace.conflict == Conflict::kSiblings;
+  }
+  return {};
+}
+
+bool Levels::choose_plain(const Session& session, const Keyspace& keyspace, ByteView key,
+                          bool write, Terms& terms) const {
+  const auto& own = write ? session.write_level : session.read_level;
+  const auto choice =
+      own ? Choice{&*own, LevelSource::kConnection}
+          : of_policy(session, keyspace,
+                      keyspace.prefixes.empty() ? nullptr : keyspace.prefixes.match(key));
+  const auto& asked = choice.level != nullptr ? *choice.level : runtime_.options().read_level;
+  terms.source = choice.source;
+  if (choice.level != nullptr) {
+    terms.asked = asked;
+  }
+  if (asked.kind == LevelKind::kLinearizable || (write && choice.level == nullptr)) {
+    return true;
+  }
+  if (!session.transaction.watched.empty()) {
+    return false;
+  }
+  const auto met = provide(keyspace, choice, write);
+  terms.met = met.value_or(Level{});
+  return met.has_value();
+}
+
+Result<void> Levels::choose(const Session& session, const Keyspace& keyspace,
+                            const Command& command, const std::optional<Level>& requested,
+                            Terms& terms, std::unique_ptr<KeyLevels>& mixed) const {
+  const bool write = is_write(command.op);
+  if (requested) {
+    return apply(keyspace, {&*requested, LevelSource::kRequest}, write, terms);
+  }
+  if (const auto& own = write ? session.write_level : session.read_level) {
+    return apply(keyspace, {&*own, LevelSource::kConnection}, write, terms);
+  }
+  const auto fallback = of_policy(session, keyspace, nullptr);
+  if (keyspace.prefixes.empty() && (fallback.level == nullptr || keyspace.leaderless())) {
+    return apply(keyspace, fallback, write, terms);
+  }
+  if (keyspace.leaderless()) {
+    return choose_for_each_key(session, keyspace, command, terms, mixed);
+  }
+  return apply(keyspace, strongest(session, keyspace, command), write, terms);
+}
+
+Levels::Choice Levels::strongest(const Session& session, const Keyspace& keyspace,
+                                 const Command& command) const {
+  std::optional<Choice> best;
+  Result<Level> best_met;
+  const auto consider = [&](Choice choice) {
+    if (best && (!best_met || best->level == choice.level)) {
+      return;
+    }
+    auto met = provide(keyspace, choice, false);
+    if (!best || !met || (covers(*met, *best_met) && *met != *best_met)) {
+      best = choice;
+      best_met = std::move(met);
+    } else if (!covers(*best_met, *met)) {
+      best = {&kLinearizableLevel, std::min(best->source, choice.source)};
+      best_met = kLinearizableLevel;
+    }
+  };
+  const bool write = is_write(command.op);
+  if (!write && resists_weakening(session, command)) {
+    consider({nullptr, LevelSource::kCluster});
+  }
+  bool names_keys = false;
+  const auto consider_key = [&](ByteView key) {
+    names_keys = true;
+    consider(of_policy(session, keyspace, keyspace.prefixes.match(key)));
+  };
+  each_key(is_once(command.op) ? decoded(command.args[0]) : command, consider_key);
+  const bool reads_any_key = !write && (!names_keys || finds_keys(command));
+  if (!names_keys || reads_any_key) {
+    consider(of_policy(session, keyspace, nullptr));
+  }
+  if (reads_any_key) {
+    for (const auto& policy : keyspace.prefixes.all()) {
+      consider({&policy.level, LevelSource::kPrefix});
+    }
+  }
+  return *best;
+}
+
+Result<void> Levels::choose_for_each_key(const Session& session, const Keyspace& keyspace,
+                                         const Command& command, Terms& terms,
+                                         std::unique_ptr<KeyLevels>& mixed) const {
+  const bool write = is_write(command.op);
+  boost::container::small_vector<const PrefixPolicy*, 4> policies;  // each one once
+  boost::container::small_vector<std::uint16_t, 8> of_key;
+  each_key(command, [&](ByteView key) {
+    const auto* policy = keyspace.prefixes.match(key);
+    const auto at = std::ranges::find(policies, policy);
+    of_key.push_back(static_cast<std::uint16_t>(at - policies.begin()));
+    if (at == policies.end()) {
+      policies.push_back(policy);
+    }
+  });
+  if (policies.size() <= 1) {
+    const auto* policy = policies.empty() ? nullptr : policies.front();
+    return apply(keyspace, of_policy(session, keyspace, policy), write, terms);
+  }
+  mixed = std::make_unique<KeyLevels>();
+  mixed->of_key.assign(of_key.begin(), of_key.end());
+  for (const auto* policy : policies) {
+    auto applied =
+        apply(keyspace, of_policy(session, keyspace, policy), write, mixed->levels.emplace_back());
+    if (!applied) {
+      terms.asked = mixed->levels.back().asked;
+      return applied;
+    }
+  }
+  terms = weakest_terms(mixed->levels, terms);
+  return {};
 }
 
 }  // namespace kvorum::node

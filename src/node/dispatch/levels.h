@@ -1,16 +1,22 @@
-// Decides at which consistency level a keyspace serves a request (docs/developing/consistency.md).
+// Chooses the consistency level of a request (docs/developing/policies.md), and finds out what its
+// keyspace provides for that level.
 #pragma once
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <utility>
 
+#include "model/command.h"
 #include "model/keyspace.h"
 #include "model/level.h"
 #include "node/cluster/metadata.h"
 #include "node/cluster/version_gate.h"
+#include "node/leaderless/operation.h"
 #include "node/runtime.h"
+#include "node/session/request.h"
+#include "node/session/session.h"
 
 namespace kvorum::node {
 
@@ -19,9 +25,17 @@ class Levels {
   Levels(Runtime& runtime, const Metadata& metadata, const VersionGate& version)
       : runtime_(runtime), metadata_(metadata), version_(version) {}
 
-  // An error if the keyspace cannot honour `asked`.
+  // An error if the keyspace cannot honour `asked`. Without one, the keyspace's default applies.
   Result<Level> resolve(const Keyspace& keyspace, const std::optional<Level>& asked,
                         bool write) const;
+  // Fills in the level of `terms`. `requested` is the level from KV.AT. If the keys of a leaderless
+  // command have different levels, `terms` gets what all of them guarantee, and `mixed` the levels.
+  Result<void> choose(const Session& session, const Keyspace& keyspace, const Command& command,
+                      const std::optional<Level>& requested, Terms& terms,
+                      std::unique_ptr<KeyLevels>& mixed) const;
+  // The same for a GET or SET in an ordered keyspace. Returns false to leave it to choose().
+  bool choose_plain(const Session& session, const Keyspace& keyspace, ByteView key, bool write,
+                    Terms& terms) const;
 
   // The data commands that were refused with -LEVEL, for INFO levels.
   void count_refusal(LevelClass asked) { ++refusals_[{asked.kind, asked.write}]; }
@@ -32,7 +46,21 @@ class Levels {
   void reset_refusals() { refusals_.clear(); }
 
  private:
-  Result<Level> resolve_ordered(const Level& asked, bool write) const;
+  struct Choice {
+    const Level* level = nullptr;  // null: the built-in default of the keyspace or cluster
+    LevelSource source = LevelSource::kCluster;
+  };
+
+  static Choice of_policy(const Session& session, const Keyspace& keyspace,
+                          const PrefixPolicy* policy);
+  Result<Level> provide(const Keyspace& keyspace, Choice choice, bool write) const;
+  Result<void> apply(const Keyspace& keyspace, Choice choice, bool write, Terms& terms) const;
+  // For an ordered keyspace: the strongest level of the keys that the command may read.
+  // One that the keyspace cannot provide comes first.
+  Choice strongest(const Session& session, const Keyspace& keyspace, const Command& command) const;
+  Result<void> choose_for_each_key(const Session& session, const Keyspace& keyspace,
+                                   const Command& command, Terms& terms,
+                                   std::unique_ptr<KeyLevels>& mixed) const;
 
   Runtime& runtime_;
   const Metadata& metadata_;

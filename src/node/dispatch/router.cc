@@ -76,23 +76,17 @@ Result<RequestPtr> Router::route(const Session& session, const Command& command,
   const bool write = is_write(command.op);
   Terms terms;
   terms.with_receipt = around.receipt;
-  terms.asked = around.level ? around.level : write ? session.write_level : session.read_level;
-  const auto met = deps_.levels.resolve(*keyspace, terms.asked, write);
-  if (!met) {
+  std::unique_ptr<KeyLevels> mixed;
+  if (auto chosen = deps_.levels.choose(session, *keyspace, command, around.level, terms, mixed);
+      !chosen) {
     deps_.levels.count_refusal(class_of(terms.asked.value_or(Level{}), write));
-    return tl::unexpected(met.error());
-  }
-  terms.met = *met;
-  if (keyspace->leaderless()) {
-    terms.causal = keyspace->causal;
-    terms.in_session = met->kind != LevelKind::kQuorum || (write && keyspace->causal);
-    terms.catches_up = keyspace->causal || keyspace->conflict == Conflict::kSiblings;
+    return tl::unexpected(std::move(chosen.error()));
   }
   if (write && !deps_.disk.accepts(command)) {
     return fail(ErrorCode::kDiskFull);
   }
   if (keyspace->leaderless()) {
-    return route_leaderless(*keyspace, command, terms, std::move(around));
+    return route_leaderless(*keyspace, command, terms, std::move(around), std::move(mixed));
   }
   if (around.context) {
     return fail(ErrorCode::kGeneric, "KV.CONTEXT is for leaderless keyspaces");
@@ -106,16 +100,16 @@ RequestPtr Router::route_plain(const Session& session, const Command& command) c
     return nullptr;
   }
   const bool write = is_write(command.op);
-  const auto& asked = write ? session.write_level : session.read_level;
-  const auto met = deps_.levels.resolve(*keyspace, asked, write);
   const auto partition = keyspace->partitions == 1
                              ? keyspace->first_partition
                              : keyspace->partition_of(slot_of(command.args[0]));
-  if (!met || deps_.quarantine.contains(kMetaPartition) || deps_.quarantine.contains(partition) ||
+  Terms terms;
+  terms.partition = partition;
+  if (!deps_.levels.choose_plain(session, *keyspace, command.args[0], write, terms) ||
+      deps_.quarantine.contains(kMetaPartition) || deps_.quarantine.contains(partition) ||
       (write && !deps_.disk.accepts(command))) {
     return nullptr;
   }
-  const Terms terms{.asked = asked, .met = *met, .partition = partition};
   if (write) {
     return make_pooled<OrderedWrite>(pool(), deps_.ordered_writes, terms,
                                      OrderedWrite::Scope::kPartition);
@@ -192,7 +186,8 @@ Result<RequestPtr> Router::route_ordered(const Keyspace& keyspace, const Command
 }
 
 Result<RequestPtr> Router::route_leaderless(const Keyspace& keyspace, const Command& command,
-                                            Terms& terms, Wrappers&& around) const {
+                                            Terms& terms, Wrappers&& around,
+                                            std::unique_ptr<KeyLevels> mixed) const {
   if (auto allowed = check_leaderless(command); !allowed) {
     return tl::unexpected(std::move(allowed.error()));
   }
@@ -214,7 +209,7 @@ Result<RequestPtr> Router::route_leaderless(const Keyspace& keyspace, const Comm
     return std::make_unique<ScatterRead>(deps_.scatter_reads, terms);
   }
   return make_pooled<LeaderlessOperation>(pool(), deps_.operations, terms, is_write(command.op),
-                                          std::move(around.context));
+                                          std::move(around.context), std::move(mixed));
 }
 
 }  // namespace kvorum::node

@@ -1,6 +1,8 @@
 // Turns a data command into a request: chooses its type, partition and consistency level.
 #pragma once
 
+#include <memory>
+
 #include "model/command.h"
 #include "model/keyspace.h"
 #include "node/blocking/request.h"
@@ -59,7 +61,8 @@ class Router {
   Result<RequestPtr> route_ordered(const Keyspace& keyspace, const Command& command,
                                    Terms& terms) const;
   Result<RequestPtr> route_leaderless(const Keyspace& keyspace, const Command& command,
-                                      Terms& terms, Wrappers&& around) const;
+                                      Terms& terms, Wrappers&& around,
+                                      std::unique_ptr<KeyLevels> mixed) const;
 
   Deps deps_;
 };

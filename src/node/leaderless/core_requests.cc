@@ -58,7 +58,7 @@ const dynamo::Result* CoreRequests::write_here(PartitionId partition, const Comm
 
 std::uint64_t CoreRequests::begin(ConnId conn, const Keyspace& keyspace, const Command& command,
                                   const Counts& counts, const std::optional<dynamo::Context>& seen,
-                                  Now now) {
+                                  Now now, const std::function<Counts(std::size_t)>& counts_of) {
   const auto id = requests_.add();
   auto& request = requests_.at(id);
   request.conn = conn;
@@ -88,15 +88,16 @@ std::uint64_t CoreRequests::begin(ConnId conn, const Keyspace& keyspace, const C
     }
     const auto partition = keyspace.partition_of(slot_of(key));
     request.remote = request.remote || !core_->coordinates(partition);
-    if (!is_write(command.op)) {
+    const auto own = counts_of ? counts_of(i) : counts;
+    if (!request.write) {
       read_.ticket = ticket;
       read_.partition = partition;
       read_.key = key;
-      read_.r = counts.r;
-      read_.share = counts.share;
+      read_.r = own.r;
+      read_.share = own.share;
       read_.since.reset();
-      if (counts.since != nullptr) {
-        read_.since = counts.since->seen;
+      if (own.since != nullptr) {
+        read_.since = own.since->seen;
       }
       core_->read(read_, now);
       continue;
@@ -108,7 +109,7 @@ std::uint64_t CoreRequests::begin(ConnId conn, const Keyspace& keyspace, const C
                        : pairs                ? command.args[2 * i + 1]
                                               : ByteView();
     dynamo::WriteRequest one;
-    set_request(command, key, value, counts, one);
+    set_request(command, key, value, own, one);
     one.ticket = ticket;
     one.partition = partition;
     one.seen = seen;

@@ -5,6 +5,7 @@
 #include <boost/container/small_vector.hpp>
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -72,9 +73,11 @@ class CoreRequests {
                                    const Counts& counts, const std::optional<dynamo::Context>& seen,
                                    Now now);
 
-  // Returns the request's id, which is valid until forget().
+  // Returns the request's id, which is valid until forget(). If there is a `counts_of`, it takes
+  // the position of a key and replaces `counts`.
   std::uint64_t begin(ConnId conn, const Keyspace& keyspace, const Command& command,
-                      const Counts& counts, const std::optional<dynamo::Context>& seen, Now now);
+                      const Counts& counts, const std::optional<dynamo::Context>& seen, Now now,
+                      const std::function<Counts(std::size_t)>& counts_of = {});
   bool done(std::uint64_t id) const;
   const Progress& request(std::uint64_t id) const;
   // Charges the results of a request that is done.

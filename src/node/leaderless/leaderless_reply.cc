@@ -123,58 +123,6 @@ Result<void> check_leaderless(const Command& command) {
   }
 }
 
-Result<Counts> leaderless_counts(const Keyspace& keyspace, const std::optional<Level>& asked) {
-  Counts counts{keyspace.w, keyspace.r, false};
-  if (!asked) {
-    return counts;
-  }
-  counts.sloppy = asked->sloppy;
-  switch (asked->kind) {
-    case LevelKind::kEventual:
-      counts.r = 1;
-      counts.w = 1;
-      break;
-    case LevelKind::kAll:
-      counts.r = counts.w = keyspace.n;
-      break;
-    case LevelKind::kQuorum:
-      if (asked->w == 0 && asked->r == 0) {
-        counts.w = counts.r = static_cast<std::uint8_t>(keyspace.n / 2 + 1);
-      }
-      counts.w = asked->w != 0 ? asked->w : counts.w;
-      counts.r = asked->r != 0 ? asked->r : counts.r;
-      break;
-    case LevelKind::kSession:
-      if (keyspace.conflict == Conflict::kLexical) {
-        return fail(ErrorCode::kLevel,
-                    "'session' is not available with conflict=lexical: keyspace '{}' may prefer a "
-                    "value that the session has overwritten",
-                    keyspace.name);
-      }
-      counts.r = 1;
-      break;
-    case LevelKind::kCausal:
-      if (!keyspace.causal) {
-        return fail(ErrorCode::kLevel,
-                    "'causal' needs a keyspace whose writes all record their dependencies, and "
-                    "those of '{}' do not: use KV.KEYSPACE CREATE name level=causal",
-                    keyspace.name);
-      }
-      break;
-    default:
-      return fail(ErrorCode::kLevel,
-                  "'{}' needs an ordered keyspace; keyspace '{}' is leaderless and serves "
-                  "eventual, one, session, {}quorum, all, w= and r=",
-                  to_string(*asked), keyspace.name, keyspace.causal ? "causal, " : "");
-  }
-  counts.w = std::max(counts.w, keyspace.w);  // a write never weakens
-  if (counts.w > keyspace.n || counts.r > keyspace.n) {
-    return fail(ErrorCode::kLevel, "'{}' asks for more than the {} replicas of keyspace '{}'",
-                to_string(*asked), keyspace.n, keyspace.name);
-  }
-  return counts;
-}
-
 namespace {
 
 bool newer(const dynamo::Sibling& a, const dynamo::Sibling& b) {

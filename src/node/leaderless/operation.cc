@@ -27,6 +27,11 @@ void remember_write(Session& session, PartitionId partition, const dynamo::Resul
   }
 }
 
+// Whether every replica syncs a write before it acknowledges it.
+bool all_sync(const Keyspace& keyspace) {
+  return keyspace.flush_ms == 0 && (!keyspace.transition || keyspace.transition->flush_ms == 0);
+}
+
 Share share_of(const std::optional<Level>& asked) {
   if (asked && asked->kind == LevelKind::kQuorum && asked->w == 0 && asked->r == 0) {
     return Share::kMajority;
@@ -47,8 +52,15 @@ bool LeaderlessOperation::may_follow(Session& session, const Request& ahead) {
 }
 
 Result<void> LeaderlessOperation::start(Session& session, const Command& command) {
+  syncs_ = all_sync(*deps_.keyspaces.of(session));
+  std::function<Counts(std::size_t)> counts_of;
+  if (mixed_ != nullptr) {
+    counts_of = [this, &session](std::size_t key) {
+      return counts(session, mixed_->levels[mixed_->of_key[key]]);
+    };
+  }
   id_ = deps_.leaderless.requests().begin(session.id, *deps_.keyspaces.of(session), command,
-                                          counts(session), seen_, deps_.clock.now());
+                                          counts(session), seen_, deps_.clock.now(), counts_of);
   const auto& request = deps_.leaderless.requests().request(id_);
   session.leaderless.open_reads += request.write ? 0 : 1;
   session.leaderless.open_remote += request.remote ? 1 : 0;
@@ -67,7 +79,7 @@ void LeaderlessOperation::reply(Session& session) {
   if (terms_.with_receipt) {
     reply.array(2);
   }
-  fill_receipt(session, request.results, keyspace != nullptr && keyspace->flush_ms == 0);
+  fill_receipt(session, request.results, syncs_ && keyspace != nullptr && all_sync(*keyspace));
   if (const auto failed = failure_of(command, request.results)) {
     session.receipt.outcome = outcome_of(failed->code);
     session.receipt.path = Path::kNone;
@@ -106,14 +118,14 @@ std::optional<Error> LeaderlessOperation::on_keyspace_dropped(Session&, bool sta
   return started ? std::nullopt : std::optional(deps_.keyspaces.missing());
 }
 
-Counts LeaderlessOperation::counts(const Session& session) const {
-  const auto& met = terms_.met;
+Counts LeaderlessOperation::counts(const Session& session, const Terms& terms) {
+  const auto& met = terms.met;
   return {met.w,
           met.r,
           met.sloppy,
-          terms_.in_session ? &session.leaderless.token : nullptr,
-          terms_.catches_up,
-          share_of(terms_.asked)};
+          terms.in_session ? &session.leaderless.token : nullptr,
+          terms.catches_up,
+          share_of(terms.asked)};
 }
 
 bool LeaderlessOperation::read_at_once(Session& session, const Command& command) {
@@ -170,7 +182,7 @@ bool LeaderlessOperation::write_at_once(Session& session, const Command& command
   if (terms_.with_receipt) {
     reply.array(2);
   }
-  fill_receipt(session, {result, 1}, deps_.keyspaces.of(session)->flush_ms == 0);
+  fill_receipt(session, {result, 1}, all_sync(*deps_.keyspaces.of(session)));
   remember_write(session, terms_.partition, *result);
   reply_written(command, {result, 1}, reply);
   if (terms_.with_receipt) {

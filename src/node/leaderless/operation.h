@@ -2,9 +2,11 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <utility>
+#include <vector>
 
 #include "dynamo/core.h"
 #include "dynamo/version.h"
@@ -21,6 +23,12 @@
 
 namespace kvorum::node {
 
+// The levels of a command whose keys have different policies.
+struct KeyLevels {
+  std::vector<Terms> levels;
+  std::vector<std::uint16_t> of_key;  // an index into `levels`
+};
+
 class LeaderlessOperation final : public DataRequest {
  public:
   static constexpr Kind kKind = Kind::kLeaderless;
@@ -36,10 +44,12 @@ class LeaderlessOperation final : public DataRequest {
 
   // `seen` is the context that KV.CONTEXT gave.
   LeaderlessOperation(const Deps& deps, const Terms& terms, bool write,
-                      std::optional<dynamo::Context>&& seen)
+                      std::optional<dynamo::Context>&& seen,
+                      std::unique_ptr<KeyLevels> mixed = nullptr)
       : DataRequest(kKind, write ? Access::kWrite : Access::kRead, terms),
         deps_(deps),
-        seen_(std::move(seen)) {}
+        seen_(std::move(seen)),
+        mixed_(std::move(mixed)) {}
 
   bool reply_at_once(Session& session, const Command& command) override;
   // A replica handles its own requests in order, so a read sees the writes ahead of it, and a write
@@ -62,7 +72,8 @@ class LeaderlessOperation final : public DataRequest {
 
  private:
   bool writes() const { return access == Access::kWrite; }
-  Counts counts(const Session& session) const;
+  Counts counts(const Session& session) const { return counts(session, terms_); }
+  static Counts counts(const Session& session, const Terms& terms);
   // Succeeds if the read needs neither another replica nor the disk.
   bool read_at_once(Session& session, const Command& command);
   bool write_at_once(Session& session, const Command& command);
@@ -70,7 +81,9 @@ class LeaderlessOperation final : public DataRequest {
 
   const Deps& deps_;
   std::uint64_t id_ = 0;  // in CoreRequests
+  bool syncs_ = false;    // when it started
   std::optional<dynamo::Context> seen_;
+  std::unique_ptr<KeyLevels> mixed_;
 };
 
 }  // namespace kvorum::node

@@ -88,7 +88,7 @@ struct Session {
   int protocol = 2;
   PubSubState pubsub;
   KeyspaceId keyspace;
-  std::optional<Level> read_level;  // not set: the keyspace's own
+  std::optional<Level> read_level;  // not set: the policies decide
   std::optional<Level> write_level;
 
   // No later sequential read may be older than this.

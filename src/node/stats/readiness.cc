@@ -84,12 +84,13 @@ const char* Readiness::leaderless_state(const Keyspace& keyspace, bool write) co
   if (!deps_.fencing.check_doubt()) {
     return "in-doubt";
   }
+  const auto met = deps_.levels.resolve(keyspace, std::nullopt, write);
   for (const auto id : partitions_of(keyspace)) {
     const auto replicas = keyspace.replicas(id, deps_.membership.founders());
     const auto up = std::count_if(replicas.begin(), replicas.end(), [this](NodeId node) {
       return node == deps_.runtime.self() || deps_.membership.is_up(node);
     });
-    if (up < (write ? keyspace.w : keyspace.r)) {
+    if (!met || up < (write ? met->w : met->r)) {
       return "no-quorum";
     }
   }

@@ -1,0 +1,129 @@
+#include "model/provided_level.h"
+
+#include <algorithm>
+#include <cstdint>
+
+#include "model/level_table.h"
+
+namespace kvorum {
+namespace {
+
+// During a transition, at least the earlier value.
+std::uint8_t at_least(const Keyspace& keyspace, std::uint8_t count,
+                      std::uint8_t Transition::*earlier) {
+  return keyspace.transition
+             ? std::max(count, std::min(keyspace.n, (*keyspace.transition).*earlier))
+             : count;
+}
+
+}  // namespace
+
+Result<Level> provided_ordered(const Level& asked, std::size_t voters, bool write) {
+  const auto majority = voters / 2 + 1;
+  const bool counted = asked.kind == LevelKind::kQuorum;
+  if (asked.kind == LevelKind::kAll || (counted && (asked.w > majority || asked.r > majority))) {
+    return fail(ErrorCode::kLevel,
+                "an ordered keyspace commits on a majority ({} of {}); '{}' would wait for more",
+                majority, voters, to_string(asked));
+  }
+  if (write) {
+    return Level{};
+  }
+  if (counted && asked.r == 1) {
+    return Level{.kind = LevelKind::kPrefix};
+  }
+  if (asked.kind == LevelKind::kBounded) {
+    // The newest state satisfies a bound in versions, and a bound of no time at all.
+    return asked.bound_ms > 0 ? asked : Level{};
+  }
+  return Level{.kind = row_of(asked.kind).ordered};
+}
+
+Result<Level> provided_leaderless(const Keyspace& keyspace, const Level& asked) {
+  Level met{.kind = LevelKind::kQuorum,
+            .w = 1,
+            .r = at_least(keyspace, keyspace.r, &Transition::r),
+            .sloppy = asked.sloppy};
+  switch (asked.kind) {
+    case LevelKind::kEventual:
+      met.r = 1;
+      break;
+    case LevelKind::kAll:
+      met.r = met.w = keyspace.n;
+      break;
+    case LevelKind::kQuorum:
+      if (asked.w == 0 && asked.r == 0) {
+        met.w = met.r = static_cast<std::uint8_t>(keyspace.n / 2 + 1);
+      }
+      met.w = asked.w != 0 ? asked.w : met.w;
+      met.r = asked.r != 0 ? asked.r : met.r;
+      break;
+    case LevelKind::kSession:
+      if (keyspace.conflict == Conflict::kLexical) {
+        return fail(ErrorCode::kLevel,
+                    "'session' is not available with conflict=lexical: keyspace '{}' may prefer a "
+                    "value that the session has overwritten",
+                    keyspace.name);
+      }
+      met.kind = asked.kind;
+      met.r = 1;
+      break;
+    case LevelKind::kCausal:
+      if (!keyspace.causal) {
+        return fail(ErrorCode::kLevel,
+                    "'causal' needs a keyspace whose writes all record their dependencies, and "
+                    "those of '{}' do not: use KV.KEYSPACE CREATE name level=causal",
+                    keyspace.name);
+      }
+      met.kind = asked.kind;
+      break;
+    default:
+      return fail(ErrorCode::kLevel,
+                  "'{}' needs an ordered keyspace; keyspace '{}' is leaderless and serves "
+                  "eventual, one, session, {}quorum, all, w= and r=",
+                  to_string(asked), keyspace.name, keyspace.causal ? "causal, " : "");
+  }
+  met.w = std::max(met.w, keyspace.current_w());
+  if (met.w > keyspace.n || met.r > keyspace.n) {
+    return fail(ErrorCode::kLevel, "'{}' asks for more than the {} replicas of keyspace '{}'",
+                to_string(asked), keyspace.n, keyspace.name);
+  }
+  return met;
+}
+
+Result<Level> provided_level(const Keyspace& keyspace, const Level& asked, std::size_t voters) {
+  return keyspace.leaderless() ? provided_leaderless(keyspace, asked)
+                               : provided_ordered(asked, voters, false);
+}
+
+Result<Level> provided_by_default(const Keyspace& keyspace) {
+  auto met = keyspace.level
+                 ? provided_leaderless(keyspace, *keyspace.level)
+                 : Level{.kind = keyspace.causal ? LevelKind::kCausal : LevelKind::kQuorum,
+                         .w = keyspace.current_w(),
+                         .r = keyspace.r};
+  if (met) {
+    met->w = at_least(keyspace, met->w, &Transition::w);
+    met->r = at_least(keyspace, met->r, &Transition::r);
+  }
+  return met;
+}
+
+bool covers(const Level& a, const Level& b) {
+  switch (b.kind) {
+    case LevelKind::kPrefix:
+      return true;
+    case LevelKind::kBounded:
+    case LevelKind::kSequential:
+    case LevelKind::kLease:
+    case LevelKind::kLinearizable:
+      return a.kind == LevelKind::kLinearizable ||
+             (a.kind == LevelKind::kLease && b.kind != LevelKind::kLinearizable) ||
+             (a.kind == b.kind && a.bound_ms <= b.bound_ms);
+    default:
+      return (a.kind == b.kind || a.kind == LevelKind::kCausal || b.kind == LevelKind::kQuorum) &&
+             a.w >= b.w && a.r >= b.r && (b.sloppy || !a.sloppy);
+  }
+}
+
+}  // namespace kvorum

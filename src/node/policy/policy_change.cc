@@ -1,0 +1,200 @@
+#include "node/policy/policy_change.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <span>
+#include <utility>
+#include <vector>
+
+#include "model/meta.h"
+#include "model/provided_level.h"
+#include "node/version.h"
+
+namespace kvorum::node {
+namespace {
+
+// Anti-entropy rounds take longer than a request may.
+constexpr Duration kLeaderlessTransitionTimeout = 10s;
+
+Transition transition_from(const Keyspace& before, std::uint64_t version) {
+  if (!before.leaderless()) {
+    return {.version = version};
+  }
+  const auto met =
+      provided_by_default(before).value_or(Level{.w = before.current_w(), .r = before.r});
+  return {version, before.current_w(), met.w, met.r, before.current_flush_ms()};
+}
+
+std::size_t count_prefixes(const KeyspaceTable& table) {
+  std::size_t count = 0;
+  for (const auto& keyspace : table.keyspaces) {
+    count += keyspace.prefixes.all().size();
+  }
+  return count;
+}
+
+}  // namespace
+
+Result<void> PolicyChange::start(Session& session, const Command&) {
+  if (!deps_.metadata.is_formed()) {
+    return tl::unexpected(deps_.health.not_formed());
+  }
+  if (!version_.allows(kPoliciesSince)) {
+    return fail(ErrorCode::kRefused, "policies are not available until all nodes run this version");
+  }
+  const auto args = unpack(arguments_);
+  const auto& current = deps_.metadata.keyspaces();
+  const auto* before = current.find(args[0]);
+  if (before == nullptr) {
+    return fail(ErrorCode::kNoKeyspace);
+  }
+  auto table = current;
+  ++table.version;
+  keyspace_ = before->id;
+  auto& keyspace = *std::ranges::find(table.keyspaces, keyspace_, &Keyspace::id);
+  const auto needs_transition = action_ == Action::kAlter ? alter(keyspace, Args(args).subspan(1))
+                                : action_ == Action::kSet ? set_prefix(keyspace, args[1], args[2])
+                                                          : delete_prefix(keyspace, args[1]);
+  if (!needs_transition) {
+    return tl::unexpected(needs_transition.error());
+  }
+  if (count_prefixes(table) > PrefixPolicies::kMaxPerCluster) {
+    return fail(ErrorCode::kGeneric, "the cluster has reached the limit of {} prefix policies",
+                PrefixPolicies::kMaxPerCluster);
+  }
+  if (*needs_transition) {
+    keyspace.transition = transition_from(*before, table.version);
+  }
+  // Also for an earlier one: a retry after -UNKNOWN changes nothing, and must not succeed early.
+  waits_ = keyspace.transition.has_value();
+  const auto old = encode(current);
+  const auto next = encode(table);
+  Command command;
+  command.op = Op::kCas;
+  command.args = {kKeyspacesRowKey, old, next};
+  propose(session, command, table.version);
+  return {};
+}
+
+Result<bool> PolicyChange::alter(Keyspace& keyspace, Args options) const {
+  const auto before = keyspace;
+  if (auto altered = alter_keyspace(keyspace, options); !altered) {
+    return tl::unexpected(std::move(altered.error()));
+  }
+  const auto met = provided(keyspace, std::nullopt);
+  if (!met) {
+    return tl::unexpected(met.error());
+  }
+  if (keyspace.leaderless()) {
+    return keyspace != before;
+  }
+  const auto earlier = provided(before, std::nullopt);
+  return !earlier || !covers(*earlier, *met);
+}
+
+Result<bool> PolicyChange::set_prefix(Keyspace& keyspace, ByteView prefix,
+                                      ByteView level_name) const {
+  if (prefix.empty()) {
+    return fail(ErrorCode::kGeneric,
+                "the prefix is empty; KV.KEYSPACE ALTER {} level= sets the level of all keys",
+                keyspace.name);
+  }
+  if (prefix.size() > PrefixPolicies::kMaxPrefixBytes) {
+    return fail(ErrorCode::kGeneric, "the prefix exceeds the limit of {} bytes",
+                PrefixPolicies::kMaxPrefixBytes);
+  }
+  const auto level = parse_level(level_name);
+  if (const auto met = level ? provided(keyspace, *level) : level; !met) {
+    return tl::unexpected(met.error());
+  }
+  const auto before = keyspace;
+  keyspace.prefixes.set(prefix, *level);
+  return may_strengthen(before, keyspace, prefix);
+}
+
+bool PolicyChange::delete_prefix(Keyspace& keyspace, ByteView prefix) {
+  const auto before = keyspace;
+  deleted_ = keyspace.prefixes.erase(prefix);
+  return deleted_ && may_strengthen(before, keyspace, prefix);
+}
+
+bool PolicyChange::may_strengthen(const Keyspace& before, const Keyspace& after,
+                                  ByteView prefix) const {
+  const auto strengthens = [&](const std::optional<Level>& users_level) {
+    const auto met_in = [&](const Keyspace& keyspace) {
+      const auto* policy = keyspace.prefixes.match(prefix);
+      return provided(keyspace, policy != nullptr ? policy->level : users_level);
+    };
+    const auto earlier = met_in(before);
+    const auto later = met_in(after);
+    return earlier && (!later || !covers(*earlier, *later));  // a refusal is never too weak
+  };
+  return strengthens(std::nullopt) ||
+         std::ranges::any_of(users_.directory().applied().all,
+                             [&](const auto& user) { return strengthens(user.second.level); });
+}
+
+Result<Level> PolicyChange::provided(const Keyspace& keyspace,
+                                     const std::optional<Level>& level) const {
+  if (!level && keyspace.leaderless()) {
+    return provided_by_default(keyspace);
+  }
+  const auto asked = level.value_or(keyspace.level.value_or(deps_.runtime.options().read_level));
+  return provided_level(keyspace, asked, deps_.metadata.voters().size());
+}
+
+void PolicyChange::on_applied(Session& session) {
+  MetadataChange::on_applied(session);
+  const auto* keyspace = deps_.metadata.keyspaces().find(keyspace_);
+  if (has_written(kKeyspacesRowKey, proposed()) && waits_ && keyspace != nullptr &&
+      keyspace->leaderless()) {
+    timeout = std::max(kLeaderlessTransitionTimeout, deps_.runtime.options().request_timeout);
+  }
+}
+
+bool PolicyChange::is_in_transition() const {
+  const auto& table = deps_.metadata.keyspaces();
+  const auto* keyspace = table.find(keyspace_);
+  return table.version < proposed() || (keyspace != nullptr && keyspace->transition);
+}
+
+bool PolicyChange::ready(Session& session) {
+  if (waits_ && has_written(kKeyspacesRowKey, proposed()) && !is_in_transition()) {
+    waits_ = false;
+    if (!timed_out_) {
+      deps_.queries.take(session.id);
+      announce(session, deps_.metadata.keyspaces().version);
+    }
+  }
+  return MetadataChange::ready(session) && (!waits_ || timed_out_);
+}
+
+std::optional<Error> PolicyChange::cancel(Session& session) {
+  timed_out_ = true;
+  return MetadataChange::cancel(session);
+}
+
+void PolicyChange::reply(Session& session) {
+  deps_.queries.take(session.id);
+  session.receipt = Receipt{};
+  auto& reply = deps_.sessions.reply(session);
+  if (waits_) {
+    session.receipt.outcome = Outcome::kUnknown;
+    return reply.error(unconfirmed());
+  }
+  action_ == Action::kDelete ? reply.integer(deleted_ ? 1 : 0) : reply.status("OK");
+}
+
+Error PolicyChange::unconfirmed() const {
+  auto down = deps_.membership.nodes();
+  std::erase_if(down, [this](NodeId node) {
+    return node == deps_.runtime.self() || deps_.membership.is_up(node);
+  });
+  return {ErrorCode::kUnknown,
+          fmt::format("the change is committed, but not yet in force on all nodes{}; it completes "
+                      "by itself, and repeating the command waits for that",
+                      down.empty() ? "" : fmt::format(" (unreachable: {})", encode(down)))};
+}
+
+}  // namespace kvorum::node
