@@ -196,8 +196,10 @@ TEST(PolicyVersion, PoliciesWaitForTheUpgradeOfAllNodes) {
   TestCluster cluster(3);
   cluster.old_programs = {3};
   cluster.old_version = 6;
-  cluster.crash(3);
-  cluster.start(3);
+  for (const std::uint32_t id : {1U, 2U, 3U}) {
+    cluster.crash(id);
+    cluster.start(id);
+  }
   cluster.wait_leader();
   cluster.run_for(2s);
   for (const auto* command : {"KV.POLICY SET main a prefix", "KV.KEYSPACE ALTER fast w=2",
