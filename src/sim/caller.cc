@@ -70,15 +70,16 @@ void Caller::send(std::uint64_t conn, const Args& args, Duration timeout, Done d
     return cluster_.events().after(
         kReconnect, [done = std::move(done)] { done(error_reply("IO not connected")); });
   }
-  found->second.done = std::move(done);
+  found->second.waiting.push_back(std::move(done));
+  const auto number = found->second.answered + found->second.waiting.size();
   Bytes bytes;
   wire::append_request(std::vector<ByteView>(args.begin(), args.end()), bytes);
   cluster_.trace().text(cluster_.now(), "calls", conn - kFirstConn,
                         shown(fmt::format("{}", fmt::join(args, " "))));
   cluster_.request(conn, std::move(bytes));
-  cluster_.events().after(timeout, [this, conn, sent = ++found->second.sent] {
+  cluster_.events().after(timeout, [this, conn, number] {
     const auto open = connections_.find(conn);
-    if (open != connections_.end() && open->second.sent == sent && open->second.done) {
+    if (open != connections_.end() && open->second.answered < number) {
       cluster_.disconnect(conn);
       hung_up(conn);
     }
@@ -169,23 +170,31 @@ wire::Reply Caller::insist(const Target& target, const Args& args) {
 }
 
 void Caller::reply(std::uint64_t conn, ByteView bytes) {
-  auto& connection = connections_.at(conn);
-  connection.parser.feed(bytes);
-  const auto parsed = connection.parser.next();
-  if (!parsed || (*parsed && !connection.done)) {
-    return cluster_.fail(Failure::kSafety, "replies", "a client got bytes that it did not ask for");
-  }
-  if (const auto& reply = *parsed) {
+  connections_.at(conn).parser.feed(bytes);
+  while (connections_.contains(conn)) {  // a callback may close it
+    auto& connection = connections_.at(conn);
+    const auto parsed = connection.parser.next();
+    if (!parsed || (*parsed && connection.waiting.empty())) {
+      return cluster_.fail(Failure::kSafety, "replies",
+                           "a client got bytes that it did not ask for");
+    }
+    const auto& reply = *parsed;
+    if (!reply) {
+      return;
+    }
     cluster_.trace().text(cluster_.now(), "gets", conn - kFirstConn,
                           reply->is_error() ? reply->text : "a reply");
-    std::exchange(connection.done, {})(*reply);
+    const auto done = std::move(connection.waiting.front());
+    connection.waiting.pop_front();
+    ++connection.answered;
+    done(*reply);
   }
 }
 
 void Caller::hung_up(std::uint64_t conn) {
-  const auto done = std::move(connections_.at(conn).done);
+  const auto waiting = std::move(connections_.at(conn).waiting);
   connections_.erase(conn);
-  if (done) {
+  for (const auto& done : waiting) {
     done(error_reply("UNKNOWN no reply"));
   }
 }

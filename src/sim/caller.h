@@ -1,7 +1,8 @@
-// A client of a simulated cluster that sends one command at a time on each connection.
+// A client of a simulated cluster that passes each reply to a callback.
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <string>
@@ -40,6 +41,7 @@ class Caller {
   NodeId any_node(Prng& random);  // that is in service
 
   std::uint64_t open(NodeId node);  // 0: refused
+  // Commands that are sent before the previous reply are pipelined.
   void send(std::uint64_t conn, const Args& args, Duration timeout, Done done);
   void close(std::uint64_t conn);
   // On a connection of its own.
@@ -65,8 +67,8 @@ class Caller {
 
   struct Connection {
     wire::ReplyParser parser;
-    Done done;
-    std::uint64_t sent = 0;
+    std::deque<Done> waiting;
+    std::uint64_t answered = 0;
   };
 
   Cluster& cluster_;

@@ -25,6 +25,10 @@ Options without_conflicts(Options options) {
   if (options.lose_majority_ms > 0 || options.replace_ms > 0) {
     options.unmount_ms = 0;
   }
+  // A disk that returns can be older than a policy that its empty stand-in has confirmed.
+  if (options.unmount_ms > 0 || evicts_any_key(options)) {
+    options.policy_ms = 0;
+  }
   return options;
 }
 
@@ -38,10 +42,12 @@ Features::Features(Cluster& cluster, Nemesis& nemesis, Operator& members, Trace:
       backups_(caller_, ledger_, disaster_.loss()),
       cache_(caller_),
       catalog_(caller_),
+      policies_(caller_),
       replacement_(caller_, nemesis, members) {}
 
 bool Features::is_on() const {
-  return copies_data(options_) || options_.eviction > 0 || options_.catalog_clients > 0;
+  return copies_data(options_) || options_.eviction > 0 || options_.catalog_clients > 0 ||
+         options_.policy_ms > 0;
 }
 
 bool Features::has_ledger() const { return copies_data(options_) && !evicts_any_key(options_); }
@@ -54,6 +60,7 @@ Instant Features::run(Instant faults_end, const std::function<void()>& on_disast
   options_.backup_ms > 0 ? backups_.start() : void();
   options_.eviction > 0 ? cache_.start() : void();
   options_.catalog_clients > 0 ? catalog_.start() : void();
+  options_.policy_ms > 0 ? policies_.start() : void();
   options_.replace_ms > 0 ? replacement_.start() : void();
   auto end = cluster_.now() + kFeatureTime;
   const Instant disaster_at(std::chrono::milliseconds(options_.lose_majority_ms));
@@ -62,11 +69,13 @@ Instant Features::run(Instant faults_end, const std::function<void()>& on_disast
     const auto began = cluster_.now();
     replacement_.pause();
     catalog_.pause_changes(true);
+    policies_.pause();
     on_disaster();
     disaster_.strike();
     cache_.forget_replies();
     disaster_.recover();
     catalog_.pause_changes(false);
+    policies_.resume(disaster_.loss().since != Instant::max() || disaster_.lost_table());
     replacement_.resume();
     faults_end += cluster_.now() - began;
     end += cluster_.now() - began;
@@ -80,6 +89,7 @@ void Features::stop() {
   backups_.stop();
   cache_.stop();
   catalog_.stop();
+  policies_.stop();
   replacement_.pause();
 }
 
@@ -89,6 +99,7 @@ void Features::check() {
   }
   auto random = chance_of(options_.seed, "last checks");
   const auto node = caller_.any_node(random);
+  policies_.check_transitions();
   caller_.run_until(10s, [this] { return caller_.idle(); });
   if (options_.eviction > 0) {
     cache_.check_limit(node);
@@ -146,6 +157,9 @@ void Features::check_restore(const BackupFile& file, const Ledger::Contents& sur
   read.end_ns = file.cut.time_since_epoch().count();
   read.level = "linearizable";
   catalog_.read_restored(caller, read);
+  if (options_.policy_ms > 0) {
+    policies_.check_restored(caller, {file.start, file.cut});
+  }
   for (auto& key : RequestMaker(options_).all_keys()) {
     const auto reply = caller.insist({node}, {"GET", key});
     read.client = kFirstRestoredReader + static_cast<std::uint32_t>(restored_reads_.size());
@@ -167,6 +181,7 @@ std::vector<HistoryRecord> Features::adjust(std::vector<HistoryRecord> history) 
 
 std::map<std::string, std::uint64_t> Features::counts() const {
   auto counts = disaster_.counts();
+  counts.merge(policies_.counts());
   counts.insert({{"backups", backups_.taken()},
                  {"backups failed", backups_.failed()},
                  {"restores", restores_},

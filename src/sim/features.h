@@ -1,5 +1,5 @@
 // The features that a run uses beside its clients and faults: backups, eviction, the script
-// catalog, disk replacement, and recovery from a lost majority.
+// catalog, policies, disk replacement, and recovery from a lost majority.
 #pragma once
 
 #include <cstdint>
@@ -15,6 +15,7 @@
 #include "sim/disaster.h"
 #include "sim/disk_replacement.h"
 #include "sim/ledger.h"
+#include "sim/policy_load.h"
 
 namespace kvorum::sim {
 
@@ -54,6 +55,7 @@ class Features {
   Backups backups_;
   CacheLoad cache_;
   CatalogLoad catalog_;
+  PolicyLoad policies_;
   DiskReplacement replacement_;
   std::vector<HistoryRecord> restored_reads_;
   std::uint64_t restores_ = 0;

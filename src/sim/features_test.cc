@@ -61,6 +61,21 @@ TEST(FeaturesTest, TheCatalogChangesWhileItIsUsed) {
   EXPECT_GT(counts["catalog calls"], 10U);
 }
 
+TEST(FeaturesTest, PoliciesChangeUnderFaultsAndRequestsAreChecked) {
+  auto counts = run_seeds(4, "policy_ms=50 sync_ms=100 cut_ms=1000 crash_ms=4000 backup_ms=1500");
+  for (const char* name :
+       {"policy changes", "levels from request", "levels from connection", "levels from prefix",
+        "levels from user", "levels from keyspace", "levels from cluster", "policy reads checked",
+        "policy quorum reads", "policy reads of older writes", "restored policies checked"}) {
+    EXPECT_GT(counts[name], 0U) << name;
+  }
+}
+
+TEST(FeaturesTest, PoliciesChangeDuringRecoveriesAndMembershipChanges) {
+  EXPECT_GT(run_seeds(2, "policy_ms=50 lose_majority_ms=1500")["policy changes"], 10U);
+  EXPECT_GT(run_seeds(2, "policy_ms=50 nodes=5 spares=2 member_ms=500")["policy changes"], 10U);
+}
+
 TEST(FeaturesTest, AClusterSurvivesTheReplacementOfAllDisks) {
   EXPECT_GE(
       run_seeds(
@@ -76,10 +91,10 @@ TEST(FeaturesTest, RecoveriesWithAndWithoutLossGiveAWorkingCluster) {
 }
 
 TEST(FeaturesTest, OrdinarySeedsCombineEachPairOfThem) {
-  const std::vector fields{&Options::backup_ms,        &Options::eviction,
-                           &Options::catalog_clients,  &Options::replace_ms,
-                           &Options::lose_majority_ms, &Options::member_ms,
-                           &Options::crash_ms,         &Options::memory_budget};
+  const std::vector fields{
+      &Options::backup_ms,  &Options::eviction,         &Options::catalog_clients,
+      &Options::replace_ms, &Options::lose_majority_ms, &Options::member_ms,
+      &Options::crash_ms,   &Options::memory_budget,    &Options::policy_ms};
   std::set<std::pair<std::size_t, std::size_t>> pairs;
   for (std::uint64_t seed = 1; seed <= 300; ++seed) {
     const auto options = without_conflicts(draw(seed));

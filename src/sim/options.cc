@@ -69,6 +69,7 @@ constexpr OptionInfo kTable[] = {
     {"backup_ms", &Options::backup_ms, 0, kHour},
     {"eviction", &Options::eviction, 0, 8},
     {"catalog_clients", &Options::catalog_clients, 0, 4096},
+    {"policy_ms", &Options::policy_ms, 0, kHour},
     {"replace_ms", &Options::replace_ms, 0, kHour},
     {"lose_majority_ms", &Options::lose_majority_ms, 0, kHour},
     {"delay_min_us", &Options::delay_min_us, 0, 10 * kMillion},
@@ -430,6 +431,8 @@ Options draw(std::uint64_t seed) {
   draw_members(members, options);
   Draw features(chance_of(seed, "features"));
   draw_features(features, options);
+  const bool has_features = copies_data(options) || options.catalog_clients > 0;
+  options.policy_ms = Draw(chance_of(seed, "policies")).maybe(has_features ? 40 : 15, {50, 200});
   return options;
 }
 

@@ -77,6 +77,7 @@ struct Options {
   std::int64_t backup_ms = 0;         // mean time between two backups
   std::int64_t eviction = 0;          // 1: noeviction; 2 to 5: volatile policies; 6 to 8: allkeys
   std::int64_t catalog_clients = 0;   // that call loaded scripts and functions
+  std::int64_t policy_ms = 0;         // mean pause between two changes of policies
   std::int64_t replace_ms = 0;        // mean time until all disks are replaced, one after another
   std::int64_t lose_majority_ms = 0;  // the time at which a majority is destroyed
 

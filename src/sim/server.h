@@ -82,6 +82,7 @@ class Server final : private node::Connections {
   bool stopping() const { return stopping_; }
   bool wiped() const { return lost_ != nullptr; }
   Incarnation incarnation() const { return incarnation_; }
+  std::uint64_t exits() const { return epoch_; }  // of its process, for any reason
   bool damaged() const { return store_->damaged(); }
   // Over all its starts, counted as INFO counts them.
   std::uint64_t messages_sent() const { return messages_sent_; }
