@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/mutant.h"
 #include "model/meta.h"
 #include "model/provided_level.h"
 #include "node/version.h"
@@ -20,6 +21,9 @@ constexpr Duration kLeaderlessTransitionTimeout = 10s;
 Transition transition_from(const Keyspace& before, std::uint64_t version) {
   if (!before.leaderless()) {
     return {.version = version};
+  }
+  if (KVORUM_MUTANT(kDropOldCounts)) {
+    return {.version = version, .flush_ms = before.current_flush_ms()};
   }
   const auto met =
       provided_by_default(before).value_or(Level{.w = before.current_w(), .r = before.r});
@@ -67,7 +71,7 @@ Result<void> PolicyChange::start(Session& session, const Command&) {
     keyspace.transition = transition_from(*before, table.version);
   }
   // Also for an earlier one: a retry after -UNKNOWN changes nothing, and must not succeed early.
-  waits_ = keyspace.transition.has_value();
+  waits_ = keyspace.transition.has_value() && !KVORUM_MUTANT(kStrengthenEarly);
   const auto old = encode(current);
   const auto next = encode(table);
   Command command;
