@@ -10,7 +10,7 @@ set(more clock fault sim run target seeds fronts quiz bench memory operations co
     released disk pipeline repair)
 list(APPEND everyday sentinel import export)
 list(APPEND more sentinel_clients)
-list(APPEND everyday members tools conformance)
+list(APPEND everyday policies members tools conformance)
 list(APPEND more hosts links names cluster_start)
 list(APPEND everyday certificates resources alerts)
 list(APPEND everyday io_threads)

@@ -228,15 +228,16 @@ void MemcachedFront::add_lifetime(std::int64_t seconds, ByteView for_ever) {
   args_.push_back(lifetime_);
 }
 
+// These reads decide the result of a write, so no policy may make them stale.
 Front::Status MemcachedFront::go_on_changing() {
   const Owed owed{Owed::Kind::kChange, false, false, false, {}};
   switch (change_->stage) {
     case Change::Stage::kRead:
       change_->stage = Change::Stage::kReading;
-      return ask({"GET", change_->key}, owed);
+      return ask({"KV.AT", "quorum", "GET", change_->key}, owed);
     case Change::Stage::kLook:
       change_->stage = Change::Stage::kLooking;
-      return ask({"EXISTS", change_->key}, owed);
+      return ask({"KV.AT", "quorum", "EXISTS", change_->key}, owed);
     case Change::Stage::kSwap:
       break;
     default:
