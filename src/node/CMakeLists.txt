@@ -82,7 +82,8 @@ kvorum_library(node
         leaderless/journal_test.cc leaderless/leaderless_module_test.cc leaderless/slots_test.cc
         ordered/catch_up_test.cc ordered/integrity_parts_test.cc ordered/partition_test.cc
         ordered/evaluation_parts_test.cc tests/evaluation_test.cc tests/long_scripts_test.cc
-        ordered/transfer_queue_test.cc tests/pacing_test.cc tests/policy_test.cc tests/checkpoint_test.cc
+        ordered/transfer_queue_test.cc tests/pacing_test.cc tests/policy_test.cc
+        tests/checkpoint_test.cc
         pubsub/pubsub_parts_test.cc tests/subscription_test.cc tests/command_table_test.cc
         query/query_server_test.cc
         resources/budgets_test.cc tests/client_memory_test.cc

@@ -4,7 +4,9 @@
 #include <boost/container/small_vector.hpp>
 
 #include "model/dot.h"
+#include "model/keys.h"
 #include "model/level.h"
+#include "model/provided_level.h"
 #include "node/commands/arguments.h"
 #include "node/leaderless/leaderless_reply.h"
 
@@ -52,6 +54,10 @@ bool LeaderlessOperation::may_follow(Session& session, const Request& ahead) {
 }
 
 Result<void> LeaderlessOperation::start(Session& session, const Command& command) {
+  if (writes() && terms_.source >= LevelSource::kPrefix &&
+      table_version_ != deps_.leaderless.table().version) {
+    raise_to_current_policies(session, command);
+  }
   syncs_ = all_sync(*deps_.keyspaces.of(session));
   std::function<Counts(std::size_t)> counts_of;
   if (mixed_ != nullptr) {
@@ -68,6 +74,30 @@ Result<void> LeaderlessOperation::start(Session& session, const Command& command
     encode_for_answer(command, saved_command);
   }
   return {};
+}
+
+void LeaderlessOperation::raise_to_current_policies(const Session& session,
+                                                    const Command& command) {
+  const auto& keyspace = *deps_.keyspaces.of(session);
+  std::uint8_t w = 1;
+  each_key(command, [&](ByteView key) {
+    const auto* policy = keyspace.prefixes.match(key);
+    const auto* user = session.login.user;
+    const auto met = policy != nullptr                ? provided_leaderless(keyspace, policy->level)
+                     : user != nullptr && user->level ? provided_leaderless(keyspace, *user->level)
+                                                      : provided_by_default(keyspace);
+    w = met ? std::max(w, met->w) : w;
+  });
+  const auto raise = [w](Terms& terms) {
+    if (w > terms.met.w) {
+      terms.met.w = w;
+      terms.asked.reset();
+    }
+  };
+  raise(terms_);
+  if (mixed_ != nullptr) {
+    std::ranges::for_each(mixed_->levels, raise);
+  }
 }
 
 void LeaderlessOperation::reply(Session& session) {

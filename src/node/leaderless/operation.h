@@ -74,14 +74,18 @@ class LeaderlessOperation final : public DataRequest {
   bool writes() const { return access == Access::kWrite; }
   Counts counts(const Session& session) const { return counts(session, terms_); }
   static Counts counts(const Session& session, const Terms& terms);
+  // A policy may have changed while the write waited in its queue. The transition would not cover
+  // it at the earlier W.
+  void raise_to_current_policies(const Session& session, const Command& command);
   // Succeeds if the read needs neither another replica nor the disk.
   bool read_at_once(Session& session, const Command& command);
   bool write_at_once(Session& session, const Command& command);
   void fill_receipt(Session& session, std::span<const dynamo::Result> results, bool fsynced);
 
   const Deps& deps_;
-  std::uint64_t id_ = 0;  // in CoreRequests
-  bool syncs_ = false;    // when it started
+  std::uint64_t id_ = 0;                                            // in CoreRequests
+  std::uint64_t table_version_ = deps_.leaderless.table().version;  // when its level was chosen
+  bool syncs_ = false;                                              // when it started
   std::optional<dynamo::Context> seen_;
   std::unique_ptr<KeyLevels> mixed_;
 };

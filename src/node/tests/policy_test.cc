@@ -101,6 +101,16 @@ TEST_F(Policies, LeaderlessKeysKeepTheirOwnLevels) {
   EXPECT_THAT(client.ask("MGET b safe:a"), StartsWith("-NOQUORUM"));
 }
 
+TEST_F(Policies, AQueuedLeaderlessWriteGetsAStrongerPolicyThatCameMeanwhile) {
+  TestClient client(cluster, 1);
+  client.send("WAIT 5 3000");
+  client.send("KV.RECEIPT SET k v");
+  change("KV.KEYSPACE ALTER fast level=quorum");
+  ASSERT_EQ(client.count(), 1U);
+  ASSERT_TRUE(cluster.run_until([&] { return client.count() == 3; }));
+  EXPECT_THAT(client.last(), HasSubstr("w=2"));
+}
+
 TEST_F(Policies, AUsersLevelIsRefusedWhereItCannotBeProvided) {
   change("ACL SETUSER default level=linearizable");
   TestClient client(cluster, 2);
