@@ -14,6 +14,7 @@ list(APPEND everyday policies members tools conformance)
 list(APPEND more hosts links names cluster_start)
 list(APPEND everyday certificates resources alerts)
 list(APPEND everyday io_threads)
+list(APPEND everyday advise)
 list(APPEND more diagram lessons)
 
 add_library(glibc_malloc MODULE e2e/glibc_malloc.cc)  # for e2e/clock

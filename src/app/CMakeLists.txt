@@ -4,7 +4,7 @@ configure_file(version.h.in ${CMAKE_CURRENT_BINARY_DIR}/generated/app/version.h)
 
 kvorum_library(app
   SOURCES config.cc endpoint.cc files.cc protocols.cc trust.cc unit_flags.cc units.cc
-          bench/bench.cc
+          advise/advise.cc bench/bench.cc
           check/check.cc check/check_run.cc check/run_logs.cc
           cli/cli.cc cli/cli_format.cc cli/cli_sender.cc cli/cli_session.cc cli/cli_shell.cc
           cli/cli_words.cc cli/shell_line.cc cli/shell_replies.cc cli/shell_words.cc

@@ -4,7 +4,7 @@ kvorum_library(front
   SOURCES http_admin.cc http_front.cc http_kv.cc http_list.cc http_login.cc http_older.cc
           http_origin.cc http_parser.cc http_response.cc http_router.cc http_scan.cc http_target.cc
           json_body.cc json_value.cc memcached_front.cc memcached_parser.cc metrics.cc
-          three_byte_front.cc
+          three_byte_front.cc advice_json.cc http_advice.cc
           http_cluster.cc http_console.cc http_replicas.cc http_trust.cc status_json.cc
   DEPS base model wire access
   LIBS nlohmann_json::nlohmann_json prometheus-cpp::core fmt
@@ -13,6 +13,7 @@ kvorum_library(front
 
 kvorum_page(front console/page.html kConsolePage)
 kvorum_page(front console/style.css kConsoleStyle)
+kvorum_page(front console/advice_view.js kConsoleAdviceView)
 kvorum_page(front console/api.js kConsoleApi)
 kvorum_page(front console/cluster_view.js kConsoleClusterView)
 kvorum_page(front console/dom.js kConsoleDom)

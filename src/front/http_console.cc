@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "front/advice_view_html.h"
 #include "front/api_html.h"
 #include "front/cluster_view_html.h"
 #include "front/dom_html.h"
@@ -27,6 +28,7 @@ constexpr const char* kScriptType = "text/javascript; charset=utf-8";
 constexpr ConsoleFile kConsoleFiles[] = {
     {"/console", "text/html; charset=utf-8", kConsolePage},
     {"/console/style.css", "text/css; charset=utf-8", kConsoleStyle},
+    {"/console/advice_view.js", kScriptType, kConsoleAdviceView},
     {"/console/api.js", kScriptType, kConsoleApi},
     {"/console/cluster_view.js", kScriptType, kConsoleClusterView},
     {"/console/dom.js", kScriptType, kConsoleDom},

@@ -8,6 +8,8 @@ namespace kvorum::front {
 
 // /console, and the files below it.
 HttpResponse console_file(ByteView path, const HttpOptions& options);
+// GET /v1/advice
+Routed advice_exchange(const HttpTarget& target);
 // GET /v1/cluster
 Routed cluster_exchange(const HttpTarget& target, const HttpOptions& options);
 // POST /v1/faults

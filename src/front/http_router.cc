@@ -22,6 +22,7 @@ const std::vector<Path>& paths() {
       {"/v1/kv/", {Method::kGet, Method::kPut, Method::kDelete}, true, false, true},
       {"/v1/kv", {Method::kGet}},
       {"/v1/status", {Method::kGet}, false, true},
+      {"/v1/advice", {Method::kGet}, false, true},
       {"/v1/cluster", {Method::kGet}, false, true, true},
       {"/v1/replicas/", {Method::kGet}, true, true, true},
       {"/v1/faults", {Method::kPost}, false, true},
@@ -124,6 +125,9 @@ Routed dispatch(HttpRequest& request, const HttpTarget& target, const Path& path
   }
   if (path.path == "/v1/kv") {
     return list_exchange(request, target);
+  }
+  if (path.path == "/v1/advice") {
+    return advice_exchange(target);
   }
   if (path.path == "/v1/cluster") {
     return cluster_exchange(target, options);

@@ -103,6 +103,7 @@ enum class Op : std::uint8_t {
   kMembers = 109,        // only between nodes (node/members/messages.h)
   kKeysRead = 110,       // args key hashes; only between nodes (node/eviction/access_tracker.h)
   kStaleness = 111,      // only between nodes, with its own encoding (node/staleness/probe.h)
+  kObservations = 117,   // number = 1 resets them; only between nodes (node/advisor/)
   kReplicated = 112,     // args positions; only between nodes (node/dispatch/replica_waits.h)
   // The stored reply of a KV.ONCE write: number = client id, number2 = sequence; args user, and the
   // text of the kUnknown error that it returns if there is none.

@@ -2,6 +2,8 @@ kvorum_library(node
   SOURCES client_memory.cc
           disk.cc fault_table.cc outbox.cc output.cc replica.cc runtime.cc timer_queue.cc
           pacer.cc version.cc
+          advisor/advice.cc advisor/advise_command.cc advisor/key_prefix.cc advisor/module.cc
+          advisor/observations.cc advisor/sampler.cc
           auth/acl_command.cc auth/authorizer.cc auth/cluster_password.cc auth/denial_log.cc
           auth/guesses.cc auth/login_log.cc auth/login_request.cc auth/logins.cc auth/module.cc
           auth/quotas.cc auth/script_caller.cc auth/user_directory.cc auth/user_store.cc
@@ -73,6 +75,7 @@ kvorum_library(node
   DEPS base model access raft dynamo rdb kv store
   TESTS auth/auth_module_test.cc auth/cluster_password_test.cc auth/login_log_test.cc
         auth/user_directory_test.cc
+        advisor/advisor_parts_test.cc tests/advisor_test.cc
         blocking/wait_queue_test.cc tests/blocking_test.cc
         cluster/cluster_module_test.cc cluster/log_clock_test.cc cluster/version_marker_test.cc
         commands/commands_test.cc

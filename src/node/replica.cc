@@ -49,8 +49,9 @@ Replica::Replica(Options options, Connections& connections, Now now)
       backup_({runtime_, sessions_, handlers_, partitions_, cluster_, ordered_, leaderless_}),
       members_({runtime_, handlers_, partitions_, cluster_, leaderless_}),
       eviction_({runtime_, partitions_, cluster_, ordered_}),
+      advisor_({runtime_, sessions_, handlers_, partitions_, cluster_, leaderless_}),
       dispatch_({runtime_, sessions_, pipeline_, handlers_, disk_, partitions_, cluster_, auth_,
-                 ordered_, blocking_, leaderless_, query_, pubsub_, eviction_}),
+                 ordered_, blocking_, leaderless_, query_, pubsub_, eviction_, advisor_.sampler}),
       staleness_({runtime_, partitions_, cluster_, leaderless_.replica}),
       stats_({runtime_, sessions_, handlers_, disk_, memory_, partitions_, statistics_, cluster_,
               auth_, ordered_, leaderless_, members_, dispatch_, pubsub_, eviction_,
@@ -352,6 +353,7 @@ void Replica::monitor() {
   cluster_.health.log_changes();
   ordered_.voter_recovery.request_vote();
   ordered_.balancer.tick();
+  advisor_.sampler.tick();
   leaderless_.fencing.fence_silent();
   monitor_.set(runtime_.now().mono + Partition::kHousekeepingInterval);
 }

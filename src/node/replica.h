@@ -10,6 +10,7 @@
 #include "kv/machine.h"
 #include "model/forward.h"
 #include "model/query.h"
+#include "node/advisor/module.h"
 #include "node/auth/module.h"
 #include "node/backup/module.h"
 #include "node/blocking/module.h"
@@ -126,6 +127,7 @@ class Replica final : public Node {
   BackupModule backup_;
   MembersModule members_;
   EvictionModule eviction_;
+  AdvisorModule advisor_;
   DispatchModule dispatch_;
   StalenessModule staleness_;
   StatsModule stats_;

@@ -1,5 +1,6 @@
 // Polls the node, and handles signing in and the loss of the node.
 
+import { bindAdvice, resetAdvice } from "./advice_view.js";
 import { loadCluster, setLogin } from "./api.js";
 import { consoleLink, health, showNodes } from "./cluster_view.js";
 import { byId, fieldsOf, html, render } from "./dom.js";
@@ -110,6 +111,7 @@ function switchUser(name, password) {
   poller = last = null;
   setLogin(name, password);
   resetInspector();
+  resetAdvice();
   main.hidden = byId("login").hidden = true;
   render(byId("notices"));
   render(byId("account"), name === null ? "Sign in" : `Sign out ${name}`);
@@ -132,5 +134,6 @@ byId("account").addEventListener("click", () => {
 });
 bindLinks();
 bindStaleness();
+bindAdvice();
 bindInspector();
 poll();

@@ -129,6 +129,7 @@ Arity arity(Op op) {
     case Op::kMembers:
     case Op::kKeysRead:
     case Op::kStaleness:
+    case Op::kObservations:
     case Op::kReplicated:
     case Op::kLead:
     case Op::kHear:

@@ -143,6 +143,7 @@ Result<void> Dispatcher::admit_plain(Session& session, const CommandSpec& spec, 
     return admit_data_command(session, command, Wrappers(), pending);
   }
   deps_.eviction.limit.on_dispatched(command, *pending.request);
+  deps_.sampler.on_get_or_set(session, command, *pending.request);
   enqueue(session, pending, command);
   return {};
 }
@@ -233,6 +234,7 @@ Result<void> Dispatcher::admit_data_command(Session& session, Command& command, 
   pending.request = std::move(*request);
   pending.setting = command.op == Op::kWatch;
   session.settings += pending.setting ? 1 : 0;
+  deps_.sampler.on_command(session, command, *pending.request);
   enqueue(session, pending, command);
   return {};
 }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "model/command.h"
+#include "node/advisor/sampler.h"
 #include "node/auth/authorizer.h"
 #include "node/auth/quotas.h"
 #include "node/commands/arguments.h"
@@ -47,6 +48,7 @@ class Dispatcher {
     EvictionModule& eviction;
     ClientPause& pause;
     CommandFeed& feed;
+    Sampler& sampler;
   };
 
   // Null leaves the request to the command table.

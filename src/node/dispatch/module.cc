@@ -22,7 +22,8 @@ DispatchModule::DispatchModule(const Deps& deps)
       feed(deps.runtime, deps.sessions),
       dispatcher({deps.sessions, deps.pipeline, deps.handlers, deps.pubsub.hooks, deps.auth.quotas,
                   deps.auth.authorizer, deps.leaderless.coordinator, router, builder, transactions,
-                  once, once_refusals, deps.cluster.keyspaces, deps.eviction, pause, feed}),
+                  once, once_refusals, deps.cluster.keyspaces, deps.eviction, pause, feed,
+                  deps.sampler}),
       consistency_commands({deps.runtime, deps.cluster.membership, deps.cluster.keyspaces,
                             deps.partitions, deps.leaderless.tokens, levels}),
       replica_waits(

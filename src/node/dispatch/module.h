@@ -1,6 +1,7 @@
 // Builds the parts of dispatch/.
 #pragma once
 
+#include "node/advisor/sampler.h"
 #include "node/auth/module.h"
 #include "node/blocking/module.h"
 #include "node/cluster/module.h"
@@ -43,6 +44,7 @@ struct DispatchModule {
     QueryModule& query;
     PubSubModule& pubsub;
     EvictionModule& eviction;
+    Sampler& sampler;
   };
 
   explicit DispatchModule(const Deps& deps);

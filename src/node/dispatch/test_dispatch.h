@@ -3,6 +3,7 @@
 
 #include <vector>
 
+#include "node/advisor/module.h"
 #include "node/dispatch/module.h"
 #include "node/query/test_query.h"
 
@@ -16,8 +17,10 @@ struct DispatchFixture : QueryFixture {
   BlockingModule blocking{{runtime, sessions, partitions, cluster, auth, ordered}};
   PubSubModule pubsub{{runtime, sessions, pipeline, handlers, partitions, cluster, ordered}};
   EvictionModule eviction{{runtime, partitions, cluster, ordered}};
+  AdvisorModule advisor{{runtime, sessions, handlers, partitions, cluster, leaderless}};
   DispatchModule dispatch{{runtime, sessions, pipeline, handlers, disk, partitions, cluster, auth,
-                           ordered, blocking, leaderless, query, pubsub, eviction}};
+                           ordered, blocking, leaderless, query, pubsub, eviction,
+                           advisor.sampler}};
 };
 
 }  // namespace kvorum::node

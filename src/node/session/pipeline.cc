@@ -192,6 +192,9 @@ void Pipeline::broadcast(std::span<Session* const> receivers, Args elements) {
 
 void Pipeline::finish(const Session& session, const Pending& pending) {
   observer_.on_finished(session, pending);
+  if (pending.request->probe != nullptr) {
+    pending.request->probe->on_replied(session);
+  }
   if (pending.request->reads != nullptr) {
     on_reads_(session, *pending.request);
   }

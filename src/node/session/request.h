@@ -19,6 +19,13 @@ namespace kvorum::node {
 
 struct Session;
 
+// Follows one request to its reply, which may be an error.
+class ReplyProbe {
+ public:
+  virtual ~ReplyProbe() = default;
+  virtual void on_replied(const Session& session) = 0;
+};
+
 class Request {
  public:
   // The types that other requests of the same queue have to recognize.
@@ -94,6 +101,7 @@ class Request {
   std::optional<bool> hit;                // whether a GET found its key
   std::optional<LevelClass> level_class;  // of a data command
   std::unique_ptr<Reads> reads;
+  std::unique_ptr<ReplyProbe> probe;
   std::shared_ptr<const void> pending_write;  // counts against maxmemory while it exists
   // Requests to the same ordered partition are pipelined.
   std::optional<PartitionId> partition;

@@ -1,0 +1,163 @@
+// kvorum advise
+#include <fmt/format.h>
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "app/members/admin.h"
+#include "app/trust.h"
+#include "app/verbs.h"
+#include "client/client.h"
+#include "client/error_reply.h"
+#include "front/advice_json.h"
+
+namespace kvorum::app {
+namespace {
+
+struct AdviseFlags {
+  AdminFlags admin;
+  bool json = false;
+  bool reset = false;
+};
+
+std::string advice_text(const wire::Reply& row, ByteView name, ByteView absent = "-") {
+  const auto& field = field_of(row, name);
+  return printable(field.is_nil() ? absent : ByteView(field.text));
+}
+
+std::string advice_prefix(const wire::Reply& row) {
+  return advice_text(row, "prefix", "(other keys)");
+}
+
+std::string advice_time(const wire::Reply& row, ByteView name) {
+  const double ms = static_cast<double>(field_of(row, name).integer) / 1000;
+  return ms < 10     ? fmt::format("{:.2f} ms", ms)
+         : ms < 1000 ? fmt::format("{:.0f} ms", ms)
+                     : fmt::format("{:.1f} s", ms / 1000);
+}
+
+std::vector<std::string> advice_cells(const wire::Reply& row) {
+  const auto number = [&row](ByteView name) { return field_of(row, name).integer; };
+  return {advice_text(row, "keyspace"),
+          advice_prefix(row),
+          advice_text(row, "level"),
+          std::to_string(number("reads")),
+          std::to_string(number("local_reads")),
+          std::to_string(number("writes")),
+          std::to_string(number("samples")),
+          advice_text(row, "stale"),
+          number("stale_samples") == 0 ? "-"
+                                       : fmt::format("{} / {}", advice_time(row, "stale_mean_usec"),
+                                                     advice_time(row, "stale_max_usec")),
+          number("samples") == number("failed_samples") ? "-" : advice_time(row, "saved_usec"),
+          std::to_string(number("conflicts"))};
+}
+
+void print_advice_table(const std::vector<wire::Reply>& rows) {
+  std::vector<std::vector<std::string>> lines;
+  lines.reserve(rows.size() + 1);
+  lines.push_back({"keyspace", "prefix", "level", "reads", "local", "writes", "samples",
+                   "stale if local", "by mean / max", "saved per read", "conflicts"});
+  for (const auto& row : rows) {
+    lines.push_back(advice_cells(row));
+  }
+  std::vector<std::size_t> widths(lines.front().size());
+  for (const auto& cells : lines) {
+    for (std::size_t i = 0; i < widths.size(); ++i) {
+      widths[i] = std::max(widths[i], cells[i].size());
+    }
+  }
+  for (const auto& cells : lines) {
+    for (std::size_t i = 0; i + 1 < widths.size(); ++i) {
+      fmt::print("{:<{}}  ", cells[i], widths[i]);
+    }
+    fmt::print("{}\n", cells.back());
+  }
+}
+
+void print_suggestion(const wire::Reply& row) {
+  const bool has_command = !field_of(row, "command").is_nil();
+  const auto& warnings = field_of(row, "warnings").elements;
+  if (has_command || !warnings.empty()) {
+    fmt::print("\n{} {}\n", advice_text(row, "keyspace"), advice_prefix(row));
+  }
+  if (has_command) {
+    fmt::print("  try: {}\n", advice_text(row, "command"));
+  }
+  for (const auto& warning : warnings) {
+    fmt::print("  warning: {}\n", printable(warning.text));
+  }
+}
+
+void print_advice(const wire::Reply& advice) {
+  const auto nodes = field_of(advice, "nodes").elements.size();
+  fmt::print("Observed {} requests in {} s on {} of {} nodes.\n\n",
+             field_of(advice, "requests").integer, field_of(advice, "observed_ms").integer / 1000,
+             nodes, nodes + field_of(advice, "silent_nodes").elements.size());
+  const auto& rows = field_of(advice, "rows").elements;
+  if (rows.empty()) {
+    fmt::print("There is nothing to report yet. Run the application, and try again.\n");
+  } else {
+    print_advice_table(rows);
+  }
+  for (const auto& row : rows) {
+    print_suggestion(row);
+  }
+  fmt::print("\n");
+  for (const auto& note : field_of(advice, "notes").elements) {
+    fmt::print("{}\n", printable(note.text));
+  }
+}
+
+int run_advise(const AdviseFlags& flags) {
+  if (const auto trusted = trust_cluster(flags.admin.config); !trusted) {
+    return report(trusted.error());
+  }
+  client::Client connection(client::Options{{flags.admin.endpoint}});
+  std::vector<ByteView> args{"KV.ADVISE"};
+  if (flags.reset) {
+    args.emplace_back("RESET");
+  }
+  const auto reply = connection.call(args, client::Repeat::kHarmless);
+  if (!reply) {
+    return complain(kFailed, reply.error().detail);
+  }
+  if (reply->is_error()) {
+    return complain(kFailed, client::is_unknown_command(*reply)
+                                 ? "this is not the Redis port of kvorum 0.4.0 or later"
+                                 : client::explain_error(*reply));
+  }
+  if (flags.reset) {
+    fmt::print("the observations of all nodes are reset\n");
+    return kOk;
+  }
+  if (flags.json) {
+    fmt::print("{}", front::advice_json(*reply));
+  } else {
+    print_advice(*reply);
+  }
+  std::fflush(stdout);
+  const auto& silent = field_of(*reply, "silent_nodes").elements;
+  return silent.empty() ? kOk
+                        : complain(kFailed, fmt::format("the report is incomplete: node {} did "
+                                                        "not answer",
+                                                        silent.front().integer));
+}
+
+}  // namespace
+
+void add_advise_verb(CLI::App& app, int& exit_code) {
+  const auto flags = std::make_shared<AdviseFlags>();
+  auto* advise = app.add_subcommand(
+      "advise", "Estimate what weaker consistency levels would gain and risk for real traffic");
+  add_admin_flags(advise, flags->admin);
+  auto* json = advise->add_flag("--json", flags->json, "Print the report as JSON");
+  advise->add_flag("--reset", flags->reset, "Discard the observations of all nodes, and start anew")
+      ->excludes(json);
+  advise->callback([flags, &exit_code] { exit_code = run_advise(*flags); });
+}
+
+}  // namespace kvorum::app

@@ -1,0 +1,199 @@
+#include "node/advisor/observations.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "base/codec.h"
+#include "node/advisor/key_prefix.h"
+
+namespace kvorum::node {
+namespace {
+
+// The order of both lists is that of the encoding.
+constexpr std::array kSummedCounts = {
+    &PrefixCounts::reads,          &PrefixCounts::local_reads,   &PrefixCounts::explicit_reads,
+    &PrefixCounts::compared_reads, &PrefixCounts::stale_reads,   &PrefixCounts::failed_reads,
+    &PrefixCounts::saved_us,       &PrefixCounts::stale_us,      &PrefixCounts::writes,
+    &PrefixCounts::samples,        &PrefixCounts::stale_samples, &PrefixCounts::failed_samples,
+    &PrefixCounts::conflicts};
+constexpr std::array kUseCounts = {&KeyUses::locks, &KeyUses::counters, &KeyUses::watches,
+                                   &KeyUses::scripts};
+
+// Moves the counts of all longer prefixes into the row of `prefix`.
+PrefixCounts& collapse_rows(Observations::Rows& rows, ByteView prefix) {
+  auto& parent = rows[Bytes(prefix)];
+  parent.is_merged = true;
+  for (auto child = rows.upper_bound(prefix);
+       child != rows.end() && child->first.starts_with(prefix); child = rows.erase(child)) {
+    parent.add(child->second);
+  }
+  return parent;
+}
+
+void collapse_rows_as_in(const Observations::Rows& model, Observations::Rows& rows) {
+  for (const auto& [prefix, counts] : model) {
+    if (counts.is_merged) {
+      collapse_rows(rows, prefix);
+    }
+  }
+}
+
+std::size_t count_child_rows(const Observations::Rows& rows, ByteView prefix) {
+  std::size_t count = 0;
+  for (auto child = rows.upper_bound(prefix);
+       child != rows.end() && child->first.starts_with(prefix); ++child) {
+    ++count;
+  }
+  return count;
+}
+
+void put_prefix_counts(Bytes& out, const PrefixCounts& counts) {
+  for (const auto field : kSummedCounts) {
+    put_varint(out, counts.*field);
+  }
+  for (const auto field : kUseCounts) {
+    put_varint(out, counts.uses.*field);
+    put_varint(out, counts.unplaced_uses.*field);
+  }
+  put_varint(out, counts.max_stale_us);
+  put_bytes(out, kvorum::to_string(counts.level));
+  put_varint(out, counts.is_level_local ? 1 : 0);
+  put_varint(out, static_cast<std::uint64_t>(counts.last_read.value()));
+  put_varint(out, counts.is_merged ? 1 : 0);
+}
+
+PrefixCounts read_prefix_counts(Reader& reader) {
+  PrefixCounts counts;
+  for (const auto field : kSummedCounts) {
+    counts.*field = reader.varint();
+  }
+  for (const auto field : kUseCounts) {
+    counts.uses.*field = reader.varint();
+    counts.unplaced_uses.*field = reader.varint();
+  }
+  counts.max_stale_us = reader.varint();
+  counts.level = parse_level(reader.bytes()).value_or(Level{});
+  counts.is_level_local = reader.varint() != 0;
+  counts.last_read = WallMs(static_cast<std::int64_t>(reader.varint()));
+  counts.is_merged = reader.varint() != 0;
+  return counts;
+}
+
+}  // namespace
+
+void KeyUses::add(const KeyUses& other) {
+  for (const auto field : kUseCounts) {
+    this->*field += other.*field;
+  }
+}
+
+void PrefixCounts::add(const PrefixCounts& other) {
+  for (const auto field : kSummedCounts) {
+    this->*field += other.*field;
+  }
+  max_stale_us = std::max(max_stale_us, other.max_stale_us);
+  uses.add(other.uses);
+  unplaced_uses.add(other.unplaced_uses);
+  if (other.last_read > last_read) {
+    level = other.level;
+    is_level_local = other.is_level_local;
+    last_read = other.last_read;
+  }
+}
+
+Observations::Place Observations::place(PartitionId keyspace, ByteView key) {
+  auto& rows = keyspaces_[keyspace];
+  const auto prefix = prefix_of_key(key);
+  if (const auto found = rows.find(prefix.text); found != rows.end()) {
+    return {&found->second};
+  }
+  if (prefix.parent.size() < prefix.text.size()) {
+    if (const auto parent = rows.find(prefix.parent);
+        parent != rows.end() && parent->second.is_merged) {
+      return {&parent->second};
+    }
+    if (count_child_rows(rows, prefix.parent) >= kMaxChildren) {
+      return {&collapse_rows(rows, prefix.parent)};
+    }
+  }
+  if (!prefix.text.empty() && size() >= kMaxRows) {
+    has_overflowed = true;
+    return {&rows[Bytes()], true};
+  }
+  return {&rows[Bytes(prefix.text)]};
+}
+
+std::size_t Observations::size() const {
+  std::size_t count = 0;
+  for (const auto& [keyspace, rows] : keyspaces_) {
+    count += rows.size();
+  }
+  return count;
+}
+
+void Observations::add_uses(PartitionId keyspace, ByteView key, const KeyUses& uses) {
+  const auto found = place(keyspace, key);
+  found.row->uses.add(uses);
+  if (found.is_overflow) {
+    found.row->unplaced_uses.add(uses);
+  }
+}
+
+void Observations::forget_dropped(const KeyspaceTable& table) {
+  std::erase_if(keyspaces_, [&table](const auto& entry) {
+    return std::ranges::count(table.keyspaces, entry.first, &Keyspace::first_partition) == 0;
+  });
+}
+
+void Observations::merge(Observations&& other) {
+  requests += other.requests;
+  duration_ms = std::max(duration_ms, other.duration_ms);
+  has_overflowed = has_overflowed || other.has_overflowed;
+  for (auto& [keyspace, theirs] : other.keyspaces_) {
+    auto& ours = keyspaces_[keyspace];
+    collapse_rows_as_in(ours, theirs);
+    collapse_rows_as_in(theirs, ours);
+    for (const auto& [prefix, counts] : theirs) {
+      auto& sum = ours[prefix];
+      // Every replica of a key records the same lost write.
+      const auto conflicts = std::max(sum.conflicts, counts.conflicts);
+      sum.add(counts);
+      sum.conflicts = conflicts;
+    }
+  }
+}
+
+Bytes Observations::encode() const {
+  Bytes out;
+  put_varint(out, requests);
+  put_varint(out, duration_ms);
+  put_varint(out, has_overflowed ? 1 : 0);
+  for (const auto& [keyspace, rows] : keyspaces_) {
+    for (const auto& [prefix, counts] : rows) {
+      put_varint(out, keyspace.value());
+      put_bytes(out, prefix);
+      put_prefix_counts(out, counts);
+    }
+  }
+  return out;
+}
+
+std::optional<Observations> Observations::decode(ByteView bytes) {
+  Reader reader(bytes);
+  Observations observations;
+  observations.requests = reader.varint();
+  observations.duration_ms = reader.varint();
+  observations.has_overflowed = reader.varint() != 0;
+  while (reader.ok() && !reader.rest().empty()) {
+    const PartitionId keyspace(static_cast<std::uint32_t>(reader.varint()));
+    const auto prefix = reader.bytes();
+    if (prefix.size() > KeyPrefix::kMaxBytes) {
+      return std::nullopt;
+    }
+    observations.keyspaces_[keyspace][Bytes(prefix)] = read_prefix_counts(reader);
+  }
+  return reader.ok() ? std::optional(std::move(observations)) : std::nullopt;
+}
+
+}  // namespace kvorum::node

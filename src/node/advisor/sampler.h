@@ -1,0 +1,88 @@
+// Observes this node's data commands for the advisor (docs/developing/advisor.md).
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "model/command.h"
+#include "model/dot.h"
+#include "model/entry.h"
+#include "node/advisor/observations.h"
+#include "node/advisor/sample_rate.h"
+#include "node/cluster/module.h"
+#include "node/leaderless/module.h"
+#include "node/ordered/partitions.h"
+#include "node/runtime.h"
+#include "node/session/request.h"
+#include "node/session/session.h"
+
+namespace kvorum::node {
+
+class Sampler {
+ public:
+  struct Deps {
+    Runtime& runtime;
+    const Partitions& partitions;
+    ClusterModule& cluster;
+    LeaderlessModule& leaderless;
+  };
+
+  explicit Sampler(const Deps& deps);
+
+  // One of these two precedes the queuing of each data request.
+  void on_get_or_set(const Session& session, const Command& command, Request& request) {
+    if (rate_.is_due()) [[unlikely]] {
+      sample(session, command, request);
+    }
+  }
+  void on_command(const Session& session, const Command& command, Request& request) {
+    if (command.op != Op::kGet && (command.op != Op::kSet || command.flags != 0)) {
+      note_uses(session, command);
+    }
+    on_get_or_set(session, command, request);
+  }
+
+  // About once a second.
+  void tick();
+  const Observations& observations();
+  void reset();
+
+ private:
+  class Comparison;
+  // What a read of a key returns, as far as it takes to tell two results apart.
+  struct KeyState {
+    Version version;  // in an ordered keyspace
+    Dot newest;       // in a leaderless one
+    std::size_t siblings = 0;
+    friend bool operator==(const KeyState&, const KeyState&) = default;
+  };
+  struct Read {
+    PartitionId keyspace;  // as in Observations
+    PartitionId partition;
+    std::uint64_t weight = 1;
+    Level level;
+    bool is_leaderless = false;
+    bool is_local = false;
+    bool is_explicit = false;
+  };
+
+  void note_uses(const Session& session, const Command& command);
+  void note_uses_in(PartitionId keyspace, const Command& command);
+  void sample(const Session& session, const Command& command, Request& request);
+  PrefixCounts& count_read(const Read& read, ByteView key);
+  // Nothing if this node could not answer the read by itself right now.
+  std::optional<KeyState> local_state(const Read& read, ByteView key) const;
+  // The age of the latest write in this node's record of a leaderless key.
+  Duration age_of_last_write(PartitionId partition, ByteView key) const;
+  void collect_conflicts();
+
+  Deps deps_;
+  SampleRate rate_;
+  Instant adapted_;
+  Instant reset_at_;
+  std::uint64_t requests_at_reset_ = 0;
+  std::uint64_t conflicts_seen_ = 0;  // dynamo::Stats::conflicts at the last collection
+  Observations observations_;
+};
+
+}  // namespace kvorum::node

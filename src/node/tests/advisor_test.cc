@@ -1,0 +1,170 @@
+// KV.ADVISE on whole nodes.
+#include <fmt/format.h>
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "node/tests/test_client.h"
+
+namespace kvorum::node::advisor_test {
+namespace {
+
+using testing::AllOf;
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::Not;
+using testing::StartsWith;
+
+struct Advisor : testing::Test {
+  void SetUp() override {
+    leader = cluster.wait_leader();
+    follower = leader % 3 + 1;
+    cluster.run_for(3s);
+  }
+  // The report from the row of this prefix to the end of its warnings; empty if it has none.
+  std::string row(const std::string& prefix) {
+    const auto report = cluster.ask(leader, "KV.ADVISE");
+    const auto start = report.find(fmt::format(R"("prefix" "{}")", prefix));
+    return start == std::string::npos ? "" : report.substr(start, report.find("]]", start) - start);
+  }
+  static std::int64_t number(const std::string& fields, const std::string& name) {
+    const auto at = fields.find('"' + name + "\" ");
+    return at == std::string::npos ? -1 : std::stoll(fields.substr(at + name.size() + 3));
+  }
+  // The follower misses these writes, and hears of them `delay` after the reads have arrived.
+  void read_while_behind(const std::vector<std::string>& writes,
+                         const std::vector<std::string>& reads, Duration delay) {
+    TestClient reader(cluster, follower, "main");
+    cluster.run_for(100ms);
+    cluster.deaf.insert({NodeId(follower), PartitionId(1)});
+    TestClient(cluster, leader, "main").packet(writes);
+    const auto expected = reader.count() + reads.size();
+    for (const auto& read : reads) {
+      reader.send(read);
+    }
+    cluster.run_for(delay);
+    cluster.deaf.clear();
+    ASSERT_TRUE(cluster.run_until([&] { return reader.count() == expected; }));
+  }
+
+  TestCluster cluster{3};
+  std::uint32_t leader = 0;
+  std::uint32_t follower = 0;
+};
+
+TEST_F(Advisor, CountsWhatADelayedFollowerWouldHaveServedStale) {
+  TestClient(cluster, leader, "main").packet({"MSET a:1 x a:2 x a:3 x", "HSET h:1 f x"});
+  read_while_behind({"SET a:1 y", "DEL a:2", "SET a:4 y", "HSET h:1 f y"},
+                    {"GET a:1", "GET a:2", "GET a:3", "GET a:4", "GET a:5", "HGET h:1 f"}, 100ms);
+  const auto strings = row("a:");
+  EXPECT_EQ(number(strings, "reads"), 5);
+  EXPECT_EQ(number(strings, "writes"), 6);
+  EXPECT_EQ(number(strings, "samples"), 5);
+  EXPECT_EQ(number(strings, "stale_samples"), 3);
+  EXPECT_EQ(number(strings, "stale_ppm"), 600'000);
+  EXPECT_GE(number(strings, "saved_usec"), 100'000);
+  EXPECT_GE(number(strings, "stale_mean_usec"), 100'000);
+  EXPECT_THAT(strings, AllOf(HasSubstr("3 of 5 (too few)"), HasSubstr(R"("command" nil)")));
+  EXPECT_EQ(number(row("h:"), "stale_samples"), 1);
+}
+
+TEST_F(Advisor, AConnectionsOwnWriteIsNotStaleness) {
+  EXPECT_THAT(TestClient(cluster, follower, "main").packet({"SET a:1 x", "GET a:1"}),
+              ElementsAre("OK", "\"x\""));
+  const auto seen = row("a:");
+  EXPECT_EQ(number(seen, "samples"), 1);
+  EXPECT_EQ(number(seen, "stale_samples"), 0);
+  EXPECT_EQ(number(seen, "saved_usec"), 0);
+}
+
+TEST_F(Advisor, AFailedReadCountsAsStaleAndALocalOneAsNothing) {
+  cluster.isolate(follower);
+  EXPECT_THAT(cluster.ask(follower, "GET a:1"), StartsWith("-"));
+  EXPECT_EQ(cluster.ask(follower, "KV.AT prefix GET a:1"), "nil");
+  cluster.heal();
+  const auto seen = row("a:");
+  EXPECT_EQ(number(seen, "reads"), 2);
+  EXPECT_EQ(number(seen, "local_reads"), 1);
+  EXPECT_EQ(number(seen, "samples"), 1);
+  EXPECT_EQ(number(seen, "failed_samples"), 1);
+  EXPECT_EQ(number(seen, "stale_ppm"), 1'000'000);
+}
+
+TEST_F(Advisor, NoLockEscapesOnABusyNode) {
+  TestClient client(cluster, follower, "main");
+  client.packet(std::vector<std::string>(5000, "GET a:1"));
+  client.packet({"SET a:1 x NX", "SETNX a:2 x", "KV.IF 0 SET a:3 x", "MULTI", "HINCRBY a:4 f 1",
+                 "EXEC", "KV.ONCE OPEN 7", "KV.ONCE 7 1 INCR a:5", "WATCH a:6", "UNWATCH"});
+  const auto seen = row("a:");
+  EXPECT_LT(number(seen, "samples"), 1000);
+  EXPECT_EQ(number(seen, "locks"), 3);
+  EXPECT_EQ(number(seen, "counters"), 2);
+  EXPECT_EQ(number(seen, "watches"), 1);
+  EXPECT_THAT(seen, HasSubstr("KV.POLICY SET main a: lease"));
+}
+
+TEST_F(Advisor, ItsCommandMakesTheReadsLocal) {
+  TestClient client(cluster, follower, "main");
+  client.packet(std::vector<std::string>(50, "GET cache:1"));
+  EXPECT_THAT(row("cache:"), HasSubstr("KV.POLICY SET main cache: bounded:1s"));
+  ASSERT_EQ(client.ask("KV.POLICY SET main cache: bounded:1s"), "OK");
+  cluster.run_for(100ms);
+  client.ask("GET cache:1");
+  const auto seen = row("cache:");
+  EXPECT_EQ(number(seen, "local_reads"), 1);
+  EXPECT_THAT(seen, AllOf(HasSubstr(R"("level" "bounded:1000ms")"), HasSubstr(R"("command" nil)")));
+}
+
+TEST_F(Advisor, ComparesLeaderlessRecordsAndCountsEachConflictOnce) {
+  TestClient near(cluster, leader);
+  TestClient far(cluster, follower);
+  cluster.isolate(follower);
+  EXPECT_THAT(near.packet({"SET a:1 x", "SET b:1 x"}), ElementsAre("OK", "OK"));
+  EXPECT_EQ(far.ask("SET b:1 y"), "OK");
+  cluster.run_for(100ms);
+  cluster.heal();
+  EXPECT_THAT(far.packet({"KV.AT all GET a:1", "KV.AT all GET a:2"}), ElementsAre("\"x\"", "nil"));
+  ASSERT_TRUE(cluster.run_until([&] { return same_digests(cluster, 3); }));
+  const auto seen = row("a:");
+  EXPECT_EQ(number(seen, "samples"), 2);
+  EXPECT_EQ(number(seen, "stale_samples"), 1);
+  EXPECT_GE(number(seen, "stale_max_usec"), 90'000);
+  EXPECT_EQ(number(row("b:"), "conflicts"), 1);
+}
+
+TEST_F(Advisor, NamesSilentNodesAndResetsAllOthers) {
+  cluster.ask(follower, "GET a:1");
+  EXPECT_THAT(cluster.ask(leader, "KV.ADVISE"),
+              HasSubstr(R"("requests" 1 "nodes" [1 2 3] "silent_nodes" [])"));
+  EXPECT_THAT(cluster.ask(leader, "KV.ADVISE NONSENSE"), StartsWith("-ERR"));
+  EXPECT_NE(row("a:"), "");
+  EXPECT_EQ(cluster.ask(leader, "KV.ADVISE RESET"), "OK");
+  EXPECT_EQ(row("a:"), "");
+  cluster.isolate(follower);
+  EXPECT_THAT(cluster.ask(leader, "KV.ADVISE"),
+              HasSubstr(fmt::format(R"("silent_nodes" [{}])", follower)));
+  EXPECT_THAT(cluster.ask(leader, "KV.ADVISE RESET"), StartsWith("-UNKNOWN"));
+}
+
+TEST_F(Advisor, ForgetsADroppedKeyspace) {
+  ASSERT_EQ(cluster.ask(leader, "KV.KEYSPACE CREATE jobs ordered"), "OK");
+  TestClient(cluster, follower, "jobs").ask("INCR a:1");
+  EXPECT_EQ(number(row("a:"), "counters"), 1);
+  ASSERT_EQ(cluster.ask(leader, "KV.KEYSPACE DROP jobs"), "OK");
+  ASSERT_EQ(cluster.ask(leader, "KV.KEYSPACE CREATE jobs ordered"), "OK");
+  EXPECT_THAT(cluster.ask(leader, "KV.ADVISE"), Not(HasSubstr("jobs")));
+}
+
+TEST(AdvisorBeforeVersion7, IsRefused) {
+  TestCluster cluster(3);
+  cluster.old_programs = {3};
+  cluster.old_version = 6;
+  for (const std::uint32_t id : {1U, 2U, 3U}) {
+    cluster.crash(id);
+    cluster.start(id);
+  }
+  cluster.wait_leader();
+  EXPECT_THAT(cluster.ask(1, "KV.ADVISE"), StartsWith("-REFUSED"));
+}
+
+}  // namespace
+}  // namespace kvorum::node::advisor_test
