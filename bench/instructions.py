@@ -53,6 +53,7 @@ class Load(NamedTuple):
     request: Callable[[int, str], tuple[object, ...]]  # from a key's number and the script's SHA
     keyspace: str = "main"
     reads: bool = False
+    level: str = "default"  # of reads
 
 
 def set_request(number: int, _: str) -> tuple[object, ...]:
@@ -66,6 +67,7 @@ def get_request(number: int, _: str) -> tuple[object, ...]:
 LOADS = (
     Load("SET", set_request),
     Load("GET", get_request, reads=True),
+    Load("lease GET", get_request, reads=True, level="lease"),
     Load("HSET", lambda number, _: ("HSET", "hash", f"element:{number:012d}", VALUE)),
     Load("ZADD", lambda number, _: ("ZADD", "zset", 0, f"element:{number:012d}")),
     Load("LPUSH", lambda *_: ("LPUSH", "list", VALUE)),
@@ -184,13 +186,17 @@ class CountedCluster:
                 if isinstance(reply, RespError):
                     raise reply
 
-    def select(self, keyspace: str) -> None:
-        self.send([encode("SELECT", keyspace)] * CONNECTIONS, 1)
+    def select(self, load: Load) -> None:
+        self.send([encode("KV.LEVEL", "read", "default")] * CONNECTIONS, 1)
+        self.send([encode("SELECT", load.keyspace)] * CONNECTIONS, 1)
+        if load.level != "default":
+            self.clients[0].ask("KV.AT", load.level, "GET", key(0))  # fails if the build lacks it
+            self.send([encode("KV.LEVEL", "read", load.level)] * CONNECTIONS, 1)
 
     def prepare(self, load: Load) -> Optional[list[bytes]]:
         """Creates the load's keys and returns its requests; None if the build lacks the command."""
-        self.select(load.keyspace)
         try:
+            self.select(load)
             sha = self.clients[0].ask("SCRIPT", "LOAD", LIMITER) if "script" in load.name else ""
             fill = set_request if load.reads else load.request
             self.send([encode(*fill(number, sha)) for number in range(KEYS)], KEYS // CONNECTIONS)
@@ -219,7 +225,7 @@ class CountedCluster:
         return Count(counts.pop(self.leader), statistics.mean(counts.values()))
 
     def measure(self, load: Load, requests: list[bytes]) -> Count:
-        self.select(load.keyspace)
+        self.select(load)
         rounds = [self.run_round(requests) for _ in range(ROUNDS)]
         return Count(min(one.leader for one in rounds), min(one.follower for one in rounds))
 

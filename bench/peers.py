@@ -144,8 +144,12 @@ class Run:
                 peer.ask("SCRIPT", "LOAD", LIMITER)
             for load in valkey_loads.LOADS:
                 self.say(f"beside Valkey: {load.name}")
+                if load.lease:  # redis-benchmark cannot set a level, and its keys have this prefix
+                    ours.cluster.ask(ours.leader(), "KV.POLICY", "SET", "main", "key:", "lease")
                 self.measure_load(load, sha, {Ours.name: ours,
                                               **{name: peers[name] for name in load.peers}})
+                if load.lease:
+                    ours.cluster.ask(ours.leader(), "KV.POLICY", "DEL", "main", "key:")
 
     def measure_load(self, load, sha, systems):
         """Adds a row with the rate beside each peer, and one with the main thread's CPU time."""

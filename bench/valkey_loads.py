@@ -17,11 +17,12 @@ class Load:
     aims: dict[str, float]  # our rate divided by that peer's
     cpu_aim: float  # CPU time of our leader's main thread, divided by that of Valkey from memory
     eventual: bool = False
+    lease: bool = False
 
     @property
     def name(self) -> str:
         command = "rate-limiter script" if self.command == "script" else self.command.upper()
-        level = "eventual" if self.eventual else "linearizable"
+        level = "eventual" if self.eventual else "lease" if self.lease else "linearizable"
         return f"{level} {command}, 50 connections, P={self.depth}"
 
     @property
@@ -46,6 +47,7 @@ LOADS = (
     Load("set", 16, {SYNCING: 1.7}, 1.0),
     Load("get", 1, {FROM_MEMORY: 0.9}, 1.2),
     Load("get", 16, {FROM_MEMORY: 0.85}, 1.0),
+    Load("get", 1, {FROM_MEMORY: 0.95}, 1.2, lease=True),
     Load("hset", 16, {SYNCING: 1.2}, 1.2),
     Load("lpush", 16, {SYNCING: 1.4}, 1.2),
     Load("zadd", 16, {SYNCING: 1.0}, 1.2),

@@ -21,10 +21,10 @@ constexpr ModelKind kJudged[] = {
 #undef KVORUM_LEVEL
 };
 
-// Whether a get at `a` promises what one at `b` does: linearizable, then sequential, then causal,
-// then session; and linearizable, then bounded, then prefix, which sequential promises as well.
+// Whether a get at `a` guarantees what one at `b` does. From strong to weak: linearizable or lease,
+// sequential, causal, session. Bounded and sequential both guarantee prefix.
 bool promises(const Level& a, const Level& b) {
-  if (a == b || a.kind == LevelKind::kLinearizable) {
+  if (a == b || is_linearizable(a)) {
     return true;
   }
   switch (b.kind) {
@@ -50,8 +50,6 @@ std::optional<Level> level_of(const History& history, const Operation& op) {
   const auto level = parse_level(history.texts[op.level]);
   return level ? std::optional(*level) : std::nullopt;
 }
-
-bool is_leaderless(const Level& level) { return level.kind >= LevelKind::kEventual; }
 
 // Only an ordered keyspace executes such an operation.
 bool shows_ordered_key(const Operation& op, const std::optional<Level>& level) {
@@ -81,7 +79,8 @@ class Levels {
     }
     for (std::size_t i = 0; i < levels_.size(); ++i) {
       const auto& op = history.operations[i];
-      if (levels_[i] && is_leaderless(*levels_[i]) && !op.is_write() && ordered_.contains(op.key)) {
+      if (levels_[i] && counts_replicas(*levels_[i]) && !op.is_write() &&
+          ordered_.contains(op.key)) {
         levels_[i] = served_when_ordered(*levels_[i]);
         name(*levels_[i]);
       }
@@ -99,6 +98,9 @@ class Levels {
     auto levels = named_;
     std::stable_partition(levels.begin(), levels.end(),
                           [](const Level& level) { return level.kind != LevelKind::kSequential; });
+    // Lease and linearizable reads are checked together, and a violation names the weaker level.
+    std::stable_partition(levels.begin(), levels.end(),
+                          [](const Level& level) { return level.kind == LevelKind::kLease; });
     for (const auto& level : levels) {
       for (const auto& model : models_of(level)) {
         if (std::find(done.begin(), done.end(), model) != done.end() || !can_check(level, model)) {
@@ -196,7 +198,7 @@ class Levels {
 }  // namespace
 
 std::vector<Model> models_of(const Level& level) {
-  if (is_leaderless(level)) {
+  if (counts_replicas(level)) {
     constexpr Model kConvergence{ModelKind::kConvergence, 0};
     constexpr Model kQuorum{ModelKind::kQuorum, 0};
     const bool one = level.sloppy || (level.w == 1 && level.r == 1) ||

@@ -431,6 +431,7 @@ std::optional<std::uint8_t> requested_replicas(const Level& level, bool write, s
       }
       return count == 0 ? std::nullopt : std::optional(count);
     case LevelKind::kLinearizable:
+    case LevelKind::kLease:
       return majority;
     case LevelKind::kSequential:
     case LevelKind::kBounded:

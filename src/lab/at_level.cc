@@ -72,8 +72,8 @@ check::Model promised_model(const Scenario& scenario) {
     // No other model can check siblings.
     return {may_intersect ? check::ModelKind::kQuorum : check::ModelKind::kConvergence, 0};
   }
-  const bool has_larger_counts = level.kind >= LevelKind::kEventual &&
-                                 (scenario.w.value_or(1) > 1 || scenario.r.value_or(1) > 1);
+  const bool has_larger_counts =
+      counts_replicas(level) && (scenario.w.value_or(1) > 1 || scenario.r.value_or(1) > 1);
   return level.kind == LevelKind::kSession || may_intersect || has_larger_counts ||
                  has_other_levels(scenario)
              ? check::Model{check::ModelKind::kLevels, 0}

@@ -6,6 +6,7 @@
 #include "lab/latency.h"
 #include "lab/requests.h"
 #include "lab/variant.h"
+#include "model/level_table.h"
 
 namespace kvorum::lab {
 namespace {
@@ -65,7 +66,7 @@ bool kept_invariant(const LevelResult& result) {
 // The `w` and `r` settings of a variant replace the counts of its level.
 Level effective_level(const LevelResult& result) {
   auto level = result.level;
-  if (result.keyspace.leaderless() && level.kind >= LevelKind::kEventual && !level.sloppy) {
+  if (result.keyspace.leaderless() && counts_replicas(level) && !level.sloppy) {
     level.kind = LevelKind::kQuorum;
     level.w = result.keyspace.w;
     level.r = result.keyspace.r;

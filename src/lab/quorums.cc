@@ -6,6 +6,7 @@
 
 #include "check/quorum.h"
 #include "lab/form.h"
+#include "model/level_table.h"
 
 namespace kvorum::lab {
 namespace {
@@ -90,7 +91,7 @@ void record_quorums(RunRecord& record) {
     }
     if (formation->main.leaderless()) {
       operation.quorum = leaderless_quorum(record, formation->main, operation, *level);
-    } else if (level->kind >= LevelKind::kEventual) {
+    } else if (counts_replicas(*level)) {
       operation.quorum = ordered_quorum(record, operation, *level);
     }
   }

@@ -60,7 +60,7 @@ void read_keyspace(const Object& file, Scenario& scenario) {
   if (row_of(scenario.level.kind).own == OwnLevel::kNone || scenario.level.sloppy) {
     file.problem().add(file.path_of("level"),
                        "'{}' is for clients and requests; the cluster's own is linearizable, "
-                       "sequential, prefix, causal, eventual, one, quorum or all",
+                       "lease, sequential, prefix, causal, eventual, one, quorum or all",
                        to_string(scenario.level));
   }
   file.number("partitions", 1, Keyspace::kMaxPartitions, scenario.partitions);

@@ -314,11 +314,11 @@ TEST(ScenarioErrors, UnknownWords) {
       error_with(R"("consistency_level": "Lineariseable")"),
       "consistency_level: 'Lineariseable' is not a valid level; did you mean 'linearizable'?");
   EXPECT_EQ(error_with(R"("level": 5)"),
-            "level: '5' is not a valid level; the choices are linearizable, sequential, prefix, "
-            "causal, session, eventual, one, quorum, all");
+            "level: '5' is not a valid level; the choices are linearizable, lease, sequential, "
+            "prefix, causal, session, eventual, one, quorum, all");
   EXPECT_EQ(error_with(R"("level": "session")"),
             "level: 'session' is for clients and requests; the cluster's own is linearizable, "
-            "sequential, prefix, causal, eventual, one, quorum or all");
+            "lease, sequential, prefix, causal, eventual, one, quorum or all");
   EXPECT_EQ(error_with(R"("expect": {"model": "linearizible"})"),
             "expect.model: 'linearizible' is not a valid model; did you mean 'linearizable'?");
   EXPECT_EQ(error_with(R"("level": "one", "conflict": "lwww")"),

@@ -74,6 +74,7 @@ constexpr Word kRequestTypes[] = {
 constexpr Word kLevels[] = {
     {"linearizable", "linearizable"},
     {"linearizability", "linearizable"},
+    {"lease", "lease"},
     {"sequential", "sequential"},
     {"prefix", "prefix"},
     {"causal", "causal"},
@@ -108,10 +109,10 @@ constexpr Word kConflicts[] = {{"lww", "lww"}, {"siblings", "siblings"}, {"lexic
 constexpr Word kApplications[] = {
     {"counter", "counter"}, {"lock", "lock"}, {"cart", "cart"}, {"bank", "bank"}, {"post", "post"}};
 constexpr Word kVerbs[] = {
-    {"kill", "kill"},     {"stop", "stop"},   {"restart", "restart"}, {"pause", "pause"},
-    {"resume", "resume"}, {"cut", "cut"},     {"hold", "hold"},       {"delay", "delay"},
-    {"drop", "drop"},     {"disk", "disk"},   {"clock", "clock"},     {"release", "release"},
-    {"heal", "heal"},     {"reset", "reset"},
+    {"kill", "kill"},       {"stop", "stop"}, {"restart", "restart"}, {"pause", "pause"},
+    {"resume", "resume"},   {"cut", "cut"},   {"hold", "hold"},       {"delay", "delay"},
+    {"drop", "drop"},       {"disk", "disk"}, {"clock", "clock"},     {"rate", "rate"},
+    {"release", "release"}, {"heal", "heal"}, {"reset", "reset"},
 };
 
 constexpr WordList kFieldLists[] = {

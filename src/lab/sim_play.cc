@@ -178,7 +178,8 @@ Result<wire::Reply> SimVenue::ask(const std::vector<std::string>& words, bool is
 }
 
 Result<void> SimVenue::put_links(const FaultCommand& command, const std::string& words) {
-  if (command.verb == FaultCommand::Verb::kRule && is_of_node(command.kind)) {
+  if (command.verb == FaultCommand::Verb::kRule && is_of_node(command.kind) &&
+      command.kind != FaultKind::kRate) {
     return fail(ErrorCode::kGeneric, "'{}' is not simulated; it needs real processes", words);
   }
   cluster_.fault(command);

@@ -70,8 +70,9 @@ Result<Variant> parse_variant(std::string_view text) {
   const auto level = parse_level(parts.front());
   if (!level) {
     return fail(ErrorCode::kConfig,
-                "'{}' is not a consistency level: use linearizable, sequential, bounded:200ms, "
-                "prefix, causal, session, eventual, one, quorum, all, or counts such as w=2,r=2",
+                "'{}' is not a consistency level: use linearizable, lease, sequential, "
+                "bounded:200ms, prefix, causal, session, eventual, one, quorum, all, or counts "
+                "such as w=2,r=2",
                 printable(parts.front()));
   }
   Variant variant{to_string(*level), *level, {}};
@@ -131,6 +132,7 @@ Result<Scenario> apply_variant(Scenario scenario, const Variant& variant) {
 bool implies(const Level& strong, const Level& weak, std::uint32_t replicas) {
   const auto weak_sizes = quorum_sizes(weak, replicas);
   if (strong == weak || strong.kind == LevelKind::kLinearizable ||
+      (strong.kind == LevelKind::kLease && weak.kind != LevelKind::kLinearizable) ||
       weak_sizes == std::pair(1u, 1u)) {
     return true;
   }

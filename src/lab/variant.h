@@ -26,7 +26,7 @@ Result<std::vector<Variant>> parse_variants(std::string_view list);
 inline constexpr std::string_view kDefaultVariants = "eventual,sequential,linearizable";
 // One level of each kind.
 inline constexpr std::string_view kAllVariants =
-    "eventual,session,causal,quorum,all,prefix,bounded:200ms,sequential,linearizable";
+    "eventual,session,causal,quorum,all,prefix,bounded:200ms,sequential,lease,linearizable";
 
 // As at_level(), with the variant's settings. Fails if no keyspace can have them.
 Result<Scenario> apply_variant(Scenario scenario, const Variant& variant);

@@ -45,11 +45,17 @@ constexpr Shape kShapes[] = {
     {"drop", Verb::kRule, FaultKind::kDrop, kNodes | kChance | kOneway | kSeed | kFor},
     {"disk", Verb::kRule, FaultKind::kDisk, kOneNode | kTime | kFor},
     {"clock", Verb::kRule, FaultKind::kClock, kOneNode | kTime | kFor},
+    {"rate", Verb::kRule, FaultKind::kRate, kOneNode},
     {"release", Verb::kRelease, FaultKind::kHold, kNodes | kOneway},
     {"heal", Verb::kHeal, FaultKind::kCut, kMayNodes},
     {"reset", Verb::kHeal, FaultKind::kCut, kNoNodes},
     {"status", Verb::kStatus, FaultKind::kCut, kNoNodes},
 };
+
+std::optional<std::uint32_t> parse_percent(ByteView word) {
+  return word.ends_with('%') ? parse_number<std::uint32_t>(word.substr(0, word.size() - 1))
+                             : std::nullopt;
+}
 
 // Takes the words from the left and keeps the first error.
 class FaultParser {
@@ -83,6 +89,9 @@ class FaultParser {
     }
     if ((shape->takes & kChance) != 0) {
       command_.percent = chance();
+    }
+    if (shape->kind == FaultKind::kRate) {
+      command_.percent = rate();
     }
     while (!words_.empty() && !error_) {
       option(shape->takes);
@@ -156,13 +165,20 @@ class FaultParser {
 
   std::uint32_t chance() {
     const auto word = next("a chance");
-    const auto percent =
-        word.ends_with('%') ? parse_number<std::uint32_t>(ByteView(word).substr(0, word.size() - 1))
-                            : std::nullopt;
+    const auto percent = parse_percent(word);
     if (!percent || *percent > 100) {
       complain("'{}' is not a probability such as 20%, up to 100%", word);
     }
     return percent.value_or(0);
+  }
+
+  std::uint32_t rate() {
+    const auto word = next("a rate");
+    const auto percent = parse_percent(word).value_or(0);
+    if (percent == 0 || percent > 100) {
+      complain("'{}' is not a rate from 1% to 100%", word);
+    }
+    return percent;
   }
 
   void option(std::uint8_t takes) {

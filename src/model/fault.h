@@ -22,9 +22,10 @@ enum class FaultKind : std::uint8_t {
   // Of a node, not of a link: a and b are the same.
   kDisk,   // each batch of writes takes longer
   kClock,  // its wall clock is ahead, or behind
+  kRate,   // its monotonic clock runs slow
 };
 constexpr bool is_of_node(FaultKind kind) {
-  return kind == FaultKind::kDisk || kind == FaultKind::kClock;
+  return kind == FaultKind::kDisk || kind == FaultKind::kClock || kind == FaultKind::kRate;
 }
 
 // One KV.FAULT command, checked.

@@ -98,7 +98,8 @@ Result<Level> parse_level(ByteView word) {
     return *level;
   }
   return fail(ErrorCode::kLevel,
-              "'{}' is not a consistency level; try linearizable, sequential, prefix", lower_case);
+              "'{}' is not a consistency level; try linearizable, lease, sequential, prefix",
+              lower_case);
 }
 
 std::string to_string(const Level& level) {

@@ -43,5 +43,14 @@ constexpr const LevelRow& row_of(LevelKind kind) {
 inline bool is_ordered(const Level& level) { return row_of(level.kind).own == OwnLevel::kOrdered; }
 // Whether only an ordered keyspace provides it.
 inline bool needs_order(const Level& level) { return row_of(level.kind).ordered == level.kind; }
+// `lease` is linearizable as long as clocks keep their bound (raft/lease.h).
+inline bool is_linearizable(const Level& level) {
+  return level.kind == LevelKind::kLinearizable || level.kind == LevelKind::kLease;
+}
+// Whether the level is defined by the number of replicas that a request waits for.
+inline bool counts_replicas(const Level& level) {
+  return level.kind == LevelKind::kEventual || level.kind == LevelKind::kQuorum ||
+         level.kind == LevelKind::kAll;
+}
 
 }  // namespace kvorum

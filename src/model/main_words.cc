@@ -15,8 +15,8 @@ Result<Level> parse_main_level(const std::string& word) {
     return level;
   }
   return fail(ErrorCode::kConfig,
-              "'{}' is not a valid default level: use linearizable, sequential, prefix (ordered), "
-              "or eventual, one, causal, quorum, all (leaderless)",
+              "'{}' is not a valid default level: use linearizable, lease, sequential, prefix "
+              "(ordered), or eventual, one, causal, quorum, all (leaderless)",
               word);
 }
 

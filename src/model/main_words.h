@@ -20,8 +20,8 @@ struct MainWords {
   std::optional<std::string> conflict = {}, durability = {};
 };
 
-// linearizable, sequential, prefix (ordered), or eventual, one, causal, quorum, all and counts
-// (leaderless). Otherwise the error says why not.
+// linearizable, lease, sequential, prefix (ordered), or eventual, one, causal, quorum, all and
+// counts (leaderless). Otherwise the error says why not.
 Result<Level> parse_main_level(const std::string& word);
 Result<Keyspace> describe_main(const MainWords& words, std::size_t members);
 

@@ -65,6 +65,7 @@ bool FaultLine::lost(const node::FaultRule& rule, std::size_t bytes) {
     case FaultKind::kCut:
     case FaultKind::kDisk:
     case FaultKind::kClock:
+    case FaultKind::kRate:
       return false;  // a cut link's connections are closed; the others are of no link
   }
   ++rule.use->messages;

@@ -6,8 +6,10 @@
 #include <atomic>
 #include <boost/asio/post.hpp>
 #include <functional>
+#include <mutex>
 #include <utility>
 
+#include "base/scaled_clock.h"
 #include "base/time.h"
 #include "net/socket.h"
 
@@ -32,21 +34,40 @@ class Loop {
     }
   }
 
-  // Monotonic time goes on while the machine sleeps: log time runs by it. Asio's timers do not, so
-  // they are set with expires_after().
+  // Monotonic time goes on while the machine sleeps: log time and leases run by it. Asio's timers
+  // do not, so they are set with expires_after().
   static Now now() {
-    timespec mono{};
-    clock_gettime(CLOCK_BOOTTIME, &mono);
     const auto wall = std::chrono::system_clock::now().time_since_epoch() + skew_.load();
-    return {Instant(std::chrono::seconds(mono.tv_sec) + Duration(mono.tv_nsec)),
+    return {is_scaled_ ? scaled_time() : boot_time(),
             WallMs(std::chrono::duration_cast<std::chrono::milliseconds>(wall).count())};
   }
   // The process's wall clock is so much ahead from now on (KV.FAULT clock).
   static void skew(Duration ahead) { skew_ = ahead; }
+  // The process's monotonic clock runs at this rate from now on (KV.FAULT rate).
+  static void set_clock_rate(std::uint32_t percent) {
+    if (is_scaled_ || percent != ScaledClock::kFullRate) {
+      const std::scoped_lock lock(scaled_mutex_);
+      scaled_.set_rate(percent, boot_time());
+      is_scaled_ = true;
+    }
+  }
 
  private:
+  static Instant boot_time() {
+    timespec time{};
+    clock_gettime(CLOCK_BOOTTIME, &time);
+    return Instant(std::chrono::seconds(time.tv_sec) + Duration(time.tv_nsec));
+  }
+  [[gnu::cold]] static Instant scaled_time() {
+    const std::scoped_lock lock(scaled_mutex_);
+    return scaled_.at(boot_time());
+  }
+
   static constexpr int kOneThread = 1;
   static inline std::atomic<Duration> skew_ = Duration();
+  static inline std::atomic<bool> is_scaled_ = false;
+  static inline std::mutex scaled_mutex_;
+  static inline ScaledClock scaled_;
 
   asio::io_context io_{kOneThread};
   std::function<void()> turn_;

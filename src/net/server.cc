@@ -276,14 +276,17 @@ void Server::Impl::apply_faults() {
     peers_.close_cut();
     Duration disk{};
     Duration clock{};
+    auto rate = ScaledClock::kFullRate;
     for (const auto& rule : *out_.fault_rules) {
       disk = rule.kind == FaultKind::kDisk ? rule.delay : disk;
       clock = rule.kind == FaultKind::kClock ? rule.delay : clock;
+      rate = rule.kind == FaultKind::kRate ? rule.percent : rate;
     }
     disk_->slow(disk);
     fetcher_->slow(disk);
     ingester_->slow(disk);
     Loop::skew(clock);
+    Loop::set_clock_rate(rate);
   }
   for (const auto& call : out_.fault_calls) {
     const auto* const to = link(call.to);

@@ -99,7 +99,7 @@ kvorum_library(node
         tests/credentials_test.cc tests/dropped_keyspace_test.cc tests/fault_test.cc
         tests/fence_test.cc tests/figures_test.cc tests/forming_test.cc tests/integrity_test.cc
         tests/keyspaces_test.cc tests/leaderless_session_test.cc tests/leaderless_test.cc
-        tests/script_catalog_test.cc tests/reply_size_test.cc
+        tests/lease_test.cc tests/script_catalog_test.cc tests/reply_size_test.cc
         tests/memory_test.cc tests/quota_test.cc tests/script_caller_test.cc tests/space_test.cc
         tests/test_cluster.cc tests/transaction_test.cc tests/users_test.cc tests/version_test.cc
         tests/once_test.cc tests/wait_test.cc tests/voters_test.cc tests/walk_test.cc

@@ -16,7 +16,7 @@ std::string in_words(Duration time) {
 
 std::string amounts(const FaultRule& rule) {
   std::string text;
-  if (is_of_node(rule.kind)) {
+  if (rule.kind == FaultKind::kDisk || rule.kind == FaultKind::kClock) {
     text += ' ' + in_words(rule.delay);
   }
   if (rule.kind == FaultKind::kDelay) {
@@ -24,7 +24,7 @@ std::string amounts(const FaultRule& rule) {
     text += rule.jitter > Duration() ? " jitter " + in_words(rule.jitter) : "";
     text += rule.unordered ? " unordered" : "";
   }
-  if (rule.kind == FaultKind::kDrop) {
+  if (rule.kind == FaultKind::kDrop || rule.kind == FaultKind::kRate) {
     text += fmt::format(" {}%", rule.percent);
   }
   if (rule.kind == FaultKind::kDrop || rule.jitter > Duration()) {
@@ -50,6 +50,8 @@ std::pair<ByteView, ByteView> words_of(FaultKind kind) {
       return {"disk", ""};
     case FaultKind::kClock:
       return {"clock", ""};
+    case FaultKind::kRate:
+      return {"rate", ""};
   }
   return {"?", "?"};
 }

@@ -37,6 +37,7 @@ Index Raft::Core::append_own(EntryType type, SharedBytes payload) {
   entry.cache_checksum();
   const Index index = entry.index;
   if (type == EntryType::kConfig) {
+    end_lease();
     note_config(entry);
   }
   for (auto& [id, peer] : peers_) {
@@ -335,6 +336,7 @@ void Raft::Core::on_lost_data(Peer& peer, const Message& message) {
   peer.lost_below = std::max(peer.lost_below.value_or(Index()), peer.match);
   peer.match = Index();
   peer.read_round = 0;
+  peer.promised_at = Instant::min();
   peer.commit_told = Index();
   peer.retry_wait = Duration::zero();
   const Index hint = std::min(message.hint_index, log_.last().prev());

@@ -52,6 +52,7 @@ void Raft::Core::send_heartbeat(Peer& peer) {
   Message beat = make(MessageType::kHeartbeat, peer.node);
   beat.commit = std::min(peer.match, log_.commit());
   beat.round = read_round_;
+  beat.sent_at = leases_enabled_ ? now_.mono : Instant();
   peer.commit_told = std::max(peer.commit_told, beat.commit);
   send(std::move(beat));
 }
@@ -60,6 +61,7 @@ void Raft::Core::on_heartbeat(const Message& message) {
   follow_commit(message.commit);
   Message reply = make(MessageType::kHeartbeatReply, message.from);
   reply.round = message.round;
+  promise_lease(message, reply);
   if (message.commit > log_.last()) {
     reply.reject = true;
     reply.hint_index = log_.end().index;
@@ -77,6 +79,7 @@ void Raft::Core::on_heartbeat_reply(const Message& message) {
     on_lost_data(*peer, message);
   } else {
     peer->read_round = std::max(peer->read_round, std::min(message.round, read_round_));
+    on_lease_promise(*peer, message);
   }
 }
 

@@ -39,6 +39,9 @@ class Raft::Core {
   void step(const Trust& trust);
   // read.cc
   void read_barrier(std::uint64_t tag, Now now);
+  void lease_barrier(std::uint64_t tag, Now now);
+  // lease.cc
+  bool has_lease(Instant now) const;
   // elect.cc
   void transfer(NodeId target, Now now);
   void stand(Now now);
@@ -51,6 +54,7 @@ class Raft::Core {
     return log_.bytes();
   }
   void set_tracing(bool on) { tracing_ = on; }
+  void enable_leases() { leases_enabled_ = options_.leases; }
   Role role() const { return role_; }
   Term term() const { return term_; }
   NodeId leader() const { return leader_; }
@@ -74,6 +78,7 @@ class Raft::Core {
   struct Read {
     NodeId from;
     std::uint64_t tag = 0;
+    bool accepts_lease = false;
   };
   struct ReadRound {
     std::uint64_t round = 0;
@@ -181,11 +186,21 @@ class Raft::Core {
   void on_read_index_reply(const Message& message);
   bool open_read_round();
   void confirm_reads();
-  void answer_read(const Read& read, Index index);
+  void add_read(const Read& read);
+  void answer_read(const Read& read, Index index, bool by_lease);
   void ask_leader_for_reads();
+  void send_read_batch(bool accepts_lease);
   void fail_own_reads();
   void fail_read_batches();
   void expire_read_batches();
+
+  // lease.cc
+  bool has_promised() const { return now_.mono < promised_until_; }
+  void assume_promise();
+  void promise_lease(const Message& heartbeat, Message& reply);
+  void on_lease_promise(Peer& peer, const Message& reply);
+  void give_up_lease();
+  void end_lease();
 
   // snapshot.cc
   void begin_snapshot(Peer& peer);
@@ -255,6 +270,11 @@ class Raft::Core {
   std::uint64_t read_round_ = 0;
   std::deque<ReadBatch> batches_;
   std::uint64_t read_batch_ = 0;
+
+  // Leases.
+  bool leases_enabled_ = false;
+  Instant promised_until_ = Instant::min();  // it neither votes nor stands before, in any term
+  Instant lease_after_ = Instant::min();     // as leader: only later heartbeats give it a lease
 
   // Follower.
   std::optional<Index> ack_;          // the turn's acks are cumulative: one goes out

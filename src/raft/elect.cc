@@ -31,10 +31,11 @@ bool Raft::Core::leader_is_alive() const {
          (leader_ && now_.mono < alive_at + options_.election_timeout + grace());
 }
 
-// Raft paper, 5.2: drawn anew each time, so that split votes are rare.
+// The timeout is random, so that split votes are rare (Raft paper, 5.2). It never ends within a
+// promise to a leader.
 void Raft::Core::arm_election_timer() {
   const auto spread = static_cast<std::uint64_t>(options_.election_timeout.count());
-  election_at_ = now_.mono + grace() + options_.election_timeout +
+  election_at_ = std::max(now_.mono + grace() + options_.election_timeout, promised_until_) +
                  Duration(static_cast<Duration::rep>(prng_.below(spread)));
 }
 
@@ -147,6 +148,7 @@ void Raft::Core::become_leader() {
   votes_.clear();
   incoming_.reset();
   led_since_ = now_.mono;
+  lease_after_ = Instant::min();
   heartbeat_at_ = now_.mono + options_.heartbeat;  // the first entry goes out at once
   // Raft paper, section 8: entries of earlier terms commit with the first one of this term, and so
   // do reads begin.
@@ -274,7 +276,7 @@ Instant Raft::Core::quorum_lost_at() const {
 
 void Raft::Core::stand(Now now) {
   now_ = now;
-  if (role_ == Role::kFollower && !leader_ && can_stand()) {
+  if (role_ == Role::kFollower && !leader_ && can_stand() && !has_promised()) {
     become_pre_candidate();
   }
 }
@@ -317,6 +319,7 @@ void Raft::Core::advance_transfer() {
     transfer_.reset();
   } else if (peer->match == log_.last()) {
     transfer_->told = true;
+    give_up_lease();
     send(make(MessageType::kTimeoutNow, peer->node));
   }
 }

@@ -5,6 +5,7 @@
 #include <map>
 #include <vector>
 
+#include "base/time.h"
 #include "model/entry.h"
 
 namespace kvorum::raft {
@@ -69,6 +70,11 @@ struct Message {
   Index commit;     // leader's commit index, as far as the receiver may know of it
   bool reject = false;
   bool force = false;
+  // kReadIndex: the leader may answer from its lease; kReadIndexReply: it did.
+  bool by_lease = false;
+  // kHeartbeat: the leader's clock, if it asks for a lease; the reply echoes it as its promise
+  // (raft/lease.h). Otherwise zero.
+  Instant sent_at;
   Index hint_index;  // kAppendReply on rejection: best guess where the logs agree, and its term
   Term hint_term;
   std::uint64_t round = 0;  // kHeartbeat and reply: read round that this confirms

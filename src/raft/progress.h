@@ -83,9 +83,10 @@ struct Peer {
   Duration snapshot_pause{};  // before a new transfer, if it rejects this one
 
   Instant last_heard;
-  Instant moved_at = Instant::min();  // bytes of a long message from it, or to it
-  Instant retry_at = Instant::max();  // when what was sent counts as lost
-  Duration retry_wait{};              // doubles from try to try; zero: at its beginning
+  Instant promised_at = Instant::min();  // the newest send time of a heartbeat that it echoed
+  Instant moved_at = Instant::min();     // bytes of a long message from it, or to it
+  Instant retry_at = Instant::max();     // when what was sent counts as lost
+  Duration retry_wait{};                 // doubles from try to try; zero: at its beginning
 
   std::uint64_t read_round = 0;      // highest heartbeat round it answered
   std::int64_t catch_up_credit = 0;  // bytes; see Raft::Core::replicate()

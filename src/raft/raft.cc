@@ -60,6 +60,9 @@ bool Raft::propose(EntryType type, SharedBytes payload, NodeId notify, Now now) 
   return core_->propose(type, std::move(payload), notify, now);
 }
 void Raft::read_barrier(std::uint64_t tag, Now now) { core_->read_barrier(tag, now); }
+void Raft::lease_barrier(std::uint64_t tag, Now now) { core_->lease_barrier(tag, now); }
+void Raft::enable_leases() { core_->enable_leases(); }
+bool Raft::has_lease(Instant now) const { return core_->has_lease(now); }
 void Raft::transfer(NodeId target, Now now) { core_->transfer(target, now); }
 void Raft::stand(Now now) { core_->stand(now); }
 void Raft::skip(Term term, Now now) { core_->skip(term, now); }
@@ -125,6 +128,7 @@ Raft::Core::Core(const Options& options, Restored restored, Now now)
                static_cast<std::uint64_t>(now.mono.time_since_epoch().count()));
   read_batch_ = numbers.next();
   shown_ = {role_, leader_, term_};
+  assume_promise();
   arm_election_timer();
 }
 
@@ -170,6 +174,10 @@ bool Raft::Core::admit(const Message& message) {
       if (role_ == Role::kFollower && message.from != leader_ && message.round == kMissesNodes) {
         unled_.push_back(message.from);
       }
+      return false;
+    }
+    if (!message.force && has_promised()) {
+      trace("ignores n{}: a leader may still have a lease", message.from.value());
       return false;
     }
     if (!trusts(message.from) && !message.disk && !KVORUM_MUTANT(kVoteWithoutDisk)) {

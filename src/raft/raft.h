@@ -29,6 +29,8 @@ struct Options {
   std::uint64_t seed = 1;             // of the election jitter
   Duration election_timeout = 300ms;  // drawn anew from [1, 2) times this for each wait
   Duration heartbeat = 50ms;
+  // Whether the group can ever have leases (raft/lease.h). It must not change between starts.
+  bool leases = false;
   std::size_t append_bytes =
       std::size_t{1} << 20;  // one kAppend carries no more than this, but at least one entry
   // Of committed entries, per follower and drain(); the rest follows within a millisecond.
@@ -110,6 +112,7 @@ struct SnapshotWrite {  // a received chunk. With `last`, install: switch rows a
 struct ReadReady {  // reads with this tag may be served once applied >= index
   std::uint64_t tag = 0;
   Index index;
+  bool by_lease = false;  // no majority was asked
 };
 
 // The effects of one turn. The caller clears and reuses it. Order of work: hand `persist` to the
@@ -206,6 +209,13 @@ class Raft {
   // failed_reads. At a follower it asks the leader. Never before the leader committed an entry of
   // its own term; never with a confirmation round that began before this call (thesis, 6.4).
   void read_barrier(std::uint64_t tag, Now now);
+  // The same, but a leader that has a lease answers without a round.
+  void lease_barrier(std::uint64_t tag, Now now);
+  // From now on, this node's heartbeats ask for a lease. All members must understand them.
+  void enable_leases();
+  // Whether this node leads and no other can, so that commit() covers every acknowledged write.
+  // `now` must have been read after the request arrived.
+  bool has_lease(Instant now) const;
 
   // Stands for election now, if nobody leads and it may.
   void stand(Now now);

@@ -12,11 +12,24 @@ void Raft::Core::read_barrier(std::uint64_t tag, Now now) {
   reads_.push_back({options_.self, tag});
 }
 
+void Raft::Core::lease_barrier(std::uint64_t tag, Now now) {
+  now_ = now;
+  add_read({options_.self, tag, true});
+}
+
+void Raft::Core::add_read(const Read& read) {
+  if (read.accepts_lease && has_lease(now_.mono)) {
+    answer_read(read, log_.commit(), true);
+  } else {
+    reads_.push_back(read);
+  }
+}
+
 // ---- The leader.
 
 void Raft::Core::on_read_index(const Message& message) {
   if (role_ == Role::kLeader) {
-    reads_.push_back({message.from, message.tag});
+    add_read({message.from, message.tag, message.by_lease});
     return;
   }
   Message reply = make(MessageType::kReadIndexReply, message.from);
@@ -55,15 +68,15 @@ void Raft::Core::confirm_reads() {
          (rounds_.front().round <= confirmed || KVORUM_MUTANT(kReadWithoutQuorum))) {
     trace("read round {} is confirmed at {}", rounds_.front().round, rounds_.front().index.value());
     for (const Read& read : rounds_.front().reads) {
-      answer_read(read, rounds_.front().index);
+      answer_read(read, rounds_.front().index, false);
     }
     rounds_.pop_front();
   }
 }
 
-void Raft::Core::answer_read(const Read& read, Index index) {
+void Raft::Core::answer_read(const Read& read, Index index, bool by_lease) {
   if (read.from == options_.self) {
-    reads_ready_.push_back({read.tag, index});
+    reads_ready_.push_back({read.tag, index, by_lease});
     return;
   }
   Peer* peer = find_peer(read.from);
@@ -73,6 +86,7 @@ void Raft::Core::answer_read(const Read& read, Index index) {
   Message reply = make(MessageType::kReadIndexReply, read.from);
   reply.tag = read.tag;
   reply.log_index = index;
+  reply.by_lease = by_lease;
   reply.commit = std::min(peer->match, log_.commit());
   peer->commit_told = std::max(peer->commit_told, reply.commit);
   peer->notify =
@@ -101,18 +115,31 @@ void Raft::Core::fail_own_reads() {
 
 // ---- The follower.
 
-// One message for all reads of the turn. Without a leader they wait for one.
+// Sends one message for the reads that accept a lease, and one for the others. Without a leader,
+// they wait for one.
 void Raft::Core::ask_leader_for_reads() {
   if (reads_.empty() || !leader_) {
     return;
   }
-  ReadBatch batch{++read_batch_, now_.mono + options_.election_timeout, {}};
-  for (const Read& read : reads_) {
-    batch.tags.push_back(read.tag);
-  }
+  send_read_batch(false);
+  send_read_batch(true);
   reads_.clear();
+}
+
+void Raft::Core::send_read_batch(bool accepts_lease) {
+  ReadBatch batch{0, now_.mono + options_.election_timeout, {}};
+  for (const Read& read : reads_) {
+    if (read.accepts_lease == accepts_lease) {
+      batch.tags.push_back(read.tag);
+    }
+  }
+  if (batch.tags.empty()) {
+    return;
+  }
+  batch.number = ++read_batch_;
   Message ask = make(MessageType::kReadIndex, leader_);
   ask.tag = batch.number;
+  ask.by_lease = accepts_lease;
   send(std::move(ask));
   batches_.push_back(std::move(batch));
 }
@@ -127,7 +154,7 @@ void Raft::Core::on_read_index_reply(const Message& message) {
     if (message.reject) {
       failed_reads_.push_back(tag);
     } else {
-      reads_ready_.push_back({tag, message.log_index});
+      reads_ready_.push_back({tag, message.log_index, message.by_lease});
     }
   }
   batches_.erase(batch);

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 
+#include "base/scaled_clock.h"
 #include "base/time.h"
 
 namespace kvorum::sim {
@@ -22,15 +23,21 @@ class Clock {
 
   Now now(Instant true_time) const {
     const auto mono = scale(true_time.time_since_epoch().count(), rate_, kMillion);
-    return {Instant(Duration(mono) + 1s), WallMs(kEpochMs + offset_ms_ + mono / 1'000'000)};
+    return {scaled_.at(Instant(Duration(mono) + 1s)),
+            WallMs(kEpochMs + offset_ms_ + mono / 1'000'000)};
   }
   // The earliest true time at which the monotonic clock reads `local`.
   Instant true_time(Instant local) const {
     if (local == Instant::max()) {
       return local;
     }
-    const auto mono = (local - Instant(1s)).count();
+    const auto mono = (scaled_.source_time(local) - Instant(1s)).count();
     return Instant(Duration(scale(mono, kMillion, rate_) + 1));
+  }
+  // Slows the monotonic clock down, on top of its drift.
+  void set_rate(std::uint32_t percent, Instant true_time) {
+    const Duration mono(scale(true_time.time_since_epoch().count(), rate_, kMillion));
+    scaled_.set_rate(percent, Instant(mono + 1s));
   }
   void jump(std::int64_t ms) { offset_ms_ += ms; }
   void set_offset(std::int64_t ms) { offset_ms_ = ms; }
@@ -43,6 +50,7 @@ class Clock {
 
   std::int64_t rate_ = kMillion;
   std::int64_t offset_ms_ = 0;
+  ScaledClock scaled_;
 };
 
 }  // namespace kvorum::sim

@@ -81,6 +81,18 @@ void Cluster::stop(NodeId node) {
   servers_.at(node)->stop();
 }
 
+void Cluster::fault(const FaultCommand& command) {
+  if (command.verb == FaultCommand::Verb::kRule && command.kind == FaultKind::kRate) {
+    return servers_.at(command.a)->set_clock_rate(command.percent);
+  }
+  for (const auto& [id, server] : servers_) {
+    if (command.verb == FaultCommand::Verb::kHeal && command.covers(id, id)) {
+      server->set_clock_rate(ScaledClock::kFullRate);
+    }
+  }
+  network_.fault(command);
+}
+
 void Cluster::freeze(NodeId node, bool on) { servers_.at(node)->freeze(on); }
 
 void Cluster::on_turn(NodeId node, const node::Output& out) {

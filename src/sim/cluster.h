@@ -57,7 +57,7 @@ class Cluster final : public Access, private Hosts, private ServerHost {
   void stop(NodeId node);     // takes its time: over when it no longer runs
   void freeze(NodeId node, bool on);
   bool running(NodeId node) const override { return servers_.at(node)->running(); }
-  void fault(const FaultCommand& command) { network_.fault(command); }
+  void fault(const FaultCommand& command);  // a rule for links, or a clock rate
 
   // The next event. False: none is left, or something broke.
   bool step() { return failure_ == Failure::kNone && events_.step(); }

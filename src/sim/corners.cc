@@ -54,6 +54,10 @@ constexpr std::string_view kCorners[] = {
      "clog_ms=100 cut_ms=1500 fault_for_ms=500"},
     // A backup's markers reach some leaders late, while writes go on through other nodes.
     {"nodes=5 partitions=4 backup_ms=50 clog_ms=100 fault_for_ms=200"},
+    // A leader with a lease does not hear that it was replaced. Writes are rare, so that a node
+    // that has missed heartbeats can still win an election.
+    {"clients=8 operations=12000 keys=1 think_us=40000 give_up_ms=300 read_percent=99 "
+     "change_percent=0 lease_percent=100 lease_fault_ms=1000 faults_end_ms=60000"},
 };
 
 }  // namespace

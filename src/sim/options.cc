@@ -53,6 +53,7 @@ constexpr OptionInfo kTable[] = {
     {"pipeline", &Options::pipeline, 1, 1024},
     {"think_us", &Options::think_us, 0, 1000 * kMillion},
     {"weak_percent", &Options::weak_percent, 0, 100},
+    {"lease_percent", &Options::lease_percent, 0, 100},
     {"give_up_ms", &Options::give_up_ms, 1, kHour},
     {"hang_up_ppm", &Options::hang_up_ppm, 0, kMillion},
     {"consumers", &Options::consumers, 0, 4096},
@@ -95,6 +96,7 @@ constexpr OptionInfo kTable[] = {
     {"disk_full_ms", &Options::disk_full_ms, 0, kHour},
     {"disk_lost_ms", &Options::disk_lost_ms, 0, kHour},
     {"clock_ms", &Options::clock_ms, 0, kHour},
+    {"lease_fault_ms", &Options::lease_fault_ms, 0, kHour},
     {"unmount_ms", &Options::unmount_ms, 0, kHour},
     {"other_list", &Options::other_list, 0, 1},
     {"fault_for_ms", &Options::fault_for_ms, 1, kHour},
@@ -414,6 +416,7 @@ Options draw(std::uint64_t seed) {
   draw_disks(disks, options);
   options.consumers = Draw(chance_of(seed, "queues")).maybe(15, {2, 6, 12});
   options.subscribers = Draw(chance_of(seed, "pub/sub")).maybe(15, {2, 5});
+  options.lease_percent = Draw(chance_of(seed, "leases")).maybe(30, {50, 100});
   options.exec_percent = Draw(chance_of(seed, "transactions")).maybe(30, {10, 40});
   options.script_percent = Draw(chance_of(seed, "scripts")).maybe(30, {5, 30});
   // Short slices, so that faults meet work that is suspended.

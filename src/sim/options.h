@@ -55,6 +55,7 @@ struct Options {
   std::int64_t pipeline = 1;         // requests that a client has open at most
   std::int64_t think_us = 1000;      // mean pause of a client between requests
   std::int64_t weak_percent = 50;    // of reads: sequential, prefix or another weaker level
+  std::int64_t lease_percent = 0;    // of the other reads: at `lease`
   std::int64_t give_up_ms = 2000;    // after which a client no longer waits for an answer
   std::int64_t hang_up_ppm = 0;      // chance that a client leaves right after a request
 
@@ -111,6 +112,7 @@ struct Options {
   std::int64_t disk_lost_ms = 0;  // damage that a checksum finds, or an empty disk
   std::int64_t disk_full_ms = 0;
   std::int64_t clock_ms = 0;           // jumps of the wall clock
+  std::int64_t lease_fault_ms = 0;     // aimed at leases (sim/leases.h)
   std::int64_t unmount_ms = 0;         // a majority comes up with empty disks, for a while
   std::int64_t other_list = 0;         // 1: at first one node's configuration names it alone
   std::int64_t fault_for_ms = 1000;    // mean length of a fault

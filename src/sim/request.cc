@@ -87,6 +87,9 @@ Request RequestMaker::read(Prng& prng) {
     const auto& level = kWeak[prng.below(std::size(kWeak))];
     request.args = {"KV.AT", level.asked, "GET", name};
     request.record.level = level.judged;
+  } else if (options_.lease_percent > 0 && prng.chance(bound_of(options_.lease_percent), 100)) {
+    request.args = {"KV.AT", "lease", "GET", name};
+    request.record.level = "lease";
   } else {
     request.args = {"GET", name};
     request.record.level = "linearizable";

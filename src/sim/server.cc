@@ -124,6 +124,7 @@ void Server::start() {
   }
   options.observer = observer_;
   options.init = options_.spares == 0 || (joined_.version == 0 && !wiped());
+  clock_.set_rate(ScaledClock::kFullRate, events_.now());
   auto opened = node::Node::open(options, *store_, *this, clock_.now(events_.now()));
   if (!opened && opened.error().code == ErrorCode::kIdentity) {
     retire();
@@ -225,6 +226,14 @@ void Server::freeze(bool on) {
   frozen_ = on && running();
   if (!frozen_ && running()) {
     schedule(std::max(events_.now() + kWakeUp, busy_until_));
+  }
+}
+
+void Server::set_clock_rate(std::uint32_t percent) {
+  clock_.set_rate(percent, events_.now());
+  if (running() && wake_at_ != Instant::max()) {
+    wake_at_ = clock_.true_time(out_.wake_at);
+    schedule(std::max({wake_at_, events_.now(), busy_until_}));
   }
 }
 

@@ -74,6 +74,7 @@ class Server final : private node::Connections {
   void freeze(bool on);  // SIGSTOP: no turns, while its clocks run on
   void slow(std::int64_t factor) { factor_ = factor; }
   Clock& clock() { return clock_; }
+  void set_clock_rate(std::uint32_t percent);                        // until its next start
   void observe(node::Observer& observer) { observer_ = &observer; }  // from the next start on
 
   NodeId id() const { return id_; }

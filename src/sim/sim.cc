@@ -10,6 +10,7 @@
 #include "sim/cluster.h"
 #include "sim/features.h"
 #include "sim/free_load.h"
+#include "sim/leases.h"
 #include "sim/nemesis.h"
 #include "sim/operator.h"
 #include "sim/pubsub_load.h"
@@ -36,6 +37,7 @@ class World final : private Audience {
         nemesis_(cluster_, [this] { return operator_.allows_disk_loss(); }),
         operator_(cluster_, [this] { return nemesis_.all_whole(); }),
         features_(cluster_, nemesis_, operator_, sink),
+        leases_(features_.caller()),
         workload_(options_, cluster_.events(), cluster_.trace(), cluster_,
                   [this](const std::string& why) { fail("replies", why); }),
         queues_(options_, cluster_.events(), cluster_,
@@ -96,6 +98,7 @@ class World final : private Audience {
     tracks_versions() ? versions_.started(server) : void();
   }
   void turned(const Server& server) override {
+    leases_.check(server);
     tracks_versions() ? versions_.turn(server, cluster_.now()) : void();
   }
   void exited(NodeId node, bool disk_damaged) override { nemesis_.exited(node, disk_damaged); }
@@ -118,6 +121,7 @@ class World final : private Audience {
   Nemesis nemesis_;
   Operator operator_;
   Features features_;
+  Leases leases_;
   Workload workload_;
   QueueLoad queues_;
   PubSubLoad pubsub_;
@@ -183,12 +187,16 @@ Outcome World::run() {
       [this](const FreeRefusal& refusal) { versions_.refused(refusal, cluster_.now()); });
   free_load_.start();
   nemesis_.begin();
+  leases_.start();
   operator_.begin();
   // The checks of leaderless replies assume that a majority survives.
-  const auto faults_end =
-      features_.run(Instant(milliseconds(options_.faults_end_ms)), [this] { free_load_.stop(); });
+  const auto faults_end = features_.run(Instant(milliseconds(options_.faults_end_ms)), [this] {
+    free_load_.stop();
+    leases_.stop();
+  });
   run_until(faults_end, [this] { return idle(); });
   nemesis_.end();
+  leases_.stop();
   operator_.end();
   features_.stop();
   workload_.calm();
@@ -231,6 +239,7 @@ void World::tell(Outcome& outcome) {
   outcome.counts = nemesis_.counts();
   outcome.counts.insert(operator_.counts().begin(), operator_.counts().end());
   outcome.counts.merge(features_.counts());
+  outcome.counts.insert(leases_.counts().begin(), leases_.counts().end());
   outcome.queue_history = queues_.take_history();
   outcome.counts["jobs delivered"] = queues_.delivered();
   outcome.counts["messages delivered"] = pubsub_.delivered();

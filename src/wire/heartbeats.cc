@@ -1,5 +1,7 @@
 #include "wire/heartbeats.h"
 
+#include <algorithm>
+
 #include "base/check.h"
 #include "base/codec.h"
 #include "wire/peer_frame.h"
@@ -10,9 +12,9 @@ namespace {
 bool is_plain_heartbeat(const raft::Message& message) {
   return (message.type == raft::MessageType::kHeartbeat ||
           message.type == raft::MessageType::kHeartbeatReply) &&
-         !message.reject && !message.force && !message.log_index && !message.log_term &&
-         !message.hint_index && !message.hint_term && message.tag == 0 && !message.disk &&
-         message.entries.empty() && message.chunk == 0 && !message.last_chunk &&
+         !message.reject && !message.force && !message.by_lease && !message.log_index &&
+         !message.log_term && !message.hint_index && !message.hint_term && message.tag == 0 &&
+         !message.disk && message.entries.empty() && message.chunk == 0 && !message.last_chunk &&
          message.data.empty() && message.snapshot == raft::SnapshotMeta{};
 }
 
@@ -28,7 +30,7 @@ bool HeartbeatBatch::add(PartitionId partition, const raft::Message& message) {
   to_ = message.to;
   wall_ = message.wall;
   beats_.push_back({partition, message.type == raft::MessageType::kHeartbeatReply, message.term,
-                    message.commit, message.round, message.log_time});
+                    message.commit, message.round, message.log_time, message.sent_at});
   return true;
 }
 
@@ -39,25 +41,32 @@ void HeartbeatBatch::clear() {
 
 void HeartbeatBatch::encode(Bytes& out) const {
   body_.clear();
+  const bool has_send_times =
+      std::ranges::any_of(beats_, [](const Beat& beat) { return beat.sent_at != Instant(); });
   for (const auto& beat : beats_) {
     put_varint(body_, std::uint64_t{beat.partition.value()} << 1 | (beat.is_reply ? 1 : 0));
     put_varint(body_, beat.term.value());
     put_varint(body_, beat.commit.value());
     put_varint(body_, beat.round);
     put_fixed(body_, beat.log_time.value());
+    if (has_send_times) {
+      put_fixed(body_, beat.sent_at.time_since_epoch().count());
+    }
   }
   pb::Head head;
   head.set_kind(pb::KIND_HEARTBEATS);
   head.set_from(from_.value());
   head.set_to(to_.value());
   head.set_wall_ms(wall_.value());
+  head.set_has_send_times(has_send_times);
   const auto start = out.size();
   CHECK(begin_frame(head, body_.size(), out));
   out.append(body_);
   seal(start, out);
 }
 
-Result<void> HeartbeatBatch::decode(NodeId from, NodeId to, WallMs wall, ByteView body) {
+Result<void> HeartbeatBatch::decode(NodeId from, NodeId to, WallMs wall, bool has_send_times,
+                                    ByteView body) {
   clear();
   from_ = from;
   to_ = to;
@@ -70,7 +79,8 @@ Result<void> HeartbeatBatch::decode(NodeId from, NodeId to, WallMs wall, ByteVie
                     Term(reader.varint()),
                     Index(reader.varint()),
                     reader.varint(),
-                    WallMs(reader.fixed<std::int64_t>())};
+                    WallMs(reader.fixed<std::int64_t>()),
+                    Instant(Duration(has_send_times ? reader.fixed<std::int64_t>() : 0))};
     if (!reader.ok() || beat.partition.value() != name >> 1 || beats_.size() == kMaxMessages) {
       clear();
       return fail(ErrorCode::kProtocol, "malformed heartbeats");
@@ -91,6 +101,7 @@ PartitionId HeartbeatBatch::take(raft::Message& message) {
   message.commit = beat.commit;
   message.round = beat.round;
   message.log_time = beat.log_time;
+  message.sent_at = beat.sent_at;
   return beat.partition;
 }
 

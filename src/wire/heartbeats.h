@@ -28,7 +28,7 @@ class HeartbeatBatch {
   void encode(Bytes& out) const;
 
   // Replaces the contents. After an error it is empty.
-  Result<void> decode(NodeId from, NodeId to, WallMs wall, ByteView body);
+  Result<void> decode(NodeId from, NodeId to, WallMs wall, bool has_send_times, ByteView body);
   // Removes the first message into `message`, which must have its default values.
   PartitionId take(raft::Message& message);
 
@@ -40,6 +40,7 @@ class HeartbeatBatch {
     Index commit;
     std::uint64_t round = 0;
     WallMs log_time;
+    Instant sent_at;
   };
 
   NodeId from_;

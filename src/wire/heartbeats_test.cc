@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
+
 #include "wire/peer.h"
 
 namespace kvorum::wire::heartbeats_test {
@@ -49,6 +51,25 @@ TEST(HeartbeatBatch, ArrivesAsItsMessagesInOrder) {
   EXPECT_EQ(received, singly + following);
 }
 
+TEST(HeartbeatBatch, CarriesTheSendTimesOfLeases) {
+  const std::array times{Instant(), Instant(5s)};
+  HeartbeatBatch batch;
+  for (const auto time : times) {
+    auto message = heartbeat(1);
+    message.sent_at = time;
+    ASSERT_TRUE(batch.add(PartitionId(1), message));
+  }
+  Bytes stream;
+  batch.encode(stream);
+  FrameParser parser;
+  parser.feed(stream);
+  for (const auto time : times) {
+    const auto frame = parser.next();
+    ASSERT_TRUE(frame && *frame);
+    EXPECT_EQ(std::get<PeerMessage>(**frame).message.sent_at, time);
+  }
+}
+
 TEST(HeartbeatBatch, RefusesWhatItWouldNotCarryWhole) {
   HeartbeatBatch batch;
   ASSERT_TRUE(batch.add(PartitionId(1), heartbeat(1)));
@@ -73,7 +94,7 @@ TEST(HeartbeatBatch, DeliversNothingOfAMalformedFrame) {
   const Bytes beat(12, '\1');  // four varints and the log time
   HeartbeatBatch batch;
   const auto decodes = [&batch](ByteView body) {
-    const bool decoded = batch.decode(NodeId(1), NodeId(2), WallMs(), body).has_value();
+    const bool decoded = batch.decode(NodeId(1), NodeId(2), WallMs(), false, body).has_value();
     EXPECT_EQ(batch.empty(), !decoded);
     return decoded;
   };

@@ -94,6 +94,8 @@ pb::Head make_head(PartitionId partition, const raft::Message& message) {
   head.set_commit(message.commit.value());
   head.set_reject(message.reject);
   head.set_force(message.force);
+  head.set_by_lease(message.by_lease);
+  head.set_sent_ns(message.sent_at.time_since_epoch().count());
   head.set_hint_index(message.hint_index.value());
   head.set_hint_term(message.hint_term.value());
   head.set_round(message.round);
@@ -125,6 +127,8 @@ Result<Frame> get_message(const pb::Head& head, ByteView body) {
   message.commit = Index(head.commit());
   message.reject = head.reject();
   message.force = head.force();
+  message.by_lease = head.by_lease();
+  message.sent_at = Instant(Duration(head.sent_ns()));
   message.hint_index = Index(head.hint_index());
   message.hint_term = Term(head.hint_term());
   message.round = head.round();
@@ -356,7 +360,8 @@ Result<std::optional<Frame>> FrameParser::decode(ByteView bytes) {
   const bool has_payload = has_parts() && payload_.size() == payload_bytes_;
   if (head.kind() == pb::KIND_HEARTBEATS && !has_payload) {
     return heartbeats_
-        .decode(NodeId(head.from()), NodeId(head.to()), WallMs(head.wall_ms()), reader.rest())
+        .decode(NodeId(head.from()), NodeId(head.to()), WallMs(head.wall_ms()),
+                head.has_send_times(), reader.rest())
         .map([] { return std::optional<Frame>(); });
   }
   auto frame = decode_frame(head, reader.rest());

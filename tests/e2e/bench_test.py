@@ -66,7 +66,7 @@ class OnThreeNodes(Bench):
         self.assertEqual((out["reads"]["ok"], out["reads"]["absent"]), (1000, 1000))
 
     def test_reads_at_each_level_by_an_open_loop_and_a_closed_one(self):
-        for level in ("linearizable", "sequential", "prefix", "bounded:1s"):
+        for level in ("linearizable", "lease", "sequential", "prefix", "bounded:1s"):
             for pace in ((), ("--rate", 5000)):
                 out = self.bench(self.target(2), self.target(3), "--requests", 500, "--reads", 70,
                                  "--read-level", level, "--write-level", "linearizable", *pace)

@@ -39,6 +39,14 @@ def client_level(number, name):
     return change
 
 
+def clock_rate(rate):
+    def change(scenario):
+        for request in scenario["clients"][0]["requests"]:
+            if request.get("do", "").startswith("rate "):
+                request["do"] = f"rate 1 {rate}"
+    return change
+
+
 def without_counters(scenario):
     """A leaderless keyspace has no INCR."""
     scenario["level"] = "one"
@@ -70,6 +78,9 @@ REMOVALS = (
     ("no-split-brain", "ReadIndex", level("sequential"), "NO   never client 0 read x = before"),
     ("failover-keeps-acknowledged-writes", "synchronous replication", without_counters,
      "NO   linearizable holds"),
+    ("lease-within-bound", "the clock bound", clock_rate("2%"), "NO   never client 0 read x = old"),
+    ("lease-slow-clock", "the slow clock", clock_rate("80%"), "NO   linearizable is violated"),
+    ("lease-slow-clock", "leases", level("linearizable"), "NO   linearizable is violated"),
     ("sequential-not-linearizable", "local reads", level("linearizable"),
      "NO   linearizable is violated"),
     ("store-buffering", "one order of writes", level("eventual"),

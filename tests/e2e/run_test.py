@@ -21,7 +21,7 @@ SCENARIOS = sorted(glob.glob(os.path.join(HERE, "..", "..", "scenarios", "*.json
 # Nearly all of a run is waiting; more at a time would disturb each other's elections.
 AT_ONCE = 3
 FILES = ("log.txt", "history.jsonl", "verdict.txt", "latency.txt", "report.html")
-ORDERED = ("linearizable", "sequential", "prefix", "linearizability")
+ORDERED = ("linearizable", "lease", "sequential", "prefix", "linearizability")
 PUT = {"requests": [{"type": "put", "key": "a", "value": 1}]}
 
 
@@ -221,7 +221,7 @@ class Levels(Run):
         summary = done.stdout.partition("\nsummary:\n")[2]
         rows = {line.split()[0]: line for line in summary.splitlines() if line.startswith("  ")}
         self.assertEqual(list(rows), ["level", "eventual", "session", "quorum", "all", "prefix",
-                                      "bounded:200ms", "sequential", "linearizable"])
+                                      "bounded:200ms", "sequential", "lease", "linearizable"])
         self.assertRegex(rows["session"], "refuses SET$")
         self.assertIn("\nnote: Skipped causal: ", summary)
 

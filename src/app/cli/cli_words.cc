@@ -15,8 +15,9 @@ namespace {
 using node::Handler;
 
 constexpr ByteView kShellWords[] = {"help", "exit", "quit"};
-constexpr ByteView kLevelWords[] = {"linearizable", "sequential", "prefix", "bounded:", "session",
-                                    "causal",       "eventual",   "quorum", "one",      "all"};
+constexpr ByteView kLevelWords[] = {"linearizable", "lease",   "sequential", "prefix",
+                                    "bounded:",     "session", "causal",     "eventual",
+                                    "quorum",       "one",     "all"};
 constexpr ByteView kShellGroup = "shell";
 constexpr node::Group kGroups[] = {
     node::Group::kString,  node::Group::kHash,   node::Group::kSet,    node::Group::kList,

@@ -50,8 +50,8 @@ std::optional<Bytes> level_word(ByteView typed, Rules rules) {
 
 tl::unexpected<Error> bad_level(ByteView typed, const WordSpec& spec, Rules rules) {
   return fail(ErrorCode::kGeneric,
-              "bad level '{}': linearizable, sequential, prefix, eventual, one, quorum, all, "
-              "w=2,r=2, ... or {}; usage: {} {}",
+              "bad level '{}': linearizable, lease, sequential, prefix, eventual, one, quorum, "
+              "all, w=2,r=2, ... or {}; usage: {} {}",
               typed, rules == Rules::k2015 ? "1 to 4" : "1 (one) or 9 (all)", spec.name,
               spec.syntax);
 }

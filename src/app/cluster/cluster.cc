@@ -33,8 +33,8 @@ void add_main(CLI::App* start, MainWords& main) {
       ->check(CLI::Range(1u, kMaxPartitions));
   start
       ->add_option("--level", main.level,
-                   "Default consistency level: linearizable (default), sequential or prefix. With "
-                   "eventual, one, causal, quorum or all, `main` is leaderless")
+                   "Default consistency level: linearizable (default), lease, sequential or "
+                   "prefix. With eventual, one, causal, quorum or all, `main` is leaderless")
       ->transform([](const std::string& word) { return standard_spelling(word); })
       ->check(check_level);
   start->add_option("-N", main.n, "Leaderless: replicas of each key (default 3)")->check(count);

@@ -105,7 +105,7 @@ Result<void> check_password(const StartOptions& options, const ClusterConfig& co
 MainWords without_implied_quorums(MainWords main, std::size_t nodes) {
   if (const auto level = parse_main_level(main.level.value_or("")); level && is_ordered(*level)) {
     const auto majority = nodes / 2 + 1;
-    const auto read_replicas = level->kind == LevelKind::kLinearizable ? majority : 1;
+    const auto read_replicas = is_linearizable(*level) ? majority : 1;
     if (main.w.value_or(0) <= majority && main.r.value_or(0) <= read_replicas) {
       main.w = main.r = std::nullopt;
     }

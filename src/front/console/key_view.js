@@ -10,7 +10,7 @@ const DIRECT_TIMEOUT_MS = 7000;  // a node waits 5 s for a silent replica
 const MAX_RECEIPTS = 4;
 const MAX_SHOWN_BYTES = 4096;
 const LEVELS = {
-  ordered: ["linearizable", "sequential", "bounded:200ms", "prefix"],
+  ordered: ["linearizable", "lease", "sequential", "bounded:200ms", "prefix"],
   leaderless: ["eventual", "session", "causal", "quorum", "all"],
 };
 const SESSION_LEVELS = ["sequential", "session", "causal"];

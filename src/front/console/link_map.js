@@ -30,7 +30,8 @@ function place(nodes) {
 /** @type {(cluster: Cluster, a: number, b: number) => string[][]} */
 function rulesOf(cluster, a, b) {
   return cluster.faults.map(({ rule }) => rule.split(" ")).filter(([kind, x, y]) =>
-    kind !== "disk" && kind !== "clock" && [`${a} ${b}`, `${b} ${a}`].includes(`${x} ${y}`));
+    !["disk", "clock", "rate"].includes(kind) &&
+    [`${a} ${b}`, `${b} ${a}`].includes(`${x} ${y}`));
 }
 
 // Returns the tone and the label of a link.

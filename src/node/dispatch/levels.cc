@@ -77,6 +77,9 @@ Result<Level> Levels::provide(const Keyspace& keyspace, Choice choice, bool writ
     const auto& asked = choice.level != nullptr ? *choice.level
                         : write                 ? kLinearizableLevel
                                                 : runtime_.options().read_level;
+    if (asked.kind == LevelKind::kLease && !version_.allows(kLeasesSince)) {
+      return kLinearizableLevel;
+    }
     return provided_ordered(asked, metadata_.voters().size(), write);
   }
   if (choice.source == LevelSource::kKeyspace) {

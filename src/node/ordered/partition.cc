@@ -25,7 +25,8 @@ Partition::Partition(PartitionId id, const Deps& deps)
       state_{id},
       group_(id, deps.runtime, deps.membership, deps.clock),
       proposer_(deps.runtime, deps.version, group_, on_timer()),
-      read_index_(deps.runtime),
+      read_index_(deps.runtime, ReadIndex::Confirmation::kMajority),
+      lease_index_(deps.runtime, ReadIndex::Confirmation::kLeaseOrMajority),
       cold_(deps.runtime, state_, proposer_.outbox(), deps.listener),
       worker_(deps.runtime, state_, cold_),
       evaluator_(deps.runtime, state_, group_, worker_, on_timer()),
@@ -169,6 +170,12 @@ void Partition::drain(Output& out, store::Batch& batch, Now now) {
   restore_fetched();
   propose(out, now);
   read_index_.start_rounds(group_, now);
+  if (deps_.version.allows(kLeasesSince)) {
+    group_.raft().enable_leases();
+  }
+  if (lease_index_.has_rounds()) {
+    lease_index_.start_rounds(group_, now);
+  }
   group_.drain(effects_, now);
   if (std::any_of(effects_.snapshot_writes.begin(), effects_.snapshot_writes.end(),
                   [](const raft::SnapshotWrite& write) { return write.last; })) {
@@ -196,6 +203,9 @@ void Partition::drain(Output& out, store::Batch& batch, Now now) {
   }
   read_index_.on_applied(machine().applied());
   read_index_.finish_rounds(effects_, machine().applied());
+  if (lease_index_.has_rounds()) {
+    lease_index_.finish_rounds(effects_, machine().applied());
+  }
   checkpoint(out, batch, now);
   raft_timer_.set(effects_.wake_at);
   has_more_ =
@@ -231,8 +241,9 @@ bool Partition::end_iteration() {
 
 bool Partition::is_idle() const {
   return !resumes_ && !worker_.is_busy() && proposer_.outbox().empty() &&
-         !read_index_.has_rounds() && !log_.has_writes_in_flight() && !applier_.has_backlog() &&
-         !evaluator_.has_queue() && !marker_ && idle_actions_.empty() && !needs_drain();
+         !read_index_.has_rounds() && !lease_index_.has_rounds() && !log_.has_writes_in_flight() &&
+         !applier_.has_backlog() && !evaluator_.has_queue() && !marker_ && idle_actions_.empty() &&
+         !needs_drain();
 }
 
 void Partition::checkpoint(Output& out, store::Batch& batch, Now now) {

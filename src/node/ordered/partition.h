@@ -93,6 +93,7 @@ class Partition {
   Outbox& outbox() { return listed(proposer_.outbox()); }
   Proposer& proposer() { return listed(proposer_); }
   ReadIndex& read_index() { return listed(read_index_); }
+  ReadIndex& lease_index() { return listed(lease_index_); }  // for reads at the level `lease`
   ColdFetcher& cold() { return listed(cold_); }
   Worker& worker() { return listed(worker_); }
   Evaluator& evaluator() { return listed(evaluator_); }
@@ -106,6 +107,10 @@ class Partition {
     return integrity_;
   }
 
+  // Whether this node has the lease, and has applied every acknowledged write.
+  bool can_read_by_lease(Instant now) const {
+    return raft().has_lease(now) && machine().applied() >= raft().commit();
+  }
   // Committed entries that are not applied, as far as this node knows.
   std::uint64_t lag() const { return group_.known_commit().value() - machine().applied().value(); }
   // It lacks so much of the log, or of a snapshot, that clients should use another node.
@@ -147,7 +152,7 @@ class Partition {
   // Whether it has to be drained in the next round of this iteration.
   bool needs_drain() const {
     return woken_ || proposer_.needs_drain() || read_index_.is_round_due() ||
-           (paused_ && !applier_.is_paused()) ||
+           lease_index_.is_round_due() || (paused_ && !applier_.is_paused()) ||
            (evaluator_.needs_drain() && !integrity_.quarantined());
   }
   // Whether it has work that is done once in each iteration.
@@ -202,6 +207,7 @@ class Partition {
   RaftGroup group_;
   Proposer proposer_;
   ReadIndex read_index_;
+  ReadIndex lease_index_;
   ReadPrefetcher prefetcher_;
   ColdFetcher cold_;
   Worker worker_;

@@ -18,7 +18,7 @@ struct ReadIndexTest : RuntimeFixture {
     effects.reads.push_back({round, index});
     reads.finish_rounds(effects, applied);
   }
-  ReadIndex reads{runtime};
+  ReadIndex reads{runtime, ReadIndex::Confirmation::kMajority};
 };
 
 TEST_F(ReadIndexTest, ReadsShareRoundAndWaitUntilItsIndexIsApplied) {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/mutant.h"
+#include "model/meta.h"
 
 namespace kvorum::node {
 namespace {
@@ -23,6 +24,7 @@ void RaftGroup::open(raft::Restored restored,
   group.seed = runtime_.options().seed * 1000003 + id_.value();
   group.election_timeout = runtime_.options().election_timeout;
   group.heartbeat = runtime_.options().heartbeat;
+  group.leases = id_ != kMetaPartition;  // no client reads group 0, and it forms without delay
   group.window_bytes = std::min<std::uint64_t>(kWindowBytes, runtime_.options().log_keep_bytes);
   group.load_chunk = std::move(load_chunk);
   clock_ = LogClock(restored.last_stamp, now.mono);

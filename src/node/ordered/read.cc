@@ -110,7 +110,7 @@ Result<void> OrderedRead::start(Session& session, const Command& command) {
   // long overwritten what the read looks for.
   const auto& met = terms_.met;
   const auto bound = bound_of(met);
-  const bool fresh = bound > Duration() || met.kind == LevelKind::kLinearizable;
+  const bool fresh = bound > Duration() || is_linearizable(met);
   for (auto i = std::min(session.up_to_write, session.started - 1); i > 0; --i) {
     const auto& ahead = session.queue[i - 1];
     if (const auto* write = ahead.as<OrderedWrite>()) {
@@ -124,14 +124,14 @@ Result<void> OrderedRead::start(Session& session, const Command& command) {
   }
   if (everywhere()) {
     for (const auto id : partitions_of(*deps_.keyspaces.of(session))) {
-      barriers_.push_back(deps_.partitions.at(id).read_index().request(
-          session.id, deps_.runtime.now().mono, bound));
+      barriers_.push_back(
+          rounds_of(deps_.partitions.at(id)).request(session.id, deps_.runtime.now().mono, bound));
     }
     return {};
   }
   auto& target = target_;
   const bool here = !session.seen_index || session.seen_partition == target.id();
-  if (met.kind != LevelKind::kLinearizable && here) {
+  if (!is_linearizable(met) && here) {
     at_least_ = session.seen_index;
     if (target.machine().applied() < at_least_) {
       target.read_index().wait_applied(at_least_, session.id);
@@ -143,7 +143,7 @@ Result<void> OrderedRead::start(Session& session, const Command& command) {
   // Linearizable or bounded; or sequential in another partition than the session's, where only a
   // confirmed index keeps its order (Lev-Ari et al., Modular composition of coordination services,
   // USENIX ATC 2016).
-  barrier_ = target.read_index().request(session.id, deps_.runtime.now().mono, bound);
+  barrier_ = rounds_of(target).request(session.id, deps_.runtime.now().mono, bound);
   return {};
 }
 
@@ -152,7 +152,7 @@ void OrderedRead::restart_rounds(Session& session) {
   for (std::size_t i = 0; i < session.started; ++i) {
     if (auto* read = session.queue[i].as<OrderedRead>(); read != nullptr && read->barrier_ != 0) {
       read->started_at_ = read->target_.machine().applied();
-      read->barrier_ = read->target_.read_index().request(session.id, deps_.runtime.now().mono);
+      read->barrier_ = read->rounds_of(read->target_).request(session.id, deps_.runtime.now().mono);
     }
   }
 }
@@ -277,7 +277,7 @@ std::optional<Error> OrderedRead::cancel(Session& session) {
 
 void OrderedRead::on_write_cancelled(const Session& session) {
   behind_write_ = false;
-  barrier_ = target_.read_index().request(session.id, deps_.runtime.now().mono);
+  barrier_ = rounds_of(target_).request(session.id, deps_.runtime.now().mono);
 }
 
 bool OrderedRead::is_new_enough(const Session& session) const {
@@ -291,12 +291,12 @@ bool OrderedRead::is_new_enough(const Session& session) const {
   }
   if (!everywhere()) {
     auto& target = target_;
-    return target.read_index().confirmed() >= barrier_ && target.machine().applied() >= at_least_;
+    return rounds_of(target).confirmed() >= barrier_ && target.machine().applied() >= at_least_;
   }
   const auto ids = partitions_of(*deps_.keyspaces.of(session));
   return std::equal(barriers_.begin(), barriers_.end(), ids.begin(),
                     [this](std::uint64_t barrier, PartitionId id) {
-                      return deps_.partitions.at(id).read_index().confirmed() >= barrier;
+                      return rounds_of(deps_.partitions.at(id)).confirmed() >= barrier;
                     });
 }
 
@@ -306,6 +306,10 @@ bool OrderedRead::waits_for_nothing(const Session& session) {
     return false;
   }
   auto& target = target_;
+  if (accepts_lease()) {
+    // The host reads the clock after the request's bytes, so a pause cannot prolong the lease.
+    return target.can_read_by_lease(deps_.runtime.now().mono);
+  }
   const bool lags =
       session.seen_partition == target.id() && target.machine().applied() < session.seen_index;
   if (met.kind == LevelKind::kPrefix) {
@@ -452,15 +456,30 @@ void OrderedRead::reply(Session& session, const Command& command) {
                                             : target.machine().applied());
 }
 
+inline Path OrderedRead::path(const Session& session) const {
+  if (barrier_ == 0 && barriers_.empty()) {
+    return behind_write_ ? Path::kLog : accepts_lease() ? Path::kLease : Path::kLocal;
+  }
+  if (!accepts_lease()) {
+    return Path::kReadIndex;
+  }
+  const auto is_leased = [this](PartitionId id) {
+    return deps_.partitions.at(id).lease_index().is_confirmed_by_lease();
+  };
+  if (!everywhere()) {
+    return is_leased(target_.id()) ? Path::kLease : Path::kReadIndex;
+  }
+  const auto ids = partitions_of(*deps_.keyspaces.of(session));
+  return std::any_of(ids.begin(), ids.end(), is_leased) ? Path::kLease : Path::kReadIndex;
+}
+
 void OrderedRead::finish(Session& session, Op op, const kv::RowRead& found, Index index) {
   auto& target = target_;
   const bool looks_inside = op == Op::kDump || op == Op::kDigest;
   const auto unused = looks_inside ? std::make_unique<Receipt>() : nullptr;
   auto& receipt = looks_inside ? *unused : session.receipt;
   begin_receipt(receipt);
-  receipt.path = barrier_ != 0 || !barriers_.empty() ? Path::kReadIndex
-                 : behind_write_                     ? Path::kLog
-                                                     : Path::kLocal;
+  receipt.path = path(session);
   if (receipt.path == Path::kLocal && bound_of(terms_.met) > Duration()) {
     receipt.age_ms = std::chrono::ceil<std::chrono::milliseconds>(
                          deps_.runtime.now().mono - target.read_index().confirmed_as_of())

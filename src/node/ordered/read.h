@@ -4,6 +4,8 @@
 // The commit of a write that was sent after the read arrived confirms the leader. Without such a
 // write, a linearizable read needs a ReadIndex round.
 //
+// A read at `lease` follows the same rules, but the leader's lease can replace the round.
+//
 // Pipelined linearizable reads of several partitions start their rounds together. Such a round does
 // not cover a write that a read ahead of it sees later, nor the writes that preceded that one in
 // other partitions. The waiting reads then start new rounds, to keep the connection's order.
@@ -16,6 +18,7 @@
 
 #include "kv/machine.h"
 #include "model/command.h"
+#include "model/level_table.h"
 #include "node/auth/authorizer.h"
 #include "node/cluster/keyspaces.h"
 #include "node/cluster/quorum_health.h"
@@ -65,8 +68,8 @@ class OrderedRead : public DataRequest {
 
   bool reply_at_once(Session& session, const Command& command) final;
   bool may_follow(Session& session, const Request&) final {
-    return partition && (partition == session.started_in ||
-                         (session.only_reads && terms_.met.kind == LevelKind::kLinearizable));
+    return partition &&
+           (partition == session.started_in || (session.only_reads && is_linearizable(terms_.met)));
   }
   Result<void> start(Session& session, const Command& command) final;
   bool ready(Session& session) override;
@@ -118,6 +121,12 @@ class OrderedRead : public DataRequest {
   };
 
   bool everywhere() const { return !partition; }
+  bool accepts_lease() const { return terms_.met.kind == LevelKind::kLease; }
+  // The rounds that this read can join.
+  ReadIndex& rounds_of(Partition& target) const {
+    return accepts_lease() ? target.lease_index() : target.read_index();
+  }
+  inline Path path(const Session& session) const;
   // Keeps the command, and sets up the scan or the task that it needs.
   void prepare(Session& session, const Command& command);
   bool waits_for_nothing(const Session& session);

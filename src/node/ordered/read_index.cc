@@ -49,14 +49,21 @@ void ReadIndex::on_applied(Index applied_index) {
 }
 
 void ReadIndex::start_rounds(RaftGroup& group, Now now) {
+  const auto start = [&](std::uint64_t tag) {
+    if (accepts_lease(tag)) {
+      group.raft().lease_barrier(tag, group.log_now(now));
+    } else {
+      group.raft().read_barrier(tag, group.log_now(now));
+    }
+  };
   if (group.raft().leader()) {
     for (const auto tag : std::exchange(retry_tags_, {})) {
-      group.raft().read_barrier(tag, group.log_now(now));
+      start(tag);
     }
   }
   if (is_round_due()) {
     barrier_open_ = false;
-    group.raft().read_barrier(waiting_.back().tag, group.log_now(now));
+    start(waiting_.back().tag);
   }
 }
 
@@ -65,10 +72,15 @@ void ReadIndex::finish_rounds(const raft::Output& effects, Index applied_index) 
     for (auto& waiting : waiting_) {
       if (waiting.tag == read.tag) {
         waiting.index = read.index;
+        waiting.by_lease = read.by_lease;
       }
     }
   }
-  retry_tags_.insert(retry_tags_.end(), effects.failed_reads.begin(), effects.failed_reads.end());
+  for (const auto tag : effects.failed_reads) {
+    if (accepts_lease(tag) == accepts_lease(next_tag_)) {
+      retry_tags_.push_back(tag);
+    }
+  }
   // A later barrier's confirmation holds for the earlier ones too: it began after they did.
   std::size_t ready = 0;
   for (std::size_t i = 0; i < waiting_.size(); ++i) {
@@ -80,6 +92,7 @@ void ReadIndex::finish_rounds(const raft::Output& effects, Index applied_index) 
   }
   for (; ready > 0; --ready) {
     confirmed_ = waiting_.front().tag;
+    confirmed_by_lease_ = waiting_.front().by_lease;
     confirmed_as_of_ = waiting_.front().asked;
     for (const auto conn : waiting_.front().conns) {
       runtime_.wake(conn);

@@ -16,7 +16,13 @@ namespace kvorum::node {
 
 class ReadIndex {
  public:
-  explicit ReadIndex(Runtime& runtime) : runtime_(runtime) {}
+  // What may confirm a round. A partition has one ReadIndex for each, so that no linearizable read
+  // shares a round that depends on clocks.
+  enum class Confirmation : std::uint8_t { kMajority, kLeaseOrMajority };
+
+  ReadIndex(Runtime& runtime, Confirmation confirmation)
+      : runtime_(runtime),
+        next_tag_(confirmation == Confirmation::kMajority ? 1 : kFirstLeaseTag) {}
 
   // Joins the next round, or one that began less than `bound` ago, and returns its number. The
   // connection is woken when confirmed() reaches that.
@@ -25,6 +31,7 @@ class ReadIndex {
   // half that age, so that steady readers never wait.
   bool is_within(Duration bound, Instant now);
   std::uint64_t confirmed() const { return confirmed_; }
+  bool is_confirmed_by_lease() const { return confirmed_by_lease_; }
   // The applied state has every write acknowledged before this time.
   Instant confirmed_as_of() const { return confirmed_as_of_; }
 
@@ -38,20 +45,27 @@ class ReadIndex {
   void finish_rounds(const raft::Output& effects, Index applied_index);
 
  private:
+  // The two kinds of rounds share Raft's tags.
+  static constexpr std::uint64_t kFirstLeaseTag = std::uint64_t{1} << 63;
+
   struct Round {
     std::uint64_t tag;
     Instant asked;               // by the first reader
     std::optional<Index> index;  // once Raft has confirmed it
     std::vector<ConnId> conns;
+    bool by_lease = false;
   };
   struct IndexWaiter {
     Index index;
     ConnId conn;
   };
 
+  static bool accepts_lease(std::uint64_t tag) { return tag >= kFirstLeaseTag; }
+
   Runtime& runtime_;
-  std::uint64_t next_tag_ = 1;
+  std::uint64_t next_tag_;
   std::uint64_t confirmed_ = 0;
+  bool confirmed_by_lease_ = false;
   Instant confirmed_as_of_;
   bool barrier_open_ = false;  // the last round has not started, and still takes readers
   std::deque<Round> waiting_;

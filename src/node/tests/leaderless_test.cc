@@ -163,7 +163,7 @@ TEST(Leaderless, WhatNeedsAgreementIsRefusedWithTheReason) {
     EXPECT_THAT(client.ask(line), StartsWith("-REFUSED")) << line;
   }
   for (const auto* level :
-       {"linearizable", "sequential", "prefix", "bounded:5ms", "w=4", "causal"}) {
+       {"linearizable", "lease", "sequential", "prefix", "bounded:5ms", "w=4", "causal"}) {
     EXPECT_THAT(client.ask(std::string("KV.AT ") + level + " SET k v"), StartsWith("-LEVEL"))
         << level;
   }

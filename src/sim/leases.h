@@ -1,0 +1,46 @@
+// Leader leases in a run: their invariant, and faults at the moments when it is most at risk.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "base/prng.h"
+#include "model/fault.h"
+#include "sim/caller.h"
+#include "sim/cluster.h"
+
+namespace kvorum::sim {
+
+class Leases {
+ public:
+  explicit Leases(Caller& caller);
+
+  // Starts the faults, which come every `lease_fault_ms` on average.
+  void start();
+  void stop() { stopped_ = true; }
+  // After a turn of this server: fails the run if it leads a partition of which an earlier leader
+  // still has a lease.
+  void check(const Server& server);
+  const std::map<std::string, std::uint64_t>& counts() const { return counts_; }
+
+ private:
+  void schedule_fault();
+  void inject_fault();
+  // Each lets another node become leader while the old one does not hear of it.
+  void delay_replies(NodeId leader);
+  void restart_voters(NodeId leader, const std::vector<NodeId>& followers);
+  void transfer(NodeId leader, NodeId target);
+  // These affect one direction, for a second. Node 0 stands for all other nodes.
+  void drop_messages(NodeId from, NodeId to);
+  void delay_messages(NodeId to, Duration delay);
+
+  Caller& caller_;
+  Cluster& cluster_;
+  Prng random_;
+  bool stopped_ = false;
+  std::map<std::string, std::uint64_t> counts_;
+};
+
+}  // namespace kvorum::sim
