@@ -1,4 +1,4 @@
-// GET /v1/cluster and POST /v1/faults.
+// GET /v1/cluster, GET /v1/history and POST /v1/faults.
 #include <fmt/format.h>
 
 #include <sstream>
@@ -17,7 +17,7 @@ class ClusterExchange final : public StatusExchange {
   explicit ClusterExchange(const HttpOptions& options) : options_(options) {}
 
   Step begin() override {
-    return std::vector<Words>{{"KV.STATUS"}, {"INFO", "topology", "staleness"}};
+    return std::vector<Words>{{"KV.STATUS"}, {"INFO", "topology", "staleness", "memory"}};
   }
 
  private:
@@ -28,19 +28,31 @@ class ClusterExchange final : public StatusExchange {
                                      json_text(node.host), node.http_port));
     }
     return json_response(
-        200,
-        fmt::format(R"({{"cluster":"{:016x}","fault_injection":{},"consoles":[{}],"nodes":{},)"
-                    R"("links":{},"faults":{},"keyspaces":{},"staleness":{},"status":{}}})"
-                    "\n",
-                    options_.cluster.value(), options_.faults, fmt::join(consoles, ","),
-                    records_json(info(), status::kNodeRecord),
-                    records_json(info(), status::kLinkRecord),
-                    records_json(info(), status::kFaultRecord),
-                    records_json(info(), status::kKeyspaceRecord),
-                    records_json(info(), status::kStalenessRecord), status_json(node_status())));
+        200, fmt::format(R"({{"cluster":"{:016x}","fault_injection":{},"consoles":[{}],"nodes":{},)"
+                         R"("links":{},"faults":{},"keyspaces":{},"staleness":{},"memory":{},)"
+                         R"("status":{}}})"
+                         "\n",
+                         options_.cluster.value(), options_.faults, fmt::join(consoles, ","),
+                         records_json(info(), status::kNodeRecord),
+                         records_json(info(), status::kLinkRecord),
+                         records_json(info(), status::kFaultRecord),
+                         records_json(info(), status::kKeyspaceRecord),
+                         records_json(info(), status::kStalenessRecord),
+                         section_json(info(), "Memory"), status_json(node_status())));
   }
 
   const HttpOptions& options_;
+};
+
+class HistoryExchange final : public StatusExchange {
+ public:
+  Step begin() override { return std::vector<Words>{Words{"INFO", "history"}}; }
+
+ private:
+  HttpResponse respond() const override {
+    return json_response(
+        200, fmt::format("{{\"samples\":{}}}\n", records_json(info(), status::kSampleRecord)));
+  }
 };
 
 class FaultExchange final : public Exchange {
@@ -80,6 +92,13 @@ Routed cluster_exchange(const HttpTarget& target, const HttpOptions& options) {
     return unknown_parameter(target);
   }
   return std::make_unique<ClusterExchange>(options);
+}
+
+Routed history_exchange(const HttpTarget& target) {
+  if (!target.query.empty()) {
+    return unknown_parameter(target);
+  }
+  return std::make_unique<HistoryExchange>();
 }
 
 Routed fault_exchange(const HttpRequest& request, const HttpTarget& target) {

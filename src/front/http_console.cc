@@ -6,14 +6,23 @@
 
 #include "front/advice_view_html.h"
 #include "front/api_html.h"
+#include "front/browser_view_html.h"
+#include "front/bytes_html.h"
 #include "front/cluster_view_html.h"
 #include "front/dom_html.h"
+#include "front/graph_html.h"
 #include "front/key_view_html.h"
+#include "front/keyspace_field_html.h"
 #include "front/link_map_html.h"
 #include "front/main_html.h"
 #include "front/page_html.h"
+#include "front/policy_view_html.h"
+#include "front/rate_view_html.h"
+#include "front/resource_view_html.h"
 #include "front/staleness_view_html.h"
 #include "front/style_html.h"
+#include "front/tabs_html.h"
+#include "front/vector_view_html.h"
 
 namespace kvorum::front {
 namespace {
@@ -30,12 +39,21 @@ constexpr ConsoleFile kConsoleFiles[] = {
     {"/console/style.css", "text/css; charset=utf-8", kConsoleStyle},
     {"/console/advice_view.js", kScriptType, kConsoleAdviceView},
     {"/console/api.js", kScriptType, kConsoleApi},
+    {"/console/browser_view.js", kScriptType, kConsoleBrowserView},
+    {"/console/bytes.js", kScriptType, kConsoleBytes},
     {"/console/cluster_view.js", kScriptType, kConsoleClusterView},
     {"/console/dom.js", kScriptType, kConsoleDom},
+    {"/console/graph.js", kScriptType, kConsoleGraph},
     {"/console/key_view.js", kScriptType, kConsoleKeyView},
+    {"/console/keyspace_field.js", kScriptType, kConsoleKeyspaceField},
     {"/console/link_map.js", kScriptType, kConsoleLinkMap},
     {"/console/main.js", kScriptType, kConsoleMain},
+    {"/console/policy_view.js", kScriptType, kConsolePolicyView},
+    {"/console/rate_view.js", kScriptType, kConsoleRateView},
+    {"/console/resource_view.js", kScriptType, kConsoleResourceView},
     {"/console/staleness_view.js", kScriptType, kConsoleStalenessView},
+    {"/console/tabs.js", kScriptType, kConsoleTabs},
+    {"/console/vector_view.js", kScriptType, kConsoleVectorView},
 };
 
 // The page runs only this node's scripts, cannot turn text into markup, and cannot be framed.

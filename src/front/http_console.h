@@ -12,6 +12,14 @@ HttpResponse console_file(ByteView path, const HttpOptions& options);
 Routed advice_exchange(const HttpTarget& target);
 // GET /v1/cluster
 Routed cluster_exchange(const HttpTarget& target, const HttpOptions& options);
+// GET /v1/history
+Routed history_exchange(const HttpTarget& target);
+// GET /v1/keys
+Routed keys_exchange(const HttpRequest& request, const HttpTarget& target);
+// /v1/policies/keyspaces, /v1/policies/prefixes and /v1/policies/users
+Routed keyspace_policies_exchange(Method method, const HttpTarget& target);
+Routed prefix_policies_exchange(Method method, const HttpTarget& target);
+Routed user_policies_exchange(Method method, const HttpTarget& target);
 // POST /v1/faults
 Routed fault_exchange(const HttpRequest& request, const HttpTarget& target);
 // GET /v1/replicas/{key}

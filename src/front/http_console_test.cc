@@ -27,6 +27,7 @@ status::Info cluster_info() {
                        {"reporting", true},
                        {"reads_per_sec", status::Decimal{2.5, 1}},
                        {"alarms", "none"}}},
+                     {status::kSampleRecord, "0", {{"node", 2}, {"age_ms", 1500}}},
                      {status::kFaultRecord, "1_0", {{"node", 1}, {"rule", "delay 1 2 50ms"}}},
                      {status::kKeyspaceRecord, "2", {{"name", "007"}, {"partitions", 4}}},
                      {status::kStalenessRecord,
@@ -71,11 +72,13 @@ class Console : public testing::Test {
     reply.array(3);
     reply.integer(1);
     for (const bool deleted : {false, true}) {
-      reply.array(4);
+      reply.array(5);
       reply.bulk(deleted ? "" : value_);
       reply.bulk("n1:0:7");
       reply.integer(-1);
       reply.bulk(deleted ? "deleted" : "live");
+      reply.array(1);
+      reply.bulk("n1:0:8");
     }
     reply.array(2);
     reply.integer(2);
@@ -135,6 +138,21 @@ TEST_F(Console, OnlyItsOwnPageMayInjectFaults) {
   EXPECT_THAT(node_.asked(), ElementsAre(Request{"KV.FAULT", "cut", "1", "2"}));
 }
 
+TEST_F(Console, OnlyItsOwnPageMayChangePolicies) {
+  options_.faults = true;
+  options_.origins = {"*"};
+  for (const auto* origin : {"http://other.example", "null", "http://127.0.0.1:9002"}) {
+    for (const auto* line : {"PUT /v1/policies/keyspaces?keyspace=main&level=prefix",
+                             "DELETE /v1/policies/prefixes?keyspace=main&prefix=a",
+                             "PUT /v1/policies/users?user=a&level=prefix", "OPTIONS /v1/keys"}) {
+      EXPECT_EQ(status_from(origin, line), "403") << origin << ' ' << line;
+    }
+  }
+  EXPECT_THAT(node_.asked(), IsEmpty());
+  EXPECT_EQ(status_from("http://127.0.0.1:9001", "PUT /v1/policies/keyspaces?keyspace=main&w=2"),
+            "204");
+}
+
 TEST_F(Console, AnUnknownNameForThisAddressIsAnotherOrigin) {
   host_ = "rebound.example:9001";
   EXPECT_EQ(status_from("http://rebound.example:9001", "PUT /v1/kv/k", "v"), "403");
@@ -162,6 +180,7 @@ TEST_F(Console, TheClusterAndTheMetricsComeFromInfo) {
   EXPECT_EQ(cluster["faults"], json::parse(R"([{"node":1,"rule":"delay 1 2 50ms"}])"));
   EXPECT_EQ(cluster["keyspaces"], json::parse(R"([{"name":"007","partitions":4}])"));
   EXPECT_EQ(cluster["staleness"][0]["staleness_usec"], 50000);
+  EXPECT_EQ(get("/v1/history"), json::parse(R"({"samples":[{"node":2,"age_ms":1500}]})"));
   const Bytes labels = R"({keyspace="main",replica="2",source="leader")";
   EXPECT_THAT(
       ask("GET /metrics"),
@@ -183,7 +202,7 @@ TEST_F(Console, ReplicasShowTombstonesBinaryValuesAndTheStartOfLongOnes) {
   EXPECT_EQ(get("/v1/replicas/k"), json::parse(R"({"conflicts":null,"replicas":[
       {"node":1,"versions":[
           {"version":"n1:0:7","type":"string","value_base64":"/w==","bytes":1,"truncated":false},
-          {"version":"n1:0:7","deleted":true}]},
+          {"version":"n1:0:7","deleted":true}],"vector":["n1:0:8"]},
       {"node":2,"error":"down"}]})"));
   value_ = Bytes(4095, 'x') + "\xc3\xa9";
   const auto shown = get("/v1/replicas/?key=..")["replicas"][0]["versions"][0];

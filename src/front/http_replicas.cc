@@ -85,7 +85,14 @@ std::string json_replica(const wire::Reply& replica, const KnownType& known) {
   for (std::size_t i = 1; i < replica.elements.size(); ++i) {
     versions.push_back(json_version(replica.elements[i], known));
   }
-  return fmt::format(R"({{"node":{},"versions":[{}]}})", node, fmt::join(versions, ","));
+  // Leaderless records end with the version vector, unless the node runs an earlier release.
+  std::vector<std::string> vector;
+  for (const auto& seen : element_at(element_at(replica, 1), 4).elements) {
+    vector.push_back(json_text(seen.text));
+  }
+  return fmt::format(
+      R"({{"node":{},"versions":[{}]{}}})", node, fmt::join(versions, ","),
+      vector.empty() ? "" : fmt::format(R"(,"vector":[{}])", fmt::join(vector, ",")));
 }
 
 // One map of KV.CONFLICTS.
@@ -133,7 +140,7 @@ class ReplicasExchange final : public Exchange {
   ReplicasExchange(Ask ask, Bytes key, NodeId self)
       : Exchange(std::move(ask)), key_(std::move(key)), self_(self) {}
 
-  Step begin() override { return std::vector<Words>{{"KV.SEARCH", key_}}; }
+  Step begin() override { return std::vector<Words>{{"KV.SEARCH", key_, "VECTORS"}}; }
   bool one_step() const override { return false; }
 
   // A user who may not run the command of the second step still sees the replicas.

@@ -25,6 +25,11 @@ const std::vector<Path>& paths() {
       {"/v1/advice", {Method::kGet}, false, true},
       {"/v1/cluster", {Method::kGet}, false, true, true},
       {"/v1/replicas/", {Method::kGet}, true, true, true},
+      {"/v1/history", {Method::kGet}, false, true},
+      {"/v1/keys", {Method::kGet}, false, true},
+      {"/v1/policies/keyspaces", {Method::kGet, Method::kPut}, false, true},
+      {"/v1/policies/prefixes", {Method::kGet, Method::kPut, Method::kDelete}, false, true},
+      {"/v1/policies/users", {Method::kGet, Method::kPut}, false, true},
       {"/v1/faults", {Method::kPost}, false, true},
       {"/console", {Method::kGet}, false, true},
       {"/console/", {Method::kGet}, true, true},
@@ -134,6 +139,21 @@ Routed dispatch(HttpRequest& request, const HttpTarget& target, const Path& path
   }
   if (path.path == "/v1/replicas/") {
     return replicas_exchange(request, target, options.self);
+  }
+  if (path.path == "/v1/history") {
+    return history_exchange(target);
+  }
+  if (path.path == "/v1/keys") {
+    return keys_exchange(request, target);
+  }
+  if (path.path == "/v1/policies/keyspaces") {
+    return keyspace_policies_exchange(request.method, target);
+  }
+  if (path.path == "/v1/policies/prefixes") {
+    return prefix_policies_exchange(request.method, target);
+  }
+  if (path.path == "/v1/policies/users") {
+    return user_policies_exchange(request.method, target);
   }
   if (path.path == "/v1/faults") {
     return fault_exchange(request, target);

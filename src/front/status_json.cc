@@ -47,6 +47,11 @@ std::string status_json(const status::NodeStatus& node) {
                      lines_json(node.peers), lines_json(node.notes));
 }
 
+std::string section_json(const status::Info& info, ByteView title) {
+  const auto section = std::ranges::find(info.sections, title, &status::Section::title);
+  return section == info.sections.end() ? "{}" : fields_json(section->fields);
+}
+
 std::string records_json(const status::Info& info, ByteView kind) {
   std::vector<std::string> objects;
   for (const auto& section : info.sections) {

@@ -12,5 +12,7 @@ namespace kvorum::front {
 std::string status_json(const status::NodeStatus& node);
 // An array with an object for each record of that kind. Its members are sorted by name.
 std::string records_json(const status::Info& info, ByteView kind);
+// The fields of one section, as an object.
+std::string section_json(const status::Info& info, ByteView title);
 
 }  // namespace kvorum::front

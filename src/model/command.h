@@ -77,7 +77,7 @@ enum class Op : std::uint8_t {
   kDbSize = 74,
   kRandomKey = 75,  // number = a draw by the node, uniform over 64 bits
   kDump = 76,       // the same with whole rows
-  kSearch = 77,     // args key: [[value, version, deadline ms or -1]], or []
+  kSearch = 77,     // args key: [[value, version, deadline ms or -1]], or []; number = VECTORS
   kDigest = 78,     // KV.DIGEST: 16 hex digits over every row (key, value, version, deadline)
   kTell = 79,       // args text; number = when it was sent, ms: a node's message to another's log
   kLead = 80,       // no args: hand the partitions of the question over to the asker

@@ -71,7 +71,7 @@ kvorum_library(node
           dispatch/client_pause.cc dispatch/command_feed.cc stats/command_stats.cc
           staleness/lag_tracker.cc staleness/meter.cc staleness/module.cc staleness/peer_clock.cc
           staleness/probe.cc staleness/replica_layout.cc staleness/visibility_window.cc
-          stats/topology.cc
+          stats/rate_history.cc stats/topology.cc
   DEPS base model access raft dynamo rdb kv store
   TESTS auth/auth_module_test.cc auth/cluster_password_test.cc auth/login_log_test.cc
         auth/user_directory_test.cc

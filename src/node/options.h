@@ -15,6 +15,7 @@
 #include "kv/machine.h"
 #include "model/keyspace.h"
 #include "model/level.h"
+#include "model/status/info.h"
 
 namespace kvorum::node {
 
@@ -107,6 +108,8 @@ struct Options {
   // For INFO; called on the node's thread. Empty where there is no process: INFO lacks its figures
   // then.
   std::function<ProcessFigures()> process;
+  // For INFO topology. Unlike `process`, it is cheap enough to be called every few seconds.
+  std::function<status::ResourceUsage()> resource_usage;
   Observer* observer = nullptr;  // optional; must outlive the node
   // Receives the maximum value size when the cluster settings change, for the request parsers.
   std::function<void(std::size_t)> on_value_limit;

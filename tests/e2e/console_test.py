@@ -24,7 +24,7 @@ from selenium.webdriver.support.select import Select
 
 SHOTS = os.environ.get("KVORUM_SCREENSHOTS") or os.path.join(
     os.path.dirname(os.path.abspath(__file__)), "..", "..", "build", "console-screenshots")
-WIDTHS = {"phone": 390, "desktop": 1200}
+WIDTHS = {"phone": 375, "desktop": 1280}
 MARKUP = '<img src=x onerror="document.title=1"><script>document.title=1</script>'
 
 
@@ -111,9 +111,9 @@ class Console(unittest.TestCase):
             return True
         wait_for(clicked, f"a click on {selector}")
 
-    def fill(self, **fields):
+    def fill(self, form=":is(#login, #inspector)", **fields):
         for name, value in fields.items():
-            field = self.find(f"[name={name}]")
+            field = self.find(f"{form} [name={name}]")
             if field.tag_name == "select":
                 Select(field).select_by_value(str(value))
             else:
@@ -154,6 +154,8 @@ class Console(unittest.TestCase):
         self.cluster.ask(1, "KV.KEYSPACE", "CREATE", "carts", "leaderless", "conflict=siblings")
         self.open()
         self.diverge("carts")
+        self.expect("#vectors tbody tr", "node 1up to [0-9]+none.*concurrent with 2, 3",
+                    *["noneup to [0-9]+.*concurrent with 1"] * 2)
         self.request("#read", "failed", via=1, level="quorum")
         self.expect("#receipts li:first-child .value", "NOQUORUM")
         for keyspace in ("main", "carts"):
@@ -166,6 +168,7 @@ class Console(unittest.TestCase):
         self.click("#heal-all")
         self.expect("#replicas .badge", *["2 siblings"] * 3)
         self.expect("#replicas .value", *["apples", "pears"] * 3)
+        self.expect("#vectors tbody tr", *[r"n1:\d+ n2:\d+ equal"] * 3)
         self.request("#read", "siblings")
         self.expect("#health", "healthy")
         self.shoot("siblings")
@@ -294,6 +297,90 @@ class Console(unittest.TestCase):
         self.expect("#health", "healthy")
         self.fault("1 2", "#cut")
         self.expect("#fault-error", "NOPERM")
+
+    def test_the_browser_pages_through_keys_and_opens_binary_ones(self):
+        names = {f"user:{i}" for i in range(300)}
+        pairs = [part for name in names for part in (name, "v")]
+        self.cluster.ask(1, "MSET", *pairs)
+        self.cluster.ask(1, "HSET", b"h[\xff\n", "a", "1", "b", "2")
+        self.cluster.ask(1, "SET", MARKUP, "four", "EX", 36000)
+        ask(self.cluster, 1, "PUT", "/v1/kv/cart?keyspace=fast&level=all", b"pears")
+        self.open()
+        self.click("#tabs [data-tab=keys]")
+        self.fill("#browser", filter="user:\n")
+        listed = []
+        for page in range(1, 8):
+            self.expect("#browser-note", f"^Page {page}")
+            listed += self.texts("#key-list code")
+            if not self.find("#next-page").is_enabled():
+                break
+            self.shoot("keys")
+            self.click("#next-page")
+        self.assertCountEqual(listed, names)
+        self.fill("#browser", filter="*onerror*\n")
+        self.expect("#key-list td", re.escape(MARKUP), "string", r"^10\sh$", r"^4\sB$")
+        self.fill("#browser", filter="h[\n")
+        self.expect("#key-list td", re.escape(r'"h[\xff\n"'), "hash", "none", "2 fields")
+        self.click("#key-list button")
+        self.expect("#replicas .elements span", *['"a": "1"', '"b": "2"'] * 3)
+        self.shoot("collection")
+        self.fill("#browser", filter="", known="fast")
+        self.expect("#key-list td", "cart", "string", "none", r"^5\sB$")
+        self.click("#key-list button")
+        self.expect("#replicas .value", *["pears"] * 3)
+
+    def test_the_browser_lists_only_keys_that_the_user_may_read(self):
+        self.cluster.ask(1, "MSET", "shop:1", "v", "log:1", "v", "secret", "v")
+        self.cluster.ask(1, "ACL", "SETUSER", "shop", "on", ">one", "~shop:*", "%W~log:*", "+@read")
+        self.open()
+        self.click("#tabs [data-tab=keys]")
+        self.expect("#key-list code", "log:1", "secret", "shop:1")
+        self.click("#account")
+        self.fill(user="shop", password="one\n")
+        self.expect("#key-list code", "shop:1")
+        self.assertNotIn("secret", self.texts("body")[0] + str(self.cluster.ask(1, "ACL", "LOG")))
+
+    def test_policies_are_shown_and_changed(self):
+        self.cluster.ask(1, "ACL", "SETUSER", "reports", "on", ">one")
+        self.cluster.ask(1, "KV.POLICY", "SET", "main", b"\xff&", "sequential")
+        self.open()
+        self.click("#tabs [data-tab=policies]")
+        self.expect("#prefixes-list tbody tr", re.escape(r'main"\xff&"sequential'))
+        self.fill("#prefixes-form", prefix="cache:", level="quorum\n")
+        self.expect("#prefixes-result", "^Nothing changed. LEVEL")
+        self.fill("#prefixes-form", level="prefix\n")
+        self.expect("#prefixes-result", "^Done")
+        self.expect("#prefixes-list tbody tr", "maincache:prefix", "xff")
+        self.click("#keyspaces-list [data-keyspace=fast]")
+        self.fill("#keyspaces-form", w="2\n")
+        self.expect("#keyspaces-list tbody tr", "^maindefault", "^fastdefault.*w=2 r=1")
+        self.fill("#users-form", account="reports", level="bounded:1s\n")
+        self.expect("#users-list tbody tr", "^defaultdefault", "^reportsbounded:1")
+        self.shoot("policies")
+        self.fill("#prefixes-form", prefix="unfinished")
+        self.click("#prefixes-list tr:last-child [data-action=Delete]")
+        self.expect("#prefixes-list tbody tr", "cache:")
+        self.assertEqual(self.find("[name=prefix]").get_attribute("value"), "unfinished")
+        self.assertEqual(len(self.cluster.ask(1, "KV.POLICY", "LIST")), 1)
+
+    def test_the_graphs_show_the_time_before_the_page_was_opened(self):
+        def has_writes():
+            self.cluster.ask(3, "SET", "k", "v")
+            samples = ask(self.cluster, 1, "GET", "/v1/history").json()["samples"]
+            return any(one["node"] == 3 and "write_p99_usec" in one for one in samples)
+        wait_for(has_writes, "a sample with writes")
+        self.cluster.ask(1, "CONFIG", "SET", "maxmemory", "64mb")
+        self.cluster.kill(3)
+        self.open(health="unreachable")
+        self.click("#tabs [data-tab=load]")
+        self.expect("#rate-note", "a node did not report")
+        self.fill("#rates", node=3)
+        self.expect(".graph:last-child .legend", "p50 –", "p99 –")
+        self.assertRegex(self.find(".graph:last-child path").get_attribute("d"), r"^M\d+ \d+")
+        self.expect("#resource-list [data-node='2'] .usage",
+                    r"Process memory.*iB of", "Data in memory", r"Disk.*iB of")
+        self.expect("#resource-list .meter:first-child .usage", r"maxmemory.* of 64\sMiB")
+        self.shoot("load")
 
     def test_it_says_when_a_node_is_down_and_recovers(self):
         self.open()

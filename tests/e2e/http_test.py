@@ -356,17 +356,19 @@ class Contract(HttpTest):
         for path, method, operation, parameters in self.operations():
             body = self.example(operation)
             url = path.replace("{key}", "a")
+            required = [one for one in parameters if one["in"] == "query" and one.get("required")]
+            url += "?" + "".join(f"{one['name']}={one['example']}&" for one in required)
             self.check(self.ask(1, method, url, body), operation)
             for one in parameters:
-                if "example" not in one or one["in"] == "path":
+                if "example" not in one or one["in"] == "path" or one in required:
                     continue
-                query = f"?{one['name']}={one['example']}" if one["in"] == "query" else ""
+                query = f"{one['name']}={one['example']}" if one["in"] == "query" else ""
                 headers = {one["name"]: str(one["example"])} if one["in"] == "header" else {}
                 answer = self.ask(1, method, url + query, body, headers)
                 self.assertIn(answer.status, (200, 204, 304, 404), (url, one["name"]))
                 self.check(answer, operation)
                 statuses.add(answer.status)
-            unknown = self.ask(1, method, f"{url}?nobody=knows", body)
+            unknown = self.ask(1, method, f"{url}nobody=knows", body)
             if not re.match("/($|console|metrics|v1/status|healthz|readyz)", path):
                 self.assertEqual(unknown.status, 400, url)
         self.assertLessEqual({200, 204}, statuses)

@@ -26,24 +26,34 @@ node::ProcessFigures process_figures(std::int64_t start_seconds, const std::stri
     figures.cpu_system = duration_of(usage.ru_stime);
     figures.peak_resident_bytes = static_cast<std::uint64_t>(usage.ru_maxrss) * 1024;
   }
-  std::ifstream statm("/proc/self/statm");
-  std::uint64_t total_pages = 0;
-  std::uint64_t resident_pages = 0;
-  if (statm >> total_pages >> resident_pages) {
-    figures.resident_bytes = resident_pages * static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
-  }
+  const auto resources = resource_usage(data);
+  figures.resident_bytes = resources.memory_resident.value_or(0);
+  figures.free_bytes = resources.disk_free;
   std::error_code failed;
   for (const auto& file : std::filesystem::directory_iterator("/proc/self/fd", failed)) {
     static_cast<void>(file);
     ++figures.open_files;
   }
+  return figures;
+}
+
+status::ResourceUsage resource_usage(const std::string& data) {
+  status::ResourceUsage usage;
+  std::ifstream statm("/proc/self/statm");
+  std::uint64_t total_pages = 0;
+  std::uint64_t resident_pages = 0;
+  if (statm >> total_pages >> resident_pages) {
+    usage.memory_resident = resident_pages * static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
+  }
   if (!data.empty()) {
+    std::error_code failed;
     const auto space = std::filesystem::space(data, failed);
     if (!failed && space.capacity > 0) {  // some file systems have no size
-      figures.free_bytes = space.available;
+      usage.disk_free = space.available;
+      usage.disk_total = space.capacity;
     }
   }
-  return figures;
+  return usage;
 }
 
 }  // namespace kvorum::app

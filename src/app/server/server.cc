@@ -177,6 +177,16 @@ std::function<node::ProcessFigures()> figures_of_process(const std::string& data
   };
 }
 
+std::function<status::ResourceUsage()> usage_of_process(const std::string& data) {
+  return [data, total = allowed_memory()] {
+    auto usage = resource_usage(data);
+    if (total > 0) {
+      usage.memory_total = total;
+    }
+    return usage;
+  };
+}
+
 void warn_of_strangers(const store::Store& store, const ClusterConfig& config) {
   const auto list = node::read_members(store).value_or(MemberList());
   for (const auto& node : config.nodes) {
@@ -219,6 +229,7 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
     options.without.emplace_back(node);
   }
   options.process = figures_of_process(config.store == "mem" ? "" : flags.data, config);
+  options.resource_usage = usage_of_process(config.store == "mem" ? "" : flags.data);
   options.clock = [] { return net::Loop::now().mono; };
   options.durable = config.store != "mem";
   options.on_network = !is_loopback(flags.bind) || !is_loopback(flags.bind_http);

@@ -59,6 +59,31 @@ export async function call(base, path, options) {
   return response.text ? JSON.parse(response.text) : null;
 }
 
+// Loads a path repeatedly between start() and stop(), and passes each result or ApiError to `show`.
+// A rejected request is not repeated, because each one counts in the ACL log.
+/** @type {(path: string, intervalMs: number, show: (result: any) => void) => Poller} */
+export function poller(path, intervalMs, show) {
+  /** @type {?object} */
+  let running = null;  // identifies the loop
+  async function start() {
+    const mine = (running = {});
+    while (running === mine) {
+      const result = document.hidden ? null : await call("", path).catch((error) => error);
+      if (result && running === mine) {
+        show(result);
+      }
+      if (result?.status === 401 || result?.status === 403) {
+        return;
+      }
+      await new Promise((resolve) => { setTimeout(resolve, intervalMs); });
+    }
+  }
+  return { start, stop: () => { running = null; } };
+}
+
+/** @type {(error: ApiError) => string} */
+export const describeError = ({ code, message }) => `${code} ${message}`.trim();
+
 /** @type {(cluster: Cluster, node: number) => ?string} */
 export function consoleUrl(cluster, node) {
   const address = cluster.consoles.find((one) => one.node === node);

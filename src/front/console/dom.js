@@ -95,3 +95,30 @@ export const durations = (first, second) =>
 
 /** @type {(count: number, noun: string) => string} */
 export const plural = (count, noun) => `${count} ${noun}${count === 1 ? "" : "s"}`;
+
+/** @type {(bytes: number) => string} */
+export function size(bytes) {
+  const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
+  const power = Math.min(Math.floor(Math.log2(Math.max(bytes, 1)) / 10), units.length - 1);
+  const scaled = bytes / 1024 ** power;
+  return `${Number(scaled.toFixed(scaled < 10 ? 1 : 0))}\u00a0${units[power]}`;
+}
+
+// Calls `handle` with the data attributes of each button that is pressed inside the element.
+/** @type {(id: string, handle: (data: DOMStringMap) => void) => void} */
+export function onButton(id, handle) {
+  byId(id).addEventListener("click", ({ target }) => {
+    const button = /** @type {Element} */ (target).closest("button");
+    if (button) {
+      handle(button.dataset);
+    }
+  });
+}
+
+/** @type {(id: string, handle: () => void) => void} */
+export function onSubmit(id, handle) {
+  byId(id).addEventListener("submit", (event) => {
+    event.preventDefault();
+    handle();
+  });
+}

@@ -1,31 +1,24 @@
 // The key inspector: a key on each of its replicas, and requests with their receipts.
 
-import { call, directNodes, errorOf, send } from "./api.js";
-import { badge, byId, duration, fieldsOf, html, plural, render, setOptions } from "./dom.js";
+import { call, describeError, directNodes, errorOf, send } from "./api.js";
+import {
+  MAX_SHOWN_BYTES, binaryOf, bytesOf, escaped, formatName, parseName, queryOf, utf8,
+} from "./bytes.js";
+import {
+  badge, byId, duration, fieldsOf, html, onSubmit, plural, render, setOptions,
+} from "./dom.js";
+import { bindKeyspaceField, levelsOf, showKeyspaceField } from "./keyspace_field.js";
+import { isOnOpenTab, saveInUrl, savedInUrl } from "./tabs.js";
+import { vectorTable, versionOf } from "./vector_view.js";
 
 /** @import { ApiError } from "./api.js" */
 
 const REFRESH_MS = 700;
 const DIRECT_TIMEOUT_MS = 7000;  // a node waits 5 s for a silent replica
 const MAX_RECEIPTS = 4;
-const MAX_SHOWN_BYTES = 4096;
-const LEVELS = {
-  ordered: ["linearizable", "lease", "sequential", "bounded:200ms", "prefix"],
-  leaderless: ["eventual", "session", "causal", "quorum", "all"],
-};
 const SESSION_LEVELS = ["sequential", "session", "causal"];
 /** @type {Record<string, string>} */
 const VERBS = { GET: "Read", PUT: "Write", DELETE: "Delete" };
-
-// An ASCII byte or an invalid one, unless a whole UTF-8 sequence begins there.
-const CHARACTER = new RegExp(["[\xc2-\xdf]", "\xe0[\xa0-\xbf]", "[\xe1-\xec\xee\xef][\x80-\xbf]",
-  "\xed[\x80-\x9f]", "\xf0[\x90-\xbf][\x80-\xbf]", "[\xf1-\xf3][\x80-\xbf]{2}",
-  "\xf4[\x80-\x8f][\x80-\xbf]"].map((start) => `${start}[\x80-\xbf]|`).join("") + "[^]", "g");
-const HIDDEN = /[\p{Cc}\p{Bidi_Control}\u200b\u2028\u2029\u2060-\u2065\ufeff\ufff9-\ufffb]/u;
-/** @type {Record<string, string>} */
-const SHORT_ESCAPES = {
-  "\n": "\\n", "\r": "\\r", "\t": "\\t", "\x07": "\\a", "\b": "\\b", '"': '\\"', "\\": "\\\\",
-};
 
 const keyFields = fieldsOf("key-form");
 const requestFields = fieldsOf("request-form");
@@ -36,43 +29,13 @@ let sawFault = false;  // since then, the other nodes may know of conflicts that
 /** @type {?object} */
 let watch = null;  // identifies the running refresh loop
 
-const target = () => ({ keyspace: keyFields.keyspace.value, key: keyFields.key.value });
-
-/** @type {(parameters: Record<string, string>) => string} */
-function queryOf(parameters) {
-  return Object.entries(parameters).filter(([, value]) => value !== "")
-    .map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join("&");
-}
-
-// These functions pass bytes as strings with one character per byte, as atob() returns them.
-/** @type {(bytes: Uint8Array) => string} */
-const binaryOf = (bytes) => String.fromCharCode(...bytes.subarray(0, MAX_SHOWN_BYTES + 1));
-/** @type {(text: string) => string} */
-const utf8 = (text) => binaryOf(new TextEncoder().encode(text));
-/** @type {(record: Value) => string} */
-const bytesOf = (record) =>
-  ("value_base64" in record ? atob(record.value_base64) : utf8(record.value));
-
-// Escapes bytes as the server's quote() does, except for the characters in `kept`.
-/** @type {(bytes: string, kept: string) => string} */
-function escaped(bytes, kept) {
-  /** @type {(byte: string) => string} */
-  const hex = (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`;
-  return bytes.slice(0, MAX_SHOWN_BYTES).replace(CHARACTER, (part) => {
-    if (kept.includes(part)) {
-      return part;
-    }
-    const isValid = part.length > 1 || part < "\x80";
-    const character = isValid && decodeURIComponent(part.replace(/[^]/g, hex).replace(/\\x/g, "%"));
-    return SHORT_ESCAPES[part] ??
-      (isValid && !HIDDEN.test(character) ? character : part.replace(/[^]/g, hex));
-  }) + (bytes.length > MAX_SHOWN_BYTES ? "…" : "");
-}
+const target = () =>
+  ({ keyspace: utf8(keyFields.keyspace.value), key: parseName(keyFields.key.value) });
 
 /** @type {(bytes: string) => string} */
 const visible = (bytes) => escaped(bytes, '\n\t"');
 /** @type {(sibling: Value) => HTMLElement} */
-const siblingOf = (sibling) => html("pre.value", visible(bytesOf(sibling)));
+const siblingOf = (sibling) => html("pre.value", visible(bytesOf(sibling, "value")));
 
 // A collection from /v1/kv, in the form in which /v1/replicas returns it.
 /** @type {(member: string, elements: any) => Content} */
@@ -96,7 +59,7 @@ function collectionOf(member, elements) {
     }
     text += format(element);
   }
-  return [html("pre.value", type === "hash" || type === "zset" ? `{${text}}` : `[${text}]`),
+  return [elementLines(type === "hash" || type === "zset" ? `{${text}}` : `[${text}]`),
     html("small", type)];
 }
 
@@ -104,10 +67,26 @@ function collectionOf(member, elements) {
 /** @type {(response: ApiResponse) => Content} */
 function bodyOf({ headers, bytes, text }) {
   if (!headers.get("Content-Type")?.startsWith("application/json")) {
-    return bytes.length > 0 && html("pre.value", visible(binaryOf(bytes)));
+    return bytes.length > 0 &&
+      html("pre.value", visible(binaryOf(bytes.subarray(0, MAX_SHOWN_BYTES + 1))));
   }
   const [[member, content]] = Object.entries(JSON.parse(text));
   return member === "siblings" ? content.map(siblingOf) : collectionOf(member, content);
+}
+
+// Puts each element of a collection's text on a line of its own. The text stays the same.
+/** @type {(text: string) => HTMLElement} */
+function elementLines(text) {
+  const lines = [""];
+  let depth = 0;
+  for (const [token] of text.matchAll(/"(?:[^"\\]|\\.)*"|"[^]*|, |[^]/g)) {
+    lines[lines.length - 1] += token;
+    depth += Number(token === "[" || token === "{") - Number(token === "]" || token === "}");
+    if (token === ", " && depth === 1) {
+      lines.push("");
+    }
+  }
+  return html("pre.value.elements", lines.map((line) => html("span", line)));
 }
 
 /** @type {(record: KeyRecord) => Content} */
@@ -117,19 +96,15 @@ function valueOf(record) {
   }
   const isBinary = "value_base64" in record;
   // The server has escaped the strings of a collection.
-  const text = record.type === "string" ? visible(bytesOf(record)) : record.value;
+  const content = record.type === "string" ? html("pre.value", visible(bytesOf(record, "value")))
+    : elementLines(record.value);
   const notes = [record.type !== "string" && record.type, isBinary && "binary",
     "elements" in record && plural(record.elements, "element"),
     record.bytes === 0 && "empty string",
     record.truncated && `start of ${record.bytes.toLocaleString("en")} bytes`,
     record.deadline_ms && `expires ${new Date(record.deadline_ms).toLocaleString()}`];
-  return [html("pre.value", text), html("small", notes.filter(Boolean).join(" · "))];
+  return [content, html("small", notes.filter(Boolean).join(" · "))];
 }
-
-// A leaderless version is node:incarnation:counter. The tooltip has the incarnation.
-/** @type {(version: string) => HTMLElement} */
-const versionOf = (version) =>
-  html("code.version", { title: version }, version.replace(/:[0-9a-f]{16}:/, ":"));
 
 // Equal records can differ in their `type`, which a node knows only for its own version.
 /** @type {(replica: Replica) => string} */
@@ -159,6 +134,7 @@ function showReplicas({ replicas, conflicts }) {
     : answered.length === replicas.length ? badge("good", "replicas agree")
       : badge("bad", `${answered.length} of ${replicas.length} replicas answered`));
   render(byId("replicas"), replicas.map((replica) => replicaTile(replica, signatures)));
+  render(byId("vectors"), vectorTable(answered));
   render(byId("conflicts"), conflicts.length > 0 && [
     html("h3", "Writes that lost a conflict"),
     conflicts.map((loss) => html("div.record", valueOf(loss), html("small",
@@ -192,7 +168,7 @@ async function loadReplicas(query) {
 
 /** @type {(note?: Content) => void} */
 function clearReplicas(note) {
-  ["agreement", "replicas", "conflicts"].forEach((id) => render(byId(id)));
+  ["agreement", "replicas", "vectors", "conflicts"].forEach((id) => render(byId(id)));
   render(byId("key-note"), note);
 }
 
@@ -205,7 +181,7 @@ async function refresh(query, isCurrent) {
     return false;
   }
   if (result.error) {
-    clearReplicas(html("span.error", `${result.error.code} ${result.error.message}`));
+    clearReplicas(html("span.error", describeError(result.error)));
     return result.error.status === 0 || result.error.status >= 500;
   }
   showReplicas(result);
@@ -220,10 +196,22 @@ export async function inspect() {
   if (target().key === "") {
     return clearReplicas("Enter a key to see it on each replica. Inspecting repairs nothing.");
   }
-  history.replaceState(null, "", `#${query}`);
-  while (watch === mine && (document.hidden || await refresh(query, () => watch === mine))) {
+  saveInUrl({ keyspace: keyFields.keyspace.value, key: keyFields.key.value });
+  const isIdle = () => document.hidden || !isOnOpenTab("inspector");
+  while (watch === mine && (isIdle() || await refresh(query, () => watch === mine))) {
     await new Promise((resolve) => { setTimeout(resolve, REFRESH_MS); });
   }
+}
+
+// `key` is bytes.
+/** @type {(keyspace: string, key: string) => void} */
+export function openKey(keyspace, key) {
+  keyFields.keyspace.value = keyspace;
+  keyFields.key.value = formatName(key);
+  showKeyForms(cluster);
+  clearReplicas();
+  inspect();
+  byId("inspector").scrollIntoView({ block: "nearest" });
 }
 
 // Returns the tone of the outcome, its name, and the elements that show its content.
@@ -236,7 +224,7 @@ function outcomeOf(method, response) {
   if (error) {
     const isUnknown = !error.definite && method !== "GET";
     return [isUnknown ? "warn" : "bad", isUnknown ? "outcome unknown" : "failed",
-      html("pre.value", escaped(utf8(`${error.code} ${error.message}`.trim()), '\n\t"\\'))];
+      html("pre.value", escaped(utf8(describeError(error)), '\n\t"\\'))];
   }
   const body = bodyOf(/** @type {ApiResponse} */ (response));
   return response.status === 300 ? ["warn", "siblings", body] : ["good", "OK", body];
@@ -257,14 +245,14 @@ async function request(method) {
   const { level: { value: chosen }, custom, via, value } = requestFields;
   const level = chosen === "other" ? custom.value.trim() : chosen;
   const token = SESSION_LEVELS.includes(level) && sessions.get(keyspace);
-  const title = html("span", `${VERBS[method]} `, html("code", visible(utf8(key))),
+  const title = html("span", `${VERBS[method]} `, html("code", visible(key)),
     ` in ${keyspace}`, via.value && ` through node ${via.value}`);
   const item = html("li", html("h3", title, badge("", "waiting")));
   byId("receipts").prepend(item);
   byId("receipts").children[MAX_RECEIPTS]?.remove();
   const start = performance.now();
   const response = await send(directNodes(cluster).get(Number(via.value)) ?? "",
-    `v1/kv/?${queryOf({ keyspace, key, level })}`, {
+    `v1/kv/?${queryOf({ keyspace, key, level: utf8(level) })}`, {
       method, headers: token ? { "Kvorum-Session": token } : {},
       body: method === "PUT" ? value.value : null,
     }).catch((error) => error);
@@ -282,16 +270,7 @@ async function request(method) {
 export function showKeyForms(latest) {
   cluster = latest;
   sawFault ||= cluster?.faults.length > 0;
-  const keyspaces = cluster?.keyspaces ?? [];
-  /** @type {(keyspace: Keyspace) => number} */
-  const rank = ({ name }) => Number(/^db\d+$/.test(name));
-  setOptions(keyFields.known,
-    [...keyspaces].sort((a, b) => rank(a) - rank(b)).map(({ name }) => [name, name]));
-  keyFields.known.value = keyFields.keyspace.value;
-  keyFields.known.hidden = keyspaces.length === 0;
-  keyFields.keyspace.hidden = keyspaces.length > 0;
-  const core = keyspaces.find(({ name }) => name === keyFields.keyspace.value)?.core;
-  const levels = LEVELS[core] ?? Object.values(LEVELS).flat();
+  const levels = levelsOf(showKeyspaceField(keyFields, cluster?.keyspaces ?? []));
   setOptions(requestFields.level,
     [["", "default"], ...levels.map((level) => [level, level]), ["other", "other…"]]);
   byId("custom-label").hidden = requestFields.level.value !== "other";
@@ -309,19 +288,14 @@ export function resetInspector() {
 }
 
 export function bindInspector() {
-  const saved = new URLSearchParams(location.hash.slice(1));
-  keyFields.keyspace.value = saved.get("keyspace") ?? "main";
-  keyFields.key.value = saved.get("key") ?? "";
-  keyFields.known.addEventListener("change", () => {
-    keyFields.keyspace.value = keyFields.known.value;
+  keyFields.keyspace.value = savedInUrl("keyspace") ?? "main";
+  keyFields.key.value = savedInUrl("key") ?? "";
+  bindKeyspaceField(keyFields, () => {
     showKeyForms(cluster);
     inspect();
   });
   requestFields.level.addEventListener("change", () => showKeyForms(cluster));
-  byId("key-form").addEventListener("submit", (event) => {
-    event.preventDefault();
-    inspect();
-  });
+  onSubmit("key-form", inspect);
   byId("request-form").addEventListener("submit", async (event) => {
     event.preventDefault();
     if (keyFields.key.form.reportValidity()) {

@@ -2,15 +2,24 @@
 
 import { bindAdvice, resetAdvice } from "./advice_view.js";
 import { loadCluster, setLogin } from "./api.js";
+import { bindBrowser, resetBrowser, showBrowser, showBrowserForm } from "./browser_view.js";
 import { consoleLink, health, showNodes } from "./cluster_view.js";
 import { byId, fieldsOf, html, render } from "./dom.js";
 import { bindInspector, inspect, resetInspector, showKeyForms } from "./key_view.js";
 import { bindLinks, showLinks } from "./link_map.js";
+import { bindPolicies, policyPollers, resetPolicies } from "./policy_view.js";
+import { bindRates, ratePoller } from "./rate_view.js";
+import { showResources } from "./resource_view.js";
 import { bindStaleness, showStaleness } from "./staleness_view.js";
+import { bindTabs, openTab } from "./tabs.js";
 
 /** @import { ApiError } from "./api.js" */
 
 const POLL_MS = 500;
+
+// What a tab loads while it is open, besides the cluster's state.
+/** @type {Record<string, Poller[]>} */
+const POLLERS = { load: [ratePoller], policies: policyPollers };
 
 const main = document.querySelector("main");
 /** @type {?string} */
@@ -26,15 +35,27 @@ function showHealth(tone, text) {
   render(byId("health"), text);
 }
 
+function restartPollers() {
+  byId("tabs").hidden = main.hidden;
+  for (const [tab, pollers] of Object.entries(POLLERS)) {
+    pollers.forEach((one) => (!main.hidden && tab === openTab() ? one.start() : one.stop()));
+  }
+  if (!main.hidden && openTab() === "keys") {
+    showBrowser();
+  }
+}
+
 // `mode` is "live", "down" or "restricted".
 /** @type {(mode: string, cluster: ?Cluster) => void} */
 function showMain(mode, cluster) {
   main.className = mode;
   main.inert = mode === "down";
   showKeyForms(cluster);
+  showBrowserForm(cluster);
   if (main.hidden) {
     main.hidden = false;
     inspect();
+    restartPollers();
   }
 }
 
@@ -48,6 +69,7 @@ function showCluster(cluster) {
   showNodes(cluster);
   showLinks(cluster);
   showStaleness(cluster);
+  showResources(cluster);
   showMain("live", cluster);
 }
 
@@ -72,7 +94,7 @@ function showDown(error) {
 function showRestricted(error) {
   showHealth("warn", "restricted");
   render(byId("notices"), html("p.notice.warn",
-    `The cluster view needs the commands INFO and KV.STATUS: ${error.message}.`));
+    `The cluster's state and load need the commands INFO and KV.STATUS: ${error.message}.`));
   showMain("restricted", null);
 }
 
@@ -112,7 +134,10 @@ function switchUser(name, password) {
   setLogin(name, password);
   resetInspector();
   resetAdvice();
+  resetBrowser();
+  resetPolicies();
   main.hidden = byId("login").hidden = true;
+  restartPollers();
   render(byId("notices"));
   render(byId("account"), name === null ? "Sign in" : `Sign out ${name}`);
 }
@@ -136,4 +161,8 @@ bindLinks();
 bindStaleness();
 bindAdvice();
 bindInspector();
+bindBrowser();
+bindRates();
+bindPolicies();
+bindTabs(restartPollers);
 poll();

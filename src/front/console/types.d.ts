@@ -8,6 +8,12 @@ interface ClusterNode {
   leads?: number;
   lag?: number;
   alarms?: string;
+  memory_resident?: number;
+  memory_total?: number;
+  memory_dataset?: number;
+  memory_budget?: number;
+  disk_free?: number;
+  disk_total?: number;
   [rate: `${string}s_per_sec`]: number;
   [latency: `${string}_usec`]: number;
 }
@@ -51,6 +57,7 @@ interface Cluster {
   faults: { node: number; rule: string }[];
   keyspaces: Keyspace[];
   staleness: Reading[];
+  memory: { used_memory_logical: number; maxmemory: number; maxmemory_policy: string };
   status: {
     node: { node: number; version: string; "cluster-version": number };
     peers: { peer: number; link: string; lag?: number }[];
@@ -78,11 +85,56 @@ interface Replica {
   node: number;
   error?: string;
   versions?: KeyRecord[];
+  vector?: string[];  // the highest version seen from each writer
 }
 
 interface Replicas {
   replicas: Replica[];
   conflicts?: (KeyRecord & { winner: string; written_ms: number; node?: number })[];
+}
+
+interface ListedKey {
+  key?: string;
+  key_base64?: string;
+  type?: string;
+  ttl_ms?: number;
+  size?: number;
+}
+
+interface Sample {
+  node: number;
+  age_ms: number;
+  [rate: `${string}s_per_sec`]: number;
+  [latency: `${string}_usec`]: number;
+}
+
+interface KeyspacePolicy {
+  name: string;
+  core: "ordered" | "leaderless";
+  level?: string;
+  transition?: string;
+  n?: number;
+  w?: number;
+  r?: number;
+  durability?: string;
+}
+
+interface PrefixPolicy {
+  keyspace: string;
+  prefix?: string;
+  prefix_base64?: string;
+  level: string;
+}
+
+interface UserPolicy {
+  name?: string;
+  name_base64?: string;
+  level?: string;
+}
+
+interface Poller {
+  start(): void;
+  stop(): void;
 }
 
 interface ApiResponse {

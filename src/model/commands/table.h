@@ -37,6 +37,7 @@ enum class Decode : std::uint8_t {
   kScan,        // cursor [options]
   kScript,      // a word that says which command it is
   kFunction,    // the same
+  kSearch,      // key [VECTORS]
   kCas,         // key expected new [IFABSENT]
 };
 

@@ -35,6 +35,7 @@ inline constexpr ByteView kLinkRecord = "link";
 inline constexpr ByteView kFaultRecord = "fault";
 inline constexpr ByteView kKeyspaceRecord = "keyspace";
 inline constexpr ByteView kStalenessRecord = "staleness";
+inline constexpr ByteView kSampleRecord = "sample";
 
 // What the tools read from the INFO of another process: kvorum, Redis or Valkey.
 struct RemoteInfo {
@@ -115,6 +116,16 @@ struct RequestRate {
   std::optional<std::int64_t> p99_usec;
 };
 
+// In bytes. What the node cannot measure is absent, and so is a limit that it does not have.
+struct ResourceUsage {
+  std::optional<std::uint64_t> memory_resident;
+  std::optional<std::uint64_t> memory_total;  // of the machine or control group
+  std::optional<std::uint64_t> memory_dataset;
+  std::optional<std::uint64_t> memory_budget;
+  std::optional<std::uint64_t> disk_free;
+  std::optional<std::uint64_t> disk_total;  // of the file system with the data
+};
+
 struct NodeSummary {
   std::string reads;
   std::string writes;
@@ -123,6 +134,7 @@ struct NodeSummary {
   std::string alarms;
   RequestRate read_rate;
   RequestRate write_rate;
+  ResourceUsage usage;
   std::vector<Link> links;
   std::vector<Fault> faults;
 
@@ -138,6 +150,12 @@ struct NodeSummary {
     field("writes_per_sec", self.write_rate.per_sec);
     field("write_p50_usec", self.write_rate.p50_usec);
     field("write_p99_usec", self.write_rate.p99_usec);
+    field("memory_resident", self.usage.memory_resident);
+    field("memory_total", self.usage.memory_total);
+    field("memory_dataset", self.usage.memory_dataset);
+    field("memory_budget", self.usage.memory_budget);
+    field("disk_free", self.usage.disk_free);
+    field("disk_total", self.usage.disk_total);
   }
 };
 

@@ -1,7 +1,9 @@
 #include "node/auth/module.h"
 
+#include <algorithm>
 #include <functional>
 #include <memory>
+#include <vector>
 
 #include "node/auth/login_request.h"
 #include "node/auth/users_change.h"
@@ -10,6 +12,28 @@
 #include "node/session/request.h"
 
 namespace kvorum::node {
+namespace {
+
+// KV.READABLE. A key that the user may not read is not a denial, and stays out of the ACL log.
+void reply_readable_keys(const Session& session, Args args, ReplyWriter& reply) {
+  const auto* user = session.login.user;
+  std::vector<ByteView> readable;
+  for (const auto key : args.subspan(1)) {
+    const auto allows = [key](const access::Selector& selector) {
+      return selector.may_use(key, access::kReads);
+    };
+    if (session.login.may_do_all ||
+        (user != nullptr && std::ranges::any_of(user->selectors, allows))) {
+      readable.push_back(key);
+    }
+  }
+  reply.array(readable.size());
+  for (const auto key : readable) {
+    reply.bulk(key);
+  }
+}
+
+}  // namespace
 
 AuthModule::AuthModule(const Deps& deps)
     : users(deps.runtime, deps.cluster.metadata, deps.meta, deps.cluster.bootstrap,
@@ -34,6 +58,7 @@ AuthModule::AuthModule(const Deps& deps)
                                    ? std::make_unique<UsersChange>(changes, version, users, args)
                                    : nullptr;
                       });
+  handlers.on_reply(Handler::kKvReadable, reply_readable_keys);
   handlers.on_reply(Handler::kAcl, std::bind_front(&AclCommand::run, &acl));
 }
 

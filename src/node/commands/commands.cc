@@ -309,6 +309,18 @@ Result<void> decode_cas(const CommandSpec& spec, Args args, Command& command) {
   return {};
 }
 
+Result<void> decode_search(const CommandSpec& spec, Args args, Command& command) {
+  if (args.size() > 3) {
+    return wrong_arity(spec);
+  }
+  if (args.size() == 3 && !same_word(args[2], "VECTORS")) {
+    return fail(ErrorCode::kSyntax);
+  }
+  command.args = {args[1]};
+  command.number = args.size() == 3 ? 1 : 0;
+  return {};
+}
+
 Result<void> decode_flush(Args args) {
   const bool fits =
       args.size() == 1 ||
@@ -353,6 +365,8 @@ Result<void> decode(const CommandSpec& spec, Args args, const Limits& limits, Co
       return decode_script(args, command);
     case Decode::kFunction:
       return decode_function(args, command);
+    case Decode::kSearch:
+      return decode_search(spec, args, command);
     case Decode::kCas:
       return decode_cas(spec, args, command);
   }

@@ -36,8 +36,9 @@ struct Live {
 };
 Live look(const dynamo::Row& row, WallMs now);
 
-// [[value, version, deadline ms or -1, "live" or "deleted"], ...].
-void reply_siblings(const dynamo::Row& row, ReplyWriter& reply);
+// [[value, version, deadline ms or -1, "live" or "deleted"], ...]. `with_vector` appends the key's
+// version vector to each sibling, as an array with the highest version seen from each writer.
+void reply_siblings(const dynamo::Row& row, ReplyWriter& reply, bool with_vector = false);
 
 // KV.DIGEST over those of the partitions that `core` holds; and SCAN, which begins at its cursor
 // and ends before the next partition that is not here. The cursor has the partition's ordinal in

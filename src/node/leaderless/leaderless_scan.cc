@@ -115,14 +115,20 @@ void digest(const dynamo::Core& core, const Keyspace& keyspace, ReplyWriter& rep
 
 }  // namespace
 
-void reply_siblings(const dynamo::Row& row, ReplyWriter& reply) {
+void reply_siblings(const dynamo::Row& row, ReplyWriter& reply, bool with_vector) {
   reply.array(row.siblings.size());
   for (const auto& sibling : row.siblings) {
-    reply.array(4);
+    reply.array(with_vector ? 5 : 4);
     reply.bulk(sibling.value);
     reply.bulk(to_string(sibling.dot));
     reply.integer(sibling.deadline ? sibling.deadline->value() : -1);
     reply.bulk(sibling.deleted ? "deleted" : "live");
+    if (with_vector) {
+      reply.array(row.context.seen().size());
+      for (const auto& seen : row.context.seen()) {
+        reply.bulk(to_string(Dot{seen.replica, seen.counter}));
+      }
+    }
   }
 }
 

@@ -68,7 +68,7 @@ void LocalReader::read(const Keyspace& keyspace, const std::vector<PartitionId>&
     return read_rows(core, keyspace, command, clock_.now().wall, reply);
   }
   const auto* row = core.table(partitions.front())->find(command.args[0]);
-  return row == nullptr ? reply.array(0) : reply_siblings(*row, reply);
+  return row == nullptr ? reply.array(0) : reply_siblings(*row, reply, command.number != 0);
 }
 
 bool LocalReader::continue_scan(ConnId conn, const Keyspace& keyspace, Walk& walk) {

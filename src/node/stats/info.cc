@@ -44,6 +44,7 @@ status::Info Info::collect(Args sections) const {
     ByteView name;
     void (Info::*add)(const Sample& sample, status::Section& out) const;
     bool is_default = true;
+    bool is_in_all = true;
   };
   static constexpr Section kSections[] = {
       {"Server", &Info::add_server},
@@ -60,6 +61,7 @@ status::Info Info::collect(Args sections) const {
       {"Keyspace", &Info::add_keyspaces},
       {"Kvorum", &Info::add_node},
       {"Levels", &Info::add_levels, false},
+      {"History", &Info::add_history, false, false},  // too long for tools that poll INFO ALL
       {"Topology", &Info::add_topology, false},
       {"Staleness", &Info::add_staleness, false},
   };
@@ -71,7 +73,7 @@ status::Info Info::collect(Args sections) const {
   for (const auto& section : kSections) {
     const bool wanted = (sections.empty() && section.is_default) ||
                         std::any_of(sections.begin(), sections.end(), [&](ByteView word) {
-                          return same_word(word, "ALL") ||
+                          return (section.is_in_all && same_word(word, "ALL")) ||
                                  (section.is_default && same_word(word, "DEFAULT")) ||
                                  same_word(word, "EVERYTHING") || same_word(word, section.name);
                         });

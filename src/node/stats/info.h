@@ -85,6 +85,9 @@ class Info {
   void add_staleness(const Sample&, status::Section& out) const {
     out.records = deps_.staleness.records();
   }
+  void add_history(const Sample&, status::Section& out) const {
+    out.records = deps_.topology.rate_history().records(deps_.runtime.now().mono);
+  }
   bool is_voter() const;
   std::uint64_t expired_keys() const;
 

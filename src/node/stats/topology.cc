@@ -53,7 +53,11 @@ void Topology::fill(status::Section& section) const {
 }
 
 std::string Topology::summarize() {
+  if (summaries_++ % kRateWindow == 0) {
+    take_samples();
+  }
   status::NodeSummary summary;
+  summary.usage = usage_;
   for (const auto& [id, partition] : deps_.partitions) {
     summary.leads +=
         id != kMetaPartition && partition->raft().role() == raft::Role::kLeader ? 1 : 0;
@@ -65,6 +69,23 @@ std::string Topology::summarize() {
   add_rates(summary);
   add_links(summary);
   return status::to_text(summary);
+}
+
+void Topology::take_samples() {
+  if (const auto& options = deps_.runtime.options(); options.resource_usage) {
+    usage_ = options.resource_usage();
+    usage_.memory_dataset = deps_.memory.used();
+    if (options.memory_budget > 0) {
+      usage_.memory_budget = options.memory_budget;
+    }
+  }
+  for (const auto node : deps_.cluster.membership.nodes()) {
+    const auto* report = deps_.meter.report_of(node);
+    if (report != nullptr && !deps_.meter.is_overdue(*report)) {
+      rate_history_.add(deps_.runtime.now().mono, node,
+                        status::decode_summary(report->content.summary));
+    }
+  }
 }
 
 void Topology::add_rates(status::NodeSummary& summary) {

@@ -16,6 +16,7 @@
 #include "node/runtime.h"
 #include "node/staleness/meter.h"
 #include "node/stats/latency.h"
+#include "node/stats/rate_history.h"
 #include "node/stats/readiness.h"
 #include "node/stats/statistics.h"
 
@@ -42,6 +43,7 @@ class Topology {
   // This node's summary, encoded for the other nodes. Rates and latencies cover the last
   // kRateWindow calls.
   std::string summarize();
+  const RateHistory& rate_history() const { return rate_history_; }
 
  private:
   static constexpr std::size_t kRateWindow = 8;
@@ -52,6 +54,8 @@ class Topology {
     Latency::Buckets writes;
   };
 
+  // Once per rate window: measures this node's memory and disk, and records all nodes' rates.
+  void take_samples();
   void add_rates(status::NodeSummary& summary);
   std::string alarms() const;
   void add_links(status::NodeSummary& summary) const;
@@ -59,6 +63,9 @@ class Topology {
 
   Deps deps_;
   std::deque<Counts> history_;
+  std::size_t summaries_ = 0;
+  status::ResourceUsage usage_;
+  RateHistory rate_history_;
 };
 
 }  // namespace kvorum::node

@@ -123,6 +123,10 @@ TEST(Ask, SearchTellsOfEveryReplica) {
   const auto split = one.ask("KV.SEARCH k");
   EXPECT_THAT(split, AllOf(StartsWith("[[1 [\"left\" \"n1:"), HasSubstr(" [4 \"silent\"]]"),
                            HasSubstr(" [2 [\"left\" \"n1:"), HasSubstr("-1 \"live\"]]")));
+  EXPECT_THAT(
+      one.ask("KV.SEARCH k VECTORS"),
+      testing::ContainsRegex(R"(\[2 \["left" "n1:[0-9a-f:]+" -1 "live" \["n1:[0-9a-f:]+"]]])"));
+  EXPECT_THAT(one.ask("KV.SEARCH k VECTOR"), HasSubstr("syntax error"));
   EXPECT_THAT(four.ask("KV.SEARCH k"),
               StartsWith("[[1 \"silent\"] [2 \"silent\"] [3 \"silent\"] [4 [\"r"));
   cluster.heal();

@@ -130,5 +130,20 @@ TEST_F(Staleness, TopologyHasTheRequestRatesOfOtherNodes) {
               AllOf(Not(HasSubstr("Topology")), Not(HasSubstr("Staleness"))));
 }
 
+TEST_F(Staleness, HistoryKeepsFiveMinutesAndSkipsANodeThatIsDown) {
+  cluster.run_for(3s);
+  cluster.ask(2, "SET k v");
+  cluster.run_for(5s);
+  EXPECT_THAT(cluster.ask(1, "INFO history"),
+              testing::ContainsRegex("node=2,[^\n]*writes_per_sec=0\\.[45],write_p50_usec="));
+  EXPECT_THAT(cluster.ask(1, "INFO all"), Not(HasSubstr("History")));
+  cluster.crash(2);
+  cluster.run_for(290s);
+  EXPECT_THAT(cluster.ask(1, "INFO history"), HasSubstr("node=2,"));
+  cluster.run_for(15s);
+  EXPECT_THAT(cluster.ask(1, "INFO history"),
+              AllOf(HasSubstr("node=3,"), Not(HasSubstr("node=2,"))));
+}
+
 }  // namespace
 }  // namespace kvorum::node::staleness_test

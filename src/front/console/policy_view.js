@@ -1,0 +1,196 @@
+// The stored levels of keyspaces, key prefixes and users, and the forms that change them.
+// Refreshes update the tables, choices and placeholders, but never what has been typed.
+
+import { call, describeError, poller } from "./api.js";
+import { bytesOf, formatName, parseName, queryOf, utf8 } from "./bytes.js";
+import {
+  badge, byId, fieldsOf, html, onButton, onSubmit, render, setOptions, table,
+} from "./dom.js";
+import { bindKeyspaceField, levelsOf, namedFirst, showKeyspaceField } from "./keyspace_field.js";
+
+/** @import { ApiError } from "./api.js" */
+
+const POLL_MS = 1500;
+const SETTINGS = /** @type {const} */ (["level", "w", "r", "durability"]);
+
+const keyspaceFields = fieldsOf("keyspaces-form");
+const prefixFields = fieldsOf("prefixes-form");
+const userFields = fieldsOf("users-form");
+/** @type {KeyspacePolicy[]} */
+let keyspaces = [];
+/** @type {Map<string, object>} */
+const changes = new Map();  // identifies the latest change of each kind
+
+/** @type {(level?: string) => HTMLElement} */
+const levelCell = (level) => html("td", level ?? html("span.absent", "default"));
+/** @type {(action: string, subject: string, data: Attributes) => HTMLElement} */
+const rowButton = (action, subject, data) => html("button",
+  { type: "button", "aria-label": `${action} ${subject}`, "data-action": action, ...data }, action);
+/** @type {(id: string, levels: string[]) => void} */
+const suggest = (id, levels) => render(byId(id), levels.map((value) => html("option", { value })));
+
+function showForms() {
+  const chosen = showKeyspaceField(keyspaceFields, keyspaces);
+  SETTINGS.forEach((name) => { keyspaceFields[name].placeholder = String(chosen?.[name] ?? ""); });
+  byId("quorum-fields").hidden = chosen?.core === "ordered";
+  suggest("keyspace-levels", ["default", ...levelsOf(chosen)]);
+  suggest("prefix-levels", levelsOf(showKeyspaceField(prefixFields, keyspaces)));
+}
+
+/** @type {(all: KeyspacePolicy[]) => Content} */
+function keyspaceTable(all) {
+  keyspaces = all;
+  showForms();
+  return table(["Keyspace", "Level", "Replication", ""], namedFirst(all).map(
+    ({ name, core, level, transition, n, w, r, durability }) => html("tr",
+      html("td", html("code", name), transition && [" ", badge("warn", "in transition")]),
+      levelCell(level),
+      html("td", core, core === "leaderless" &&
+        [" ", html("small", `n=${n} w=${w} r=${r} ${durability}`)]),
+      html("td", rowButton("Edit", name, { "data-keyspace": name })))));
+}
+
+/** @type {(policies: PrefixPolicy[]) => Content} */
+function prefixTable(policies) {
+  const rows = policies.map((policy) => {
+    const prefix = formatName(bytesOf(policy, "prefix"));
+    const data =
+      { "data-keyspace": policy.keyspace, "data-prefix": prefix, "data-level": policy.level };
+    return html("tr", html("td", html("code", policy.keyspace)), html("td", html("code", prefix)),
+      levelCell(policy.level),
+      html("td", rowButton("Edit", prefix, data), rowButton("Delete", prefix, data)));
+  });
+  return rows.length === 0 ? html("p.absent", "No prefix has a policy.")
+    : table(["Keyspace", "Prefix", "Level", ""], rows);
+}
+
+/** @type {(users: UserPolicy[]) => Content} */
+function userTable(users) {
+  const names = users.map((user) => formatName(bytesOf(user, "name")));
+  setOptions(userFields.account, names.map((name) => [name, name]));
+  byId("users-form").hidden = false;
+  return table(["User", "Level", ""], users.map(({ level }, i) =>
+    html("tr", html("td", html("code", names[i])), levelCell(level),
+      html("td", rowButton("Edit", names[i], { "data-user": names[i] })))));
+}
+
+// A kind names the endpoint, the member of its response, and the elements that show it.
+/** @type {Record<string, (list: any[]) => Content>} */
+const TABLES = { keyspaces: keyspaceTable, prefixes: prefixTable, users: userTable };
+const pollers = Object.fromEntries(Object.entries(TABLES).map(([kind, tableOf]) =>
+  [kind, poller(`v1/policies/${kind}`, POLL_MS, (result) => render(byId(`${kind}-list`),
+    result instanceof Error ? html("p.error", describeError(/** @type {ApiError} */ (result)))
+      : html("div.rows", tableOf(result[kind]))))]));
+export const policyPollers = Object.values(pollers);
+
+/** @type {(kind: string, tone: string, title: string, ...details: Content[]) => void} */
+function showResult(kind, tone, title, ...details) {
+  render(byId(`${kind}-result`), html(`p.notice.${tone}`, html("strong", title), " ", details));
+}
+
+// A change may take seconds, because a stronger level has to reach every node.
+/** @type {(kind: string, method: string, query: Record<string, string>, what: string) =>
+ *    Promise<void>} */
+async function change(kind, method, query, what) {
+  const mine = {};
+  changes.set(kind, mine);
+  showResult(kind, "unknown", "Waiting for the cluster…", what);
+  /** @type {?ApiError} */
+  const error = await call("", `v1/policies/${kind}?${queryOf(query)}`, { method })
+    .catch((failure) => failure);
+  if (changes.get(kind) !== mine) {
+    return;
+  }
+  if (!error) {
+    showResult(kind, "good", "Done.", what);
+  } else if (error.definite) {
+    showResult(kind, "bad", "Nothing changed.", describeError(error));
+  } else {
+    showResult(kind, "warn", "Not confirmed.", what, " If the table shows this change, it is ",
+      "committed, but some nodes may not apply it yet. ", html("small", describeError(error)));
+  }
+  if (!byId("prefix-policies").hidden) {
+    pollers[kind].start();
+  }
+}
+
+function changeKeyspace() {
+  const names = byId("quorum-fields").hidden ? ["level"] : SETTINGS;
+  const settings = names.map((name) => [name, keyspaceFields[name].value.trim()])
+    .filter(([, value]) => value !== "");
+  if (settings.length === 0) {
+    return showResult("keyspaces", "bad", "Nothing changed.", "Enter at least one new value.");
+  }
+  const keyspace = keyspaceFields.keyspace.value;
+  const query = [["keyspace", keyspace], ...settings].map(([name, value]) => [name, utf8(value)]);
+  change("keyspaces", "PUT", Object.fromEntries(query),
+    `${keyspace}: ${settings.map((setting) => setting.join("=")).join(" ")}.`);
+}
+
+function setPrefix() {
+  const [keyspace, prefix] = [prefixFields.keyspace.value, prefixFields.prefix.value];
+  const level = prefixFields.level.value.trim();
+  change("prefixes", "PUT",
+    { keyspace: utf8(keyspace), prefix: parseName(prefix), level: utf8(level) },
+    `Prefix ${prefix} in ${keyspace}: level=${level}.`);
+}
+
+function changeUser() {
+  const [user, level] = [userFields.account.value, userFields.level.value.trim()];
+  change("users", "PUT", { user: parseName(user), level: utf8(level) },
+    `User ${user}: level=${level}.`);
+}
+
+/** @type {(keyspace: string) => void} */
+function editKeyspace(keyspace) {
+  keyspaceFields.keyspace.value = keyspace;
+  SETTINGS.forEach((name) => { keyspaceFields[name].value = ""; });
+  showForms();
+}
+
+// `prefix` is text, as formatName() returns it.
+/** @type {(keyspace: string, prefix: string, level: string) => void} */
+function editPrefix(keyspace, prefix, level) {
+  prefixFields.keyspace.value = keyspace;
+  prefixFields.prefix.value = prefix;
+  prefixFields.level.value = level;
+  showForms();
+  prefixFields.level.focus();
+}
+
+// Removes what the previous user has read.
+export function resetPolicies() {
+  keyspaces = [];
+  changes.clear();
+  for (const kind of Object.keys(TABLES)) {
+    render(byId(`${kind}-list`));
+    render(byId(`${kind}-result`));
+  }
+  prefixFields.prefix.value = "";
+  render(userFields.account);
+  byId("users-form").hidden = true;
+  showForms();
+}
+
+export function bindPolicies() {
+  showForms();
+  suggest("user-levels", ["default", ...levelsOf()]);
+  bindKeyspaceField(keyspaceFields, () => editKeyspace(keyspaceFields.keyspace.value));
+  bindKeyspaceField(prefixFields, showForms);
+  onSubmit("keyspaces-form", changeKeyspace);
+  onSubmit("prefixes-form", setPrefix);
+  onSubmit("users-form", changeUser);
+  onButton("keyspaces-list", ({ keyspace }) => {
+    editKeyspace(keyspace);
+    keyspaceFields.level.focus();
+  });
+  onButton("prefixes-list", ({ action, keyspace, prefix, level }) => (action === "Edit"
+    ? editPrefix(keyspace, prefix, "")
+    : change("prefixes", "DELETE", { keyspace: utf8(keyspace), prefix: parseName(prefix) },
+      `Prefix ${prefix} in ${keyspace}: no longer level=${level}.`)));
+  onButton("users-list", ({ user }) => {
+    userFields.account.value = user;
+    userFields.level.value = "";
+    userFields.level.focus();
+  });
+}

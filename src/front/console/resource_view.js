@@ -1,0 +1,41 @@
+// The memory and disk space that each node uses, beside its limits.
+
+import { badge, byId, html, render, size, svg } from "./dom.js";
+
+const NEARLY_FULL = 0.9;
+
+// Without a limit there is no bar.
+/** @type {(label: string, used: number, limit?: number, isAlarm?: boolean) => HTMLElement} */
+function usage(label, used, limit, isAlarm) {
+  const share = limit ? Math.min(used / limit, 1) : 0;
+  const tone = isAlarm ? "bad" : share >= NEARLY_FULL ? "warn" : "good";
+  return html(`div.usage.${tone}`, html("span.hint", label),
+    html("span", size(used), limit ? ` of ${size(limit)}` : ", no limit"),
+    limit > 0 && svg("svg",
+      { class: "bar", viewBox: "0 0 100 8", preserveAspectRatio: "none", "aria-hidden": "true" },
+      svg("rect", { class: "track", width: 100, height: 8 }),
+      svg("rect", { width: Math.max(100 * share, 0.5).toFixed(1), height: 8 })));
+}
+
+/** @type {(node: ClusterNode) => Content} */
+function nodeUsage(node) {
+  if (node.memory_dataset === undefined) {
+    return node.reporting > 0 && html("p.hint", "This node's release does not report its usage.");
+  }
+  return [
+    node.memory_resident > 0 && usage("Process memory", node.memory_resident, node.memory_total),
+    usage("Data in memory", node.memory_dataset, node.memory_budget,
+      node.alarms.includes("above-budget")),
+    node.disk_total > 0 && usage("Disk (whole file system)", node.disk_total - node.disk_free,
+      node.disk_total, node.alarms.includes("disk-full"))];
+}
+
+/** @type {(cluster: Cluster) => void} */
+export function showResources({ nodes, memory }) {
+  render(byId("resource-list"),
+    memory.maxmemory > 0 && html("div.meter", html("h3", "Cluster"),
+      usage(`maxmemory, ${memory.maxmemory_policy}`, memory.used_memory_logical, memory.maxmemory)),
+    nodes.map((node) => html("div.meter", { "data-node": node.id },
+      html("h3", `Node ${node.id}`, !node.reporting && badge("bad", "no report")),
+      nodeUsage(node))));
+}

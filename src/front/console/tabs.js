@@ -1,0 +1,41 @@
+// The tabs, and the page's state in the fragment of its URL. A section lists the tabs that show it
+// in its attribute data-tabs.
+
+import { byId, onButton } from "./dom.js";
+
+const main = document.querySelector("main");
+
+/** @type {(name: string) => ?string} */
+export const savedInUrl = (name) => new URLSearchParams(location.hash.slice(1)).get(name);
+
+/** @type {(values: Record<string, string>) => void} */
+export function saveInUrl(values) {
+  const saved = Object.fromEntries(new URLSearchParams(location.hash.slice(1)));
+  history.replaceState(null, "", `#${new URLSearchParams({ ...saved, ...values })}`);
+}
+
+export const openTab = () => main.dataset.tab;
+/** @type {(section: string) => boolean} */
+export const isOnOpenTab = (section) => !byId(section).hidden;
+
+// An unknown name opens the first tab.
+/** @type {(name: ?string) => void} */
+function showTab(name) {
+  const buttons = [...byId("tabs").querySelectorAll("button")];
+  const open = buttons.find((button) => button.dataset.tab === name) ?? buttons[0];
+  buttons.forEach((button) => button.setAttribute("aria-current", String(button === open)));
+  main.dataset.tab = open.dataset.tab;
+  for (const section of main.querySelectorAll("[data-tabs]")) {
+    section.toggleAttribute("hidden", !section.matches(`[data-tabs~=${openTab()}]`));
+  }
+}
+
+/** @type {(onChange: () => void) => void} */
+export function bindTabs(onChange) {
+  showTab(savedInUrl("tab"));
+  onButton("tabs", ({ tab }) => {
+    saveInUrl({ tab });
+    showTab(tab);
+    onChange();
+  });
+}

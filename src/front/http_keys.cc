@@ -1,0 +1,188 @@
+// GET /v1/keys: a page of the keys that match a pattern and that the user may read, each with its
+// type, TTL and size.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/parse.h"
+#include "front/http_console.h"
+
+namespace kvorum::front {
+namespace {
+
+class KeysExchange final : public Exchange {
+ public:
+  KeysExchange(Ask ask, Bytes pattern, Bytes cursor)
+      : Exchange(std::move(ask)), pattern_(std::move(pattern)), cursor_(std::move(cursor)) {}
+
+  Step begin() override { return scan(); }
+  bool one_step() const override { return false; }
+  std::size_t held() const override { return key_bytes_; }
+
+  Step answered(std::vector<ReplyTree::Taken> replies) override {
+    if (stage_ == Stage::kTypes) {
+      return on_types(replies);
+    }
+    if (stage_ == Stage::kSizes) {
+      return on_sizes(replies);
+    }
+    auto& [reply, error] = replies.front();
+    if (error) {
+      return error_response(*error);
+    }
+    return stage_ == Stage::kScan ? on_scanned(reply.elements) : on_filtered(reply.elements);
+  }
+
+ private:
+  enum class Stage : std::uint8_t { kScan, kFilter, kTypes, kSizes };
+  // What could not be read stays empty, and the key is listed without it.
+  struct Key {
+    Bytes name;
+    Bytes type;
+    std::optional<std::int64_t> ttl_ms;
+    std::optional<std::int64_t> size;
+  };
+
+  static constexpr std::size_t kPageKeys = 50;
+  static constexpr std::size_t kMaxScanCount = 2048;
+  static constexpr int kMaxScans = 40;
+
+  // Empty for an unknown type.
+  static ByteView size_command(ByteView type) {
+    constexpr std::pair<ByteView, ByteView> kCommands[] = {
+        {"string", "STRLEN"}, {"hash", "HLEN"},  {"list", "LLEN"},
+        {"set", "SCARD"},     {"zset", "ZCARD"}, {"stream", "XLEN"}};
+    for (const auto& [name, command] : kCommands) {
+      if (name == type) {
+        return command;
+      }
+    }
+    return {};
+  }
+
+  // COUNT doubles with each call, so a dense match overfills the page little, and a sparse one
+  // advances quickly.
+  Step scan() {
+    stage_ = Stage::kScan;
+    ++scans_;
+    const auto count = std::exchange(count_, std::min(2 * count_, kMaxScanCount));
+    return std::vector<Words>{
+        at_level({"SCAN", cursor_, "MATCH", pattern_, "COUNT", std::to_string(count)})};
+  }
+
+  // SCAN ignores the user's key patterns. Trying each key instead would flood the ACL log.
+  Step on_scanned(std::vector<wire::Reply>& reply) {
+    if (reply.size() != 2) {
+      return error_response(500, "ERR", "the node returned an invalid SCAN reply");
+    }
+    cursor_ = std::move(reply[0].text);
+    if (reply[1].elements.empty()) {
+      return continue_page();
+    }
+    stage_ = Stage::kFilter;
+    std::vector<Words> commands(1, Words{"KV.READABLE"});
+    for (auto& key : reply[1].elements) {
+      commands.front().push_back(std::move(key.text));
+    }
+    return commands;
+  }
+
+  Step on_filtered(std::vector<wire::Reply>& readable) {
+    for (auto& key : readable) {
+      key_bytes_ += key.text.size();
+      keys_.emplace_back().name = std::move(key.text);
+    }
+    return continue_page();
+  }
+
+  Step continue_page() {
+    if (cursor_ != "0" && keys_.size() < kPageKeys && scans_ < kMaxScans) {
+      return scan();
+    }
+    stage_ = Stage::kTypes;
+    std::vector<Words> commands;
+    for (const auto& key : keys_) {
+      commands.push_back(at_level({"TYPE", key.name}));
+      commands.push_back(at_level({"PTTL", key.name}));
+    }
+    return run_or_respond(std::move(commands));
+  }
+
+  Step on_types(const std::vector<ReplyTree::Taken>& replies) {
+    stage_ = Stage::kSizes;
+    std::vector<Words> commands;
+    for (std::size_t i = 0; i < keys_.size(); ++i) {
+      auto& key = keys_[i];
+      const auto& type = replies[2 * i];
+      const auto& ttl = replies[2 * i + 1];
+      key.type = type.error ? Bytes() : type.reply.text;
+      if (!ttl.error && ttl.reply.integer >= -1) {
+        key.ttl_ms = ttl.reply.integer;
+      }
+      if (const auto command = size_command(key.type); !command.empty()) {
+        commands.push_back(at_level({Bytes(command), key.name}));
+      }
+    }
+    std::erase_if(keys_, [](const Key& key) { return key.type == "none"; });  // deleted meanwhile
+    return run_or_respond(std::move(commands));
+  }
+
+  Step on_sizes(const std::vector<ReplyTree::Taken>& replies) {
+    auto size = replies.begin();
+    for (auto& key : keys_) {
+      if (!size_command(key.type).empty()) {
+        if (!size->error) {
+          key.size = size->reply.integer;
+        }
+        ++size;
+      }
+    }
+    return respond();
+  }
+
+  Step run_or_respond(std::vector<Words> commands) const {
+    return commands.empty() ? Step(respond()) : Step(std::move(commands));
+  }
+
+  HttpResponse respond() const {
+    std::vector<std::string> items;
+    items.reserve(keys_.size());
+    for (const auto& key : keys_) {
+      items.push_back(fmt::format("{{{}{}{}{}}}", json_field("key", key.name),
+                                  key.type.empty() ? "" : ",\"type\":" + json_text(key.type),
+                                  key.ttl_ms ? fmt::format(",\"ttl_ms\":{}", *key.ttl_ms) : "",
+                                  key.size ? fmt::format(",\"size\":{}", *key.size) : ""));
+    }
+    return json_response(200,
+                         fmt::format("{{\"keys\":[{}],\"cursor\":{}}}\n", fmt::join(items, ","),
+                                     cursor_ == "0" ? "null" : json_text(cursor_)));
+  }
+
+  Bytes pattern_;
+  Bytes cursor_;
+  Stage stage_ = Stage::kScan;
+  int scans_ = 0;
+  std::size_t count_ = kPageKeys;  // of the next SCAN
+  std::vector<Key> keys_;
+  std::size_t key_bytes_ = 0;
+};
+
+}  // namespace
+
+Routed keys_exchange(const HttpRequest& request, const HttpTarget& target) {
+  constexpr ByteView kQuery[] = {"match", "cursor"};
+  auto ask = parse_ask(request, target, kQuery);
+  if (!ask) {
+    return error_response(ask.error());
+  }
+  const auto* cursor = target.find("cursor");
+  if (cursor != nullptr && !parse_number<std::uint64_t>(*cursor)) {
+    return error_response(Error{ErrorCode::kInvalidCursor, {}});
+  }
+  const auto* pattern = target.find("match");
+  return std::make_unique<KeysExchange>(std::move(*ask), pattern == nullptr ? "*" : *pattern,
+                                        cursor == nullptr ? "0" : *cursor);
+}
+
+}  // namespace kvorum::front

@@ -1,0 +1,92 @@
+// GET /v1/keys.
+#include <fmt/format.h>
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <nlohmann/json.hpp>
+
+#include "front/http_front.h"
+#include "front/test_client.h"
+
+namespace kvorum::front::keys_test {
+namespace {
+
+using nlohmann::json;
+
+class KeyList : public testing::Test {
+ protected:
+  json get(ByteView query) {
+    node_.send(fmt::format("GET /v1/keys{} HTTP/1.1\r\nHost: h\r\n\r\n", query));
+    const auto response = node_.take();
+    return json::parse(response.substr(response.find("\r\n\r\n")));
+  }
+  static void reply_names(const std::vector<Bytes>& names, ReplyWriter& reply) {
+    reply.array(names.size());
+    for (const auto& name : names) {
+      reply.bulk(name);
+    }
+  }
+  // The cursor is an index into `keys_`. The user may not read the key "secret".
+  void answer(const Request& request, ReplyWriter& reply) const {
+    const auto& name = request[0];
+    if (name == "SCAN") {
+      const auto begin = std::stol(request[1]);
+      const auto end = std::min<std::int64_t>(begin + std::stol(request[5]), std::ssize(keys_));
+      reply.array(2);
+      reply.bulk(end == std::ssize(keys_) ? "0" : std::to_string(end));
+      reply_names({keys_.begin() + begin, keys_.begin() + end}, reply);
+    } else if (name == "KV.READABLE") {
+      std::vector<Bytes> readable(request.begin() + 1, request.end());
+      std::erase(readable, "secret");
+      reply_names(readable, reply);
+    } else if (request[1] == "failing") {
+      reply.error({ErrorCode::kNoQuorum, {}});
+    } else if (name == "TYPE") {
+      reply.status(request[1] == "gone" ? "none" : request[1] == "\xff" ? "hash" : "string");
+    } else if (name == "PTTL") {
+      reply.integer(request[1] == "\xff" ? 900 : -1);
+    } else {
+      reply.integer(name == "HLEN" ? 2 : 5);
+    }
+  }
+
+  HttpOptions options_;
+  std::vector<Bytes> keys_;
+  TestClient node_{[this](Bytes& out) { return std::make_unique<HttpFront>(options_, out); },
+                   [this](const Request& request, ReplyWriter& reply) { answer(request, reply); }};
+};
+
+TEST_F(KeyList, DescribesOnlyReadableKeys) {
+  keys_ = {"secret", "gone", "failing", "\xff", "a"};
+  EXPECT_EQ(get("?match=%FF*"), json::parse(R"({"cursor":null,"keys":[{"key":"failing"},
+      {"key_base64":"/w==","type":"hash","ttl_ms":900,"size":2},
+      {"key":"a","type":"string","ttl_ms":-1,"size":5}]})"));
+  EXPECT_EQ(node_.asked().front(), (Request{"SCAN", "0", "MATCH", "\xff*", "COUNT", "50"}));
+  EXPECT_THAT(node_.asked(), testing::Not(testing::Contains(Request{"TYPE", "secret"})));
+}
+
+TEST_F(KeyList, ADenseMatchEndsThePageEarly) {
+  keys_.assign(1000, "a");
+  const auto page = get("");
+  EXPECT_EQ(page["keys"].size(), 50U);
+  EXPECT_EQ(page["cursor"], "50");
+}
+
+TEST_F(KeyList, ASparseMatchTakesSeveralRequests) {
+  keys_.assign(100'000, "secret");
+  keys_.back() = "a";
+  const auto first = get("");
+  EXPECT_TRUE(first["keys"].empty());
+  const auto second = get("?cursor=" + first["cursor"].get<std::string>());
+  EXPECT_EQ(second["keys"].size(), 1U);
+  EXPECT_TRUE(second["cursor"].is_null());
+}
+
+TEST_F(KeyList, RejectsBadParameters) {
+  EXPECT_EQ(get("?cursor=x")["code"], "ERR");
+  EXPECT_EQ(get("?prefix=a")["code"], "ERR");
+  EXPECT_TRUE(node_.asked().empty());
+}
+
+}  // namespace
+}  // namespace kvorum::front::keys_test
