@@ -1,7 +1,8 @@
 // The advisor: what a local level would gain and risk, by keyspace and key prefix.
 
 import { call } from "./api.js";
-import { byId, duration, durations, html, plural, render, table } from "./dom.js";
+import { byId, duration, durations, html, onButton, plural, render, table } from "./dom.js";
+import { editPolicy } from "./policy_view.js";
 
 /**
  * @typedef {object} AdviceRow
@@ -9,6 +10,7 @@ import { byId, duration, durations, html, plural, render, table } from "./dom.js
  * @property {?string} prefix
  * @property {?string} level
  * @property {string} stale
+ * @property {?string} suggested_level
  * @property {?string} command
  * @property {number} reads
  * @property {number} local_reads
@@ -55,7 +57,10 @@ function tableRow(row) {
 function suggestion(row) {
   return (row.command !== null || row.warnings.length > 0) && html("div.suggestion",
     html("p", html("strong", row.keyspace), " ", prefixOf(row),
-      row.command && [" \u2014 try ", html("code", row.command)]),
+      row.command && [" \u2014 try ", html("code", row.command), " ", html("button", {
+        type: "button", "data-keyspace": row.keyspace, "data-prefix": row.prefix ?? "",
+        "data-level": row.suggested_level,
+      }, "Use this")]),
     row.warnings.map((warning) => html("p.hint", `Warning: ${warning}.`)));
 }
 
@@ -90,4 +95,5 @@ export function resetAdvice() {
 
 export function bindAdvice() {
   byId("advice-load").addEventListener("click", load);
+  onButton("advice-report", ({ keyspace, prefix, level }) => editPolicy(keyspace, prefix, level));
 }

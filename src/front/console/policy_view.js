@@ -142,20 +142,26 @@ function changeUser() {
 }
 
 /** @type {(keyspace: string) => void} */
-function editKeyspace(keyspace) {
+function chooseKeyspace(keyspace) {
   keyspaceFields.keyspace.value = keyspace;
   SETTINGS.forEach((name) => { keyspaceFields[name].value = ""; });
   showForms();
 }
 
+// Fills in the form of a prefix, or without one that of the keyspace. It submits nothing.
 // `prefix` is text, as formatName() returns it.
 /** @type {(keyspace: string, prefix: string, level: string) => void} */
-function editPrefix(keyspace, prefix, level) {
-  prefixFields.keyspace.value = keyspace;
-  prefixFields.prefix.value = prefix;
-  prefixFields.level.value = level;
-  showForms();
-  prefixFields.level.focus();
+export function editPolicy(keyspace, prefix, level) {
+  if (prefix) {
+    prefixFields.keyspace.value = keyspace;
+    prefixFields.prefix.value = prefix;
+    showForms();
+  } else {
+    chooseKeyspace(keyspace);
+  }
+  const field = (prefix ? prefixFields : keyspaceFields).level;
+  field.value = level;
+  field.focus();
 }
 
 // Removes what the previous user has read.
@@ -175,17 +181,14 @@ export function resetPolicies() {
 export function bindPolicies() {
   showForms();
   suggest("user-levels", ["default", ...levelsOf()]);
-  bindKeyspaceField(keyspaceFields, () => editKeyspace(keyspaceFields.keyspace.value));
+  bindKeyspaceField(keyspaceFields, () => chooseKeyspace(keyspaceFields.keyspace.value));
   bindKeyspaceField(prefixFields, showForms);
   onSubmit("keyspaces-form", changeKeyspace);
   onSubmit("prefixes-form", setPrefix);
   onSubmit("users-form", changeUser);
-  onButton("keyspaces-list", ({ keyspace }) => {
-    editKeyspace(keyspace);
-    keyspaceFields.level.focus();
-  });
+  onButton("keyspaces-list", ({ keyspace }) => editPolicy(keyspace, "", ""));
   onButton("prefixes-list", ({ action, keyspace, prefix, level }) => (action === "Edit"
-    ? editPrefix(keyspace, prefix, "")
+    ? editPolicy(keyspace, prefix, "")
     : change("prefixes", "DELETE", { keyspace: utf8(keyspace), prefix: parseName(prefix) },
       `Prefix ${prefix} in ${keyspace}: no longer level=${level}.`)));
   onButton("users-list", ({ user }) => {
