@@ -1,11 +1,11 @@
 kvorum_library(dynamo
   SOURCES answers.cc causal.cc clock.cc cold.cc core.cc cover.cc cut.cc disk.cc forward.cc get.cc
           frontier.cc frontier_requests.cc frontiers.cc
-          hints.cc impl.cc light.cc move.cc outbox.cc partition.cc put.cc repair.cc rounds.cc
-          schedule.cc table.cc timers.cc token.cc version.cc
+          hints.cc impl.cc light.cc move.cc outbox.cc partition.cc put.cc reconcile.cc repair.cc
+          rounds.cc schedule.cc table.cc timers.cc token.cc version.cc
   DEPS base model quorum
   TESTS causal_test.cc chaos_test.cc cold_test.cc contract_test.cc cover_test.cc delete_test.cc
-        frontier_test.cc
+        frontier_test.cc reconcile_test.cc
         light_test.cc merge_test.cc repair_test.cc schedule_test.cc stamp_test.cc table_test.cc
         test_cluster.cc test_cluster.h test_session.h version_test.cc
   TEST_LIBS rapidcheck)

@@ -74,6 +74,10 @@ void Core::fetch(std::span<const Wanted> rows) const {
   }
 }
 bool Core::writes_wait() const { return impl_->writes.wait(); }
+bool Core::has_unstored_writes(Instant begun_by) const {
+  const Instant deadline = begun_by + impl_->self.options.request_timeout;
+  return impl_->writes.has_unstored(deadline) || impl_->reads.holds_write(deadline);
+}
 HybridTime Core::clock() const { return impl_->self.clock.latest(); }
 void Core::note_read(const Row& row, bool causal, WallMs now, Token& token) const {
   impl_->partitions.note_read(row, causal, now, token);
@@ -140,6 +144,11 @@ bool Core::coordinates(PartitionId partition) const {
 std::uint64_t Core::copied(PartitionId partition) const {
   const Partition* found = impl_->partitions.find(partition);
   return found != nullptr ? found->move.copied_on_disk : 0;
+}
+bool Core::is_reconciled(PartitionId partition) const {
+  const Partition* found = impl_->partitions.find(partition);
+  return found == nullptr || !found->mine ||
+         found->reconciled_on_disk == found->config.reconciliation.id;
 }
 bool Core::refilled(PartitionId partition) const {
   const Partition* found = impl_->partitions.find(partition);

@@ -116,6 +116,12 @@ struct Options {
   std::size_t ledger = 10'000;  // losers of concurrent writes kept, oldest dropped first
 };
 
+// A request to pull everything that some replicas have now, and to sync it (reconcile.cc).
+struct Reconciliation {
+  std::uint64_t id = 0;  // 0: none. Another id starts it again
+  std::vector<NodeId> nodes = {};
+};
+
 struct PartitionConfig {
   PartitionId id;
   Generation generation;
@@ -134,6 +140,7 @@ struct PartitionConfig {
   std::uint64_t complete = 0;
   std::vector<NodeId> others = {};
   std::vector<NodeId> skipped = {};
+  Reconciliation reconciliation = {};
 };
 
 // What the disk held.
@@ -182,6 +189,7 @@ struct Result {
   std::string why;                       // not kDone: "1 of 2 acks", ...
   std::size_t acks = 0;                  // replicas that answered, in time
   bool stand_ins = false;                // acks of a sloppy quorum are among them
+  bool synced = false;                   // write: the replicas synced it before their acks
   bool refilling = false;                // read: nobody was left but who may have lost rows
   Row row;               // read: merged and settled. Write: the row at the coordinator
   bool existed = false;  // write: the coordinator's row had a live value before
@@ -312,6 +320,8 @@ class Core {
   void fetch(std::span<const Wanted> rows) const;
   // Whether writes wait for bounds on disk or for time to pass: a read would overtake them.
   bool writes_wait() const;
+  // Whether a write that began by that time may still be stored for the first time, on any node.
+  bool has_unstored_writes(Instant begun_by) const;
   // A session has read such a row; in a causal partition it has seen its causes as well.
   void note_read(const Row& row, bool causal, WallMs now, Token& token) const;
   HybridTime clock() const;  // no stamp that it has seen is later, but for those of wrong clocks
@@ -341,6 +351,8 @@ class Core {
   bool coordinates(PartitionId partition) const;  // ... and makes versions itself
   // The last placement whose anti-entropy rounds this replica has completed and has on disk.
   std::uint64_t copied(PartitionId partition) const;
+  // Whether the configured reconciliation is complete and on disk, or this node is no replica.
+  bool is_reconciled(PartitionId partition) const;
   bool refilled(PartitionId partition) const;
   Context cover(PartitionId partition) const;
   std::uint64_t cover_of(PartitionId partition, ReplicaId origin) const;  // one entry of it

@@ -41,7 +41,8 @@ void Disk::write(Partition& partition, Output& out, Batch& batch) const {
   if (std::exchange(partition.write_cut, false)) {
     // Synced, because what we have told makes others drop tombstones.
     out.must_sync = true;
-    batch.known.emplace_back(config.id, config.generation, partition.known, partition.move.copied);
+    batch.synced.push_back({config.id, config.generation, partition.known, partition.move.copied,
+                            partition.reconciled});
   }
 }
 

@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <deque>
 #include <optional>
-#include <tuple>
 #include <vector>
 
 #include "dynamo/core.h"
@@ -18,11 +17,18 @@ struct Self;
 
 class Disk {
  public:
+  struct Synced {  // what a partition has on disk after the batch
+    PartitionId partition;
+    Generation generation;
+    Context known;
+    std::uint64_t copied = 0;
+    std::uint64_t reconciled = 0;
+  };
   struct Batch {
     std::uint64_t ticket = 0;
     std::vector<std::uint64_t> requests;  // whose own copy it has
     std::optional<Bounds> bounds;
-    std::vector<std::tuple<PartitionId, Generation, Context, std::uint64_t>> known;  // and `copied`
+    std::vector<Synced> synced;
   };
 
   explicit Disk(Self& self);

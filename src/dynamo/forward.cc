@@ -160,6 +160,7 @@ void Writes::forward(const Partition& partition, std::unique_ptr<Write> write) {
   message.id = self_.clock.number_write();
   message.command = encode(*self_.peers.incarnation(to), write->request);
   message.share = write->request.share;
+  message.wants_sync = write->synced && self_.may_request_sync();
   write->forwarded = true;
   self_.timers.set_for(message.id);
   writes_.emplace(message.id, std::move(write));
@@ -193,6 +194,7 @@ void Writes::on_write(const Message& message) {
     return;  // its sender will say unknown, which is true
   }
   write->request.share = message.share;
+  write->synced = message.wants_sync;
   write->asker = {message.from, message.incarnation};
   write->asker_id = message.id;
   write->deadline = self_.now.mono + self_.options.request_timeout;
@@ -222,6 +224,7 @@ void Writes::on_write_done(const Message& message) {
   const auto write = std::move(at->second);
   writes_.erase(at);
   result.ticket = write->request.ticket;
+  result.synced = write->synced;
   if (write->asker.node == NodeId()) {
     self_.results.push_back(std::move(result));
   } else {  // its sender took this node for a coordinator

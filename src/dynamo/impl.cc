@@ -60,6 +60,11 @@ void Core::Impl::configure(const PartitionConfig& config) {
     partition->judge_refilled();
     partition->judge_sure();
     partition->judge_copied(0);
+    partition->check_reconciled();
+    if (!added && before.fsync != config.fsync) {
+      // Acks that are pending, or that follow for unchanged records, rely on this sync.
+      partition->sync();
+    }
     partition->plan_scan(self.options.sync_idle_interval);
   }
   if ((drops && !KVORUM_MUTANT(kReadAcrossFlush)) || moves) {
@@ -274,7 +279,10 @@ void Core::Impl::on_rows(Partition& partition, const Message& message) {
   if (message.id != 0) {
     Message done = partition.make(MessageType::kRowsDone, message.from);
     done.id = message.id;
-    if (partition.config.fsync && !KVORUM_MUTANT(kAckRowsEarly)) {
+    if (message.wants_sync && !partition.config.fsync) {
+      partition.sync();  // the durability is changing, and the sender has another setting
+    }
+    if ((partition.config.fsync || message.wants_sync) && !KVORUM_MUTANT(kAckRowsEarly)) {
       self.outbox.send_after_persist(std::move(done));
     } else {
       self.outbox.send(std::move(done));
@@ -354,11 +362,12 @@ void Core::Impl::persisted(std::uint64_t ticket) {
     if (batch->bounds) {
       self.clock.persisted(*batch->bounds);
     }
-    for (const auto& [id, generation, known, copied] : batch->known) {
+    for (const auto& [id, generation, known, copied, reconciled] : batch->synced) {
       Partition* partition = partitions.find(id);
       if (partition != nullptr && partition->mine && partition->config.generation == generation) {
         partition->told.merge(known);
         partition->move.copied_on_disk = copied;
+        partition->reconciled_on_disk = reconciled;
         partition->raise_cut();
       }
     }

@@ -69,6 +69,7 @@ struct Message {
   // What the sender has of this partition without a gap, be it on its disk or not.
   Context cover;                    // kSync, kSyncDone; kReadDone, if it was asked for
   bool wants_cover = false;         // kRead
+  bool wants_sync = false;          // kRows, kWrite: ack after a sync, whatever your configuration
   Place place;                      // kRows, kReadDone with a cover
   std::vector<Frontier> frontiers;  // any type: the sender's own; kFrontiersDone: those requested
   RowList rows;

@@ -81,6 +81,7 @@ void Outbox::send_batch(const Partition& partition, RowsBatch batch) {
   message.place.number = message.hint ? 0 : 1;  // number_rows()
   if (!batch.requests.empty()) {
     message.id = self_.timers.set();
+    message.wants_sync = batch.wants_sync && self_.may_request_sync();
     sent_[message.id] = {batch.to, std::move(batch.requests)};
   }
   now_.push_back(std::move(message));

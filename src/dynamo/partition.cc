@@ -68,6 +68,18 @@ void Partition::store_cut() {
   ready->unwritten.add();
 }
 
+// A batch with the cut has all changed records, and its sync covers all earlier batches.
+void Partition::sync() {
+  store_cut();
+  self->disk.write_now();
+}
+
+void Partition::request_sync() {
+  for (RowsBatch& batch : batches) {
+    batch.wants_sync = true;
+  }
+}
+
 // Merges what came from elsewhere. Nothing is refused for its stamp: it is stored elsewhere, and
 // replicas must become equal.
 Partition::Absorbed Partition::absorb(ByteView key, Row& from) {
@@ -267,6 +279,7 @@ void Partition::queue_row(Purpose purpose, NodeId to, ByteView key, ByteView row
   batch.purposes |= purpose;
   if (request != 0) {
     batch.requests.push_back(request);
+    batch.wants_sync = batch.wants_sync || config.fsync;
     self->outbox.leaves_now(to);
   } else {
     self->outbox.may_wait(to, key.size() + row.size());

@@ -28,6 +28,7 @@ struct RowsBatch {
   RowList rows;
   std::vector<std::uint64_t> requests;  // that wait for it
   std::uint8_t purposes = 0;
+  bool wants_sync = false;
 };
 struct Asker {              // who asks another node for a key
   std::uint64_t id = 0;     // of the read, 0: nobody any more; of a light one: the caller's ticket
@@ -72,6 +73,7 @@ struct Pair {  // anti-entropy with another replica
                                         // incarnation
   std::optional<std::uint8_t> sure_of;  // the most that it was, in any, when such a round began
   std::uint64_t placement = 0;          // the newest one under which such a round began
+  std::uint64_t reconciled = 0;         // the reconciliation under which our last one began
 };
 struct MoveState {  // move.cc
   std::uint64_t copied = 0;
@@ -125,6 +127,9 @@ struct Partition {
                  NodeId hint_for = NodeId());
   bool has_queued() const { return !batches.empty() || !asks.empty() || !prints.empty(); }
   void store_cut();  // with the next write to disk
+  void sync();       // writes and syncs all records in this iteration
+  // Has the receivers of the queued records sync them before they acknowledge them.
+  void request_sync();
 
   // cold.cc
   void want(ByteView key, std::uint64_t print);
@@ -158,6 +163,14 @@ struct Partition {
   void adopt_foreign();
   void forget_former_owners();
 
+  // reconcile.cc
+  bool needs_reconciling(NodeId node, const Pair& pair) const;
+  void check_reconciled();
+  // Whether a move or a reconciliation waits for a round with that node.
+  bool is_round_urgent(NodeId node, const Pair& pair) const {
+    return owes_round(node, pair) || needs_reconciling(node, pair);
+  }
+
   // cut.cc
   bool is_fenced(ReplicaId replica) const;
   bool waits_for(NodeId node) const;
@@ -181,6 +194,8 @@ struct Partition {
   PartitionConfig config;
   Owners owners;
   MoveState move;
+  std::uint64_t reconciled = 0;  // the id of the last completed reconciliation
+  std::uint64_t reconciled_on_disk = 0;
   Table table;
   bool mine = false;         // this node is one of its replicas
   bool coordinates = false;  // ... and makes versions

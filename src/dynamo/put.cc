@@ -11,9 +11,10 @@
 namespace kvorum::dynamo {
 namespace {
 
+// The request may come from before the keyspace's W was raised.
 std::size_t acks_needed(const Partition& partition, const WriteRequest& request,
                         const Owners::Set& set) {
-  const std::size_t least = request.share == Share::kCount ? 1 : partition.config.w;
+  const std::size_t least = partition.config.w;
   return std::max(quorum_of(request.w, request.share, set.size()), std::min(least, set.size()));
 }
 
@@ -163,6 +164,7 @@ std::optional<Error> Writes::why_refused(const Partition& partition,
 }
 
 void Writes::stamp(Partition& partition, std::unique_ptr<Write> write) {
+  write->synced = write->synced || partition.config.fsync;
   if (!partition.coordinates) {
     return forward(partition, std::move(write));
   }
@@ -172,7 +174,7 @@ void Writes::stamp(Partition& partition, std::unique_ptr<Write> write) {
     self_.say(fmt::format("a write was refused: {}", why->detail));
     return refuse(*write, std::move(*why));
   }
-  const bool waits = partition.config.fsync || !has_quorum(partition, request, {&self_.id.node, 1});
+  const bool waits = write->synced || !has_quorum(partition, request, {&self_.id.node, 1});
   std::swap(write->result.row, self_.merged);
   const std::uint64_t id = waits ? self_.timers.set() : 0;
   spread(partition, request, id);
@@ -182,7 +184,11 @@ void Writes::stamp(Partition& partition, std::unique_ptr<Write> write) {
       self_.outbox.leaves_now(node);
     }
   }
-  if (partition.config.fsync) {
+  if (write->synced && !partition.config.fsync) {  // its sender has another setting
+    partition.sync();
+    partition.request_sync();
+  }
+  if (write->synced) {
     self_.disk.add_copy(id);
   } else {
     write->acked.push_back(self_.id.node);
@@ -297,6 +303,9 @@ bool Writes::send_again(std::uint64_t id) {
       partition->queue_row(kForWrite, node, key, row, id);
     }
   }
+  if (write.synced) {
+    partition->request_sync();
+  }
   return true;
 }
 
@@ -360,6 +369,7 @@ void Writes::finish(Write& write, Ended ended, Error error) {
   result.code = error.code;
   result.why = std::move(error.detail);
   result.acks = write.acked.size();
+  result.synced = write.synced;
   result.coordinator = self_.id.node;
   if (const Partition* partition = partitions_.find(write.request.partition)) {
     result.stand_ins = write.request.sloppy &&

@@ -33,6 +33,8 @@ class Reads {
 
   std::size_t open() const { return reads_.size() + lights_; }
   bool has(std::uint64_t id) const { return reads_.contains(id) || asked_.contains(id); }
+  // Whether a write with this deadline or an earlier one waits for a read.
+  bool holds_write(Instant deadline) const;
   void end_turn();
   void send_asks(Partition& partition);
   void resume(Partition& partition, const std::vector<std::uint64_t>& ids);  // values are here

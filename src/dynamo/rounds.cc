@@ -53,7 +53,7 @@ void Rounds::pair_up(Partition& partition) {
   for (const NodeId node : partition.owners.all()) {
     if (partition.mine && node != self_.id.node) {
       const Pair& pair = partition.pairs[node] = before[node];
-      if (pair.next_at == Instant() || partition.owes_round(node, pair)) {
+      if (pair.next_at == Instant() || partition.is_round_urgent(node, pair)) {
         schedule(partition, node, Duration());
       }
     }
@@ -134,6 +134,7 @@ void Rounds::begin(Partition& partition, NodeId peer) {
   round.peer = peer;
   round.placement = partition.config.placement;
   round.moves = partition.config.phase != MovePhase::kStable;
+  round.reconciliation = partition.config.reconciliation.id;
   round.begun = self_.now.mono;
   round.deadline = self_.now.mono + self_.options.request_timeout;
   round.sums.push_back({});
@@ -258,8 +259,9 @@ void Rounds::end(std::uint64_t id, bool finished) {
   // The answers were another incarnation's, or it has gone since: what it said holds no more.
   if (!finished || partition->config.generation != round.generation ||
       !self_.peers.is_current({round.peer, round.incarnation})) {
-    pair.failures =
-        partition->owes_round(round.peer, pair) ? 0 : std::min(pair.failures + 1, kMaxFailures);
+    pair.failures = partition->is_round_urgent(round.peer, pair)
+                        ? 0
+                        : std::min(pair.failures + 1, kMaxFailures);
     return schedule(*partition, round.peer, self_.options.sync_interval * (1 << pair.failures));
   }
   pair.failures = 0;
@@ -268,10 +270,12 @@ void Rounds::end(std::uint64_t id, bool finished) {
   finish(*partition, pair,
          {round.begun, round.known, round.cover, round.cut, round.sure_of, round.copied,
           round.placement});
+  pair.reconciled = round.reconciliation;
+  partition->check_reconciled();
   schedule(*partition, round.peer,
-           partition->owes_round(round.peer, pair) ? Duration()
-           : round.differed                        ? self_.options.sync_interval
-                                                   : self_.options.sync_idle_interval);
+           partition->is_round_urgent(round.peer, pair) ? Duration()
+           : round.differed                             ? self_.options.sync_interval
+                                                        : self_.options.sync_idle_interval);
 }
 
 // We have now all that the other side had when the round began.
@@ -332,7 +336,7 @@ void Rounds::on_sync(const Message& message) {
     finish(partition, pair->second,
            {self_.now.mono, message.known, message.cover, message.cut, message.sure_of,
             message.copied, message.placement});
-    if (!pair->second.active && !partition.owes_round(message.from, pair->second)) {
+    if (!pair->second.active && !partition.is_round_urgent(message.from, pair->second)) {
       schedule(partition, message.from, self_.options.sync_idle_interval);
     }
   }

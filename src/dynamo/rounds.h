@@ -35,7 +35,7 @@ class Rounds {
 
   void schedule(Partition& partition, NodeId peer, Duration wait);
   bool is_scheduled(const Start& start) const { return starts_.contains(start); }
-  // Gives the partition a pair for each other holder, and hurries those that a move waits for.
+  // Gives the partition a pair for each other holder, and hurries the urgent ones.
   void pair_up(Partition& partition);
   void run();
   void resume(PartitionId partition);  // values that its rounds have waited for are here
@@ -67,9 +67,10 @@ class Rounds {
     Context cut;
     std::uint8_t sure_of = 0;
     std::uint64_t copied = 0;
-    std::uint64_t placement = 0;  // ours, when the round began
-    bool moves = false;           // ... and whether that was a move's
-    std::vector<Range> sums;      // to be compared
+    std::uint64_t placement = 0;       // ours, when the round began
+    bool moves = false;                // ... and whether that was a move's
+    std::uint64_t reconciliation = 0;  // its id when the round began
+    std::vector<Range> sums;           // to be compared
     std::deque<Range> lists;
     std::deque<KeyPrint> pulls;
     std::deque<std::pair<Bytes, Bytes>> pushes;  // key, row; empty: as it stands when it is sent

@@ -38,6 +38,9 @@ struct Self {
     }
   }
 
+  // Message::wants_sync and frontiers came with the same cluster version.
+  bool may_request_sync() const { return frontiers.is_enabled(); }
+
   // Freeing a large table takes seconds, so Core::tick() does it in steps.
   void discard(Table table) {
     if (table.rows() > kReleasedRows) {

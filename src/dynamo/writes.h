@@ -25,6 +25,7 @@ struct Write {
   Result result;
   Nodes acked;
   bool forwarded = false;
+  bool synced = false;     // every ack must follow a sync
   bool caught_up = false;  // our row has what its session has seen
 };
 
@@ -42,6 +43,8 @@ class Writes {
   std::size_t open() const { return writes_.size() + waiting_.size(); }
   bool has(std::uint64_t id) const { return writes_.contains(id); }
   bool wait() const { return !waiting_.empty(); }  // for bounds, the clock, or a row's values
+  // Whether a write with this deadline or an earlier one waits here, or for its coordinator.
+  bool has_unstored(Instant deadline) const;
   Instant wake_at() const;
   void stamp_waiting();
   void refuse_waiting();

@@ -108,6 +108,7 @@ enum class Op : std::uint8_t {
   // The stored reply of a KV.ONCE write: number = client id, number2 = sequence; args user, and the
   // text of the kUnknown error that it returns if there is none.
   kOnceReply = 113,
+  kTransition = 116,  // only between nodes, with its own encoding (node/transitions/message.h)
 };
 
 enum class RestorePolicy : std::uint8_t { kAppend = 1, kReplace, kFlush };  // of FUNCTION RESTORE

@@ -65,6 +65,8 @@ kvorum_library(node
           members/members_command.cc members/messages.cc members/module.cc members/observer.cc
           members/placement_plan.cc members/recovery.cc members/recovery_plan.cc
           members/recovery_completion.cc members/disk_history.cc members/rollback_guard.cc
+          transitions/controller.cc transitions/message.cc transitions/module.cc
+          transitions/participant.cc
           eviction/access_table.cc eviction/access_tracker.cc eviction/evictor.cc
           eviction/memory_limit.cc eviction/module.cc eviction/pending_writes.cc eviction/policy.cc
           policy/policy_change.cc policy/policy_commands.cc
@@ -105,5 +107,5 @@ kvorum_library(node
         tests/once_test.cc tests/wait_test.cc tests/voters_test.cc tests/walk_test.cc
         backup/format_test.cc tests/backup_test.cc
         members/plan_test.cc tests/members_test.cc tests/readiness_test.cc tests/recovery_test.cc
-        tests/rollback_test.cc
+        tests/rollback_test.cc tests/transition_test.cc
         eviction/access_table_test.cc tests/eviction_test.cc)

@@ -48,6 +48,7 @@ Replica::Replica(Options options, Connections& connections, Now now)
       query_({runtime_, sessions_, memory_, partitions_, cluster_, auth_, ordered_, leaderless_}),
       backup_({runtime_, sessions_, handlers_, partitions_, cluster_, ordered_, leaderless_}),
       members_({runtime_, handlers_, partitions_, cluster_, leaderless_}),
+      transitions_({runtime_, partitions_, cluster_, leaderless_.replica}),
       eviction_({runtime_, partitions_, cluster_, ordered_}),
       advisor_({runtime_, sessions_, handlers_, partitions_, cluster_, leaderless_}),
       dispatch_({runtime_, sessions_, pipeline_, handlers_, disk_, partitions_, cluster_, auth_,
@@ -194,6 +195,7 @@ void Replica::peer_up(const PeerHello& peer, Now now) {
   leaderless_.replica.peer(peer.node, true, peer.replica, cluster_.clock.now());
   cluster_.bootstrap.on_peer_up(peer);
   members_.rollback.on_peer_up(peer.node);
+  transitions_.on_peer_up(peer.node);
   for (const auto& [id, partition] : partitions_) {
     if (partition->raft().leader() == peer.node) {
       partition->proposer().resend();
@@ -473,6 +475,7 @@ bool Replica::run_round(Output& out, store::Batch& batch, bool first) {
   }
   query_.server.retry_locked();
   pubsub_.deliver();
+  transitions_.drain();
   leaderless_.coordinator.drain(out, batch);
   blocking_.drain();
   eviction_.drain();
@@ -501,6 +504,7 @@ void Replica::refresh_metadata() {
   cluster_.version.refresh();
   failover_.on_metadata();
   leaderless_.fencing.refresh();
+  transitions_.on_metadata();
 }
 
 void Replica::refresh_members() {

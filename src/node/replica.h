@@ -42,6 +42,7 @@
 #include "node/staleness/module.h"
 #include "node/stats/module.h"
 #include "node/stats/statistics.h"
+#include "node/transitions/module.h"
 #include "raft/message.h"
 #include "raft/raft.h"
 #include "store/store.h"
@@ -126,6 +127,7 @@ class Replica final : public Node {
   QueryModule query_;
   BackupModule backup_;
   MembersModule members_;
+  TransitionsModule transitions_;
   EvictionModule eviction_;
   AdvisorModule advisor_;
   DispatchModule dispatch_;

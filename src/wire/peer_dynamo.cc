@@ -50,6 +50,7 @@ pb::Head make_head(const dynamo::Message& message) {
     encode(message.cover, *fields.mutable_cover());
   }
   fields.set_wants_cover(message.wants_cover);
+  fields.set_wants_sync(message.wants_sync);
   fields.set_number(message.place.number);
   fields.set_previous(message.place.previous);
   fields.set_upto(message.place.upto);
@@ -179,6 +180,7 @@ Result<Frame> get_dynamo(const pb::Head& head, ByteView body) {
   message.sure_of = static_cast<std::uint8_t>(
       fields.unsure_from() - 1U < dynamo::kAnyRead ? fields.unsure_from() - 1U : dynamo::kAnyRead);
   message.wants_cover = fields.wants_cover();
+  message.wants_sync = fields.wants_sync();
   message.place = {fields.number(), fields.previous(), fields.upto()};
   message.placement = fields.placement();
   message.copied = fields.copied();

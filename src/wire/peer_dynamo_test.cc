@@ -73,6 +73,7 @@ dynamo::Message any_message() {
   message.sure_of = *rc::gen::arbitrary<std::uint8_t>();
   message.cover = any_context();
   message.wants_cover = *rc::gen::arbitrary<bool>();
+  message.wants_sync = *rc::gen::arbitrary<bool>();
   message.place = {*number(), *number(), *number()};
   for (const auto node :
        *rc::gen::container<std::vector<std::uint8_t>>(2, rc::gen::arbitrary<std::uint8_t>())) {

@@ -8,6 +8,7 @@
 #include "model/meta.h"
 #include "model/partitions.h"
 #include "node/cluster/forming.h"
+#include "node/members/member_plan.h"
 
 namespace kvorum::app {
 namespace {
@@ -82,6 +83,11 @@ std::string describe_recovery(const std::vector<node::Survey>& surveys,
     if (std::max(keyspace.w, keyspace.r) > plan.survivors.size()) {
       notes += fmt::format("Keyspace '{}' has w={} r={}, and needs that many nodes to serve.\n",
                            keyspace.name, keyspace.w, keyspace.r);
+    }
+    if (const auto level = node::level_beyond(keyspace, plan.survivors.size())) {
+      notes +=
+          fmt::format("Keyspace '{}' has a policy with the level {}, which needs more nodes.\n",
+                      keyspace.name, to_string(*level));
     }
   }
   return text +

@@ -127,6 +127,7 @@ Arity arity(Op op) {
     case Op::kNodeHeartbeat:
     case Op::kBackup:
     case Op::kMembers:
+    case Op::kTransition:
     case Op::kKeysRead:
     case Op::kStaleness:
     case Op::kObservations:

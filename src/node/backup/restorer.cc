@@ -77,6 +77,7 @@ Result<void> Restorer::begin(const BackupHeader& header) {
     keyspace.disks.clear();
     keyspace.voters.clear();
     keyspace.learners.clear();
+    keyspace.transition.reset();  // all nodes start with the same table and the same records
     if (keyspace.leaderless()) {
       fit_replicas(keyspace);
     }
@@ -100,6 +101,28 @@ void Restorer::fit_replicas(Keyspace& keyspace) {
     keyspace.r = std::min(keyspace.r, n);
     changes_.push_back(fmt::format("keyspace '{}' has n={} w={} r={} instead of {}", keyspace.name,
                                    n, keyspace.w, keyspace.r, before));
+    fit_levels(keyspace);
+  }
+}
+
+// Lowers the counts that the keyspace's policies name to its number of replicas.
+void Restorer::fit_levels(Keyspace& keyspace) {
+  const auto fit = [&](const Level& level) {
+    auto fitted = level;
+    fitted.w = std::min(level.w, keyspace.n);
+    fitted.r = std::min(level.r, keyspace.n);
+    if (fitted != level) {
+      changes_.push_back(fmt::format("keyspace '{}' has a policy with the level {} instead of {}",
+                                     keyspace.name, to_string(fitted), to_string(level)));
+    }
+    return fitted;
+  };
+  if (keyspace.level) {
+    keyspace.level = fit(*keyspace.level);
+  }
+  const auto before = keyspace.prefixes;
+  for (const auto& policy : before.all()) {
+    keyspace.prefixes.set(policy.prefix, fit(policy.level));
   }
 }
 

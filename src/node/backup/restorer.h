@@ -34,6 +34,7 @@ class Restorer {
  private:
   Result<void> begin(const BackupHeader& header);
   void fit_replicas(Keyspace& keyspace);
+  void fit_levels(Keyspace& keyspace);
   Result<void> write_records(const BackupRecords& records);
   Result<void> write_leaderless(const Keyspace& keyspace, const BackupRecords& records);
   Result<void> write_partition(const BackupPartition& partition, kv::Machine& machine);

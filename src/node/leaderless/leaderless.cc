@@ -31,6 +31,11 @@ dynamo::Options core_options(const Options& from, ReplicaId self, ClientId life)
 
 }  // namespace
 
+bool has_transition(const KeyspaceTable& table) {
+  return std::ranges::any_of(table.keyspaces,
+                             [](const Keyspace& one) { return one.transition.has_value(); });
+}
+
 Leaderless::Leaderless(const Options& options, const Membership& membership, ClientId life)
     : options_(options),
       membership_(membership),
@@ -65,6 +70,7 @@ Result<void> Leaderless::open(const store::Store& store, Now now) {
     return {};
   }
   table_ = std::move(*table);
+  table_dirty_ = has_transition(table_);  // the last run may have ended before the sync
   for (const auto& keyspace : table_.keyspaces) {
     if (keyspace.leaderless()) {
       configure(keyspace, now);
@@ -109,9 +115,9 @@ void Leaderless::configure(const Keyspace& keyspace, Now now) {
   dynamo::PartitionConfig config;
   config.generation = keyspace.generation;
   config.conflict = keyspace.conflict;
-  config.fsync = keyspace.flush_ms == 0;
-  config.interval = keyspace.flush_ms * 1ms;
-  config.w = keyspace.w;
+  config.fsync = keyspace.current_flush_ms() == 0;
+  config.interval = keyspace.current_flush_ms() * 1ms;
+  config.w = keyspace.current_w();
   config.causal = keyspace.causal;
   const auto& placement = keyspace.placement;
   config.everywhere = keyspace.n == membership_.nodes().size() && !placement.is_moving();
@@ -120,6 +126,10 @@ void Leaderless::configure(const Keyspace& keyspace, Now now) {
   config.phase = placement.phase;
   config.complete = placement.complete;
   config.skipped = placement.skipped;
+  if (const auto found = reconciliations_.find(keyspace.first_partition);
+      found != reconciliations_.end()) {
+    config.reconciliation = found->second;
+  }
   core_->retire(table_.members.removed);
   for (const auto id : partitions_of(keyspace)) {
     config.id = id;
@@ -140,6 +150,9 @@ void Leaderless::configure(const KeyspaceTable& table, Now now) {
   table_dirty_ = true;
   for (const auto& keyspace : old.keyspaces) {
     const auto* now_there = table_.find(keyspace.id);
+    if (now_there == nullptr || !now_there->transition) {
+      reconciliations_.erase(keyspace.first_partition);
+    }
     if (!keyspace.leaderless() ||
         (now_there != nullptr && now_there->generation == keyspace.generation)) {
       continue;
@@ -160,6 +173,15 @@ void Leaderless::configure(const KeyspaceTable& table, Now now) {
     if (keyspace.placement.number != (before == nullptr ? 0 : before->placement.number)) {
       placed_in_ = table_.version;
     }
+  }
+}
+
+void Leaderless::reconcile(const Keyspace& keyspace, dynamo::Reconciliation reconciliation,
+                           Now now) {
+  auto& current = reconciliations_[keyspace.first_partition];
+  if (current.id != reconciliation.id) {
+    current = std::move(reconciliation);
+    configure(keyspace, now);
   }
 }
 
@@ -196,7 +218,7 @@ void Leaderless::drain(Output& out, store::Batch& batch,
 
 void Leaderless::write(store::Batch& batch) {
   auto& operations = batch.operations;
-  const bool places = table_dirty_ && !has_stored_placements();
+  const bool syncs_table = table_dirty_ && (!has_stored_placements() || has_transition(table_));
   if (std::exchange(table_dirty_, false)) {
     operations.push_back(put_keyspaces(table_));
   }
@@ -231,9 +253,9 @@ void Leaderless::write(store::Batch& batch) {
   for (const auto& cut : turn_.cuts) {
     operations.push_back(put_cut(cut));
   }
-  batch.sync = batch.sync || turn_.must_sync || places;
+  batch.sync = batch.sync || turn_.must_sync || syncs_table;
   const bool waits =
-      turn_.ticket != 0 || !turn_.send_after_persist.empty() || last || fresh || places;
+      turn_.ticket != 0 || !turn_.send_after_persist.empty() || last || fresh || syncs_table;
   if (!waits && put.empty()) {
     return;
   }
@@ -247,7 +269,7 @@ void Leaderless::write(store::Batch& batch) {
     }
     pending_->put.emplace_back(partition, row);
   }
-  pending_->table = places ? table_.version : pending_->table;
+  pending_->table = syncs_table ? table_.version : pending_->table;
   pending_->last = pending_->last || last;
   pending_->fresh = pending_->fresh || fresh;
   std::move(turn_.send_after_persist.begin(), turn_.send_after_persist.end(),

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -36,6 +37,9 @@ struct Output;
 // Whether a leaderless keyspace serves the command. If not, why: kRefused.
 Result<void> check_leaderless(const Command& command);
 
+// Whether any keyspace has one.
+bool has_transition(const KeyspaceTable& table);
+
 // Effects of the core that wait for the disk.
 struct LeaderlessFlight {
   std::uint64_t ticket = 0;       // the node's
@@ -59,6 +63,11 @@ class Leaderless final : public MemoryUser {
   void configure(const KeyspaceTable& table, Now now);
   // Whether a crash cannot bring back an older placement than that table's.
   bool has_stored_placements() const { return synced_table_ >= placed_in_; }
+  // A crash cannot bring back an older table than this version. Every table with a transition is
+  // synced, whatever the type of its keyspace.
+  std::uint64_t synced_table() const { return synced_table_; }
+  // Starts the reconciliation in all partitions of the keyspace, unless it has started already.
+  void reconcile(const Keyspace& keyspace, dynamo::Reconciliation reconciliation, Now now);
   // Replicas of other nodes that are not waited for, nor listened to.
   void fence(std::vector<ReplicaId> fenced, Now now);
   // This replica was fenced, or its rows are those of the one that was: drops all of them, here and
@@ -139,6 +148,8 @@ class Leaderless final : public MemoryUser {
   bool table_dirty_ = false;
   std::uint64_t placed_in_ = 0;  // the version that last changed a placement
   std::uint64_t synced_table_ = 0;
+  // By the keyspace's first partition.
+  std::map<PartitionId, dynamo::Reconciliation> reconciliations_;
   struct Dropped {  // to be taken off the disk
     PartitionId partition;
     Generation generation;

@@ -246,6 +246,7 @@ void LeaderlessOperation::fill_receipt(Session& session, std::span<const dynamo:
                                          one.asked.end());
     if (one.ended == dynamo::Ended::kDone && writes()) {
       session.leaderless.token.note(one.row, now);
+      receipt.durable = receipt.durable && one.synced;  // it may have begun before an ALTER
     } else if (one.ended == dynamo::Ended::kDone) {
       deps_.tokens.on_read(session, terms_, one.row, now);
     }

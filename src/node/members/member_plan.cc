@@ -121,6 +121,12 @@ Result<void> check_levels(const KeyspaceTable& table, std::size_t nodes) {
                   "keyspace '{}' has w={} r={}, and only {} would be left: add a node first",
                   keyspace.name, keyspace.w, keyspace.r, nodes);
     }
+    if (const auto level = level_beyond(keyspace, nodes)) {
+      return fail(ErrorCode::kLevel,
+                  "keyspace '{}' has a policy with the level {}, and only {} would be left: add a "
+                  "node first, or change the policy",
+                  keyspace.name, to_string(*level), nodes);
+    }
   }
   return {};
 }
@@ -147,6 +153,19 @@ bool is_released(const KeyspaceTable& table, NodeId node, const ClusterView& vie
 }
 
 }  // namespace
+
+std::optional<Level> level_beyond(const Keyspace& keyspace, std::size_t nodes) {
+  if (!keyspace.leaderless()) {
+    return std::nullopt;
+  }
+  const auto exceeds = [nodes](const Level& level) { return std::max(level.w, level.r) > nodes; };
+  if (keyspace.level && exceeds(*keyspace.level)) {
+    return keyspace.level;
+  }
+  const auto policies = keyspace.prefixes.all();
+  const auto found = std::ranges::find_if(policies, exceeds, &PrefixPolicy::level);
+  return found == policies.end() ? std::nullopt : std::optional(found->level);
+}
 
 void store_founders(KeyspaceTable& table, const Membership& membership) {
   auto& list = table.members;

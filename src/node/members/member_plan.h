@@ -2,6 +2,7 @@
 // result with a compare-and-set.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -26,6 +27,8 @@ void store_founders(KeyspaceTable& table, const Membership& membership);
 // kBusy: it may succeed later.
 Result<NodeId> add_member(KeyspaceTable& table, const Applicant& applicant,
                           const ClusterView& view);
+// The keyspace's level, or that of one of its prefixes, if it names more replicas than `nodes`.
+std::optional<Level> level_beyond(const Keyspace& keyspace, std::size_t nodes);
 // `force` accepts the loss of leaderless writes that only a node that is down has.
 Result<void> remove_member(KeyspaceTable& table, NodeId node, bool force, const ClusterView& view);
 // For a recovery: a handshake may have brought a newer list than any surviving log has. Nodes that

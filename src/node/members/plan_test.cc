@@ -213,6 +213,17 @@ TEST_F(PlanTest, ALevelThatNeedsTheNodeKeepsIt) {
   EXPECT_EQ(refusal(3), "keyspace 'fast' has w=3 r=1, and only 2 would be left: add a node first");
 }
 
+TEST_F(PlanTest, APolicyThatNeedsTheNodeKeepsIt) {
+  found("1,2,3");
+  fast().level = *parse_level("r=3");
+  EXPECT_TRUE(refusal(3).starts_with("keyspace 'fast' has a policy with the level r=3, and"));
+  fast().level = *parse_level("all");
+  fast().prefixes.set("lock:", *parse_level("w=3"));
+  EXPECT_TRUE(refusal(3).starts_with("keyspace 'fast' has a policy with the level w=3, and"));
+  fast().prefixes.set("lock:", *parse_level("w=2"));
+  EXPECT_TRUE(remove_member(table, NodeId(3), false, view));
+}
+
 TEST_F(PlanTest, OneOfTwoCannotBeRemovedWhileItIsDown) {
   found("1,2");
   std::erase(view.up, NodeId(2));

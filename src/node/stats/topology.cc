@@ -155,6 +155,9 @@ void Topology::add_keyspaces(status::Section& section) const {
                                    {"r", keyspace.r},
                                    {"conflict", to_string(keyspace.conflict)}});
     }
+    if (keyspace.transition) {
+      fields.emplace_back("transition", "yes");
+    }
     section.records.push_back(
         {status::kKeyspaceRecord, std::to_string(keyspace.id.value()), std::move(fields)});
   }

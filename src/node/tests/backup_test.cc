@@ -199,6 +199,26 @@ TEST_F(Backups, APartitionThatCannotCommitPausesTheOthersOnlyBrieflyAndTheCutIsR
   EXPECT_EQ(restored(download(cluster_, 1, backup), 1)->ask(1, "GET first"), "\"1\"");
 }
 
+TEST_F(Backups, KeepPoliciesAndFitThemToTheClusterWithoutATransition) {
+  ASSERT_EQ(run(cluster_, 1, {"KV.KEYSPACE ALTER main level=eventual"}), "OK");
+  ASSERT_EQ(run(cluster_, 1, {"KV.POLICY SET fast lock: w=3,r=2"}), "OK");
+  cluster_.crash(3);
+  settle(cluster_);
+  ASSERT_THAT(run(cluster_, 1, {"KV.KEYSPACE ALTER fast level=r=3"}), HasSubstr("UNKNOWN"));
+  const auto file = download(cluster_, 1);
+
+  const auto copy = restored(file, 2);
+  const auto stored = copy->node(1).node->machine(kMetaPartition)->get(kKeyspacesRowKey);
+  const auto table = decode_keyspaces(stored.value()).value();
+  EXPECT_EQ(table.find(ByteView("main"))->level, *parse_level("eventual"));
+  const auto& fast = *table.find(ByteView("fast"));
+  EXPECT_EQ(fast.level, *parse_level("r=2"));
+  EXPECT_THAT(std::vector(fast.prefixes.all().begin(), fast.prefixes.all().end()),
+              ElementsAre(PrefixPolicy{"lock:", *parse_level("w=2,r=2")}));
+  EXPECT_FALSE(fast.transition.has_value());
+  EXPECT_EQ(run(*copy, 1, {"SELECT fast", "SET lock:1 v", "GET lock:1"}), "\"v\"");
+}
+
 TEST_F(Backups, NeedAMajorityAndOneRunsAtATime) {
   const auto first = cluster_.connect(1);
   cluster_.send(1, first, {"KV.BACKUP", "START"});

@@ -131,6 +131,15 @@ TEST_P(HalfDoneCommand, LeavesAWorkingCluster) {
   recover();
 }
 
+TEST_F(HalfDone, ATransitionEndsWithoutTheLostNodes) {
+  send_to_leader("KV.KEYSPACE ALTER fast durability=fsync");
+  ASSERT_NO_FATAL_FAILURE(receive_one_entry());
+  ASSERT_NO_FATAL_FAILURE(recover());
+  const auto fast = *table(survivor_).find(ByteView("fast"));
+  EXPECT_EQ(fast.flush_ms, 0u);
+  EXPECT_FALSE(fast.transition.has_value());
+}
+
 TEST_F(HalfDone, ASurvivorWhoseLogEndsInItsOwnShutdownStays) {
   send_to_leader(fmt::format("KV.MEMBERS REMOVE {}", survivor_));
   const auto& log = group(survivor_, kMetaPartition);
