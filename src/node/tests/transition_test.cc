@@ -89,7 +89,7 @@ TEST_F(Transitions, EndWithoutWaitingForATimer) {
   ASSERT_EQ(cluster_.ask(leader_, "KV.KEYSPACE ALTER main level=eventual"), "OK");
   for (const auto* change : {"main level=linearizable", "fast w=1 r=3"}) {
     ASSERT_NO_FATAL_FAILURE(begin(follower_, fmt::format("KV.KEYSPACE ALTER {}", change)));
-    EXPECT_TRUE(ends(follower_, 50ms)) << change;
+    EXPECT_TRUE(ends(follower_, 20ms)) << change;
   }
 }
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/mutant.h"
 #include "node/members/controller.h"
 #include "node/version.h"
 
@@ -17,7 +18,11 @@ constexpr Duration kSlowTransition = 1s;
 }  // namespace
 
 void TransitionController::on_metadata() {
-  has_transitions_ = has_transition(cluster_.metadata.keyspaces());
+  const bool had_transitions =
+      std::exchange(has_transitions_, has_transition(cluster_.metadata.keyspaces()));
+  if (had_transitions || has_transitions_) {
+    announce_until_ = runtime_.now().mono + runtime_.options().heartbeat;
+  }
   has_news_ = true;
   std::erase_if(attempts_, [this](const auto& entry) {
     const auto* keyspace = cluster_.metadata.keyspace_of(entry.first);
@@ -50,7 +55,23 @@ bool TransitionController::is_leader() {
          cluster_.version.allows(kPoliciesSince);
 }
 
+// Followers would otherwise learn of a transition's start and end with the next heartbeat. A slower
+// one can be told only after it has acknowledged the entry, so this repeats for a while.
+void TransitionController::announce_commit() {
+  if (announce_until_ && (runtime_.now().mono > *announce_until_ || !is_leader())) {
+    announce_until_.reset();
+  }
+  // Once in each iteration, because it has group 0 drained again.
+  if (announce_until_ &&
+      std::exchange(announced_in_, runtime_.iteration()) != runtime_.iteration()) {
+    for (const auto node : cluster_.membership.nodes()) {
+      meta_.mutable_raft().announce_commit(node);
+    }
+  }
+}
+
 void TransitionController::advance(std::vector<TransitionEnvelope>& out) {
+  announce_commit();
   if (!has_transitions_ || !is_leader()) {
     return retry_.cancel();
   }
@@ -109,7 +130,7 @@ bool TransitionController::advance(const Keyspace& keyspace, bool retry,
     attempt = {keyspace.transition->version, keyspace.placement.number, request, nodes,
                runtime_.now().mono + kSlowTransition};
     is_new_step = true;
-  } else if (attempt.awaited.empty() && keyspace.leaderless() &&
+  } else if (attempt.awaited.empty() && keyspace.leaderless() && !KVORUM_MUTANT(kSkipReconcile) &&
              attempt.request.step == TransitionStep::kStoreTable) {
     attempt.request.step = TransitionStep::kReconcile;
     attempt.awaited = nodes;

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <vector>
 
 #include "model/keyspace.h"
@@ -25,7 +26,7 @@ class TransitionController {
   void on_peer_up(NodeId node);
   void on_confirmation(NodeId from, const TransitionMessage& message);
 
-  bool is_idle() const { return !has_transitions_; }
+  bool is_idle() const { return !has_transitions_ && !announce_until_; }
   // Appends the requests to send.
   void advance(std::vector<TransitionEnvelope>& out);
 
@@ -40,6 +41,7 @@ class TransitionController {
   };
 
   bool is_leader();
+  void announce_commit();
   std::vector<NodeId> participants(const Keyspace& keyspace) const;
   // Returns whether all steps are complete.
   bool advance(const Keyspace& keyspace, bool retry, std::vector<TransitionEnvelope>& out);
@@ -54,6 +56,8 @@ class TransitionController {
   Term term_;                                // in which the attempts began
   std::map<PartitionId, Attempt> attempts_;  // by the keyspace's first partition
   std::uint64_t proposed_over_ = 0;          // the table version that the last proposal expects
+  std::optional<Instant> announce_until_;
+  std::uint64_t announced_in_ = 0;  // that event-loop iteration
   Timer retry_{runtime_.timers()};
 };
 
