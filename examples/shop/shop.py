@@ -17,10 +17,17 @@ PARTS = ("header", "menu", "title", "pictures", "description", "reviews", "relat
 INITIAL_STOCK = 1000
 
 
+def render(product: int, part: str) -> str:
+    key = f"page:{product}:{part}"
+    text = cache.get(key)
+    if text is None:
+        text = f"<p>{part} of product {product}</p>"
+        cache.set(key, text, timeout=60)
+    return str(text)
+
+
 def show(_request: HttpRequest, product: int) -> HttpResponse:
-    parts = [cache.get_or_set(f"page:{part}:{product}", f"<p>{part} {product}</p>", timeout=60)
-             for part in PARTS]
-    return HttpResponse("\n".join(parts))
+    return HttpResponse("\n".join(render(product, part) for part in PARTS))
 
 
 def buy(_request: HttpRequest, product: int) -> HttpResponse:
