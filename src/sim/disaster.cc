@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "model/meta.h"
+#include "raft/lease.h"
 #include "sim/chance.h"
 #include "sim/probe.h"
 
@@ -170,6 +171,7 @@ void Disaster::run_tool(const node::RecoveryPlan& plan) {
   if (frozen.empty()) {
     return give_up("cannot prepare");
   }
+  caller_.run_for(raft::kLeasePromise);
   const auto table = node::newest_table(frozen);
   lost_table_ = table.version < cluster_.table().version;
   loss_.since = cluster_.on_recovery(table);

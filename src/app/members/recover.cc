@@ -30,6 +30,7 @@ using Surveys = std::vector<node::Survey>;
 constexpr Duration kSurveyInterval = 100ms;
 constexpr Duration kLinkTimeout = 2s;  // nodes redial at least once a second
 constexpr Duration kElectionTimeout = 30s;
+constexpr Duration kLeaseTimeout = 250ms;  // raft::kLeasePromise
 
 struct RecoverFlags {
   AdminFlags admin;
@@ -202,6 +203,8 @@ Result<MemberList> recover(Admin& admin, bool yes) {
   const auto done =
       run_step(admin, {"PREPARE", id, join_nodes(plan.survivors)})
           .and_then([&](const Surveys& frozen) {
+            // A survivor takes over without votes, so all earlier leases must end first.
+            std::this_thread::sleep_for(kLeaseTimeout);
             return run_step(admin, {"COMMIT", id, node::RecoveryPlan::of(frozen).encode()});
           })
           .and_then([&](const Surveys&) { return await_leaders(admin, formation); });
