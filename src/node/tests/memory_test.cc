@@ -186,6 +186,21 @@ TEST_F(Memory, AnEntryWaitsForItsValuesAndTheClusterDoesNot) {
   EXPECT_EQ(ask(at, "MGET key0 after"), "[" + quoted(value(0) + "x") + " \"1\"]");
 }
 
+TEST_F(Memory, ALeaseReadWaitsUntilTheLeaderHasAppliedWhatAFollowerAcknowledged) {
+  fill(3);
+  cluster_.run_for(2s);
+  ASSERT_THAT(ask(leader_, "KV.RECEIPT KV.AT lease GET after"), HasSubstr(R"("path" "lease")"));
+  cluster_.node(leader_).fetches_held = true;
+  ASSERT_EQ(ask(follower(), "APPEND key0 x"), "102");
+  ASSERT_EQ(ask(follower(), "SET after 1"), "OK");
+  ASSERT_EQ(ask(leader_, "KV.AT prefix GET after"), "nil");
+  const auto read = send(leader_, {"KV.AT lease GET after"});
+  pass();
+  EXPECT_THAT(cluster_.replies(leader_, read), ElementsAre());
+  cluster_.node(leader_).fetches_held = false;
+  EXPECT_THAT(replies(leader_, read, 1), ElementsAre(quoted("1")));
+}
+
 TEST_F(Memory, ADiskThatDoesNotAnswerEndsTheReadAndNotTheNode) {
   fill(2);
   cluster_.node(1).fetches_held = true;
