@@ -7,7 +7,6 @@
 
 #include "base/check.h"
 #include "model/meta.h"
-#include "raft/lease.h"
 #include "sim/chance.h"
 #include "sim/probe.h"
 
@@ -16,6 +15,7 @@ namespace {
 
 constexpr Duration kToolTimeout = 30s;
 constexpr Duration kSurveyPause = 100ms;
+constexpr Duration kLeaseTimeout = 250ms;  // as in `kvorum recover`
 
 bool has_majority(const std::vector<node::Survey>& surveys, const node::RecoveryPlan& plan) {
   const auto voters = node::newest_table(surveys).members.voters();
@@ -171,7 +171,7 @@ void Disaster::run_tool(const node::RecoveryPlan& plan) {
   if (frozen.empty()) {
     return give_up("cannot prepare");
   }
-  caller_.run_for(raft::kLeasePromise);
+  caller_.run_for(kLeaseTimeout);
   const auto table = node::newest_table(frozen);
   lost_table_ = table.version < cluster_.table().version;
   loss_.since = cluster_.on_recovery(table);
