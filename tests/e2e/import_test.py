@@ -94,6 +94,16 @@ class Snapshots(ImportTest):
             self.assertIn(f"difference: database 0, key {change[1]}:", done.stderr)
         self.assertIn("database 2: the target has 1 key more", done.stderr)
 
+    def test_a_weak_policy_does_not_apply_to_the_checks(self):
+        self.assertEqual(self.kvorum.ask("KV.KEYSPACE", "ALTER", "main", "level=prefix"), "OK")
+        self.addCleanup(self.kvorum.ask, "KV.KEYSPACE", "ALTER", "main", "level=default")
+        self.file.write_bytes(rdb_file(b"\0\1k\1v"))
+        self.expect(0, "no differences", self.file, "--verify")
+        with self.cluster.connect(2) as target:
+            levels = target.ask("INFO", "levels")
+        self.assertIn("level_quorum_read", levels)
+        self.assertNotIn("level_prefix_read", levels)
+
     def test_a_bad_file_is_one_error_and_changes_nothing(self):
         redis = Redis(self)
         fill(redis.client, redis.has("HEXPIRE"))

@@ -26,10 +26,25 @@ bool concerns_only_its_command(ByteView error) {
 
 std::int64_t local_time_ms() { return std::chrono::system_clock::now().time_since_epoch() / 1ms; }
 
+// The target's policies may allow stale reads. Both types of keyspace accept `quorum`, and an
+// ordered one serves it as linearizable. An error reply is ignored, so that the import needs no
+// permission for KV.LEVEL.
+Result<client::Connection> connect_for_current_reads(const client::Endpoint& endpoint) {
+  constexpr ByteView kRequest[] = {"KV.LEVEL", "read", "quorum"};
+  Bytes request;
+  wire::append_request(kRequest, request);
+  return client::Connection::open(endpoint, kTargetConnectTimeout)
+      .and_then([&request](client::Connection connection) {
+        return connection.send(request, kTargetReplyTimeout)
+            .and_then([&connection] { return connection.receive(kTargetReplyTimeout); })
+            .map([&connection](const wire::Reply&) { return std::move(connection); });
+      });
+}
+
 }  // namespace
 
 Result<Target> Target::open(const client::Endpoint& endpoint) {
-  auto connection = client::Connection::open(endpoint, kTargetConnectTimeout);
+  auto connection = connect_for_current_reads(endpoint);
   if (!connection) {
     return fail(ErrorCode::kIo, "the target: {}", connection.error().detail);
   }
