@@ -3,6 +3,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/ascii.h"
 #include "node/commands/radius_store.h"
 #include "node/commands/subcommands.h"
 #include "node/session/immediate.h"
@@ -251,8 +252,12 @@ void Dispatcher::admit_node_command(Session& session, Handler handler, Args args
     return enqueue(session, pending, {});
   }
   pending.request = std::move(*request);
+  // The commands that are pipelined behind such a change get their levels after it.
+  const bool changes_policy = pending.request->kind == Request::Kind::kMetadataChange &&
+                              (handler == Handler::kKvPolicy ||
+                               (handler == Handler::kKvKeyspace && same_word(args[1], "ALTER")));
   // What a watching connection learns before MULTI decides what its EXEC does.
-  pending.setting = cmd::spec_of(handler).has(cmd::kChangesSession) ||
+  pending.setting = cmd::spec_of(handler).has(cmd::kChangesSession) || changes_policy ||
                     (handler == Handler::kMulti && !session.transaction.watched.empty());
   if (handler == Handler::kMulti && !pending.setting) {
     pending.request = std::make_unique<TransactionPart>(deps_.sessions, "OK");

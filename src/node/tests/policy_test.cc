@@ -169,6 +169,14 @@ TEST_F(Policies, TheNumberOfPrefixesIsLimitedAndADropFreesThem) {
   change("KV.POLICY SET main a prefix");
 }
 
+TEST_F(Policies, ApplyToTheCommandsThatArePipelinedBehindTheirChange) {
+  change("KV.KEYSPACE ALTER main level=eventual");
+  TestClient client(cluster, 2, "main");
+  EXPECT_THAT(client.packet({"KV.KEYSPACE ALTER main level=sequential", "KV.RECEIPT GET a",
+                             "KV.POLICY SET main a linearizable", "KV.RECEIPT GET a"}),
+              testing::ElementsAre("OK", HasSubstr("sequential"), "OK", HasSubstr("linearizable")));
+}
+
 TEST_F(Policies, PrefixesReachOnlyUsersWhoMayReadThem) {
   change("KV.POLICY SET main mine: prefix");
   change("KV.POLICY SET main secret: prefix");
