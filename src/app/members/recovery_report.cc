@@ -75,6 +75,11 @@ std::string describe_recovery(const std::vector<node::Survey>& surveys,
   std::string losses;
   std::string notes;
   for (const auto& keyspace : table.keyspaces) {
+    if (const auto level = node::level_beyond(keyspace, plan.survivors.size())) {
+      notes +=
+          fmt::format("Keyspace '{}' has a policy with the level {}, which needs more nodes.\n",
+                      keyspace.name, to_string(*level));
+    }
     if (!keyspace.leaderless()) {
       text += log_row(keyspace.name, partitions_of(keyspace), surveys, plan);
       continue;
@@ -83,11 +88,6 @@ std::string describe_recovery(const std::vector<node::Survey>& surveys,
     if (std::max(keyspace.w, keyspace.r) > plan.survivors.size()) {
       notes += fmt::format("Keyspace '{}' has w={} r={}, and needs that many nodes to serve.\n",
                            keyspace.name, keyspace.w, keyspace.r);
-    }
-    if (const auto level = node::level_beyond(keyspace, plan.survivors.size())) {
-      notes +=
-          fmt::format("Keyspace '{}' has a policy with the level {}, which needs more nodes.\n",
-                      keyspace.name, to_string(*level));
     }
   }
   return text +

@@ -81,6 +81,7 @@ Result<void> Restorer::begin(const BackupHeader& header) {
     if (keyspace.leaderless()) {
       fit_replicas(keyspace);
     }
+    fit_levels(keyspace);
   }
   store::Batch batch;
   batch.operations.push_back(put_restoring(true));
@@ -101,16 +102,23 @@ void Restorer::fit_replicas(Keyspace& keyspace) {
     keyspace.r = std::min(keyspace.r, n);
     changes_.push_back(fmt::format("keyspace '{}' has n={} w={} r={} instead of {}", keyspace.name,
                                    n, keyspace.w, keyspace.r, before));
-    fit_levels(keyspace);
   }
 }
 
-// Lowers the counts that the keyspace's policies name to its number of replicas.
+// Lowers the counts that the keyspace's policies name to its number of replicas. In an ordered
+// keyspace, it omits those above a majority, because r=1 would mean a stale read.
 void Restorer::fit_levels(Keyspace& keyspace) {
+  const auto majority = std::min(members_.size(), kMaxVoters) / 2 + 1;
+  const auto fit_count = [&](std::uint8_t count) -> std::uint8_t {
+    if (keyspace.leaderless()) {
+      return std::min(count, keyspace.n);
+    }
+    return count > majority ? std::uint8_t{0} : count;
+  };
   const auto fit = [&](const Level& level) {
     auto fitted = level;
-    fitted.w = std::min(level.w, keyspace.n);
-    fitted.r = std::min(level.r, keyspace.n);
+    fitted.w = fit_count(level.w);
+    fitted.r = fit_count(level.r);
     if (fitted != level) {
       changes_.push_back(fmt::format("keyspace '{}' has a policy with the level {} instead of {}",
                                      keyspace.name, to_string(fitted), to_string(level)));

@@ -155,10 +155,9 @@ bool is_released(const KeyspaceTable& table, NodeId node, const ClusterView& vie
 }  // namespace
 
 std::optional<Level> level_beyond(const Keyspace& keyspace, std::size_t nodes) {
-  if (!keyspace.leaderless()) {
-    return std::nullopt;
-  }
-  const auto exceeds = [nodes](const Level& level) { return std::max(level.w, level.r) > nodes; };
+  // An ordered keyspace waits for a majority of the voters, and never for more.
+  const auto limit = keyspace.leaderless() ? nodes : std::min(nodes, kMaxVoters) / 2 + 1;
+  const auto exceeds = [limit](const Level& level) { return std::max(level.w, level.r) > limit; };
   if (keyspace.level && exceeds(*keyspace.level)) {
     return keyspace.level;
   }

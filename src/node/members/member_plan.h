@@ -27,7 +27,7 @@ void store_founders(KeyspaceTable& table, const Membership& membership);
 // kBusy: it may succeed later.
 Result<NodeId> add_member(KeyspaceTable& table, const Applicant& applicant,
                           const ClusterView& view);
-// The keyspace's level, or that of one of its prefixes, if it names more replicas than `nodes`.
+// The keyspace's level, or that of one of its prefixes, if its counts need more than `nodes`.
 std::optional<Level> level_beyond(const Keyspace& keyspace, std::size_t nodes);
 // `force` accepts the loss of leaderless writes that only a node that is down has.
 Result<void> remove_member(KeyspaceTable& table, NodeId node, bool force, const ClusterView& view);

@@ -224,6 +224,15 @@ TEST_F(PlanTest, APolicyThatNeedsTheNodeKeepsIt) {
   EXPECT_TRUE(remove_member(table, NodeId(3), false, view));
 }
 
+TEST_F(PlanTest, AnOrderedPolicyThatNeedsTheMajorityKeepsTheNode) {
+  found("1,2,3,4");
+  auto& ordered = table.add(main_keyspace());
+  ordered.prefixes.set("lock:", *parse_level("w=3"));
+  EXPECT_TRUE(refusal(4).starts_with("keyspace 'main' has a policy with the level w=3, and"));
+  ordered.prefixes.set("lock:", *parse_level("w=2"));
+  EXPECT_EQ(refusal(4), "");
+}
+
 TEST_F(PlanTest, OneOfTwoCannotBeRemovedWhileItIsDown) {
   found("1,2");
   std::erase(view.up, NodeId(2));

@@ -38,6 +38,20 @@ std::size_t count_prefixes(const KeyspaceTable& table) {
   return count;
 }
 
+// A removal lowers a leaderless keyspace's n only when the data has moved. The list of voters,
+// which limits ordered keyspaces, changes at once.
+Result<void> check_remaining_nodes(const Keyspace& keyspace, const MemberList& list,
+                                   std::uint8_t replicas) {
+  const auto remaining = list.in_state(MemberState::kActive).size();
+  if (keyspace.leaderless() && list.version != 0 && replicas > remaining) {
+    return fail(ErrorCode::kLevel,
+                "keyspace '{}' would need {} replicas, and only {} will be left after the removal "
+                "of a node: add a node first",
+                keyspace.name, replicas, remaining);
+  }
+  return {};
+}
+
 }  // namespace
 
 Result<void> PolicyChange::start(Session& session, const Command&) {
@@ -91,7 +105,10 @@ Result<bool> PolicyChange::alter(Keyspace& keyspace, Args options) const {
     return tl::unexpected(met.error());
   }
   if (keyspace.leaderless()) {
-    return keyspace != before;
+    const auto level = keyspace.level.value_or(Level{});
+    return check_remaining_nodes(keyspace, deps_.metadata.keyspaces().members,
+                                 std::max({keyspace.w, keyspace.r, level.w, level.r}))
+        .map([&] { return keyspace != before; });
   }
   const auto earlier = provided(before, std::nullopt);
   return !earlier || !covers(*earlier, *met);
@@ -114,7 +131,9 @@ Result<bool> PolicyChange::set_prefix(Keyspace& keyspace, ByteView prefix,
   }
   const auto before = keyspace;
   keyspace.prefixes.set(prefix, *level);
-  return may_strengthen(before, keyspace, prefix);
+  return check_remaining_nodes(keyspace, deps_.metadata.keyspaces().members,
+                               std::max(level->w, level->r))
+      .map([&] { return may_strengthen(before, keyspace, prefix); });
 }
 
 bool PolicyChange::delete_prefix(Keyspace& keyspace, ByteView prefix) {

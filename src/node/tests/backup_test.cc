@@ -219,6 +219,13 @@ TEST_F(Backups, KeepPoliciesAndFitThemToTheClusterWithoutATransition) {
   EXPECT_EQ(run(*copy, 1, {"SELECT fast", "SET lock:1 v", "GET lock:1"}), "\"v\"");
 }
 
+TEST_F(Backups, OmitTheCountsOfAnOrderedPolicyThatExceedTheNewMajority) {
+  ASSERT_EQ(run(cluster_, 1, {"KV.POLICY SET main lock: w=2,r=2"}), "OK");
+  const auto copy = restored(download(cluster_, 1), 1);
+  EXPECT_EQ(run(*copy, 1, {"SET lock:1 v", "GET lock:1"}), "\"v\"");
+  EXPECT_THAT(run(*copy, 1, {"KV.POLICY LIST"}), HasSubstr("quorum"));
+}
+
 TEST_F(Backups, NeedAMajorityAndOneRunsAtATime) {
   const auto first = cluster_.connect(1);
   cluster_.send(1, first, {"KV.BACKUP", "START"});

@@ -131,6 +131,22 @@ TEST_F(Transitions, EndWhenTheMissingMemberIsRemoved) {
   EXPECT_EQ(records(leader_), 1u);
 }
 
+TEST_F(Transitions, AreRefusedForCountsThatNeedALeavingNode) {
+  cluster_.send(leader_, cluster_.connect(leader_),
+                words(fmt::format("KV.MEMBERS REMOVE {}", other_)));
+  ASSERT_TRUE(cluster_.run_until(
+      [&] { return !table(leader_).members.in_state(MemberState::kLeaving).empty(); }));
+  cluster_.crash(other_);  // the move waits for it
+  cluster_.run_for(1s);
+  ASSERT_EQ(table(leader_).find(ByteView("fast"))->n, 3);
+  for (const auto* change : {"KV.KEYSPACE ALTER fast w=3", "KV.KEYSPACE ALTER fast r=3",
+                             "KV.KEYSPACE ALTER fast level=r=3", "KV.POLICY SET fast a w=3"}) {
+    EXPECT_THAT(cluster_.ask(leader_, change), HasSubstr("only 2 will be left")) << change;
+  }
+  EXPECT_FALSE(is_open(leader_));
+  ASSERT_NO_FATAL_FAILURE(begin(leader_, "KV.KEYSPACE ALTER fast level=all"));
+}
+
 TEST_F(Transitions, DoNotWaitForANewNodeThatHasNeverStarted) {
   const auto reply = cluster_.ask(leader_, "KV.MEMBERS ADD host4 1 2");
   ASSERT_NE(table(leader_).members.find(NodeId(4)), nullptr) << reply;
