@@ -80,6 +80,7 @@ void LeaderlessOperation::raise_to_current_policies(const Session& session,
                                                     const Command& command) {
   const auto& keyspace = *deps_.keyspaces.of(session);
   std::uint8_t w = 1;
+  bool strict = false;
   each_key(command, [&](ByteView key) {
     const auto* policy = keyspace.prefixes.match(key);
     const auto* user = session.login.user;
@@ -87,10 +88,12 @@ void LeaderlessOperation::raise_to_current_policies(const Session& session,
                      : user != nullptr && user->level ? provided_leaderless(keyspace, *user->level)
                                                       : provided_by_default(keyspace);
     w = met ? std::max(w, met->w) : w;
+    strict = strict || (met && !met->sloppy);
   });
-  const auto raise = [w](Terms& terms) {
-    if (w > terms.met.w) {
-      terms.met.w = w;
+  const auto raise = [w, strict](Terms& terms) {
+    if (w > terms.met.w || (strict && terms.met.sloppy)) {
+      terms.met.w = std::max(w, terms.met.w);
+      terms.met.sloppy = terms.met.sloppy && !strict;
       terms.asked.reset();
     }
   };

@@ -131,7 +131,7 @@ Result<void> OrderedRead::start(Session& session, const Command& command) {
   }
   auto& target = target_;
   const bool here = !session.seen_index || session.seen_partition == target.id();
-  if (!is_linearizable(met) && here) {
+  if (met.kind != LevelKind::kLinearizable && here) {
     at_least_ = session.seen_index;
     if (target.machine().applied() < at_least_) {
       target.read_index().wait_applied(at_least_, session.id);
@@ -306,12 +306,12 @@ bool OrderedRead::waits_for_nothing(const Session& session) {
     return false;
   }
   auto& target = target_;
-  if (accepts_lease()) {
-    // The host reads the clock after the request's bytes, so a pause cannot prolong the lease.
-    return target.can_read_by_lease(deps_.runtime.now().mono);
-  }
   const bool lags =
       session.seen_partition == target.id() && target.machine().applied() < session.seen_index;
+  if (accepts_lease()) {
+    // The host reads the clock after the request's bytes, so a pause cannot prolong the lease.
+    return !lags && target.can_read_by_lease(deps_.runtime.now().mono);
+  }
   if (met.kind == LevelKind::kPrefix) {
     return true;
   }
