@@ -54,6 +54,7 @@ class Load(NamedTuple):
     keyspace: str = "main"
     reads: bool = False
     level: str = "default"  # of reads
+    policies: tuple[str, ...] = ()  # prefixes that get the level `linearizable`
 
 
 def set_request(number: int, _: str) -> tuple[object, ...]:
@@ -67,6 +68,7 @@ def get_request(number: int, _: str) -> tuple[object, ...]:
 LOADS = (
     Load("SET", set_request),
     Load("GET", get_request, reads=True),
+    Load("GET with policies", get_request, reads=True, policies=("cache:", "key:", "lock:")),
     Load("lease GET", get_request, reads=True, level="lease"),
     Load("HSET", lambda number, _: ("HSET", "hash", f"element:{number:012d}", VALUE)),
     Load("ZADD", lambda number, _: ("ZADD", "zset", 0, f"element:{number:012d}")),
@@ -189,6 +191,8 @@ class CountedCluster:
     def select(self, load: Load) -> None:
         self.send([encode("KV.LEVEL", "read", "default")] * CONNECTIONS, 1)
         self.send([encode("SELECT", load.keyspace)] * CONNECTIONS, 1)
+        if load.policies:
+            self.clients[0].ask("KV.POLICY", "LIST")  # fails if the build lacks it
         if load.level != "default":
             self.clients[0].ask("KV.AT", load.level, "GET", key(0))  # fails if the build lacks it
             self.send([encode("KV.LEVEL", "read", load.level)] * CONNECTIONS, 1)
@@ -226,7 +230,11 @@ class CountedCluster:
 
     def measure(self, load: Load, requests: list[bytes]) -> Count:
         self.select(load)
+        for prefix in load.policies:
+            self.clients[0].ask("KV.POLICY", "SET", load.keyspace, prefix, "linearizable")
         rounds = [self.run_round(requests) for _ in range(ROUNDS)]
+        for prefix in load.policies:
+            self.clients[0].ask("KV.POLICY", "DEL", load.keyspace, prefix)
         return Count(min(one.leader for one in rounds), min(one.follower for one in rounds))
 
 

@@ -10,7 +10,8 @@ from harness import BINARY, ClusterTest, wait_for
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 TOLD = re.compile(r' # (OK|[A-Z]{5,}|"[^"]+")')  # what a comment begins with if it is an outcome
-FAILED = "(?m)^(ERR|kvorum:|bash:|curl:)"
+FAILED = "(?m)^(ERR|kvorum:|bash:|curl:|visit.py:|Traceback)"
+UNUSED_PORT = 3000  # above that of Redis clients; the harness keeps it free
 END = "the command has ended"
 
 
@@ -24,6 +25,7 @@ class Tour(ClusterTest):
             for node in (1, 2, 3):
                 line = line.replace(f"700{node}", str(self.cluster.port(node)))
                 line = line.replace(f"900{node}", str(self.cluster.port(node) + 2000))
+            line = line.replace(" 8000", f" {self.cluster.port(1) + UNUSED_PORT}")
             yield line.replace("kvorum cli", f"kvorum cli -p {self.cluster.port(1)}")
 
     def run_in(self, shell, line):
@@ -40,7 +42,8 @@ class Tour(ClusterTest):
 
     def follow(self, name):
         """Runs a page's commands, and returns the number of outcomes that it checked."""
-        os.symlink(os.path.join(ROOT, "scenarios"), os.path.join(self.cluster.dir, "scenarios"))
+        for folder in ("scenarios", "examples"):
+            os.symlink(os.path.join(ROOT, folder), os.path.join(self.cluster.dir, folder))
         os.symlink(self.cluster.data, os.path.join(self.cluster.dir, "kvorum-data"))
         path = f"{os.path.dirname(os.path.abspath(BINARY))}:{os.environ['PATH']}"
         shell = subprocess.Popen(["bash"], cwd=self.cluster.dir, text=True, stdin=subprocess.PIPE,

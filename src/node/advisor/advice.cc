@@ -58,6 +58,7 @@ void warn_of_uses(const KeyUses& uses, std::vector<std::string>& warnings) {
   warn(uses.locks, "as locks or with compare-and-set", "a stale read can show the wrong owner");
   warn(uses.counters, "as counters", "a stale read can miss increments");
   warn(uses.watches, "with WATCH", "the application may rely on current values");
+  warn(uses.rewrites, "in read-modify-write cycles", "a stale read can lose an update");
   warn(uses.scripts, "in scripts", "they may hold locks, counters or queues");
 }
 
@@ -70,9 +71,6 @@ void warn_of_counts(const PrefixCounts& counts, std::vector<std::string>& warnin
     warnings.push_back(
         fmt::format("concurrent writes conflicted, and at least {} lost; see KV.CONFLICTS",
                     counts.conflicts == 1 ? "1 was" : fmt::format("{} were", counts.conflicts)));
-  }
-  if (counts.explicit_reads > 0) {
-    warnings.emplace_back("some clients choose their own level, which a policy does not change");
   }
 }
 
@@ -103,6 +101,10 @@ void suggest_level(const Keyspace& keyspace, bool needs_current, Advice& advice)
   } else {
     advice.command =
         fmt::format("KV.POLICY SET {} {} {}", name, prompt_argument(advice.prefix), advice.level);
+  }
+  if (advice.counts.explicit_reads > 0) {
+    advice.warnings.emplace_back(
+        "some clients choose their own level, which a policy does not change");
   }
   if (keyspace.leaderless()) {
     advice.warnings.emplace_back("the level also applies to writes, which may get a smaller W");

@@ -69,6 +69,7 @@ void reply_advice_row(ReplyWriter& reply, const Keyspace& keyspace, const Advice
       {"locks", counts.uses.locks},
       {"counters", counts.uses.counters},
       {"watches", counts.uses.watches},
+      {"rewrites", counts.uses.rewrites},
       {"scripts", counts.uses.scripts}};
   reply.map(std::size(texts) + std::size(numbers) + 1);
   for (const auto& [name, text] : texts) {

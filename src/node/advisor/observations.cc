@@ -18,7 +18,7 @@ constexpr std::array kSummedCounts = {
     &PrefixCounts::samples,        &PrefixCounts::stale_samples, &PrefixCounts::failed_samples,
     &PrefixCounts::conflicts};
 constexpr std::array kUseCounts = {&KeyUses::locks, &KeyUses::counters, &KeyUses::watches,
-                                   &KeyUses::scripts};
+                                   &KeyUses::scripts, &KeyUses::rewrites};
 
 // Moves the counts of all longer prefixes into the row of `prefix`.
 PrefixCounts& collapse_rows(Observations::Rows& rows, ByteView prefix) {

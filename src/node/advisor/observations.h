@@ -15,15 +15,17 @@
 
 namespace kvorum::node {
 
-// How often keys were used in ways that a stale read can break. Counted exactly, not sampled.
+// How often keys were used in ways that a stale read can break.
 struct KeyUses {
   std::uint64_t locks = 0;  // conditional writes
   std::uint64_t counters = 0;
   std::uint64_t watches = 0;
   std::uint64_t scripts = 0;
+  // SETs of a value that their connection has just read. Only this count depends on samples.
+  std::uint64_t rewrites = 0;
 
   void add(const KeyUses& other);
-  bool any() const { return locks + counters + watches + scripts > 0; }
+  bool any() const { return locks + counters + watches + scripts + rewrites > 0; }
 };
 
 struct PrefixCounts {

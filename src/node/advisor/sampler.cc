@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <utility>
 
@@ -192,15 +193,34 @@ void Sampler::sample(const Session& session, const Command& command, Request& re
                                   : kind != LevelKind::kLinearizable && kind != LevelKind::kLease,
                   .is_explicit = terms.source == LevelSource::kRequest ||
                                  terms.source == LevelSource::kConnection};
+  deps_.leaderless.coordinator.flush();  // it may hold earlier writes of this connection
+  const auto before = local_state(read, key);
+  if (before && *before != KeyState()) {
+    last_read_of(session) = {session.id, read, std::hash<ByteView>()(key), *before,
+                             deps_.runtime.now().mono};
+  }
   // The receipt of a leaderless read describes only one key.
-  if (!read.is_local && (!is_leaderless || keys == 1)) {
-    deps_.leaderless.coordinator.flush();  // it may hold earlier writes of this connection
-    if (const auto before = local_state(read, key)) {
-      request.probe = std::make_unique<Comparison>(*this, session, read, key, *before);
-      return;
-    }
+  if (before && !read.is_local && (!is_leaderless || keys == 1)) {
+    request.probe = std::make_unique<Comparison>(*this, session, read, key, *before);
+    return;
   }
   count_read(read, key);
+}
+
+// Filling a cache is no rewrite: the key has expired or was deleted since it was last found.
+void Sampler::check_rewrite(const Session& session, ByteView key) {
+  constexpr Duration kMaxRewriteDelay = 1s;
+  auto& last = last_read_of(session);
+  const bool is_recent = deps_.runtime.now().mono - last.at <= kMaxRewriteDelay;
+  if (is_recent && last.key_hash != std::hash<ByteView>()(key)) {
+    return;
+  }
+  last.conn = ConnId();
+  const auto* keyspace = deps_.cluster.keyspaces.of(session);
+  if (is_recent && keyspace != nullptr && keyspace->first_partition == last.read.keyspace &&
+      local_state(last.read, key) == last.state) {
+    observations_.add_uses(last.read.keyspace, key, {.rewrites = 1});
+  }
 }
 
 PrefixCounts& Sampler::count_read(const Read& read, ByteView key) {

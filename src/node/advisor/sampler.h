@@ -1,6 +1,7 @@
 // Observes this node's data commands for the advisor (docs/developing/advisor.md).
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <optional>
 
@@ -31,6 +32,9 @@ class Sampler {
 
   // One of these two precedes the queuing of each data request.
   void on_get_or_set(const Session& session, const Command& command, Request& request) {
+    if (command.op == Op::kSet && last_read_of(session).conn == session.id) [[unlikely]] {
+      check_rewrite(session, command.args[0]);
+    }
     if (rate_.is_due()) [[unlikely]] {
       sample(session, command, request);
     }
@@ -66,6 +70,20 @@ class Sampler {
     bool is_explicit = false;
   };
 
+  // A connection's latest sampled read of an existing key.
+  struct LastRead {
+    ConnId conn;
+    Read read;
+    std::size_t key_hash = 0;
+    KeyState state;
+    Instant at;
+  };
+
+  // Connections share slots, so an entry may be another one's.
+  LastRead& last_read_of(const Session& session) {
+    return last_reads_[session.id.value() % last_reads_.size()];
+  }
+  void check_rewrite(const Session& session, ByteView key);
   void note_uses(const Session& session, const Command& command);
   void note_uses_in(PartitionId keyspace, const Command& command);
   void sample(const Session& session, const Command& command, Request& request);
@@ -83,6 +101,7 @@ class Sampler {
   std::uint64_t requests_at_reset_ = 0;
   std::uint64_t conflicts_seen_ = 0;  // dynamo::Stats::conflicts at the last collection
   Observations observations_;
+  std::array<LastRead, 256> last_reads_;
 };
 
 }  // namespace kvorum::node

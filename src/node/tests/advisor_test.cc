@@ -102,6 +102,21 @@ TEST_F(Advisor, NoLockEscapesOnABusyNode) {
   EXPECT_THAT(seen, HasSubstr("KV.POLICY SET main a: lease"));
 }
 
+TEST_F(Advisor, TellsAReadModifyWriteFromFillingACache) {
+  TestClient client(cluster, follower, "main");
+  for (int i = 0; i < 40; ++i) {
+    for (const auto* command : {"GET stock:1", "SET stock:1 5", "GET page:1", "SET page:1 x",
+                                "GET page:1", "DEL page:1", "SET page:1 y", "DEL page:1"}) {
+      client.ask(command);
+      cluster.run_for(10ms);
+    }
+  }
+  EXPECT_EQ(number(row("stock:"), "rewrites"), 39);
+  EXPECT_THAT(row("stock:"), AllOf(HasSubstr("stock: lease"), HasSubstr("lose an update")));
+  EXPECT_EQ(number(row("page:"), "rewrites"), 0);
+  EXPECT_THAT(row("page:"), HasSubstr("page: bounded:1s"));
+}
+
 TEST_F(Advisor, ItsCommandMakesTheReadsLocal) {
   TestClient client(cluster, follower, "main");
   client.packet(std::vector<std::string>(50, "GET cache:1"));
