@@ -65,9 +65,11 @@ PolicyAdmin::Change PolicyAdmin::draw_counts_change() {
   const auto replicas = static_cast<std::uint64_t>(fixed_replicas_);
   const auto w = 1 + random_.below(replicas);
   const auto r = keeps_overlap_ ? replicas + 1 - w : 1 + random_.below(replicas);
-  return {
-      {"KV.KEYSPACE", "ALTER", kTunableKeyspace, fmt::format("w={}", w), fmt::format("r={}", r)},
-      {{kWSetting, fmt::to_string(w)}, {kRSetting, fmt::to_string(r)}}};
+  return {{"KV.KEYSPACE", "ALTER", kTunableKeyspace, fmt::format("w={}", w), fmt::format("r={}", r),
+           level_option("")},
+          {{level_setting(kTunableKeyspace), ""},
+           {kWSetting, fmt::to_string(w)},
+           {kRSetting, fmt::to_string(r)}}};
 }
 
 PolicyAdmin::Change PolicyAdmin::draw_change() {
