@@ -284,7 +284,7 @@ TEST(Keyspaces, BadDescriptionsAreRefused) {
                                              {"leaderless", "ordered"},
                                              {"ordered", "level=causal"},
                                              {"level=causal", "conflict=lexical"},
-                                             {"leaderless", "level=one"},
+                                             {"leaderless", "level=lease"},
                                              {"leaderless", "n=0"},
                                              {"leaderless", "conflict=none"},
                                              {"leaderless", "durability=interval:0ms"},

@@ -376,7 +376,7 @@ class BadInput(Leaderless):
                  "^ERR .*already serves"),
                 (("KV.KEYSPACE", "CREATE", "x", "level=causal", "conflict=lexical"),
                  "^ERR .*lexical"),
-                (("KV.KEYSPACE", "CREATE", "x", "leaderless", "level=one"), "^ERR 'level=one'"),
+                (("KV.KEYSPACE", "CREATE", "x", "leaderless", "level=lease"), "^LEVEL 'lease'"),
                 (("KV.LEVEL", "sequential"), "^LEVEL"),
                 (("KV.CONTEXT", "nonsense", "SET", "k", "v"), "^ERR"),
                 (("KV.CONTEXT",), "^ERR wrong number of arguments"),
