@@ -208,7 +208,8 @@ std::vector<Model> models_of(const Level& level) {
   switch (level.kind) {
     case LevelKind::kBounded:
       return level.bound_ms >= 0
-                 ? std::vector<Model>{{ModelKind::kBoundedTime, level.bound_ms * 1'000'000}}
+                 ? std::vector<Model>{{ModelKind::kBoundedTime,
+                                       std::int64_t{level.bound_ms} * 1'000'000}}
                  : std::vector<Model>{{ModelKind::kBoundedVersions, level.bound_versions}};
     case LevelKind::kSession:
       return {{ModelKind::kReadYourWrites, 0},

@@ -25,14 +25,15 @@ std::optional<Level> parse_bound(ByteView bound) {
     if (versions < 0 || versions > kMaxBound) {
       return std::nullopt;
     }
-    return Level{.kind = LevelKind::kBounded, .bound_versions = versions};
+    return Level{.kind = LevelKind::kBounded,
+                 .bound_versions = static_cast<std::int32_t>(versions)};
   }
   const auto age = parse_duration(bound, kAgeRules);
   if (!age) {
     return std::nullopt;
   }
   // Rounding down makes the bound stricter, so the guarantee that was asked for still holds.
-  return Level{.kind = LevelKind::kBounded, .bound_ms = *age / 1ms};
+  return Level{.kind = LevelKind::kBounded, .bound_ms = static_cast<std::int32_t>(*age / 1ms)};
 }
 
 std::optional<Level> parse_counts(ByteView word) {

@@ -33,8 +33,8 @@ enum class LevelKind : std::uint8_t {
 // ",sloppy": nodes that hold no replica may stand in for those that are down.
 struct Level {
   LevelKind kind = LevelKind::kLinearizable;
-  std::int64_t bound_ms = -1;        // kBounded by age
-  std::int64_t bound_versions = -1;  // kBounded by versions
+  std::int32_t bound_ms = -1;        // kBounded by age
+  std::int32_t bound_versions = -1;  // kBounded by versions
   std::uint8_t w = 0;                // kQuorum with counts; both 0 = the word `quorum`
   std::uint8_t r = 0;
   bool sloppy = false;

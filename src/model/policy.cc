@@ -1,39 +1,66 @@
 #include "model/policy.h"
 
+#include <endian.h>
+
 #include <algorithm>
+#include <cstring>
 
 namespace kvorum {
 namespace {
 
 bool is_before(const PrefixPolicy& policy, ByteView prefix) { return policy.prefix < prefix; }
 
-std::size_t common_prefix(ByteView a, ByteView b) {
+constexpr std::size_t kHeadBytes = sizeof(std::uint64_t);
+
+std::uint64_t head_of(ByteView text) {
+  std::uint64_t head = 0;
+  if (text.size() >= kHeadBytes) {
+    std::memcpy(&head, text.data(), kHeadBytes);
+    return be64toh(head);
+  }
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    head |= std::uint64_t{static_cast<unsigned char>(text[i])} << 8 * (kHeadBytes - 1 - i);
+  }
+  return head;
+}
+
+// For texts with equal heads: the position of their first difference, or the end of the shorter.
+std::size_t first_difference(ByteView a, ByteView b) {
   const auto size = std::min(a.size(), b.size());
-  return static_cast<std::size_t>(std::mismatch(a.begin(), a.begin() + size, b.begin()).first -
-                                  a.begin());
+  auto at = std::min(kHeadBytes, size);
+  while (at < size && a[at] == b[at]) {
+    ++at;
+  }
+  return at;
+}
+
+// For texts with equal heads: whether prefix <= key.
+bool sorts_up_to(ByteView prefix, ByteView key) {
+  const auto at = first_difference(prefix, key);
+  return at == prefix.size() || (at < key.size() && static_cast<unsigned char>(prefix[at]) <
+                                                        static_cast<unsigned char>(key[at]));
 }
 
 }  // namespace
 
 // Every prefix of the key is also a prefix of the last policy that does not sort after the key.
 const PrefixPolicy* PrefixPolicies::match(ByteView key) const {
+  const auto head = head_of(key);
   std::size_t low = 0;
-  std::size_t common = 0;  // bytes that the policy before `low` shares with the key
-  for (std::size_t high = policies_.size(); low < high;) {
+  for (std::size_t high = index_.size(); low < high;) {
     const auto middle = (low + high) / 2;
-    const ByteView prefix = policies_[middle].prefix;
-    const auto shared = common_prefix(prefix, key);
-    if (shared == prefix.size() ||
-        (shared < key.size() &&
-         static_cast<unsigned char>(prefix[shared]) < static_cast<unsigned char>(key[shared]))) {
+    const auto other = index_[middle].head;
+    if (other < head || (other == head && sorts_up_to(policies_[middle].prefix, key))) {
       low = middle + 1;
-      common = shared;
     } else {
       high = middle;
     }
   }
-  for (auto number = low; number > 0; number = parents_[number - 1]) {
-    if (policies_[number - 1].prefix.size() <= common) {
+  for (auto number = low; number > 0; number = index_[number - 1].parent) {
+    const auto& entry = index_[number - 1];
+    if ((head & entry.mask) == entry.head && entry.size <= key.size() &&
+        (entry.size <= kHeadBytes ||
+         first_difference(policies_[number - 1].prefix, key) == entry.size)) {
       return &policies_[number - 1];
     }
   }
@@ -47,7 +74,7 @@ void PrefixPolicies::set(ByteView prefix, const Level& level) {
     return;
   }
   policies_.insert(at, {Bytes(prefix), level});
-  link_parents();
+  build_index();
 }
 
 bool PrefixPolicies::erase(ByteView prefix) {
@@ -56,18 +83,20 @@ bool PrefixPolicies::erase(ByteView prefix) {
     return false;
   }
   policies_.erase(at);
-  link_parents();
+  build_index();
   return true;
 }
 
-void PrefixPolicies::link_parents() {
-  parents_.clear();
+void PrefixPolicies::build_index() {
+  index_.clear();
   for (const auto& policy : policies_) {
-    auto parent = parents_.size();
-    while (parent > 0 && !policy.prefix.starts_with(policies_[parent - 1].prefix)) {
-      parent = parents_[parent - 1];
+    const auto& prefix = policy.prefix;
+    auto parent = index_.size();
+    while (parent > 0 && !prefix.starts_with(policies_[parent - 1].prefix)) {
+      parent = index_[parent - 1].parent;
     }
-    parents_.push_back(parent);
+    const auto mask = head_of(Bytes(std::min(prefix.size(), kHeadBytes), '\xff'));
+    index_.push_back({head_of(prefix), mask, prefix.size(), parent});
   }
 }
 

@@ -33,14 +33,23 @@ class PrefixPolicies {
   void set(ByteView prefix, const Level& level);
   // Returns whether there was such a policy.
   bool erase(ByteView prefix);
-  friend bool operator==(const PrefixPolicies&, const PrefixPolicies&) = default;
+  friend bool operator==(const PrefixPolicies& a, const PrefixPolicies& b) {
+    return a.policies_ == b.policies_;
+  }
 
  private:
-  void link_parents();
+  // Lets match() compare most keys by their first 8 bytes alone.
+  struct Entry {
+    std::uint64_t head = 0;  // those bytes, big-endian and padded with zeros
+    std::uint64_t mask = 0;  // of the bytes without the padding
+    std::size_t size = 0;
+    std::size_t parent = 0;  // the policy with the longest proper prefix, counted from 1; or 0
+  };
+
+  void build_index();
 
   std::vector<PrefixPolicy> policies_;
-  // For each policy, the one with its longest proper prefix, counted from 1; 0 if there is none.
-  std::vector<std::size_t> parents_;
+  std::vector<Entry> index_;  // one for each policy
 };
 
 // A change of a keyspace's policies that is not yet in force everywhere. It ends once every member

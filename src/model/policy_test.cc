@@ -34,18 +34,19 @@ TEST(PrefixPolicies, MatchesTheLongestPrefixAsALinearSearchDoes) {
     return text;
   };
   PrefixPolicies policies;
-  std::map<Bytes, std::int64_t> expected;
+  std::map<Bytes, int> expected;
   std::size_t matches = 0;
-  for (std::int64_t step = 1; step <= 5000; ++step) {
-    const auto prefix = any_text(3) + any_text(1) + 'a';
+  for (int step = 1; step <= 5000; ++step) {
+    const Bytes start(random.next() % 3 * 4, 'a');  // around the 8 bytes of a head
+    const auto prefix = start + any_text(3) + 'a' + any_text(1);
     if (step % 3 == 0) {
       policies.set(prefix, {.kind = LevelKind::kBounded, .bound_ms = step});
       expected[prefix] = step;
     } else {
       ASSERT_EQ(policies.erase(prefix), expected.erase(prefix) == 1);
     }
-    const auto key = any_text(7);
-    std::int64_t longest = 0;
+    const auto key = start + any_text(7);
+    int longest = 0;
     for (const auto& [candidate, bound] : expected) {
       longest = key.starts_with(candidate) ? bound : longest;
     }

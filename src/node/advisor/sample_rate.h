@@ -1,4 +1,4 @@
-// Picks requests at random: all of them on a quiet node, and about 100 a second on a busy one.
+// Picks requests at random: all of them on a quiet node, and at most about 100 a second otherwise.
 #pragma once
 
 #include <algorithm>
@@ -32,7 +32,8 @@ class SampleRate {
   void adapt(Duration elapsed) {
     const auto ms = static_cast<std::uint64_t>(std::max<std::int64_t>(elapsed / 1ms, 1));
     const auto per_second = (requests() - adapted_at_) * 1000 / ms;
-    mean_gap_ = std::clamp<std::uint64_t>(per_second / kSamplesPerSecond, 1, kMaxMeanGap);
+    mean_gap_ = std::clamp<std::uint64_t>(per_second / kSamplesPerSecond,
+                                          per_second < kBusyRate ? 1 : kMinBusyGap, kMaxMeanGap);
     adapted_at_ = requests();
     samples_ = 0;
     start_gap();
@@ -42,6 +43,9 @@ class SampleRate {
   Prng& random() { return random_; }
 
  private:
+  // A sample costs a third of a pipelined GET, which a busy node should not notice.
+  static constexpr std::uint64_t kBusyRate = 1000;  // requests a second
+  static constexpr std::uint64_t kMinBusyGap = 64;
   static constexpr std::uint64_t kBurstSamples = 256;
   static constexpr std::uint64_t kSamplesPerDoubling = 16;
 

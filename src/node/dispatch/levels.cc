@@ -50,20 +50,6 @@ Terms weakest_terms(const std::vector<Terms>& levels, const Terms& others) {
 
 }  // namespace
 
-Levels::Choice Levels::of_policy(const Session& session, const Keyspace& keyspace,
-                                 const PrefixPolicy* policy) {
-  if (policy != nullptr) {
-    return {&policy->level, LevelSource::kPrefix};
-  }
-  if (const auto* user = session.login.user; user != nullptr && user->level) {
-    return {&*user->level, LevelSource::kUser};
-  }
-  if (keyspace.level) {
-    return {&*keyspace.level, LevelSource::kKeyspace};
-  }
-  return {nullptr, keyspace.leaderless() ? LevelSource::kKeyspace : LevelSource::kCluster};
-}
-
 Result<Level> Levels::resolve(const Keyspace& keyspace, const std::optional<Level>& asked,
                               bool write) const {
   const auto& level = asked ? asked : keyspace.level;
@@ -118,21 +104,8 @@ Result<void> Levels::apply(const Keyspace& keyspace, Choice choice, bool write,
   return {};
 }
 
-bool Levels::choose_plain(const Session& session, const Keyspace& keyspace, ByteView key,
+bool Levels::weaken_plain(const Session& session, const Keyspace& keyspace, Choice choice,
                           bool write, Terms& terms) const {
-  const auto& own = write ? session.write_level : session.read_level;
-  const auto choice =
-      own ? Choice{&*own, LevelSource::kConnection}
-          : of_policy(session, keyspace,
-                      keyspace.prefixes.empty() ? nullptr : keyspace.prefixes.match(key));
-  const auto& asked = choice.level != nullptr ? *choice.level : runtime_.options().read_level;
-  terms.source = choice.source;
-  if (choice.level != nullptr) {
-    terms.asked = asked;
-  }
-  if (asked.kind == LevelKind::kLinearizable || (write && choice.level == nullptr)) {
-    return true;
-  }
   if (!session.transaction.watched.empty()) {
     return false;
   }

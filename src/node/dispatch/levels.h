@@ -35,7 +35,22 @@ class Levels {
                       std::unique_ptr<KeyLevels>& mixed) const;
   // The same for a GET or SET in an ordered keyspace. Returns false to leave it to choose().
   bool choose_plain(const Session& session, const Keyspace& keyspace, ByteView key, bool write,
-                    Terms& terms) const;
+                    Terms& terms) const {
+    const auto& own = write ? session.write_level : session.read_level;
+    const auto choice =
+        own ? Choice{&*own, LevelSource::kConnection}
+            : of_policy(session, keyspace,
+                        keyspace.prefixes.empty() ? nullptr : keyspace.prefixes.match(key));
+    terms.source = choice.source;
+    if (choice.level != nullptr) {
+      terms.asked = *choice.level;
+    }
+    const bool is_default = choice.level == nullptr;
+    return (is_default && write) ||
+           (is_default ? runtime_.options().read_level : *choice.level).kind ==
+               LevelKind::kLinearizable ||
+           weaken_plain(session, keyspace, choice, write, terms);
+  }
 
   // The data commands that were refused with -LEVEL, for INFO levels.
   void count_refusal(LevelClass asked) { ++refusals_[{asked.kind, asked.write}]; }
@@ -52,7 +67,21 @@ class Levels {
   };
 
   static Choice of_policy(const Session& session, const Keyspace& keyspace,
-                          const PrefixPolicy* policy);
+                          const PrefixPolicy* policy) {
+    if (policy != nullptr) {
+      return {&policy->level, LevelSource::kPrefix};
+    }
+    if (const auto* user = session.login.user; user != nullptr && user->level) {
+      return {&*user->level, LevelSource::kUser};
+    }
+    if (keyspace.level) {
+      return {&*keyspace.level, LevelSource::kKeyspace};
+    }
+    return {nullptr, keyspace.leaderless() ? LevelSource::kKeyspace : LevelSource::kCluster};
+  }
+  // The rest of choose_plain(), for levels other than `linearizable`.
+  bool weaken_plain(const Session& session, const Keyspace& keyspace, Choice choice, bool write,
+                    Terms& terms) const;
   Result<Level> provide(const Keyspace& keyspace, Choice choice, bool write) const;
   Result<void> apply(const Keyspace& keyspace, Choice choice, bool write, Terms& terms) const;
   // For an ordered keyspace: the strongest level of the keys that the command may read.
