@@ -40,7 +40,7 @@ Bytes encoded(const std::string& line, std::size_t limit = kLimit) {
 // As a node logs it from cluster version 7 on.
 Bytes exact(const std::string& line) {
   auto spec = spec_from(line);
-  spec.flags |= kExactReplySize;
+  spec.flags |= kVersion7;
   return encoded(spec);
 }
 

@@ -145,7 +145,6 @@ enum CommandFlag : std::int32_t {
   kHasAccess = 1 << 4,   // OBJECT IDLETIME and FREQ: number2 is the reply
   kFromRadius = 1 << 4,  // GEOSEARCHSTORE: the client sent GEORADIUS with STORE
   kIfLess = 1 << 5,
-  kExactReplySize = 1 << 5,  // commands with a memory limit, from cluster version 7 on
   kPersistTtl = 1 << 6,
   kExpectAbsent = 1 << 7,
   kRelativeTtl = 1 << 8,  // number = ms from the entry's stamp
@@ -159,8 +158,9 @@ enum CommandFlag : std::int32_t {
   kHasMemoryLimit = 1 << 14,  // only in the encoding: Command::memory_limit_kb follows the flags
   kFloatResult = 1 << 15,     // SET or HSET as the effect of a floating-point increment
   kHasValueLimit = 1 << 16,   // only in the encoding: Command::value_limit follows that
+  kVersion7 = 1 << 17,        // made under cluster version 7 or later; see mark_version7()
   // This bit and those above it come from a newer program (kv::is_supported()).
-  kFirstUnknownFlag = 1 << 17,
+  kFirstUnknownFlag = 1 << 18,
 };
 
 // The highest that the maximum size of a value can be set to.
@@ -194,10 +194,10 @@ inline void mark_version6(Command& command) {
 // version 6.
 void limit_memory(Command& command, std::size_t bytes);
 
-// Has that limit count the command's reply at its real size. It takes cluster version 7.
-inline void count_exact_reply_size(Command& command) {
-  if (command.memory_limit_kb != 0) {
-    command.flags |= kExactReplySize;
+// Sets kVersion7 on the commands whose behavior depends on it. Call it after limit_memory().
+inline void mark_version7(Command& command) {
+  if (command.op == Op::kCall || command.op == Op::kAsk || command.memory_limit_kb != 0) {
+    command.flags |= kVersion7;
   }
 }
 

@@ -28,6 +28,9 @@ std::optional<Command> parse(const std::vector<Bytes>& args, std::size_t max_val
   // Sometimes as a node that has not yet seen the cluster version rise.
   if (seed % 8 < (is_script(command) ? 5 : 7)) {
     mark_version6(command);
+    if (seed % 8 != 0) {
+      mark_version7(command);
+    }
   }
   if (command.op == Op::kRandomKey) {
     command.number = static_cast<std::int64_t>(seed);

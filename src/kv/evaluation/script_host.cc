@@ -204,8 +204,8 @@ Result<void> ScriptHost::prepare(Command& command) {
   mark_version6(command);
   raise_value_limit(command, command_.value_limit);
   limit_memory(command, runner_.state_.options.command_memory_bytes);
-  if (!legacy::estimates_reply_size(command_)) {
-    count_exact_reply_size(command);
+  if (!legacy::predates_version7(command_)) {
+    mark_version7(command);
   }
   if (cmd::is_call(command.op)) {
     command.flags |= kMayBeLarge;

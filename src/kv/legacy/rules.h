@@ -12,6 +12,8 @@ namespace kvorum::kv::legacy {
 
 // Only for the rules below, and only for the commands that mark_version6() marks.
 inline bool predates_version6(const Command& command) { return !command.has(kVersion6); }
+// The same for mark_version7(). The calls of a script follow the script.
+inline bool predates_version7(const Command& command) { return !command.has(kVersion7); }
 
 // Representations. They affect the digest.
 
@@ -71,6 +73,6 @@ inline bool lacks_invalidobj_error(const Command& command) { return predates_ver
 
 // Before cluster version 7, the memory limit counts a reply by formulas that miss some of its
 // parts. Only for a command that has a limit.
-inline bool estimates_reply_size(const Command& command) { return !command.has(kExactReplySize); }
+inline bool estimates_reply_size(const Command& command) { return predates_version7(command); }
 
 }  // namespace kvorum::kv::legacy

@@ -14,7 +14,7 @@
 namespace kvorum::node {
 namespace {
 
-constexpr std::uint32_t kExactReplySizeSince = 7;  // cluster version
+constexpr std::uint32_t kVersion7Since = 7;  // cluster version
 
 // Since which version of the cluster its nodes know the command.
 std::uint32_t known_since(const Command& command) {
@@ -89,8 +89,8 @@ void CommandBuilder::limit(Command& command) const {
     limit_memory(command, std::max(runtime_.options().kv.command_memory_bytes,
                                    kv::kMinCommandValues * value_limit_.bytes()));
   }
-  if (version_.allows(kExactReplySizeSince)) {
-    count_exact_reply_size(command);
+  if (version_.allows(kVersion7Since)) {
+    mark_version7(command);
   }
 }
 
