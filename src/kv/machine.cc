@@ -219,8 +219,8 @@ void Machine::State::execute(const Command& command, const KeyRef& first, Place 
     kv::write(command, {table, value_limit_of(command, options.max_value_bytes), log_time,
                         place.version, place.reply, first, scripts});
   } else {
-    kv::read(command, {table, log_time, place.reply,
-                       scripts});  // KV.ONCE GET: a read at its place in the log
+    // KV.ONCE GET: a read at its place in the log
+    kv::read(command, {table, log_time, place.reply, scripts, true});
   }
 }
 

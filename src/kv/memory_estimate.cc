@@ -1,12 +1,15 @@
 // What a command needs, as far as the sizes of its keys show it. Commands reserve the rest while
 // they run (kv/memory_limit.h).
 #include <algorithm>
+#include <span>
+#include <vector>
 
 #include "base/ascii.h"
 #include "base/work_containers.h"
 #include "kv/commands/execute.h"
 #include "kv/memory_limit.h"
 #include "kv/number.h"
+#include "kv/storage/string_value.h"
 #include "model/keys.h"
 
 namespace kvorum::kv {
@@ -15,6 +18,7 @@ namespace {
 constexpr std::size_t kLookupBytes = 1024;  // the chunk around an element
 constexpr std::size_t kAllElements = SIZE_MAX;
 constexpr std::size_t kMaxCounted = std::size_t{1} << 32;  // keeps products from overflowing
+constexpr std::size_t kMaxOffset = SIZE_MAX / 2;           // and sums
 
 std::size_t magnitude_of(ByteView number) {
   constexpr auto kMax = static_cast<std::int64_t>(kMaxCounted);
@@ -48,6 +52,8 @@ class Estimator {
     std::size_t bytes = 0;
     std::size_t elements = 0;  // 0 unless it is kept in chunks
     bool is_string = true;
+    std::size_t stored = 0;  // differs from `bytes` only for a sparse string
+    bool is_sparse = false;
 
     std::size_t string_bytes() const { return is_string ? bytes : 0; }
   };
@@ -59,20 +65,22 @@ class Estimator {
       return {};
     }
     const auto* const large = table_.large(*row);
-    return {table_.value_bytes(*row), large != nullptr ? large->size() : 0,
-            row->type() == Type::kString};
+    const auto bytes = table_.value_bytes(*row);
+    const auto sparse = SparseString::of(table_, row);
+    return {bytes, large != nullptr ? large->size() : 0, row->type() == Type::kString,
+            sparse ? sparse->stored_bytes() : bytes, sparse.has_value()};
   }
 
   // A value that is not kept in chunks is always fetched whole.
   Size read(ByteView key, std::size_t lookups = kAllElements) {
     const auto size = size_of(key);
-    auto bytes = size.bytes;
+    auto bytes = size.stored;
     if (lookups < size.elements) {
-      bytes = std::min(bytes, lookups * (kLookupBytes + size.bytes / size.elements));
+      bytes = std::min(bytes, lookups * (kLookupBytes + size.stored / size.elements));
     }
     if (exact_) {
       auto& counted = read_[key];
-      bytes = std::min(bytes, size.bytes - counted);
+      bytes = std::min(bytes, size.stored - counted);
       counted += bytes;
     }
     need_.input += bytes;
@@ -88,10 +96,61 @@ class Estimator {
     need_.output += bytes;
   }
 
-  // A string cannot exceed this part of the limit; trying that has an error of its own.
-  void grow_string(ByteView key, std::size_t bytes) {
+  // Only a sparse string can exceed this part of the limit; trying that has an error of its own.
+  void grow_string(ByteView key, const Size& size, std::size_t bytes) {
     bytes = std::min(bytes, limit_ / kMinCommandValues);
-    store(key, bytes - std::min(bytes, read(key, 0).bytes));
+    store(key, bytes - std::min(bytes, size.stored));
+  }
+
+  // The command writes these ranges of bytes.
+  void write_string(const Command& command, std::span<const Span> ranges) {
+    const auto key = command.args[0];
+    const auto size = read(key, 0);
+    Span last;
+    for (const auto& range : ranges) {
+      last = range.first >= last.first ? range : last;
+    }
+    if (!size.is_sparse && !makes_sparse(table_, command, size.bytes, last)) {
+      return grow_string(key, size, last.first);
+    }
+    // The pages between the ends of a range are no larger than the arguments.
+    const StringValue value(table_, size.is_string ? table_.find(key) : nullptr);
+    const auto page_bytes = table_.page_bytes();
+    work::Set<std::size_t> new_pages;
+    for (const auto& range : ranges) {
+      for (const auto offset : {range.first, std::max(range.first + 1, range.end) - 1}) {
+        const auto start = offset - offset % page_bytes;
+        if (value.next_stored(start) != start) {
+          new_pages.insert(start);
+        }
+      }
+    }
+    store(key, new_pages.size() * page_bytes);
+  }
+
+  void write_string(const Command& command, std::size_t offset, std::size_t bytes) {
+    offset = std::min(offset, kMaxOffset);
+    const Span range{offset, offset + bytes};
+    write_string(command, {&range, 1});
+  }
+
+  void combine_strings(const Command& command) {
+    std::size_t longest = 0;
+    std::size_t stored = 0;
+    bool is_sparse = false;
+    each_source(command, [&](ByteView key) {
+      const auto size = read(key);
+      longest = std::max(longest, size.bytes);
+      stored += size.stored;
+      is_sparse = is_sparse || size.is_sparse;
+    });
+    const auto key = command.args[1];
+    const auto replaced = read(key, 0);
+    if (!is_sparse) {
+      return grow_string(key, replaced, longest);
+    }
+    const auto bytes = same_word(command.args[0], "NOT") ? longest : std::min(longest, stored);
+    store(key, bytes - std::min(bytes, replaced.stored));
   }
 
   void use(std::size_t working) { need_.working = std::max(need_.working, working); }
@@ -121,7 +180,7 @@ class Estimator {
         use(size_of(args[0]).bytes);
         return reply_all(read(args[0]));
       case Memory::kCopy:
-        return store(args[1], read(args[0]).bytes);
+        return store(args[1], read(args[0]).stored);
       case Memory::kSort:
         return use(read(args[0]).elements * kWorkElementBytes);
       case Memory::kUnion:
@@ -146,13 +205,13 @@ class Estimator {
       case Memory::kSubstring:
         return reply_substring(command);
       case Memory::kSetRange:
-        return grow_string(args[0], static_cast<std::size_t>(command.number));
+        return write_string(command, static_cast<std::size_t>(command.number), args[1].size());
       case Memory::kSetBit:
-        return grow_string(args[0], magnitude_of(args[1]) / 8);
+        return write_string(command, magnitude_of(args[1]) / 8, 1);
       case Memory::kBitField:
-        return grow_string(args[0], bitfield_end(command));
+        return write_string(command, bitfield_writes(command));
       case Memory::kBitOp:
-        return grow_string(args[1], read_sources(command, kAllElements).bytes);
+        return combine_strings(command);
     }
   }
 
@@ -213,18 +272,19 @@ class Estimator {
     return largest;
   }
 
-  static std::size_t bitfield_end(const Command& command) {
-    std::size_t bits = 0;
+  static std::vector<Span> bitfield_writes(const Command& command) {
+    std::vector<Span> ranges;
     const auto& args = command.args;
     for (std::size_t i = 1; i + 2 < args.size(); ++i) {
       if ((same_word(args[i], "SET") || same_word(args[i], "INCRBY")) && !args[i + 1].empty()) {
         const auto width = std::min<std::size_t>(magnitude_of(args[i + 1].substr(1)), 64);
         const auto offset = args[i + 2];
-        bits = std::max(bits, offset.starts_with('#') ? width * magnitude_of(offset.substr(1))
-                                                      : magnitude_of(offset));
+        const auto bit =
+            offset.starts_with('#') ? width * magnitude_of(offset.substr(1)) : magnitude_of(offset);
+        ranges.push_back({bit / 8, (bit + width + 7) / 8});
       }
     }
-    return bits / 8;
+    return ranges;
   }
 
   const Table& table_;

@@ -4,6 +4,7 @@
 #include <bit>
 #include <vector>
 
+#include "kv/storage/sparse_string.h"
 #include "kv/types/descriptor.h"
 
 namespace kvorum::kv {
@@ -18,8 +19,11 @@ constexpr std::size_t kNominalCollection = 304;
 constexpr std::size_t kNominalChunk = 1024;
 constexpr std::size_t kNominalChunkHead = 160;
 
-// A paged string counts like a flat one.
+// A paged string counts like a flat one, except for the pages that a sparse one omits.
 std::size_t nominal_record(const Table& table, const Row& row) {
+  if (const auto sparse = SparseString::of(table, &row)) {
+    return row.key().size() + sparse->stored_bytes();
+  }
   return row.is_paged() ? row.key().size() + table.value_bytes(row) : row.bytes();
 }
 

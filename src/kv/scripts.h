@@ -28,6 +28,7 @@ class Scripts {
         translate(options.translate),
         subscribers(options.subscribers),
         max_value_bytes(options.max_value_bytes),
+        command_memory_bytes(options.command_memory_bytes),
         directory_(options.script_directory) {}
 
   // By its SHA-1, in any case; null: not known.
@@ -82,7 +83,8 @@ class Scripts {
   PartitionId partition;
   MakeTranslate translate;
   const Subscribers* subscribers;
-  std::size_t max_value_bytes;  // of their commands
+  std::size_t max_value_bytes;       // of their commands
+  std::size_t command_memory_bytes;  // this node's, for reads that carry no limit
   // Of a script on trial: the cold rows that ended it.
   std::vector<ColdRow>* missing = nullptr;
   std::uint64_t steps = 0;  // that all took

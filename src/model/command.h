@@ -196,7 +196,9 @@ void limit_memory(Command& command, std::size_t bytes);
 
 // Sets kVersion7 on the commands whose behavior depends on it. Call it after limit_memory().
 inline void mark_version7(Command& command) {
-  if (command.op == Op::kCall || command.op == Op::kAsk || command.memory_limit_kb != 0) {
+  const auto op = command.op;
+  if (op == Op::kCall || op == Op::kAsk || op == Op::kAppend || op == Op::kSetRange ||
+      command.memory_limit_kb != 0) {
     command.flags |= kVersion7;
   }
 }

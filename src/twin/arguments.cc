@@ -63,7 +63,7 @@ Bytes Arguments::generate(ByteView kind) {
       {"extreme", [](Self a) { return a.extreme(); }},
       {"int", [](Self a) { return a.random_.one_in(2) ? a.number(-3, 7) : a.number(-100, 250); }},
       {"count", [](Self a) { return a.number(0, a.random_.one_in(3) ? 300 : 6); }},
-      // Far enough to make a string paged.
+      // Far enough to make a string paged or sparse.
       {"byte_offset", [](Self a) { return a.number(0, a.random_.one_in(2) ? 2500 : 300); }},
       {"bit_offset", [](Self a) { return a.number(0, a.random_.one_in(2) ? 20'000 : 300); }},
       {"seconds", [](Self a) { return a.number(0, 8); }},

@@ -56,7 +56,7 @@ constexpr Template kCommands[] = {
     {"getbit", "string bit_offset"},
     {"bitcount", "string [ int int [ BYTE | BIT ] ]"},
     {"bitpos", "string ( 0 | 1 ) [ int [ int [ BYTE | BIT ] ] ]"},
-    {"bitop", "( AND | OR | XOR | NOT ) string { string }"},
+    {"bitop", "( AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE ) string { string }"},
     {"bitfield",
      "string { GET field | OVERFLOW ( WRAP | SAT | FAIL ) | ( SET | INCRBY ) field int }"},
     {"bitfield_ro", "string { GET field }"},
@@ -264,6 +264,12 @@ std::vector<Bytes> Grammar::command() {
     } else {
       args[at] = arguments_.generate(random_.pick({"extreme", "value"}));
     }
+  }
+  if (args[0] == "setbit" || args[0] == "bitfield") {
+    // These extremes are valid offsets, and would make every later reply take hundreds of MB.
+    std::replace_if(
+        args.begin(), args.end(),
+        [](const Bytes& arg) { return arg == "2147483647" || arg == "4294967295"; }, "20000");
   }
   return args;
 }

@@ -32,6 +32,16 @@ class RealScripts(ClusterTest):
         self.assertEqual(counts, [1000, 1001])
         self.assertEqual(len({self.cluster.ask(node, "KV.DIGEST") for node in (1, 2, 3)}), 1)
 
+    def test_a_bitmap_of_512_mib_takes_only_its_touched_pages(self):
+        self.addCleanup(self.cluster.ask, self.node, "DEL", "wide")
+        self.run_script("redis.call('SETRANGE', 'wide', 300000000, 'a')")
+        self.assertEqual(self.cluster.ask(self.node, "SETBIT", "wide", 2**32 - 1, 1), 0)
+        with self.assertRaisesRegex(RespError, "undo"):
+            self.run_script("redis.call('SETBIT', 'wide', 7, 1) error('undo')")
+        self.assertEqual(self.cluster.ask(self.node, "BITCOUNT", "wide"), 4)
+        self.assertEqual(self.cluster.ask(self.node, "STRLEN", "wide"), 512 << 20)
+        self.assertLess(self.cluster.ask(self.node, "MEMORY", "USAGE", "wide"), 10000)
+
     def test_a_limit_on_address_space_is_enough(self):
         for node in (1, 2, 3):
             resource.prlimit(self.cluster.pid(node), resource.RLIMIT_AS, (8 << 30, 8 << 30))

@@ -63,7 +63,7 @@ class Tools(unittest.TestCase):
         self.assertEqual(other.ask("EVAL", "return redis.call('SETBIT', 'bits', ARGV[1], 1)", 0,
                                    8 * raised - 1), 0)
         with self.assertRaisesRegex(RespError, "maximum allowed size"):
-            other.ask("APPEND", "grown", "x")
+            other.ask("APPEND", "grown", "x" * (raised + 1))
 
         self.client.ask("CONFIG", "SET", "proto-max-bulk-len", configured)
         with self.assertRaisesRegex(RespError, "maximum allowed size"):

@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <bit>
 #include <cstring>
-#include <functional>
 #include <limits>
 
 #include "base/ascii.h"
@@ -29,7 +28,7 @@ std::optional<StringValue> string_at(const CallStep& step, ByteView key) {
 
 // Whether a string of so many bytes may be stored; if not, that was answered.
 bool may_grow_to(const CallStep& step, std::uint64_t bytes) {
-  if (bytes > std::min<std::uint64_t>(step.max_value_bytes, Row::kMaxBytes)) {
+  if (bytes > max_string_bytes(step.command, step.max_value_bytes)) {
     refuse(step, ErrorCode::kTooLong);
     return false;
   }
@@ -115,7 +114,7 @@ void each_block(StringValue& value, Span range, const Visit& visit) {
   for (auto part : value.parts(range)) {
     while (!part.empty()) {
       const auto block = part.substr(0, kBlockBytes);
-      work::charge_bytes(block.size());
+      work::charge_bytes(StringValue::is_filler(block) ? 0 : block.size());
       visit(block, offset);
       offset += block.size();
       part.remove_prefix(block.size());
@@ -135,9 +134,18 @@ BitRange bits_in_block(BitRange range, ByteView block, std::uint64_t offset) {
           std::min<std::uint64_t>(range.end - 8 * offset, 8 * block.size())};
 }
 
+// A sparse string can be larger than the memory limit. False: the command has been answered.
+bool reserve_scan(const Table& table, const StringValue& value, std::size_t bytes) {
+  const auto& sparse = value.sparse();
+  return !sparse || reserve_memory(table, {.input = std::min(bytes, sparse->stored_bytes())});
+}
+
 std::int64_t count_set_bits(StringValue& value, BitRange range) {
   std::int64_t count = 0;
   each_block(value, range.bytes(), [&](ByteView block, std::size_t offset) {
+    if (StringValue::is_filler(block)) {
+      return;
+    }
     for (auto [at, end] = bits_in_block(range, block, offset); at < end;) {
       if (at % 8 == 0 && at + 64 <= end) {
         count += std::popcount(word_at(block, at / 8));
@@ -151,11 +159,15 @@ std::int64_t count_set_bits(StringValue& value, BitRange range) {
 }
 
 // Searches in growing windows, so that an early match needs few cold pages and a late one few
-// trials.
-std::optional<std::uint64_t> find_bit(StringValue& value, BitRange range, bool bit) {
+// trials. Returns -1 if there is no match, and nothing after it has sent an error.
+std::optional<std::int64_t> find_bit(const Table& table, StringValue& value, BitRange range,
+                                     bool bit) {
   const auto no_match = bit ? 0 : ~std::uint64_t{0};
   std::optional<std::uint64_t> found;
   const auto search_block = [&](ByteView block, std::size_t offset) {
+    if (bit && StringValue::is_filler(block)) {
+      return;
+    }
     for (auto [at, end] = bits_in_block(range, block, offset); at < end && !found;) {
       if (at % 8 == 0 && at + 64 <= end && word_at(block, at / 8) == no_match) {
         at += 64;
@@ -167,19 +179,20 @@ std::optional<std::uint64_t> find_bit(StringValue& value, BitRange range, bool b
     }
   };
   auto rest = range.bytes();
+  std::size_t scanned = 0;
   for (std::size_t window = 256; rest.size() > 0 && !found && !value.saw_cold_page(); window *= 4) {
+    if (bit) {
+      rest.first = std::min(value.next_stored(rest.first).value_or(rest.end), rest.end);
+    }
     const auto end = std::min(rest.first + window, rest.end);
+    scanned += end - rest.first;
+    if (!reserve_scan(table, value, scanned)) {
+      return std::nullopt;
+    }
     each_block(value, {rest.first, end}, search_block);
     rest.first = end;
   }
-  return found;
-}
-
-template <class Operator>
-void combine_bytes(Bytes& result, StringValue& source, Operator apply) {
-  each_block(source, {0, result.size()}, [&](ByteView block, std::size_t offset) {
-    std::transform(block.begin(), block.end(), &result[offset], &result[offset], apply);
-  });
+  return found ? static_cast<std::int64_t>(*found) : -1;
 }
 
 StringWriter writer_of(const CallStep& step) {
@@ -230,7 +243,11 @@ void bitcount(const CallStep& step) {
   if (!range) {
     return;
   }
-  step.reply.integer(count_set_bits(*value, *range));
+  if (value->sparse() && range->first == 0 && range->end == 8 * value->size()) {
+    step.reply.integer(static_cast<std::int64_t>(value->sparse()->set_bits()));
+  } else if (reserve_scan(step.table, *value, range->bytes().size())) {
+    step.reply.integer(count_set_bits(*value, *range));
+  }
 }
 
 void bitpos(const CallStep& step) {
@@ -252,50 +269,16 @@ void bitpos(const CallStep& step) {
   if (!range) {
     return;
   }
-  if (const auto found = find_bit(*value, *range, *bit == 1)) {
-    return step.reply.integer(static_cast<std::int64_t>(*found));
+  const auto found = find_bit(step.table, *value, *range, *bit == 1);
+  if (!found) {
+    return;
+  }
+  if (*found >= 0) {
+    return step.reply.integer(*found);
   }
   // Behind a string whose end was not named, there are zeros without end.
   const bool open = *bit == 0 && step.count() < 4 && range->end > range->first;
   step.reply.integer(open ? static_cast<std::int64_t>(value->size() * 8) : -1);
-}
-
-void bitop(const CallStep& step) {
-  const auto word = upper(step.arg(0));
-  if (word != "AND" && word != "OR" && word != "XOR" && word != "NOT") {
-    return refuse(step, ErrorCode::kSyntax);
-  }
-  if (word == "NOT" && step.count() != 3) {
-    return refuse(step, "BITOP NOT must be called with a single source key.");
-  }
-  std::vector<StringValue> sources;
-  std::size_t size = 0;
-  for (std::size_t i = 2; i < step.count(); ++i) {
-    const auto value = string_at(step, step.arg(i));
-    if (!value) {
-      return;
-    }
-    sources.push_back(*value);
-    size = std::max(size, value->size());
-  }
-  Bytes result(size, word == "AND" || word == "NOT" ? '\xff' : '\0');
-  for (auto& source : sources) {
-    if (word == "AND") {
-      combine_bytes(result, source, std::bit_and<char>());
-      result.resize(std::min(result.size(), source.size()));
-    } else if (word == "OR") {
-      combine_bytes(result, source, std::bit_or<char>());
-    } else {
-      combine_bytes(result, source, std::bit_xor<char>());
-    }
-  }
-  result.resize(size);  // AND stops at the shortest source
-  if (result.empty()) {
-    erase(step, step.arg(1));
-  } else {
-    step.target->put(step.target->look(step.arg(1)), result, step.version, std::nullopt);
-  }
-  step.reply.integer(static_cast<std::int64_t>(size));
 }
 
 }  // namespace calls
@@ -470,9 +453,11 @@ void bitfield(const CallStep& step) {
   }
   step.reply.array(fields->size());
   const auto spot = step.table.look(step.arg(0));
-  // A write clears the memcached flags, which requires replacing the value.
+  // A write clears the memcached flags, which requires replacing the value. A sparse string is too
+  // long for that, and keeps them.
   const bool has_flags = spot.row != nullptr && spot.row->tag() != 0;
-  if (end == 0 || (!has_flags && writer_of(step).uses_pages((end + 7) / 8))) {
+  if (end == 0 || (!has_flags && writer_of(step).uses_pages((end + 7) / 8)) ||
+      writer_of(step).is_sparse_after({(end - 1) / 8, (end + 7) / 8})) {
     for (const auto& field : *fields) {
       run_field_in_place(step, field);
     }

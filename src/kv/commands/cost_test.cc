@@ -220,6 +220,47 @@ TEST_F(CostTest, PagedStringsBehaveLikeFlatOnes) {
   }
 }
 
+TEST_F(CostTest, SparseStringsBehaveLikeFlatOnes) {
+  constexpr int kCurrent = kVersion6 | kVersion7;
+  Prng prng(2);
+  int sparse = 0;
+  for (int i = 1; i <= 3000 && !HasFailure(); ++i) {
+    const auto spec = random_string_command(prng);
+    const bool shows_representation =
+        spec.op == Op::kAsk && (spec.number == static_cast<std::int64_t>(Call::dump) ||
+                                spec.number == static_cast<std::int64_t>(Call::memory));
+    if (!shows_representation) {
+      run(spec, i % 5 == 0 ? kVersion6 : kCurrent);
+    }
+    const auto key = fmt::format("k{}", i % 3);
+    run(call(Call::bitcount, key));
+    run({Op::kGet, {key}});
+    sparse += SparseString::of(machine_.table(), machine_.table().find(key)) ? 1 : 0;
+    if (i % 100 == 0) {
+      restart();
+    } else if (i % 7 == 0) {
+      evict_all();
+    }
+  }
+  EXPECT_GT(sparse, 100);
+}
+
+TEST_F(CostTest, ASparseStringFetchesOnlyThePagesThatACommandTouches) {
+  constexpr int kCurrent = kVersion6 | kVersion7;
+  for (std::size_t page = 400; page > 0; page -= 2) {
+    run(call(Call::setbit, fmt::format("s {} 1", 8 * kPage * page)), kCurrent);
+  }
+  EXPECT_EQ(run_cheaply(call(Call::bitcount, "s"), 0), ":200");
+  EXPECT_EQ(run_cheaply(call(Call::setbit, fmt::format("s {} 1", 8 * kPage * 7)), 0), ":0");
+  EXPECT_EQ(run_cheaply(call(Call::setbit, fmt::format("s {} 0", 8 * kPage * 8)), 1), ":1");
+  EXPECT_EQ(run_cheaply(call(Call::bitpos, "s 1"), 1), fmt::format(":{}", 8 * kPage * 2));
+  evict_all();
+  run(call(Call::bitop, "XOR t s absent"));
+  EXPECT_EQ(trials_, 1U);
+  restart();
+  run({Op::kMGet, {"s", "t"}});
+}
+
 TEST_F(CostTest, CommandsThatInterpretAStringReadItsPages) {
   const auto number = "1." + Bytes(5 * kPage, '0');
   run({Op::kAppend, {"n1", number}});

@@ -8,6 +8,7 @@
 #include "kv/legacy/dump_payload.h"
 #include "kv/legacy/rules.h"
 #include "kv/rdb/limits.h"
+#include "kv/storage/string_value.h"
 #include "kv/types/descriptor.h"
 #include "rdb/payload.h"
 
@@ -24,8 +25,8 @@ Bytes rdb_payload(const Table& table, const Row& row) {
   return payload;
 }
 
-// DUMP reserves this too, so that it returns nothing that RESTORE would refuse. Strings need no
-// reservation, because the limit is at least four times their size.
+// DUMP reserves this too, so that it returns nothing that RESTORE would refuse. Strings within the
+// value size limit need no reservation, because the memory limit is at least four times that.
 bool reserve_restore(const CallStep& step, std::size_t elements, std::size_t bytes) {
   return reserve_memory(step.table,
                         {.working = elements * kWorkElementBytes + 2 * bytes, .output = bytes});
@@ -59,9 +60,11 @@ std::optional<RestoredValue> decode_rdb_payload(const CallStep& step,
                                              : refuse(step, "Bad data format");
   } else if (!info->unsupported.empty()) {
     refuse(step, "kvorum does not support " + info->unsupported);
-  } else if (info->longest > step.max_value_bytes) {
+  } else if (info->longest > (info->kind == rdb::Kind::kString
+                                  ? max_string_bytes(step.command, step.max_value_bytes)
+                                  : step.max_value_bytes)) {
     refuse(step, ErrorCode::kTooLong);
-  } else if (info->kind == rdb::Kind::kString ||
+  } else if ((info->kind == rdb::Kind::kString && info->longest <= step.max_value_bytes) ||
              reserve_restore(step, info->elements, info->bytes)) {
     if (auto decoded = read_rdb_value(*step.target, {value, *info, step.now})) {
       return decoded;
@@ -81,6 +84,18 @@ std::optional<RestoredValue> decode_payload(const CallStep& step, ByteView paylo
   }
   refuse(step, "DUMP payload version or checksum are wrong");
   return std::nullopt;
+}
+
+void put_restored_string(const CallStep& step, const Spot& spot, ByteView text,
+                         std::optional<WallMs> deadline) {
+  auto& table = *step.target;
+  if (text.size() <= step.max_value_bytes ||
+      !makes_sparse(table, step.command, 0, {0, text.size()})) {
+    return table.put(spot, text, step.version, deadline);
+  }
+  auto pages = SparseString::make(table);
+  SparseString::write(pages, table.page_bytes(), 0, text);
+  table.put(spot, std::move(pages), step.version, deadline);
 }
 
 struct RestoreOptions {
@@ -129,7 +144,7 @@ void dump(const CallStep& step) {
   if (!is_legacy && payload.size() > kMaxPayloadBytes) {
     return refuse(step, fmt::format("the payload would exceed {} bytes", kMaxPayloadBytes));
   }
-  if (is_legacy || row->type() == Type::kString ||
+  if (is_legacy || (row->type() == Type::kString && !SparseString::of(step.table, row)) ||
       reserve_restore(step, step.table.elements(*row).size(),
                       std::max(payload.size(), step.table.value_bytes(*row)))) {
     work::charge_bytes(payload.size());
@@ -164,7 +179,7 @@ void restore(const CallStep& step) {
   } else if (auto* large = std::get_if<Large>(&*value)) {
     step.target->put(spot, std::move(*large), step.version, lives);
   } else if (const auto* text = std::get_if<Bytes>(&*value)) {
-    step.target->put(spot, *text, step.version, lives);
+    put_restored_string(step, spot, *text, lives);
   } else if (!replace(step, step.arg(0), std::get<Packed>(*value), lives)) {
     return;
   }

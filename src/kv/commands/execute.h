@@ -54,6 +54,7 @@ struct ReadStep {
   WallMs now;  // at or after log time
   ReplyWriter& reply;
   Scripts& scripts;
+  bool is_logged = false;  // every replica runs it, and must get the same reply
 };
 
 // Ops from 64 on. Must be well formed. Tells of the row that kGet found.

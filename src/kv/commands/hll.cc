@@ -197,7 +197,8 @@ bool add_key(const CallStep& step, ByteView key, Registers& registers) {
   }
   work::charge(2 * kRegisters);
   StringValue value(step.table, row);
-  const auto sketch = value.read();
+  constexpr std::size_t kBeyondAnySketch = std::size_t{64} << 10;
+  const auto sketch = value.read({0, value.sparse() ? kBeyondAnySketch : value.size()});
   if (is_dense(sketch)) {
     add_sketch(sketch, registers);
     return true;

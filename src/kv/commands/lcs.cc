@@ -122,18 +122,16 @@ void lcs(const CallStep& step) {
   }
   StringValue first_value(step.table, first);
   StringValue second_value(step.table, second);
-  const auto a = first_value.read();
-  const auto b = second_value.read();
-  if ((a.size() + 1) * (b.size() + 1) > kMostCells) {
+  const auto cells = (first_value.size() + 1) * (second_value.size() + 1);
+  if (cells > kMostCells) {
     return refuse(step, "the strings are too long to be compared");
   }
-  if (!reserve_memory(
-          step.table,
-          {.working = (a.size() + 1) * (b.size() + 1) * sizeof(std::uint32_t),
-           .output = std::min(a.size(), b.size()) * (matches ? kWorkElementBytes : 1)})) {
+  const auto shorter = std::min(first_value.size(), second_value.size());
+  if (!reserve_memory(step.table, {.working = cells * sizeof(std::uint32_t),
+                                   .output = shorter * (matches ? kWorkElementBytes : 1)})) {
     return;
   }
-  const auto found = common(a, b);
+  const auto found = common(first_value.read(), second_value.read());
   if (matches) {
     reply_matches(found, least, with_sizes, step.reply);
   } else if (counts) {

@@ -21,11 +21,24 @@
 namespace kvorum::kv {
 namespace {
 
+// GET and GETRANGE carry no memory limit, but a sparse string can be far longer than any value.
+// Replicas must agree on a logged reply, so it gets the lowest limit that a node can have.
+void reply_range(const ReadStep& step, StringValue value, Span range) {
+  const auto limit = step.is_logged ? kMinCommandValues * step.scripts.max_value_bytes
+                                    : step.scripts.command_memory_bytes;
+  if (value.sparse() && step.table.memory_scope() == nullptr && range.size() > limit) {
+    return step.reply.error(over_memory_limit(limit));
+  }
+  value.reply(range, step.reply);
+}
+
 void reply_value(const ReadStep& step, const Row* row) {
-  if (row != nullptr && row->type() == Type::kString) {
-    reply_string(step.table, *row, step.reply);
-  } else {
+  if (row == nullptr || row->type() != Type::kString) {
     step.reply.nil();
+  } else if (row->is_paged()) [[unlikely]] {
+    reply_range(step, StringValue(step.table, row), {0, step.table.value_bytes(*row)});
+  } else {
+    step.reply.bulk(row->value());
   }
 }
 
@@ -63,8 +76,8 @@ Span byte_range(std::size_t length, const Command& command) {
 }
 
 void get_range(const Command& command, const ReadStep& step) {
-  StringValue value(step.table, step.table.find(command.args[0]));
-  value.reply(byte_range(value.size(), command), step.reply);
+  const StringValue value(step.table, step.table.find(command.args[0]));
+  reply_range(step, value, byte_range(value.size(), command));
 }
 
 void reply_time(const Command& command, const ReadStep& step) {

@@ -3,6 +3,7 @@
 #include "script/v5/script.h"
 
 #include <algorithm>
+#include <array>
 
 #include "base/ascii.h"
 #include "base/check.h"
@@ -86,6 +87,19 @@ class Caller final : public script::v5::Host {
     return command.op == Op::kKeys || command.op == Op::kScan;
   }
 
+  // The parser of these versions refused such a SETRANGE before it checked keys and permissions.
+  // Today's parser does the same for kRefusedOffset.
+  static constexpr ByteView kRefusedOffset = "536870912";
+  bool writes_beyond_value_limit(const cmd::CommandSpec* spec,
+                                 std::span<const ByteView> args) const {
+    if (spec == nullptr || spec->op != Op::kSetRange || args.size() != 4 || args[3].empty()) {
+      return false;
+    }
+    const auto offset = parse_integer(args[2]).value_or(-1);
+    return offset >= 0 &&
+           static_cast<std::size_t>(offset) + args[3].size() > step_.scripts.max_value_bytes;
+  }
+
   Result<Command> translated(std::span<const ByteView> args) {
     if (!translate_) {
       return fail(ErrorCode::kGeneric, "scripts have no commands here");
@@ -94,7 +108,9 @@ class Caller final : public script::v5::Host {
     if (spec != nullptr && legacy::is_unknown_to_version5(*spec)) {
       return fail(ErrorCode::kGeneric, "Unknown Redis command called from script");
     }
-    auto command = translate_(args);
+    auto command = writes_beyond_value_limit(spec, args)
+                       ? translate_(std::array{args[0], args[1], kRefusedOffset, args[3]})
+                       : translate_(args);
     if (!command) {
       return command;
     }
@@ -150,7 +166,7 @@ class Caller final : public script::v5::Host {
       return write(command, {*step_.target, step_.max_value_bytes, step_.now, step_.version, reply,
                              first, step_.scripts});
     }
-    const ReadStep read_step{step_.table, step_.now, reply, step_.scripts};
+    const ReadStep read_step{step_.table, step_.now, reply, step_.scripts, true};
     walks(command) ? read_sorted_keys(command, read_step) : void(read(command, read_step));
   }
 

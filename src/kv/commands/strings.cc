@@ -103,7 +103,7 @@ void set(const Command& command, const WriteStep& step) {
   }
   const bool differs =
       command.has(kIfEqual) &&
-      (spot.row == nullptr || StringValue(step.table, spot.row).read() != command.args.back());
+      (spot.row == nullptr || !StringValue(step.table, spot.row).equals(command.args.back()));
   if (differs || !has_version(command, spot.row) ||
       command.has(spot.row != nullptr ? kIfAbsent : kIfPresent)) {
     if (!command.has(kReturnOld)) {
@@ -156,8 +156,8 @@ void del(const Command& command, const WriteStep& step) {
   step.reply.integer(count);
 }
 
-bool fits(std::size_t offset, std::size_t size, const WriteStep& step) {
-  const auto limit = std::min(step.max_value_bytes, Row::kMaxBytes);
+bool fits(const Command& command, std::size_t offset, std::size_t size, const WriteStep& step) {
+  const auto limit = max_string_bytes(command, step.max_value_bytes);
   if (offset > limit || size > limit - offset) {
     step.reply.error({ErrorCode::kTooLong, {}});
     return false;
@@ -170,7 +170,7 @@ void append(const Command& command, const WriteStep& step) {
   const auto part = command.args[1];
   const auto old_size = StringValue(step.table, spot.row).size();
   // As in Redis, a first APPEND is a SET and is not measured again.
-  if (spot.row != nullptr && !fits(old_size, part.size(), step)) {
+  if (spot.row != nullptr && !fits(command, old_size, part.size(), step)) {
     return;
   }
   StringWriter(step.table, step.first, command, step.version).write(old_size, part);
@@ -186,7 +186,7 @@ void set_range(const Command& command, const WriteStep& step) {
   const auto offset = static_cast<std::size_t>(command.number);
   auto size = StringValue(step.table, spot.row).size();
   if (!part.empty()) {
-    if (!fits(offset, part.size(), step)) {
+    if (!fits(command, offset, part.size(), step)) {
       return;
     }
     StringWriter(step.table, step.first, command, step.version).write(offset, part);
@@ -216,6 +216,9 @@ void incr_by(const Command& command, const WriteStep& step) {
 
 void incr_by_float(const Command& command, const WriteStep& step) {
   const auto spot = step.table.look(step.first);
+  if (SparseString::of(step.table, spot.row)) {
+    return step.reply.error({ErrorCode::kNotFloat, {}});
+  }
   const auto old =
       spot.row != nullptr ? parse_float(StringValue(step.table, spot.row).read()) : 0.0L;
   const auto delta = parse_float(command.args[1]);
@@ -315,7 +318,7 @@ void cas(const Command& command, const WriteStep& step) {
   const bool equal =
       command.has(kExpectAbsent)
           ? spot.row == nullptr
-          : spot.row != nullptr && StringValue(step.table, spot.row).read() == command.args[1];
+          : spot.row != nullptr && StringValue(step.table, spot.row).equals(command.args[1]);
   if (equal && command.has(kKeepTtl) && !deadline) {
     put_same(spot, command.args[2], step);
   } else if (equal) {

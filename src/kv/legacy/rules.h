@@ -23,6 +23,9 @@ inline bool keeps_collections_packed(const Command& command) { return !command.h
 // A flat string is never converted to pages.
 inline bool keeps_strings_flat(const Command& command) { return predates_version6(command); }
 
+// A string is never made sparse, and cannot grow beyond the value size limit.
+inline bool keeps_strings_dense(const Command& command) { return predates_version7(command); }
+
 // A HyperLogLog is always stored in the dense encoding.
 inline bool keeps_sketches_dense(const Command& command) { return predates_version6(command); }
 
@@ -53,6 +56,9 @@ inline bool lacks_georadius_store(const Command& command) { return predates_vers
 // GEOSEARCH reports a repeated center or shape late, GEOADD leaves NX with XX to ZADD, and GEODIST
 // checks its unit before its argument count. Now each of these is a syntax error at once.
 inline bool checks_geo_syntax_late(const Command& command) { return predates_version6(command); }
+
+// DIFF, DIFF1, ANDOR and ONE are syntax errors in BITOP.
+inline bool lacks_bitop_set_operators(const Command& command) { return predates_version7(command); }
 
 // NOVALUES is a syntax error in HSCAN, SSCAN and ZSCAN.
 inline bool lacks_scan_novalues(const Command& command) { return predates_version6(command); }

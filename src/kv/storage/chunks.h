@@ -101,6 +101,12 @@ class Chunks {
   std::uint64_t offset_of(std::uint64_t place) const;
   // Available even if its chunk is cold, except in a list. There must be an element.
   ByteView first_name() const { return first_of(top_, height_).name; }
+  // Of a sorted map: the first chunk whose first name is not below `name`. Needs no cold data.
+  struct NextChunk {
+    std::uint64_t place = 0;
+    ByteView first_name;  // empty if there is no such chunk
+  };
+  NextChunk next_chunk(ByteView name) const;
   // The first element that `is_before` does not hold for; it holds for all in front of it, and for
   // none behind.
   struct Reached {

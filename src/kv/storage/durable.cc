@@ -6,7 +6,8 @@
 //                                                (kv/storage/large.h) has its marks, its id(u64)
 //                                                and digest(u64) and, for each of its sequences, a
 //                                                count and numbers(u32) of chunks. A paged string
-//                                                is a large list with the Type 7
+//                                                is a large list with the Type 7. A sparse one has
+//                                                the record of a stream, also with the Type 7
 //   chunk         'e' id(u64) number(u32), both big-endian
 //                                                Type(u8) elements
 //   node client   'c' id(u64, big-endian)        last use(i64) next(varint)

@@ -332,6 +332,9 @@ Bytes Large::write(const Chunks::Put& put, const Chunks::Gone& gone) {
 std::optional<Large> Large::load(const ChunkRoom& room, Type type, ByteView stored,
                                  LoadedChunks& chunks) {
   const auto marks = Elements(type, stored).marks() & ~Packed::kLarge;
+  if (type == kPageChunk && marks == Packed::kSparsePages) {
+    type = kSortedMapChunk;
+  }
   Reader reader(stored.substr(Elements::kHeadBytes));
   const auto id = reader.fixed<std::uint64_t>();
   const auto digest = reader.fixed<std::uint64_t>();

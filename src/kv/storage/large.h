@@ -94,6 +94,7 @@ class Large {
  private:
   friend class FieldTtls;
   friend class Scrubber;
+  friend class SparseString;
   friend class Stream;
   friend class StreamEditor;
   Large(const ChunkRoom& room, std::uint64_t id, Type type, std::uint8_t marks);

@@ -124,6 +124,8 @@ class Packed {
   static constexpr std::uint8_t kLarge = 4;
   // Of a large list: it holds the pages of a string (kv/storage/string_value.h).
   static constexpr std::uint8_t kPages = 128;
+  // Of a sorted map: it holds those of a sparse string (kv/storage/sparse_string.h).
+  static constexpr std::uint8_t kSparsePages = kPages | 64;
   // Those of a collection that has `count` elements now that this one came.
   static std::uint8_t marks_with(Type type, std::uint8_t marks, std::size_t count,
                                  const Element& added);

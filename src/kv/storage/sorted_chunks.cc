@@ -79,3 +79,39 @@ void insert(Chunks& map, ByteView elements) {
 void erase(Chunks& map, Span positions) { map.erase(positions.first, positions.size()); }
 
 }  // namespace kvorum::kv::sorted_chunks
+
+namespace kvorum::kv {
+
+Chunks::NextChunk Chunks::next_chunk(ByteView name) const {
+  work::charge(sorted_chunks::kSearchNs);
+  // Unlike first_of(), it does not report the element's value as work.
+  const auto name_of = [](const Branch& branch, unsigned height) {
+    const auto* chunk = &branch;
+    for (; height > 0; --height) {
+      chunk = &chunk->node->branches.front();
+    }
+    return Reader(chunk->node->bytes).bytes();
+  };
+  NextChunk next;
+  if (size() == 0) {
+    return next;
+  }
+  const Branch* at = &top_;
+  for (auto height = height_; height > 0; --height) {
+    const auto& branches = at->node->branches;
+    const auto after =
+        std::partition_point(branches.begin() + 1, branches.end(),
+                             [&](const Branch& one) { return name_of(one, height - 1) <= name; });
+    if (after != branches.end()) {
+      next.first_name = name_of(*after, height - 1);
+    }
+    for (at = branches.data(); at != &*(after - 1); ++at) {
+      next.place += at->sums.elements;
+    }
+  }
+  const auto first = name_of(*at, 0);
+  return first >= name ? NextChunk{next.place, first}
+                       : NextChunk{next.place + at->sums.elements, next.first_name};
+}
+
+}  // namespace kvorum::kv

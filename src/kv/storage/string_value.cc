@@ -10,6 +10,15 @@ namespace {
 // The longest strings that stay flat, in pages. Both limits are part of the log format.
 constexpr std::size_t kFlatPagesOnWrite = 4;
 constexpr std::size_t kFlatPagesOnMetadataChange = 64;
+// A write makes a string sparse if it leaves a longer gap, or extends it to more pages. These are
+// part of the log format too.
+constexpr std::size_t kDenseGapPages = 4;
+constexpr std::size_t kDensePages = 4096;
+
+ByteView filler() {
+  static const Bytes kFiller(std::size_t{64} << 10, '\0');
+  return kFiller;
+}
 
 // With its varint length prefix.
 std::size_t encoded_page_size(std::size_t size) {
@@ -57,11 +66,39 @@ void write_pages(Large& pages, std::size_t page_bytes, std::size_t offset, ByteV
 StringValue::StringValue(const Table& table, const Row* row)
     : row_(row),
       pages_(row != nullptr && row->is_paged() ? table.large(*row) : nullptr),
+      sparse_(SparseString::of(table, row)),
       page_bytes_(table.page_bytes()),
       size_(row != nullptr ? row->value_size() : 0) {
   if (pages_ != nullptr) {
-    size_ = paged_size(*pages_, page_bytes_);
+    size_ = sparse_ ? sparse_->size() : paged_size(*pages_, page_bytes_);
   }
+}
+
+std::optional<std::size_t> StringValue::next_stored(std::size_t offset) const {
+  if (offset >= size_) {
+    return std::nullopt;
+  }
+  if (!sparse_) {
+    return offset;
+  }
+  const auto page = sparse_->next_page(offset / page_bytes_);
+  return page ? std::optional(std::max(offset, *page * page_bytes_)) : std::nullopt;
+}
+
+bool StringValue::is_filler(ByteView part) { return part.data() == filler().data(); }
+
+ByteView StringValue::first_part(Span range) {
+  if (const auto stored = next_stored(range.first).value_or(size_); stored > range.first) {
+    return filler().substr(0, std::min(stored, range.end) - range.first);
+  }
+  const auto number = range.first / page_bytes_;
+  const auto start = range.first % page_bytes_;
+  const auto page = sparse_ ? sparse_->page(number) : Elements(*pages_).from(number)->name;
+  if (page.empty()) {
+    saw_cold_page_ = true;
+    return filler().substr(0, std::min(page_bytes_ - start, range.size()));
+  }
+  return page.substr(start, range.size());
 }
 
 StringValue::Parts StringValue::parts(Span range) {
@@ -71,12 +108,7 @@ StringValue::Parts StringValue::parts(Span range) {
     if (pages_ == nullptr) {
       return {row_->value().substr(range.first, range.size())};
     }
-    auto page = Elements(*pages_).from(range.first / page_bytes_)->name;
-    if (page.empty()) {
-      zeros_.resize(page_bytes_);
-      page = zeros_;
-    }
-    result.push_back(page.substr(range.first % page_bytes_, range.size()));
+    result.push_back(first_part(range));
   }
   return result;
 }
@@ -100,6 +132,18 @@ void StringValue::reply(Span range, ReplyWriter& writer) {
   all.size() == 1 ? writer.bulk(all.front()) : writer.bulk_parts({all.data(), all.size()});
 }
 
+bool makes_sparse(const Table& table, const Command& command, std::size_t size, Span range) {
+  const auto page_bytes = table.page_bytes();
+  const auto longest = std::max<std::size_t>({kDensePages * page_bytes, command.value_limit, size});
+  return !legacy::keeps_strings_dense(command) &&
+         (range.first > size + kDenseGapPages * page_bytes || range.end > longest);
+}
+
+bool StringWriter::is_sparse_after(const Row* row, Span range) const {
+  const StringValue value(table_, row);
+  return value.sparse() || makes_sparse(table_, command_, value.size(), range);
+}
+
 bool StringWriter::uses_pages(const Row* row, std::size_t end) const {
   if (row != nullptr && row->is_paged()) {
     return true;
@@ -110,6 +154,13 @@ bool StringWriter::uses_pages(const Row* row, std::size_t end) const {
 
 void StringWriter::write(std::size_t offset, ByteView bytes) {
   auto spot = table_.look(key_);
+  if (is_sparse_after(spot.row, {offset, offset + bytes.size()})) {
+    if (!SparseString::of(table_, spot.row)) {
+      spot = convert_to_sparse(spot);
+    }
+    SparseString::write(table_.change(spot), table_.page_bytes(), offset, bytes);
+    return table_.changed(spot, version_);
+  }
   if (!uses_pages(spot.row, offset + bytes.size())) {
     return table_.splice(spot, offset, bytes, version_);
   }
@@ -131,10 +182,27 @@ Spot StringWriter::convert(const Spot& spot) {
   Bytes empty_list(Elements::kHeadBytes, '\0');
   empty_list.back() = static_cast<char>(Packed::kPages);
   auto pages = table_.make_large(Elements(kPageChunk, empty_list));
+  if (spot.row != nullptr) {
+    write_pages(pages, table_.page_bytes(), 0, spot.row->value());
+  }
+  return replace_value(spot, std::move(pages));
+}
+
+Spot StringWriter::convert_to_sparse(const Spot& spot) {
+  auto pages = SparseString::make(table_);
+  StringValue value(table_, spot.row);
+  std::size_t offset = 0;
+  for (const auto part : value.parts({0, value.size()})) {
+    SparseString::write(pages, table_.page_bytes(), offset, part);
+    offset += part.size();
+  }
+  return replace_value(spot, std::move(pages));
+}
+
+Spot StringWriter::replace_value(const Spot& spot, Large pages) {
   if (spot.row == nullptr) {
     table_.put(spot, std::move(pages), version_, std::nullopt);
   } else {
-    write_pages(pages, table_.page_bytes(), 0, spot.row->value());
     table_.put(spot, std::move(pages), version_, table_.deadline(*spot.row), spot.row->tag());
   }
   return table_.look(key_);

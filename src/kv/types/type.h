@@ -77,7 +77,8 @@ inline constexpr Type kPageChunk = Type::kList;         // the pages of a string
 inline constexpr Type kScoreIndexChunk = Type::kHash;   // the scores of a scored set, by name
 inline constexpr Type kSortedMapChunk = Type::kStream;  // kv/storage/sorted_chunks.h
 
-// The type of the large collection that holds a value with this stored type.
+// The type of the large collection that holds a value with this stored type. Large::load()
+// recognizes a sparse string by its marks.
 constexpr Type collection_type(Type stored) { return stored == kPagedString ? kPageChunk : stored; }
 
 #define KVORUM_TYPE(name, number, layout, ...)                                               \

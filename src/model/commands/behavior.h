@@ -62,7 +62,7 @@ enum class Growth : std::uint8_t {
   kNone,
   kArguments,
   kPairs,          // key value ...
-  kPadded,         // the arguments, and the zeros up to the offset
+  kPadded,         // the arguments, and the zeros up to the offset or in new pages
   kCopy,           // source destination
   kMove,           // source destination: the data only changes its key
   kAllSources,     // the first key is the destination

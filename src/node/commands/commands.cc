@@ -194,7 +194,7 @@ Result<void> decode_expire(const CommandSpec& spec, Args args, Command& command)
   return set_deadline(spec, args[2], spec.preset_number, false, command);
 }
 
-Result<void> decode_set_range(Args args, const Limits& limits, Command& command) {
+Result<void> decode_set_range(Args args, Command& command) {
   const auto offset = kv::parse_integer(args[2]);
   if (!offset) {
     return fail(ErrorCode::kNotInteger);
@@ -203,7 +203,7 @@ Result<void> decode_set_range(Args args, const Limits& limits, Command& command)
     return fail(ErrorCode::kOffset);
   }
   const auto end = static_cast<std::uint64_t>(*offset) + args[3].size();
-  if (!args[3].empty() && end > limits.value_bytes) {
+  if (!args[3].empty() && end > kMaxValueBytes) {
     return fail(ErrorCode::kTooLong);
   }
   command.args = {args[1], args[3]};
@@ -328,7 +328,7 @@ Result<void> decode_flush(Args args) {
   return fits ? Result<void>() : fail(ErrorCode::kSyntax);
 }
 
-Result<void> decode(const CommandSpec& spec, Args args, const Limits& limits, Command& command) {
+Result<void> decode(const CommandSpec& spec, Args args, Command& command) {
   switch (spec.decode) {
     case Decode::kPairs:
       if (args.size() % 2 == 0) {
@@ -348,7 +348,7 @@ Result<void> decode(const CommandSpec& spec, Args args, const Limits& limits, Co
     case Decode::kGetEx:
       return decode_get_ex(spec, args, command);
     case Decode::kSetRange:
-      return decode_set_range(args, limits, command);
+      return decode_set_range(args, command);
     case Decode::kGetRange:
       return decode_get_range(args, command);
     case Decode::kDelta:
@@ -419,7 +419,7 @@ Result<void> parse_into(Args args, const Limits& limits, Parsed& parsed) {
   command.op = spec->op;
   command.flags = spec->preset_flags;
   command.number = spec->preset_number;
-  if (auto done = decode(*spec, args, limits, command); !done) {
+  if (auto done = decode(*spec, args, command); !done) {
     return done;
   }
   return check_sizes(command, limits);

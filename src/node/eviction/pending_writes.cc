@@ -121,7 +121,8 @@ class PendingWrites::Estimator {
     write_.grow(key, {bytes});
   }
 
-  // The zeros between the end of a string and the offset of the write.
+  // The zeros between the end of a string and the offset of the write, or the new pages of a sparse
+  // string.
   std::uint64_t padding(const Command& command) const {
     return kv::estimate_memory(command, table_, kv::kMinCommandValues * kMaxValueBytes).output;
   }
@@ -188,7 +189,7 @@ class PendingWrites::Estimator {
       case Growth::kLargestSource:
         return store(args[0], sources(command, args[0]).largest);
       case Growth::kBitOp:
-        return store(args[1], sources(command, args[1]).largest);
+        return store(args[1], std::max(sources(command, args[1]).largest, padding(command)));
       case Growth::kSort:
         return add_sort(command);
       case Growth::kHyperLogLog:

@@ -1,0 +1,46 @@
+// A paged string that stores only the pages that have a set bit.
+//
+// It has the layout of a stream, so the key's record does not list its chunks. The first sorted map
+// leads from page numbers to full pages, each in a chunk of its own. The header holds the length
+// and the number of set bits.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+
+#include "kv/storage/table.h"
+
+namespace kvorum::kv {
+
+class SparseString {
+ public:
+  // Empty unless the row holds a sparse string. Valid until the key changes.
+  static std::optional<SparseString> of(const Table& table, const Row* row);
+
+  // `pages` must be those of a sparse string.
+  explicit SparseString(const Large& pages) : pages_(&pages) {}
+
+  // An empty string, for write() and Table::put().
+  static Large make(Table& table);
+  // Extends the string to the end of the write, even if `bytes` is empty.
+  static void write(Large& pages, std::size_t page_bytes, std::size_t offset, ByteView bytes);
+
+  // These never need cold data.
+  std::size_t size() const { return pages_->stream_.entries_added; }
+  std::uint64_t set_bits() const { return pages_->stream_.last_number; }
+  std::size_t stored_bytes() const { return pages_->value_bytes(); }
+  // The number of the first stored page from this one on.
+  std::optional<std::size_t> next_page(std::size_t number) const;
+
+  // The page must be stored. In a trial, a cold page is empty.
+  ByteView page(std::size_t number) const;
+
+ private:
+  static void write_in_page(Large& pages, std::size_t page_bytes, std::size_t offset,
+                            ByteView bytes);
+
+  const Large* pages_;
+};
+
+}  // namespace kvorum::kv
