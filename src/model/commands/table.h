@@ -97,7 +97,7 @@ struct CommandSpec {
   int arity = 0;  // includes the name; negative: at least that many
   KeySpecs keys = {};
   // Only for the released calls whose `keys` ask for more permissions than Redis does. ACL checks
-  // outside scripts use these instead. Scripts keep `keys`, because old entries replay with them.
+  // use these instead, except in scripts from before cluster version 7.
   KeySpecs direct_keys = {};
   std::uint32_t flags = 0;
   ByteView acl = {};        // its ACL categories, such as "@read @fast"

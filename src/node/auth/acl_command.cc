@@ -211,19 +211,8 @@ void AclCommand::dry_run(Args args, ReplyWriter& reply) const {
   }
   const auto denial =
       needs_no_login(parsed->handler) ? Denial{} : authorizer_.denial_for(*user, *parsed, asked);
-  switch (denial.reason) {
-    case Denial::Reason::kNone:
-      return reply.status("OK");
-    case Denial::Reason::kCommand:
-      return reply.bulk(
-          shown("This user has no permissions to run the '{}' command", denial.object));
-    case Denial::Reason::kKey:
-      return reply.bulk(
-          shown("This user has no permissions to access the '{}' key", denial.object));
-    case Denial::Reason::kChannel:
-      return reply.bulk(
-          shown("This user has no permissions to access the '{}' channel", denial.object));
-  }
+  denial.reason == Denial::Reason::kNone ? reply.status("OK")
+                                         : reply.bulk(denial_text(denial, user->name, true));
 }
 
 void AclCommand::denial_log(Args args, ReplyWriter& reply) {

@@ -50,12 +50,7 @@ Result<void> Authorizer::authorize(Session& session, const Parsed& parsed, Args 
   }
   const auto object = printable(denial.object.substr(0, kShownWord));
   log_denial(session, denial.reason, session.transaction.is_open() ? "multi" : "toplevel", object);
-  return denial.reason != Denial::Reason::kCommand
-             ? fail(ErrorCode::kNoPerm,
-                    "this user has no permissions to access one of the {}s used as arguments",
-                    denied_object(denial.reason))
-             : fail(ErrorCode::kNoPerm, "this user has no permissions to run the '{}' command",
-                    object);
+  return tl::unexpected(denial_error(denial, session.login.user->name));
 }
 
 Denial Authorizer::denial_for(const access::User& user, const Parsed& parsed, Args args) const {

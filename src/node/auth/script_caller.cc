@@ -5,6 +5,7 @@
 #include "base/codec.h"
 #include "base/shown_text.h"
 #include "node/commands/arguments.h"
+#include "node/version.h"
 
 namespace kvorum::node {
 namespace {
@@ -50,13 +51,19 @@ Bytes encode_rights(const access::User& user) {
   return out;
 }
 
-Bytes encode_channel_rights(const access::User& user) {
+Bytes encode_newer_rights(const access::User& user, std::uint32_t cluster_version) {
   Bytes out;
+  if (cluster_version < kPubSubSince) {
+    return out;
+  }
   for (const auto& selector : user.selectors) {
     put_varint(out, selector.channels.size());
     for (const auto& channel : selector.channels) {
       put_bytes(out, channel);
     }
+  }
+  if (cluster_version >= kCallerNamesSince) {
+    put_bytes(out, user.name);
   }
   return out;
 }
@@ -82,6 +89,9 @@ access::User decode_rights(ByteView bytes) {
     }
   }
   if (!reader.done()) {
+    user.name = reader.bytes();
+  }
+  if (!reader.done()) {
     user.selectors.clear();
   }
   return user;
@@ -102,9 +112,13 @@ kv::Translate script_commands(ByteView rights, std::size_t max_value_bytes,
     if (!parsed) {
       return tl::unexpected(std::move(parsed.error()));
     }
-    const auto denial = judge(user, *parsed, words, true);
+    const auto rules = user.name.empty() ? KeyRules::kOldScript : KeyRules::kCurrent;
+    const auto denial = judge(user, *parsed, words, rules);
     if (denial.reason != Denial::Reason::kNone && refused.size() < kKeptRefused) {
       refused.push_back({denial.reason, printable(denial.object.substr(0, kShownWord))});
+    }
+    if (denial.reason != Denial::Reason::kNone && rules == KeyRules::kCurrent) {
+      return tl::unexpected(denial_error(denial, user.name, "ACL failure in script: "));
     }
     switch (denial.reason) {
       case Denial::Reason::kNone:

@@ -14,8 +14,9 @@ namespace kvorum::node {
 // Of a user who may not do everything. Commands are told by numbers that stay as they are, since
 // nodes of several versions may apply the same entry.
 Bytes encode_rights(const access::User& user);
-// From cluster version 6 on, this follows the above.
-Bytes encode_channel_rights(const access::User& user);
+// What follows the above: from cluster version 6 on the channels, and from 7 on the user's name.
+// Without the name, a script has KeyRules::kOldScript and the error texts of Redis 7.0.
+Bytes encode_newer_rights(const access::User& user, std::uint32_t cluster_version);
 // Of malformed bytes: a user who may do nothing.
 access::User decode_rights(ByteView bytes);
 

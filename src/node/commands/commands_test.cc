@@ -372,8 +372,9 @@ std::vector<ByteView> keys_checked_by_acl(const Parsed& parsed, std::span<const 
   user.selectors[0].commands.set();
   std::vector<ByteView> keys;
   while (keys.size() < args.size()) {
-    const auto [reason, key] = judge(user, parsed, args);
-    if (reason != Denial::Reason::kKey || key == "*") {
+    const auto denial = judge(user, parsed, args);
+    const auto key = denial.object;
+    if (denial.reason != Denial::Reason::kKey || key == "*") {
       break;
     }
     keys.push_back(key);

@@ -1,11 +1,15 @@
 #include "node/commands/rights.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <vector>
 
 #include "base/ascii.h"
 #include "base/check.h"
+#include "base/shown_text.h"
 #include "model/calls.h"
+#include "node/commands/arguments.h"
 
 namespace kvorum::node {
 namespace {
@@ -64,56 +68,71 @@ const CatalogLayout& catalog_layout() {
 
 constexpr ByteView kAllKeys = "*";
 
-// SORT also reads keys that it makes of values, and writes one that an option names. A word counts
-// as an option wherever it stands.
-const ByteView* denied_by_sort(const access::Selector& selector, std::span<const ByteView> args) {
+constexpr ByteView kSortDenied = "option of SORT denied due to insufficient ACL permissions.";
+
+// SORT also writes the key after STORE, and reads any key that a pattern expands to. In old
+// scripts, the value of an option counts as an option too.
+Denial denied_by_sort(const access::Selector& selector, std::span<const ByteView> args,
+                      KeyRules rules) {
   for (std::size_t i = 0; i + 1 < args.size(); ++i) {
-    const auto& next = args[i + 1];
-    if (same_word(args[i], "STORE") && !selector.may_use(next, kWrites)) {
-      return &next;
+    const auto value = args[i + 1];
+    const bool stores = same_word(args[i], "STORE");
+    const bool by = same_word(args[i], "BY");
+    const bool gets = same_word(args[i], "GET");
+    if (stores && !selector.may_use(value, kWrites)) {
+      return {Denial::Reason::kKey, value};
     }
-    const bool roams = (same_word(args[i], "BY") && next.find('*') != ByteView::npos) ||
-                       (same_word(args[i], "GET") && next != "#");
-    if (roams && !selector.may_use_all(kReads)) {
-      return &kAllKeys;
+    const bool has_pattern = (by && value.find('*') != ByteView::npos) || (gets && value != "#");
+    if (has_pattern && !selector.may_use_all(kReads)) {
+      return {Denial::Reason::kKey, kAllKeys, by ? "BY" : "GET"};
+    }
+    if ((stores || by || gets) && rules == KeyRules::kCurrent) {
+      ++i;
     }
   }
-  return nullptr;
+  return {};
 }
 
-// The first key that the selector does not allow so; null: it allows them all.
-const ByteView* denied_key(const access::Selector& selector, const cmd::KeySpecs& specs,
-                           const Command& command, std::span<const ByteView> args) {
+// The first key that the selector does not allow, if any.
+Denial denied_key(const access::Selector& selector, const cmd::KeySpecs& specs,
+                  const Command& command, std::span<const ByteView> args, KeyRules rules) {
   using Kind = cmd::KeySpec::Kind;
   const bool returns_old =
       command.op == Op::kSet && (command.has(kReturnOld) || command.has(kIfEqual));
-  const ByteView* denied = nullptr;
+  Denial denied;
+  std::size_t allowed = 0;
   for (const auto& spec : specs) {
-    if (spec.kind == Kind::kNone || denied != nullptr) {
+    if (spec.kind == Kind::kNone || denied.reason != Denial::Reason::kNone) {
       break;
     }
-    const auto check = [&](const ByteView& key) {
-      if (denied == nullptr && !selector.may_use(key, returns_old ? cmd::kReadsWrites : spec.use)) {
-        denied = &key;
+    const auto check = [&](ByteView key) {
+      if (denied.reason != Denial::Reason::kNone) {
+        return;
+      }
+      if (selector.may_use(key, returns_old ? cmd::kReadsWrites : spec.use)) {
+        ++allowed;
+      } else {
+        denied = {Denial::Reason::kKey, key};
       }
     };
     if (spec.kind == Kind::kOneOrAll && spec.position < args.size()) {
       check(args[spec.position]);
     } else if (spec.kind == Kind::kOneOrAll || spec.kind == Kind::kAll) {
-      denied = selector.may_use_all(spec.use) ? nullptr : &kAllKeys;
+      denied = selector.may_use_all(spec.use) ? Denial() : Denial{Denial::Reason::kKey, kAllKeys};
     } else if (spec.kind == Kind::kSortOptions) {
-      denied = denied_by_sort(selector, args.subspan(spec.position));
+      denied = denied_by_sort(selector, args.subspan(spec.position), rules);
     } else {
       cmd::visit_keys(spec, key_args(command), check);
     }
   }
+  denied.allowed_before = allowed;
   return denied;
 }
 
 // The call's `direct_keys` if it has any, and otherwise `in_table`.
-cmd::KeySpecs keys_outside_scripts(const Command& command, const cmd::KeySpecs& in_table) {
+cmd::KeySpecs current_keys(const Command& command, const cmd::KeySpecs& in_table) {
   using Kind = cmd::KeySpec::Kind;
-  if (command.op != Op::kCall) {
+  if (!cmd::is_call(command.op)) {
     return in_table;
   }
   const auto& direct = cmd::spec_of_call(command.number).direct_keys;
@@ -131,19 +150,19 @@ cmd::KeySpecs keys_outside_scripts(const Command& command, const cmd::KeySpecs& 
              : cmd::KeySpecs{cmd::key_at(direct[0].position, direct[0].use)};
 }
 
-// The first channel that the selector does not allow, or null.
-const ByteView* denied_channel(const access::Selector& selector, const Parsed& parsed,
-                               std::span<const ByteView> args) {
+// The first channel that the selector does not allow, if any.
+Denial denied_channel(const access::Selector& selector, const Parsed& parsed,
+                      std::span<const ByteView> args) {
   const bool patterns = parsed.handler == Handler::kPSubscribe;
   const bool subscribes =
       patterns || parsed.handler == Handler::kSubscribe || parsed.handler == Handler::kSSubscribe;
   const std::size_t count = subscribes ? args.size() - 1 : parsed.spec->has(cmd::kWrite) ? 1 : 0;
-  for (const auto& name : args.subspan(1, count)) {
-    if (!selector.may_use_channel(name, patterns)) {
-      return &name;
+  for (std::size_t i = 0; i < count; ++i) {
+    if (!selector.may_use_channel(args[i + 1], patterns)) {
+      return {.reason = Denial::Reason::kChannel, .object = args[i + 1], .allowed_before = i};
     }
   }
-  return nullptr;
+  return {};
 }
 
 }  // namespace
@@ -175,31 +194,57 @@ const access::Catalog& catalog() {
 }
 
 Denial judge(const access::User& user, const Parsed& parsed, std::span<const ByteView> args,
-             bool in_script) {
+             KeyRules rules) {
   const auto& layout = catalog_layout();
+  // GEORADIUS is in @read, so with STORE it also needs the permission for GEOSEARCHSTORE.
   const auto place = layout.find(*parsed.spec, args);
   const bool is_radius = parsed.spec->group == Group::kGeo && parsed.command.has(kFromRadius);
   const auto sent = is_radius ? layout.find(*find_command(args[0]), args) : place;
   const auto& row = *layout.rows()[place];
   const auto& in_table =
       row.keys[0].kind != cmd::KeySpec::Kind::kNone ? row.keys : parsed.spec->keys;
-  const auto keys = in_script ? in_table : keys_outside_scripts(parsed.command, in_table);
-  const bool pubsub = parsed.spec->has(cmd::kPubSub);
-  const ByteView* denied = nullptr;
+  const auto keys =
+      rules == KeyRules::kOldScript ? in_table : current_keys(parsed.command, in_table);
+  Denial furthest{Denial::Reason::kCommand, row.name};
   for (const auto& selector : user.selectors) {
     if (!selector.may_run(place, args) || (sent != place && !selector.may_run(sent, args))) {
       continue;
     }
-    const auto* key = pubsub ? denied_channel(selector, parsed, args)
-                             : denied_key(selector, keys, parsed.command, args);
-    if (key == nullptr) {
+    const auto denial = parsed.spec->has(cmd::kPubSub)
+                            ? denied_channel(selector, parsed, args)
+                            : denied_key(selector, keys, parsed.command, args, rules);
+    if (denial.reason == Denial::Reason::kNone) {
       return {};
     }
-    denied = denied == nullptr ? key : denied;
+    if (furthest.reason == Denial::Reason::kCommand ||
+        denial.allowed_before > furthest.allowed_before) {
+      furthest = denial;
+    }
   }
-  return denied != nullptr
-             ? Denial{pubsub ? Denial::Reason::kChannel : Denial::Reason::kKey, *denied}
-             : Denial{Denial::Reason::kCommand, row.name};
+  return furthest;
+}
+
+std::string denial_text(const Denial& denial, ByteView user, bool names_object) {
+  const auto name = printable(user.substr(0, kShownWord));
+  const auto object = printable(denial.object.substr(0, kShownWord));
+  if (denial.reason == Denial::Reason::kCommand) {
+    return fmt::format("User {} has no permissions to run the '{}' command", name, object);
+  }
+  const ByteView kind = denial.reason == Denial::Reason::kKey ? "key" : "channel";
+  return names_object
+             ? fmt::format("User {} has no permissions to access the '{}' {}", name, object, kind)
+             : fmt::format("No permissions to access a {}", kind);
+}
+
+Error denial_error(const Denial& denial, ByteView user, ByteView context) {
+  if (!denial.sort_option.empty()) {
+    return {ErrorCode::kGeneric, fmt::format("{} {}", denial.sort_option, kSortDenied)};
+  }
+  return {ErrorCode::kNoPerm, fmt::format("{}{}", context, denial_text(denial, user, false))};
+}
+
+bool is_denial(const Error& error) {
+  return error.code == ErrorCode::kNoPerm || error.detail.ends_with(kSortDenied);
 }
 
 }  // namespace kvorum::node

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <span>
+#include <string>
 
 #include "access/rules.h"
 #include "node/commands/command_table.h"
@@ -27,12 +28,23 @@ inline bool is_node_local(Handler handler) { return cmd::spec_of(handler).has(cm
 struct Denial {
   enum class Reason : std::uint8_t { kNone, kCommand, kKey, kChannel };
   Reason reason = Reason::kNone;
-  ByteView object;  // the command, key or channel; borrowed from the request
+  ByteView object;                 // the command, key or channel; borrowed from the request
+  ByteView sort_option = {};       // BY or GET, if its pattern needs access to all keys
+  std::size_t allowed_before = 0;  // how many keys or channels were allowed before this one
 };
+
+// Scripts from before cluster version 7 keep the stricter rules of their release.
+enum class KeyRules : std::uint8_t { kCurrent, kOldScript };
 
 // `args`: of the command alone, without what wraps it. Of a script its declared keys; what it does
 // is judged when it runs (script_caller.h).
 Denial judge(const access::User& user, const Parsed& parsed, std::span<const ByteView> args,
-             bool in_script = false);
+             KeyRules rules = KeyRules::kCurrent);
+
+// The text of Redis for a denial. Only ACL DRYRUN sets `names_object`, for a key or channel.
+std::string denial_text(const Denial& denial, ByteView user, bool names_object);
+// The reply to a denied request. `context` precedes the text of a NOPERM error.
+Error denial_error(const Denial& denial, ByteView user, ByteView context = {});
+bool is_denial(const Error& error);
 
 }  // namespace kvorum::node

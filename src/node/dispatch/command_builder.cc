@@ -99,10 +99,10 @@ void CommandBuilder::complete(Session& session, Command& command) {
   const bool channels = version_.allows(kPubSubSince);
   if (is_script(command) &&
       (!login.may_do_all || (channels && !login.user->selectors.front().may_use_all_channels()))) {
-    if (login.rights.empty() || login.rights_have_channels != channels) {
+    if (login.rights.empty() || login.rights_version != version_.current()) {
+      login.rights_version = version_.current();
       login.rights =
-          encode_rights(*login.user) + (channels ? encode_channel_rights(*login.user) : "");
-      login.rights_have_channels = channels;
+          encode_rights(*login.user) + encode_newer_rights(*login.user, login.rights_version);
     }
     command.flags |= kOfUser;
     command.args.push_back(session.login.rights);

@@ -95,10 +95,9 @@ void OnceRefusals::name_known_refusal(Command& command, const Request& routed, b
 }
 
 bool OnceRefusals::may_log(const Session& session, Args once, const Error& error) const {
-  const bool is_verdict = error.code == ErrorCode::kOom || error.code == ErrorCode::kNoPerm ||
-                          error.code == ErrorCode::kTooLong ||
-                          error.code == ErrorCode::kExecAbort ||
-                          error.code == ErrorCode::kCrossSlot;
+  const bool is_verdict =
+      error.code == ErrorCode::kOom || is_denial(error) || error.code == ErrorCode::kTooLong ||
+      error.code == ErrorCode::kExecAbort || error.code == ErrorCode::kCrossSlot;
   const Parsed outer{Handler::kKvOnce, {}, &cmd::spec_of(Handler::kKvOnce)};
   return is_verdict && deps_.version.allows(kTransactionsSince) &&
          judge(*session.login.user, outer, once).reason == Denial::Reason::kNone;

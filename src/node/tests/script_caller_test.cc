@@ -72,6 +72,31 @@ TEST(RightsInEntries, AllowNothingWhenMalformed) {
   EXPECT_TRUE(decode_rights(rights + "x").selectors.empty());
 }
 
+TEST(RightsInEntries, KeepTheKeyRulesAndErrorsOfTheirVersion) {
+  auto user = user_of({"+@all", "%W~w", "%R~r", "%W~get"});
+  user.name = "bob";
+  const auto error = [&user](std::uint32_t version, const std::vector<ByteView>& line) {
+    std::vector<Refused> refused;
+    const auto rights = encode_rights(user) + encode_newer_rights(user, version);
+    const auto command = script_commands(rights, 100, refused)(line);
+    return command ? "" : to_string(command.error());
+  };
+  for (const auto& line :
+       std::vector<std::vector<ByteView>>{{"PFADD", "w", "x"},
+                                          {"BITOP", "NOT", "w", "r"},
+                                          {"BITFIELD", "r", "GET", "u8", "0"},
+                                          {"MEMORY", "USAGE", "w"},
+                                          {"SORT", "r", "STORE", "get", "ALPHA"},
+                                          {"GEORADIUS", "r", "1", "1", "1", "m", "STORE", "w"}}) {
+    EXPECT_THAT(error(6, line), StartsWith("NOPERM The user executing the script")) << line[0];
+    EXPECT_EQ(error(7, line), "") << line[0];
+  }
+  EXPECT_EQ(error(7, {"BITOP", "NOT", "r", "w"}),
+            "NOPERM ACL failure in script: No permissions to access a key");
+  EXPECT_EQ(error(7, {"SORT", "r", "STORE", "get", "GET", "*"}),
+            "ERR GET option of SORT denied due to insufficient ACL permissions.");
+}
+
 class ScriptsOfUsers : public testing::Test {
  protected:
   ScriptsOfUsers() : admin_((cluster_.wait_leader(), cluster_), 1, "main") {}
@@ -102,11 +127,9 @@ class ScriptsOfUsers : public testing::Test {
   TestClient admin_;
 };
 
-constexpr const char* kNoKey =
-    "The user executing the script can't access at least one of the keys mentioned in the command "
-    "arguments";
+constexpr const char* kNoKey = "ACL failure in script: No permissions to access a key";
 constexpr const char* kNoCommand =
-    "The user executing the script can't run this command or subcommand";
+    "ACL failure in script: User bob has no permissions to run the 'time' command";
 
 TEST_F(ScriptsOfUsers, DoWhatTheirCallerMayDo) {
   TestClient bob(cluster_, 2, "main");
@@ -174,7 +197,7 @@ TEST_F(ScriptsOfUsers, RunLibrariesOfOthersWithTheirOwnRights) {
       "callback=function(keys, args) return redis.call('GET', args[1]) end}";
   TestClient bob(cluster_, 2, "main");
   EXPECT_EQ(bob.ask("AUTH bob pw"), "OK");
-  EXPECT_THAT(ask(bob, {"FUNCTION", "LOAD", library}), StartsWith("-NOPERM"));
+  EXPECT_EQ(bob.ask("FUNCTION FLUSH"), "OK");
   cluster_.send(1, admin_.conn(), {"FUNCTION", "LOAD", library});
   ASSERT_TRUE(cluster_.run_until([&] { return admin_.last() == "\"l\""; }));
   EXPECT_THAT(bob.packet({"FCALL f 0 in", "FCALL_RO f 0 in"}), ElementsAre("nil", "nil"));

@@ -49,9 +49,8 @@ void start_all(TestCluster& cluster) {
   }));
 }
 
-constexpr const char* kNoCommand = "-NOPERM this user has no permissions to run the";
-constexpr const char* kNoKey =
-    "-NOPERM this user has no permissions to access one of the keys used as arguments";
+constexpr const char* kNoCommand = "-NOPERM User bob has no permissions to run the";
+constexpr const char* kNoKey = "-NOPERM No permissions to access a key";
 
 TEST(UsersOfNodes, MayDoWhatTheirRulesSayAtEveryNode) {
   TestCluster cluster(3);
