@@ -7,6 +7,9 @@
 namespace kvorum::kv {
 namespace {
 
+// Room for the short elements that follow a string, which do not make room themselves.
+constexpr std::size_t kRecordMarginBytes = 256;
+
 bool replay_one(Reader& reader, ReplyWriter& reply) {
   switch (reader.fixed<char>()) {
     case '+':
@@ -30,6 +33,17 @@ bool replay_one(Reader& reader, ReplyWriter& reply) {
     case ',':
       reply.real(reader.bytes());
       break;
+    case '#':
+      reply.boolean(reader.fixed<char>() != 0);
+      break;
+    case '(':
+      reply.big_number(reader.bytes());
+      break;
+    case '=': {
+      const auto format = reader.bytes();
+      reply.verbatim(format, reader.bytes());
+      break;
+    }
     case '&':
       reply.pairs(reader.varint());
       break;
@@ -77,9 +91,7 @@ bool replay_all(ByteView recorded, ReplyWriter& reply) {
 }  // namespace
 
 void ReplyRecorder::tagged(char tag, ByteView bytes) {
-  // The margin is for the short elements that follow, which do not make room themselves.
-  constexpr std::size_t kMarginBytes = 256;
-  work::make_room(out_, bytes.size() + kMarginBytes);
+  work::make_room(out_, bytes.size() + kRecordMarginBytes);
   out_.push_back(tag);
   put_bytes(out_, bytes);
 }
@@ -88,6 +100,26 @@ void ReplyRecorder::integer(std::int64_t value) {
   work::make_room(out_, 1 + sizeof value);
   out_.push_back(':');
   put_fixed(out_, value);
+}
+
+void ReplyRecorder::boolean(bool value) {
+  if (released_types_) {
+    return integer(value ? 1 : 0);
+  }
+  work::make_room(out_, 2);
+  out_.push_back('#');
+  out_.push_back(value ? '\1' : '\0');
+}
+
+void ReplyRecorder::big_number(ByteView digits) { tagged(released_types_ ? '$' : '(', digits); }
+
+void ReplyRecorder::verbatim(ByteView format, ByteView text) {
+  if (released_types_) {
+    return bulk(text);
+  }
+  tagged('=', format);
+  work::make_room(out_, text.size() + kRecordMarginBytes);
+  put_bytes(out_, text);
 }
 
 void ReplyRecorder::put_error(const Error& error) {

@@ -22,15 +22,22 @@ class ReplyRecorder final : public ReplyWriter {
   void nil_array() override { out_.push_back('0'); }
   void set(std::size_t count) override;
   void real(ByteView number) override { tagged(',', number); }
+  void boolean(bool value) override;
+  void big_number(ByteView digits) override;
+  void verbatim(ByteView format, ByteView text) override;
   void pairs(std::size_t count) override;
   void pair() override { out_.push_back('2'); }
   void nested_map(std::size_t count) override;
   void nested_pair() override { out_.push_back('p'); }
 
+  // Records booleans, big numbers and verbatim strings as in RESP2, which all releases can replay.
+  void use_released_types() { released_types_ = true; }
+
  private:
   void tagged(char tag, ByteView bytes);
 
   Bytes& out_;
+  bool released_types_ = false;
 };
 
 inline bool is_nil(ByteView recorded) { return recorded == "_" || recorded == "0"; }

@@ -11,6 +11,7 @@
 
 #include "base/parse.h"
 #include "base/work_containers.h"
+#include "script/lib/number.h"
 
 namespace kvorum::kv {
 namespace {
@@ -76,6 +77,11 @@ Bytes format_shortest(double value) {
       std::to_chars(buffer.begin(), buffer.end(), value,
                     is_plain ? std::chars_format::fixed : std::chars_format::scientific);
   return {buffer.begin(), end.ptr};
+}
+
+Bytes format_redis_double(double value) {
+  work::charge(work::kLookupNs);
+  return script::format_double_reply(value);
 }
 
 Bytes format_float(long double value) {

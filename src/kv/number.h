@@ -19,8 +19,10 @@ std::optional<long double> parse_float(ByteView text);
 std::optional<double> parse_double(ByteView text);
 // With 17 significant digits; "inf", "-inf".
 Bytes format_double(double value);
-// The same notation, with the fewest digits that identify the value, as Redis 7.2 has them.
+// The same notation, with the fewest digits that identify the value.
 Bytes format_shortest(double value);
+// With those digits, in the notation of Redis 7.2.
+Bytes format_redis_double(double value);
 
 // Fixed notation with up to 17 digits behind the point, zeros at the end cut off.
 Bytes format_float(long double value);

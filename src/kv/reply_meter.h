@@ -21,6 +21,9 @@ class ReplyMeter final : public ReplyWriter {
   }
   void bulk(ByteView text) override { add_bulk(text.size()); }
   void bulk_parts(std::span<const ByteView> parts) override { add_bulk(total_size(parts)); }
+  void verbatim(ByteView format, ByteView text) override {
+    add_bulk(format.size() + 1 + text.size());
+  }
   void nil() override { add_line(2); }
   void array(std::size_t count) override { add_line(digits(count)); }
   void map(std::size_t count) override { array(2 * count); }

@@ -1,6 +1,7 @@
 #include "kv/scripts.h"
 
 #include <algorithm>
+#include <compare>
 
 #include "base/ascii.h"
 #include "base/sha1.h"
@@ -42,6 +43,12 @@ void Scripts::forget_texts() {
     gone_.push_back(kText + id);
   }
   bytes_ = 0;
+}
+
+bool Scripts::FunctionOrder::operator()(ByteView a, ByteView b) const {
+  const auto order = std::lexicographical_compare_three_way(
+      a.begin(), a.end(), b.begin(), b.end(), [](char x, char y) { return lower(x) <=> lower(y); });
+  return std::is_eq(order) ? a < b : std::is_lt(order);
 }
 
 const Scripts::Library* Scripts::find_function(ByteView name) const {
@@ -141,6 +148,23 @@ const Scripts::Library* Scripts::resolve_function(ByteView name) const {
     const auto* const library = scripts.find_function(name);
     found = library != nullptr && !scripts.is_retired(library->content.name) ? library : nullptr;
     return found != nullptr;
+  });
+  return found;
+}
+
+Bytes Scripts::resolve_function_name(ByteView name) const {
+  const auto capitals = upper(name);
+  Bytes found;
+  search([&](const Scripts& scripts) {
+    const auto& functions = scripts.library_of_function_;
+    for (auto at = functions.lower_bound(capitals);
+         at != functions.end() && same_word(at->first, name); ++at) {
+      if (!scripts.is_retired(*at->second)) {
+        found = at->first;
+        return true;
+      }
+    }
+    return false;
   });
   return found;
 }
@@ -280,7 +304,11 @@ void reply_library_stats(const std::vector<Scripts::Library>& libraries, ReplyWr
 }  // namespace
 
 void list_libraries(const Command& command, const ReadStep& step) {
-  const Glob glob(command.args.empty() ? ByteView("*") : command.args[0]);
+  const auto folded = [&command](ByteView text) {
+    return legacy::matches_function_case(command) ? Bytes(text) : lower(text);
+  };
+  const auto pattern = folded(command.args.empty() ? ByteView("*") : command.args[0]);
+  const Glob glob(pattern);
   // Copies, because matching and replying may yield while other partitions change.
   std::vector<Scripts::Library> shown;
   if (!legacy::ignores_script_catalog(command)) {
@@ -292,7 +320,8 @@ void list_libraries(const Command& command, const ReadStep& step) {
       shown.push_back(library);
     }
   }
-  std::erase_if(shown, [&](const auto& library) { return !glob.matches(library.content.name); });
+  std::erase_if(shown,
+                [&](const auto& library) { return !glob.matches(folded(library.content.name)); });
   auto& reply = step.reply;
   if (const auto report = static_cast<LibraryReport>(command.number);
       report != LibraryReport::kList) {

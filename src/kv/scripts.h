@@ -59,6 +59,8 @@ class Scripts {
   bool is_current() const;
   SharedBytes resolve(ByteView id) const;
   const Library* resolve_function(ByteView name) const;
+  // The name of a function that resolves and differs at most in case; empty if there is none.
+  Bytes resolve_function_name(ByteView name) const;
   std::map<ByteView, const Library*> resolve_libraries() const;
   // Whether this partition's library of that name was replaced or deleted through the catalog.
   bool is_retired(const Bytes& name) const;
@@ -113,7 +115,12 @@ class Scripts {
   std::size_t bytes_ = 0;
   Index last_kept_;
   std::map<Bytes, Library, std::less<>> libraries_;
-  std::map<Bytes, SharedBytes, std::less<>> library_of_function_;
+  // Keeps names together that differ only in case, with capitals first.
+  struct FunctionOrder {
+    using is_transparent = void;
+    bool operator()(ByteView a, ByteView b) const;
+  };
+  std::map<Bytes, SharedBytes, FunctionOrder> library_of_function_;
   std::vector<Bytes> gone_;  // row keys that the disk may have
   std::int64_t moment_ = 0;
   bool moment_dirty_ = false;

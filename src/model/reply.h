@@ -55,8 +55,12 @@ class ReplyWriter {
   // The reply of INFO, KV.STATUS or KV.READY: its text, unless the writer takes it as it is.
   virtual void report(StatusReply&& reply);
   virtual void nil_array() { nil(); }  // in place of an array; RESP2 tells it from nil()
-  virtual void set(std::size_t count) { array(count); }  // RESP3 set; an array in RESP2
-  virtual void real(ByteView number) { bulk(number); }   // RESP3 double; a bulk in RESP2
+  virtual void set(std::size_t count) { array(count); }         // RESP3 set; an array in RESP2
+  virtual void real(ByteView number) { bulk(number); }          // RESP3 double; a bulk in RESP2
+  virtual void boolean(bool value) { integer(value ? 1 : 0); }  // RESP3 boolean
+  virtual void big_number(ByteView digits) { bulk(digits); }    // RESP3 big number
+  // RESP3 verbatim string. The format has three bytes, such as "txt".
+  virtual void verbatim(ByteView /*format*/, ByteView text) { bulk(text); }
   // Pairs, each begun by pair(): arrays of two in an array in RESP3, one flat array in RESP2.
   virtual void pairs(std::size_t count) { array(2 * count); }
   virtual void pair() {}

@@ -1,5 +1,6 @@
 #include "script/api.h"
 
+#include "script/lib/sandbox.h"
 #include "script/state.h"
 
 namespace kvorum::script {
@@ -31,8 +32,7 @@ int acl_check_cmd(lua_State* lua) {
   const StackGuard guard(lua, {.pushes = 1});
   auto* const host = State::of(lua).host();
   if (host == nullptr) {
-    return raise_error(lua,
-                       "ERR redis.acl_check_cmd can only be called inside a script invocation");
+    raise_missing_global(lua, "acl_check_cmd");
   }
   std::vector<ByteView> args;
   if (!take_arguments(lua, args)) {
@@ -120,6 +120,30 @@ int collect_garbage(lua_State* lua) {
   return 1;
 }
 
+// os.clock. It uses the estimate that also decides when a script yields, so simulations repeat.
+int cpu_seconds(lua_State* lua) {
+  const StackGuard guard(lua, {.pushes = 1});
+  add_work(lua, kElementWork);
+  lua_pushnumber(lua, static_cast<double>(State::of(lua).work_ns()) / 1e9);
+  return 1;
+}
+
+int set_metatable(lua_State* lua) {
+  if (lua_rawequal(lua, 1, LUA_GLOBALSINDEX) != 0) {
+    raise_read_only(lua);
+  }
+  return go_on(lua);
+}
+
+// Valkey calls the table `server`, and has the server's name in it.
+void add_valkey_names(lua_State* lua) {
+  const StackGuard guard(lua, {.slots = 2});
+  lua_getglobal(lua, "redis");
+  push(lua, "kvorum");
+  lua_setfield(lua, -2, "SERVER_NAME");
+  lua_setglobal(lua, "server");
+}
+
 }  // namespace
 
 void extend_api(lua_State* lua) {
@@ -129,6 +153,11 @@ void extend_api(lua_State* lua) {
   constexpr Named kRedis[] = {
       {"acl_check_cmd", acl_check_cmd}, {"breakpoint", breakpoint}, {"debug", debug_print}};
   add(lua, "redis", kRedis);
+  add_valkey_names(lua);
+  constexpr Named kOs[] = {{"clock", cpu_seconds}};
+  add(lua, "os", kOs);
+  constexpr const char* kSetMetatable[] = {"setmetatable"};
+  count_with(lua, "_G", kSetMetatable, set_metatable);
   constexpr const char* kLog[] = {"log"};
   count_with(lua, "redis", kLog, write_log);
   constexpr const char* kCreate[] = {"create", "wrap"};

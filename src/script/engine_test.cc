@@ -164,6 +164,15 @@ TEST(Engine, HasTheApiThatVersion5MustStillLack) {
       {"redis.setresp(3) return {false, true}", "0 1"},
       {R"(return redis.error_reply('MY a\nb\r\n'))", "-MY a b"},
       {"#!lua\tflags=no-writes\r\nreturn 1\r\n", "1"},
+      {"return {server == redis, server.call('a'), server.SERVER_NAME}", "1 a kvorum"},
+      {"local start = os.clock() repeat until os.clock() - start > 0.001 return start < 0.001",
+       "1"},
+      {"return {{double = 0/0}, {double = -(0/0)}}", "nan nan"},
+      {"return select(2, pcall(setmetatable, _G, {}))", "Attempt to modify a readonly table"},
+      {"return select(2, pcall(function() getmetatable(_G).__index = {} end))",
+       "user_script:1: Attempt to modify a readonly table"},
+      {"return select(2, pcall(redis.register_function))",
+       "attempt to call field 'register_function' (a nil value)"},
       {"#!LUA\n", "ERR Unexpected engine in script shebang: #!LUA"},
       {"#!lua a=b\n", "ERR Unknown lua shebang option: a=b"},
   };
@@ -307,7 +316,8 @@ TEST(Engine, NothingLeaksIntoTheNextRun) {
       "KEYS[1], cjson.encode(1.25), math.random(1e6), type(redis.call('nil'))}";
   const auto clean = eval(probe);
   for (const auto* text :
-       {"string.x = 1", "table.insert(math, 1)", "rawset(_G, 'x', 1)", "math.floor = math.ceil",
+       {"string.x = 1", "table.insert(math, 1)", "rawset(_G, 'x', 1)",
+        "rawset(getmetatable(_G), 'x', 1)", "server.call = type", "math.floor = math.ceil",
         "getmetatable('').__index = {}", "setmetatable(string, {__index = {x = 1}})", "KEYS[1] = 2",
         "cjson.encode_number_precision(1)", "math.randomseed(1)", "redis.setresp(3)"}) {
     EXPECT_EQ(eval(text), "nil") << text;
@@ -360,7 +370,7 @@ TEST(Engine, RefusesBadLibrariesButRunsThoseThatVersion5Stored) {
       "return 1 end}";
   const std::pair<Bytes, const char*> cases[] = {{bad_flags, "must be a table"},
                                                  {"", "No functions registered"},
-                                                 {"redis.call('x')", "while it is loaded"},
+                                                 {"redis.call('x')", "global variable 'call'"},
                                                  {"while true do end", "FUNCTION LOAD timeout"},
                                                  {"string.rep('x', 1e9)", "too long"}};
   for (const auto& [body, error] : cases) {
@@ -376,6 +386,7 @@ TEST(Engine, NamesTheWrongArgumentOfARegistration) {
   const std::pair<Bytes, const char*> cases[] = {
       {"('f')", "with a single argument"},
       {"({}, type)", "first argument"},
+      {"('a b', type)", "Library names can only contain"},
       {"('f', 1)", "second argument"},
       {"{callback = type}", "must get a function name"},
       {"{function_name = {}, callback = type}", "function_name argument"},

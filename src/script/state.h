@@ -24,6 +24,8 @@ class State final : public Run {
   void begin(Host* host, std::size_t memory_limit, bool charged);
   Stop end();
 
+  // The estimated CPU time since begin().
+  std::size_t work_ns() const { return worked_ns_ + pending_ns_; }
   std::size_t used_bytes() const { return used_; }
   // Memory that belongs to no run: the libraries and compiled scripts.
   std::size_t retained_bytes() const { return retained_; }

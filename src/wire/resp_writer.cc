@@ -105,6 +105,33 @@ void RespWriter::real(ByteView text) {
   count(0);
 }
 
+void RespWriter::boolean(bool value) {
+  if (!resp3_) {
+    return integer(value ? 1 : 0);
+  }
+  line('#', value ? "t" : "f");
+  count(0);
+}
+
+void RespWriter::big_number(ByteView digits) {
+  if (!resp3_) {
+    return bulk(digits);
+  }
+  line('(', digits);
+  count(0);
+}
+
+void RespWriter::verbatim(ByteView format, ByteView text) {
+  if (!resp3_) {
+    return bulk(text);
+  }
+  const auto size = format.size() + 1 + text.size();
+  number('=', static_cast<std::int64_t>(size));
+  out_->reserve(out_->size() + size + 2);
+  out_->append(format).append(":").append(text).append("\r\n");
+  count(0);
+}
+
 void RespWriter::put_error(const Error& error) {
   line('-', to_string(error));
   count(0);

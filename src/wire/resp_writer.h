@@ -27,6 +27,9 @@ class RespWriter final : public ReplyWriter {
   void nil_array() override;
   void set(std::size_t count) override;
   void real(ByteView number) override;
+  void boolean(bool value) override;
+  void big_number(ByteView digits) override;
+  void verbatim(ByteView format, ByteView text) override;
   void nested_map(std::size_t count) override { resp3_ ? map(count) : array(count); }
   void nested_pair() override { resp3_ ? void() : array(2); }
   void pairs(std::size_t count) override { array(resp3_ ? count : 2 * count); }

@@ -166,10 +166,11 @@ def comparable(args, reply):
 
 
 def with_shortest_scores(reply):
-    """Redis 7.0 writes 17 digits where later versions write as few as possible."""
+    """Later versions than Redis 7.0 write fewer digits, and choose exponents differently."""
     if isinstance(reply, (list, tuple)):
         return type(reply)(map(with_shortest_scores, reply))
-    is_score = isinstance(reply, str) and re.fullmatch(r"-?[0-9.]{16,}(e[-+][0-9]+)?", reply)
+    is_score = isinstance(reply, str) and re.fullmatch(
+        r"-?([0-9.]{16,}|[0-9.]+e[-+][0-9]+|0\.0000[0-9]+)", reply)
     return repr(float(reply)).removesuffix(".0") if is_score else reply
 
 

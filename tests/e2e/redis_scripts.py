@@ -11,6 +11,13 @@ return
 return {double = 3.5}
 return {map = {a = 1}}
 return {set = {a = 1}}
+redis.setresp(3) return {true, false}
+return {big_number = '12345678901234567890123'}
+return {big_number = '1\r\n2', map = {}}
+return {verbatim_string = {format = 'markdown', string = 'a\r\nb'}}
+return {verbatim_string = {format = 'a', string = ''}}
+redis.call('sadd', 'nosort', 'b', 'c', 'a') return redis.call('sort', 'nosort', 'by', '_', 'desc')
+getmetatable(_G).__index = {}
 return {ok = 'fine'}
 return {err = 'MY own'}
 return redis.error_reply('MY own')

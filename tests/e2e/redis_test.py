@@ -34,6 +34,8 @@ class Typed(Connection):
         kind, rest = line[:1].decode(), line[1:-2].decode("latin1")
         if kind in "*~%>" and rest != "-1":
             return [kind, *(self.read() for _ in range(int(rest) * (2 if kind == "%" else 1)))]
+        if kind == "=":
+            return (kind, self.file.read(int(rest) + 2)[:-2].decode("latin1"))
         if kind == "$" and rest != "-1":
             return self.file.read(int(rest) + 2)[:-2].decode("latin1")
         return int(rest) if kind == ":" else (kind, rest)

@@ -1,4 +1,4 @@
-"""Scripts of the size that applications run."""
+"""Scripts as applications run them: their sizes, names and reply types."""
 
 import resource
 import unittest
@@ -41,6 +41,34 @@ class RealScripts(ClusterTest):
         self.assertEqual(self.cluster.ask(self.node, "BITCOUNT", "wide"), 4)
         self.assertEqual(self.cluster.ask(self.node, "STRLEN", "wide"), 512 << 20)
         self.assertLess(self.cluster.ask(self.node, "MEMORY", "USAGE", "wide"), 10000)
+
+    def test_resp3_types_survive_forwarding_transactions_and_retries(self):
+        text = ("redis.setresp(3) return {true, false, {big_number = '7'}, "
+                "{verbatim_string = {format = 'txt', string = 'hi'}}}")
+        for protocol, expected in ((2, b"*4\r\n:1\r\n:0\r\n$1\r\n7\r\n$2\r\nhi\r\n"),
+                                   (3, b"*4\r\n#t\r\n#f\r\n(7\r\n=6\r\ntxt:hi\r\n")):
+            once = ("KV.ONCE", self.cluster.ask(self.node, "KV.ONCE", "OPEN"), 1, "EVAL", text, 0)
+            with self.cluster.connect(self.node) as client:
+                for line in (("HELLO", protocol), ("EVAL", text, 0), ("EVAL_RO", text, 0), once,
+                             once, ("MULTI",), ("EVAL", text, 0), ("EXEC",), ("QUIT",)):
+                    client.send(*line)
+                self.assertEqual(client.file.read().count(expected), 5)
+
+    def test_function_and_library_names(self):
+        def ask(*args):
+            return self.cluster.ask(self.node, *args)
+
+        for header, name in (('name="Quoted"', "Quoted"), ("name=windows\r", "windows")):
+            text = f"#!lua {header}\nserver.register_function('{name}', function() return 1 end)"
+            self.assertEqual(ask("FUNCTION", "LOAD", text), name)
+            self.assertEqual(ask("FUNCTION", "LOAD", "REPLACE", text), name)
+            self.assertEqual(ask("FCALL", name.swapcase(), 0), 1)
+            self.assertEqual(ask("FUNCTION", "LIST", "LIBRARYNAME", name.upper())[0][1], name)
+        ask("FUNCTION", "LOAD",
+            "#!lua name=other\nredis.register_function('quoted', function() return 2 end)")
+        self.assertEqual([ask("FCALL", name, 0) for name in ("Quoted", "quoted")], [1, 2])
+        with self.assertRaisesRegex(RespError, "Function not found"):
+            ask("FCALL", "quote", 0)
 
     def test_a_limit_on_address_space_is_enough(self):
         for node in (1, 2, 3):

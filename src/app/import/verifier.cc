@@ -28,23 +28,26 @@ class Expected {
   bool empty() const { return bytes_.empty(); }
   bool is_full() const { return bytes_.size() >= Batch::kMaxBytes; }
 
-  auto take() {
-    return [sum = checksum(std::exchange(bytes_, {}))](const wire::Reply& reply) {
+  // The notation of scores depends on the cluster version, so they are converted to one.
+  auto take(bool has_scores = false) {
+    return [sum = checksum(std::exchange(bytes_, {})), has_scores](const wire::Reply& reply) {
       Expected found;
-      found.add(reply);
+      found.add(reply, has_scores);
       return checksum(found.bytes_) == sum;
     };
   }
 
  private:
-  void add(const wire::Reply& reply) {
-    if (reply.type == wire::Reply::Type::kBulk) {
+  void add(const wire::Reply& reply, bool has_scores) {
+    if (const auto score = has_scores ? kv::parse_double(reply.text) : std::nullopt) {
+      add(kv::format_shortest(*score));
+    } else if (reply.type == wire::Reply::Type::kBulk) {
       add(reply.text);
     } else if (reply.type == wire::Reply::Type::kInteger) {
       add(std::to_string(reply.integer));
     }
     for (const auto& element : reply.elements) {
-      add(element);
+      add(element, has_scores);
     }
   }
 
@@ -202,7 +205,8 @@ Result<void> Verifier::check_collection(const rdb::Key& key) {
       names.add(std::to_string(std::exchange(first, end)));
       names.add(std::to_string(end - 1));
     }
-    expect(key, names.after({commands.second, key.name}), kOtherValue, expected.take());
+    expect(key, names.after({commands.second, key.name}), kOtherValue,
+           expected.take(kind == rdb::Kind::kZset));
     names.clear();
   };
   const auto add = [&](const rdb::Item& item) {

@@ -46,9 +46,7 @@ void refuse(const CallStep& step, std::string text) {
   step.reply.error({ErrorCode::kGeneric, std::move(text)});
 }
 
-Bytes format_score(const CallStep& step, double score) {
-  return legacy::prints_long_scores(step.command) ? format_double(score) : format_shortest(score);
-}
+Bytes format_score(const CallStep& step, double score) { return score_format(step.command)(score); }
 
 std::optional<std::int64_t> integer(const CallStep& step, std::size_t at) {
   const auto number = parse_integer(step.arg(at));

@@ -34,6 +34,30 @@ class Collections : public ::testing::Test {
   std::unique_ptr<store::Store> store_ = store::open_mem();
 };
 
+TEST_F(Collections, SumsScoresAndUnsortedSetsFollowTheVersionOfTheCommand) {
+  const auto run = [this](const std::string& line, int flags = kVersion7) {
+    auto spec = spec_from(line);
+    spec.flags |= kVersion6 | flags;
+    return log_.run(spec);
+  };
+  run("zadd big 0.1 m 1e-5 x inf y");
+  run("zadd middle 0.2 m 5 y");
+  run("zadd small 0.3 m");
+  for (const std::string name : {"zunionstore", "zinterstore"}) {
+    run(name + " sum 3 big middle small");
+    EXPECT_EQ(run("zscore sum m"), "\"0.6\"");
+    run(name + " sum 3 big middle small", 0);
+    EXPECT_EQ(run("zscore sum m"), "\"0.6000000000000001\"");
+  }
+  run("zinterstore product 2 big middle weights 0 2");
+  EXPECT_EQ(run("zmscore product m y"), R"(["0.4", "0"])");
+  EXPECT_EQ(run("zscore big x"), "\"0.00001\"");
+  EXPECT_EQ(run("zscore big x", 0), "\"1e-05\"");
+  run("sadd set b c aa a");
+  EXPECT_EQ(run("sort_ro set by nosort"), R"(["a", "aa", "b", "c"])");
+  EXPECT_EQ(run("sort_ro set by nosort", 0), run("smembers set"));
+}
+
 TEST_F(Collections, ComeBackFromTheDiskAsTheyWere) {
   fill();
   checkpoint(machine_, *store_);

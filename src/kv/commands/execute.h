@@ -9,6 +9,7 @@
 #include "kv/number.h"
 #include "kv/scripts.h"
 #include "kv/storage/table.h"
+#include "kv/types/descriptor.h"
 #include "model/command.h"
 #include "model/reply.h"
 
@@ -62,9 +63,11 @@ RowRead read(const Command& command, const ReadStep& step);
 // The reply of GET for this row, which may be null.
 RowRead reply_get(const Row* row, const ReadStep& step);
 
+// How the command's reply prints scores.
+ScoreFormatter score_format(const Command& command);
 // The value, whatever its type: a bulk, a map or an array.
 void reply_whole(const Table& table, const Row& row, ReplyWriter& reply,
-                 Bytes (*format_score)(double) = format_shortest);
+                 ScoreFormatter format = format_shortest);
 // The error that a command on texts gets for a value of another type.
 bool is_string(const Row* row);
 // Op::kCall and Op::kAsk (call.h).

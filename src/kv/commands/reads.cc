@@ -257,9 +257,15 @@ bool keys_fit(const Command& command) {
 
 }  // namespace
 
-void reply_whole(const Table& table, const Row& row, ReplyWriter& reply,
-                 Bytes (*format_score)(double)) {
-  descriptor_of(row.type()).reply(table, row, reply, format_score);
+ScoreFormatter score_format(const Command& command) {
+  if (legacy::prints_long_scores(command)) {
+    return format_double;
+  }
+  return legacy::prints_exponents_by_magnitude(command) ? format_shortest : format_redis_double;
+}
+
+void reply_whole(const Table& table, const Row& row, ReplyWriter& reply, ScoreFormatter format) {
+  descriptor_of(row.type()).reply(table, row, reply, format);
 }
 
 bool is_string(const Row* row) { return row == nullptr || row->type() == Type::kString; }
@@ -439,8 +445,7 @@ RowRead read_admitted(const Command& command, const ReadStep& step) {
   if (command.number != 0 && !is_string(row)) {
     step.reply.map(1);
     step.reply.bulk(descriptor_of(row->type()).name());
-    reply_whole(step.table, *row, step.reply,
-                legacy::prints_long_scores(command) ? format_double : format_shortest);
+    reply_whole(step.table, *row, step.reply, score_format(command));
     return {row->version(), 0};
   }
   return reply_get(row, step);

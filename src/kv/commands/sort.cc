@@ -4,6 +4,7 @@
 #include "base/ascii.h"
 #include "kv/commands/call.h"
 #include "kv/commands/execute.h"
+#include "kv/legacy/rules.h"
 #include "kv/number.h"
 #include "kv/storage/string_value.h"
 #include "kv/types/descriptor.h"
@@ -228,6 +229,12 @@ void sort(const CallStep& step) {
   auto items = options ? sortable(step) : std::nullopt;
   if (!items) {
     return;
+  }
+  // A set has no order of its own. Redis sorts it in scripts and for STORE; here that is always so.
+  if (!options->sorts() && !items->empty() && step.table.find(step.arg(0))->type() == Type::kSet &&
+      !legacy::leaves_sets_unsorted(step.command)) {
+    options->by.reset();
+    options->texts = true;
   }
   Named named(step);
   if (options->sorts()) {

@@ -1,10 +1,13 @@
 // Several sorted sets, or sets, put together: ZUNION, ZINTER, ZDIFF and what stores their results.
 #include <algorithm>
 #include <cmath>
+#include <numeric>
+#include <utility>
 
 #include "base/ascii.h"
 #include "kv/commands/call.h"
 #include "kv/commands/read_ahead.h"
+#include "kv/legacy/rules.h"
 #include "kv/number.h"
 
 namespace kvorum::kv::calls {
@@ -23,6 +26,7 @@ struct Plan {
   Aggregate aggregate = Aggregate::kSum;
   bool with_scores = false;
   std::int64_t limit = 0;
+  bool keeps_nan = false;  // in the weighted scores of all inputs but the first
 };
 
 bool read_weights(const CallStep& step, std::size_t at, Plan& plan) {
@@ -82,6 +86,21 @@ bool read_options(const CallStep& step, std::size_t at, Plan& plan) {
   return true;
 }
 
+// The order affects the rounding of sums, and Redis starts with the smallest input.
+void order_by_size(Plan& plan) {
+  std::vector<std::size_t> order(plan.inputs.size());
+  std::iota(order.begin(), order.end(), 0);
+  work::stable_sort(order, [&](std::size_t a, std::size_t b) {
+    return plan.inputs[a].size() < plan.inputs[b].size();
+  });
+  const auto inputs = std::exchange(plan.inputs, {});
+  const auto weights = std::exchange(plan.weights, {});
+  for (const auto i : order) {
+    work::push_back(plan.inputs, inputs[i]);
+    work::push_back(plan.weights, weights[i]);
+  }
+}
+
 // The sets from the argument `at`, their count, on. False: that was answered.
 bool read_plan(const CallStep& step, std::size_t at, Plan& plan) {
   const auto count = integer(step, at);
@@ -106,12 +125,21 @@ bool read_plan(const CallStep& step, std::size_t at, Plan& plan) {
     plan.inputs.push_back(row != nullptr ? step.table.elements(*row) : Elements(type, {}));
   }
   plan.weights.assign(plan.inputs.size(), 1);
-  return read_options(step, at + 1 + plan.inputs.size(), plan);
+  if (!read_options(step, at + 1 + plan.inputs.size(), plan)) {
+    return false;
+  }
+  if (plan.how != How::kDiff && !legacy::aggregates_in_argument_order(step.command)) {
+    order_by_size(plan);
+    plan.keeps_nan = plan.how == How::kInter;
+  }
+  return true;
 }
 
-double weighted(const Elements& input, const Element& element, double weight) {
-  const auto score = (input.type() == Type::kSet ? 1 : element.score) * weight;
-  return std::isnan(score) ? 0 : score;
+// The score of an element of input `i`. Infinity times 0 is NaN, which resets a sum to 0 and leaves
+// a minimum or maximum as it is.
+double weighted(const Plan& plan, std::size_t i, const Element& element) {
+  const auto score = (plan.inputs[i].type() == Type::kSet ? 1 : element.score) * plan.weights[i];
+  return std::isnan(score) && (i == 0 || !plan.keeps_nan) ? 0 : score;
 }
 
 double together(double a, double b, Aggregate aggregate) {
@@ -137,7 +165,7 @@ std::optional<double> score_by_lookup(const Plan& plan, const Elements& source,
       return std::nullopt;
     }
     if (found) {
-      const auto score = weighted(input, *found, plan.weights[i]);
+      const auto score = weighted(plan, i, *found);
       total = i == 0 ? score : together(total, score, plan.aggregate);
     }
   }
@@ -187,7 +215,7 @@ std::optional<std::vector<Scored>> combine(const CallStep& step, const Plan& pla
   work::Map<ByteView, std::size_t> places;  // in both
   for (std::size_t i = 0; i < plan.inputs.size(); ++i) {
     for (const auto& element : plan.inputs[i]) {
-      const auto score = weighted(plan.inputs[i], element, plan.weights[i]);
+      const auto score = weighted(plan, i, element);
       const auto known = places.find(element.name);
       if (known != places.end()) {
         auto& old = members[known->second].first;

@@ -72,8 +72,12 @@ Result<ScriptHost::Source> ScriptHost::find_source() {
 }
 
 Result<ScriptHost::Source> ScriptHost::find_function() {
-  const auto name = command_.args[0];
-  const auto* const library = scripts_.resolve_function(name);
+  Bytes name(command_.args[0]);
+  const auto* library = scripts_.resolve_function(name);
+  if (library == nullptr && !legacy::matches_function_case(command_)) {
+    name = scripts_.resolve_function_name(name);
+    library = scripts_.resolve_function(name);
+  }
   if (library == nullptr) {
     return fail(ErrorCode::kGeneric, "Function not found");
   }
@@ -89,7 +93,7 @@ Result<ScriptHost::Source> ScriptHost::find_function() {
   ignores_maxmemory_ = std::any_of(functions.begin(), functions.end(), [&](const auto& function) {
     return function.name == name && function.has("allow-oom");
   });
-  return Source{library->id, library->text, name};
+  return Source{library->id, library->text, std::move(name)};
 }
 
 // EVAL adds its text to the script cache, even if the run fails.
@@ -135,6 +139,9 @@ Result<void> ScriptHost::run(const Source& source, std::size_t keys, Bytes& out)
   const auto& options = runner_.state_.options;
   Undo undo(*runner_.table_);
   ReplyRecorder reply(out);
+  if (legacy::lacks_resp3_script_types(command_)) {
+    reply.use_released_types();
+  }
   runner_.supervisor_.set_in_script(true);
   auto outcome = script::run({source.id, *source.text, source.function, args.first(keys),
                               args.subspan(keys), random_.next()},

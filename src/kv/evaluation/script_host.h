@@ -21,7 +21,7 @@ class ScriptHost final : private script::Host {
   struct Source {
     Bytes id;
     SharedBytes text;
-    ByteView function = {};
+    Bytes function = {};
   };
 
   Result<Source> find_source();

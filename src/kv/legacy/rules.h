@@ -38,6 +38,17 @@ inline bool runs_on_every_replica(const Command& command) { return predates_vers
 // Scripts and libraries are looked up only in the partition, not in the catalog of group 0.
 inline bool ignores_script_catalog(const Command& command) { return predates_version6(command); }
 
+// FCALL and the pattern of FUNCTION LIST are case-sensitive.
+inline bool matches_function_case(const Command& command) { return predates_version7(command); }
+
+// Quotes, and the CR of a Windows line ending, are part of a library's name.
+inline bool keeps_library_names_literal(const Command& command) {
+  return predates_version7(command);
+}
+
+// A script's booleans, big numbers and verbatim strings are recorded in their RESP2 form.
+inline bool lacks_resp3_script_types(const Command& command) { return predates_version7(command); }
+
 // DUMP and RESTORE.
 
 // DUMP returns the format of kv/legacy/dump_payload.h, and RESTORE refuses Redis' format.
@@ -70,6 +81,20 @@ inline bool lacks_object_freq(const Command& command) { return predates_version6
 
 // Scores are printed by format_double(), not with the fewest digits that identify them.
 inline bool prints_long_scores(const Command& command) { return predates_version6(command); }
+
+// Scores are printed by format_shortest(), which chooses the notation by magnitude alone.
+inline bool prints_exponents_by_magnitude(const Command& command) {
+  return predates_version7(command);
+}
+
+// ZUNION and ZINTER aggregate their inputs in the order of the arguments, not from the smallest
+// one, and ZINTER counts every weighted score that is NaN as 0.
+inline bool aggregates_in_argument_order(const Command& command) {
+  return predates_version7(command);
+}
+
+// SORT of a set BY a constant keeps the set's own order.
+inline bool leaves_sets_unsorted(const Command& command) { return predates_version7(command); }
 
 // The error for an unknown subcommand of MEMORY or OBJECT lists the known ones instead of HELP.
 inline bool lacks_help_subcommands(const Command& command) { return predates_version6(command); }

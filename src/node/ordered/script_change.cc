@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "kv/legacy/rules.h"
 #include "model/meta.h"
 #include "rdb/payload.h"
 
@@ -12,11 +13,22 @@ namespace {
 constexpr std::size_t kMaxLibraryWithMetadataBytes = 2 * kv::Scripts::kLongest;
 constexpr Duration kOtherDatabasesTimeout = 1s;
 
+// Without trailing blanks and enclosing quotes, unless nothing else is left.
+ByteView plain_library_name(ByteView literal) {
+  auto name = literal.substr(0, literal.find_last_not_of("\t\r") + 1);
+  if (name.size() > 2 && name.front() == name.back() &&
+      (name.front() == '"' || name.front() == '\'')) {
+    name = name.substr(1, name.size() - 2);
+  }
+  return name.empty() ? literal : name;
+}
+
 }  // namespace
 
 Result<void> ScriptChange::start(Session& session, const Command& command) {
   op_ = command.op;
   replaces_ = command.has(kIfPresent);
+  literal_names_ = kv::legacy::keeps_library_names_literal(command);
   if (op_ == Op::kLoadLibrary && command.number != 0) {
     restores_ = static_cast<RestorePolicy>(command.number);
     if (auto submitted = submit_payload(session, command.args[0]); !submitted) {
@@ -126,13 +138,23 @@ Result<void> ScriptChange::propose_change(const Session& session) {
   return {};
 }
 
+// A library that an earlier release stored keeps its literal name, so that its text can replace it.
+script::Library ScriptChange::library_of(const ScriptChecker::Job& job) const {
+  auto library = **job.result;
+  if (!literal_names_ && !scripts_.directory.catalog().libraries().contains(library.name) &&
+      !old_libraries().contains(library.name)) {
+    library.name = Bytes(plain_library_name(library.name));
+  }
+  return library;
+}
+
 Result<void> ScriptChange::propose_restore(const Session& session) {
   const auto old = old_libraries();
   auto retired = restores_ == RestorePolicy::kFlush ? old : std::set<Bytes>();
   std::vector<Bytes> args(1);
   std::size_t bytes = 0;
   for (const auto& job : jobs_) {
-    const auto& content = **job->result;
+    const auto content = library_of(*job);
     bytes += args.emplace_back(kv::CheckedLibrary{job->id, job->text, content}.encode()).size();
     if (old.contains(content.name) && restores_ == RestorePolicy::kAppend) {
       return fail(ErrorCode::kGeneric, "Library {} already exists", content.name);
@@ -158,7 +180,7 @@ Result<void> ScriptChange::propose_restore(const Session& session) {
 
 Result<void> ScriptChange::propose_library(const Session& session) {
   const auto& job = *jobs_.front();
-  const auto& content = **job.result;
+  const auto content = library_of(job);
   const auto encoded = kv::CheckedLibrary{job.id, job.text, content}.encode();
   if (encoded.size() > kMaxLibraryWithMetadataBytes) {
     return fail(ErrorCode::kTooLong);

@@ -44,6 +44,8 @@ class ScriptChange final : public MetadataChange {
   Result<void> propose_library(const Session& session);
   Result<void> submit_payload(const Session& session, ByteView payload);
   Result<void> propose_restore(const Session& session);
+  // The job's library, under the name that it is stored with.
+  script::Library library_of(const ScriptChecker::Job& job) const;
   void propose_removal(const Session& session);
   // The libraries that version 5 stored and that are still in use.
   std::set<Bytes> old_libraries() const;
@@ -56,6 +58,7 @@ class ScriptChange final : public MetadataChange {
   Phase phase_ = Phase::kChecking;
   Op op_ = Op::kNoop;
   bool replaces_ = false;
+  bool literal_names_ = false;
   std::optional<Bytes> deleted_;  // the argument of FUNCTION DELETE
   std::optional<RestorePolicy> restores_;
   std::vector<std::shared_ptr<const ScriptChecker::Job>> jobs_;

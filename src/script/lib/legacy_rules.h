@@ -22,8 +22,15 @@ inline bool prints_17_digits(lua_State* lua) { return run_of(lua).is_v5; }
 // Line breaks in an error text are neither trimmed nor replaced.
 inline bool keeps_line_breaks_in_errors(lua_State* lua) { return run_of(lua).is_v5; }
 
-// false becomes a nil reply even after redis.setresp(3).
-inline bool replies_nil_for_false(lua_State* lua) { return run_of(lua).is_v5; }
+// true and false become 1 and nil even after redis.setresp(3).
+inline bool lacks_boolean_replies(lua_State* lua) { return run_of(lua).is_v5; }
+
+// getmetatable(_G) is false instead of a read-only table.
+inline bool hides_metatable_of_globals(lua_State* lua) { return run_of(lua).is_v5; }
+
+// The errors for a bad function name, for a command in a library's body and for a registration
+// outside it differ from those of Redis.
+inline bool has_own_library_errors(lua_State* lua) { return run_of(lua).is_v5; }
 
 // redis.sha1hex raises an error for a value that is neither a string nor a number.
 inline bool hashes_only_strings(lua_State* lua) { return run_of(lua).is_v5; }

@@ -53,4 +53,11 @@ Bytes format_number(double number) {
   return number < 0 ? "-" + format_positive(-number) : format_positive(number);
 }
 
+Bytes format_double_reply(double number) {
+  if (number == 0 && std::signbit(number)) {
+    return "-0";
+  }
+  return std::isnan(number) ? "nan" : format_number(number);
+}
+
 }  // namespace kvorum::script

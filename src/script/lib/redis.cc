@@ -6,6 +6,7 @@
 #include "script/lib/legacy_rules.h"
 #include "script/lib/lua.h"
 #include "script/lib/number.h"
+#include "script/lib/sandbox.h"
 
 namespace kvorum::script {
 namespace {
@@ -29,6 +30,9 @@ void push_formatted(lua_State* lua, double number) {
 int run_command(lua_State* lua, bool raises) {
   const StackGuard guard(lua, {.pushes = 1, .slots = 2});
   if (run_of(lua).library != nullptr) {
+    if (!legacy::has_own_library_errors(lua)) {
+      raise_missing_global(lua, raises ? "call" : "pcall");
+    }
     return raise_error(lua, "ERR a library can't run commands while it is loaded");
   }
   std::vector<ByteView> args;
@@ -122,6 +126,14 @@ bool is_function_name(ByteView name) {
   });
 }
 
+// Redis calls it a library name too.
+int raise_bad_name(lua_State* lua) {
+  return raise_error(lua,
+                     fmt::format("ERR {} names can only contain letters, numbers, or "
+                                 "underscores(_) and must be at least one character long",
+                                 legacy::has_own_library_errors(lua) ? "Function" : "Library"));
+}
+
 // The flags of the table at the top.
 void read_flags(lua_State* lua, Function& function) {
   const StackGuard guard(lua, {.pops = 1, .pushes = 1, .slots = 1});
@@ -185,6 +197,9 @@ ByteView registration_error(lua_State* lua, bool named) {
 int register_function(lua_State* lua) {
   auto* library = run_of(lua).library;
   if (library == nullptr) {
+    if (!legacy::has_own_library_errors(lua)) {
+      raise(lua, "attempt to call field 'register_function' (a nil value)");
+    }
     return raise_error(lua,
                        "ERR redis.register_function can only be called on FUNCTION LOAD command");
   }
@@ -220,9 +235,7 @@ int register_function(lua_State* lua) {
   }
   function.name = raw_text(lua, -2);
   if (!is_function_name(function.name)) {
-    return raise_error(lua,
-                       "ERR Function names can only contain letters, numbers, or underscores(_) "
-                       "and must be at least one character long");
+    return raise_bad_name(lua);
   }
   if (!lua_isfunction(lua, -1)) {
     return raise_error(lua,

@@ -7,11 +7,8 @@ namespace kvorum::script {
 namespace {
 
 // What is not there is an error, and so is a new global: it would be a forgotten `local`.
-int no_global(lua_State* lua) {
-  raise(lua, fmt::format("Script attempted to access nonexistent global variable '{}'",
-                         raw_text(lua, 2)));
-}
-int no_change(lua_State* lua) { raise(lua, "Attempt to modify a readonly table"); }
+int no_global(lua_State* lua) { raise_missing_global(lua, raw_text(lua, 2)); }
+int no_change(lua_State* lua) { raise_read_only(lua); }
 
 // Of what was raised, which is at the top.
 Bytes field_of(lua_State* lua, const char* name) {
@@ -24,6 +21,12 @@ Bytes field_of(lua_State* lua, const char* name) {
 }
 
 }  // namespace
+
+void raise_missing_global(lua_State* lua, ByteView name) {
+  raise(lua, fmt::format("Script attempted to access nonexistent global variable '{}'", name));
+}
+
+void raise_read_only(lua_State* lua) { raise(lua, "Attempt to modify a readonly table"); }
 
 void push_list(lua_State* lua, std::span<const ByteView> items) {
   const StackGuard guard(lua, {.pushes = 1, .slots = 2});
@@ -48,7 +51,8 @@ void guard_globals(lua_State* lua) {
   lua_setfield(lua, -2, "__index");
   lua_pushcfunction(lua, no_change);
   lua_setfield(lua, -2, "__newindex");
-  lua_pushboolean(lua, 0);
+  // _G also serves as the read-only table that getmetatable(_G) returns.
+  legacy::hides_metatable_of_globals(lua) ? lua_pushboolean(lua, 0) : lua_pushvalue(lua, -2);
   lua_setfield(lua, -2, "__metatable");
   lua_setmetatable(lua, -2);
   lua_pushvalue(lua, -1);

@@ -7,6 +7,8 @@ namespace kvorum::script {
 
 // Makes the globals read-only.
 void guard_globals(lua_State* lua);
+[[noreturn]] void raise_missing_global(lua_State* lua, ByteView name);
+[[noreturn]] void raise_read_only(lua_State* lua);
 // The error handler. It turns an error into a table with its source and line.
 int note_place(lua_State* lua);
 

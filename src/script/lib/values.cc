@@ -56,36 +56,54 @@ void write_array(lua_State* lua, ReplyWriter& reply, int depth) {
   }
 }
 
-bool write_string_field(lua_State* lua, const char* name, ReplyWriter& reply) {
+bool write_big_number(lua_State* lua, ReplyWriter& reply) {
   const StackGuard guard(lua, {.pops = 1, .pushes = 1, .slots = 1});
-  if (!push_field(lua, name, LUA_TSTRING)) {
+  if (!push_field(lua, "big_number", LUA_TSTRING)) {
     return false;
   }
-  reply.bulk(raw_text(lua, -1));
+  reply.big_number(error_line(lua, Bytes(raw_text(lua, -1))));
   lua_pop(lua, 1);
   return true;
 }
 
-bool write_verbatim_string(lua_State* lua, ReplyWriter& reply) {
+// The `format` of the table at the top, cut or padded to three bytes.
+Bytes verbatim_format(lua_State* lua) {
+  constexpr std::size_t kFormatBytes = 3;
   const StackGuard guard(lua, {.pops = 1, .pushes = 1, .slots = 1});
+  if (!push_field(lua, "format", LUA_TSTRING)) {
+    return "txt";
+  }
+  Bytes format(raw_text(lua, -1).substr(0, kFormatBytes));
+  format.resize(kFormatBytes, ' ');
+  lua_pop(lua, 1);
+  return format;
+}
+
+bool write_verbatim_string(lua_State* lua, ReplyWriter& reply) {
+  const StackGuard guard(lua, {.pops = 1, .pushes = 1, .slots = 2});
   if (!push_field(lua, "verbatim_string", LUA_TTABLE)) {
     return false;
   }
-  const bool written = write_string_field(lua, "string", reply);
-  lua_pop(lua, 1);
+  const auto format = verbatim_format(lua);
+  const bool written = push_field(lua, "string", LUA_TSTRING);
+  if (written) {
+    reply.verbatim(format, raw_text(lua, -1));
+  }
+  lua_pop(lua, written ? 2 : 1);
   return written;
 }
 
 void write_table(lua_State* lua, ReplyWriter& reply, int depth) {
   const StackGuard guard(lua, {.pops = 1, .pushes = 1, .slots = 1});
-  if (reply_with_line(lua, reply)) {
+  if (reply_with_line(lua, reply) || write_big_number(lua, reply) ||
+      write_verbatim_string(lua, reply)) {
     return;
   }
   if (push_field(lua, "map", LUA_TTABLE)) {
     write_pairs(lua, reply, depth, true);
   } else if (push_field(lua, "set", LUA_TTABLE)) {
     write_pairs(lua, reply, depth, false);
-  } else if (!write_string_field(lua, "big_number", reply) && !write_verbatim_string(lua, reply)) {
+  } else {
     write_array(lua, reply, depth);
   }
 }
@@ -117,10 +135,10 @@ void reply_with_scalar(lua_State* lua, ReplyWriter& reply) {
       reply.integer(whole(lua_tonumber(lua, -1)));
       break;
     case LUA_TBOOLEAN:
-      if (lua_toboolean(lua, -1) != 0) {
-        reply.integer(1);
+      if (run_of(lua).resp3 && !legacy::lacks_boolean_replies(lua)) {
+        reply.boolean(lua_toboolean(lua, -1) != 0);
       } else {
-        run_of(lua).resp3 && !legacy::replies_nil_for_false(lua) ? reply.integer(0) : reply.nil();
+        lua_toboolean(lua, -1) != 0 ? reply.integer(1) : reply.nil();
       }
       break;
     default:
@@ -137,7 +155,7 @@ bool reply_with_line(lua_State* lua, ReplyWriter& reply) {
   } else if (push_field(lua, "double", LUA_TNUMBER)) {
     const auto number = lua_tonumber(lua, -1);
     reply.real(legacy::prints_17_digits(lua) ? fmt::format("{:.17g}", number)
-                                             : format_number(number));
+                                             : format_double_reply(number));
   } else {
     return false;
   }
