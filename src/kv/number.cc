@@ -9,9 +9,9 @@
 #include <cstdlib>
 #include <cstring>
 
+#include "base/double_text.h"
 #include "base/parse.h"
 #include "base/work_containers.h"
-#include "script/lib/number.h"
 
 namespace kvorum::kv {
 namespace {
@@ -81,7 +81,7 @@ Bytes format_shortest(double value) {
 
 Bytes format_redis_double(double value) {
   work::charge(work::kLookupNs);
-  return script::format_double_reply(value);
+  return format_double_reply(value);
 }
 
 Bytes format_float(long double value) {

@@ -3,7 +3,7 @@
 find_library(LUA_LIBRARY liblua5.1-c++.a REQUIRED)
 kvorum_library(script
   SOURCES api.cc engine.cc json_options.cc launcher.cc state.cc table_guard.cc
-          lib/base.cc lib/bits.cc lib/internals.cc lib/json.cc lib/msgpack.cc lib/number.cc
+          lib/base.cc lib/bits.cc lib/internals.cc lib/json.cc lib/msgpack.cc
           lib/pattern.cc lib/redis.cc lib/sandbox.cc lib/stack_guard.cc lib/struct.cc lib/text.cc
           lib/values.cc lib/wrappers.cc
           v5/reply.cc v5/run.cc v5/steps.cc

@@ -102,7 +102,8 @@ class Tools(unittest.TestCase):
         self.assertEqual(self.client.ask("GEORADIUS", "places", 1, 2, 5, "km", "STORE", "near"), 1)
 
     def test_scores_have_no_more_digits_than_they_need(self):
-        for score in ("1.1", "0.0001", "0.00001", "1e-7", "1798249964334", "1" + "0" * 17, "1e+19", "-inf"):
+        for score in ("1.1", "0.0001", "0.00001", "1e-7", "1798249964334", "1" + "0" * 17,
+                      "1e+19", "-inf"):
             self.client.ask("ZADD", "z", score, "a")
             self.assertEqual(self.client.ask("ZSCORE", "z", "a"), score)
 

@@ -2,10 +2,10 @@
 #include <cmath>
 
 #include "base/ascii.h"
+#include "base/double_text.h"
 #include "base/sha1.h"
 #include "script/lib/legacy_rules.h"
 #include "script/lib/lua.h"
-#include "script/lib/number.h"
 #include "script/lib/sandbox.h"
 
 namespace kvorum::script {

@@ -5,8 +5,8 @@
 #include <cmath>
 #include <limits>
 
+#include "base/double_text.h"
 #include "script/lib/legacy_rules.h"
-#include "script/lib/number.h"
 #include "script/v5/script.h"
 
 namespace kvorum::script {

@@ -3,11 +3,11 @@
 
 #include "base/bytes.h"
 
-namespace kvorum::script {
+namespace kvorum {
 
 // The fewest digits that parse back to `number`. Integers up to 2^62 have no exponent.
 Bytes format_number(double number);
 // The same for a score or another double in a reply, where zero has a sign and NaN has none.
 Bytes format_double_reply(double number);
 
-}  // namespace kvorum::script
+}  // namespace kvorum

@@ -1,4 +1,4 @@
-#include "script/lib/number.h"
+#include "base/double_text.h"
 
 #include <fmt/format.h>
 
@@ -9,7 +9,7 @@
 
 #include "base/parse.h"
 
-namespace kvorum::script {
+namespace kvorum {
 namespace {
 
 // Beyond these limits, a number is written with an exponent.
@@ -60,4 +60,4 @@ Bytes format_double_reply(double number) {
   return std::isnan(number) ? "nan" : format_number(number);
 }
 
-}  // namespace kvorum::script
+}  // namespace kvorum
