@@ -344,6 +344,7 @@ MaybeError read_top(const toml::value& root, const std::string& file_name, Clust
   top.milliseconds("heartbeat_ms", 1, config.heartbeat_ms);
   top.milliseconds("request_timeout_ms", 1, config.request_timeout_ms);
   top.milliseconds("script_timeout_ms", 1, config.script_timeout_ms);
+  top.milliseconds("script_total_timeout_ms", 1, config.script_total_timeout_ms);
   top.size("script_memory_bytes", 1 << 20, INT64_MAX, config.script_memory_bytes);
   top.size("max_value_bytes", 1, static_cast<std::int64_t>(kMaxValueBytes), config.max_value_bytes);
   top.size("reserve_bytes", 0, INT64_MAX, config.reserve_bytes);
@@ -499,15 +500,15 @@ std::string format_config(const ClusterConfig& config) {
   if (config.databases > 1) {
     out += fmt::format("databases = {}\n", config.databases);
   }
-  if (config.command_memory_bytes) {
-    out += fmt::format("command_memory_bytes = {}\n", *config.command_memory_bytes);
-  }
-  if (config.script_timeout_ms) {
-    out += fmt::format("script_timeout_ms = {}\n", *config.script_timeout_ms);
-  }
-  if (config.script_memory_bytes) {
-    out += fmt::format("script_memory_bytes = {}\n", *config.script_memory_bytes);
-  }
+  const auto add_if_set = [&out](const char* key, const auto& number) {
+    if (number) {
+      out += fmt::format("{} = {}\n", key, *number);
+    }
+  };
+  add_if_set("command_memory_bytes", config.command_memory_bytes);
+  add_if_set("script_timeout_ms", config.script_timeout_ms);
+  add_if_set("script_total_timeout_ms", config.script_total_timeout_ms);
+  add_if_set("script_memory_bytes", config.script_memory_bytes);
   if (config.maxmemory_clients) {
     out += fmt::format("maxmemory_clients = {}\n", *config.maxmemory_clients);
   }

@@ -50,6 +50,7 @@ struct ClusterConfig {
   std::int64_t heartbeat_ms = 50;
   std::int64_t request_timeout_ms = 5000;
   std::optional<std::int64_t> script_timeout_ms;
+  std::optional<std::int64_t> script_total_timeout_ms;
   std::optional<std::uint64_t> script_memory_bytes;
   std::uint64_t max_value_bytes = std::uint64_t{16} << 20;
   std::uint64_t reserve_bytes = std::uint64_t{64} << 20;

@@ -410,7 +410,7 @@ std::uint64_t Machine::script_steps() const { return state_->scripts.steps; }
 Generation Machine::generation() const { return state_->generation; }
 
 std::size_t Machine::memory_bytes() const {
-  auto bytes = state_->table.memory_bytes();
+  auto bytes = state_->table.memory_bytes() + state_->scripts.loaded_bytes();
   for (const auto& rows : state_->garbage) {
     bytes += rows.memory_bytes();
   }

@@ -40,7 +40,7 @@ using MakeTranslate = std::function<Translate(ByteView rights, std::size_t max_v
 
 // Whatever is configured, a command may take so many values of the maximum size.
 inline constexpr std::size_t kMinCommandValues = 4;
-Error over_memory_limit(std::size_t limit);
+Error over_memory_limit(std::size_t limit, bool names_setting = true);
 
 class ScriptDirectory;
 class Scripts;
@@ -62,12 +62,17 @@ struct Options {
   MakeTranslate translate = {};                       // without it scripts have no commands
   // Returns what `translate` has denied since the last call, in a form that can be concatenated.
   std::function<Bytes()> take_denials = {};
-  std::size_t script_memory_bytes = std::size_t{256} << 20;  // live Lua objects of one script
+  std::optional<std::size_t> script_memory_bytes = {};  // see script_memory_limit()
   const Subscribers* subscribers = nullptr;
   // Whether maxmemory is reached, and nothing can be evicted, if the partition has this logical
   // size. Only an evaluation consults it.
   std::function<bool(PartitionId, std::uint64_t bytes)> is_out_of_memory = {};
 };
+
+// The limit on the live Lua objects of one script, and on all loaded scripts and libraries.
+std::size_t script_memory_limit(const Options& options);
+// The name of the setting that has to be raised for more.
+ByteView script_memory_setting(const Options& options);
 
 // Who wants to know what happens while entries are applied. Called in the order of the log.
 class Observer {
@@ -140,6 +145,8 @@ class Machine {
   // applies nothing. Clients are opened by kOpenClient.
   void apply(const Entry& entry, Observer& observer);
   void set_listener(KeyListener* listener);
+  // Adopts command_memory_bytes and script_memory_bytes, which can change while a node runs.
+  void set_memory_limits(const Options& options);
 
   // Turns the first runs of the batch into entries whose evaluated commands are replaced by their
   // effects (docs/internals/evaluation.md, "Evaluation"). The state is the same afterwards. Returns

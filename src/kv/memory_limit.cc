@@ -6,6 +6,7 @@
 #include "kv/commands/execute.h"
 #include "kv/legacy/rules.h"
 #include "kv/state.h"
+#include "model/limit_advice.h"
 #include "model/transaction.h"
 
 namespace kvorum::kv {
@@ -24,9 +25,29 @@ std::size_t offset_in(const Elements& elements, std::size_t index) {
 
 }  // namespace
 
-Error over_memory_limit(std::size_t limit) {
+Error over_memory_limit(std::size_t limit, bool names_setting) {
   return {ErrorCode::kGeneric,
-          fmt::format("this command needs more than {} bytes of memory; nothing was done", limit)};
+          fmt::format("this command needs more than {} bytes of memory; nothing was done{}", limit,
+                      names_setting ? raise_advice("command_memory_bytes") : "")};
+}
+
+// With its garbage a script can take twice its live objects, so the default is half of the limit
+// per command. Small nodes keep the 256 MiB of earlier releases.
+std::size_t script_memory_limit(const Options& options) {
+  constexpr std::size_t kMinDefaultBytes = std::size_t{256} << 20;
+  const auto per_command = options.command_memory_bytes;
+  return std::min(options.script_memory_bytes.value_or(std::max(per_command / 2, kMinDefaultBytes)),
+                  per_command);
+}
+
+ByteView script_memory_setting(const Options& options) {
+  return script_memory_limit(options) < options.command_memory_bytes ? "script_memory_bytes"
+                                                                     : "command_memory_bytes";
+}
+
+void Machine::set_memory_limits(const Options& options) {
+  state_->options.command_memory_bytes = options.command_memory_bytes;
+  state_->options.script_memory_bytes = options.script_memory_bytes;
 }
 
 bool Machine::exceeds(const Command& command, std::size_t bytes) const {
@@ -65,7 +86,9 @@ MemoryScope::MemoryScope(const Command& command, const Table& table, ReplyWriter
              : outer_ != nullptr          ? outer_->limit_
                                           : SIZE_MAX),
       exact_(command.memory_limit_kb != 0 ? !legacy::estimates_reply_size(command)
-                                          : outer_ != nullptr && outer_->exact_) {}
+                                          : outer_ != nullptr && outer_->exact_),
+      names_setting_(command.memory_limit_kb != 0 ? !legacy::omits_memory_setting(command)
+                                                  : outer_ != nullptr && outer_->names_setting_) {}
 
 MemoryScope::~MemoryScope() {
   table_.memory_scope() = outer_;
@@ -103,7 +126,7 @@ bool MemoryScope::reserve(const MemoryNeed& need) {
   if (!fits(need)) {
     need_ = {};
     refused_ = true;
-    reply_.error(over_memory_limit(limit_));
+    reply_.error(over_memory_limit(limit_, names_setting_));
     return false;
   }
   need_.working = std::max(need_.working, need.working);

@@ -62,6 +62,7 @@ class MemoryScope {
   MemoryScope* outer_;
   std::size_t limit_;
   bool exact_;
+  bool names_setting_;
   bool refused_ = false;
   MemoryNeed need_;
   // Of a transaction's finished commands. Reads may differ between replicas (SCAN, geospatial

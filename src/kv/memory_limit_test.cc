@@ -109,9 +109,9 @@ class MemoryLimit : public testing::TestWithParam<bool> {
     return log_.apply(*entry.payload);
   }
 
-  void expect_refusal_only(const Bytes& command) {
+  void expect_refusal_only(const Bytes& command, const Bytes& advice = "") {
     const auto digest = machine_.digest();
-    EXPECT_EQ(apply(command).substr(0, 100), kRefusal);
+    EXPECT_EQ(apply(command).substr(0, 200), kRefusal + advice);
     EXPECT_EQ(machine_.digest(), digest);
   }
 
@@ -219,7 +219,7 @@ TEST_P(MemoryLimit, RepliesCountAtTheirRealSizeInNewEntriesOnly) {
                           "XREAD STREAMS fields 0", "XAUTOCLAIM uneven g d 0 0 COUNT 1",
                           "GEOPOS place" + repeat(" m", 2000)}) {
     SCOPED_TRACE(line.substr(0, 30));
-    expect_refusal_only(exact(line));
+    expect_refusal_only(exact(line), ". To raise the limit, use CONFIG SET command_memory_bytes");
     EXPECT_EQ(apply(encoded(line)).front(), '[');
   }
   EXPECT_EQ(apply(exact("XPENDING owned g - + 2")).front(), '[');

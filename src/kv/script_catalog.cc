@@ -1,6 +1,7 @@
 #include "kv/script_catalog.h"
 
 #include <map>
+#include <utility>
 #include <vector>
 
 #include "kv/commands/execute.h"
@@ -8,24 +9,72 @@
 #include "kv/opcodes.h"
 #include "kv/scripts.h"
 #include "model/calls.h"
+#include "model/limit_advice.h"
 
 namespace kvorum::kv {
 namespace {
 
 constexpr std::uint8_t kCheckedLibraryFormat = 1;  // a plain text begins with '#'
 
-void catalog_script(const Command& command, const WriteStep& step) {
-  if (step.scripts.find(command.args[0]) == nullptr) {
-    step.scripts.keep(Bytes(command.args[0]), command.args[1], step.version);
-    step.scripts.next_revision();
+std::size_t max_libraries(const Command& command) {
+  return legacy::has_fixed_code_limits(command) ? Scripts::kMostLibraries : SIZE_MAX;
+}
+
+// Whether the command may make the loaded code take that many bytes. Shrinking it always works.
+Result<void> check_loaded_bytes(const Command& command, const Scripts& scripts, std::size_t bytes) {
+  if (legacy::has_fixed_code_limits(command) || bytes <= scripts.loaded_bytes() ||
+      std::cmp_less_equal(bytes, command.number2)) {
+    return {};
   }
-  step.reply.bulk(command.args[0]);
+  return fail(ErrorCode::kOom,
+              "loaded scripts and libraries would take more than {} bytes; remove some with SCRIPT "
+              "FLUSH or FUNCTION DELETE{}",
+              command.number2, raise_advice("script_memory_bytes (at most command_memory_bytes)"));
+}
+
+void catalog_script(const Command& command, const WriteStep& step) {
+  auto& scripts = step.scripts;
+  const Bytes id(command.args[0]);
+  const auto text = command.args[1];
+  if (legacy::has_fixed_code_limits(command)) {
+    if (scripts.find(id) == nullptr) {
+      scripts.keep(id, text, step.version);
+      scripts.next_revision();
+    }
+  } else if (!scripts.is_pinned(id)) {
+    const auto bytes = scripts.loaded_bytes() + Scripts::loaded_size(text);
+    if (const auto fits = check_loaded_bytes(command, scripts, bytes); !fits) {
+      return step.reply.error(fits.error());
+    }
+    scripts.pin(id, text);
+    scripts.next_revision();
+  }
+  step.reply.bulk(id);
+}
+
+// 0 if there is no such library.
+std::size_t size_of_library(const Scripts& scripts, ByteView name) {
+  const auto found = scripts.libraries().find(name);
+  return found == scripts.libraries().end()
+             ? 0
+             : Scripts::loaded_size(*found->second.text, found->second.content);
+}
+
+Result<Bytes> add_to_catalog(const Command& command, Scripts& scripts) {
+  auto library = CheckedLibrary::decode(command.args[0]);
+  if (!library) {
+    return fail(ErrorCode::kGeneric, "malformed command");
+  }
+  const auto bytes = scripts.loaded_bytes() - size_of_library(scripts, library->content.name) +
+                     Scripts::loaded_size(library->text, library->content);
+  if (const auto fits = check_loaded_bytes(command, scripts, bytes); !fits) {
+    return tl::unexpected(fits.error());
+  }
+  return scripts.add_library(std::move(*library), command.has(kIfPresent), max_libraries(command));
 }
 
 void catalog_library(const Command& command, const WriteStep& step) {
-  auto library = CheckedLibrary::decode(command.args[0]);
-  const auto name = library ? step.scripts.add_library(std::move(*library), command.has(kIfPresent))
-                            : fail(ErrorCode::kGeneric, "malformed command");
+  const auto name = add_to_catalog(command, step.scripts);
   if (!name) {
     return step.reply.error(name.error());
   }
@@ -59,8 +108,11 @@ void remove_from_catalog(const Command& command, const WriteStep& step) {
 }
 
 // Whether the libraries can all be added.
-Result<void> check_restore(const std::vector<CheckedLibrary>& added, RestorePolicy policy,
+Result<void> check_restore(const Command& command, const std::vector<CheckedLibrary>& added,
                            const Scripts& scripts) {
+  const auto policy = static_cast<RestorePolicy>(command.number);
+  const bool flushes = policy == RestorePolicy::kFlush;
+  auto bytes = scripts.loaded_bytes() - (flushes ? scripts.library_bytes() : 0);
   std::map<ByteView, const script::Library*> result;
   for (const auto& library : added) {
     const auto& name = library.content.name;
@@ -68,13 +120,15 @@ Result<void> check_restore(const std::vector<CheckedLibrary>& added, RestorePoli
         (policy == RestorePolicy::kAppend && scripts.libraries().contains(name))) {
       return fail(ErrorCode::kGeneric, "Library {} already exists", name);
     }
+    bytes += Scripts::loaded_size(library.text, library.content);
+    bytes -= flushes ? 0 : size_of_library(scripts, name);
   }
   for (const auto& [name, library] : scripts.libraries()) {
-    if (policy != RestorePolicy::kFlush) {
+    if (!flushes) {
       result.emplace(name, &library.content);
     }
   }
-  if (result.size() > Scripts::kMostLibraries) {
+  if (result.size() > max_libraries(command)) {
     return fail(ErrorCode::kGeneric, "at most {} libraries fit", Scripts::kMostLibraries);
   }
   std::set<ByteView> functions;
@@ -85,7 +139,7 @@ Result<void> check_restore(const std::vector<CheckedLibrary>& added, RestorePoli
       }
     }
   }
-  return {};
+  return check_loaded_bytes(command, scripts, bytes);
 }
 
 void restore_libraries(const Command& command, const WriteStep& step) {
@@ -99,7 +153,7 @@ void restore_libraries(const Command& command, const WriteStep& step) {
     }
     added.push_back(std::move(*library));
   }
-  if (const auto fits = check_restore(added, policy, scripts); !fits) {
+  if (const auto fits = check_restore(command, added, scripts); !fits) {
     return step.reply.error(fits.error());
   }
   if (policy == RestorePolicy::kFlush) {
@@ -109,7 +163,7 @@ void restore_libraries(const Command& command, const WriteStep& step) {
     scripts.drop_library(library.content.name);
   }
   for (auto& library : added) {
-    const auto name = scripts.add_library(std::move(library), false);
+    const auto name = scripts.add_library(std::move(library), false, max_libraries(command));
     CHECK(name.has_value(), "check_restore() has accepted it");
   }
   auto& state = scripts.next_revision();

@@ -60,6 +60,58 @@ TEST(ScriptCatalog, OldLibrariesAreStoredWithMetadataOnlyAtVersion6) {
   EXPECT_EQ(reload(*store, {}).state_digest(), machine.state_digest());
 }
 
+// As a node logs it from cluster version 7 on.
+Spec limited(Op op, std::vector<Bytes> args, std::int64_t max_bytes) {
+  return {op, std::move(args), kVersion7, 0, max_bytes};
+}
+
+TEST(ScriptCatalog, OnlyScriptsOfOldEntriesAreEvicted) {
+  Machine machine(kTestPartition, {});
+  TestLog log(machine);
+  log.run({Op::kCatalogScript, {"old", "("}});
+  log.run({Op::kCatalogScript, {"again", "("}});
+  log.run(limited(Op::kCatalogScript, {"again", "("}, 1 << 20));
+  for (std::size_t i = 0; i < Scripts::kMostTexts; ++i) {
+    log.run({Op::kCatalogScript, {std::to_string(i), "("}});
+  }
+  EXPECT_EQ(machine.scripts().find("old"), nullptr);
+  EXPECT_NE(machine.scripts().find("again"), nullptr);
+  EXPECT_NE(machine.scripts().find("0"), nullptr);
+}
+
+TEST(ScriptCatalog, LoadedCodeIsLimitedOnlyByItsSizeAlsoAfterARestart) {
+  Machine machine(kTestPartition, {});
+  TestLog log(machine);
+  for (int i = 0; i < 1100; ++i) {
+    const auto name = std::to_string(i);
+    log.run(limited(Op::kCatalogScript, {name, "("}, 1 << 30));
+    log.run(limited(Op::kCatalogLibrary, {checked(name, name)}, 1 << 30));
+  }
+  const auto store = store::open_mem();
+  checkpoint(machine, *store);
+  auto reopened = reload(*store, {});
+  EXPECT_EQ(reopened.state_digest(), machine.state_digest());
+  EXPECT_EQ(reopened.scripts().loaded_bytes(), machine.scripts().loaded_bytes());
+  EXPECT_TRUE(reopened.scripts().is_pinned("0"));
+  EXPECT_EQ(reopened.scripts().libraries().size(), 1100U);
+
+  const auto full = static_cast<std::int64_t>(machine.scripts().loaded_bytes());
+  const auto digest = machine.scripts().digest();
+  auto restore = limited(Op::kCatalogRestore, {"", checked("new", "new")}, full);
+  restore.number = static_cast<std::int64_t>(RestorePolicy::kAppend);
+  for (const auto& spec : {limited(Op::kCatalogScript, {"new", "("}, full),
+                           limited(Op::kCatalogLibrary, {checked("new", "new")}, full), restore}) {
+    EXPECT_THAT(log.run(spec), testing::StartsWith("-OOM loaded scripts and libraries"));
+  }
+  EXPECT_EQ(machine.scripts().digest(), digest);
+  EXPECT_EQ(log.run(limited(Op::kCatalogScript, {"0", "("}, full)), "\"0\"");
+  restore.number = static_cast<std::int64_t>(RestorePolicy::kFlush);
+  EXPECT_EQ(log.run(restore), "OK");
+  log.run(removal(Removal::kLibraries, {""}));
+  log.run(removal(Removal::kScripts, {""}));
+  EXPECT_EQ(machine.scripts().loaded_bytes(), 0U);
+}
+
 struct TwoDatabases final : ScriptDirectory {
   const Scripts& catalog() const override { return group0.scripts(); }
   bool covers(PartitionId) const override { return true; }

@@ -21,28 +21,72 @@ SharedBytes Scripts::find(ByteView id) const {
   return found == texts_.end() ? nullptr : found->second.text;
 }
 
-void Scripts::keep(const Bytes& id, ByteView text, Version version) {
-  if (text.size() > kLongest) {
+void Scripts::keep(const Bytes& id, ByteView text, Version version, std::size_t max_bytes) {
+  if (text.size() > max_bytes) {
     return;
   }
-  while (!texts_.empty() && (texts_.size() >= kMostTexts || bytes_ + text.size() > kMostBytes)) {
+  while (cached_texts_ > 0 &&
+         (cached_texts_ >= kMostTexts || cached_bytes_ + text.size() > kMostBytes)) {
     const auto oldest = std::min_element(
         texts_.begin(), texts_.end(),
         [](const auto& a, const auto& b) { return a.second.version < b.second.version; });
-    bytes_ -= oldest->second.text->size();
     gone_.push_back(kText + oldest->first);
-    texts_.erase(oldest);
+    erase_text(oldest->first);
   }
-  bytes_ += text.size();
-  texts_[id] = {version, share(Bytes(text))};
+  add_text(id, {version, share(Bytes(text))});
   last_kept_ = version.index();
+}
+
+void Scripts::pin(const Bytes& id, ByteView text) { add_text(id, {kPinned, share(Bytes(text))}); }
+
+bool Scripts::is_pinned(ByteView id) const {
+  const auto found = texts_.find(id);
+  return found != texts_.end() && found->second.version == kPinned;
+}
+
+std::size_t Scripts::loaded_size(ByteView text, const script::Library& content) {
+  // Also keeps the number of scripts low enough for digests and checkpoints, which visit all.
+  constexpr std::size_t kEntryBytes = 1024;
+  constexpr std::size_t kFunctionBytes = 256;
+  constexpr std::size_t kFlagBytes = 64;
+  auto bytes = kEntryBytes + text.size();
+  for (const auto& function : content.functions) {
+    bytes += kFunctionBytes + 2 * function.name.size() + function.description.size() +
+             kFlagBytes * function.flags.size();
+  }
+  return bytes;
+}
+
+void Scripts::add_text(const Bytes& id, Text text) {
+  erase_text(id);
+  if (text.version == kPinned) {
+    pinned_bytes_ += loaded_size(*text.text);
+  } else {
+    ++cached_texts_;
+    cached_bytes_ += text.text->size();
+  }
+  texts_.emplace(id, std::move(text));
+}
+
+void Scripts::erase_text(ByteView id) {
+  const auto found = texts_.find(id);
+  if (found == texts_.end()) {
+    return;
+  }
+  if (const auto& text = found->second; text.version == kPinned) {
+    pinned_bytes_ -= loaded_size(*text.text);
+  } else {
+    --cached_texts_;
+    cached_bytes_ -= text.text->size();
+  }
+  texts_.erase(found);
 }
 
 void Scripts::forget_texts() {
   for (const auto& [id, text] : std::exchange(texts_, {})) {
     gone_.push_back(kText + id);
   }
-  bytes_ = 0;
+  cached_texts_ = cached_bytes_ = pinned_bytes_ = 0;
 }
 
 bool Scripts::FunctionOrder::operator()(ByteView a, ByteView b) const {
@@ -68,13 +112,14 @@ Result<Bytes> Scripts::add_library(ByteView text, bool may_replace) {
   return add_library({id, text, std::move(*content)}, may_replace);
 }
 
-Result<Bytes> Scripts::add_library(CheckedLibrary library, bool may_replace) {
+Result<Bytes> Scripts::add_library(CheckedLibrary library, bool may_replace,
+                                   std::size_t max_libraries) {
   auto name = library.content.name;
   if (libraries_.contains(name) && !may_replace) {
     return fail(ErrorCode::kGeneric, "Library '{}' already exists", name);
   }
-  if (!libraries_.contains(name) && libraries_.size() >= kMostLibraries) {
-    return fail(ErrorCode::kGeneric, "there are {} libraries: no more fit", kMostLibraries);
+  if (!libraries_.contains(name) && libraries_.size() >= max_libraries) {
+    return fail(ErrorCode::kGeneric, "there are {} libraries: no more fit", max_libraries);
   }
   for (const auto& function : library.content.functions) {
     if (const auto* in = find_function(function.name); in != nullptr && in->content.name != name) {
@@ -86,6 +131,7 @@ Result<Bytes> Scripts::add_library(CheckedLibrary library, bool may_replace) {
   for (const auto& function : library.content.functions) {
     library_of_function_[function.name] = shared_name;
   }
+  library_bytes_ += loaded_size(library.text, library.content);
   libraries_[name] = {Bytes(library.id), share(Bytes(library.text)), std::move(library.content)};
   return name;
 }
@@ -95,6 +141,7 @@ void Scripts::erase_library(ByteView name) {
     for (const auto& function : found->second.content.functions) {
       library_of_function_.erase(function.name);
     }
+    library_bytes_ -= loaded_size(*found->second.text, found->second.content);
     libraries_.erase(found);
   }
 }
@@ -231,7 +278,7 @@ bool Scripts::load(ByteView row_key, ByteView value) {
   if (row_key.starts_with(kLibrary)) {
     erase_library(name);
     const auto checked = CheckedLibrary::decode(value);
-    const auto added = checked ? add_library(*checked, false) : add_library(value, false);
+    const auto added = checked ? add_library(*checked, false, SIZE_MAX) : add_library(value, false);
     if (added) {
       libraries_[name].dirty = false;
       libraries_[name].stored_with_metadata = checked.has_value();
@@ -239,9 +286,7 @@ bool Scripts::load(ByteView row_key, ByteView value) {
     return added && *added == name;
   }
   const Version version{reader.fixed<std::uint64_t>()};
-  const auto text = reader.rest();
-  bytes_ += text.size();
-  texts_[name] = {version, share(Bytes(text)), false};
+  add_text(name, {version, share(Bytes(reader.rest())), false});
   return reader.ok();
 }
 

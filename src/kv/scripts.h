@@ -17,9 +17,10 @@ namespace kvorum::kv {
 
 class Scripts {
  public:
-  // Of the texts together; above, the oldest go, and who still wants one gives it again.
+  // Of the cached scripts together. Beyond either limit, the oldest are evicted.
   static constexpr std::size_t kMostBytes = std::size_t{8} << 20;
   static constexpr std::size_t kMostTexts = 1024;
+  // Only for legacy::has_fixed_code_limits().
   static constexpr std::size_t kLongest = std::size_t{1} << 20;
   static constexpr std::size_t kMostLibraries = 256;
 
@@ -33,7 +34,16 @@ class Scripts {
 
   // By its SHA-1, in any case; null: not known.
   SharedBytes find(ByteView id) const;
-  void keep(const Bytes& id, ByteView text, Version version);
+  // Caches a script that is not known yet, unless it is longer than `max_bytes`.
+  void keep(const Bytes& id, ByteView text, Version version, std::size_t max_bytes = kLongest);
+  // Stores a script that only SCRIPT FLUSH removes.
+  void pin(const Bytes& id, ByteView text);
+  bool is_pinned(ByteView id) const;
+  // The memory that pinned scripts and libraries take. Log entries are refused by these formulas,
+  // so they cannot change.
+  std::size_t loaded_bytes() const { return pinned_bytes_ + library_bytes_; }
+  std::size_t library_bytes() const { return library_bytes_; }
+  static std::size_t loaded_size(ByteView text, const script::Library& content = {});
   void forget_texts();
   // The entry that last cached a text in this process.
   Index last_kept() const { return last_kept_; }
@@ -50,7 +60,8 @@ class Scripts {
   const Library* find_function(ByteView name) const;
   // Answers its name.
   Result<Bytes> add_library(ByteView text, bool may_replace);
-  Result<Bytes> add_library(CheckedLibrary library, bool may_replace);
+  Result<Bytes> add_library(CheckedLibrary library, bool may_replace,
+                            std::size_t max_libraries = kMostLibraries);
   bool drop_library(ByteView name);
   void drop_libraries();
 
@@ -97,8 +108,9 @@ class Scripts {
   static constexpr const char* kLibrary = "f";
   static constexpr const char* kMoment = "t";
   static constexpr const char* kCatalog = "tc";
+  static constexpr Version kPinned{UINT64_MAX};
   struct Text {
-    Version version;
+    Version version;  // of the command that cached it, or kPinned
     SharedBytes text;
     bool dirty = true;
   };
@@ -107,12 +119,17 @@ class Scripts {
   template <class Visit>
   void search(Visit visit) const;
   void erase_library(ByteView name);
+  void add_text(const Bytes& id, Text text);
+  void erase_text(ByteView id);
 
   const ScriptDirectory* directory_;
   CatalogState catalog_;
   bool catalog_dirty_ = false;
   std::map<Bytes, Text, std::less<>> texts_;
-  std::size_t bytes_ = 0;
+  std::size_t cached_texts_ = 0;  // that are not pinned
+  std::size_t cached_bytes_ = 0;
+  std::size_t pinned_bytes_ = 0;
+  std::size_t library_bytes_ = 0;
   Index last_kept_;
   std::map<Bytes, Library, std::less<>> libraries_;
   // Keeps names together that differ only in case, with capitals first.

@@ -56,7 +56,8 @@ enum class Op : std::uint8_t {
   kUserOnce = 29,     // as kOnce
   kCacheScript = 30,  // an effect: args SHA-1, text
   kScriptTime = 31,   // an effect: a script has read TIME
-  // The script catalog (kv/script_catalog.h). `old` names a library of version 5 to retire.
+  // The script catalog (kv/script_catalog.h). `old` names a library of version 5 to retire. With
+  // kVersion7, number2 of the three that add code limits the size of all loaded code.
   kCatalogScript = 34,   // args SHA-1, text
   kCatalogLibrary = 35,  // args CheckedLibrary [old]; flag kIfPresent: it may replace one
   kCatalogRemove = 36,   // args name [old ...]; number = a Removal, number2 = the next partition
@@ -93,6 +94,7 @@ enum class Op : std::uint8_t {
   kIntegrity = 89,   // args header data; only between nodes (node/ordered/integrity_message.h)
   kLongReply = 90,   // args name, reply; only between nodes (node/ordered/long_replies.h)
   kKillScript = 91,  // no args; the nodes handle it
+  kProgress = 120,   // no args; only between nodes (node/ordered/progress.h)
   kRelay = 95,       // only between nodes, with its own encoding (node/pubsub/relay_format.h)
   // Only between nodes (node/blocking/messages.h); args body.
   kWaitUpdate = 102,
@@ -121,6 +123,11 @@ constexpr bool opens_or_closes_client(Op op) {
 }
 
 constexpr bool changes_scripts(Op op) { return op >= Op::kLoadScript && op <= Op::kDropLibraries; }
+// Whether it loads or caches scripts or libraries.
+constexpr bool adds_code(Op op) {
+  return op == Op::kLoadScript || op == Op::kLoadLibrary || op == Op::kCacheScript ||
+         op == Op::kCatalogScript || op == Op::kCatalogLibrary || op == Op::kCatalogRestore;
+}
 
 constexpr bool is_transaction(Op op) {
   return op == Op::kExec || op == Op::kExecWatched || op == Op::kExecRead || op == Op::kEffects;
@@ -198,7 +205,7 @@ void limit_memory(Command& command, std::size_t bytes);
 inline void mark_version7(Command& command) {
   const auto op = command.op;
   if (op == Op::kCall || op == Op::kAsk || op == Op::kAppend || op == Op::kSetRange ||
-      op == Op::kLoadLibrary || command.memory_limit_kb != 0) {
+      command.memory_limit_kb != 0 || adds_code(op)) {
     command.flags |= kVersion7;
   }
 }

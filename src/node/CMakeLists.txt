@@ -44,6 +44,7 @@ kvorum_library(node
           ordered/repair_target.cc ordered/snapshot_receiver.cc ordered/voter_recovery.cc
           ordered/scan_scheduler.cc ordered/transfer_queue.cc
           ordered/watches.cc ordered/write.cc ordered/write_replies.cc
+          cluster/limit_settings.cc ordered/progress.cc ordered/script_timer.cc
           cluster/client_memory_setting.cc cluster/settings.cc cluster/value_limit.cc
           pubsub/batch_stream.cc pubsub/cluster_subscribers.cc pubsub/dispatch_hooks.cc
           pubsub/logged_messages.cc pubsub/module.cc pubsub/relay.cc pubsub/relay_format.cc
@@ -88,7 +89,7 @@ kvorum_library(node
         ordered/catch_up_test.cc ordered/integrity_parts_test.cc ordered/partition_test.cc
         ordered/evaluation_parts_test.cc tests/evaluation_test.cc tests/long_scripts_test.cc
         ordered/transfer_queue_test.cc tests/pacing_test.cc tests/policy_test.cc
-        tests/checkpoint_test.cc
+        tests/checkpoint_test.cc tests/script_limits_test.cc
         pubsub/pubsub_parts_test.cc tests/subscription_test.cc tests/command_table_test.cc
         query/query_server_test.cc
         resources/budgets_test.cc tests/client_memory_test.cc

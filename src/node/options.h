@@ -64,7 +64,9 @@ struct Options {
   Duration election_timeout = 300ms;
   Duration heartbeat = 50ms;
   Duration request_timeout = 5s;
-  Duration script_timeout = 4s;
+  // A hard limit. Without it, see node/ordered/script_timer.h.
+  std::optional<Duration> script_timeout;
+  Duration script_total_timeout = 60s;
   Duration work_slice{Fiber::kSliceNs};  // estimated work after which a partition yields
   Duration checkpoint_interval = 15s;    // between writes of changed rows to disk
   // A checkpoint of this size bypasses the log's write. A smaller one delays that write no more
@@ -113,6 +115,13 @@ struct Options {
   Observer* observer = nullptr;  // optional; must outlive the node
   // Receives the maximum value size when the cluster settings change, for the request parsers.
   std::function<void(std::size_t)> on_value_limit;
+  // The same for kv.command_memory_bytes.
+  std::function<void(std::size_t)> on_command_memory;
+
+  // A script that changes nothing ends in time for its client to hear why.
+  Duration default_script_timeout() const { return request_timeout / 5 * 4; }
+  // Between two reports of progress. Shorter work is not reported.
+  Duration progress_interval() const { return request_timeout / 10; }
 };
 
 enum class LogLevel : std::uint8_t { kDebug, kInfo, kWarn, kError };

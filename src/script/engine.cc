@@ -139,9 +139,12 @@ class Interpreter {
       return {End::kStopped, {}};
     }
     if (stop == State::Stop::kMemory) {
-      error = fmt::format("ERR the script took more than {} bytes, and nothing of it was done",
-                          memory_limit);
-    } else if (stop == State::Stop::kStackCheck) {
+      return {End::kFailed,
+              fmt::format("ERR the script took more than {} bytes, and nothing of it was done",
+                          memory_limit),
+              true};
+    }
+    if (stop == State::Stop::kStackCheck) {
       error = stack_check_error(state_.failed_stack_check);
     }
     return error.empty() ? Outcome() : failure(std::move(error));

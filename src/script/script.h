@@ -51,6 +51,7 @@ enum class End : std::uint8_t {
 struct Outcome {
   End end = End::kReplied;
   Bytes error;  // kFailed: with its code
+  bool exceeded_memory = false;
 };
 
 // `memory_limit` applies to live memory, and separately to the reply. With garbage, a run can take

@@ -286,7 +286,10 @@ RequestParser::Step RequestParser::read_bulk_size() {
   }
   at_ = end;
   bulk_size_ = size;
-  if (static_cast<std::uint64_t>(size) <= limits_.payload_bytes && is_at_payload()) {
+  const bool fits_payload = static_cast<std::uint64_t>(size) <= limits_.payload_bytes ||
+                            (limits_.raised_payload_bytes &&
+                             static_cast<std::uint64_t>(size) <= limits_.raised_payload_bytes());
+  if (fits_payload && is_at_payload()) {
     exempt_bytes_ = static_cast<std::size_t>(size);
   } else if (static_cast<std::uint64_t>(size) > limits_.bulk_bytes) {
     if (!limits_.raised_bulk_bytes ||

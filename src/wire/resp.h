@@ -30,6 +30,7 @@ struct RequestLimits {
   std::size_t payload_bytes = 0;
   // Returns bulk_bytes as it is now, if that can be raised. Called only for a longer argument.
   std::function<std::size_t()> raised_bulk_bytes = nullptr;
+  std::function<std::size_t()> raised_payload_bytes = nullptr;  // the same for payload_bytes
 };
 
 // The complete requests at the start of some bytes (resp_scanner.h).

@@ -214,6 +214,12 @@ TEST(Request, OnlyThePayloadOfRestoreMayExceedTheOtherLimits) {
                 command({"RESTORE", payload, "0", "p"}) + command({"HSET", "k", "f", payload}),
             limits, 7),
       ElementsAre("restore|k|0|" + payload + "|REPLACE", refused, refused, refused));
+  auto raised = limits;
+  raised.raised_payload_bytes = [] { return 301; };
+  EXPECT_THAT(parse(command({"RESTORE", "k", "0", payload + "p"}) +
+                        command({"RESTORE", "k", "0", payload + "pp"}),
+                    raised, 7),
+              ElementsAre("RESTORE|k|0|" + payload + "p", refused));
 }
 
 TEST(Request, ADrainedArgumentIsNotHeld) {

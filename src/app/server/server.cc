@@ -115,11 +115,13 @@ node::Options node_options(const ClusterConfig& config, const NodeConfig& self,
   options.election_timeout = milliseconds(config.election_timeout_ms);
   options.heartbeat = milliseconds(config.heartbeat_ms);
   options.request_timeout = milliseconds(config.request_timeout_ms);
-  // By default a script ends in time for its client to hear why.
-  options.script_timeout = config.script_timeout_ms ? milliseconds(*config.script_timeout_ms)
-                                                    : options.request_timeout / 5 * 4;
-  options.kv.script_memory_bytes =
-      config.script_memory_bytes.value_or(options.kv.script_memory_bytes);
+  if (config.script_timeout_ms) {
+    options.script_timeout = milliseconds(*config.script_timeout_ms);
+  }
+  if (config.script_total_timeout_ms) {
+    options.script_total_timeout = milliseconds(*config.script_total_timeout_ms);
+  }
+  options.kv.script_memory_bytes = config.script_memory_bytes;
   options.memory_budget = config.memory_budget_bytes.value_or(0);
   options.kv.max_value_bytes = config.max_value_bytes;
   options.kv.command_memory_bytes = command_memory_bytes(config);
@@ -135,9 +137,16 @@ node::Options node_options(const ClusterConfig& config, const NodeConfig& self,
   return options;
 }
 
+// The sizes that CONFIG SET has raised. The node stores them, and the parsers of all threads load
+// them.
+struct RaisedSizes {
+  std::atomic<std::size_t> value_bytes = 0;
+  std::atomic<std::size_t> payload_bytes = 0;
+};
+
 net::ServerOptions server_options(const ServerFlags& flags, const ClusterConfig& config,
                                   const NodeConfig& self, const node::Identity& identity,
-                                  std::function<std::size_t()> value_limit) {
+                                  const std::shared_ptr<RaisedSizes>& raised) {
   constexpr std::size_t kRequestOverhead = std::size_t{1} << 20;
   net::ServerOptions options;
   options.cluster = config.cluster;
@@ -153,7 +162,8 @@ net::ServerOptions server_options(const ServerFlags& flags, const ClusterConfig&
   options.io_threads = config.io_threads.value_or(0);
   auto& requests = options.requests;
   requests.bulk_bytes = config.max_value_bytes;
-  requests.raised_bulk_bytes = std::move(value_limit);
+  requests.raised_bulk_bytes = [raised] { return raised->value_bytes.load(); };
+  requests.raised_payload_bytes = [raised] { return raised->payload_bytes.load(); };
   requests.payload_bytes = kv::max_payload_bytes(command_memory_bytes(config));
   requests.request_bytes =
       std::max<std::size_t>(requests.request_bytes, config.max_value_bytes + kRequestOverhead);
@@ -213,14 +223,16 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
   if (!identity) {
     return tl::unexpected(identity.error());
   }
-  const auto value_limit = std::make_shared<std::atomic<std::size_t>>(config.max_value_bytes);
-  auto server = net::Server::open(server_options(flags, config, self, *identity,
-                                                 [value_limit] { return value_limit->load(); }));
+  const auto raised = std::make_shared<RaisedSizes>();
+  auto server = net::Server::open(server_options(flags, config, self, *identity, raised));
   if (!server) {
     return tl::unexpected(std::move(server.error()));
   }
   auto options = node_options(config, self, *identity);
-  options.on_value_limit = [value_limit](std::size_t bytes) { value_limit->store(bytes); };
+  options.on_value_limit = [raised](std::size_t bytes) { raised->value_bytes = bytes; };
+  options.on_command_memory = [raised](std::size_t bytes) {
+    raised->payload_bytes = kv::max_payload_bytes(bytes);
+  };
   options.faults = flags.faults;
   options.init = flags.init && joiner == nullptr;
   options.shared_config = shared_config(shared, self);

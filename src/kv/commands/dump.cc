@@ -56,8 +56,10 @@ std::optional<RestoredValue> decode_rdb_payload(const CallStep& step,
   const auto limit = limit_kb != 0 ? std::size_t{limit_kb} << 10 : kMaxPayloadBytes;
   const auto info = rdb::read_value(value, {.max_value_bytes = limit});
   if (!info) {
-    info.error().code == ErrorCode::kTooLong ? step.reply.error(over_memory_limit(limit))
-                                             : refuse(step, "Bad data format");
+    const bool names_setting = !legacy::omits_memory_setting(step.command);
+    info.error().code == ErrorCode::kTooLong
+        ? step.reply.error(over_memory_limit(limit, names_setting))
+        : refuse(step, "Bad data format");
   } else if (!info->unsupported.empty()) {
     refuse(step, "kvorum does not support " + info->unsupported);
   } else if (info->longest > (info->kind == rdb::Kind::kString

@@ -155,6 +155,7 @@ Arity arity(Op op) {
     case Op::kLongReply:
     case Op::kRelay:
     case Op::kKillScript:
+    case Op::kProgress:
     case Op::kForgetScripts:
     case Op::kCatalogFence:
       return {0, 0};

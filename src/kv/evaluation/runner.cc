@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/ascii.h"
-#include "base/work.h"
+#include "base/work_containers.h"
 #include "kv/commands/execute.h"
 #include "kv/evaluation/script_host.h"
 #include "kv/kept_reply.h"
@@ -25,6 +25,26 @@ constexpr std::int64_t kScriptSearchNs = 10'000;  // a miss visits every partiti
 
 bool is_call_of(const Command& command, Call call) {
   return command.op == Op::kCall && command.number == static_cast<std::int64_t>(call);
+}
+
+// Queue libraries delete every key that a job could have, and most of them do not exist. Returns
+// nothing unless the command is a DEL of several keys.
+std::optional<Command> without_absent_keys(const Command& deletion, const Table& table) {
+  if (deletion.op != Op::kDel || deletion.args.size() < 2) {
+    return std::nullopt;
+  }
+  auto present = deletion;
+  present.args.clear();
+  for (const auto key : deletion.args) {
+    work::charge(work::kLookupNs);
+    if (table.find(key) != nullptr) {
+      present.args.push_back(key);
+    }
+  }
+  if (present.args.empty()) {  // DEL needs a key
+    present.args.push_back(deletion.args[0]);
+  }
+  return present;
 }
 
 void encode_stored(const Command& cause, const Table& table, ByteView key, Bytes& out) {
@@ -65,6 +85,7 @@ void Runner::begin(Version version) {
 
 Effects Runner::evaluate(const Command& command, Version version) {
   begin(version);
+  extends_time_ = !legacy::has_fixed_time_limit(command);
   const auto digest_before = table_->digest();
   const bool tracks = command.op == Op::kExecWatched;
   if (tracks) {
@@ -166,7 +187,9 @@ void Runner::run_transaction(const Command& transaction, Bytes& out) {
   });
 }
 
-void Runner::run_recorded(const Command& command, Bytes& out) {
+void Runner::run_recorded(const Command& given, Bytes& out) {
+  const auto shortened = without_absent_keys(given, *table_);
+  const auto& command = shortened ? *shortened : given;
   const auto start = out.size();
   const auto digest = table_->digest();
   std::optional<Undo> changes;
@@ -174,6 +197,9 @@ void Runner::run_recorded(const Command& command, Bytes& out) {
     changes.emplace(*table_);
   }
   run_with_cold_data(command, out);
+  if (extends_time_ && table_->digest() != digest) {
+    supervisor_.on_key_changed();
+  }
   const auto reply = ByteView(out).substr(start);
   if (aborted_ || (is_recorded_error(reply) && table_->digest() == digest)) {
     return;

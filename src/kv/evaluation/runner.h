@@ -41,7 +41,7 @@ class Runner {
   void run(const Command& command, Bytes& out);
   void run_transaction(const Command& transaction, Bytes& out);
   void report_known_scripts(const Command& command, Bytes& out);
-  void run_recorded(const Command& command, Bytes& out);
+  void run_recorded(const Command& given, Bytes& out);
   void repeat_until_fetched(const std::function<void()>& action);
   void run_with_cold_data(const Command& command, Bytes& out);
   void execute(const Command& command, Bytes& out);
@@ -65,6 +65,7 @@ class Runner {
   // Of the current command.
   Version version_;                // 0: it is a read
   std::size_t payload_bytes_ = 0;  // of a RESTORE, which is its own effect, or a raised value limit
+  bool extends_time_ = false;      // by changing keys, and by its longest call
   std::size_t memory_before_ = 0;
   std::uint64_t logical_bytes_before_ = 0;  // with the earlier commands of the batch
   Bytes reply_;

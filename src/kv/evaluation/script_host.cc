@@ -15,12 +15,31 @@
 #include "kv/number.h"
 #include "kv/storage/undo.h"
 #include "model/keys.h"
+#include "model/limit_advice.h"
 
 namespace kvorum::kv {
 namespace {
 
 constexpr std::size_t kMaxDenialBytes = 4096;  // of one command
 constexpr std::int64_t kScriptStartNs = 1000;
+
+// Marks one call of a script, which a Lua error may end.
+class TimedCall {
+ public:
+  explicit TimedCall(Supervisor* supervisor) : supervisor_(supervisor) { mark(true); }
+  ~TimedCall() { mark(false); }
+  TimedCall(const TimedCall&) = delete;
+  TimedCall& operator=(const TimedCall&) = delete;
+
+ private:
+  void mark(bool in_call) {
+    if (supervisor_ != nullptr) {
+      supervisor_->set_in_call(in_call);
+    }
+  }
+
+  Supervisor* supervisor_;  // null: the call counts like any other work
+};
 
 }  // namespace
 
@@ -106,7 +125,8 @@ Result<ScriptHost::Source> ScriptHost::take_text() {
     return source;
   }
   source.text = share(Bytes(text));
-  if (!may_write_ || text.size() > Scripts::kLongest ||
+  const bool has_fixed_limits = legacy::has_fixed_code_limits(command_);
+  if (!may_write_ || (has_fixed_limits && text.size() > Scripts::kLongest) ||
       runner_.cached_scripts_.contains(source.id)) {
     return source;
   }
@@ -114,7 +134,11 @@ Result<ScriptHost::Source> ScriptHost::take_text() {
     return tl::unexpected(Error{ErrorCode::kScript, std::move(error)});
   }
   runner_.cached_scripts_.emplace(source.id, source.text);
-  encode(Command{.op = Op::kCacheScript, .args = {source.id, text}}, runner_.script_effects_);
+  Command cache{.op = Op::kCacheScript, .args = {source.id, text}};
+  if (!has_fixed_limits) {
+    mark_version7(cache);
+  }
+  encode(cache, runner_.script_effects_);
   return source;
 }
 
@@ -137,6 +161,7 @@ Result<void> ScriptHost::run(const Source& source, std::size_t keys, Bytes& out)
   const auto args = key_args(command_).subspan(2);
   const auto effects_before = runner_.effects_.size();
   const auto& options = runner_.state_.options;
+  const auto memory_limit = script_memory_limit(options);
   Undo undo(*runner_.table_);
   ReplyRecorder reply(out);
   if (legacy::lacks_resp3_script_types(command_)) {
@@ -145,11 +170,13 @@ Result<void> ScriptHost::run(const Source& source, std::size_t keys, Bytes& out)
   runner_.supervisor_.set_in_script(true);
   auto outcome = script::run({source.id, *source.text, source.function, args.first(keys),
                               args.subspan(keys), random_.next()},
-                             std::min(options.script_memory_bytes, options.command_memory_bytes),
-                             *this, reply);
+                             memory_limit, *this, reply);
   runner_.supervisor_.set_in_script(false);
   if (outcome.end == script::End::kReplied) {
     return {};
+  }
+  if (outcome.exceeded_memory) {
+    outcome.error += raise_advice(script_memory_setting(options));
   }
   if (!KVORUM_MUTANT(kKeepFailed)) {
     undo.roll_back();
@@ -224,6 +251,7 @@ Result<void> ScriptHost::prepare(Command& command) {
 }
 
 bool ScriptHost::call(std::span<const ByteView> args, ReplyWriter& reply) {
+  const TimedCall timed(runner_.extends_time_ ? &runner_.supervisor_ : nullptr);
   Bytes recorded;
   ReplyRecorder recorder(recorded);
   auto command = translate(args, true);

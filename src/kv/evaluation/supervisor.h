@@ -17,6 +17,10 @@ class Supervisor {
   virtual bool fetch(const std::vector<ColdRow>& rows) = 0;
   // The time limit of scripts counts from here.
   virtual void begin_command() = 0;
+  // The command has changed a key, which restarts the default time limit.
+  virtual void on_key_changed() {}
+  // A script's longest call does not count against the default time limit.
+  virtual void set_in_call(bool /*in_call*/) {}
   virtual void set_in_script(bool in_script) = 0;
   // Why the running script has to stop, if it has to.
   virtual std::optional<Error> script_interruption() const = 0;

@@ -49,6 +49,14 @@ inline bool keeps_library_names_literal(const Command& command) {
 // A script's booleans, big numbers and verbatim strings are recorded in their RESP2 form.
 inline bool lacks_resp3_script_types(const Command& command) { return predates_version7(command); }
 
+// Loaded scripts are evicted like those of EVAL, no script or library above 1 MiB is kept, and at
+// most 256 libraries are. Now only the memory that all loaded code takes is limited.
+inline bool has_fixed_code_limits(const Command& command) { return predates_version7(command); }
+
+// The time limit of a script does not restart when it changes a key, because the node that waits
+// for the reply may not understand progress reports.
+inline bool has_fixed_time_limit(const Command& command) { return predates_version7(command); }
+
 // DUMP and RESTORE.
 
 // DUMP returns the format of kv/legacy/dump_payload.h, and RESTORE refuses Redis' format.
@@ -101,6 +109,9 @@ inline bool lacks_help_subcommands(const Command& command) { return predates_ver
 
 // The error for a corrupt HyperLogLog starts with ERR instead of INVALIDOBJ.
 inline bool lacks_invalidobj_error(const Command& command) { return predates_version6(command); }
+
+// The error at the memory limit does not name its setting. Only for a command that has a limit.
+inline bool omits_memory_setting(const Command& command) { return predates_version7(command); }
 
 // Before cluster version 7, the memory limit counts a reply by formulas that miss some of its
 // parts. Only for a command that has a limit.

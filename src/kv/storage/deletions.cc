@@ -6,6 +6,7 @@
 
 #include "base/checksum.h"
 #include "base/codec.h"
+#include "base/work_containers.h"
 
 namespace kvorum::kv {
 namespace {
@@ -124,6 +125,7 @@ Deletions::Savepoint::~Savepoint() {
 
 void Deletions::Savepoint::roll_back() {
   for (auto& log = deletions_.undo_log_; log.size() > undo_size_; log.pop_back()) {
+    work::charge(work::kKeyChangeNs);
     deletions_.exchange(log.back().second, log.back().first);
   }
   deletions_.floor_ = floor_;

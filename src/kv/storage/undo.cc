@@ -5,13 +5,15 @@
 namespace kvorum::kv {
 namespace {
 
-constexpr std::size_t kUndoEntryBytes = 512;  // besides key and value
+// A SavedRow's slots in the list and in the index, which are at least half full.
+constexpr std::size_t kUndoSlotBytes = 96;
 constexpr std::int64_t kUndoRowNs = 500;
 
 }  // namespace
 
 std::size_t Undo::SavedRow::bytes() const {
-  return kUndoEntryBytes + key.size() + state.value.size();
+  return sizeof(SavedRow) + kUndoSlotBytes + key.size() + state.value.size() +
+         (state.large ? sizeof(Large) : 0);
 }
 
 Undo::SavedRow* Undo::find(std::uint64_t hash, ByteView key) const {
@@ -55,7 +57,7 @@ void Undo::note(const Spot& spot) {
     state.type = row.type();
     state.tag = row.tag();
     if (const auto* large = table_.large(row)) {
-      state.large = *large;
+      state.large = std::make_unique<Large>(*large);
     }
   }
   bytes_ += saved->bytes();

@@ -43,7 +43,7 @@ class Undo {
     std::optional<WallMs> deadline;
     Type type = Type::kString;
     std::uint32_t tag = 0;
-    std::optional<Large> large = std::nullopt;
+    std::unique_ptr<Large> large = nullptr;
   };
   struct SavedRow {
     explicit SavedRow(const KeyRef& of) : key(of.key), hash(of.hash), slot(of.slot) {}

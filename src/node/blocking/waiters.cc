@@ -258,6 +258,9 @@ void Waiters::on_timer(Waiter& waiter) {
     erase(waiter);  // its keyspace was dropped, which has ended the request
   } else if (waiter.phase == Waiter::Phase::kBlocked) {
     waiter.saw_empty ? finish(waiter) : confirm(waiter);
+  } else if (deps_.partitions.at(waiter.partition).progress().recent()) {
+    waiter.phase == Waiter::Phase::kConfirming ? confirm(waiter)
+                                               : enter(waiter, waiter.phase, request_deadline());
   } else if (waiter.phase == Waiter::Phase::kConfirming || (waiter.conn && withdraw(waiter))) {
     finish(waiter, unavailable(waiter.partition));
   } else if (const auto progress =

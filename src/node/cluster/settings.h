@@ -23,6 +23,8 @@ class ClusterSettings {
     std::function<Result<Bytes>(ByteView)> normalize;
     // Receives the value whenever the stored settings have changed.
     std::function<void(ByteView)> apply;
+    // Returns the value in effect, for CONFIG GET, if that may differ from the stored one.
+    std::function<Bytes()> current = nullptr;
   };
   using Values = std::map<Bytes, Bytes, std::less<>>;
 

@@ -1,5 +1,6 @@
 #include "node/ordered/module.h"
 
+#include <functional>
 #include <memory>
 
 #include "model/reply.h"
@@ -57,6 +58,8 @@ OrderedModule::OrderedModule(const Deps& deps)
                      [this](PartitionId id) { leadership.on_leader_unreachable(id); }},
       lifecycle({deps.runtime, deps.sessions, deps.pipeline, deps.cluster.membership,
                  deps.cluster.metadata, deps.cluster.bootstrap, deps.partitions, partition_deps}) {
+  deps.cluster.query_router.add(Op::kProgress, QueryRouter::Handler(std::bind_front(
+                                                   &Partitions::on_progress, &deps.partitions)));
   auto& handlers = deps.handlers;
   for (const auto handler : {Handler::kKvRepair, Handler::kKvFault}) {
     handlers.on_reply(handler,

@@ -29,6 +29,7 @@ Partition::Partition(PartitionId id, const Deps& deps)
       lease_index_(deps.runtime, ReadIndex::Confirmation::kLeaseOrMajority),
       cold_(deps.runtime, state_, proposer_.outbox(), deps.listener),
       worker_(deps.runtime, state_, cold_),
+      progress_(id, deps.runtime, deps.membership, deps.version),
       evaluator_(deps.runtime, state_, group_, worker_, on_timer()),
       events_(id, deps.observers),
       applier_({state_, proposer_, cold_, worker_, evaluator_.long_replies(), deps.listener,
@@ -169,6 +170,7 @@ void Partition::drain(Output& out, store::Batch& batch, Now now) {
   worker_.resume();
   restore_fetched();
   propose(out, now);
+  progress_.drain(worker_, evaluator_.is_evaluating(), raft(), out);
   read_index_.start_rounds(group_, now);
   if (deps_.version.allows(kLeasesSince)) {
     group_.raft().enable_leases();

@@ -24,6 +24,7 @@
 #include "node/ordered/key_events.h"
 #include "node/ordered/log_writer.h"
 #include "node/ordered/partition_lists.h"
+#include "node/ordered/progress.h"
 #include "node/ordered/proposer.h"
 #include "node/ordered/raft_group.h"
 #include "node/ordered/read_index.h"
@@ -87,6 +88,8 @@ class Partition {
   const Checkpointer& checkpointer() const { return checkpointer_; }
   const Integrity& integrity() const { return integrity_; }
   LogWriter& log() { return log_; }
+  Progress& progress() { return progress_; }
+  const Progress& progress() const { return progress_; }
 
   // A part that may be given work is reached only through these, which put the partition on the
   // ready list. The reference must not be kept beyond the iteration.
@@ -211,6 +214,7 @@ class Partition {
   ReadPrefetcher prefetcher_;
   ColdFetcher cold_;
   Worker worker_;
+  Progress progress_;
   Evaluator evaluator_;
   KeyEvents events_;
   Applier applier_;

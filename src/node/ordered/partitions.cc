@@ -11,6 +11,17 @@ void Partitions::add(std::unique_ptr<Partition> partition) {
   ++revision_;
 }
 
+bool Partitions::on_progress(const Query& query) const {
+  if (query.partitions.size() != 1) {
+    return false;
+  }
+  auto* const partition = find(query.partitions.front());
+  if (partition != nullptr && partition->raft().leader() == query.from) {
+    partition->progress().on_report();
+  }
+  return true;
+}
+
 void Partitions::wake_all() const {
   for (const auto& [id, partition] : all_) {
     partition->wake();

@@ -4,9 +4,11 @@
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <optional>
 
 #include "kv/machine.h"
 #include "model/meta.h"
+#include "model/query.h"
 #include "node/cluster/log_clock.h"
 #include "node/cluster/metadata_group.h"
 #include "node/ordered/partition.h"
@@ -40,6 +42,20 @@ class Partitions final : public MetadataGroup, public MemoryUser {
   void wake_after_apply(PartitionId id, ConnId conn) const {
     at(id).read_index().wait_applied(at(id).machine().applied().next(), conn);
   }
+
+  // The latest Progress::recent() of those of these partitions that are open.
+  template <class Ids>
+  std::optional<Instant> recent_progress(const Ids& ids) const {
+    std::optional<Instant> latest;
+    for (const auto id : ids) {
+      if (const auto* const partition = find(id)) {
+        latest = std::max(latest, partition->progress().recent());
+      }
+    }
+    return latest;
+  }
+  // Handles an Op::kProgress. Returns false if the query is malformed.
+  bool on_progress(const Query& query) const;
 
   PartitionLists& lists() { return lists_; }
   const ReadyList<Partition>& ready() const { return lists_.ready; }

@@ -238,12 +238,23 @@ bool OrderedRead::stream_task(Session& session) {
   return task_->unsent.empty();
 }
 
+bool OrderedRead::extend_timeout(Session& session) const {
+  const auto progress =
+      everywhere() ? deps_.partitions.recent_progress(partitions_of(*deps_.keyspaces.of(session)))
+                   : target_.progress().recent();
+  session.stalled = progress.value_or(session.stalled);
+  return progress.has_value();
+}
+
 std::optional<Error> OrderedRead::cancel(Session& session) {
   if (is_streaming()) {
     return std::nullopt;
   }
   if (const auto serves = deps_.quarantine.check(terms_.partition, everywhere()); !serves) {
     return serves.error();
+  }
+  if (extend_timeout(session)) {
+    return std::nullopt;
   }
   if (const auto progress = target_.worker().progressed_at();
       task_ != nullptr && task_->state == ReadTask::State::kRunning &&
@@ -525,6 +536,9 @@ std::optional<Error> WatchRequest::on_keyspace_dropped(Session& session, bool st
 }
 
 std::optional<Error> WatchRequest::cancel(Session& session) {
+  if (extend_timeout(session)) {
+    return std::nullopt;
+  }
   abort_exec(session);
   return starts_tracking_ ? deps_.health.no_leader() : OrderedRead::cancel(session);
 }

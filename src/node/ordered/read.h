@@ -105,6 +105,8 @@ class OrderedRead : public DataRequest {
         deps_(deps),
         target_(deps.partitions.at(terms.partition)) {}
   bool is_new_enough(const Session& session) const;
+  // Restarts the timeout if long work in one of its partitions has progressed.
+  bool extend_timeout(Session& session) const;
   // If one of its partitions is locked, the session is woken once it no longer is.
   bool await_unlocked(const Session& session);
 

@@ -10,7 +10,9 @@
 namespace kvorum::node {
 namespace {
 
-constexpr std::size_t kMaxLibraryWithMetadataBytes = 2 * kv::Scripts::kLongest;
+// Group 0 applies an entry without yielding.
+constexpr std::size_t kMaxCatalogEntryBytes = std::size_t{64} << 20;
+constexpr std::size_t kMaxOldCatalogEntryBytes = 2 * kv::Scripts::kLongest;
 constexpr Duration kOtherDatabasesTimeout = 1s;
 
 // Without trailing blanks and enclosing quotes, unless nothing else is left.
@@ -29,14 +31,17 @@ Result<void> ScriptChange::start(Session& session, const Command& command) {
   op_ = command.op;
   replaces_ = command.has(kIfPresent);
   literal_names_ = kv::legacy::keeps_library_names_literal(command);
+  has_fixed_limits_ = kv::legacy::has_fixed_code_limits(command);
   if (op_ == Op::kLoadLibrary && command.number != 0) {
     restores_ = static_cast<RestorePolicy>(command.number);
     if (auto submitted = submit_payload(session, command.args[0]); !submitted) {
       return submitted;
     }
-  } else if (op_ == Op::kLoadLibrary && command.args[0].size() > kv::Scripts::kLongest) {
-    return fail(ErrorCode::kTooLong);
   } else if (op_ == Op::kLoadScript || op_ == Op::kLoadLibrary) {
+    const bool is_only_compiled = has_fixed_limits_ && op_ == Op::kLoadScript;  // if it is long
+    if (auto fits = check_text_size(command.args[0].size()); !fits && !is_only_compiled) {
+      return fits;
+    }
     jobs_ = {
         scripts_.checker.submit({session.id, Bytes(command.args[0]), op_ == Op::kLoadLibrary})};
   } else if (!command.args.empty()) {
@@ -56,17 +61,49 @@ Result<void> ScriptChange::start(Session& session, const Command& command) {
   return {};
 }
 
+Result<void> ScriptChange::check_text_size(std::size_t bytes) const {
+  if (has_fixed_limits_ && bytes > kv::Scripts::kLongest) {
+    return fail(ErrorCode::kTooLong,
+                "a library of more than {} bytes can be loaded once all nodes run this "
+                "version",
+                kv::Scripts::kLongest);
+  }
+  return check_entry_size(bytes);
+}
+
+Result<void> ScriptChange::check_entry_size(std::size_t bytes) const {
+  const auto limit = has_fixed_limits_ ? kMaxOldCatalogEntryBytes : kMaxCatalogEntryBytes;
+  if (bytes > limit) {
+    return fail(ErrorCode::kTooLong, "one command can load at most {} bytes of code", limit);
+  }
+  return {};
+}
+
+std::size_t ScriptChange::max_restored_bytes() const {
+  return has_fixed_limits_ ? deps_.runtime.options().kv.max_value_bytes : kMaxCatalogEntryBytes;
+}
+
+// Replicas may have different limits, so the entry carries this node's.
+void ScriptChange::propose_addition(const Session& session, Command command) {
+  if (!has_fixed_limits_) {
+    mark_version7(command);
+    command.number2 =
+        static_cast<std::int64_t>(kv::script_memory_limit(deps_.runtime.options().kv));
+  }
+  deps_.meta.propose(command, session.id);
+}
+
 Result<void> ScriptChange::submit_payload(const Session& session, ByteView payload) {
-  auto texts = rdb::open_library_payload(payload, deps_.runtime.options().kv.max_value_bytes);
+  auto texts = rdb::open_library_payload(payload, max_restored_bytes());
   if (!texts) {
     return tl::unexpected(texts.error());
   }
-  if (texts->size() > kv::Scripts::kMostLibraries) {
+  if (has_fixed_limits_ && texts->size() > kv::Scripts::kMostLibraries) {
     return fail(ErrorCode::kGeneric, "at most {} libraries fit", kv::Scripts::kMostLibraries);
   }
   for (auto& text : *texts) {
-    if (text.size() > kv::Scripts::kLongest) {
-      return fail(ErrorCode::kTooLong);
+    if (auto fits = check_text_size(text.size()); !fits) {
+      return fits;
     }
     jobs_.push_back(scripts_.checker.submit({session.id, std::move(text), true}));
   }
@@ -129,11 +166,11 @@ Result<void> ScriptChange::propose_change(const Session& session) {
   if (jobs_.empty()) {
     propose_removal(session);
   } else if (const auto& job = *jobs_.front();
-             job.text.size() > kv::Scripts::kLongest) {  // valid, but never cached
+             has_fixed_limits_ && job.text.size() > kv::Scripts::kLongest) {  // never cached
     recorder_.bulk(job.id);
     phase_ = Phase::kDone;
   } else {
-    deps_.meta.propose({.op = Op::kCatalogScript, .args = {job.id, job.text}}, session.id);
+    propose_addition(session, {.op = Op::kCatalogScript, .args = {job.id, job.text}});
   }
   return {};
 }
@@ -162,19 +199,17 @@ Result<void> ScriptChange::propose_restore(const Session& session) {
     if (old.contains(content.name)) {
       retired.insert(content.name);
     }
-    if (args.back().size() > kMaxLibraryWithMetadataBytes ||
-        bytes > deps_.runtime.options().kv.max_value_bytes) {
+    if (!check_entry_size(args.back().size()) || bytes > max_restored_bytes()) {
       return fail(ErrorCode::kTooLong);
     }
   }
   for (const auto& name : retired) {
     put_bytes(args[0], name);
   }
-  deps_.meta.propose(
-      {.op = Op::kCatalogRestore,
-       .number = static_cast<std::int64_t>(restores_.value_or(RestorePolicy::kAppend)),
-       .args = {args.begin(), args.end()}},
-      session.id);
+  propose_addition(session,
+                   {.op = Op::kCatalogRestore,
+                    .number = static_cast<std::int64_t>(restores_.value_or(RestorePolicy::kAppend)),
+                    .args = {args.begin(), args.end()}});
   return {};
 }
 
@@ -182,8 +217,8 @@ Result<void> ScriptChange::propose_library(const Session& session) {
   const auto& job = *jobs_.front();
   const auto content = library_of(job);
   const auto encoded = kv::CheckedLibrary{job.id, job.text, content}.encode();
-  if (encoded.size() > kMaxLibraryWithMetadataBytes) {
-    return fail(ErrorCode::kTooLong);
+  if (auto fits = check_entry_size(encoded.size()); !fits) {
+    return fits;
   }
   Command command{.op = Op::kCatalogLibrary, .args = {encoded}};
   command.flags = replaces_ ? kIfPresent : 0;
@@ -204,7 +239,7 @@ Result<void> ScriptChange::propose_library(const Session& session) {
       }
     }
   }
-  deps_.meta.propose(command, session.id);
+  propose_addition(session, std::move(command));
   return {};
 }
 
@@ -283,7 +318,21 @@ bool ScriptChange::may_stop_waiting() const {
   return op_ == Op::kLoadScript && !is_own(unfenced_.back());
 }
 
+// Long work in a partition delays its fence and its ReadIndex round.
+std::optional<Instant> ScriptChange::awaited_progress() const {
+  if (phase_ == Phase::kChecking && !read_rounds_.empty()) {
+    const auto* const target = scripts_.partitions.find(read_rounds_.begin()->first);
+    return target != nullptr ? target->progress().recent() : std::nullopt;
+  }
+  const bool waits = phase_ == Phase::kFencing && !may_stop_waiting();
+  return waits ? scripts_.partitions.recent_progress(unfenced_) : std::nullopt;
+}
+
 std::optional<Error> ScriptChange::cancel(Session& session) {
+  if (const auto progress = awaited_progress()) {
+    session.stalled = *progress;
+    return std::nullopt;
+  }
   if (phase_ == Phase::kChecking) {
     return read_rounds_.empty()
                ? Error{ErrorCode::kTimeout, "compiling took too long; nothing was done"}

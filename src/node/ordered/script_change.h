@@ -40,6 +40,11 @@ class ScriptChange final : public MetadataChange {
   enum class Phase : std::uint8_t { kChecking, kProposed, kApplied, kFencing, kDone };
 
   bool is_checked();
+  // Fails if a script or library of that size, or its log entry, is too long.
+  Result<void> check_text_size(std::size_t bytes) const;
+  Result<void> check_entry_size(std::size_t bytes) const;
+  std::size_t max_restored_bytes() const;
+  void propose_addition(const Session& session, Command command);
   Result<void> propose_change(const Session& session);
   Result<void> propose_library(const Session& session);
   Result<void> submit_payload(const Session& session, ByteView payload);
@@ -52,6 +57,7 @@ class ScriptChange final : public MetadataChange {
   void propose_fences();
   bool is_own(PartitionId id) const;
   bool may_stop_waiting() const;
+  std::optional<Instant> awaited_progress() const;
   bool is_fenced(PartitionId id) const;
 
   const Deps& scripts_;
@@ -59,7 +65,8 @@ class ScriptChange final : public MetadataChange {
   Op op_ = Op::kNoop;
   bool replaces_ = false;
   bool literal_names_ = false;
-  std::optional<Bytes> deleted_;  // the argument of FUNCTION DELETE
+  bool has_fixed_limits_ = false;  // kv::legacy::has_fixed_code_limits()
+  std::optional<Bytes> deleted_;   // the argument of FUNCTION DELETE
   std::optional<RestorePolicy> restores_;
   std::vector<std::shared_ptr<const ScriptChecker::Job>> jobs_;
   std::map<PartitionId, std::uint64_t> read_rounds_;

@@ -1,12 +1,9 @@
 #include "node/ordered/worker.h"
 
-#include <fmt/format.h>
-
 #include <utility>
 
 #include "base/shown_text.h"
 #include "kv/evaluation/effects.h"
-#include "model/error_markers.h"
 #include "model/meta.h"
 #include "node/commands/arguments.h"
 
@@ -56,6 +53,7 @@ void Worker::start(Task task, std::function<void()> work) {
   started_ = runtime_.now().mono;
   before_ = state_.machine->summary();
   yielded_ = cancelled_ = false;
+  state_.machine->set_memory_limits(runtime_.options().kv);
   // Every module reads group 0 at any time, so it is never locked.
   const auto slice = state_.id == kMetaPartition ? Duration::max() : runtime_.options().work_slice;
   end_slice(fiber_.start(std::move(work), slice.count()));
@@ -98,8 +96,20 @@ void Worker::note_progress() {
   }
 }
 
+bool Worker::is_long() const {
+  const auto& options = runtime_.options();
+  const auto interval = options.progress_interval();
+  if (!is_busy() || runtime_.now().mono - started_ < interval) {
+    return false;
+  }
+  const bool may_run_scripts = task_ == Task::kEvaluate || task_ == Task::kRead;
+  return !may_run_scripts || command_.timer.limit(options, runtime_.now().mono) >=
+                                 options.default_script_timeout() + interval;
+}
+
 bool Worker::kill_script() {
-  const bool runs = command_.in_script && runtime_.now().mono - command_.started >= kKillableAfter;
+  const bool runs =
+      command_.in_script && runtime_.now().mono - command_.timer.started() >= kKillableAfter;
   command_.killed = command_.killed || runs;
   return runs;
 }
@@ -162,7 +172,7 @@ bool Worker::fetch(const std::vector<kv::ColdRow>& rows) {
   return true;
 }
 
-void Worker::begin_command() { command_ = {runtime_.now().mono}; }
+void Worker::begin_command() { command_ = {ScriptTimer(runtime_.now().mono)}; }
 
 std::optional<Error> Worker::script_interruption() const {
   if (cancelled_) {
@@ -171,13 +181,7 @@ std::optional<Error> Worker::script_interruption() const {
   if (command_.killed) {
     return Error{ErrorCode::kGeneric, "Script killed by user with SCRIPT KILL; nothing was done"};
   }
-  if (const auto limit = runtime_.options().script_timeout;
-      runtime_.now().mono - command_.started >= limit) {
-    return Error{ErrorCode::kGeneric,
-                 fmt::format("the script ran for more than {} ms {}; nothing was done", limit / 1ms,
-                             kScriptTimeoutMarker)};
-  }
-  return std::nullopt;
+  return command_.timer.check(runtime_.options(), runtime_.now().mono);
 }
 
 bool Worker::is_batch_over() const {

@@ -13,6 +13,7 @@
 #include "node/ordered/applied_state.h"
 #include "node/ordered/cold_fetcher.h"
 #include "node/ordered/read_task.h"
+#include "node/ordered/script_timer.h"
 #include "node/runtime.h"
 
 namespace kvorum::node {
@@ -33,6 +34,9 @@ class Worker final : public kv::Supervisor {
   Instant applied_at() const { return applied_at_; }
   // When the current task last did anything but wait for the disk.
   Instant progressed_at() const { return progressed_at_; }
+  // Whether the current task may outlast the timeout of the requests that wait for it. A script
+  // that ends within the default limit does not count, so a queue of endless loops times out.
+  bool is_long() const;
   // Whether the keys may be read. If not, the connection is woken once they may.
   bool await_unlocked(ConnId conn);
 
@@ -61,6 +65,10 @@ class Worker final : public kv::Supervisor {
   // kv::Supervisor
   bool fetch(const std::vector<kv::ColdRow>& rows) override;
   void begin_command() override;
+  void on_key_changed() override { command_.timer.on_key_changed(runtime_.now().mono); }
+  void set_in_call(bool in_call) override {
+    command_.timer.set_in_call(in_call, runtime_.now().mono);
+  }
   void set_in_script(bool in_script) override { command_.in_script = in_script; }
   std::optional<Error> script_interruption() const override;
   bool is_batch_over() const override;
@@ -68,7 +76,7 @@ class Worker final : public kv::Supervisor {
 
  private:
   struct RunningCommand {
-    Instant started;
+    ScriptTimer timer;
     bool in_script = false;
     bool killed = false;
     std::size_t log_lines = 0;

@@ -66,11 +66,12 @@ void OrderedWrite::submit(Partition& target, const Command& command, ConnId conn
 }
 
 std::optional<Error> OrderedWrite::cancel(Session& session) {
-  if (const auto progress = partition ? target_.progress_of(session.id) : std::nullopt) {
+  const auto partitions = targets(session);
+  const auto applying = partition ? target_.progress_of(session.id) : std::nullopt;
+  if (const auto progress = applying ? applying : deps_.partitions.recent_progress(partitions)) {
     session.stalled = *progress;
     return std::nullopt;
   }
-  const auto partitions = targets(session);
   bool never_sent = outstanding_ == partitions.size();
   for (const auto id : partitions) {
     never_sent = deps_.partitions.at(id).outbox().abandon(session.id) && never_sent;

@@ -102,6 +102,7 @@ bool Pipeline::finish_streaming(Session& session) {
 bool Pipeline::cancel_first(Session& session) {
   auto& first = session.queue.front();
   const bool setting = first.setting;
+  const auto stalled = session.stalled;
   const auto error =
       first.started
           ? first.request->cancel(session)
@@ -116,6 +117,10 @@ bool Pipeline::cancel_first(Session& session) {
   } else if (is_first_ready(session)) {
     reply_first(session);
   } else {
+    if (session.stalled > stalled && !first.request->timeout) {
+      // Its timeout was extended, so those of the later requests count from its end.
+      first.request->timeout = runtime_.options().request_timeout;
+    }
     return false;
   }
   if (setting) {

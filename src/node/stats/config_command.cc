@@ -112,7 +112,9 @@ std::vector<Setting> ConfigCommand::settings() {
       {"timeout", "0"},
   };
   for (const auto& definition : cluster_settings_.definitions()) {
-    known.push_back({definition.name, std::string(cluster_settings_.value_of(definition))});
+    known.push_back({definition.name, definition.current
+                                          ? definition.current()
+                                          : Bytes(cluster_settings_.value_of(definition))});
   }
   return known;
 }

@@ -179,6 +179,37 @@ TEST_F(SharedScripts, OldLibrariesKeepPriorityUntilReplacedOrDeleted) {
   EXPECT_EQ(ask(3, "other", "FUNCTION LIST"), "[]");
 }
 
+TEST_F(SharedScripts, LargeScriptsAndLibrariesCanBeCalled) {
+  const auto padding = "\n--" + std::string(3 << 20, 'x');
+  start(6);
+  EXPECT_THAT(ask(1, "main", "SCRIPT LOAD", "return 0" + padding), StartsWith("\""));
+  EXPECT_EQ(ask(1, "main", "SCRIPT EXISTS " + sha1_hex("return 0" + padding)), "[0]");
+  EXPECT_THAT(ask(1, "main", "FUNCTION LOAD", library(7) + padding), HasSubstr("once all nodes"));
+  start();
+  for (int i = 0; i < 3; ++i) {  // more than the cache of EVAL holds
+    const auto text = fmt::format("return {}{}", i, padding);
+    ASSERT_EQ(ask(1, "main", "SCRIPT LOAD", text), '"' + sha1_hex(text) + '"');
+  }
+  EXPECT_EQ(ask(1, "main", "FUNCTION LOAD", library(7) + padding), "\"lib\"");
+  const TestClient client(cluster_, 1, "main");
+  cluster_.send(1, client.conn(), {"EVAL", "return 9" + padding, "0"});
+  ASSERT_TRUE(cluster_.run_until([&] { return client.last() == "9"; }));
+  start();
+  EXPECT_EQ(ask(2, "main", "EVALSHA " + sha1_hex("return 0" + padding) + " 0"), "0");
+  EXPECT_EQ(ask(2, "main", "EVALSHA " + sha1_hex("return 9" + padding) + " 0"), "9");
+  EXPECT_EQ(ask(2, "main", "FCALL f 0"), "7");
+}
+
+TEST_F(SharedScripts, ALoadThatDoesNotFitIsRefusedUntilTheLimitIsRaised) {
+  start();
+  const auto text = "return 8 --" + std::string(1 << 20, 'x');
+  ASSERT_EQ(cluster_.ask(1, "CONFIG SET script_memory_bytes 1mb"), "OK");
+  EXPECT_THAT(ask(2, "main", "SCRIPT LOAD", text), HasSubstr("CONFIG SET script_memory_bytes"));
+  EXPECT_EQ(ask(2, "main", "SCRIPT EXISTS " + sha1_hex(text)), "[0]");
+  ASSERT_EQ(cluster_.ask(1, "CONFIG SET script_memory_bytes 2mb"), "OK");
+  EXPECT_EQ(ask(2, "main", "SCRIPT LOAD", text), '"' + sha1_hex(text) + '"');
+}
+
 TEST_F(SharedScripts, AnEndlessLibraryBlocksNobody) {
   start();
   const TestClient loader(cluster_, 1, "main");

@@ -1,0 +1,47 @@
+#include "node/ordered/progress.h"
+
+#include <algorithm>
+
+#include "model/command.h"
+#include "node/version.h"
+
+namespace kvorum::node {
+
+void Progress::drain(const Worker& worker, bool is_evaluating, const raft::Raft& raft,
+                     Output& out) {
+  const auto before = last_;
+  if (worker.is_long()) {
+    last_ = std::max(last_, worker.progressed_at());
+    evaluates_long_ = evaluates_long_ || is_evaluating;
+  }
+  if (evaluates_long_) {
+    evaluated_ = raft.last_index();
+    evaluates_long_ = is_evaluating;
+  }
+  if (commit_ < evaluated_ && commit_ < raft.commit()) {
+    last_ = runtime_.now().mono;
+  }
+  commit_ = raft.commit();
+  if (last_ > before && last_ >= next_report_ && raft.role() == raft::Role::kLeader &&
+      version_.allows(kProgressSince)) {
+    report(out);
+  }
+}
+
+void Progress::report(Output& out) {
+  next_report_ = last_ + runtime_.options().progress_interval();
+  Bytes command;
+  encode(Command{.op = Op::kProgress, .args = {}}, command);
+  for (const auto node : membership_.nodes()) {
+    if (node != runtime_.self() && membership_.is_up(node)) {
+      out.queries.push_back({runtime_.self(), node, 0, KeyspaceId(), {id_}, command});
+    }
+  }
+}
+
+std::optional<Instant> Progress::recent() const {
+  return last_ > runtime_.now().mono - runtime_.options().request_timeout ? std::optional(last_)
+                                                                          : std::nullopt;
+}
+
+}  // namespace kvorum::node

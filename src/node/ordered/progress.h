@@ -1,0 +1,46 @@
+// The progress of a partition's long work, on this node or on its leader. The timeouts of the
+// requests that wait for the partition count from the last progress.
+#pragma once
+
+#include <optional>
+
+#include "base/ids.h"
+#include "base/time.h"
+#include "node/cluster/membership.h"
+#include "node/cluster/version_gate.h"
+#include "node/ordered/worker.h"
+#include "node/output.h"
+#include "node/runtime.h"
+#include "raft/raft.h"
+
+namespace kvorum::node {
+
+class Progress {
+ public:
+  Progress(PartitionId id, const Runtime& runtime, const Membership& membership,
+           const VersionGate& version)
+      : id_(id), runtime_(runtime), membership_(membership), version_(version) {}
+
+  // Notes the progress of a long task, and of committing the entries of a long evaluation. A leader
+  // reports it to the other nodes.
+  void drain(const Worker& worker, bool is_evaluating, const raft::Raft& raft, Output& out);
+  // The leader has sent an Op::kProgress.
+  void on_report() { last_ = runtime_.now().mono; }
+  // The last progress, unless a request timeout has passed since.
+  std::optional<Instant> recent() const;
+
+ private:
+  void report(Output& out);
+
+  PartitionId id_;
+  const Runtime& runtime_;
+  const Membership& membership_;
+  const VersionGate& version_;
+  Instant last_ = Instant::min();
+  Instant next_report_ = Instant::min();
+  bool evaluates_long_ = false;  // until its entries are proposed
+  Index evaluated_;              // the last of those entries
+  Index commit_;                 // at the last drain()
+};
+
+}  // namespace kvorum::node
