@@ -307,7 +307,7 @@ class RuleReader {
       const auto category = parse_category(name.substr(1));
       commands = category ? std::optional(catalog_.in(*category)) : std::nullopt;
     } else {
-      // MEMORY has no other subcommand, and so no entry for this one.
+      // USAGE has no entry of its own: logged scripts name it by that of MEMORY.
       commands = catalog_.named(same_word(name, "memory|usage") ? "memory" : name);
     }
     if (!commands &&

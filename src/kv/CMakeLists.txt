@@ -2,7 +2,7 @@ kvorum_library(kv
   SOURCES clients.cc glob.cc kept_reply.cc machine.cc nominal_size.cc number.cc opcodes.cc
           script_catalog.cc
           scripts.cc trial.cc
-          memory_estimate.cc memory_limit.cc
+          lookups.cc memory_estimate.cc memory_limit.cc
           commands/bits.cc commands/call.cc commands/collection.cc commands/geo.cc commands/hash.cc
           commands/blocking_pop.cc commands/hash_ttl.cc storage/field_ttls.cc
           commands/hll.cc commands/keys.cc commands/lcs.cc commands/list.cc commands/reach.cc

@@ -27,13 +27,14 @@
 namespace kvorum::kv {
 
 class Table;
+struct Lookups;
 struct KeyRef;
 
 // Rows that one kScan or kDump looks at, however many it is asked for, so that no read takes long.
 inline constexpr std::int64_t kScanRows = 4096;
 
 // A script's words as a command; an error: that they can't be one, or that who runs the script may
-// not do that. TIME is Op::kSay without an argument.
+// not do that. TIME is Op::kSay without an argument, and a command for NodeHost is Op::kNoop.
 using Translate = std::function<Result<Command>(std::span<const ByteView> words)>;
 // Made for each run. `rights`: of who runs it, as its command has them (kOfUser); empty: all.
 using MakeTranslate = std::function<Translate(ByteView rights, std::size_t max_value_bytes)>;
@@ -42,6 +43,7 @@ using MakeTranslate = std::function<Translate(ByteView rights, std::size_t max_v
 inline constexpr std::size_t kMinCommandValues = 4;
 Error over_memory_limit(std::size_t limit, bool names_setting = true);
 
+class NodeHost;
 class ScriptDirectory;
 class Scripts;
 
@@ -64,6 +66,8 @@ struct Options {
   std::function<Bytes()> take_denials = {};
   std::optional<std::size_t> script_memory_bytes = {};  // see script_memory_limit()
   const Subscribers* subscribers = nullptr;
+  const NodeHost* node = nullptr;
+  Lookups* lookups = nullptr;  // where the commands that this node runs for clients are counted
   // Whether maxmemory is reached, and nothing can be evicted, if the partition has this logical
   // size. Only an evaluation consults it.
   std::function<bool(PartitionId, std::uint64_t bytes)> is_out_of_memory = {};

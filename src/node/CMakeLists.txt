@@ -71,6 +71,8 @@ kvorum_library(node
           eviction/access_table.cc eviction/access_tracker.cc eviction/evictor.cc
           eviction/memory_limit.cc eviction/module.cc eviction/pending_writes.cc eviction/policy.cc
           policy/policy_change.cc policy/policy_commands.cc
+          dispatch/queued_node_commands.cc session/exec_reply.cc commands/key_specs_reply.cc
+          stats/memory_command.cc stats/saves.cc stats/script_commands.cc
           dispatch/client_pause.cc dispatch/command_feed.cc stats/command_stats.cc
           staleness/lag_tracker.cc staleness/meter.cc staleness/module.cc staleness/peer_clock.cc
           staleness/probe.cc staleness/replica_layout.cc staleness/visibility_window.cc
@@ -96,6 +98,7 @@ kvorum_library(node
         outbox_test.cc scheduling_test.cc tests/idle_partitions_test.cc
         session/block_pool_test.cc session/pipeline_test.cc session/test_connections.cc
         staleness/meter_test.cc tests/staleness_test.cc
+        tests/node_commands_test.cc
         stats/stats_module_test.cc tests/level_stats_test.cc
         tests/ask_test.cc tests/bounded_test.cc tests/calls_test.cc tests/clients_test.cc
         tests/clock_test.cc tests/cluster_test.cc tests/cold_pipeline_test.cc

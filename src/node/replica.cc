@@ -62,6 +62,8 @@ Replica::Replica(Options options, Connections& connections, Now now)
   options_.kv.translate = auth_.authorizer.script_translator();
   options_.kv.take_denials = [this] { return auth_.authorizer.take_script_denials(); };
   options_.kv.subscribers = &pubsub_.subscribers;
+  options_.kv.node = &stats_.script_commands;
+  options_.kv.lookups = &statistics_.lookups();
   options_.kv.script_directory = &ordered_.script_directory;
   options_.kv.is_out_of_memory = [this](PartitionId id, std::uint64_t bytes) {
     return eviction_.limit.is_exhausted_at(id, bytes);

@@ -77,6 +77,7 @@ Term Raft::term() const { return core_->term(); }
 NodeId Raft::leader() const { return core_->leader(); }
 Index Raft::commit() const { return core_->log().commit(); }
 Index Raft::last_index() const { return core_->log().last(); }
+Index Raft::persisted() const { return core_->log().persisted(); }
 Term Raft::last_term() const { return core_->log().end().term; }
 Index Raft::applied() const { return core_->log().applied(); }
 WallMs Raft::last_stamp() const { return core_->last_stamp(); }

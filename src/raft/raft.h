@@ -242,6 +242,7 @@ class Raft {
   NodeId leader() const;  // 0: none known
   Index commit() const;
   Index last_index() const;
+  Index persisted() const;  // the log is on this node's disk up to here
   Term last_term() const;
   Index applied() const;      // handed out through Output::apply
   WallMs last_stamp() const;  // the highest in the log

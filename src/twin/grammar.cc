@@ -296,7 +296,10 @@ void Grammar::expand(const Term& term, std::vector<Bytes>& out) {
     out.emplace_back(term.token);
   } else if (term.token == "command") {  // for a script to call: its length, then its arguments
     if (!std::exchange(in_script_, true)) {
-      const auto inner = command();
+      auto inner = command();
+      while (inner[0] == "randomkey") {  // its reply depends on where keys lie in memory
+        inner = command();
+      }
       in_script_ = false;
       out.push_back(std::to_string(inner.size()));
       out.insert(out.end(), inner.begin(), inner.end());

@@ -19,7 +19,8 @@ SEED = os.environ.get("KVORUM_SEED", "1")
 ROUNDS = 60  # for each command
 # These block, change the connection, or are compared by other tests.
 SKIPPED = re.compile(r"B[LRZ].*(POP|MOVE|PUSH|MIN|MAX)$|.*SUBSCRIBE|MONITOR|P?SYNC|QUIT|RESET$|"
-                     r"MULTI|EXEC|HELLO|AUTH|WAIT|SELECT|REPLCONF|WATCH|CLIENT|ACL|FUNCTION|FCALL")
+                     r"MULTI|EXEC|HELLO|AUTH|WAIT|SELECT|REPLCONF|WATCH|CLIENT|ACL|FUNCTION|FCALL|"
+                     r"(BG)?SAVE|BGREWRITEAOF|MODULE|READONLY|READWRITE")
 # Only their errors are compared.
 OWN_REPLY = re.compile(r".*HELP|.*SCAN|.*RAND|SPOP|DUMP|P?TTL|P?EXPIRETIME|OBJECT|XADD|XINFO|"
                        r"XPENDING|SORT|.*BYLEX|ZLEXCOUNT|HP?TTL|HP?EXPIRETIME")

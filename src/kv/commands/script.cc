@@ -111,6 +111,10 @@ class Caller final : public script::v5::Host {
     auto command = writes_beyond_value_limit(spec, args)
                        ? translate_(std::array{args[0], args[1], kRefusedOffset, args[3]})
                        : translate_(args);
+    if (spec != nullptr && (command || command.error().code == ErrorCode::kNoPerm) &&
+        legacy::is_forbidden_in_version5_scripts(*spec)) {
+      return fail(ErrorCode::kGeneric, "This Redis command is not allowed from script");
+    }
     if (!command) {
       return command;
     }

@@ -10,6 +10,7 @@
 #include "kv/evaluation/script_host.h"
 #include "kv/kept_reply.h"
 #include "kv/legacy/rules.h"
+#include "kv/lookups.h"
 #include "kv/memory_limit.h"
 #include "kv/storage/undo.h"
 #include "model/keys.h"
@@ -108,8 +109,12 @@ Effects Runner::evaluate(const Command& command, Version version) {
 
 void Runner::read(const Command& command, LongRead& result) {
   begin(Version());
-  holds_script(command) || uses_catalog(command) ? run(command, reply_)
-                                                 : run_with_cold_data(command, reply_);
+  if (holds_script(command) || uses_catalog(command)) {
+    run(command, reply_);
+  } else {
+    count_lookups(command, *table_, state_.options.lookups);
+    run_with_cold_data(command, reply_);
+  }
   if (failure_) {
     reply_.clear();
     ReplyRecorder(reply_).error(*failure_);
@@ -147,19 +152,19 @@ void Runner::run(const Command& command, Bytes& out) {
   } else if (command.op == Op::kKnowsScripts && !legacy::ignores_script_catalog(command)) {
     report_known_scripts(command, out);
   } else if (is_script(command)) {
+    const auto outlives_another_flush = flushed_;
     NoReply nobody;
     const MemoryScope limits_its_calls(command, *table_, nobody);
     ScriptHost(*this, command).run(out);
   } else if (command.op == Op::kFlush) {
-    flushed_ = std::make_unique<Table>(state_.options.chunk_bytes, state_.options.max_value_bytes);
+    flushed_ = std::make_shared<Table>(state_.options.chunk_bytes, state_.options.max_value_bytes);
     table_ = flushed_.get();
     memory_before_ = 0;
     encode(command, effects_);
     ReplyRecorder(out).status("OK");
-  } else if (is_write(command.op)) {
-    run_recorded(command, out);
   } else {
-    run_with_cold_data(command, out);
+    count_lookups(command, *table_, state_.options.lookups);
+    is_write(command.op) ? run_recorded(command, out) : run_with_cold_data(command, out);
   }
 }
 

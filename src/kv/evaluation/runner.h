@@ -55,7 +55,7 @@ class Runner {
   Supervisor& supervisor_;
   WallMs now_;
   Table* table_;
-  std::unique_ptr<Table> flushed_;
+  std::shared_ptr<Table> flushed_;
   bool aborted_ = false;
   // Script state that the effects so far will have changed.
   std::map<Bytes, SharedBytes> cached_scripts_;

@@ -12,8 +12,10 @@
 #include "kv/kept_reply.h"
 #include "kv/legacy/rules.h"
 #include "kv/memory_limit.h"
+#include "kv/node_host.h"
 #include "kv/number.h"
 #include "kv/storage/undo.h"
+#include "model/copy_options.h"
 #include "model/keys.h"
 #include "model/limit_advice.h"
 
@@ -59,6 +61,10 @@ void ScriptHost::run(Bytes& out) {
   work::charge(kScriptStartNs);
   const auto start = out.size();
   const auto done = find_source().and_then([&](const Source& source) {
+    if (command_.has(kOnlyLoads)) {
+      ReplyRecorder(out).bulk(source.id);
+      return Result<void>();
+    }
     return count_keys(source).and_then([&](std::size_t keys) { return run(source, keys, out); });
   });
   if (!done) {
@@ -162,6 +168,9 @@ Result<void> ScriptHost::run(const Source& source, std::size_t keys, Bytes& out)
   const auto effects_before = runner_.effects_.size();
   const auto& options = runner_.state_.options;
   const auto memory_limit = script_memory_limit(options);
+  auto* const table_before = runner_.table_;  // FLUSHDB replaces these three
+  const auto flushed_before = runner_.flushed_;
+  const auto memory_before = runner_.memory_before_;
   Undo undo(*runner_.table_);
   ReplyRecorder reply(out);
   if (legacy::lacks_resp3_script_types(command_)) {
@@ -180,6 +189,9 @@ Result<void> ScriptHost::run(const Source& source, std::size_t keys, Bytes& out)
   }
   if (!KVORUM_MUTANT(kKeepFailed)) {
     undo.roll_back();
+    runner_.table_ = table_before;
+    runner_.flushed_ = flushed_before;
+    runner_.memory_before_ = memory_before;
     runner_.effects_.resize(effects_before);
   }
   return tl::unexpected(
@@ -227,13 +239,20 @@ Result<void> ScriptHost::prepare(Command& command) {
     ignores_maxmemory_ = true;
   }
   if (partitions_in_reach(command_) > 1) {
-    bool here = command.op != Op::kKeys && command.op != Op::kScan && command.op != Op::kDbSize;
+    bool here = command.op != Op::kScan && !cmd::spec_of(command).has(cmd::kAllPartitions);
     each_key(command, [&](ByteView key) {
       here = here && reaches(command_, scripts_.partition, slot_of(key));
     });
     if (!here) {
       return fail(ErrorCode::kCrossSlot);
     }
+  }
+  drop_current_database(command, [this](ByteView database) {
+    const auto* const node = runner_.state_.options.node;
+    return node != nullptr && node->names_keyspace_of(scripts_.partition, database);
+  });
+  if (command.op == Op::kRandomKey) {
+    command.number = static_cast<std::int64_t>(random_.next());
   }
   mark_version6(command);
   raise_value_limit(command, command_.value_limit);
@@ -257,6 +276,8 @@ bool ScriptHost::call(std::span<const ByteView> args, ReplyWriter& reply) {
   auto command = translate(args, true);
   if (!command) {
     recorder.error(command.error());
+  } else if (command->op == Op::kNoop) {
+    ask_node(args, recorder);
   } else if (const auto prepared = prepare(*command); !prepared) {
     recorder.error(prepared.error());
   } else if (command->op == Op::kSay && command->args.empty()) {
@@ -272,6 +293,16 @@ bool ScriptHost::call(std::span<const ByteView> args, ReplyWriter& reply) {
   }
   replay_own(recorded, reply);
   return true;
+}
+
+void ScriptHost::ask_node(std::span<const ByteView> args, ReplyWriter& reply) const {
+  constexpr std::int64_t kNodeCommandNs = 100'000;
+  work::charge(kNodeCommandNs);
+  if (const auto* const node = runner_.state_.options.node) {
+    node->run(scripts_.partition, args, reply);
+  } else {
+    reply.error({ErrorCode::kGeneric, "This Redis command is not allowed from script"});
+  }
 }
 
 // A SCAN from the start without COUNT returns all keys at once.

@@ -33,6 +33,7 @@ class ScriptHost final : private script::Host {
   bool is_out_of_memory() const;
   Result<void> prepare(Command& command);
   void walk_keys(const Command& command, std::span<const ByteView> args, ReplyWriter& reply);
+  void ask_node(std::span<const ByteView> args, ReplyWriter& reply) const;
   void reply_time(ReplyWriter& reply);
 
   // script::Host

@@ -27,15 +27,19 @@ inline bool has_version6_option(const Command& command) {
   }
 }
 
-// A script gets another error for a command that version 5 lacked than for one that it forbade.
-inline bool is_unknown_to_version5(const cmd::CommandSpec& spec) {
+inline bool is_forbidden_in_version5_scripts(const cmd::CommandSpec& spec) {
   constexpr ByteView kForbidden =
       " acl auth client command config discard exec flushall flushdb function hello info kv.at"
       " kv.conflicts kv.context kv.digest kv.dump kv.fault kv.if kv.keyspace kv.lead kv.level"
       " kv.once kv.ready kv.receipt kv.search kv.send kv.session kv.status kv.where latency multi"
       " quit randomkey reset script select slowlog unwatch wait watch ";
+  return kForbidden.find(fmt::format(" {} ", spec.name)) != ByteView::npos;
+}
+
+// A script gets another error for a command that version 5 lacked than for one that it forbade.
+inline bool is_unknown_to_version5(const cmd::CommandSpec& spec) {
   return spec.since >= kFirstNamedVersion ||
-         (spec.script_id == 0 && kForbidden.find(fmt::format(" {} ", spec.name)) == ByteView::npos);
+         (spec.script_id == 0 && !is_forbidden_in_version5_scripts(spec));
 }
 
 }  // namespace kvorum::kv::legacy

@@ -15,7 +15,8 @@ namespace kvorum::cmd {
 
 // The node's handler for a command. These values are never stored or sent.
 enum class Handler : std::uint8_t {
-  kData,  // the request is a Command, which kv/ runs
+  kData,          // the request is a Command, which kv/ runs
+  kMemoryReport,  // the subcommands of MEMORY that name no key
 #define KVORUM_NODE(name, handler, ...) handler,
 #include "model/commands/all.def"
 };
@@ -115,6 +116,11 @@ struct CommandSpec {
   ByteView summary = {};
 
   constexpr bool has(Flag flag) const { return (flags & flag) != 0; }
+  // The key specs whose uses are those of Redis.
+  constexpr const KeySpecs& exact_keys() const {
+    const auto kind = direct_keys[0].kind;
+    return kind == KeySpec::Kind::kNone || kind == KeySpec::Kind::kBitField ? keys : direct_keys;
+  }
   // `count` includes the name.
   constexpr bool accepts(std::size_t count) const {
     const auto given = static_cast<std::int64_t>(count);

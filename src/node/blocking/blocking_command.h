@@ -36,6 +36,9 @@ class BlockingCommand {
 
   // The partition must be unlocked, and at least as new as the command.
   virtual Readiness inspect(Partition& partition) = 0;
+  // After inspect() has found nothing: whether the command runs anyway, to show that its client is
+  // alive. True at most once. `now` is log time.
+  virtual bool must_report_alive(WallMs /*now*/) { return false; }
   // The command restricted to one source, so that it takes nothing that is reserved for others.
   virtual Command for_source(std::size_t /*source*/) const { return command(); }
   // The encoded commands that put back the elements of a recorded reply.

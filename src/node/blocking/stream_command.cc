@@ -1,6 +1,7 @@
 #include "node/blocking/stream_command.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "kv/commands/stream_wait.h"
 #include "model/calls.h"
@@ -68,9 +69,11 @@ class GroupReadCommand final : public BlockingCommand {
     for (const auto& source : demand_.sources) {
       const auto stream = kv::stream_at(partition.machine().table(), source.key);
       const auto group = stream ? stream->group(source.detail) : std::nullopt;
-      if (!stream || !group || !stream->consumer(*group, consumer_)) {
+      const auto consumer = stream && group ? stream->consumer(*group, consumer_) : std::nullopt;
+      if (!stream || !group || !consumer) {
         return Readiness::kMustRun;  // it fails, or creates the consumer
       }
+      seen_ms_ = std::min(seen_ms_, consumer->seen_ms);
       if (stream->header().newest_id > group->last_delivered) {
         readiness = Readiness::kAvailable;
       }
@@ -78,8 +81,16 @@ class GroupReadCommand final : public BlockingCommand {
     return readiness;
   }
 
+  // Resetting the idle time takes a log entry, so a consumer that polls does it once a second.
+  bool must_report_alive(WallMs now) override {
+    constexpr std::int64_t kIdlePrecisionMs = 1000;
+    return !std::exchange(has_begun_, true) && seen_ms_ <= now.value() - kIdlePrecisionMs;
+  }
+
  private:
   Bytes consumer_;
+  std::int64_t seen_ms_ = INT64_MAX;  // the earliest among its streams
+  bool has_begun_ = false;
 };
 
 }  // namespace

@@ -164,7 +164,9 @@ void Waiters::inspect(Waiter& waiter, Partition& partition) {
     deps_.readers.add(waiter.partition, waiter.id, *waiter.command);
     enqueue(waiter);
     block(waiter);
-  } else if (readiness == Readiness::kMustRun) {
+  } else if (readiness == Readiness::kMustRun ||
+             (readiness == Readiness::kEmpty &&
+              waiter.command->must_report_alive(partition.clock().at(deps_.runtime.now().mono)))) {
     pop(waiter, waiter.command->command());
   } else if (readiness != Readiness::kUnknown) {
     waiter.saw_empty = waiter.saw_empty || readiness == Readiness::kEmpty;

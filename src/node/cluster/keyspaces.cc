@@ -30,6 +30,11 @@ Error Keyspaces::missing() const {
                      "this connection's keyspace was dropped; SELECT another one"};
 }
 
+bool Keyspaces::is_selected(const Session& session, ByteView keyspace) const {
+  const auto* const named = metadata_.keyspaces().find(keyspace);
+  return named != nullptr && named->id == session.keyspace;
+}
+
 RequestPtr Keyspaces::make_flush(const Keyspace& keyspace, bool all_databases,
                                  const Terms& terms) const {
   using Action = KeyspaceChange::Action;

@@ -35,6 +35,8 @@ class Keyspaces {
   }
   // The error for a session without a keyspace.
   Error missing() const;
+  // Whether this name or number is that of the session's keyspace.
+  bool is_selected(const Session& session, ByteView keyspace) const;
   RequestPtr make_flush(const Keyspace& keyspace, bool all_databases, const Terms& terms) const;
 
  private:

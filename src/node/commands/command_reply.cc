@@ -10,6 +10,7 @@
 #include "kv/glob.h"
 #include "node/commands/command_table.h"
 #include "node/commands/commands.h"
+#include "node/commands/key_specs_reply.h"
 #include "node/commands/radius_store.h"
 #include "node/commands/rights.h"
 #include "node/commands/subcommands.h"
@@ -53,6 +54,24 @@ void reply_categories(const CommandSpec& spec, ReplyWriter& reply) {
   }
 }
 
+// What a subcommand's row leaves out is that of its command.
+CommandSpec completed_row(const CommandSpec& command, const CommandSpec& row) {
+  auto completed = command;
+  completed.name = row.name;
+  completed.acl = row.acl;
+  completed.arity = row.arity != 0 ? row.arity : command.arity;
+  completed.syntax = row.syntax;
+  completed.summary = row.summary.empty() ? command.summary : row.summary;
+  if (row.handler != Handler::kData) {
+    completed.flags = row.flags;
+  }
+  if (row.handler != Handler::kData || row.keys[0].kind != cmd::KeySpec::Kind::kNone) {
+    completed.keys = row.keys;
+    completed.direct_keys = {};
+  }
+  return completed;
+}
+
 // The ten fields of Redis 7.
 void reply_info(const CommandSpec& spec, ReplyWriter& reply) {
   reply.array(10);
@@ -64,14 +83,19 @@ void reply_info(const CommandSpec& spec, ReplyWriter& reply) {
   reply.integer(keys.last);
   reply.integer(keys.step);
   reply_categories(spec, reply);
-  reply.array(0);  // tips
-  reply.array(0);  // key specifications
-  reply.array(0);  // subcommands
+  reply_tips(spec, reply);
+  reply_key_specs(spec, reply);
+  const auto subcommands = cmd::subcommands_of(spec);
+  reply.array(subcommands.size());
+  for (const auto& row : subcommands) {
+    reply_info(completed_row(spec, row), reply);
+  }
 }
 
 void reply_docs(const CommandSpec& spec, ReplyWriter& reply) {
   reply.bulk(spec.name);
-  reply.map(spec.syntax.empty() ? 3 : 4);
+  const auto subcommands = cmd::subcommands_of(spec);
+  reply.map((spec.syntax.empty() ? 3 : 4) + (subcommands.empty() ? 0 : 1));
   reply.bulk("summary");
   reply.bulk(spec.summary);
   reply.bulk("since");
@@ -88,21 +112,21 @@ void reply_docs(const CommandSpec& spec, ReplyWriter& reply) {
     reply.bulk("type");
     reply.bulk("string");
   }
+  if (!subcommands.empty()) {
+    reply.bulk("subcommands");
+    reply.map(subcommands.size());
+    for (const auto& row : subcommands) {
+      reply_docs(completed_row(spec, row), reply);
+    }
+  }
 }
 
-// For a name such as "config|get". What its row leaves out is that of the command.
+// For a name such as "config|get".
 std::optional<CommandSpec> describe_subcommand(ByteView name) {
   const auto bar = name.find('|');
   const auto* command = bar == ByteView::npos ? nullptr : find_command(name.substr(0, bar));
   const auto* row = command != nullptr ? find_subcommand(*command, name.substr(bar + 1)) : nullptr;
-  if (row == nullptr) {
-    return std::nullopt;
-  }
-  auto described = *command;
-  described.name = row->name;
-  described.acl = row->acl;
-  described.arity = row->arity != 0 ? row->arity : command->arity;
-  return described;
+  return row != nullptr ? std::optional(completed_row(*command, *row)) : std::nullopt;
 }
 
 void reply_info_list(Args names, ReplyWriter& reply) {
@@ -179,12 +203,13 @@ const ByteView* sort_destination(Args options) {
   return destination;
 }
 
-using UsedKey = std::pair<ByteView, cmd::KeyUse>;
+using UsedKey = std::pair<ByteView, KeyFlags>;
 
 // As in Redis, a script with an invalid key count has no keys, and other commands are an error.
 Result<std::vector<UsedKey>> request_keys(const CommandSpec& command, Args request) {
   std::vector<UsedKey> keys;
-  for (const auto spec : command.keys) {
+  for (std::size_t i = 0; i < command.keys.size(); ++i) {
+    const auto spec = command.exact_keys()[i];
     if (spec.kind == cmd::KeySpec::Kind::kCounted) {
       const auto count = parse_number<std::size_t>(request[spec.position]).value_or(0);
       if (count == 0 || count >= request.size() - spec.position) {
@@ -195,30 +220,16 @@ Result<std::vector<UsedKey>> request_keys(const CommandSpec& command, Args reque
       }
     } else if (spec.kind == cmd::KeySpec::Kind::kSortOptions && command.has(cmd::kWrite)) {
       if (const auto* destination = sort_destination(request.subspan(spec.position))) {
-        keys.emplace_back(*destination, cmd::kWrites);
+        keys.emplace_back(*destination, sort_destination_flags());
       }
     }
-    cmd::visit_keys(spec, request.subspan(1),
-                    [&](ByteView key) { keys.emplace_back(key, spec.use); });
+    const auto flags = key_flags(command, i, request);
+    cmd::visit_keys(spec, request.subspan(1), [&](ByteView key) { keys.emplace_back(key, flags); });
   }
   if (keys.empty()) {
     return fail(ErrorCode::kGeneric, "The command has no key arguments");
   }
   return keys;
-}
-
-// Redis has finer flags for writes, such as OW and insert. These ones ask for the same permissions.
-void reply_key_flags(cmd::KeyUse use, ReplyWriter& reply) {
-  const bool reads = (use & cmd::kReads) != 0;
-  const bool writes = (use & cmd::kWrites) != 0;
-  reply.array(1 + (reads ? 1 : 0) + (writes ? 1 : 0));
-  reply.status(writes ? "RW" : "RO");
-  if (reads) {
-    reply.status("access");
-  }
-  if (writes) {
-    reply.status("update");
-  }
 }
 
 void reply_get_keys(Args request, bool with_flags, ReplyWriter& reply) {
@@ -238,13 +249,13 @@ void reply_get_keys(Args request, bool with_flags, ReplyWriter& reply) {
     return reply.error(keys.error());
   }
   reply.array(keys->size());
-  for (const auto& [key, use] : *keys) {
+  for (const auto& [key, flags] : *keys) {
     if (with_flags) {
       reply.array(2);
     }
     reply.bulk(key);
     if (with_flags) {
-      reply_key_flags(use, reply);
+      reply_key_flags(flags, reply);
     }
   }
 }

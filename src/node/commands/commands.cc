@@ -401,6 +401,11 @@ Result<void> check_sizes(const Command& command, const Limits& limits) {
 
 Result<void> parse_into(Args args, const Limits& limits, Parsed& parsed) {
   const auto found = look_up(args);
+  if (const auto* const row = found ? nullptr : node_subcommand(args)) {
+    parsed.handler = row->handler;
+    parsed.spec = find_command(args[0]);
+    return {};
+  }
   if (!found) {
     return tl::unexpected(found.error());
   }
@@ -447,6 +452,12 @@ Result<const CommandSpec*> look_up(std::span<const ByteView> args) {
   return spec;
 }
 
+const CommandSpec* node_subcommand(std::span<const ByteView> args) {
+  const auto* const spec = args.size() == 2 ? find_command(args[0]) : nullptr;
+  const auto* const row = spec != nullptr ? cmd::find_subcommand(*spec, args[1]) : nullptr;
+  return row != nullptr && row->handler != Handler::kData ? row : nullptr;
+}
+
 // There is one return statement, so that the arguments are not moved.
 Result<Parsed> parse(std::span<const ByteView> args, const Limits& limits) {
   Result<Parsed> parsed;
@@ -463,7 +474,7 @@ Result<Parsed> parse_in_script(std::span<const ByteView> args, std::size_t max_v
     return fail(ErrorCode::kGeneric, "Unknown Redis command called from script");
   }
   auto parsed = parse(args, {.value_bytes = max_value_bytes});
-  if (!parsed) {
+  if (!parsed || parsed->handler != spec->handler) {
     if (!look_up(args)) {
       return fail(ErrorCode::kGeneric, "Wrong number of args calling Redis command from script");
     }

@@ -38,6 +38,9 @@ struct Parsed {
 Result<Parsed> parse(std::span<const ByteView> args, const Limits& limits);
 // Its first part: whether there is such a command, and with so many arguments.
 Result<const CommandSpec*> look_up(std::span<const ByteView> args);
+// The row of a subcommand without arguments that has a handler of its own, as MEMORY STATS has.
+// Otherwise null. look_up() does not know these.
+const CommandSpec* node_subcommand(std::span<const ByteView> args);
 
 // What redis.call() in a script means by these words (kv::Translate); an error: it can't say that.
 Result<Parsed> parse_in_script(std::span<const ByteView> args, std::size_t max_value_bytes);

@@ -159,7 +159,9 @@ constexpr Refused kRefused[] = {
     {"foo a b", "ERR unknown command 'foo', with args beginning with: 'a' 'b' "},
     {"averyveryverylongcommandname",
      "ERR unknown command 'averyveryverylongcommandname', with args beginning with: "},
-    {"bgsave", "ERR unknown command 'bgsave': nodes persist their data automatically"},
+    {"asking",
+     "ERR unknown command 'asking': every node accepts every request; connect as to a single "
+     "server"},
     {"GET", "ERR wrong number of arguments for 'get' command"},
     {"GET a b", "ERR wrong number of arguments for 'get' command"},
     {"MSET a 1 b", "ERR wrong number of arguments for 'mset' command"},
@@ -327,7 +329,9 @@ TEST(CommandReply, AnswersFromTheTable) {
   EXPECT_EQ(command_reply("COMMAND GETKEYS KV.AT one KV.IF 5 SET k v"), "[1] k ");
   EXPECT_EQ(command_reply("COMMAND GETKEYS KV.ONCE 7 1 MSET a 1 b 2"), "[2] a b ");
   EXPECT_EQ(command_reply("COMMAND INFO get nope"),
-            "[2] [10] get 2 [2] +readonly +fast 1 1 1 [3] +@read +@string +@fast [0] [0] [0] nil ");
+            "[2] [10] get 2 [2] +readonly +fast 1 1 1 [3] +@read +@string +@fast [0] "
+            "[1] {3} flags [2] +RO +access begin_search {2} type index spec {1} index 1 "
+            "find_keys {2} type range spec {3} lastkey 0 keystep 1 limit 0 [0] nil ");
   EXPECT_EQ(command_reply("command docs INCR nope"),
             "{1} incr {4} summary Increments the integer at a key since 1.0.0 group string "
             "arguments [1] {2} name key type string ");
@@ -340,6 +344,40 @@ TEST(CommandReply, AnswersFromTheTable) {
   EXPECT_EQ(command_reply("COMMAND GETKEYS PING"), "-ERR The command has no key arguments ");
   EXPECT_EQ(command_reply("COMMAND GETKEYS NOPE"), "-ERR Invalid command specified ");
   EXPECT_EQ(command_reply("COMMAND FOO"), "-ERR unknown subcommand 'FOO'. Try COMMAND HELP. ");
+}
+
+TEST(CommandReply, ReportsHowKeysAreUsed) {
+  const std::pair<std::string, ByteView> cases[] = {
+      {"SET k GET", "[1] [2] k [2] +OW +update "},
+      {"SET k v GET", "[1] [2] k [3] +RW +access +update "},
+      {"SETNX k v", "[1] [2] k [2] +OW +insert "},
+      {"DEL k", "[1] [2] k [2] +RM +delete "},
+      {"HDEL k f", "[1] [2] k [2] +RW +delete "},
+      {"EXPIRE k 1", "[1] [2] k [2] +RW +update "},
+      {"LPOP k", "[1] [2] k [3] +RW +access +delete "},
+      {"BITFIELD k GET u8 0", "[1] [2] k [2] +RO +access "},
+      {"LMOVE a b LEFT LEFT", "[2] [2] a [3] +RW +access +delete [2] b [2] +RW +insert "},
+      {"SORT a STORE b", "[2] [2] a [2] +RO +access [2] b [2] +OW +update "},
+  };
+  for (const auto& [request, flags] : cases) {
+    EXPECT_EQ(command_reply("COMMAND GETKEYSANDFLAGS " + request), flags);
+  }
+}
+
+TEST(CommandReply, ReportsKeySpecsTipsAndSubcommands) {
+  const std::pair<std::string, ByteView> cases[] = {
+      {"INFO xread",
+       "keyword STREAMS startfrom 1 find_keys {2} type range spec {3} lastkey -1 keystep 1 limit "
+       "2 "},
+      {"INFO eval", "index 2 find_keys {2} type keynum spec {3} keynumidx 0 firstkey 1 "},
+      {"INFO blpop", "lastkey -2 keystep 1 "},
+      {"INFO spop", "[1] nondeterministic_output "},
+      {"INFO config", "[3] [10] config|get "},
+      {"DOCS config", "subcommands {3} config|get "},
+  };
+  for (const auto& [request, part] : cases) {
+    EXPECT_NE(command_reply("COMMAND " + request).find(part), std::string::npos) << request;
+  }
 }
 
 TEST(CommandReply, GetKeysFindsMovableKeys) {

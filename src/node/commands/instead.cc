@@ -13,11 +13,8 @@ constexpr Instead kInstead[] = {
     {" SWAPDB MOVE ",
      "each database has its own log, so no command can change two of them atomically; SELECT "
      "the other one instead"},
-    {" WAITAOF ", "an acknowledged write is already on its replicas' disks; see WAIT"},
-    {" SAVE BGSAVE BGREWRITEAOF LASTSAVE ", "nodes persist their data automatically"},
     {" PSYNC ", "kvorum has no Redis replicas; export its data with redis-cli --rdb"},
-    {" CLUSTER READONLY READWRITE ASKING ",
-     "every node accepts every request; connect as to a single server"},
+    {" CLUSTER ASKING ", "every node accepts every request; connect as to a single server"},
     {" SENTINEL ", "send it to the Sentinel port, which is sentinel_port in cluster.toml"},
     {" REPLICAOF SLAVEOF FAILOVER ", "nodes elect their leader automatically; KV.STATUS shows it"},
 };

@@ -5,7 +5,7 @@
 
 namespace kvorum::node {
 
-// Behind "unknown command 'BGSAVE': "; empty for all other names.
+// Behind "unknown command 'CLUSTER': "; empty for all other names.
 ByteView instead_of(ByteView command);
 
 }  // namespace kvorum::node

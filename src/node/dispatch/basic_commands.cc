@@ -6,6 +6,7 @@
 #include "model/reply.h"
 #include "node/commands/arguments.h"
 #include "node/commands/commands.h"
+#include "node/commands/subcommands.h"
 #include "node/session/session.h"
 
 namespace kvorum::node {
@@ -50,6 +51,14 @@ void bind_basic_commands(Handlers& handlers, Connections& connections, const Clu
     reply.status("OK");
     connections.close_after_replies(session.id);
   });
+  handlers.on_reply(Handler::kModule, [](Session&, Args args, ReplyWriter& reply) {
+    constexpr SubcommandForm kForms[] = {{"LIST", 2, 2}};
+    const auto subcommand = check_subcommand(args, kForms);
+    subcommand ? reply.array(0) : reply.error(subcommand.error());
+  });
+  for (const auto handler : {Handler::kAllowReplicaReads, Handler::kEndReplicaReads}) {
+    handlers.on_reply(handler, [](Session&, Args, ReplyWriter& reply) { reply.status("OK"); });
+  }
   // These took effect when they were dispatched. Only the EXEC of an empty transaction gets here.
   for (const auto handler : {Handler::kMulti, Handler::kDiscard, Handler::kUnwatch}) {
     handlers.on_reply(handler, [](Session&, Args, ReplyWriter& reply) { reply.status("OK"); });

@@ -7,6 +7,7 @@
 #include "kv/legacy/version5.h"
 #include "kv/rdb/limits.h"
 #include "model/calls.h"
+#include "model/copy_options.h"
 #include "model/keys.h"
 #include "node/auth/script_caller.h"
 #include "node/version.h"
@@ -70,6 +71,8 @@ Result<void> CommandBuilder::check(Session& session, Args args, Parsed& parsed) 
     return fail(ErrorCode::kRefused,
                 "this command is not available until all nodes run this version");
   }
+  drop_current_database(
+      command, [&](ByteView database) { return keyspaces_.is_selected(session, database); });
   if (command.op == Op::kCall && version_.allows(kLargeSince)) {
     command.flags |= kMayBeLarge;
   }

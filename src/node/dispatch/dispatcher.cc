@@ -185,6 +185,7 @@ Result<void> Dispatcher::admit_command(Session& session, Args args, Pending& pen
   const auto& transaction = session.transaction;
   if (handler == Handler::kKvOnce ||
       (handler == Handler::kExec && (transaction.count > 0 || !transaction.watched.empty()))) {
+    const bool executes = transaction.is_open();
     auto command = handler == Handler::kExec ? deps_.transactions.finish(session, false)
                                              : deps_.once.build(session, args);
     if (!command) {
@@ -192,6 +193,9 @@ Result<void> Dispatcher::admit_command(Session& session, Args args, Pending& pen
     }
     parsed->command = std::move(*command);
     pending.charge.set(request_bytes(parsed->command));
+    if (executes) {
+      deps_.transactions.attach_node_commands(session, pending);
+    }
   } else if (handler == Handler::kWatch && transaction.is_open()) {
     pending.request = std::make_unique<Refusal>(
         deps_.sessions, Error{ErrorCode::kGeneric, "WATCH inside MULTI is not allowed"});

@@ -18,7 +18,7 @@ constexpr Duration kMaxWaitInterval = 100ms;
 constexpr std::chrono::milliseconds kLongestReplicaWait = std::chrono::years(10);
 
 // Op::kReplicated has the id of the wait in `number`, and this in `number2`.
-enum class ReplicaMessage : std::uint8_t { kQuestion, kAnswer };
+enum class ReplicaMessage : std::uint8_t { kQuestion, kAnswer, kDiskQuestion };
 
 Query replica_message(NodeId from, NodeId to, std::uint64_t id, ReplicaMessage kind,
                       ByteView body) {
@@ -42,17 +42,38 @@ Bytes replica_question(const WriteHistory::Sources& sources) {
 
 }  // namespace
 
+Result<WaitTerms> parse_wait(Args args) {
+  const bool on_disk = args.size() == 4;
+  const auto local = on_disk ? kv::parse_integer(args[1]) : std::optional<std::int64_t>(0);
+  const auto replicas = kv::parse_integer(args[args.size() - 2]);
+  const auto timeout_ms = kv::parse_integer(args.back());
+  if (!local || !replicas) {
+    return fail(ErrorCode::kNotInteger);
+  }
+  if (*local != 0 && *local != 1) {
+    return fail(ErrorCode::kGeneric, "value is out of range, value must between 0 and 1");
+  }
+  if (on_disk && *replicas < 0) {
+    return fail(ErrorCode::kGeneric, "value is out of range, must be positive");
+  }
+  if (!timeout_ms || *timeout_ms < 0) {
+    return fail(ErrorCode::kGeneric, "timeout is {}",
+                timeout_ms ? "negative" : "not an integer or out of range");
+  }
+  return WaitTerms{on_disk, *local == 1, *replicas, *timeout_ms};
+}
+
 class ReplicaWaits::WaitRequest final : public Request {
  public:
-  WaitRequest(ReplicaWaits& owner, std::int64_t wanted, std::int64_t timeout_ms)
-      : owner_(owner), wanted_(wanted), timeout_ms_(timeout_ms) {
+  WaitRequest(ReplicaWaits& owner, const WaitTerms& terms) : owner_(owner), terms_(terms) {
     timeout = kNoTimeout;
   }
 
   Result<void> start(Session& session, const Command&) override {
-    id_ = owner_.begin(session, wanted_, timeout_ms_);
-    wait_ = &owner_.waits_.at(id_);
-    return {};
+    return owner_.make_wait(session, terms_).map([this](Wait&& made) {
+      id_ = owner_.begin(std::move(made));
+      wait_ = &owner_.waits_.at(id_);
+    });
   }
 
   bool ready(Session& session) override { return session.ends || !is_blocked(); }
@@ -70,7 +91,7 @@ class ReplicaWaits::WaitRequest final : public Request {
 
   void reply(Session& session) override {
     auto& writer = owner_.deps_.sessions.reply(session);
-    error_ ? writer.error(*error_) : writer.integer(owner_.count(*wait_));
+    error_ ? writer.error(*error_) : owner_.reply_counts(*wait_, writer);
     for (auto& pending : session.queue) {  // waiting does not count as latency
       pending.arrived = owner_.deps_.runtime.now().mono;
     }
@@ -84,8 +105,7 @@ class ReplicaWaits::WaitRequest final : public Request {
 
  private:
   ReplicaWaits& owner_;
-  std::int64_t wanted_;
-  std::int64_t timeout_ms_;
+  WaitTerms terms_;
   std::uint64_t id_ = 0;
   Wait* wait_ = nullptr;
   std::optional<Error> error_;
@@ -93,32 +113,60 @@ class ReplicaWaits::WaitRequest final : public Request {
 
 void ReplicaWaits::bind(Handlers& handlers) {
   deps_.cluster.query_router.add(Op::kReplicated, *this);
-  handlers.on_request(Handler::kWait, [this](Args args) -> Result<RequestPtr> {
-    const auto wanted = kv::parse_integer(args[1]);
-    const auto timeout_ms = kv::parse_integer(args[2]);
-    if (!wanted) {
-      return fail(ErrorCode::kNotInteger);
-    }
-    if (!timeout_ms || *timeout_ms < 0) {
-      return fail(ErrorCode::kGeneric, "timeout is {}",
-                  timeout_ms ? "negative" : "not an integer or out of range");
-    }
-    return std::make_unique<WaitRequest>(*this, *wanted, *timeout_ms);
-  });
+  for (const auto handler : {Handler::kWait, Handler::kWaitAof}) {
+    handlers.on_request(handler, [this](Args args) {
+      return parse_wait(args).map([this](const WaitTerms& terms) -> RequestPtr {
+        return std::make_unique<WaitRequest>(*this, terms);
+      });
+    });
+    // In a transaction.
+    handlers.on_reply(handler, [this](Session& session, Args args, ReplyWriter& reply) {
+      const auto wait = parse_wait(args).and_then(
+          [&](const WaitTerms& terms) { return make_wait(session, terms); });
+      wait ? reply_counts(*wait, reply) : reply.error(wait.error());
+    });
+  }
 }
 
-std::uint64_t ReplicaWaits::begin(const Session& session, std::int64_t wanted,
-                                  std::int64_t timeout_ms) {
-  const auto limit = timeout_ms == 0
-                         ? kLongestReplicaWait
-                         : std::min(std::chrono::milliseconds(timeout_ms), kLongestReplicaWait);
-  const auto id = next_id_++;
-  auto& wait = waits_[id] = {session.id, wanted, deps_.runtime.now().mono + limit};
+Result<ReplicaWaits::Wait> ReplicaWaits::make_wait(const Session& session,
+                                                   const WaitTerms& terms) const {
+  const auto limit = terms.timeout_ms == 0 ? kLongestReplicaWait
+                                           : std::min(std::chrono::milliseconds(terms.timeout_ms),
+                                                      kLongestReplicaWait);
+  Wait wait{session.id, terms, deps_.runtime.now().mono + limit};
+  bool is_synced = deps_.runtime.options().durable;
   for (const auto& entry : session.writes.sources()) {
     if (!deps_.cluster.metadata.is_dropped(entry.first.partition)) {
       wait.sources.insert(wait.sources.end(), entry);
+      is_synced = is_synced && !entry.first.coordinator.node;
     }
   }
+  if (terms.on_disk && !is_synced) {
+    return fail(ErrorCode::kGeneric,
+                "WAITAOF cannot be used on a node that does not sync its log, or after writes to a "
+                "leaderless keyspace");
+  }
+  return wait;
+}
+
+void ReplicaWaits::reply_counts(const Wait& wait, ReplyWriter& reply) const {
+  if (wait.terms.on_disk) {
+    reply.array(2);
+    reply.integer(has_locally(wait) ? 1 : 0);
+  }
+  reply.integer(count(wait));
+}
+
+bool ReplicaWaits::has_locally(const Wait& wait) const {
+  return std::ranges::all_of(wait.sources, [this](const auto& entry) {
+    const auto* const partition = deps_.partitions.find(entry.first.partition);
+    return partition == nullptr || partition->raft().persisted().value() >= entry.second.position;
+  });
+}
+
+std::uint64_t ReplicaWaits::begin(Wait&& made) {
+  const auto id = next_id_++;
+  auto& wait = waits_[id] = std::move(made);
   if (is_over(wait)) {
     wait.deadline = Instant::min();
   } else {
@@ -149,7 +197,8 @@ std::int64_t ReplicaWaits::count(const Wait& wait) const {
 
 bool ReplicaWaits::is_over(const Wait& wait) const {
   return stopping_ || !deps_.cluster.version.allows(kReplicaWaitsSince) ||
-         deps_.runtime.now().mono >= wait.deadline || count(wait) >= wait.wanted;
+         deps_.runtime.now().mono >= wait.deadline ||
+         (count(wait) >= wait.terms.replicas && (!wait.terms.local || has_locally(wait)));
 }
 
 void ReplicaWaits::ask(std::uint64_t id, Wait& wait) {
@@ -157,6 +206,7 @@ void ReplicaWaits::ask(std::uint64_t id, Wait& wait) {
   wait.ask_at = deps_.runtime.now().mono + wait.interval;
   const auto self = deps_.runtime.self();
   const auto question = replica_question(wait.sources);
+  const auto kind = wait.terms.on_disk ? ReplicaMessage::kDiskQuestion : ReplicaMessage::kQuestion;
   for (const auto node : deps_.cluster.membership.nodes()) {
     const auto known = wait.answers.find(node);
     if (question.empty() ||
@@ -164,27 +214,28 @@ void ReplicaWaits::ask(std::uint64_t id, Wait& wait) {
       continue;
     }
     if (node == self) {
-      wait.answers[self] = answer(question);
+      wait.answers[self] = answer(question, wait.terms.on_disk);
     } else if (deps_.cluster.membership.is_up(node)) {
-      deps_.cluster.queries.tell(
-          replica_message(self, node, id, ReplicaMessage::kQuestion, question));
+      deps_.cluster.queries.tell(replica_message(self, node, id, kind, question));
     }
   }
 }
 
-Bytes ReplicaWaits::answer(ByteView question) {
+Bytes ReplicaWaits::answer(ByteView question, bool on_disk) {
   Bytes flags;
   for (Reader reader(question); reader.ok() && !reader.done();) {
     const PartitionId partition(reader.fixed<PartitionId::rep>());
     const NodeId node(reader.fixed<NodeId::rep>());
     const Incarnation incarnation(reader.fixed<Incarnation::rep>());
     const auto position = reader.fixed<std::uint64_t>();
-    flags.push_back(reader.ok() && has_writes({partition, {node, incarnation}}, position) ? 1 : 0);
+    flags.push_back(
+        reader.ok() && has_writes({partition, {node, incarnation}}, position, on_disk) ? 1 : 0);
   }
   return flags;
 }
 
-bool ReplicaWaits::has_writes(const WriteHistory::Source& source, std::uint64_t position) {
+bool ReplicaWaits::has_writes(const WriteHistory::Source& source, std::uint64_t position,
+                              bool on_disk) {
   if (source.coordinator.node) {
     return deps_.leaderless.core().cover_of(source.partition, source.coordinator) >= position;
   }
@@ -196,7 +247,9 @@ bool ReplicaWaits::has_writes(const WriteHistory::Source& source, std::uint64_t 
     // A ReadIndex round brings the commit index sooner than the next heartbeat.
     partition->read_index().request(ConnId(), deps_.runtime.now().mono);
   }
-  return partition->machine().applied().value() >= position;
+  return partition->machine().applied().value() >= position &&
+         (!on_disk ||
+          (deps_.runtime.options().durable && partition->raft().persisted().value() >= position));
 }
 
 bool ReplicaWaits::on_query(const Query& query) {
@@ -210,9 +263,10 @@ bool ReplicaWaits::on_query(const Query& query) {
   }
   const auto id = static_cast<std::uint64_t>(command.number);
   const auto body = command.args[0];
-  if (command.number2 == static_cast<std::int64_t>(ReplicaMessage::kQuestion)) {
+  const bool on_disk = command.number2 == static_cast<std::int64_t>(ReplicaMessage::kDiskQuestion);
+  if (on_disk || command.number2 == static_cast<std::int64_t>(ReplicaMessage::kQuestion)) {
     deps_.cluster.queries.tell(replica_message(deps_.runtime.self(), query.from, id,
-                                               ReplicaMessage::kAnswer, answer(body)));
+                                               ReplicaMessage::kAnswer, answer(body, on_disk)));
   } else if (const auto found = waits_.find(id);
              found != waits_.end() && body.size() == found->second.sources.size()) {
     found->second.answers[query.from] = body;

@@ -1,5 +1,6 @@
-// WAIT. This node asks the others whether they have the connection's writes, at growing intervals,
-// until enough of them do. They keep no state, so a lost message or a restart needs no handling.
+// WAIT and WAITAOF. This node asks the others whether they have the connection's writes, at growing
+// intervals, until enough of them do. They keep no state, so a lost message or a restart needs no
+// handling.
 #pragma once
 
 #include <cstddef>
@@ -17,6 +18,16 @@
 #include "node/session/write_history.h"
 
 namespace kvorum::node {
+
+struct WaitTerms {
+  bool on_disk = false;  // WAITAOF
+  bool local = false;    // also on this node's disk
+  std::int64_t replicas = 0;
+  std::int64_t timeout_ms = 0;
+};
+
+// The arguments of WAIT or WAITAOF, including the name.
+Result<WaitTerms> parse_wait(Args args);
 
 class ReplicaWaits {
  public:
@@ -42,7 +53,7 @@ class ReplicaWaits {
 
   struct Wait {
     ConnId conn;
-    std::int64_t wanted = 0;
+    WaitTerms terms;
     Instant deadline;
     WriteHistory::Sources sources = {};
     // A node's latest answer: a byte for each source, which is 1 if the node has its writes.
@@ -51,15 +62,18 @@ class ReplicaWaits {
     Duration interval = {};
   };
 
+  Result<Wait> make_wait(const Session& session, const WaitTerms& terms) const;
   // Returns the id of the wait.
-  std::uint64_t begin(const Session& session, std::int64_t wanted, std::int64_t timeout_ms);
+  std::uint64_t begin(Wait&& made);
+  void reply_counts(const Wait& wait, ReplyWriter& reply) const;
+  bool has_locally(const Wait& wait) const;
   // Repeats the questions and ends the waits that are due.
   void on_timer();
   std::int64_t count(const Wait& wait) const;
   bool is_over(const Wait& wait) const;
   void ask(std::uint64_t id, Wait& wait);
-  Bytes answer(ByteView question);
-  bool has_writes(const WriteHistory::Source& source, std::uint64_t position);
+  Bytes answer(ByteView question, bool on_disk);
+  bool has_writes(const WriteHistory::Source& source, std::uint64_t position, bool on_disk);
 
   Deps deps_;
   std::uint64_t next_id_;  // differs between starts, so that no old answer fits

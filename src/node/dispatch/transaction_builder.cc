@@ -2,13 +2,16 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <memory>
 #include <utility>
 
 #include "base/ascii.h"
 #include "base/checksum.h"
+#include "model/calls.h"
 #include "model/entry.h"
 #include "model/transaction.h"
 #include "node/commands/prefixes.h"
+#include "node/session/exec_reply.h"
 #include "node/version.h"
 
 namespace kvorum::node {
@@ -23,6 +26,14 @@ Command say(ByteView text, bool status) {
   command.flags = status ? kIfPresent : 0;
   command.args = {text};
   return command;
+}
+
+// SCRIPT LOAD in a transaction caches the script in the transaction's partition, as EVAL does.
+Command load_only(ByteView text) {
+  return {.op = Op::kCall,
+          .flags = kVersion6 | kOnlyLoads,
+          .number = static_cast<std::int64_t>(Call::eval),
+          .args = {text, "0"}};
 }
 
 }  // namespace
@@ -46,7 +57,7 @@ Result<void> TransactionBuilder::add(Session& session, Args args) {
     return fail(ErrorCode::kGeneric,
                 "put KV.AT, KV.CONTEXT and KV.RECEIPT before EXEC, not inside the transaction");
   }
-  if (const auto known = look_up(args); !known) {
+  if (const auto known = look_up(args); !known && node_subcommand(args) == nullptr) {
     return tl::unexpected(known.error());
   }
   Command command;
@@ -82,8 +93,9 @@ Result<void> TransactionBuilder::add(Session& session, Args args) {
     return tl::unexpected(session.account->memory().refuse());
   }
   encode(command, transaction.commands);
-  transaction.commands_charge = {*session.account, MemoryKind::kTransactions,
-                                 string_bytes(transaction.commands.capacity())};
+  transaction.commands_charge = {
+      *session.account, MemoryKind::kTransactions,
+      string_bytes(transaction.commands.capacity()) + transaction.node_command_bytes};
   transaction.writes = transaction.writes || is_write(command.op);
   transaction.walks = transaction.walks || command.op == Op::kKeys || command.op == Op::kScan ||
                       command.op == Op::kRandomKey;
@@ -134,6 +146,14 @@ Result<Command> TransactionBuilder::finish(Session& session, bool logged) {
   return command;
 }
 
+void TransactionBuilder::attach_node_commands(Session& session, Pending& exec) {
+  if (!executed_.node_commands.empty()) {
+    exec.filter = std::make_unique<ExecReply>(session, std::exchange(executed_.node_commands, {}));
+    exec.charge.add(executed_.node_command_bytes);
+    session.has_filters = true;
+  }
+}
+
 const Transaction& TransactionBuilder::discard(Session& session) {
   if (session.transaction.is_open()) {
     executed_ = std::exchange(session.transaction, {});
@@ -149,6 +169,11 @@ Result<Command> TransactionBuilder::nested(Session& session, const Parsed& parse
         return fail(ErrorCode::kGeneric,
                     "a transaction is limited to one keyspace: use FLUSHDB to empty it");
       }
+      if (parsed.command.op == Op::kLoadScript && version_.allows(kQueuedScriptLoadSince)) {
+        auto load = load_only(parsed.command.args[0]);
+        builder_.limit(load);
+        return load;
+      }
       break;
     case Handler::kPing:
       return args.size() > 1 ? say(args[1], false) : say("PONG", true);
@@ -157,13 +182,15 @@ Result<Command> TransactionBuilder::nested(Session& session, const Parsed& parse
     case Handler::kUnwatch:
       return say("OK", true);
     case Handler::kSelect:
-      if (metadata_.keyspaces().find(args[1]) == keyspaces_.of(session)) {
+      if (keyspaces_.is_selected(session, args[1])) {
         return say("OK", true);
       }
       return fail(ErrorCode::kGeneric,
                   "a transaction is limited to one keyspace: send SELECT before MULTI");
     default:
-      return fail(ErrorCode::kGeneric, "'{}' is not allowed in a transaction", lower(args[0]));
+      return node_commands_.add(session, parsed, args).map([] {
+        return say(ExecReply::kPlaceholder, true);
+      });
   }
   auto command = parsed.command;
   if (cmd::spec_of(command).has(cmd::kNoMulti)) {

@@ -3,11 +3,11 @@
 
 #include "model/command.h"
 #include "node/cluster/keyspaces.h"
-#include "node/cluster/metadata.h"
 #include "node/cluster/version_gate.h"
 #include "node/commands/arguments.h"
 #include "node/commands/commands.h"
 #include "node/dispatch/command_builder.h"
+#include "node/dispatch/queued_node_commands.h"
 #include "node/session/session.h"
 #include "node/session/transaction.h"
 
@@ -15,15 +15,20 @@ namespace kvorum::node {
 
 class TransactionBuilder {
  public:
-  TransactionBuilder(const Metadata& metadata, const VersionGate& version,
-                     const Keyspaces& keyspaces, CommandBuilder& builder)
-      : metadata_(metadata), version_(version), keyspaces_(keyspaces), builder_(builder) {}
+  TransactionBuilder(const VersionGate& version, const Keyspaces& keyspaces,
+                     CommandBuilder& builder, const QueuedNodeCommands& node_commands)
+      : version_(version),
+        keyspaces_(keyspaces),
+        builder_(builder),
+        node_commands_(node_commands) {}
 
   // After an error, EXEC does nothing.
   Result<void> add(Session& session, Args args);
   // The result borrows from this builder until the next call. With `logged`, a read-only
   // transaction goes through the log too.
   Result<Command> finish(Session& session, bool logged);
+  // After finish(): makes the reply of EXEC run the node commands of that transaction.
+  void attach_node_commands(Session& session, Pending& exec);
   // Ends the transaction whose EXEC was refused, before or after finish(), and returns it.
   const Transaction& discard(Session& session);
 
@@ -31,10 +36,10 @@ class TransactionBuilder {
   // The form that a command takes inside a transaction.
   Result<Command> nested(Session& session, const Parsed& parsed, Args args);
 
-  const Metadata& metadata_;
   const VersionGate& version_;
   const Keyspaces& keyspaces_;
   CommandBuilder& builder_;
+  QueuedNodeCommands node_commands_;
   Transaction executed_;  // the last one finished
 };
 

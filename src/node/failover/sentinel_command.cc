@@ -28,7 +28,7 @@ constexpr SentinelSubcommand kSentinelSubcommands[] = {
     {"myid", false, false, "Return the ID of this node."},
     {"replicas", true, true, "Describe the nodes other than the primary."},
     {"sentinels", true, false, "Describe the Sentinel ports of the other nodes."},
-    {"slaves", true, true, "An alias of REPLICAS."},
+    {"slaves", true, true, "Return an empty list, because no node has the role slave."},
 };
 
 Result<SentinelSubcommand> find_sentinel_subcommand(Args args) {
@@ -111,6 +111,9 @@ void SentinelCommand::run_named(ByteView subcommand, bool confirmed, ReplyWriter
       return monitor_.health(node) != NodeHealth::kDown;
     });
     reply.status(fmt::format("OK {} usable Sentinels. The quorum is {}", usable, quorum()));
+  } else if (subcommand == "slaves") {
+    // Predis reads from the nodes in this list, and gives up unless their ROLE is slave.
+    reply.array(0);
   } else {
     write_all(replicas(), reply);
   }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <boost/container/small_vector.hpp>
 
+#include "kv/lookups.h"
 #include "model/dot.h"
 #include "model/keys.h"
 #include "model/level.h"
@@ -137,8 +138,10 @@ void LeaderlessOperation::reply(Session& session) {
     const auto limit = deps_.runtime.options().kv.command_memory_bytes;
     bytes > limit ? reply.error(kv::over_memory_limit(limit))
                   : reply_rows(command, rows, now, reply);
-    if (command.op == Op::kGet) {
-      hit = session.receipt.siblings > 0;
+    if (auto* const lookups = deps_.runtime.options().kv.lookups) {
+      for (const auto* const row : rows) {
+        lookups->count(look(*row, now).count > 0);
+      }
     }
   }
   deps_.leaderless.requests().forget(id_);
@@ -190,9 +193,7 @@ bool LeaderlessOperation::read_at_once(Session& session, const Command& command)
   receipt.siblings = live.count;
   receipt.dot = live.newest == nullptr ? Dot{} : live.newest->dot;
   receipt.tag = live.newest == nullptr ? 0 : live.newest->tag;
-  if (command.op == Op::kGet) {
-    hit = live.count > 0;
-  }
+  hit = live.count > 0;
   session.leaderless.context = row->context;
   session.leaderless.waited_for.clear();
   deps_.tokens.on_read(session, terms_, *row, now);

@@ -10,6 +10,8 @@
 #include "base/mutant.h"
 #include "base/work.h"
 #include "kv/evaluation/effects.h"
+#include "kv/lookups.h"
+#include "model/meta.h"
 #include "raft/message.h"
 
 namespace kvorum::node {
@@ -93,6 +95,9 @@ void Applier::on_state_replaced() {
 ReplyWriter& Applier::before(ClientId client, std::uint64_t seq, const Command& command) {
   if (client != outbox().client()) {
     return no_reply_;
+  }
+  if ((command.op != Op::kSet || command.has(kReturnOld)) && deps_.state.id != kMetaPartition) {
+    kv::count_lookups(command, deps_.state.machine->table(), deps_.runtime.options().kv.lookups);
   }
   const bool direct = replies_directly(command);
   if (!direct || deps_.worker.has_reads()) {

@@ -8,6 +8,7 @@
 #include "base/mutant.h"
 #include "kv/evaluation/effects.h"
 #include "kv/kept_reply.h"
+#include "kv/lookups.h"
 #include "kv/scripts.h"
 #include "model/calls.h"
 #include "model/entry.h"
@@ -371,6 +372,7 @@ bool OrderedRead::continue_scan(ConnId conn) {
     if (!target.cold().fetch_values(read, conn)) {
       return false;
     }
+    kv::count_lookups(read, machine.table(), deps_.runtime.options().kv.lookups);
     machine.read(read, {target.clock().at(deps_.runtime.now().mono)}, walk);
     seen += share_of(machine.size());
   }
@@ -456,10 +458,8 @@ void OrderedRead::reply(Session& session, const Command& command) {
   } else if (command.op == Op::kScan && keyspace().partitions > 1) {
     deps_.keyspace_reader.scan(keyspace(), target, command, reply);
   } else {
+    kv::count_lookups(command, target.machine().table(), deps_.runtime.options().kv.lookups);
     found = target.machine().read(command, {target.clock().at(deps_.runtime.now().mono)}, reply);
-    if (command.op == Op::kGet) {
-      hit = found.version != Version();
-    }
   }
   finish(session, command.op, found,
          task_ != nullptr                   ? task_->index

@@ -34,4 +34,8 @@ Result<RequestPtr> Handlers::make_request(Handler handler, Args args) const {
   return std::make_unique<LocalCommand>(sessions_, found->second.reply, args);
 }
 
+RequestPtr Handlers::make_immediate(Handler handler, Args args) const {
+  return std::make_unique<LocalCommand>(sessions_, bound_.at(handler).reply, args);
+}
+
 }  // namespace kvorum::node

@@ -30,6 +30,8 @@ class Handlers {
   }
 
   Result<RequestPtr> make_request(Handler handler, Args args) const;
+  // The request that only calls the handler's Reply.
+  RequestPtr make_immediate(Handler handler, Args args) const;
 
  private:
   struct Binding {

@@ -17,7 +17,7 @@ constexpr std::size_t kPartReplyBytes = 9;  // +QUEUED
 
 void Pipeline::enqueue(Session& session, Pending&& pending, const Command& command) {
   auto& request = *pending.request;
-  if (request.reply_at_once(session, command)) {
+  if (pending.filter == nullptr && request.reply_at_once(session, command)) {
     return finish(session, pending);
   }
   const bool first = session.queue.empty();

@@ -10,6 +10,7 @@
 #include "model/command.h"
 #include "model/level.h"
 #include "model/receipt.h"
+#include "model/reply.h"
 #include "node/client_memory.h"
 #include "node/commands/arguments.h"
 #include "node/commands/command_table.h"
@@ -24,6 +25,13 @@ class ReplyProbe {
  public:
   virtual ~ReplyProbe() = default;
   virtual void on_replied(const Session& session) = 0;
+};
+
+// Changes the reply of one request on its way to the client.
+class ReplyFilter : public ReplyWriter {
+ public:
+  // Returns the writer to use in place of `client`.
+  virtual ReplyWriter& around(ReplyWriter& client) = 0;
 };
 
 class Request {
@@ -98,7 +106,7 @@ class Request {
 
   const Kind kind;
   const Access access;
-  std::optional<bool> hit;                // whether a GET found its key
+  std::optional<bool> hit;  // whether it found its one key, unless kv::Lookups has that
   std::optional<LevelClass> level_class;  // of a data command
   std::unique_ptr<Reads> reads;
   std::unique_ptr<ReplyProbe> probe;
@@ -156,9 +164,10 @@ struct Pending {
   std::size_t owed = 0;  // counted in Session::owed
   Charge charge = {};    // for the request and its arguments
   Brief brief = {};
-  const CommandSpec* row = nullptr;  // of its command or subcommand, if that exists
-  bool rejected = false;             // before it could run
-  bool is_once = false;              // a numbered KV.ONCE write
+  const CommandSpec* row = nullptr;          // of its command or subcommand, if that exists
+  bool rejected = false;                     // before it could run
+  bool is_once = false;                      // a numbered KV.ONCE write
+  std::unique_ptr<ReplyFilter> filter = {};  // needs Session::has_filters
 
   // The error for giving up on the request.
   Error failure(const Error& error) const { return is_once ? unknown_outcome(error) : error; }

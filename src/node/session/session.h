@@ -113,7 +113,8 @@ struct Session {
   // Timeouts count from here at the earliest: waiting for the client to read, or behind a request
   // with its own timeout, is not held against a request.
   Instant stalled = Instant::min();
-  bool ends = false;  // the connection closes once the queue is empty
+  bool ends = false;         // the connection closes once the queue is empty
+  bool has_filters = false;  // some request has had a Pending::filter
   HeldPushes pushes;
 };
 

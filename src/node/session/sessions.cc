@@ -54,6 +54,12 @@ bool Sessions::idle() const {
   return std::all_of(begin(), end(), [](const auto& entry) { return entry.second->queue.empty(); });
 }
 
+ReplyWriter& Sessions::filtered_reply(const Session& session) const {
+  auto& client = connections_.reply(session.id);
+  auto* const filter = session.queue.empty() ? nullptr : session.queue.front().filter.get();
+  return filter != nullptr ? filter->around(client) : client;
+}
+
 bool Sessions::has_room(Session& session) {
   if (connections().has_room(session.id)) {
     return true;

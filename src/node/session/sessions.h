@@ -43,7 +43,9 @@ class Sessions {
   Connections& connections() const { return connections_; }
   BlockPool& pool() { return pool_; }
   ClientMemory& memory() const { return connections_.memory(); }
-  ReplyWriter& reply(const Session& session) const { return connections_.reply(session.id); }
+  ReplyWriter& reply(const Session& session) const {
+    return session.has_filters ? filtered_reply(session) : connections_.reply(session.id);
+  }
   // Whether the client has read enough for the next reply to be written.
   bool has_room(Session& session);
   // Whether a reply of this size fits into client memory. If not, the session is woken when it
@@ -58,6 +60,7 @@ class Sessions {
 
  private:
   Session* look_up(ConnId conn) const;
+  ReplyWriter& filtered_reply(const Session& session) const;
 
   Runtime& runtime_;
   Connections& connections_;

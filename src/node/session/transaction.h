@@ -13,6 +13,7 @@
 #include "model/entry.h"
 #include "node/client_memory.h"
 #include "node/commands/commands.h"
+#include "node/session/request.h"
 
 namespace kvorum::node {
 
@@ -31,9 +32,11 @@ struct Transaction {
 
   State state = State::kNone;
   bool writes = false;
-  bool walks = false;      // its replies depend on where rows lie in memory
-  std::int64_t count = 0;  // of its commands
-  Bytes commands;          // encoded
+  bool walks = false;                     // its replies depend on where rows lie in memory
+  std::int64_t count = 0;                 // of its commands
+  Bytes commands;                         // encoded
+  std::vector<RequestPtr> node_commands;  // see node/session/exec_reply.h
+  std::size_t node_command_bytes = 0;
   Charge commands_charge;
   Charge watched_charge;
   std::vector<Watched> watched;

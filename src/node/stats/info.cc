@@ -85,6 +85,21 @@ status::Info Info::collect(Args sections) const {
   return info;
 }
 
+MemoryFigures Info::memory_figures() const {
+  const auto& options = deps_.runtime.options();
+  const auto process = options.process ? options.process() : ProcessFigures();
+  auto& limit = deps_.eviction.limit;
+  limit.refresh();
+  return {.resident = process.resident_bytes,
+          .peak_resident = std::max(process.resident_bytes, process.peak_resident_bytes),
+          .dataset = deps_.memory.used(),
+          .clients = deps_.sessions.memory().used(),
+          .logical = limit.total().bytes,
+          .keys = limit.total().keys,
+          .is_above_budget = deps_.memory.is_exceeded(),
+          .is_at_maxmemory = limit.bytes() != 0 && limit.total().bytes >= limit.bytes()};
+}
+
 void Info::reset_statistics() {
   deps_.statistics.reset(expired_keys());
   deps_.levels.reset_refusals();
@@ -139,21 +154,20 @@ void Info::add_memory(const Sample& sample, status::Section& out) const {
     fetches += partition->cold().fetches();
   }
   const auto resident = sample.process.resident_bytes;
-  const auto resident_human = human_size(resident);
   const auto peak = std::max(resident, sample.process.peak_resident_bytes);
   auto& limit = deps_.eviction.limit;
   limit.refresh();
   const auto& clients = deps_.sessions.memory();
   out.fields = {
-      {"used_memory", resident},
+      {"used_memory", limit.total().bytes},
       {"used_memory_rss", resident},
       {"used_memory_dataset", deps_.memory.used()},
       {"memory_budget", deps_.runtime.options().memory_budget},
       {"cold_rows", cold},
       {"cold_row_fetches", fetches},
       {"memory_above_budget", deps_.memory.is_exceeded()},
-      {"used_memory_human", resident_human},
-      {"used_memory_rss_human", resident_human},
+      {"used_memory_human", human_size(limit.total().bytes)},
+      {"used_memory_rss_human", human_size(resident)},
       {"used_memory_peak", peak},
       {"used_memory_peak_human", human_size(peak)},
       {"used_memory_logical", limit.total().bytes},
@@ -169,12 +183,7 @@ void Info::add_memory(const Sample& sample, status::Section& out) const {
 }
 
 void Info::add_persistence(const Sample&, status::Section& out) const {
-  out.fields = {
-      {"loading", 0},
-      {"rdb_bgsave_in_progress", 0},
-      {"aof_enabled", 1},
-      {"aof_rewrite_in_progress", 0},
-  };
+  out.fields = deps_.saves.fields();
 }
 
 void Info::add_stats(const Sample& sample, status::Section& out) const {
@@ -196,8 +205,8 @@ void Info::add_stats(const Sample& sample, status::Section& out) const {
       {"rejected_connections", clients.refused + deps_.quotas.rejected_connections()},
       {"expired_keys", expired},
       {"evicted_keys", deps_.eviction.evictor.evicted()},
-      {"keyspace_hits", counters.hits},
-      {"keyspace_misses", counters.misses},
+      {"keyspace_hits", counters.lookups.hits},
+      {"keyspace_misses", counters.lookups.misses},
       {"total_error_replies", errors},
       {"peer_messages_sent", counters.messages_sent},
       {"peer_bytes_sent", counters.peer_bytes},

@@ -21,7 +21,9 @@
 #include "node/runtime.h"
 #include "node/session/connections.h"
 #include "node/session/sessions.h"
+#include "node/stats/memory_command.h"
 #include "node/stats/readiness.h"
+#include "node/stats/saves.h"
 #include "node/stats/statistics.h"
 #include "node/stats/topology.h"
 
@@ -49,12 +51,14 @@ class Info {
     EvictionModule& eviction;
     const Topology& topology;
     const StalenessMeter& staleness;
+    const Saves& saves;
   };
 
   explicit Info(const Deps& deps) : deps_(deps) {}
 
   // The default sections if none is named.
   status::Info collect(Args sections) const;
+  MemoryFigures memory_figures() const;
   void reset_statistics();
 
  private:

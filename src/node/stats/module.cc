@@ -16,20 +16,41 @@ StatsModule::StatsModule(const Deps& deps)
       topology({deps.runtime, deps.disk, deps.memory, deps.cluster, deps.partitions,
                 deps.ordered.voter_recovery, deps.leaderless, deps.staleness, deps.statistics,
                 readiness}),
-      info({deps.runtime, deps.sessions, deps.memory, deps.cluster.membership,
-            deps.cluster.metadata, deps.cluster.clock, deps.auth.users, deps.auth.quotas,
-            deps.auth.logins, deps.partitions, deps.ordered.voter_recovery, deps.leaderless.replica,
-            deps.statistics, deps.dispatch.levels, readiness, deps.pubsub, deps.eviction, topology,
-            deps.staleness}),
+      saves(deps.runtime, deps.sessions, deps.partitions),
+      info({deps.runtime,
+            deps.sessions,
+            deps.memory,
+            deps.cluster.membership,
+            deps.cluster.metadata,
+            deps.cluster.clock,
+            deps.auth.users,
+            deps.auth.quotas,
+            deps.auth.logins,
+            deps.partitions,
+            deps.ordered.voter_recovery,
+            deps.leaderless.replica,
+            deps.statistics,
+            deps.dispatch.levels,
+            readiness,
+            deps.pubsub,
+            deps.eviction,
+            topology,
+            deps.staleness,
+            saves}),
       status({deps.runtime, deps.disk, deps.memory, deps.cluster.membership, deps.cluster.metadata,
               deps.cluster.clock, deps.cluster.health, deps.cluster.version, deps.auth.users,
               deps.partitions, deps.ordered.voter_recovery, deps.leaderless.replica,
               deps.leaderless.fencing, deps.members.command, deps.sessions}),
-      config(deps.sessions, deps.cluster.metadata, deps.statistics, deps.cluster.settings) {
+      config(deps.sessions, deps.cluster.metadata, deps.statistics, deps.cluster.settings),
+      script_commands(deps.cluster.metadata, info, saves) {
   deps.staleness.summarize_with([this] { return topology.summarize(); });
   auto& handlers = deps.handlers;
   handlers.on_reply(Handler::kInfo, [this](Session&, Args args, ReplyWriter& reply) {
     reply.report({info.collect(args.subspan(1))});
+  });
+  saves.bind(handlers);
+  handlers.on_reply(Handler::kMemoryReport, [this](Session&, Args args, ReplyWriter& reply) {
+    reply_memory_report(args[1], info.memory_figures(), reply);
   });
   handlers.on_reply(Handler::kKvStatus, [this](Session&, Args, ReplyWriter& reply) {
     reply.report({status.collect()});

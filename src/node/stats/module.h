@@ -17,6 +17,8 @@
 #include "node/stats/config_command.h"
 #include "node/stats/info.h"
 #include "node/stats/readiness.h"
+#include "node/stats/saves.h"
+#include "node/stats/script_commands.h"
 #include "node/stats/statistics.h"
 #include "node/stats/status.h"
 #include "node/stats/topology.h"
@@ -48,9 +50,11 @@ struct StatsModule {
 
   Readiness readiness;
   Topology topology;
+  Saves saves;
   Info info;
   Status status;
   ConfigCommand config;
+  ScriptNodeCommands script_commands;
 };
 
 }  // namespace kvorum::node

@@ -32,7 +32,7 @@ void Statistics::on_finished(const Session& session, const Pending& pending) {
     }
   }
   if (request.hit) {
-    ++(*request.hit ? counters_.hits : counters_.misses);
+    counters_.lookups.count(*request.hit);
   }
 }
 

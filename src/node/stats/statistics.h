@@ -3,6 +3,7 @@
 
 #include <cstdint>
 
+#include "kv/lookups.h"
 #include "node/output.h"
 #include "node/runtime.h"
 #include "node/session/pipeline.h"
@@ -21,8 +22,7 @@ class Statistics final : public RequestObserver {
  public:
   struct Counters {
     std::uint64_t commands = 0;
-    std::uint64_t hits = 0;  // of GET
-    std::uint64_t misses = 0;
+    kv::Lookups lookups = {};
     std::uint64_t messages_sent = 0;  // to other nodes
     std::uint64_t peer_bytes = 0;
     std::uint64_t syncs = 0;           // requested; the disk may combine several
@@ -47,6 +47,7 @@ class Statistics final : public RequestObserver {
   const Counters& counters() const { return counters_; }
   const Latency& reads() const { return reads_; }
   const Latency& writes() const { return writes_; }
+  kv::Lookups& lookups() { return counters_.lookups; }
   SlowLog& slow_log() { return slow_log_; }
 
  private:

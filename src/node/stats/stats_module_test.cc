@@ -26,8 +26,8 @@ TEST_F(StatisticsTest, CountsHitsAndMeasuresUntilEndOfIteration) {
   }
   elapse(2ms);
   statistics.end_iteration(out);
-  EXPECT_EQ(statistics.counters().hits, 2U);
-  EXPECT_EQ(statistics.counters().misses, 1U);
+  EXPECT_EQ(statistics.counters().lookups.hits, 2U);
+  EXPECT_EQ(statistics.counters().lookups.misses, 1U);
   EXPECT_THAT(status::to_text(statistics.reads().histogram()), HasSubstr("inf=3,sum=6000"));
   EXPECT_THAT(status::to_text(statistics.writes().histogram()), HasSubstr("inf=0"));
 }

@@ -31,7 +31,7 @@ TEST(Info, TellsWhatItsSourceTellsOfTheProcess) {
   });
   with.wait_leader();
   EXPECT_THAT(with.ask(1, "INFO cpu"), HasSubstr("used_cpu_sys:0.000025\r\nused_cpu_user:1.5"));
-  EXPECT_THAT(with.ask(1, "INFO"), AllOf(HasSubstr("# CPU"), HasSubstr("used_memory:4096\r\n"),
+  EXPECT_THAT(with.ask(1, "INFO"), AllOf(HasSubstr("# CPU"), HasSubstr("used_memory_rss:4096\r\n"),
                                          HasSubstr("disk_free:1000\r\ndisk_reserve:64\r\n")));
 }
 

@@ -1,0 +1,26 @@
+// The node commands that scripts may call. The node that runs the script answers them, which is the
+// leader unless the script is read-only.
+#pragma once
+
+#include "kv/node_host.h"
+#include "node/cluster/metadata.h"
+#include "node/stats/info.h"
+#include "node/stats/saves.h"
+
+namespace kvorum::node {
+
+class ScriptNodeCommands final : public kv::NodeHost {
+ public:
+  ScriptNodeCommands(const Metadata& metadata, const Info& info, const Saves& saves)
+      : metadata_(metadata), info_(info), saves_(saves) {}
+
+  bool names_keyspace_of(PartitionId partition, ByteView keyspace) const override;
+  void run(PartitionId partition, Args args, ReplyWriter& reply) const override;
+
+ private:
+  const Metadata& metadata_;
+  const Info& info_;
+  const Saves& saves_;
+};
+
+}  // namespace kvorum::node
