@@ -20,7 +20,8 @@ kvorum_library(node
           commands/radius_store.cc commands/script_arguments.cc commands/subcommands.cc
           commands/command_table.cc
           commands/commands.cc commands/instead.cc commands/prefixes.cc commands/rights.cc
-          dispatch/basic_commands.cc dispatch/client_commands.cc dispatch/command_builder.cc
+          dispatch/basic_commands.cc dispatch/client_commands.cc dispatch/client_filter.cc
+          dispatch/command_builder.cc
           dispatch/consistency_commands.cc dispatch/dispatcher.cc dispatch/levels.cc
           dispatch/module.cc dispatch/once_builder.cc dispatch/router.cc
           dispatch/transaction_builder.cc dispatch/once_refusals.cc dispatch/replica_waits.cc

@@ -5,7 +5,6 @@
 #include <functional>
 #include <map>
 #include <optional>
-#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -15,6 +14,7 @@
 #include "base/shown_text.h"
 #include "kv/number.h"
 #include "node/commands/commands.h"
+#include "node/dispatch/client_filter.h"
 #include "node/options.h"
 
 namespace kvorum::node {
@@ -33,7 +33,7 @@ void reset_settings(Session& session) {
 constexpr ByteView kClientWords[] = {"GETNAME", "HELP",     "ID",           "INFO",     "LIST",
                                      "SETNAME", "SETINFO",  "NO-EVICT",     "NO-TOUCH", "KILL",
                                      "UNBLOCK", "TRACKING", "TRACKINGINFO", "CACHING",  "GETREDIR",
-                                     "PAUSE",   "UNPAUSE",  "REPLY"};
+                                     "PAUSE",   "UNPAUSE",  "REPLY",        "CAPA"};
 constexpr ByteView kClientHelp[] = {
     "CLIENT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
     "GETNAME",
@@ -44,10 +44,15 @@ constexpr ByteView kClientHelp[] = {
     "    Return information about the current client connection.",
     "KILL <ip:port>",
     "    Close the connection from that address.",
-    "KILL (ID <id>|ADDR <ip:port>|LADDR <ip:port>|USER <name>|TYPE <type>|SKIPME (YES|NO)) ...",
+    "KILL <filter> <value> [<filter> <value> ...]",
     "    Close all matching connections of this node, except this one unless SKIPME is NO.",
-    "LIST [TYPE (NORMAL|MASTER|REPLICA|PUBSUB) | ID <client-id> [<client-id> ...]]",
-    "    Return information about the client connections of this node.",
+    "    Filters: SKIPME (YES|NO), MAXAGE and IDLE (at least so many seconds), and, also with NOT-",
+    "    before them, ID, TYPE, ADDR, LADDR, IP, USER, NAME, LIB-NAME, LIB-VER, DB, FLAGS and "
+    "CAPA.",
+    "LIST [<filter> <value> ...]",
+    "    Return information about the matching client connections of this node.",
+    "CAPA <capability> [<capability> ...]",
+    "    Declare what the client supports. Only the filter CAPA uses it.",
     "MAINT_NOTIFICATIONS (ON|OFF) [MOVING-ENDPOINT-TYPE <type>]",
     "    Receive a MOVING push message before this node stops.",
     "SETNAME <name>",
@@ -73,80 +78,6 @@ constexpr ByteView kClientHelp[] = {
     "UNBLOCK <client-id> [TIMEOUT|ERROR]",
     "    Unblock a client of this node that waits in a blocking command.",
 };
-
-enum class ClientType : std::uint8_t { kNormal, kPubSub, kReplication };
-
-ClientType type_of(const Session& session) {
-  return session.pubsub.is_subscribed() ? ClientType::kPubSub : ClientType::kNormal;
-}
-
-Result<ClientType> parse_client_type(ByteView text) {
-  const auto type = upper(text);
-  if (type == "NORMAL" || type == "PUBSUB") {
-    return type == "NORMAL" ? ClientType::kNormal : ClientType::kPubSub;
-  }
-  if (type == "MASTER" || type == "REPLICA" || type == "SLAVE") {
-    return ClientType::kReplication;
-  }
-  return fail(ErrorCode::kGeneric, "Unknown client type '{}'",
-              printable(text.substr(0, kShownWord)));
-}
-
-// What CLIENT KILL asks for.
-struct Victims {
-  std::optional<ConnId> id;
-  std::optional<ByteView> address;
-  std::optional<ByteView> local_address;
-  std::optional<ByteView> user;
-  std::optional<ClientType> type;
-  bool skip_me = true;
-
-  bool has(const Session& session, Connections& connections) const {
-    return (!type || *type == type_of(session)) && (!id || *id == session.id) &&
-           (!address || *address == session.address) &&
-           (!local_address || *local_address == connections.socket(session.id).local_address) &&
-           (!user || (session.login.user != nullptr && *user == session.login.user->name));
-  }
-};
-
-Result<Victims> read_victims(Args filters, const access::Users& users) {
-  Victims victims;
-  for (std::size_t i = 0; i < filters.size(); i += 2) {
-    if (i + 1 == filters.size()) {
-      return fail(ErrorCode::kSyntax);
-    }
-    const auto word = upper(filters[i]);
-    const auto value = filters[i + 1];
-    if (word == "ID") {
-      const auto id = parse_number<ConnId::rep>(value);
-      if (!id || *id == 0) {
-        return fail(ErrorCode::kGeneric, "client-id should be greater than 0");
-      }
-      victims.id = ConnId(*id);
-    } else if (word == "ADDR") {
-      victims.address = value;
-    } else if (word == "LADDR") {
-      victims.local_address = value;
-    } else if (word == "USER") {
-      if (users.find(value) == nullptr) {
-        return fail(ErrorCode::kGeneric, "No such user '{}'",
-                    printable(value.substr(0, kShownWord)));
-      }
-      victims.user = value;
-    } else if (word == "TYPE") {
-      const auto type = parse_client_type(value);
-      if (!type) {
-        return tl::unexpected(type.error());
-      }
-      victims.type = *type;
-    } else if (word == "SKIPME" && (same_word(value, "YES") || same_word(value, "NO"))) {
-      victims.skip_me = same_word(value, "YES");
-    } else {
-      return fail(ErrorCode::kSyntax);
-    }
-  }
-  return victims;
-}
 
 // client-id [TIMEOUT|ERROR]
 void unblock_client(const Sessions& sessions, Args args, ReplyWriter& reply) {
@@ -179,6 +110,13 @@ void set_library_info(Session& session, ByteView option, ByteView value, ReplyWr
   auto& field = is_name ? session.client.library_name : session.client.library_version;
   const auto set = set_client_name(session, field, value);
   set ? reply.status("OK") : reply.error(set.error());
+}
+
+// Unknown capabilities are ignored, so that newer clients can connect.
+void set_capabilities(Session& session, Args names, ReplyWriter& reply) {
+  session.client.follows_redirects |=
+      std::ranges::any_of(names, [](ByteView name) { return same_word(name, "REDIRECT"); });
+  reply.status("OK");
 }
 
 void set_reply_mode(Session& session, ByteView mode, Connections& connections, ReplyWriter& reply) {
@@ -227,6 +165,9 @@ void ClientCommands::client(Session& session, Args args, ReplyWriter& reply) {
   if (word == "SETINFO" && count == 4) {
     return set_library_info(session, args[2], args[3], reply);
   }
+  if (word == "CAPA" && count > 2) {
+    return set_capabilities(session, args.subspan(2), reply);
+  }
   if (word == "REPLY" && count == 3) {
     return set_reply_mode(session, args[2], sessions_.connections(), reply);
   }
@@ -244,7 +185,7 @@ void ClientCommands::client(Session& session, Args args, ReplyWriter& reply) {
     return maintenance_(session, args, reply);
   }
   if (word == "LIST") {
-    return list(args.subspan(2), reply);
+    return list(session, args.subspan(2), reply);
   }
   if (word == "KILL" && count > 2) {
     return kill(session, args.subspan(2), reply);
@@ -272,30 +213,14 @@ void ClientCommands::client(Session& session, Args args, ReplyWriter& reply) {
                       : "unknown subcommand '" + std::string(args[1]) + "'. Try CLIENT HELP.");
 }
 
-void ClientCommands::list(Args filter, ReplyWriter& reply) const {
-  const auto word = filter.empty() ? std::string() : upper(filter[0]);
-  std::set<ConnId> ids;
-  std::optional<ClientType> type;
-  if (word == "ID" && filter.size() > 1) {
-    for (const auto text : filter.subspan(1)) {
-      const auto id = parse_number<ConnId::rep>(text);
-      if (!id || *id == 0) {
-        return refuse(reply, "Invalid client ID");
-      }
-      ids.insert(ConnId(*id));
-    }
-  } else if (word == "TYPE" && filter.size() == 2) {
-    const auto parsed = parse_client_type(filter[1]);
-    if (!parsed) {
-      return reply.error(parsed.error());
-    }
-    type = *parsed;
-  } else if (!filter.empty()) {
-    return reply.error({ErrorCode::kSyntax, {}});
+void ClientCommands::list(const Session& session, Args args, ReplyWriter& reply) const {
+  const auto filter = ClientFilter::parse(args, ClientFilter::Use::kList, users_.current());
+  if (!filter) {
+    return reply.error(filter.error());
   }
   std::map<ConnId, std::string> lines;
   for (const auto& [id, one] : sessions_) {
-    if ((!type || *type == type_of(*one)) && (ids.empty() || ids.contains(id))) {
+    if (filter->matches(*one, session, sessions_.connections(), runtime_.now().mono)) {
       lines[id] = client_line(*one, sessions_.connections(), runtime_.now().mono) + '\n';
     }
   }
@@ -309,14 +234,14 @@ void ClientCommands::list(Args filter, ReplyWriter& reply) const {
 void ClientCommands::kill(const Session& session, Args args, ReplyWriter& reply) {
   const bool old = args.size() == 1;
   const ByteView address[] = {"ADDR", args[0], "SKIPME", "NO"};
-  const auto victims =
-      read_victims(old ? std::span<const ByteView>(address) : args, users_.current());
+  const auto victims = ClientFilter::parse(old ? std::span<const ByteView>(address) : args,
+                                           ClientFilter::Use::kKill, users_.current());
   if (!victims) {
     return reply.error(victims.error());
   }
   std::vector<ConnId> ended;
   for (const auto& [id, one] : sessions_) {
-    if (victims->has(*one, sessions_.connections()) && (id != session.id || !victims->skip_me)) {
+    if (victims->matches(*one, session, sessions_.connections(), runtime_.now().mono)) {
       ended.push_back(id);
     }
   }

@@ -24,8 +24,8 @@ class ClientCommands {
  private:
   void reset(Session& session, Args, ReplyWriter& reply);
   void client(Session& session, Args args, ReplyWriter& reply);
-  // [TYPE type | ID id ...]: of this node's.
-  void list(Args filter, ReplyWriter& reply) const;
+  // CLIENT LIST [filter value ...], for the connections of this node.
+  void list(const Session& session, Args args, ReplyWriter& reply) const;
   // CLIENT KILL ip:port | filter value ...: of this node's.
   void kill(const Session& session, Args args, ReplyWriter& reply);
 

@@ -6,7 +6,6 @@
 #include <chrono>
 
 namespace kvorum::node {
-namespace {
 
 std::string client_flags(const Session& session) {
   const auto& tracking = session.pubsub.tracking;
@@ -22,8 +21,6 @@ std::string client_flags(const Session& session) {
   flags += session.client.no_touch ? "T" : "";
   return flags.empty() ? "N" : flags;
 }
-
-}  // namespace
 
 Result<void> check_client_name(ByteView name) {
   const bool fits =
@@ -57,13 +54,14 @@ std::string client_line(const Session& session, Connections& connections, Instan
   const auto queued = session.transaction.commands.size();
   return fmt::format(
       "id={} addr={} laddr={} fd={} name={} age={} idle={} flags={} db={} sub={} psub={} ssub={} "
-      "multi={} qbuf={} qbuf-free=0 argv-mem={} multi-mem={} rbs=0 rbp=0 obl=0 oll=0 omem={} "
-      "tot-mem={} events={} cmd={} user={} redir={} resp={} lib-name={} lib-ver={}",
+      "multi={} watch={} qbuf={} qbuf-free=0 argv-mem={} multi-mem={} rbs=0 rbp=0 obl=0 oll=0 "
+      "omem={} tot-mem={} events={} cmd={} user={} redir={} resp={} lib-name={} lib-ver={}",
       session.id.value(), session.address, socket.local_address, socket.descriptor, session.name,
       seconds_since(session.since), seconds_since(client.last_active), client_flags(session),
       session.keyspace.value(), channels, patterns, shard_channels,
       session.transaction.is_open() ? session.transaction.count : -1,
-      account.bytes(MemoryKind::kInput), account.bytes(MemoryKind::kRequests), queued, unread,
+      session.transaction.watched.size(), account.bytes(MemoryKind::kInput),
+      account.bytes(MemoryKind::kRequests), queued, unread,
       account.bytes() + account.bytes(MemoryKind::kConnections), unread > 0 ? "rw" : "r",
       client.last_command == nullptr ? "NULL" : client.last_command->name,
       session.login.user == nullptr ? "" : session.login.user->name,

@@ -58,6 +58,7 @@ struct Session {
     bool replies_off = false;
     bool no_touch = false;
     bool monitors = false;
+    bool follows_redirects = false;  // CLIENT CAPA
   };
   // Push messages that wait for the end of a long reply.
   struct HeldPushes {
@@ -122,6 +123,8 @@ inline bool is_blocked(const Session& session) {
   return !session.queue.empty() && session.queue.front().request->is_blocked();
 }
 
+// The field `flags` of CLIENT LIST.
+std::string client_flags(const Session& session);
 // The session's line in CLIENT LIST.
 std::string client_line(const Session& session, Connections& connections, Instant now);
 // A name must fit between the fields of that line.

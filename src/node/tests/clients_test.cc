@@ -37,6 +37,28 @@ TEST(ClientKill, EndsThoseThatFit) {
   EXPECT_TRUE(closed(self));
 }
 
+TEST(ClientFilters, SelectConnectionsInListAndKill) {
+  TestCluster cluster(3);
+  cluster.wait_leader();
+  TestClient old(cluster, 1);
+  ASSERT_EQ(old.ask("CLIENT SETNAME old"), "OK");
+  ASSERT_EQ(old.ask("CLIENT CAPA unknown redirect"), "OK");
+  cluster.run_for(3s);
+  TestClient self(cluster, 1);
+  ASSERT_EQ(self.ask("CLIENT SETNAME self"), "OK");
+  for (const std::string filter : {"NAME old", "NOT-NAME self DB 0", "MAXAGE 2", "IDLE 2", "CAPA r",
+                                   "SKIPME yes FLAGS N NOT-TYPE pubsub"}) {
+    const auto list = self.ask("CLIENT LIST " + filter);
+    EXPECT_THAT(list, HasSubstr("name=old")) << filter;
+    EXPECT_THAT(list, Not(HasSubstr("name=self"))) << filter;
+  }
+  for (const std::string filter : {"MAXAGE 0", "IDLE x", "NOT-IDLE 1", "FLAGS ?", "DB -1"}) {
+    EXPECT_THAT(self.ask("CLIENT KILL " + filter), StartsWith("-ERR")) << filter;
+  }
+  EXPECT_EQ(self.ask("CLIENT KILL MAXAGE 1000"), "0");
+  EXPECT_EQ(self.ask("CLIENT KILL NAME old MAXAGE 2"), "1");
+}
+
 TEST(ConfigSet, ChangesAllOrNothing) {
   TestCluster cluster(3);
   cluster.wait_leader();
