@@ -11,6 +11,8 @@ kvorum_library(kv
           commands/strings.cc commands/transaction.cc commands/zset.cc commands/zset_combine.cc
           commands/zset_range.cc
           commands/geo_cover.cc storage/string_value.cc storage/sparse_string.cc commands/bitop.cc
+          commands/geo_polygon.cc commands/string_match.cc commands/string_ttl.cc
+          commands/stream_delete.cc commands/stream_idempotency.cc
           evaluation/batch.cc evaluation/effects.cc evaluation/runner.cc evaluation/script_host.cc
           commands/stream_call.cc commands/stream_claim.cc
           commands/stream_entries.cc commands/stream_group.cc commands/stream_info.cc
@@ -30,7 +32,7 @@ kvorum_library(kv
         script_catalog_test.cc
         commands/collections_test.cc commands/scan_test.cc commands/script_test.cc
         commands/stream_test.cc commands/hash_ttl_test.cc
-        commands/strings_test.cc commands/bitmap_test.cc
+        commands/strings_test.cc commands/bitmap_test.cc commands/redis8_test.cc
         commands/cost_test.cc commands/dump_test.cc
         storage/checkpoint_encoder_test.cc storage/cold_test.cc storage/deletions_test.cc
         storage/durable_test.cc

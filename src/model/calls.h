@@ -1,10 +1,12 @@
 // Which commands Op::kCall and Op::kAsk can be.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <span>
 
+#include "base/ascii.h"
 #include "model/command.h"
 #include "model/commands/table.h"
 
@@ -22,6 +24,12 @@ inline bool is_script(const Command& command) {
 
 inline bool may_block(const Command& command) {
   return cmd::is_call(command.op) && cmd::spec_of(command).has(cmd::kBlocking);
+}
+
+// INCREX without BYFLOAT, which every replica can compute.
+inline bool is_integer_increx(const Command& command) {
+  return command.op == Op::kCall && static_cast<Call>(command.number) == Call::increx &&
+         std::ranges::none_of(command.args, [](ByteView arg) { return same_word(arg, "BYFLOAT"); });
 }
 
 // Whose keys show only when it runs.

@@ -145,6 +145,7 @@ enum CommandFlag : std::int32_t {
   kUncounted = 1 << 0,  // pub/sub calls: the reply is stored, so it must not depend on the node
   kIfPresent = 1 << 1,
   kReturnOld = 1 << 2,
+  kShowsText = 1 << 2,  // kKnowsScripts: SCRIPT SHOW, which returns the script
   kKeepTtl = 1 << 3,
   kIfGreater = 1 << 4,   // kExpire
   kIfEqual = 1 << 4,     // kSet
@@ -153,8 +154,10 @@ enum CommandFlag : std::int32_t {
   kFromRadius = 1 << 4,  // GEOSEARCHSTORE: the client sent GEORADIUS with STORE
   kOnlyLoads = 1 << 4,   // EVAL: SCRIPT LOAD in a transaction, from cluster version 7 on
   kIfLess = 1 << 5,
+  kNegated = 1 << 5,  // kSet with kIfEqual: the value must differ
   kPersistTtl = 1 << 6,
   kExpectAbsent = 1 << 7,
+  kByDigest = 1 << 7,     // kSet with kIfEqual: the value's digest is compared
   kRelativeTtl = 1 << 8,  // number = ms from the entry's stamp
   kAbsoluteTtl = 1 << 9,  // number = ms since the Unix epoch
   kIfVersion = 1 << 10,   // kSet, kDel of one key: only on a row whose version, packed, is number2
@@ -164,7 +167,7 @@ enum CommandFlag : std::int32_t {
   // and limits. See mark_version6().
   kVersion6 = 1 << 13,
   kHasMemoryLimit = 1 << 14,  // only in the encoding: Command::memory_limit_kb follows the flags
-  kFloatResult = 1 << 15,     // SET or HSET as the effect of a floating-point increment
+  kFloatResult = 1 << 15,     // SET, HSET or INCREX as the effect of a floating-point increment
   kHasValueLimit = 1 << 16,   // only in the encoding: Command::value_limit follows that
   kVersion7 = 1 << 17,        // made under cluster version 7 or later; see mark_version7()
   // This bit and those above it come from a newer program (kv::is_supported()).

@@ -16,11 +16,15 @@ constexpr Template kRules[] = {
     {"ttl", "EX seconds | PX millis | EXAT unix_seconds | PXAT unix_millis"},
     {"condition", "[ NX | XX | GT | LT ]"},
     {"fields", "FIELDS ( 1 member | 2 member member | 4 member member member member )"},
+    {"match", "( IFEQ | IFNE ) value | ( IFDEQ | IFDNE ) ( value | 0123456789012345 )"},
+    {"policy", "[ KEEPREF | DELREF | ACKED ]"},
+    {"listed", "IDS ( 1 id | 3 id id id )"},
     {"side", "LEFT | RIGHT"},
     {"limit", "[ LIMIT int int ]"},
     {"scan", "cursor [ MATCH glob ] [ COUNT count ]"},
     {"zsets", "1 zset | 2 zset zset | 3 zset set zset | int zset"},
-    {"weighted", "( zsets | 2 zset zset WEIGHTS score score ) [ AGGREGATE ( SUM | MIN | MAX ) ]"},
+    {"weighted",
+     "( zsets | 2 zset zset WEIGHTS score score ) [ AGGREGATE ( SUM | MIN | MAX | COUNT ) ]"},
     {"range", "( int int | bound bound BYSCORE limit | lex lex BYLEX limit ) [ REV ]"},
     {"sorting",
      "( list | set | zset ) [ BY lookup ] limit [ { GET lookup } ] [ DESC ] ( ALPHA | [ ALPHA ] )"},
@@ -28,7 +32,7 @@ constexpr Template kRules[] = {
     {"unit", "M | KM | FT | MI"},
     {"area",
      "( FROMMEMBER member | FROMLONLAT degrees degrees ) ( BYRADIUS count unit | BYBOX count count "
-     "unit )"},
+     "unit ) | BYPOLYGON 3 degrees degrees degrees degrees degrees degrees"},
     {"nearest", "[ ASC | DESC ] [ COUNT count [ ANY ] ]"},
     {"details", "nearest [ WITHCOORD ] [ WITHDIST ] [ WITHHASH ]"},
     {"trim", "MAXLEN count | MINID id | ( MAXLEN about count | MINID about id ) [ LIMIT count ]"},
@@ -39,9 +43,14 @@ constexpr Template kRules[] = {
 };
 
 constexpr Template kCommands[] = {
-    {"get getdel strlen incr decr", "string"},
-    {"set", "string value [ TAG count ] [ NX | XX ] [ GET ] [ ttl | KEEPTTL ]", 80},
-    {"setnx getset append", "string value"},
+    {"get getdel digest strlen incr decr", "string"},
+    {"set", "string value [ TAG count ] [ NX | XX | match ] [ GET ] [ ttl | KEEPTTL ]", 80},
+    {"setnx getset append delifeq", "string value"},
+    {"delex", "string [ match ]", 10},
+    {"msetex", "( 1 string value | 2 string value string value ) [ NX | XX ] [ ttl | KEEPTTL ]"},
+    {"increx",
+     "string [ BYINT int | BYFLOAT score ] [ LBOUND int ] [ UBOUND int ] [ SATURATE ] [ ttl [ ENX "
+     "] | PERSIST ]"},
     {"setex", "string seconds value"},
     {"psetex", "string millis value"},
     {"getex", "string [ ttl | PERSIST ]"},
@@ -102,7 +111,8 @@ constexpr Template kCommands[] = {
     {"httl hpttl hexpiretime hpexpiretime hpersist hgetdel", "hash fields", 10},
     {"hgetex", "hash [ ttl | PERSIST ] fields"},
     {"hsetex",
-     "hash [ FNX | FXX ] [ ttl | KEEPTTL ] FIELDS ( 1 member value | 2 member value member value )",
+     "hash [ [ NX | XX ] ] [ FNX | FXX ] [ ttl | KEEPTTL ] FIELDS ( 1 member value | 2 member "
+     "value member value )",
      40},
 
     {"sadd", "set < member >", 120},
@@ -154,17 +164,26 @@ constexpr Template kCommands[] = {
     {"zunion zinter", "weighted [ WITHSCORES ]"},
     {"zdiff", "zsets [ WITHSCORES ]"},
     {"zintercard", "zsets [ LIMIT count ]"},
-    {"zscan", "zset scan"},
+    {"zscan", "zset scan [ [ NOSCORES ] ]"},
 
-    {"xadd", "stream [ [ NOMKSTREAM ] [ trim ] ] new_id { member value }", 400},
-    {"xtrim", "stream trim", 5},
+    {"xadd",
+     "stream [ [ NOMKSTREAM ] [ trim policy ] [ IDMP consumer member | IDMPAUTO consumer ] ] "
+     "new_id { member value }",
+     400},
+    {"xtrim", "stream trim policy", 5},
+    {"xdelex", "stream policy listed", 10},
+    {"xackdel", "stream group policy listed", 10},
+    {"xnack", "stream group ( SILENT | FAIL | FATAL ) listed [ RETRYCOUNT count ] [ FORCE ]", 10},
+    {"xcfgset", "stream [ IDMP-DURATION seconds ] [ IDMP-MAXSIZE count ]", 5},
+    {"xidmprecord", "stream consumer member id", 5},
     {"xdel", "stream { id }"},
     {"xlen", "stream", 5},
     {"xrange", "stream ids [ COUNT int ]"},
     {"xrevrange", "stream ( + | id ) ( - | id ) [ COUNT int ]"},
-    {"xread", "[ COUNT int ] [ BLOCK millis ] STREAMS ( stream id | stream stream $ id )"},
+    {"xread", "[ COUNT int ] [ BLOCK millis ] STREAMS ( stream id | stream stream ( $ | + ) id )"},
     {"xreadgroup",
-     "GROUP group consumer [ COUNT count ] [ [ NOACK ] ] STREAMS ( stream unread | stream stream "
+     "GROUP group consumer [ COUNT count ] [ [ CLAIM millis ] ] [ [ NOACK ] ] STREAMS ( stream "
+     "unread | stream stream "
      "unread id )",
      80},
     {"xsetid", "stream id [ ENTRIESADDED count ] [ MAXDELETEDID id ]", 5},

@@ -7,6 +7,7 @@
 #include "base/ascii.h"
 #include "kv/commands/call.h"
 #include "kv/commands/execute.h"
+#include "kv/legacy/rules.h"
 #include "kv/number.h"
 #include "kv/storage/string_value.h"
 
@@ -236,7 +237,8 @@ void bitcount(const CallStep& step) {
   if (value && step.table.find(step.arg(0)) == nullptr) {
     return step.reply.integer(0);  // whatever else there is
   }
-  if (value && (step.count() == 2 || step.count() > 4)) {
+  const bool lacks_end = step.count() == 2 && legacy::lacks_redis8_options(step.command);
+  if (value && (lacks_end || step.count() > 4)) {
     return refuse(step, ErrorCode::kSyntax);
   }
   const auto range = value ? bit_range(step, 1, value->size(), false) : std::nullopt;

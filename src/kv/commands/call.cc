@@ -253,6 +253,13 @@ std::optional<ScanOptions> scan_options(const CallStep& step, Type type) {
       }
       options.only_names = true;
       --i;
+    } else if (!legacy::lacks_redis8_options(step.command) && same_word(step.arg(i), "NOSCORES")) {
+      if (!has_scores(type)) {
+        refuse(step, "NOSCORES option can only be used in ZSCAN");
+        return std::nullopt;
+      }
+      options.only_names = true;
+      --i;
     } else {
       refuse(step, ErrorCode::kSyntax);
       return std::nullopt;
@@ -300,7 +307,7 @@ void scan_elements(const CallStep& step, Type type) {
     step.reply.bulk(element.name);
     if (is_map(type) && !options->only_names) {
       step.reply.bulk(element.value);
-    } else if (has_scores(type)) {
+    } else if (has_scores(type) && !options->only_names) {
       step.reply.bulk(format_score(step, element.score));
     }
   }

@@ -6,6 +6,7 @@
 #include "base/ascii.h"
 #include "kv/commands/call.h"
 #include "kv/commands/geo_cover.h"
+#include "kv/commands/geo_polygon.h"
 #include "kv/legacy/rules.h"
 #include "kv/number.h"
 
@@ -17,11 +18,6 @@ constexpr double kEarth = 6372797.560856;  // its radius in metres, as Redis has
 constexpr double kMostLongitude = 180;
 constexpr double kMostLatitude = 85.05112878;
 constexpr double kScores = 0x1p52;  // those of places are below
-
-struct Place {
-  double longitude = 0;
-  double latitude = 0;
-};
 
 std::uint64_t gathered(std::uint64_t bits) {
   std::uint64_t out = 0;
@@ -115,6 +111,7 @@ struct GeoQuery {
   std::optional<Place> center;
   std::optional<double> radius;  // metres, as all
   double width = 0, height = 0;
+  std::optional<Polygon> polygon;
   double unit = 0;  // 0: neither shape was named
   bool with_place = false, with_distance = false, with_score = false;
   std::int64_t count = 0;  // 0: all
@@ -132,6 +129,9 @@ struct Found {
 std::optional<double> distance_within(const GeoQuery& query, const Place& place) {
   const auto& center = *query.center;
   const auto away = distance(center, place);
+  if (query.polygon) {
+    return query.polygon->contains(place) ? std::optional(away) : std::nullopt;
+  }
   if (query.radius) {
     return away <= *query.radius ? std::optional(away) : std::nullopt;
   }
@@ -149,10 +149,16 @@ CellRange cells_around(double center, double angle, double most) {
   return {cell - cells, cell + cells};
 }
 
-// Ascending ranges of ranks that contain every match.
-std::vector<Span> candidate_ranks(const GeoQuery& query, const Elements& places) {
-  if (places.large() == nullptr) {
-    return {{0, places.size()}};
+// Ascending ranges of scores that contain every match.
+std::vector<ScoreRange> candidate_scores(const GeoQuery& query) {
+  if (query.polygon) {
+    const auto low = query.polygon->south_west();
+    const auto high = query.polygon->north_east();
+    const auto between = [](double from, double to, double most) {
+      return cells_around((from + to) / 2, radians(to - from) / 2, most);
+    };
+    return cover_cells(between(low.longitude, high.longitude, kMostLongitude),
+                       between(low.latitude, high.latitude, kMostLatitude));
   }
   const auto [longitude, latitude] = *query.center;
   const auto north = std::min(query.radius.value_or(query.height / 2) / kEarth, kPi);
@@ -161,14 +167,22 @@ std::vector<Span> candidate_ranks(const GeoQuery& query, const Elements& places)
   const auto highest = std::min(radians(std::fabs(latitude)) + north, radians(kMostLatitude));
   const auto sine = std::sin(east / 2) / std::cos(highest);
   const auto sideways = sine < 0.99 ? 2 * std::asin(sine) : kPi;
+  return cover_cells(cells_around(longitude, sideways, kMostLongitude),
+                     cells_around(latitude, north, kMostLatitude));
+}
+
+// The same as ranks.
+std::vector<Span> candidate_ranks(const GeoQuery& query, const Elements& places) {
+  if (places.large() == nullptr) {
+    return {{0, places.size()}};
+  }
   const auto rank_of = [&](std::uint64_t bits, std::size_t from) {
     const auto score = static_cast<double>(bits);
     return places.lower(
         score, [score](const Element& other) { return other.score < score; }, from);
   };
   std::vector<Span> ranks;
-  for (const auto scores : cover_cells(cells_around(longitude, sideways, kMostLongitude),
-                                       cells_around(latitude, north, kMostLatitude))) {
+  for (const auto scores : candidate_scores(query)) {
     const auto first = rank_of(scores.first, 0);
     ranks.push_back({first, rank_of(scores.end, first)});
   }
@@ -301,6 +315,27 @@ bool read_box(const CallStep& step, std::size_t at, GeoQuery& query) {
   return unit.has_value();
 }
 
+// BYPOLYGON at `at`, which moves to its last coordinate. Returns false after sending an error.
+bool read_polygon(const CallStep& step, std::size_t& at, GeoQuery& query) {
+  const auto count = parse_integer(step.arg(++at));
+  if (!count || *count < 3 || static_cast<std::size_t>(*count) > (step.count() - at - 1) / 2) {
+    refuse(step, count ? "GEOSEARCH BYPOLYGON must have at least 3 vertices"
+                       : "invalid number of vertices");
+    return false;
+  }
+  std::vector<Place> vertices;
+  for (; std::ssize(vertices) < *count; at += 2) {
+    const auto vertex = place_at(step, at + 1);
+    if (!vertex) {
+      return false;
+    }
+    vertices.push_back(*vertex);
+  }
+  query.center = query.polygon.emplace(std::move(vertices)).center();
+  query.unit = 1;
+  return true;
+}
+
 // GEOSEARCH's arguments from `at` on. Nothing: that was answered.
 std::optional<GeoQuery> read_geo_query(const CallStep& step, std::size_t at, bool stores,
                                        const Elements& places) {
@@ -332,6 +367,10 @@ std::optional<GeoQuery> read_geo_query(const CallStep& step, std::size_t at, boo
       ++shapes;
       fits = read_box(step, at + 1, query);
       at += 3;
+    } else if (word == "BYPOLYGON" && left >= 2 && centers == 0 &&
+               !legacy::lacks_redis8_options(step.command)) {
+      centers = shapes = 1;
+      fits = read_polygon(step, at, query);
     } else if (word == "STOREDIST" && stores) {
       query.stores_distance = true;
     } else {

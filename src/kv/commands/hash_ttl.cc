@@ -5,6 +5,7 @@
 #include "base/ascii.h"
 #include "base/shown_text.h"
 #include "kv/commands/call.h"
+#include "kv/legacy/rules.h"
 #include "kv/number.h"
 #include "kv/storage/field_ttls.h"
 
@@ -63,8 +64,9 @@ FieldArguments parse_only_fields(const CallStep& step) {
 struct FieldOptions {
   Span fields;
   std::optional<WallMs> deadline;
-  bool has_time_option = false;  // also PERSIST and KEEPTTL
-  Bytes condition;               // in upper case
+  bool has_time_option = false;        // also PERSIST and KEEPTTL
+  Bytes condition;                     // in upper case
+  std::optional<bool> key_must_exist;  // XX or NX of HSETEX
 };
 
 // Parses options in any order, before and after `FIELDS count field ...`.
@@ -75,6 +77,7 @@ class FieldOptionParser {
     std::size_t arguments_per_field = 1;
     ByteView untimed = {};  // PERSIST or KEEPTTL; with it, the command takes EX and the like
     std::array<ByteView, 4> conditions = {};
+    bool has_key_conditions = false;
   };
 
   FieldOptionParser(const CallStep& step, const Syntax& syntax)
@@ -117,6 +120,11 @@ class FieldOptionParser {
     }
     if (takes_time_option() && same_word(word, syntax_.untimed)) {
       return begin_time_option();
+    }
+    if (syntax_.has_key_conditions && (same_word(word, "NX") || same_word(word, "XX"))) {
+      const bool must_exist = same_word(word, "XX");
+      return std::exchange(options_.key_must_exist, must_exist) != !must_exist ||
+             fail_with("syntax error");
     }
     if (word.empty() || std::ranges::none_of(syntax_.conditions, [word](ByteView condition) {
           return same_word(word, condition);
@@ -367,12 +375,17 @@ void hgetex(const CallStep& step) {
 
 void hsetex(const CallStep& step) {
   const auto options =
-      FieldOptionParser(
-          step, {.arguments_per_field = 2, .untimed = "KEEPTTL", .conditions = {"FNX", "FXX"}})
+      FieldOptionParser(step, {.arguments_per_field = 2,
+                               .untimed = "KEEPTTL",
+                               .conditions = {"FNX", "FXX"},
+                               .has_key_conditions = !legacy::lacks_redis8_options(step.command)})
           .parse();
   auto hash = options ? open(step, step.arg(0), Type::kHash) : std::nullopt;
   if (!hash) {
     return;
+  }
+  if (options->key_must_exist == (hash->size() == 0)) {
+    return step.reply.integer(0);
   }
   const auto fields = options->fields;
   for (auto at = fields.first; !options->condition.empty() && at < fields.end; at += 2) {

@@ -77,9 +77,9 @@ Result<IdRange> parse_range(ByteView first, ByteView last) {
   return IdRange{after ? start->next() : *start, before ? end->previous() : *end};
 }
 
-Result<std::vector<StreamId>> parse_ids(const CallStep& step, std::size_t first) {
+Result<std::vector<StreamId>> parse_ids(const CallStep& step, Span arguments) {
   std::vector<StreamId> ids;
-  for (auto i = first; i < step.count(); ++i) {
+  for (auto i = arguments.first; i < arguments.end; ++i) {
     const auto id = parse_id(step.arg(i));
     if (!id) {
       return tl::unexpected(id.error());
@@ -248,8 +248,8 @@ void reply_id(ReplyWriter& reply, StreamId id) {
   reply.bulk({text.data(), std::to_chars(end, end + kDigits, id.seq).ptr});
 }
 
-void reply_entry(ReplyWriter& reply, const StreamEntry& entry) {
-  reply.array(2);
+void reply_entry(ReplyWriter& reply, const StreamEntry& entry, std::size_t extra) {
+  reply.array(2 + extra);
   reply_id(reply, entry.id);
   Reader fields(entry.fields);
   reply.array(fields.varint());

@@ -9,6 +9,7 @@
 
 #include "kv/commands/call.h"
 #include "kv/commands/stream_wait.h"
+#include "kv/legacy/rules.h"
 #include "kv/memory_limit.h"
 #include "kv/reply_meter.h"
 #include "kv/storage/stream.h"
@@ -29,8 +30,7 @@ Result<StreamId> parse_id(ByteView text, std::uint64_t default_seq = 0);
 Result<StreamId> parse_bound(ByteView text, std::uint64_t default_seq = 0);
 // Also accepts "(" before an ID to exclude it.
 Result<IdRange> parse_range(ByteView first, ByteView last);
-// All arguments from `first` on.
-Result<std::vector<StreamId>> parse_ids(const CallStep& step, std::size_t first);
+Result<std::vector<StreamId>> parse_ids(const CallStep& step, Span arguments);
 // A negative count is 0.
 Result<std::size_t> parse_count(ByteView text);
 
@@ -89,6 +89,11 @@ inline Span first_n(Span positions, std::size_t count) {
 inline std::int64_t elapsed_ms(const CallStep& step, std::int64_t since_ms) {
   return std::max<std::int64_t>(step.now.value() - since_ms, 0);
 }
+// The delivery count after one more delivery. XNACK FATAL sets it to the maximum.
+inline std::uint64_t next_delivery(const CallStep& step, const PendingEntry& pending) {
+  const bool stays = pending.deliveries == INT64_MAX && !legacy::wraps_delivery_count(step.command);
+  return pending.deliveries + (stays ? 0 : 1);
+}
 
 // Adds up the entries of a reply, and reserves memory for them (kv/memory_limit.h). If add()
 // returns false, the command has been answered.
@@ -118,7 +123,8 @@ inline void reply_count(ReplyWriter& reply, std::uint64_t count) {
   reply.integer(static_cast<std::int64_t>(count));
 }
 void reply_id(ReplyWriter& reply, StreamId id);
-void reply_entry(ReplyWriter& reply, const StreamEntry& entry);
+// The caller adds `extra` more elements.
+void reply_entry(ReplyWriter& reply, const StreamEntry& entry, std::size_t extra = 0);
 void reply_entries(ReplyWriter& reply, const Stream& stream, Span positions);
 // A deleted entry has nil in place of its fields.
 void reply_entries(ReplyWriter& reply, const Stream& stream, const std::vector<StreamId>& ids);

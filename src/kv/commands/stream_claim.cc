@@ -201,7 +201,8 @@ class Claimer {
   void claim(const PendingEntry& pending) {
     const auto deliveries = options_.deliveries >= 0
                                 ? static_cast<std::uint64_t>(options_.deliveries)
-                                : pending.deliveries + (options_.just_ids ? 0 : 1);
+                            : options_.just_ids ? pending.deliveries
+                                                : next_delivery(step_, pending);
     stream_.put_pending(group_, {pending.id, consumer_.number, options_.delivered_ms, deliveries});
     consumer_.active_ms = step_.now.value();
     claimed_.push_back(pending.id);

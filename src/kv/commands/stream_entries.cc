@@ -1,6 +1,9 @@
 // The commands that add, remove and list a stream's entries.
 #include "base/ascii.h"
 #include "kv/commands/stream_call.h"
+#include "kv/commands/stream_delete.h"
+#include "kv/commands/stream_idempotency.h"
+#include "kv/legacy/rules.h"
 #include "kv/number.h"
 
 namespace kvorum::kv::streams {
@@ -13,6 +16,7 @@ struct Trim {
   std::optional<StreamId> min_id;
   bool approximate = false;
   std::optional<std::size_t> limit;  // 0: none
+  std::optional<DeletePolicy> policy;
 
   bool has_strategy() const { return max_length || min_id; }
 };
@@ -21,6 +25,7 @@ struct Trim {
 struct AddOptions {
   Trim trim;
   bool creates = true;
+  std::optional<IdempotencyOption> idempotency;
   std::size_t end = 1;  // the first argument that is not an option
 };
 
@@ -52,6 +57,7 @@ Result<void> parse_strategy(const CallStep& step, std::size_t& i, Trim& trim) {
 }
 
 Result<AddOptions> parse_add_options(const CallStep& step, bool adds) {
+  const bool has_redis8_options = !legacy::lacks_redis8_options(step.command);
   AddOptions options;
   for (auto& i = options.end; i < step.count(); ++i) {
     const bool has_value = i + 1 < step.count();
@@ -60,8 +66,14 @@ Result<AddOptions> parse_add_options(const CallStep& step, bool adds) {
       parsed = parse_strategy(step, i, options.trim);
     } else if (has_value && same_word(step.arg(i), "LIMIT")) {
       parsed = parse_length(step.arg(++i), "LIMIT").map([&](auto n) { options.trim.limit = n; });
+    } else if (const auto policy = parse_delete_policy(step.arg(i));
+               policy && has_redis8_options && !options.trim.policy) {
+      options.trim.policy = policy;
     } else if (!adds) {
       return fail(ErrorCode::kSyntax);
+    } else if (has_redis8_options && ((has_value && same_word(step.arg(i), "IDMPAUTO")) ||
+                                      (i + 2 < step.count() && same_word(step.arg(i), "IDMP")))) {
+      parsed = parse_idempotency(step, i, options.idempotency);
     } else if (same_word(step.arg(i), "NOMKSTREAM")) {
       options.creates = false;
     } else {
@@ -102,6 +114,25 @@ std::size_t entries_to_trim(const Stream& stream, const Trim& trim) {
   return count == size ? count : count - count % trim_batch(stream);
 }
 
+// Trims the stream at the first argument, and returns how many entries that removed.
+std::size_t trim_entries(const CallStep& step, const Stream& stream, const Trim& trim) {
+  auto count = entries_to_trim(stream, trim);
+  if (count == 0) {
+    return 0;
+  }
+  if (const auto policy = trim.policy.value_or(DeletePolicy::kKeepRef);
+      policy == DeletePolicy::kKeepRef) {
+    Change(step, step.arg(0), Change::kEntries).erase_oldest(count);
+  } else {
+    const auto candidates = trim.min_id ? stream.entries({*trim.min_id}).first : stream.size();
+    count = trim_with_policy(step, stream, policy, count, candidates);
+  }
+  if (count > 0) {
+    notify(step, {kStreamEvents, "xtrim", step.arg(0)});
+  }
+  return count;
+}
+
 // The ID argument of XADD. An empty part is generated.
 struct RequestedId {
   std::optional<std::uint64_t> ms;
@@ -134,6 +165,18 @@ Result<StreamId> choose_id(const RequestedId& requested, StreamId last, WallMs n
                 "The ID specified in XADD is equal or smaller than the target stream top item");
   }
   return id;
+}
+
+// Returns the stream, which is created if necessary.
+Stream append_entry(const CallStep& step, const StreamEntry& entry,
+                    const std::optional<MessageKey>& message) {
+  Change stream(step, step.arg(0), Change::kEntries);
+  stream.append(entry);
+  if (message) {
+    remember_message(step, stream, *message, entry.id);
+  }
+  notify(step, {kStreamEvents, "xadd", step.arg(0)});
+  return static_cast<const Stream&>(stream);
 }
 
 void reply_range(const CallStep& step, bool reversed) {
@@ -229,18 +272,23 @@ void xadd(const CallStep& step) {
   if (!*found && !options->creates) {
     return step.reply.nil();
   }
+  const auto& idempotency = options->idempotency;
+  const auto name = idempotency ? message_id(*idempotency, rest.subspan(1)) : Bytes();
+  const auto message =
+      idempotency ? std::optional(MessageKey{idempotency->producer, name}) : std::nullopt;
+  // An explicit ID comes from a Redis server's replication stream, which has no duplicates.
+  if (message && *found && !requested->ms) {
+    if (const auto original = find_duplicate(step, **found, *message)) {
+      return reply_id(step.reply, *original);
+    }
+  }
   const auto last = *found ? (*found)->header().last_id : kMinStreamId;
   const auto id = choose_id(*requested, last, step.now);
   if (refused(step, id)) {
     return;
   }
-  Change stream(step, step.arg(0), Change::kEntries);
-  stream.append({*id, pack_fields(rest.subspan(1))});
-  notify(step, {kStreamEvents, "xadd", step.arg(0)});
-  if (const auto count = entries_to_trim(stream, options->trim); count > 0) {
-    stream.erase_oldest(count);
-    notify(step, {kStreamEvents, "xtrim", step.arg(0)});
-  }
+  const auto stream = append_entry(step, {*id, pack_fields(rest.subspan(1))}, message);
+  trim_entries(step, stream, options->trim);
   reply_id(step.reply, *id);
 }
 
@@ -252,12 +300,7 @@ void xtrim(const CallStep& step) {
       refused(step, found)) {
     return;
   }
-  const auto count = *found ? entries_to_trim(**found, options->trim) : 0;
-  if (count > 0) {
-    Change(step, step.arg(0), Change::kEntries).erase_oldest(count);
-    notify(step, {kStreamEvents, "xtrim", step.arg(0)});
-  }
-  reply_count(step.reply, count);
+  reply_count(step.reply, *found ? trim_entries(step, **found, options->trim) : 0);
 }
 
 void xdel(const CallStep& step) {
@@ -270,7 +313,7 @@ void xdel(const CallStep& step) {
   if (!stream) {
     return step.reply.integer(0);
   }
-  const auto ids = parse_ids(step, 1);
+  const auto ids = parse_ids(step, {1, step.count()});
   if (refused(step, ids)) {
     return;
   }

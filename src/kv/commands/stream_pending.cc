@@ -1,5 +1,6 @@
-// XACK and XPENDING.
+// XACK, XNACK and XPENDING.
 #include "base/ascii.h"
+#include "base/shown_text.h"
 #include "kv/commands/stream_call.h"
 #include "kv/number.h"
 
@@ -73,7 +74,8 @@ void reply_pending_range(const CallStep& step, const Stream& stream, const Consu
   std::vector<PendingEntry> found;
   for (auto at = positions.first; at < positions.end && found.size() < query.count; ++at) {
     const auto pending = stream.pending_at(group, at);
-    if (elapsed_ms(step, pending.delivered_ms) >= query.min_idle_ms) {
+    if (pending.consumer == PendingEntry::kReleased ||
+        elapsed_ms(step, pending.delivered_ms) >= query.min_idle_ms) {
       found.push_back(pending);
     }
   }
@@ -82,9 +84,50 @@ void reply_pending_range(const CallStep& step, const Stream& stream, const Consu
     step.reply.array(4);
     reply_id(step.reply, pending.id);
     step.reply.bulk(stream.owner(group, pending));
-    step.reply.integer(elapsed_ms(step, pending.delivered_ms));
+    const bool is_released = pending.consumer == PendingEntry::kReleased;
+    step.reply.integer(is_released ? -1 : elapsed_ms(step, pending.delivered_ms));
     reply_count(step.reply, pending.deliveries);
   }
+}
+
+struct ReleaseOptions {
+  Span ids;                                 // positions of arguments
+  bool undoes_delivery = false;             // SILENT
+  std::optional<std::uint64_t> deliveries;  // FATAL or RETRYCOUNT
+  bool force = false;
+};
+
+Result<ReleaseOptions> parse_release(const CallStep& step) {
+  constexpr std::size_t kFirstId = 5;
+  const auto mode = upper(step.arg(2));
+  if (mode != "SILENT" && mode != "FAIL" && mode != "FATAL") {
+    return fail(ErrorCode::kGeneric, "mode must be SILENT, FAIL, or FATAL");
+  }
+  if (!same_word(step.arg(3), "IDS")) {
+    return fail(ErrorCode::kGeneric, "syntax error, expected IDS keyword");
+  }
+  const auto count = parse_integer(step.arg(4)).value_or(0);
+  if (count < 1 || static_cast<std::size_t>(count) > step.count() - kFirstId) {
+    return fail(
+        ErrorCode::kGeneric, "{}",
+        count < 1 ? "numids must be a positive integer" : "number of IDs doesn't match numids");
+  }
+  ReleaseOptions options{{kFirstId, kFirstId + static_cast<std::size_t>(count)},
+                         mode == "SILENT",
+                         mode == "FATAL" ? std::optional<std::uint64_t>(INT64_MAX) : std::nullopt};
+  for (auto i = options.ids.end; i < step.count(); ++i) {
+    if (same_word(step.arg(i), "FORCE")) {
+      options.force = true;
+    } else if (!same_word(step.arg(i), "RETRYCOUNT") || i + 1 == step.count()) {
+      return fail(ErrorCode::kGeneric, "Unrecognized XNACK option '{}'", printable(step.arg(i)));
+    } else if (const auto retries = parse_integer(step.arg(++i)); !retries || *retries < 0) {
+      return retries ? fail(ErrorCode::kGeneric, "Invalid RETRYCOUNT value, must be >= 0")
+                     : fail(ErrorCode::kNotInteger);
+    } else {
+      options.deliveries = static_cast<std::uint64_t>(*retries);
+    }
+  }
+  return options;
 }
 
 }  // namespace
@@ -102,7 +145,7 @@ void xack(const CallStep& step) {
   if (!group) {
     return step.reply.integer(0);
   }
-  const auto ids = parse_ids(step, 2);
+  const auto ids = parse_ids(step, {2, step.count()});
   if (refused(step, ids)) {
     return;
   }
@@ -112,6 +155,30 @@ void xack(const CallStep& step) {
     acknowledged += stream.erase_pending(*group, id) ? 1 : 0;
   }
   reply_count(step.reply, acknowledged);
+}
+
+void xnack(const CallStep& step) {
+  using namespace streams;
+  const auto found = existing_group(step, step.arg(0), step.arg(1));
+  const auto options = parse_release(step);
+  const auto ids = options.and_then([&](const auto& valid) { return parse_ids(step, valid.ids); });
+  if (refused(step, found) || refused(step, ids)) {
+    return;
+  }
+  Change stream(step, step.arg(0), Change::kGroups);
+  std::size_t released = 0;
+  for (const auto id : *ids) {
+    work::charge(work::kKeyChangeNs);
+    const auto pending = stream.find_pending(found->group, id);
+    if (pending || (options->force && stream.find(id))) {
+      auto deliveries = pending ? pending->deliveries : 0;
+      deliveries -= options->undoes_delivery && deliveries > 0 ? 1 : 0;
+      stream.put_pending(
+          found->group, {id, PendingEntry::kReleased, 0, options->deliveries.value_or(deliveries)});
+      ++released;
+    }
+  }
+  reply_count(step.reply, released);
 }
 
 void xpending(const CallStep& step) {

@@ -1,5 +1,8 @@
 // XREAD and XREADGROUP.
+#include <tuple>
+
 #include "kv/commands/stream_call.h"
+#include "kv/legacy/rules.h"
 
 namespace kvorum::kv::streams {
 namespace {
@@ -14,15 +17,24 @@ struct Source {
   // The result: consecutive entries, or the consumer's pending ones.
   Span entries = {};
   std::optional<std::vector<StreamId>> history = std::nullopt;
+  std::vector<PendingEntry> claimed = {};  // as they were before; they precede `entries`
+
+  bool is_empty() const { return !history && entries.size() == 0 && claimed.empty(); }
 };
 
 Result<StreamId> parse_read_id(const CallStep& step, const StreamRead& read, std::size_t index) {
   const auto text = step.arg(read.first_id + index);
-  if (text == "$" && read.group) {
+  const bool wants_last = text == "+" && !legacy::lacks_redis8_options(step.command);
+  if ((text == "$" || wants_last) && read.group) {
     return fail(ErrorCode::kGeneric,
-                "The $ ID is meaningless in the context of XREADGROUP: you want to read the "
+                "The {0} ID is meaningless in the context of XREADGROUP: you want to read the "
                 "history of this consumer by specifying a proper ID, or use the > ID to get new "
-                "messages. The $ ID would just return an empty result set.");
+                "messages. The {0} ID would just return an empty result set.",
+                text);
+  }
+  if (wants_last) {
+    const auto stream = stream_at(step.table, step.arg(read.first_key + index));
+    return stream && stream->size() > 0 ? stream->header().newest_id.previous() : kMaxStreamId;
   }
   if (text == ">" && !read.group) {
     return fail(ErrorCode::kGeneric,
@@ -53,13 +65,44 @@ std::optional<std::vector<Source>> find_sources(const CallStep& step, const Stre
   return sources;
 }
 
+// The pending entries that CLAIM takes, those that have been idle longest first. Deleted entries
+// are passed over.
+std::vector<PendingEntry> find_claimable(const CallStep& step, const StreamRead& read,
+                                         const Stream& stream, const ConsumerGroup& group) {
+  const auto is_older = [](const PendingEntry& a, const PendingEntry& b) {
+    return std::tie(a.delivered_ms, a.id) < std::tie(b.delivered_ms, b.id);
+  };
+  std::vector<PendingEntry> oldest;  // a heap with the newest on top
+  stream.each_pending(group, [&](const PendingEntry& pending) {
+    if (elapsed_ms(step, pending.delivered_ms) < read.claim_idle_ms ||
+        (oldest.size() == read.count && !is_older(pending, oldest.front())) ||
+        !stream.find(pending.id)) {
+      return;
+    }
+    work::push_back(oldest, pending);
+    std::push_heap(oldest.begin(), oldest.end(), is_older);
+    if (oldest.size() > read.count) {
+      std::pop_heap(oldest.begin(), oldest.end(), is_older);
+      oldest.pop_back();
+    }
+  });
+  work::stable_sort(oldest, is_older);
+  return oldest;
+}
+
 void deliver(const CallStep& step, const StreamRead& read, Source& source) {
   const auto now = step.now.value();
   Change stream(step, source.key, Change::kGroups);
   auto group = stream.group(read.group.value_or("")).value_or(ConsumerGroup());
   auto consumer = touch_consumer(step, stream, group, read.consumer);
   if (source.after == kMaxStreamId) {
-    source.entries = first_n(stream.entries_after(group.last_delivered), read.count);
+    for (const auto& pending : source.claimed) {
+      work::charge(work::kKeyChangeNs);
+      stream.put_pending(group, {pending.id, consumer.number, now, next_delivery(step, pending)});
+      consumer.active_ms = now;
+    }
+    source.entries =
+        first_n(stream.entries_after(group.last_delivered), read.count - source.claimed.size());
     std::vector<StreamId> ids;
     for (auto left = source.entries; left.size() > 0; left.first += ids.size()) {
       ids.clear();
@@ -80,11 +123,47 @@ void deliver(const CallStep& step, const StreamRead& read, Source& source) {
       const auto pending = stream.pending_at(group, position);
       history.push_back(pending.id);
       if (stream.find(pending.id)) {
-        stream.put_pending(group, {pending.id, consumer.number, now, pending.deliveries + 1});
+        stream.put_pending(group, {pending.id, consumer.number, now, next_delivery(step, pending)});
       }
     }
   }
   stream.save(group, consumer);
+}
+
+// Selects the entries that CLAIM takes from each stream. Returns false after sending an error.
+bool select_claimed(const CallStep& step, const StreamRead& read, std::vector<Source>& sources,
+                    ReplySize& size) {
+  work::Map<ByteView, bool> seen;  // a key may be named twice
+  for (auto& source : sources) {
+    const auto group = source.stream.group(read.group.value_or(""));
+    if (!group || source.after != kMaxStreamId || !seen.try_emplace(source.key, true).second) {
+      continue;
+    }
+    source.claimed = find_claimable(step, read, source.stream, *group);
+    for (const auto& pending : source.claimed) {
+      if (!size.add(source.stream, pending.id)) {
+        return false;
+      }
+    }
+  }
+  return true;
+}
+
+// With CLAIM, each entry also has its idle time and the number of earlier deliveries.
+void reply_with_claimed(const CallStep& step, const Source& source) {
+  const auto reply_one = [&step](const StreamEntry& entry, std::int64_t idle,
+                                 std::uint64_t deliveries) {
+    work::charge_bytes(entry.fields.size());
+    reply_entry(step.reply, entry, 2);
+    step.reply.integer(idle);
+    reply_count(step.reply, deliveries);
+  };
+  step.reply.array(source.claimed.size() + source.entries.size());
+  for (const auto& pending : source.claimed) {
+    reply_one(source.stream.find(pending.id).value_or(StreamEntry()),
+              elapsed_ms(step, pending.delivered_ms), pending.deliveries);
+  }
+  source.stream.each(source.entries, [&](const StreamEntry& entry) { reply_one(entry, 0, 0); });
 }
 
 // Before anything is delivered.
@@ -93,7 +172,8 @@ bool add_size(const StreamRead& read, const Source& source, ReplySize& size) {
   const auto group = read.group ? stream.group(*read.group) : std::nullopt;
   if (!group || source.after == kMaxStreamId) {
     const auto after = group ? group->last_delivered : source.after;
-    return size.add(stream, first_n(stream.entries_after(after), read.count));
+    return size.add(stream,
+                    first_n(stream.entries_after(after), read.count - source.claimed.size()));
   }
   const auto consumer = stream.consumer(*group, read.consumer);
   const auto owned =
@@ -111,8 +191,9 @@ void read_streams(const CallStep& step) {
   const auto read = parse_stream_read(step.command);
   auto sources = refused(step, read) ? std::nullopt : find_sources(step, *read);
   ReplySize size(step);
-  if (!sources || !std::all_of(sources->begin(), sources->end(),
-                               [&](const Source& one) { return add_size(*read, one, size); })) {
+  if (!sources || (read->claim_idle_ms && !select_claimed(step, *read, *sources, size)) ||
+      !std::all_of(sources->begin(), sources->end(),
+                   [&](const Source& one) { return add_size(*read, one, size); })) {
     return;
   }
   for (auto& source : *sources) {
@@ -122,7 +203,7 @@ void read_streams(const CallStep& step) {
       source.entries = first_n(source.stream.entries_after(source.after), read->count);
     }
   }
-  std::erase_if(*sources, [](const auto& one) { return !one.history && one.entries.size() == 0; });
+  std::erase_if(*sources, [](const Source& one) { return one.is_empty(); });
   if (sources->empty()) {
     return step.reply.nil_array();
   }
@@ -130,8 +211,13 @@ void read_streams(const CallStep& step) {
   for (const auto& source : *sources) {
     step.reply.nested_pair();
     step.reply.bulk(source.key);
-    source.history ? reply_entries(step.reply, source.stream, *source.history)
-                   : reply_entries(step.reply, source.stream, source.entries);
+    if (source.history) {
+      reply_entries(step.reply, source.stream, *source.history);
+    } else if (read->claim_idle_ms) {
+      reply_with_claimed(step, source);
+    } else {
+      reply_entries(step.reply, source.stream, source.entries);
+    }
   }
 }
 

@@ -26,6 +26,12 @@ Spec spec_of(const std::string& line) {
       row.op, {std::istream_iterator<Bytes>(in), {}}, kMayBeLarge | kVersion6, row.preset_number};
 }
 
+Spec version7(const std::string& line) {
+  auto spec = spec_of(line);
+  spec.flags |= kVersion7;
+  return spec;
+}
+
 class StreamTest : public ::testing::Test {
  protected:
   // Fetches what the command needs, as a node does.
@@ -95,6 +101,61 @@ TEST_F(StreamTest, GeneratedIdsFollowLogTimeAndNeverDecrease) {
   EXPECT_EQ(run("XADD s * f v"), R"("1000005-0")");
   run("XSETID s 2000000-18446744073709551615");
   EXPECT_EQ(run("XADD s * f v"), R"("2000001-0")");
+}
+
+TEST_F(StreamTest, DeletionsFollowTheirPolicyOnColdData) {
+  fill(600);
+  run("XREADGROUP GROUP g a COUNT 500 STREAMS s >");
+  run("XACK s g 2 3 400");
+  for (const auto& [line, reply] : std::vector<std::pair<std::string, std::string>>{
+           {"XDELEX s ACKED IDS 4 1 2 2 501", "[:2, :1, :-1, :2]"},
+           {"XTRIM s MAXLEN 0 ACKED", ":2"},
+           {"XACKDEL s g ACKED IDS 3 1 1 501", "[:1, :-1, :-1]"},
+           {"XDELEX s IDS 1 4", "[:1]"},
+           {"XTRIM s MINID 451 DELREF", ":445"},
+           {"XLEN s", ":150"},
+           {"XPENDING s g", R"([:51, "4-0", "500-0", [["a", "51"]]])"},
+           {"XREAD STREAMS s +", R"([["s", [["600-0", ["f", "v"]]]]])"}}) {
+    evict_all();
+    EXPECT_EQ(run(version7(line)), reply) << line;
+  }
+}
+
+TEST_F(StreamTest, ClaimTakesReleasedAndIdleEntriesBeforeNewOnes) {
+  fill(4);
+  run("XREADGROUP GROUP g a COUNT 2 STREAMS s >");
+  log_.pass(50);
+  run("XREADGROUP GROUP g a COUNT 1 STREAMS s >");
+  EXPECT_EQ(run(version7("XNACK s g SILENT IDS 2 2 9")), ":1");
+  EXPECT_EQ(run("XPENDING s g 2 2 1"), R"([["2-0", "", :-1, :0]])");
+  run(restore(dump("s")));
+  EXPECT_EQ(run("XPENDING copy g"), R"([:3, "1-0", "3-0", [["", "1"], ["a", "2"]]])");
+  evict_all();
+  EXPECT_EQ(run(version7("XREADGROUP GROUP g b CLAIM 50 STREAMS s >")),
+            R"([["s", [["2-0", ["f", "v"], :1000050, :0], ["1-0", ["f", "v"], :50, :1], )"
+            R"(["4-0", ["f", "v"], :0, :0]]]])");
+  EXPECT_EQ(run("XPENDING s g"), R"([:4, "1-0", "4-0", [["a", "1"], ["b", "3"]]])");
+}
+
+TEST_F(StreamTest, RepeatedMessagesAreAddedOnceWithinTheLimits) {
+  const auto add = [this](const std::string& message) {
+    evict_all();
+    return run(version7("XADD s IDMP " + message + " * f v"));
+  };
+  EXPECT_EQ(add("p a"), R"("1000000-0")");
+  EXPECT_EQ(add("q a"), R"("1000000-1")");
+  EXPECT_EQ(add("p a"), R"("1000000-0")");
+  EXPECT_EQ(run(version7("XCFGSET s IDMP-MAXSIZE 2 IDMP-DURATION 1")), "+OK");
+  EXPECT_EQ(add("p a"), R"("1000000-2")");
+  add("p b");
+  add("p c");
+  EXPECT_EQ(add("p b"), R"("1000000-3")");
+  EXPECT_EQ(add("p a"), R"("1000000-5")");
+  log_.pass(1001);
+  EXPECT_EQ(add("p a"), R"("1001001-0")");
+  EXPECT_EQ(run(version7("XADD s IDMPAUTO p * a 1 b 2")), R"("1001001-1")");
+  EXPECT_EQ(run(version7("XADD s IDMPAUTO p * b 2 a 1")), R"("1001001-1")");
+  EXPECT_EQ(run(version7("XADD s IDMPAUTO p * a 2 b 1")), R"("1001001-2")");
 }
 
 TEST_F(StreamTest, IdleTimesFollowLogTime) {

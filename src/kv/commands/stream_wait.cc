@@ -2,6 +2,7 @@
 
 #include "base/ascii.h"
 #include "base/parse.h"
+#include "kv/legacy/rules.h"
 #include "kv/number.h"
 #include "kv/storage/stream.h"
 #include "kv/storage/table.h"
@@ -22,6 +23,19 @@ Result<std::int64_t> parse_block_ms(ByteView text) {
   }
   if (*ms < 0 || *ms > kMaxBlockMs) {
     return fail(ErrorCode::kGeneric, "timeout is {}", *ms < 0 ? "negative" : "out of range");
+  }
+  return *ms;
+}
+
+Result<std::int64_t> parse_claim_idle_ms(ByteView text, bool grouped) {
+  if (!grouped) {
+    return fail(ErrorCode::kGeneric,
+                "The CLAIM option is only supported by XREADGROUP. You called XREAD instead.");
+  }
+  const auto ms = parse_integer(text);
+  if (!ms || *ms < 0) {
+    return fail(ErrorCode::kGeneric, "min-idle-time {}",
+                ms ? "must be a positive integer" : "is not an integer or out of range");
   }
   return *ms;
 }
@@ -51,6 +65,12 @@ Result<StreamRead> parse_stream_read(const Command& command) {
         return tl::unexpected(ms.error());
       }
       read.block_ms = *ms;
+    } else if (left > 0 && same_word(args[i], "CLAIM") && !legacy::lacks_redis8_options(command)) {
+      const auto ms = parse_claim_idle_ms(args[++i], grouped);
+      if (!ms) {
+        return tl::unexpected(ms.error());
+      }
+      read.claim_idle_ms = *ms;
     } else if (left > 0 && same_word(args[i], "COUNT")) {
       const auto count = parse_integer(args[++i]);
       if (!count) {

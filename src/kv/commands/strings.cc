@@ -7,6 +7,7 @@
 
 #include "base/work_containers.h"
 #include "kv/commands/execute.h"
+#include "kv/commands/string_match.h"
 #include "kv/memory_limit.h"
 #include "kv/number.h"
 #include "kv/storage/string_value.h"
@@ -98,12 +99,17 @@ void set(const Command& command, const WriteStep& step) {
     return invalid_expire(step, "set");
   }
   const auto spot = step.table.look(step.first);
+  bool differs = false;
+  if (command.has(kIfEqual)) {
+    const auto matches = string_matches(step.table, spot.row, command.flags, command.args.back());
+    if (!matches) {
+      return step.reply.error(matches.error());
+    }
+    differs = !*matches;
+  }
   if (command.has(kReturnOld)) {
     reply_value(step, spot.row);
   }
-  const bool differs =
-      command.has(kIfEqual) &&
-      (spot.row == nullptr || !StringValue(step.table, spot.row).equals(command.args.back()));
   if (differs || !has_version(command, spot.row) ||
       command.has(spot.row != nullptr ? kIfAbsent : kIfPresent)) {
     if (!command.has(kReturnOld)) {

@@ -14,7 +14,7 @@ namespace kvorum::kv::calls {
 namespace {
 
 enum class How : std::uint8_t { kUnion, kInter, kDiff };
-enum class Aggregate : std::uint8_t { kSum, kMin, kMax };
+enum class Aggregate : std::uint8_t { kSum, kMin, kMax, kCount };
 
 struct Plan {
   How how = How::kUnion;
@@ -41,13 +41,15 @@ bool read_weights(const CallStep& step, std::size_t at, Plan& plan) {
   return true;
 }
 
-bool read_aggregate(ByteView word, Plan& plan) {
-  const std::pair<ByteView, Aggregate> words[] = {
-      {"SUM", Aggregate::kSum}, {"MIN", Aggregate::kMin}, {"MAX", Aggregate::kMax}};
+bool read_aggregate(const CallStep& step, ByteView word, Plan& plan) {
+  const std::pair<ByteView, Aggregate> words[] = {{"SUM", Aggregate::kSum},
+                                                  {"MIN", Aggregate::kMin},
+                                                  {"MAX", Aggregate::kMax},
+                                                  {"COUNT", Aggregate::kCount}};
   for (const auto& [name, aggregate] : words) {
     if (same_word(word, name)) {
       plan.aggregate = aggregate;
-      return true;
+      return aggregate != Aggregate::kCount || !legacy::lacks_redis8_options(step.command);
     }
   }
   return false;
@@ -65,7 +67,7 @@ bool read_options(const CallStep& step, std::size_t at, Plan& plan) {
       }
       at += 1 + plan.weights.size();
     } else if (weighs && same_word(word, "AGGREGATE") && left >= 1 &&
-               read_aggregate(step.arg(at + 1), plan)) {
+               read_aggregate(step, step.arg(at + 1), plan)) {
       at += 2;
     } else if (!plan.stores && !plan.counts && same_word(word, "WITHSCORES")) {
       plan.with_scores = true;
@@ -138,7 +140,8 @@ bool read_plan(const CallStep& step, std::size_t at, Plan& plan) {
 // The score of an element of input `i`. Infinity times 0 is NaN, which resets a sum to 0 and leaves
 // a minimum or maximum as it is.
 double weighted(const Plan& plan, std::size_t i, const Element& element) {
-  const auto score = (plan.inputs[i].type() == Type::kSet ? 1 : element.score) * plan.weights[i];
+  const bool counts = plan.aggregate == Aggregate::kCount || plan.inputs[i].type() == Type::kSet;
+  const auto score = (counts ? 1 : element.score) * plan.weights[i];
   return std::isnan(score) && (i == 0 || !plan.keeps_nan) ? 0 : score;
 }
 
@@ -149,6 +152,7 @@ double together(double a, double b, Aggregate aggregate) {
     case Aggregate::kMax:
       return std::max(a, b);
     case Aggregate::kSum:
+    case Aggregate::kCount:
       break;
   }
   return std::isnan(a + b) ? 0 : a + b;  // of two infinities

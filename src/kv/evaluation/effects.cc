@@ -92,7 +92,8 @@ std::optional<Effects> Effects::of(const Command& command) {
 
 bool needs_evaluation(const Command& command) {
   return any_command(command, [](const Command& one) {
-    return !legacy::runs_on_every_replica(one) && cmd::spec_of(one).has(cmd::kEvaluated);
+    return !legacy::runs_on_every_replica(one) && cmd::spec_of(one).has(cmd::kEvaluated) &&
+           !is_integer_increx(one);
   });
 }
 

@@ -170,6 +170,12 @@ void Runner::run(const Command& command, Bytes& out) {
 
 void Runner::report_known_scripts(const Command& command, Bytes& out) {
   ReplyRecorder reply(out);
+  if (command.has(kShowsText)) {
+    const auto cached = cached_scripts_.find(lower(command.args[0]));
+    const auto text =
+        cached != cached_scripts_.end() ? cached->second : state_.scripts.resolve(command.args[0]);
+    return text ? reply.bulk(*text) : reply.error({ErrorCode::kNoScript, "No matching script."});
+  }
   reply.array(command.args.size());
   for (const auto id : command.args) {
     work::charge(kScriptSearchNs);
@@ -227,6 +233,14 @@ void Runner::record_result(const Command& command, ByteView reply, const Undo& c
     set.flags |= kFloatResult;
     set.args[2] = recorded_bulk(reply);
     encode(set, effects_);
+  } else if (is_call_of(command, Call::increx) && !is_integer_increx(command)) {
+    changes.each_key([&](ByteView) {
+      const auto* row = table_->find(key);  // null if its new deadline has passed
+      auto store = command;
+      store.flags |= kFloatResult;
+      store.args.push_back(row != nullptr ? row->value() : ByteView());
+      encode(store, effects_);
+    });
   } else if (is_call_of(command, Call::sort) || is_call_of(command, Call::geosearchstore)) {
     changes.each_key([&](ByteView stored) { encode_stored(command, *table_, stored, effects_); });
   } else {

@@ -11,6 +11,7 @@
 #include "kv/commands/execute.h"
 #include "kv/kept_reply.h"
 #include "kv/legacy/rules.h"
+#include "kv/legacy/version6.h"
 #include "kv/memory_limit.h"
 #include "kv/node_host.h"
 #include "kv/number.h"
@@ -229,6 +230,11 @@ bool ScriptHost::admit_shebang() {
 }
 
 Result<void> ScriptHost::prepare(Command& command) {
+  if (legacy::lacks_version7_commands(command_) &&
+      (cmd::spec_of(command).since >= 7 || legacy::has_version7_option(command))) {
+    return fail(ErrorCode::kRefused,
+                "this command is not available until all nodes run this version");
+  }
   if (is_write(command.op) && !may_write_) {
     return fail(ErrorCode::kGeneric, "Write commands are not allowed from read-only scripts.");
   }

@@ -57,6 +57,9 @@ inline bool has_fixed_code_limits(const Command& command) { return predates_vers
 // for the reply may not understand progress reports.
 inline bool has_fixed_time_limit(const Command& command) { return predates_version7(command); }
 
+// A script cannot call what version 7 added, because older nodes could not apply its effects.
+inline bool lacks_version7_commands(const Command& command) { return predates_version7(command); }
+
 // DUMP and RESTORE.
 
 // DUMP returns the format of kv/legacy/dump_payload.h, and RESTORE refuses Redis' format.
@@ -85,6 +88,11 @@ inline bool lacks_scan_novalues(const Command& command) { return predates_versio
 // FREQ is an unknown subcommand of OBJECT.
 inline bool lacks_object_freq(const Command& command) { return predates_version6(command); }
 
+// The options that Redis 7.4 to 8.8 and Valkey 9 added to older calls are errors: NX and XX of
+// HSETEX, NOSCORES, AGGREGATE COUNT, BYPOLYGON, BITCOUNT with a start but no end, the ID "+" and
+// CLAIM in stream reads, and KEEPREF, DELREF, ACKED, IDMP and IDMPAUTO in XADD and XTRIM.
+inline bool lacks_redis8_options(const Command& command) { return predates_version7(command); }
+
 // Replies.
 
 // Scores are printed by format_double(), not with the fewest digits that identify them.
@@ -106,6 +114,9 @@ inline bool leaves_sets_unsorted(const Command& command) { return predates_versi
 
 // The error for an unknown subcommand of MEMORY or OBJECT lists the known ones instead of HELP.
 inline bool lacks_help_subcommands(const Command& command) { return predates_version6(command); }
+
+// The delivery count of a pending stream entry can pass 2^63 - 1, and is then reported as negative.
+inline bool wraps_delivery_count(const Command& command) { return predates_version7(command); }
 
 // The error for a corrupt HyperLogLog starts with ERR instead of INVALIDOBJ.
 inline bool lacks_invalidobj_error(const Command& command) { return predates_version6(command); }

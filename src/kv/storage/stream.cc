@@ -16,8 +16,14 @@ enum class StreamRecord : char {
   kGroup = 'A',         // name -> number, last delivered ID, entries read
   kConsumer = 'B',      // group, name -> number, seen time, active time
   kConsumerName = 'C',  // group, consumer -> name
-  kPending = 'P',       // group, ID -> consumer, delivery time, deliveries
-  kOwned = 'Q',         // group, consumer, ID -> nothing
+  // It exists if any message record does, so that looking for a group never needs a cold chunk.
+  kMessageLimits = 'D',  // -> seconds, messages
+  kPending = 'P',        // group, ID -> consumer, delivery time, deliveries
+  kOwned = 'Q',          // group, consumer, ID -> nothing
+  // From cluster version 7 on, for XADD IDMP.
+  kMessage = 'R',            // producer, message -> ID
+  kMessageOfProducer = 'S',  // producer, ID -> message
+  kMessageByAge = 'T',       // ID, producer -> nothing
 };
 
 // Each number is its length and its significant bytes, so that bytes sort as the numbers do.
@@ -55,6 +61,19 @@ Bytes pending_record(const ConsumerGroup& group, StreamId id) {
 }
 Bytes owned_record(const ConsumerGroup& group, std::uint64_t consumer, StreamId id) {
   return record_name(StreamRecord::kOwned, {group.number, consumer, id.ms, id.seq});
+}
+
+Bytes producer_prefix(StreamRecord kind, ByteView producer) {
+  return record_name(kind, {producer.size()}).append(producer);
+}
+Bytes message_record(MessageKey message) {
+  return producer_prefix(StreamRecord::kMessage, message.producer).append(message.id);
+}
+Bytes producer_record(ByteView producer, StreamId id) {
+  return producer_prefix(StreamRecord::kMessageOfProducer, producer) + entry_name(id);
+}
+Bytes message_age_record(StreamId id, ByteView producer) {
+  return record_name(StreamRecord::kMessageByAge, {id.ms, id.seq}).append(producer);
 }
 
 Span records_of(const Chunks& records, StreamRecord kind, const ConsumerGroup& group) {
@@ -214,6 +233,28 @@ std::optional<PendingEntry> Stream::find_pending(const ConsumerGroup& group, Str
   return value ? std::optional(decode_pending(id, *value)) : std::nullopt;
 }
 
+void Stream::each_pending(const ConsumerGroup& group,
+                          const std::function<void(const PendingEntry&)>& visit) const {
+  sorted_chunks::each(large_->names_, pending(group), [&](const Element& record) {
+    Reader name(record.name);
+    name.fixed<StreamRecord>();
+    read_sortable(name);  // the group
+    visit(decode_pending(read_sortable_id(name), record.value));
+  });
+}
+
+IdempotencyLimits Stream::idempotency_limits() const {
+  const auto value = sorted_chunks::find(large_->names_, record_name(StreamRecord::kMessageLimits));
+  Reader reader(value.value_or(ByteView()));
+  return value ? IdempotencyLimits{read_sortable(reader), read_sortable(reader)}
+               : IdempotencyLimits();
+}
+
+std::optional<StreamId> Stream::find_message(MessageKey message) const {
+  const auto value = sorted_chunks::find(large_->names_, message_record(message));
+  return value ? std::optional(decode_stream_entry({*value, {}}).id) : std::nullopt;
+}
+
 void StreamEditor::append(const StreamEntry& entry) {
   constexpr std::size_t kMaxEntryOverhead = 24;
   Bytes element;
@@ -228,10 +269,20 @@ void StreamEditor::erase(StreamId id) {
   sorted_chunks::erase(entries_, entry_name(id));
   header_.max_deleted_id = std::max(header_.max_deleted_id, id);
   if (id == header_.newest_id) {
-    header_.newest_id = size() == 0
-                            ? kMinStreamId
-                            : decode_stream_entry(sorted_chunks::at(entries_, size() - 1)).id;
+    update_newest_id();
   }
+}
+
+void StreamEditor::trim_at(std::size_t position) {
+  sorted_chunks::erase(entries_, Span{position, position + 1});
+  if (position == size()) {
+    update_newest_id();
+  }
+}
+
+void StreamEditor::update_newest_id() {
+  header_.newest_id =
+      size() == 0 ? kMinStreamId : decode_stream_entry(sorted_chunks::at(entries_, size() - 1)).id;
 }
 
 void StreamEditor::erase_oldest(std::size_t count) {
@@ -335,6 +386,57 @@ bool StreamEditor::erase_pending(const ConsumerGroup& group, StreamId id) {
     sorted_chunks::erase(groups_, owned_record(group, decode_pending(id, *previous).consumer, id));
   }
   return previous.has_value();
+}
+
+void StreamEditor::put_message(MessageKey message, StreamId id, std::uint64_t limit) {
+  const auto producer = message.producer;
+  if (!sorted_chunks::find(groups_, record_name(StreamRecord::kMessageLimits))) {
+    reset_messages({});
+  }
+  if (const auto earlier = find_message(message)) {
+    forget_message(producer, *earlier);
+  }
+  forget_message(producer, id);
+  sorted_chunks::put(groups_, message_record(message), entry_name(id));
+  sorted_chunks::put(groups_, producer_record(producer, id), message.id);
+  sorted_chunks::put(groups_, message_age_record(id, producer), {});
+  const auto all = sorted_chunks::between(groups_, producer_record(producer, kMinStreamId),
+                                          producer_record(producer, kMaxStreamId));
+  if (all.size() > limit) {
+    Reader name(sorted_chunks::at(groups_, all.first).name);
+    name.fixed<StreamRecord>();
+    name.take(read_sortable(name));  // the producer
+    forget_message(producer, read_sortable_id(name));
+  }
+}
+
+void StreamEditor::forget_messages_before(StreamId id) {
+  constexpr int kMessagesPerCall = 8;
+  for (int i = 0; i < kMessagesPerCall; ++i) {
+    const auto first = sorted_chunks::rank(groups_, record_name(StreamRecord::kMessageByAge));
+    if (first >= sorted_chunks::rank(groups_, message_age_record(id, {}))) {
+      return;
+    }
+    const Bytes record(sorted_chunks::at(groups_, first).name);
+    Reader name(record);
+    name.fixed<StreamRecord>();
+    const auto oldest = read_sortable_id(name);
+    forget_message(name.rest(), oldest);
+  }
+}
+
+void StreamEditor::reset_messages(const IdempotencyLimits& limits) {
+  const auto first = sorted_chunks::rank(groups_, record_name(StreamRecord::kMessage));
+  sorted_chunks::erase(groups_, Span{first, groups_.size()});
+  sorted_chunks::put(groups_, record_name(StreamRecord::kMessageLimits),
+                     sortable_numbers({limits.seconds, limits.messages}));
+}
+
+void StreamEditor::forget_message(ByteView producer, StreamId id) {
+  if (const auto message = sorted_chunks::erase(groups_, producer_record(producer, id))) {
+    sorted_chunks::erase(groups_, message_record({producer, *message}));
+    sorted_chunks::erase(groups_, message_age_record(id, producer));
+  }
 }
 
 }  // namespace kvorum::kv

@@ -39,10 +39,26 @@ struct Consumer {
 };
 
 struct PendingEntry {
+  static constexpr std::uint64_t kReleased = 0;  // by XNACK: no consumer has it
+
   StreamId id;
-  std::uint64_t consumer = 0;  // its number
+  std::uint64_t consumer = kReleased;  // its number
   std::int64_t delivered_ms = 0;
   std::uint64_t deliveries = 1;
+};
+
+// How a producer names a message in XADD IDMP.
+struct MessageKey {
+  ByteView producer;
+  ByteView id;
+};
+
+// How long messages are remembered, and how many of each producer.
+struct IdempotencyLimits {
+  std::uint64_t seconds = 100;
+  std::uint64_t messages = 100;
+
+  bool operator==(const IdempotencyLimits&) const = default;
 };
 
 // Both ends are included.
@@ -91,6 +107,12 @@ class Stream {
   Span pending(const ConsumerGroup& group, const Consumer& consumer, IdRange range = {}) const;
   PendingEntry pending_at(const ConsumerGroup& group, std::size_t position) const;
   std::optional<PendingEntry> find_pending(const ConsumerGroup& group, StreamId id) const;
+  void each_pending(const ConsumerGroup& group,
+                    const std::function<void(const PendingEntry&)>& visit) const;
+
+  IdempotencyLimits idempotency_limits() const;
+  // The entry that was added for the message. It may have been deleted since.
+  std::optional<StreamId> find_message(MessageKey message) const;
 
  private:
   const Large* large_;
@@ -104,6 +126,7 @@ class StreamEditor : public Stream {
   void append(const StreamEntry& entry);  // its ID is above the last one
   void erase(StreamId id);                // the entry exists
   void erase_oldest(std::size_t count);
+  void trim_at(std::size_t position);  // unlike erase(), it leaves max_deleted_id as it is
   void set_history(StreamId last_id, StreamId max_deleted_id, std::uint64_t entries_added);
 
   // Both add a group or consumer whose number is 0, and assign its number.
@@ -120,7 +143,17 @@ class StreamEditor : public Stream {
                    const Consumer& consumer, std::int64_t now_ms);
   bool erase_pending(const ConsumerGroup& group, StreamId id);
 
+  // If the producer then has more than `limit` messages, its oldest is forgotten.
+  void put_message(MessageKey message, StreamId id, std::uint64_t limit);
+  // Forgets a few of the messages whose entries are below the ID: more than one call adds.
+  void forget_messages_before(StreamId id);
+  // Forgets all messages, and sets the limits.
+  void reset_messages(const IdempotencyLimits& limits);
+
  private:
+  void forget_message(ByteView producer, StreamId id);
+  void update_newest_id();
+
   StreamHeader& header_;
   Chunks& entries_;
   Chunks& groups_;

@@ -26,6 +26,20 @@ void reply_whole_stream(const Table& table, const Row& row, ReplyWriter& writer,
 
 rdb::EntryId rdb_id(StreamId id) { return {id.ms, id.seq}; }
 
+// In this version of the format every pending entry has an owner. The consumer with the empty name
+// gets those that XNACK has released; they are still idle enough for anyone to claim.
+void add_released(const Stream& stream, const ConsumerGroup& group, rdb::Group& out) {
+  const auto released = stream.pending(group, Consumer{{}, PendingEntry::kReleased});
+  if (released.size() > 0 && (out.consumers.empty() || !out.consumers.front().name.empty())) {
+    out.consumers.insert(out.consumers.begin(), {Bytes(), 0, -1});
+  }
+  for (auto position = released.first; position < released.end; ++position) {
+    const auto pending = stream.pending_at(group, position);
+    work::push_back(out.consumers.front().pending,
+                    {rdb_id(pending.id), pending.delivered_ms, pending.deliveries});
+  }
+}
+
 rdb::Group rdb_group(const Stream& stream, const ConsumerGroup& group) {
   rdb::Group out{Bytes(group.name), rdb_id(group.last_delivered), group.entries_read};
   for (const auto& consumer : stream.consumers(group)) {
@@ -37,6 +51,7 @@ rdb::Group rdb_group(const Stream& stream, const ConsumerGroup& group) {
                       {rdb_id(pending.id), pending.delivered_ms, pending.deliveries});
     }
   }
+  add_released(stream, group, out);
   return out;
 }
 

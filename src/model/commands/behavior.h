@@ -61,7 +61,7 @@ enum class Memory : std::uint8_t {
 enum class Growth : std::uint8_t {
   kNone,
   kArguments,
-  kPairs,          // key value ...
+  kPairs,          // key value ...; in a call, after their number
   kPadded,         // the arguments, and the zeros up to the offset or in new pages
   kCopy,           // source destination
   kMove,           // source destination: the data only changes its key

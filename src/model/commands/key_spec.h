@@ -53,6 +53,10 @@ constexpr KeySpec key_value_pairs(std::uint8_t position, KeyUse use) {
 constexpr KeySpec numkeys_at(std::uint8_t position, KeyUse use) {
   return {KeySpec::Kind::kCounted, position, use};
 }
+// The same, with a value after each key.
+constexpr KeySpec numpairs_at(std::uint8_t position, KeyUse use) {
+  return {KeySpec::Kind::kCounted, position, use, 2};
+}
 // The command names no key, but needs the permission on all of them.
 constexpr KeySpec all_keys(KeyUse use) { return {KeySpec::Kind::kAll, 0, use}; }
 // An optional key. Without it, the same as all_keys().
@@ -97,9 +101,10 @@ inline std::span<const ByteView> key_range(KeySpec spec, std::span<const ByteVie
       return rest.first(1);
     case KeySpec::Kind::kRest:
       return rest.first(rest.size() - spec.trailing);
-    case KeySpec::Kind::kCounted:
-      return rest.subspan(
-          1, std::min(parse_number<std::size_t>(rest[0]).value_or(0), rest.size() - 1));
+    case KeySpec::Kind::kCounted: {
+      const auto count = std::min(parse_number<std::size_t>(rest[0]).value_or(0), rest.size());
+      return rest.subspan(1, std::min(count * spec.step, rest.size() - 1));
+    }
     case KeySpec::Kind::kStreams:
       return stream_keys(rest);
     default:

@@ -25,7 +25,10 @@ KeyUses uses_of_call(const Command& command) {
   }
   switch (static_cast<Call>(command.number)) {
     case Call::hsetnx:
+    case Call::delex:
+    case Call::delifeq:
       return {.locks = 1};
+    case Call::increx:
     case Call::hincrby:
     case Call::hincrbyfloat:
     case Call::zincrby:

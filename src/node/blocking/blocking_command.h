@@ -33,6 +33,8 @@ class BlockingCommand {
   // A read has no sources before the first inspect().
   const Demand& demand() const { return demand_; }
   std::int64_t timeout_ms() const { return timeout_ms_; }  // 0: none
+  // While it is blocked, it runs again at this interval even if no key changes. 0: never.
+  std::int64_t retry_ms() const { return retry_ms_; }
 
   // The partition must be unlocked, and at least as new as the command.
   virtual Readiness inspect(Partition& partition) = 0;
@@ -48,6 +50,7 @@ class BlockingCommand {
   Bytes encoded_;
   Demand demand_;
   std::int64_t timeout_ms_ = 0;
+  std::int64_t retry_ms_ = 0;
 };
 
 Command make_call(Call call, std::initializer_list<ByteView> args);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kv/commands/stream_wait.h"
+#include "kv/legacy/rules.h"
 #include "model/calls.h"
 
 namespace kvorum::node {
@@ -28,7 +29,8 @@ class StreamReadCommand final : public BlockingCommand {
   }
 
  private:
-  // Replaces each "$" by the stream's last ID. Returns false if the command will fail.
+  // Replaces each "$" by the stream's last ID, and so each "+" of an empty stream. Returns false if
+  // the command will fail, or has a last entry to return.
   bool resolve_ids(const kv::Machine& machine) {
     auto resolved = command();
     demand_.sources.reserve(streams_);  // `resolved` borrows from them
@@ -36,8 +38,10 @@ class StreamReadCommand final : public BlockingCommand {
       const auto key = resolved.args[at];
       auto& text = resolved.args[at + streams_];
       const auto stream = kv::stream_at(machine.table(), key);
-      const auto id =
-          text == "$" ? kv::last_stream_id(machine.table(), key) : kv::parse_stream_id(text);
+      const bool awaits_first = text == "+" && !kv::legacy::lacks_redis8_options(resolved) &&
+                                (!stream || stream->size() == 0);
+      const auto id = text == "$" || awaits_first ? kv::last_stream_id(machine.table(), key)
+                                                  : kv::parse_stream_id(text);
       if (!id || (!stream && machine.version_of(key) != Version())) {
         return false;
       }
@@ -62,9 +66,15 @@ class GroupReadCommand final : public BlockingCommand {
     }
     demand_.count = std::min(read.count, Demand::kMaxCount);
     timeout_ms_ = read.block_ms.value_or(0);
+    if (read.claim_idle_ms) {  // entries become idle without any write
+      retry_ms_ = std::clamp(*read.claim_idle_ms / 10, kMinClaimRetryMs, kMaxClaimRetryMs);
+    }
   }
 
   Readiness inspect(Partition& partition) override {
+    if (retry_ms_ > 0 && !std::exchange(has_tried_claim_, true)) {
+      return Readiness::kMustRun;
+    }
     auto readiness = Readiness::kEmpty;
     for (const auto& source : demand_.sources) {
       const auto stream = kv::stream_at(partition.machine().table(), source.key);
@@ -88,9 +98,13 @@ class GroupReadCommand final : public BlockingCommand {
   }
 
  private:
+  static constexpr std::int64_t kMinClaimRetryMs = 100;
+  static constexpr std::int64_t kMaxClaimRetryMs = 1000;
+
   Bytes consumer_;
   std::int64_t seen_ms_ = INT64_MAX;  // the earliest among its streams
   bool has_begun_ = false;
+  bool has_tried_claim_ = false;
 };
 
 }  // namespace

@@ -176,7 +176,10 @@ void Waiters::inspect(Waiter& waiter, Partition& partition) {
 }
 
 void Waiters::block(Waiter& waiter) {
-  stopping_ ? close(waiter) : enter(waiter, Waiter::Phase::kBlocked, waiter.deadline);
+  const std::chrono::milliseconds retry(waiter.command->retry_ms());
+  const Instant retry_at = retry > 0ms ? deps_.runtime.now().mono + retry : Instant::max();
+  stopping_ ? close(waiter)
+            : enter(waiter, Waiter::Phase::kBlocked, std::min(retry_at, waiter.deadline));
 }
 
 void Waiters::close(Waiter& waiter) {
@@ -258,6 +261,8 @@ void Waiters::on_written(Waiter& waiter) {
 void Waiters::on_timer(Waiter& waiter) {
   if (deps_.partitions.find(waiter.partition) == nullptr) {
     erase(waiter);  // its keyspace was dropped, which has ended the request
+  } else if (waiter.phase == Waiter::Phase::kBlocked && waiter.timer < waiter.deadline) {
+    on_grant(waiter, 0);  // it is time for a retry
   } else if (waiter.phase == Waiter::Phase::kBlocked) {
     waiter.saw_empty ? finish(waiter) : confirm(waiter);
   } else if (deps_.partitions.at(waiter.partition).progress().recent()) {

@@ -212,7 +212,7 @@ Result<std::vector<UsedKey>> request_keys(const CommandSpec& command, Args reque
     const auto spec = command.exact_keys()[i];
     if (spec.kind == cmd::KeySpec::Kind::kCounted) {
       const auto count = parse_number<std::size_t>(request[spec.position]).value_or(0);
-      if (count == 0 || count >= request.size() - spec.position) {
+      if (count == 0 || count > (request.size() - spec.position - 1) / spec.step) {
         if (command.has(cmd::kRunsScript)) {
           return keys;
         }

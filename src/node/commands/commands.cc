@@ -8,6 +8,7 @@
 #include "base/ascii.h"
 #include "base/parse.h"
 #include "base/shown_text.h"
+#include "kv/commands/string_match.h"
 #include "kv/number.h"
 #include "kv/types/descriptor.h"
 #include "model/calls.h"
@@ -116,9 +117,10 @@ Result<void> read_options(const CommandSpec& spec, Args options, std::span<const
       time = options[++i];
       continue;
     }
-    if (command.op == Op::kSet && same_word(options[i], "IFEQ") && i + 1 < options.size() &&
+    if (const auto match = kv::parse_match_option(options[i]);
+        match && command.op == Op::kSet && i + 1 < options.size() &&
         (command.flags & (kIfAbsent | kIfPresent | kIfEqual)) == 0) {
-      command.flags |= kIfEqual;
+      command.flags |= *match;
       command.args.resize(3, "0");  // the tag
       command.args.push_back(options[++i]);
       continue;

@@ -102,11 +102,9 @@ Result<void> decode_function(std::span<const ByteView> args, Command& command) {
 }
 
 Result<void> decode_script(std::span<const ByteView> args, Command& command) {
-  constexpr SubcommandForm kForms[] = {{"LOAD", 3, 3},
-                                       {"EXISTS", 3, kUnlimitedArguments},
-                                       {"FLUSH", 2, kUnlimitedArguments},
-                                       {"KILL", 2, 2},
-                                       {"HELP", 2, 2}};
+  constexpr SubcommandForm kForms[] = {{"LOAD", 3, 3}, {"EXISTS", 3, kUnlimitedArguments},
+                                       {"SHOW", 3, 3}, {"FLUSH", 2, kUnlimitedArguments},
+                                       {"KILL", 2, 2}, {"HELP", 2, 2}};
   return check_subcommand(args, kForms).and_then([&](ByteView word) -> Result<void> {
     const auto options = args.subspan(2);
     if (word == "HELP") {
@@ -119,6 +117,7 @@ Result<void> decode_script(std::span<const ByteView> args, Command& command) {
       command.op = word == "KILL" ? Op::kKillScript : Op::kForgetScripts;
     } else {
       command.op = word == "LOAD" ? Op::kLoadScript : Op::kKnowsScripts;
+      command.flags |= word == "SHOW" ? kShowsText : 0;
       command.args.assign(options.begin(), options.end());
     }
     return {};

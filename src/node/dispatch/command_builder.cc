@@ -5,6 +5,7 @@
 
 #include "base/ascii.h"
 #include "kv/legacy/version5.h"
+#include "kv/legacy/version6.h"
 #include "kv/rdb/limits.h"
 #include "model/calls.h"
 #include "model/copy_options.h"
@@ -19,6 +20,9 @@ constexpr std::uint32_t kVersion7Since = 7;  // cluster version
 
 // Since which version of the cluster its nodes know the command.
 std::uint32_t known_since(const Command& command) {
+  if (kv::legacy::has_version7_option(command)) {
+    return kVersion7Since;
+  }
   if (kv::legacy::has_version6_option(command)) {
     return kFirstNamedVersion;
   }

@@ -173,7 +173,7 @@ class PendingWrites::Estimator {
       case Growth::kArguments:
         return args.empty() ? void() : store(args[0], argument_bytes(command));
       case Growth::kPairs:
-        for (std::size_t i = 0; i + 1 < args.size(); i += 2) {
+        for (std::size_t i = cmd::is_call(command.op) ? 1 : 0; i + 1 < args.size(); i += 2) {
           store(args[i], args[i + 1].size());
         }
         return;

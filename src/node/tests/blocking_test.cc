@@ -296,6 +296,28 @@ TEST_F(BlockingTest, AGroupServesItsConsumersInOrder) {
   EXPECT_THAT(ask("XREADGROUP GROUP g a BLOCK 0 STREAMS s 0"), HasSubstr("1-0"));
 }
 
+TEST_F(BlockingTest, ClaimWaitsUntilAnEntryIsIdle) {
+  ask("XGROUP CREATE s g $ MKSTREAM");
+  ask("XADD s 1 f v");
+  ask("XREADGROUP GROUP g a STREAMS s >");
+  const auto client = block(follower, "XREADGROUP GROUP g b BLOCK 0 CLAIM 1000 STREAMS s >");
+  cluster.run_for(700ms);
+  EXPECT_TRUE(waits(client));
+  EXPECT_THAT(reply(client), HasSubstr("1-0"));
+  ask("XGROUP CREATE t g $ MKSTREAM");
+  EXPECT_EQ(ask("XREADGROUP GROUP g a BLOCK 250 CLAIM 1000 STREAMS s t > >"), "nil");
+}
+
+TEST_F(BlockingTest, ReadingTheLastEntryWaitsOnlyForAnEmptyStream) {
+  const auto client = block(follower, "XREAD BLOCK 0 STREAMS s +");
+  ask("XADD s 1 f v");
+  EXPECT_THAT(reply(client), HasSubstr("1-0"));
+  ask("XADD s 2 f v");
+  const auto last = ask("XREAD BLOCK 0 STREAMS s +");
+  EXPECT_THAT(last, HasSubstr("2-0"));
+  EXPECT_THAT(last, Not(HasSubstr("1-0")));
+}
+
 TEST_F(BlockingTest, ConsumersFailWhenTheirGroupIsGone) {
   for (const auto* removal : {"XGROUP DESTROY s g", "DEL s", "FLUSHDB", "PEXPIRE s 5"}) {
     ask("XGROUP CREATE s g $ MKSTREAM");

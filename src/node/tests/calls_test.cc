@@ -52,5 +52,47 @@ TEST(Calls, WaitForTheClustersVersionAndForAnOrderedKeyspace) {
                           "nil", "0"));
 }
 
+TEST(Calls, AdditionsOfVersion7WaitForIt) {
+  TestCluster cluster(3);
+  cluster.old_programs = {3};
+  cluster.old_version = 6;
+  for (const std::uint32_t id : {1u, 2u, 3u}) {
+    cluster.crash(id);
+    cluster.start(id);
+  }
+  cluster.wait_leader();
+  cluster.run_for(2s);
+  TestClient client(cluster, 1, "main");
+  for (const std::string line : {"DELEX k", "SET k v IFNE w", "SCRIPT SHOW x",
+                                 "EVAL return(redis.call('MSETEX',1,'k','v')) 0",
+                                 "EVAL return(redis.call('SET','k','v','IFNE','w')) 0"}) {
+    EXPECT_THAT(client.ask(line), testing::HasSubstr("not available until all nodes")) << line;
+  }
+  EXPECT_EQ(client.ask("EXISTS k"), "0");
+}
+
+TEST(Calls, ReplicasStoreTheResultOfAFloatIncrex) {
+  TestCluster cluster(3);
+  const auto follower = cluster.wait_leader() % 3 + 1;
+  cluster.run_for(2s);
+  TestClient client(cluster, follower, "main");
+  client.ask("INCREX n BYFLOAT 2.5 EX 100");
+  client.ask("INCREX n BYFLOAT 9 UBOUND 4 PERSIST");
+  EXPECT_EQ(client.ask("GET n"), R"("2.5")");
+  client.ask("INCREX n BYFLOAT 9 UBOUND 4 SATURATE");
+  EXPECT_EQ(client.ask("GET n"), R"("4")");
+  EXPECT_EQ(client.ask("PERSIST n"), "1");
+}
+
+TEST(Calls, ScriptShowReturnsALoadedScript) {
+  TestCluster cluster(3);
+  cluster.wait_leader();
+  cluster.run_for(2s);
+  TestClient client(cluster, 1, "main");
+  const auto quoted_id = client.ask("SCRIPT LOAD return(1)");
+  EXPECT_EQ(client.ask("SCRIPT SHOW " + quoted_id.substr(1, 40)), "\"return(1)\"");
+  EXPECT_THAT(client.ask("SCRIPT SHOW x"), StartsWith("-NOSCRIPT"));
+}
+
 }  // namespace
 }  // namespace kvorum::node
