@@ -9,7 +9,7 @@ set(more clock fault sim run target seeds fronts quiz bench memory operations co
     client_memory memory_limit console
     released disk pipeline repair)
 list(APPEND everyday sentinel import export)
-list(APPEND more sentinel_clients)
+list(APPEND more sentinel_clients newer_servers)
 list(APPEND everyday policies members tools conformance)
 list(APPEND more hosts links names cluster_start)
 list(APPEND everyday certificates resources alerts)

@@ -99,6 +99,31 @@ TEMPLATES = {
               "ZRANGE zl X X BYLEX REV", "ZRANGEBYLEX zl X X LIMIT 1 2"],
 }
 
+# What later servers added, and commands that give these something to work on.
+WORDS["MATCH_BY"] = ["IFEQ", "IFNE"]
+WORDS["HASH_BY"] = ["IFDEQ", "IFDNE"]
+WORDS["HASH"] = ["65cd25028f98f158", "65CD25028F98F158", "0123456789abcdef"]  # the first is of "1"
+WORDS["IF"] = ["NX", "XX"]
+BOTH_ADDED = ["SET T V", "SET T 1", "GET T", "TTL T", "SET T V IFEQ V", "SET T V IFEQ V GET",
+              "MSETEX 2 T V T V", "MSETEX 2 T V K V IF EX 1000", "MSETEX 1 T V KEEPTTL",
+              "MSETEX 1 T V PXAT 1", "HSET H F V", "HGETALL H", "HSCAN H 0 NOVALUES COUNT 1000",
+              "ZADD Z 1 F 2 F 3 F"]
+ADDED_TEMPLATES = {
+    "valkey9": BOTH_ADDED + [
+        "DELIFEQ T V", "DELIFEQ K 1", "HSETEX H IF FIELDS 1 F V", "HSETEX H IF FXX FIELDS 1 F V",
+        "ZSCAN Z 0 NOSCORES COUNT 1000", "GEOADD G E A F",
+        "GEOSEARCH G BYPOLYGON 3 -9 40 20 41 1 60 WITHDIST",
+        "GEOSEARCH G BYPOLYGON 4 -1 -1 14 -2 3 49 -2 53"],
+    "redis8": BOTH_ADDED + [
+        "SET T V MATCH_BY V", "SET T V HASH_BY HASH GET", "DIGEST K", "DELEX K",
+        "DELEX T MATCH_BY V", "DELEX T HASH_BY HASH", "INCREX T", "INCREX T BYINT N UBOUND N",
+        "INCREX T BYINT N LBOUND N UBOUND N SATURATE", "INCREX T BYFLOAT 1.5 UBOUND 4 SATURATE",
+        "INCREX T EX 1000 ENX", "INCREX T PERSIST", "SADD S F",
+        "ZUNION 2 Z S AGGREGATE COUNT WITHSCORES",
+        "ZINTERSTORE Z 2 Z Z WEIGHTS 2 3 AGGREGATE COUNT",
+        "ZRANGE Z 0 -1 WITHSCORES"],
+}
+
 # Their elements come in any order.
 UNORDERED = {"KEYS", "HGETALL", "HKEYS", "HVALS", "SMEMBERS", "SINTER", "SUNION", "SDIFF", "SPOP",
              "SRANDMEMBER", "HRANDFIELD", "ZRANDMEMBER"}
@@ -107,7 +132,8 @@ SCANS = {"SCAN", "HSCAN", "SSCAN", "ZSCAN"}
 
 def make(rng, groups):
     """One command as a list of words."""
-    words = rng.choice(TEMPLATES[rng.choice(groups)]).split(" ")
+    group = rng.choice(groups)
+    words = rng.choice(TEMPLATES.get(group) or ADDED_TEMPLATES[group]).split(" ")
     # Redis keeps short counts in another form, and an unsorted set has no order.
     strict = "P" in words or "nosort" in words
     args = []
@@ -117,6 +143,8 @@ def make(rng, groups):
         else:
             args.append(rng.choice(WORDS[word]) if word in WORDS else word)
     if "WAIT" in words:  # another argument in its place could be a long timeout
+        return args
+    if group in ADDED_TEMPLATES:  # Redis and Valkey disagree on the errors for these mistakes
         return args
     if rng.random() < 0.02 and len(args) > 1:
         args.pop(rng.randrange(1, len(args)))

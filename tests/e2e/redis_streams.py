@@ -1,6 +1,7 @@
 """Random stream commands, and the parts of their replies that two servers must agree on."""
 
 import random
+from collections.abc import Sequence
 from typing import Any
 
 MAX = "18446744073709551615"
@@ -13,9 +14,11 @@ VALUES = {
     "id": IDS,
     "start": IDS + ["-"] * 30 + ["(1-3", "(1", "(-", f"({MAX}-{MAX}"],
     "end": IDS + ["+"] * 30 + ["(1-9", "(1", "(0-0", MAX],
-    "after": IDS + ["0"] * 10 + ["$", ">"] * 3,
+    "after": IDS[:-1] + ["0"] * 11 + ["$", ">"] * 3,
     "count": ["1", "2", "3", "5", "20", "40", "0", "-1", "x"],
     "idle": ["0", "0", "0", "-1", "3600000", "x"],  # none that a test run could cross
+    "policy": ["KEEPREF", "DELREF", "ACKED", "ACKED"],
+    "mode": ["SILENT", "FAIL"],
 }
 COMMON = ["XADD key 1-* value value", "XADD key NOMKSTREAM 1-* value value value value",
           "XREADGROUP GROUP group consumer COUNT count STREAMS key >", "XINFO GROUPS key"]
@@ -46,15 +49,22 @@ TEMPLATES = COMMON * 5 + [
     "XSETID key id", "XSETID key id ENTRIESADDED count MAXDELETEDID id",
     "XINFO STREAM key", "XINFO STREAM key FULL", "XINFO STREAM key FULL COUNT count",
     "XINFO CONSUMERS key group"]
+REDIS_8 = 2 * [
+    "XREAD STREAMS key +", "XREAD COUNT count BLOCK 1 STREAMS key key + after",
+    "XDELEX key policy IDS 2 id id", "XDELEX key IDS count id", "XACKDEL key group IDS 1 id",
+    "XACKDEL key group policy IDS 3 id id id", "XTRIM key MAXLEN count policy",
+    "XTRIM key policy MINID id", "XADD key policy MAXLEN 10 1-* f v",
+    "XNACK key group mode IDS 2 id id", "XNACK key group mode IDS 1 id RETRYCOUNT count FORCE"]
 RARE = ["DEL key", "SET string 1", "TYPE key", "OBJECT ENCODING x1", "COPY x1 x2 REPLACE",
         "RENAME x2 none", "SORT key", "GET key", "LLEN key", f"XADD x2 {MAX}-{MAX} f v",
         "SCAN 0 COUNT 1000 MATCH x1 TYPE stream"]
 # They depend on the clock or on the layout in memory.
 UNSTABLE_FIELDS = {"radix-tree-keys", "radix-tree-nodes", "idle", "seen-time"}
+REDIS_8_FIELDS = ("idmp-", "pids-", "iids-", "nacked-")
 
 
-def make(rng: random.Random) -> list[str]:
-    template = rng.choice(RARE if rng.random() < 0.04 else TEMPLATES)
+def make(rng: random.Random, more_templates: Sequence[str] = ()) -> list[str]:
+    template = rng.choice(RARE if rng.random() < 0.04 else [*TEMPLATES, *more_templates])
     args = [rng.choice(VALUES.get(word, [word])) for word in template.split()]
     if args[0].startswith("X") and rng.random() < 0.03:
         args.pop(rng.randrange(1, len(args)))
@@ -98,6 +108,8 @@ def stable_info(reply: Any, old_redis: bool) -> Any:
         return None  # a consumer that 7.0 may not have created
     stable = [reply[0]]
     for name, value in fields.items():
+        if name.startswith(REDIS_8_FIELDS):
+            continue
         if name in ("inactive", "active-time"):
             stable += [] if old_redis else [name, value == -1]
         elif name in ("lag", "entries-read") and old_redis:  # it miscounts after a trim

@@ -42,13 +42,15 @@ class Typed(Connection):
 
 
 class BesideRedis(ClusterTest):
+    program = "redis-server"
+
     def setUp(self):
         super().setUp()
         folder = tempfile.mkdtemp(prefix="kvorum-redis-")
         self.addCleanup(shutil.rmtree, folder)
         self.redis_port = free_base_port(1)
         redis = subprocess.Popen(
-            ["redis-server", "--port", str(self.redis_port), "--bind", "127.0.0.1", "--dir", folder,
+            [self.program, "--port", str(self.redis_port), "--bind", "127.0.0.1", "--dir", folder,
              "--save", "", "--hz", "500"], stdout=subprocess.DEVNULL)  # hz: for short timeouts
         self.addCleanup(redis.wait)
         self.addCleanup(redis.terminate)
@@ -59,71 +61,7 @@ class BesideRedis(ClusterTest):
             return connection.ask("PING")
 
 
-class SameAsRedis(BesideRedis):
-    @needs_redis_7_0
-    def test_random_commands(self):
-        for protocol in ("2", "3"):
-            for groups in (["string", "hash", "generic"], ["set", "generic"], ["list", "generic"],
-                           ["zset", "names", "set"], ["bits"], ["sort"], ["counts"], ["places"],
-                           list(commands.TEMPLATES)):
-                with self.subTest(protocol=protocol, groups=groups):
-                    self.compare(protocol, groups, COUNT // 18)
-        digests = {self.cluster.ask(node, "KV.DIGEST") for node in (1, 2, 3)}
-        self.assertEqual(len(digests), 1)
-
-    def test_blocking_commands(self):
-        for protocol in ("2", "3"):
-            with self.subTest(protocol=protocol):
-                self.compare(protocol, ["blocking"], COUNT // 8)
-
-    def test_long_collections(self):
-        """The same where they are kept in chunks."""
-        for groups in (["hash", "generic"], ["set", "generic"], ["list", "generic"],
-                       ["zset", "set", "sort"]):
-            with self.subTest(groups=groups):
-                self.compare("3", groups, COUNT // 8, long=True)
-        digests = {self.cluster.ask(node, "KV.DIGEST") for node in (1, 2, 3)}
-        self.assertEqual(len(digests), 1)
-
-    @needs_redis_7_0
-    def test_streams(self):
-        """Directly, in transactions and in scripts. More is compared with Redis 7.2 than 7.0."""
-        rng = random.Random(SEED)
-        with Typed(self.cluster.port(2)) as ours, Typed(self.redis_port) as theirs:
-            old_redis = "redis_version:7.0" in theirs.ask("INFO", "server")
-            for number in range(COUNT // TOGETHER):
-                batch = [streams.make(rng) for _ in range(TOGETHER)]
-                if old_redis:  # it accepts an ID below a deleted one
-                    batch = [args for args in batch if args[0] != "XSETID"]
-                packet = rng.choice([batch, [["MULTI"], *batch, ["EXEC"]],
-                                     [streams.in_script(rng, args) for args in batch]])
-                replies = []
-                for connection in (ours, theirs):
-                    connection.ask("HELLO", "23"[number % 2])
-                    connection.ask("PING" if number % 7 else "FLUSHDB")
-                    connection.send_raw(b"".join(encode(*args) for args in packet))
-                    got = [connection.read() for _ in packet]
-                    if packet[0] == ["MULTI"]:
-                        got = got[-1][1:] if isinstance(got[-1], list) else got[1:-1]
-                    replies.append(got)
-                for args, mine, right in zip(batch, *replies, strict=True):
-                    self.assertEqual(streams.comparable(args, mine, old_redis),
-                                     streams.comparable(args, right, old_redis), args)
-        digests = {self.cluster.ask(node, "KV.DIGEST") for node in (1, 2, 3)}
-        self.assertEqual(len(digests), 1)
-
-    @needs_redis_7_0
-    def test_scripts(self):
-        """A reply like Redis' own, to every script of the list, in both protocols."""
-        with Typed(self.cluster.port(2)) as ours, Typed(self.redis_port) as theirs:
-            for protocol in ("2", "3"):
-                for connection in (ours, theirs):
-                    connection.ask("HELLO", protocol)
-                for text in scripts.TEXTS:
-                    with self.subTest(protocol=protocol, text=text):
-                        self.assertEqual(*(connection.ask("EVAL", text, "0")
-                                           for connection in (ours, theirs)))
-
+class Comparison(BesideRedis):
     def compare(self, protocol, groups, count, long=False):
         rng = random.Random(f"{SEED} {protocol} {groups}")
         differences = {}
@@ -168,11 +106,86 @@ class SameAsRedis(BesideRedis):
 
     def alike(self, args, mine, right):
         args = args[3:] if args[0] == "EVAL" else args
+        if args[0] == "BITCOUNT" and len(args) == 3 and "syntax error" in str(right):
+            return True  # only Valkey takes a start without an end
         if commands.is_drawn(args) and isinstance(right, list):
             return isinstance(mine, list) and (mine[0], len(mine)) == (right[0], len(right))
         if commands.is_drawn(args):
             return type(mine) is type(right) and (isinstance(mine, str) or mine == right)
         return commands.comparable(args, mine) == commands.comparable(args, right)
+
+    def neutral(self, reply):
+        """The reply without what this server is known to word otherwise."""
+        return reply
+
+    def compare_streams(self, more_templates=()):
+        rng = random.Random(SEED)
+        with Typed(self.cluster.port(2)) as ours, Typed(self.redis_port) as theirs:
+            old_redis = "redis_version:7.0" in theirs.ask("INFO", "server")
+            for number in range(COUNT // TOGETHER):
+                batch = [streams.make(rng, more_templates) for _ in range(TOGETHER)]
+                if old_redis:  # it accepts an ID below a deleted one
+                    batch = [args for args in batch if args[0] != "XSETID"]
+                packet = rng.choice([batch, [["MULTI"], *batch, ["EXEC"]],
+                                     [streams.in_script(rng, args) for args in batch]])
+                replies = []
+                for connection in (ours, theirs):
+                    connection.ask("HELLO", "23"[number % 2])
+                    connection.ask("PING" if number % 7 else "FLUSHDB")
+                    connection.send_raw(b"".join(encode(*args) for args in packet))
+                    got = [connection.read() for _ in packet]
+                    if packet[0] == ["MULTI"]:
+                        got = got[-1][1:] if isinstance(got[-1], list) else got[1:-1]
+                    replies.append(got)
+                for args, mine, right in zip(batch, *replies, strict=True):
+                    self.assertEqual(streams.comparable(args, self.neutral(mine), old_redis),
+                                     streams.comparable(args, self.neutral(right), old_redis), args)
+        digests = {self.cluster.ask(node, "KV.DIGEST") for node in (1, 2, 3)}
+        self.assertEqual(len(digests), 1)
+
+
+class SameAsRedis(Comparison):
+    @needs_redis_7_0
+    def test_random_commands(self):
+        for protocol in ("2", "3"):
+            for groups in (["string", "hash", "generic"], ["set", "generic"], ["list", "generic"],
+                           ["zset", "names", "set"], ["bits"], ["sort"], ["counts"], ["places"],
+                           list(commands.TEMPLATES)):
+                with self.subTest(protocol=protocol, groups=groups):
+                    self.compare(protocol, groups, COUNT // 18)
+        digests = {self.cluster.ask(node, "KV.DIGEST") for node in (1, 2, 3)}
+        self.assertEqual(len(digests), 1)
+
+    def test_blocking_commands(self):
+        for protocol in ("2", "3"):
+            with self.subTest(protocol=protocol):
+                self.compare(protocol, ["blocking"], COUNT // 8)
+
+    def test_long_collections(self):
+        """The same where they are kept in chunks."""
+        for groups in (["hash", "generic"], ["set", "generic"], ["list", "generic"],
+                       ["zset", "set", "sort"]):
+            with self.subTest(groups=groups):
+                self.compare("3", groups, COUNT // 8, long=True)
+        digests = {self.cluster.ask(node, "KV.DIGEST") for node in (1, 2, 3)}
+        self.assertEqual(len(digests), 1)
+
+    @needs_redis_7_0
+    def test_streams(self):
+        """Directly, in transactions and in scripts. More is compared with Redis 7.2 than 7.0."""
+        self.compare_streams()
+
+    @needs_redis_7_0
+    def test_scripts(self):
+        """A reply like Redis' own, to every script of the list, in both protocols."""
+        with Typed(self.cluster.port(2)) as ours, Typed(self.redis_port) as theirs:
+            for protocol in ("2", "3"):
+                for connection in (ours, theirs):
+                    connection.ask("HELLO", protocol)
+                for text in scripts.TEXTS:
+                    with self.subTest(protocol=protocol, text=text):
+                        self.assertEqual(*(connection.ask("EVAL", text, "0")
+                                           for connection in (ours, theirs)))
 
 
 if __name__ == "__main__":

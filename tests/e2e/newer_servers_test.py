@@ -1,0 +1,86 @@
+"""The random comparison of redis_test.py, beside Valkey 9 and Redis 8 where they are installed.
+
+KVORUM_VALKEY and KVORUM_REDIS_SERVER name their programs if these are not on the PATH.
+"""
+
+import os
+import re
+import shutil
+import subprocess
+import unittest
+
+import redis_commands as commands
+import redis_streams as streams
+from redis_test import COUNT, Comparison
+
+VALKEY = os.environ.get("KVORUM_VALKEY", "valkey-server")
+REDIS_8 = os.environ.get("KVORUM_REDIS_SERVER", "redis-server")
+# The parts of error messages in which the servers differ from each other.
+OTHER_WORDING = re.compile(
+    r"Redis | script: .*|(?<=for each stream key an ID).*|"
+    r"could not decode requested zset member|member \S* does not exist|"
+    r"Unknown (Redis )?command called from script|unknown subcommand '.*HELP.")
+
+
+def version_of(program):
+    if shutil.which(program) is None:
+        return ()
+    text = subprocess.check_output([program, "--version"], text=True)
+    return tuple(map(int, re.search(r" v=(\d+)\.(\d+)", text).groups()))
+
+
+class BesideNewerServer(Comparison):
+    def neutral(self, reply):
+        if isinstance(reply, tuple) and reply[0] == "-":
+            return "-", OTHER_WORDING.sub("", reply[1])
+        if isinstance(reply, list):  # each version estimates the progress of a group differently
+            return [None if name in ("lag", "entries-read") else self.neutral(item)
+                    for name, item in zip([None, *reply], reply)]
+        return reply
+
+    def alike(self, args, mine, right):
+        command = args[3:] if args[0] == "EVAL" else args
+        if command[0] in ("BITCOUNT", "BITPOS") and isinstance(right, tuple):
+            return isinstance(mine, tuple) or mine in (0, -1)  # Redis 7.0 looks at the key first
+        if command[0] == "TTL" and isinstance(right, int) and right > 0:
+            return isinstance(mine, int) and mine > 0
+        return super().alike(args, self.neutral(mine), self.neutral(right))
+
+    def packet(self, rng, groups):
+        """Valkey takes the largest index of LSET for the last element."""
+        return [args for args in super().packet(rng, groups)
+                if not {"LSET", str(2**63 - 1)} <= set(args)]
+
+
+@unittest.skipUnless(version_of(VALKEY) >= (9, 1), "needs Valkey 9.1")
+class SameAsValkey(BesideNewerServer):
+    program = VALKEY
+
+    def test_random_commands(self):
+        for protocol in ("2", "3"):
+            for group in commands.TEMPLATES:
+                with self.subTest(protocol=protocol, group=group):
+                    self.compare(protocol, [group, "generic"], COUNT // 18)
+
+    def test_added_commands(self):
+        for protocol in ("2", "3"):
+            self.compare(protocol, ["valkey9"], COUNT // 4)
+
+    def test_streams(self):
+        self.compare_streams()
+
+
+@unittest.skipUnless(version_of(REDIS_8) >= (8, 8), "needs Redis 8.8")
+class SameAsRedis8(BesideNewerServer):
+    program = REDIS_8
+
+    def test_added_commands(self):
+        for protocol in ("2", "3"):
+            self.compare(protocol, ["redis8"], COUNT // 4)
+
+    def test_streams(self):
+        self.compare_streams(streams.REDIS_8)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
