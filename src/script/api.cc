@@ -1,5 +1,6 @@
 #include "script/api.h"
 
+#include "model/redis_version.h"
 #include "script/lib/sandbox.h"
 #include "script/state.h"
 
@@ -144,6 +145,17 @@ void add_valkey_names(lua_State* lua) {
   lua_setglobal(lua, "server");
 }
 
+// The frozen engine keeps the version that open_redis() sets.
+void set_redis_version(lua_State* lua) {
+  const StackGuard guard(lua, {.slots = 2});
+  lua_getglobal(lua, "redis");
+  lua_pushstring(lua, kRedisVersion);
+  lua_setfield(lua, -2, "REDIS_VERSION");
+  lua_pushinteger(lua, kRedisVersionNumber);
+  lua_setfield(lua, -2, "REDIS_VERSION_NUM");
+  lua_pop(lua, 1);
+}
+
 }  // namespace
 
 void extend_api(lua_State* lua) {
@@ -153,6 +165,7 @@ void extend_api(lua_State* lua) {
   constexpr Named kRedis[] = {
       {"acl_check_cmd", acl_check_cmd}, {"breakpoint", breakpoint}, {"debug", debug_print}};
   add(lua, "redis", kRedis);
+  set_redis_version(lua);
   add_valkey_names(lua);
   constexpr Named kOs[] = {{"clock", cpu_seconds}};
   add(lua, "os", kOs);

@@ -5,6 +5,7 @@
 
 #include "access/users.h"
 #include "base/ascii.h"
+#include "model/redis_version.h"
 #include "node/session/handlers.h"
 
 namespace kvorum::node {
@@ -100,7 +101,7 @@ void LoginRequest::hello(Session& session, Args args, ReplyWriter& reply) {
   out.bulk("server");
   out.bulk("redis");
   out.bulk("version");
-  out.bulk("7.2.0");
+  out.bulk(kRedisVersion);
   out.bulk("kvorum_version");
   out.bulk(runtime_.options().version);
   out.bulk("proto");

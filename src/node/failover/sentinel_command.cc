@@ -6,6 +6,7 @@
 
 #include "base/ascii.h"
 #include "base/shown_text.h"
+#include "model/redis_version.h"
 #include "node/failover/events.h"
 #include "node/session/handlers.h"
 
@@ -130,10 +131,10 @@ std::string SentinelCommand::info(Args sections) const {
   std::string text;
   if (wanted("server")) {
     text = fmt::format(
-        "# Server\r\nredis_version:7.2.0\r\nkvorum_version:{}\r\nredis_mode:sentinel\r\n"
+        "# Server\r\nredis_version:{}\r\nkvorum_version:{}\r\nredis_mode:sentinel\r\n"
         "run_id:{}\r\ntcp_port:{}\r\nuptime_in_seconds:{}\r\n",
-        options.version, sentinel_id(options.cluster, options.self), options.sentinel_port,
-        (runtime_.now().mono - runtime_.started()) / 1s);
+        kRedisVersion, options.version, sentinel_id(options.cluster, options.self),
+        options.sentinel_port, (runtime_.now().mono - runtime_.started()) / 1s);
   }
   if (wanted("sentinel")) {
     const bool known = primary_.node() && !monitor_.is_isolated();

@@ -13,6 +13,7 @@
 #include "kv/storage/table.h"
 #include "model/expiring.h"
 #include "model/partitions.h"
+#include "model/redis_version.h"
 
 namespace kvorum::node {
 namespace {
@@ -118,7 +119,7 @@ void Info::add_server(const Sample& sample, status::Section& out) const {
   const auto& runtime = deps_.runtime;
   const auto uptime = runtime.now().mono - runtime.started();
   out.fields = {
-      {"redis_version", "7.2.0"},
+      {"redis_version", kRedisVersion},
       {"kvorum_version", runtime.options().version},
       {"redis_mode", "standalone"},
       {"process_id", sample.process.id},
