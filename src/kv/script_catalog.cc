@@ -26,10 +26,7 @@ Result<void> check_loaded_bytes(const Command& command, const Scripts& scripts, 
       std::cmp_less_equal(bytes, command.number2)) {
     return {};
   }
-  return fail(ErrorCode::kOom,
-              "loaded scripts and libraries would take more than {} bytes; remove some with SCRIPT "
-              "FLUSH or FUNCTION DELETE{}",
-              command.number2, raise_advice("script_memory_bytes (at most command_memory_bytes)"));
+  return tl::unexpected(too_much_code(static_cast<std::size_t>(command.number2)));
 }
 
 void catalog_script(const Command& command, const WriteStep& step) {
@@ -46,7 +43,7 @@ void catalog_script(const Command& command, const WriteStep& step) {
     if (const auto fits = check_loaded_bytes(command, scripts, bytes); !fits) {
       return step.reply.error(fits.error());
     }
-    scripts.pin(id, text);
+    scripts.pin(id, text, step.version);
     scripts.next_revision();
   }
   step.reply.bulk(id);
@@ -174,6 +171,13 @@ void restore_libraries(const Command& command, const WriteStep& step) {
 }
 
 }  // namespace
+
+Error too_much_code(std::size_t limit) {
+  return {ErrorCode::kOom,
+          fmt::format("loaded scripts and libraries would take more than {} bytes; remove some "
+                      "with SCRIPT FLUSH or FUNCTION DELETE{}",
+                      limit, raise_advice("script_memory_bytes (at most command_memory_bytes)"))};
+}
 
 Bytes CatalogState::encode() const {
   Bytes out;

@@ -56,6 +56,8 @@ struct CheckedLibrary {
 // Op::kCatalogRemove has one of these as its number.
 enum class Removal : std::uint8_t { kScripts, kLibrary, kLibraries };
 
+// The error for a load that does not fit.
+Error too_much_code(std::size_t limit);
 // Applies one of the Op::kCatalog commands.
 void change_catalog(const Command& command, const WriteStep& step);
 // Whether the command, or one inside it, looks a script or library up by name.

@@ -37,7 +37,10 @@ void Scripts::keep(const Bytes& id, ByteView text, Version version, std::size_t 
   last_kept_ = version.index();
 }
 
-void Scripts::pin(const Bytes& id, ByteView text) { add_text(id, {kPinned, share(Bytes(text))}); }
+void Scripts::pin(const Bytes& id, ByteView text, Version version) {
+  add_text(id, {kPinned, share(Bytes(text))});
+  last_kept_ = version.index();
+}
 
 bool Scripts::is_pinned(ByteView id) const {
   const auto found = texts_.find(id);

@@ -37,7 +37,7 @@ class Scripts {
   // Caches a script that is not known yet, unless it is longer than `max_bytes`.
   void keep(const Bytes& id, ByteView text, Version version, std::size_t max_bytes = kLongest);
   // Stores a script that only SCRIPT FLUSH removes.
-  void pin(const Bytes& id, ByteView text);
+  void pin(const Bytes& id, ByteView text, Version version);
   bool is_pinned(ByteView id) const;
   // The memory that pinned scripts and libraries take. Log entries are refused by these formulas,
   // so they cannot change.

@@ -152,7 +152,7 @@ enum CommandFlag : std::int32_t {
   kEvicts = 1 << 4,      // kDel: for maxmemory
   kHasAccess = 1 << 4,   // OBJECT IDLETIME and FREQ: number2 is the reply
   kFromRadius = 1 << 4,  // GEOSEARCHSTORE: the client sent GEORADIUS with STORE
-  kOnlyLoads = 1 << 4,   // EVAL: SCRIPT LOAD in a transaction, from cluster version 7 on
+  kOnlyLoads = 1 << 4,   // EVAL, kCacheScript: SCRIPT LOAD in a transaction, from version 7 on
   kIfLess = 1 << 5,
   kNegated = 1 << 5,  // kSet with kIfEqual: the value must differ
   kPersistTtl = 1 << 6,

@@ -49,7 +49,9 @@ void apply_effect(const Command& effect, Machine::State& state, Version version)
     case Op::kStore:
       return store_collection(effect, state, {version, nobody});
     case Op::kCacheScript:
-      if (state.scripts.find(effect.args[0]) == nullptr) {
+      if (effect.has(kOnlyLoads)) {
+        state.scripts.pin(Bytes(effect.args[0]), effect.args[1], version);
+      } else if (state.scripts.find(effect.args[0]) == nullptr) {
         state.scripts.keep(Bytes(effect.args[0]), effect.args[1], version,
                            legacy::has_fixed_code_limits(effect) ? Scripts::kLongest : SIZE_MAX);
       }

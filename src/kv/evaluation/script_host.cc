@@ -61,13 +61,10 @@ ScriptHost::ScriptHost(Runner& runner, const Command& command)
 void ScriptHost::run(Bytes& out) {
   work::charge(kScriptStartNs);
   const auto start = out.size();
-  const auto done = find_source().and_then([&](const Source& source) {
-    if (command_.has(kOnlyLoads)) {
-      ReplyRecorder(out).bulk(source.id);
-      return Result<void>();
-    }
+  const auto run_source = [&](const Source& source) {
     return count_keys(source).and_then([&](std::size_t keys) { return run(source, keys, out); });
-  });
+  };
+  const auto done = command_.has(kOnlyLoads) ? load(out) : find_source().and_then(run_source);
   if (!done) {
     out.resize(start);
     ReplyRecorder(out).error(done.error());
@@ -147,6 +144,28 @@ Result<ScriptHost::Source> ScriptHost::take_text() {
   }
   encode(cache, runner_.script_effects_);
   return source;
+}
+
+// SCRIPT LOAD in a transaction cannot reach the catalog, so it pins the script in its partition.
+Result<void> ScriptHost::load(Bytes& out) {
+  const auto text = command_.args[0];
+  work::charge_bytes(2 * text.size());
+  const auto id = sha1_hex(text);
+  if (!scripts_.is_pinned(id)) {
+    const auto limit = script_memory_limit(runner_.state_.options);
+    if (scripts_.loaded_bytes() + runner_.script_effects_.size() + Scripts::loaded_size(text) >
+        limit) {
+      return tl::unexpected(too_much_code(limit));
+    }
+    if (auto error = script::check(id, text); !error.empty()) {
+      return tl::unexpected(Error{ErrorCode::kScript, std::move(error)});
+    }
+    runner_.cached_scripts_.emplace(id, share(Bytes(text)));
+    encode(Command{.op = Op::kCacheScript, .flags = kOnlyLoads, .args = {id, text}},
+           runner_.script_effects_);
+  }
+  ReplyRecorder(out).bulk(id);
+  return {};
 }
 
 Result<std::size_t> ScriptHost::count_keys(const Source& source) const {

@@ -27,6 +27,7 @@ class ScriptHost final : private script::Host {
   Result<Source> find_source();
   Result<Source> find_function();
   Result<Source> take_text();
+  Result<void> load(Bytes& out);
   Result<std::size_t> count_keys(const Source& source) const;
   Result<void> run(const Source& source, std::size_t keys, Bytes& out);
   Result<Command> translate(std::span<const ByteView> args, bool logs_denial);

@@ -200,6 +200,17 @@ TEST_F(SharedScripts, LargeScriptsAndLibrariesCanBeCalled) {
   EXPECT_EQ(ask(2, "main", "FCALL f 0"), "7");
 }
 
+TEST_F(SharedScripts, EvalDoesNotEvictAScriptThatATransactionLoaded) {
+  start();
+  TestClient client(cluster_, 1, "main");
+  client.packet({"EVAL return(7) 0", "EVAL return(8) 0", "MULTI", "SCRIPT LOAD return(8)", "EXEC"});
+  cluster_.send(1, client.conn(), {"EVAL", "return 9 --" + std::string(9 << 20, 'x'), "0"});
+  ASSERT_TRUE(cluster_.run_until([&] { return client.last() == "9"; }));
+  EXPECT_EQ(client.ask("SCRIPT EXISTS " + sha1_hex("return(7)") + " " + id_), "[0 1]");
+  EXPECT_EQ(client.ask("SCRIPT FLUSH"), "OK");
+  EXPECT_EQ(client.ask("SCRIPT EXISTS " + id_), "[0]");
+}
+
 TEST_F(SharedScripts, ALoadThatDoesNotFitIsRefusedUntilTheLimitIsRaised) {
   start();
   const auto text = "return 8 --" + std::string(1 << 20, 'x');
