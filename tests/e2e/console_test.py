@@ -346,7 +346,7 @@ class Console(unittest.TestCase):
         self.open()
         self.click("#tabs [data-tab=policies]")
         self.expect("#prefixes-list tbody tr", re.escape(r'main"\xff&"sequential'))
-        self.fill("#prefixes-form", prefix="cache:", level="quorum\n")
+        self.fill("#prefixes-form", prefix="cache:", level="all\n")
         self.expect("#prefixes-result", "^Nothing changed. LEVEL")
         self.fill("#prefixes-form", level="prefix\n")
         self.expect("#prefixes-result", "^Done")
