@@ -31,6 +31,11 @@ class Policies(ClusterTest):
             client.sendall(request + b"\r\n")
             return client.makefile("rb").readline().strip()
 
+    def test_help_lists_the_subcommands(self):
+        for command, form in (("KV.POLICY", "DEL keyspace prefix"), ("KV.KEYSPACE", "DROP name"),
+                              ("KV.ADVISE", "[RESET]")):
+            self.assertIn(form, self.cluster.ask(1, command, "HELP"))
+
     def test_other_protocols_follow_policies(self):
         self.cluster.ask(3, "SET", "cache:a", "1")
         self.cluster.ask(1, "KV.LEAD")
