@@ -59,7 +59,11 @@ constexpr std::string_view kCorners[] = {
     {"clients=8 operations=12000 keys=1 think_us=40000 give_up_ms=300 read_percent=99 "
      "change_percent=0 lease_percent=100 lease_fault_ms=1000 faults_end_ms=60000"},
     // W and R change while replicas lack writes that only anti-entropy would bring.
-    {"policy_ms=100 sync_ms=10000 loss_ppm=50000 cut_ms=1500 fault_for_ms=500 faults_end_ms=30000"},
+    {"clients=1 think_us=20000 policy_ms=300 sync_ms=10000 cut_ms=600 fault_for_ms=300 "
+     "faults_end_ms=30000"},
+    // W and R change often, and some nodes are late to hear of it.
+    {"clients=1 think_us=20000 policy_ms=100 sync_ms=10000 clog_ms=200 fault_for_ms=200 "
+     "faults_end_ms=30000"},
 };
 
 }  // namespace

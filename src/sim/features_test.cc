@@ -66,9 +66,15 @@ TEST(FeaturesTest, PoliciesChangeUnderFaultsAndRequestsAreChecked) {
   for (const char* name :
        {"policy changes", "levels from request", "levels from connection", "levels from prefix",
         "levels from user", "levels from keyspace", "levels from cluster", "policy reads checked",
-        "policy quorum reads", "policy reads of older writes", "restored policies checked"}) {
+        "policy quorum reads", "restored policies checked"}) {
     EXPECT_GT(counts[name], 0U) << name;
   }
+}
+
+// After a crash, a write need not be found unless it was synced. So these runs have none.
+TEST(FeaturesTest, WritesFromBeforeAHigherWAreChecked) {
+  auto counts = run_seeds(3, "policy_ms=50 clog_ms=500 fault_for_ms=200 faults_end_ms=30000");
+  EXPECT_GT(counts["policy reads of older writes"], 0U);
 }
 
 TEST(FeaturesTest, PoliciesChangeDuringRecoveriesAndMembershipChanges) {

@@ -104,11 +104,12 @@ TEST_F(Policies, LeaderlessKeysKeepTheirOwnLevels) {
 TEST_F(Policies, AQueuedLeaderlessWriteGetsAStrongerPolicyThatCameMeanwhile) {
   TestClient client(cluster, 1);
   client.ask("SET other v");
+  const auto before = client.count();
   client.send("WAIT 5 3000");
   client.send("KV.RECEIPT SET k v");
   change("KV.KEYSPACE ALTER fast level=quorum");
-  ASSERT_EQ(client.count(), 2U);
-  ASSERT_TRUE(cluster.run_until([&] { return client.count() == 4; }));
+  ASSERT_EQ(client.count(), before);
+  ASSERT_TRUE(cluster.run_until([&] { return client.count() == before + 2; }));
   EXPECT_THAT(client.last(), HasSubstr("w=2"));
 }
 
