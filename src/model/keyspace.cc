@@ -69,6 +69,7 @@ bool take_disks(ByteView words, std::map<NodeId, Incarnation>& disks) {
 std::optional<Keyspace> decode_keyspace(ByteView line) {
   const auto number = [&] { return parse_number<std::uint32_t>(take_until(line, ' ')); };
   const auto count = [&](std::uint8_t& into) {
+    reason = fmt::format("a count is from 1 to {}", Keyspace::kMaxReplicas);
     return take<std::uint8_t>(parse_number<std::uint8_t>(take_until(line, ' ')), 1,
                               Keyspace::kMaxReplicas, into);
   };

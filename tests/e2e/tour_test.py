@@ -49,7 +49,7 @@ class Tour(ClusterTest):
         shell = subprocess.Popen(["bash"], cwd=self.cluster.dir, text=True, stdin=subprocess.PIPE,
                                  stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                                  env={**os.environ, "PATH": path})
-        self.addCleanup(shell.communicate)
+        self.addCleanup(shell.communicate, "kill $(jobs -p)\n")  # a failed step may leave some
         checked = 0
         for line in self.commands(name):
             if line.startswith("PATH="):
