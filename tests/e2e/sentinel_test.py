@@ -33,7 +33,8 @@ class Protocol(unittest.TestCase):
                             ("SENTINELS", map(self.cluster.sentinel_port, others(1)))):
             listed = map(fields, ask("SENTINEL", kind, "mymaster"))
             self.assertEqual([int(one["port"]) for one in listed], list(ports))
-        self.assertEqual(ask("SENTINEL", "SLAVES", "mymaster"), [])  # Predis would check their ROLE
+        slaves = [fields(one)["flags"] for one in ask("SENTINEL", "SLAVES", "mymaster")]
+        self.assertEqual(slaves, ["slave,disconnected"] * 2)  # or Predis would check their ROLE
         self.assertEqual(fields(ask("HELLO"))["mode"], "sentinel")
         self.assertIn("redis_mode:sentinel", ask("INFO"))
         self.assertEqual(ask("ROLE"), ["sentinel", ["mymaster"]])

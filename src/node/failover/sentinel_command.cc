@@ -29,7 +29,7 @@ constexpr SentinelSubcommand kSentinelSubcommands[] = {
     {"myid", false, false, "Return the ID of this node."},
     {"replicas", true, true, "Describe the nodes other than the primary."},
     {"sentinels", true, false, "Describe the Sentinel ports of the other nodes."},
-    {"slaves", true, true, "Return an empty list, because no node has the role slave."},
+    {"slaves", true, true, "The same as REPLICAS, but each node has the flag disconnected."},
 };
 
 Result<SentinelSubcommand> find_sentinel_subcommand(Args args) {
@@ -113,10 +113,11 @@ void SentinelCommand::run_named(ByteView subcommand, bool confirmed, ReplyWriter
     });
     reply.status(fmt::format("OK {} usable Sentinels. The quorum is {}", usable, quorum()));
   } else if (subcommand == "slaves") {
-    // Predis reads from the nodes in this list, and gives up unless their ROLE is slave.
-    reply.array(0);
+    // Predis reads from these nodes unless they are disconnected, and gives up because their ROLE
+    // is master. redis-py does not check the role, and ignores this flag.
+    write_all(replicas("slave,disconnected"), reply);
   } else {
-    write_all(replicas(), reply);
+    write_all(replicas("slave"), reply);
   }
 }
 
@@ -181,7 +182,7 @@ SentinelCommand::Fields SentinelCommand::master() const {
   return fields;
 }
 
-std::vector<SentinelCommand::Fields> SentinelCommand::replicas() const {
+std::vector<SentinelCommand::Fields> SentinelCommand::replicas(const char* healthy_flags) const {
   std::vector<Fields> all;
   for (const auto node : cluster_.membership.nodes()) {
     if (node == primary_.node()) {
@@ -190,7 +191,7 @@ std::vector<SentinelCommand::Fields> SentinelCommand::replicas() const {
     const bool down = monitor_.health(node) >= NodeHealth::kUnavailable;
     auto& fields = all.emplace_back(instance(node, cluster_.membership.address(node).client_text(),
                                              cluster_.membership.address(node).client_port,
-                                             down ? "s_down,slave,disconnected" : "slave"));
+                                             down ? "s_down,slave,disconnected" : healthy_flags));
     fields.emplace_back("master-link-status", down ? "err" : "ok");
     fields.emplace_back("master-host", cluster_.membership.address(primary_.node()).host);
     fields.emplace_back("master-port",

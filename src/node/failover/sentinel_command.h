@@ -34,7 +34,7 @@ class SentinelCommand {
   std::size_t quorum() const { return cluster_.metadata.voters().size() / 2 + 1; }
   Fields instance(NodeId node, std::string name, std::uint16_t port, std::string flags) const;
   Fields master() const;
-  std::vector<Fields> replicas() const;
+  std::vector<Fields> replicas(const char* healthy_flags) const;
   std::vector<Fields> other_sentinels() const;
   static void write(const Fields& fields, ReplyWriter& reply);
   static void write_all(const std::vector<Fields>& instances, ReplyWriter& reply);

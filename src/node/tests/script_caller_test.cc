@@ -197,7 +197,7 @@ TEST_F(ScriptsOfUsers, RunLibrariesOfOthersWithTheirOwnRights) {
       "callback=function(keys, args) return redis.call('GET', args[1]) end}";
   TestClient bob(cluster_, 2, "main");
   EXPECT_EQ(bob.ask("AUTH bob pw"), "OK");
-  EXPECT_EQ(bob.ask("FUNCTION FLUSH"), "OK");
+  EXPECT_THAT(ask(bob, {"FUNCTION", "LOAD", library}), StartsWith("-NOPERM"));
   cluster_.send(1, admin_.conn(), {"FUNCTION", "LOAD", library});
   ASSERT_TRUE(cluster_.run_until([&] { return admin_.last() == "\"l\""; }));
   EXPECT_THAT(bob.packet({"FCALL f 0 in", "FCALL_RO f 0 in"}), ElementsAre("nil", "nil"));
