@@ -4,7 +4,9 @@
 #include <cctype>
 #include <utility>
 
+#include "base/ascii.h"
 #include "base/parse.h"
+#include "base/shown_text.h"
 
 namespace kvorum::rdb {
 namespace {
@@ -20,10 +22,7 @@ Result<unsigned> read_version(ByteView file) {
           : std::nullopt;
   if (!version) {
     return fail(ErrorCode::kFormat, "this is not an RDB file{}",
-                file.empty()                   ? ": it is empty"
-                : file.starts_with("\x1f\x8b") ? ": decompress it with gunzip"
-                : file.starts_with('*')        ? ": load an append-only file into Redis first"
-                                               : "");
+                file.empty() ? ": it is empty" : "");
   }
   if (!is_known_version(*version)) {
     return fail(
@@ -68,10 +67,11 @@ class FileReader {
       return explained_error();
     }
     if (!in_.rest().empty() && !is_delimiter(in_.rest())) {
-      return fail(ErrorCode::kCorrupt,
-                  "{} bytes follow the end of the snapshot; if this is an append-only file, load "
-                  "it into Redis first",
-                  in_.rest().size());
+      if (!visitor_.on_rest) {
+        return fail(ErrorCode::kCorrupt, "{} bytes follow the end of the snapshot",
+                    in_.rest().size());
+      }
+      visitor_.on_rest(in_.rest());
     }
     return footer;
   }
@@ -82,12 +82,13 @@ class FileReader {
   tl::unexpected<Error> explained_error() const {
     const auto& error = in_.error();
     if (in_.is_truncated()) {
-      return fail(error.code, "the file is truncated or damaged: it ends in a record, at byte {}",
-                  file_.size());
+      return fail(error.code, "the file is truncated or damaged: it ends in a record, at byte {}{}",
+                  file_.size(), failed_key_);
     }
     if (error.code == ErrorCode::kCorrupt || error.code == ErrorCode::kFormat) {
-      return fail(error.code, "the file is damaged{} near byte {}: {}",
-                  error.code == ErrorCode::kFormat ? " or too new" : "", offset(), error.detail);
+      return fail(error.code, "the file is damaged{} near byte {}{}: {}",
+                  error.code == ErrorCode::kFormat ? " or too new" : "", offset(), failed_key_,
+                  error.detail);
     }
     return tl::unexpected(error);
   }
@@ -119,6 +120,7 @@ class FileReader {
       case Opcode::kFrequency:
         return void(in_.take(1));
       case Opcode::kIdleTime:
+      case Opcode::kEnterpriseIdleTime:
         return skip_lengths(1);
       case Opcode::kTableSizes:
         return skip_lengths(2);
@@ -126,6 +128,10 @@ class FileReader {
         return skip_lengths(3);
       case Opcode::kLibrary:
         return report(visitor_.on_library, in_.string(value_));
+      case Opcode::kPreviewLibrary:
+        return read_preview_library();
+      case Opcode::kKeyMetadata:
+        return key_.value.version == kValkeyVersion ? skip_slot_migration() : skip_key_metadata();
       case Opcode::kModuleData:
         return report(visitor_.on_module_data, skip_module_data(in_));
       case Opcode::kProperty: {
@@ -137,13 +143,46 @@ class FileReader {
     }
   }
 
+  // The previews of Redis 7.0 stored what is now the first line of the code apart from it.
+  void read_preview_library() {
+    const auto name = in_.string(name_);
+    auto code = fmt::format("#!{} name={}\n", lower(in_.string(value_)), name);
+    if (in_.length() != 0) {
+      in_.skip_string();  // the description
+    }
+    report(visitor_.on_library, code.append(in_.string(value_)));
+  }
+
+  void skip_slot_migration() {
+    in_.skip_string();  // its name
+    for (auto ranges = in_.length(); ranges > 0 && in_.ok(); --ranges) {
+      skip_lengths(2);
+    }
+  }
+
+  void skip_key_metadata() {
+    has_metadata_ = true;
+    for (auto classes = in_.length(); classes > 0 && in_.ok(); --classes) {
+      in_.take(4);  // the name and version of the class
+      skip_module_fields(in_);
+    }
+  }
+
   void read_key(Encoding encoding) {
     key_.name = in_.string(name_);
+    if (!in_.ok()) {
+      return;
+    }
     const auto begin = offset();
     key_.info = read_value(in_, encoding, key_.value.version, {});
     key_.value.encoding = encoding;
     key_.value.bytes = file_.substr(begin, offset() - begin);
-    if (in_.ok() && visitor_.on_key) {
+    if (std::exchange(has_metadata_, false) && key_.info.unsupported.empty()) {
+      key_.info.unsupported = "the metadata entries of modules";
+    }
+    if (!in_.ok()) {
+      failed_key_ = fmt::format(", in key {} of database {}", shown(key_.name), key_.database);
+    } else if (visitor_.on_key) {
       visitor_.on_key(key_).map_error([this](const Error& error) { in_.stop(error); });
     }
     key_.deadline_ms.reset();
@@ -153,6 +192,8 @@ class FileReader {
   Input in_;
   const FileVisitor& visitor_;
   Key key_;
+  bool has_metadata_ = false;  // for the next key
+  std::string failed_key_;     // the part of an error message that names it
   Bytes name_;
   Bytes value_;
 };

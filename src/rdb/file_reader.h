@@ -24,6 +24,8 @@ struct FileVisitor {
   std::function<void(ByteView code)> on_library = nullptr;
   std::function<void(ByteView name, ByteView value)> on_property = nullptr;
   std::function<void(ByteView type_name)> on_module_data = nullptr;
+  // Gets the bytes after the snapshot, which an append-only file has. Without it they are an error.
+  std::function<void(ByteView rest)> on_rest = nullptr;
 };
 
 // Errors are kCorrupt, kFormat for a file that is too new or not RDB, and those of the callbacks.

@@ -25,6 +25,7 @@ enum class Encoding : std::uint8_t {
   kHash = 4,
   kZset = 5,
   kModule = 7,
+  kHashZipmap = 9,
   kListZiplist = 10,
   kSetIntset = 11,
   kZsetZiplist = 12,
@@ -37,7 +38,8 @@ enum class Encoding : std::uint8_t {
   kStreamWithCounters = 19,
   kSetListpack = 20,
   kStreamWithActiveTimes = 21,
-  kValkeyHashWithTtls = 22,
+  kValkeyHashWithTtls = 22,  // in Redis, the preview of kHashWithTtls
+  kPreviewHashListpackWithTtls = 23,
   kHashWithTtls = 24,
   kHashListpackWithTtls = 25,
   kStreamWithProducers = 26,
@@ -47,8 +49,11 @@ enum class Encoding : std::uint8_t {
 
 // The records of a file that are not keys.
 enum class Opcode : std::uint8_t {
+  kEnterpriseIdleTime = 107,
+  kKeyMetadata = 243,  // in Valkey, a slot migration in progress
   kSlotSizes = 244,
   kLibrary = 245,
+  kPreviewLibrary = 246,
   kModuleData = 247,
   kIdleTime = 248,
   kFrequency = 249,

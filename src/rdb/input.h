@@ -17,6 +17,9 @@ struct ReadOptions {
   std::uint64_t max_value_bytes = UINT64_MAX;
   // Called after about every megabyte, with the unread input. An error stops the reader.
   std::function<Result<void>(ByteView rest)> on_progress = nullptr;
+  // Also reads what servers load but no longer write: zipmaps, the field TTLs of Redis 7.4's
+  // previews, and streams with a wrong length. RESTORE refuses these.
+  bool accepts_obsolete = false;
 };
 
 class Input {
@@ -47,6 +50,7 @@ class Input {
   const Error& error() const { return *error_; }
   bool is_truncated() const { return truncated_; }
   ByteView rest() const { return rest_; }
+  bool accepts_obsolete() const { return options_.accepts_obsolete; }
 
  private:
   std::uint64_t length_after(std::uint8_t first);

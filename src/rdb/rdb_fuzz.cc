@@ -12,7 +12,7 @@
 namespace kvorum::rdb {
 namespace {
 
-const ReadOptions kFuzzOptions{.max_value_bytes = std::uint64_t{1} << 20};
+const ReadOptions kFuzzOptions{.max_value_bytes = std::uint64_t{1} << 20, .accepts_obsolete = true};
 
 Bytes rewritten(const EncodedValue& value, const ValueInfo& info) {
   Bytes payload;

@@ -175,7 +175,36 @@ TEST(Rdb, DeadlinesAndDatabasesApplyToTheKeysThatFollow) {
   EXPECT_EQ(keys_of(file_of(records, "VALKEY080") + Bytes(kDelimiterBytes, 'f')),
             "0/a/2000 3/b/0 ");
   EXPECT_THAT(keys_of(file_of(records, "REDIS0015")), HasSubstr("version 15 is not supported"));
-  EXPECT_THAT(keys_of(file_of(records) + "*1\r\n"), HasSubstr("append-only file"));
+  EXPECT_THAT(keys_of(file_of(records) + "*1\r\n"), HasSubstr("4 bytes follow"));
+}
+
+TEST(Rdb, ObsoleteEncodingsAreReadOnRequest) {
+  const ReadOptions all{.accepts_obsolete = true};
+  const auto zipmap = string_of("\2\1f\1\2v..\1g\xfe\2\0\0\0\0ww\xff"s);
+  EXPECT_EQ(decoded(Encoding::kHashZipmap, zipmap, 2, all), "f=v g=ww ");
+  EXPECT_THAT(decoded(Encoding::kHashZipmap, zipmap, 2), HasSubstr("type 9 is unknown"));
+  EXPECT_THAT(decoded(Encoding::kHashZipmap, string_of("\1\1f\5\0v\xff"s), 2, all),
+              HasSubstr("a zipmap is malformed"));
+  EXPECT_EQ(decoded(Encoding::kValkeyHashWithTtls, "\1\7\1f\1v", 12, all), "f=v until 7");
+  EXPECT_EQ(decoded(Encoding::kPreviewHashListpackWithTtls, listpack(3, "\1\1\2\1\3\1"), 12, all),
+            "1=2 until 3");
+  const auto too_long = "\0\5\1\0\0"s;  // no entries, and the length 5
+  EXPECT_EQ(decoded(Encoding::kStream, too_long, 9, all), "");
+  EXPECT_THAT(keys_of(file_of("\x0f\6orders" + too_long)),
+              HasSubstr("in key orders of database 0: a stream is malformed"));
+}
+
+TEST(Rdb, RecordsOfOneServerOnlyAreSkipped) {
+  const auto key = "\0\1k\1v"s;
+  EXPECT_EQ(keys_of(file_of("\xf3\1name\2\7\0\x6b\x40\x43"s + key, "REDIS0013")), "0/k/0 ");
+  EXPECT_EQ(keys_of(file_of("\xf3\3job\1\5\7" + key, "VALKEY080")), "0/k/0 ");
+}
+
+TEST(Rdb, APreviewLibraryGetsItsFirstLine) {
+  Bytes code;
+  EXPECT_TRUE(read_file(file_of("\xf6\3lib\3LUA\1\4text\6return"), {},
+                        {.on_library = [&code](ByteView text) { code = text; }}));
+  EXPECT_EQ(code, "#!lua name=lib\nreturn");
 }
 
 TEST(Rdb, EveryTruncationAndEveryChangedByteIsAnError) {

@@ -121,7 +121,7 @@ class StreamReader {
 
   void read_counters() {
     auto& stream = info_.stream;
-    check(in_.length() == info_.elements);
+    check(in_.length() == info_.elements || in_.accepts_obsolete());
     stream.last_id = read_id();
     check(stream.last_id >= newest_id_);
     if (encoding_ >= Encoding::kStreamWithCounters) {

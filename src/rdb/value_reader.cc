@@ -26,7 +26,10 @@ class ValueReader {
     // Redis and Valkey assign the numbers from 22 on independently.
     const bool is_own = encoding < Encoding::kValkeyHashWithTtls ||
                         (encoding == Encoding::kValkeyHashWithTtls) == (version == kValkeyVersion);
-    if (!is_own || !(read_plain(encoding) || read_packed(encoding) || read_other(encoding))) {
+    const bool is_read =
+        (is_own && (read_plain(encoding) || read_packed(encoding) || read_other(encoding))) ||
+        (in_.accepts_obsolete() && read_obsolete(encoding, version));
+    if (!is_read) {
       in_.stop({ErrorCode::kFormat,
                 fmt::format("record type {} is unknown", static_cast<unsigned>(encoding))});
     }
@@ -34,7 +37,7 @@ class ValueReader {
   }
 
  private:
-  // These three return false if the encoding is not one of theirs.
+  // These four return false if the encoding is not one of theirs.
   bool read_plain(Encoding encoding) {
     switch (encoding) {
       case Encoding::kList:
@@ -113,6 +116,47 @@ class ValueReader {
         return true;
       default:
         return false;
+    }
+  }
+
+  bool read_obsolete(Encoding encoding, unsigned version) {
+    switch (encoding) {
+      case Encoding::kHashZipmap:
+        read_zipmap();
+        return true;
+      case Encoding::kValkeyHashWithTtls:
+        return repeat(Kind::kHash, [this] {
+          const auto deadline = static_cast<std::int64_t>(in_.length());
+          emit({in_.string(name_), in_.string(value_), 0, deadline});
+        });
+      case Encoding::kPreviewHashListpackWithTtls:
+        return version != kValkeyVersion && read_cells(Kind::kHash, Layout::kListpack, true);
+      default:
+        return false;
+    }
+  }
+
+  // A count, and then for each field: its size, the field, the size of its value, the size of the
+  // padding, the value and the padding.
+  void read_zipmap() {
+    constexpr std::uint8_t kLongSize = 254;
+    constexpr ByteView kEnd = "\xff";
+    info_.kind = Kind::kHash;
+    Reader map(in_.string(name_));
+    const auto read_size = [&map]() -> std::size_t {
+      const auto first = map.fixed<std::uint8_t>();
+      return first < kLongSize ? first : map.fixed<std::uint32_t>();
+    };
+    map.take(1);
+    while (in_.ok() && map.ok() && !map.rest().starts_with(kEnd)) {
+      const auto field = map.take(read_size());
+      const auto size = read_size();
+      const auto padding = map.fixed<std::uint8_t>();
+      emit({field, map.take(size)});
+      map.take(padding);
+    }
+    if (!map.ok() || map.rest() != kEnd) {
+      in_.reject("a zipmap is malformed");
     }
   }
 
@@ -227,13 +271,18 @@ Result<ValueInfo> read_value(const EncodedValue& value, const ReadOptions& optio
 }
 
 std::string skip_module_data(Input& input) {
-  enum Field : std::uint64_t { kEnd, kSigned, kUnsigned, kFloat, kDouble, kText };
   constexpr ByteView kLetters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
   const auto id = input.length();  // nine letters of 6 bits, then a version of 10 bits
   std::string name;
   for (int shift = 58; shift >= 10; shift -= 6) {
     name += kLetters[id >> shift & 63];
   }
+  skip_module_fields(input);
+  return name;
+}
+
+void skip_module_fields(Input& input) {
+  enum Field : std::uint64_t { kEnd, kSigned, kUnsigned, kFloat, kDouble, kText };
   for (auto field = input.length(); field != kEnd; field = input.length()) {
     if (field == kSigned || field == kUnsigned) {
       input.length();
@@ -245,7 +294,6 @@ std::string skip_module_data(Input& input) {
       input.reject("the data of a module is malformed");
     }
   }
-  return name;
 }
 
 }  // namespace kvorum::rdb

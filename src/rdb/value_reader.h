@@ -26,5 +26,7 @@ ValueInfo read_value(Input& input, Encoding encoding, unsigned version, const Vi
 
 // Skips what a module has written, and returns the name of its data type.
 std::string skip_module_data(Input& input);
+// The same for data that does not begin with a name.
+void skip_module_fields(Input& input);
 
 }  // namespace kvorum::rdb
