@@ -1,5 +1,6 @@
 # The one program, and its parts as a library so that tests reach them.
 find_package(spdlog REQUIRED)
+find_package(ZLIB REQUIRED)
 configure_file(version.h.in ${CMAKE_CURRENT_BINARY_DIR}/generated/app/version.h)
 
 kvorum_library(app
@@ -22,13 +23,14 @@ kvorum_library(app
           sim/sim.cc sim/sim_report.cc
           backup/backup.cc backup/backup_input.cc backup/output_file.cc backup/restore.cc
           backup/restore_target.cc server/data_directory.cc
-          trust.cc import/console.cc import/deadlines.cc import/follower.cc import/import.cc
-          import/job.cc import/loader.cc import/partial_source.cc
-          import/replayer.cc import/replica_link.cc
-          import/snapshot.cc import/source_url.cc import/stream_spool.cc import/target.cc
-          import/target_info.cc import/temp_file.cc import/translation.cc import/verifier.cc
+          import/aof_reader.cc import/console.cc import/dataset.cc import/deadlines.cc
+          import/download.cc import/follower.cc import/import.cc import/job.cc
+          import/loader.cc import/long_string.cc import/repair.cc import/replayer.cc
+          import/replica_link.cc import/snapshot.cc import/source_cluster.cc import/source_files.cc
+          import/source_url.cc import/stream_spool.cc import/target.cc import/target_info.cc
+          import/temp_file.cc import/translation.cc import/verifier.cc
   DEPS base model access wire front rdb kv node store net client trace sim check lab load
-  LIBS OpenSSL::SSL fmt spdlog::spdlog edit
+  LIBS OpenSSL::SSL fmt spdlog::spdlog edit ZLIB::ZLIB
   TESTS config_test.cc unit_flags_test.cc
         cli/cli_test.cc cli/shell_test.cc
         cluster/cluster_test.cc

@@ -56,6 +56,28 @@ class ImportTest(unittest.TestCase):
         self.assertRegex(done.stderr, r"\Akvorum: .* Nothing was written\.\n\Z")
         self.assertEqual(self.kvorum.ask("DBSIZE"), 0)
 
+    def follow(self, redis, *flags):
+        process = self.enterContext(subprocess.Popen(
+            self.command(redis.url, "--follow", *flags), stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT, text=True))
+        self.addCleanup(process.kill)
+        for line in process.stdout:
+            if line.startswith("Following: "):
+                self.assertRegex(line, r"writes? applied, lag \d")
+                return process
+        self.fail("the import did not begin to follow")
+
+    def finish(self, process, code, text, number=signal.SIGINT):
+        if number:
+            process.send_signal(number)
+        output = process.stdout.read()
+        self.assertIn(text, output)
+        self.assertEqual(process.wait(), code, output)
+        return output
+
+    def await_line(self, process, text):
+        self.assertTrue(any(text in line for line in process.stdout), text)
+
 
 class Snapshots(ImportTest):
     def test_every_type_arrives_from_a_file_a_pipe_and_a_server(self):
@@ -111,12 +133,12 @@ class Snapshots(ImportTest):
         for content, text in ((intact[:-20], "truncated"), (b"", "it is empty"),
                               (intact.replace(b"no name", b"no game"), "checksum does not match"),
                               (b"REDIS0099" + intact[9:], "version 99 is not supported"),
-                              (intact + encode("SET", "k", "v"), "append-only file"),
-                              (rdb_file(b"\0\1k\1v\x63\1k"), "record type 99 is unknown")):
+                              (intact + b"junk", "is malformed"),
+                              (rdb_file(b"\0\1k\1v\x63\1x"), "key x of database 0: record type")):
             self.file.write_bytes(content)
             self.expect_nothing_written(1, text, self.file)
         self.expect_nothing_written(2, "No such file", self.file.with_name("absent"))
-        self.expect_nothing_written(2, "Is a directory", self.file.parent)
+        self.expect_nothing_written(2, "has no manifest", self.file.parent)
         self.file.write_bytes(rdb_file(b"\0\1k\1v\xfe\5\0\1k\1v"))
         self.expect_nothing_written(2, "KV.KEYSPACE CREATE db5", self.file)
         self.expect(2, "--follow needs a redis://", self.file, "--follow")
@@ -140,6 +162,18 @@ class Snapshots(ImportTest):
             self.assertIn(text, done.stderr)
         self.assertEqual(sorted(self.kvorum.ask("KEYS", "*")), ["fine", "hash"])
         self.assertEqual(self.kvorum.ask("HPEXPIRETIME", "hash", "FIELDS", 1, "f"), [1 << 45])
+
+    def test_a_string_above_the_value_limit_is_written_in_pieces(self):
+        redis = Redis(self)
+        bits = [0, 77, 2**27 + 5, 2**28 - 1]
+        send_all(redis.client, [*(("SETBIT", "bloom", bit, 1) for bit in bits),
+                                ("SETBIT", "bloom", 2**28 + 99, 0), ("EXPIRE", "bloom", 3600)])
+        self.expect(0, "no differences", redis.url, "--verify")
+        self.assertEqual([self.kvorum.ask("GETBIT", "bloom", bit) for bit in bits], [1] * 4)
+        for command in ("STRLEN", "BITCOUNT", "PEXPIRETIME"):
+            self.assertEqual(self.kvorum.ask(command, "bloom"), redis.ask(command, "bloom"))
+        self.kvorum.ask("SETBIT", "bloom", 2**27, 1)
+        self.expect(1, "key bloom: the value differs", redis.url, "--verify-only")
 
     def test_keys_that_the_target_evicts_are_reported(self):
         self.addCleanup(self.cluster.ask, 1, "CONFIG", "SET", "maxmemory", 0)
@@ -194,31 +228,15 @@ class Snapshots(ImportTest):
         self.expect(0, "Verified 1 key", redis.url, "--verify-only",
                     env={**os.environ, "KVORUM_SOURCE_PASSWORD": "p@ss"})
 
-    def test_one_shard_of_a_redis_cluster_is_refused(self):
-        redis = Redis(self, "--cluster-enabled", "yes", "--cluster-port", free_base_port(1))
-        redis.ask("CLUSTER", "ADDSLOTS", *range(100, 16384))
-        self.expect_nothing_written(2, "one shard of a Redis Cluster: it has 16,284 of", redis.url)
-        redis.ask("ACL", "SETUSER", "copier", "on", ">pw", "+psync", "+replconf")
-        self.expect_nothing_written(2, "allow its user CLUSTER NODES",
-                                    redis.url.replace("//", "//copier:pw@"))
-        redis.ask("CLUSTER", "ADDSLOTS", *range(100))
-        wait_for(lambda: "cluster_state:ok" in redis.ask("CLUSTER", "INFO"), "the cluster")
-        redis.ask("SET", "k", "v")
-        self.expect(0, "Verified 1 key: no differences", redis.url, "--verify")
-
-    def test_the_base_of_an_append_only_file_with_later_writes_is_refused(self):
-        redis = Redis(self, "--appendonly", "yes")
-        base, = redis.folder.glob("appendonlydir/*.base.rdb")
-        self.expect(0, "Later writes are not part of it", base)
-        redis.ask("SET", "k", "v")
-        self.expect_nothing_written(2, "lacks the later writes in appendonly.aof.1.incr.aof", base)
-
     def test_a_source_that_disconnects_during_the_snapshot(self):
         def serve(listener):
-            with listener.accept()[0] as link:
-                while b"PSYNC" not in link.recv(4096):
-                    link.sendall(b"+OK\r\n")
-                link.sendall(b"+FULLRESYNC id 0\r\n\n\n$1000\r\nREDIS0010\0\1k\1v")
+            while True:
+                with listener.accept()[0] as link:
+                    while request := link.recv(4096):
+                        if b"PSYNC" in request:
+                            link.sendall(b"+FULLRESYNC id 0\r\n\n\n$1000\r\nREDIS0010\0\1k\1v")
+                            return
+                        link.sendall(b"+OK\r\n")
 
         with socket.create_server(("127.0.0.1", 0)) as listener:
             threading.Thread(target=serve, args=(listener,), daemon=True).start()
@@ -265,25 +283,6 @@ def random_write(rng):
 
 
 class Following(ImportTest):
-    def follow(self, redis, *flags):
-        process = self.enterContext(subprocess.Popen(
-            self.command(redis.url, "--follow", *flags), stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT, text=True))
-        self.addCleanup(process.kill)
-        for line in process.stdout:
-            if line.startswith("Following: "):
-                self.assertRegex(line, r"writes? applied, lag \d")
-                return process
-        self.fail("the import did not begin to follow")
-
-    def finish(self, process, code, text, number=signal.SIGINT):
-        if number:
-            process.send_signal(number)
-        output = process.stdout.read()
-        self.assertIn(text, output)
-        self.assertEqual(process.wait(), code, output)
-        return output
-
     def test_a_source_under_load_is_copied_exactly(self):
         redis = Redis(self)
         fill(redis.client, redis.has("HEXPIRE"))
@@ -344,21 +343,56 @@ class Following(ImportTest):
         self.finish(process, 0, "no differences")
         self.assertEqual(differences(redis.client, self.kvorum), [])
 
-    def test_a_write_that_kvorum_lacks_is_listed(self):
+    def test_writes_that_kvorum_cannot_replay_are_corrected_at_the_cutover(self):
+        redis = Redis(self)
+        send_all(redis.client, [("SET", "moves", 1, "EX", 3600), ("SET", "both", 1), ("SELECT", 2),
+                                ("RPUSH", "both", 2), ("SELECT", 0)])
+        process = self.follow(redis)
+        send_all(redis.client, [("SWAPDB", 0, 2), ("SET", "after", 1), ("RPUSH", "both", 3),
+                                ("SADD", "set", *"cba"), ("SORT", "set", "BY", "no", "STORE", "l"),
+                                ("RENAME", "l", "sorted")])
+        output = self.finish(process, 0, "Compared all keys, and corrected")
+        self.assertIn("because SORT can have another result", output)
+        self.assertEqual(differences(redis.client, self.kvorum), [])
+
+    def test_a_write_that_kvorum_cannot_hold_is_listed(self):
         redis = Redis(self)
         process = self.follow(redis)
-        send_all(redis.client, [("SWAPDB", 0, 2), ("SET", "after", 1)])
-        self.finish(process, 1, "not imported: database 0, command SWAPDB 0: ERR")
-        self.assertEqual(self.kvorum.ask("GET", "after"), "1")
+        send_all(redis.client, [("RPUSH", "long", "a", bytes((16 << 20) + 1)), ("SET", "after", 1)])
+        self.finish(process, 1, "not imported: database 0, key long: it has a string of")
+        self.assertEqual(self.kvorum.ask("KEYS", "*"), ["after"])
 
-    def test_a_source_that_dies_leaves_a_copy_with_its_real_ttls(self):
+    def test_a_broken_connection_continues_or_takes_a_new_snapshot(self):
+        redis = Redis(self, "--repl-backlog-size", "16kb")
+        send_all(redis.client, [("SET", "vanishes", 1), ("FUNCTION", "LOAD", LIBRARY)])
+        process = self.follow(redis)
+        send_all(redis.client, [("SELECT", 2), ("INCR", "n")])
+        wait_for(lambda: "state=online" in redis.ask("INFO", "replication"), "the replica")
+        send_all(redis.client, [("CLIENT", "KILL", "TYPE", "replica"), ("INCR", "n")])
+        self.await_line(process, "continues its stream")
+        self.kvorum.ask("SELECT", 2)
+        wait_for(lambda: self.kvorum.ask("GET", "n") == "2", "the write after the break")
+
+        process.send_signal(signal.SIGSTOP)
+        send_all(redis.client, [("CLIENT", "KILL", "TYPE", "replica"), ("INCR", "n"), ("SELECT", 0),
+                                ("DEL", "vanishes"), ("FUNCTION", "FLUSH"),
+                                *(("SET", i, bytes(10_000), "EX", 3600) for i in range(50))])
+        process.send_signal(signal.SIGCONT)
+        self.await_line(process, "sent a new snapshot")
+        redis.ask("INCR", "later")
+        self.assertNotIn("Compared", self.finish(process, 0, "the cutover is complete"))
+        self.assertEqual(differences(redis.client, self.kvorum), [])
+        self.assertEqual(self.kvorum.ask("FUNCTION", "LIST"), [])
+
+    def test_an_abort_while_the_source_is_down_leaves_a_copy_with_its_real_ttls(self):
         redis = Redis(self)
         process = self.follow(redis)
         redis.ask("SET", "k", "v", "EX", 3600)
         wait_for(lambda: self.kvorum.ask("EXISTS", "k"), "the key")
         redis.kill()
-        output = self.finish(process, 1, "the source disconnected", None)
-        self.assertIn("The target has the snapshot and 1 later write", output)
+        self.await_line(process, "Reconnecting, because the source disconnected")
+        process.send_signal(signal.SIGTERM)
+        self.finish(process, 1, "interrupted. The target has the snapshot and 1 later write")
         self.assertIn(self.kvorum.ask("TTL", "k"), range(1, 3602))
 
 

@@ -9,6 +9,7 @@
 #include <cstdio>
 
 #include "app/units.h"
+#include "base/checksum.h"
 #include "base/shown_text.h"
 #include "base/time.h"
 
@@ -102,21 +103,17 @@ void Console::print(const std::string& line) {
 }
 
 void Console::omit(const std::string& what, const std::string& reason) {
-  ++omissions_;
-  print(fmt::format("not imported: {}: {}", what, reason));
+  const auto line = fmt::format("not imported: {}: {}", what, reason);
+  if (omissions_.insert(checksum(line)).second) {
+    print(line);
+  }
 }
 
 Result<void> Console::check_interrupted() const {
-  return hung_up || stop_signals > taken_signals_ ? fail(ErrorCode::kIo, "interrupted")
-                                                  : Result<void>();
+  return hung_up || stop_signals > expected_signals_ ? fail(ErrorCode::kIo, "interrupted")
+                                                     : Result<void>();
 }
 
-bool Console::take_cutover_signal() {
-  if (taken_signals_ > 0 || stop_signals == 0) {
-    return false;
-  }
-  taken_signals_ = 1;
-  return true;
-}
+bool Console::is_cutover_requested() const { return stop_signals > 0; }
 
 }  // namespace kvorum::app::importer

@@ -1,9 +1,11 @@
 // What the import shows on standard error, and the signals that it receives.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <string>
+#include <unordered_set>
 
 #include "base/bytes.h"
 #include "base/error.h"
@@ -28,14 +30,17 @@ class Console {
   void print(const std::string& line);
   void clear();
 
-  // Lists something that is missing from the target.
+  // Lists something that is missing from the target, unless it has listed it before.
   void omit(const std::string& what, const std::string& reason);
-  std::uint64_t omissions() const { return omissions_; }
+  std::uint64_t omissions() const { return omissions_.size(); }
+  // Before a step that lists all of them again.
+  void forget_omissions() { omissions_.clear(); }
 
-  // An error once a signal has come that take_cutover_signal() has not taken.
+  // An error once a signal has come, other than the one for the cutover. For any thread.
   Result<void> check_interrupted() const;
-  // True once, after the first SIGINT or SIGTERM.
-  bool take_cutover_signal();
+  // From now on, the first SIGINT or SIGTERM requests the cutover.
+  void expect_cutover() { expected_signals_ = 1; }
+  bool is_cutover_requested() const;
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -46,8 +51,8 @@ class Console {
   bool is_terminal_;
   bool has_drawn_ = false;
   Clock::time_point drawn_at_;
-  std::uint64_t omissions_ = 0;
-  int taken_signals_ = 0;
+  std::unordered_set<std::uint64_t> omissions_;  // the checksums of their lines
+  std::atomic<int> expected_signals_ = 0;
 };
 
 }  // namespace kvorum::app::importer

@@ -1,6 +1,6 @@
-// While the import follows a source, only the source may expire keys. Otherwise a key could expire
-// in the target while the command that renews its TTL is still on its way. So every deadline is
-// written thousands of years too late, and corrected at the cutover.
+// While the import replays commands, only the source may expire keys. Otherwise a key could expire
+// in the target before the command that renews its TTL is reached. So every deadline is written
+// thousands of years too late, and corrected at the end.
 #pragma once
 
 #include <cstdint>

@@ -1,9 +1,13 @@
 #include "app/import/follower.h"
 
-#include <optional>
+#include <algorithm>
+#include <thread>
+#include <utility>
 
+#include "app/import/loader.h"
 #include "app/units.h"
 #include "base/ascii.h"
+#include "base/parse.h"
 
 namespace kvorum::app::importer {
 namespace {
@@ -16,85 +20,311 @@ const wire::RequestLimits kReplicatedLimits{.args = kMaxReplicatedBytes,
                                             .bulk_bytes = kMaxReplicatedBytes,
                                             .drain_bytes = kMaxReplicatedBytes,
                                             .request_bytes = kMaxReplicatedBytes};
+constexpr auto kFollowerIdlePause = 10ms;
+constexpr std::size_t kMaxDoubts = 20;
+constexpr std::size_t kMaxMovedKeys = std::size_t{1} << 20;
+// The clocks of source and target may differ by this much.
+constexpr std::int64_t kLateExpiryMarginMs = 2000;
+constexpr const char* kResharding = "the source moves slots between its shards";
+
+bool is_named(Arguments command, std::initializer_list<ByteView> names) {
+  return std::ranges::any_of(names, [&](ByteView name) { return same_word(command[0], name); });
+}
+
+// A replica computes these itself. The results depend on the order of equal elements, on rounding,
+// on the source's encoding, or on a script's TTLs, which are not postponed.
+bool may_have_other_result(Arguments command) {
+  if (is_named(command, {"ZUNIONSTORE", "ZINTERSTORE"})) {
+    return command.size() > 2 && parse_number<int>(command[2]).value_or(0) > 2;
+  }
+  if (is_named(command, {"XADD", "XTRIM"})) {
+    return std::ranges::any_of(command, [](ByteView word) { return same_word(word, "ACKED"); });
+  }
+  return is_named(command,
+                  {"SORT", "GEOSEARCHSTORE", "GEORADIUS", "GEORADIUSBYMEMBER", "EVAL", "EVALSHA"});
+}
+
+// The source sends a deletion for each key or field that expires. It is a write only if the target
+// would keep what it deletes.
+void count_if_kept(Target& target, Arguments command, std::uint64_t& count) {
+  const auto on_reply = [&target, &count](const wire::Reply& reply) {
+    const auto deadline = reply.elements.empty() ? reply.integer : reply.elements[0].integer;
+    count += deadline == -1 || deadline > target.now_ms() + kLateExpiryMarginMs ? 1 : 0;
+  };
+  const bool of_fields = same_word(command[0], "HDEL");
+  for (std::size_t i = of_fields ? 2 : 1; i < command.size(); ++i) {
+    of_fields ? target.send({"HPEXPIRETIME", command[1], "FIELDS", "1", command[i]}, on_reply)
+              : target.send({"PEXPIRETIME", command[i]}, on_reply);
+  }
+}
+
+// A server that reports no ID is taken to have the same one.
+bool is_same_stream(const Position& reported, const Position& read) {
+  return reported.id.empty() || reported.id == read.id;
+}
 
 }  // namespace
 
-Follower::Follower(StreamSpool& spool, Replayer& replayer, Target& target, Console& console)
-    : spool_(spool),
-      replayer_(replayer),
-      target_(target),
-      console_(console),
-      parser_(kReplicatedLimits),
-      applied_offset_(spool.read_offset()) {}
+Follower::Stream::Stream(Shard of, std::unique_ptr<StreamSpool> from, Replayer to)
+    : shard(std::move(of)),
+      spool(std::move(from)),
+      replayer(std::move(to)),
+      parser(kReplicatedLimits) {}
 
-Result<void> Follower::apply_next() {
-  const auto bytes = spool_.read();
-  if (!bytes) {
-    return tl::unexpected(bytes.error());
+Follower::Follower(const Destination& destination, SourceCluster& source, Download download,
+                   const Dataset& dataset)
+    : to_(destination), source_(source), layout_(std::move(download.layout)) {
+  const auto on_loss = [this](const Replayer::Loss& loss) {
+    doubt(fmt::format("kvorum could not apply {}", loss.command));
+  };
+  for (std::size_t i = 0; i < layout_.size(); ++i) {
+    auto& stream =
+        streams_.emplace_back(layout_[i], std::move(download.spools[i]),
+                              Replayer(to_, to_.info.databases, layout_[i].slots, on_loss));
+    stream.replayer.restart(dataset.parts()[i].stream_database);
   }
-  parser_.feed(*bytes);
-  auto sent_offset = applied_offset_;
+  if (download.is_resharding) {
+    doubt(kResharding);
+  }
+}
+
+void Follower::doubt(const std::string& reason) {
+  if (doubts_.size() < kMaxDoubts && doubts_.insert(reason).second) {
+    to_.console.print("The cutover will compare and correct all keys, because " + reason);
+  }
+}
+
+std::uint64_t Follower::writes() const {
+  std::uint64_t count = 0;
+  for (const auto& stream : streams_) {
+    count += stream.replayer.writes();
+  }
+  return count;
+}
+
+// The streams of two shards have no common order, so a key that moves between them is in doubt.
+// Ignoring the deletion that follows its arrival leaves fewer keys to correct.
+Result<void> Follower::apply_command(Stream& stream, Arguments command) {
+  if (is_named(command, {"CLUSTER", "TRIMSLOTS", "SFLUSH"})) {
+    doubt(kResharding);
+    return {};
+  }
+  const auto key = [&](std::size_t i) { return key_hash(stream.replayer.database(), command[i]); };
+  if (is_named(command, {"RESTORE-ASKING"}) && command.size() > 1) {
+    doubt(kResharding);
+    if (moved_keys_.size() == kMaxMovedKeys) {
+      moved_keys_.clear();
+    }
+    moved_keys_[key(1)] = &stream;
+  } else if (!moved_keys_.empty() && is_named(command, {"DEL"})) {
+    std::vector<ByteView> kept{command[0]};
+    for (std::size_t i = 1; i < command.size(); ++i) {
+      const auto moved = moved_keys_.extract(key(i));
+      if (moved.empty() || moved.mapped() == &stream) {
+        kept.push_back(command[i]);
+      }
+    }
+    return kept.size() > 1 ? stream.replayer.replay(kept) : Result<void>();
+  } else if (may_have_other_result(command)) {
+    doubt(fmt::format("{} can have another result in kvorum", upper(command[0])));
+  } else if (streams_.size() > 1 && is_named(command, {"FUNCTION"})) {
+    doubt("each shard changes its functions separately");
+  }
+  return stream.replayer.replay(command);
+}
+
+// Stops at the cutover. The parser keeps what follows it.
+Result<void> Follower::apply_commands(Stream& stream, ByteView bytes) {
+  auto& parser = stream.parser;
+  parser.feed(bytes);
+  auto sent_offset = stream.applied_offset;
+  const bool has_end = stream.cutover && is_same_stream(*stream.cutover, stream.read);
   Result<void> replayed;
-  for (auto status = parser_.next(); status != ParseStatus::kNeedMore; status = parser_.next()) {
-    replayed = status == ParseStatus::kRequest
-                   ? replayer_.replay(parser_.args())
-                   : fail(ErrorCode::kIo, "the replication stream is malformed: {}",
-                          to_string(parser_.error()));
-    if (!replayed) {
+  while (replayed && !(has_end && sent_offset >= stream.cutover->offset)) {
+    const auto status = parser.next();
+    if (status == ParseStatus::kNeedMore) {
       break;
     }
-    if (!replayer_.in_transaction()) {
-      sent_offset = spool_.read_offset() - parser_.buffered();
+    replayed = status == ParseStatus::kRequest
+                   ? apply_command(stream, parser.args())
+                   : fail(ErrorCode::kIo, "the replication stream is malformed: {}",
+                          to_string(parser.error()));
+    if (replayed && !stream.replayer.in_transaction()) {
+      sent_offset = stream.read.offset - parser.buffered();
     }
   }
-  parser_.keep();
-  return target_.drain().and_then([&] {
-    applied_offset_ = sent_offset;
-    spool_.set_applied_offset(applied_offset_);
+  parser.keep();
+  return to_.target.drain().and_then([&] {
+    stream.applied_offset = sent_offset;
+    stream.spool->set_applied_offset(sent_offset);
     return replayed;
   });
 }
 
-Result<void> Follower::follow(const SourceServer& server) {
-  std::optional<std::uint64_t> cutover_offset;
-  while (!cutover_offset || applied_offset_ < *cutover_offset) {
-    if (auto applied = apply_next(); !applied) {
-      return applied;
+// Replaces the keys of the shard, because some of them may no longer exist.
+Result<void> Follower::reload(Stream& stream, Snapshot snapshot) {
+  std::vector<Part> parts;
+  parts.push_back(shard_part(std::move(snapshot), stream.shard));
+  return Dataset::check(std::move(parts), to_.console).and_then([&](const Dataset& dataset) {
+    stream.parser.clear();
+    stream.replayer.restart(dataset.parts()[0].stream_database);
+    const Scope scope{to_.info.databases, streams_.size() == 1};
+    return to_.info.check_scope(dataset.summary().scope)
+        .and_then([&] { return make_empty(to_.target, scope, stream.shard.slots); })
+        .and_then([&] {
+          return Loader(to_.target, to_.info, to_.console, &to_.postponed).load(dataset);
+        });
+  });
+}
+
+// Returns whether anything had arrived.
+Result<bool> Follower::apply_next(Stream& stream) {
+  auto piece = stream.spool->read();
+  if (!piece) {
+    return tl::unexpected(piece.error());
+  }
+  for (const auto& event : piece->events) {
+    to_.console.print(event);
+  }
+  if (stream.read.id.empty() || piece->snapshot) {
+    stream.applied_offset = piece->end.offset - piece->bytes.size();
+  }
+  stream.read = piece->end;
+  stream.state = piece->state;
+  const auto applied = piece->snapshot ? reload(stream, std::move(*piece->snapshot))
+                                       : apply_commands(stream, piece->bytes);
+  stream.lag_bytes = stream.read.offset + piece->unread_bytes - stream.applied_offset;
+  return applied.map([&] { return !piece->bytes.empty() || piece->unread_bytes > 0; });
+}
+
+// The position comes from the shard's present primary. It is asked again after a reconnection, and
+// while it cannot be reached.
+Result<void> Follower::approach_cutover(Stream& stream) {
+  if (stream.state == StreamSpool::State::kReconnecting) {
+    stream.cutover.reset();
+    return {};
+  }
+  if (!stream.cutover) {
+    const auto server = source_.locate(stream.shard);
+    if (stream.state == StreamSpool::State::kEnded || (server && !*server)) {
+      doubt(kResharding);
+      stream.is_finished = true;
+      return {};
     }
-    const auto lag = spool_.received_offset() - applied_offset_;
-    console_.status(
-        fmt::format("{}: {} applied, lag {}", cutover_offset ? "Finishing" : "Following",
-                    counted(replayer_.writes(), "write"), lag == 0 ? "0" : size_text(lag)));
-    if (console_.take_cutover_signal()) {
-      const auto offset = current_offset(server);
-      if (!offset) {
-        return tl::unexpected(offset.error());
+    auto position = server.and_then([](const auto& found) { return current_position(*found); });
+    if (!position) {
+      to_.console.status("Finishing: " + position.error().detail);
+      return position.error().code == ErrorCode::kRefused ? tl::unexpected(position.error())
+                                                          : Result<void>();
+    }
+    stream.cutover = std::move(*position);
+  }
+  if (is_same_stream(*stream.cutover, stream.read)) {
+    stream.is_finished = stream.applied_offset >= stream.cutover->offset;
+  } else {
+    stream.spool->reconnect();
+    stream.cutover.reset();
+  }
+  return {};
+}
+
+// A shard that has joined is not followed. The repair copies its keys.
+void Follower::check_layout() {
+  if (const auto layout = source_.read_layout(); !layout) {
+    doubt(layout.error().detail);
+  } else if (!has_same_slots(layout_, *layout)) {
+    doubt(kResharding);
+  }
+}
+
+void Follower::show_status(bool is_finishing) {
+  std::uint64_t lag = 0;
+  bool is_connected = true;
+  for (const auto& stream : streams_) {
+    lag += stream.lag_bytes;
+    is_connected = is_connected && stream.state != StreamSpool::State::kReconnecting;
+  }
+  to_.console.status(fmt::format("{}: {} applied, lag {}", is_finishing ? "Finishing" : "Following",
+                                 counted(writes(), "write"),
+                                 !is_connected ? "unknown while reconnecting"
+                                 : lag == 0    ? "0"
+                                               : size_text(lag)));
+}
+
+Result<void> Follower::follow() {
+  while (!std::ranges::all_of(streams_, &Stream::is_finished)) {
+    const bool is_finishing = to_.console.is_cutover_requested();
+    bool is_busy = false;
+    for (auto& stream : streams_) {
+      if (stream.is_finished) {
+        continue;
       }
-      cutover_offset = *offset;
-    } else if (auto running = console_.check_interrupted(); !running) {
+      auto applied = apply_next(stream).and_then([&](bool has_read) {
+        is_busy = is_busy || has_read;
+        return is_finishing ? approach_cutover(stream) : Result<void>();
+      });
+      if (!applied) {
+        return applied;
+      }
+    }
+    show_status(is_finishing);
+    if (auto running = to_.console.check_interrupted(); !running) {
       return running;
+    }
+    if (!is_busy) {
+      std::this_thread::sleep_for(kFollowerIdlePause);
+    }
+  }
+  check_layout();
+  return {};
+}
+
+// The operator may have stopped the source by now. Then only what has arrived is counted.
+Result<void> Follower::count_late_writes(Stream& stream, std::uint64_t& count) {
+  const auto end = source_.locate(stream.shard).and_then([](const auto& server) {
+    return server ? current_position(*server) : Position();
+  });
+  auto database = stream.replayer.database();
+  for (bool is_last = false; !is_last;) {
+    const auto piece = stream.spool->read();
+    if (!piece || piece->snapshot) {
+      return {};
+    }
+    stream.parser.feed(piece->bytes);
+    while (stream.parser.next() == ParseStatus::kRequest) {
+      const auto command = stream.parser.args();
+      database = selected_database(command).value_or(database);
+      if (is_named(command, {"DEL", "UNLINK", "HDEL"}) && to_.info.databases.contains(database)) {
+        to_.target.select(database);
+        count_if_kept(to_.target, command, count);
+      } else if (changes_data(command)) {
+        ++count;
+      }
+    }
+    stream.parser.keep();
+    if (auto running = to_.target.drain().and_then([&] { return to_.console.check_interrupted(); });
+        !running) {
+      return running;
+    }
+    const bool is_awaited =
+        end && is_same_stream(*end, piece->end) && piece->state == StreamSpool::State::kConnected;
+    is_last = is_awaited ? piece->end.offset >= end->offset : piece->unread_bytes == 0;
+    if (!is_last && piece->bytes.empty()) {
+      std::this_thread::sleep_for(kFollowerIdlePause);
     }
   }
   return {};
 }
 
-std::uint64_t Follower::count_late_writes() {
+Result<std::uint64_t> Follower::count_late_writes() {
   std::uint64_t count = 0;
-  for (const auto end = spool_.received_offset(); spool_.read_offset() < end;) {
-    const auto bytes = spool_.read();
-    if (!bytes) {
-      break;
+  Result<void> counted_all;
+  for (auto& stream : streams_) {
+    if (counted_all && stream.cutover) {
+      counted_all = count_late_writes(stream, count);
     }
-    parser_.feed(*bytes);
-    while (parser_.next() == ParseStatus::kRequest) {
-      const auto command = parser_.args();
-      const bool deletes = same_word(command[0], "DEL") || same_word(command[0], "UNLINK") ||
-                           same_word(command[0], "HDEL");
-      count += changes_data(command) && !deletes ? 1 : 0;
-    }
-    parser_.keep();
   }
-  return count;
+  return counted_all.map([&count] { return count; });
 }
 
 }  // namespace kvorum::app::importer

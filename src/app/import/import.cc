@@ -56,7 +56,8 @@ void add_import_verb(CLI::App& app, int& exit_code) {
   auto* verb = app.add_subcommand("import", "Copy the data of Redis or Valkey into a cluster");
   verb->set_help_flag("--help", "Print this help message and exit");  // -h is the host
   verb->add_option("SOURCE", flags->source,
-                   "An RDB file (- is standard input), or redis[s]://[user:password@]host[:port]")
+                   "An RDB or AOF file (- is standard input), an appendonlydir, or "
+                   "redis[s]://[user:password@]host[:port]")
       ->required();
   verb->add_option("-h,--host", job.target.host, "The address of any node")->capture_default_str();
   verb->add_option("-p,--port", job.target.port, "Its port for Redis clients")

@@ -5,7 +5,10 @@
 #include <iterator>
 #include <sstream>
 
-#include "app/import/partial_source.h"
+#include "app/import/aof_reader.h"
+#include "app/import/long_string.h"
+#include "app/import/source_cluster.h"
+#include "app/import/source_files.h"
 #include "app/import/source_url.h"
 #include "app/import/translation.h"
 
@@ -28,18 +31,80 @@ std::string translated(const std::string& line) {
             {1000, [](std::int64_t deadline, bool) { return deadline + 7; },
              [&out](std::span<const ByteView> command) {
                out += fmt::format("{}{}", out.empty() ? "" : "; ", fmt::join(command, " "));
-             }});
+             },
+             [&out](ByteView) { out += "lossy"; }});
   return out;
 }
 
-TEST(PartialSource, ANodeHasTheSlotsOfItsPrimary) {
-  const auto slots = [](const std::string& own) {
-    return count_own_slots("a 10.0.0.1:1@2 master - 0 0 1 connected 0-99 200\n" + own + "\n");
-  };
-  EXPECT_EQ(slots("b 10.0.0.2:1@2 myself,slave a 0 0 1 connected"), 101U);
-  EXPECT_EQ(slots("b 10.0.0.2:1@2 myself,master - 0 0 2 connected"), 0U);
-  EXPECT_EQ(slots("b 10.0.0.2:1@2 myself,master - 0 0 2 connected 100-109 [5-<-a]"), 10U);
-  EXPECT_EQ(slots("b 10.0.0.2:1@2 myself,master - 0 0 2 connected 100-109 [100->-a]"), 9U);
+// The names of the commands and where the complete ones end, or the error.
+std::string commands_of(ByteView file) {
+  std::string names;
+  const auto end = read_commands(file, 0, {}, [&names](Arguments command) {
+    names += fmt::format("{} ", command[0]);
+    return Result<void>();
+  });
+  return end ? names + std::to_string(*end) : end.error().detail;
+}
+
+TEST(ImportCluster, ShardsHaveTheirNodesAndSlots) {
+  const auto layout = parse_cluster_nodes(
+      "a ::1:1@2,host-a master,nofailover - 0 0 1 connected 0-99 200\n"
+      "b :2@3 myself,master - 0 0 2 connected 100-109 [100->-a] [5-<-a]\n"
+      "c 10.0.0.3:3@4,,shard-id=x slave a 0 0 1 connected\n"
+      "d 10.0.0.4:4@5 master,fail - 0 0 1 disconnected 16383\n",
+      {{"seed", 9}, {}, {}});
+  std::string text;
+  for (const auto& shard : layout) {
+    text += fmt::format("{} {} {}+{}-{}{}; ", to_string(shard.primary),
+                        fmt::join(shard.node_ids, ""), shard.slots.count(), shard.importing.count(),
+                        shard.migrating.count(), shard.has_failed ? " failed" : "");
+  }
+  EXPECT_EQ(text, "::1:1 ac 101+0-0; seed:9 b 10+1-1; 10.0.0.4:4 d 1+0-0 failed; ");
+  auto other = Layout(layout.rbegin(), layout.rend());
+  EXPECT_TRUE(has_same_slots(layout, other));
+  other[1].migrating.reset();
+  EXPECT_FALSE(has_same_slots(layout, other));
+}
+
+TEST(ImportAof, EveryTruncationEndsAtACompleteCommandOrTransaction) {
+  const Bytes first = "#TS:1\r\n*1\r\n$1\r\nA\r\n";
+  const Bytes rest = "*1\r\n$5\r\nMULTI\r\n*2\r\n$1\r\nB\r\n$2\r\n\r\n\r\n*1\r\n$4\r\nEXEC\r\n";
+  EXPECT_EQ(commands_of(first + rest), "A MULTI B EXEC 66");
+  for (std::size_t size = 0; size < rest.size(); ++size) {
+    for (const auto& zeros : {Bytes(), Bytes(100, '\0')}) {
+      EXPECT_THAT(commands_of(first + rest.substr(0, size) + zeros), testing::EndsWith(" 18"));
+    }
+  }
+}
+
+TEST(ImportAof, DamageIsNotTakenForATruncation) {
+  for (const auto* bad : {"SET k v\r\n", "*1\r\n$2\r\nA\r\n*", "*x\r\n", "*1\n$1\nA\n",
+                          "*1\r\n$99\r\nA\r\n*1\r\n$1\r\nB\r\n"}) {
+    EXPECT_THAT(commands_of(Bytes("*1\r\n$1\r\nA\r\n") + bad),
+                testing::HasSubstr("the command at byte 11 is malformed"));
+  }
+}
+
+TEST(ImportAof, AManifestListsTheBaseFirstAndNoHistory) {
+  EXPECT_THAT(parse_manifest("\xef\xbb\xbf# note\r\nfile old seq 1 type h\r\n\r\n"
+                             "file \"a b\" seq 2 type i startoffset 7\r\ntype b file base seq 2")
+                  .value(),
+              testing::ElementsAre("base", "a b"));
+  for (const auto* bad : {"", "file a seq 1", "file ../a type i", "file a type b\rfile b type i",
+                          "file a type b\nfile b type b"}) {
+    EXPECT_FALSE(parse_manifest(bad)) << bad;
+  }
+}
+
+TEST(ImportLongString, PiecesSkipZerosAndReachTheEnd) {
+  Bytes value(100'000, '\0');
+  value.replace(5000, 3000, 3000, 'x');
+  value[8010] = value[50'000] = 'y';
+  std::string pieces;
+  write_in_pieces("k", value, 2000, [&pieces](Arguments request) {
+    pieces += fmt::format("{}+{} ", request[2], request[3].size());
+  });
+  EXPECT_EQ(pieces, "5000+2000 7000+1011 50000+1 99999+1 ");
 }
 
 TEST(ImportUrl, HasOptionalCredentialsAndPort) {
@@ -79,12 +144,15 @@ TEST(ImportTranslation, NewerCommandsBecomeOnesThatKvorumHas) {
   EXPECT_EQ(translated("XDELEX s KEEPREF IDS 1 1-1"), "XDEL s 1-1");
   EXPECT_EQ(translated("XADD LIMIT KEEPREF MAXLEN = 5 LIMIT 9 1-1 LIMIT 3"),
             "XADD LIMIT MAXLEN = 5 1-1 LIMIT 3");
+  EXPECT_EQ(translated("XADD s IDMP ~ MAXLEN ACKED MAXLEN ~ 3 LIMIT 9 2-0 f v"),
+            "lossy; XADD s ACKED MAXLEN = 3 2-0 f v");
+  EXPECT_EQ(translated("RESTORE-ASKING k 0 x"), "RESTORE k 0 x REPLACE");
   EXPECT_EQ(translated("XTRIM s MINID = 5-0 LIMIT 9"), "XTRIM s MINID = 5-0");
 }
 
 TEST(ImportTranslation, WhatHasNoEquivalentStaysAsItIs) {
   for (const auto* line : {"HSETEX h PXAT x FIELDS 1 f v", "XDELEX s DELREF IDS 1 1-1", "SET k",
-                           "MSETEX 9 a 1", "EXPIRE k 9223372036854775807", "RESTORE k 0 x",
+                           "MSETEX 9 a 1", "EXPIRE k 9223372036854775807", "RESTORE k 0",
                            "XADD s DELREF MAXLEN 1 1-1 f v", "HGETDEL h", "INCR n"}) {
     EXPECT_EQ(translated(line), line);
   }

@@ -3,12 +3,14 @@
 #include <cstdio>
 #include <utility>
 
-#include "app/import/follower.h"
-#include "app/import/partial_source.h"
+#include "app/import/aof_reader.h"
+#include "app/import/loader.h"
+#include "app/import/repair.h"
+#include "app/import/source_files.h"
 #include "app/import/verifier.h"
 #include "app/units.h"
 #include "app/verbs.h"
-#include "base/parse.h"
+#include "base/shown_text.h"
 
 namespace kvorum::app::importer {
 namespace {
@@ -18,7 +20,8 @@ constexpr ByteView kStartOver = "Run the import again with --replace.";
 }  // namespace
 
 int Job::run() {
-  const auto done = run_steps();
+  const auto done =
+      connect().and_then([this] { return options_.follow ? copy_and_follow() : copy(); });
   if (const auto evicted = done && !options_.verify_only ? evicted_keys(*target_) : 0;
       evicted > info_.evicted_keys) {
     console_.omit(counted(evicted - info_.evicted_keys, "key"),
@@ -44,145 +47,174 @@ int Job::run() {
   return console_.omissions() + differences_ == 0 ? kOk : kFailed;
 }
 
-Result<void> Job::run_steps() {
-  const auto with_snapshot = [this](bool with_stream, const auto& use) {
-    return fetch(with_stream).and_then([&](const Snapshot& snapshot) {
-      return check(snapshot).and_then([&](const Contents& found) { return use(snapshot, found); });
-    });
-  };
-  const auto compare = std::bind_front(&Job::verify, this);
-  if (auto connected = connect(); !connected || options_.verify_only) {
-    return connected.and_then([&] { return with_snapshot(false, compare); });
-  }
-  if (!options_.follow) {
-    return with_snapshot(false, [&](const Snapshot& snapshot, const Contents& contents) {
-      return load(snapshot, contents).and_then([&] {
-        return options_.verify ? verify(snapshot, contents) : Result<void>();
-      });
-    });
-  }
-  Contents first;
-  return with_snapshot(true,
-                       [&](const Snapshot& snapshot, const Contents& contents) {
-                         return load(snapshot, first = contents);
-                       })
-      .and_then([&] { return follow(first); })
-      .and_then([&] { return options_.verify ? with_snapshot(false, compare) : Result<void>(); });
-}
-
 Result<void> Job::connect() {
+  if (options_.server) {
+    source_.emplace(*options_.server);
+  }
   return Target::open(options_.target)
       .and_then(
           [this](Target target) { return inspect_target(target_.emplace(std::move(target))); })
       .map([this](TargetInfo info) { info_ = std::move(info); });
 }
 
-Result<Snapshot> Job::fetch(bool with_stream) {
-  if (!options_.server) {
-    return Snapshot::open(options_.path, console_);
-  }
-  return ReplicaLink::open(*options_.server).and_then([&](ReplicaLink link) {
-    auto snapshot = check_has_all_slots(link).and_then(
-        [&] { return link.fetch_snapshot(with_stream, console_); });
-    if (!snapshot || !with_stream) {
-      return snapshot;
+Result<void> Job::copy() {
+  const bool verifies = options_.verify || options_.verify_only;
+  return fetch().and_then([&](const Dataset& dataset) -> Result<void> {
+    if (dataset.summary().commands > 0) {
+      if (verifies) {
+        return fail(ErrorCode::kConfig,
+                    "an append-only file has no final snapshot to verify; import it without that "
+                    "flag, or load it into Redis and verify with that server's URL");
+      }
+      return load(dataset).and_then([&] { return replay(dataset); });
     }
-    return TempFile::create().map([&](TempFile file) {
-      spool_ = std::make_unique<StreamSpool>(std::move(link), std::move(file));
-      return std::move(*snapshot);
-    });
+    if (dataset.summary().is_aof_base && dataset.parts().size() == 1) {
+      console_.print("This is the base of an append-only file. Later writes are not part of it.");
+    }
+    const auto loaded = options_.verify_only ? Result<void>() : load(dataset);
+    return loaded && verifies ? verify(dataset) : loaded;
   });
 }
 
-Result<Job::Contents> Job::check(const Snapshot& snapshot) {
-  // A source that is followed may write to any database later.
-  Contents contents{options_.follow ? Scope{info_.databases, true} : Scope()};
-  const rdb::FileVisitor visitor{
-      .on_key =
-          [&contents](const rdb::Key& key) {
-            ++contents.keys;
-            contents.scope.databases.insert(key.database);
-            return Result<void>();
-          },
-      .on_library = [&contents](ByteView) { contents.scope.functions = true; },
-      .on_property =
-          [&contents](ByteView name, ByteView value) {
-            if (name == "repl-stream-db") {
-              contents.stream_database = parse_number<std::uint64_t>(value).value_or(0);
-            } else if (name == "aof-base") {
-              contents.is_aof_base = value == "1";
-            } else if (name == "redis-ver") {
-              contents.has_relative_ttls =
-                  parse_number<int>(value.substr(0, value.find('.'))).value_or(0) < 7;
-            }
-          }};
-  auto checked =
-      rdb::check_file(snapshot.bytes(), snapshot.read_options(console_, "Checking"), visitor);
-  if (!checked) {
-    return fail(checked.error().code, "{}: {}",
-                options_.server ? "the source's snapshot" : options_.path, checked.error().detail);
-  }
-  if (contents.is_aof_base && (checked = check_has_no_later_writes(options_.path))) {
-    console_.print("This is the base of an append-only file. Later writes are not part of it.");
-  }
-  for (const auto database : contents.scope.databases) {
-    checked = checked.and_then([&] { return info_.check_database(database); });
-  }
-  return checked.map([&contents] { return std::move(contents); });
+Result<void> Job::copy_and_follow() {
+  std::optional<Follower> follower;
+  return download(*source_, true, console_)
+      .and_then([&](Download shards) {
+        return check(std::exchange(shards.parts, {})).and_then([&](const Dataset& dataset) {
+          return load(dataset).map(
+              [&] { follower.emplace(destination(), *source_, std::move(shards), dataset); });
+        });
+      })
+      .and_then([&] { return follow(*follower); })
+      .and_then([&] { return finish_cutover(*follower); });
 }
 
-Result<void> Job::load(const Snapshot& snapshot, const Contents& contents) {
+Result<Dataset> Job::fetch() {
+  auto parts = source_ ? download(*source_, false, console_).map([](Download shards) {
+    return std::move(shards.parts);
+  })
+                       : open_source_files(options_.path, console_);
+  return parts.and_then([this](std::vector<Part>& all) { return check(std::move(all)); });
+}
+
+Result<Dataset> Job::check(std::vector<Part> parts) {
+  return Dataset::check(std::move(parts), console_).and_then([this](Dataset dataset) {
+    return info_.check_scope(dataset.summary().scope).map([&] { return std::move(dataset); });
+  });
+}
+
+// A source that is followed may write to any database later.
+Scope Job::scope_of(const Dataset& dataset) const {
+  return options_.follow ? Scope{info_.databases, true} : dataset.summary().scope;
+}
+
+Result<void> Job::load(const Dataset& dataset) {
   if (options_.replace) {
     state_ = "Nothing was imported, but existing data may have been deleted.";
   }
-  auto empty = options_.replace ? make_empty(*target_, contents.scope)
-                                : check_empty(*target_, contents.scope);
+  auto empty = options_.replace ? make_empty(*target_, scope_of(dataset))
+                                : check_empty(*target_, scope_of(dataset));
   if (!empty) {
     return empty;
   }
-  Loader loader(*target_, info_, console_, options_.follow ? &postponed_ : nullptr);
-  auto loaded = loader.load(snapshot);
+  const auto& summary = dataset.summary();
+  Loader loader(*target_, info_, console_,
+                options_.follow || summary.commands > 0 ? &postponed_ : nullptr);
+  auto loaded = loader.load(dataset);
   const auto& counts = loader.counts();
   if (!loaded) {
     state_ = fmt::format("The target has an incomplete copy, with about {} of {}. {}",
-                         with_commas(counts.keys), counted(contents.keys, "key"), kStartOver);
+                         with_commas(counts.keys), counted(summary.keys, "key"), kStartOver);
     return loaded;
   }
+  if (!dataset.parts()[0].has_snapshot && summary.commands > 0) {
+    return {};
+  }
+  const auto shards = source_ ? dataset.parts().size() : 1;
   print_result(fmt::format(
-      "Imported {}{}{}", counted(counts.keys, "key"),
+      "Imported {}{}{}{}", counted(counts.keys, "key"),
       counts.libraries == 0 ? ""
                             : fmt::format(" and {} function librar{}", counts.libraries,
                                           counts.libraries == 1 ? "y" : "ies"),
+      shards > 1             ? fmt::format(" from {} shards", shards)
+      : summary.commands > 0 ? " from the snapshot"
+                             : "",
       counts.expired == 0 ? "" : fmt::format("; {} had expired", counted(counts.expired, "key"))));
   state_ = "The import has finished, but was not verified.";
   return {};
 }
 
-Result<void> Job::follow(const Contents& contents) {
-  console_.print("Following the source. To cut over, stop its writers and then press Ctrl-C.");
-  Replayer replayer(*target_, info_, console_, postponed_, contents.stream_database);
-  Follower follower(*spool_, replayer, *target_, console_);
-  const auto followed = follower.follow(*options_.server);
-  const auto restored = postponed_.restore(*target_, console_);
-  const auto writes = counted(replayer.writes(), "later write");
-  if (!followed || !restored) {
-    state_ = fmt::format("The target has the snapshot and {}{}, and may lack newer ones{}. {}",
-                         target_->status() ? "" : "up to ", writes,
-                         restored ? "" : "; its keys do not expire", kStartOver);
-    return followed ? restored : followed;
+// The commands of an append-only file.
+Result<void> Job::replay(const Dataset& dataset) {
+  state_ =
+      fmt::format("The target has an incomplete copy, whose keys do not expire. {}", kStartOver);
+  const auto list = [this](const Replayer::Loss& loss) {
+    console_.omit(fmt::format("database {}, command {} {}", loss.database, loss.command,
+                              shown(loss.first_argument)),
+                  loss.reason);
+  };
+  Replayer replayer(destination(), dataset.summary().scope.databases, all_slots(), list);
+  const auto options = dataset.read_options(console_, "Replaying");
+  Result<void> replayed;
+  for (const auto& part : dataset.parts()) {
+    if (replayed && part.commands_offset) {
+      replayer.restart(0);
+      replayed = read_commands(part.file.bytes(), *part.commands_offset, options,
+                               std::bind_front(&Replayer::replay, &replayer))
+                     .map([](std::size_t) {});
+    }
   }
-  if (const auto late = follower.count_late_writes(); late > 0) {
-    console_.omit("at least " + counted(late, "write"), "the source was written after the cutover");
-  }
-  spool_.reset();
-  print_result(fmt::format("Applied {}; the cutover is complete", writes));
-  return {};
+  return target_->drain()
+      .and_then([&] { return replayed; })
+      .and_then([this] { return postponed_.restore(*target_, console_); })
+      .map([&] { print_result(fmt::format("Replayed {}", counted(replayer.writes(), "write"))); });
 }
 
-Result<void> Job::verify(const Snapshot& snapshot, const Contents& contents) {
-  const bool exact_deadlines = !(options_.follow && contents.has_relative_ttls);
+Result<void> Job::follow(Follower& follower) {
+  console_.expect_cutover();
+  console_.print("Following the source. To cut over, stop its writers and then press Ctrl-C.");
+  const auto followed = follower.follow();
+  const auto restored = postponed_.restore(*target_, console_);
+  state_ = fmt::format("The target has the snapshot and {}{}, and may lack newer ones{}. {}",
+                       target_->status() ? "" : "up to ", counted(follower.writes(), "later write"),
+                       restored ? "" : "; its keys do not expire", kStartOver);
+  return followed ? restored : followed;
+}
+
+Result<void> Job::finish_cutover(Follower& follower) {
+  const auto complete = [&] {
+    return follower.count_late_writes().map([&](std::uint64_t late) {
+      if (late > 0) {
+        console_.omit("at least " + counted(late, "write"),
+                      "the source was written after the cutover");
+      }
+      print_result(fmt::format("Applied {}; the cutover is complete",
+                               counted(follower.writes(), "later write")));
+      state_ = "The import has finished, but was not verified.";
+    });
+  };
+  if (!follower.needs_repair()) {
+    return complete().and_then([this] {
+      return options_.verify ? fetch().and_then(std::bind_front(&Job::verify, this))
+                             : Result<void>();
+    });
+  }
+  state_ = fmt::format("Some keys of the target may differ from the source. {}", kStartOver);
+  return fetch().and_then([&](const Dataset& dataset) {
+    console_.forget_omissions();
+    return repair(dataset, *target_, info_, console_)
+        .and_then([&](std::uint64_t keys) {
+          print_result("Compared all keys, and corrected " + with_commas(keys));
+          return complete();
+        })
+        .and_then([&] { return options_.verify ? verify(dataset) : Result<void>(); });
+  });
+}
+
+Result<void> Job::verify(const Dataset& dataset) {
+  const bool exact_deadlines = !(options_.follow && dataset.summary().has_relative_ttls);
   Verifier verifier(*target_, info_, console_, exact_deadlines);
-  return verifier.verify(snapshot, contents.scope).map([&] {
+  return verifier.verify(dataset, scope_of(dataset)).map([&] {
     differences_ = verifier.differences();
     if (differences_ == 0) {
       print_result(fmt::format("Verified {}: no differences", counted(verifier.keys(), "key")));

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "app/import/long_string.h"
 #include "base/shown_text.h"
 #include "kv/number.h"
 #include "kv/storage/field_ttls.h"
@@ -25,16 +26,20 @@ Bytes groups_payload(const std::vector<rdb::Group>& groups) {
 
 }  // namespace
 
-Result<void> Loader::load(const Snapshot& snapshot) {
-  options_ = snapshot.read_options(console_, "Importing");
-  const rdb::FileVisitor visitor{.on_key = [this](const rdb::Key& key) { return load_key(key); },
+Result<void> Loader::load(const Dataset& dataset,
+                          const std::function<bool(const rdb::Key&)>& is_wanted) {
+  const auto on_key = [&](const rdb::Key& key) {
+    return !is_wanted || is_wanted(key) ? load_key(key) : Result<void>();
+  };
+  options_ = dataset.read_options(console_, "Importing");
+  const rdb::FileVisitor visitor{.on_key = on_key,
                                  .on_library = [this](ByteView code) { load_library(code); },
                                  .on_module_data =
                                      [this](ByteView name) {
                                        console_.omit(fmt::format("the data of the module {}", name),
                                                      "kvorum has no modules");
                                      }};
-  const auto read = rdb::read_file(snapshot.bytes(), options_, visitor);
+  const auto read = dataset.read(options_, visitor);
   const auto drained = target_.drain();
   return read ? drained : read;
 }
@@ -70,10 +75,13 @@ Result<void> Loader::load_key(const rdb::Key& key) {
                         : postponed_ != nullptr
                             ? std::to_string(postponed_->postpone(key.database, *key.deadline_ms))
                             : std::to_string(*key.deadline_ms);
-  auto written = kind == rdb::Kind::kString   ? write_string(key, deadline)
+  const bool is_one_command =
+      kind == rdb::Kind::kString && key.info.longest <= info_.max_value_bytes;
+  auto written = is_one_command               ? write_string(key, deadline)
+                 : kind == rdb::Kind::kString ? write_long_string(key)
                  : kind == rdb::Kind::kStream ? write_stream(key)
                                               : write_collection(key);
-  if (kind != rdb::Kind::kString && !deadline.empty()) {
+  if (!is_one_command && !deadline.empty()) {
     send(key, {"PEXPIREAT", key.name, deadline});
   }
   return written.and_then([this] { return target_.status(); });
@@ -94,6 +102,14 @@ Result<void> Loader::write_string(const rdb::Key& key, ByteView deadline) {
   const auto write = [&](const rdb::Item& item) {
     deadline.empty() ? send(key, {"SET", key.name, item.name})
                      : send(key, {"SET", key.name, item.name, "PXAT", deadline});
+  };
+  return rdb::read_value(key.value, options_, {.on_item = write}).map([](const auto&) {});
+}
+
+Result<void> Loader::write_long_string(const rdb::Key& key) {
+  const auto write = [&](const rdb::Item& item) {
+    write_in_pieces(key.name, item.name, info_.max_value_bytes,
+                    [&](Arguments request) { send(key, request); });
   };
   return rdb::read_value(key.value, options_, {.on_item = write}).map([](const auto&) {});
 }

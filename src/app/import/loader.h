@@ -2,11 +2,11 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 
 #include "app/import/batch.h"
+#include "app/import/dataset.h"
 #include "app/import/deadlines.h"
-#include "app/import/snapshot.h"
-#include "app/import/target_info.h"
 
 namespace kvorum::app::importer {
 
@@ -18,18 +18,20 @@ class Loader {
     std::uint64_t libraries = 0;
   };
 
-  // `postponed` is null unless the import follows the source.
+  // `postponed` is null unless commands are replayed afterwards.
   Loader(Target& target, const TargetInfo& info, Console& console, PostponedDeadlines* postponed)
       : target_(target), info_(info), console_(console), postponed_(postponed) {}
 
-  // The snapshot has passed rdb::check_file().
-  Result<void> load(const Snapshot& snapshot);
+  // Writes all libraries, and all keys or those that are wanted.
+  Result<void> load(const Dataset& dataset,
+                    const std::function<bool(const rdb::Key&)>& is_wanted = nullptr);
   const Counts& counts() const { return counts_; }
 
  private:
   void load_library(ByteView code);
   Result<void> load_key(const rdb::Key& key);
   Result<void> write_string(const rdb::Key& key, ByteView deadline);
+  Result<void> write_long_string(const rdb::Key& key);
   Result<void> write_collection(const rdb::Key& key);
   void write_field_with_ttl(const rdb::Key& key, const rdb::Item& field);
   Result<void> write_stream(const rdb::Key& key);

@@ -4,30 +4,40 @@
 #include <array>
 #include <utility>
 
+#include "app/import/long_string.h"
 #include "app/import/translation.h"
 #include "base/ascii.h"
 #include "base/parse.h"
-#include "base/shown_text.h"
 
 namespace kvorum::app::importer {
-namespace {
-
-// The argument after the option DB of COPY; empty if it has none.
-ByteView copy_database(Arguments command) {
-  for (std::size_t i = 3; i + 1 < command.size(); ++i) {
-    if (same_word(command[i], "DB")) {
-      return command[i + 1];
-    }
-  }
-  return {};
-}
-
-}  // namespace
 
 bool changes_data(Arguments command) {
   constexpr std::array<ByteView, 9> kOthers = {"PING",    "REPLCONF", "SELECT", "MULTI",  "EXEC",
                                                "PUBLISH", "SPUBLISH", "SCRIPT", "PFCOUNT"};
   return std::ranges::none_of(kOthers, [&](ByteView name) { return same_word(command[0], name); });
+}
+
+std::optional<std::uint64_t> selected_database(Arguments command) {
+  if (!same_word(command[0], "SELECT") || command.size() != 2) {
+    return std::nullopt;
+  }
+  return parse_number<std::uint64_t>(command[1]).value_or(UINT64_MAX);
+}
+
+std::optional<std::uint64_t> other_database(Arguments command) {
+  std::size_t position = same_word(command[0], "MOVE") && command.size() >= 3 ? 2 : 0;
+  for (std::size_t i = 3; same_word(command[0], "COPY") && i + 1 < command.size(); ++i) {
+    position = same_word(command[i], "DB") ? i + 1 : position;
+  }
+  if (position == 0) {
+    return std::nullopt;
+  }
+  return parse_number<std::uint64_t>(command[position]).value_or(UINT64_MAX);
+}
+
+void Replayer::restart(std::uint64_t database) {
+  database_ = database;
+  transaction_.reset();
 }
 
 Result<void> Replayer::replay(Arguments command) {
@@ -48,64 +58,85 @@ Result<void> Replayer::replay(Arguments command) {
   return {};
 }
 
-Target::OnReply Replayer::list_if_refused(Arguments command) {
-  return [this, database = database_, name = Bytes(command[0]),
-          first = Bytes(command.size() > 1 ? command[1] : "")](const wire::Reply& reply) {
+Replayer::Loss Replayer::loss_of(Arguments command, std::string reason) const {
+  return {database_, upper(command[0]), Bytes(command.size() > 1 ? command[1] : ""),
+          std::move(reason)};
+}
+
+Target::OnReply Replayer::report_if_refused(Arguments command) {
+  return [this, loss = loss_of(command, "")](const wire::Reply& reply) mutable {
     if (reply.is_error()) {
-      console_.omit(fmt::format("database {}, command {} {}", database, upper(name), shown(first)),
-                    reply.text);
+      loss.reason = reply.text;
+      on_loss_(loss);
     }
   };
 }
 
 Result<void> Replayer::execute(Arguments command) {
-  if (same_word(command[0], "SELECT") && command.size() == 2) {
-    database_ = parse_number<std::uint64_t>(command[1]).value_or(UINT64_MAX);
-  }
+  database_ = selected_database(command).value_or(database_);
   if (!changes_data(command)) {
     return {};
   }
-  if (auto exists = info_.check_database(database_); !exists) {
+  if (auto exists = to_.info.check_database(database_); !exists) {
     return exists;
   }
   ++writes_;
-  target_.select(database_);
-  if (same_word(command[0], "MOVE") && command.size() == 3) {
-    return copy_to_database(command, command[1], command[2]);
+  if (same_word(command[0], "FLUSHALL")) {
+    return make_empty(to_.target, {databases_}, slots_);
   }
-  if (same_word(command[0], "COPY") && !copy_database(command).empty()) {
-    return copy_to_database(command, command[2], copy_database(command));
+  if (same_word(command[0], "FLUSHDB")) {
+    return make_empty(to_.target, {std::set{database_}}, slots_);
   }
-  translate(command, {target_.now_ms(),
+  to_.target.select(database_);
+  if (const auto database = other_database(command)) {
+    return copy_to_database(command, *database);
+  }
+  translate(command, {to_.target.now_ms(),
                       [this](std::int64_t deadline, bool of_field) {
-                        return of_field ? postponed_.postpone_field(database_, deadline)
-                                        : postponed_.postpone(database_, deadline);
+                        return of_field ? to_.postponed.postpone_field(database_, deadline)
+                                        : to_.postponed.postpone(database_, deadline);
                       },
-                      [&](Arguments request) { target_.send(request, list_if_refused(command)); }});
-  return target_.status();
+                      [&](Arguments request) { send(request, command); },
+                      [&](ByteView data) {
+                        on_loss_(loss_of(command, fmt::format("it is applied without {}", data)));
+                      }});
+  return to_.target.status();
+}
+
+void Replayer::send(Arguments request, Arguments command) {
+  const auto emit = [&](Arguments part) { to_.target.send(part, report_if_refused(command)); };
+  const auto size = request.size() >= 3 && same_word(request[0], "SET") ? request[2].size() : 0;
+  if (size <= to_.info.max_value_bytes || size > to_.info.max_string_bytes) {
+    return emit(request);
+  }
+  std::vector<ByteView> empty(request.begin(), request.end());
+  empty[2] = "";
+  emit(empty);
+  write_in_pieces(request[1], request[2], to_.info.max_value_bytes, emit);
 }
 
 // MOVE and COPY, which kvorum has only within a database.
-Result<void> Replayer::copy_to_database(Arguments command, ByteView new_name, ByteView database) {
-  const auto number = parse_number<std::uint64_t>(database).value_or(UINT64_MAX);
+Result<void> Replayer::copy_to_database(Arguments command, std::uint64_t database) {
+  auto& target = to_.target;
+  const bool moves = same_word(command[0], "MOVE");
   wire::Reply payload;
   std::int64_t deadline_ms = 0;
-  target_.send({"DUMP", command[1]}, [&](const wire::Reply& reply) { payload = reply; });
-  target_.send({"PEXPIRETIME", command[1]}, [&](const wire::Reply& reply) {
+  target.send({"DUMP", command[1]}, [&](const wire::Reply& reply) { payload = reply; });
+  target.send({"PEXPIRETIME", command[1]}, [&](const wire::Reply& reply) {
     deadline_ms = std::max<std::int64_t>(reply.integer, 0);
   });
-  return target_.drain().and_then([&] { return info_.check_database(number); }).map([&] {
+  return target.drain().and_then([&] { return to_.info.check_database(database); }).map([&] {
     if (payload.type != wire::Reply::Type::kBulk) {
-      return list_if_refused(command)(payload);
+      return report_if_refused(command)(payload);
     }
-    if (same_word(command[0], "MOVE")) {
-      target_.send({"DEL", command[1]}, list_if_refused(command));
+    if (moves) {
+      target.send({"DEL", command[1]}, report_if_refused(command));
     }
-    postponed_.include(number);
-    target_.select(number);
-    target_.send(
-        {"RESTORE", new_name, std::to_string(deadline_ms), payload.text, "REPLACE", "ABSTTL"},
-        list_if_refused(command));
+    to_.postponed.include(database);
+    target.select(database);
+    target.send({"RESTORE", command[moves ? 1 : 2], std::to_string(deadline_ms), payload.text,
+                 "REPLACE", "ABSTTL"},
+                report_if_refused(command));
   });
 }
 

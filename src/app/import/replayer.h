@@ -1,8 +1,10 @@
-// Executes the commands of a replication stream on the target.
+// Executes the commands of a replication stream or an append-only file on the target.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "app/import/console.h"
@@ -13,33 +15,60 @@ namespace kvorum::app::importer {
 
 // False for the commands that a replica needs only for its connection, its cache or its clients.
 bool changes_data(Arguments command);
+// The argument of SELECT.
+std::optional<std::uint64_t> selected_database(Arguments command);
+// The database that MOVE or COPY ... DB writes to.
+std::optional<std::uint64_t> other_database(Arguments command);
+
+// What replaying writes to.
+struct Destination {
+  Target& target;
+  const TargetInfo& info;
+  Console& console;
+  PostponedDeadlines& postponed;
+};
 
 class Replayer {
  public:
-  Replayer(Target& target, const TargetInfo& info, Console& console, PostponedDeadlines& postponed,
-           std::uint64_t database)
-      : target_(target),
-        info_(info),
-        console_(console),
-        postponed_(postponed),
-        database_(database) {}
+  // A command that the target has refused, or has applied only in part.
+  struct Loss {
+    std::uint64_t database = 0;
+    std::string command;
+    Bytes first_argument;
+    std::string reason;
+  };
+  using OnLoss = std::function<void(const Loss&)>;
 
-  // Commands that the target refuses are listed, and are not errors. A transaction is sent once it
-  // is complete, as separate commands: it may span databases.
+  // FLUSHALL and FLUSHDB delete only the keys of these databases and slots.
+  Replayer(const Destination& destination, std::set<std::uint64_t> databases, const Slots& slots,
+           OnLoss on_loss)
+      : to_(destination),
+        databases_(std::move(databases)),
+        slots_(slots),
+        on_loss_(std::move(on_loss)) {}
+
+  // A loss is not an error. A transaction is sent once it is complete, as separate commands: it may
+  // span databases. The replayer must stay in place until the target is drained.
   Result<void> replay(Arguments command);
+  // Begins another stream or file, and drops an incomplete transaction.
+  void restart(std::uint64_t database);
+
   bool in_transaction() const { return transaction_.has_value(); }
+  std::uint64_t database() const { return database_; }
   std::uint64_t writes() const { return writes_; }
 
  private:
   Result<void> execute(Arguments command);
-  Result<void> copy_to_database(Arguments command, ByteView new_name, ByteView database);
-  Target::OnReply list_if_refused(Arguments command);
+  void send(Arguments request, Arguments command);
+  Result<void> copy_to_database(Arguments command, std::uint64_t database);
+  Loss loss_of(Arguments command, std::string reason) const;
+  Target::OnReply report_if_refused(Arguments command);
 
-  Target& target_;
-  const TargetInfo& info_;
-  Console& console_;
-  PostponedDeadlines& postponed_;
-  std::uint64_t database_;
+  Destination to_;
+  std::set<std::uint64_t> databases_;
+  Slots slots_;
+  OnLoss on_loss_;
+  std::uint64_t database_ = 0;
   std::optional<std::vector<std::vector<Bytes>>> transaction_;
   std::uint64_t writes_ = 0;
 };

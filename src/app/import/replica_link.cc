@@ -20,7 +20,7 @@ constexpr std::size_t kMaxSyncLineBytes = 4096;
 
 }  // namespace
 
-Result<std::uint64_t> current_offset(const SourceServer& server) {
+Result<Position> current_position(const SourceServer& server) {
   auto link = ReplicaLink::open(server);
   const auto info = link.and_then([](ReplicaLink& open) {
     return open.ask({"INFO", "replication"});
@@ -28,11 +28,11 @@ Result<std::uint64_t> current_offset(const SourceServer& server) {
   if (!info) {
     return tl::unexpected(info.error());
   }
-  const auto offset = status::decode_info(info->text).master_repl_offset;
-  if (!offset) {
+  const auto fields = status::decode_info(info->text);
+  if (!fields.master_repl_offset) {
     return link->refusal("INFO", info->is_error() ? info->text : "it has no replication offset");
   }
-  return *offset;
+  return Position{fields.master_replid.value_or(""), *fields.master_repl_offset};
 }
 
 Result<ReplicaLink> ReplicaLink::open(const SourceServer& server) {
@@ -67,8 +67,8 @@ tl::unexpected<Error> ReplicaLink::refusal(ByteView command, ByteView error) con
       error.starts_with("NOAUTH") ? " Put the password in the URL, or in KVORUM_SOURCE_PASSWORD."
       : command == "PSYNC"        ? ". If it allows no replicas, import an RDB file instead."
                                   : "";
-  return fail(ErrorCode::kIo, "the source {} refused {}: {}{}", to_string(connection_.endpoint()),
-              command, error, hint);
+  return fail(ErrorCode::kRefused, "the source {} refused {}: {}{}", address(), command, error,
+              hint);
 }
 
 Result<void> ReplicaLink::log_in(const client::Login& login) {
@@ -94,7 +94,8 @@ Result<ByteView> ReplicaLink::receive() {
   if (!bytes->empty()) {
     heard_at_ = Clock::now();
   } else if (Clock::now() - heard_at_ > kSourceSilenceTimeout) {
-    return fail(ErrorCode::kIo, "the source has sent nothing for {} s", kSourceSilenceTimeout / 1s);
+    return fail(ErrorCode::kIo, "the source {} has sent nothing for {} s", address(),
+                kSourceSilenceTimeout / 1s);
   }
   return bytes;
 }
@@ -103,15 +104,13 @@ Result<void> ReplicaLink::acknowledge(std::uint64_t offset) {
   return send({"REPLCONF", "ACK", std::to_string(offset)});
 }
 
-Result<void> ReplicaLink::receive_more(Console& console) {
+Result<void> ReplicaLink::receive_more() {
   auto earlier = std::exchange(unread_, {});
-  return console.check_interrupted()
-      .and_then([this] { return receive(); })
-      .map([&](ByteView bytes) { unread_ = std::move(earlier.append(bytes)); });
+  return receive().map([&](ByteView bytes) { unread_ = std::move(earlier.append(bytes)); });
 }
 
 // While it prepares the snapshot, the server sends empty lines.
-Result<Bytes> ReplicaLink::read_line(Console& console) {
+Result<Bytes> ReplicaLink::read_line(const OnProgress& on_progress) {
   while (true) {
     unread_.erase(0, unread_.find_first_not_of('\n'));
     if (const auto end = unread_.find("\r\n"); end != Bytes::npos) {
@@ -122,48 +121,64 @@ Result<Bytes> ReplicaLink::read_line(Console& console) {
     if (unread_.size() > kMaxSyncLineBytes) {
       return fail(ErrorCode::kIo, "the source does not speak Redis' replication protocol");
     }
-    console.progress("Waiting for the snapshot:", 0, 0);
-    if (const auto received = receive_more(console); !received) {
+    if (const auto received = on_progress(0, 0).and_then([this] { return receive_more(); });
+        !received) {
       return tl::unexpected(received.error());
     }
   }
 }
 
-Result<void> ReplicaLink::request_sync(bool with_stream, Console& console) {
-  // Servers refuse the options that they lack, which is harmless. Valkey sends its own RDB version
-  // only to a replica that names a release.
-  const auto line = ask({"REPLCONF", "capa", "eof", "capa", "psync2"})
-                        .and_then([&](const auto&) {
-                          return ask({"REPLCONF", "version", "9.0.0"});
-                        })
-                        .and_then([&](const auto&) {
-                          return ask({"REPLCONF", "rdb-only", with_stream ? "0" : "1"});
-                        })
-                        .and_then([&](const auto&) {
-                          return send({"PSYNC", "?", "-1"});
-                        })
-                        .and_then([&] { return read_line(console); });
-  if (!line) {
-    return tl::unexpected(line.error());
+// Returns the reply to PSYNC. Servers refuse the options that they lack, which is harmless. Valkey
+// sends its own RDB version only to a replica that names a release.
+Result<Bytes> ReplicaLink::request_sync(bool with_stream, ByteView id, ByteView offset,
+                                        const OnProgress& on_progress) {
+  return ask({"REPLCONF", "capa", "eof", "capa", "psync2"})
+      .and_then([&](const auto&) {
+        return ask({"REPLCONF", "version", "9.0.0"});
+      })
+      .and_then([&](const auto&) {
+        return ask({"REPLCONF", "rdb-only", with_stream ? "0" : "1"});
+      })
+      .and_then([&](const auto&) {
+        return send({"PSYNC", id, offset});
+      })
+      .and_then([&] { return read_line(on_progress); });
+}
+
+// "+FULLRESYNC id offset"
+Result<Snapshot> ReplicaLink::accept_full_sync(ByteView reply, const OnProgress& on_progress) {
+  constexpr ByteView kFullSync = "+FULLRESYNC ";
+  const auto space = reply.rfind(' ');
+  const auto offset = parse_number<std::uint64_t>(reply.substr(space + 1));
+  if (!reply.starts_with(kFullSync) || space <= kFullSync.size() || !offset) {
+    return refusal("PSYNC", reply.substr(reply.starts_with('-') ? 1 : 0));
   }
-  const auto offset = parse_number<std::uint64_t>(ByteView(*line).substr(line->rfind(' ') + 1));
-  if (!line->starts_with("+FULLRESYNC ") || !offset) {
-    return refusal("PSYNC", ByteView(*line).substr(line->starts_with('-') ? 1 : 0));
-  }
-  snapshot_offset_ = *offset;
-  return {};
+  start_ = {std::string(reply.substr(kFullSync.size(), space - kFullSync.size())), *offset};
+  return receive_snapshot("PSYNC", on_progress);
 }
 
 // The header has the size, or the delimiter that follows the snapshot.
-Result<void> ReplicaLink::download(ByteView header, TempFile& file, Console& console) {
-  const auto delimiter = header.starts_with("$EOF:") ? header.substr(5) : ByteView();
-  const auto size =
-      header.starts_with('$') ? parse_number<std::uint64_t>(header.substr(1)) : std::nullopt;
-  if (!size && delimiter.size() != rdb::kDelimiterBytes) {
-    return refusal("PSYNC", header);
-  }
+Result<Snapshot> ReplicaLink::receive_snapshot(ByteView command, const OnProgress& on_progress) {
+  return read_line(on_progress).and_then([&](ByteView header) -> Result<Snapshot> {
+    const auto delimiter = header.starts_with("$EOF:") ? header.substr(5) : ByteView();
+    const auto size =
+        header.starts_with('$') ? parse_number<std::uint64_t>(header.substr(1)) : std::nullopt;
+    if (!size && delimiter.size() != rdb::kDelimiterBytes) {
+      return refusal(command, header.substr(header.starts_with('-') ? 1 : 0));
+    }
+    return TempFile::create().and_then([&](TempFile file) {
+      return download(delimiter, size.value_or(0), file, on_progress).and_then([&file] {
+        return Snapshot::map(file.descriptor());
+      });
+    });
+  });
+}
+
+// Reads up to the delimiter, or that size if there is none.
+Result<void> ReplicaLink::download(ByteView delimiter, std::uint64_t size, TempFile& file,
+                                   const OnProgress& on_progress) {
   for (std::uint64_t done = 0;;) {
-    const auto end = size ? *size - done : unread_.find(delimiter);
+    const auto end = delimiter.empty() ? size - done : unread_.find(delimiter);
     const bool complete = end <= unread_.size();
     const auto count = complete ? end : unread_.size() - std::min(unread_.size(), delimiter.size());
     if (auto written = file.append(ByteView(unread_).substr(0, count)); !written) {
@@ -173,21 +188,44 @@ Result<void> ReplicaLink::download(ByteView header, TempFile& file, Console& con
     if (complete) {
       return {};
     }
-    console.progress("Downloading", done += count, size.value_or(0));
-    if (const auto received = receive_more(console); !received) {
+    done += count;
+    if (const auto received = on_progress(done, size).and_then([this] { return receive_more(); });
+        !received) {
       return fail(ErrorCode::kIo, "{}, after {} of the snapshot", received.error().detail,
                   size_text(done));
     }
   }
 }
 
-Result<Snapshot> ReplicaLink::fetch_snapshot(bool with_stream, Console& console) {
-  return TempFile::create().and_then([&](TempFile file) {
-    return request_sync(with_stream, console)
-        .and_then([&] { return read_line(console); })
-        .and_then([&](const Bytes& header) { return download(header, file, console); })
-        .and_then([&] { return Snapshot::map(file.descriptor()); });
+Result<Snapshot> ReplicaLink::fetch_snapshot(bool with_stream, const OnProgress& on_progress) {
+  return request_sync(with_stream, "?", "-1", on_progress).and_then([&](const Bytes& reply) {
+    return accept_full_sync(reply, on_progress);
   });
+}
+
+// After a failover, the new primary replies "+CONTINUE id" with its own ID.
+Result<std::optional<Snapshot>> ReplicaLink::resume(const Position& position,
+                                                    const OnProgress& on_progress) {
+  constexpr ByteView kContinue = "+CONTINUE";
+  return request_sync(true, position.id, std::to_string(position.offset + 1), on_progress)
+      .and_then([&](const Bytes& reply) -> Result<std::optional<Snapshot>> {
+        if (!reply.starts_with(kContinue)) {
+          return accept_full_sync(reply, on_progress).map([](Snapshot snapshot) {
+            return std::optional(std::move(snapshot));
+          });
+        }
+        start_ = {reply == kContinue ? position.id : reply.substr(kContinue.size() + 1),
+                  position.offset};
+        return std::nullopt;
+      });
+}
+
+Result<Snapshot> ReplicaLink::fetch_export(const OnProgress& on_progress) {
+  return ask({"REPLCONF", "rdb-only", "1"})
+      .and_then([this](const wire::Reply& reply) {
+        return reply.is_error() ? refusal("REPLCONF", reply.text) : send({"SYNC"});
+      })
+      .and_then([&] { return receive_snapshot("SYNC", on_progress); });
 }
 
 }  // namespace kvorum::app::importer

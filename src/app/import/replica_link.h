@@ -3,52 +3,71 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <initializer_list>
+#include <optional>
 
-#include "app/import/console.h"
 #include "app/import/snapshot.h"
 #include "app/import/source_url.h"
 #include "app/import/temp_file.h"
 
 namespace kvorum::app::importer {
 
-// The position in its replication stream up to which the server has executed writes.
-Result<std::uint64_t> current_offset(const SourceServer& server);
+// A place in a replication stream. The ID changes with a failover or a restart.
+struct Position {
+  std::string id;
+  std::uint64_t offset = 0;
+};
+
+// The position up to which the server has executed writes.
+Result<Position> current_position(const SourceServer& server);
 
 class ReplicaLink {
  public:
+  // Called during a download. A total of 0 is unknown. An error ends the download.
+  using OnProgress = std::function<Result<void>(std::uint64_t done, std::uint64_t total)>;
+
   static Result<ReplicaLink> open(const SourceServer& server);
+  explicit ReplicaLink(client::Connection connection) : connection_(std::move(connection)) {}
 
   // An ordinary command, before the synchronization.
   Result<wire::Reply> ask(std::initializer_list<ByteView> request);
-  // Requests a full synchronization, and downloads the snapshot.
-  Result<Snapshot> fetch_snapshot(bool with_stream, Console& console);
+  // The error kRefused, for an error reply.
+  tl::unexpected<Error> refusal(ByteView command, ByteView error) const;
 
-  // After that: the snapshot's position in the replication stream.
-  std::uint64_t snapshot_offset() const { return snapshot_offset_; }
+  // Requests a full synchronization, and downloads the snapshot.
+  Result<Snapshot> fetch_snapshot(bool with_stream, const OnProgress& on_progress);
+  // Requests the stream after that position. Returns a new snapshot if the server no longer has it.
+  Result<std::optional<Snapshot>> resume(const Position& position, const OnProgress& on_progress);
+  // Downloads the RDB file of a kvorum node, which has no stream.
+  Result<Snapshot> fetch_export(const OnProgress& on_progress);
+
+  // After the synchronization: where the stream begins.
+  const Position& start() const { return start_; }
   // The next bytes from the server, valid until the next call. Empty after a short wait.
   Result<ByteView> receive();
   Result<void> acknowledge(std::uint64_t offset);
+  std::string address() const { return to_string(connection_.endpoint()); }
 
  private:
-  friend Result<std::uint64_t> current_offset(const SourceServer& server);
   using Clock = std::chrono::steady_clock;
-
-  explicit ReplicaLink(client::Connection connection) : connection_(std::move(connection)) {}
 
   Result<void> send(std::initializer_list<ByteView> request);
   Result<void> log_in(const client::Login& login);
-  tl::unexpected<Error> refusal(ByteView command, ByteView error) const;
-  Result<void> receive_more(Console& console);
-  Result<Bytes> read_line(Console& console);
-  Result<void> request_sync(bool with_stream, Console& console);
-  Result<void> download(ByteView header, TempFile& file, Console& console);
+  Result<void> receive_more();
+  Result<Bytes> read_line(const OnProgress& on_progress);
+  Result<Bytes> request_sync(bool with_stream, ByteView id, ByteView offset,
+                             const OnProgress& on_progress);
+  Result<Snapshot> accept_full_sync(ByteView reply, const OnProgress& on_progress);
+  Result<Snapshot> receive_snapshot(ByteView command, const OnProgress& on_progress);
+  Result<void> download(ByteView delimiter, std::uint64_t size, TempFile& file,
+                        const OnProgress& on_progress);
 
   client::Connection connection_;
   Bytes unread_;
   Bytes returned_;
   Clock::time_point heard_at_ = Clock::now();
-  std::uint64_t snapshot_offset_ = 0;
+  Position start_;
 };
 
 }  // namespace kvorum::app::importer

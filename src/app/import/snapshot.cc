@@ -4,32 +4,68 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <zlib.h>
 
 #include <cerrno>
 #include <cstring>
+#include <functional>
+#include <memory>
 
 #include "app/import/temp_file.h"
 
 namespace kvorum::app::importer {
 namespace {
 
-Result<Snapshot> copy_pipe(int file, const std::string& path, Console& console) {
-  auto copy = TempFile::create();
-  Result<void> copied = copy.map([](const TempFile&) {});
-  Bytes buffer(rdb::Input::kProgressBytes, '\0');
-  for (std::uint64_t total = 0; copied;) {
-    const auto count = ::read(file, buffer.data(), buffer.size());
-    if (count == 0) {
-      return Snapshot::map(copy->descriptor());
-    }
-    if (count < 0 && errno != EINTR) {
-      return fail(ErrorCode::kConfig, "{}: {}", path, std::strerror(errno));
-    }
-    const auto bytes = ByteView(buffer).substr(0, count < 0 ? 0 : static_cast<std::size_t>(count));
-    console.progress("Reading", total += bytes.size(), 0);
-    copied = console.check_interrupted().and_then([&] { return copy->append(bytes); });
+constexpr int kMaxGzipLayers = 3;  // a download may compress a compressed file again
+
+tl::unexpected<Error> input_error(const std::string& path) {
+  return fail(ErrorCode::kConfig, "{}: {}", path, std::strerror(errno));
+}
+
+// zlib decompresses gzip data, and passes other data on unchanged.
+Result<void> copy_decompressed(int file, TempFile& copy, const std::string& path,
+                               Console& console) {
+  const std::unique_ptr<gzFile_s, int (*)(gzFile)> input(::gzdopen(::dup(file), "rb"), ::gzclose);
+  if (!input) {
+    return input_error(path);
   }
-  return tl::unexpected(copied.error());
+  Bytes buffer(rdb::Input::kProgressBytes, '\0');
+  for (std::uint64_t total = 0;;) {
+    const int count = ::gzread(input.get(), buffer.data(), static_cast<unsigned>(buffer.size()));
+    int status = Z_OK;
+    ::gzerror(input.get(), &status);
+    if (auto running = console.check_interrupted(); !running) {
+      return running;
+    }
+    if (status == Z_ERRNO) {
+      return input_error(path);
+    }
+    if (status != Z_OK) {
+      return fail(ErrorCode::kCorrupt, "{}: the gzip data is {}", path,
+                  status == Z_BUF_ERROR ? "truncated" : "damaged");
+    }
+    const auto bytes = ByteView(buffer).substr(0, static_cast<std::size_t>(count));
+    if (auto written = copy.append(bytes); !written || bytes.empty()) {
+      return written;
+    }
+    console.progress("Reading", total += bytes.size(), 0);
+  }
+}
+
+Result<Snapshot> map_decompressed(int file, const std::string& path, int layers, Console& console) {
+  struct stat status {};
+  if (::fstat(file, &status) == 0 && S_ISREG(status.st_mode)) {
+    auto mapped = Snapshot::map(file);
+    if (!mapped || !mapped->bytes().starts_with("\x1f\x8b") || layers == 0) {
+      return mapped;
+    }
+    ::lseek(file, 0, SEEK_SET);
+  }
+  return TempFile::create().and_then([&](TempFile copy) {
+    return copy_decompressed(file, copy, path, console).and_then([&] {
+      return map_decompressed(copy.descriptor(), path, layers - 1, console);
+    });
+  });
 }
 
 }  // namespace
@@ -37,12 +73,9 @@ Result<Snapshot> copy_pipe(int file, const std::string& path, Console& console) 
 Result<Snapshot> Snapshot::open(const std::string& path, Console& console) {
   const int file = path == "-" ? ::dup(STDIN_FILENO) : ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (file < 0) {
-    return fail(ErrorCode::kConfig, "{}: {}", path, std::strerror(errno));
+    return input_error(path);
   }
-  struct stat status {};
-  auto snapshot = ::fstat(file, &status) == 0 && S_ISREG(status.st_mode)
-                      ? map(file)
-                      : copy_pipe(file, path, console);
+  auto snapshot = map_decompressed(file, path, kMaxGzipLayers, console);
   ::close(file);
   return snapshot;
 }
@@ -66,12 +99,22 @@ Snapshot::~Snapshot() {
   }
 }
 
-rdb::ReadOptions Snapshot::read_options(Console& console, ByteView phase) const {
-  return {.on_progress = [whole = bytes_, &console, phase](ByteView rest) {
-    ::madvise(const_cast<char*>(whole.data()), whole.size(), MADV_DONTNEED);
-    console.progress(phase, static_cast<std::uint64_t>(rest.data() - whole.data()), whole.size());
+rdb::ReadOptions read_options(std::vector<ByteView> snapshots, Console& console, ByteView phase) {
+  auto on_progress = [files = std::move(snapshots), &console, phase](ByteView rest) {
+    const std::less_equal<> in_order;
+    std::uint64_t done = 0;
+    std::uint64_t total = 0;
+    for (const auto file : files) {
+      if (in_order(file.data(), rest.data()) && in_order(rest.data(), file.data() + file.size())) {
+        ::madvise(const_cast<char*>(file.data()), file.size(), MADV_DONTNEED);
+        done = total + static_cast<std::uint64_t>(rest.data() - file.data());
+      }
+      total += file.size();
+    }
+    console.progress(phase, done, total);
     return console.check_interrupted();
-  }};
+  };
+  return {.on_progress = std::move(on_progress), .accepts_obsolete = true};
 }
 
 }  // namespace kvorum::app::importer

@@ -1,9 +1,10 @@
-// An RDB file that the import reads several times. It is mapped, and pages that were read are given
-// back, so that its size does not determine the memory use.
+// An RDB file or append-only file that the import reads several times. It is mapped, and pages that
+// were read are given back, so that its size does not determine the memory use.
 #pragma once
 
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "app/import/console.h"
 #include "rdb/input.h"
@@ -12,7 +13,7 @@ namespace kvorum::app::importer {
 
 class Snapshot {
  public:
-  // "-" is standard input. That, or a pipe, is copied to a temporary file.
+  // "-" is standard input. A pipe, or the content of a gzip file, is copied to a temporary file.
   static Result<Snapshot> open(const std::string& path, Console& console);
   // The descriptor may be closed afterwards.
   static Result<Snapshot> map(int file);
@@ -20,13 +21,15 @@ class Snapshot {
   ~Snapshot();
 
   ByteView bytes() const { return bytes_; }
-  // Options that show the progress under that literal, and stop the reader at a signal.
-  rdb::ReadOptions read_options(Console& console, ByteView phase) const;
 
  private:
   explicit Snapshot(ByteView bytes) : bytes_(bytes) {}
 
   ByteView bytes_;
 };
+
+// Options for reading these snapshots in order. They show the progress under that literal, and stop
+// the reader at a signal.
+rdb::ReadOptions read_options(std::vector<ByteView> snapshots, Console& console, ByteView phase);
 
 }  // namespace kvorum::app::importer

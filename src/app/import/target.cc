@@ -19,8 +19,8 @@ constexpr std::size_t kBatchBytes = std::size_t{256} << 10;
 constexpr std::size_t kBatchesInFlight = 4;
 
 bool concerns_only_its_command(ByteView error) {
-  constexpr std::array<ByteView, 6> kCodes = {"ERR",     "WRONGTYPE", "CROSSSLOT",
-                                              "BUSYKEY", "NOGROUP",   "BUSYGROUP"};
+  constexpr std::array<ByteView, 8> kCodes = {"ERR",     "WRONGTYPE", "CROSSSLOT", "BUSYKEY",
+                                              "NOGROUP", "BUSYGROUP", "NOSCRIPT",  "INVALIDOBJ"};
   return std::ranges::count(kCodes, error.substr(0, error.find(' '))) > 0;
 }
 

@@ -1,5 +1,7 @@
 #include "app/import/target_info.h"
 
+#include <algorithm>
+
 #include "app/import/console.h"
 #include "base/parse.h"
 #include "model/keyspace.h"
@@ -10,18 +12,21 @@ namespace kvorum::app::importer {
 namespace {
 
 constexpr std::uint32_t kImportSince = 6;
+constexpr std::uint32_t kLongStringsSince = 7;
+constexpr std::uint64_t kLongestRedisString = std::uint64_t{512} << 20;
 
-Result<void> check_cluster_version(Target& target) {
+Result<std::uint32_t> read_cluster_version(Target& target) {
   const auto reply = target.call({"KV.STATUS"});
   if (!target.status()) {
-    return target.status();
+    return tl::unexpected(target.status().error());
   }
-  if (!reply || status::decode_status(reply->text).node.cluster_version < kImportSince) {
+  const std::uint32_t version = reply ? status::decode_status(reply->text).node.cluster_version : 0;
+  if (version < kImportSince) {
     return fail(ErrorCode::kConfig,
                 "the target must be a running kvorum cluster whose nodes all have version 0.3.0 or "
                 "later");
   }
-  return {};
+  return version;
 }
 
 Result<std::set<std::uint64_t>> list_databases(Target& target) {
@@ -65,6 +70,14 @@ Result<void> TargetInfo::check_database(std::uint64_t database) const {
                               : fmt::format("; create it with KV.KEYSPACE CREATE db{}", database));
 }
 
+Result<void> TargetInfo::check_scope(const Scope& scope) const {
+  Result<void> checked;
+  for (const auto database : scope.databases) {
+    checked = checked.and_then([&] { return check_database(database); });
+  }
+  return checked;
+}
+
 std::string TargetInfo::obstacle(const rdb::Key& key) const {
   if (key.info.kind == rdb::Kind::kForeign) {
     return "kvorum does not support " + key.info.unsupported;
@@ -72,7 +85,8 @@ std::string TargetInfo::obstacle(const rdb::Key& key) const {
   if (const auto limit = node::Limits().key_bytes; key.name.size() > limit) {
     return fmt::format("the key has {} bytes, and the limit is {}", key.name.size(), limit);
   }
-  if (key.info.longest > max_value_bytes) {
+  if (key.info.longest >
+      (key.info.kind == rdb::Kind::kString ? max_string_bytes : max_value_bytes)) {
     return fmt::format("it has a string of {} bytes, and proto-max-bulk-len is {}",
                        key.info.longest, max_value_bytes);
   }
@@ -86,13 +100,15 @@ std::uint64_t evicted_keys(Target& target) {
 
 Result<TargetInfo> inspect_target(Target& target) {
   constexpr ByteView kLimit = "proto-max-bulk-len";
-  return check_cluster_version(target)
-      .and_then([&] { return list_databases(target); })
+  const auto version = read_cluster_version(target);
+  return version.and_then([&](std::uint32_t) { return list_databases(target); })
       .and_then([&](const std::set<std::uint64_t>& databases) {
         return target.call({"CONFIG", "GET", kLimit}).map([&](const wire::Reply& reply) {
-          return TargetInfo{databases,
-                            parse_number<std::uint64_t>(field_of(reply, kLimit).text).value_or(0),
-                            evicted_keys(target)};
+          const auto limit = parse_number<std::uint64_t>(field_of(reply, kLimit).text).value_or(0);
+          return TargetInfo{
+              databases, limit,
+              std::max(limit, *version >= kLongStringsSince ? kLongestRedisString : 0),
+              evicted_keys(target)};
         });
       });
 }
@@ -117,15 +133,46 @@ Result<void> check_empty(Target& target, const Scope& scope) {
   });
 }
 
-Result<void> make_empty(Target& target, const Scope& scope) {
-  for (const auto database : scope.databases) {
-    target.select(database);
-    if (const auto flushed = target.call({"FLUSHDB"}); !flushed) {
-      return tl::unexpected(flushed.error());
+Result<void> make_empty(Target& target, const Scope& scope, const Slots& slots) {
+  Result<void> emptied;
+  if (slots.all()) {
+    for (const auto database : scope.databases) {
+      target.select(database);
+      emptied = emptied.and_then([&] { return target.call({"FLUSHDB"}).map([](const auto&) {}); });
     }
+  } else {
+    emptied = delete_keys(target, scope.databases,
+                          [&slots](std::uint64_t, ByteView key) { return has_key(slots, key); });
   }
-  return scope.functions ? target.call({"FUNCTION", "FLUSH"}).map([](const auto&) {})
-                         : Result<void>();
+  return emptied && scope.functions ? target.call({"FUNCTION", "FLUSH"}).map([](const auto&) {})
+                                    : emptied;
+}
+
+Result<void> delete_keys(Target& target, const std::set<std::uint64_t>& databases,
+                         const std::function<bool(std::uint64_t database, ByteView key)>& matches) {
+  Result<void> deleted;
+  const auto on_reply = [&deleted](const wire::Reply& reply) {
+    if (reply.is_error()) {
+      deleted = fail(ErrorCode::kIo, "the target refused DEL: {}", reply.text);
+    }
+  };
+  for (const auto database : databases) {
+    target.select(database);
+    Bytes cursor = "0";
+    do {
+      const auto page = target.call({"SCAN", cursor, "COUNT", "4096"});
+      if (!page) {
+        return tl::unexpected(page.error());
+      }
+      cursor = page->elements.at(0).text;
+      for (const auto& key : page->elements.at(1).elements) {
+        if (matches(database, key.text)) {
+          target.send({"DEL", key.text}, on_reply);
+        }
+      }
+    } while (cursor != "0");
+  }
+  return target.drain().and_then([&deleted] { return deleted; });
 }
 
 }  // namespace kvorum::app::importer

@@ -52,8 +52,11 @@ class Translator {
   }
 
   bool restore() {
-    if (args_.size() < 4 || args_[2] == "0") {
+    if (args_.size() < 4) {
       return false;
+    }
+    if (args_[2] == "0") {
+      return emit({"RESTORE", args_[1], "0", args_[3], "REPLACE"});
     }
     const bool absolute = std::ranges::any_of(
         args_.subspan(4), [](ByteView option) { return same_word(option, "ABSTTL"); });
@@ -66,11 +69,20 @@ class Translator {
     std::vector<ByteView> kept;
     std::size_t i = 0;
     for (; i < args_.size(); ++i) {
-      if (i >= 2 && same_word(args_[i], "LIMIT")) {
+      if (i < 2 || is_any_of(args_[i], {"NOMKSTREAM", "DELREF", "ACKED"})) {
+        kept.push_back(args_[i]);
+      } else if (is_any_of(args_[i], {"MAXLEN", "MINID"}) && i + 1 < args_.size()) {
+        kept.push_back(args_[i]);
+        if (is_any_of(args_[i + 1], {"=", "~"}) && i + 2 < args_.size()) {
+          kept.emplace_back("=");
+          ++i;
+        }
+        kept.push_back(args_[++i]);
+      } else if (is_any_of(args_[i], {"IDMP", "IDMPAUTO"})) {
+        i += same_word(args_[i], "IDMP") ? 2 : 1;
+        to_.on_dropped("the IDs of idempotent stream producers");
+      } else if (same_word(args_[i], "LIMIT")) {
         ++i;
-      } else if (i < 2 || is_any_of(args_[i], {"NOMKSTREAM", "MAXLEN", "MINID"}) ||
-                 is_any_of(args_[i - 1], {"MAXLEN", "MINID", "=", "~"})) {
-        kept.push_back(i >= 2 && args_[i] == "~" ? "=" : args_[i]);
       } else if (!same_word(args_[i], "KEEPREF")) {
         break;
       }

@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "app/import/long_string.h"
 #include "base/checksum.h"
 #include "base/shown_text.h"
 #include "kv/commands/hll.h"
@@ -61,7 +62,7 @@ auto is_count(std::uint64_t count) {
 }
 
 // The commands that count a collection's elements, and that read some of them.
-std::pair<ByteView, ByteView> read_commands(rdb::Kind kind) {
+std::pair<ByteView, ByteView> commands_to_read(rdb::Kind kind) {
   switch (kind) {
     case rdb::Kind::kList:
       return {"LLEN", "LRANGE"};
@@ -76,14 +77,14 @@ std::pair<ByteView, ByteView> read_commands(rdb::Kind kind) {
 
 }  // namespace
 
-Result<void> Verifier::verify(const Snapshot& snapshot, const Scope& scope) {
-  options_ = snapshot.read_options(console_, "Verifying");
+Result<void> Verifier::verify(const Dataset& dataset, const Scope& scope) {
+  options_ = dataset.read_options(console_, "Verifying");
   std::vector<Bytes> codes;
   const rdb::FileVisitor visitor{
       .on_key = [this](const rdb::Key& key) { return check_key(key); },
       .on_library = [&codes](ByteView code) { codes.emplace_back(code); }};
   return count_keys(scope)
-      .and_then([&] { return rdb::read_file(snapshot.bytes(), options_, visitor); })
+      .and_then([&] { return dataset.read(options_, visitor); })
       .and_then([&] {
         check_libraries(codes);
         return target_.drain();
@@ -112,7 +113,7 @@ Result<void> Verifier::count_keys(const Scope& scope) {
 }
 
 void Verifier::report(const std::string& difference) {
-  if (++differences_ <= kMaxListed) {
+  if (++differences_ <= kMaxListed && !on_difference_) {
     console_.print("difference: " + difference);
   }
 }
@@ -135,8 +136,13 @@ void Verifier::expect(const rdb::Key& key, Arguments request, const char* proble
   target_.read(request, [this, problem, matches = std::move(matches), number = current_,
                          database = key.database, name = Bytes(key.name),
                          deadline = key.deadline_ms](const wire::Reply& reply) {
-    if (!matches(reply) && !(deadline && *deadline <= target_.now_ms() + kExpiryMarginMs) &&
-        std::exchange(last_reported_, number) != number) {
+    if (matches(reply)) {
+      return;
+    }
+    if (on_difference_) {
+      on_difference_(database, name);
+    } else if (!(deadline && *deadline <= target_.now_ms() + kExpiryMarginMs) &&
+               std::exchange(last_reported_, number) != number) {
       report(fmt::format("{}: {}", key_text(database, name), problem));
     }
   });
@@ -146,11 +152,18 @@ Result<void> Verifier::check_key(const rdb::Key& key) {
   const auto kind = key.info.kind;
   const bool is_empty =
       key.info.elements == 0 && kind != rdb::Kind::kStream && kind != rdb::Kind::kForeign;
-  if (is_empty || (key.deadline_ms && *key.deadline_ms < counted_at_ms_ - kExpiryMarginMs)) {
+  const bool is_absent =
+      is_empty || (key.deadline_ms && *key.deadline_ms < counted_at_ms_ - kExpiryMarginMs);
+  const auto obstacle = info_.obstacle(key);
+  if (on_difference_ && (is_absent || !obstacle.empty() || !key.info.unsupported.empty())) {
+    on_difference_(key.database, key.name);
+    return {};
+  }
+  if (is_absent) {
     return {};
   }
   ++current_;
-  if (const auto obstacle = info_.obstacle(key); !obstacle.empty()) {
+  if (!obstacle.empty()) {
     report(fmt::format("{}: {}", key_text(key.database, key.name), obstacle));
     return {};
   }
@@ -180,6 +193,9 @@ void Verifier::check_deadline(const rdb::Key& key) {
 // The same HyperLogLog can be different strings: kvorum makes a sparse one dense when it changes.
 Result<void> Verifier::check_string(const rdb::Key& key) {
   const auto check = [&](const rdb::Item& item) {
+    if (item.name.size() > info_.max_value_bytes) {
+      return check_long_string(key, item.name);
+    }
     Expected expected;
     expected.add(item.name);
     const bool is_sketch = item.name.starts_with(kv::kSketchMagic) && !expected.is_full();
@@ -191,9 +207,21 @@ Result<void> Verifier::check_string(const rdb::Key& key) {
   return rdb::read_value(key.value, options_, {.on_item = check}).map([](const auto&) {});
 }
 
+void Verifier::check_long_string(const rdb::Key& key, ByteView value) {
+  expect(key, words("STRLEN", key.name), kOtherValue, is_count(value.size()));
+  for (std::size_t begin = 0; begin < value.size(); begin += kStringPieceBytes) {
+    Expected expected;
+    expected.add(value.substr(begin, kStringPieceBytes));
+    expect(key,
+           words("GETRANGE", key.name, std::to_string(begin),
+                 std::to_string(begin + kStringPieceBytes - 1)),
+           kOtherValue, expected.take());
+  }
+}
+
 Result<void> Verifier::check_collection(const rdb::Key& key) {
   const auto kind = key.info.kind;
-  const auto commands = read_commands(kind);
+  const auto commands = commands_to_read(kind);
   expect(key, words(commands.first, key.name), "the type or the number of elements differs",
          is_count(key.info.elements));
   Batch names;

@@ -7,8 +7,7 @@
 #include <vector>
 
 #include "app/import/batch.h"
-#include "app/import/snapshot.h"
-#include "app/import/target_info.h"
+#include "app/import/dataset.h"
 
 namespace kvorum::app::importer {
 
@@ -16,12 +15,20 @@ class Verifier {
  public:
   static constexpr std::uint64_t kMaxListed = 100;
 
-  // Without `exact_deadlines`, it compares only whether a key has a TTL.
-  Verifier(Target& target, const TargetInfo& info, Console& console, bool exact_deadlines)
-      : target_(target), info_(info), console_(console), exact_deadlines_(exact_deadlines) {}
+  // Gets each key that differs or has expired, possibly several times. Nothing is listed then.
+  using OnDifference = std::function<void(std::uint64_t database, ByteView key)>;
 
-  // The snapshot has passed rdb::check_file(). The databases of the scope may have no other keys.
-  Result<void> verify(const Snapshot& snapshot, const Scope& scope);
+  // Without `exact_deadlines`, it compares only whether a key has a TTL.
+  Verifier(Target& target, const TargetInfo& info, Console& console, bool exact_deadlines,
+           OnDifference on_difference = nullptr)
+      : target_(target),
+        info_(info),
+        console_(console),
+        exact_deadlines_(exact_deadlines),
+        on_difference_(std::move(on_difference)) {}
+
+  // The databases of the scope may have no other keys.
+  Result<void> verify(const Dataset& dataset, const Scope& scope);
   std::uint64_t keys() const { return current_; }
   std::uint64_t differences() const { return differences_; }
 
@@ -33,6 +40,7 @@ class Verifier {
   Result<void> check_key(const rdb::Key& key);
   void check_deadline(const rdb::Key& key);
   Result<void> check_string(const rdb::Key& key);
+  void check_long_string(const rdb::Key& key, ByteView value);
   Result<void> check_collection(const rdb::Key& key);
   Result<void> check_hash_with_ttls(const rdb::Key& key);
   Result<void> check_stream(const rdb::Key& key);
@@ -45,6 +53,7 @@ class Verifier {
   const TargetInfo& info_;
   Console& console_;
   bool exact_deadlines_;
+  OnDifference on_difference_;
   rdb::ReadOptions options_;
   std::int64_t counted_at_ms_ = 0;
   std::map<std::uint64_t, std::int64_t> surplus_;  // by database: keys that the snapshot lacks

@@ -47,6 +47,7 @@ struct RemoteInfo {
   std::optional<std::uint64_t> peer_messages_sent;
   std::optional<std::uint64_t> peer_bytes_sent;
   std::optional<std::uint64_t> disk_syncs;
+  std::optional<std::string> master_replid;
   std::optional<std::uint64_t> master_repl_offset;
   std::optional<Decimal> used_cpu_sys;
   std::optional<Decimal> used_cpu_user;
@@ -60,6 +61,7 @@ struct RemoteInfo {
     field("peer_messages_sent", self.peer_messages_sent);
     field("peer_bytes_sent", self.peer_bytes_sent);
     field("disk_syncs", self.disk_syncs);
+    field("master_replid", self.master_replid);
     field("master_repl_offset", self.master_repl_offset);
     field("used_cpu_sys", self.used_cpu_sys);
     field("used_cpu_user", self.used_cpu_user);

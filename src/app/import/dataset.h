@@ -1,0 +1,61 @@
+// All data of a source: one snapshot, one for each shard of a Redis Cluster, or the files of an
+// append-only directory.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <unordered_set>
+#include <vector>
+
+#include "app/import/slots.h"
+#include "app/import/snapshot.h"
+#include "app/import/target_info.h"
+
+namespace kvorum::app::importer {
+
+struct Part {
+  Snapshot file;
+  std::string name;  // for messages
+  bool has_snapshot = true;
+  // A shard may hold keys of other slots, which its clients do not see.
+  Slots slots = all_slots();
+  Slots importing = {};  // of other shards, whose keys are being moved here
+
+  // These are set by Dataset::check().
+  std::optional<std::size_t> commands_offset = {};  // where the commands of an AOF begin
+  std::uint64_t stream_database = 0;                // the one that the replication stream starts in
+};
+
+class Dataset {
+ public:
+  struct Summary {
+    Scope scope;
+    std::uint64_t keys = 0;          // in the snapshots
+    std::uint64_t commands = 0;      // the writes that follow them
+    bool has_relative_ttls = false;  // in the replication stream
+    bool is_aof_base = false;
+  };
+
+  // Reads all parts once, and fails if one is damaged.
+  static Result<Dataset> check(std::vector<Part> parts, Console& console);
+
+  const std::vector<Part>& parts() const { return parts_; }
+  const Summary& summary() const { return summary_; }
+
+  rdb::ReadOptions read_options(Console& console, ByteView phase) const;
+  // Reports each key and library of the snapshots once.
+  Result<void> read(const rdb::ReadOptions& options, const rdb::FileVisitor& visitor) const;
+
+ private:
+  explicit Dataset(std::vector<Part> parts) : parts_(std::move(parts)) {}
+
+  Result<void> check_snapshot(Part& part, const rdb::ReadOptions& options);
+  Result<void> check_commands(const Part& part, const rdb::ReadOptions& options, Console& console);
+  bool is_current(const Part& part, const rdb::Key& key) const;
+
+  std::vector<Part> parts_;
+  Summary summary_;
+  std::unordered_set<std::uint64_t> moved_keys_;  // that an importing shard has
+};
+
+}  // namespace kvorum::app::importer

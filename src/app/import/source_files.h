@@ -1,0 +1,18 @@
+// Opens the files that a path stands for.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "app/import/dataset.h"
+
+namespace kvorum::app::importer {
+
+// The names of the base file and the incremental files of an append-only directory, in order.
+Result<std::vector<std::string>> parse_manifest(ByteView text);
+
+// The path is an RDB file, an append-only file, a manifest, or a directory with a manifest. Fails
+// for a single file of an append-only directory: importing it would look complete.
+Result<std::vector<Part>> open_source_files(const std::string& path, Console& console);
+
+}  // namespace kvorum::app::importer
