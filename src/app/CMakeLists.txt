@@ -24,7 +24,7 @@ kvorum_library(app
           backup/backup.cc backup/backup_input.cc backup/output_file.cc backup/restore.cc
           backup/restore_target.cc server/data_directory.cc
           import/aof_reader.cc import/console.cc import/dataset.cc import/deadlines.cc
-          import/download.cc import/follower.cc import/import.cc import/job.cc
+          import/download.cc import/export.cc import/follower.cc import/import.cc import/job.cc
           import/loader.cc import/long_string.cc import/repair.cc import/replayer.cc
           import/replica_link.cc import/snapshot.cc import/source_cluster.cc import/source_files.cc
           import/source_url.cc import/stream_spool.cc import/target.cc import/target_info.cc

@@ -71,6 +71,7 @@ int run(int argc, char** argv) {
   add_backup_verb(app, exit_code);
   add_restore_verb(app, exit_code);
   add_import_verb(app, exit_code);
+  add_export_verb(app, exit_code);
   add_run_verb(app, exit_code);
   add_check_verb(app, exit_code);
   add_sim_verb(app, exit_code);

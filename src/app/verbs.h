@@ -26,6 +26,7 @@ void add_recover_verb(CLI::App& app, int& exit_code);
 void add_backup_verb(CLI::App& app, int& exit_code);
 void add_restore_verb(CLI::App& app, int& exit_code);
 void add_import_verb(CLI::App& app, int& exit_code);
+void add_export_verb(CLI::App& app, int& exit_code);
 void add_cli_verb(CLI::App& app, int& exit_code);
 void add_sim_verb(CLI::App& app, int& exit_code);
 void add_check_verb(CLI::App& app, int& exit_code);

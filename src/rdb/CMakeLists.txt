@@ -2,7 +2,7 @@ find_package(liblzf REQUIRED)
 
 kvorum_library(rdb
   SOURCES cells.cc file_reader.cc input.cc payload.cc stream_reader.cc stream_writer.cc
-          value_reader.cc writer.cc
+          valkey_writer.cc value_reader.cc writer.cc
   DEPS base
   LIBS liblzf::liblzf
   TESTS rdb_test.cc)

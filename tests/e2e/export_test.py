@@ -1,10 +1,11 @@
-"""The way back to Redis: DUMP, RESTORE and redis-cli --rdb."""
+"""The way back to Redis: DUMP, RESTORE, redis-cli --rdb and kvorum export."""
 
 import os
+import pathlib
 import subprocess
 import unittest
 
-from harness import ClusterTest, RespError, encode, wait_for
+from harness import ClusterTest, RespError, encode, run, wait_for
 from redis_source import LIBRARY, Redis, differences, fill, send_all
 
 
@@ -63,6 +64,29 @@ class Export(ClusterTest):
             with self.assertRaisesRegex(RespError, "already taking a backup"):
                 self.cluster.ask(2, "KV.BACKUP", "START")
         wait_for(lambda: self.cluster.ask(2, "KV.BACKUP", "START"), "the export to be cancelled")
+
+    def test_export_writes_field_ttls_for_redis_or_valkey(self):
+        file = pathlib.Path(self.cluster.dir) / "export.rdb"
+        port = ("-p", self.cluster.port(2))
+        fill(self.kvorum)
+        self.kvorum.ask("FUNCTION", "LOAD", LIBRARY)
+        self.assertIn("Exported 40 keys", run("export", file, "--for", "valkey", *port).stderr)
+        self.assertEqual(differences(Redis(self, snapshot=file).client, self.kvorum), [])
+
+        send_all(self.kvorum, [("HSET", "ttl", "f", "v", "g", "w"),
+                               ("HPEXPIREAT", "ttl", 1 << 45, "FIELDS", 1, "f")])
+        for server, signature, record in (("redis", b"REDIS", b"\x18\3ttl"),
+                                          ("valkey", b"VALKEY080", b"\x16\3ttl\2")):
+            run("export", file, "--for", server, *port)
+            self.assertTrue(file.read_bytes().startswith(signature))
+            self.assertIn(record, file.read_bytes())
+            self.assertIn("41 keys: no differences",
+                          run("import", file, "--verify-only", *port).stdout)
+        self.assertIn(b"\1f\1v" + (1 << 45).to_bytes(8, "little"), file.read_bytes())
+        self.assertIn(b"\1g\1w" + b"\xff" * 8, file.read_bytes())
+        if "valkey_version" in Redis(self).ask("INFO", "server"):
+            self.assertEqual(differences(Redis(self, snapshot=file).client, self.kvorum), [])
+        self.assertEqual(run("export", file / "below", *port, check=False).returncode, 2)
 
 
 if __name__ == "__main__":

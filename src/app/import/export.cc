@@ -1,0 +1,97 @@
+// kvorum export
+#include <CLI/CLI.hpp>
+#include <memory>
+
+#include "app/backup/output_file.h"
+#include "app/import/replica_link.h"
+#include "app/trust.h"
+#include "app/verbs.h"
+#include "rdb/valkey_writer.h"
+
+namespace kvorum::app {
+namespace {
+
+constexpr Duration kExportConnectTimeout = 10s;
+
+struct ExportFlags {
+  std::string out;
+  std::string server = "redis";
+  client::Endpoint endpoint;
+  std::string config;
+};
+
+Result<importer::Snapshot> fetch_export(const client::Endpoint& endpoint,
+                                        importer::Console& console) {
+  return client::Connection::open(endpoint, kExportConnectTimeout)
+      .and_then([&console](client::Connection connection) {
+        return importer::ReplicaLink(std::move(connection))
+            .fetch_export([&console](std::uint64_t done, std::uint64_t total) {
+              console.progress("Downloading", done, total);
+              return console.check_interrupted();
+            });
+      });
+}
+
+// Returns the number of keys. A file without field TTLs suits both servers as it is.
+Result<std::uint64_t> write_export(ByteView export_bytes, bool for_valkey, OutputFile& file,
+                                   importer::Console& console) {
+  std::uint64_t keys = 0;
+  bool has_field_ttls = false;
+  const auto note = [&](const rdb::Key& key) {
+    ++keys;
+    has_field_ttls = has_field_ttls || key.info.has_field_ttls;
+    return Result<void>();
+  };
+  const auto write = [&file](ByteView bytes) { return file.write(bytes); };
+  const auto options = importer::read_options({export_bytes}, console, "Writing");
+  auto written = rdb::check_file(
+      export_bytes, importer::read_options({export_bytes}, console, "Checking"), {.on_key = note});
+  if (written && for_valkey && has_field_ttls) {
+    written = rdb::write_for_valkey(export_bytes, options, write);
+  } else {
+    for (rdb::Input input(export_bytes, options); written && !input.rest().empty();) {
+      const auto piece = input.take(std::min(input.rest().size(), rdb::Input::kProgressBytes));
+      written = input.ok() ? write(piece) : tl::unexpected(input.error());
+    }
+  }
+  return written.and_then([&file] { return file.commit(); }).map([&keys] { return keys; });
+}
+
+int run_export(const ExportFlags& flags) {
+  OutputFile file;
+  const auto opened = trust_cluster(flags.config).and_then([&] { return file.open(flags.out); });
+  importer::Console console;
+  const auto keys =
+      opened.and_then([&] { return fetch_export(flags.endpoint, console); })
+          .and_then([&](const importer::Snapshot& snapshot) {
+            return write_export(snapshot.bytes(), flags.server == "valkey", file, console);
+          });
+  console.clear();
+  if (!keys) {
+    return complain(keys.error().code == ErrorCode::kConfig ? kBadInput : kFailed,
+                    "nothing was exported: " + keys.error().detail);
+  }
+  console.print("Exported " + importer::counted(*keys, "key"));
+  return kOk;
+}
+
+}  // namespace
+
+void add_export_verb(CLI::App& app, int& exit_code) {
+  const auto flags = std::make_shared<ExportFlags>();
+  auto* verb = app.add_subcommand("export", "Write an RDB file for Redis or Valkey");
+  verb->set_help_flag("--help", "Print this help message and exit");  // -h is the host
+  verb->add_option("FILE", flags->out, "The file to write; - is standard output")->required();
+  verb->add_option("--for", flags->server, "The server that will load the file")
+      ->check(CLI::IsMember({"redis", "valkey"}))
+      ->capture_default_str();
+  verb->add_option("-h,--host", flags->endpoint.host, "The address of any node")
+      ->capture_default_str();
+  verb->add_option("-p,--port", flags->endpoint.port, "Its port for Redis clients")
+      ->check(CLI::Range(1, 65535))
+      ->capture_default_str();
+  verb->add_option("--config", flags->config, "A cluster.toml whose TLS certificates to use");
+  verb->callback([flags, &exit_code] { exit_code = run_export(*flags); });
+}
+
+}  // namespace kvorum::app
