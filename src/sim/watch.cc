@@ -244,13 +244,14 @@ void Watch::check_leader(const Server& server, PartitionId id, Term term) {
   ++elections_;
   const auto& log = logs_[{server.id(), id}];
   for (auto index = log.base.next(); index.value() <= group.decided.size(); index = index.next()) {
-    const auto decided = group.decided[index.value() - 1].term;
-    if (decided < term && (!log.holds(index) || log.at(index) != decided)) {
+    // Late votes can elect a leader after the leader of a later term has committed more.
+    const auto& decided = group.decided[index.value() - 1];
+    if (decided.committed_in < term && (!log.holds(index) || log.at(index) != decided.term)) {
       return fail_("leader completeness",
                    fmt::format("node {} leads partition {} in term {} without entry {}, which was "
                                "committed in term {}",
                                server.id().value(), id.value(), term.value(), index.value(),
-                               decided.value()));
+                               decided.committed_in.value()));
     }
   }
 }
@@ -298,7 +299,7 @@ void Watch::decide(const Server& server, PartitionId id, Index index, Term term)
                  fmt::format("node {} commits entry {} of partition {} after {}",
                              server.id().value(), index.value(), id.value(), decided.size()));
   }
-  decided.push_back({term, now_});
+  decided.push_back({term, now_, server.node().group(id)->term()});
   ++committed_;
   const auto holds = [&](NodeId voter) {
     const auto& other = *servers_.at(voter);

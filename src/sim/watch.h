@@ -74,6 +74,7 @@ class Watch {
   struct Decided {
     Term term;
     Instant at = {};
+    Term committed_in = {};    // later than `term` if another leader committed the entry
     std::uint64_t digest = 0;  // of the state behind it, once somebody was seen there
     bool has_digest = false;
     WallMs log_time = {};
