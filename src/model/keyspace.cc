@@ -69,7 +69,6 @@ bool take_disks(ByteView words, std::map<NodeId, Incarnation>& disks) {
 std::optional<Keyspace> decode_keyspace(ByteView line) {
   const auto number = [&] { return parse_number<std::uint32_t>(take_until(line, ' ')); };
   const auto count = [&](std::uint8_t& into) {
-    reason = fmt::format("a count is from 1 to {}", Keyspace::kMaxReplicas);
     return take<std::uint8_t>(parse_number<std::uint8_t>(take_until(line, ' ')), 1,
                               Keyspace::kMaxReplicas, into);
   };
@@ -170,6 +169,7 @@ bool take_word(ByteView word, Keyspace& keyspace, std::string& reason) {
   const auto name = word.substr(0, equals);
   const auto value = equals == ByteView::npos ? ByteView() : word.substr(equals + 1);
   const auto count = [&](std::uint8_t& into) {
+    reason = fmt::format("a count is from 1 to {}", Keyspace::kMaxReplicas);
     return take<std::uint8_t>(parse_number<std::uint8_t>(value), 1, Keyspace::kMaxReplicas, into);
   };
   if (name == "partitions") {
