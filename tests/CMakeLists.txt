@@ -16,6 +16,7 @@ list(APPEND everyday certificates resources alerts)
 list(APPEND everyday io_threads)
 list(APPEND everyday advise)
 list(APPEND more diagram lessons)
+list(APPEND more large_writes)
 
 add_library(glibc_malloc MODULE e2e/glibc_malloc.cc)  # for e2e/clock
 add_library(disk_quota MODULE e2e/disk_quota.cc)  # for e2e/resources

@@ -69,6 +69,22 @@ void make_room(Items& items, std::size_t more = 1) {
   items.swap(larger);
 }
 
+// A long value is copied in steps, and so is a long string that has to grow for it.
+inline void append(Bytes& out, ByteView bytes) {
+  make_room(out, bytes.size());
+  if (bytes.size() > kCopyStepBytes && out.capacity() - out.size() < bytes.size()) {
+    out.reserve(out.size() + bytes.size() + kCopyStepBytes);  // also for what follows it
+  }
+  in_steps(bytes, [&out](ByteView piece) { out += piece; });
+}
+
+inline Bytes copy(ByteView bytes) {
+  Bytes out;
+  out.reserve(bytes.size());
+  in_steps(bytes, [&out](ByteView piece) { out += piece; });
+  return out;
+}
+
 template <class Items>
 void push_back(Items& items, typename Items::value_type item) {
   charge_bytes(sizeof item);

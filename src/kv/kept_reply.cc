@@ -88,12 +88,27 @@ bool replay_all(ByteView recorded, ReplyWriter& reply) {
   return true;
 }
 
+bool replay_all_in_steps(ByteView recorded, ReplyWriter& reply) {
+  Reader reader(recorded);
+  for (auto charged = recorded.size(); !reader.done();) {
+    if (!replay_one(reader, reply)) {
+      return false;
+    }
+    if (charged - reader.rest().size() > work::kCopyStepBytes) {
+      charged = reader.rest().size();
+      work::charge_bytes(2 * work::kCopyStepBytes);
+    }
+  }
+  return true;
+}
+
 }  // namespace
 
 void ReplyRecorder::tagged(char tag, ByteView bytes) {
   work::make_room(out_, bytes.size() + kRecordMarginBytes);
   out_.push_back(tag);
-  put_bytes(out_, bytes);
+  put_varint(out_, bytes.size());
+  work::append(out_, bytes);
 }
 
 void ReplyRecorder::integer(std::int64_t value) {
@@ -163,6 +178,11 @@ ByteView replay_some(ByteView recorded, std::size_t bytes, ReplyWriter& reply) {
     CHECK(replay_one(reader, reply), "it was recorded or checked here");
   }
   return reader.rest();
+}
+
+bool replay_in_steps(ByteView recorded, ReplyWriter& reply) {
+  NoReply nobody;
+  return replay_all_in_steps(recorded, nobody) && replay_all_in_steps(recorded, reply);
 }
 
 bool replay(ByteView recorded, ReplyWriter& reply) {

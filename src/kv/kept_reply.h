@@ -44,6 +44,8 @@ inline bool is_nil(ByteView recorded) { return recorded == "_" || recorded == "0
 
 // Says it again. False: malformed bytes, found before anything was said.
 bool replay(ByteView recorded, ReplyWriter& reply);
+// The same for a writer that outlasts a suspension: a long reply yields (base/work.h).
+bool replay_in_steps(ByteView recorded, ReplyWriter& reply);
 // The same of what this process has just recorded: in one pass.
 void replay_own(ByteView recorded, ReplyWriter& reply);
 // Replays the first elements, about `bytes` of them, and returns the rest.

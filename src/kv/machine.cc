@@ -50,6 +50,12 @@ void Machine::apply(const Entry& entry, Observer& observer) {
   }
 }
 
+void Machine::pass_over(const Entry& entry) {
+  CHECK_EQ(entry.index, state_->applied.next());
+  state_->applied = entry.index;
+  state_->term = entry.term;
+}
+
 void Machine::set_listener(KeyListener* listener) { state_->table.set_listener(listener); }
 
 void Machine::State::move_log_time(WallMs stamp) {
@@ -300,14 +306,14 @@ void Machine::State::once(const Command& command, Place place, const RunInner& r
   }
   if (const auto kept = client->replies.find(seq);
       kept != client->replies.end() && !KVORUM_MUTANT(kSkipDedup)) {
-    CHECK(replay(kept->second, place.reply));
+    CHECK(replay_in_steps(kept->second, place.reply));
     return;
   }
   if (client->replies.size() >= options.once_window || client->bytes >= options.once_bytes) {
     return place.reply.error({ErrorCode::kBusy, {}});
   }
   auto kept = run_inner(inner);
-  CHECK(replay(kept, place.reply));
+  CHECK(replay_in_steps(kept, place.reply));
   inner.op == Op::kRefuse&& known_refusal ? client->keep_refusal(seq, kept, place.version)
                                           : client->keep(seq, std::move(kept));
 }

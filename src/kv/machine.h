@@ -148,6 +148,8 @@ class Machine {
   // byte for byte. A window full of unanswered replies: kUnknown (kBusy before cluster version 7),
   // applies nothing. Clients are opened by kOpenClient.
   void apply(const Entry& entry, Observer& observer);
+  // Moves only index and term to the entry at applied() + 1: a part of a series.
+  void pass_over(const Entry& entry);
   void set_listener(KeyListener* listener);
   // Adopts command_memory_bytes and script_memory_bytes, which can change while a node runs.
   void set_memory_limits(const Options& options);

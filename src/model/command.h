@@ -259,6 +259,9 @@ struct RunHead {
   std::uint32_t version = 0;
 };
 inline constexpr std::size_t kRunHeadBytes = 24;
+// Of one transaction, or of a script's effects and reply, whatever the memory limit is. It leaves
+// room in RunHead::bytes for the other commands of a run.
+inline constexpr std::size_t kMaxCommandBytes = std::size_t{3} << 30;
 
 void encode(const RunHead& head, Bytes& out);
 std::optional<RunHead> decode_run_head(Reader& reader);

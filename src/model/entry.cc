@@ -35,7 +35,7 @@ Entry decode_entry(Reader& reader) {
   if (!reader.ok()) {
     return entry;
   }
-  if (type > static_cast<std::uint8_t>(EntryType::kRows) || checksum(payload) != sum) {
+  if (type > static_cast<std::uint8_t>(EntryType::kPart) || checksum(payload) != sum) {
     reader.take(reader.rest().size() + 1);  // fails the reader
     return entry;
   }

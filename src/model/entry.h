@@ -18,6 +18,7 @@ enum class EntryType : std::uint8_t {
   kCommands = 1,  // payload: runs of commands (model/command.h)
   kConfig = 2,    // payload: raft::encode(Config)
   kRows = 3,      // of a leaderless partition's log, on disk alone: node/leaderless/journal.h
+  kPart = 4,      // of a payload of commands that spans several entries: node/ordered/series.h
 };
 
 // One turn's batch of a partition. `payload` is encoded once, where the commands came in; log,

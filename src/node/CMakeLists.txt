@@ -43,7 +43,7 @@ kvorum_library(node
           ordered/proposer.cc ordered/quarantine.cc ordered/raft_group.cc ordered/read.cc
           ordered/read_index.cc ordered/repair_command.cc ordered/repair_source.cc
           ordered/repair_target.cc ordered/snapshot_receiver.cc ordered/voter_recovery.cc
-          ordered/scan_scheduler.cc ordered/transfer_queue.cc
+          ordered/scan_scheduler.cc ordered/series.cc ordered/transfer_queue.cc
           ordered/watches.cc ordered/write.cc ordered/write_replies.cc
           cluster/limit_settings.cc ordered/progress.cc ordered/script_timer.cc
           cluster/client_memory_setting.cc cluster/settings.cc cluster/value_limit.cc
@@ -91,6 +91,7 @@ kvorum_library(node
         leaderless/journal_test.cc leaderless/leaderless_module_test.cc leaderless/slots_test.cc
         ordered/catch_up_test.cc ordered/integrity_parts_test.cc ordered/partition_test.cc
         ordered/evaluation_parts_test.cc tests/evaluation_test.cc tests/long_scripts_test.cc
+        ordered/series_test.cc tests/large_writes_test.cc
         ordered/transfer_queue_test.cc tests/pacing_test.cc tests/policy_test.cc
         tests/checkpoint_test.cc tests/script_limits_test.cc
         pubsub/pubsub_parts_test.cc tests/subscription_test.cc tests/command_table_test.cc

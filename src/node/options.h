@@ -72,6 +72,8 @@ struct Options {
   // A checkpoint of this size bypasses the log's write. A smaller one delays that write no more
   // than an ingestion would.
   std::size_t ingest_bytes = std::size_t{256} << 10;
+  // Longer effects and transactions span several log entries of this size (node/ordered/series.h).
+  std::size_t series_part_bytes = std::size_t{1} << 20;
   // That rows may take in memory; above, values stay on disk alone. 0: no bound.
   std::size_t memory_budget = 0;
   std::size_t outbox_bytes = std::size_t{64}

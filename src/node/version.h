@@ -35,6 +35,7 @@ inline constexpr std::uint32_t kBackupSince = 6;
 inline constexpr std::uint32_t kMembershipSince = 6;
 inline constexpr std::uint32_t kStalenessSince = 6;
 inline constexpr std::uint32_t kLeasesSince = 7;
+inline constexpr std::uint32_t kSeriesSince = 7;
 inline constexpr std::uint32_t kCallerNamesSince = 7;  // in the permissions of a script
 inline constexpr std::uint32_t kProgressSince = 7;     // reports of long work, and settable limits
 inline constexpr std::uint32_t kPoliciesSince = 7;

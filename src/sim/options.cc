@@ -28,6 +28,7 @@ constexpr OptionInfo kTable[] = {
     {"heartbeat_ms", &Options::heartbeat_ms, 1, 10'000},
     {"request_timeout_ms", &Options::request_timeout_ms, 10, kHour},
     {"slice_us", &Options::slice_us, 1, kMillion},
+    {"part_bytes", &Options::part_bytes, 32, 1 << 20},
     {"checkpoint_ms", &Options::checkpoint_ms, 1, kHour},
     {"log_keep_kb", &Options::log_keep_kb, 1, 1 << 20},
     {"max_value_kb", &Options::max_value_kb, 1, 1 << 19},
@@ -423,6 +424,8 @@ Options draw(std::uint64_t seed) {
   Draw slices(chance_of(seed, "slices"));
   options.slice_us =
       options.script_percent > 0 ? slices.of({3, 10, 30}) : slices.of({10, 2000, 2000});
+  // Short parts, so that ordinary scripts and transactions become series.
+  options.part_bytes = Draw(chance_of(seed, "series")).of({32, 64, 200, 1 << 20, 1 << 20});
   options.list_percent = Draw(chance_of(seed, "collections")).maybe(30, {5, 30});
   if (options.unmount_ms == 0 && Draw(chance_of(seed, "talk")).maybe(12, {1}) != 0) {
     draw_talk(options);

@@ -25,7 +25,8 @@ struct Options {
   std::int64_t election_ms = 300;
   std::int64_t heartbeat_ms = 50;
   std::int64_t request_timeout_ms = 5000;
-  std::int64_t slice_us = 2000;  // estimated work after which a partition yields
+  std::int64_t slice_us = 2000;       // estimated work after which a partition yields
+  std::int64_t part_bytes = 1 << 20;  // longer effects and transactions span several log entries
   std::int64_t checkpoint_ms = 5000;
   std::int64_t log_keep_kb = 65536;
   std::int64_t max_value_kb = 16384;

@@ -41,6 +41,7 @@ node::Options node_options(const Options& from, NodeId self, const node::Identit
   options.request_timeout = std::chrono::milliseconds(from.request_timeout_ms);
   options.script_timeout = kScriptTimeout;
   options.work_slice = std::chrono::microseconds(from.slice_us);
+  options.series_part_bytes = static_cast<std::size_t>(from.part_bytes);
   options.checkpoint_interval = std::chrono::milliseconds(from.checkpoint_ms);
   options.log_keep_bytes = static_cast<std::uint64_t>(from.log_keep_kb) << 10;
   options.journal_bytes = static_cast<std::size_t>(from.log_keep_kb) << 10;

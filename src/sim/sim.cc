@@ -255,6 +255,8 @@ void World::tell(Outcome& outcome) {
   outcome.counts["leaderless fetches"] = versions_.fetches();
   outcome.counts["elections"] = cluster_.watch().elections();
   outcome.counts["entries"] = cluster_.watch().committed();
+  outcome.counts["series"] = cluster_.watch().series();
+  outcome.counts["series discarded"] = cluster_.watch().discarded_series();
   outcome.counts["snapshots"] = cluster_.watch().snapshots();
   outcome.counts["packets"] = cluster_.network().packets();
   outcome.counts["packets lost"] = cluster_.network().lost();

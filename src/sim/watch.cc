@@ -6,6 +6,7 @@
 
 #include "base/checksum.h"
 #include "node/ordered/integrity.h"
+#include "node/ordered/series.h"
 
 namespace kvorum::sim {
 namespace {
@@ -122,8 +123,9 @@ void Watch::append(const Server& server, const store::AppendLog& append) {
     log.terms.resize(entry.index - log.base - 1);
     log.terms.push_back(entry.term);
     const auto sum = checksum(*entry.payload) ^ static_cast<std::uint64_t>(entry.stamp.value());
-    const auto [known, fresh] =
-        entries.try_emplace({entry.index, entry.term}, Seen{sum, entry.stamp, now_, entry.type});
+    const auto part = node::SeriesPart::of(entry).value_or(node::SeriesPart{});
+    const auto [known, fresh] = entries.try_emplace(
+        {entry.index, entry.term}, Seen{sum, entry.stamp, now_, entry.type, part.first, part.last});
     if (fresh) {
       check_stamp(server, append.partition, entry);
     } else if (known->second.sum != sum) {
@@ -301,6 +303,7 @@ void Watch::decide(const Server& server, PartitionId id, Index index, Term term)
   }
   decided.push_back({term, now_, server.node().group(id)->term()});
   ++committed_;
+  follow_series(groups_[id], index, term);
   const auto holds = [&](NodeId voter) {
     const auto& other = *servers_.at(voter);
     // An acknowledgement may be older than the loss of the disk that it spoke of.
@@ -318,6 +321,16 @@ void Watch::decide(const Server& server, PartitionId id, Index index, Term term)
           fmt::format("entry {} of partition {} is committed by node {} on {} of {} disks",
                       index.value(), id.value(), server.id().value(), holders, voters.size()));
   }
+}
+
+void Watch::follow_series(Group& group, Index index, Term term) {
+  const auto found = group.entries.find({index, term});
+  const auto seen = found != group.entries.end() ? found->second : Seen{};
+  const bool continues = seen.series_first && seen.series_first < index;
+  group.decided.back().continues_series = continues;
+  series_ += seen.series_last == index ? 1 : 0;
+  discarded_series_ += group.has_open_series && !continues ? 1 : 0;
+  group.has_open_series = seen.series_last > index;
 }
 
 void Watch::check_state(const Server& server, PartitionId id) {
@@ -340,6 +353,11 @@ void Watch::check_state(const Server& server, PartitionId id) {
                  fmt::format("node {} has applied entry {} of partition {}, of which {} are known "
                              "to be committed",
                              server.id().value(), applied.value(), id.value(), decided.size()));
+  }
+  if (applied.value() < decided.size() && decided[applied.value()].continues_series) {
+    return fail_("a series is applied whole",
+                 fmt::format("node {} has stopped at entry {} of partition {}, inside a series",
+                             server.id().value(), applied.value(), id.value()));
   }
   auto& state = decided[applied.value() - 1];
   // Where the next entry's script was tried, log time is its own already, and some rows are gone.

@@ -52,6 +52,9 @@ class Watch {
   std::uint64_t elections() const { return elections_; }
   std::uint64_t committed() const { return committed_; }
   std::uint64_t snapshots() const { return snapshots_; }
+  // Committed series: the complete ones, and those that another entry has interrupted.
+  std::uint64_t series() const { return series_; }
+  std::uint64_t discarded_series() const { return discarded_series_; }
 
  private:
   struct Log {  // of one node: terms of what it holds in memory
@@ -78,18 +81,22 @@ class Watch {
     std::uint64_t digest = 0;  // of the state behind it, once somebody was seen there
     bool has_digest = false;
     WallMs log_time = {};
+    bool continues_series = false;
   };
   struct Seen {  // an entry, when its leader made it
     std::uint64_t sum = 0;
     WallMs stamp;
     Instant at;
     EntryType type = EntryType::kEmpty;
+    Index series_first = {};  // of a part
+    Index series_last = {};
   };
   struct Group {
     std::map<Term, NodeId> leaders;
     std::map<std::tuple<Term, NodeId, Incarnation>, NodeId> votes;
     std::map<std::pair<Index, Term>, Seen> entries;  // young ones only
     std::vector<Decided> decided;                    // of index 1, ...
+    bool has_open_series = false;                    // at the end of `decided`
   };
 
   void follow(const Server& server, const store::Operation& operation);
@@ -100,6 +107,7 @@ class Watch {
   void check_leader(const Server& server, PartitionId id, Term term);
   void check_commit(const Server& server, PartitionId id);
   void decide(const Server& server, PartitionId id, Index index, Term term);
+  void follow_series(Group& group, Index index, Term term);
   void check_state(const Server& server, PartitionId id);
   void vote(PartitionId id, Term term, const Server& voter, NodeId candidate);
   Instant forget_lost_entries(PartitionId id);
@@ -113,6 +121,8 @@ class Watch {
   std::uint64_t elections_ = 0;
   std::uint64_t committed_ = 0;
   std::uint64_t snapshots_ = 0;
+  std::uint64_t series_ = 0;
+  std::uint64_t discarded_series_ = 0;
 };
 
 }  // namespace kvorum::sim

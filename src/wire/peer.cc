@@ -314,8 +314,10 @@ void encode_part(ByteView part, std::size_t payload_bytes, Bytes& out) {
 }
 
 Result<void> FrameParser::add_part(ByteView part, std::size_t payload_bytes) {
-  if (payload_bytes > max_frame_bytes_ || (has_parts() && payload_bytes != payload_bytes_) ||
-      part.empty() || part.size() > payload_bytes - payload_.size()) {
+  // A transaction is forwarded as one run, which may be longer than any frame.
+  const auto most = max_frame_bytes_ < kMaxFrameBytes ? max_frame_bytes_ : kMaxPayloadBytes;
+  if (payload_bytes > most || (has_parts() && payload_bytes != payload_bytes_) || part.empty() ||
+      part.size() > payload_bytes - payload_.size()) {
     return fail(ErrorCode::kProtocol, "a part that does not fit its payload");
   }
   payload_bytes_ = payload_bytes;

@@ -47,6 +47,7 @@ void encode_hello(const PeerHello& hello, Bytes& out);
 // A long payload travels in parts, so that heartbeats can pass between them. The frame directly
 // after the last part owns it: a Forward with empty runs, or a message whose last entry is empty.
 inline constexpr std::size_t kPartBytes = std::size_t{256} << 10;
+inline constexpr std::size_t kMaxPayloadBytes = UINT32_MAX;
 inline constexpr std::uint32_t kPartsSince = 6;  // compared with PeerHello::program
 void encode_part(ByteView part, std::size_t payload_bytes, Bytes& out);
 

@@ -5,10 +5,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/work.h"
+#include "base/work_containers.h"
 #include "kv/commands/execute.h"
 #include "kv/evaluation/runner.h"
 #include "kv/kept_reply.h"
+#include "kv/legacy/rules.h"
 #include "kv/opcodes.h"
 #include "kv/storage/undo.h"
 #include "model/calls.h"
@@ -40,13 +41,15 @@ class BatchEvaluation {
     state_.log_time = stamp;
   }
 
-  std::vector<EvaluatedRun> run(const std::vector<SharedBytes>& runs) {
+  std::vector<EvaluatedRun> run(const EvaluationBatch& batch) {
+    const auto& runs = batch.runs;
     std::vector<EvaluatedRun> results;
     state_.table.deletions().begin_entry(index_);
     expire_keys();
     for (std::size_t i = 0; i < runs.size() && !is_over(); ++i) {
       results.push_back(evaluate_run(*runs[i], i + 1 == runs.size()));
       index_ = results.back().payload.empty() ? index_ : index_.next();
+      closed_ = closed_ || results.back().payload.size() > batch.max_entry_bytes;
     }
     undo_.roll_back();
     state_.log_time = log_time_;
@@ -111,7 +114,7 @@ class BatchEvaluation {
     }
     for (const bool fits = done == end && bytes_ <= kMaxBatchBytes;
          fits && done < commands.size();) {
-      encode(commands[done++], result.payload);
+      encode_in_steps(commands[done++], result.payload);
     }
     result.complete = done == commands.size();
     state_.nodes.touch(head.client, state_.log_time).next = next + done;
@@ -161,21 +164,22 @@ class BatchEvaluation {
       if (!closed_) {
         rehearse(command, version);
       }
-      encode(command, result.payload);
+      encode_in_steps(command, result.payload);
     } else if (is_once(command.op)) {
       add_once(command, version, result.payload);
     } else {
       auto effects = runner_.evaluate(command, version);
       Bytes lost;
-      if (effects.reply.size() > kMaxLoggedReplyBytes) {
+      if (effects.reply.size() > kMaxLoggedReplyBytes &&
+          (effects.reply.size() <= kMaxSentReplyBytes || legacy::fits_one_entry(command))) {
         bytes_ += effects.reply.size();
-        result.long_replies.push_back({seq, Bytes(effects.reply)});
+        result.long_replies.push_back({seq, work::copy(effects.reply)});
         ReplyRecorder(lost).error(
             {ErrorCode::kUnknown, "the command took effect, but its long reply was lost"});
         effects.reply = lost;
       }
       work::charge_bytes(effects.commands.size());
-      encode(effects.command(), result.payload);
+      encode_in_steps(effects.command(), result.payload);
     }
   }
 
@@ -185,7 +189,7 @@ class BatchEvaluation {
       return;
     }
     state_.execute_for_client(command, {version, nobody_}, [&](const Command& inner) {
-      return Bytes(runner_.rehearse(inner, version));
+      return work::copy(runner_.rehearse(inner, version));
     });
   }
 
@@ -197,13 +201,13 @@ class BatchEvaluation {
     effects.reply = unknown;
     state_.execute_for_client(command, {version, nobody_}, [&](const Command& inner) {
       effects = runner_.evaluate(inner, version);
-      return Bytes(effects.reply);
+      return work::copy(effects.reply);
     });
     Bytes wrapper;
-    encode(effects.command(), wrapper);
+    encode_in_steps(effects.command(), wrapper);
     auto logged = command;
     logged.args[0] = wrapper;
-    encode(logged, out);
+    encode_in_steps(logged, out);
   }
 
   Machine::State& state_;
@@ -227,7 +231,7 @@ class BatchEvaluation {
 
 std::vector<EvaluatedRun> Machine::evaluate(const EvaluationBatch& batch, Supervisor& supervisor) {
   const auto stamp = std::max(batch.stamp, state_->log_time);
-  return BatchEvaluation(*state_, supervisor, batch.first_index, stamp).run(batch.runs);
+  return BatchEvaluation(*state_, supervisor, batch.first_index, stamp).run(batch);
 }
 
 }  // namespace kvorum::kv

@@ -1,9 +1,10 @@
 #include "kv/evaluation/effects.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/mutant.h"
-#include "base/work.h"
+#include "base/work_containers.h"
 #include "kv/commands/call.h"
 #include "kv/commands/execute.h"
 #include "kv/kept_reply.h"
@@ -92,6 +93,30 @@ std::optional<Effects> Effects::of(const Command& command) {
                  command.has(kIfPresent)};
 }
 
+void encode_in_steps(const Command& command, Bytes& out) {
+  constexpr std::size_t kMaxHeadBytes = 64;
+  constexpr std::size_t kMaxLengthBytes = 5;
+  auto bytes = kMaxHeadBytes;
+  for (const auto arg : command.args) {
+    bytes += kMaxLengthBytes + arg.size();
+  }
+  work::make_room(out, bytes);
+  if (bytes <= work::kCopyStepBytes) {
+    return encode(command, out);
+  }
+  out.reserve(std::max(out.capacity(), out.size() + bytes));
+  auto head = command;
+  head.args.clear();
+  encode(head, out);
+  out.pop_back();  // the number of arguments
+  put_varint(out, command.args.size());
+  for (const auto arg : command.args) {
+    put_varint(out, arg.size());
+    work::append(out, arg);
+    work::charge_element(std::min(arg.size(), work::kCopyStepBytes));
+  }
+}
+
 bool needs_evaluation(const Command& command) {
   return any_command(command, [](const Command& one) {
     return !legacy::runs_on_every_replica(one) && cmd::spec_of(one).has(cmd::kEvaluated) &&
@@ -137,7 +162,7 @@ void Machine::State::apply_effects(const Command& wrapper, Place place) {
   if (!in_trial && (!matched_before || table.digest() != effects.digest_after)) {
     digest_mismatch = true;
   }
-  if (!replay(effects.reply, place.reply)) {
+  if (!replay_in_steps(effects.reply, place.reply)) {
     place.reply.error({ErrorCode::kUnknown, {}});
   }
 }

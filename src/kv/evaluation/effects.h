@@ -22,6 +22,9 @@ struct Effects {
   static std::optional<Effects> of(const Command& command);
 };
 
+// As encode(), but it yields while it copies a long command or moves a long `out`.
+void encode_in_steps(const Command& command, Bytes& out);
+
 // Whether the command, or one inside it, must be evaluated and may never be logged as it is.
 bool needs_evaluation(const Command& command);
 // Whether the command, or one inside it, runs a script.

@@ -18,9 +18,6 @@
 namespace kvorum::kv {
 namespace {
 
-// Effects and reply of one command, unless one value or payload may be larger. Either fits a peer
-// frame.
-constexpr std::size_t kMaxResultBytes = std::size_t{64} << 20;
 constexpr std::size_t kResultOverheadBytes = std::size_t{1} << 20;
 constexpr std::int64_t kScriptSearchNs = 10'000;  // a miss visits every partition
 
@@ -48,6 +45,16 @@ std::optional<Command> without_absent_keys(const Command& deletion, const Table&
   return present;
 }
 
+// Of a command's effects and reply. Its memory limit is usually lower.
+std::size_t max_result_bytes(const Command& command, const Options& options) {
+  constexpr std::size_t kOneEntryBytes = std::size_t{64} << 20;
+  if (!legacy::fits_one_entry(command)) {
+    return kMaxCommandBytes;
+  }
+  const auto payload = is_call_of(command, Call::restore) ? command.args[2].size() : 0;
+  return std::max({kOneEntryBytes, value_limit_of(command, options.max_value_bytes), payload});
+}
+
 void encode_stored(const Command& cause, const Table& table, ByteView key, Bytes& out) {
   const auto* row = table.find(key);
   if (row == nullptr) {
@@ -60,7 +67,7 @@ void encode_stored(const Command& cause, const Table& table, ByteView key, Bytes
     packed.append(element);
   }
   const auto type = static_cast<std::int64_t>(row->type());
-  encode(Command{Op::kStore, cause.flags, type, cause.number, {key, packed.bytes()}}, out);
+  encode_in_steps(Command{Op::kStore, cause.flags, type, cause.number, {key, packed.bytes()}}, out);
 }
 
 }  // namespace
@@ -92,8 +99,7 @@ Effects Runner::evaluate(const Command& command, Version version) {
   if (tracks) {
     table_->deletions().start_tracking();
   }
-  payload_bytes_ = is_call_of(command, Call::restore) ? command.args[2].size() : 0;
-  payload_bytes_ = std::max<std::size_t>(payload_bytes_, command.value_limit);
+  max_result_bytes_ = max_result_bytes(command, state_.options);
   Undo undo(*table_);
   run(command, reply_);
   if (!within_limits()) {
@@ -103,7 +109,7 @@ Effects Runner::evaluate(const Command& command, Version version) {
     reply_.clear();
     ReplyRecorder(reply_).error(*failure_);
   }
-  effects_ += script_effects_;
+  work::append(effects_, script_effects_);
   return {effects_, reply_, denials_, digest_before, table_->digest(), tracks};
 }
 
@@ -215,7 +221,7 @@ void Runner::run_recorded(const Command& given, Bytes& out) {
   if (aborted_ || (is_recorded_error(reply) && table_->digest() == digest)) {
     return;
   }
-  changes ? record_result(command, reply, *changes) : encode(command, effects_);
+  changes ? record_result(command, reply, *changes) : encode_in_steps(command, effects_);
 }
 
 // Replicas must not repeat what depends on the processor or on its math library.
@@ -244,7 +250,7 @@ void Runner::record_result(const Command& command, ByteView reply, const Undo& c
   } else if (is_call_of(command, Call::sort) || is_call_of(command, Call::geosearchstore)) {
     changes.each_key([&](ByteView stored) { encode_stored(command, *table_, stored, effects_); });
   } else {
-    encode(command, effects_);
+    encode_in_steps(command, effects_);
   }
 }
 
@@ -310,13 +316,11 @@ bool Runner::within_limits() {
   }
   const auto& options = state_.options;
   const auto result = effects_.size() + script_effects_.size() + reply_.size();
-  const auto max_result =
-      std::max({kMaxResultBytes, options.max_value_bytes, payload_bytes_}) + kResultOverheadBytes;
-  if (version_ != Version() && result > max_result) {
+  if (version_ != Version() && result > max_result_bytes_ + kResultOverheadBytes) {
     failure_ = Error{ErrorCode::kGeneric,
                      fmt::format("the writes and the reply of this command exceed {} bytes; "
                                  "nothing was done",
-                                 max_result - kResultOverheadBytes)};
+                                 max_result_bytes_)};
   } else if (const auto used = memory_bytes() + result;
              used > memory_before_ && used - memory_before_ > options.command_memory_bytes) {
     failure_ = over_memory_limit(options.command_memory_bytes);

@@ -63,9 +63,9 @@ class Runner {
   std::pair<Bytes, SharedBytes> last_script_;  // of EVALSHA; a batch mostly repeats it
 
   // Of the current command.
-  Version version_;                // 0: it is a read
-  std::size_t payload_bytes_ = 0;  // of a RESTORE, which is its own effect, or a raised value limit
-  bool extends_time_ = false;      // by changing keys, and by its longest call
+  Version version_;                   // 0: it is a read
+  std::size_t max_result_bytes_ = 0;  // of its effects and reply, if it is no read
+  bool extends_time_ = false;         // by changing keys, and by its longest call
   std::size_t memory_before_ = 0;
   std::uint64_t logical_bytes_before_ = 0;  // with the earlier commands of the batch
   Bytes reply_;

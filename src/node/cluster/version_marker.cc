@@ -86,6 +86,8 @@ std::uint32_t version_needed(const store::Batch& batch) {
       for (const auto& entry : append->entries) {
         if (entry.type == EntryType::kCommands) {
           version = std::max(version, version_of_runs(*entry.payload));
+        } else if (entry.type == EntryType::kPart) {
+          version = std::max(version, kSeriesSince);
         }
       }
     } else if (const auto* put = std::get_if<store::PutPartition>(&operation)) {

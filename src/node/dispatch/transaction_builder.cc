@@ -7,6 +7,7 @@
 
 #include "base/ascii.h"
 #include "base/checksum.h"
+#include "kv/machine.h"
 #include "model/calls.h"
 #include "model/entry.h"
 #include "model/transaction.h"
@@ -17,8 +18,8 @@
 namespace kvorum::node {
 namespace {
 
-// Of what stands between MULTI and EXEC: as much as one request may have.
-constexpr std::size_t kMostBytes = std::size_t{64} << 20;
+// Of a transaction, until it can span a series of log entries.
+constexpr std::size_t kMaxOneEntryTransactionBytes = std::size_t{64} << 20;
 
 Command say(ByteView text, bool status) {
   Command command;
@@ -100,9 +101,20 @@ Result<void> TransactionBuilder::add(Session& session, Args args) {
   transaction.walks = transaction.walks || command.op == Op::kKeys || command.op == Op::kScan ||
                       command.op == Op::kRandomKey;
   ++transaction.count;
-  return transaction.commands.size() <= kMostBytes
-             ? Result<void>()
-             : fail(ErrorCode::kTooLong, "a transaction is longer than {} bytes", kMostBytes);
+  return check_size(transaction.commands.size());
+}
+
+Result<void> TransactionBuilder::check_size(std::size_t bytes) const {
+  const bool may_span = version_.allows(kSeriesSince);
+  if (const auto most = may_span ? kMaxCommandBytes : kMaxOneEntryTransactionBytes; bytes > most) {
+    return fail(ErrorCode::kTooLong, "a transaction is longer than {} bytes", most);
+  }
+  Command exec{.op = Op::kExec, .args = {}};
+  builder_.limit(exec);
+  if (const auto limit = std::size_t{exec.memory_limit_kb} << 10; may_span && bytes > limit) {
+    return tl::unexpected(kv::over_memory_limit(limit));
+  }
+  return {};
 }
 
 Result<Command> TransactionBuilder::finish(Session& session, bool logged) {

@@ -36,6 +36,9 @@ class TransactionBuilder {
   // The form that a command takes inside a transaction.
   Result<Command> nested(Session& session, const Parsed& parsed, Args args);
 
+  // Fails if the commands between MULTI and EXEC may not have this size.
+  Result<void> check_size(std::size_t bytes) const;
+
   const VersionGate& version_;
   const Keyspaces& keyspaces_;
   CommandBuilder& builder_;

@@ -46,6 +46,11 @@ void Applier::on_committed(std::vector<Entry>& entries) {
     entries[0].replace_payload(entries[1].replace_payload(entries[0].payload));
     std::swap(entries[0].type, entries[1].type);
   }
+  for (const auto& entry : entries) {
+    if (entry.type == EntryType::kPart && begins_series_of(entry, outbox().client())) {
+      own_series_ = entry.index;
+    }
+  }
   std::move(entries.begin(), entries.end(), std::back_inserter(backlog_));
 }
 
@@ -53,8 +58,16 @@ void Applier::apply(const OnApplied& on_applied) {
   auto& machine = *deps_.state.machine;
   const auto steps = machine.script_steps() + kApplySteps;
   bool goes_on = hold_.use_count() == 1;
-  for (std::size_t bytes = 0; goes_on && bytes < kApplyBytes && machine.script_steps() < steps &&
-                              has_work() && deps_.cold.prepare(backlog_);) {
+  for (std::size_t bytes = 0;
+       goes_on && bytes < kApplyBytes && machine.script_steps() < steps && has_work();) {
+    join_series(backlog_);
+    if (backlog_.front().type == EntryType::kPart) {
+      pass_over_parts(on_applied);
+      continue;
+    }
+    if (!deps_.cold.prepare(backlog_)) {
+      return;
+    }
     const auto& entry = backlog_.front();
     bytes += entry.byte_size();
     machine.apply(entry, *this);
@@ -64,7 +77,23 @@ void Applier::apply(const OnApplied& on_applied) {
     deps_.long_replies.on_applied(entry.index);
     goes_on = !detached_ && on_applied(entry) && !deps_.worker.has_yielded();
     backlog_.pop_front();
+    if (is_inside_series(backlog_)) {
+      pass_over_parts(on_applied);
+    }
   }
+}
+
+// It never yields, so no checkpoint can begin inside a series.
+void Applier::pass_over_parts(const OnApplied& on_applied) {
+  do {
+    const auto& part = backlog_.front();
+    deps_.state.machine->pass_over(part);
+    deps_.long_replies.on_applied(part.index);
+    if (!detached_) {
+      on_applied(part);
+    }
+    backlog_.pop_front();
+  } while (is_inside_series(backlog_));
 }
 
 bool Applier::is_committed(std::uint64_t seq) const {

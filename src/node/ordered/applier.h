@@ -17,6 +17,7 @@
 #include "node/ordered/key_events.h"
 #include "node/ordered/marker_gate.h"
 #include "node/ordered/proposer.h"
+#include "node/ordered/series.h"
 #include "node/ordered/write_listener.h"
 
 namespace kvorum::node {
@@ -44,7 +45,16 @@ class Applier final : private kv::Observer {
   void on_committed(std::vector<Entry>& entries);
   // Runs as a task of the worker.
   void apply(const OnApplied& on_applied);
-  bool has_work() const { return !backlog_.empty() && !deps_.cold.blocks_apply() && !is_paused(); }
+  bool has_work() const {
+    return !backlog_.empty() && !deps_.cold.blocks_apply() && !is_paused() &&
+           !is_series_open(backlog_);
+  }
+  // The last entry after which the state is as it is now. An open series has changed nothing.
+  Index readable_index() const {
+    return is_series_open(backlog_) ? backlog_.back().index : deps_.state.machine->applied();
+  }
+  // Whether the backlog has a series of this node's commands, or its beginning.
+  bool has_own_series() const { return deps_.state.machine->applied() < own_series_; }
   // The backup marker that is to be applied next, if any.
   std::optional<BackupMarker> next_marker() const {
     return backlog_.empty() ? std::nullopt : BackupMarker::of(backlog_.front());
@@ -75,6 +85,8 @@ class Applier final : private kv::Observer {
   void refused(ClientId client, std::uint64_t) override;
 
   Outbox& outbox() { return deps_.proposer.outbox(); }
+  // Passes over the parts at the front of the backlog that belong to a joined or discarded series.
+  void pass_over_parts(const OnApplied& on_applied);
   void reply_ahead(std::uint64_t seq);
   // Takes the command out of the outbox, and returns where its reply goes.
   ReplyWriter& begin_reply(std::uint64_t seq);
@@ -85,6 +97,7 @@ class Applier final : private kv::Observer {
   Deps deps_;
   bool detached_ = false;
   std::deque<Entry> backlog_;
+  Index own_series_;  // where this node's latest series begins
   std::shared_ptr<const void> hold_ = std::make_shared<char>();
   std::vector<ConnId> missed_;
   ConnId applying_;  // whose write is taking effect

@@ -5,6 +5,8 @@
 
 #include "base/mutant.h"
 #include "kv/scripts.h"
+#include "model/meta.h"
+#include "node/version.h"
 
 namespace kvorum::node {
 namespace {
@@ -12,11 +14,21 @@ namespace {
 // More due keys than this expire in an entry of their own, where nothing has to be undone.
 constexpr std::size_t kMaxKeysExpiredInBatch = 1024;
 
+bool holds_transaction(ByteView commands) {
+  Reader reader(commands);
+  for (Command command; !reader.done() && decode(reader, command);) {
+    if (is_transaction(command.op) || is_once(command.op)) {
+      return true;
+    }
+  }
+  return false;
+}
+
 }  // namespace
 
 bool Evaluator::submit(SharedBytes run, NodeId from, bool needs_evaluation, Now now) {
   follow_term();
-  if (!needs_evaluation && queue_.empty()) {
+  if (!needs_evaluation && queue_.empty() && !needs_series(*run, true)) {
     return group_.raft().propose(EntryType::kCommands, std::move(run), from, group_.log_now(now));
   }
   Reader reader(*run);
@@ -29,7 +41,7 @@ bool Evaluator::submit(SharedBytes run, NodeId from, bool needs_evaluation, Now 
   });
   if (place != queue_.end()) {  // resent, perhaps with commands withdrawn
     queued_bytes_ -= place->run->size();
-  } else if (queued_bytes_ < kMaxQueuedBytes) {
+  } else if (queued_bytes_ - (series_ ? queue_.front().run->size() : 0) < kMaxQueuedBytes) {
     place = queue_.emplace(place);
   } else {
     return false;
@@ -44,6 +56,7 @@ void Evaluator::follow_term() {
   const auto term = raft.role() == raft::Role::kLeader ? raft.term() : Term();
   if (std::exchange(term_, term) != term) {
     dequeue(queue_.size());
+    series_.reset();
     abandon_batch();
   }
 }
@@ -54,7 +67,7 @@ void Evaluator::abandon_batch() {
   }
 }
 
-void Evaluator::drain(Output& out, Now now) {
+void Evaluator::drain(bool quarantined, Output& out, Now now) {
   if (retry_.is_due(now.mono)) {
     retry_.cancel();
   }
@@ -62,8 +75,11 @@ void Evaluator::drain(Output& out, Now now) {
     return;
   }
   follow_term();
+  if (series_ || quarantined) {
+    return continue_series(now);  // what waits for its end goes before the next one
+  }
   propose_replayable(now);
-  if (needs_drain()) {
+  if (has_queue() && queue_.front().needs_evaluation && may_start()) {
     start(now);
   }
   if (results_) {
@@ -73,7 +89,7 @@ void Evaluator::drain(Output& out, Now now) {
 }
 
 bool Evaluator::may_start() const {
-  return !batch_ && !retry_.is_set() && worker_.is_free() &&
+  return !is_evaluating() && !retry_.is_set() && worker_.is_free() &&
          state_.machine->scripts().is_current() &&
          (state_.machine->applied() == group_.raft().last_index() || KVORUM_MUTANT(kEvaluateStale));
 }
@@ -88,7 +104,7 @@ void Evaluator::start(Now now) {
     expiry_proposed_ = propose(EntryType::kEmpty, share({}), NodeId(), {now.mono, stamp});
     return;
   }
-  batch_ = {{}, raft.last_index().next(), stamp};
+  batch_ = {{}, raft.last_index().next(), stamp, runtime_.options().series_part_bytes};
   batch_term_ = term_;
   const auto last = std::find_if(queue_.rbegin(), queue_.rend(),
                                  [](const Queued& one) { return one.needs_evaluation; });
@@ -108,11 +124,17 @@ void Evaluator::propose_results(Output& out, Now now) {
   std::size_t done = 0;
   for (auto& result : results) {
     const auto from = queue_[done].from;
+    const auto index = group_.raft().last_index().next();
+    if (needs_series(result.payload, false)) {
+      dequeue(done);
+      send_long_replies(result, index, from, out);
+      return begin_series(share(std::move(result.payload)), batch.stamp, result.complete);
+    }
     if (!result.payload.empty() && !propose(EntryType::kCommands, share(std::move(result.payload)),
                                             from, {now.mono, batch.stamp})) {
       break;
     }
-    send_long_replies(result, from, out);
+    send_long_replies(result, index, from, out);
     if (!result.complete) {
       break;
     }
@@ -123,11 +145,53 @@ void Evaluator::propose_results(Output& out, Now now) {
 
 void Evaluator::propose_replayable(Now now) {
   std::size_t done = 0;
-  while (!batch_ && !retry_.is_set() && done < queue_.size() && !queue_[done].needs_evaluation &&
-         propose(EntryType::kCommands, queue_[done].run, queue_[done].from, group_.log_now(now))) {
-    ++done;
+  for (; !is_evaluating() && !retry_.is_set() && done < queue_.size() &&
+         !queue_[done].needs_evaluation;
+       ++done) {
+    const auto run = queue_[done].run;
+    if (needs_series(*run, true)) {
+      dequeue(done);
+      return begin_series(run, group_.log_now(now).wall, true);
+    }
+    if (!propose(EntryType::kCommands, run, queue_[done].from, group_.log_now(now))) {
+      break;
+    }
   }
   dequeue(done);
+}
+
+// A series costs two more copies, which a batch of plain writes is spared unless it is very long.
+// Group 0 never yields, so it would gain nothing.
+bool Evaluator::needs_series(ByteView run, bool may_be_plain) const {
+  if (run.size() <= runtime_.options().series_part_bytes || state_.id == kMetaPartition) {
+    return false;
+  }
+  Reader reader(run);
+  const auto head = decode_run_head(reader);
+  return head && head->version >= kSeriesSince &&
+         (!may_be_plain || run.size() > kMaxEntryBytes ||
+          holds_transaction(reader.take(head->bytes)));
+}
+
+void Evaluator::begin_series(SharedBytes payload, WallMs stamp, bool completes_run) {
+  series_.emplace(std::move(payload), runtime_.options().series_part_bytes,
+                  group_.raft().last_index().next(), stamp, queue_.front().from);
+  series_completes_run_ = completes_run;
+  continue_series(runtime_.now());
+}
+
+// After an interruption the run is still in the queue, and starts over.
+void Evaluator::continue_series(Now now) {
+  if (!series_ || !may_continue_series()) {
+    return;
+  }
+  const auto status = series_->write(group_.raft(), group_.log_now(now));
+  if (status == SeriesWriter::Status::kRefused) {
+    retry_.set(now.mono + runtime_.options().heartbeat);
+  } else if (status != SeriesWriter::Status::kWaiting) {
+    series_.reset();
+    dequeue(status == SeriesWriter::Status::kDone && series_completes_run_ ? 1 : 0);
+  }
 }
 
 bool Evaluator::propose(EntryType type, SharedBytes payload, NodeId from, Now log_now) {
@@ -137,9 +201,9 @@ bool Evaluator::propose(EntryType type, SharedBytes payload, NodeId from, Now lo
   return !retry_.is_set();
 }
 
-void Evaluator::send_long_replies(kv::EvaluatedRun& result, NodeId to, Output& out) {
+void Evaluator::send_long_replies(kv::EvaluatedRun& result, Index index, NodeId to, Output& out) {
   for (auto& [seq, recorded] : result.long_replies) {
-    const LongReplies::Name name{group_.raft().last_index(), term_, seq};
+    const LongReplies::Name name{index, term_, seq};
     if (to == runtime_.self()) {
       long_replies_.add(name, std::move(recorded));
     } else {

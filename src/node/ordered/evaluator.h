@@ -1,5 +1,6 @@
 // The leader's way from runs to log entries. A run with evaluated commands waits until the whole
-// log is applied, is evaluated, and is proposed as its effects; later runs wait behind it.
+// log is applied, is evaluated, and is proposed as its effects; later runs wait behind it. They
+// also wait while a long run or result is proposed as a series.
 #pragma once
 
 #include <vector>
@@ -8,6 +9,7 @@
 #include "node/ordered/applied_state.h"
 #include "node/ordered/long_replies.h"
 #include "node/ordered/raft_group.h"
+#include "node/ordered/series.h"
 #include "node/ordered/worker.h"
 #include "node/output.h"
 #include "node/runtime.h"
@@ -28,15 +30,18 @@ class Evaluator {
 
   // Proposes the run, or queues it. False: it was not taken, and has to be submitted again.
   bool submit(SharedBytes run, NodeId from, bool needs_evaluation, Now now);
-  // An entry proposed now would void the evaluation in progress.
-  bool is_evaluating() const { return batch_.has_value(); }
+  // An entry proposed now would void the evaluation or the series in progress.
+  bool is_evaluating() const { return batch_.has_value() || series_.has_value(); }
   // Ends the evaluation in progress early, after such an entry. Its commands stay in the queue.
   void abandon_batch();
   bool has_queue() const { return !queue_.empty(); }
   LongReplies& long_replies() { return long_replies_; }
 
-  bool needs_drain() const { return has_queue() && may_start(); }
-  void drain(Output& out, Now now);
+  // A quarantined replica begins nothing, but it finishes its series.
+  bool needs_drain(bool quarantined) const {
+    return has_queue() && (series_ ? may_continue_series() : !quarantined && may_start());
+  }
+  void drain(bool quarantined, Output& out, Now now);
 
  private:
   struct Queued {
@@ -54,7 +59,13 @@ class Evaluator {
   void propose_results(Output& out, Now now);
   void propose_replayable(Now now);
   bool propose(EntryType type, SharedBytes payload, NodeId from, Now log_now);
-  void send_long_replies(kv::EvaluatedRun& result, NodeId to, Output& out);
+  // `may_be_plain`: it was not evaluated.
+  bool needs_series(ByteView run, bool may_be_plain) const;
+  // For the first run in the queue.
+  void begin_series(SharedBytes payload, WallMs stamp, bool completes_run);
+  bool may_continue_series() const { return !retry_.is_set() && series_->has_work(group_.raft()); }
+  void continue_series(Now now);
+  void send_long_replies(kv::EvaluatedRun& result, Index index, NodeId to, Output& out);
   void dequeue(std::size_t count);
 
   Runtime& runtime_;
@@ -71,6 +82,9 @@ class Evaluator {
   std::optional<kv::EvaluationBatch> batch_;  // of the first runs in the queue
   Term batch_term_;
   std::optional<std::vector<kv::EvaluatedRun>> results_;
+
+  std::optional<SeriesWriter> series_;  // of the first run in the queue
+  bool series_completes_run_ = false;
 };
 
 }  // namespace kvorum::node

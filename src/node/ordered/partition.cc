@@ -204,9 +204,9 @@ void Partition::drain(Output& out, store::Batch& batch, Now now) {
     deps_.on_leader_unreachable(id());
   }
   read_index_.on_applied(machine().applied());
-  read_index_.finish_rounds(effects_, machine().applied());
+  read_index_.finish_rounds(effects_, applier_.readable_index());
   if (lease_index_.has_rounds()) {
-    lease_index_.finish_rounds(effects_, machine().applied());
+    lease_index_.finish_rounds(effects_, applier_.readable_index());
   }
   checkpoint(out, batch, now);
   raft_timer_.set(effects_.wake_at);
@@ -289,10 +289,11 @@ bool Partition::evict(std::size_t rows) {
 }
 
 void Partition::propose(Output& out, Now now) {
-  proposer_.drain(evaluator_, out, now);
-  if (!integrity_.quarantined()) {
-    evaluator_.drain(out, now);
+  if (applier_.has_own_series()) {
+    proposer_.on_transfer(raft().leader(), now);
   }
+  proposer_.drain(evaluator_, out, now);
+  evaluator_.drain(integrity_.quarantined(), out, now);
   if (!evaluator_.has_queue() && !is_locked()) {
     propose_expiry(now);
   }
@@ -371,6 +372,9 @@ void Partition::note_markers() {
 
 void Partition::apply() {
   note_markers();
+  if (!effects_.apply.empty() && effects_.apply.back().type == EntryType::kPart) {
+    progress_.on_part_committed();
+  }
   applier_.on_committed(effects_.apply);
   if (!applier_.has_work() || integrity_.quarantined() || !worker_.is_free()) {
     return;

@@ -156,7 +156,7 @@ class Partition {
   bool needs_drain() const {
     return woken_ || proposer_.needs_drain() || read_index_.is_round_due() ||
            lease_index_.is_round_due() || (paused_ && !applier_.is_paused()) ||
-           (evaluator_.needs_drain() && !integrity_.quarantined());
+           evaluator_.needs_drain(integrity_.quarantined());
   }
   // Whether it has work that is done once in each iteration.
   bool needs_slice() const;

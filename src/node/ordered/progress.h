@@ -26,6 +26,8 @@ class Progress {
   void drain(const Worker& worker, bool is_evaluating, const raft::Raft& raft, Output& out);
   // The leader has sent an Op::kProgress.
   void on_report() { last_ = runtime_.now().mono; }
+  // Of a series (node/ordered/series.h). Every node sees that for itself.
+  void on_part_committed() { last_ = runtime_.now().mono; }
   // The last progress, unless a request timeout has passed since.
   std::optional<Instant> recent() const;
 
