@@ -34,7 +34,12 @@ void Partitions::end_iteration() {
 
 std::size_t Partitions::outbox_bytes() const {
   std::size_t bytes = 0;
-  ready().each([&bytes](Partition& partition) { bytes += partition.outbox().bytes(); });
+  ready().each([&bytes](Partition& partition) {
+    const auto& outbox = partition.outbox();
+    const auto first = outbox.runs().empty() ? 0 : outbox.runs().front().bytes->size();
+    // One large transaction must not pause all other clients until it is applied.
+    bytes += outbox.bytes() - (first > kMaxEntryBytes ? first : 0);
+  });
   return bytes;
 }
 

@@ -66,7 +66,7 @@ class Partitions final : public MetadataGroup, public MemoryUser {
   // Changes whenever a partition is opened or closed.
   std::uint64_t revision() const { return revision_; }
 
-  // Size of this node's writes that are not applied yet.
+  // Size of this node's writes that are not applied yet, without a very long first run.
   std::size_t outbox_bytes() const;
   // Whether group 0 was repaired since the last call.
   bool take_metadata_repair() {
