@@ -48,10 +48,10 @@ TEST(FeaturesTest, BackupsAreTakenUnderFaultsAndRestored) {
 
 TEST(FeaturesTest, SeriesAreAppliedOrDiscardedUnderFaults) {
   auto counts =
-      run_seeds(4,
+      run_seeds(8,
                 "part_bytes=32 exec_percent=40 script_percent=50 clients=8 think_us=10000 "
-                "disk_mean_us=2000 crash_ms=500 cut_ms=1000 backup_ms=500 "
-                "checkpoint_ms=50 log_keep_kb=1 memory_budget=1");
+                "value_bytes=1000 operations=600 disk_mean_us=2000 crash_ms=300 cut_ms=500 "
+                "backup_ms=500 checkpoint_ms=50 log_keep_kb=1 memory_budget=1");
   EXPECT_GT(counts["series"], 100U);
   EXPECT_GT(counts["series discarded"], 0U);
   EXPECT_GT(counts["snapshots"], 0U);
