@@ -145,7 +145,7 @@ std::string SentinelCommand::info(Args sections) const {
       text += fmt::format("master0:name={},status={},address={},slaves={},sentinels={}\r\n",
                           options.sentinel_name, primary_.is_usable() ? "ok" : "sdown",
                           cluster_.membership.address(primary_.node()).client_text(),
-                          replicas().size(), other_sentinels().size() + 1);
+                          replicas("slave").size(), other_sentinels().size() + 1);
     }
   }
   return text;
