@@ -50,4 +50,12 @@ Brief::Brief(const CommandSpec& command, Args args)
   }
 }
 
+void Brief::redact(const CommandSpec& row) {
+  if (&row == spec) {
+    bytes = static_cast<std::uint32_t>(kRedacted.size());
+    std::ranges::copy(kRedacted, first.begin());
+  }
+  spec = &row;
+}
+
 }  // namespace kvorum::node

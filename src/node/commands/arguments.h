@@ -33,6 +33,10 @@ struct Brief {
 
   Brief() = default;
   Brief(const CommandSpec& command, Args args);
+
+  // For a node command, whose arguments may be passwords: keeps only the name of a subcommand.
+  // `row` is that of the subcommand, or else `spec`.
+  void redact(const CommandSpec& row);
 };
 
 }  // namespace kvorum::node

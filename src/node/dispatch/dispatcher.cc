@@ -246,7 +246,7 @@ Result<void> Dispatcher::admit_data_command(Session& session, Command& command, 
 
 void Dispatcher::admit_node_command(Session& session, Handler handler, Args args,
                                     Pending& pending) {
-  pending.brief = {};  // the slow log is for data commands; others may have passwords
+  pending.brief.redact(*pending.row);
   deps_.authorizer.audit(session, handler, args);
   auto request = begin_or_end(session.transaction, handler).and_then([&] {
     return deps_.handlers.make_request(handler, args);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <map>
 
 #include "base/ascii.h"
 #include "base/shown_text.h"
@@ -52,6 +53,8 @@ constexpr SubcommandForm kLatencyForms[] = {
     {"DOCTOR", 2, 2}, {"HISTOGRAM", 2, kUnlimitedArguments}, {"HISTORY", 3, 3},
     {"LATEST", 2, 2}, {"RESET", 2, kUnlimitedArguments},     {"HELP", 2, 2}};
 
+ByteView without_subcommand(ByteView name) { return name.substr(0, name.find('|')); }
+
 template <std::size_t N>
 void reply_lines(const ByteView (&lines)[N], ReplyWriter& reply) {
   reply.array(N);
@@ -63,8 +66,6 @@ void reply_lines(const ByteView (&lines)[N], ReplyWriter& reply) {
 }  // namespace
 
 void SlowLog::end_turn(Instant end, Now now, const std::function<Client(ConnId)>& client) {
-  const auto table = command_table();
-  histograms_.resize(table.size());
   const auto seconds = now.wall.value() / 1000;
   const auto microseconds = [end](Instant arrived) {
     return std::chrono::duration_cast<std::chrono::microseconds>(end - arrived).count();
@@ -90,8 +91,7 @@ void SlowLog::end_turn(Instant end, Now now, const std::function<Client(ConnId)>
     });
     const auto taken = microseconds(first->arrived);
     const auto power = std::bit_width(static_cast<std::uint64_t>(std::max<std::int64_t>(taken, 0)));
-    const auto place = static_cast<std::size_t>(first->brief.spec - table.data());
-    histograms_[place][std::min<std::size_t>(power, kPowers - 1)] +=
+    histograms_[first->brief.spec][std::min<std::size_t>(power, kPowers - 1)] +=
         static_cast<std::uint64_t>(next - first);
     const auto spike = taken / 1000;
     if (settings.spike_ms > 0 && spike >= settings.spike_ms) {
@@ -146,7 +146,7 @@ void SlowLog::tell(std::int64_t count, ReplyWriter& reply) const {
     reply.integer(seconds);
     reply.integer(microseconds);
     reply.array(1 + std::min<std::size_t>(brief.arguments, 2));
-    reply.bulk(upper(brief.spec->name));
+    reply.bulk(upper(without_subcommand(brief.spec->name)));
     if (brief.arguments > 0) {
       const auto kept = std::min<std::size_t>(brief.bytes, brief.first.size());
       Bytes first(brief.first.data(), kept);
@@ -205,28 +205,28 @@ void SlowLog::latency(std::span<const ByteView> args, ReplyWriter& reply) {
   }
 }
 
-// All commands that were answered, or the named ones of them.
+// Reports the named commands with their subcommands, or all commands that were answered.
 void SlowLog::histogram(std::span<const ByteView> names, ReplyWriter& reply) const {
-  std::vector<std::size_t> told;
-  for (std::size_t place = 0; place < histograms_.size(); ++place) {
-    const auto& counts = histograms_[place];
-    const bool asked = names.empty() || std::any_of(names.begin(), names.end(), [&](ByteView name) {
-                         return same_word(name, command_table()[place].name);
-                       });
-    if (asked && std::any_of(counts.begin(), counts.end(), [](auto count) { return count > 0; })) {
-      told.push_back(place);
+  std::map<ByteView, const Histogram*> by_name;
+  // tidy: allow pure, because the rows are sorted by name
+  for (const auto& [row, counts] : histograms_) {
+    const auto is_named = [full = row->name](ByteView name) {
+      return same_word(name, full) || same_word(name, without_subcommand(full));
+    };
+    if (names.empty() || std::ranges::any_of(names, is_named)) {
+      by_name[row->name] = &counts;
     }
   }
-  reply.map(told.size());
-  for (const auto place : told) {
-    const auto& counts = histograms_[place];
+  reply.map(by_name.size());
+  for (const auto& [name, found] : by_name) {
+    const auto& counts = *found;
     std::uint64_t calls = 0;
     std::size_t buckets = 0;
     for (const auto count : counts) {
       calls += count;
       buckets += count > 0 ? 1 : 0;
     }
-    reply.bulk(command_table()[place].name);
+    reply.bulk(name);
     reply.map(2);
     reply.bulk("calls");
     reply.integer(static_cast<std::int64_t>(calls));

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <array>
+#include <boost/unordered/unordered_flat_map.hpp>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -76,7 +77,7 @@ class SlowLog {
   std::int64_t next_id_ = 0;
   std::deque<Spike> spikes_;  // the oldest first
   std::int64_t longest_ms_ = 0;
-  std::vector<Histogram> histograms_;  // by the commands' places in their table
+  boost::unordered_flat_map<const CommandSpec*, Histogram> histograms_;
 };
 
 }  // namespace kvorum::node

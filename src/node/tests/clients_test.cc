@@ -89,11 +89,16 @@ TEST(RequestsThatTookLong, AreToldByTheNode) {
       client.ask("SLOWLOG GET 1"),
       MatchesRegex(".*\\[\"SET\" \"key-of-more-than-32-characters-i... \\(5 more bytes\\)\" "
                    "\"... \\(1 more arguments\\)\"\\] .*"));
-  EXPECT_EQ(client.ask("AUTH default secret"), "OK");
-  EXPECT_THAT(client.ask("SLOWLOG GET -1"), Not(HasSubstr("secret")));
-  EXPECT_EQ(client.ask("SLOWLOG LEN"), "1");
   EXPECT_EQ(client.ask("SLOWLOG RESET"), "OK");
-  EXPECT_EQ(client.ask("SLOWLOG GET"), "[]");
+  EXPECT_EQ(client.ask("AUTH default secret"), "OK");
+  EXPECT_EQ(client.ask("ECHO secret"), "\"secret\"");
+  EXPECT_EQ(client.ask("CLIENT ID").find('-'), std::string::npos);
+  EXPECT_EQ(client.ask("SLOWLOG LEN"), "4");
+  const auto logged = client.ask("SLOWLOG GET -1");
+  EXPECT_THAT(logged, Not(HasSubstr("secret")));
+  EXPECT_THAT(logged, HasSubstr(R"(["CLIENT" "ID"])"));
+  EXPECT_THAT(client.ask("LATENCY HISTOGRAM client"), StartsWith(R"(["client|id" ["calls" 1 )"));
+  EXPECT_THAT(client.ask("LATENCY HISTOGRAM CONFIG|SET"), StartsWith(R"(["config|set" [)"));
   EXPECT_THAT(client.ask("LATENCY HISTOGRAM set get"), StartsWith("[\"set\" [\"calls\" 1 "));
 }
 
