@@ -232,6 +232,21 @@ std::map<ByteView, const Scripts::Library*> Scripts::resolve_libraries() const {
   return all;
 }
 
+bool Scripts::is_declared_read_only(const cmd::CommandSpec& spec, ByteView target) const {
+  if (spec.name == "fcall") {
+    const auto* const library = resolve_function(target);
+    return library != nullptr &&
+           std::ranges::any_of(library->content.functions, [target](const script::Function& one) {
+             return one.name == target && one.has("no-writes");
+           });
+  }
+  if (spec.name == "evalsha") {
+    const auto text = resolve(target);
+    return text != nullptr && script::declares_no_writes(*text);
+  }
+  return script::declares_no_writes(target);
+}
+
 bool Scripts::is_retired(const Bytes& name) const {
   return directory_ != nullptr && this != &directory_->catalog() &&
          directory_->catalog().catalog_.retired.contains(name);

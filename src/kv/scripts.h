@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "kv/machine.h"
 #include "kv/script_catalog.h"
+#include "model/commands/table.h"
 #include "model/entry.h"
 #include "script/script.h"
 
@@ -44,6 +45,7 @@ class Scripts {
   std::size_t loaded_bytes() const { return pinned_bytes_ + library_bytes_; }
   std::size_t library_bytes() const { return library_bytes_; }
   static std::size_t loaded_size(ByteView text, const script::Library& content = {});
+  std::size_t text_count() const { return texts_.size(); }
   void forget_texts();
   // The entry that last cached a text in this process.
   Index last_kept() const { return last_kept_; }
@@ -72,6 +74,8 @@ class Scripts {
   const Library* resolve_function(ByteView name) const;
   // The name of a function that resolves and differs at most in case; empty if there is none.
   Bytes resolve_function_name(ByteView name) const;
+  // Whether the text, SHA-1 or function name that the command takes has the flag no-writes.
+  bool is_declared_read_only(const cmd::CommandSpec& spec, ByteView target) const;
   std::map<ByteView, const Library*> resolve_libraries() const;
   // Whether this partition's library of that name was replaced or deleted through the catalog.
   bool is_retired(const Bytes& name) const;

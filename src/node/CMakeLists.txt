@@ -21,7 +21,7 @@ kvorum_library(node
           commands/command_table.cc
           commands/commands.cc commands/instead.cc commands/prefixes.cc commands/rights.cc
           dispatch/basic_commands.cc dispatch/client_commands.cc dispatch/client_filter.cc
-          dispatch/command_builder.cc
+          dispatch/command_builder.cc dispatch/busy_scripts.cc
           dispatch/consistency_commands.cc dispatch/dispatcher.cc dispatch/levels.cc
           dispatch/module.cc dispatch/once_builder.cc dispatch/router.cc
           dispatch/transaction_builder.cc dispatch/once_refusals.cc dispatch/replica_waits.cc
@@ -100,7 +100,7 @@ kvorum_library(node
         outbox_test.cc scheduling_test.cc tests/idle_partitions_test.cc
         session/block_pool_test.cc session/pipeline_test.cc session/test_connections.cc
         staleness/meter_test.cc tests/staleness_test.cc
-        tests/node_commands_test.cc
+        tests/node_commands_test.cc tests/node_settings_test.cc
         stats/stats_module_test.cc tests/level_stats_test.cc
         tests/ask_test.cc tests/bounded_test.cc tests/calls_test.cc tests/clients_test.cc
         tests/clock_test.cc tests/cluster_test.cc tests/cold_pipeline_test.cc

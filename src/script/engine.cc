@@ -279,6 +279,12 @@ Outcome run(const Script& script, std::size_t memory_limit, Host& host, ReplyWri
       [&](Interpreter& interpreter) { return interpreter.run(script, memory_limit, host, reply); });
 }
 
+bool declares_no_writes(ByteView text) {
+  Header header;
+  read_first_line(text, false, false, header);
+  return header.read_only;
+}
+
 Bytes check(ByteView id, ByteView text) {
   charge_compiling(text);
   return with_interpreter([&](Interpreter& interpreter) {

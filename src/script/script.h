@@ -59,6 +59,8 @@ struct Outcome {
 Outcome run(const Script& script, std::size_t memory_limit, Host& host, ReplyWriter& reply);
 // Compiles a script. Returns the error, or an empty string.
 Bytes check(ByteView id, ByteView text);
+// Whether the script's first line has the flag no-writes.
+bool declares_no_writes(ByteView text);
 
 struct Function {
   Bytes name;

@@ -48,6 +48,8 @@ class Undo;
 
 class Table {
  public:
+  static constexpr std::size_t kKeyOverhead = 48;  // in logical_bytes()
+
   // Of chunks of large collections: those that take more than four times as much.
   explicit Table(std::size_t chunk_bytes, std::size_t max_value_bytes = Row::kMaxBytes)
       : page_bytes_(4 * chunk_bytes) {
@@ -183,7 +185,6 @@ class Table {
   // `key_hash` is the checksum of the row's key, and `collection` is large(row).
   std::uint64_t fingerprint(std::uint64_t key_hash, const Row& row, const Large* collection) const;
   static std::size_t logical_bytes(const Row& row, const Large* collection) {
-    constexpr std::size_t kKeyOverhead = 48;
     return kKeyOverhead + row.key().size() +
            (collection != nullptr ? collection->value_bytes() + FieldTtls(collection).bytes()
                                   : row.value_size());

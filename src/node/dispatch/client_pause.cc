@@ -5,6 +5,9 @@
 
 #include "base/ascii.h"
 #include "kv/number.h"
+#include "kv/scripts.h"
+#include "model/calls.h"
+#include "model/transaction.h"
 #include "node/session/handlers.h"
 
 namespace kvorum::node {
@@ -41,11 +44,23 @@ void ClientPause::end() {
   gate_.wake_if_open();
 }
 
+bool ClientPause::may_write(const Session& session, const CommandSpec& spec, Args args) const {
+  const auto& catalog = partitions_.machine().scripts();
+  if (spec.handler == Handler::kExec) {
+    const auto only_reads = [&catalog](const Command& one) {
+      return !is_write(one.op) ||
+             (is_script(one) && catalog.is_declared_read_only(cmd::spec_of(one), one.args[0]));
+    };
+    return !each_command({.op = Op::kExec, .args = {"", session.transaction.commands}}, only_reads);
+  }
+  if (spec.has(cmd::kRunsScript)) {
+    return !spec.has(cmd::kReadOnly) && !catalog.is_declared_read_only(spec, innermost(args)[1]);
+  }
+  return spec.has(cmd::kWrite) || spec.acl.starts_with("@write");
+}
+
 RequestPtr ClientPause::admit(const Session& session, const CommandSpec& spec, Args args) {
-  const bool writes = spec.has(cmd::kWrite) || spec.acl.starts_with("@write") ||
-                      (spec.has(cmd::kRunsScript) && !spec.has(cmd::kReadOnly)) ||
-                      (spec.handler == Handler::kExec && session.transaction.writes);
-  if (!writes && (!all_ || is_exempt_from_pause(spec, args))) {
+  if (!may_write(session, spec, args) && (!all_ || is_exempt_from_pause(spec, args))) {
     return nullptr;
   }
   return gate_.hold(args);

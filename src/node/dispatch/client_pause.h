@@ -3,6 +3,7 @@
 
 #include "model/reply.h"
 #include "node/commands/arguments.h"
+#include "node/ordered/partitions.h"
 #include "node/runtime.h"
 #include "node/session/command_gate.h"
 #include "node/session/request.h"
@@ -12,8 +13,9 @@ namespace kvorum::node {
 
 class ClientPause {
  public:
-  explicit ClientPause(Runtime& runtime)
+  ClientPause(Runtime& runtime, const Partitions& partitions)
       : runtime_(runtime),
+        partitions_(partitions),
         gate_(
             runtime, [this] { return is_on(); }, std::nullopt) {}
 
@@ -26,7 +28,10 @@ class ClientPause {
   RequestPtr admit(const Session& session, const CommandSpec& spec, Args args);
 
  private:
+  bool may_write(const Session& session, const CommandSpec& spec, Args args) const;
+
   Runtime& runtime_;
+  const Partitions& partitions_;
   Timer until_{runtime_.timers(), [this] { end(); }};
   bool all_ = false;
   CommandGate gate_;

@@ -78,6 +78,9 @@ Result<RequestPtr> Dispatcher::hold(const Session& session, Args args) {
   if (auto paused = deps_.pause.is_on() ? deps_.pause.admit(session, *spec, args) : nullptr) {
     return paused;
   }
+  if (auto idle = deps_.busy.is_on() ? deps_.busy.admit(session, *spec) : Result<void>(); !idle) {
+    return tl::unexpected(std::move(idle.error()));
+  }
   const auto* const keyspace = deps_.keyspaces.of(session);
   if (!deps_.eviction.limit.is_reached() || keyspace == nullptr || keyspace->leaderless()) {
     return nullptr;
@@ -92,7 +95,7 @@ void Dispatcher::note_command(Session& session, const CommandSpec* spec, Args ar
 }
 
 Result<void> Dispatcher::admit(Session& session, Args args, bool controls, Pending& pending) {
-  if (deps_.pause.is_on() || deps_.eviction.limit.is_reached()) {
+  if (deps_.pause.is_on() || deps_.busy.is_on() || deps_.eviction.limit.is_reached()) {
     if (auto held = hold(session, args); !held || *held != nullptr) {
       return held.map([&](RequestPtr& request) {
         pending.request = std::move(request);

@@ -11,6 +11,7 @@
 #include "node/commands/arguments.h"
 #include "node/commands/commands.h"
 #include "node/commands/prefixes.h"
+#include "node/dispatch/busy_scripts.h"
 #include "node/dispatch/client_pause.h"
 #include "node/dispatch/command_builder.h"
 #include "node/dispatch/command_feed.h"
@@ -47,6 +48,7 @@ class Dispatcher {
     const Keyspaces& keyspaces;
     EvictionModule& eviction;
     ClientPause& pause;
+    const BusyScripts& busy;
     CommandFeed& feed;
     Sampler& sampler;
   };
@@ -64,7 +66,8 @@ class Dispatcher {
   void readmit(Session& session, Pending&& pending);
 
  private:
-  // During a pause or at the memory limit: the request that holds the command, or null.
+  // During a pause, a long script or at the memory limit: the request that holds the command, or
+  // null.
   Result<RequestPtr> hold(const Session& session, Args args);
   void refuse_request(Session& session, Args args, Error error, bool is_exec, Pending& pending);
   void note_command(Session& session, const CommandSpec* spec, Args args, Pending& pending);

@@ -57,6 +57,7 @@ struct DispatchModule {
   OnceBuilder once;
   OnceRefusals once_refusals;
   ClientPause pause;
+  BusyScripts busy;
   CommandFeed feed;
   Dispatcher dispatcher;
   ConsistencyCommands consistency_commands;

@@ -89,7 +89,7 @@ std::uint64_t MemoryLimit::bytes_of(PartitionId id) const {
 bool MemoryLimit::is_exhausted_at(PartitionId id, std::uint64_t partition_bytes) const {
   const bool evicts_any_key =
       policy_.order != EvictionPolicy::Order::kNone && !policy_.only_volatile;
-  return bytes_ != 0 && total_.bytes - bytes_of(id) + partition_bytes >= bytes_ &&
+  return bytes_ != 0 && total_.bytes - bytes_of(id) + partition_bytes >= full_at() &&
          total_.candidates == 0 && !evicts_any_key;
 }
 

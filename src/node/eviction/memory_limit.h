@@ -6,6 +6,7 @@
 #include <map>
 #include <optional>
 
+#include "kv/storage/table.h"
 #include "node/eviction/pending_writes.h"
 #include "node/eviction/policy.h"
 #include "node/ordered/partitions.h"
@@ -51,10 +52,10 @@ class MemoryLimit {
   // This node's writes count from when they are dispatched.
   void on_dispatched(const Command& command, Request& request);
   bool is_reached() const {
-    return bytes_ != 0 && total_.bytes + std::max(pending_.bytes(), outbox_bytes_) >= bytes_;
+    return bytes_ != 0 && total_.bytes + std::max(pending_.bytes(), outbox_bytes_) >= full_at();
   }
   bool is_exhausted() const {
-    return bytes_ != 0 && total_.bytes >= bytes_ && total_.candidates == 0;
+    return bytes_ != 0 && total_.bytes >= full_at() && total_.candidates == 0;
   }
   // The same if the partition had this size.
   bool is_exhausted_at(PartitionId id, std::uint64_t partition_bytes) const;
@@ -64,6 +65,8 @@ class MemoryLimit {
   Result<RequestPtr> admit(const Session& session, const CommandSpec& spec, Args args);
 
  private:
+  // A limit in which no key fits is reached even without data. Applications test OOM that way.
+  std::uint64_t full_at() const { return bytes_ < kv::Table::kKeyOverhead ? 0 : bytes_; }
   // Writes that are only queued, for example behind BLPOP, may never start: nobody waits for those.
   bool must_wait() const {
     return is_reached() && !is_exhausted() && (total_.bytes >= bytes_ || is_writing_);

@@ -107,11 +107,15 @@ bool Worker::is_long() const {
                                  options.default_script_timeout() + interval;
 }
 
+std::optional<Duration> Worker::killable_script_time() const {
+  const Duration time = runtime_.now().mono - command_.timer.started();
+  const bool is_killable = command_.in_script && !command_.killed && time >= kKillableAfter;
+  return is_killable ? std::optional(time) : std::nullopt;
+}
+
 bool Worker::kill_script() {
-  const bool runs =
-      command_.in_script && runtime_.now().mono - command_.timer.started() >= kKillableAfter;
-  command_.killed = command_.killed || runs;
-  return runs;
+  command_.killed = command_.killed || killable_script_time().has_value();
+  return command_.in_script && command_.killed;
 }
 
 std::shared_ptr<ReadTask> Worker::make_read(const Command& command, ConnId conn) const {

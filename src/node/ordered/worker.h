@@ -48,6 +48,8 @@ class Worker final : public kv::Supervisor {
   void cancel() { cancelled_ = true; }
   // Cancels the task and runs it to its end.
   void finish();
+  // How long the current script has run, if SCRIPT KILL would stop it and has not yet.
+  std::optional<Duration> killable_script_time() const;
   // For SCRIPT KILL. Returns whether a script has been running for long enough to be meant.
   bool kill_script();
 

@@ -95,7 +95,12 @@ void Tracking::on_read(const Session& session, PartitionId partition, Args keys,
       table_.add(key, session.id);
     }
   }
-  while (table_.is_over_limit(sessions_.memory().limit())) {
+  trim();
+}
+
+void Tracking::trim() {
+  while (table_.is_over_limit(sessions_.memory().limit()) ||
+         (max_keys_ > 0 && std::cmp_greater(table_.keys(), max_keys_))) {
     const auto key = table_.oldest();
     invalidate(key, table_.take(key), ConnId());
   }
@@ -121,7 +126,7 @@ void Tracking::check_lag(LagMonitor& monitor, Instant now) {
 }
 
 void Tracking::flush() {
-  table_charge_.set(table_.memory_bytes());
+  trim();
   if (!has_pending()) {
     return;
   }
@@ -157,7 +162,14 @@ void Tracking::on_key_changed(PartitionId partition, ByteView key) {
   if (!writer && KVORUM_MUTANT(kMissInvalidation)) {
     return;
   }
-  invalidate(key, table_.take(key), writer);
+  auto readers = table_.take(key);
+  // A client that has changed to BCAST since it read the key is told through its prefixes.
+  const auto uses_prefixes = [this](ConnId conn) {
+    const auto* const reader = sessions_.find(conn);
+    return reader != nullptr && reader->pubsub.tracking.broadcast;
+  };
+  readers.erase(std::remove_if(readers.begin(), readers.end(), uses_prefixes), readers.end());
+  invalidate(key, std::move(readers), writer);
   for (auto& [name, prefix] : prefixes_) {
     if (!invalidate_all_ && key.starts_with(name)) {
       auto& only_writer = prefix.changed.emplace(key, writer).first->second;

@@ -39,6 +39,7 @@ class Tracking final : public KeyObserver {
   void flush();
   bool has_pending() const { return pending_bytes_ > 0 || invalidate_all_; }
 
+  std::int64_t& max_keys() { return max_keys_; }  // 0: only their memory is limited
   std::size_t clients() const { return clients_.size(); }
   std::size_t prefixes() const { return prefixes_.size(); }
   const TrackingTable& table() const { return table_; }
@@ -68,6 +69,8 @@ class Tracking final : public KeyObserver {
 
   void invalidate(ByteView key, TrackingTable::Readers readers, ConnId writer);
   void invalidate_all();
+  // Invalidates the oldest keys until the table is within its limits.
+  void trim();
   void count_pending(ByteView key);
   void flush_prefix(const Prefix& prefix);
   // No keys stands for all keys.
@@ -78,6 +81,7 @@ class Tracking final : public KeyObserver {
   Partitions& partitions_;
   std::map<ConnId, Client> clients_;
   TrackingTable table_;
+  std::int64_t max_keys_ = 1'000'000;
   Charge table_charge_{sessions_.memory().shared(), MemoryKind::kTracking};
   std::map<Bytes, Prefix> prefixes_;
   std::set<PartitionId> monitored_;  // clients may have cached keys of these

@@ -102,14 +102,18 @@ std::vector<Setting> ConfigCommand::settings() {
   };
   std::vector<Setting> known = {
       {"appendonly", "yes"},
+      changes("busy-reply-threshold", node_settings_.busy_threshold_ms, 0, 1ms),
+      {"daemonize", "no"},
       {"databases",
        std::to_string(std::max(metadata_.keyspaces().next_id.value(), KeyspaceId::rep{1}))},
       changes("latency-monitor-threshold", slow.spike_ms, 0, 1ms),
+      changes("lua-time-limit", node_settings_.busy_threshold_ms, 0, 1ms),  // its older name
       {"maxclients", std::to_string(sessions_.connections().figures().limit)},
       {"save", ""},
       changes("slowlog-log-slower-than", slow.log_above_us, -1, std::chrono::microseconds(1)),
       changes("slowlog-max-len", slow.most_kept, 0, Duration()),
       {"timeout", "0"},
+      changes("tracking-table-max-keys", node_settings_.max_tracked_keys, 0, Duration()),
   };
   for (const auto& definition : cluster_settings_.definitions()) {
     known.push_back({definition.name, definition.current

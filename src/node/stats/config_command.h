@@ -12,12 +12,19 @@ namespace kvorum::node {
 
 class ConfigCommand {
  public:
+  // The settings of this node that other modules own.
+  struct NodeSettings {
+    std::int64_t& busy_threshold_ms;
+    std::int64_t& max_tracked_keys;
+  };
+
   ConfigCommand(Sessions& sessions, const Metadata& metadata, Statistics& statistics,
-                const ClusterSettings& cluster_settings)
+                const ClusterSettings& cluster_settings, NodeSettings node_settings)
       : sessions_(sessions),
         metadata_(metadata),
         statistics_(statistics),
-        cluster_settings_(cluster_settings) {}
+        cluster_settings_(cluster_settings),
+        node_settings_(node_settings) {}
 
   void run(Args args, ReplyWriter& reply);
   // For a CONFIG SET that names a cluster-wide setting. Null leaves the command to run().
@@ -32,6 +39,7 @@ class ConfigCommand {
   const Metadata& metadata_;
   Statistics& statistics_;
   const ClusterSettings& cluster_settings_;
+  NodeSettings node_settings_;
 };
 
 }  // namespace kvorum::node

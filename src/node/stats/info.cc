@@ -10,6 +10,7 @@
 
 #include "base/ascii.h"
 #include "base/sha1.h"
+#include "kv/scripts.h"
 #include "kv/storage/table.h"
 #include "model/expiring.h"
 #include "model/partitions.h"
@@ -150,7 +151,9 @@ void Info::add_memory(const Sample& sample, status::Section& out) const {
   const auto leaderless = deps_.leaderless.core().stats();
   auto cold = leaderless.cold;
   auto fetches = leaderless.fetches;
+  std::size_t scripts = 0;
   for (const auto& [id, partition] : deps_.partitions) {
+    scripts += partition->machine().scripts().text_count();
     cold += partition->machine().cold();
     fetches += partition->cold().fetches();
   }
@@ -172,6 +175,7 @@ void Info::add_memory(const Sample& sample, status::Section& out) const {
       {"used_memory_peak", peak},
       {"used_memory_peak_human", human_size(peak)},
       {"used_memory_logical", limit.total().bytes},
+      {"number_of_cached_scripts", scripts},
       {"maxmemory", limit.bytes()},
       {"maxmemory_human", human_size(limit.bytes())},
       {"maxmemory_policy", limit.policy().name},
@@ -225,7 +229,13 @@ void Info::add_stats(const Sample& sample, status::Section& out) const {
 }
 
 void Info::add_replication(const Sample&, status::Section& out) const {
-  out.fields = {{"role", "master"}, {"connected_slaves", deps_.membership.nodes().size() - 1}};
+  std::uint64_t applied = 0;
+  for (const auto& [id, partition] : deps_.partitions) {
+    applied += partition->machine().applied().value();
+  }
+  out.fields = {{"role", "master"},
+                {"connected_slaves", deps_.membership.nodes().size() - 1},
+                {"master_repl_offset", applied}};
 }
 
 void Info::add_cpu(const Sample& sample, status::Section& out) const {

@@ -41,7 +41,8 @@ StatsModule::StatsModule(const Deps& deps)
               deps.cluster.clock, deps.cluster.health, deps.cluster.version, deps.auth.users,
               deps.partitions, deps.ordered.voter_recovery, deps.leaderless.replica,
               deps.leaderless.fencing, deps.members.command, deps.sessions}),
-      config(deps.sessions, deps.cluster.metadata, deps.statistics, deps.cluster.settings),
+      config(deps.sessions, deps.cluster.metadata, deps.statistics, deps.cluster.settings,
+             {deps.dispatch.busy.threshold_ms(), deps.pubsub.tracking.max_keys()}),
       script_commands(deps.cluster.metadata, info, saves) {
   deps.staleness.summarize_with([this] { return topology.summarize(); });
   auto& handlers = deps.handlers;

@@ -1,0 +1,110 @@
+// Settings and pauses that change how one node treats its clients.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "base/sha1.h"
+#include "node/tests/test_client.h"
+
+namespace kvorum::node::node_settings_test {
+namespace {
+
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::StartsWith;
+
+struct NodeSettings : testing::Test {
+  void SetUp() override {
+    cluster.wait_leader();
+    cluster.run_for(2s);
+  }
+  TestClient connect() { return {cluster, 1, "main"}; }
+  std::string ask(const std::string& line) { return cluster.ask(1, line); }
+  // Returns the replies that have arrived after 200 ms.
+  std::vector<std::string> send(const std::vector<std::vector<std::string>>& commands) {
+    const auto conn = cluster.connect(1);
+    for (const auto& command : commands) {
+      cluster.send(1, conn, command);
+    }
+    cluster.run_for(200ms);
+    return cluster.replies(1, conn);
+  }
+
+  TestCluster cluster{1, 1, [](Options& options) {
+                        options.work_slice = std::chrono::microseconds(20);
+                        options.script_timeout = 1s;
+                      }};
+};
+
+TEST_F(NodeSettings, ALongScriptCausesBusyOnlyWithAThreshold) {
+  auto transaction = connect();
+  ASSERT_THAT(transaction.packet({"MULTI", "INCR n"}), ElementsAre("OK", "QUEUED"));
+  ASSERT_THAT(send({{"EVAL", "while true do end", "0"}}), ElementsAre());
+  EXPECT_EQ(ask("PING"), "PONG");
+  ASSERT_EQ(ask("CONFIG SET lua-time-limit 60000"), "OK");
+  EXPECT_EQ(ask("PING"), "PONG");
+  ASSERT_EQ(ask("CONFIG SET busy-reply-threshold 10"), "OK");
+  EXPECT_EQ(ask("CONFIG GET lua-time-limit"), R"(["lua-time-limit" "10"])");
+  EXPECT_THAT(ask("PING"), StartsWith("-BUSY"));
+  EXPECT_THAT(ask("INCR n"), StartsWith("-BUSY"));
+  EXPECT_THAT(transaction.ask("EXEC"),
+              StartsWith("-EXECABORT Transaction discarded because of: BUSY"));
+  EXPECT_EQ(ask("SCRIPT KILL"), "OK");
+  EXPECT_EQ(transaction.ask("INCR n"), "1");
+}
+
+TEST_F(NodeSettings, APauseOfWritesLetsScriptsWithoutWritesRun) {
+  const std::string script = "#!lua flags=no-writes\nreturn 1";
+  const std::string library =
+      "#!lua name=l\nlocal function f() return 2 end redis.register_function('w', f) "
+      "redis.register_function{function_name='r', callback=f, flags={'no-writes'}}";
+  ASSERT_EQ(send({{"SCRIPT", "LOAD", script}}).size(), 1U);
+  ASSERT_THAT(send({{"FUNCTION", "LOAD", library}}), ElementsAre("\"l\""));
+  ASSERT_EQ(ask("CLIENT PAUSE 60000 WRITE"), "OK");
+  EXPECT_THAT(
+      send({{"EVAL", script, "0"}, {"EVALSHA", sha1_hex(script), "0"}, {"FCALL", "r", "0"}}),
+      ElementsAre("1", "1", "2"));
+  EXPECT_THAT(send({{"MULTI"}, {"EVAL", script, "0"}, {"EXEC"}}),
+              ElementsAre("OK", "QUEUED", "[1]"));
+  EXPECT_THAT(send({{"EVAL", "return 1", "0"}}), ElementsAre());
+  EXPECT_THAT(send({{"FCALL", "w", "0"}}), ElementsAre());
+}
+
+TEST_F(NodeSettings, TheOldestTrackedKeysAreInvalidatedAtTheLimit) {
+  auto client = connect();
+  client.packet({"HELLO 3", "CLIENT TRACKING ON", "GET first", "GET second"});
+  const auto before = client.count();
+  ASSERT_EQ(ask("CONFIG SET tracking-table-max-keys 1"), "OK");
+  cluster.run_for(10ms);
+  EXPECT_EQ(client.count(), before + 1);
+  EXPECT_THAT(client.last(), HasSubstr("first"));
+  EXPECT_THAT(ask("INFO stats"), HasSubstr("tracking_total_keys:1\r"));
+}
+
+TEST_F(NodeSettings, BroadcastTrackingForgetsTheKeysOfTheEarlierMode) {
+  auto other = connect();  // without any tracking client, the table would be emptied
+  other.packet({"HELLO 3", "CLIENT TRACKING ON"});
+  auto client = connect();
+  client.packet({"HELLO 3", "CLIENT TRACKING ON", "GET k"});
+  client.packet({"CLIENT TRACKING OFF", "CLIENT TRACKING ON BCAST"});
+  const auto before = client.count();
+  ASSERT_EQ(ask("SET k 1"), "OK");
+  cluster.run_for(10ms);
+  EXPECT_EQ(client.count(), before + 1);
+}
+
+TEST_F(NodeSettings, NoKeyFitsInAMaxmemoryOfOneByte) {
+  ASSERT_EQ(ask("CONFIG SET maxmemory 1"), "OK");
+  EXPECT_THAT(ask("SET k v"), StartsWith("-OOM"));
+  EXPECT_THAT(send({{"EVAL", "return redis.call('SET', 'k', 'v')", "0"}}),
+              ElementsAre(StartsWith("-OOM")));
+}
+
+TEST_F(NodeSettings, InfoCountsTheCachedScripts) {
+  ASSERT_EQ(send({{"SCRIPT", "LOAD", "return 1"}, {"EVAL", "return 2", "0"}}).size(), 2U);
+  EXPECT_THAT(ask("INFO memory"), HasSubstr("number_of_cached_scripts:2\r"));
+  ASSERT_EQ(ask("SCRIPT FLUSH"), "OK");
+  EXPECT_THAT(ask("INFO memory"), HasSubstr("number_of_cached_scripts:0\r"));
+}
+
+}  // namespace
+}  // namespace kvorum::node::node_settings_test
