@@ -177,6 +177,9 @@ class FileReader {
     key_.info = read_value(in_, encoding, key_.value.version, {});
     key_.value.encoding = encoding;
     key_.value.bytes = file_.substr(begin, offset() - begin);
+    if (key_.info.kind == Kind::kStream) {
+      key_.info.unsupported.clear();  // the visitor can use read_producers()
+    }
     if (std::exchange(has_metadata_, false) && key_.info.unsupported.empty()) {
       key_.info.unsupported = "the metadata entries of modules";
     }

@@ -7,6 +7,7 @@
 
 #include "rdb/file_reader.h"
 #include "rdb/payload.h"
+#include "rdb/stream_reader.h"
 #include "rdb/stream_writer.h"
 #include "rdb/writer.h"
 
@@ -165,6 +166,24 @@ TEST(Rdb, ReleasedPendingEntriesGetTheUnnamedConsumer) {
   ASSERT_TRUE(info);
   EXPECT_EQ(info->stream.groups.at(0).consumers.at(1).name, "");
   EXPECT_EQ(info->stream.groups.at(0).consumers.at(1).pending.size(), 1U);
+}
+
+TEST(Rdb, OnlyFileReadersAcceptTheMessagesOfProducers) {
+  const auto stream = sample_stream() + "\x21\7\1\1p\1\1m\5\11\1\0"s;
+  const auto producers = read_producers({Encoding::kStreamWithProducers, 13, stream}, {});
+  ASSERT_TRUE(producers);
+  EXPECT_EQ(producers->max_seconds, 33U);
+  EXPECT_EQ(producers->max_messages, 7U);
+  const auto& message = producers->messages.at({5, 9}).at(0);
+  EXPECT_EQ(message.producer + message.id, "pm");
+  EXPECT_THAT(decoded(Encoding::kStreamWithProducers, stream), HasSubstr("idempotent"));
+  std::string unsupported = "no key";
+  const auto on_key = [&unsupported](const Key& key) {
+    unsupported = key.info.unsupported;
+    return Result<void>();
+  };
+  EXPECT_TRUE(read_file(file_of("\x1a\1s" + stream), {}, {.on_key = on_key}));
+  EXPECT_EQ(unsupported, "");
 }
 
 TEST(Rdb, DeadlinesAndDatabasesApplyToTheKeysThatFollow) {

@@ -15,8 +15,9 @@ constexpr std::size_t kRawIdBytes = 16;
 
 class StreamReader {
  public:
-  StreamReader(Input& input, Encoding encoding, const Visitor& visitor)
-      : in_(input), encoding_(encoding), visitor_(visitor) {}
+  StreamReader(Input& input, Encoding encoding, const Visitor& visitor,
+               Producers* producers = nullptr)
+      : in_(input), encoding_(encoding), visitor_(visitor), producers_(producers) {}
 
   ValueInfo read() && {
     info_.kind = Kind::kStream;
@@ -28,7 +29,7 @@ class StreamReader {
       check(names.insert(info_.stream.groups.back().name).second);
     });
     if (encoding_ >= Encoding::kStreamWithProducers) {
-      skip_producers();
+      producers_ != nullptr ? collect_producers() : skip_producers();
     }
     return std::move(info_);
   }
@@ -202,9 +203,22 @@ class StreamReader {
     in_.length();
   }
 
+  void collect_producers() {
+    producers_->max_seconds = in_.length();
+    producers_->max_messages = in_.length();
+    repeat([this] {
+      const auto producer = read_name();
+      repeat([&] {
+        auto id = read_name();
+        producers_->messages[read_id()].push_back({producer, std::move(id)});
+      });
+    });
+  }
+
   Input& in_;
   Encoding encoding_;
   const Visitor& visitor_;
+  Producers* producers_;
   ValueInfo info_;
   EntryId newest_id_;
   Bytes buffer_;
@@ -217,6 +231,15 @@ class StreamReader {
 
 ValueInfo read_stream(Input& input, Encoding encoding, const Visitor& visitor) {
   return StreamReader(input, encoding, visitor).read();
+}
+
+Result<Producers> read_producers(const EncodedValue& stream, const ReadOptions& options) {
+  Producers producers;
+  Input input(stream.bytes, options);
+  if (stream.encoding >= Encoding::kStreamWithProducers) {
+    StreamReader(input, stream.encoding, Visitor(), &producers).read();
+  }
+  return input.ok() ? Result<Producers>(std::move(producers)) : tl::unexpected(input.error());
 }
 
 }  // namespace kvorum::rdb

@@ -73,6 +73,14 @@ class AppendOnlyFiles(ImportTest):
         self.assertEqual(self.kvorum.ask("PEXPIRETIME", "base"), future)
         self.assertEqual(self.kvorum.ask("HPEXPIRETIME", "h", "FIELDS", 2, "f", "g"), [future, -2])
 
+    def test_the_retry_of_an_idempotent_message_adds_no_entry(self):
+        entry = f"{1 << 42}-0"
+        self.file.write_bytes(aof(f"XADD s IDMP p m {entry} f v", "XADD s IDMP p m * f v",
+                                  "XADD old IDMPAUTO p 1-0 f v", "XADD old IDMPAUTO p * f v"))
+        self.expect(0, "Replayed", self.file)
+        self.assertEqual(self.kvorum.ask("XADD", "s", "IDMP", "p", "m", "*", "f", "v"), entry)
+        self.assertEqual([self.kvorum.ask("XLEN", key) for key in ("s", "old")], [1, 1])
+
     def test_a_truncated_tail_is_ignored_with_its_transaction(self):
         self.file.write_bytes(aof("MULTI", "INCR n", "EXEC", "MULTI", "INCR n", "EXEC")[:-4])
         self.expect(0, "incomplete command or transaction. Ignoring 46 bytes", self.file)

@@ -309,6 +309,44 @@ class Following(ImportTest):
         self.finish(process, 0, "no differences")
         self.assertEqual(differences(redis.client, self.kvorum), [])
 
+    def test_idempotent_messages_and_released_entries_arrive(self):
+        redis = Redis(self)
+        if not redis.has("XNACK"):
+            self.skipTest("needs Redis 8.8")
+
+        def add(server, key, message):
+            return server.ask("XADD", key, "IDMP", "producer", message, "*", "f", "v")
+
+        def write(key):
+            send_all(redis.client, [("XGROUP", "CREATE", key, "g", 0, "MKSTREAM"),
+                                    ("XCFGSET", key, "IDMP-DURATION", 3600, "IDMP-MAXSIZE", 6)])
+            ids = [add(redis, key, message) for message in (0, 1, 2, 3, 4, 5, 5)][:6]
+            send_all(redis.client, [("XREADGROUP", "GROUP", "g", "c", "STREAMS", key, ">"),
+                                    ("XNACK", key, "g", "FAIL", "IDS", 3, *ids[::2]),
+                                    ("XTRIM", key, "MAXLEN", 5), ("XDEL", key, ids[2], ids[5])])
+            return ids
+
+        ids = {"before": write("before")}
+        process = self.follow(redis, "--verify")
+        ids["after"] = write("after")
+        self.assertNotIn("Compared", self.finish(process, 0, "no differences"))
+        self.assertEqual(differences(redis.client, self.kvorum), [])
+        self.kvorum.ask("SELECT", 0)
+        for key, expected in ids.items():
+            self.assertEqual([add(self.kvorum, key, message) for message in range(6)], expected)
+            add(self.kvorum, key, 6)
+            self.assertNotEqual(add(self.kvorum, key, 0), expected[0])
+
+    def test_a_restored_field_ttl_is_corrected_at_the_cutover(self):
+        redis = Redis(self)
+        if not redis.has("HSETEX"):
+            self.skipTest("this server has no field TTLs")
+        redis.ask("HSETEX", "h", "EX", 7200, "FIELDS", 1, "f", "v")
+        process = self.follow(redis, "--verify")
+        send_all(redis.client, [("RESTORE", "copy", 0, redis.ask("DUMP", "h")),
+                                ("HEXPIRE", "copy", 3600, "LT", "FIELDS", 1, "f")])
+        self.finish(process, 0, "no differences")
+
     def test_a_ttl_that_is_renewed_while_the_import_lags_does_not_lose_the_key(self):
         redis = Redis(self)
         process = self.follow(redis)

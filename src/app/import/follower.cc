@@ -31,9 +31,18 @@ bool is_named(Arguments command, std::initializer_list<ByteView> names) {
   return std::ranges::any_of(names, [&](ByteView name) { return same_word(command[0], name); });
 }
 
+bool has_field_ttls(ByteView payload) {
+  const auto encoding = Reader(payload).fixed<rdb::Encoding>();
+  return encoding >= rdb::Encoding::kValkeyHashWithTtls &&
+         encoding <= rdb::Encoding::kHashListpackWithTtls;
+}
+
 // A replica computes these itself. The results depend on the order of equal elements, on rounding,
-// on the source's encoding, or on a script's TTLs, which are not postponed.
+// on the source's encoding, or on the TTLs of a script or payload, which are not postponed.
 bool may_have_other_result(Arguments command) {
+  if (is_named(command, {"RESTORE"})) {
+    return command.size() > 3 && has_field_ttls(command[3]);
+  }
   if (is_named(command, {"ZUNIONSTORE", "ZINTERSTORE"})) {
     return command.size() > 2 && parse_number<int>(command[2]).value_or(0) > 2;
   }

@@ -31,8 +31,7 @@ std::string translated(const std::string& line) {
             {1000, [](std::int64_t deadline, bool) { return deadline + 7; },
              [&out](std::span<const ByteView> command) {
                out += fmt::format("{}{}", out.empty() ? "" : "; ", fmt::join(command, " "));
-             },
-             [&out](ByteView) { out += "lossy"; }});
+             }});
   return out;
 }
 
@@ -145,7 +144,9 @@ TEST(ImportTranslation, NewerCommandsBecomeOnesThatKvorumHas) {
   EXPECT_EQ(translated("XADD LIMIT KEEPREF MAXLEN = 5 LIMIT 9 1-1 LIMIT 3"),
             "XADD LIMIT MAXLEN = 5 1-1 LIMIT 3");
   EXPECT_EQ(translated("XADD s IDMP ~ MAXLEN ACKED MAXLEN ~ 3 LIMIT 9 2-0 f v"),
-            "lossy; XADD s ACKED MAXLEN = 3 2-0 f v");
+            "XADD s IDMP ~ MAXLEN ACKED MAXLEN = 3 2-0 f v");
+  EXPECT_EQ(translated("XADD s IDMPAUTO * 2-0 f *"), "XADD s IDMPAUTO * 2-0 f *");
+  EXPECT_EQ(translated("XADD s IDMP p i MAXLEN ~ 3 * f v"), "");
   EXPECT_EQ(translated("RESTORE-ASKING k 0 x"), "RESTORE k 0 x REPLACE");
   EXPECT_EQ(translated("XTRIM s MINID = 5-0 LIMIT 9"), "XTRIM s MINID = 5-0");
 }

@@ -155,20 +155,77 @@ void Loader::write_field_with_ttl(const rdb::Key& key, const rdb::Item& field) {
 }
 
 Result<void> Loader::write_stream(const rdb::Key& key) {
+  const auto producers = rdb::read_producers(key.value, options_);
+  if (!producers) {
+    return tl::unexpected(producers.error());
+  }
   const auto& state = key.info.stream;
-  if (!state.groups.empty() || key.info.elements == 0) {
+  const bool has_limits = producers->max_seconds != rdb::Producers::kDefaultLimit ||
+                          producers->max_messages != rdb::Producers::kDefaultLimit;
+  if (!state.groups.empty() || key.info.elements == 0 || has_limits) {
     send(key, {"RESTORE", key.name, "0", groups_payload(state.groups)});
   }
+  if (has_limits) {
+    send(key, {"XCFGSET", key.name, "IDMP-DURATION", std::to_string(producers->max_seconds),
+               "IDMP-MAXSIZE", std::to_string(producers->max_messages)});
+  }
+  for (const auto& group : state.groups) {
+    release_pending(key, group);
+  }
+  return write_entries(key, *producers).map([&] {
+    send(key, {"XSETID", key.name, id_text(state.last_id), "ENTRIESADDED",
+               std::to_string(state.entries_added), "MAXDELETEDID", id_text(state.max_deleted_id)});
+  });
+}
+
+// RESTORE has given the entries that XNACK released to a consumer that the source does not have.
+void Loader::release_pending(const rdb::Key& key, const rdb::Group& group) {
+  for (const auto& consumer : group.consumers) {
+    if (info_.has_xnack && consumer.name.empty() && consumer.seen_ms == 0) {
+      for (const auto& pending : consumer.pending) {
+        send(key, {"XNACK", key.name, group.name, "FAIL", "IDS", "1", id_text(pending.id)});
+      }
+      send(key, {"XGROUP", "DELCONSUMER", key.name, group.name, ""});
+    }
+  }
+}
+
+// XIDMPRECORD needs the message's entry, so one that was deleted is added and deleted again. Before
+// the first entry that is done with XTRIM, which leaves the largest deleted ID unchanged.
+Result<void> Loader::write_entries(const rdb::Key& key, const rdb::Producers& producers) {
+  auto next = producers.messages.begin();
+  const auto end = producers.messages.end();
+  bool is_empty = true;
+  const auto record_next = [&](ByteView entry) {
+    for (const auto& message : next->second) {
+      send(key, {"XIDMPRECORD", key.name, message.producer, message.id, entry});
+    }
+    ++next;
+  };
+  const auto record_deleted = [&] {
+    const auto entry = id_text(next->first);
+    send(key, {"XADD", key.name, entry, "", ""});
+    record_next(entry);
+    is_empty ? send(key, {"XTRIM", key.name, "MAXLEN", "0"}) : send(key, {"XDEL", key.name, entry});
+  };
   std::vector<ByteView> request;
   const auto add = [&](rdb::EntryId id, Arguments fields) {
+    while (next != end && next->first < id) {
+      record_deleted();
+    }
     const auto text = id_text(id);
     request.assign({"XADD", key.name, text});
     request.insert(request.end(), fields.begin(), fields.end());
     send(key, request);
+    is_empty = false;
+    if (next != end && next->first == id) {
+      record_next(text);
+    }
   };
   return rdb::read_value(key.value, options_, {.on_entry = add}).map([&](const auto&) {
-    send(key, {"XSETID", key.name, id_text(state.last_id), "ENTRIESADDED",
-               std::to_string(state.entries_added), "MAXDELETEDID", id_text(state.max_deleted_id)});
+    while (next != end) {
+      record_deleted();
+    }
   });
 }
 

@@ -7,6 +7,7 @@
 #include "app/import/batch.h"
 #include "app/import/dataset.h"
 #include "app/import/deadlines.h"
+#include "rdb/stream_reader.h"
 
 namespace kvorum::app::importer {
 
@@ -35,6 +36,8 @@ class Loader {
   Result<void> write_collection(const rdb::Key& key);
   void write_field_with_ttl(const rdb::Key& key, const rdb::Item& field);
   Result<void> write_stream(const rdb::Key& key);
+  void release_pending(const rdb::Key& key, const rdb::Group& group);
+  Result<void> write_entries(const rdb::Key& key, const rdb::Producers& producers);
   void send(const rdb::Key& key, Arguments request);
   void send(const rdb::Key& key, std::initializer_list<ByteView> request) {
     send(key, Arguments(request));

@@ -58,13 +58,9 @@ Result<void> Replayer::replay(Arguments command) {
   return {};
 }
 
-Replayer::Loss Replayer::loss_of(Arguments command, std::string reason) const {
-  return {database_, upper(command[0]), Bytes(command.size() > 1 ? command[1] : ""),
-          std::move(reason)};
-}
-
 Target::OnReply Replayer::report_if_refused(Arguments command) {
-  return [this, loss = loss_of(command, "")](const wire::Reply& reply) mutable {
+  Loss refused{database_, upper(command[0]), Bytes(command.size() > 1 ? command[1] : ""), ""};
+  return [this, loss = std::move(refused)](const wire::Reply& reply) mutable {
     if (reply.is_error()) {
       loss.reason = reply.text;
       on_loss_(loss);
@@ -96,10 +92,7 @@ Result<void> Replayer::execute(Arguments command) {
                         return of_field ? to_.postponed.postpone_field(database_, deadline)
                                         : to_.postponed.postpone(database_, deadline);
                       },
-                      [&](Arguments request) { send(request, command); },
-                      [&](ByteView data) {
-                        on_loss_(loss_of(command, fmt::format("it is applied without {}", data)));
-                      }});
+                      [&](Arguments request) { send(request, command); }});
   return to_.target.status();
 }
 

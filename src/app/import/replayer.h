@@ -30,7 +30,7 @@ struct Destination {
 
 class Replayer {
  public:
-  // A command that the target has refused, or has applied only in part.
+  // A command that the target has refused.
   struct Loss {
     std::uint64_t database = 0;
     std::string command;
@@ -61,7 +61,6 @@ class Replayer {
   Result<void> execute(Arguments command);
   void send(Arguments request, Arguments command);
   Result<void> copy_to_database(Arguments command, std::uint64_t database);
-  Loss loss_of(Arguments command, std::string reason) const;
   Target::OnReply report_if_refused(Arguments command);
 
   Destination to_;

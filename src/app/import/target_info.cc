@@ -13,6 +13,7 @@ namespace {
 
 constexpr std::uint32_t kImportSince = 6;
 constexpr std::uint32_t kLongStringsSince = 7;
+constexpr std::uint32_t kXnackSince = 7;
 constexpr std::uint64_t kLongestRedisString = std::uint64_t{512} << 20;
 
 Result<std::uint32_t> read_cluster_version(Target& target) {
@@ -108,7 +109,7 @@ Result<TargetInfo> inspect_target(Target& target) {
           return TargetInfo{
               databases, limit,
               std::max(limit, *version >= kLongStringsSince ? kLongestRedisString : 0),
-              evicted_keys(target)};
+              evicted_keys(target), *version >= kXnackSince};
         });
       });
 }

@@ -23,6 +23,7 @@ struct TargetInfo {
   std::uint64_t max_value_bytes = 0;
   std::uint64_t max_string_bytes = 0;  // that SETRANGE can reach
   std::uint64_t evicted_keys = 0;      // before the import
+  bool has_xnack = false;
 
   // Errors are kConfig, and say how to create it.
   Result<void> check_database(std::uint64_t database) const;

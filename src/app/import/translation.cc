@@ -64,9 +64,11 @@ class Translator {
     return time && emit({"RESTORE", args_[1], *time, args_[3], "REPLACE", "ABSTTL"});
   }
 
-  // XADD and XTRIM. The source has made the threshold exact, and replicas ignore LIMIT.
+  // XADD and XTRIM. The source has made the threshold exact, and replicas ignore LIMIT. Redis
+  // also replicates an idempotent XADD that added nothing; it is the one without an explicit ID.
   bool trim() {
     std::vector<ByteView> kept;
+    bool is_idempotent = false;
     std::size_t i = 0;
     for (; i < args_.size(); ++i) {
       if (i < 2 || is_any_of(args_[i], {"NOMKSTREAM", "DELREF", "ACKED"})) {
@@ -78,16 +80,20 @@ class Translator {
           ++i;
         }
         kept.push_back(args_[++i]);
-      } else if (is_any_of(args_[i], {"IDMP", "IDMPAUTO"})) {
-        i += same_word(args_[i], "IDMP") ? 2 : 1;
-        to_.on_dropped("the IDs of idempotent stream producers");
+      } else if (is_any_of(args_[i], {"IDMP", "IDMPAUTO"}) && i + 2 < args_.size()) {
+        const auto option = args_.subspan(i, same_word(args_[i], "IDMP") ? 3 : 2);
+        kept.insert(kept.end(), option.begin(), option.end());
+        i += option.size() - 1;
+        is_idempotent = true;
       } else if (same_word(args_[i], "LIMIT")) {
         ++i;
       } else if (!same_word(args_[i], "KEEPREF")) {
         break;
       }
     }
-    return emit(std::move(kept), args_.subspan(std::min(i, args_.size())));
+    const auto rest = args_.subspan(std::min(i, args_.size()));
+    const bool is_duplicate = is_idempotent && !rest.empty() && rest[0].ends_with('*');
+    return is_duplicate || emit(std::move(kept), rest);
   }
 
   // Its conditions held at the source.

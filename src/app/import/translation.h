@@ -16,8 +16,6 @@ struct Translation {
   // Returns the deadline to write.
   std::function<std::int64_t(std::int64_t deadline_ms, bool of_field)> map_deadline;
   std::function<void(std::span<const ByteView>)> emit;
-  // Gets the name of data that kvorum cannot hold, and that the emitted command lacks.
-  std::function<void(ByteView)> on_dropped;
 };
 
 // A command that needs no translation, or has none, is emitted as it is.

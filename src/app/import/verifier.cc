@@ -318,20 +318,25 @@ void Verifier::check_groups(const rdb::Key& key) {
     std::uint64_t total = 0;
     for (const auto& consumer : group.consumers) {
       total += consumer.pending.size();
+      // No name selects the entries that XNACK has released, so each is read on its own.
+      const bool has_name = !consumer.name.empty();
       for (std::span rest(consumer.pending); !rest.empty();) {
-        const auto part = rest.first(std::min(rest.size(), Batch::kMaxStrings));
+        const auto part = rest.first(std::min(rest.size(), has_name ? Batch::kMaxStrings : 1));
         rest = rest.subspan(part.size());
         Bytes ids;
         for (const auto& pending : part) {
-          ids += id_text(pending.id) + ' ';
+          ids += id_text(pending.id) + ' ' + consumer.name + ' ';
         }
-        expect(key,
-               words("XPENDING", key.name, group.name, id_text(part.front().id),
-                     id_text(part.back().id), std::to_string(part.size()), consumer.name),
+        const auto first = id_text(part.front().id);
+        const auto last = id_text(part.back().id);
+        const auto count = std::to_string(part.size());
+        const auto request =
+            words("XPENDING", key.name, group.name, first, last, count, consumer.name);
+        expect(key, Arguments(request).first(request.size() - (has_name ? 0 : 1)),
                "the pending entries differ", [sum = checksum(ids)](const wire::Reply& reply) {
                  Bytes found;
                  for (const auto& pending : reply.elements) {
-                   found += pending.elements.at(0).text + ' ';
+                   found += pending.elements.at(0).text + ' ' + pending.elements.at(1).text + ' ';
                  }
                  return checksum(found) == sum;
                });
