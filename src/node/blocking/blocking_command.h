@@ -33,14 +33,14 @@ class BlockingCommand {
   // A read has no sources before the first inspect().
   const Demand& demand() const { return demand_; }
   std::int64_t timeout_ms() const { return timeout_ms_; }  // 0: none
-  // While it is blocked, it runs again at this interval even if no key changes. 0: never.
+  // While it is blocked, it is inspected at this interval even if no key changes. 0: never.
   std::int64_t retry_ms() const { return retry_ms_; }
 
   // The partition must be unlocked, and at least as new as the command.
   virtual Readiness inspect(Partition& partition) = 0;
-  // After inspect() has found nothing: whether the command runs anyway, to show that its client is
-  // alive. True at most once. `now` is log time.
-  virtual bool must_report_alive(WallMs /*now*/) { return false; }
+  // After inspect() has found nothing: whether the command runs anyway because time has passed.
+  // `now` is log time.
+  virtual bool is_due(WallMs /*now*/) { return false; }
   // The command restricted to one source, so that it takes nothing that is reserved for others.
   virtual Command for_source(std::size_t /*source*/) const { return command(); }
   // The encoded commands that put back the elements of a recorded reply.

@@ -1,6 +1,8 @@
 #include "node/blocking/stream_command.h"
 
 #include <algorithm>
+#include <optional>
+#include <string>
 #include <utility>
 
 #include "kv/commands/stream_wait.h"
@@ -56,10 +58,33 @@ class StreamReadCommand final : public BlockingCommand {
   std::size_t streams_;
 };
 
+constexpr std::int64_t kNoDelivery = INT64_MAX;
+
+// The earliest delivery time among the group's pending entries that were not trimmed. It is 0 if
+// they are cold, or too many to look at without yielding.
+std::int64_t oldest_delivery_ms(Partition& partition, ByteView key, const kv::Stream& stream,
+                                const kv::ConsumerGroup& group) {
+  constexpr std::size_t kMaxInspected = 1000;
+  const auto count = std::to_string(kMaxInspected);
+  const auto listing = make_call(Call::xpending, {key, group.name, "-", "+", count});
+  if (!partition.cold().fetch_values(listing, ConnId()) ||
+      stream.pending(group).size() > kMaxInspected) {
+    return 0;
+  }
+  auto oldest = kNoDelivery;
+  if (stream.size() > 0) {
+    const auto first = stream.first_id();
+    stream.each_pending(group, [&](const kv::PendingEntry& pending) {
+      oldest = pending.id >= first ? std::min(oldest, pending.delivered_ms) : oldest;
+    });
+  }
+  return oldest;
+}
+
 class GroupReadCommand final : public BlockingCommand {
  public:
   GroupReadCommand(const Command& command, const kv::StreamRead& read)
-      : BlockingCommand(command), consumer_(read.consumer) {
+      : BlockingCommand(command), consumer_(read.consumer), claim_idle_ms_(read.claim_idle_ms) {
     for (const auto key : key_args(command).subspan(read.first_key, read.streams)) {
       demand_.sources.push_back(
           {Bytes(key), WaitSource::Kind::kStreamGroup, Bytes(read.group.value_or(""))});
@@ -72,9 +97,7 @@ class GroupReadCommand final : public BlockingCommand {
   }
 
   Readiness inspect(Partition& partition) override {
-    if (retry_ms_ > 0 && !std::exchange(has_tried_claim_, true)) {
-      return Readiness::kMustRun;
-    }
+    oldest_delivery_ms_ = kNoDelivery;
     auto readiness = Readiness::kEmpty;
     for (const auto& source : demand_.sources) {
       const auto stream = kv::stream_at(partition.machine().table(), source.key);
@@ -84,6 +107,10 @@ class GroupReadCommand final : public BlockingCommand {
         return Readiness::kMustRun;  // it fails, or creates the consumer
       }
       seen_ms_ = std::min(seen_ms_, consumer->seen_ms);
+      if (claim_idle_ms_) {
+        oldest_delivery_ms_ = std::min(oldest_delivery_ms_,
+                                       oldest_delivery_ms(partition, source.key, *stream, *group));
+      }
       if (stream->header().newest_id > group->last_delivered) {
         readiness = Readiness::kAvailable;
       }
@@ -91,10 +118,14 @@ class GroupReadCommand final : public BlockingCommand {
     return readiness;
   }
 
-  // Resetting the idle time takes a log entry, so a consumer that polls does it once a second.
-  bool must_report_alive(WallMs now) override {
+  bool is_due(WallMs now) override {
+    // Resetting the idle time takes a log entry, so a consumer that polls does it once a second.
     constexpr std::int64_t kIdlePrecisionMs = 1000;
-    return !std::exchange(has_begun_, true) && seen_ms_ <= now.value() - kIdlePrecisionMs;
+    const bool looks_idle =
+        !std::exchange(has_begun_, true) && seen_ms_ <= now.value() - kIdlePrecisionMs;
+    return looks_idle ||
+           (claim_idle_ms_ && oldest_delivery_ms_ != kNoDelivery &&
+            std::max<std::int64_t>(now.value() - oldest_delivery_ms_, 0) >= *claim_idle_ms_);
   }
 
  private:
@@ -104,7 +135,8 @@ class GroupReadCommand final : public BlockingCommand {
   Bytes consumer_;
   std::int64_t seen_ms_ = INT64_MAX;  // the earliest among its streams
   bool has_begun_ = false;
-  bool has_tried_claim_ = false;
+  std::optional<std::int64_t> claim_idle_ms_;
+  std::int64_t oldest_delivery_ms_ = kNoDelivery;  // as of the last inspect()
 };
 
 }  // namespace

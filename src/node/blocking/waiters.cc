@@ -166,7 +166,7 @@ void Waiters::inspect(Waiter& waiter, Partition& partition) {
     block(waiter);
   } else if (readiness == Readiness::kMustRun ||
              (readiness == Readiness::kEmpty &&
-              waiter.command->must_report_alive(partition.clock().at(deps_.runtime.now().mono)))) {
+              waiter.command->is_due(partition.clock().at(deps_.runtime.now().mono)))) {
     pop(waiter, waiter.command->command());
   } else if (readiness != Readiness::kUnknown) {
     waiter.saw_empty = waiter.saw_empty || readiness == Readiness::kEmpty;
@@ -262,7 +262,8 @@ void Waiters::on_timer(Waiter& waiter) {
   if (deps_.partitions.find(waiter.partition) == nullptr) {
     erase(waiter);  // its keyspace was dropped, which has ended the request
   } else if (waiter.phase == Waiter::Phase::kBlocked && waiter.timer < waiter.deadline) {
-    on_grant(waiter, 0);  // it is time for a retry
+    const auto allowed = authorize(waiter);  // it is time for a retry
+    allowed ? confirm(waiter) : finish(waiter, allowed.error());
   } else if (waiter.phase == Waiter::Phase::kBlocked) {
     waiter.saw_empty ? finish(waiter) : confirm(waiter);
   } else if (deps_.partitions.at(waiter.partition).progress().recent()) {

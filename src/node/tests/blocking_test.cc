@@ -301,9 +301,15 @@ TEST_F(BlockingTest, ClaimWaitsUntilAnEntryIsIdle) {
   ask("XADD s 1 f v");
   ask("XREADGROUP GROUP g a STREAMS s >");
   const auto client = block(follower, "XREADGROUP GROUP g b BLOCK 0 CLAIM 1000 STREAMS s >");
-  cluster.run_for(700ms);
+  cluster.run_for(100ms);
+  const auto before = log_size();
+  cluster.run_for(600ms);
   EXPECT_TRUE(waits(client));
+  EXPECT_EQ(log_size(), before) << "nothing is written until an entry can be claimed";
   EXPECT_THAT(reply(client), HasSubstr("1-0"));
+  const auto next = block(follower, "XREADGROUP GROUP g b BLOCK 0 CLAIM 3600000 STREAMS s >");
+  EXPECT_EQ(ask("XNACK s g FAIL IDS 1 1-0"), "1");
+  EXPECT_THAT(reply(next), HasSubstr("1-0"));
   ask("XGROUP CREATE t g $ MKSTREAM");
   EXPECT_EQ(ask("XREADGROUP GROUP g a BLOCK 250 CLAIM 1000 STREAMS s t > >"), "nil");
 }
