@@ -28,7 +28,7 @@ void limit_memory(Command& command, std::size_t bytes) {
   const auto op = command.op;
   if (op == Op::kCall || op == Op::kAsk || op == Op::kMGet || is_transaction(op) ||
       op == Op::kLibraries || (op == Op::kGet && command.number != 0) || op == Op::kGetDel ||
-      op == Op::kGetEx || (op == Op::kSet && command.has(kReturnOld))) {
+      op == Op::kGetEx || (op == Op::kSet && (command.has(kReturnOld) || command.has(kByDigest)))) {
     command.memory_limit_kb =
         static_cast<std::uint32_t>(std::clamp<std::size_t>(bytes >> 10, 1, UINT32_MAX));
   }

@@ -113,10 +113,20 @@ TEST_F(BitmapTest, WhatNeedsTheWholeStringIsRefusedAboveTheMemoryLimit) {
   }
   EXPECT_THAT(run({Op::kGetRange, {"b"}, 0, 0, -1}), HasSubstr(kOverLimit));
   EXPECT_THAT(run({Op::kSet, {"b", "v"}, kReturnOld}), HasSubstr(kOverLimit));
+  EXPECT_THAT(run({Op::kSet, {"b", "v", "0", Bytes(16, '0')}, kIfEqual | kByDigest}),
+              HasSubstr(kOverLimit));
   EXPECT_THAT(run("PFCOUNT b"), HasSubstr("not a valid HyperLogLog"));
   EXPECT_THAT(run("LCS b b"), HasSubstr("too long"));
   EXPECT_THAT(run({Op::kIncrByFloat, {"b", "1"}}), HasSubstr("not a valid float"));
   EXPECT_EQ(machine_.digest(), digest);
+}
+
+TEST_F(BitmapTest, GetFollowsAChangeOfTheMemoryLimit) {
+  run("SETBIT b 8000000 1");
+  machine_.set_memory_limits({.command_memory_bytes = 500'000});
+  EXPECT_THAT(run("GET b"), HasSubstr("needs more than 500000 bytes"));
+  machine_.set_memory_limits(options_);
+  EXPECT_EQ(read_bulk("GET b").size(), 1'000'001U);
 }
 
 TEST_F(BitmapTest, ABitmapAboveTheMemoryLimitCanBeWrittenAndCounted) {
