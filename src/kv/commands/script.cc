@@ -4,12 +4,14 @@
 
 #include <algorithm>
 #include <array>
+#include <vector>
 
 #include "base/ascii.h"
 #include "base/check.h"
 #include "base/sha1.h"
 #include "kv/commands/call.h"
 #include "kv/commands/execute.h"
+#include "kv/commands/string_match.h"
 #include "kv/kept_reply.h"
 #include "kv/legacy/version5.h"
 #include "kv/number.h"
@@ -100,6 +102,26 @@ class Caller final : public script::v5::Host {
            static_cast<std::size_t>(offset) + args[3].size() > step_.scripts.max_value_bytes;
   }
 
+  // Parses the call as these versions did, so that it gets the same error.
+  Result<Command> parsed(const cmd::CommandSpec* spec, std::span<const ByteView> args) {
+    if (writes_beyond_value_limit(spec, args)) {
+      return translate_(std::array{args[0], args[1], kRefusedOffset, args[3]});
+    }
+    if (spec != nullptr && spec->op == Op::kLoadScript && args.size() > 1 &&
+        same_word(args[1], "SHOW")) {
+      return fail(ErrorCode::kGeneric, "unknown subcommand '{}'. Try SCRIPT HELP.", args[1]);
+    }
+    constexpr std::size_t kFirstSetOption = 3;
+    if (spec == nullptr || spec->op != Op::kSet || args.size() <= kFirstSetOption) {
+      return translate_(args);
+    }
+    std::vector<ByteView> known(args.begin(), args.end());
+    std::replace_if(
+        known.begin() + kFirstSetOption, known.end(),
+        [](ByteView word) { return parse_match_option(word).has_value(); }, ByteView("unknown"));
+    return translate_(known);
+  }
+
   Result<Command> translated(std::span<const ByteView> args) {
     if (!translate_) {
       return fail(ErrorCode::kGeneric, "scripts have no commands here");
@@ -108,9 +130,7 @@ class Caller final : public script::v5::Host {
     if (spec != nullptr && legacy::is_unknown_to_version5(*spec)) {
       return fail(ErrorCode::kGeneric, "Unknown Redis command called from script");
     }
-    auto command = writes_beyond_value_limit(spec, args)
-                       ? translate_(std::array{args[0], args[1], kRefusedOffset, args[3]})
-                       : translate_(args);
+    auto command = parsed(spec, args);
     if (spec != nullptr && (command || command.error().code == ErrorCode::kNoPerm) &&
         legacy::is_forbidden_in_version5_scripts(*spec)) {
       return fail(ErrorCode::kGeneric, "This Redis command is not allowed from script");
@@ -123,10 +143,7 @@ class Caller final : public script::v5::Host {
       *command = {spec->op, 0, spec->preset_number, 0, {args.begin() + 1, args.end()}};
     }
     if (legacy::has_version6_option(*command)) {
-      return command->op == Op::kSet
-                 ? fail(ErrorCode::kSyntax)
-                 : fail(ErrorCode::kGeneric,
-                        "Wrong number of args calling Redis command from script");
+      return fail(ErrorCode::kGeneric, "Wrong number of args calling Redis command from script");
     }
     if (is_write(command->op) && !writes_) {
       return fail(ErrorCode::kGeneric, "Write commands are not allowed from read-only scripts.");

@@ -57,6 +57,9 @@ TEST(Version, ScriptsOfVersion5StoreWhatThatVersionStored) {
   EXPECT_THAT(stored("MULTI", ".err"), HasSubstr("not allowed from script"));
   EXPECT_THAT(stored("GEORADIUS z 1 1 1 km STORE to", ".err"), HasSubstr("GEORADIUS only reads"));
   EXPECT_THAT(stored("GEORADIUS z 1 1 1 yd STORE to", ".err"), HasSubstr("unsupported unit"));
+  EXPECT_THAT(stored("SET k v IFEQ a", ".err"), HasSubstr("syntax error"));
+  EXPECT_THAT(stored("SET k v IFNE a EX 0", ".err"), HasSubstr("syntax error"));
+  EXPECT_THAT(stored("SCRIPT show a", ".err"), HasSubstr("unknown subcommand 'show'"));
 
   cluster.crash(3);
   cluster.old_programs.clear();
