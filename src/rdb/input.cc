@@ -1,7 +1,5 @@
 #include "rdb/input.h"
 
-#include <liblzf/lzf.h>
-
 #include <algorithm>
 #include <utility>
 
@@ -18,6 +16,47 @@ enum StringForm : std::uint8_t { kInt8 = 0xc0, kInt16, kInt32, kCompressed };
 constexpr std::uint64_t kMaxLzfExpansion = 88;  // a reference of 3 bytes stands for up to 264
 constexpr std::uint64_t kMaxCheckedStringBytes = std::uint64_t{16} << 20;
 constexpr std::int64_t kStringNs = 40;
+
+// Appends bytes that start `distance` before the end. They may overlap with what is appended.
+void append_repeated(Bytes& out, std::size_t distance, std::size_t count) {
+  for (const auto from = out.size() - distance; count > 0;) {
+    const auto piece = std::min(count, out.size() - from);
+    out.append(out, from, piece);
+    count -= piece;
+  }
+}
+
+// Returns whether the LZF data is valid and has this size. Unlike liblzf, it can yield.
+bool expand_lzf(ByteView compressed, std::size_t size, Bytes& out) {
+  constexpr std::size_t kLongReference = 7;
+  const auto next = [&compressed]() -> std::size_t {
+    const auto byte = static_cast<std::uint8_t>(compressed.front());
+    compressed.remove_prefix(1);
+    return byte;
+  };
+  out.clear();
+  out.reserve(size);
+  while (!compressed.empty()) {
+    const auto control = next();
+    const auto kind = control >> 5;  // 0: literal bytes
+    if (compressed.size() < (kind == 0 ? control + 1 : kind == kLongReference ? 2 : 1)) {
+      return false;
+    }
+    const auto count = kind == 0 ? control + 1 : kind + 2 + (kind == kLongReference ? next() : 0);
+    const auto distance = kind == 0 ? 0 : ((control & 0x1fU) << 8 | next()) + 1;
+    if (count > size - out.size() || distance > out.size()) {
+      return false;
+    }
+    if (kind == 0) {
+      out += compressed.substr(0, count);
+      compressed.remove_prefix(count);
+    } else {
+      append_repeated(out, distance, count);
+    }
+    work::charge_bytes(2 * count);
+  }
+  return out.size() == size;
+}
 
 }  // namespace
 
@@ -100,13 +139,10 @@ ByteView Input::decompress(ByteView compressed, std::uint64_t size, Bytes& buffe
   if (!ok()) {
     return {};
   }
-  buffer.resize(size);
-  if (lzf_decompress(compressed.data(), static_cast<unsigned>(compressed.size()), buffer.data(),
-                     static_cast<unsigned>(size)) != size) {
+  if (!expand_lzf(compressed, size, buffer)) {
     reject("a compressed string is malformed");
     return {};
   }
-  work::charge_bytes(2 * size);
   return buffer;
 }
 

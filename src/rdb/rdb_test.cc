@@ -2,6 +2,7 @@
 // export_test.py check the others against a real server.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <liblzf/lzf.h>
 
 #include <string>
 
@@ -126,6 +127,37 @@ TEST(Rdb, CompressedStringsAreLimitedBeforeTheyAreExpanded) {
   EXPECT_THAT(decoded(Encoding::kList, "\2" + ten + ten, 14, {.max_value_bytes = 19}),
               HasSubstr("exceeds"));
   EXPECT_THAT(decoded(Encoding::kString, "\xc3\1\x80\x7f\0\0\0x"s), HasSubstr("impossible size"));
+}
+
+TEST(Rdb, CompressedStringsAreExpandedAndRefusedAsByLiblzf) {
+  Bytes text(700, '\0');
+  for (int i = 0; i < 60; ++i) {
+    text += fmt::format("abcabcabc{}", i * i);
+  }
+  const auto size = static_cast<unsigned>(text.size());
+  Bytes valid(size, '\0');
+  valid.resize(lzf_compress(text.data(), size, valid.data(), size));
+  ASSERT_FALSE(valid.empty());
+  const auto compare = [size](const Bytes& compressed) {
+    Bytes expected(size, '\0');
+    const auto expanded = lzf_decompress(
+        compressed.data(), static_cast<unsigned>(compressed.size()), expected.data(), size);
+    Bytes value("\xc3");
+    put_length(value, compressed.size());
+    put_length(value, size);
+    const auto result = decoded(Encoding::kString, value + compressed);
+    EXPECT_TRUE(expanded == size ? result == expected + " "
+                                 : result.find("a compressed string") != Bytes::npos)
+        << result;
+  };
+  for (std::size_t at = 0; at < valid.size(); ++at) {
+    compare(valid.substr(0, at + 1));
+    for (const int bits : {0x01, 0x10, 0xe0}) {
+      auto damaged = valid;
+      damaged[at] = static_cast<char>(damaged[at] ^ bits);
+      compare(damaged);
+    }
+  }
 }
 
 TEST(Rdb, AStreamIsReadAsItWasWritten) {
