@@ -72,11 +72,17 @@ std::vector<PendingEntry> find_claimable(const CallStep& step, const StreamRead&
   const auto is_older = [](const PendingEntry& a, const PendingEntry& b) {
     return std::tie(a.delivered_ms, a.id) < std::tie(b.delivered_ms, b.id);
   };
+  // In a trial a cold entry looks deleted, and going on to the next one would fetch them all.
+  const auto* const cold = step.scripts.missing;
+  const auto cold_before = cold != nullptr ? cold->size() : 0;
+  const auto may_exist = [&](StreamId id) {
+    return stream.find(id) || (cold != nullptr && cold->size() > cold_before);
+  };
   std::vector<PendingEntry> oldest;  // a heap with the newest on top
   stream.each_pending(group, [&](const PendingEntry& pending) {
     if (elapsed_ms(step, pending.delivered_ms) < read.claim_idle_ms ||
         (oldest.size() == read.count && !is_older(pending, oldest.front())) ||
-        !stream.find(pending.id)) {
+        !may_exist(pending.id)) {
       return;
     }
     work::push_back(oldest, pending);

@@ -225,6 +225,17 @@ TEST_F(StreamTest, CommandsOnAColdStreamFetchAFewChunks) {
   }
 }
 
+TEST_F(StreamTest, ClaimFetchesOnlyTheColdEntriesThatItTakes) {
+  fill(300, std::string(200, 'v'));
+  run("XREADGROUP GROUP g a STREAMS s >");
+  evict_all();
+  run("XPENDING s g - + 300");
+  fetched_ = 0;
+  EXPECT_THAT(run(version7("XREADGROUP GROUP g b COUNT 1 CLAIM 0 STREAMS s >")),
+              HasSubstr(R"("1-0")"));
+  EXPECT_LE(fetched_, 20U);
+}
+
 TEST_F(StreamTest, LongScansFetchTheirChunksInAFewRounds) {
   fill(500);
   for (const auto* line :
