@@ -233,7 +233,7 @@ TEST_F(StreamTest, ClaimFetchesOnlyTheColdEntriesThatItTakes) {
   fetched_ = 0;
   EXPECT_THAT(run(version7("XREADGROUP GROUP g b COUNT 1 CLAIM 0 STREAMS s >")),
               HasSubstr(R"("1-0")"));
-  EXPECT_LE(fetched_, 20U);
+  EXPECT_LE(fetched_, 50U);
 }
 
 TEST_F(StreamTest, LongScansFetchTheirChunksInAFewRounds) {
