@@ -3,6 +3,7 @@
 
 #include <cstdint>
 
+#include "base/work_containers.h"
 #include "model/command.h"
 #include "model/transaction.h"
 
@@ -18,7 +19,7 @@ std::uint32_t version_needed(const Command& command);
 // A command in a transaction in KV.ONCE. Anything deeper is never executed.
 inline constexpr int kMaxCommandNesting = 2;
 
-// Whether the predicate holds for the command, or for one inside it.
+// Whether the predicate holds for the command, or for one inside it. It may yield.
 template <class Predicate>
 bool any_command(const Command& command, Predicate predicate, int depth = 0) {
   bool found = predicate(command);
@@ -31,6 +32,7 @@ bool any_command(const Command& command, Predicate predicate, int depth = 0) {
     found = decode(reader, inner) && any_command(inner, predicate, depth + 1);
   } else if (is_transaction(command.op) && command.args.size() > 1) {
     each_command(command, [&](const Command& inner) {
+      work::charge(work::kElementNs);
       found = any_command(inner, predicate, depth + 1);
       return !found;
     });

@@ -47,6 +47,44 @@ TEST(SetDifference, TakesLinearWorkInTheNumberOfKeys) {
   EXPECT_LT(slices_for(2000), 6 * slices_for(500));
 }
 
+TEST(DeletedCollections, AreFreedWithinATransaction) {
+  Options options;
+  options.chunk_bytes = kChunk;
+  options.free_slice = 1;
+  Machine machine(kTestPartition, options);
+  TestLog log(machine);
+  for (int i = 0; i < 200; ++i) {
+    log.apply(spec_from(fmt::format("SADD all member{}", i)));
+  }
+  Bytes commands;
+  for (const auto* line : {"SUNIONSTORE copy all", "SUNIONSTORE copy all", "SADD other one"}) {
+    commands += spec_from(line).encoded();
+  }
+  EXPECT_EQ(log.apply(Spec{Op::kExec, {"", commands}, 0, 3}), "[:200, :200, :1]");
+  EXPECT_FALSE(machine.free_some());
+}
+
+TEST(CheckpointWork, CountsRowsThatWereEncodedBeforeTheirTurn) {
+  Machine machine(kTestPartition, {});
+  TestLog log(machine);
+  const auto set_all = [&log](const char* value) {
+    for (int i = 0; i < 2000; ++i) {
+      log.apply(Spec{Op::kSet, {fmt::format("key{}", i), value}});
+    }
+  };
+  set_all("old");
+  machine.begin_checkpoint({});
+  set_all("new");
+  store::Batch batch;
+  Fiber fiber;
+  int slices = 1;
+  const auto encode_all = [&] { EXPECT_TRUE(machine.continue_checkpoint(INT64_MAX, batch)); };
+  for (bool done = fiber.start(encode_all, 10'000); !done; done = fiber.resume()) {
+    ++slices;
+  }
+  EXPECT_GT(slices, 10);
+}
+
 class CostTest : public ::testing::Test {
  protected:
   std::string run(Spec spec, int flags = kMayBeLarge | kVersion6) {

@@ -78,6 +78,9 @@ void ask(const Command& command, const ReadStep& step);
 bool may_transact(const Command& transaction);
 bool conditions_hold(const Command& transaction, const Table& table);
 void read_transaction(const Command& transaction, const ReadStep& step);
+// Frees deleted collections before a write of a transaction or script. Background freeing waits for
+// the end of those, so one that stores and deletes in a loop would pile up memory without a limit.
+void free_deleted(Table& table);
 
 void load_script(ByteView text, const WriteStep& step);
 void load_library(const Command& command, const WriteStep& step);

@@ -20,6 +20,13 @@ bool conditions_hold(const Command& transaction, const Table& table) {
          });
 }
 
+void free_deleted(Table& table) {
+  constexpr std::int64_t kChunksPerStep = 64;
+  while (table.free_some(kChunksPerStep)) {
+    work::charge(kChunksPerStep * work::kLookupNs);
+  }
+}
+
 bool may_transact(const Command& transaction) {
   std::int64_t count = 0;
   const bool whole = each_command(transaction, [&](const Command& command) {
@@ -75,6 +82,7 @@ void Machine::State::transact(const Command& transaction, Place place) {
       return true;
     }
     work::charge(work::kKeyChangeNs);
+    free_deleted(table);
     execute(command, KeyRef(command.args.empty() ? ByteView() : command.args[0]), place);
     return true;
   });

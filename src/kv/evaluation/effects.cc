@@ -154,6 +154,7 @@ void Machine::State::apply_effects(const Command& wrapper, Place place) {
   for (int pass = KVORUM_MUTANT(kEffectsTwice) ? 2 : 1; pass > 0; --pass) {
     each_command(wrapper, [&](const Command& effect) {
       work::charge(kCommandNs);
+      free_deleted(table);
       apply_effect(effect, *this, place.version);
       return true;
     });

@@ -205,6 +205,7 @@ void Runner::run_transaction(const Command& transaction, Bytes& out) {
 }
 
 void Runner::run_recorded(const Command& given, Bytes& out) {
+  free_deleted(*table_);
   const auto shortened = without_absent_keys(given, *table_);
   const auto& command = shortened ? *shortened : given;
   const auto start = out.size();

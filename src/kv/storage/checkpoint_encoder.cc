@@ -96,6 +96,8 @@ Bytes CheckpointEncoder::list_chunks(Large& large) {
 }
 
 void CheckpointEncoder::encode_next_bucket() {
+  // Also if the row is no longer pending, which after a long script is true of millions.
+  work::charge(work::kLookupNs);
   auto& rows = table_.rows_;
   if (positions_.size() > 3 * kPrefetchDistance) {  // each step reads what the next has fetched
     const auto row_at = [&](std::uint64_t position) {

@@ -1,6 +1,6 @@
 #include "kv/storage/undo.h"
 
-#include "base/work.h"
+#include "base/work_containers.h"
 
 namespace kvorum::kv {
 namespace {
@@ -8,6 +8,23 @@ namespace {
 // A SavedRow's slots in the list and in the index, which are at least half full.
 constexpr std::size_t kUndoSlotBytes = 96;
 constexpr std::int64_t kUndoRowNs = 500;
+constexpr std::size_t kLongUndoIndexRows = 16384;
+
+// Replaces a long index that is nearly full by a larger one, in steps. Its own rehash cannot yield.
+template <class Set>
+void grow_undo_index(Set* index) {
+  if (index == nullptr || index->size() < kLongUndoIndexRows ||
+      index->size() < index->max_load() - index->max_load() / 16) {
+    return;
+  }
+  Set larger;
+  larger.reserve(index->max_load() + index->max_load() / 2);
+  for (const auto& entry : *index) {  // tidy: allow pure, because the order changes no result
+    work::charge(work::kElementNs);
+    larger.insert(entry);
+  }
+  index->swap(larger);
+}
 
 }  // namespace
 
@@ -45,6 +62,10 @@ void Undo::add(std::unique_ptr<SavedRow> row) {
 void Undo::note(const Spot& spot) {
   if (find(spot.ref.hash, spot.ref.key) != nullptr) {
     return;
+  }
+  // The outer ones too: they receive rows in a destructor, which must not yield.
+  for (auto* undo = this; undo != nullptr; undo = undo->outer_) {
+    grow_undo_index(undo->index_.get());
   }
   auto saved = std::make_unique<SavedRow>(spot.ref);
   if (spot.row != nullptr) {

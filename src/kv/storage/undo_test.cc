@@ -42,5 +42,19 @@ TEST(UndoTest, NestedScopesKeepTheOldestStateOfEachKeyOnce) {
   }
 }
 
+TEST(UndoTest, ALongIndexFindsItsRowsAfterGrowing) {
+  constexpr int kKeys = 70'000;
+  Table table(1024);
+  write_keys(table, 0, kKeys, "old");
+  const auto digest = table.digest();
+  Undo undo(table);
+  write_keys(table, 0, kKeys, "new");
+  const auto bytes = undo.bytes();
+  write_keys(table, 0, kKeys, "again");
+  EXPECT_EQ(undo.bytes(), bytes);
+  undo.roll_back();
+  EXPECT_EQ(table.digest(), digest);
+}
+
 }  // namespace
 }  // namespace kvorum::kv::undo_test
