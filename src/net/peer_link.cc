@@ -223,7 +223,7 @@ void PeerLink::redial_later() {
 }
 
 bool PeerLink::may_queue() {
-  if (out_.unsent() <= options_.peer_queue_bytes) {
+  if (out_.backlog() <= options_.peer_queue_bytes) {
     return true;
   }
   if (!overfull_) {

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/bytes.h"
+#include "model/entry.h"
 #include "net/out_buffer.h"
 #include "wire/peer.h"
 
@@ -33,6 +34,10 @@ class PeerQueue {
   Bytes& place_after(SharedBytes payload) {
     add_chunk();
     full_bytes_ += payload->size();
+    if (exempt_bytes_ == 0 && payload->size() > kMaxEntryBytes) {
+      exempt_bytes_ = payload->size();
+      later_.back().is_exempt = true;
+    }
     later_.back().rest = *payload;
     later_.back().payload = std::move(payload);
     return later_.back().frames;
@@ -42,6 +47,9 @@ class PeerQueue {
     return now_.unsent() + urgent_.size() + full_bytes_ +
            (later_.empty() ? 0 : later_.back().frames.size());
   }
+
+  // Without one very long payload, such as a large transaction, which alone could fill the queue.
+  std::size_t backlog() const { return unsent() - exempt_bytes_; }
 
   // Sends what the socket takes at once, but not much more than a chunk: the rest of the node waits
   // meanwhile. kSome: go on when the socket takes more.
@@ -72,7 +80,7 @@ class PeerQueue {
     now_.clear();
     urgent_.clear();
     later_.clear();
-    full_bytes_ = 0;
+    full_bytes_ = exempt_bytes_ = 0;
   }
 
  private:
@@ -83,6 +91,7 @@ class PeerQueue {
     SharedBytes payload;  // goes before the frames
     ByteView rest;        // of the payload
     Bytes frames;
+    bool is_exempt = false;  // its payload, from backlog()
   };
 
   void add_chunk() {
@@ -105,6 +114,7 @@ class PeerQueue {
     wire::encode_part(part, first.payload->size(), now_.bytes());
     first.rest.remove_prefix(part.size());
     full_bytes_ -= part.size();
+    exempt_bytes_ -= first.is_exempt ? part.size() : 0;
     if (first.rest.empty()) {
       now_.bytes().append(take_frames());
     }
@@ -114,6 +124,7 @@ class PeerQueue {
   Bytes urgent_;
   std::deque<Chunk> later_;     // chunks; frames are added to the last one until it is full
   std::size_t full_bytes_ = 0;  // of the others, and of all payloads
+  std::size_t exempt_bytes_ = 0;
   std::size_t chunk_ = 0;
   std::size_t sent_bytes_ = 0;
 };

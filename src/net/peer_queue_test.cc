@@ -74,6 +74,21 @@ TEST(PeerQueue, HeartbeatPassesLongPayloadThatHasBegun) {
   ::close(ends[1]);
 }
 
+TEST(PeerQueue, OneVeryLongPayloadIsNoBacklog) {
+  std::array<int, 2> ends{};
+  ASSERT_EQ(::socketpair(AF_UNIX, SOCK_STREAM, 0, ends.data()), 0);
+  PeerQueue queue;
+  const auto payload = share(Bytes(kMaxEntryBytes + 1, 'a'));
+  queue.place_after(payload).append("frame");
+  EXPECT_EQ(queue.backlog(), 5U);
+  queue.place_after(payload).append("frame");
+  EXPECT_EQ(queue.backlog(), payload->size() + 10);
+  send_all(queue, ends);
+  EXPECT_EQ(queue.backlog(), 0U);
+  ::close(ends[0]);
+  ::close(ends[1]);
+}
+
 TEST(PeerQueue, PartsThatDoNotFitEndTheStream) {
   const auto fails = [](std::size_t first_total, std::size_t second_total) {
     Bytes stream;
