@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/fiber.h"
 #include "kv/evaluation/effects.h"
 #include "model/entry.h"
 #include "model/keys.h"
@@ -58,10 +59,23 @@ void Outbox::push(const Command& command, ConnId owner) {
     open_bytes_.reserve(open_bytes_.size() + bytes + std::min(bytes / 8, kMaxExpectedBytes));
   }
   encode(command, open_bytes_);
-  const bool plain = command.op == Op::kSet;
-  const bool evaluated = !plain && kv::needs_evaluation(command);
-  open_.push_back(
-      {open_bytes_.size(), owner, evaluated, !plain && !evaluated && holds_finder(command)});
+  open_.push_back(open_of(command, open_bytes_.size(), owner));
+}
+
+void Outbox::adopt(Bytes encoded, ConnId owner) {
+  open_bytes_.resize(std::max(open_bytes_.size(), kRunHeadBytes));
+  open_.push_back(open_of(decoded(encoded), open_bytes_.size() + encoded.size(), owner));
+  encoded.insert(0, open_bytes_);
+  open_bytes_ = std::move(encoded);
+}
+
+Outbox::Open Outbox::open_of(const Command& command, std::size_t end, ConnId owner) {
+  if (command.op == Op::kSet) {
+    return {end, owner};
+  }
+  const Fiber::NoYield no_yield;
+  const bool evaluated = kv::needs_evaluation(command);
+  return {end, owner, evaluated, !evaluated && holds_finder(command)};
 }
 
 std::size_t Outbox::seal(std::uint32_t cluster_version) {
@@ -101,7 +115,8 @@ void Outbox::close_piece(std::size_t from, std::size_t to, std::uint32_t cluster
     for (auto i = to - 1; i < open_.size(); ++i) {
       open_[i].end -= end;
     }
-    if (bytes.capacity() > 2 * bytes.size()) {  // the log counts only the size
+    // The log counts only the size. The spare pages of a long run were never touched.
+    if (bytes.capacity() > 2 * bytes.size() && bytes.size() <= kMaxEntryBytes / 2) {
       bytes.shrink_to_fit();
     }
     expected_bytes_ = std::min(bytes.size() + bytes.size() / 8, kMaxExpectedBytes);

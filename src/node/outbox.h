@@ -34,6 +34,9 @@ class Outbox {
 
   // Adds a command at the end of the open run.
   void push(const Command& command, ConnId owner);
+  // The same for an encoded command, whose buffer is taken over: a long one is not copied if it has
+  // spare capacity for the open run.
+  void adopt(Bytes encoded, ConnId owner);
   bool empty() const { return runs_.empty() && open_.empty(); }
   bool has_open() const { return !open_.empty(); }
   std::size_t open_bytes() const { return open_bytes_.size(); }
@@ -78,6 +81,7 @@ class Outbox {
     bool alone = false;  // in its run: a script that every node runs, and that cannot yield
     bool cancelled = false;
   };
+  static Open open_of(const Command& command, std::size_t end, ConnId owner);
   void close_piece(std::size_t from, std::size_t to, std::uint32_t cluster_version);
 
   ClientId client_;

@@ -43,5 +43,28 @@ TEST(OutboxSeal, CommandsBehindALongValueGoIntoTheNextRun) {
   EXPECT_EQ(outbox.open_bytes(), 0U);
 }
 
+TEST(OutboxSeal, AnAdoptedBufferBecomesTheRun) {
+  constexpr std::size_t kLongBytes = kMaxEntryBytes / 2;
+  const Bytes value(kLongBytes, 'v');
+  for (const bool is_first : {true, false}) {
+    Outbox outbox(ClientId(7));
+    if (!is_first) {
+      outbox.push({.op = Op::kSet, .args = {"key", "v"}}, ConnId(1));
+    }
+    Bytes encoded;
+    encoded.reserve(3 * kLongBytes);
+    encode(Command{.op = Op::kSet, .args = {"key", value}}, encoded);
+    const void* const buffer = encoded.data();
+    outbox.adopt(std::move(encoded), ConnId(2));
+    outbox.push({.op = Op::kSet, .args = {"key", "vvv"}}, ConnId(3));
+    ASSERT_EQ(outbox.seal(kFirstNamedVersion), 2U);
+    const auto& run = outbox.runs()[0];
+    EXPECT_EQ(static_cast<const void*>(run.bytes->data()), buffer);
+    EXPECT_EQ(run.owners.size(), is_first ? 1U : 2U);
+    EXPECT_EQ(value_sizes(run).back(), kLongBytes);
+    EXPECT_THAT(value_sizes(outbox.runs()[1]), ElementsAre(3U));
+  }
+}
+
 }  // namespace
 }  // namespace kvorum::node::outbox_test

@@ -25,6 +25,10 @@ void Dispatcher::dispatch(Session& session, Args args, Instant arrived) {
   if (auto admitted = admit(session, args, !word.empty(), pending); !admitted) {
     refuse_request(session, args, std::move(admitted.error()), word == "EXEC", pending);
   }
+  if (word == "EXEC") {
+    deps_.transactions.release();
+    deps_.once.release();
+  }
 }
 
 void Dispatcher::refuse_request(Session& session, Args args, Error error, bool is_exec,
@@ -243,6 +247,9 @@ Result<void> Dispatcher::admit_data_command(Session& session, Command& command, 
   pending.setting = command.op == Op::kWatch;
   session.settings += pending.setting ? 1 : 0;
   deps_.sampler.on_command(session, command, *pending.request);
+  if (is_transaction(command.op) && pending.request->kind == Request::Kind::kOrderedWrite) {
+    deps_.transactions.move_if_long(command, *pending.request);
+  }
   enqueue(session, pending, command);
   return {};
 }

@@ -34,6 +34,8 @@ class OnceBuilder {
 
   // The result borrows from this builder until the next call.
   Result<Command> build(Session& session, Args args);
+  // Frees what the last result borrows, which can be a large transaction.
+  void release() { Bytes().swap(inner_); }
 
  private:
   Result<Command> parse(Session& session, Args args);

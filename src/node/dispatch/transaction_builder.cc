@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <memory>
+#include <new>
 #include <utility>
 
 #include "base/ascii.h"
@@ -20,6 +21,22 @@ namespace {
 
 // Of a transaction, until it can span a series of log entries.
 constexpr std::size_t kMaxOneEntryTransactionBytes = std::size_t{64} << 20;
+
+// Up to this size, the buffer of a transaction doubles when it is full.
+constexpr std::size_t kLongTransactionBytes = kMaxEntryBytes / 2;
+// For what is put around the commands, and for other writes of the same run.
+constexpr std::size_t kTransactionSpareBytes = std::size_t{1} << 20;
+
+// A long buffer gets its greatest size at once, so that it is never copied again. Pages take no
+// memory until they are touched. Returns false if the system has no address space to spare.
+bool reserve_address_space(Bytes& buffer, std::size_t bytes) {
+  try {
+    buffer.reserve(bytes);
+    return true;
+  } catch (const std::bad_alloc&) {
+    return false;
+  }
+}
 
 Command say(ByteView text, bool status) {
   Command command;
@@ -87,21 +104,49 @@ Result<void> TransactionBuilder::add(Session& session, Args args) {
     transaction.note_refused(args);
     return {};  // EXEC will run none of its commands
   }
-  // The buffer doubles when it is full.
-  const auto needed = transaction.commands.size() + request_bytes(command);
-  const auto capacity = transaction.commands.capacity();
-  if (needed > capacity && !session.account->has_room(std::max(needed - capacity, capacity))) {
-    return tl::unexpected(session.account->memory().refuse());
+  if (auto appended = append(session, command); !appended) {
+    return appended;
   }
-  encode(command, transaction.commands);
-  transaction.commands_charge = {
-      *session.account, MemoryKind::kTransactions,
-      string_bytes(transaction.commands.capacity()) + transaction.node_command_bytes};
   transaction.writes = transaction.writes || is_write(command.op);
   transaction.walks = transaction.walks || command.op == Op::kKeys || command.op == Op::kScan ||
                       command.op == Op::kRandomKey;
   ++transaction.count;
-  return check_size(transaction.commands.size());
+  return {};
+}
+
+Result<void> TransactionBuilder::append(Session& session, const Command& command) const {
+  auto& transaction = session.transaction;
+  auto& commands = transaction.commands;
+  const auto added = request_bytes(command);  // more than its encoding takes
+  const auto needed = commands.size() + added;
+  const auto capacity = commands.capacity();
+  const bool is_long = needed > kLongTransactionBytes;
+  if (auto fits = is_long ? check_size(needed) : Result<void>(); !fits) {
+    return fits;
+  }
+  if ((is_long || needed > capacity) &&
+      !session.account->has_room(is_long ? added : std::max(needed - capacity, capacity))) {
+    return tl::unexpected(session.account->memory().refuse());
+  }
+  if (is_long && needed + kTransactionSpareBytes > capacity) {
+    const auto most = std::max(needed, std::min(memory_limit(), kMaxCommandBytes));
+    if (!reserve_address_space(commands, most + kTransactionSpareBytes)) {
+      return tl::unexpected(session.account->memory().refuse());
+    }
+  }
+  encode(command, commands);
+  const bool is_reserved = is_long || commands.capacity() > 2 * kLongTransactionBytes;
+  transaction.commands_charge = {
+      *session.account, MemoryKind::kTransactions,
+      (is_reserved ? commands.size() : string_bytes(commands.capacity())) +
+          transaction.node_command_bytes};
+  return check_size(commands.size());
+}
+
+std::size_t TransactionBuilder::memory_limit() const {
+  Command exec{.op = Op::kExec, .args = {}};
+  builder_.limit(exec);
+  return std::size_t{exec.memory_limit_kb} << 10;
 }
 
 Result<void> TransactionBuilder::check_size(std::size_t bytes) const {
@@ -109,9 +154,7 @@ Result<void> TransactionBuilder::check_size(std::size_t bytes) const {
   if (const auto most = may_span ? kMaxCommandBytes : kMaxOneEntryTransactionBytes; bytes > most) {
     return fail(ErrorCode::kTooLong, "a transaction is longer than {} bytes", most);
   }
-  Command exec{.op = Op::kExec, .args = {}};
-  builder_.limit(exec);
-  if (const auto limit = std::size_t{exec.memory_limit_kb} << 10; may_span && bytes > limit) {
+  if (const auto limit = memory_limit(); may_span && bytes > limit) {
     return tl::unexpected(kv::over_memory_limit(limit));
   }
   return {};
@@ -164,6 +207,26 @@ void TransactionBuilder::attach_node_commands(Session& session, Pending& exec) {
     exec.charge.add(executed_.node_command_bytes);
     session.has_filters = true;
   }
+}
+
+void TransactionBuilder::move_if_long(Command& exec, Request& request) {
+  if (executed_.commands.size() <= kLongTransactionBytes) {
+    return;
+  }
+  auto bare = exec;
+  bare.args.clear();
+  Bytes head;
+  encode(bare, head);
+  head.pop_back();  // the number of arguments
+  put_varint(head, exec.args.size());
+  put_bytes(head, exec.args[0]);
+  put_varint(head, exec.args[1].size());
+  request.saved_command = std::exchange(executed_.commands, {});
+  request.saved_command.insert(0, head);
+  if (exec.args.size() > 2) {
+    put_bytes(request.saved_command, exec.args[2]);
+  }
+  exec = decoded(request.saved_command);
 }
 
 const Transaction& TransactionBuilder::discard(Session& session) {

@@ -1,6 +1,8 @@
 // Collects the commands between MULTI and EXEC into one command.
 #pragma once
 
+#include <utility>
+
 #include "model/command.h"
 #include "node/cluster/keyspaces.h"
 #include "node/cluster/version_gate.h"
@@ -31,11 +33,19 @@ class TransactionBuilder {
   void attach_node_commands(Session& session, Pending& exec);
   // Ends the transaction whose EXEC was refused, before or after finish(), and returns it.
   const Transaction& discard(Session& session);
+  // After finish(): encodes a long transaction inside the buffer of its commands, and moves that to
+  // the request, where `exec` then points. A copy would stop the event loop for too long.
+  void move_if_long(Command& exec, Request& request);
+  // Frees the last transaction once its EXEC is dispatched.
+  void release() { std::exchange(executed_, {}); }
 
  private:
   // The form that a command takes inside a transaction.
   Result<Command> nested(Session& session, const Parsed& parsed, Args args);
 
+  // Appends the command to those of the session, and charges its account.
+  Result<void> append(Session& session, const Command& command) const;
+  std::size_t memory_limit() const;  // per command
   // Fails if the commands between MULTI and EXEC may not have this size.
   Result<void> check_size(std::size_t bytes) const;
 

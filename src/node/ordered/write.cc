@@ -1,6 +1,7 @@
 #include "node/ordered/write.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/mutant.h"
 #include "model/partitions.h"
@@ -61,7 +62,11 @@ void OrderedWrite::submit(Partition& target, const Command& command, ConnId conn
   target.cold().prefetch(command);
   auto& outbox = target.outbox();
   seals_ = outbox.seals();
-  outbox.push(command, conn);
+  if (is_transaction(command.op) && saved_command.size() > kMaxEntryBytes / 2) {
+    outbox.adopt(std::exchange(saved_command, {}), conn);  // `command` points into it
+  } else {
+    outbox.push(command, conn);
+  }
   ++outstanding_;
 }
 

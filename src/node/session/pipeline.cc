@@ -23,7 +23,7 @@ void Pipeline::enqueue(Session& session, Pending&& pending, const Command& comma
   const bool first = session.queue.empty();
   const bool starts = first || (session.queue.size() == session.started &&
                                 request.may_follow(session, *session.queue.back().request));
-  if (!starts && command.op != Op::kNoop) {
+  if (!starts && command.op != Op::kNoop && request.saved_command.empty()) {
     encode(command, request.saved_command);
   }
   auto& queued = session.queue.emplace_back(std::move(pending));

@@ -60,7 +60,7 @@ Result<void> begin_or_end(Transaction& transaction, Handler handler) {
                  : Result<void>();
     }
     case Handler::kReset:
-      transaction = {};
+      std::exchange(transaction, {});  // an assignment would keep the buffer of its commands
       return {};
     case Handler::kUnwatch:
       std::vector<Watched>().swap(transaction.watched);

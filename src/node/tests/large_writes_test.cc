@@ -206,6 +206,34 @@ TEST_P(LargeWrites, TheMemoryLimitRefusesTheWholeWrite) {
   EXPECT_EQ(length(), "0");
 }
 
+// It is encoded inside the buffer that MULTI filled, whether or not its EXEC can start at once.
+TEST(LongTransaction, KeepsItsCommandsAndItsWatchedKeys) {
+  constexpr std::size_t kValues = 17;
+  TestCluster cluster(1, 1);
+  cluster.wait_leader();
+  cluster.run_for(2s);
+  for (const bool waits : {false, true}) {
+    for (const bool conflicts : {false, true}) {
+      cluster.ask(1, "FLUSHDB");
+      const auto conn = cluster.connect(1);
+      const auto has_replies = [&](std::size_t count) {
+        return cluster.run_until([&] { return cluster.replies(1, conn).size() == count; });
+      };
+      cluster.send(1, conn, words("WATCH absent"));
+      ASSERT_TRUE(has_replies(1));
+      cluster.ask(1, conflicts ? "SET absent 1" : "SET other 1");
+      cluster.send(1, conn, words("MULTI"));
+      for (std::size_t i = 0; i < kValues; ++i) {
+        cluster.send(1, conn, Line{"RPUSH", "l", std::string(1 << 20, 'x')});
+      }
+      ASSERT_TRUE(waits || has_replies(kValues + 2));
+      cluster.send(1, conn, words("EXEC"));
+      ASSERT_TRUE(has_replies(kValues + 3));
+      EXPECT_EQ(cluster.ask(1, "LLEN l"), conflicts ? "0" : "17");
+    }
+  }
+}
+
 class LargeWritesBeforeVersion7 : public LargeWrites {
  protected:
   void SetUp() override {
