@@ -180,7 +180,10 @@ void draw_elements(const CallStep& step, Type type, ByteView word) {
     }
     count = *asked;
     if (count < -kMostRepeats) {
-      return refuse(step, fmt::format("no more than {} may be drawn with repeats", kMostRepeats));
+      const auto* const prefix =
+          legacy::omits_range_in_count_error(step.command) ? "" : "value is out of range: ";
+      return refuse(
+          step, fmt::format("{}no more than {} may be drawn with repeats", prefix, kMostRepeats));
     }
   }
   const bool whole = step.count() == 3;

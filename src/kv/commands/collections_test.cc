@@ -34,6 +34,14 @@ class Collections : public ::testing::Test {
   std::unique_ptr<store::Store> store_ = store::open_mem();
 };
 
+TEST_F(Collections, TooManyRepeatsAreOutOfRangeFromVersion7) {
+  auto spec = spec_from("hrandfield h -9223372036854770000 withvalues");
+  spec.flags |= kVersion6;
+  EXPECT_THAT(log_.run(spec), StartsWith("-ERR no more than"));
+  spec.flags |= kVersion7;
+  EXPECT_THAT(log_.run(spec), StartsWith("-ERR value is out of range"));
+}
+
 TEST_F(Collections, SumsScoresAndUnsortedSetsFollowTheVersionOfTheCommand) {
   const auto run = [this](const std::string& line, int flags = kVersion7) {
     auto spec = spec_from(line);

@@ -121,6 +121,12 @@ inline bool lacks_help_subcommands(const Command& command) { return predates_ver
 // The delivery count of a pending stream entry can pass 2^63 - 1, and is then reported as negative.
 inline bool wraps_delivery_count(const Command& command) { return predates_version7(command); }
 
+// The error for too many repeats in HRANDFIELD, SRANDMEMBER and ZRANDMEMBER does not start with
+// Redis' "value is out of range".
+inline bool omits_range_in_count_error(const Command& command) {
+  return predates_version7(command);
+}
+
 // The error for a corrupt HyperLogLog starts with ERR instead of INVALIDOBJ.
 inline bool lacks_invalidobj_error(const Command& command) { return predates_version6(command); }
 
