@@ -8,8 +8,8 @@ set(everyday cluster cut clients check leaderless http shell saved session text 
 set(more clock fault sim run target seeds fronts quiz bench memory operations connect tour
     client_memory memory_limit console
     released disk pipeline repair)
-list(APPEND everyday sentinel import import_files import_cluster export)
-list(APPEND more sentinel_clients newer_servers)
+list(APPEND everyday sentinel import import_files export)
+list(APPEND more sentinel_clients newer_servers import_cluster)
 list(APPEND everyday policies members tools conformance)
 list(APPEND more hosts links names cluster_start)
 list(APPEND everyday certificates resources alerts)
