@@ -299,6 +299,17 @@ class RuleReader {
     return true;
   }
 
+  // USAGE has no entry of its own, because logged scripts name it by that of MEMORY. That entry is
+  // returned without those of the other subcommands.
+  Commands memory_usage() const {
+    Commands commands;
+    const auto entries = catalog_.entries();
+    for (std::size_t place = 0; place < entries.size(); ++place) {
+      commands[place] = entries[place].name == "memory";
+    }
+    return commands;
+  }
+
   Result<void> read_commands(ByteView rule, SelectorDraft& draft) const {
     auto& selector = draft.selector;
     const auto name = rule.substr(1);
@@ -306,9 +317,10 @@ class RuleReader {
     if (name.starts_with('@')) {
       const auto category = parse_category(name.substr(1));
       commands = category ? std::optional(catalog_.in(*category)) : std::nullopt;
+    } else if (same_word(name, "memory|usage")) {
+      commands = memory_usage();
     } else {
-      // USAGE has no entry of its own: logged scripts name it by that of MEMORY.
-      commands = catalog_.named(same_word(name, "memory|usage") ? "memory" : name);
+      commands = catalog_.named(name);
     }
     if (!commands &&
         (name.find_first_of(kBlanks) != ByteView::npos ||

@@ -101,6 +101,14 @@ class Tools(unittest.TestCase):
             reader.ask("GEORADIUS", "places", 1, 2, 5, "km", "STORE", "near")
         self.assertEqual(self.client.ask("GEORADIUS", "places", 1, 2, 5, "km", "STORE", "near"), 1)
 
+    def test_a_rule_for_memory_usage_concerns_no_other_subcommand(self):
+        self.addCleanup(self.client.ask, "ACL", "DELUSER", "u")
+        for rules, allowed in ((["+memory|usage"], [True, False]),
+                               (["+memory", "-memory|usage"], [False, True])):
+            self.client.ask("ACL", "SETUSER", "u", "reset", "~*", *rules)
+            self.assertEqual([self.client.ask("ACL", "DRYRUN", "u", "MEMORY", *args) == "OK"
+                              for args in (["USAGE", "k"], ["STATS"])], allowed)
+
     def test_scores_have_no_more_digits_than_they_need(self):
         for score in ("1.1", "0.0001", "0.00001", "1e-7", "1798249964334", "1" + "0" * 17,
                       "1e+19", "-inf"):

@@ -20,10 +20,8 @@ from harness import (BINARY, Cluster, ClusterTest, Connection, RespError, free_b
 import redis  # where the harness told Python to look, too
 
 PASSWORD = "correct horse"
-# They need a right to all keys here, or both to read and to write their keys. What SORT's options
-# need shows in Redis only when it runs.
-STRICTER = ("FLUSHDB", "FLUSHALL", "SORT", "SORT_RO", "PFADD", "PFMERGE", "GEOADD", "BITOP",
-            "BITFIELD", "GEOSEARCHSTORE")
+# A flush needs access to all keys here. Redis checks the options of SORT only when it runs.
+STRICTER = ("FLUSHDB", "FLUSHALL", "SORT", "SORT_RO")
 # They have no STORE here.
 ONLY_READ = ("georadius", "georadiusbymember")
 
@@ -89,6 +87,7 @@ class SameAsRedis(ClusterTest):
                 if line[0].upper() in STRICTER or line[0].lower() in ONLY_READ:
                     continue
                 mine, right = self.both("ACL", "DRYRUN", "u", *line)
+                right = right.replace("This user", "User u")  # the text since Redis 7.2
                 if mine != right and not self.makes_no_sense(mine, line):
                     different.setdefault(line[0], f"{rule} {line}: {mine}, and Redis {right}")
         self.assertEqual(list(different.values()), [])
