@@ -8,7 +8,11 @@ bool is_absent_command(ByteView name) {
   constexpr ByteView kNames =
       " asking cluster debug failover lolwut migrate move pfdebug pfselftest psync replicaof "
       "restore-asking sentinel shutdown slaveof swapdb "
-      "acl|load acl|save config|help config|rewrite function|help "
+      "clusterscan commandlog hotkeys trimslots "
+      "@array arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen "
+      "armget armset arnext arop arring arscan arseek arset "
+      "vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim "
+      "acl|load acl|save client|import-source config|help config|rewrite function|help "
       "latency|graph memory|help memory|malloc-stats "
       "module|help module|load module|loadex module|unload object|help script|debug script|help ";
   const auto has = [&](ByteView word) {

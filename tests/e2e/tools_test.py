@@ -109,6 +109,15 @@ class Tools(unittest.TestCase):
             self.assertEqual([self.client.ask("ACL", "DRYRUN", "u", "MEMORY", *args) == "OK"
                               for args in (["USAGE", "k"], ["STATS"])], allowed)
 
+    def test_time_increases_and_help_works_in_a_transaction(self):
+        for line in (["MULTI"], *[["TIME"]] * 20, ["OBJECT", "HELP"], ["SCRIPT", "HELP"]):
+            self.client.ask(*line)
+        *times, object_help, script_help = self.client.ask("EXEC")
+        times = [(int(seconds), int(microseconds)) for seconds, microseconds in times]
+        self.assertEqual(times, sorted(set(times)))
+        self.assertEqual(object_help, self.client.ask("OBJECT", "HELP"))
+        self.assertEqual(script_help, self.client.ask("SCRIPT", "HELP"))
+
     def test_scores_have_no_more_digits_than_they_need(self):
         for score in ("1.1", "0.0001", "0.00001", "1e-7", "1798249964334", "1" + "0" * 17,
                       "1e+19", "-inf"):
@@ -251,7 +260,7 @@ class Tools(unittest.TestCase):
     def test_acl_rules_may_name_every_command_of_redis(self):
         self.addCleanup(self.cluster.ask, 1, "ACL", "DELUSER", "u")
         with redis_server() as redis:
-            names = redis.ask("COMMAND", "LIST")
+            names = redis.ask("COMMAND", "LIST") + ["hotkeys|get", "commandlog", "vadd", "@array"]
         self.client.ask("ACL", "SETUSER", "u", *[f"-{name}" for name in names])
         for typo in ("-flushal", "-config|sett", "-select|0", "+get|"):
             with self.assertRaisesRegex(RespError, "Unknown command"):
@@ -263,6 +272,8 @@ class Tools(unittest.TestCase):
         self.assertEqual(user.ask("SELECT", 2), "OK")
         self.assertEqual(user.ask("BITFIELD", "r", "GET", "u4", 0), [0])
         self.assertEqual(user.ask("BITOP", "NOT", "w", "r"), 0)
+        self.client.ask("ACL", "SETUSER", "u", "+restore")
+        self.assertEqual(self.client.ask("ACL", "DRYRUN", "u", "RESTORE", "w", 0, "x"), "OK")
         for command in (["SELECT", 1], ["BITFIELD", "r", "SET", "u4", 0, 1],
                         ["BITOP", "NOT", "r", "w"], ["SET", "w", 1, "IFEQ", "guess"]):
             with self.assertRaisesRegex(RespError, "NOPERM"):

@@ -69,6 +69,9 @@ CommandSpec completed_row(const CommandSpec& command, const CommandSpec& row) {
     completed.keys = row.keys;
     completed.direct_keys = {};
   }
+  if (row.name.ends_with("|help")) {
+    completed.keys = {};
+  }
   return completed;
 }
 
@@ -244,7 +247,8 @@ void reply_get_keys(Args request, bool with_flags, ReplyWriter& reply) {
   if (const auto store = as_geosearchstore(*spec, request); !store.empty()) {
     return reply_get_keys(store, with_flags, reply);
   }
-  const auto keys = request_keys(*spec, request);
+  const auto* const row = request.size() > 1 ? find_subcommand(*spec, request[1]) : nullptr;
+  const auto keys = request_keys(row != nullptr ? completed_row(*spec, *row) : *spec, request);
   if (!keys) {
     return reply.error(keys.error());
   }

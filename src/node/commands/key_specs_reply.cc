@@ -46,7 +46,9 @@ KeyChange key_change(const cmd::CommandSpec& command, std::size_t index) {
     return {"OW", operation};
   }
   const bool sets_ttl = kind == Kind::kChangesTtl || command.name.find("expire") != ByteView::npos;
-  const bool removes = behavior.frees == cmd::Frees::kYes && !sets_ttl && command.name != "xack";
+  const bool removes =
+      (behavior.frees == cmd::Frees::kYes && !sets_ttl && command.name != "xack") ||
+      is_named_in(" xautoclaim xgroup|delconsumer xgroup|destroy ", command);
   return {"RW", removes ? "delete" : operation};
 }
 
@@ -130,6 +132,8 @@ KeyFlags key_flags(const cmd::CommandSpec& command, std::size_t index,
   } else if (is_bitfield) {
     reads = true;
     writes = has_any_word(request.subspan(2), {"SET", "INCRBY"});
+  } else if (command.name == "restore") {
+    reads = false;
   }
   if (!writes) {
     return reads ? KeyFlags{"RO", "access"} : KeyFlags{"RO"};

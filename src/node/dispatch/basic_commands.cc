@@ -1,5 +1,8 @@
 #include "node/dispatch/basic_commands.h"
 
+#include <algorithm>
+#include <cstdint>
+#include <memory>
 #include <string>
 
 #include "kv/reply_meter.h"
@@ -21,10 +24,15 @@ void reply_command_within(std::size_t limit, Args args, ReplyWriter& reply) {
   meter.bytes() > limit ? reply.error(kv::over_memory_limit(limit)) : reply_command(args, reply);
 }
 
-void reply_time(WallMs time, ReplyWriter& reply) {
+// The clock has milliseconds. Each reply within one of them is a microsecond later than the one
+// before it, because queues such as rsmq order their messages by this time.
+void reply_time(WallMs time, std::int64_t& last_us, ReplyWriter& reply) {
+  constexpr std::int64_t kSecondUs = 1'000'000;
+  const auto us = time.value() * 1000;
+  last_us = last_us / 1000 == time.value() ? std::min(last_us + 1, us + 999) : us;
   reply.array(2);
-  reply.bulk(std::to_string(time.value() / 1000));
-  reply.bulk(std::to_string(time.value() % 1000 * 1000));
+  reply.bulk(std::to_string(last_us / kSecondUs));
+  reply.bulk(std::to_string(last_us % kSecondUs));
 }
 
 }  // namespace
@@ -44,8 +52,9 @@ void bind_basic_commands(Handlers& handlers, Connections& connections, const Clu
   handlers.on_reply(Handler::kCommand, [&options](Session&, Args args, ReplyWriter& reply) {
     reply_command_within(options.kv.command_memory_bytes, args, reply);
   });
-  handlers.on_reply(Handler::kTime, [&clock](Session&, Args, ReplyWriter& reply) {
-    reply_time(clock.now().wall, reply);
+  const auto last_time_us = std::make_shared<std::int64_t>(0);
+  handlers.on_reply(Handler::kTime, [&clock, last_time_us](Session&, Args, ReplyWriter& reply) {
+    reply_time(clock.now().wall, *last_time_us, reply);
   });
   handlers.on_reply(Handler::kQuit, [&connections](Session& session, Args, ReplyWriter& reply) {
     reply.status("OK");

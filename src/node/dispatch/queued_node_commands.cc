@@ -6,6 +6,7 @@
 
 #include "base/ascii.h"
 #include "node/commands/command_table.h"
+#include "node/commands/subcommands.h"
 #include "node/session/immediate.h"
 
 namespace kvorum::node {
@@ -46,6 +47,10 @@ Result<void> QueuedNodeCommands::add(Session& session, const Parsed& parsed, Arg
 RequestPtr QueuedNodeCommands::make_request(const Parsed& parsed, Args args) const {
   const auto handler = parsed.handler;
   const auto& spec = *parsed.spec;
+  if (const auto* const subject = help_subject(args)) {
+    return std::make_unique<LocalReply>(
+        sessions_, [subject](ReplyWriter& reply) { reply_help(*subject, reply); });
+  }
   if (handler == Handler::kWait || handler == Handler::kWaitAof) {
     return handlers_.make_immediate(handler, args);  // as in Redis, they do not wait here
   }

@@ -13,6 +13,7 @@
 #include "model/entry.h"
 #include "model/transaction.h"
 #include "node/commands/prefixes.h"
+#include "node/commands/subcommands.h"
 #include "node/session/exec_reply.h"
 #include "node/version.h"
 
@@ -75,11 +76,14 @@ Result<void> TransactionBuilder::add(Session& session, Args args) {
     return fail(ErrorCode::kGeneric,
                 "put KV.AT, KV.CONTEXT and KV.RECEIPT before EXEC, not inside the transaction");
   }
-  if (const auto known = look_up(args); !known && node_subcommand(args) == nullptr) {
+  const auto* const help = help_subject(args);
+  if (const auto known = look_up(args);
+      !known && help == nullptr && node_subcommand(args) == nullptr) {
     return tl::unexpected(known.error());
   }
   Command command;
-  auto parsed = builder_.parse_checked(session, args);
+  auto parsed = help != nullptr ? Result<Parsed>(Parsed{Handler::kCommand, {}, help})
+                                : builder_.parse_checked(session, args);
   if (!parsed &&
       (parsed.error().code == ErrorCode::kNoPerm || parsed.error().code == ErrorCode::kNoAuth ||
        parsed.error().code == ErrorCode::kLoading)) {

@@ -86,6 +86,7 @@ TEST(RightsInEntries, KeepTheKeyRulesAndErrorsOfTheirVersion) {
                                           {"BITOP", "NOT", "w", "r"},
                                           {"BITFIELD", "r", "GET", "u8", "0"},
                                           {"MEMORY", "USAGE", "w"},
+                                          {"RESTORE", "w", "0", "x"},
                                           {"SORT", "r", "STORE", "get", "ALPHA"},
                                           {"GEORADIUS", "r", "1", "1", "1", "m", "STORE", "w"}}) {
     EXPECT_THAT(error(6, line), StartsWith("NOPERM The user executing the script")) << line[0];
