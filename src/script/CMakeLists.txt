@@ -11,7 +11,8 @@ kvorum_library(script
   LIBS ${LUA_LIBRARY}
   TESTS crash_test.cc engine_test.cc v5/safety_test.cc v5/script_test.cc)
 foreach(symbol _Z12luaS_newlstrP9lua_StatePKcm _Z10luaO_str2dPKcPd _Z9luaC_stepP9lua_State lua_next
-               _Z11luaH_setnumP9lua_StateP5Tablei lua_checkstack lua_rawgeti lua_resume)
+               _Z11luaH_setnumP9lua_StateP5Tablei lua_checkstack lua_rawgeti lua_resume
+               _Z11luaS_resizeP9lua_Statei)
   target_link_options(kvorum_script INTERFACE LINKER:--wrap=${symbol})  # see lib/wrappers.cc
 endforeach()
 

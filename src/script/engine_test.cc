@@ -293,6 +293,24 @@ TEST(Engine, ChargesForTheEmptySlotsThatNextSkips) {
   EXPECT_GT(charge_of(emptied + "for i = 1, 100 do next(t) end") - charge_of(emptied), 900'000);
 }
 
+TEST(Engine, StringsStayInternedWhileALongTableGrowsAndShrinks) {
+  Echo host;
+  Bytes result;
+  Fiber fiber;
+  const auto* const script =
+      "local kept, all, long = {}, {}, ('x'):rep(40) "
+      "for i = 1, 2e5 do all[i] = (i % 2 == 0 and 'a' or long) .. i "
+      "  if i % 101 == 0 then kept[all[i]] = true end end "
+      "all = nil for i = 1, 4 do collectgarbage() end local found = 0 "
+      "for i = 1, 2e5 do if kept[(i % 2 == 0 and 'a' or long) .. i] then found = found + 1 end end "
+      "return found";
+  fiber.start([&] { result = host.eval(script, {}, 64 * kLimit); }, 20'000);
+  while (fiber.is_active()) {
+    fiber.resume();
+  }
+  EXPECT_EQ(result, "1980");
+}
+
 TEST(Engine, SuspendedRunsAreIndependentAndVersion5NeverYields) {
   std::array<Fiber, 6> fibers;
   std::array<Bytes, 6> results;

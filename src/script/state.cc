@@ -1,5 +1,7 @@
 #include "script/state.h"
 
+#include <bit>
+#include <climits>
 #include <cstdlib>
 
 #include "base/check.h"
@@ -17,6 +19,9 @@ constexpr std::int64_t kGcStepNs = 4000;
 constexpr std::size_t kSmallObjectBytes = 256;
 // The cost of a collection depends on earlier runs, so a run that allocates less is not charged.
 constexpr std::size_t kUnchargedAllocationBytes = std::size_t{1} << 20;
+// A string table of this size is resized in steps. Millions of strings take longer than an
+// election.
+constexpr int kLongStringTableBuckets = 1 << 15;
 
 void on_instructions(lua_State* lua, lua_Debug*) {
   // One instruction can copy all the variable arguments, which lie below the frame.
@@ -134,6 +139,12 @@ void State::add_output(lua_State* lua, std::size_t bytes) {
 // Must not collect: `text` may lie in a buffer of the collector's.
 void* State::intern(lua_State* lua, ByteView text) {
   pending_ns_ += kInternNs + text.size() / 2;
+  // Lua grows a full table with a call that cannot be wrapped, so this comes first.
+  if (const auto& global = *internals::thread(lua).global;
+      global.bucket_count >= kLongStringTableBuckets && global.string_count < INT_MAX / 2 &&
+      global.string_count >= static_cast<std::uint32_t>(global.bucket_count)) {
+    resize_strings(lua, static_cast<int>(std::bit_ceil(global.string_count + 1)));
+  }
   if (text.size() < internals::kSampledStringBytes) {
     return internals::real_intern(lua, text.data(), text.size());
   }
@@ -141,6 +152,15 @@ void* State::intern(lua_State* lua, ByteView text) {
     poll(lua);
   }
   return internals::intern_long(lua, text);
+}
+
+void State::resize_strings(lua_State* lua, int buckets) {
+  if ((charged_ || collecting_) && allocated_ > kUnchargedAllocationBytes &&
+      internals::thread(lua).global->bucket_count >= kLongStringTableBuckets) {
+    internals::resize_strings_in_steps(lua, buckets);
+  } else {
+    internals::real_resize_strings(lua, buckets);
+  }
 }
 
 // `lua` may be a suspended coroutine, which cannot raise an error.

@@ -40,6 +40,7 @@ class State final : public Run {
   void add_output(lua_State* lua, std::size_t bytes) override;
   void stop_for_stack_check(lua_State* lua) override { stop(lua, Stop::kStackCheck); }
   void* intern(lua_State* lua, ByteView text) override;
+  void resize_strings(lua_State* lua, int buckets) override;
   int grow_stack(lua_State* lua, int slots) override;
   void gc_step(lua_State* lua) override;
 

@@ -3,14 +3,15 @@
 #include <xxhash.h>
 
 #include <new>
+#include <utility>
 
 #include "base/check.h"
+#include "base/work_containers.h"
 
 namespace kvorum::script::internals {
 
 void* reallocate(lua_State*, void*, std::size_t,
                  std::size_t) asm("_Z13luaM_realloc_P9lua_StatePvmm");
-void resize_strings(lua_State*, int) asm("_Z11luaS_resizeP9lua_Statei");
 const Value* look_up(const Table*, const Value*) asm("_Z8luaH_getP5TablePK10lua_TValue");
 
 void check_layout(lua_State* lua) {
@@ -56,9 +57,37 @@ void* intern_long(lua_State* lua, ByteView text) {
   bucket = added;
   if (++global.string_count > static_cast<std::uint32_t>(global.bucket_count) &&
       global.bucket_count < INT_MAX / 2) {
-    resize_strings(lua, 2 * global.bucket_count);
+    real_resize_strings(lua, 2 * global.bucket_count);
   }
   return added;
+}
+
+void resize_strings_in_steps(lua_State* lua, int buckets) {
+  constexpr std::uint8_t kSweepingStrings = 2;
+  constexpr std::int64_t kBucketNs = 4;
+  auto& global = *thread(lua).global;
+  if (global.gc_phase == kSweepingStrings) {  // the collector holds a position in the table
+    return;
+  }
+  const auto count = static_cast<std::size_t>(buckets);
+  const auto old_count = static_cast<std::size_t>(global.bucket_count);
+  auto** const resized = static_cast<String**>(reallocate(lua, nullptr, 0, count * sizeof(void*)));
+  for (std::size_t i = 0; i < count; ++i) {
+    work::charge(kBucketNs);
+    resized[i] = nullptr;
+  }
+  for (std::size_t i = 0; i < old_count; ++i) {
+    work::charge(kBucketNs);
+    for (auto* string = global.buckets[i]; string != nullptr;) {
+      work::charge(work::kElementNs);
+      auto*& bucket = resized[string->hash & (count - 1)];
+      auto* const next = std::exchange(string->next, bucket);
+      bucket = std::exchange(string, next);
+    }
+  }
+  reallocate(lua, global.buckets, old_count * sizeof(void*), 0);
+  global.buckets = resized;
+  global.bucket_count = buckets;
 }
 
 std::size_t slot_of_key(lua_State* lua, const Table& table, int at) {

@@ -59,6 +59,7 @@ struct Global {
   lua_Alloc allocator;
   void* allocator_data;
   std::uint8_t white;
+  std::uint8_t gc_phase;
 };
 
 struct Frame {
@@ -112,6 +113,9 @@ inline constexpr std::size_t kSampledStringBytes = 32;
 // Interns such a string by a hash of all its bytes.
 void* intern_long(lua_State* lua, ByteView text);
 
+// Does what luaS_resize() does, but may yield. The state must not be used meanwhile.
+void resize_strings_in_steps(lua_State* lua, int buckets);
+
 // Where a traversal finds the key at this negative stack index; 0 if the table lacks it.
 std::size_t slot_of_key(lua_State* lua, const Table& table, int at);
 
@@ -125,6 +129,7 @@ std::size_t slot_of_key(lua_State* lua, const Table& table, int at);
 // The functions that wrappers.cc replaces.
 void* real_intern(lua_State*, const char*,
                   std::size_t) asm("__real__Z12luaS_newlstrP9lua_StatePKcm");
+void real_resize_strings(lua_State*, int) asm("__real__Z11luaS_resizeP9lua_Statei");
 int real_to_number(const char*, lua_Number*) asm("__real__Z10luaO_str2dPKcPd");
 void real_gc_step(lua_State*) asm("__real__Z9luaC_stepP9lua_State");
 Value* real_set_index(lua_State*, Table*, int) asm("__real__Z11luaH_setnumP9lua_StateP5Tablei");

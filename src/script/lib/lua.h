@@ -72,6 +72,9 @@ class Run : public RunVariables {
 
   // In place of functions inside Lua (wrappers.cc).
   virtual void* intern(lua_State* lua, ByteView text) = 0;
+  virtual void resize_strings(lua_State* lua, int buckets) {
+    internals::real_resize_strings(lua, buckets);
+  }
   virtual int grow_stack(lua_State* lua, int slots) = 0;
   virtual void gc_step(lua_State* lua) { internals::real_gc_step(lua); }
 

@@ -11,6 +11,7 @@ namespace kvorum::script {
 
 void* counted_intern(lua_State*, const char*,
                      std::size_t) asm("__wrap__Z12luaS_newlstrP9lua_StatePKcm");
+void stepped_resize_strings(lua_State*, int) asm("__wrap__Z11luaS_resizeP9lua_Statei");
 // luaO_str2d converts a string to a number.
 int counted_to_number(const char*, lua_Number*) asm("__wrap__Z10luaO_str2dPKcPd");
 void counted_gc_step(lua_State*) asm("__wrap__Z9luaC_stepP9lua_State");
@@ -25,6 +26,10 @@ int checked_resume(lua_State*, int) asm("__wrap_lua_resume");
 
 void* counted_intern(lua_State* lua, const char* bytes, std::size_t size) {
   return run_of(lua).intern(lua, {bytes, size});
+}
+
+void stepped_resize_strings(lua_State* lua, int buckets) {
+  run_of(lua).resize_strings(lua, buckets);
 }
 
 int counted_to_number(const char* text, lua_Number* number) {
