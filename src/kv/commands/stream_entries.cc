@@ -259,6 +259,9 @@ void xadd(const CallStep& step) {
   if (refused(step, requested) || refused(step, check_trim(options->trim, true))) {
     return;
   }
+  if (options->idempotency && requested->ms && !requested->seq) {
+    return refuse(step, "syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs");
+  }
   if (rest.size() < 3 || rest.size() % 2 == 0) {
     return refuse(step, "wrong number of arguments for 'xadd' command");
   }

@@ -110,7 +110,7 @@ void xidmprecord(const CallStep& step) {
   using namespace streams;
   const auto stream = existing_stream(step, step.arg(0));
   const auto id = parse_id(step.arg(3));
-  if (refused(step, stream) || refused(step, id)) {
+  if (refused(step, id) || refused(step, stream)) {
     return;
   }
   const MessageKey message{step.arg(1), step.arg(2)};

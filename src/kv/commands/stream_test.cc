@@ -156,6 +156,7 @@ TEST_F(StreamTest, RepeatedMessagesAreAddedOnceWithinTheLimits) {
   EXPECT_EQ(run(version7("XADD s IDMPAUTO p * a 1 b 2")), R"("1001001-1")");
   EXPECT_EQ(run(version7("XADD s IDMPAUTO p * b 2 a 1")), R"("1001001-1")");
   EXPECT_EQ(run(version7("XADD s IDMPAUTO p * a 2 b 1")), R"("1001001-2")");
+  EXPECT_THAT(run(version7("XADD s IDMPAUTO p 1001001-* a 2 b 1")), HasSubstr("auto-generated"));
 }
 
 TEST_F(StreamTest, IdleTimesFollowLogTime) {
