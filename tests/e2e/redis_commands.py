@@ -183,7 +183,8 @@ def comparable(args, reply):
     if not isinstance(reply, list) or len(reply) == 1:
         return reply
     if name in SCANS:
-        return [*reply[:2], without_order(reply[2], name in ("HSCAN", "ZSCAN"))]
+        has_pairs = name in ("HSCAN", "ZSCAN") and not {"NOVALUES", "NOSCORES"} & set(args)
+        return [*reply[:2], without_order(reply[2], has_pairs)]
     unsorted = name == "SORT" and "BY" in args[:-1] and "*" not in args[args.index("BY") + 1]
     if name.startswith("GEO") or unsorted:
         return without_order(reply, False)  # of equally distant places, and of a set

@@ -80,6 +80,8 @@ def is_comparable(args):
     """False if it may block, repeats an option, or leaves a key that expires at once."""
     options = [word for word in args[1:] if word.isupper()]
     has_short_ttl = args[0] in ("PEXPIRE", "PSETEX", "HPEXPIRE") or "PX" in args
+    if args[0] == "SET" and "GET" in args and {"IFDEQ", "IFDNE"} & set(args):
+        return False  # Redis 8.8 sends two replies if the digest is invalid
     return "BLOCK" not in args and len(set(options)) == len(options) and not has_short_ttl
 
 
