@@ -98,25 +98,26 @@ struct ReleaseOptions {
 };
 
 Result<ReleaseOptions> parse_release(const CallStep& step) {
-  constexpr std::size_t kFirstId = 5;
   const auto mode = upper(step.arg(2));
   if (mode != "SILENT" && mode != "FAIL" && mode != "FATAL") {
     return fail(ErrorCode::kGeneric, "mode must be SILENT, FAIL, or FATAL");
   }
-  if (!same_word(step.arg(3), "IDS")) {
-    return fail(ErrorCode::kGeneric, "syntax error, expected IDS keyword");
+  ReleaseOptions options;
+  options.undoes_delivery = mode == "SILENT";
+  if (mode == "FATAL") {
+    options.deliveries = INT64_MAX;
   }
-  const auto count = parse_integer(step.arg(4)).value_or(0);
-  if (count < 1 || static_cast<std::size_t>(count) > step.count() - kFirstId) {
-    return fail(
-        ErrorCode::kGeneric, "{}",
-        count < 1 ? "numids must be a positive integer" : "number of IDs doesn't match numids");
-  }
-  ReleaseOptions options{{kFirstId, kFirstId + static_cast<std::size_t>(count)},
-                         mode == "SILENT",
-                         mode == "FATAL" ? std::optional<std::uint64_t>(INT64_MAX) : std::nullopt};
-  for (auto i = options.ids.end; i < step.count(); ++i) {
-    if (same_word(step.arg(i), "FORCE")) {
+  for (std::size_t i = 3; i < step.count(); ++i) {
+    if (same_word(step.arg(i), "IDS") && i + 1 < step.count()) {
+      const auto count = parse_integer(step.arg(++i)).value_or(0);
+      if (count < 1 || static_cast<std::size_t>(count) >= step.count() - i) {
+        return fail(
+            ErrorCode::kGeneric, "{}",
+            count < 1 ? "numids must be a positive integer" : "number of IDs doesn't match numids");
+      }
+      options.ids = {i + 1, i + 1 + static_cast<std::size_t>(count)};
+      i = options.ids.end - 1;
+    } else if (same_word(step.arg(i), "FORCE")) {
       options.force = true;
     } else if (!same_word(step.arg(i), "RETRYCOUNT") || i + 1 == step.count()) {
       return fail(ErrorCode::kGeneric, "Unrecognized XNACK option '{}'", printable(step.arg(i)));
@@ -126,6 +127,9 @@ Result<ReleaseOptions> parse_release(const CallStep& step) {
     } else {
       options.deliveries = static_cast<std::uint64_t>(*retries);
     }
+  }
+  if (options.ids.size() == 0) {
+    return fail(ErrorCode::kGeneric, "syntax error, expected IDS keyword");
   }
   return options;
 }

@@ -126,6 +126,8 @@ TEST_F(StreamTest, ClaimTakesReleasedAndIdleEntriesBeforeNewOnes) {
   run("XREADGROUP GROUP g a COUNT 2 STREAMS s >");
   log_.pass(50);
   run("XREADGROUP GROUP g a COUNT 1 STREAMS s >");
+  EXPECT_EQ(run(version7("XNACK s g FAIL FORCE IDS 1 9")), ":0");
+  EXPECT_THAT(run(version7("XNACK s g FAIL RETRYCOUNT 3 FORCE")), HasSubstr("expected IDS"));
   EXPECT_EQ(run(version7("XNACK s g SILENT IDS 2 2 9")), ":1");
   EXPECT_EQ(run("XPENDING s g 2 2 1"), R"([["2-0", "", :-1, :0]])");
   run(restore(dump("s")));
