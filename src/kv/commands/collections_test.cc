@@ -42,6 +42,14 @@ TEST_F(Collections, TooManyRepeatsAreOutOfRangeFromVersion7) {
   EXPECT_THAT(log_.run(spec), StartsWith("-ERR value is out of range"));
 }
 
+TEST_F(Collections, CopyChecksItsDatabaseNumberFromVersion7) {
+  auto spec = spec_from("copy a b DB text");
+  spec.flags |= kVersion6;
+  EXPECT_EQ(log_.run(spec), "-ERR a copy stays in its database");
+  spec.flags |= kVersion7;
+  EXPECT_EQ(log_.run(spec), "-ERR value is not an integer or out of range");
+}
+
 TEST_F(Collections, SumsScoresAndUnsortedSetsFollowTheVersionOfTheCommand) {
   const auto run = [this](const std::string& line, int flags = kVersion7) {
     auto spec = spec_from(line);

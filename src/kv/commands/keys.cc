@@ -4,6 +4,7 @@
 #include "kv/commands/call.h"
 #include "kv/legacy/rules.h"
 #include "kv/nominal_size.h"
+#include "kv/number.h"
 #include "kv/storage/string_value.h"
 #include "kv/types/descriptor.h"
 
@@ -76,6 +77,10 @@ void copy(const CallStep& step) {
   bool replaces = false;
   for (std::size_t i = 2; i < step.count(); ++i) {
     if (same_word(step.arg(i), "DB")) {
+      if (!legacy::ignores_copy_database_number(step.command) && i + 1 < step.count() &&
+          !parse_integer(step.arg(i + 1))) {
+        return refuse(step, ErrorCode::kNotInteger);
+      }
       return refuse(step, "a copy stays in its database");
     }
     if (!same_word(step.arg(i), "REPLACE")) {

@@ -85,6 +85,11 @@ inline bool checks_geo_syntax_late(const Command& command) { return predates_ver
 // DIFF, DIFF1, ANDOR and ONE are syntax errors in BITOP.
 inline bool lacks_bitop_set_operators(const Command& command) { return predates_version7(command); }
 
+// COPY refuses DB without checking that its argument is a number.
+inline bool ignores_copy_database_number(const Command& command) {
+  return predates_version7(command);
+}
+
 // NOVALUES is a syntax error in HSCAN, SSCAN and ZSCAN.
 inline bool lacks_scan_novalues(const Command& command) { return predates_version6(command); }
 

@@ -353,6 +353,8 @@ std::optional<Error> ScriptChange::cancel(Session& session) {
 }
 
 void ScriptChange::reply(Session& session) {
+  // Pipelined changes run one at a time, so the timeout of the next request starts now.
+  session.stalled = deps_.runtime.now().mono;
   session.receipt = receipt();
   session.receipt.path = Path::kLog;
   session.receipt.replicas = static_cast<std::uint8_t>(deps_.metadata.voters().size() / 2 + 1);

@@ -106,5 +106,19 @@ TEST_F(NodeSettings, InfoCountsTheCachedScripts) {
   EXPECT_THAT(ask("INFO memory"), HasSubstr("number_of_cached_scripts:0\r"));
 }
 
+TEST(PipelinedScriptLoads, MayOutlastTheRequestTimeoutTogether) {
+  TestCluster cluster(3, 1, [](Options& options) { options.request_timeout = 1s; });
+  const auto leader = cluster.wait_leader();
+  cluster.run_for(2s);
+  constexpr std::size_t kLoads = 600;
+  const auto conn = cluster.connect(leader);
+  for (std::size_t i = 0; i < kLoads; ++i) {
+    cluster.send(leader, conn, {"SCRIPT", "LOAD", "return " + std::to_string(i)});
+  }
+  ASSERT_TRUE(
+      cluster.run_until([&] { return cluster.replies(leader, conn).size() == kLoads; }, 60s));
+  EXPECT_THAT(cluster.replies(leader, conn), testing::Each(StartsWith("\"")));
+}
+
 }  // namespace
 }  // namespace kvorum::node::node_settings_test
