@@ -39,6 +39,7 @@ class Estimator {
     }
     in_transaction_ = true;
     each_command(command, [this](const Command& inner) {
+      work::charge(work::kElementNs);
       if (well_formed(inner)) {
         add(inner);
       }
