@@ -37,6 +37,8 @@ Bytes encoded(const std::string& line, std::size_t limit = kLimit) {
   return encoded(spec_from(line), limit);
 }
 
+constexpr const char* kAdvice = ". To raise the limit, use CONFIG SET command_memory_bytes";
+
 // As a node logs it from cluster version 7 on.
 Bytes exact(const std::string& line) {
   auto spec = spec_from(line);
@@ -219,7 +221,7 @@ TEST_P(MemoryLimit, RepliesCountAtTheirRealSizeInNewEntriesOnly) {
                           "XREAD STREAMS fields 0", "XAUTOCLAIM uneven g d 0 0 COUNT 1",
                           "GEOPOS place" + repeat(" m", 2000)}) {
     SCOPED_TRACE(line.substr(0, 30));
-    expect_refusal_only(exact(line), ". To raise the limit, use CONFIG SET command_memory_bytes");
+    expect_refusal_only(exact(line), kAdvice);
     EXPECT_EQ(apply(encoded(line)).front(), '[');
   }
   EXPECT_EQ(apply(exact("XPENDING owned g - + 2")).front(), '[');
@@ -228,7 +230,7 @@ TEST_P(MemoryLimit, RepliesCountAtTheirRealSizeInNewEntriesOnly) {
 
 TEST_P(MemoryLimit, BlockingPopIsRefusedBeforeItReplies) {
   log_.apply(spec_from("ZADD huge 1 " + Bytes(kLimit, 'm')));
-  expect_refusal_only(exact("BZPOPMIN huge 0"));
+  expect_refusal_only(exact("BZPOPMIN huge 0"), kAdvice);
 }
 
 TEST_P(MemoryLimit, OldEntriesHaveNoLimit) { EXPECT_EQ(apply(encoded("COPY l d", 0)), ":1"); }

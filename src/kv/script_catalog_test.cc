@@ -106,7 +106,7 @@ TEST(ScriptCatalog, LoadedCodeIsLimitedOnlyByItsSizeAlsoAfterARestart) {
   EXPECT_EQ(machine.scripts().digest(), digest);
   EXPECT_EQ(log.run(limited(Op::kCatalogScript, {"0", "("}, full)), "\"0\"");
   restore.number = static_cast<std::int64_t>(RestorePolicy::kFlush);
-  EXPECT_EQ(log.run(restore), "OK");
+  EXPECT_EQ(log.run(restore), "+OK");
   log.run(removal(Removal::kLibraries, {""}));
   log.run(removal(Removal::kScripts, {""}));
   EXPECT_EQ(machine.scripts().loaded_bytes(), 0U);

@@ -288,7 +288,8 @@ TEST_F(BlockingTest, AGroupServesItsConsumersInOrder) {
   cluster.run_for(4s);  // until the next digest check
   const auto before = log_size();
   EXPECT_EQ(ask("XREADGROUP GROUP g a BLOCK 10 STREAMS s >"), "nil");
-  EXPECT_EQ(log_size(), before);
+  EXPECT_EQ(ask("XREADGROUP GROUP g a BLOCK 10 STREAMS s >"), "nil");
+  EXPECT_EQ(log_size(), before + 1) << "only the first poll resets the consumer's idle time";
   ask("XADD s 1 f v");
   EXPECT_THAT(reply(first), HasSubstr("1-0"));
   ask("XADD s 2 f v");

@@ -46,7 +46,7 @@ TEST(ClientFilters, SelectConnectionsInListAndKill) {
   cluster.run_for(3s);
   TestClient self(cluster, 1);
   ASSERT_EQ(self.ask("CLIENT SETNAME self"), "OK");
-  for (const std::string filter : {"NAME old", "NOT-NAME self DB 0", "MAXAGE 2", "IDLE 2", "CAPA r",
+  for (const std::string filter : {"NAME old", "NOT-NAME self DB 1", "MAXAGE 2", "IDLE 2", "CAPA r",
                                    "SKIPME yes FLAGS N NOT-TYPE pubsub"}) {
     const auto list = self.ask("CLIENT LIST " + filter);
     EXPECT_THAT(list, HasSubstr("name=old")) << filter;

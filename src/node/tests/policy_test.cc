@@ -105,10 +105,11 @@ TEST_F(Policies, AQueuedLeaderlessWriteGetsAStrongerPolicyThatCameMeanwhile) {
   TestClient client(cluster, 1);
   client.ask("SET other v");
   const auto before = client.count();
-  client.send("WAIT 5 3000");
+  client.send("WAIT 5 0");
   client.send("KV.RECEIPT SET k v");
   change("KV.KEYSPACE ALTER fast level=quorum");
-  ASSERT_EQ(client.count(), before);
+  ASSERT_EQ(client.count(), before) << client.last();
+  ASSERT_EQ(cluster.ask(1, "CLIENT UNBLOCK " + std::to_string(client.conn().value())), "1");
   ASSERT_TRUE(cluster.run_until([&] { return client.count() == before + 2; }));
   EXPECT_THAT(client.last(), HasSubstr("w=2"));
 }

@@ -150,8 +150,13 @@ TEST_F(ScriptLimits, ALoopThatChangesNothingEndsAtTheDefaultLimit) {
 TEST_F(ScriptLimits, OneLongCallBeforeTheFirstChangeDoesNotCount) {
   start();
   ASSERT_EQ(ask("CONFIG SET command_memory_bytes 64mb"), "OK");
-  ASSERT_EQ(eval("for i = 1, 1e5, 5 do redis.call('SADD', 's', i, i + 1, i + 2, i + 3, i + 4) end"),
-            "nil");
+  for (int first = 0; first < 100'000; first += 1000) {
+    std::string add = "SADD s";
+    for (int i = first; i < first + 1000; ++i) {
+      add += ' ' + std::to_string(i);
+    }
+    ASSERT_EQ(ask(add), "1000");
+  }
   EXPECT_EQ(eval("return redis.call('SET', 'k', #redis.call('SORT', 's'))"), "OK");
   EXPECT_GT(took_, kRequestTimeout);
   EXPECT_EQ(ask("GET k"), "\"100000\"");
