@@ -8,6 +8,7 @@
 #include "kv/evaluation/effects.h"
 #include "model/entry.h"
 #include "model/keys.h"
+#include "node/commands/arguments.h"
 
 namespace kvorum::node {
 namespace {
