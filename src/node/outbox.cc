@@ -8,7 +8,6 @@
 #include "kv/evaluation/effects.h"
 #include "model/entry.h"
 #include "model/keys.h"
-#include "node/commands/arguments.h"
 
 namespace kvorum::node {
 namespace {
@@ -65,7 +64,10 @@ void Outbox::push(const Command& command, ConnId owner) {
 
 void Outbox::adopt(Bytes encoded, ConnId owner) {
   open_bytes_.resize(std::max(open_bytes_.size(), kRunHeadBytes));
-  open_.push_back(open_of(decoded(encoded), open_bytes_.size() + encoded.size(), owner));
+  Command command;
+  Reader reader(encoded);
+  CHECK(decode(reader, command), "a command that the node encoded itself");
+  open_.push_back(open_of(command, open_bytes_.size() + encoded.size(), owner));
   encoded.insert(0, open_bytes_);
   open_bytes_ = std::move(encoded);
 }

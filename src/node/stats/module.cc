@@ -46,10 +46,10 @@ StatsModule::StatsModule(const Deps& deps)
       script_commands(deps.cluster.metadata, info, saves) {
   deps.staleness.summarize_with([this] { return topology.summarize(); });
   auto& handlers = deps.handlers;
+  saves.bind(handlers);
   handlers.on_reply(Handler::kInfo, [this](Session&, Args args, ReplyWriter& reply) {
     reply.report({info.collect(args.subspan(1))});
   });
-  saves.bind(handlers);
   handlers.on_reply(Handler::kMemoryReport, [this](Session&, Args args, ReplyWriter& reply) {
     reply_memory_report(args[1], info.memory_figures(), reply);
   });
@@ -73,11 +73,10 @@ StatsModule::StatsModule(const Deps& deps)
         }
         return config.make_request(args);
       });
+  auto& log = deps.statistics.slow_log();
   for (const auto handler : {Handler::kSlowLog, Handler::kLatency}) {
     handlers.on_reply(handler,
-                      [&log = deps.statistics.slow_log()](Session&, Args args, ReplyWriter& reply) {
-                        log.answer(args, reply);
-                      });
+                      [&log](Session&, Args args, ReplyWriter& reply) { log.answer(args, reply); });
   }
 }
 
