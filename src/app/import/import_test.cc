@@ -71,7 +71,9 @@ TEST(ImportAof, EveryTruncationEndsAtACompleteCommandOrTransaction) {
   EXPECT_EQ(commands_of(first + rest), "A MULTI B EXEC 66");
   for (std::size_t size = 0; size < rest.size(); ++size) {
     for (const auto& zeros : {Bytes(), Bytes(100, '\0')}) {
-      EXPECT_THAT(commands_of(first + rest.substr(0, size) + zeros), testing::EndsWith(" 18"));
+      auto file = first;
+      file.append(rest, 0, size).append(zeros);
+      EXPECT_THAT(commands_of(file), testing::EndsWith(" 18"));
     }
   }
 }

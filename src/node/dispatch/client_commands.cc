@@ -47,8 +47,7 @@ constexpr ByteView kClientHelp[] = {
     "KILL <filter> <value> [<filter> <value> ...]",
     "    Close all matching connections of this node, except this one unless SKIPME is NO.",
     "    Filters: SKIPME (YES|NO), MAXAGE and IDLE (at least so many seconds), and, also with NOT-",
-    "    before them, ID, TYPE, ADDR, LADDR, IP, USER, NAME, LIB-NAME, LIB-VER, DB, FLAGS and "
-    "CAPA.",
+    "    before them, ID, TYPE, ADDR, LADDR, IP, USER, NAME, LIB-NAME, LIB-VER, DB, FLAGS, CAPA.",
     "LIST [<filter> <value> ...]",
     "    Return information about the matching client connections of this node.",
     "CAPA <capability> [<capability> ...]",
