@@ -308,7 +308,7 @@ TEST_F(BlockingTest, ClaimWaitsUntilAnEntryIsIdle) {
   EXPECT_TRUE(waits(client));
   EXPECT_EQ(log_size(), before) << "nothing is written until an entry can be claimed";
   EXPECT_THAT(reply(client), HasSubstr("1-0"));
-  const auto next = block(follower, "XREADGROUP GROUP g b BLOCK 0 CLAIM 3600000 STREAMS s >");
+  const auto next = block(follower, "XREADGROUP GROUP g b BLOCK 0 CLAIM 600000 STREAMS s >");
   EXPECT_EQ(ask("XNACK s g FAIL IDS 1 1-0"), "1");
   EXPECT_THAT(reply(next), HasSubstr("1-0"));
   ask("XGROUP CREATE t g $ MKSTREAM");
