@@ -89,11 +89,12 @@ TEST(RequestsThatTookLong, AreToldByTheNode) {
       client.ask("SLOWLOG GET 1"),
       MatchesRegex(".*\\[\"SET\" \"key-of-more-than-32-characters-i... \\(5 more bytes\\)\" "
                    "\"... \\(1 more arguments\\)\"\\] .*"));
+  cluster.run_for(1ms);  // replies are recorded at the end of their event-loop iteration
   EXPECT_EQ(client.ask("SLOWLOG RESET"), "OK");
   EXPECT_EQ(client.ask("AUTH default secret"), "OK");
   EXPECT_EQ(client.ask("ECHO secret"), "\"secret\"");
   EXPECT_EQ(client.ask("CLIENT ID").find('-'), std::string::npos);
-  cluster.run_for(1ms);  // replies are recorded at the end of their event-loop iteration
+  cluster.run_for(1ms);
   EXPECT_EQ(client.ask("SLOWLOG LEN"), "4");
   const auto logged = client.ask("SLOWLOG GET -1");
   EXPECT_THAT(logged, Not(HasSubstr("secret")));
