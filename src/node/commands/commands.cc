@@ -12,6 +12,7 @@
 #include "kv/number.h"
 #include "kv/types/descriptor.h"
 #include "model/calls.h"
+#include "node/commands/arguments.h"
 #include "node/commands/command_table.h"
 #include "node/commands/instead.h"
 #include "node/commands/radius_store.h"
@@ -20,8 +21,6 @@
 
 namespace kvorum::node {
 namespace {
-
-using Args = std::span<const ByteView>;
 
 constexpr std::int64_t kMaxInt = std::numeric_limits<std::int64_t>::max();
 constexpr std::int64_t kMinInt = std::numeric_limits<std::int64_t>::min();
