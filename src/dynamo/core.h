@@ -99,6 +99,8 @@
 
 namespace kvorum::dynamo {
 
+class Interpreter;
+
 struct Options {
   ReplicaId self;
   bool is_new_incarnation = false;  // it has made no writes before this start
@@ -114,6 +116,10 @@ struct Options {
   std::int64_t max_clock_skew_ms = 500;
   std::size_t sibling_cap = 64;
   std::size_t ledger = 10'000;  // losers of concurrent writes kept, oldest dropped first
+  // For conflict=merge. The interpreter outlives the core. A record with more bytes of elements
+  // stays decoded in memory, and its writes travel as deltas.
+  Interpreter* interpreter = nullptr;
+  std::size_t large_record_bytes = 512;
 };
 
 // A request to pull everything that some replicas have now, and to sync it (reconcile.cc).
@@ -154,7 +160,7 @@ struct WriteRequest {
   std::uint64_t ticket = 0;  // the caller's name for it
   PartitionId partition;
   Bytes key;
-  Bytes value;
+  Bytes value;  // with conflict=merge: a command for the interpreter, which replaces the next four
   bool deleted = false;
   std::optional<std::int64_t> ttl_ms;  // from when the coordinator takes it
   std::optional<WallMs> deadline;      // absolute
@@ -166,6 +172,8 @@ struct WriteRequest {
   std::optional<Context> since = std::nullopt;
   std::uint32_t tag = 0;        // of the value (model/command.h)
   Share share = Share::kCount;  // others take the place of `w`
+  // With conflict=merge, if above 1: the write first reads so many replicas, or its share of them.
+  std::uint8_t r = 0;
 };
 struct ReadRequest {
   std::uint64_t ticket = 0;
@@ -174,6 +182,10 @@ struct ReadRequest {
   std::uint8_t r = 1;
   std::optional<Context> since = std::nullopt;  // what its session has seen: no less is answered
   Share share = Share::kCount;                  // others take the place of `r`
+  // With conflict=merge: the command for the interpreter, and the latest stamp of its session.
+  Bytes command = {};
+  HybridTime after = {};
+  NodeId asker = {};  // set by the core if another node has forwarded it
 };
 
 enum class Ended : std::uint8_t {
@@ -196,6 +208,10 @@ struct Result {
   Dot dot;               // write
   NodeId coordinator;
   std::vector<NodeId> asked = {};  // a session's request: who else answered
+  // With conflict=merge: the interpreter's reply. `row` is then the record's context and a sibling
+  // without a value, which has the string's tag, and a write's own dot. `existed` holds for reads.
+  Bytes reply = {};
+  NodeId asker = {};  // within the core: as in ReadRequest
 };
 
 // One loser of concurrent writes, for KV.CONFLICTS.
@@ -205,6 +221,7 @@ struct Loss {
   Sibling lost;
   Dot winner;
   WallMs at;
+  std::optional<Bytes> element = std::nullopt;  // with conflict=merge: the field or member
 };
 
 struct RowsWrite {  // an empty row is gone
@@ -291,7 +308,8 @@ class Core {
   // These nodes have left the cluster, and all their writes have moved. Sessions forget them.
   void retire(std::vector<NodeId> nodes);
   // What the disk held, before the first input; an empty value: the row is gone. False: malformed.
-  // `on_disk`, `cold`: table.h.
+  // `on_disk`, `cold`: table.h. A value from the log may be a patch (merge/patch.h), and the row of
+  // its key must then not be cold.
   bool load_row(PartitionId partition, ByteView key, ByteView value, bool on_disk, bool cold);
   bool load_cut(const CutWrite& cut);  // refilled: and nothing was lost since
   void load_frontier(const StoredFrontier& stored);
@@ -309,6 +327,8 @@ class Core {
   // Without `values` it may be cold. `since`: what its session has seen, or null.
   const Row* read_here(PartitionId partition, ByteView key, bool values,
                        const Context* since = nullptr);
+  // The same with conflict=merge.
+  const Result* query_here(const ReadRequest& request, Now now);
   // A write with W = 1 on a node that holds the key, without a ticket, where no disk is waited for:
   // done, or null if write() must be asked. Good until the next input.
   const Result* write_here(const WriteRequest& request, Now now);

@@ -29,6 +29,8 @@ enum class MessageType : std::uint8_t {
   kPrintsDone = 9,  // the rows of those that differ, an empty one for a key that is not there
   kFrontiers = 10,  // requests the frontiers of the replicas in `known`
   kFrontiersDone = 11,
+  kQuery = 12,  // with conflict=merge, from a node that holds no replica: a read to coordinate
+  kQueryDone = 13,
 };
 
 // Why a kRows message carries its rows. A batch may have several purposes.
@@ -72,6 +74,8 @@ struct Message {
   bool wants_sync = false;          // kRows, kWrite: ack after a sync, whatever your configuration
   Place place;                      // kRows, kReadDone with a cover
   std::vector<Frontier> frontiers;  // any type: the sender's own; kFrontiersDone: those requested
+  // With conflict=merge, a row may be a patch. In kRead and kPrints, they are the sender's contexts
+  // of large records, as empty patches (merge/patch.h).
   RowList rows;
   // kRead. kPrints of read repair: one for each print. Their answers: those whose rows did not fit.
   KeyList keys;

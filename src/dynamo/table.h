@@ -14,6 +14,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -24,6 +25,9 @@
 #include "model/expiring.h"
 
 namespace kvorum::dynamo {
+
+class LargeRecord;
+class MergeRecord;
 
 struct Range {
   std::uint8_t level = 0;
@@ -47,11 +51,14 @@ class Table {
   static Range range_of(std::uint64_t hash, int level);
 
   Table();
+  Table(Table&&) noexcept;
+  Table& operator=(Table&&) noexcept;
+  ~Table();
   // Adds memory_bytes() and all its later changes to `total`.
   void count_memory_in(std::size_t& total);
 
   // Null: nothing is known of that key. Rows are kept packed: good until the next find() or change.
-  // Of a cold row: without its values.
+  // Of a cold row, and of a large mergeable record: without its values.
   const Row* find(ByteView key) const;
   // Also returns the key's hash and print(key), without a second lookup.
   const Row* find(ByteView key, KeyPrint& print) const;
@@ -69,8 +76,8 @@ class Table {
   // Of a row that came from the disk: it is not changed. `on_disk`: it stands there as a row of its
   // own, and may become cold; `cold`: it does at once, if that is worth it.
   void load(ByteView key, const Row& row, bool on_disk, bool cold);
-  // The row as it is kept, which is encoded; empty: nothing is known. Not of a cold row. Good until
-  // the next change.
+  // The row as it is kept, which is encoded; empty: nothing is known. Not of a cold row or a large
+  // record. Good until the next change.
   ByteView packed(ByteView key) const;
   // Its fingerprint; 0: nothing is known.
   std::uint64_t print(ByteView key) const;
@@ -78,16 +85,33 @@ class Table {
   struct Item {              // a row as it is kept
     std::uint64_t hash = 0;  // of the key
     ByteView key;
-    ByteView row;  // encoded; not of a cold one
+    ByteView packed;  // use row()
     std::uint64_t print = 0;
     std::size_t bytes = 0;  // that the row has, encoded, wherever it is
     bool on_disk = false;
     bool cold = false;
+    const LargeRecord* large = nullptr;
+
+    // The encoded row; empty if it is cold. A large record is encoded into `scratch`.
+    ByteView row(Bytes& scratch) const;
   };
   // Without a key: nothing is known of it.
   Item item(ByteView key) const;
   // The rows of keys of that hash.
   void each_of(std::uint64_t hash, const std::function<void(const Item& item)>& visit) const;
+
+  // Mergeable records (table_records.cc). A large one is kept decoded beside its row, which then has
+  // only the summary. Replacing the row or evicting it drops the decoded form.
+  //
+  // Returns the large record, or `scratch` after decoding into it. An absent key gives an empty
+  // record. The row must not be cold.
+  const MergeRecord& record(ByteView key, MergeRecord& scratch) const;
+  LargeRecord* large(ByteView key);  // null if it is not kept so
+  // Keeps the record decoded. It must equal the row, or the row must be updated next.
+  LargeRecord& make_large(ByteView key, MergeRecord&& record);
+  // After a change of the large record. `changed` is as for replace(), and false while loading.
+  void update_large(ByteView key, LargeRecord& large, bool changed);
+  void count_large(LargeRecord& large);  // after a change of only its memory use
 
   // The limits of one step of a pass over the table. The step ends when it reaches any of them.
   struct Slice {
@@ -101,8 +125,8 @@ class Table {
   // Passes the records that have changed since this last passed them, for a checkpoint.
   bool take_unput(std::uint64_t& next, Slice slice,
                   const std::function<void(const Item& item)>& take);
-  // Passes at least the tombstones and the records whose values all have deadlines.
-  bool each_droppable(std::uint64_t& next, Slice slice,
+  // Passes at least the tombstones and the records whose values all have deadlines, or `all`.
+  bool each_droppable(std::uint64_t& next, Slice slice, bool all,
                       const std::function<void(ByteView key, const Row& row)>& visit);
   // Frees about `count` records of a table that has no further use. True: none is left.
   bool release(std::size_t count);
@@ -121,7 +145,7 @@ class Table {
   bool restore(ByteView key, std::uint64_t print, const std::optional<Bytes>& stored);
 
   // Rows that were changed since they were last taken, in the order of their first change; those
-  // that are gone, which are empty, come first.
+  // that are gone, which are empty, come first. A large record may come as a patch.
   std::size_t changed() const { return changed_.size() + erased_.size(); }
   void take_changed(const std::function<void(ByteView key, ByteView packed)>& take);
 
@@ -180,6 +204,9 @@ class Table {
   };
 
   void put(ByteView key, const Row& row, bool changed, bool on_disk);
+  Item item_of(const Slot& slot) const;
+  LargeRecord* large_of(ByteView key) const;
+  void drop_large(ByteView key);
   template <class Visit>
   bool walk(std::uint64_t& next, Slice& slice, const Visit& visit);
   void chill(Slot& slot);
@@ -196,6 +223,7 @@ class Table {
   void add_memory(std::size_t bytes);  // modulo 2^64
 
   std::vector<Leaf> leaves_;
+  std::map<Bytes, std::unique_ptr<LargeRecord>, std::less<>> large_;
   mutable Place last_;                   // what was looked up last: a change mostly follows
   mutable Row found_;                    // what find() unpacked last, ...
   mutable std::size_t found_bytes_ = 0;  // ... and how much that was

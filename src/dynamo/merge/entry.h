@@ -1,0 +1,80 @@
+// The versions of one element of a mergeable record: a string, a field or a member.
+//
+// An element's value is its newest kValue entry plus its counters. Each replica keeps one running
+// total for its own increments. A write that resets the element removes the totals that it sees.
+// Their replicas may meanwhile have continued them, so it also leaves an offset for each total.
+#pragma once
+
+#include <boost/container/small_vector.hpp>
+#include <cstdint>
+#include <optional>
+
+#include "base/bytes.h"
+#include "dynamo/merge/amount.h"
+#include "dynamo/version.h"
+#include "model/dot.h"
+
+namespace kvorum::dynamo {
+
+// Borrows its value. An entry never changes once it has a dot.
+struct Entry {
+  enum class Kind : std::uint8_t { kValue = 0, kTotal = 1, kOffset = 2 };
+
+  Dot dot;  // of the write, which may have made several entries
+  HybridTime stamp;
+  Kind kind = Kind::kValue;
+  std::uint32_t tag = 0;  // of a string (model/command.h)
+  // Totals and offsets: the first increment of the sequence, and the counter of its last one.
+  Dot first = {};
+  std::uint64_t last = 0;
+  ByteView value = {};  // totals and offsets: an encoded Amount
+};
+
+// Sorted by dot, kind and `first`.
+using Entries = boost::container::small_vector<Entry, 4>;
+
+void sort_entries(Entries& entries);
+void encode(const Entries& entries, Bytes& out);
+// False if the bytes are malformed. Amounts are not checked.
+bool decode(ByteView bytes, Entries& entries);
+
+// What a replica has seen of a record.
+struct SeenDots {
+  const Context& context;
+  const Context& stable;  // the stable cut covers dots that have left the context
+
+  bool covers(const Dot& dot) const { return context.covers(dot) || stable.covers(dot); }
+  bool covers(const Context& other) const;
+};
+
+struct Joined {
+  Entries entries;
+  Entries dropped;        // from either side
+  bool changed = false;   // `entries` differs from ours
+  bool obsolete = false;  // they have an entry that only the stable cut covers
+};
+
+// An entry stays if both sides have it, or if the other side has not seen its dot.
+void join(const Entries& ours, const SeenDots& seen_here, const Entries& theirs,
+          const Context& seen_there, Joined& joined);
+
+// The offset that reduces this total most; null if there is none.
+const Entry* offset_of(const Entries& entries, const Entry& total);
+// Whether the entry is a value, or a total with increments that no reset has seen.
+bool is_live(const Entries& entries, const Entry& entry);
+bool is_live(const Entries& entries);
+// The increments of a live total that no reset has seen.
+Amount net_amount(const Entries& entries, const Entry& total);
+// The kValue entry of the last writer; null if there is none.
+const Entry* newest_value(const Entries& entries);
+
+struct ElementValue {
+  std::optional<ByteView> base;  // as last written; a score is the 8 bytes of a double
+  std::uint32_t tag = 0;
+  std::optional<Amount> sum;  // of the increments on top of it
+};
+
+// Empty if the element does not exist.
+std::optional<ElementValue> value_of(const Entries& entries);
+
+}  // namespace kvorum::dynamo

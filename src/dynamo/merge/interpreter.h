@@ -1,0 +1,29 @@
+// Runs commands on mergeable records. The core does not know commands: it passes their bytes to
+// this interface on the replica that coordinates the request, and returns the reply's bytes.
+#pragma once
+
+#include "base/bytes.h"
+#include "base/error.h"
+#include "base/time.h"
+#include "dynamo/merge/record.h"
+
+namespace kvorum::dynamo {
+
+class Interpreter {
+ public:
+  struct Call {
+    ByteView key;
+    ByteView command;  // may come from another node, so it may be malformed
+    const MergeRecord& record;  // empty if the key is absent
+    bool is_large = false;      // the record stays in memory, so a view of it is worth keeping
+    WallMs now;
+  };
+
+  virtual ~Interpreter() = default;
+
+  // `edit` and `reply` are empty. After an error, nothing is written.
+  virtual kvorum::Result<void> write(const Call& call, Edit& edit, Bytes& reply) = 0;
+  virtual kvorum::Result<void> read(const Call& call, Bytes& reply) = 0;
+};
+
+}  // namespace kvorum::dynamo

@@ -1,0 +1,182 @@
+// A key's record in a keyspace with conflict=merge: named elements under one causal context, which
+// gives add-wins sets and maps (Almeida, Shoker and Baquero, Delta State Replicated Data Types).
+// See docs/internals/merging.md.
+//
+// Merging is commutative, associative and idempotent. Every change takes a dot, so two records with
+// the same context have the same entries.
+//
+// In tables, messages and files, a record is a Row with one sibling. Its value is the encoded
+// elements, and its other fields summarize them: `deleted`, `deadline`, and the type as `tag`.
+#pragma once
+
+#include <array>
+#include <boost/container/small_vector.hpp>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "dynamo/merge/element_map.h"
+#include "dynamo/merge/entry.h"
+#include "dynamo/version.h"
+
+namespace kvorum::dynamo {
+
+// Stored: append new ones.
+enum class ValueType : std::uint8_t { kNone = 0, kString, kHash, kSet, kSortedSet };
+
+// Of a Row's only sibling, which may be cold.
+inline ValueType type_of(const Sibling& summary) { return static_cast<ValueType>(summary.tag); }
+
+// What a command does to a key. If the key has expired, or has elements of a type that lost a
+// conflict, those are removed first. A key that ends up without elements loses its expiry time.
+struct Edit {
+  struct Step {
+    enum class Action : std::uint8_t { kPut, kAdd, kRemove };
+
+    Action action = Action::kPut;
+    Bytes name = {};   // empty for a string
+    Bytes value = {};  // kPut
+    Amount amount = {};  // kAdd
+  };
+  enum class Expiry : std::uint8_t { kKeep, kSet, kPersist };
+
+  bool clears = false;  // removes the whole key first, as DEL and SET do
+  ValueType type = ValueType::kNone;  // of the steps
+  boost::container::small_vector<Step, 1> steps;
+  std::uint32_t tag = 0;  // of a string that is put
+  Expiry expiry = Expiry::kKeep;
+  WallMs deadline;  // kSet
+};
+
+// The identity of a new write.
+struct Writer {
+  Dot dot;
+  HybridTime stamp;
+  const Context* causes = nullptr;  // in a causal keyspace: what its session has seen
+};
+
+// One write, as the new entries of the elements that it changed. Borrows them.
+struct Delta {
+  Context base;  // the record's context at the origin, before the write
+  Dot dot;
+  HybridTime stamp;
+  Context causes;
+  ByteView elements;  // as in ElementMap::encode(), in any order; no entries: removed
+};
+void encode(const Delta& delta, Bytes& out);
+bool decode(ByteView bytes, Delta& delta);  // false if it is malformed
+
+// A write that has lost to a concurrent one.
+struct Loser {
+  std::optional<Bytes> element;  // the field or member
+  Sibling lost;  // of a whole collection, the value is the name of its type; a score is in decimal
+  Dot winner;
+};
+
+// What garbage collection may rely on.
+struct Stability {
+  // Every replica has these writes, and all that was written by a replica that lacked them.
+  const Context& limit;
+  // Whether the replica writes no more, and `limit` covers all that is left of its writes.
+  std::function<bool(const Context::Seen&)> is_retired;
+  bool may_fold = false;  // true on at most one replica at a time
+};
+
+// A form of a large record that the reader derives from it and caches.
+class RecordView {
+ public:
+  virtual ~RecordView() = default;
+  virtual std::size_t memory_bytes() const = 0;
+
+  // The names of the elements that have changed since the reader last cleared this.
+  std::vector<Bytes> changed;
+};
+
+class MergeRecord {
+ public:
+  struct Merged {
+    bool changed = false;
+    bool obsolete = false;  // the other record has entries that were dropped here long ago
+  };
+  enum class Applied : std::uint8_t { kDone, kRepeated, kGap };
+
+  // Replaces this record. A Row without siblings is a record without elements. False if the Row is
+  // cold or malformed.
+  bool load(const Row& row);
+  void clear();
+  // Without `values`, only the summary.
+  void to_row(Row& row, bool values = true) const;
+
+  const Context& context() const { return context_; }
+  HybridTime stamp() const { return stamp_; }  // of the latest write
+  std::size_t bytes() const { return elements_.bytes(); }
+  std::size_t memory_bytes() const;
+
+  // These two ignore expiry. The type is kNone if there is no element.
+  ValueType type() const { return type_; }
+  std::optional<WallMs> deadline() const { return deadline_; }
+  bool exists(WallMs now) const {
+    return type_ != ValueType::kNone && (!deadline_ || *deadline_ > now);
+  }
+  // The elements of type(). Values are valid until the next change.
+  std::size_t size() const { return live_[static_cast<std::size_t>(type_)]; }
+  std::optional<ElementValue> find(ByteView name) const;
+  void each(const std::function<void(ByteView name, const ElementValue& value)>& visit) const;
+  // Calls visit() for every element that has entries, live or not, of any type.
+  void each_entries(
+      const std::function<void(ValueType type, ByteView name, const Entries& entries)>& visit) const;
+
+  // The record drops its view when the type or many elements change.
+  std::unique_ptr<RecordView>& view() const { return view_; }
+
+  // Applies a local write, whose dot must be new. Appends its encoded Delta to `delta`, unless that
+  // is null or the write replaces the whole record.
+  void write(const Edit& edit, const Writer& writer, WallMs now, Bytes* delta);
+  // `stable` is this replica's stable cut.
+  Merged merge(const MergeRecord& other, const Context& stable, std::vector<Loser>& losers);
+  // Changes nothing unless this record has all that the delta's origin had.
+  Applied apply(const Delta& delta, const Context& stable, std::vector<Loser>& losers);
+
+  // Garbage collection (garbage.cc). It is a write that no reader can notice: it drops offsets that
+  // are of no more use, folds the totals of retired replicas, and removes those from the context.
+  enum class Garbage : std::uint8_t { kNone, kLater, kNow };
+  Garbage find_garbage(const Stability& stability) const;
+  void collect(const Stability& stability, const Writer& writer, Bytes* delta);
+  // Whether a write has left something that collect() or purge() will remove.
+  bool has_leftovers() const { return leftovers_ > 0; }
+  // A write that removes every entry. Only for a record that no replica can still extend.
+  void purge(const Writer& writer);
+
+  // Keeps only what a reader sees, as one write with this dot. For restoring a backup.
+  void flatten(const Dot& dot);
+
+ private:
+  class Change;
+  static constexpr std::size_t kTypes = 5;
+
+  // These take an element's key: its type as one byte, then its name.
+  void entries_of(ByteView key, Entries& entries) const;
+  void count(ByteView key, const Entries& entries, int sign);
+  void set(ByteView key, const Entries& before, const Entries& after);
+  void note_write(const Writer& writer);
+  void forget(const Entries& markers);
+  void summarize();
+  bool has_mixed_types() const;
+  std::array<Sibling, kTypes> newest_of_types() const;
+  void note_type_conflict(bool was_mixed, std::vector<Loser>& losers) const;
+  void remove_types(bool keeps_own, const Writer& writer);
+
+  Context context_;
+  HybridTime stamp_;
+  ElementMap elements_;
+  std::array<std::size_t, kTypes> live_ = {};  // elements by type
+  std::size_t leftovers_ = 0;
+  ValueType type_ = ValueType::kNone;
+  std::optional<WallMs> deadline_;
+  mutable std::unique_ptr<RecordView> view_;
+};
+
+}  // namespace kvorum::dynamo
