@@ -2,7 +2,10 @@ kvorum_library(dynamo
   SOURCES answers.cc causal.cc clock.cc cold.cc core.cc cover.cc cut.cc disk.cc forward.cc get.cc
           frontier.cc frontier_requests.cc frontiers.cc
           hints.cc impl.cc light.cc move.cc outbox.cc partition.cc put.cc reconcile.cc repair.cc
-          rounds.cc schedule.cc table.cc timers.cc token.cc version.cc
+          rounds.cc schedule.cc table.cc table_records.cc timers.cc token.cc version.cc
+          merge/amount.cc merge/change.cc merge/element_map.cc merge/entry.cc merge/exchange.cc
+          merge/gaps.cc merge/garbage.cc merge/join.cc merge/patch.cc merge/queries.cc
+          merge/reads.cc merge/record.cc merge/records.cc merge/upkeep.cc
   DEPS base model quorum
   TESTS causal_test.cc chaos_test.cc cold_test.cc contract_test.cc cover_test.cc delete_test.cc
         frontier_test.cc reconcile_test.cc

@@ -25,7 +25,7 @@ bool Reads::lacks_values(Partition& partition, const Asked& asked, const Message
       continue;
     }
     const auto& answers = read->second->answers;
-    const bool differ = !message.rows.empty() ||
+    const bool differ = !message.rows.empty() || partition.merges() ||
                         std::any_of(answers.begin(), answers.end(),
                                     [](const Answer& answer) { return answer.row != nullptr; });
     lacks = (differ && partition.want_if_cold(read->second->request.key)) || lacks;
@@ -79,7 +79,11 @@ void Reads::hear_answer(Partition& partition, const Asker& asker, ByteView key, 
     return ask(partition, from, {id, read.print, false, asker.session}, key);
   }
   Answer answer{from, said.cut, said.message.refilling, said.message.sure_of, nullptr};
-  if (differs) {
+  if (differs && partition.merges()) {
+    if (!merge_answer(partition, key, row->second, answer)) {
+      return;
+    }
+  } else if (differs) {
     Reader reader(row->second);
     answer.row = std::make_unique<Row>();
     if (!row->second.empty() && (!decode(reader, *answer.row) || !reader.done())) {
@@ -179,7 +183,14 @@ void Reads::drop_dead(const Read& read, Row& row) {
 void Reads::complete(Partition& partition, std::uint64_t id, Read& read) {
   const bool same = std::none_of(read.answers.begin(), read.answers.end(),
                                  [](const Answer& answer) { return answer.row != nullptr; });
-  if (same) {
+  if (partition.merges()) {
+    if (partition.table.is_cold(read.request.key)) {
+      return restart(id);
+    }
+    if (!complete_merged(partition, id, read)) {
+      return;
+    }
+  } else if (same) {
     if (partition.mine) {
       Nodes answered;
       for (const Answer& answer : read.answers) {
@@ -216,11 +227,16 @@ void Reads::finish(Read& read, Ended ended, Error error) {
     return ended == Ended::kDone ? writes_.go_on(std::move(write))
                                  : writes_.refuse(*write, std::move(error));
   }
-  Result& result = self_.results.emplace_back();
+  const bool has_run = ended == Ended::kDone && read.result != nullptr;
+  Result& result =
+      has_run ? self_.results.emplace_back(std::move(*read.result)) : self_.results.emplace_back();
   result.ticket = read.request.ticket;
-  result.ended = ended;
-  result.code = error.code;
-  result.why = std::move(error.detail);
+  result.asker = read.request.asker;
+  if (!has_run) {
+    result.ended = ended;
+    result.code = error.code;
+    result.why = std::move(error.detail);
+  }
   result.acks = read.answers.size();
   result.refilling = read.refilling;
   result.coordinator = self_.id.node;
@@ -230,8 +246,12 @@ void Reads::finish(Read& read, Ended ended, Error error) {
     }
   }
   if (ended == Ended::kDone) {
-    result.row = std::move(read.merged ? *read.merged : read.ours);
-    const Partition& partition = *partitions_.find(read.request.partition);
+    Partition& partition = *partitions_.find(read.request.partition);
+    if (!partition.merges()) {
+      result.row = std::move(read.merged ? *read.merged : read.ours);
+    } else if (!read.result) {
+      self_.records.read(partition, read.request, result);
+    }
     for (const Answer& answer : read.answers) {
       const bool ours = answer.node == self_.id.node;
       partition.add_dropped(ours ? partition.dropped : *answer.cut, result.row);

@@ -23,7 +23,7 @@ bool Partition::is_behind(const WriteRequest& request) const {
     return wanted && !has_seen(*wanted);
   };
   return coordinates && !KVORUM_MUTANT(kBuryUnseen) &&
-         (lacks(request.since) || (config.causal && lacks(request.seen)));
+         (request.r > 1 || lacks(request.since) || (config.causal && lacks(request.seen)));
 }
 
 void Writes::catch_up(const Partition& partition, std::unique_ptr<Write> write) {
@@ -31,6 +31,13 @@ void Writes::catch_up(const Partition& partition, std::unique_ptr<Write> write) 
   for (const auto* seen : {&write->request.since, &write->request.seen}) {
     if (*seen && (partition.config.causal || seen == &write->request.since)) {
       request.since->merge(**seen);
+    }
+  }
+  if (write->request.r > 1) {
+    request.r = write->request.r;
+    request.share = write->request.share;
+    if (!write->request.since) {
+      request.since.reset();
     }
   }
   reads_.read_for(std::move(write), request);
@@ -79,16 +86,12 @@ void Partitions::note_closed() {
     count_actors(partition, 1);
     return false;
   });
-  closed_.clear();
+  self_.closed.clear();
   for (const auto& [replica, counts] : gone_) {
     if (counts.open == 0) {
-      closed_.push_back(replica);
+      self_.closed.push_back(replica);
     }
   }
-}
-
-bool Partitions::is_closed(ReplicaId replica) const {
-  return std::find(closed_.begin(), closed_.end(), replica) != closed_.end();
 }
 
 bool Partitions::is_everywhere(const Context::Seen& seen) const {
@@ -114,14 +117,14 @@ void Partitions::add_to_token(const Row& row, bool causal, WallMs now, Token& to
 // reads what they made, or what was made after a write that is lost, nor a session for what it has
 // seen of them and is everywhere.
 void Partitions::note_read(const Row& row, bool causal, WallMs now, Token& token) const {
-  if (closed_.empty()) {
+  if (self_.closed.empty()) {
     return add_to_token(row, causal, now, token);
   }
   const Context before = token.seen;
   add_to_token(row, causal, now, token);
   Context seen;
   for (Context::Seen entry : token.seen.seen()) {
-    const bool closed = is_closed(entry.replica);
+    const bool closed = self_.is_closed(entry.replica);
     entry.counter = closed ? before.of(entry.replica) : entry.counter;
     if (entry.counter != 0 && !(closed && is_everywhere(entry))) {
       seen.append(entry);

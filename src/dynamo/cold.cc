@@ -19,9 +19,22 @@ bool Partition::want_if_cold(ByteView key) {
   return true;
 }
 
+bool Partition::want_cold(const RowList& rows) {
+  bool any = false;
+  if (table.cold() > 0) {
+    for (const auto& item : rows) {
+      any = want_if_cold(item.key) || any;
+    }
+  }
+  return any;
+}
+
 // Whether a sibling that the write has not seen is not here: it stays beside it, or loses to it and
 // is noted.
 bool Partition::lacks_values(const WriteRequest& request) {
+  if (merges()) {
+    return !request.value.empty() && want_if_cold(request.key);  // garbage collection needs none
+  }
   if (!request.seen || !table.is_cold(request.key)) {
     return false;
   }

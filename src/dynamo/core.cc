@@ -57,6 +57,9 @@ void Core::read(const ReadRequest& request, Now now) { impl_->at(now).reads.read
 const Row* Core::read_here(PartitionId partition, ByteView key, bool values, const Context* since) {
   return impl_->reads.read_here(partition, key, values, since);
 }
+const Result* Core::query_here(const ReadRequest& request, Now now) {
+  return impl_->at(now).reads.query_here(request);
+}
 const Result* Core::write_here(const WriteRequest& request, Now now) {
   return impl_->at(now).writes.write_here(request);
 }
@@ -93,7 +96,9 @@ void Core::tick(Now now) {
   Impl& all = impl_->at(now);
   all.writes.stamp_waiting();
   all.expire();
-  all.partitions.scan();
+  for (auto& [partition, key] : all.partitions.scan()) {
+    all.writes.collect_garbage(partition, std::move(key));
+  }
   all.rounds.run();
   if (auto& tables = all.self.discarded; !tables.empty() && tables.front().release(kReleasedRows)) {
     tables.pop_front();

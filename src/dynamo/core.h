@@ -279,8 +279,10 @@ struct Stats {
   std::uint64_t fetches = 0;    // rows asked of the disk
   std::uint64_t peers_up = 0;
   std::uint64_t disconnects = 0;
-  std::uint64_t clock_rewinds = 0;  // Clock::rewind()
-  std::uint64_t visits = 0;         // of partitions, in search of work
+  std::uint64_t clock_rewinds = 0;       // Clock::rewind()
+  std::uint64_t deltas_held = 0;         // that arrived before a write on which they build
+  std::uint64_t large_records_sent = 0;  // whole, because no patch would do
+  std::uint64_t visits = 0;              // of partitions, in search of work
 };
 
 // Where the wall clock that the core receives comes from.

@@ -192,6 +192,13 @@ void Partition::raise_cut() {
     return;
   }
   if (stage) {
+    const auto closes = [this](const Context::Seen& one) {
+      return one.counter == kClosed && limit.of(one.replica) != kClosed;
+    };
+    if (merges() && std::ranges::any_of(stage->cut.seen(), closes)) {
+      scan_again = true;  // its counters can be folded
+      plan_scan(self->options.sync_interval);
+    }
     limit.merge(stage->cut);
   }
   stage = std::move(fresh);
@@ -217,7 +224,7 @@ void Partition::cancel_scan() {
   self->schedule.scans.erase({std::exchange(scan_at, Instant::max()), config.id});
 }
 
-void Partitions::scan() {
+std::vector<std::pair<PartitionId, Bytes>> Partitions::scan() {
   std::vector<PartitionId> due;
   for (const auto& [at, id] : self_.schedule.scans) {
     if (at > self_.now.mono) {
@@ -226,13 +233,15 @@ void Partitions::scan() {
     due.push_back(id);
   }
   self_.stats.visits += due.size();
+  std::vector<std::pair<PartitionId, Bytes>> garbage;
   for (const PartitionId id : due) {
-    find(id)->scan();
+    find(id)->scan(garbage);
   }
+  return garbage;
 }
 
 // Takes one step of the scan, and drops the records in it that no replica needs any more.
-void Partition::scan() {
+void Partition::scan(std::vector<std::pair<PartitionId, Bytes>>& garbage) {
   if (pairs.empty()) {  // the only replica: no round will ever do this
     close_actors();
     mark_known();
@@ -241,6 +250,17 @@ void Partition::scan() {
   std::vector<std::string> gone;
   const bool may = may_drop();
   const auto examine = [&](ByteView key, const Row& row) {
+    if (merges()) {
+      const auto upkeep = self->records.examine(*this, key, row);
+      if (upkeep == Records::Upkeep::kDrop) {
+        gone.emplace_back(key);
+      } else if (upkeep == Records::Upkeep::kCollect) {
+        garbage.emplace_back(config.id, key);
+        scans_in_vain = 0;
+      }
+      scan_again |= upkeep == Records::Upkeep::kLater || upkeep == Records::Upkeep::kCollect;
+      return;
+    }
     const auto& siblings = row.siblings;
     const bool passed = KVORUM_MUTANT(kDropEarly) ||
                         std::all_of(siblings.begin(), siblings.end(),
@@ -260,7 +280,7 @@ void Partition::scan() {
   // The step grows with the load, so that the scan is faster than clients can add to its work.
   const auto scale = 1 + 4 * std::exchange(scan_debt, 0) / kScanSlice.rows;
   const Table::Slice slice{kScanSlice.rows * scale, kScanSlice.bytes * scale, kScanSlice.leaves};
-  const bool done = !may || table.each_droppable(scan_next, slice, examine);
+  const bool done = !may || table.each_droppable(scan_next, slice, merges(), examine);
   for (const std::string& key : gone) {
     drop(key);
   }

@@ -21,8 +21,10 @@ void Disk::write(Partition& partition, Output& out, Batch& batch) const {
   if (has_rows) {
     out.must_sync = out.must_sync || config.fsync;
     out.rows.push_back({config.id, config.generation, {}});
-    const auto each =
-        partition.table.row_bytes() / std::max<std::size_t>(partition.table.rows(), 1);
+    auto each = partition.table.row_bytes() / std::max<std::size_t>(partition.table.rows(), 1);
+    if (partition.merges()) {
+      each = std::min(each, self_.options.large_record_bytes);  // larger ones come as patches
+    }
     out.rows.back().rows.reserve(std::min(kBatchBytes, partition.table.changed() * each));
     partition.table.take_changed([&](ByteView key, ByteView row) {
       if (out.rows.back().rows.bytes().size() >= kBatchBytes) {

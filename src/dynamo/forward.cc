@@ -21,8 +21,9 @@ constexpr std::uint8_t kTag = 128;
 constexpr std::uint8_t kExisted = 1;
 constexpr std::uint8_t kStandIns = 2;
 constexpr std::uint8_t kAsked = 4;
+constexpr std::uint8_t kReply = 8;
 
-Bytes encode(Incarnation receiver, const WriteRequest& request) {
+Bytes encode_write(Incarnation receiver, const WriteRequest& request) {
   Bytes out;
   put_fixed(out, receiver.value());
   put_varint(out, request.partition.value());
@@ -52,10 +53,13 @@ Bytes encode(Incarnation receiver, const WriteRequest& request) {
   if (request.tag != 0) {
     put_fixed(out, request.tag);
   }
+  if (request.r != 0) {  // only with conflict=merge, which older nodes do not have
+    put_fixed(out, request.r);
+  }
   return out;
 }
 
-bool decode(ByteView bytes, Incarnation& receiver, WriteRequest& request) {
+bool decode_write(ByteView bytes, Incarnation& receiver, WriteRequest& request) {
   Reader reader(bytes);
   receiver = Incarnation(reader.fixed<std::uint64_t>());
   request.partition = PartitionId(static_cast<PartitionId::rep>(reader.varint()));
@@ -81,19 +85,22 @@ bool decode(ByteView bytes, Incarnation& receiver, WriteRequest& request) {
     return false;
   }
   request.tag = (flags & kTag) != 0 ? reader.fixed<std::uint32_t>() : 0;
+  request.r = reader.rest().empty() ? 0 : reader.fixed<std::uint8_t>();
   return reader.done();
 }
 
-Bytes encode(Incarnation receiver, const Result& result) {
+}  // namespace
+
+Bytes encode_result(Incarnation receiver, const Result& result) {
   Bytes out;
   put_fixed(out, receiver.value());
   put_fixed(out, static_cast<std::uint8_t>(result.ended));
   put_fixed(out, static_cast<std::uint8_t>(result.code));
   put_bytes(out, result.why);
   put_varint(out, result.acks);
-  put_fixed(out, static_cast<std::uint8_t>((result.existed ? kExisted : 0) |
-                                           (result.stand_ins ? kStandIns : 0) |
-                                           (result.asked.empty() ? 0 : kAsked)));
+  put_fixed(out, static_cast<std::uint8_t>(
+                     (result.existed ? kExisted : 0) | (result.stand_ins ? kStandIns : 0) |
+                     (result.asked.empty() ? 0 : kAsked) | (result.reply.empty() ? 0 : kReply)));
   put_varint(out, result.dot.replica.node.value());
   put_fixed(out, result.dot.replica.incarnation.value());
   put_varint(out, result.dot.counter);
@@ -105,10 +112,13 @@ Bytes encode(Incarnation receiver, const Result& result) {
       put_varint(out, node.value());
     }
   }
+  if (!result.reply.empty()) {
+    put_bytes(out, result.reply);
+  }
   return out;
 }
 
-bool decode(ByteView bytes, Incarnation& receiver, Result& result) {
+bool decode_result(ByteView bytes, Incarnation& receiver, Result& result) {
   Reader reader(bytes);
   receiver = Incarnation(reader.fixed<std::uint64_t>());
   const auto ended = reader.fixed<std::uint8_t>();
@@ -132,23 +142,14 @@ bool decode(ByteView bytes, Incarnation& receiver, Result& result) {
   for (std::uint64_t i = 0; i < asked && reader.ok(); ++i) {
     result.asked.emplace_back(static_cast<NodeId::rep>(reader.varint()));
   }
+  if ((flags & kReply) != 0) {
+    result.reply = reader.bytes();
+  }
   return reader.done();
 }
 
-}  // namespace
-
 void Writes::forward(const Partition& partition, std::unique_ptr<Write> write) {
-  Nodes up;
-  // One that stays in a move coordinates whichever phase it knows of.
-  for (const bool must_stay : {true, false}) {
-    const bool found = !up.empty();
-    for (const NodeId node : partition.owners.coordinators()) {
-      if (!found && node != self_.id.node && self_.peers.is_up(node) &&
-          (!must_stay || partition.owners.stays(node))) {
-        up.push_back(node);
-      }
-    }
-  }
+  const Nodes up = partition.coordinators_up();
   if (up.empty()) {
     return refuse(*write, {ErrorCode::kNoQuorum,
                            fmt::format("0 of {} replicas are up, w={}",
@@ -158,7 +159,7 @@ void Writes::forward(const Partition& partition, std::unique_ptr<Write> write) {
   Message message = partition.make(MessageType::kWrite, to);
   // In one space with the dots, so that it is never used again, whatever crashes.
   message.id = self_.clock.number_write();
-  message.command = encode(*self_.peers.incarnation(to), write->request);
+  message.command = encode_write(*self_.peers.incarnation(to), write->request);
   message.share = write->request.share;
   message.wants_sync = write->synced && self_.may_request_sync();
   write->forwarded = true;
@@ -188,7 +189,7 @@ bool Writes::is_fresh(const ReplicaId& sender, std::uint64_t number) {
 void Writes::on_write(const Message& message) {
   Incarnation receiver;
   auto write = std::make_unique<Write>();
-  if (!decode(message.command, receiver, write->request) ||
+  if (!decode_write(message.command, receiver, write->request) ||
       write->request.partition != message.partition || receiver != self_.id.incarnation ||
       !is_fresh({message.from, message.incarnation}, message.id)) {
     return;  // its sender will say unknown, which is true
@@ -209,7 +210,7 @@ void Writes::answer(const Write& write) {
   message.partition = write.request.partition;
   message.incarnation = self_.id.incarnation;
   message.id = write.asker_id;
-  message.command = encode(write.asker.incarnation, write.result);
+  message.command = encode_result(write.asker.incarnation, write.result);
   self_.outbox.send(std::move(message));
 }
 
@@ -217,8 +218,8 @@ void Writes::on_write_done(const Message& message) {
   const auto at = writes_.find(message.id);
   Incarnation receiver;
   Result result;
-  if (at == writes_.end() || !at->second->forwarded || !decode(message.command, receiver, result) ||
-      receiver != self_.id.incarnation) {
+  if (at == writes_.end() || !at->second->forwarded ||
+      !decode_result(message.command, receiver, result) || receiver != self_.id.incarnation) {
     return;  // an earlier incarnation's counter may have been at the same number
   }
   const auto write = std::move(at->second);

@@ -5,18 +5,21 @@
 #include <utility>
 
 #include "base/mutant.h"
+#include "dynamo/merge/queries.h"
 #include "dynamo/reads.h"
 
 namespace kvorum::dynamo {
 
-Reads::Reads(Self& self, Partitions& partitions, Writes& writes)
-    : self_(self), partitions_(partitions), writes_(writes), printed_until_(self.now.mono) {}
+Reads::Reads(Self& self, Partitions& partitions, Writes& writes, Queries& queries)
+    : self_(self),
+      partitions_(partitions),
+      writes_(writes),
+      queries_(queries),
+      printed_until_(self.now.mono) {}
 
 const Row* Reads::read_here(PartitionId id, ByteView key, bool values, const Context* since) {
   Partition* partition = partitions_.find(id);
-  if (partition == nullptr || !partition->coordinates || partition->owners.is_joint() ||
-      !is_sure(1, partition->is_refilling(), partition->sure_of) ||
-      (since != nullptr && !partition->has_seen(*since))) {
+  if (partition == nullptr || !partition->reads_alone(since)) {
     return nullptr;
   }
   KeyPrint print;
@@ -36,6 +39,7 @@ const Row* Reads::read_here(PartitionId id, ByteView key, bool values, const Con
 void Reads::refuse(const ReadRequest& request, Error error) {
   Result result;
   result.ticket = request.ticket;
+  result.asker = request.asker;
   result.ended = Ended::kRefused;
   result.code = error.code;
   result.why = std::move(error.detail);
@@ -47,6 +51,7 @@ void Reads::Read::begin_anew() {
   std::destroy_at(&ours);  // one that was moved from has no room of its own
   std::construct_at(&ours);
   merged.reset();
+  result.reset();
   refilling = false;
   print = 0;
   answers.clear();
@@ -76,7 +81,8 @@ Reads::Read& Reads::add(std::uint64_t id, const ReadRequest& request, Instant de
 void Reads::end(ReadsById::iterator at) {
   auto read = std::move(at->second);
   reads_.erase(at);
-  if (spare_.size() < kSpareReads && read->request.key.capacity() <= kSpareKeyBytes) {
+  if (spare_.size() < kSpareReads &&
+      read->request.key.capacity() + read->request.command.capacity() <= kSpareKeyBytes) {
     read->begin_anew();
     spare_.push_back(std::move(read));
   }
@@ -118,8 +124,11 @@ void Reads::read(const ReadRequest& request) {
   if (!possible) {
     return;
   }
-  if (open() + writes_.open() >= kRequests) {
+  if (open() + writes_.open() + queries_.open() >= kRequests) {
     return refuse(request, {ErrorCode::kBusy, {}});
+  }
+  if (partition->merges() && !partition->is_readable_here()) {
+    return queries_.forward(*partition, request, self_.now.mono + self_.options.request_timeout);
   }
   // Behind what waits for the same key, so that the later one of two reads is not the older one.
   const auto& waited_for = partition->cold.read;
@@ -132,7 +141,7 @@ void Reads::read(const ReadRequest& request) {
   }
   const auto& replicas = partition->config.replicas;
   if (!waits && partition->coordinates && !owners.is_joint() && !request.since &&
-      needed(request, replicas) == 2 &&
+      !partition->merges() && needed(request, replicas) == 2 &&
       partition->counts(2, replicas.size(), partition->is_refilling(), partition->sure_of)) {
     return read_light(*partition, request);
   }
@@ -184,6 +193,9 @@ void Reads::look_here(Partition& partition, Read& read) {
 // `all`: asks all other replicas at once, and not as many as are needed.
 void Reads::begin(std::uint64_t id, Read& read, bool all) {
   Partition& partition = *partitions_.find(read.request.partition);
+  if (partition.merges() && !partition.is_readable_here()) {
+    return hand_over(partition, id, read);
+  }
   if (partition.table.is_cold(read.request.key)) {
     return wait_for_values(partition, id, read);
   }
@@ -192,7 +204,7 @@ void Reads::begin(std::uint64_t id, Read& read, bool all) {
     end(reads_.find(id));
     return;
   }
-  if (partition.mine && has_node(partition.owners.readable(), self_.id.node)) {
+  if (partition.is_readable_here()) {
     look_here(partition, read);
     if (judge(partition, id, read)) {
       return;
@@ -213,13 +225,27 @@ void Reads::begin_anew(PartitionId partition) {
   }
   std::sort(ids.begin(), ids.end());
   for (const std::uint64_t earlier : ids) {
-    const auto at = reads_.find(earlier);
-    auto read = std::move(at->second);
-    reads_.erase(at);
-    read->begin_anew();
-    const auto id = self_.timers.set(read->deadline);
-    begin(id, *(reads_[id] = std::move(read)), false);
+    restart(earlier);
   }
+}
+
+void Reads::restart(std::uint64_t earlier) {
+  const auto at = reads_.find(earlier);
+  auto read = std::move(at->second);
+  reads_.erase(at);
+  read->begin_anew();
+  const auto id = self_.timers.set(read->deadline);
+  begin(id, *(reads_[id] = std::move(read)), false);
+}
+
+// The partition has moved away during the read.
+void Reads::hand_over(const Partition& partition, std::uint64_t id, Read& read) {
+  if (auto write = std::move(read.write)) {
+    writes_.go_on(std::move(write));  // forwards it
+  } else {
+    queries_.forward(partition, read.request, read.deadline);
+  }
+  end(reads_.find(id));
 }
 
 void Reads::begin(const std::vector<Light>& lights) {
@@ -312,6 +338,9 @@ bool Reads::Read::has_answered(NodeId node) const {
 }
 
 void Reads::end_turn() {
+  if (queried_.reply.capacity() > kScratchBytes) {
+    Bytes().swap(queried_.reply);
+  }
   prints_of_turn_ = 0;
   turn_asks_.reset();
 }
@@ -408,6 +437,7 @@ void Reads::send_ask(const Partition& partition, AskBatch batch) {
     message.wants_cover = message.wants_cover || asker.session;
   }
   message.keys = batch.keys;
+  self_.records.add_contexts(partition, message);
   if (light) {
     self_.timers.hedge(message.id);
   }

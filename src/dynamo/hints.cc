@@ -68,7 +68,11 @@ bool Hints::keep_row(NodeId node, const Partition& partition, ByteView key, Byte
     Row held;
     Reader before(at->second.row);
     CHECK(decode(before, held));
-    merge(row, held);
+    if (!partition.merges()) {
+      merge(row, held);
+    } else if (!merge_rows(row, held)) {
+      return false;
+    }
   }
   Bytes merged;
   encode(row, merged);
@@ -116,8 +120,8 @@ void Hints::send(NodeId node) {
       partition->want(name.second, held.print);
       continue;
     }
-    if (row.empty()) {
-      row = held.row;
+    if (row.empty() && partition != nullptr) {
+      row = self_.records.update_for(*partition, held, nullptr);
     }
     if (row.empty() || partition->config.generation != hint.generation) {
       forget(node, Key(name));

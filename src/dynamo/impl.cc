@@ -100,6 +100,10 @@ void Core::Impl::remove(PartitionId id) {
 bool Core::Impl::load_row(PartitionId id, ByteView key, ByteView value, bool on_disk, bool cold) {
   Partition* partition = partitions.find(id);
   CHECK(partition != nullptr, "a row of an unknown partition {}", id.value());
+  partition->ready->evictable.add();
+  if (partition->merges() && is_patch(value)) {
+    return self.records.replay(*partition, key, value);
+  }
   Reader reader(value);
   Row row;
   if (!value.empty() && (!decode(reader, row) || !reader.done())) {
@@ -107,7 +111,6 @@ bool Core::Impl::load_row(PartitionId id, ByteView key, ByteView value, bool on_
   }
   partition->note_actors(row.context);
   partition->table.load(key, row, on_disk, cold);
-  partition->ready->evictable.add();
   return true;
 }
 
@@ -209,6 +212,9 @@ void Core::Impl::take(const Message& message) {
   if (message.type == MessageType::kWriteDone) {  // of any generation
     return writes.on_write_done(message);
   }
+  if (message.type == MessageType::kQueryDone) {
+    return queries.on_query_done(message);
+  }
   Partition* partition = partitions.find(message.partition);
   if (partition == nullptr || partition->config.generation != message.generation) {
     return;
@@ -233,7 +239,7 @@ void Core::Impl::take(const Message& message) {
     case MessageType::kRead:
       return on_read(*partition, message);
     case MessageType::kReadDone:
-      partitions.follow(message);
+      gaps.follow(message);
       return reads.on_read_done(message);
     case MessageType::kWrite:
       return message.placement > placement && !partition->coordinates ? writes.defer(message)
@@ -246,7 +252,10 @@ void Core::Impl::take(const Message& message) {
       return rounds.on_sync(message);
     case MessageType::kSyncDone:
       return rounds.on_sync_done(message);
+    case MessageType::kQuery:
+      return queries.on_query(message);
     case MessageType::kWriteDone:  // above
+    case MessageType::kQueryDone:
     case MessageType::kFrontiers:
     case MessageType::kFrontiersDone:
       return;
@@ -254,6 +263,9 @@ void Core::Impl::take(const Message& message) {
 }
 
 void Core::Impl::on_rows(Partition& partition, const Message& message) {
+  if (partition.merges()) {
+    return gaps.on_rows(partition, message);
+  }
   bool cold = false;
   const bool whole = each_row(message.rows, partition.table, [&](const RowList::Item& item) {
     Reader reader(item.row);
@@ -275,19 +287,8 @@ void Core::Impl::on_rows(Partition& partition, const Message& message) {
   if (cold) {
     return partition.park(message);
   }
-  partitions.follow(message);
-  if (message.id != 0) {
-    Message done = partition.make(MessageType::kRowsDone, message.from);
-    done.id = message.id;
-    if (message.wants_sync && !partition.config.fsync) {
-      partition.sync();  // the durability is changing, and the sender has another setting
-    }
-    if ((partition.config.fsync || message.wants_sync) && !KVORUM_MUTANT(kAckRowsEarly)) {
-      self.outbox.send_after_persist(std::move(done));
-    } else {
-      self.outbox.send(std::move(done));
-    }
-  }
+  gaps.follow(message);
+  partition.acknowledge(message);
 }
 
 void Core::Impl::on_rows_done(const Message& message) {
@@ -382,12 +383,12 @@ void Core::Impl::expire() {
   // Nobody was heard in a quarter of the time: what was sent may be lost, or its receiver did not
   // know the partition yet. To say it again does no harm.
   while (const auto id = self.timers.take_hedge()) {
-    if (reads.ask_again(*id) || writes.send_again(*id)) {
+    if (reads.ask_again(*id) || writes.send_again(*id) || queries.ask_again(*id)) {
       self.timers.hedge(*id);
     }
   }
   while (const auto id = self.timers.take_late()) {
-    if (!writes.expire(*id) && !reads.expire(*id)) {
+    if (!writes.expire(*id) && !reads.expire(*id) && !queries.expire(*id)) {
       self.outbox.forget_sent(*id);
     }
   }
@@ -408,11 +409,14 @@ void Core::Impl::send_queued() {
 }
 
 void Core::Impl::drain(Output& out) {
+  gaps.retry();
+  queries.send_results();
   trim(self.merged);
   trim(received_);
   writes.end_turn();
   reads.end_turn();
   send_queued();
+  self.records.end_turn();
   self.outbox.drain(out);
   out.bounds = self.clock.next_bounds(writes.wait());
   self.disk.drain(partitions, out);
@@ -422,12 +426,12 @@ void Core::Impl::drain(Output& out) {
   out.log.swap(self.log);
   self.log.clear();
   self.timers.forget([&](std::uint64_t id) {
-    return reads.has(id) || writes.has(id) || self.outbox.has_sent(id);
+    return reads.has(id) || writes.has(id) || self.outbox.has_sent(id) || queries.has(id);
   });
   out.wake_at =
       std::min({self.disk.wake_at(), self.schedule.next_scan(), self.timers.wake_at(),
                 self.outbox.wake_at(), hints.wake_at(), rounds.wake_at(), writes.wake_at(),
-                self.discarded.empty() ? Instant::max() : self.now.mono});
+                gaps.wake_at(), self.discarded.empty() ? Instant::max() : self.now.mono});
 }
 
 }  // namespace kvorum::dynamo

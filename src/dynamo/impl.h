@@ -8,6 +8,8 @@
 
 #include "dynamo/core.h"
 #include "dynamo/hints.h"
+#include "dynamo/merge/gaps.h"
+#include "dynamo/merge/queries.h"
 #include "dynamo/partitions.h"
 #include "dynamo/reads.h"
 #include "dynamo/rounds.h"
@@ -46,7 +48,9 @@ class Core::Impl {
   Hints hints{self, partitions};
   Rounds rounds{self, partitions};
   Writes writes{self, partitions, hints, reads};
-  Reads reads{self, partitions, writes};
+  Reads reads{self, partitions, writes, queries};
+  Queries queries{self, partitions, reads};
+  Gaps gaps{self, partitions};
 
  private:
   void learn_frontiers(const Message& message);

@@ -46,17 +46,59 @@ bool Partition::counts(std::size_t r, std::size_t replicas, bool refills,
   return promised ? is_sure(r, refills, up_to) : !refills;
 }
 
+// One that stays in a move coordinates whichever phase it knows of, so those are preferred.
+Nodes Partition::coordinators_up() const {
+  Nodes up;
+  for (const bool must_stay : {true, false}) {
+    const bool found = !up.empty();
+    for (const NodeId node : owners.coordinators()) {
+      if (!found && node != self->id.node && self->peers.is_up(node) &&
+          (!must_stay || owners.stays(node))) {
+        up.push_back(node);
+      }
+    }
+  }
+  return up;
+}
+
+void Partition::on_write(const Dot& dot) {
+  add_known(dot);
+  last_counter = dot.counter;
+  self->frontiers.on_write(config, dot.counter);
+  self->last_written = config.id;
+}
+
+void Partition::acknowledge(const Message& rows) {
+  if (rows.id == 0) {
+    return;
+  }
+  Message done = make(MessageType::kRowsDone, rows.from);
+  done.id = rows.id;
+  if (rows.wants_sync && !config.fsync) {
+    sync();  // the durability is changing, and the sender has another setting
+  }
+  if ((config.fsync || rows.wants_sync) && !KVORUM_MUTANT(kAckRowsEarly)) {
+    self->outbox.send_after_persist(std::move(done));
+  } else {
+    self->outbox.send(std::move(done));
+  }
+}
+
 void Partition::store(ByteView key, const Row& row) {
   table.replace(key, row);
+  const bool may_go = row.siblings.empty() || row.siblings.front().deleted ||
+                      row.siblings.front().deadline.has_value();
+  on_stored(may_go && !row.context.empty());
+}
+
+void Partition::on_stored(bool needs_scan) {
   ready->unwritten.add();
   if (config.fsync || table.changed() >= kChangedRows) {
     self->disk.write_now();
   } else {
     self->disk.write_by(self->now.mono + config.interval);
   }
-  const bool may_go = row.siblings.empty() || row.siblings.front().deleted ||
-                      row.siblings.front().deadline.has_value();
-  if (may_go && !row.context.empty()) {
+  if (needs_scan) {
     scan_again = true;  // a scan under way may have passed it
     scan_debt += scan_next != 0 ? 1 : 0;
     plan_scan(self->options.sync_idle_interval);
@@ -146,6 +188,9 @@ Partition::Absorbed Partition::absorb(ByteView key, Row& from) {
 
 // Merges a row that differed from ours. What its sender must have of it then, if anything.
 Partition::Taken Partition::take_row(ByteView key, ByteView bytes) {
+  if (merges()) {
+    return take_mergeable(key, bytes);
+  }
   Row theirs;
   Reader reader(bytes);
   if (!bytes.empty() && (!decode(reader, theirs) || !reader.done())) {
@@ -172,17 +217,30 @@ Partition::Taken Partition::take_row(ByteView key, ByteView bytes) {
   return taken;
 }
 
+Partition::Taken Partition::take_mergeable(ByteView key, ByteView bytes) {
+  if (want_if_cold(key)) {
+    return {std::nullopt, true};
+  }
+  auto received = self->records.receive(*this, key, bytes);
+  if (received.outcome != Records::Received::Outcome::kMerged) {
+    return {std::nullopt, false, true};
+  }
+  const auto ours = table.item(key);
+  if (received.correction || ours.print == 0 ||
+      (is_patch(bytes) ? table.context_of(ours) == received.theirs
+                       : ours.print == received.print)) {
+    return {std::move(received.correction)};
+  }
+  return {Bytes(self->records.update_for(*this, ours, &received.theirs))};
+}
+
 void Partition::note_losers(ByteView key, const Row& row, std::vector<Sibling>& losers) {
   for (Sibling& lost : losers) {
     if (KVORUM_MUTANT(kHideLosers) || (lost.deleted && cut.covers(lost.dot))) {
       continue;  // dropped elsewhere, and then written anew: nothing was concurrent
     }
-    ++self->stats.conflicts;
-    self->ledger.push_back(
+    self->note_loss(
         {config.id, Bytes(key), std::move(lost), row.siblings.front().dot, self->now.wall});
-    if (self->ledger.size() > self->options.ledger) {
-      self->ledger.pop_front();
-    }
   }
 }
 
@@ -222,8 +280,9 @@ bool Partition::answer_keys(const Message& message, Message& answer) {
     if (bytes > 0 && bytes + item.bytes > kBatchBytes) {
       return answer.keys.add(key);
     }
-    bytes += key.size() + item.bytes;
-    answer.rows.add(key, item.row);
+    const ByteView row = self->records.answer(*this, item, message);
+    bytes += key.size() + (item.cold ? item.bytes : row.size());
+    answer.rows.add(key, row);
     whole = !want_if_cold(key) && whole;
   });
   return whole;
@@ -240,8 +299,9 @@ bool Partition::answer_hashes(const Message& message, Message& answer) {
     }
     table.each_of(print.hash, [&](const Table::Item& item) {
       if (item.print != print.fingerprint) {
-        bytes += item.key.size() + item.bytes;
-        answer.rows.add(item.key, item.row);
+        const ByteView row = self->records.answer(*this, item, message);
+        bytes += item.key.size() + (item.cold ? item.bytes : row.size());
+        answer.rows.add(item.key, row);
         whole = whole && !item.cold;
         if (item.cold) {
           want(item.key, item.print);

@@ -95,6 +95,9 @@ struct Stage {  // of the stable cut: `cut` may be dropped once all have seen `m
   Context made;
 };
 
+// Whether a replica that says so has, of what R = r is promised to see, all that it ever had.
+bool is_sure(std::size_t r, bool refilling, std::uint8_t sure_of);
+
 struct Partition {
   struct Absorbed {
     bool changed = false;
@@ -104,6 +107,7 @@ struct Partition {
   struct Taken {                  // of a row that differed from ours
     std::optional<Bytes> answer;  // what its sender must have of it
     bool cold = false;
+    bool failed = false;  // a patch did not fit this replica's record
   };
 
   explicit Partition(Self& node);
@@ -115,7 +119,19 @@ struct Partition {
   bool is_refilling() const { return !refilled || lacks_moved(); }
   // Whether the answer to a read of r of so many replicas counts, from one that says so.
   bool counts(std::size_t r, std::size_t replicas, bool refills, std::uint8_t up_to) const;
+  bool merges() const { return config.conflict == Conflict::kMerge; }
+  bool is_readable_here() const { return mine && has_node(owners.readable(), self->id.node); }
+  // Whether this replica can answer a read with R = 1 by itself. `since` may be null.
+  bool reads_alone(const Context* since) const {
+    return coordinates && !owners.is_joint() && is_sure(1, is_refilling(), sure_of) &&
+           (since == nullptr || has_seen(*since));
+  }
+  Nodes coordinators_up() const;  // to which a request can be forwarded
+  void on_write(const Dot& dot);  // that this node coordinates
   void store(ByteView key, const Row& row);
+  void on_stored(bool needs_scan);
+  void drop(ByteView key);
+  void acknowledge(const Message& rows);
   Absorbed absorb(ByteView key, Row& from);
   Taken take_row(ByteView key, ByteView bytes);
   void note_losers(ByteView key, const Row& row, std::vector<Sibling>& losers);
@@ -134,6 +150,7 @@ struct Partition {
   // cold.cc
   void want(ByteView key, std::uint64_t print);
   bool want_if_cold(ByteView key);
+  bool want_cold(const RowList& rows);  // true if any of these keys is cold
   bool lacks_values(const WriteRequest& request);
   bool may_fetch() const;
   bool may_evict() const;
@@ -187,7 +204,11 @@ struct Partition {
   void raise_cut();
   void plan_scan(Duration wait);
   void cancel_scan();
-  void scan();
+  bool may_drop() const;
+  void scan(std::vector<std::pair<PartitionId, Bytes>>& garbage);
+
+  // merge/upkeep.cc
+  bool names_former_writer(const Context& context) const;
 
   Self* self;
   std::unique_ptr<ScheduleEntries> ready;  // a pointer, so that reset() can keep them
@@ -229,12 +250,9 @@ struct Partition {
   boost::local_shared_ptr<const Context> shared_cut_;  // as it was at the last read
   RowsBatch& batch_of(NodeId to, NodeId hint_for, std::size_t bytes);
   bool is_gone(const Row& row) const;
-  bool may_drop() const;
-  void drop(ByteView key);
+  Taken take_mergeable(ByteView key, ByteView bytes);
 };
 
-// Whether a replica that says so has, of what R = r is promised to see, all that it ever had.
-bool is_sure(std::size_t r, bool refilling, std::uint8_t sure_of);
 void add_all(const Context& cut, Context& context);  // causal.cc
 std::size_t size_of(const Message& message);         // about what it takes on the wire
 // Of a scratch row, or one long value would keep its memory.

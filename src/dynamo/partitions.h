@@ -56,7 +56,8 @@ class Partitions {
   void note_closed();
   void note_read(const Row& row, bool causal, WallMs now, Token& token) const;
   // cut.cc
-  void scan();
+  // Returns the mergeable records that need a write of garbage collection.
+  std::vector<std::pair<PartitionId, Bytes>> scan();
 
  private:
   struct ActorCounts {  // of the partitions in which a replica is gone
@@ -66,14 +67,12 @@ class Partitions {
 
   void count_actors(const Partition& partition, int sign);
   void add_to_token(const Row& row, bool causal, WallMs now, Token& token) const;
-  bool is_closed(ReplicaId replica) const;
   bool is_everywhere(const Context::Seen& seen) const;
 
   Self& self_;
   std::map<PartitionId, Partition> partitions_;
   boost::unordered_flat_map<PartitionId, Partition*> by_id_;  // the same, for find()
   std::map<ReplicaId, ActorCounts> gone_;
-  std::vector<ReplicaId> closed_;
 };
 
 }  // namespace kvorum::dynamo

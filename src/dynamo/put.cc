@@ -56,13 +56,38 @@ const Result* Writes::write_here(const WriteRequest& request) {
   if (held != nullptr) {
     self_.clock.note(*held);
   }
-  if (!self_.clock.can_stamp() || apply(*partition, request, held, written_.row, written_)) {
+  patch_.clear();
+  if (!self_.clock.can_stamp() ||
+      (partition->merges() ? self_.records.write(*partition, request, written_, patch_)
+                           : apply(*partition, request, held, written_.row, written_))) {
     return nullptr;
   }
-  spread(*partition, request, 0);
+  spread(*partition, request, patch_, 0);
   written_.acks = 1;
   written_.coordinator = self_.id.node;
   return &written_;
+}
+
+// The scan finds the record again if this does not get to it.
+void Writes::collect_garbage(PartitionId partition, Bytes key) {
+  if (self_.flushed || open() >= kRequests / 2) {
+    return;
+  }
+  auto write = std::make_unique<Write>();
+  write->request.partition = partition;
+  write->request.key = std::move(key);
+  write->collects = true;
+  write->deadline = self_.now.mono + self_.options.request_timeout;
+  begin(std::move(write));
+}
+
+void Writes::end_turn() {
+  trim(written_.row);
+  for (Bytes* scratch : {&written_.reply, &patch_}) {
+    if (scratch->capacity() > kScratchBytes) {
+      Bytes().swap(*scratch);
+    }
+  }
 }
 
 void Writes::begin(std::unique_ptr<Write> write) {
@@ -166,18 +191,15 @@ std::optional<Error> Writes::why_refused(const Partition& partition,
 void Writes::stamp(Partition& partition, std::unique_ptr<Write> write) {
   write->synced = write->synced || partition.config.fsync;
   if (!partition.coordinates) {
-    return forward(partition, std::move(write));
+    return write->collects ? void() : forward(partition, std::move(write));
   }
   const WriteRequest& request = write->request;
-  if (auto why = apply(partition, request, partition.table.find(request.key), self_.merged,
-                       write->result)) {
-    self_.say(fmt::format("a write was refused: {}", why->detail));
-    return refuse(*write, std::move(*why));
+  if (!apply(partition, *write)) {
+    return;
   }
   const bool waits = write->synced || !has_quorum(partition, request, {&self_.id.node, 1});
-  std::swap(write->result.row, self_.merged);
   const std::uint64_t id = waits ? self_.timers.set() : 0;
-  spread(partition, request, id);
+  spread(partition, request, write->patch, id);
   if (write->asker.node != NodeId()) {
     // It holds no replica, so its next read may ask any of them: they had better have this by then.
     for (const NodeId node : partition.owners.all()) {
@@ -198,6 +220,30 @@ void Writes::stamp(Partition& partition, std::unique_ptr<Write> write) {
   }
   self_.timers.hedge(id);
   writes_.emplace(id, std::move(write));
+}
+
+// False if nothing was written, and the write has ended.
+bool Writes::apply(Partition& partition, Write& write) {
+  const WriteRequest& request = write.request;
+  if (write.collects) {
+    return self_.records.collect(partition, request.key, write.result, write.patch);
+  }
+  std::optional<Error> why;
+  if (partition.merges()) {
+    why = self_.records.write(partition, request, write.result, write.patch);
+  } else {
+    why = apply(partition, request, partition.table.find(request.key), self_.merged, write.result);
+    if (why) {
+      self_.say(fmt::format("a write was refused: {}", why->detail));
+    } else {
+      std::swap(write.result.row, self_.merged);
+    }
+  }
+  const bool applied = !why;
+  if (why) {
+    refuse(write, std::move(*why));
+  }
+  return applied;
 }
 
 // Applies the write to `held`, stores the new record and leaves it in `row`. After an error,
@@ -242,10 +288,7 @@ std::optional<Error> Writes::apply(Partition& partition, const WriteRequest& req
   fresh.value = request.value;
   fresh.tag = request.tag;
   result.dot = fresh.dot;
-  partition.add_known(fresh.dot);
-  partition.last_counter = fresh.dot.counter;
-  self_.frontiers.on_write(partition.config, fresh.dot.counter);
-  self_.last_written = partition.config.id;
+  partition.on_write(fresh.dot);
   put(row, std::move(fresh), seen);
   if (partition.config.causal && request.since && !KVORUM_MUTANT(kForgetCauses)) {
     row.context.merge(*request.since);
@@ -258,9 +301,18 @@ std::optional<Error> Writes::apply(Partition& partition, const WriteRequest& req
   return std::nullopt;
 }
 
-// The whole row to the other replicas; to stand-ins for those that are down, if they may count.
-void Writes::spread(Partition& partition, const WriteRequest& request, std::uint64_t id) {
-  const ByteView row = partition.table.packed(request.key);
+// The patch, or else the whole record. Valid until the next call.
+ByteView Writes::payload(const Partition& partition, ByteView key, ByteView patch) {
+  return !partition.merges() ? partition.table.packed(key)
+         : patch.empty() ? self_.records.update_for(partition, partition.table.item(key), nullptr)
+                         : patch;
+}
+
+// Sends the write to the other replicas, and to stand-ins for those that are down, if they may
+// count. A stand-in gets the whole record, because it cannot supply what a patch builds on.
+void Writes::spread(Partition& partition, const WriteRequest& request, ByteView patch,
+                    std::uint64_t id) {
+  const ByteView row = payload(partition, request.key, patch);
   const Nodes others = request.sloppy ? stand_ins(partition, request.key) : Nodes();
   auto next = others.begin();
   for (const NodeId node : partition.owners.all()) {
@@ -274,7 +326,8 @@ void Writes::spread(Partition& partition, const WriteRequest& request, std::uint
     hints_.keep(node, partition, request.key, {});
     self_.outbox.skip_rows(node);
     if (next != others.end()) {
-      partition.queue_row(kForWrite, *next++, request.key, row, id, node);
+      partition.queue_row(kForWrite, *next++, request.key,
+                          patch.empty() ? row : payload(partition, request.key, {}), id, node);
     }
   }
 }
@@ -292,11 +345,11 @@ bool Writes::send_again(std::uint64_t id) {
   if (held == nullptr || !held->context.covers(write.result.dot)) {
     return true;  // the partition's rows were dropped
   }
-  if (partition->want_if_cold(key)) {
+  if (write.patch.empty() && partition->want_if_cold(key)) {
     partition->cold.next.writes.push_back(id);
     return true;
   }
-  const ByteView row = partition->table.packed(key);
+  const ByteView row = payload(*partition, key, write.patch);
   for (const NodeId node : partition->owners.all()) {
     if (node != self_.id.node && self_.peers.is_up(node) &&
         std::find(write.acked.begin(), write.acked.end(), node) == write.acked.end()) {
@@ -364,6 +417,9 @@ bool Writes::expire(std::uint64_t id) {
 }
 
 void Writes::finish(Write& write, Ended ended, Error error) {
+  if (write.collects) {
+    return;
+  }
   Result& result = write.result;
   result.ended = ended;
   result.code = error.code;

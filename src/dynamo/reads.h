@@ -17,6 +17,8 @@
 
 namespace kvorum::dynamo {
 
+class Queries;
+
 class Reads {
  public:
   struct Light {  // a light read that begins anew
@@ -24,10 +26,11 @@ class Reads {
     Instant deadline;
   };
 
-  Reads(Self& self, Partitions& partitions, Writes& writes);
+  Reads(Self& self, Partitions& partitions, Writes& writes, Queries& queries);
 
   void read(const ReadRequest& request);
   const Row* read_here(PartitionId partition, ByteView key, bool values, const Context* since);
+  const Result* query_here(const ReadRequest& request);
   void read_for(std::unique_ptr<Write> write, const ReadRequest& request);
   void refuse(const ReadRequest& request, Error error);
 
@@ -75,7 +78,8 @@ class Reads {
     std::uint64_t copied = 0;   // ... and the most that they have (move.cc)
     Nodes frontiers_asked;
     Nodes frontiers_from;
-    std::unique_ptr<Write> write;  // that waits for what it finds; else it is our caller's
+    std::unique_ptr<Write> write;    // that waits for what it finds; else it is our caller's
+    std::unique_ptr<Result> result;  // with conflict=merge: the command's, until it is written back
 
     void begin_anew();  // as nothing but a request, or a write's
     bool has_answered(NodeId node) const;
@@ -111,6 +115,8 @@ class Reads {
   Read& add(std::uint64_t id, const ReadRequest& request, Instant deadline);
   void end(ReadsById::iterator at);
   void begin(std::uint64_t id, Read& read, bool all);
+  void restart(std::uint64_t earlier);
+  void hand_over(const Partition& partition, std::uint64_t id, Read& read);
   void wait_for_values(Partition& partition, std::uint64_t id, const Read& read);
   void look_here(Partition& partition, Read& read);
   void answer_alone(Partition& partition, Read& read);
@@ -151,6 +157,10 @@ class Reads {
   std::uint64_t grow(PartitionId partition, const Asker& asker, ByteView key, Instant deadline);
   void grow_all(AskedById::iterator at);
 
+  // merge/reads.cc
+  bool merge_answer(Partition& partition, ByteView key, ByteView bytes, Answer& answer);
+  bool complete_merged(Partition& partition, std::uint64_t id, Read& read);
+
   // repair.cc
   bool write_back(std::uint64_t id, Read& read, Partition& partition, const Row& whole);
   void print_to_others(Partition& partition, ByteView key, KeyPrint print,
@@ -159,6 +169,7 @@ class Reads {
   Self& self_;
   Partitions& partitions_;
   Writes& writes_;
+  Queries& queries_;
   ReadsById reads_;
   std::size_t lights_ = 0;  // light reads under way
   std::vector<std::unique_ptr<Read>> spare_;
@@ -167,7 +178,8 @@ class Reads {
   std::size_t prints_of_turn_ = 0;
   boost::unordered_flat_set<std::uint64_t> printed_;  // within this second
   Instant printed_until_;
-  Row none_;  // what read_here() tells of a key that is not there
+  Result queried_;  // what query_here() returns
+  Row none_;        // what read_here() tells of a key that is not there
 };
 
 }  // namespace kvorum::dynamo

@@ -171,6 +171,7 @@ void Rounds::advance(Round& round) {
     const auto end = round.pulls.begin() + static_cast<std::ptrdiff_t>(round.asked);
     message.prints.assign(round.pulls.begin(), end);
     round.pulls.erase(round.pulls.begin(), end);
+    self_.records.add_contexts(*partition, message);
   } else if (!round.lists.empty()) {
     const auto leaves = kStepPrints * step_scale(round) / round.leaf_prints;
     const auto count =
@@ -214,7 +215,7 @@ void Rounds::take_pushes(Partition& partition, Round& round, Message& message) {
       break;
     }
     if (row.empty()) {
-      row = held.row;
+      row = self_.records.update_for(partition, held, nullptr);
     }
     if (!row.empty()) {
       bytes += key.size() + row.size();
@@ -466,14 +467,17 @@ void Rounds::pull(const Message& message, Round& round) {
   }
   std::vector<std::pair<Bytes, Bytes>> pushes;
   bool cold = false;
-  each_row(message.rows, partition.table, [&](const RowList::Item& theirs) {
+  const bool merged = each_row(message.rows, partition.table, [&](const RowList::Item& theirs) {
     auto taken = partition.take_row(theirs.key, theirs.row);
     cold = cold || taken.cold;
     if (taken.answer) {
       pushes.emplace_back(theirs.key, std::move(*taken.answer));
     }
-    return true;
+    return !taken.failed;
   });
+  if (!merged) {
+    return end(round.id, false);
+  }
   if (cold) {
     return partition.park(message);
   }

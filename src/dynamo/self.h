@@ -1,6 +1,7 @@
 // This node, as all parts of its core see it.
 #pragma once
 
+#include <algorithm>
 #include <deque>
 #include <string>
 #include <utility>
@@ -12,6 +13,7 @@
 #include "dynamo/disk.h"
 #include "dynamo/frontiers.h"
 #include "dynamo/limits.h"
+#include "dynamo/merge/records.h"
 #include "dynamo/outbox.h"
 #include "dynamo/peers.h"
 #include "dynamo/schedule.h"
@@ -30,12 +32,25 @@ struct Self {
         peers(chosen.self.node),
         timers(*this, kFirstId + (prng.next() >> 2)),
         outbox(*this),
-        disk(*this) {}
+        disk(*this),
+        records(*this) {}
 
   void say(std::string line) {  // in the node's log
     if (log.size() < kLogLines) {
       log.push_back(std::move(line));
     }
+  }
+
+  void note_loss(Loss loss) {
+    ++stats.conflicts;
+    ledger.push_back(std::move(loss));
+    if (ledger.size() > options.ledger) {
+      ledger.pop_front();
+    }
+  }
+
+  bool is_closed(ReplicaId replica) const {
+    return std::find(closed.begin(), closed.end(), replica) != closed.end();
   }
 
   // Message::wants_sync and frontiers came with the same cluster version.
@@ -58,16 +73,18 @@ struct Self {
   Timers timers;
   Outbox outbox;
   Disk disk;
+  Records records;
   Schedule schedule;
   std::vector<Result> results;   // of this turn
   std::vector<std::string> log;  // of this turn
   std::deque<Loss> ledger;
   std::deque<Table> discarded;
   Stats stats;
-  PartitionId last_written;     // Core::last_written()
-  std::vector<NodeId> retired;  // Core::retire()
-  Row merged;                   // scratch: what a write or another replica's row makes of ours
-  std::size_t table_bytes = 0;  // the memory of all partitions' tables
+  PartitionId last_written;       // Core::last_written()
+  std::vector<NodeId> retired;    // Core::retire()
+  std::vector<ReplicaId> closed;  // Partitions::note_closed()
+  Row merged;                     // scratch: what a write or another replica's row makes of ours
+  std::size_t table_bytes = 0;    // the memory of all partitions' tables
   ClockSource clock_source = ClockSource::kLeader;
   bool flushing = false;  // in this turn
   bool flushed = false;   // nothing is issued any more

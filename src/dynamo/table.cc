@@ -9,6 +9,7 @@
 #include "base/checksum.h"
 #include "base/mutant.h"
 #include "base/prefetch.h"
+#include "dynamo/merge/patch.h"
 
 namespace kvorum::dynamo {
 namespace {
@@ -76,7 +77,7 @@ Table::Item Table::Slot::item() const {
     Reader reader(row());
     item.bytes = reader.varint();
   } else {
-    item.row = row();
+    item.packed = row();
   }
   return item;
 }
@@ -101,6 +102,10 @@ Range Table::range_of(std::uint64_t hash, int level) {
 Table::Table() : leaves_(std::size_t{1} << (kBits * kDepth)) {
   memory_bytes_ += leaves_.size() * sizeof(Leaf);
 }
+
+Table::Table(Table&&) noexcept = default;
+Table& Table::operator=(Table&&) noexcept = default;
+Table::~Table() = default;
 
 void Table::count_memory_in(std::size_t& total) {
   memory_total_ = &total;
@@ -240,7 +245,7 @@ ByteView Table::packed(ByteView key) const {
 
 Table::Item Table::item(ByteView key) const {
   const auto place = look_up(key);
-  return place.known ? leaves_[leaf_of(place.hash)].slots[place.at].item() : Item();
+  return place.known ? item_of(leaves_[leaf_of(place.hash)].slots[place.at]) : Item();
 }
 
 bool Table::is_cold(ByteView key) const {
@@ -269,9 +274,15 @@ void Table::count(const Slot& slot, bool added) {
   digest_ += sign * head.fingerprint;
 }
 
-void Table::replace(ByteView key, const Row& row) { put(key, row, true, false); }
+void Table::replace(ByteView key, const Row& row) {
+  if (!large_.empty()) {
+    drop_large(key);
+  }
+  put(key, row, true, false);
+}
 
 void Table::load(ByteView key, const Row& row, bool on_disk, bool cold) {
+  drop_large(key);
   put(key, row, false, on_disk);
   if (on_disk && cold && last_.known) {
     chill(leaves_[leaf_of(last_.hash)].slots[last_.at]);
@@ -344,7 +355,7 @@ void Table::put(ByteView key, const Row& row, bool changed, bool on_disk) {
 void Table::each_of(std::uint64_t hash, const std::function<void(const Item& item)>& visit) const {
   const auto& slots = leaves_[leaf_of(hash)].slots;
   for (auto at = lower_bound(slots, hash); at < slots.size() && slots[at].hash == hash; ++at) {
-    visit(slots[at].item());
+    visit(item_of(slots[at]));
   }
 }
 
@@ -387,29 +398,36 @@ bool Table::take_unput(std::uint64_t& next, Slice slice,
     }
     head.put = 1;
     slot.set(head);
-    take(slot.item());
-    return slot.key().size() + slot.row().size();
+    const Item item = item_of(slot);
+    take(item);
+    return item.key.size() + (item.cold ? slot.row().size() : item.bytes);
   });
 }
 
-bool Table::each_droppable(std::uint64_t& next, Slice slice,
+bool Table::each_droppable(std::uint64_t& next, Slice slice, bool all,
                            const std::function<void(ByteView key, const Row& row)>& visit) {
-  if (tombstones_ == 0 && expiring_.rows() == 0) {
+  if (!all && tombstones_ == 0 && expiring_.rows() == 0) {
     next = 0;
     return true;
   }
   Row row;
   return walk(next, slice, [&](const Slot& slot) -> std::size_t {
-    if (slot.head().tombstone == 0 && expiring_.rows() == 0) {
+    if (!all && slot.head().tombstone == 0 && expiring_.rows() == 0) {
       return 0;
     }
     unpack(slot, row);
     visit(slot.key(), row);
-    return slot.key().size() + slot.row().size();
+    return slot.key().size() + (all ? item_of(slot).bytes : slot.row().size());
   });
 }
 
 bool Table::release(std::size_t count) {
+  for (std::size_t i = 0; i < count && !large_.empty(); ++i) {
+    large_.erase(large_.begin());
+  }
+  if (!large_.empty()) {
+    return false;
+  }
   for (; !leaves_.empty(); leaves_.pop_back()) {
     auto& slots = leaves_.back().slots;
     if (slots.size() > count) {
@@ -435,10 +453,10 @@ void Table::on_disk(const KeyPrint& row) {
 }
 
 // Another row, or the same with or without its values, in the place of a block.
-void Table::repack(Slot& slot, Head head, const Row& row) {
+void Table::repack(Slot& slot, Head head, const Row& row, std::size_t large_bytes) {
   packed_.clear();
   if (head.cold != 0) {
-    put_varint(packed_, slot.head().row_bytes);
+    put_varint(packed_, slot.head().row_bytes + large_bytes);
   }
   encode(row, packed_);
   head.row_bytes = static_cast<std::uint32_t>(packed_.size()) & 0x7fffffff;
@@ -451,8 +469,18 @@ void Table::repack(Slot& slot, Head head, const Row& row) {
 // If that frees a quarter of its memory, so that it is worth a read of the disk.
 void Table::chill(Slot& slot) {
   auto head = slot.head();
+  if (head.tombstone != 0) {
+    return;  // unpack() would not mark it as cold
+  }
   Row row;
   unpack(slot, row);
+  if (const LargeRecord* large = large_of(slot.key())) {
+    const std::size_t bytes = large->record.bytes();
+    drop_large(slot.key());
+    head.cold = 1;
+    laps_ = 0;
+    return repack(slot, head, row, bytes);
+  }
   std::size_t values = 0;
   for (Sibling& sibling : row.siblings) {
     values += sibling.value.size();
@@ -531,7 +559,12 @@ void Table::take_changed(const std::function<void(ByteView key, ByteView packed)
       if (head.changed != 0) {
         head.changed = 0;
         slots[at].set(head);
-        take(slots[at].key(), slots[at].row());
+        if (LargeRecord* large = large_of(slots[at].key())) {
+          take(slots[at].key(), large->take_unwritten());
+          count_large(*large);
+        } else {
+          take(slots[at].key(), slots[at].row());
+        }
       }
     }
   }

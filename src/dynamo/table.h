@@ -100,13 +100,16 @@ class Table {
   // The rows of keys of that hash.
   void each_of(std::uint64_t hash, const std::function<void(const Item& item)>& visit) const;
 
-  // Mergeable records (table_records.cc). A large one is kept decoded beside its row, which then has
-  // only the summary. Replacing the row or evicting it drops the decoded form.
+  // Mergeable records (table_records.cc). A large one is kept decoded beside its row, which then
+  // has only the summary. Replacing the row or evicting it drops the decoded form.
   //
   // Returns the large record, or `scratch` after decoding into it. An absent key gives an empty
   // record. The row must not be cold.
   const MergeRecord& record(ByteView key, MergeRecord& scratch) const;
-  LargeRecord* large(ByteView key);  // null if it is not kept so
+  // Null if it is not kept so. Only the first counts as a use, which delays eviction.
+  LargeRecord* large(ByteView key);
+  LargeRecord* large_of(ByteView key) const;
+  Context context_of(const Item& item) const;
   // Keeps the record decoded. It must equal the row, or the row must be updated next.
   LargeRecord& make_large(ByteView key, MergeRecord&& record);
   // After a change of the large record. `changed` is as for replace(), and false while loading.
@@ -205,12 +208,11 @@ class Table {
 
   void put(ByteView key, const Row& row, bool changed, bool on_disk);
   Item item_of(const Slot& slot) const;
-  LargeRecord* large_of(ByteView key) const;
   void drop_large(ByteView key);
   template <class Visit>
   bool walk(std::uint64_t& next, Slice& slice, const Visit& visit);
   void chill(Slot& slot);
-  void repack(Slot& slot, Head head, const Row& row);
+  void repack(Slot& slot, Head head, const Row& row, std::size_t large_bytes = 0);
   void use(const Slot& slot) const;
   static void unpack(const Slot& slot, Row& row);
   static std::size_t leaf_of(std::uint64_t hash) { return range_of(hash, kDepth).number; }

@@ -311,7 +311,7 @@ TEST(Table, WhatWasPutIsNotPutAgainUntilItChanges) {
         const std::string key(item.key);
         EXPECT_FALSE(disk.contains(key) && disk[key] == rows[key]) << "it was there";
         EXPECT_EQ(item.hash, Table::hash_of(key));
-        Reader reader(item.row);
+        Reader reader(item.packed);
         Row row;
         ASSERT_TRUE(decode(reader, row) && reader.done());
         disk[key] = row;
@@ -391,10 +391,10 @@ TEST(Table, AScanVisitsOnlyTombstonesWhereNothingExpires) {
   std::vector<std::string> keys;
   const auto note = [&](ByteView key, const Row&) { keys.emplace_back(key); };
   std::uint64_t next = 0;
-  EXPECT_TRUE(table.each_droppable(next, {10}, note)) << "it needs no pass";
+  EXPECT_TRUE(table.each_droppable(next, {10}, false, note)) << "it needs no pass";
   table.replace(key_of(7), row_with("", true));
   std::size_t steps = 1;
-  while (!table.each_droppable(next, {10}, note)) {
+  while (!table.each_droppable(next, {10}, false, note)) {
     ++steps;
   }
   EXPECT_GE(steps, 100u);

@@ -27,7 +27,13 @@ struct Write {
   bool forwarded = false;
   bool synced = false;     // every ack must follow a sync
   bool caught_up = false;  // our row has what its session has seen
+  bool collects = false;   // garbage collection: no request has it, and its value is empty
+  Bytes patch;             // with conflict=merge: the write, unless it travels as the whole record
 };
+
+// The answer to a forwarded request (forward.cc).
+Bytes encode_result(Incarnation receiver, const Result& result);
+bool decode_result(ByteView bytes, Incarnation& receiver, Result& result);
 
 class Writes {
  public:
@@ -36,6 +42,7 @@ class Writes {
 
   void write(WriteRequest request);
   const Result* write_here(const WriteRequest& request);
+  void collect_garbage(PartitionId partition, Bytes key);
   // One that has asked other replicas for what its session has seen.
   void go_on(std::unique_ptr<Write> write);
   void refuse(Write& write, Error error) { finish(write, Ended::kRefused, std::move(error)); }
@@ -48,7 +55,7 @@ class Writes {
   Instant wake_at() const;
   void stamp_waiting();
   void refuse_waiting();
-  void end_turn() { trim(written_.row); }
+  void end_turn();
 
   // These know whom they are about: false, if it is no write of ours.
   bool ack(std::uint64_t id, NodeId node);
@@ -75,7 +82,9 @@ class Writes {
   void stamp(Partition& partition, std::unique_ptr<Write> write);
   std::optional<Error> apply(Partition& partition, const WriteRequest& request, const Row* held,
                              Row& row, Result& result);
-  void spread(Partition& partition, const WriteRequest& request, std::uint64_t id);
+  bool apply(Partition& partition, Write& write);
+  ByteView payload(const Partition& partition, ByteView key, ByteView patch);
+  void spread(Partition& partition, const WriteRequest& request, ByteView patch, std::uint64_t id);
   Nodes stand_ins(const Partition& partition, ByteView key) const;
   void finish(Write& write, Ended ended, Error error = {});
   void catch_up(const Partition& partition, std::unique_ptr<Write> write);  // causal.cc
@@ -94,6 +103,7 @@ class Writes {
   std::deque<std::pair<Instant, Message>> deferred_;  // until when
   std::size_t deferred_bytes_ = 0;
   Result written_;  // what write_here() tells of
+  Bytes patch_;     // scratch
 };
 
 }  // namespace kvorum::dynamo

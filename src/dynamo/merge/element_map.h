@@ -12,6 +12,8 @@ namespace kvorum::dynamo {
 
 class ElementMap {
  public:
+  class Cursor;
+
   // Empty if the key is absent. Valid until the next change.
   ByteView find(ByteView key) const;
   // An empty value erases the key. Neither argument may point into the map.
@@ -51,6 +53,8 @@ class ElementMap {
  private:
   using Chunks = std::map<Bytes, Bytes, std::less<>>;
 
+  void count(const Bytes& chunk, int sign);
+  Bytes& add_chunk(ByteView bound, ByteView pairs);
   void split(Bytes& chunk);
   void combine(Chunks::iterator at);
 
@@ -58,6 +62,36 @@ class ElementMap {
   Chunks rest_;  // by the lowest key that each may hold
   std::size_t bytes_ = 0;
   std::size_t rest_memory_ = 0;
+};
+
+// Reads the pairs in ascending order. The map must not change meanwhile.
+class ElementMap::Cursor {
+ public:
+  explicit Cursor(const ElementMap& map)
+      : reader_(map.first_), chunk_(map.rest_.begin()), end_(map.rest_.end()) {
+    next();
+  }
+
+  bool done() const { return value_.empty(); }
+  ByteView key() const { return key_; }
+  ByteView value() const { return value_; }
+  void next() {
+    while (reader_.rest().empty() && chunk_ != end_) {
+      reader_ = Reader((chunk_++)->second);
+    }
+    value_ = {};
+    if (!reader_.rest().empty()) {
+      key_ = reader_.bytes();
+      value_ = reader_.bytes();
+    }
+  }
+
+ private:
+  Reader reader_;
+  Chunks::const_iterator chunk_;
+  Chunks::const_iterator end_;
+  ByteView key_;
+  ByteView value_;
 };
 
 }  // namespace kvorum::dynamo

@@ -33,8 +33,14 @@ struct Entry {
 // Sorted by dot, kind and `first`.
 using Entries = boost::container::small_vector<Entry, 4>;
 
+inline bool is_newer(const Entry& a, const Entry& b) {
+  return a.stamp != b.stamp ? a.stamp > b.stamp : a.dot > b.dot;
+}
+
+void encode(const Dot& dot, Bytes& out);
+bool decode(Reader& reader, Dot& dot);
 void sort_entries(Entries& entries);
-void encode(const Entries& entries, Bytes& out);
+Bytes encoded(const Entries& entries);
 // False if the bytes are malformed. Amounts are not checked.
 bool decode(ByteView bytes, Entries& entries);
 
@@ -76,5 +82,11 @@ struct ElementValue {
 
 // Empty if the element does not exist.
 std::optional<ElementValue> value_of(const Entries& entries);
+
+// What a write with this dot leaves of an element that it removes or overwrites.
+Entries after_reset(const Entries& entries, const Dot& dot, HybridTime stamp);
+// The new total borrows `storage`.
+Entries after_increment(const Entries& entries, const Dot& dot, HybridTime stamp,
+                        const Amount& amount, Bytes& storage);
 
 }  // namespace kvorum::dynamo

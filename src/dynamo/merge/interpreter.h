@@ -13,7 +13,7 @@ class Interpreter {
  public:
   struct Call {
     ByteView key;
-    ByteView command;  // may come from another node, so it may be malformed
+    ByteView command;           // may come from another node, so it may be malformed
     const MergeRecord& record;  // empty if the key is absent
     bool is_large = false;      // the record stays in memory, so a view of it is worth keeping
     WallMs now;

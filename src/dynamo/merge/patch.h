@@ -3,8 +3,6 @@
 
 #include <cstdint>
 #include <deque>
-#include <optional>
-#include <vector>
 
 #include "base/bytes.h"
 #include "dynamo/merge/record.h"
@@ -32,14 +30,16 @@ bool decode(ByteView bytes, Patch& patch);  // false if it is malformed
 // behind, a copy of the whole record.
 class LargeRecord {
  public:
-  explicit LargeRecord(MergeRecord&& from);
+  // `is_written`: the log or a checkpoint has the record as it is.
+  LargeRecord(MergeRecord&& from, bool is_written);
 
   // After the record has changed by this delta.
-  void add(std::uint64_t print_before, const Dot& dot, ByteView delta);
+  void add(std::uint64_t print_before, const Delta& delta, ByteView encoded);
   // After it has changed in another way.
   void restart();
   // When no replica can be behind.
   void drop_history();
+  bool has_history() const { return !recent_.empty(); }
 
   // Appends a patch that takes a record with the context `theirs` at least as far as this one.
   // False if the whole record is needed. `stable` is this replica's stable cut.
@@ -58,13 +58,17 @@ class LargeRecord {
  private:
   struct Recent {
     Dot dot;
+    Context gained;  // the dot and its causes
     Bytes delta;
+
+    std::size_t memory_bytes() const { return sizeof(*this) + delta.capacity(); }
   };
 
   Context base_;  // a record that has seen this much lacks only deltas in `recent_`
   std::deque<Recent> recent_;
   std::size_t recent_bytes_ = 0;
-  std::optional<Bytes> unwritten_;  // empty: the log needs the whole record
+  Bytes unwritten_;  // a patch for the log
+  bool needs_whole_;
 };
 
 }  // namespace kvorum::dynamo

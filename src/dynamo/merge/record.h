@@ -37,13 +37,13 @@ struct Edit {
     enum class Action : std::uint8_t { kPut, kAdd, kRemove };
 
     Action action = Action::kPut;
-    Bytes name = {};   // empty for a string
-    Bytes value = {};  // kPut
+    Bytes name = {};     // empty for a string
+    Bytes value = {};    // kPut
     Amount amount = {};  // kAdd
   };
   enum class Expiry : std::uint8_t { kKeep, kSet, kPersist };
 
-  bool clears = false;  // removes the whole key first, as DEL and SET do
+  bool clears = false;                // removes the whole key first, as DEL and SET do
   ValueType type = ValueType::kNone;  // of the steps
   boost::container::small_vector<Step, 1> steps;
   std::uint32_t tag = 0;  // of a string that is put
@@ -64,10 +64,17 @@ struct Delta {
   Dot dot;
   HybridTime stamp;
   Context causes;
-  ByteView elements;  // as in ElementMap::encode(), in any order; no entries: removed
+  ByteView elements;  // as in ElementMap::encode(); one without entries was removed
+
+  Context gained() const {  // what it adds to the context
+    Context all = causes;
+    all.add(dot);
+    return all;
+  }
 };
 void encode(const Delta& delta, Bytes& out);
-bool decode(ByteView bytes, Delta& delta);  // false if it is malformed
+bool decode(ByteView bytes, Delta& delta);       // false if it is malformed
+bool decode_head(ByteView bytes, Delta& delta);  // does not check the elements
 
 // A write that has lost to a concurrent one.
 struct Loser {
@@ -115,19 +122,22 @@ class MergeRecord {
   std::size_t bytes() const { return elements_.bytes(); }
   std::size_t memory_bytes() const;
 
-  // These two ignore expiry. The type is kNone if there is no element.
+  // The type ignores expiry, and is kNone if there is no element.
   ValueType type() const { return type_; }
-  std::optional<WallMs> deadline() const { return deadline_; }
+  std::optional<WallMs> deadline() const {
+    return type_ != ValueType::kNone ? deadline_ : std::nullopt;
+  }
   bool exists(WallMs now) const {
     return type_ != ValueType::kNone && (!deadline_ || *deadline_ > now);
   }
   // The elements of type(). Values are valid until the next change.
   std::size_t size() const { return live_[static_cast<std::size_t>(type_)]; }
   std::optional<ElementValue> find(ByteView name) const;
+  std::uint32_t tag() const;  // of a string
   void each(const std::function<void(ByteView name, const ElementValue& value)>& visit) const;
   // Calls visit() for every element that has entries, live or not, of any type.
-  void each_entries(
-      const std::function<void(ValueType type, ByteView name, const Entries& entries)>& visit) const;
+  void each_entries(const std::function<void(ValueType type, ByteView name,
+                                             const Entries& entries)>& visit) const;
 
   // The record drops its view when the type or many elements change.
   std::unique_ptr<RecordView>& view() const { return view_; }
@@ -145,29 +155,29 @@ class MergeRecord {
   enum class Garbage : std::uint8_t { kNone, kLater, kNow };
   Garbage find_garbage(const Stability& stability) const;
   void collect(const Stability& stability, const Writer& writer, Bytes* delta);
-  // Whether a write has left something that collect() or purge() will remove.
+  // Whether a write has left something that collect() may remove later.
   bool has_leftovers() const { return leftovers_ > 0; }
-  // A write that removes every entry. Only for a record that no replica can still extend.
-  void purge(const Writer& writer);
 
   // Keeps only what a reader sees, as one write with this dot. For restoring a backup.
   void flatten(const Dot& dot);
 
  private:
   class Change;
+  class Collector;
+  class Join;
   static constexpr std::size_t kTypes = 5;
 
-  // These take an element's key: its type as one byte, then its name.
+  // These take the keys of element_key.h.
   void entries_of(ByteView key, Entries& entries) const;
   void count(ByteView key, const Entries& entries, int sign);
   void set(ByteView key, const Entries& before, const Entries& after);
-  void note_write(const Writer& writer);
-  void forget(const Entries& markers);
+  void store(ByteView key, ByteView entries);  // without counting
+  void rewrite(const std::function<void(ByteView key, Entries& entries)>& change);
+
+  void forget(Context retired);
   void summarize();
   bool has_mixed_types() const;
-  std::array<Sibling, kTypes> newest_of_types() const;
-  void note_type_conflict(bool was_mixed, std::vector<Loser>& losers) const;
-  void remove_types(bool keeps_own, const Writer& writer);
+  std::array<std::optional<Entry>, kTypes> newest_of_types() const;
 
   Context context_;
   HybridTime stamp_;
@@ -177,6 +187,10 @@ class MergeRecord {
   ValueType type_ = ValueType::kNone;
   std::optional<WallMs> deadline_;
   mutable std::unique_ptr<RecordView> view_;
+  std::size_t backlog_bytes_ = 0;  // of the names in the view's `changed`, unless that is empty
 };
+
+// Merges records in their Row form. False if one is malformed.
+bool merge_rows(Row& into, const Row& from);
 
 }  // namespace kvorum::dynamo

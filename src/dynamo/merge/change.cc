@@ -1,0 +1,195 @@
+#include "dynamo/merge/change.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/check.h"
+#include "dynamo/merge/element_key.h"
+
+namespace kvorum::dynamo {
+
+void encode(const Delta& delta, Bytes& out) {
+  encode(delta.base, out);
+  encode(delta.dot, out);
+  put_fixed(out, delta.stamp.packed);
+  encode(delta.causes, out);
+  out.append(delta.elements);
+}
+
+bool decode_head(ByteView bytes, Delta& delta) {
+  Reader reader(bytes);
+  if (!decode(reader, delta.base) || !decode(reader, delta.dot)) {
+    return false;
+  }
+  delta.stamp.packed = reader.fixed<std::uint64_t>();
+  if (!decode(reader, delta.causes) || delta.base.covers(delta.dot)) {
+    return false;
+  }
+  delta.elements = reader.rest();
+  return true;
+}
+
+bool decode(ByteView bytes, Delta& delta) {
+  if (!decode_head(bytes, delta)) {
+    return false;
+  }
+  Context after = delta.base;
+  after.add(delta.dot);
+  Entries entries;
+  ByteView previous;
+  bool valid = true;
+  const auto check = [&](ByteView key, ByteView element) {
+    valid =
+        valid && key > std::exchange(previous, key) && decode_element(key, element, after, entries);
+  };
+  return ElementMap::each_pair(delta.elements, check) && valid;
+}
+
+void add_retired(const Entries& markers, Context& retired) {
+  for (const Entry& marker : markers) {
+    Reader reader(marker.value);
+    Context named;
+    CHECK(decode(reader, named));
+    retired.merge(named);
+  }
+}
+
+void MergeRecord::Change::replace(ByteView key, const Entries& before, const Entries& after) {
+  if (before.empty() && after.empty()) {
+    return;
+  }
+  record_.set(key, before, after);
+  if (delta_ != nullptr) {
+    keys_.emplace_back(key);
+  }
+}
+
+void MergeRecord::Change::put(ByteView key, ByteView value, std::uint32_t tag) {
+  Entries before;
+  record_.entries_of(key, before);
+  Entries after = after_reset(before, writer_.dot, writer_.stamp);
+  after.push_back({writer_.dot, writer_.stamp, Entry::Kind::kValue, tag, {}, 0, value});
+  sort_entries(after);
+  replace(key, before, after);
+}
+
+void MergeRecord::Change::add(ByteView key, const Amount& amount) {
+  Entries before;
+  record_.entries_of(key, before);
+  Bytes total;
+  replace(key, before, after_increment(before, writer_.dot, writer_.stamp, amount, total));
+}
+
+void MergeRecord::Change::remove(ByteView key) {
+  Entries before;
+  record_.entries_of(key, before);
+  replace(key, before, after_reset(before, writer_.dot, writer_.stamp));
+}
+
+void MergeRecord::Change::remove_all(bool keeps_own_type) {
+  const ValueType kept = keeps_own_type ? record_.type_ : ValueType::kNone;
+  record_.rewrite([&](ByteView key, Entries& entries) {
+    if (type_in(key) != ValueType::kNone && type_in(key) != kept) {
+      entries = after_reset(entries, writer_.dot, writer_.stamp);
+    }
+  });
+  delta_ = nullptr;
+}
+
+void MergeRecord::Change::finish(const Context& retired) {
+  if (delta_ != nullptr) {
+    const Context causes = writer_.causes != nullptr ? *writer_.causes : Context();
+    encode(Delta{record_.context_, writer_.dot, writer_.stamp, causes, {}}, *delta_);
+    std::sort(keys_.begin(), keys_.end());
+    keys_.erase(std::unique(keys_.begin(), keys_.end()), keys_.end());
+    for (const Bytes& key : keys_) {
+      put_bytes(*delta_, key);
+      put_bytes(*delta_, record_.elements_.find(key));
+    }
+  }
+  record_.context_.add(writer_.dot);
+  if (writer_.causes != nullptr) {
+    record_.context_.merge(*writer_.causes);
+  }
+  record_.stamp_ = std::max(record_.stamp_, writer_.stamp);
+  if (!retired.empty()) {
+    record_.forget(retired);
+  }
+  record_.summarize();
+}
+
+void MergeRecord::rewrite(const std::function<void(ByteView key, Entries& entries)>& change) {
+  const ElementMap before = std::exchange(elements_, {});
+  live_ = {};
+  leftovers_ = 0;
+  deadline_.reset();
+  view_.reset();
+  Entries entries;
+  before.each([&](ByteView key, ByteView bytes) {
+    CHECK(decode(bytes, entries));
+    change(key, entries);
+    if (!entries.empty()) {
+      elements_.append(key, encoded(entries));
+      count(key, entries, 1);
+    }
+  });
+}
+
+void MergeRecord::write(const Edit& edit, const Writer& writer, WallMs now, Bytes* delta) {
+  Change change(*this, writer, delta);
+  const bool is_other_type = edit.type != ValueType::kNone && edit.type != type_;
+  const bool is_new = edit.clears || is_other_type || !exists(now);
+  if (type_ != ValueType::kNone && (is_new || has_mixed_types())) {
+    change.remove_all(!is_new);
+  }
+  for (const Edit::Step& step : edit.steps) {
+    const Bytes key = element_key(edit.type, step.name);
+    if (step.action == Edit::Step::Action::kPut) {
+      change.put(key, step.value, edit.tag);
+    } else if (step.action == Edit::Step::Action::kAdd) {
+      change.add(key, step.amount);
+    } else {
+      change.remove(key);
+    }
+  }
+  const bool is_empty = std::all_of(live_.begin(), live_.end(), [](auto n) { return n == 0; });
+  if (!is_empty && edit.expiry != Edit::Expiry::kKeep) {
+    Bytes time;
+    if (edit.expiry == Edit::Expiry::kSet) {
+      put_fixed(time, edit.deadline.value());
+    }
+    change.put(kExpiryKey, time);
+  } else if (is_empty || is_new) {
+    change.remove(kExpiryKey);
+  }
+  change.finish();
+}
+
+void MergeRecord::flatten(const Dot& dot) {
+  Bytes storage;
+  rewrite([&](ByteView key, Entries& entries) {
+    const auto value = type_in(key) == type_ ? value_of(entries) : std::nullopt;
+    const bool is_expiry = key == kExpiryKey && type_ != ValueType::kNone;
+    const auto time = is_expiry ? deadline_in(entries) : std::nullopt;
+    entries.clear();
+    storage.clear();
+    if (time) {
+      put_fixed(storage, time->value());
+      entries.push_back({dot, stamp_, Entry::Kind::kValue, 0, {}, 0, storage});
+    }
+    if (!value || type_ == ValueType::kNone) {
+      return;
+    }
+    if (value->base) {
+      entries.push_back({dot, stamp_, Entry::Kind::kValue, value->tag, {}, 0, *value->base});
+    }
+    if (value->sum) {
+      value->sum->encode(storage);
+      entries.push_back({dot, stamp_, Entry::Kind::kTotal, 0, dot, dot.counter, storage});
+    }
+  });
+  context_.clear();
+  context_.add(dot);
+}
+
+}  // namespace kvorum::dynamo

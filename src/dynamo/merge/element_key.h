@@ -1,0 +1,30 @@
+// The keys of a mergeable record's ElementMap: an element's type as one byte, then its name. The
+// type kNone holds the record's own state.
+#pragma once
+
+#include "base/bytes.h"
+#include "dynamo/merge/record.h"
+
+namespace kvorum::dynamo {
+
+// Each value is an expiry time of 8 bytes, or empty for none.
+inline constexpr ByteView kExpiryKey{"\0e", 2};
+// Each value is an encoded Context of retired replicas that have no entry any more. Removing the
+// value removes them from the record's context.
+inline constexpr ByteView kRetiredKey{"\0r", 2};
+
+inline ValueType type_in(ByteView key) { return static_cast<ValueType>(key.front()); }
+
+inline Bytes element_key(ValueType type, ByteView name) {
+  Bytes key(1, static_cast<char>(type));
+  key.append(name);
+  return key;
+}
+
+// Of the entries of kExpiryKey. The latest time wins, and no time at all wins over any.
+std::optional<WallMs> deadline_in(const Entries& entries);
+
+// Decodes an element that came from outside. False unless it is valid and `context` covers it.
+bool decode_element(ByteView key, ByteView bytes, const Context& context, Entries& entries);
+
+}  // namespace kvorum::dynamo

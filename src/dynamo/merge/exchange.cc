@@ -1,0 +1,151 @@
+// Mergeable records between replicas.
+#include <algorithm>
+#include <utility>
+
+#include "base/check.h"
+#include "dynamo/merge/records.h"
+#include "dynamo/partition.h"
+
+namespace kvorum::dynamo {
+
+using ReceiveOutcome = Records::Received::Outcome;
+
+void Records::note_losers(const Partition& partition, ByteView key) {
+  for (Loser& loser : losers_) {
+    self_.note_loss({partition.config.id, Bytes(key), std::move(loser.lost), loser.winner,
+                     self_.now.wall, std::move(loser.element)});
+  }
+  losers_.clear();
+}
+
+MergeRecord::Applied Records::apply(Partition& partition, ByteView key, const Delta& delta,
+                                    ByteView encoded) {
+  const Open opened = open(partition, key);
+  const auto applied = opened.record.apply(delta, partition.cut, losers_);
+  if (applied == MergeRecord::Applied::kDone) {
+    partition.note_actors(delta.gained());
+    self_.clock.note(delta.stamp);
+    note_losers(partition, key);
+    store(partition, key, opened, &delta, encoded);
+  }
+  return applied;
+}
+
+Records::Received Records::merge_row(Partition& partition, ByteView key, ByteView bytes) {
+  Received received;
+  Reader reader(bytes);
+  if (!decode(reader, row_) || !reader.done() || !theirs_.load(row_)) {
+    received.outcome = ReceiveOutcome::kMalformed;
+    return received;
+  }
+  received.theirs = row_.context;
+  received.print = fingerprint(key, row_);
+  const bool was_dropped_there = row_.siblings.empty();
+  partition.note_actors(row_.context);
+  if (partition.table.print(key) == 0 && partition.cut.covers(row_.context)) {
+    if (!was_dropped_there) {
+      ++self_.stats.old_news;
+      encode(Row{row_.context, {}}, received.correction.emplace());
+    }
+    return received;
+  }
+  const Open opened = open(partition, key);
+  MergeRecord& record = opened.record;
+  const auto merged = record.merge(theirs_, partition.cut, losers_);
+  self_.clock.note(theirs_.stamp());
+  note_losers(partition, key);
+  if (was_dropped_there && record.bytes() == 0 && partition.table.print(key) != 0 &&
+      partition.cut.covers(record.context())) {
+    partition.drop(key);
+  } else if (merged.changed) {
+    store(partition, key, opened, nullptr, {});
+  }
+  if (merged.obsolete) {
+    ++self_.stats.old_news;
+    received.correction = update_for(partition, partition.table.item(key), nullptr);
+  }
+  return received;
+}
+
+Records::Received Records::receive(Partition& partition, ByteView key, ByteView bytes) {
+  if (!is_patch(bytes)) {
+    return bytes.empty() ? Received() : merge_row(partition, key, bytes);
+  }
+  Received received;
+  Patch patch;
+  Delta delta;
+  const auto ends = [&received](ReceiveOutcome outcome) {
+    received.outcome = outcome;
+    return std::move(received);
+  };
+  if (!decode(bytes, patch)) {
+    return ends(ReceiveOutcome::kMalformed);
+  }
+  for (const Patch::Step& step : patch.steps) {
+    if (!decode(step.delta, delta)) {
+      return ends(ReceiveOutcome::kMalformed);
+    }
+    if (apply(partition, key, delta, step.delta) == MergeRecord::Applied::kGap) {
+      return ends(ReceiveOutcome::kGap);
+    }
+  }
+  received.theirs = std::move(patch.context);
+  // It was made for the record that this replica had when it asked, which may be gone.
+  const bool is_complete =
+      received.theirs.empty() ||
+      SeenDots{open(partition, key).record.context(), partition.cut}.covers(received.theirs);
+  return ends(is_complete ? ReceiveOutcome::kMerged : ReceiveOutcome::kGap);
+}
+
+ByteView Records::update_for(const Partition& partition, const Table::Item& item,
+                             const Context* theirs) {
+  update_.clear();
+  if (item.large != nullptr && theirs != nullptr &&
+      item.large->patch_for(*theirs, partition.cut, update_)) {
+    return update_;
+  }
+  self_.stats.large_records_sent += item.large != nullptr ? 1 : 0;
+  return item.row(update_);
+}
+
+ByteView Records::answer(const Partition& partition, const Table::Item& item,
+                         const Message& request) {
+  if (item.large == nullptr) {
+    return item.packed;
+  }
+  Patch known;
+  for (const auto& [key, row] : request.rows) {
+    if (key == item.key && decode(row, known)) {
+      return update_for(partition, item, &known.context);
+    }
+  }
+  return update_for(partition, item, nullptr);
+}
+
+// The fingerprint is renewed as well. With an older one, the receiver would take equal records for
+// different ones, and send all of its own.
+void Records::add_contexts(const Partition& partition, Message& request) const {
+  if (partition.config.conflict != Conflict::kMerge) {
+    return;
+  }
+  const Table& table = partition.table;
+  const auto add = [&](const Table::Item& item, KeyPrint& print) {
+    if (item.large != nullptr || item.bytes > self_.options.large_record_bytes) {
+      Bytes known;
+      begin_patch(table.context_of(item), known);
+      request.rows.add(item.key, known);
+      print.fingerprint = item.print;
+    }
+  };
+  auto key = request.keys.begin();
+  for (KeyPrint& print : request.prints) {
+    if (request.keys.empty()) {
+      table.each_of(print.hash, [&](const Table::Item& item) { add(item, print); });
+    } else {
+      add(table.item(*key), print);
+      ++key;
+    }
+  }
+}
+
+}  // namespace kvorum::dynamo

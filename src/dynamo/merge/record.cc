@@ -1,0 +1,256 @@
+// A mergeable record's encoding, and what a reader sees of it.
+#include "dynamo/merge/record.h"
+
+#include <algorithm>
+#include <cmath>
+#include <utility>
+
+#include "base/check.h"
+#include "dynamo/merge/element_key.h"
+
+namespace kvorum::dynamo {
+namespace {
+
+// A view that is this far behind is cheaper to build anew.
+constexpr std::size_t kMinViewBacklog = 64;
+constexpr std::size_t kViewBacklogDivisor = 4;
+
+bool is_valid_value(ByteView key, ByteView value) {
+  if (key == kRetiredKey) {
+    Reader reader(value);
+    Context retired;
+    return decode(reader, retired) && reader.done();
+  }
+  if (key == kExpiryKey) {
+    return value.empty() || value.size() == sizeof(std::int64_t);
+  }
+  switch (type_in(key)) {
+    case ValueType::kString:
+    case ValueType::kHash:
+      return true;
+    case ValueType::kSet:
+      return value.empty();
+    case ValueType::kSortedSet:
+      return value.size() == sizeof(double) && !std::isnan(Reader(value).fixed<double>());
+    default:
+      return false;
+  }
+}
+
+}  // namespace
+
+std::optional<WallMs> deadline_in(const Entries& entries) {
+  std::optional<WallMs> latest;
+  for (const Entry& entry : entries) {
+    if (entry.value.empty()) {
+      return std::nullopt;
+    }
+    latest = std::max(latest, std::optional(WallMs(Reader(entry.value).fixed<std::int64_t>())));
+  }
+  return latest;
+}
+
+bool decode_element(ByteView key, ByteView bytes, const Context& context, Entries& entries) {
+  if (key.empty() || type_in(key) > ValueType::kSortedSet ||
+      (type_in(key) == ValueType::kString && key.size() > 1) || !decode(bytes, entries)) {
+    return false;
+  }
+  const bool counts = type_in(key) != ValueType::kNone && type_in(key) != ValueType::kSet;
+  return std::all_of(entries.begin(), entries.end(), [&](const Entry& entry) {
+    return context.covers(entry.dot) &&
+           (entry.kind == Entry::Kind::kValue ? is_valid_value(key, entry.value)
+                                              : counts && Amount::decode(entry.value));
+  });
+}
+
+bool MergeRecord::load(const Row& row) {
+  clear();
+  context_ = row.context;
+  if (row.siblings.size() != 1 || row.cold()) {
+    return row.siblings.empty();
+  }
+  stamp_ = row.siblings.front().stamp;
+  Entries entries;
+  ByteView previous;
+  bool valid = true;
+  const auto add = [&](ByteView key, ByteView bytes) {
+    valid =
+        valid && key > previous && !bytes.empty() && decode_element(key, bytes, context_, entries);
+    if (valid) {
+      elements_.append(key, bytes);
+      count(key, entries, 1);
+      previous = key;
+    }
+  };
+  if (!ElementMap::each_pair(row.siblings.front().value, add) || !valid) {
+    clear();
+    return false;
+  }
+  summarize();
+  return true;
+}
+
+void MergeRecord::clear() {
+  context_.clear();
+  stamp_ = {};
+  elements_.clear();
+  live_ = {};
+  leftovers_ = 0;
+  type_ = ValueType::kNone;
+  deadline_.reset();
+  view_.reset();
+}
+
+void MergeRecord::to_row(Row& row, bool values) const {
+  row.context = context_;
+  row.siblings.resize(context_.empty() ? 0 : 1);
+  for (Sibling& summary : row.siblings) {
+    summary.dot = {context_.seen().back().replica, context_.seen().back().counter};
+    summary.stamp = stamp_;
+    summary.deleted = type_ == ValueType::kNone;
+    summary.deadline = deadline();
+    summary.cold = false;
+    summary.tag = static_cast<std::uint32_t>(type_);
+    summary.value.clear();
+    if (values) {
+      elements_.encode(summary.value);
+    }
+  }
+}
+
+std::size_t MergeRecord::memory_bytes() const {
+  if (!view_) {
+    return elements_.memory_bytes();
+  }
+  return elements_.memory_bytes() + view_->memory_bytes() +
+         view_->changed.capacity() * sizeof(Bytes) + (view_->changed.empty() ? 0 : backlog_bytes_);
+}
+
+void MergeRecord::entries_of(ByteView key, Entries& entries) const {
+  CHECK(decode(elements_.find(key), entries));
+}
+
+std::optional<ElementValue> MergeRecord::find(ByteView name) const {
+  if (type_ == ValueType::kNone) {
+    return std::nullopt;
+  }
+  Entries entries;
+  entries_of(element_key(type_, name), entries);
+  return value_of(entries);
+}
+
+std::uint32_t MergeRecord::tag() const {
+  Entries entries;
+  entries_of(element_key(ValueType::kString, {}), entries);
+  const Entry* newest = newest_value(entries);
+  return newest != nullptr ? newest->tag : 0;
+}
+
+void MergeRecord::each(
+    const std::function<void(ByteView name, const ElementValue& value)>& visit) const {
+  each_entries([&](ValueType type, ByteView name, const Entries& entries) {
+    if (const auto value = type == type_ ? value_of(entries) : std::nullopt) {
+      visit(name, *value);
+    }
+  });
+}
+
+void MergeRecord::each_entries(
+    const std::function<void(ValueType type, ByteView name, const Entries& entries)>& visit) const {
+  Entries entries;
+  elements_.each([&](ByteView key, ByteView bytes) {
+    if (type_in(key) != ValueType::kNone) {
+      CHECK(decode(bytes, entries));
+      visit(type_in(key), key.substr(1), entries);
+    }
+  });
+}
+
+// Unsigned arithmetic, so that -1 subtracts.
+void MergeRecord::count(ByteView key, const Entries& entries, int sign) {
+  const auto step = static_cast<std::size_t>(sign);
+  if (type_in(key) != ValueType::kNone) {
+    live_[static_cast<std::size_t>(type_in(key))] += is_live(entries) ? step : 0;
+    for (const Entry& entry : entries) {
+      leftovers_ += entry.kind == Entry::Kind::kOffset ? step : 0;
+    }
+  } else if (key == kExpiryKey) {
+    deadline_ = deadline_in(entries);  // the last call has the new entries
+  } else {
+    leftovers_ += step * entries.size();
+  }
+}
+
+// Both lists may borrow from the element that this replaces.
+void MergeRecord::set(ByteView key, const Entries& before, const Entries& after) {
+  count(key, before, -1);
+  count(key, after, 1);
+  store(key, encoded(after));
+}
+
+void MergeRecord::store(ByteView key, ByteView entries) {
+  elements_.set(key, entries);
+  if (view_ && type_in(key) == type_) {
+    backlog_bytes_ = (view_->changed.empty() ? 0 : backlog_bytes_) + key.size();
+    view_->changed.emplace_back(key.substr(1));
+    if (view_->changed.size() > kMinViewBacklog + size() / kViewBacklogDivisor ||
+        backlog_bytes_ > bytes()) {
+      view_.reset();
+    }
+  }
+}
+
+bool MergeRecord::has_mixed_types() const {
+  return std::count(live_.begin(), live_.end(), std::size_t{0}) + 1 < std::ssize(live_);
+}
+
+std::array<std::optional<Entry>, MergeRecord::kTypes> MergeRecord::newest_of_types() const {
+  std::array<std::optional<Entry>, kTypes> newest;
+  each_entries([&newest](ValueType type, ByteView, const Entries& entries) {
+    auto& best = newest[static_cast<std::size_t>(type)];
+    for (const Entry& entry : entries) {
+      if (is_live(entries, entry) && (!best || is_newer(entry, *best))) {
+        best = entry;
+      }
+    }
+  });
+  return newest;
+}
+
+void MergeRecord::summarize() {
+  std::size_t type = 0;
+  if (has_mixed_types()) {
+    std::optional<HybridTime> latest;
+    const auto newest = newest_of_types();
+    for (std::size_t i = 0; i < kTypes; ++i) {
+      // Not by dots: folding gives a counter a new one.
+      if (const auto& entry = newest[i]; entry && entry->stamp > latest) {
+        latest = entry->stamp;
+        type = i;
+      }
+    }
+  } else {
+    for (std::size_t i = 0; i < kTypes; ++i) {
+      type = live_[i] != 0 ? i : type;
+    }
+  }
+  if (std::exchange(type_, static_cast<ValueType>(type)) != static_cast<ValueType>(type)) {
+    view_.reset();
+  }
+}
+
+// A replica that lost its disk may hold obsolete entries of these replicas. They then stay.
+void MergeRecord::forget(Context retired) {
+  Entries entries;
+  elements_.each([&](ByteView, ByteView bytes) {
+    CHECK(decode(bytes, entries));
+    for (const Entry& entry : entries) {
+      retired.leave_out(
+          [&](const Context::Seen& seen) { return seen.replica == entry.dot.replica; });
+    }
+  });
+  context_.leave_out(
+      [&retired](const Context::Seen& seen) { return retired.of(seen.replica) != 0; });
+}
+
+}  // namespace kvorum::dynamo

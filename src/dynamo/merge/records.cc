@@ -1,0 +1,175 @@
+// Commands on mergeable records, and how those are stored.
+#include "dynamo/merge/records.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/check.h"
+#include "base/mutant.h"
+#include "dynamo/partition.h"
+
+namespace kvorum::dynamo {
+namespace {
+
+// A session that has found the key expired must not find it again on a node with a slower clock.
+void describe(const MergeRecord& record, WallMs now, Result& result) {
+  record.to_row(result.row, false);
+  for (Sibling& summary : result.row.siblings) {
+    summary.tag = 0;
+    if (summary.deadline && *summary.deadline <= now) {
+      summary.stamp = std::max(summary.stamp, HybridTime::at(*summary.deadline));
+    }
+  }
+}
+
+}  // namespace
+
+Records::Open Records::open(Partition& partition, ByteView key) {
+  Table& table = partition.table;
+  LargeRecord* large = table.large(key);
+  if (large == nullptr && table.record(key, ours_).bytes() > self_.options.large_record_bytes) {
+    large = &table.make_large(key, std::exchange(ours_, {}));
+  }
+  return {large != nullptr ? large->record : ours_, large, large != nullptr ? table.print(key) : 0};
+}
+
+void Records::store(Partition& partition, ByteView key, const Open& opened, const Delta* delta,
+                    ByteView encoded) {
+  const MergeRecord& record = opened.record;
+  // A retired replica's last entry may just have been removed.
+  const bool needs_scan = record.type() == ValueType::kNone || record.deadline() ||
+                          record.has_leftovers() || partition.names_former_writer(record.context());
+  if (record.bytes() <= self_.options.large_record_bytes) {
+    record.to_row(row_);
+    partition.table.replace(key, row_);
+    return partition.on_stored(needs_scan);
+  }
+  LargeRecord& large = opened.large != nullptr
+                           ? *opened.large
+                           : partition.table.make_large(key, std::exchange(ours_, {}));
+  if (opened.large != nullptr && delta != nullptr) {
+    large.add(opened.print, *delta, encoded);
+  } else {
+    large.restart();
+  }
+  partition.table.update_large(key, large, true);
+  partition.on_stored(true);  // the scan frees its recent deltas
+}
+
+void Records::read(Partition& partition, const ReadRequest& request, Result& result) {
+  const Open opened = open(partition, request.key);
+  const MergeRecord& record = opened.record;
+  const WallMs now = std::max(self_.now.wall, request.after.wall());
+  result.reply.clear();
+  auto done = self_.options.interpreter->read(
+      {request.key, request.command, record, opened.large != nullptr, now}, result.reply);
+  result.ended = done ? Ended::kDone : Ended::kRefused;
+  if (!done) {
+    result.code = done.error().code;
+    result.why = std::move(done.error().detail);
+  }
+  result.existed = record.exists(now);
+  describe(record, now, result);
+  if (record.type() == ValueType::kString) {
+    result.row.siblings.front().tag = record.tag();
+  }
+  if (opened.large != nullptr) {
+    partition.table.count_large(*opened.large);
+  }
+}
+
+Writer Records::begin_write(Partition& partition, const MergeRecord& record, HybridTime after) {
+  Sibling fresh;
+  self_.clock.stamp(fresh, {}, std::max(after, record.stamp()));
+  partition.on_write(fresh.dot);
+  delta_.clear();
+  return {fresh.dot, fresh.stamp};
+}
+
+void Records::end_write(Partition& partition, ByteView key, const Open& opened,
+                        const Writer& writer, Result& result, Bytes& patch) {
+  result.dot = writer.dot;
+  describe(opened.record, self_.now.wall, result);
+  result.row.siblings.front().dot = writer.dot;
+  if (delta_.empty()) {
+    return store(partition, key, opened, nullptr, {});
+  }
+  Delta delta;
+  CHECK(decode_head(delta_, delta));
+  begin_patch({}, patch);
+  add_step({0, delta_}, patch);
+  store(partition, key, opened, &delta, delta_);
+}
+
+std::optional<Error> Records::write(Partition& partition, const WriteRequest& request,
+                                    Result& result, Bytes& patch) {
+  const Open opened = open(partition, request.key);
+  MergeRecord& record = opened.record;
+  const WallMs now = std::max(self_.now.wall, request.after.wall());
+  edit_ = {};
+  result.reply.clear();
+  auto done = self_.options.interpreter->write(
+      {request.key, request.value, record, opened.large != nullptr, now}, edit_, result.reply);
+  if (!done) {
+    if (opened.large != nullptr) {
+      partition.table.count_large(*opened.large);
+    }
+    return std::move(done.error());
+  }
+  result.existed = record.exists(now);
+  Writer writer = begin_write(partition, record, request.after);
+  if (partition.config.causal && request.since && !KVORUM_MUTANT(kForgetCauses)) {
+    writer.causes = &*request.since;
+    partition.note_actors(*request.since);
+  }
+  record.write(edit_, writer, now, opened.large != nullptr ? &delta_ : nullptr);
+  end_write(partition, request.key, opened, writer, result, patch);
+  return std::nullopt;
+}
+
+bool Records::replay(Partition& partition, ByteView key, ByteView bytes) {
+  Patch patch;
+  Delta delta;
+  if (!decode(bytes, patch) || partition.table.is_cold(key)) {
+    return false;
+  }
+  for (const Patch::Step& step : patch.steps) {
+    if (!decode(step.delta, delta)) {
+      return false;
+    }
+    if (partition.table.print(key) != step.print) {
+      continue;  // a checkpoint has the record from after this delta
+    }
+    partition.note_actors(delta.gained());
+    const Open opened = open(partition, key);
+    opened.record.apply(delta, delta.base, losers_);
+    losers_.clear();
+    if (opened.large != nullptr) {
+      opened.large->drop_history();
+      partition.table.update_large(key, *opened.large, false);
+    } else {
+      opened.record.to_row(row_);
+      partition.table.load(key, row_, false, false);
+    }
+  }
+  return true;
+}
+
+void Records::end_turn() {
+  trim(row_);
+  for (Bytes* scratch : {&delta_, &update_}) {
+    if (scratch->capacity() > kScratchBytes) {
+      Bytes().swap(*scratch);
+    }
+  }
+  for (MergeRecord* scratch : {&ours_, &theirs_}) {
+    if (scratch->bytes() > kScratchBytes) {
+      scratch->clear();
+    }
+  }
+  if (!edit_.steps.empty()) {
+    decltype(edit_.steps)().swap(edit_.steps);
+  }
+}
+
+}  // namespace kvorum::dynamo

@@ -1,0 +1,93 @@
+// The records of partitions with conflict=merge: how a replica changes them, and what it sends.
+//
+// A small record is stored and sent as a whole, like any other row. A large one stays decoded in
+// the table, and its changes travel as patches (patch.h).
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "dynamo/core.h"
+#include "dynamo/merge/interpreter.h"
+#include "dynamo/merge/patch.h"
+#include "dynamo/merge/record.h"
+
+namespace kvorum::dynamo {
+
+struct Partition;
+struct Self;
+
+// Except where a function says so, the key's row must not be cold.
+class Records {
+ public:
+  struct Received {
+    enum class Outcome : std::uint8_t { kMerged, kGap, kMalformed };
+
+    Outcome outcome = Outcome::kMerged;
+    Context theirs;           // the sender's context, unless it sent only the deltas of writes
+    std::uint64_t print = 0;  // of its record, if it sent all of it
+    std::optional<Bytes> correction;  // the sender has what is obsolete here; this tells it so
+  };
+
+  explicit Records(Self& self) : self_(self) {}
+
+  void read(Partition& partition, const ReadRequest& request, Result& result);
+  // If `patch` stays empty, the write has to be sent as the whole record.
+  std::optional<Error> write(Partition& partition, const WriteRequest& request, Result& result,
+                             Bytes& patch);
+  // The write of garbage collection, if one is due. The row may be cold.
+  bool collect(Partition& partition, ByteView key, Result& result, Bytes& patch);
+
+  enum class Upkeep : std::uint8_t { kNone, kLater, kCollect, kDrop };
+  // What the scan of the table has to do with a record. The row may be cold.
+  Upkeep examine(Partition& partition, ByteView key, const Row& row);
+
+  // Merges a whole record or a patch. No bytes mean that the sender has no record.
+  Received receive(Partition& partition, ByteView key, ByteView bytes);
+  MergeRecord::Applied apply(Partition& partition, ByteView key, const Delta& delta,
+                             ByteView encoded);
+  // Applies a patch from the log. False if it is malformed.
+  bool replay(Partition& partition, ByteView key, ByteView bytes);
+
+  // What a replica with that context needs: a patch if possible, or else the whole record. Valid
+  // until the next call.
+  ByteView update_for(const Partition& partition, const Table::Item& item, const Context* theirs);
+  // The same for the sender of a kRead or kPrints message.
+  ByteView answer(const Partition& partition, const Table::Item& item, const Message& request);
+  // Adds the contexts of the large records that a kRead or kPrints message asks about. They may be
+  // cold.
+  void add_contexts(const Partition& partition, Message& request) const;
+
+  void end_turn();
+
+ private:
+  struct Open {
+    MergeRecord& record;
+    LargeRecord* large;
+    std::uint64_t print;  // before the change
+  };
+
+  Open open(Partition& partition, ByteView key);
+  // Without a `delta`, the record has changed as a whole.
+  void store(Partition& partition, ByteView key, const Open& opened, const Delta* delta,
+             ByteView encoded);
+  Writer begin_write(Partition& partition, const MergeRecord& record, HybridTime after);
+  void end_write(Partition& partition, ByteView key, const Open& opened, const Writer& writer,
+                 Result& result, Bytes& patch);
+  Received merge_row(Partition& partition, ByteView key, ByteView bytes);
+  void note_losers(const Partition& partition, ByteView key);
+  bool is_purgeable(const Partition& partition, const Row& row) const;
+  Stability stability(const Partition& partition) const;
+
+  Self& self_;
+  // Scratch space.
+  MergeRecord ours_;
+  MergeRecord theirs_;
+  Row row_;
+  Edit edit_;
+  Bytes delta_;
+  Bytes update_;
+  std::vector<Loser> losers_;
+};
+
+}  // namespace kvorum::dynamo

@@ -1,0 +1,130 @@
+// When a replica collects garbage in mergeable records (docs/internals/merging.md).
+#include <algorithm>
+
+#include "dynamo/merge/records.h"
+#include "dynamo/partition.h"
+
+namespace kvorum::dynamo {
+namespace {
+
+// Any replica could collect, but one is enough.
+bool is_collector(const Partition& partition) {
+  const NodeId self = partition.self->id.node;
+  const auto& replicas = partition.config.replicas;
+  const auto first = std::find_if(replicas.begin(), replicas.end(), [&](NodeId node) {
+    return node == self || partition.waits_for(node);
+  });
+  return first != replicas.end() && *first == self &&
+         partition.config.phase == MovePhase::kStable && partition.may_drop();
+}
+
+}  // namespace
+
+bool Partition::names_former_writer(const Context& context) const {
+  return std::any_of(context.seen().begin(), context.seen().end(), [this](const auto& one) {
+    return limit.of(one.replica) == kClosed || has_node(self->retired, one.replica.node);
+  });
+}
+
+Stability Records::stability(const Partition& partition) const {
+  const auto is_retired = [this, &partition](const Context::Seen& seen) {
+    const NodeId node = seen.replica.node;
+    if (has_node(self_.retired, node) && !partition.has_replica(node)) {
+      return partition.limit.covers(Dot{seen.replica, seen.counter});
+    }
+    // In a causal keyspace, the entry may stand for a write in another partition.
+    return partition.limit.of(seen.replica) == kClosed &&
+           (!partition.config.causal || self_.is_closed(seen.replica));
+  };
+  // A partitioned replica cannot know that it was fenced, so the role of folding never passes on.
+  return {partition.limit, is_retired, partition.config.replicas.front() == self_.id.node};
+}
+
+// Another replica may have renewed the key in time, so this one must have all that the others wrote
+// until it expired. Their later writes remove what they see first.
+bool Records::is_purgeable(const Partition& partition, const Row& row) const {
+  const auto& deadline = row.siblings.front().deadline;
+  if (!deadline || self_.clock_source != ClockSource::kLeader ||
+      !partition.limit.covers(row.context)) {
+    return false;
+  }
+  Instant heard = self_.now.mono;
+  for (const auto& [node, pair] : partition.pairs) {
+    if (partition.waits_for(node)) {
+      if (!pair.finished) {
+        return false;
+      }
+      heard = std::min(heard, *pair.finished);
+    }
+  }
+  const std::int64_t age_ms = (self_.now.mono - heard) / 1ms;
+  return *deadline <= self_.now.wall + -(age_ms + self_.options.max_clock_skew_ms);
+}
+
+Records::Upkeep Records::examine(Partition& partition, ByteView key, const Row& row) {
+  LargeRecord* large = partition.table.large_of(key);
+  const bool is_stable = partition.cut.covers(row.context);
+  if (!is_stable && partition.config.placement != 0) {
+    partition.note_actors(row.context);  // some may have left since
+  }
+  const bool is_cold = row.cold();
+  if (row.siblings.empty() ||
+      (large == nullptr && !is_cold && row.siblings.front().value.empty())) {
+    return is_stable ? Upkeep::kDrop : Upkeep::kLater;
+  }
+  bool waits = false;
+  if (large != nullptr && large->has_history()) {
+    waits = !is_stable;
+    if (is_stable) {
+      large->drop_history();
+      partition.table.count_large(*large);
+    }
+  }
+  if (is_collector(partition)) {
+    if (is_purgeable(partition, row)) {
+      return Upkeep::kCollect;
+    }
+    auto garbage = MergeRecord::Garbage::kNone;
+    if (large != nullptr) {
+      garbage = large->record.find_garbage(stability(partition));
+    } else if (!is_cold && ours_.load(row)) {
+      garbage = ours_.find_garbage(stability(partition));
+    }
+    if (garbage == MergeRecord::Garbage::kNow) {
+      return Upkeep::kCollect;
+    }
+    waits = waits || garbage == MergeRecord::Garbage::kLater ||
+            row.siblings.front().deadline.has_value() ||
+            (partition.names_former_writer(row.context) && !partition.limit.covers(row.context));
+  }
+  return waits ? Upkeep::kLater : Upkeep::kNone;
+}
+
+bool Records::collect(Partition& partition, ByteView key, Result& result, Bytes& patch) {
+  const Row* row = partition.table.find(key);
+  if (row == nullptr || row->siblings.empty() || !is_collector(partition)) {
+    return false;
+  }
+  if (is_purgeable(partition, *row)) {
+    const HybridTime stamp = row->siblings.front().stamp;
+    ours_.load({row->context, {}});
+    const Writer writer = begin_write(partition, ours_, stamp);
+    ours_.write({}, writer, self_.now.wall, nullptr);
+    end_write(partition, key, {ours_, nullptr, 0}, writer, result, patch);
+    return true;
+  }
+  if (row->cold()) {
+    return false;
+  }
+  const Open opened = open(partition, key);
+  const Stability stable = stability(partition);
+  if (opened.record.find_garbage(stable) != MergeRecord::Garbage::kNow) {
+    return false;
+  }
+  const Writer writer = begin_write(partition, opened.record, {});
+  opened.record.collect(stable, writer, opened.large != nullptr ? &delta_ : nullptr);
+  end_write(partition, key, opened, writer, result, patch);
+  return true;
+}
+
+}  // namespace kvorum::dynamo
