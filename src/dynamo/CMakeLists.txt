@@ -10,6 +10,7 @@ kvorum_library(dynamo
   TESTS causal_test.cc chaos_test.cc cold_test.cc contract_test.cc cover_test.cc delete_test.cc
         frontier_test.cc reconcile_test.cc
         light_test.cc merge_test.cc repair_test.cc schedule_test.cc stamp_test.cc table_test.cc
+        merge/amount_test.cc
         test_cluster.cc test_cluster.h test_session.h version_test.cc
   TEST_LIBS rapidcheck)
 if(TARGET dynamo_test AND (KVORUM_SANITIZE OR CMAKE_BUILD_TYPE STREQUAL "Release"))
