@@ -52,6 +52,12 @@ void replay_own(ByteView recorded, ReplyWriter& reply);
 ByteView replay_some(ByteView recorded, std::size_t bytes, ReplyWriter& reply);
 
 inline bool is_recorded_error(ByteView recorded) { return recorded.starts_with('-'); }
+// The reply must be one error that this process has recorded.
+inline Error recorded_error(ByteView recorded) {
+  Reader reader(recorded.substr(1));
+  const auto code = static_cast<ErrorCode>(reader.fixed<std::uint8_t>());
+  return {code, Bytes(reader.bytes())};
+}
 // The reply must be one bulk string.
 inline ByteView recorded_bulk(ByteView recorded) { return Reader(recorded.substr(1)).bytes(); }
 

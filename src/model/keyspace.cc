@@ -263,7 +263,8 @@ Result<void> apply_counts_to_level(std::span<const ByteView> options, Keyspace& 
 }  // namespace
 
 std::optional<Conflict> parse_conflict(ByteView word) {
-  for (const auto conflict : {Conflict::kLww, Conflict::kSiblings, Conflict::kLexical}) {
+  for (const auto conflict :
+       {Conflict::kLww, Conflict::kSiblings, Conflict::kLexical, Conflict::kMerge}) {
     if (word == to_string(conflict)) {
       return conflict;
     }
@@ -279,6 +280,8 @@ const char* to_string(Conflict conflict) {
       return "siblings";
     case Conflict::kLexical:
       return "lexical";
+    case Conflict::kMerge:
+      return "merge";
   }
   return "?";
 }

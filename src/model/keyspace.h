@@ -123,8 +123,8 @@ Bytes encode(const KeyspaceTable& table);
 std::optional<KeyspaceTable> decode_keyspaces(ByteView value);
 
 // KV.KEYSPACE CREATE's words behind the name: [ordered|leaderless] [n=3] [w=1] [r=1]
-// [conflict=lww|siblings|lexical] [partitions=12] [durability=fsync|interval:100ms] [level=L].
-// The caller checks that the keyspace provides the level.
+// [conflict=lww|siblings|lexical|merge] [partitions=12] [durability=fsync|interval:100ms]
+// [level=L]. The caller checks that the keyspace provides the level.
 Result<Keyspace> parse_keyspace(ByteView name, const std::vector<ByteView>& words,
                                 std::size_t members);
 // Applies the options of KV.KEYSPACE ALTER: [level=L|default] [w=] [r=] [durability=]. After an

@@ -27,6 +27,8 @@ struct Query {
 struct Answer {
   // Longer ones are errors, so that a frame has room for any.
   static constexpr std::size_t kMaxBytes = std::size_t{32} << 20;
+  // The limit for a page of a backup, since a record cannot be split.
+  static constexpr std::size_t kMaxRecordBytes = std::size_t{600} << 20;
 
   NodeId from;
   NodeId to;

@@ -31,6 +31,8 @@ kvorum_library(node
           leaderless/coordinator.cc leaderless/core_requests.cc leaderless/fencing.cc
           leaderless/journal.cc leaderless/leaderless.cc leaderless/leaderless_cold.cc
           leaderless/leaderless_reply.cc leaderless/leaderless_scan.cc leaderless/module.cc
+          leaderless/merge_commands.cc leaderless/merge_interpreter.cc leaderless/merge_replies.cc
+          leaderless/merge_table.cc leaderless/merge_values.cc leaderless/merge_writes.cc
           leaderless/operation.cc leaderless/replica_record.cc leaderless/session_tokens.cc
           ordered/applied_state.cc ordered/applier.cc ordered/background_scan.cc
           ordered/check_proposer.cc ordered/checkpoint_writer.cc ordered/checkpointer.cc
@@ -87,7 +89,7 @@ kvorum_library(node
         commands/commands_test.cc
         dispatch/dispatch_module_test.cc
         failover/failover_test.cc
-        leaderless/core_requests_test.cc
+        leaderless/core_requests_test.cc leaderless/merge_interpreter_test.cc tests/merge_test.cc
         leaderless/journal_test.cc leaderless/leaderless_module_test.cc leaderless/slots_test.cc
         ordered/catch_up_test.cc ordered/integrity_parts_test.cc ordered/partition_test.cc
         ordered/evaluation_parts_test.cc tests/evaluation_test.cc tests/long_scripts_test.cc

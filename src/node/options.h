@@ -82,6 +82,7 @@ struct Options {
                                  << 20;  // applied entries kept on disk for followers that lag
   // Of a leaderless partition's log, before it is cut. Longer ones save little, and all keep one.
   std::size_t journal_bytes = std::size_t{8} << 20;
+  std::size_t large_record_bytes = 512;  // with conflict=merge (dynamo/core.h)
   std::int64_t max_clock_skew_ms = 500;
   // Of leaderless replicas (dynamo/core.h).
   Duration sync_interval = 1s;

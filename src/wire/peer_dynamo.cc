@@ -162,7 +162,7 @@ bool encode_dynamo(const dynamo::Message& message, Bytes& out) {
 }
 
 Result<Frame> get_dynamo(const pb::Head& head, ByteView body) {
-  if (head.type() > static_cast<std::uint32_t>(dynamo::MessageType::kFrontiersDone)) {
+  if (head.type() > static_cast<std::uint32_t>(dynamo::MessageType::kQueryDone)) {
     return fail(ErrorCode::kProtocol, "unknown leaderless message type {}", head.type());
   }
   dynamo::Message message;

@@ -44,8 +44,8 @@ void add_main(CLI::App* start, MainWords& main) {
   start
       ->add_option("--conflict", main.conflict,
                    "Leaderless: of concurrent writes, lww (default) keeps the latest, siblings "
-                   "all, lexical the smallest value")
-      ->check(CLI::IsMember({"lww", "siblings", "lexical"}));
+                   "all, lexical the smallest value; merge combines counters, hashes and sets")
+      ->check(CLI::IsMember({"lww", "siblings", "lexical", "merge"}));
   start->add_option("--durability", main.durability,
                     "Leaderless: fsync before an acknowledgement, or interval:100ms (default)");
 }

@@ -139,8 +139,8 @@ void PageReader::serve(const Query& query, bool again) {
     return held_.push_back(query);
   }
   Answer answer{self_, query.from, query.id, std::nullopt, page ? (*page)->encode() : Bytes()};
-  if (answer.reply.size() > Answer::kMaxBytes) {
-    page = fail(ErrorCode::kTooLong, "a record is larger than {} bytes", Answer::kMaxBytes);
+  if (answer.reply.size() > Answer::kMaxRecordBytes) {
+    page = fail(ErrorCode::kTooLong, "a record is larger than {} bytes", Answer::kMaxRecordBytes);
   }
   if (!page) {
     answer.refused = page.error().code;

@@ -93,6 +93,11 @@ std::vector<Bytes> Bootstrap::founders(const std::optional<Bytes>& password) {
       rows.insert(rows.end(), {member_row_key(node), encode(incarnation)});
     }
   }
+  // Older programs cannot read such a keyspace, so the version keeps them out from the start.
+  if (runtime_.options().main.conflict == Conflict::kMerge && !is_restored()) {
+    oldest = std::max(oldest, kMergeSince);
+    all = true;
+  }
   const bool tellers = oldest > kFirstVersion;  // know of formations
   if (tellers) {
     rows.insert(rows.end(), {Bytes(kFormationRowKey), new_formation_id()});

@@ -79,6 +79,10 @@ Result<RequestPtr> Keyspaces::make_change(Args args) const {
       return fail(ErrorCode::kRefused,
                   "'causal' is not available until all nodes run this version");
     }
+    if (keyspace->conflict == Conflict::kMerge && !version_.allows(kMergeSince)) {
+      return fail(ErrorCode::kRefused,
+                  "conflict=merge is not available until all nodes run this version");
+    }
     if (keyspace->level) {
       if (!version_.allows(kPoliciesSince)) {
         return fail(ErrorCode::kRefused,

@@ -99,7 +99,8 @@ Result<void> Levels::apply(const Keyspace& keyspace, Choice choice, bool write,
     }
     terms.causal = keyspace.causal;
     terms.in_session = met->kind != LevelKind::kQuorum || (write && keyspace.causal);
-    terms.catches_up = keyspace.causal || keyspace.conflict == Conflict::kSiblings;
+    terms.catches_up = keyspace.causal || keyspace.conflict == Conflict::kSiblings ||
+                       keyspace.conflict == Conflict::kMerge;
   }
   return {};
 }

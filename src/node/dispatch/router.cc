@@ -13,6 +13,7 @@
 #include "model/transaction.h"
 #include "node/commands/arguments.h"
 #include "node/leaderless/leaderless.h"
+#include "node/leaderless/merge_commands.h"
 #include "node/session/walk.h"
 
 namespace kvorum::node {
@@ -188,11 +189,17 @@ Result<RequestPtr> Router::route_ordered(const Keyspace& keyspace, const Command
 Result<RequestPtr> Router::route_leaderless(const Keyspace& keyspace, const Command& command,
                                             Terms& terms, Wrappers&& around,
                                             std::unique_ptr<KeyLevels> mixed) const {
-  if (auto allowed = check_leaderless(command); !allowed) {
+  terms.merges = keyspace.conflict == Conflict::kMerge;
+  if (auto allowed = terms.merges ? check_merge(command) : check_leaderless(command); !allowed) {
     return tl::unexpected(std::move(allowed.error()));
   }
   if (auto sure = deps_.fencing.check_doubt(); !sure && command.op != Op::kFlush) {
     return tl::unexpected(std::move(sure.error()));
+  }
+  if (around.context && terms.merges) {
+    return fail(ErrorCode::kRefused,
+                "with conflict=merge, a write replaces what its replica has seen: instead of "
+                "KV.CONTEXT, use the level session");
   }
   if (around.context && command.op != Op::kSet &&
       (command.op != Op::kDel || command.args.size() != 1)) {

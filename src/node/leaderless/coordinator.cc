@@ -105,10 +105,11 @@ void Coordinator::conflicts(const Session& session, Args args, ReplyWriter& repl
       found.push_back(&loss);
     }
   }
+  const bool merges = keyspace->conflict == Conflict::kMerge;
   reply.array(found.size());
   for (auto at = found.rbegin(); at != found.rend(); ++at) {
     const auto& loss = **at;
-    reply.map(6);
+    reply.map(merges ? 7 : 6);
     reply.bulk("key");
     reply.bulk(loss.key);
     reply.bulk("lost");
@@ -121,6 +122,10 @@ void Coordinator::conflicts(const Session& session, Args args, ReplyWriter& repl
     reply.integer(loss.lost.stamp.wall().value());
     reply.bulk("noted-ms");
     reply.integer(loss.at.value());
+    if (merges) {
+      reply.bulk("element");
+      loss.element ? reply.bulk(*loss.element) : reply.nil();
+    }
   }
 }
 

@@ -1,7 +1,8 @@
 // Moves leaderless requests between the sessions and the core.
 //
-// A GET or SET mostly needs only memory. It is held until a batch is full, another kind of request
-// arrives or the iteration ends, so that the keys of a batch are prefetched together.
+// A GET, a SET or a mergeable write mostly needs only memory. It is held until a batch is full,
+// another kind of request arrives or the iteration ends, so that the keys of a batch are prefetched
+// together.
 #pragma once
 
 #include <array>
@@ -49,7 +50,8 @@ class Coordinator {
 
   static bool may_hold(const Pending& pending, const Command& command) {
     return pending.request->kind == LeaderlessOperation::kKind &&
-           (command.op == Op::kGet || command.op == Op::kSet);
+           (command.op == Op::kGet || command.op == Op::kSet || command.op == Op::kIncrBy ||
+            command.op == Op::kCall);
   }
   void hold(const Session& session, Pending&& pending, const Command& command);
   bool holds() const { return held_count_ > 0; }

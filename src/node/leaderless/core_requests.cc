@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/checksum.h"
 #include "model/dot.h"
+#include "node/leaderless/merge_commands.h"
 
 namespace kvorum::node {
 namespace {
@@ -15,13 +16,7 @@ constexpr std::size_t kScratchBytes = std::size_t{64} << 10;
 constexpr std::size_t kFetchAhead = 8;                         // requests whose results are next
 constexpr std::int64_t kLongestTtlMs = std::int64_t{1} << 52;  // so that no stamp overflows
 
-// Fills in all but the ticket and the partition.
-void set_request(const Command& command, ByteView key, ByteView value, const Counts& counts,
-                 dynamo::WriteRequest& request) {
-  request.key = key;
-  request.value = value;
-  request.tag = command.op == Op::kSet ? tag_of(command) : 0;
-  request.deleted = command.op == Op::kDel;
+void set_counts(const Counts& counts, dynamo::WriteRequest& request) {
   request.w = counts.w;
   request.share = counts.share;
   request.sloppy = counts.sloppy;
@@ -31,6 +26,16 @@ void set_request(const Command& command, ByteView key, ByteView value, const Cou
   } else {
     request.since.reset();
   }
+}
+
+// Fills in all but the ticket and the partition.
+void set_request(const Command& command, ByteView key, ByteView value, const Counts& counts,
+                 dynamo::WriteRequest& request) {
+  request.key = key;
+  request.value = value;
+  request.tag = command.op == Op::kSet ? tag_of(command) : 0;
+  request.deleted = command.op == Op::kDel;
+  set_counts(counts, request);
   request.ttl_ms.reset();
   request.deadline.reset();
   if (command.has(kRelativeTtl)) {
@@ -38,6 +43,33 @@ void set_request(const Command& command, ByteView key, ByteView value, const Cou
   } else if (command.has(kAbsoluteTtl)) {
     request.deadline = WallMs(command.number);
   }
+}
+
+// The part of the command that concerns one of its keys, for the interpreter. `value` is for MSET.
+void encode_for_key(const Command& command, ByteView key, ByteView value, Bytes& out) {
+  out.clear();
+  switch (command.op) {
+    case Op::kMSet:
+      return encode(Command{.op = Op::kSet, .args = {key, value}}, out);
+    case Op::kMGet:
+      return encode(Command{.op = Op::kGet, .args = {key}}, out);
+    case Op::kDel:
+    case Op::kExists:
+      return encode(Command{.op = command.op, .args = {key}}, out);
+    default:
+      return encode(command, out);
+  }
+}
+
+// As set_request(), with conflict=merge. A write can remove only what it has seen. It therefore
+// reads first, but needs no more replicas for that than for its acknowledgement.
+void set_merge_request(const Command& command, ByteView key, ByteView value, const Counts& counts,
+                       dynamo::WriteRequest& request) {
+  request.key = key;
+  encode_for_key(command, key, value, request.value);
+  set_counts(counts, request);
+  const auto r = std::min(counts.r, counts.w);
+  request.r = r > 1 && !counts.sloppy && removes_or_overwrites(command) ? r : 0;
 }
 
 }  // namespace
@@ -56,6 +88,56 @@ const dynamo::Result* CoreRequests::write_here(PartitionId partition, const Comm
   return core_->write_here(here_, now);
 }
 
+const dynamo::Result* CoreRequests::query_here(PartitionId partition, const Command& command,
+                                               const Counts& counts, Now now) {
+  const auto key = only_key_of(command);
+  if (!key) {
+    return nullptr;
+  }
+  set_read(command, *key, counts, true);
+  read_.ticket = 0;
+  read_.partition = partition;
+  return core_->query_here(read_, now);
+}
+
+const dynamo::Result* CoreRequests::merge_here(PartitionId partition, const Command& command,
+                                               const Counts& counts, Now now) {
+  if (stopping_ || command.op == Op::kMSet || (command.op == Op::kDel && command.args.size() > 1)) {
+    return nullptr;
+  }
+  set_merge_request(command, command.args[0], {}, counts, merge_);
+  merge_.partition = partition;
+  return core_->write_here(merge_, now);
+}
+
+void CoreRequests::set_read(const Command& command, ByteView key, const Counts& counts,
+                            bool merges) {
+  read_.key = key;
+  read_.r = counts.r;
+  read_.share = counts.share;
+  read_.since.reset();
+  read_.after = {};
+  read_.command.clear();
+  if (counts.since != nullptr) {
+    read_.since = counts.since->seen;
+  }
+  if (merges) {
+    read_.after = counts.since != nullptr ? counts.since->stamp : HybridTime();
+    encode_for_key(command, key, {}, read_.command);
+  }
+}
+
+void CoreRequests::start_write(dynamo::WriteRequest&& request, Now now) {
+  if (!stopping_) {
+    return core_->write(std::move(request), now);
+  }
+  auto& refused = refused_.emplace_back();
+  refused.ticket = request.ticket;
+  refused.ended = dynamo::Ended::kRefused;
+  refused.code = ErrorCode::kNoQuorum;
+  refused.why = "this node is shutting down; nothing was done";
+}
+
 std::uint64_t CoreRequests::begin(ConnId conn, const Keyspace& keyspace, const Command& command,
                                   const Counts& counts, const std::optional<dynamo::Context>& seen,
                                   Now now, const std::function<Counts(std::size_t)>& counts_of) {
@@ -63,6 +145,7 @@ std::uint64_t CoreRequests::begin(ConnId conn, const Keyspace& keyspace, const C
   auto& request = requests_.at(id);
   request.conn = conn;
   request.write = is_write(command.op);
+  const bool merges = keyspace.conflict == Conflict::kMerge;
   const bool pairs = command.op == Op::kMSet;
   const bool many =
       pairs || command.op == Op::kDel || command.op == Op::kMGet || command.op == Op::kExists;
@@ -71,7 +154,8 @@ std::uint64_t CoreRequests::begin(ConnId conn, const Keyspace& keyspace, const C
   request.from_end.resize(keys > 1 && !request.write ? keys : 0);
   boost::unordered_flat_map<ByteView, std::size_t> named;
   for (std::size_t i = keys; i-- > 0;) {
-    const auto key = command.args[pairs ? 2 * i : i];
+    const auto key =
+        command.op == Op::kAsk ? *only_key_of(command) : command.args[pairs ? 2 * i : i];
     if (keys > 1) {
       const auto [known, is_new] = named.try_emplace(key, named.size());
       if (!request.write) {
@@ -90,15 +174,9 @@ std::uint64_t CoreRequests::begin(ConnId conn, const Keyspace& keyspace, const C
     request.remote = request.remote || !core_->coordinates(partition);
     const auto own = counts_of ? counts_of(i) : counts;
     if (!request.write) {
+      set_read(command, key, own, merges);
       read_.ticket = ticket;
       read_.partition = partition;
-      read_.key = key;
-      read_.r = own.r;
-      read_.share = own.share;
-      read_.since.reset();
-      if (own.since != nullptr) {
-        read_.since = own.since->seen;
-      }
       core_->read(read_, now);
       continue;
     }
@@ -109,20 +187,16 @@ std::uint64_t CoreRequests::begin(ConnId conn, const Keyspace& keyspace, const C
                        : pairs                ? command.args[2 * i + 1]
                                               : ByteView();
     dynamo::WriteRequest one;
-    set_request(command, key, value, own, one);
+    if (merges) {
+      set_merge_request(command, key, value, own, one);
+      request.remote = request.remote || one.r > 1 || one.since;
+    } else {
+      set_request(command, key, value, own, one);
+    }
     one.ticket = ticket;
     one.partition = partition;
     one.seen = seen;
-    if (stopping_) {
-      dynamo::Result refused;
-      refused.ticket = ticket;
-      refused.ended = dynamo::Ended::kRefused;
-      refused.code = ErrorCode::kNoQuorum;
-      refused.why = "this node is shutting down; nothing was done";
-      refused_.push_back(std::move(refused));
-      continue;
-    }
-    core_->write(std::move(one), now);
+    start_write(std::move(one), now);
   }
   return id;
 }
@@ -140,6 +214,7 @@ void CoreRequests::charge(std::uint64_t id, ClientAccount& account) {
   auto& request = requests_.at(id);
   std::size_t bytes = 0;
   for (const auto& result : request.results) {
+    bytes += result.reply.size();
     for (const auto& sibling : result.row.siblings) {
       bytes += sibling.value.size();
     }
@@ -202,7 +277,8 @@ void CoreRequests::fail_all() {
 
 void CoreRequests::collect(std::vector<dynamo::Result>& results,
                            std::vector<std::pair<ConnId, std::uint64_t>>& done) {
-  for (Bytes* scratch : {&here_.key, &here_.value, &read_.key}) {
+  for (Bytes* scratch :
+       {&here_.key, &here_.value, &merge_.key, &merge_.value, &read_.key, &read_.command}) {
     if (scratch->capacity() > kScratchBytes) {
       Bytes().swap(*scratch);
     }

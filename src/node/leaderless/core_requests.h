@@ -38,7 +38,8 @@ class CoreRequests {
   struct Progress {
     ConnId conn;
     bool write = false;
-    bool remote = false;   // some key's coordinator is another node
+    // A later request could overtake it: another node coordinates a key, or a write reads first.
+    bool remote = false;
     std::size_t open = 0;  // tickets
     // Once all are there: of each key; of one that is named twice, once.
     boost::container::small_vector<dynamo::Result, 1> results;
@@ -72,6 +73,11 @@ class CoreRequests {
   const dynamo::Result* write_here(PartitionId partition, const Command& command,
                                    const Counts& counts, const std::optional<dynamo::Context>& seen,
                                    Now now);
+  // The same with conflict=merge.
+  const dynamo::Result* query_here(PartitionId partition, const Command& command,
+                                   const Counts& counts, Now now);
+  const dynamo::Result* merge_here(PartitionId partition, const Command& command,
+                                   const Counts& counts, Now now);
 
   // Returns the request's id, which is valid until forget(). If there is a `counts_of`, it takes
   // the position of a key and replaces `counts`.
@@ -92,6 +98,9 @@ class CoreRequests {
   void refuse_writes() { stopping_ = true; }
 
  private:
+  // Fills in `read_`, but for the ticket and the partition.
+  void set_read(const Command& command, ByteView key, const Counts& counts, bool merges);
+  void start_write(dynamo::WriteRequest&& request, Now now);
   void take_result(dynamo::Result&& result, std::vector<std::pair<ConnId, std::uint64_t>>& done);
 
   const std::unique_ptr<dynamo::Core>& core_;
@@ -106,6 +115,7 @@ class CoreRequests {
   boost::unordered_flat_map<std::uint64_t, Part> parts_;  // by ticket
 
   dynamo::WriteRequest here_;            // scratch: what write_here() asks for
+  dynamo::WriteRequest merge_;           // ... and merge_here()
   dynamo::ReadRequest read_;             // scratch: what begin() asks for
   std::vector<dynamo::Result> refused_;  // not by the core
   bool stopping_ = false;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "dynamo/merge/patch.h"
 
 namespace kvorum::node {
 namespace {
@@ -79,14 +80,24 @@ Result<void> Journal::open(const store::Store& store, PartitionId partition, Gen
   log.last = extent->last;
   log.generation = generation;
   dynamo::RowList rows;
+  std::set<Bytes, std::less<>> patched;
   const auto noted = visit_log(store, partition, [&](const Entry& entry) {
     const bool whole = read_entry(entry, rows);
     if (whole && entry.term.value() == generation.value()) {
       note(log, rows);
+      for (const auto& [key, row] : rows) {
+        if (dynamo::is_patch(row)) {
+          patched.emplace(key);
+        }
+      }
     }
     return whole;
   });
-  return noted ? visit_rows(store, partition, generation, visit) : noted;
+  // A patch needs the key's values, so they must not be left on the disk.
+  const auto load = [&](ByteView key, ByteView row, bool on_disk) {
+    return visit(key, row, on_disk && !patched.contains(key));
+  };
+  return noted ? visit_rows(store, partition, generation, load) : noted;
 }
 
 void Journal::note(Log& log, const dynamo::RowList& rows) {
@@ -141,9 +152,10 @@ void Journal::go_on(Log& log, PartitionId partition, dynamo::Table& table,
     }
     log.gone.pop_front();
   }
+  Bytes scratch;
   const bool done =
       log.to_erase == 0 && table.take_unput(log.next, slice, [&](const dynamo::Table::Item& item) {
-        changes.put(item.key, item.row);
+        changes.put(item.key, item.row(scratch));
         put_.emplace_back(partition, dynamo::KeyPrint{item.hash, item.print});
       });
   batch.operations.push_back(store::ChangeRows{partition, log.generation, std::move(changes)});

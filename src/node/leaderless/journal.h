@@ -25,7 +25,8 @@ namespace kvorum::node {
 
 // Visits what a store holds of a partition, in this order: its rows, then what its log says of
 // them, which is newer; an empty row is gone. Stops when `visit` is false: kCorrupt. `on_disk`: as
-// a row of its own, not only by the log.
+// a row of its own, not only by the log. With conflict=merge, the log also has patches
+// (dynamo/merge/patch.h).
 using RowVisit = std::function<bool(ByteView key, ByteView row, bool on_disk)>;
 Result<void> visit_rows(const store::Store& store, PartitionId partition, Generation generation,
                         const RowVisit& visit);
@@ -35,7 +36,8 @@ class Journal {
   // `least`: no log is cut before it holds so many bytes.
   explicit Journal(std::size_t least) : least_(least) {}
 
-  // What the disk holds of it is visited, before the first write.
+  // What the disk holds of it is visited, before the first write. A key with a patch in the log
+  // does not count as `on_disk`.
   Result<void> open(const store::Store& store, PartitionId partition, Generation generation,
                     const RowVisit& visit);
   // `table`: the partition's, as it stands; null: not here.

@@ -26,6 +26,7 @@ dynamo::Options core_options(const Options& from, ReplicaId self, ClientId life)
   options.sync_interval = from.sync_interval;
   options.sync_idle_interval = from.sync_idle_interval;
   options.hint_life = from.hint_life;
+  options.large_record_bytes = from.large_record_bytes;
   return options;
 }
 
@@ -45,6 +46,7 @@ Leaderless::Leaderless(const Options& options, const Membership& membership, Cli
 void Leaderless::create_core(ClientId life, bool is_new_incarnation, Now now) {
   auto options = core_options(options_, record_.self, life);
   options.is_new_incarnation = is_new_incarnation;
+  options.interpreter = &interpreter_;
   core_ = std::make_unique<dynamo::Core>(options, record_.bounds, now);
   core_->set_clock_source(dynamo::ClockSource::kOwn, now);
 }

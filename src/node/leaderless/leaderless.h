@@ -25,6 +25,7 @@
 #include "node/disk.h"
 #include "node/leaderless/core_requests.h"
 #include "node/leaderless/journal.h"
+#include "node/leaderless/merge_interpreter.h"
 #include "node/leaderless/replica_record.h"
 #include "node/options.h"
 #include "node/resources/memory_budget.h"
@@ -34,7 +35,7 @@ namespace kvorum::node {
 
 struct Output;
 
-// Whether a leaderless keyspace serves the command. If not, why: kRefused.
+// Whether a leaderless keyspace without conflict=merge serves the command. If not, why: kRefused.
 Result<void> check_leaderless(const Command& command);
 
 // Whether any keyspace has one.
@@ -142,6 +143,7 @@ class Leaderless final : public MemoryUser {
   const Options& options_;
   const Membership& membership_;
   ReplicaRecord record_;
+  MergeInterpreter interpreter_{options_.kv};
   std::unique_ptr<dynamo::Core> core_;
   dynamo::Output turn_;
   KeyspaceTable table_;

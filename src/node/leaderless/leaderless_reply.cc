@@ -8,6 +8,7 @@
 #include "kv/storage/value.h"
 #include "model/calls.h"
 #include "node/leaderless/leaderless.h"
+#include "node/leaderless/merge_commands.h"
 
 namespace kvorum::node {
 namespace {
@@ -45,6 +46,13 @@ void reply_row(const Command& command, const dynamo::Row* row, WallMs now, Reply
     default:
       CHECK(false, "op {} reads no single row", static_cast<int>(command.op));
   }
+}
+
+tl::unexpected<Error> refuse_unserved(const Command& command) {
+  return fail(ErrorCode::kRefused,
+              "this keyspace is leaderless, for GET, SET and DEL: for this command, SELECT an "
+              "ordered one{} (KV.KEYSPACE LIST shows them)",
+              merge_action_of(command) == MergeAction::kNone ? "" : ", or one with conflict=merge");
 }
 
 }  // namespace
@@ -117,9 +125,7 @@ Result<void> check_leaderless(const Command& command) {
       if (is_script(command)) {
         return fail(ErrorCode::kRefused, kNoScripts);
       }
-      return fail(ErrorCode::kRefused,
-                  "this keyspace is leaderless, for GET, SET and DEL: for this command, SELECT an "
-                  "ordered one (KV.KEYSPACE LIST shows them)");
+      return refuse_unserved(command);
   }
 }
 

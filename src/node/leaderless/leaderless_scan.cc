@@ -9,6 +9,8 @@
 #include "model/partitions.h"
 #include "model/receipt.h"
 #include "node/leaderless/leaderless_reply.h"
+#include "node/leaderless/merge_replies.h"
+#include "node/leaderless/merge_values.h"
 
 namespace kvorum::node {
 namespace {
@@ -16,15 +18,16 @@ namespace {
 constexpr int kHashBits = 48;  // of a cursor
 constexpr std::uint64_t kEnd = std::uint64_t{1} << kHashBits;
 
-bool is_live(const dynamo::Row& row, WallMs now) {
-  return std::any_of(row.siblings.begin(), row.siblings.end(),
-                     [now](const dynamo::Sibling& sibling) { return !sibling.gone(now); });
+// Whether the key exists, and has the type that a SCAN asks for.
+bool is_listed(const dynamo::Row& row, bool merges, const Command& command, WallMs now) {
+  return std::any_of(row.siblings.begin(), row.siblings.end(), [&](const dynamo::Sibling& sibling) {
+    const auto type = merges ? kv_type_of(dynamo::type_of(sibling)) : kv::Type::kString;
+    return !sibling.gone(now) && (command.op != Op::kScan || command.flags == 0 ||
+                                  command.flags == static_cast<unsigned>(type) + 1);
+  });
 }
 
 kv::Glob pattern_of(const Command& command) {
-  if (command.op == Op::kScan && command.flags > 1) {
-    return kv::Glob("[]");  // of another type than string: there are none
-  }
   return kv::Glob(command.args.empty() ? ByteView("*") : command.args[0]);
 }
 
@@ -40,8 +43,8 @@ struct Found {
 
 // The rows of one range of the table's last level. Whole ranges, so that no key is told twice or
 // left out whatever comes and goes meanwhile.
-void look_at(const dynamo::Table& table, std::uint64_t range, const Command& command, WallMs now,
-             Found& found) {
+void look_at(const dynamo::Table& table, bool merges, std::uint64_t range, const Command& command,
+             WallMs now, Found& found) {
   const auto pattern = pattern_of(command);
   kv::ReplyRecorder reply(found.rows);
   table.each({dynamo::Table::kDepth, static_cast<std::uint32_t>(range)},
@@ -55,11 +58,15 @@ void look_at(const dynamo::Table& table, std::uint64_t range, const Command& com
                  }
                  reply.array(2);
                  reply.bulk(key);
+                 if (merges && !row.cold()) {
+                   found.bytes += reply_merge_record(table, key, false, reply);
+                   return true;
+                 }
                  reply_siblings(row, reply);
                  for (const auto& sibling : row.siblings) {
                    found.bytes += sibling.value.size();
                  }
-               } else if (is_live(row, now) && pattern.matches(key)) {
+               } else if (is_listed(row, merges, command, now) && pattern.matches(key)) {
                  ++found.count;
                  reply.bulk(key);
                }
@@ -86,7 +93,7 @@ Found scan(const dynamo::Core& core, const Keyspace& keyspace, const Command& co
       break;
     }
     for (; range < kRanges && found.seen < wanted && found.bytes < kBytes; ++range) {
-      look_at(*table, range, command, now, found);
+      look_at(*table, keyspace.conflict == Conflict::kMerge, range, command, now, found);
     }
     if (range >= kRanges) {
       ordinal = alone ? keyspace.partitions : ordinal + 1;

@@ -10,6 +10,7 @@
 #include "model/provided_level.h"
 #include "node/commands/arguments.h"
 #include "node/leaderless/leaderless_reply.h"
+#include "node/leaderless/merge_replies.h"
 
 namespace kvorum::node {
 namespace {
@@ -109,6 +110,7 @@ void LeaderlessOperation::reply(Session& session) {
   const auto* keyspace = deps_.keyspaces.of(session);
   const auto& request = deps_.leaderless.requests().request(id_);
   const auto now = deps_.tokens.time_of(session, terms_);
+  const auto limit = deps_.runtime.options().kv.command_memory_bytes;
   auto& reply = deps_.sessions.reply(session);
   if (terms_.with_receipt) {
     reply.array(2);
@@ -123,7 +125,15 @@ void LeaderlessOperation::reply(Session& session) {
     for (const auto& result : request.results) {
       remember_write(session, request.partitions.empty() ? terms_.partition : *target++, result);
     }
-    reply_written(command, request.results, reply);
+    terms_.merges ? reply_merged(command, request, limit, reply)
+                  : reply_written(command, request.results, reply);
+  } else if (terms_.merges) {
+    reply_merged(command, request, limit, reply);
+    if (auto* const lookups = deps_.runtime.options().kv.lookups) {
+      for (const auto& result : request.results) {
+        lookups->count(result.existed);
+      }
+    }
   } else {
     boost::container::small_vector<const dynamo::Row*, 4> rows;
     std::size_t bytes = 0;
@@ -135,7 +145,6 @@ void LeaderlessOperation::reply(Session& session) {
     if (rows.empty()) {
       rows.push_back(&request.results.front().row);
     }
-    const auto limit = deps_.runtime.options().kv.command_memory_bytes;
     bytes > limit ? reply.error(kv::over_memory_limit(limit))
                   : reply_rows(command, rows, now, reply);
     if (auto* const lookups = deps_.runtime.options().kv.lookups) {
@@ -166,8 +175,14 @@ Counts LeaderlessOperation::counts(const Session& session, const Terms& terms) {
 
 bool LeaderlessOperation::read_at_once(Session& session, const Command& command) {
   // A placement that came after the level was resolved may have more replicas.
-  if (terms_.met.r != 1 || command.args.size() != 1 ||
+  if (terms_.met.r != 1 ||
       (deps_.keyspaces.of(session)->n > 1 && share_of(terms_.asked) != Share::kCount)) {
+    return false;
+  }
+  if (terms_.merges) {
+    return query_at_once(session, command);
+  }
+  if (command.args.size() != 1) {
     return false;
   }
   const bool values = command.op == Op::kGet || command.op == Op::kMGet ||
@@ -203,12 +218,38 @@ bool LeaderlessOperation::read_at_once(Session& session, const Command& command)
   return true;
 }
 
+bool LeaderlessOperation::query_at_once(Session& session, const Command& command) {
+  const auto* result = deps_.leaderless.requests().query_here(terms_.partition, command,
+                                                              counts(session), deps_.clock.now());
+  if (result == nullptr || result->ended != dynamo::Ended::kDone) {
+    return false;
+  }
+  auto& reply = deps_.sessions.reply(session);
+  if (terms_.with_receipt) {
+    reply.array(2);
+  }
+  fill_receipt(session, {result, 1}, false);
+  session.receipt.path = Path::kLocal;
+  session.receipt.replicas = 1;
+  session.receipt.coordinator = deps_.runtime.self();
+  hit = result->existed;
+  reply_merged(command, *result, reply);
+  if (terms_.with_receipt) {
+    deps_.tokens.reply_receipt(session, reply);
+  }
+  return true;
+}
+
 bool LeaderlessOperation::write_at_once(Session& session, const Command& command) {
   const auto wanted = counts(session);
-  const auto* result = wanted.w != 1
-                           ? nullptr
-                           : deps_.leaderless.requests().write_here(
-                                 terms_.partition, command, wanted, seen_, deps_.clock.now());
+  if (wanted.w != 1) {
+    return false;
+  }
+  auto& requests = deps_.leaderless.requests();
+  const auto now = deps_.clock.now();
+  const auto* result = terms_.merges
+                           ? requests.merge_here(terms_.partition, command, wanted, now)
+                           : requests.write_here(terms_.partition, command, wanted, seen_, now);
   if (result == nullptr) {
     return false;
   }
@@ -218,7 +259,8 @@ bool LeaderlessOperation::write_at_once(Session& session, const Command& command
   }
   fill_receipt(session, {result, 1}, all_sync(*deps_.keyspaces.of(session)));
   remember_write(session, terms_.partition, *result);
-  reply_written(command, {result, 1}, reply);
+  terms_.merges ? reply_merged(command, *result, reply)
+                : reply_written(command, {result, 1}, reply);
   if (terms_.with_receipt) {
     deps_.tokens.reply_receipt(session, reply);
   }
@@ -250,6 +292,9 @@ void LeaderlessOperation::fill_receipt(Session& session, std::span<const dynamo:
                                          one.asked.end());
     if (one.ended == dynamo::Ended::kDone && writes()) {
       session.leaderless.token.note(one.row, now);
+      if (terms_.merges) {  // the reply shows what the write has seen
+        deps_.tokens.on_read(session, terms_, one.row, now);
+      }
       receipt.durable = receipt.durable && one.synced;  // it may have begun before an ALTER
     } else if (one.ended == dynamo::Ended::kDone) {
       deps_.tokens.on_read(session, terms_, one.row, now);

@@ -79,6 +79,7 @@ class LeaderlessOperation final : public DataRequest {
   void raise_to_current_policies(const Session& session, const Command& command);
   // Succeeds if the read needs neither another replica nor the disk.
   bool read_at_once(Session& session, const Command& command);
+  bool query_at_once(Session& session, const Command& command);  // ... with conflict=merge
   bool write_at_once(Session& session, const Command& command);
   void fill_receipt(Session& session, std::span<const dynamo::Result> results, bool fsynced);
 

@@ -28,7 +28,8 @@ class SessionTokens {
 
   // The time by which the session's reads judge expiry.
   WallMs time_of(const Session& session, const Terms& terms) const;
-  // Adds a read to the token; in a causal keyspace also all that its writers had seen.
+  // Adds a read to the token; in a causal keyspace also all that its writers had seen. A
+  // mergeable record depends on all of its writes, so its whole context is added.
   void on_read(Session& session, const Terms& terms, const dynamo::Row& row, WallMs now) const;
 
   std::string format(const Session& session) const;

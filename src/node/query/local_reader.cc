@@ -4,6 +4,7 @@
 
 #include "kv/machine.h"
 #include "node/leaderless/leaderless_reply.h"
+#include "node/leaderless/merge_replies.h"
 
 namespace kvorum::node {
 
@@ -67,7 +68,12 @@ void LocalReader::read(const Keyspace& keyspace, const std::vector<PartitionId>&
   if (command.op != Op::kSearch) {
     return read_rows(core, keyspace, command, clock_.now().wall, reply);
   }
-  const auto* row = core.table(partitions.front())->find(command.args[0]);
+  const auto& table = *core.table(partitions.front());
+  const auto* row = table.find(command.args[0]);
+  if (row != nullptr && keyspace.conflict == Conflict::kMerge) {
+    reply_merge_record(table, command.args[0], command.number != 0, reply);
+    return;
+  }
   return row == nullptr ? reply.array(0) : reply_siblings(*row, reply, command.number != 0);
 }
 

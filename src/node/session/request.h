@@ -203,6 +203,7 @@ struct Terms {
   bool in_session = false;    // leaderless: it answers no less than its session has seen
   bool causal = false;        // ... and its keyspace is
   bool catches_up = false;    // ... and a write is done where its node has all that
+  bool merges = false;        // its keyspace has conflict=merge
 };
 
 class DataRequest : public Request {

@@ -47,7 +47,7 @@ struct Session {
     std::vector<NodeId> waited_for;  // other nodes that the last `session` read asked
     dynamo::Token token;             // what the session has seen
     std::size_t open_reads = 0;      // started and not done
-    std::size_t open_remote = 0;     // the same, coordinated by another node
+    std::size_t open_remote = 0;     // the same, if a later request could overtake them
   };
   // What CLIENT sets and reports, besides the name.
   struct Client {

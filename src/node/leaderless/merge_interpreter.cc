@@ -1,0 +1,141 @@
+#include "node/leaderless/merge_interpreter.h"
+
+#include <algorithm>
+#include <memory>
+
+#include "base/fiber.h"
+#include "kv/commands/execute.h"
+#include "kv/kept_reply.h"
+#include "kv/storage/value.h"
+#include "model/calls.h"
+#include "node/leaderless/merge_values.h"
+
+namespace kvorum::node {
+namespace {
+
+// A reply may have to travel to another node, in one frame.
+constexpr std::uint32_t kMaxMergeReplyKb = 512 << 10;
+
+bool is_call_of(const Command& command, Call call) {
+  return cmd::is_call(command.op) && static_cast<Call>(command.number) == call;
+}
+
+// Counts the metadata too, which is most of a small element.
+std::int64_t memory_usage_of(ByteView key, const dynamo::MergeRecord& record) {
+  return static_cast<std::int64_t>(kv::Table::kKeyOverhead + key.size() + record.bytes() +
+                                   record.context().seen().size() * sizeof(dynamo::Context::Seen));
+}
+
+}  // namespace
+
+MergeInterpreter::MergeInterpreter(const kv::Options& options)
+    : options_(options), scripts_(PartitionId(), kv::Options()), scratch_(options.chunk_bytes) {}
+
+MergeAction MergeInterpreter::decode_command(const Call& call) {
+  Reader reader(call.command);
+  if (!decode(reader, command_) || !reader.done() || !kv::well_formed(command_)) {
+    return MergeAction::kNone;
+  }
+  const auto op = command_.op;
+  const bool has_several_keys = op == Op::kMSet || op == Op::kMGet ||
+                                ((op == Op::kDel || op == Op::kExists) && command_.args.size() > 1);
+  return has_several_keys ? MergeAction::kNone : merge_action_of(command_);
+}
+
+void MergeInterpreter::prepare_command() {
+  const auto key = command_.op == Op::kAsk ? *only_key_of(command_) : command_.args[0];
+  *std::ranges::find(command_.args, key.data(), [](ByteView arg) { return arg.data(); }) =
+      MergeTable::kKey;
+  // Its sender may not have learned the cluster version yet.
+  if (command_.op == Op::kCall) {
+    command_.flags |= kMayBeLarge;
+  }
+  mark_version6(command_);
+  if (command_.memory_limit_kb == 0) {
+    limit_memory(command_, options_.command_memory_bytes);
+  }
+  command_.memory_limit_kb = std::min(command_.memory_limit_kb, kMaxMergeReplyKb);
+  mark_version7(command_);
+}
+
+kv::Table& MergeInterpreter::load(const Call& call) {
+  const auto& record = call.record;
+  names_.clear();
+  if (!record.exists(call.now)) {
+    scratch_.clear();
+    return scratch_.table();
+  }
+  const auto wanted = merge_type_for(command_);
+  const bool uses_value =
+      (wanted == dynamo::ValueType::kNone || wanted == record.type()) &&
+      kv::needs_values(command_) && command_.op != Op::kExpire && command_.op != Op::kPersist &&
+      !is_call_of(command_, kvorum::Call::restore) && !is_call_of(command_, kvorum::Call::memory);
+  if (!uses_value || add_named_elements(command_, names_)) {
+    scratch_.load_named(record, {names_.data(), names_.size()});
+    return scratch_.table();
+  }
+  auto& view = record.view();
+  // A view has a fixed cost of several kilobytes.
+  const bool deserves_view = call.is_large && record.bytes() > scratch_.table().page_bytes();
+  if (!deserves_view) {
+    view.reset();
+  }
+  if (!deserves_view || is_write(command_.op)) {
+    scratch_.load_all(record);
+    return scratch_.table();
+  }
+  if (view == nullptr) {
+    view = std::make_unique<MergeTable>(options_.chunk_bytes);
+  }
+  auto& table = static_cast<MergeTable&>(*view);
+  table.refresh(record);
+  return table.table();
+}
+
+Result<void> MergeInterpreter::read(const Call& call, Bytes& reply) {
+  if (decode_command(call) != MergeAction::kRead) {
+    return fail(ErrorCode::kRefused, "the replica does not support that command");
+  }
+  const Fiber::NoYield no_yield;  // the core must not be suspended
+  kv::ReplyRecorder recorder(reply);
+  if (call.record.exists(call.now) && read_directly(call, recorder)) {
+    return {};
+  }
+  run_read(call, recorder);
+  if (is_call_of(command_, kvorum::Call::memory) && call.record.exists(call.now) &&
+      !kv::is_recorded_error(reply)) {
+    reply.clear();
+    recorder.integer(memory_usage_of(call.key, call.record));
+  }
+  return {};
+}
+
+// Serves what would otherwise copy a whole value to return only its size, or a part of it.
+bool MergeInterpreter::read_directly(const Call& call, ReplyWriter& reply) const {
+  const auto& record = call.record;
+  const auto op = command_.op;
+  if (record.type() == dynamo::ValueType::kString &&
+      (op == Op::kGet || op == Op::kStrLen || op == Op::kGetRange)) {
+    Bytes storage;
+    const auto text = text_of(record.find({}).value_or(dynamo::ElementValue()), storage);
+    op == Op::kStrLen ? reply.integer(std::ssize(text))
+                      : reply.bulk(op == Op::kGet ? text : kv::range_of(text, command_));
+    return true;
+  }
+  const bool counts = is_call_of(command_, kvorum::Call::hlen) ||
+                      is_call_of(command_, kvorum::Call::scard) ||
+                      is_call_of(command_, kvorum::Call::zcard);
+  if (counts && merge_type_for(command_) == record.type()) {
+    reply.integer(static_cast<std::int64_t>(record.size()));
+    return true;
+  }
+  return false;
+}
+
+void MergeInterpreter::run_read(const Call& call, ReplyWriter& reply) {
+  prepare_command();
+  kv::read(command_, {load(call), call.now, reply, scripts_});
+  scratch_.trim();
+}
+
+}  // namespace kvorum::node

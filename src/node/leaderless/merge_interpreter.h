@@ -1,0 +1,60 @@
+// Runs Redis commands on the records of keyspaces with conflict=merge.
+//
+// The handlers of kv/commands produce the replies and errors. A write runs on a table that has only
+// the elements that it names, and its Edit is derived from what the handler leaves there.
+#pragma once
+
+#include <cstddef>
+
+#include "dynamo/merge/interpreter.h"
+#include "kv/machine.h"
+#include "kv/scripts.h"
+#include "model/command.h"
+#include "node/leaderless/merge_commands.h"
+#include "node/leaderless/merge_table.h"
+
+namespace kvorum::node {
+
+class MergeInterpreter final : public dynamo::Interpreter {
+ public:
+  // A write may not grow a record beyond these; a merge may. Even if each of nine replicas fills a
+  // record by itself, the result fits into a peer frame and into a backup's answer.
+  static constexpr std::size_t kMaxElements = 250'000;
+  static constexpr std::size_t kMaxBytes = std::size_t{64} << 20;
+
+  // The options outlive it.
+  explicit MergeInterpreter(const kv::Options& options);
+
+  // A command has one key: MSET, MGET, DEL and EXISTS come key by key, the first two as SET and
+  // GET. A read's own errors, such as a wrong type, are part of its reply.
+  Result<void> write(const Call& call, dynamo::Edit& edit, Bytes& reply) override;
+  Result<void> read(const Call& call, Bytes& reply) override;
+
+ private:
+  // Decodes into `command_`. kNone: it is malformed, or not for this interpreter.
+  MergeAction decode_command(const Call& call);
+  // Readies `command_` for a handler.
+  void prepare_command();
+  // Returns a table with as much of the record as `command_` needs.
+  kv::Table& load(const Call& call);
+  bool read_directly(const Call& call, ReplyWriter& reply) const;
+  void run_read(const Call& call, ReplyWriter& reply);
+
+  // merge_writes.cc
+  Result<void> derive(MergeAction action, const Call& call, dynamo::Edit& edit, Bytes& reply);
+  Result<void> run_write(const Call& call, Bytes& reply);
+  Result<void> remove_range(const Call& call, dynamo::Edit& edit, Bytes& reply);
+  // These derive the Edit from the table after the handler.
+  void derive_expiry(dynamo::Edit& edit);
+  void derive_increment(const Call& call, dynamo::Edit& edit);
+  void derive_puts(dynamo::Edit& edit);
+  Result<void> derive_restored(dynamo::Edit& edit);
+
+  const kv::Options& options_;
+  kv::Scripts scripts_;  // the handlers need one; it stays empty
+  MergeTable scratch_;
+  Command command_;  // borrows from the current call
+  ElementNames names_;
+};
+
+}  // namespace kvorum::node

@@ -1,0 +1,292 @@
+// MergeInterpreter: what a write does to a record.
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "base/fiber.h"
+#include "kv/commands/execute.h"
+#include "kv/kept_reply.h"
+#include "kv/number.h"
+#include "kv/storage/string_value.h"
+#include "model/calls.h"
+#include "node/leaderless/merge_interpreter.h"
+#include "node/leaderless/merge_values.h"
+
+namespace kvorum::node {
+namespace {
+
+using EditAction = dynamo::Edit::Step::Action;
+using MergeCall = dynamo::Interpreter::Call;
+
+constexpr std::size_t kNewElementBytes = 48;  // of metadata, at most
+
+// Turns the members that a range read returns into removals.
+class RangeRemovals final : public ReplyWriter {
+ public:
+  explicit RangeRemovals(dynamo::Edit& edit) : edit_(edit) {}
+
+  void bulk(ByteView name) override { edit_.steps.push_back({EditAction::kRemove, Bytes(name)}); }
+  void status(ByteView) override {}
+  void integer(std::int64_t) override {}
+  void nil() override {}
+  void array(std::size_t count) override { edit_.steps.reserve(count); }
+  void map(std::size_t) override {}
+
+  std::optional<Error> failure;
+
+ private:
+  void put_error(const Error& error) override { failure = error; }
+
+  dynamo::Edit& edit_;
+};
+
+void set_expiry(std::optional<WallMs> deadline, dynamo::Edit& edit) {
+  edit.expiry = deadline ? dynamo::Edit::Expiry::kSet : dynamo::Edit::Expiry::kPersist;
+  edit.deadline = deadline.value_or(WallMs());
+}
+
+Result<void> set_string(const Command& command, const MergeCall& call, dynamo::Edit& edit) {
+  std::optional<WallMs> deadline;
+  if (command.has(kRelativeTtl) || command.has(kAbsoluteTtl)) {
+    const auto start = command.has(kRelativeTtl) ? call.now.value() : 0;
+    std::int64_t ms = 0;
+    if (command.number <= 0 || __builtin_add_overflow(start, command.number, &ms)) {
+      return fail(ErrorCode::kGeneric, "invalid expire time in 'set' command");
+    }
+    deadline = WallMs(ms);
+  }
+  const bool keeps_ttl = command.has(kKeepTtl);
+  const bool exists = call.record.exists(call.now);
+  edit.clears = !keeps_ttl || (exists && call.record.type() != dynamo::ValueType::kString);
+  if (deadline && *deadline <= call.now) {
+    return {};
+  }
+  edit.type = dynamo::ValueType::kString;
+  edit.steps.emplace_back().value = command.args[1];
+  edit.tag = tag_of(command);
+  if (!keeps_ttl) {
+    set_expiry(deadline, edit);
+  } else if (edit.clears && call.record.deadline()) {
+    set_expiry(call.record.deadline(), edit);
+  }
+  return {};
+}
+
+// INCRBY of a 64-bit integer. Empty: the handler must run.
+std::optional<std::int64_t> incremented(const MergeCall& call, std::int64_t delta) {
+  if (!call.record.exists(call.now)) {
+    return delta;
+  }
+  const auto old =
+      call.record.type() == dynamo::ValueType::kString ? call.record.find({}) : std::nullopt;
+  if (!old) {
+    return std::nullopt;
+  }
+  const auto base = old->base ? kv::parse_integer(*old->base) : 0;
+  const auto sum = old->sum ? old->sum->to_integer() : 0;
+  std::int64_t total = 0;
+  const bool fits = base && sum && !__builtin_add_overflow(*base, *sum, &total) &&
+                    !__builtin_add_overflow(total, delta, &total);
+  return fits ? std::optional(total) : std::nullopt;
+}
+
+tl::unexpected<Error> too_many_record_bytes() {
+  return fail(ErrorCode::kTooLong,
+              "with conflict=merge, a key may hold at most {} bytes; nothing was done",
+              MergeInterpreter::kMaxBytes);
+}
+
+// A merge may have taken the record beyond a limit. Then it may still change, but not grow.
+Result<void> check_growth(const MergeCall& call, const dynamo::Edit& edit) {
+  const bool keeps = !edit.clears && call.record.exists(call.now);
+  const auto elements_before = keeps ? call.record.size() : 0;
+  const auto bytes_before = keeps ? call.record.bytes() : 0;
+  auto elements = elements_before;
+  auto bytes = bytes_before;
+  for (const auto& step : edit.steps) {
+    if (step.action != EditAction::kRemove) {
+      ++elements;
+      bytes += kNewElementBytes + step.name.size() + step.value.size();
+    }
+  }
+  if (elements <= MergeInterpreter::kMaxElements && bytes <= MergeInterpreter::kMaxBytes) {
+    return {};
+  }
+  for (const auto& step : edit.steps) {
+    const bool adds = step.action != EditAction::kRemove;
+    if (const auto old = keeps && adds ? call.record.find(step.name) : std::nullopt) {
+      --elements;
+      bytes -= kNewElementBytes + step.name.size();
+      bytes -= step.action == EditAction::kPut && old->base ? old->base->size() : 0;
+    }
+  }
+  if (elements > std::max(elements_before, MergeInterpreter::kMaxElements)) {
+    return fail(ErrorCode::kTooLong,
+                "with conflict=merge, a key may hold at most {} elements; nothing was done",
+                MergeInterpreter::kMaxElements);
+  }
+  if (bytes > std::max(bytes_before, MergeInterpreter::kMaxBytes)) {
+    return too_many_record_bytes();
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<void> MergeInterpreter::write(const Call& call, dynamo::Edit& edit, Bytes& reply) {
+  const auto action = decode_command(call);
+  if (action == MergeAction::kNone || action == MergeAction::kRead) {
+    return fail(ErrorCode::kRefused, "the replica does not support that command");
+  }
+  const Fiber::NoYield no_yield;  // the core must not be suspended
+  kv::ReplyRecorder recorder(reply);
+  if (const auto total =
+          command_.op == Op::kIncrBy ? incremented(call, command_.number) : std::nullopt) {
+    edit.type = dynamo::ValueType::kString;
+    auto& step = edit.steps.emplace_back();
+    step.action = EditAction::kAdd;
+    step.amount = dynamo::Amount(command_.number);
+    recorder.integer(*total);
+    return {};
+  }
+  if (action == MergeAction::kDelete) {
+    edit.clears = true;
+    recorder.integer(call.record.exists(call.now) ? 1 : 0);
+    return {};
+  }
+  Result<void> done;
+  if (action == MergeAction::kSet) {
+    done = set_string(command_, call, edit);
+    recorder.status("OK");
+  } else {
+    done = derive(action, call, edit, reply);
+    scratch_.trim();
+  }
+  return done ? check_growth(call, edit) : done;
+}
+
+Result<void> MergeInterpreter::derive(MergeAction action, const Call& call, dynamo::Edit& edit,
+                                      Bytes& reply) {
+  if (action == MergeAction::kRemoveRange) {
+    return remove_range(call, edit, reply);
+  }
+  if (auto ran = run_write(call, reply); !ran) {
+    return ran;
+  }
+  if (action == MergeAction::kRestore) {
+    return derive_restored(edit);
+  }
+  if (action == MergeAction::kExpire) {
+    if (call.record.exists(call.now)) {
+      derive_expiry(edit);
+    }
+    return {};
+  }
+  edit.type = merge_type_for(command_);
+  if (action == MergeAction::kIncrement) {
+    derive_increment(call, edit);
+  } else if (action == MergeAction::kPut) {
+    derive_puts(edit);
+  } else {
+    for (const auto name : names_) {
+      if (call.record.find(name)) {
+        edit.steps.push_back({EditAction::kRemove, Bytes(name)});
+      }
+    }
+  }
+  return {};
+}
+
+Result<void> MergeInterpreter::run_write(const Call& call, Bytes& reply) {
+  prepare_command();
+  kv::ReplyRecorder recorder(reply);
+  const kv::KeyRef key(MergeTable::kKey);
+  kv::write(command_, {load(call), value_limit_of(command_, options_.max_value_bytes), call.now,
+                       Version(), recorder, key, scripts_});
+  if (kv::is_recorded_error(reply)) {
+    return tl::unexpected(kv::recorded_error(reply));
+  }
+  return {};
+}
+
+// The matching read has the same arguments and errors, and leaves the view as it is.
+Result<void> MergeInterpreter::remove_range(const Call& call, dynamo::Edit& edit, Bytes& reply) {
+  using enum kvorum::Call;
+  const auto removal = static_cast<kvorum::Call>(command_.number);
+  command_.op = Op::kAsk;
+  command_.number = static_cast<std::int64_t>(removal == zremrangebyrank    ? zrange
+                                              : removal == zremrangebyscore ? zrangebyscore
+                                                                            : zrangebylex);
+  RangeRemovals removals(edit);
+  run_read(call, removals);
+  if (removals.failure) {
+    return tl::unexpected(std::move(*removals.failure));
+  }
+  edit.type = dynamo::ValueType::kSortedSet;
+  kv::ReplyRecorder(reply).integer(std::ssize(edit.steps));
+  return {};
+}
+
+void MergeInterpreter::derive_expiry(dynamo::Edit& edit) {
+  const auto* const row = scratch_.row();
+  edit.clears = row == nullptr;
+  if (row != nullptr) {
+    set_expiry(scratch_.table().deadline(*row), edit);
+  }
+}
+
+void MergeInterpreter::derive_increment(const Call& call, dynamo::Edit& edit) {
+  derive_puts(edit);
+  auto& step = edit.steps.front();
+  const auto found = call.record.exists(call.now) ? call.record.find(step.name) : std::nullopt;
+  const auto old = found.value_or(dynamo::ElementValue());
+  auto amount = edit.type == dynamo::ValueType::kSortedSet
+                    ? increment_to(Reader(step.value).fixed<double>(), old)
+                    : increment_to(step.value, old);
+  if (!amount) {
+    edit.tag = old.tag;
+    return;
+  }
+  step.action = EditAction::kAdd;
+  step.value.clear();
+  step.amount = std::move(*amount);
+}
+
+// Every element of the table was named by the command, so each is put, changed or not.
+void MergeInterpreter::derive_puts(dynamo::Edit& edit) {
+  const auto& row = *scratch_.row();
+  if (row.type() == kv::Type::kString) {
+    edit.steps.emplace_back().value = kv::StringValue(scratch_.table(), &row).read();
+    return;
+  }
+  const auto elements = scratch_.table().elements(row);
+  edit.steps.reserve(elements.size());
+  for (const auto& element : elements) {
+    auto& step = edit.steps.emplace_back();
+    step.name = element.name;
+    step.value = kv::has_scores(row.type()) ? encode_score(element.score) : Bytes(element.value);
+  }
+}
+
+Result<void> MergeInterpreter::derive_restored(dynamo::Edit& edit) {
+  edit.clears = true;
+  const auto* const row = scratch_.row();
+  if (row == nullptr) {  // it had expired
+    return {};
+  }
+  const auto& table = scratch_.table();
+  edit.type = merge_type_of(row->type());
+  if (edit.type == dynamo::ValueType::kNone || !kv::FieldTtls(table.large(*row)).empty()) {
+    return fail(ErrorCode::kRefused,
+                "lists, streams and the TTLs of fields need an ordered keyspace, and this one is "
+                "leaderless");
+  }
+  if (table.value_bytes(*row) > kMaxBytes) {
+    return too_many_record_bytes();
+  }
+  derive_puts(edit);
+  set_expiry(table.deadline(*row), edit);
+  return {};
+}
+
+}  // namespace kvorum::node
