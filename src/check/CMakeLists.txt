@@ -26,7 +26,7 @@ kvorum_library(check
         isolation/anomaly_test.cc isolation/random_test.cc isolation/test_store.cc queue_test.cc
         session_test.cc test_brute.cc test_history.cc test_random.cc test_weak.cc
         transactions_test.cc witness_test.cc quorum_test.cc isolation/weak_levels_test.cc
-        workload/workload_test.cc
+        workload/merge_test.cc workload/workload_test.cc
   TEST_LIBS rapidcheck)
 kvorum_page(check report/report.html kReportPage)
 

@@ -5,6 +5,7 @@
 #include <iterator>
 
 #include "base/shown_text.h"
+#include "model/keyspace.h"
 
 namespace kvorum::check {
 
@@ -33,6 +34,11 @@ Text Texts::add(std::string_view text) {
 Text Texts::find(std::string_view text) const {
   const auto found = index_.find(text);
   return found == index_.end() ? kAbsent : found->second;
+}
+
+bool Operation::is_merged_addition() const {
+  return quorum.conflict == Conflict::kMerge &&
+         (op == HistoryOp::kIncr || op == HistoryOp::kAppend);
 }
 
 bool Operation::observes() const {

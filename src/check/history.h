@@ -63,6 +63,8 @@ struct Operation {
   bool is_write() const { return op != HistoryOp::kGet; }
   // Whether it may have changed its key: a write that did not certainly fail.
   bool may_write() const { return is_write() && ended != Ended::kFailed; }
+  // An increment, or an add to a set, with conflict=merge. Such writes have no order.
+  bool is_merged_addition() const;
   // Whether its outcome says what the key held.
   bool observes() const;
   bool is_with(const Operation& other) const {  // in one transaction

@@ -288,7 +288,7 @@ class KeyCheck {
   }
 
   // The read's result can have replaced the writes that began up to this time. A delete that is
-  // concurrent with a sibling is invisible, and with `lexical` an old value may win.
+  // concurrent with a sibling is invisible, and with `lexical` or `merge` an old value may win.
   std::int64_t replaced_until(const Read& read) const {
     auto values = read.values;
     values.push_back(kAbsent);
@@ -298,7 +298,8 @@ class KeyCheck {
         until = std::max(until, op(writes_[write].operation).end_ns);
       }
     }
-    const bool any_value = conflict_ == Conflict::kLexical && read.values.front() != kAbsent;
+    const bool any_value = (conflict_ == Conflict::kLexical || conflict_ == Conflict::kMerge) &&
+                           read.values.front() != kAbsent;
     return any_value ? kNever : until;
   }
 

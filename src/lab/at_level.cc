@@ -4,6 +4,7 @@
 #include <variant>
 
 #include "check/judge.h"
+#include "lab/applications/application.h"
 #include "lab/form.h"
 #include "model/level_table.h"
 
@@ -65,6 +66,11 @@ Scenario at_level(Scenario scenario, const Level& level) {
 }
 
 check::Model promised_model(const Scenario& scenario) {
+  if (scenario.merges()) {
+    // The other models assume one order of a key's writes.
+    const auto* application = scenario.clients.empty() ? application_of(scenario) : nullptr;
+    return {application != nullptr ? application->merge_model : check::ModelKind::kConvergence, 0};
+  }
   const auto& level = scenario.level;
   const bool may_intersect = (level.kind == LevelKind::kQuorum || level.kind == LevelKind::kAll) &&
                              !level.sloppy && (level.w != 1 || level.r != 1);

@@ -65,7 +65,7 @@ Result<void> Director::set_up() {
     }
   }
   if (!scenario_.initial.empty()) {
-    const auto quiet = wait_until_quiet(venue_, keys_of(scenario_), kQuietPatience);
+    const auto quiet = wait_until_quiet(venue_, scenario_, kQuietPatience);
     if (!quiet) {
       return tl::unexpected(quiet.error());
     }
@@ -195,13 +195,12 @@ Result<void> Director::end(RunRecord& record) {
   if (const auto healed = put_links("reset"); !healed) {
     return tl::unexpected(healed.error());
   }
-  const auto keys = keys_of(scenario_);
   const bool asked = scenario_.until_quiet;
-  if (!asked && keys.size() > kFewKeys) {
+  if (!asked && keys_of(scenario_).size() > kFewKeys) {
     return {};
   }
-  const auto held =
-      wait_until_quiet(venue_, keys, asked ? kQuietPatience + patience_of(scenario_) : kMoment);
+  const auto held = wait_until_quiet(venue_, scenario_,
+                                     asked ? kQuietPatience + patience_of(scenario_) : kMoment);
   if (!held) {
     return asked || !venue_.look() ? tl::unexpected(held.error()) : Result<void>();
   }

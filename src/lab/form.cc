@@ -23,11 +23,11 @@ bool needs_order(const std::optional<Level>& level) {
   return level && is_ordered(default_level_for(*level));
 }
 
-bool needs_order(const Step& step) {
+bool needs_order(const Step& step, const Scenario& scenario) {
   if (const auto* operation = std::get_if<Operation>(&step)) {
     const auto op = operation->op;
-    return op == HistoryOp::kAppend || op == HistoryOp::kIncr || op == HistoryOp::kCas ||
-           needs_order(operation->level);
+    return op == HistoryOp::kAppend || op == HistoryOp::kCas ||
+           (op == HistoryOp::kIncr && !scenario.merges()) || needs_order(operation->level);
   }
   const auto* action = std::get_if<FaultAction>(&step);
   return action != nullptr && action->verb != FaultVerb::kLinks && !action->node;  // the leader's
@@ -39,13 +39,14 @@ bool needs_order(const Scenario& scenario) {
   const auto& faults = scenario.faults;
   return (scenario.load && needs_order(scenario.load->level)) ||
          std::any_of(clients.begin(), clients.end(),
-                     [](const ScenarioClient& client) {
+                     [&](const ScenarioClient& client) {
                        return needs_order(client.level) ||
-                              std::any_of(client.steps.begin(), client.steps.end(),
-                                          [](const Step& step) { return needs_order(step); });
+                              std::any_of(
+                                  client.steps.begin(), client.steps.end(),
+                                  [&](const Step& step) { return needs_order(step, scenario); });
                      }) ||
          std::any_of(faults.begin(), faults.end(),
-                     [](const auto& fault) { return needs_order(Step(fault.action)); });
+                     [&](const auto& fault) { return needs_order(Step(fault.action), scenario); });
 }
 
 // An ordered keyspace serves `causal` as sequential.

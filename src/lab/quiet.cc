@@ -6,6 +6,7 @@
 #include <chrono>
 #include <utility>
 
+#include "lab/requests.h"
 #include "lab/siblings.h"
 
 namespace kvorum::lab {
@@ -26,7 +27,19 @@ bool is_live(const wire::Reply& row) {
   return row.elements.size() < 4 || row.elements[3].text == "live";
 }
 
-Copy read_copy(const wire::Reply& answer) {
+// Counters that merge can have equal sums of different increments, so their vectors must agree too.
+std::string vector_text(const wire::Reply& row) {
+  constexpr std::size_t kVectorAt = 4;
+  std::string text;
+  if (row.elements.size() > kVectorAt) {
+    for (const auto& seen : row.elements[kVectorAt].elements) {
+      text += ' ' + seen.text;
+    }
+  }
+  return text;
+}
+
+Copy read_copy(const wire::Reply& answer, bool merges) {
   Copy copy;
   if (answer.elements.empty()) {
     copy.trouble = "no answer";
@@ -39,10 +52,11 @@ Copy read_copy(const wire::Reply& answer) {
     if (row.elements.size() < 3) {
       copy.trouble = row.text.empty() ? "no answer" : row.text;
     } else if (is_live(row)) {
-      const auto& value = row.elements[0].text;
+      const auto value = set_value(row.elements[0]).value_or(row.elements[0].text);
       const auto& version = row.elements[1];
       copy.rows.push_back(fmt::format("{} at {}{}", value, version.text,
                                       version.text.empty() ? fmt::to_string(version.integer) : ""));
+      copy.rows.back() += merges ? vector_text(row) : "";
       values.push_back(value);
     }
   }
@@ -53,14 +67,14 @@ Copy read_copy(const wire::Reply& answer) {
   return copy;
 }
 
-Result<std::vector<Copy>> search(Venue& venue, const std::string& key) {
+Result<std::vector<Copy>> search(Venue& venue, const std::string& key, bool merges) {
   const auto reply = venue.search(key);
   if (!reply) {
     return tl::unexpected(reply.error());
   }
   std::vector<Copy> copies;
   for (const auto& answer : reply->elements) {
-    copies.push_back(read_copy(answer));
+    copies.push_back(read_copy(answer, merges));
   }
   return copies;
 }
@@ -83,13 +97,14 @@ std::string describe(const std::vector<Copy>& copies) {
 
 }  // namespace
 
-Result<std::vector<Held>> wait_until_quiet(Venue& venue, const std::vector<std::string>& keys,
+Result<std::vector<Held>> wait_until_quiet(Venue& venue, const Scenario& scenario,
                                            Duration patience) {
+  const auto keys = keys_of(scenario);
   const auto deadline = venue.now() + patience;
   std::vector<Held> held;
   auto interval = kLookInterval;
   for (std::size_t at = 0; at < keys.size();) {
-    const auto copies = search(venue, keys[at]);
+    const auto copies = search(venue, keys[at], scenario.merges());
     if (copies && agree(*copies)) {
       for (const auto& copy : *copies) {
         held.push_back({copy.node, keys[at], copy.value});

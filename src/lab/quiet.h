@@ -13,16 +13,16 @@
 namespace kvorum::lab {
 
 // What one replica holds of one key: empty if it holds none, or a tombstone. Siblings are joined by
-// " | ".
+// " | ", and a set is as in set_value().
 struct Held {
   NodeId node;
   std::string key;
   std::optional<std::string> value;
 };
 
-// Searches for each key until the replicas agree. Errors: kTimeout names a key and what its
-// replicas hold; or the play must end now.
-Result<std::vector<Held>> wait_until_quiet(Venue& venue, const std::vector<std::string>& keys,
+// Searches for each key of the scenario until the replicas agree. Errors: kTimeout names a key and
+// what its replicas hold; or the play must end now.
+Result<std::vector<Held>> wait_until_quiet(Venue& venue, const Scenario& scenario,
                                            Duration patience);
 
 }  // namespace kvorum::lab

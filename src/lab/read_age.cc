@@ -4,6 +4,8 @@
 #include <unordered_map>
 #include <utility>
 
+#include "lab/merged_reads.h"
+
 namespace kvorum::lab {
 namespace {
 
@@ -126,6 +128,7 @@ std::vector<std::optional<ReadAge>> read_ages(const check::History& history) {
       out[i] = keys[all[i].key].age(history, all[i]);
     }
   }
+  set_merged_ages(history, out);
   return out;
 }
 

@@ -14,6 +14,7 @@ enum class Source : std::uint8_t {
   kWrite,
   kInitial,  // the key's first value
   kNobody,   // no write of the history is known to have made it
+  kMerged,   // several writes together (merged_reads.h)
 };
 
 // A read is only older than a write that had ended before it began, and that began after the write

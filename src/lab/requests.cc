@@ -16,6 +16,10 @@ namespace {
 
 std::vector<std::string> request_words(const Operation& operation) {
   const auto& key = operation.key;
+  if (operation.on_set) {
+    return operation.op == HistoryOp::kGet ? std::vector<std::string>{"SMEMBERS", key}
+                                           : std::vector<std::string>{"SADD", key, operation.value};
+  }
   switch (operation.op) {
     case HistoryOp::kEnqueue:
     case HistoryOp::kDequeue:  // queue operations do not get here
@@ -73,7 +77,7 @@ sim::Request make_request(const Operation& operation, const std::optional<Level>
   const bool writes_text = operation.op == HistoryOp::kPut || operation.op == HistoryOp::kAppend ||
                            operation.op == HistoryOp::kCas;
   if (writes_text) {
-    record.value = operation.value;
+    record.value = operation.on_set ? operation.value + ',' : operation.value;
   }
   record.expect = operation.expect;
   return request;
@@ -96,7 +100,10 @@ sim::Request make_request(const Operation& operation, const ScenarioClient& clie
 void conclude(sim::Request& request, const Result<wire::Reply>& reply) {
   if (reply) {
     sim::conclude(request, &*reply);
-    if (request.answer == sim::Answer::kValue && !reply->elements.empty()) {
+    const bool has_read = request.answer == sim::Answer::kValue && !reply->is_error();
+    if (has_read && request.args.size() >= 2 && request.args.end()[-2] == "SMEMBERS") {
+      request.record.value = set_value(*reply);
+    } else if (has_read && !reply->elements.empty()) {
       std::vector<std::string> siblings;
       for (const auto& element : reply->elements) {
         siblings.push_back(element.text);
@@ -109,6 +116,14 @@ void conclude(sim::Request& request, const Result<wire::Reply>& reply) {
     request.record.ended = Ended::kFailed;
     request.record.err = reply.error().detail;
   }
+}
+
+std::optional<std::string> set_value(const wire::Reply& members) {
+  std::set<std::string> sorted;
+  for (const auto& member : members.elements) {
+    sorted.insert(member.text);
+  }
+  return sorted.empty() ? std::nullopt : std::optional(fmt::format("{},", fmt::join(sorted, ",")));
 }
 
 Result<wire::Reply> no_error(const std::vector<std::string>& words, wire::Reply reply) {

@@ -22,6 +22,8 @@ sim::Request make_request(const Operation& operation, const ScenarioClient& clie
                           const Scenario& scenario);
 // Fills in how it ended. kUnknown: it may have taken effect; any other error: it did not.
 void conclude(sim::Request& request, const Result<wire::Reply>& reply);
+// A reply to SMEMBERS as histories record it: sorted, with a comma after each member.
+std::optional<std::string> set_value(const wire::Reply& members);
 // An answer that is an error is one here, too.
 Result<wire::Reply> no_error(const std::vector<std::string>& words, wire::Reply reply);
 

@@ -103,6 +103,9 @@ std::string source_of(const ReadAge& age, const check::PageData& data) {
   if (age.source == Source::kNobody) {
     return "-2";
   }
+  if (age.source == Source::kMerged) {
+    return "null";
+  }
   const auto place = data.place(age.write);
   return place ? fmt::to_string(*place) : "null";
 }

@@ -57,6 +57,7 @@ struct Operation {
   std::optional<std::string> expect;  // cas; empty: absent
   std::int64_t by = 1;                // incr
   std::optional<Level> level;         // else the client's, else the keyspace's own
+  bool on_set = false;                // get, append: sent as SMEMBERS and SADD
 };
 
 enum class FaultVerb : std::uint8_t {
@@ -151,6 +152,8 @@ struct Scenario {
   Expectations expect;
   std::uint32_t repeat = 1;
   std::optional<std::uint64_t> seed;
+
+  bool merges() const { return conflict == "merge"; }
 };
 
 // Reads our own files and those of the older system whose words are num_servers,

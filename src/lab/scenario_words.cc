@@ -105,7 +105,8 @@ constexpr Word kModels[] = {
     {"serializable", "serializable"},
     {"snapshot-isolation", "snapshot-isolation"},
 };
-constexpr Word kConflicts[] = {{"lww", "lww"}, {"siblings", "siblings"}, {"lexical", "lexical"}};
+constexpr Word kConflicts[] = {
+    {"lww", "lww"}, {"siblings", "siblings"}, {"lexical", "lexical"}, {"merge", "merge"}};
 constexpr Word kApplications[] = {
     {"counter", "counter"}, {"lock", "lock"}, {"cart", "cart"}, {"bank", "bank"}, {"post", "post"}};
 constexpr Word kVerbs[] = {

@@ -34,7 +34,7 @@ Result<void> Stage::put_links(const FaultCommand& /*command*/, const std::string
 }
 
 Result<wire::Reply> Stage::search(const std::string& key) {
-  return ask({"KV.SEARCH", key}, client::Repeat::kHarmless);
+  return ask({"KV.SEARCH", key, "VECTORS"}, client::Repeat::kHarmless);
 }
 
 Result<void> Stage::clear() {

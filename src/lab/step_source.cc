@@ -1,6 +1,7 @@
 #include "lab/step_source.h"
 
 #include "lab/applications/application.h"
+#include "lab/form.h"
 #include "lab/requests.h"
 
 namespace kvorum::lab {
@@ -10,9 +11,13 @@ StepSource::StepSource(const Scenario& scenario, const ScenarioClient& client, s
   if (client.application_index) {
     // The client's sleeps use the generator itself.
     const Prng prng(chance_of(client, seed).next());
-    application_ =
-        application_of(scenario)->make_client({*scenario.load, scenario.nodes, client.number,
-                                               *client.application_index, client.node, prng});
+    std::optional<Conflict> conflict;
+    if (const auto formation = form(scenario); formation && formation->main.leaderless()) {
+      conflict = formation->main.conflict;
+    }
+    application_ = application_of(scenario)->make_client({*scenario.load, scenario.nodes,
+                                                          client.number, *client.application_index,
+                                                          client.node, prng, conflict});
   }
 }
 

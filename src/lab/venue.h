@@ -35,7 +35,7 @@ class Venue {
   virtual Result<wire::Reply> ask_node(NodeId node, const std::vector<std::string>& words) = 0;
   // What each node holds of the key, in the form of KV.SEARCH's answer.
   virtual Result<wire::Reply> search(const std::string& key) {
-    return ask({"KV.SEARCH", key}, true);
+    return ask({"KV.SEARCH", key, "VECTORS"}, true);
   }
   // `words` are those of the command, behind KV.FAULT.
   virtual Result<void> put_links(const FaultCommand& command, const std::string& words) = 0;

@@ -60,6 +60,10 @@ def without_leader(scenario):
     scenario["faults"][0]["node"] = 1
 
 
+def without_merging(scenario):
+    scenario["conflict"] = "lww"
+
+
 def read_other_key(scenario):
     for request in scenario["clients"][0]["requests"]:
         if request["type"] == "get":
@@ -105,7 +109,8 @@ REMOVALS = (
     ("vector-clock-conflict", "causal order", "keep-seen", "NO   no conflict on fruit"),
     ("vector-clock-conflict", "conflict resolution", "first-stays", DIVERGED),
     ("deleted-key-stays-deleted", "tombstones", "undelete", "NO   never client 0 read k = v"),
-    ("counter", "one order of writes", without_leader, "the keyspace refuses INCRBY"),
+    ("counter", "one order of writes", without_leader, "NO   invariant kept"),
+    ("counter-in-partition", "merging", without_merging, "NO   invariant kept"),
     ("lock", "one order of writes", level("quorum"), "the keyspace refuses KV.CAS"),
     ("shopping-cart", "quorum reads", level("eventual"), "NO   invariant kept"),
     ("bank-transfer", "sessions", level("prefix"), "NO   invariant kept"),

@@ -339,12 +339,15 @@ Result<void> TargetStage::put_links(const FaultCommand& command, const std::stri
 Result<wire::Reply> TargetStage::search(const std::string& key) {
   std::vector<wire::Reply> copies;
   for (const auto id : running()) {
-    const auto held = ask_node(id, {"GET", key}, client::Repeat::kHarmless);
+    auto held = ask_node(id, {"GET", key}, client::Repeat::kHarmless);
+    if (!held && held.error().detail.find("WRONGTYPE") != std::string::npos) {  // a cart
+      held = ask_node(id, {"SMEMBERS", key}, client::Repeat::kHarmless);
+    }
     std::vector<wire::Reply> copy = {integer(id.value())};
     if (!held) {
       copy.push_back(bulk(held.error().detail));
     } else if (!held->is_nil()) {
-      copy.push_back(array({bulk(held->text), integer(0), wire::Reply()}));
+      copy.push_back(array({*held, integer(0), wire::Reply()}));
     }
     copies.push_back(array(std::move(copy)));
   }

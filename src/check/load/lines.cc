@@ -380,7 +380,7 @@ class LineReader {
       if (name == "conflict") {
         const auto conflict = value.get(text) ? std::nullopt : parse_conflict(text);
         if (!conflict) {
-          return "'quorum.conflict' must be lww, siblings or lexical";
+          return "'quorum.conflict' must be lww, siblings, lexical or merge";
         }
         out.quorum.conflict = *conflict;
       } else if (auto* number = name == "n"         ? &n

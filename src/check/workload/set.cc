@@ -41,6 +41,7 @@ class SetCheck {
       }
       auto& element = elements_[history.texts[op(i).value]];
       element.begun_ns = std::min(element.begun_ns, op(i).start_ns);
+      element.may_be_lost = op(i).quorum.lost_ns != kNever;
       know(element, i);
     }
     std::ranges::stable_sort(reads_, {}, [this](auto i) { return op(i).start_ns; });
@@ -83,13 +84,14 @@ class SetCheck {
     std::uint32_t known_by = kNoOperation;
     std::uint32_t last_read = kNoOperation;  // that contains it
     std::int64_t later_reads = 0;            // that contain it, and began after `known_ns`
+    bool may_be_lost = false;                // its replicas crashed before they had to store it
   };
 
   const Operation& op(std::uint32_t i) const { return history_.operations[i]; }
   static std::string named(std::string_view text) { return shown(text.substr(0, text.size() - 1)); }
 
   void know(Element& element, std::uint32_t i) const {
-    if (op(i).end_ns < element.known_ns) {
+    if (!element.may_be_lost && op(i).end_ns < element.known_ns) {
       element.known_ns = op(i).end_ns;
       element.known_by = i;
     }

@@ -26,6 +26,8 @@ struct Application {
   std::size_t min_keys = 1;
   std::size_t max_rounds = 1'000'000;
   bool moves = false;  // its clients change nodes
+  // What its history satisfies with conflict=merge.
+  check::ModelKind merge_model = check::ModelKind::kConvergence;
   // Adds the values that must exist before a client uses this key. May be null.
   void (*add_initial)(const std::string& key, std::map<std::string, std::string>& values) = nullptr;
   std::unique_ptr<ApplicationClient> (*make_client)(const ClientSetup& setup) = nullptr;

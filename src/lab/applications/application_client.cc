@@ -59,6 +59,21 @@ void ApplicationClient::compare_and_set(std::string key, std::string expect, std
   send(HistoryOp::kCas, std::move(operation), std::move(on_reply));
 }
 
+void ApplicationClient::get_members(std::string key) {
+  Operation operation;
+  operation.key = std::move(key);
+  operation.on_set = true;
+  send(HistoryOp::kGet, std::move(operation), {});
+}
+
+void ApplicationClient::add_member(std::string key, std::string member) {
+  Operation operation;
+  operation.key = std::move(key);
+  operation.value = std::move(member);
+  operation.on_set = true;
+  send(HistoryOp::kAppend, std::move(operation), {});
+}
+
 void ApplicationClient::move_to_next_node() {
   setup_.node = NodeId(setup_.node.value() % setup_.nodes + 1);
   queue_.push_back({Move{setup_.node}, {}});

@@ -11,6 +11,7 @@
 
 #include "base/prng.h"
 #include "lab/scenario.h"
+#include "model/keyspace.h"
 
 namespace kvorum::lab {
 
@@ -21,6 +22,7 @@ struct ClientSetup {
   std::size_t index = 0;  // among the clients of the workload
   NodeId node;
   Prng prng;
+  std::optional<Conflict> conflict;  // empty in an ordered keyspace
 };
 
 class ApplicationClient {
@@ -45,11 +47,14 @@ class ApplicationClient {
   void increment(std::string key, std::int64_t by, OnReply on_reply = {});
   void compare_and_set(std::string key, std::string expect, std::string value,
                        OnReply on_reply = {});
+  void get_members(std::string key);
+  void add_member(std::string key, std::string member);
   void move_to_next_node();
 
   const std::vector<std::string>& keys() const { return setup_.load.keys; }
   std::size_t key_index() const { return setup_.index % keys().size(); }
   const std::string& own_key() const { return keys()[key_index()]; }
+  std::optional<Conflict> conflict() const { return setup_.conflict; }
   Prng& prng() { return setup_.prng; }
   // "3.17" in round 17 of client 3.
   std::string round_id() const;

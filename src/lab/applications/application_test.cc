@@ -59,6 +59,13 @@ TEST(CounterInvariant, AnIncrementWithAnUnknownOutcomeMayCountOnceOrNotAtAll) {
             "broken: 1 of 3 counted increments were never sent, or were counted twice");
 }
 
+TEST(CounterInvariant, WithoutIncrbyEachWriteIsAnIncrement) {
+  EXPECT_EQ(outcome("counter",
+                    "0 put counter1 1_0.1 0-1; 0 put counter1 2_0.2 2-3; 1 put counter1 1_1.1 0-1;"
+                    "9 get counter1 1_1.1_|_2_0.2 9-9 final"),
+            "broken: 1 of 3 acknowledged increments are missing from the counters");
+}
+
 TEST(CounterInvariant, ARunWithoutAcknowledgedRequestsProvesNothing) {
   EXPECT_EQ(outcome("counter", "0 incr counter1 +1= 2-?; 9 get counter1 1 9-9 final"),
             "undecided: too few requests succeeded to test the invariant");
@@ -104,6 +111,12 @@ TEST(CartInvariant, AnItemThatALateWriteMayHaveRemovedIsNotHeldAgainstTheLevel) 
                       "9 get cart1 a_c 9-9 final"),
               StartsWith("broken: 1 of 2 "))
       << "the write had taken effect before";
+}
+
+TEST(CartInvariant, AnAddWithAnUnknownOutcomeExplainsNoLoss) {
+  EXPECT_EQ(
+      outcome("cart", "0 append cart1 a, 0-?; 0 append cart1 b, 2-3; 9 get cart1 a, 9-9 final"),
+      "broken: 1 of 1 items vanished from carts");
 }
 
 TEST(CartInvariant, SiblingsAreMerged) {
@@ -204,7 +217,7 @@ TEST(Applications, ASessionKeepsWhatEventualBreaks) {
 }
 
 TEST(Applications, ALevelThatRefusesTheCommandsIsReportedAsSuch) {
-  EXPECT_EQ(simulate("counter", "causal", "").describe(), "the keyspace refuses INCRBY");
+  EXPECT_EQ(simulate("bank", "causal", "").describe(), "the keyspace refuses INCRBY");
   EXPECT_EQ(simulate("lock", "quorum", "").describe(), "the keyspace refuses KV.CAS");
 }
 

@@ -1,5 +1,6 @@
 // Each round reads a shopping cart, writes it back with one more item, and moves to the next node,
 // as requests do behind a load balancer. A cart is its items, separated by spaces, the newest last.
+// With conflict=merge, a cart is a set, and the item is added with SADD.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -12,7 +13,8 @@ namespace kvorum::lab {
 namespace {
 
 // Siblings are merged into their union.
-std::set<std::string> cart_items(const std::string& cart) {
+std::set<std::string> cart_items(std::string cart) {
+  std::ranges::replace(cart, ',', ' ');  // of a set
   const auto words = split_words(cart);
   std::set<std::string> items(words.begin(), words.end());
   items.erase("|");
@@ -20,7 +22,8 @@ std::set<std::string> cart_items(const std::string& cart) {
 }
 
 std::string added_item(const HistoryRecord& write) {
-  return write.value->substr(write.value->rfind(' ') + 1);
+  const auto item = write.value->substr(write.value->rfind(' ') + 1);
+  return item.substr(0, item.find(','));
 }
 
 class CartClient final : public ApplicationClient {
@@ -29,6 +32,11 @@ class CartClient final : public ApplicationClient {
 
  private:
   void begin_round() override {
+    if (conflict() == Conflict::kMerge) {
+      get_members(own_key());
+      add_member(own_key(), round_id());
+      return move_to_next_node();
+    }
     get(own_key(), [this](const HistoryRecord& read) {
       if (read.ended == Ended::kOk) {
         const auto items = cart_items(read.value.value_or(""));
@@ -43,7 +51,7 @@ class CartClient final : public ApplicationClient {
 // At every level, a write with an unknown outcome may take effect after a later write, and so
 // remove its item.
 bool may_have_overwritten(const HistoryRecord& unknown, const HistoryRecord& write) {
-  return unknown.start_ns < write.end_ns &&
+  return unknown.op == HistoryOp::kPut && unknown.start_ns < write.end_ns &&
          !cart_items(*write.value).contains(added_item(unknown)) &&
          !cart_items(*unknown.value).contains(added_item(write));
 }
@@ -56,7 +64,7 @@ InvariantResult check_carts(const RunRecord& record) {
     std::vector<const HistoryRecord*> missing;
     std::vector<const HistoryRecord*> unknown_but_applied;
     for (const auto* write : requests_for(record, key)) {
-      if (write->op != HistoryOp::kPut) {
+      if (write->op == HistoryOp::kGet) {
         continue;
       }
       const bool is_present = items.contains(added_item(*write));
@@ -86,6 +94,7 @@ const Application kCartApplication{
     .key_use = KeyUse::kPerClient,
     .max_rounds = 1000,  // the history holds each cart once per request
     .moves = true,
+    .merge_model = check::ModelKind::kSet,
     .make_client = make_application_client<CartClient>,
     .check = check_carts,
 };

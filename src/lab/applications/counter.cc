@@ -1,11 +1,24 @@
-// Each round increments a counter and then reads it.
+// Each round increments a counter and then reads it. In a keyspace that refuses INCRBY, it reads
+// the count and writes the next one, followed by the round's id to make the value unique: "7 3.17".
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "base/parse.h"
 #include "lab/applications/application.h"
+#include "lab/nearest.h"
 
 namespace kvorum::lab {
 namespace {
+
+// Of siblings, the largest. A round's id is no integer.
+std::uint32_t count_in(const std::string& value) {
+  std::uint32_t count = 0;
+  for (const auto& word : split_words(value)) {
+    count = std::max(count, parse_number<std::uint32_t>(word).value_or(0));
+  }
+  return count;
+}
 
 class CounterClient final : public ApplicationClient {
  public:
@@ -14,8 +27,15 @@ class CounterClient final : public ApplicationClient {
  private:
   void begin_round() override {
     const auto& key = keys()[prng().below(keys().size())];
-    increment(key, 1);
-    get(key);
+    if (!conflict() || conflict() == Conflict::kMerge) {
+      increment(key, 1);
+      return get(key);
+    }
+    get(key, [this, key](const HistoryRecord& read) {
+      if (read.ended == Ended::kOk) {
+        put(key, fmt::format("{} {}", count_in(read.value.value_or("")) + 1, round_id()));
+      }
+    });
   }
 };
 
@@ -23,8 +43,14 @@ InvariantResult check_counters(const RunRecord& record) {
   InvariantFinding missing{"acknowledged increments are missing from the counters"};
   InvariantFinding surplus{"counted increments were never sent, or were counted twice"};
   for (const auto& key : record.scenario.load->keys) {
-    const auto sent = sum_of_increments(requests_for(record, key));
-    const std::int64_t counted = parse_number<std::uint32_t>(final_value(record, key)).value_or(0);
+    SumRange sent;
+    for (const auto* request : requests_for(record, key)) {
+      if (request->op != HistoryOp::kGet) {
+        sent.least += request->ended == Ended::kOk ? 1 : 0;
+        sent.most += request->ended != Ended::kFailed ? 1 : 0;
+      }
+    }
+    const std::int64_t counted = count_in(final_value(record, key));
     missing.count += static_cast<std::size_t>(std::max<std::int64_t>(sent.least - counted, 0));
     missing.total += static_cast<std::size_t>(sent.least);
     surplus.count += static_cast<std::size_t>(std::max<std::int64_t>(counted - sent.most, 0));
@@ -40,6 +66,7 @@ InvariantResult check_counters(const RunRecord& record) {
 const Application kCounterApplication{
     .name = "counter",
     .invariant = "every acknowledged increment is counted exactly once",
+    .merge_model = check::ModelKind::kCounter,
     .make_client = make_application_client<CounterClient>,
     .check = check_counters,
 };
