@@ -12,7 +12,7 @@ WRITES = ("PUT", "DELETE")
 class NodeError(Exception):
     """A request failed. `definite`: nothing was written by it."""
 
-    def __init__(self, text, definite=True):
+    def __init__(self, text: str, definite: bool = True) -> None:
         super().__init__(text)
         self.definite = definite
 
@@ -20,7 +20,8 @@ class NodeError(Exception):
 class Node:
     """A node that the site may talk to: its number in the list, and its address."""
 
-    def __init__(self, number, host, port, timeout_s):
+    def __init__(self, number, host, port, redis_port, timeout_s):
+        self.redis_port = redis_port
         self.number, self.host, self.port, self.timeout_s = number, host, port, timeout_s
         self.address = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
         self.name = f"node {number}"

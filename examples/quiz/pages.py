@@ -135,14 +135,15 @@ def verdict(question, options, own):
 def answer(visit, id):
     if not visit.user:
         return go(f"/users?back=/question/{id}")
-    if not visit.quiz.question(id):
+    question = visit.quiz.question(id)
+    if not question:
         return lacking("question")
     chosen = visit.sent("option")
     if chosen not in {option.id for option in visit.quiz.options(id)}:
         reply = question_page(visit, id)
         reply.status, reply.error = 400, "Choose one of the options."
         return reply
-    visit.quiz.put_answer(visit.user.id, id, chosen)
+    visit.quiz.put_answer(visit.user.id, question, chosen)
     return go(f"/question/{id}")
 
 
@@ -310,13 +311,8 @@ def sign_out(visit):
 
 
 def scores(visit):
-    right = {question.id: question.right for question in visit.quiz.questions()}
-    tally = {user.id: [0, 0] for user in visit.quiz.users()}
     names = {user.id: user.name for user in visit.quiz.users()}
-    for (user, question), option in visit.quiz.answers().items():
-        if user in tally and question in right:
-            tally[user][0] += option == right[question]
-            tally[user][1] += 1
+    tally = visit.quiz.scores.read(list(names))
     order = sorted(tally, key=lambda id: (-tally[id][0], tally[id][1], names[id].casefold()))
     rows, place = [], 0
     for at, id in enumerate(order, 1):
@@ -325,7 +321,7 @@ def scores(visit):
         good, count = tally[id]
         you = visit.user and visit.user.id == id
         rows.append(fill("scores.row", place=place, name=names[id], right=good, answers=count,
-                         total=len(right), you=when(you, fill("scores.you")),
+                         you=when(you, fill("scores.you")),
                          kind="you" if you else "other"))
     body = fill("scores", rows=join(rows), empty=when(not rows, fill("scores.empty")))
     return Reply("Scores", body)

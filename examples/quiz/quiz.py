@@ -25,6 +25,7 @@ HERE = pathlib.Path(__file__).parent
 FILES = {"/style.css": "text/css; charset=utf-8", "/icon.svg": "image/svg+xml"}
 MAX_BODY_BYTES, MAX_DROPPED_BYTES, MAX_FIELDS = 64 << 10, 16 << 20, 100
 BROWSER_TIMEOUT_S = 10
+HTTP_PORT_OFFSET = 2000  # above the Redis port, as with `kvorum cluster start`
 COOKIE = "quiz_"  # browsers share cookies among all ports of a host
 YEAR_S = 365 * 24 * 3600
 HEADERS = {
@@ -222,13 +223,15 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 def parse_nodes(words, timeout_s):
-    """[Node] of "host:port" words; ValueError says which is none."""
+    """[Node] of "host:port" or "host:port/redis_port" words. Raises ValueError for any other."""
     nodes = []
     for word in filter(None, (word.strip() for word in words)):
-        host, _, port = word.rpartition(":")
-        if not host or not port.isascii() or not port.isdigit() or not 0 < int(port) < 65536:
+        match = re.fullmatch(r"(.+):([0-9]+)(?:/([0-9]+))?", word)
+        if not match or not all(0 < int(port) < 65536 for port in match.groups()[1:] if port):
             raise ValueError(f"'{word}' is not host:port")
-        nodes.append(Node(len(nodes) + 1, host.strip("[]"), int(port), timeout_s))
+        port = int(match[2])
+        redis_port = int(match[3]) if match[3] else max(port - HTTP_PORT_OFFSET, 0)
+        nodes.append(Node(len(nodes) + 1, match[1].strip("[]"), port, redis_port, timeout_s))
     if len({node.address for node in nodes}) != len(nodes):
         raise ValueError("a node is named twice")
     if not nodes:
@@ -243,7 +246,8 @@ def parse_flags():
     group = parser.add_mutually_exclusive_group()
     group.add_argument("--nodes", metavar="HOST:PORT,...",
                        default="127.0.0.1:9001,127.0.0.1:9002,127.0.0.1:9003,127.0.0.1:9004",
-                       help="HTTP ports of the nodes (default: four, from 127.0.0.1:9001)")
+                       help="HTTP ports of the nodes (default: four, from 127.0.0.1:9001); "
+                            "add /PORT for a Redis port that is not 2000 lower")
     group.add_argument("--machines", metavar="FILE", help="the same, one host:port on each line")
     parser.add_argument("--timeout", metavar="SECONDS", type=float, default=2.0,
                         help="how long a node may take to answer (default 2)")

@@ -8,7 +8,7 @@
 
 No transactions over several keys are needed: which option is right is part of
 the question's own value, so that two at once can't both be right; one who answers again overwrites
-one key; and the score is counted from the answers each time it is shown.
+one key. A user's first answer to a question also counts towards the score (scores.py).
 """
 
 import itertools
@@ -19,6 +19,8 @@ import time
 import unicodedata
 import uuid
 from dataclasses import dataclass
+
+from scores import Scores
 
 ID = r"[0-9A-Za-z-]{1,64}"
 MAX_QUESTION, MAX_OPTION, MAX_NAME = 300, 120, 40  # characters
@@ -96,6 +98,7 @@ class Quiz:
 
     def __init__(self, node):
         self.node = node
+        self.scores = Scores(node)
         self.written = 0
 
     def put(self, key, value):
@@ -175,14 +178,19 @@ class Quiz:
         return self.node.get(f"answer:{user}:{question}")
 
     def put_answer(self, user, question, option):
-        self.put(f"answer:{user}:{question}", option)
+        is_first = self.answer(user, question.id) is None
+        self.put(f"answer:{user}:{question.id}", option)
+        if is_first:
+            self.scores.count(user, option == question.right)
 
     # --- samples ---
 
     def fill(self):
         """Puts the sample questions into a store that is new. The ids are fixed: two sites that do
         it at once write the same."""
-        if self.node.get("quiz:filled") is not None:
+        is_filled = self.node.get("quiz:filled") is not None
+        self.scores.prepare()
+        if is_filled:
             return
         if not self.node.prefix("question"):
             for number, sample in enumerate(json.loads(SAMPLES.read_text("utf-8")), 1):

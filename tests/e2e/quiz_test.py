@@ -363,6 +363,7 @@ class DeadNode(OnCluster):
         browser.go("/question/1")
         browser.see("your answer, right", "label.right")
         browser.answer("/question/2", "Six")
+        browser.answer("/question/2", "Six")  # only the first answer counts
         browser.answer("/question/3", "They are concurrent")
         missed = browser.add_question("Which node was away?", ["Two", "Three"], 0)
 
@@ -375,7 +376,7 @@ class DeadNode(OnCluster):
         browser.see("your answer, wrong", "label.wrong")
         browser.go("/scores")
         browser.see("2", "tr.you")
-        self.assertRegex(browser.text("tr.you"), r"Grace \(you\) 2 3 of ")
+        self.assertRegex(browser.text("tr.you"), r"Grace \(you\) 2 3\b")
 
     def test_a_frozen_node_leads_to_the_settings_too(self):
         site = Site(self.cluster, timeout_s=1)
@@ -440,6 +441,11 @@ class Halves(OnCluster):
         wait_for(same, "the same answer at both nodes")
         self.one.see("Five", "label.own")
 
+        def counts_both(browser):
+            browser.go("/scores")
+            return re.search(r"Leslie \(you\) \d 2\b", browser.text("tr.you"))
+        wait_for(lambda: all(map(counts_both, answers)), "the answers of both sides in the score")
+
     def test_with_a_majority_neither_side_takes_what_the_other_would_not_know(self):
         self.cut()
         for browser in (self.one, self.two):
@@ -451,6 +457,7 @@ class Flags(unittest.TestCase):
     def test_bad_flags_get_one_line(self):
         for flags, error in ((("--nodes", "here"), "'here' is not host:port"),
                              (("--nodes", "h:0"), "'h:0' is not host:port"),
+                             (("--nodes", "h:1/0"), "'h:1/0' is not host:port"),
                              (("--nodes", "h:1,h:1"), "a node is named twice"),
                              (("--nodes", ""), "no node is named"),
                              (("--machines", "no-such-file"), "No such file"),
