@@ -64,7 +64,7 @@ class Ours:
         words = subprocess.run([BINARY, "--version"], capture_output=True, text=True, check=True)
         return words.stdout.split()[-1]
 
-    def ready(self):
+    def ready(self) -> None:
         """Waits until every replica of the leaderless keyspaces counts for reads."""
         wait_for(lambda: all(" refilling:0" in self.cluster.ask(node, "KV.STATUS")
                              for node in self.nodes()), "whole replicas")
