@@ -17,6 +17,8 @@ list(APPEND everyday io_threads)
 list(APPEND everyday advise)
 list(APPEND more diagram lessons)
 list(APPEND more large_writes)
+list(APPEND everyday merge merge_data)
+list(APPEND more merge_faults)
 
 add_library(glibc_malloc MODULE e2e/glibc_malloc.cc)  # for e2e/clock
 add_library(disk_quota MODULE e2e/disk_quota.cc)  # for e2e/resources

@@ -1,6 +1,7 @@
 // One key: GET, PUT and DELETE of /v1/kv/{key}.
 #include <algorithm>
 
+#include "base/checksum.h"
 #include "base/parse.h"
 #include "base/percent.h"
 #include "front/http_exchange.h"
@@ -104,6 +105,12 @@ class KvExchange final : public Exchange {
   }
 
  private:
+  // With conflict=merge, a value is the result of many writes, so only its context identifies it.
+  Bytes entity_tag() const {
+    return receipt_->merges ? fmt::format("{:016x}", checksum(marks_.context))
+                            : version_text(*receipt_);
+  }
+
   // Version, receipt, context and the session's new position.
   void describe(HttpResponse& response) const {
     constexpr std::size_t kReservedFields = 384;
@@ -114,7 +121,7 @@ class KvExchange final : public Exchange {
         response.status < 400 && response.status != 300 && method_ != Method::kDelete;
     if (const auto version = whole ? version_text(*receipt_) : Bytes(); !version.empty()) {
       response.add_field("Kvorum-Version", version);
-      response.add_field("ETag", '"' + version + '"');
+      response.add_field("ETag", '"' + entity_tag() + '"');
     }
     response.add_field("Kvorum-Receipt", text_of(*receipt_, marks_));
     if (!marks_.context.empty()) {
@@ -138,7 +145,7 @@ class KvExchange final : public Exchange {
       return error_response(404, "NOSUCHKEY", "no such key");
     }
     const bool many = value.type == Reply::Type::kArray;
-    if (!many && (has(tags_, "*") || has(tags_, version_text(*receipt_)))) {
+    if (!many && (has(tags_, "*") || has(tags_, entity_tag()))) {
       return {304, "", {}, {}};
     }
     if (many || value.type == Reply::Type::kMap) {

@@ -60,19 +60,41 @@ std::string shown_value(const wire::Reply& value, ByteView collection_type = "co
                      size < whole.size(), is_string ? "" : fmt::format(R"(,"elements":{})", count));
 }
 
-// [value, version, deadline or -1], and "live" or "deleted" in a leaderless keyspace.
+template <class Convert>
+std::string json_list(const wire::Reply& array, std::size_t limit, const Convert& convert) {
+  std::vector<std::string> items;
+  for (std::size_t i = 0; i < std::min(array.elements.size(), limit); ++i) {
+    items.push_back(convert(array.elements[i]));
+  }
+  return fmt::format("[{}]", fmt::join(items, ","));
+}
+
+// [type, element, version, kind, value]
+std::string json_merge_entry(const wire::Reply& entry) {
+  return fmt::format(
+      R"({{"type":{},{},"version":{},"kind":{},{}}})", json_text(element_at(entry, 0).text),
+      json_field("element", element_at(entry, 1).text), json_text(element_at(entry, 2).text),
+      json_text(element_at(entry, 3).text), json_field("value", element_at(entry, 4).text));
+}
+
+// [value, version, deadline or -1]. A leaderless keyspace adds "live" or "deleted" and the version
+// vector, and one with conflict=merge then the type and the entries.
 std::string json_version(const wire::Reply& record, const KnownType& known) {
   const auto& version = element_at(record, 1);
   const auto deadline = element_at(record, 2).integer;
-  const auto type =
-      version.integer == known.version && !known.name.empty() ? known.name : "collection";
+  const auto& entries = element_at(record, 6);
+  const bool is_known = version.integer == known.version && !known.name.empty();
+  const auto type = !entries.is_nil() ? element_at(record, 5).text
+                    : is_known        ? known.name
+                                      : "collection";
   return fmt::format(
-      R"({{"version":{},{}{}}})",
+      R"({{"version":{},{}{}{}}})",
       json_text(version.type == wire::Reply::Type::kInteger ? std::to_string(version.integer)
                                                             : version.text),
       element_at(record, 3).text == "deleted" ? R"("deleted":true)"
                                               : shown_value(element_at(record, 0), type),
-      deadline < 0 ? "" : fmt::format(R"(,"deadline_ms":{})", deadline));
+      deadline < 0 ? "" : fmt::format(R"(,"deadline_ms":{})", deadline),
+      entries.is_nil() ? "" : R"(,"entries":)" + json_list(entries, SIZE_MAX, json_merge_entry));
 }
 
 // [node, record, ...], or [node, why it did not answer].
@@ -104,10 +126,13 @@ std::string json_conflict(const wire::Reply& loss) {
     }
     return element_at(loss, i + 1);
   };
-  return fmt::format(R"({{"version":{},"winner":{},"written_ms":{},{}}})",
-                     json_text(field("version").text), json_text(field("winner").text),
-                     field("written-ms").integer,
-                     field("lost").is_nil() ? R"("deleted":true)" : shown_value(field("lost")));
+  return fmt::format(
+      R"({{"version":{},"winner":{},"written_ms":{},{}{}}})", json_text(field("version").text),
+      json_text(field("winner").text), field("written-ms").integer,
+      field("lost").is_nil() ? R"("deleted":true)" : shown_value(field("lost")),
+      field("element").is_nil()
+          ? ""
+          : ',' + json_field("element", ByteView(field("element").text).substr(0, kMaxShownBytes)));
 }
 
 bool has_leaderless_record(const wire::Reply& replica) {
@@ -124,15 +149,6 @@ std::int64_t collection_version(const wire::Reply& replicas, NodeId node) {
     }
   }
   return 0;
-}
-
-template <class Convert>
-std::string json_list(const wire::Reply& array, std::size_t limit, const Convert& convert) {
-  std::vector<std::string> items;
-  for (std::size_t i = 0; i < std::min(array.elements.size(), limit); ++i) {
-    items.push_back(convert(array.elements[i]));
-  }
-  return fmt::format("[{}]", fmt::join(items, ","));
 }
 
 class ReplicasExchange final : public Exchange {

@@ -16,6 +16,7 @@ using Kind = ScalarReplies::Kind;
 // A lifetime above this is a time since 1970.
 constexpr std::int64_t kLongestLifetime_s = 30 * 24 * 3600;
 constexpr ByteView kEnd = "\r\n";
+constexpr ByteView kNotNumeric = "CLIENT_ERROR cannot increment or decrement non-numeric value";
 // Of a memcached without meta commands: libmemcached does not take our 0.x for a version.
 constexpr ByteView kLikeVersion = "1.4.0";
 
@@ -174,6 +175,7 @@ Front::Status MemcachedFront::ask_key() {
 Front::Status MemcachedFront::change() {
   const auto& request = parser_.request();
   const bool cas = request.verb == Verb::kCas;
+  const bool probes = is_count(request.verb) && !merges_.has_value();
   change_ = Change{request.verb,
                    request.silent,
                    Bytes(request.keys[0]),
@@ -181,7 +183,9 @@ Front::Status MemcachedFront::change() {
                    cas ? request.unique : request.delta,
                    request.lifetime_s,
                    Bytes(request.flags),
-                   cas ? Change::Stage::kSwap : Change::Stage::kRead,
+                   cas      ? Change::Stage::kSwap
+                   : probes ? Change::Stage::kProbe
+                            : Change::Stage::kRead,
                    0,
                    {},
                    cas ? Bytes(request.data) : Bytes()};
@@ -228,13 +232,23 @@ void MemcachedFront::add_lifetime(std::int64_t seconds, ByteView for_ever) {
   args_.push_back(lifetime_);
 }
 
-// These reads decide the result of a write, so no policy may make them stale.
+bool MemcachedFront::adds() const { return is_count(change_->verb) && merges_.value_or(false); }
+
+// The reads before a compare-and-set decide its result, so no policy may make them stale.
 Front::Status MemcachedFront::go_on_changing() {
   const Owed owed{Owed::Kind::kChange, false, false, false, {}};
   switch (change_->stage) {
+    case Change::Stage::kProbe:
+      change_->stage = Change::Stage::kProbing;
+      return ask({"KV.RECEIPT", "KV.AT", "eventual", "EXISTS", change_->key}, owed);
     case Change::Stage::kRead:
       change_->stage = Change::Stage::kReading;
-      return ask({"KV.AT", "quorum", "GET", change_->key}, owed);
+      return adds() ? ask({"GET", change_->key}, owed)
+                    : ask({"KV.AT", "quorum", "GET", change_->key}, owed);
+    case Change::Stage::kAdd:
+      change_->stage = Change::Stage::kAdding;
+      return ask({change_->verb == Verb::kIncr ? "INCRBY" : "DECRBY", change_->key, change_->fresh},
+                 owed);
     case Change::Stage::kLook:
       change_->stage = Change::Stage::kLooking;
       return ask({"KV.AT", "quorum", "EXISTS", change_->key}, owed);
@@ -329,17 +343,30 @@ Bytes MemcachedFront::line_for(const Owed& owed, const Reply& reply) const {
 
 void MemcachedFront::on_change(const Reply& reply) {
   auto& change = *change_;
+  if (change.stage == Change::Stage::kProbing) {
+    if (reply.kind == Kind::kInteger) {
+      merges_ = reply.merges;
+    }
+    change.stage = Change::Stage::kRead;
+    return;
+  }
   if (change.stage == Change::Stage::kReading) {
     if (reply.kind == Kind::kNil) {
       return end_change(is_count(change.verb) ? "NOT_FOUND" : "NOT_STORED");
     }
-    return reply.kind == Kind::kBulk ? change_value(reply.text) : end_change(other_reply(reply));
+    if (reply.kind != Kind::kBulk) {
+      return end_change(other_reply(reply));
+    }
+    return adds() ? choose_increment(reply.text) : change_value(reply.text);
   }
   if (change.verb == Verb::kCas) {
     return on_cas(reply);
   }
   if (reply.kind != Kind::kInteger) {
     return end_change(other_reply(reply));
+  }
+  if (change.stage == Change::Stage::kAdding) {
+    return end_change(std::to_string(std::max<std::int64_t>(reply.number, 0)));
   }
   if (reply.number == 1) {
     return end_change(is_count(change.verb) ? ByteView(change.fresh) : "STORED");
@@ -378,7 +405,7 @@ void MemcachedFront::change_value(ByteView value) {
     default: {
       const auto number = parse_number<std::uint64_t>(value);
       if (!number) {
-        return end_change("CLIENT_ERROR cannot increment or decrement non-numeric value");
+        return end_change(kNotNumeric);
       }
       // As memcached has it: up with wrap-around, down to no less than 0.
       change.fresh =
@@ -391,6 +418,19 @@ void MemcachedFront::change_value(ByteView value) {
     return end_change("SERVER_ERROR object too large for cache");
   }
   change.stage = Change::Stage::kSwap;
+}
+
+// A decr stops at 0, but concurrent ones can take the sum below that.
+void MemcachedFront::choose_increment(ByteView value) {
+  const auto number = parse_number<std::int64_t>(value);
+  if (!number) {
+    return end_change(kNotNumeric);
+  }
+  auto& change = *change_;
+  const auto room = static_cast<std::uint64_t>(std::max<std::int64_t>(*number, 0));
+  change.fresh =
+      std::to_string(change.verb == Verb::kIncr ? change.delta : std::min(room, change.delta));
+  change.stage = Change::Stage::kAdd;
 }
 
 void MemcachedFront::end_change(ByteView line) {

@@ -3,7 +3,8 @@
 //
 // append, prepend, incr and decr are a read and a compare-and-set, again while another writer comes
 // in between; so they are as atomic as memcached's. The number of gets and cas is the row's
-// version. docs/reference/protocols.md has what differs.
+// version. With conflict=merge, incr and decr are a read and an INCRBY or DECRBY instead.
+// docs/reference/protocols.md has what differs.
 #pragma once
 
 #include <cstddef>
@@ -83,7 +84,18 @@ class MemcachedFront final : public Front {
   // An append, prepend, incr, decr or cas under way; nothing behind it begins before it is
   // answered.
   struct Change {
-    enum class Stage : std::uint8_t { kRead, kReading, kSwap, kSwapping, kLook, kLooking };
+    enum class Stage : std::uint8_t {
+      kProbe,
+      kProbing,
+      kRead,
+      kReading,
+      kSwap,
+      kSwapping,
+      kAdd,
+      kAdding,
+      kLook,
+      kLooking
+    };
     MemcachedVerb verb;
     bool silent;
     Bytes key;
@@ -114,6 +126,9 @@ class MemcachedFront final : public Front {
   void on_change(const Reply& reply);
   void on_cas(const Reply& reply);
   void change_value(ByteView value);
+  void choose_increment(ByteView value);
+  // Whether the current change is an incr or decr in a keyspace with conflict=merge.
+  bool adds() const;
   void end_change(ByteView line);
 
   MemcachedOptions options_;
@@ -129,6 +144,7 @@ class MemcachedFront final : public Front {
   bool touched_ = false;      // by gat, which asks twice
   bool get_failed_ = false;   // its answer has ended with an error
   std::optional<Change> change_;
+  std::optional<bool> merges_;  // whether `main` has conflict=merge; the first incr or decr asks
   std::deque<Owed> owed_;
   bool ending_ = false;
 };

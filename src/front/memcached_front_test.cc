@@ -155,7 +155,7 @@ TEST(Memcached, AChangeThatAnotherClientComesBetweenIsMadeAgain) {
   node.rows = {{"n", {"1", {}}}};
   node.meddlings = 3;
   EXPECT_EQ(talk(node, "incr n 1\r\nget n\r\n"), "8\r\nVALUE n 0 1\r\n8\r\nEND\r\n");
-  EXPECT_EQ(node.log.size(), 2 * 4u + 1);
+  EXPECT_EQ(node.log.size(), 1 + 2 * 4u + 1);
 }
 
 TEST(Memcached, CasStoresWhatNobodyChangedSinceItsGets) {

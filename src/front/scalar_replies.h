@@ -21,6 +21,7 @@ class ScalarReplies final : public ReplyWriter {
     std::int64_t number = 0;    // kInteger
     std::uint64_t version = 0;  // from the receipt; 0: none, or none that is a number
     std::uint32_t tag = 0;      // from it, too
+    bool merges = false;        // Receipt::merges
   };
 
   explicit ScalarReplies(std::function<void(const Reply&)> on_reply)
@@ -38,6 +39,7 @@ class ScalarReplies final : public ReplyWriter {
     has_receipt_ = inside_ == 1;
     first_.version = receipt.version.packed;
     first_.tag = receipt.tag;
+    first_.merges = receipt.merges;
     leave();
   }
 

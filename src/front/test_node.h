@@ -38,9 +38,9 @@ class TestNode {
     }
     log.push_back(std::move(line));
     if (args[0] == "KV.RECEIPT") {
-      const auto row = rows.find(args.at(2));
+      const auto row = rows.find(args.back());
       reply.array(2);
-      run({args.begin() + 1, args.end()}, reply);
+      run({args.end() - 2, args.end()}, reply);
       Receipt receipt;
       receipt.version.packed = row == rows.end() ? 0 : row->second.version;
       receipt.tag = row == rows.end() ? 0 : row->second.tag;

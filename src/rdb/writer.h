@@ -12,6 +12,8 @@ namespace kvorum::rdb {
 
 // Version 10 is the oldest that has functions. Redis 7.0 and later, and Valkey, read it.
 inline constexpr ByteView kFileSignature = "REDIS0010";
+// Names data that an export may lack. Redis logs a property whose name begins with a percent sign.
+inline constexpr ByteView kWarningProperty = "%kvorum-warning";
 
 void put_length(Bytes& out, std::uint64_t length);
 void put_string(Bytes& out, ByteView text);

@@ -186,6 +186,25 @@ class Console(unittest.TestCase):
         self.expect("#conflicts .value", "apples")
         self.shoot("conflict")
 
+    def test_a_merged_hash_shows_its_entries_and_each_field_that_lost(self):
+        self.cluster.ask(1, "KV.KEYSPACE", "CREATE", "carts", "leaderless", "conflict=merge")
+        self.open()
+        clients = [self.enterContext(self.cluster.connect(node)) for node in (1, 2)]
+        wait_for(lambda: all(client.ask("SELECT", "carts") for client in clients), "the keyspace")
+        self.fault("1 2", "#cut")
+        self.fault("1 3", "#cut")
+        self.expect("#faults code", "cut 1 2", "cut 1 3")
+        for node, client in enumerate(clients, 1):
+            client.ask("HSET", "cart:7", "a", node, "b", node)
+            client.ask("HINCRBY", "cart:7", "tea", node)
+        self.click("#heal-all")
+        self.request("#read", "OK", known="carts", key="cart:7")
+        self.expect("#replicas .value", *['"tea": "3"'] * 3)
+        self.expect("#entries tbody tr", *["avalue"] * 2, *["bvalue"] * 2,
+                    "teatotal1n1.*1, 2, 3", "teatotal2n2.*1, 2, 3")
+        self.expect("#conflicts .record", *["[ab]: .* lost to "] * 2)
+        self.shoot("merge")
+
     def test_the_meter_shows_the_delay_of_a_link(self):
         leader = self.cluster.leader()
         slow = leader % 3 + 1

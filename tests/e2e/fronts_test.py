@@ -261,6 +261,34 @@ class LeaderlessFronts(FrontsTest):
         wait_for(lambda: self.three(3, b"gx") == b"2", "the value at another node")
 
 
+class MergingFronts(FrontsTest):
+    extra = ("--memcached", "--three-byte", "--level", "eventual", "--conflict", "merge")
+
+    def test_counts_keep_their_flags_and_ttl(self):
+        self.assertEqual(
+            self.memcached(1, b"incr k 1\r\ntouch k 5\r\nset k 5 0 1\r\n1\r\ntouch k 1000\r\n"
+                              b"incr k 4\r\ndecr k 9\r\nincr k 2\r\nget k\r\n"),
+            b"NOT_FOUND\r\nNOT_FOUND\r\nSTORED\r\nTOUCHED\r\n5\r\n0\r\n2\r\n"
+            b"VALUE k 5 1\r\n2\r\nEND\r\n")
+        self.assertGreater(self.cluster.ask(1, "TTL", "k"), 0)
+        self.assertEqual(self.memcached(1, b"gat 0 k\r\n"), b"VALUE k 5 1\r\n2\r\nEND\r\n")
+        self.assertEqual(self.cluster.ask(1, "TTL", "k"), -1)
+        for request in (b"add k 0 0 1\r\n1\r\n", b"append k 0 0 1\r\n1\r\n",
+                        b"cas k 0 0 1 7\r\n1\r\n"):
+            self.assertRegex(self.memcached(1, request), rb"^SERVER_ERROR REFUSED .*agreement")
+        self.assertEqual(self.three(1, b"px2gx"), b"A2")
+
+    def test_both_sides_of_a_partition_count(self):
+        wait_for(lambda: self.cluster.ask(1, "KV.AT", "all", "SET", "k", 10), "all replicas")
+        self.cluster.ask(1, "KV.FAULT", "cut", 3, "*")
+        wait_for(lambda: "link:up" not in self.cluster.ask(3, "KV.STATUS"), "the partition")
+        self.assertEqual(self.client(1).incr("k", 5), 15)
+        self.assertEqual(self.client(3).decr("k", 2), 8)
+        self.cluster.ask(1, "KV.FAULT", "heal")
+        for client in map(self.client, (1, 2, 3)):
+            wait_for(lambda: client.get("k") == b"13", "the sum")
+
+
 class Ports(unittest.TestCase):
     def setUp(self):
         self.dir = tempfile.mkdtemp(prefix="kvorum-test-")

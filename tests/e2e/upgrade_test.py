@@ -10,9 +10,11 @@ import threading
 import unittest
 
 from cluster_test import Writer
-from harness import BINARY, Cluster, RespError, wait_for
+from harness import BINARY, Cluster, RespError, run, wait_for
 
 RELEASED = os.environ.get("KVORUM_RELEASED")
+
+CREATE_MERGING = ("KV.KEYSPACE", "CREATE", "merged", "leaderless", "conflict=merge")
 
 SCRIPT = """local n = redis.call('INCR', 'runs')
 redis.call('HSET', 'results', ARGV[1], n)
@@ -102,6 +104,8 @@ class Upgrade(unittest.TestCase):
         for node in (1, 2):
             self.change(node, BINARY)
         self.assertEqual(self.cluster.status(1)["cluster-version"], before)
+        with self.assertRaisesRegex(RespError, "^REFUSED conflict=merge .*all nodes"):
+            self.cluster.ask(1, *CREATE_MERGING)
         if before != "1":  # this must not log anything that prevents the rollback
             with self.cluster.connect(1) as connection:
                 for command in ("WATCH absent", "MULTI", "INCR watched"):
@@ -115,7 +119,21 @@ class Upgrade(unittest.TestCase):
         self.change(1, BINARY)
         self.check()
         self.check_scripts()
+        self.check_merging(has_backups=int(before) >= 6)
         self.check_older_program_is_locked_out()
+
+    def check_merging(self, has_backups):
+        with self.cluster.connect(3) as connection:
+            connection.ask(*CREATE_MERGING)
+            wait_for(lambda: connection.ask("SELECT", "merged"), "the keyspace")
+            self.assertEqual(connection.ask("KV.AT", "quorum", "INCRBY", "n", 5), 5)
+        if has_backups:
+            file = os.path.join(self.cluster.dir, "backup")
+            run("backup", "-p", self.cluster.port(3), "--out", file)
+            done = subprocess.run([RELEASED, "restore", file, "--data", file + ".restored"],
+                                  capture_output=True, text=True, timeout=60)
+            self.assertNotEqual(done.returncode, 0)
+            self.assertIn("the backup has cluster version 7", done.stderr)
 
     def check_older_program_is_locked_out(self):
         self.assertEqual(self.cluster.ask(3, "HSET", "hash", "field", "value"), 1)

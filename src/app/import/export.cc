@@ -7,6 +7,7 @@
 #include "app/trust.h"
 #include "app/verbs.h"
 #include "rdb/valkey_writer.h"
+#include "rdb/writer.h"
 
 namespace kvorum::app {
 namespace {
@@ -42,10 +43,16 @@ Result<std::uint64_t> write_export(ByteView export_bytes, bool for_valkey, Outpu
     has_field_ttls = has_field_ttls || key.info.has_field_ttls;
     return Result<void>();
   };
+  const auto warn = [&console](ByteView name, ByteView text) {
+    if (name == rdb::kWarningProperty) {
+      console.print("warning: " + Bytes(text));
+    }
+  };
   const auto write = [&file](ByteView bytes) { return file.write(bytes); };
   const auto options = importer::read_options({export_bytes}, console, "Writing");
-  auto written = rdb::check_file(
-      export_bytes, importer::read_options({export_bytes}, console, "Checking"), {.on_key = note});
+  auto written =
+      rdb::check_file(export_bytes, importer::read_options({export_bytes}, console, "Checking"),
+                      {.on_key = note, .on_property = warn});
   if (written && for_valkey && has_field_ttls) {
     written = rdb::write_for_valkey(export_bytes, options, write);
   } else {

@@ -46,6 +46,7 @@ Result<void> Loader::load(const Dataset& dataset,
 
 void Loader::load_library(ByteView code) {
   const Bytes first_line(code.substr(0, code.find('\n')));
+  target_.select_for_functions();
   target_.send({"FUNCTION", "LOAD", "REPLACE", code}, [this, first_line](const wire::Reply& reply) {
     if (reply.is_error()) {
       console_.omit("the library " + shown(first_line), reply.text);

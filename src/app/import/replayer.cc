@@ -84,6 +84,9 @@ Result<void> Replayer::execute(Arguments command) {
     return make_empty(to_.target, {std::set{database_}}, slots_);
   }
   to_.target.select(database_);
+  if (same_word(command[0], "FUNCTION")) {
+    to_.target.select_for_functions();
+  }
   if (const auto database = other_database(command)) {
     return copy_to_database(command, *database);
   }
@@ -99,7 +102,8 @@ Result<void> Replayer::execute(Arguments command) {
 void Replayer::send(Arguments request, Arguments command) {
   const auto emit = [&](Arguments part) { to_.target.send(part, report_if_refused(command)); };
   const auto size = request.size() >= 3 && same_word(request[0], "SET") ? request[2].size() : 0;
-  if (size <= to_.info.max_value_bytes || size > to_.info.max_string_bytes) {
+  if (size <= to_.info.max_value_bytes || size > to_.info.max_string_bytes ||
+      to_.info.merging.contains(database_)) {
     return emit(request);
   }
   std::vector<ByteView> empty(request.begin(), request.end());

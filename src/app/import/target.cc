@@ -65,6 +65,29 @@ std::int64_t Target::now_ms() const { return local_time_ms() + clock_offset_ms_;
 void Target::select(std::uint64_t database) {
   if (std::exchange(database_, database) != database) {
     status_ = call({"SELECT", std::to_string(database)}).map([](const auto&) {});
+    choose_write_level();
+  }
+}
+
+void Target::set_databases(std::set<std::uint64_t> merging, std::optional<std::uint64_t> ordered) {
+  merging_ = std::move(merging);
+  ordered_ = ordered;
+  choose_write_level();
+}
+
+bool Target::select_for_functions() {
+  if (merging_.contains(database_) && ordered_) {
+    select(*ordered_);
+  }
+  return !merging_.contains(database_);
+}
+
+// With conflict=merge, a removal or a TTL affects only what its replica has seen. At `quorum` that
+// includes all earlier writes of the import.
+void Target::choose_write_level() {
+  const bool merges = merging_.contains(database_);
+  if (status_ && std::exchange(writes_at_quorum_, merges) != merges) {
+    status_ = call({"KV.LEVEL", "write", merges ? "quorum" : "default"}).map([](const auto&) {});
   }
 }
 
@@ -125,9 +148,11 @@ void Target::receive_one() {
     return;
   }
   timing_out_since_.reset();
+  const bool cannot_merge =
+      reply && writes_at_quorum_ && client::has_error_code(*reply, ErrorCode::kRefused);
   if (!reply) {
     status_ = fail(ErrorCode::kIo, "the target disconnected: {}", reply.error().detail);
-  } else if (reply->is_error() && !concerns_only_its_command(reply->text)) {
+  } else if (reply->is_error() && !cannot_merge && !concerns_only_its_command(reply->text)) {
     status_ = fail(ErrorCode::kIo, "the target {} replied: {}", to_string(connection_.endpoint()),
                    client::explain_error(*reply));
   } else {

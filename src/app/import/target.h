@@ -7,6 +7,7 @@
 #include <functional>
 #include <initializer_list>
 #include <optional>
+#include <set>
 #include <span>
 
 #include "client/connection.h"
@@ -24,7 +25,11 @@ class Target {
 
   static Result<Target> open(const client::Endpoint& endpoint);
 
+  // `merging` are the databases with conflict=merge.
+  void set_databases(std::set<std::uint64_t> merging, std::optional<std::uint64_t> ordered);
   void select(std::uint64_t database);
+  // Only ordered databases accept FUNCTION. False if there is none.
+  bool select_for_functions();
   void send(Arguments request, OnReply on_reply);
   void send(std::initializer_list<ByteView> request, OnReply on_reply) {
     send(Arguments(request), std::move(on_reply));
@@ -50,6 +55,7 @@ class Target {
 
   explicit Target(client::Connection connection) : connection_(std::move(connection)) {}
   void enqueue(Arguments request, OnReply on_reply, bool repeatable);
+  void choose_write_level();
   void flush();
   void receive_one();
   bool repeat_first();
@@ -61,6 +67,9 @@ class Target {
   std::deque<Awaited> awaited_;
   std::size_t awaited_bytes_ = 0;
   std::uint64_t database_ = 0;
+  std::set<std::uint64_t> merging_;
+  std::optional<std::uint64_t> ordered_;
+  bool writes_at_quorum_ = false;
   std::int64_t clock_offset_ms_ = 0;
   std::optional<std::chrono::steady_clock::time_point> timing_out_since_;
 };

@@ -1,12 +1,15 @@
 #include "app/import/target_info.h"
 
 #include <algorithm>
+#include <optional>
+#include <utility>
 
 #include "app/import/console.h"
 #include "base/parse.h"
 #include "model/keyspace.h"
 #include "model/status/decode.h"
 #include "node/commands/commands.h"
+#include "node/leaderless/merge_interpreter.h"
 
 namespace kvorum::app::importer {
 namespace {
@@ -30,21 +33,51 @@ Result<std::uint32_t> read_cluster_version(Target& target) {
   return version;
 }
 
-Result<std::set<std::uint64_t>> list_databases(Target& target) {
+// Fills in only the databases.
+Result<TargetInfo> list_databases(Target& target) {
   const auto names = target.call({"KV.KEYSPACE", "LIST"});
   if (!names) {
     return tl::unexpected(names.error());
   }
-  std::set<std::uint64_t> databases;
+  TargetInfo info;
+  std::optional<std::uint64_t> ordered;
   for (const auto& name : names->elements) {
     target.send({"KV.KEYSPACE", "DESCRIBE", name.text}, [&](const wire::Reply& reply) {
       const auto number = static_cast<std::uint32_t>(field_of(reply, "id").integer);
-      if (field_of(reply, "core").text == "ordered" && name.text == database_name(number)) {
-        databases.insert(number);
+      if (name.text != database_name(number)) {
+        return;
+      }
+      if (field_of(reply, "core").text == "ordered") {
+        info.databases.insert(number);
+        ordered = number;
+      } else if (field_of(reply, "conflict").text == "merge") {
+        info.databases.insert(number);
+        info.merging.insert(number);
       }
     });
   }
-  return target.drain().map([&databases] { return std::move(databases); });
+  return target.drain().map([&] {
+    target.set_databases(info.merging, ordered);
+    return std::move(info);
+  });
+}
+
+// Empty if a keyspace with conflict=merge can hold the value.
+std::string unmergeable_part(const rdb::ValueInfo& value) {
+  using Limits = node::MergeInterpreter;
+  if (value.kind == rdb::Kind::kList || value.kind == rdb::Kind::kStream) {
+    return value.kind == rdb::Kind::kList ? "a list" : "a stream";
+  }
+  if (value.has_field_ttls) {
+    return "a hash with field TTLs";
+  }
+  if (value.elements > Limits::kMaxElements) {
+    return fmt::format("a key with more than {} elements", Limits::kMaxElements);
+  }
+  if (value.bytes > Limits::kMaxBytes) {
+    return fmt::format("a key with more than {} bytes", Limits::kMaxBytes);
+  }
+  return {};
 }
 
 tl::unexpected<Error> not_empty(const std::string& what) {
@@ -63,7 +96,8 @@ Result<void> TargetInfo::check_database(std::uint64_t database) const {
                 database, kMostDatabases - 1);
   }
   return fail(ErrorCode::kConfig,
-              "the source uses database {0}, and the target has no ordered database {0}{1}",
+              "the source uses database {0}, and the target has no ordered database {0}, nor one "
+              "with conflict=merge{1}",
               database,
               database == 0   ? ""
               : database == 1 ? "; replace the keyspace `fast` with KV.KEYSPACE DROP fast and "
@@ -86,8 +120,12 @@ std::string TargetInfo::obstacle(const rdb::Key& key) const {
   if (const auto limit = node::Limits().key_bytes; key.name.size() > limit) {
     return fmt::format("the key has {} bytes, and the limit is {}", key.name.size(), limit);
   }
+  const bool merges = merging.contains(key.database);
+  if (const auto part = merges ? unmergeable_part(key.info) : ""; !part.empty()) {
+    return fmt::format("it is {}, which a keyspace with conflict=merge cannot hold", part);
+  }
   if (key.info.longest >
-      (key.info.kind == rdb::Kind::kString ? max_string_bytes : max_value_bytes)) {
+      (key.info.kind == rdb::Kind::kString && !merges ? max_string_bytes : max_value_bytes)) {
     return fmt::format("it has a string of {} bytes, and proto-max-bulk-len is {}",
                        key.info.longest, max_value_bytes);
   }
@@ -103,13 +141,15 @@ Result<TargetInfo> inspect_target(Target& target) {
   constexpr ByteView kLimit = "proto-max-bulk-len";
   const auto version = read_cluster_version(target);
   return version.and_then([&](std::uint32_t) { return list_databases(target); })
-      .and_then([&](const std::set<std::uint64_t>& databases) {
+      .and_then([&](TargetInfo info) {
         return target.call({"CONFIG", "GET", kLimit}).map([&](const wire::Reply& reply) {
-          const auto limit = parse_number<std::uint64_t>(field_of(reply, kLimit).text).value_or(0);
-          return TargetInfo{
-              databases, limit,
-              std::max(limit, *version >= kLongStringsSince ? kLongestRedisString : 0),
-              evicted_keys(target), *version >= kXnackSince};
+          info.max_value_bytes =
+              parse_number<std::uint64_t>(field_of(reply, kLimit).text).value_or(0);
+          info.max_string_bytes = std::max(info.max_value_bytes,
+                                           *version >= kLongStringsSince ? kLongestRedisString : 0);
+          info.evicted_keys = evicted_keys(target);
+          info.has_xnack = *version >= kXnackSince;
+          return std::move(info);
         });
       });
 }
@@ -126,7 +166,7 @@ Result<void> check_empty(Target& target, const Scope& scope) {
                                    counted(static_cast<std::uint64_t>(size->integer), "key")));
     }
   }
-  if (!scope.functions) {
+  if (!scope.functions || !target.select_for_functions()) {
     return {};
   }
   return target.call({"FUNCTION", "LIST"}).and_then([](const wire::Reply& libraries) {
@@ -145,8 +185,9 @@ Result<void> make_empty(Target& target, const Scope& scope, const Slots& slots) 
     emptied = delete_keys(target, scope.databases,
                           [&slots](std::uint64_t, ByteView key) { return has_key(slots, key); });
   }
-  return emptied && scope.functions ? target.call({"FUNCTION", "FLUSH"}).map([](const auto&) {})
-                                    : emptied;
+  return emptied && scope.functions && target.select_for_functions()
+             ? target.call({"FUNCTION", "FLUSH"}).map([](const auto&) {})
+             : emptied;
 }
 
 Result<void> delete_keys(Target& target, const std::set<std::uint64_t>& databases,

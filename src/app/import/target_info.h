@@ -19,7 +19,8 @@ struct Scope {
 };
 
 struct TargetInfo {
-  std::set<std::uint64_t> databases;  // the ordered, numbered ones
+  std::set<std::uint64_t> databases;  // the numbered ones that are ordered or have conflict=merge
+  std::set<std::uint64_t> merging;    // the latter
   std::uint64_t max_value_bytes = 0;
   std::uint64_t max_string_bytes = 0;  // that SETRANGE can reach
   std::uint64_t evicted_keys = 0;      // before the import

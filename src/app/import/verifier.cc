@@ -119,6 +119,7 @@ void Verifier::report(const std::string& difference) {
 }
 
 void Verifier::check_libraries(const std::vector<Bytes>& codes) {
+  target_.select_for_functions();
   target_.send({"FUNCTION", "LIST", "WITHCODE"}, [this, &codes](const wire::Reply& reply) {
     for (const auto& code : codes) {
       if (std::ranges::none_of(reply.elements, [&code](const wire::Reply& library) {

@@ -9,7 +9,7 @@ import {
 } from "./dom.js";
 import { bindKeyspaceField, levelsOf, showKeyspaceField } from "./keyspace_field.js";
 import { isOnOpenTab, saveInUrl, savedInUrl } from "./tabs.js";
-import { vectorTable, versionOf } from "./vector_view.js";
+import { entryTable, vectorTable, versionOf } from "./vector_view.js";
 
 /** @import { ApiError } from "./api.js" */
 
@@ -106,10 +106,11 @@ function valueOf(record) {
   return [content, html("small", notes.filter(Boolean).join(" · "))];
 }
 
-// Equal records can differ in their `type`, which a node knows only for its own version.
+// Equal records can differ in their `type`, which a node knows only for its own version. With
+// conflict=merge, only the vector tells all states apart.
 /** @type {(replica: Replica) => string} */
-const signatureOf = (replica) =>
-  JSON.stringify(replica.versions.map((one) => ({ ...one, type: "" })));
+const signatureOf = ({ versions, vector }) =>
+  JSON.stringify(versions.map((one) => ({ ...one, type: "", vector: one.entries && vector })));
 
 /** @type {(replica: Replica, signatures: string[]) => HTMLElement} */
 function replicaTile(replica, signatures) {
@@ -123,7 +124,7 @@ function replicaTile(replica, signatures) {
     error ? html("p.hint", error === "down" ? "The link to this node is down." : error)
       : versions.length === 0 ? html("p.absent", "no such key")
         : versions.map((record) => html("div.record", valueOf(record),
-          html("small", "version ", versionOf(record.version)))));
+          !record.entries && html("small", "version ", versionOf(record.version)))));
 }
 
 /** @type {(result: Partial<Replicas>) => void} */
@@ -135,9 +136,11 @@ function showReplicas({ replicas, conflicts }) {
       : badge("bad", `${answered.length} of ${replicas.length} replicas answered`));
   render(byId("replicas"), replicas.map((replica) => replicaTile(replica, signatures)));
   render(byId("vectors"), vectorTable(answered));
+  render(byId("entries"), entryTable(answered));
   render(byId("conflicts"), conflicts.length > 0 && [
     html("h3", "Writes that lost a conflict"),
     conflicts.map((loss) => html("div.record", valueOf(loss), html("small",
+      ("element" in loss || "element_base64" in loss) && `${visible(bytesOf(loss, "element"))}: `,
       versionOf(loss.version), " lost to ", versionOf(loss.winner), ` on node ${loss.node}`)))]);
 }
 
@@ -162,13 +165,14 @@ async function loadReplicas(query) {
   }));
   const losses = views.sort(([a], [b]) => b - a)
     .flatMap(([node, view]) => (view.conflicts ?? []).map((loss) => ({ ...loss, node })));
-  const conflicts = [...new Map(losses.map((loss) => [loss.version, loss])).values()];
+  const conflicts = [...new Map(losses.map((loss) =>
+    [JSON.stringify([loss.version, loss.element, loss.element_base64]), loss])).values()];
   return { replicas, conflicts: conflicts.sort((a, b) => b.written_ms - a.written_ms) };
 }
 
 /** @type {(note?: Content) => void} */
 function clearReplicas(note) {
-  ["agreement", "replicas", "vectors", "conflicts"].forEach((id) => render(byId(id)));
+  ["agreement", "replicas", "vectors", "entries", "conflicts"].forEach((id) => render(byId(id)));
   render(byId("key-note"), note);
 }
 

@@ -42,11 +42,11 @@ function keyspaceTable(all) {
   keyspaces = all;
   showForms();
   return table(["Keyspace", "Level", "Replication", ""], namedFirst(all).map(
-    ({ name, core, level, transition, n, w, r, durability }) => html("tr",
+    ({ name, core, level, transition, n, w, r, durability, conflict }) => html("tr",
       html("td", html("code", name), transition && [" ", badge("warn", "in transition")]),
       levelCell(level),
       html("td", core, core === "leaderless" &&
-        [" ", html("small", `n=${n} w=${w} r=${r} ${durability}`)]),
+        [" ", html("small", `n=${n} w=${w} r=${r} ${durability} conflict=${conflict}`)]),
       html("td", rowButton("Edit", name, { "data-keyspace": name })))));
 }
 

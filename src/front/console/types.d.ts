@@ -71,6 +71,18 @@ interface Value {
   value_base64?: string;
 }
 
+// A field or member, in a keyspace with conflict=merge.
+interface Named {
+  element?: string;
+  element_base64?: string;
+}
+
+interface MergeEntry extends Value, Named {
+  type: string;
+  version: string;
+  kind: "value" | "total" | "offset";
+}
+
 interface KeyRecord extends Value {
   version: string;
   type?: string;
@@ -79,6 +91,7 @@ interface KeyRecord extends Value {
   bytes?: number;
   truncated?: boolean;
   deadline_ms?: number;
+  entries?: MergeEntry[];
 }
 
 interface Replica {
@@ -90,7 +103,7 @@ interface Replica {
 
 interface Replicas {
   replicas: Replica[];
-  conflicts?: (KeyRecord & { winner: string; written_ms: number; node?: number })[];
+  conflicts?: (KeyRecord & Named & { winner: string; written_ms: number; node?: number })[];
 }
 
 interface ListedKey {
@@ -117,6 +130,7 @@ interface KeyspacePolicy {
   w?: number;
   r?: number;
   durability?: string;
+  conflict?: string;
 }
 
 interface PrefixPolicy {

@@ -1,5 +1,7 @@
-// The version vectors of a leaderless key, and how those of its replicas compare.
+// The version vectors of a leaderless key, and how those of its replicas compare. With
+// conflict=merge, also the entries that its value is made of.
 
+import { bytesOf, escaped } from "./bytes.js";
 import { badge, html, table } from "./dom.js";
 
 // A writer is "node:incarnation". A node that loses its disk becomes a new writer.
@@ -57,11 +59,34 @@ export function vectorTable(answered) {
       const lacks = all.some(([, other]) => other.get(writer) > counter);
       return html(lacks ? "td.lacks" : "td", counter > 0n ? `up to ${counter}` : "none");
     }),
-    html("td", replicas[i].versions.map(({ version }) => [versionOf(version), " "])),
+    html("td", replicas[i].versions.map(({ version, entries }) =>
+      (entries ? "merged value" : [versionOf(version), " "]))),
     html("td", comparison(vector, all))));
   return writers.length > 0 && [
     html("h3", "Version vectors", html("small", "the writes that each replica has seen")),
     html("div.scroll", table(
       ["Replica", ...writers.map((writer) => writerName(writer, writers)), "Keeps", "Compared"],
       rows))];
+}
+
+// One row for each entry that any replica has.
+/** @type {(answered: Replica[]) => Content} */
+export function entryTable(answered) {
+  /** @type {Map<string, [MergeEntry, Set<number>]>} */
+  const holders = new Map();
+  for (const { node, versions } of answered) {
+    for (const entry of versions[0]?.entries ?? []) {
+      const id = JSON.stringify(entry);
+      holders.set(id, [entry, (holders.get(id)?.[1] ?? new Set()).add(node)]);
+    }
+  }
+  const rows = [...holders].sort(([a], [b]) => a.localeCompare(b, "en", { numeric: true }))
+    .map(([, [entry, nodes]]) => html("tr",
+      html("td", html("small", entry.type), " ", escaped(bytesOf(entry, "element"), "")),
+      html("td", entry.kind), html("td", escaped(bytesOf(entry, "value"), "")),
+      html("td", versionOf(entry.version)),
+      html(nodes.size < answered.length ? "td.lacks" : "td", [...nodes].join(", "))));
+  return rows.length > 0 && [
+    html("h3", "Entries", html("small", "the first 100 of each replica")),
+    html("div.scroll", table(["Element", "Kind", "Value", "Version", "On nodes"], rows))];
 }

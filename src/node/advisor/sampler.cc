@@ -94,7 +94,8 @@ class Sampler::Comparison final : public ReplyProbe {
     auto& row = sampler_.count_read(read_, key_);
     const auto& receipt = session.receipt;
     const bool has_failed = receipt.path == Path::kNone;
-    const auto after = read_.is_leaderless
+    // With conflict=merge, a read merges what it finds into this node's record.
+    const auto after = read_.is_leaderless && !read_.merges
                            ? std::optional(KeyState{{}, receipt.dot, receipt.siblings})
                            : sampler_.local_state(read_, key_);
     if (!has_failed && !after) {
@@ -191,6 +192,7 @@ void Sampler::sample(const Session& session, const Command& command, Request& re
                   .weight = weight,
                   .level = terms.met,
                   .is_leaderless = is_leaderless,
+                  .merges = keyspace->conflict == Conflict::kMerge,
                   .is_local = is_leaderless
                                   ? terms.met.r <= 1
                                   : kind != LevelKind::kLinearizable && kind != LevelKind::kLease,
@@ -251,6 +253,9 @@ std::optional<Sampler::KeyState> Sampler::local_state(const Read& read, ByteView
   }
   const auto* record = core.table(read.partition)->find(key);
   const auto live = record == nullptr ? Live() : look(*record, deps_.cluster.clock.now().wall);
+  if (read.merges && live.count > 0) {
+    return KeyState{{}, {}, live.count, core.table(read.partition)->print(key)};
+  }
   return KeyState{{}, live.newest == nullptr ? Dot{} : live.newest->dot, live.count};
 }
 

@@ -58,6 +58,7 @@ class Sampler {
     Version version;  // in an ordered keyspace
     Dot newest;       // in a leaderless one
     std::size_t siblings = 0;
+    std::uint64_t print = 0;  // with conflict=merge, where no single write stands for the value
     friend bool operator==(const KeyState&, const KeyState&) = default;
   };
   struct Read {
@@ -66,6 +67,7 @@ class Sampler {
     std::uint64_t weight = 1;
     Level level;
     bool is_leaderless = false;
+    bool merges = false;
     bool is_local = false;
     bool is_explicit = false;
   };

@@ -68,13 +68,14 @@ Result<std::optional<Bytes>> Backup::make_piece() {
 }
 
 Result<void> Backup::begin_file() {
+  leaderless_.emplace(
+      LeaderlessCopy::Deps{deps_.runtime, deps_.cluster, deps_.pages},
+      format_ == Format::kRdb ? merging_databases(cut_.keyspaces()) : cut_.keyspaces(), conn_);
   if (format_ == Format::kRdb) {
     return rdb_header(cut_.keyspaces(), deps_.partitions.at(kMetaPartition).machine().scripts())
         .map([this](Bytes bytes) { piece_ = std::move(bytes); });
   }
   encoder_.add(header(), piece_);
-  leaderless_.emplace(LeaderlessCopy::Deps{deps_.runtime, deps_.cluster, deps_.pages},
-                      cut_.keyspaces(), conn_);
   return {};
 }
 
@@ -130,7 +131,7 @@ void Backup::read_ordered_as_rdb() {
       return;
     }
   }
-  phase_ = Phase::kEnded;
+  phase_ = Phase::kLeaderless;
 }
 
 void Backup::on_cursor(CursorDone done) {
@@ -163,19 +164,32 @@ void Backup::on_cursor(CursorDone done) {
 
 Result<void> Backup::read_leaderless() {
   if (!leaderless_ || leaderless_->is_done()) {
-    for (const auto& text : leaderless_ ? leaderless_->warnings() : std::vector<std::string>()) {
-      encoder_.add(BackupWarning{text}, piece_);
-    }
-    CHECK(cut_.captured().empty(), "the backup ends without all ordered partitions");
-    encoder_.add(BackupEnd{}, piece_);
-    phase_ = Phase::kEnded;
+    end_file();
     return {};
   }
-  return leaderless_->next_page().map([this](const std::optional<LeaderlessCopy::Page>& page) {
+  return leaderless_->next_page().and_then([this](const std::optional<LeaderlessCopy::Page>& page) {
+    if (page && format_ == Format::kRdb) {
+      // Each page repeats the header, because a piece must not be empty.
+      piece_ = rdb_partition_header(cut_.keyspaces(), page->partition).value_or(Bytes());
+      return put_rdb_keys(page->merged.records, piece_);
+    }
     if (page) {
       encoder_.add(BackupRecords{page->partition, page->merged.keys, page->merged.records}, piece_);
     }
+    return Result<void>();
   });
+}
+
+void Backup::end_file() {
+  for (const auto& text : leaderless_ ? leaderless_->warnings() : std::vector<std::string>()) {
+    format_ == Format::kRdb ? put_rdb_warning(text, piece_)
+                            : encoder_.add(BackupWarning{text}, piece_);
+  }
+  if (format_ == Format::kBackup) {
+    CHECK(cut_.captured().empty(), "the backup ends without all ordered partitions");
+    encoder_.add(BackupEnd{}, piece_);
+  }
+  phase_ = Phase::kEnded;
 }
 
 void Backup::drain(Output& out) {

@@ -44,6 +44,7 @@ class Backup {
   void read_ordered();
   void read_ordered_as_rdb();
   Result<void> read_leaderless();
+  void end_file();
 
   Deps deps_;
   ConnId conn_;

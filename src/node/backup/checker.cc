@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "dynamo/merge/record.h"
 #include "dynamo/version.h"
 #include "model/meta.h"
 #include "model/partitions.h"
@@ -35,21 +36,28 @@ void BackupChecker::begin(const BackupHeader& header) {
   options_.max_value_bytes = header.max_value_bytes;
   awaited_.insert(kMetaPartition);
   for (const auto& keyspace : header.keyspaces.keyspaces) {
-    const auto partitions = partitions_of(keyspace);
-    (keyspace.leaderless() ? leaderless_ : awaited_).insert(partitions.begin(), partitions.end());
+    for (const auto id : partitions_of(keyspace)) {
+      if (keyspace.leaderless()) {
+        leaderless_.emplace(id, keyspace.conflict);
+      } else {
+        awaited_.insert(id);
+      }
+    }
   }
 }
 
 Result<void> BackupChecker::add_records(const BackupRecords& records) {
-  const auto is_leaderless_record = [](ByteView, ByteView value) {
+  const auto leaderless = leaderless_.find(records.partition);
+  const auto is_leaderless_record = [&leaderless](ByteView, ByteView value) {
     Reader reader(value);
     dynamo::Row row;
-    return decode(reader, row) && reader.done();
+    return decode(reader, row) && reader.done() &&
+           (leaderless->second != Conflict::kMerge || dynamo::MergeRecord().load(row));
   };
   const auto load = [this](ByteView key, ByteView value) {
     return machine_->load_row(key, value, partition_.id != kMetaPartition);
   };
-  const bool whole = leaderless_.contains(records.partition)
+  const bool whole = leaderless != leaderless_.end()
                          ? each_record(records.records, is_leaderless_record)
                          : machine_ != nullptr && records.partition == partition_.id &&
                                each_record(records.records, load);

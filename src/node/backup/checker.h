@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -29,7 +30,7 @@ class BackupChecker {
   OnPartition on_partition_;
   kv::Options options_;
   std::set<PartitionId> awaited_;  // ordered partitions
-  std::set<PartitionId> leaderless_;
+  std::map<PartitionId, Conflict> leaderless_;
   BackupPartition partition_;
   std::unique_ptr<kv::Machine> machine_;  // of that partition, while it is being loaded
 };

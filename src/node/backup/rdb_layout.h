@@ -1,4 +1,5 @@
-// The parts of an exported RDB file that are not keys. It has the ordered, numbered databases.
+// The layout of an exported RDB file. It has the numbered databases that are ordered or have
+// conflict=merge. kv/rdb/export.h converts the keys of the ordered ones.
 #pragma once
 
 #include <optional>
@@ -14,5 +15,13 @@ Result<Bytes> rdb_header(const KeyspaceTable& keyspaces, const kv::Scripts& cata
 
 // The record that precedes a partition's keys. Empty if the partition is not exported.
 std::optional<Bytes> rdb_partition_header(const KeyspaceTable& keyspaces, PartitionId partition);
+
+// The keyspaces with conflict=merge that are exported.
+KeyspaceTable merging_databases(KeyspaceTable keyspaces);
+
+// Appends the keys of a MergedPage of such a keyspace.
+Result<void> put_rdb_keys(ByteView records, Bytes& out);
+
+void put_rdb_warning(ByteView text, Bytes& out);
 
 }  // namespace kvorum::node

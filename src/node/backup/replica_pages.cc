@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "dynamo/merge/record.h"
 #include "dynamo/table.h"
 #include "node/backup/format.h"
 #include "node/backup/messages.h"
@@ -47,6 +48,15 @@ PageItems page_items(const dynamo::Table& table, std::uint64_t first_hash, bool 
   return page;
 }
 
+// False if a row is malformed.
+bool merge_replica_row(dynamo::Row& into, const dynamo::Row& from, Conflict conflict) {
+  if (conflict == Conflict::kMerge) {
+    return into == from || dynamo::merge_rows(into, from);
+  }
+  dynamo::merge(into, from);
+  return true;
+}
+
 }  // namespace
 
 Bytes ReplicaPage::encode() const {
@@ -75,11 +85,9 @@ Result<MergedPage> merge_pages(std::span<const ReplicaPage> pages, Conflict conf
   const auto add = [&](ByteView key, ByteView value) {
     Reader reader(value);
     dynamo::Row row;
-    const bool whole = decode(reader, row) && reader.done();
-    if (whole && (!merged.next_hash || dynamo::Table::hash_of(key) < *merged.next_hash)) {
-      dynamo::merge(rows[key], row);
-    }
-    return whole;
+    const bool is_covered = !merged.next_hash || dynamo::Table::hash_of(key) < *merged.next_hash;
+    return decode(reader, row) && reader.done() &&
+           (!is_covered || merge_replica_row(rows[key], row, conflict));
   };
   if (!std::ranges::all_of(pages,
                            [&](const auto& page) { return each_record(page.records, add); })) {
@@ -87,8 +95,10 @@ Result<MergedPage> merge_pages(std::span<const ReplicaPage> pages, Conflict conf
   }
   Bytes value;
   for (auto& [key, row] : rows) {
-    std::vector<dynamo::Sibling> losers;
-    dynamo::settle(row, conflict, losers);
+    if (conflict != Conflict::kMerge) {
+      std::vector<dynamo::Sibling> losers;
+      dynamo::settle(row, conflict, losers);
+    }
     auto& siblings = row.siblings;
     siblings.erase(std::remove_if(siblings.begin(), siblings.end(),
                                   [now](const auto& sibling) { return sibling.gone(now); }),
@@ -123,10 +133,11 @@ Result<std::optional<ReplicaPage>> PageReader::read(PartitionId partition, std::
   }
   ReplicaPage page{cold != items.end() ? cold->hash : next_hash, !core.refilled(partition), {}};
   CHECK(!page.next_hash || *page.next_hash > first_hash, "a page must make progress");
+  Bytes scratch;
   for (const auto& item : items) {
     if (!page.next_hash || item.hash < *page.next_hash) {
       put_bytes(page.records, item.key);
-      put_bytes(page.records, item.row);
+      put_bytes(page.records, item.row(scratch));
     }
   }
   return page;

@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "dynamo/merge/record.h"
 #include "dynamo/version.h"
 #include "model/meta.h"
 #include "model/partitions.h"
@@ -164,10 +165,17 @@ Result<void> Restorer::write_leaderless(const Keyspace& keyspace, const BackupRe
     Reader reader(value);
     dynamo::Row row;
     decode(reader, row);
-    row.context.clear();
-    for (auto& sibling : row.siblings) {
-      sibling.dot = {origin, ++last_dot_};
-      row.context.add(sibling.dot);
+    if (keyspace.conflict == Conflict::kMerge) {
+      dynamo::MergeRecord record;
+      CHECK(record.load(row), "BackupChecker has validated it");
+      record.flatten({origin, ++last_dot_});
+      record.to_row(row);
+    } else {
+      row.context.clear();
+      for (auto& sibling : row.siblings) {
+        sibling.dot = {origin, ++last_dot_};
+        row.context.add(sibling.dot);
+      }
     }
     encoded.clear();
     encode(row, encoded);

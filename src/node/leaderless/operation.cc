@@ -273,6 +273,7 @@ void LeaderlessOperation::fill_receipt(Session& session, std::span<const dynamo:
   auto& receipt = session.receipt;
   receipt = this->receipt();
   receipt.leaderless = true;
+  receipt.merges = terms_.merges;
   receipt.path = Path::kCoordinator;
   receipt.coordinator = result.coordinator;
   receipt.durable = deps_.runtime.options().durable && fsynced;

@@ -146,6 +146,29 @@ TEST_F(Advisor, ComparesLeaderlessRecordsAndCountsEachConflictOnce) {
   EXPECT_EQ(number(row("b:"), "conflicts"), 1);
 }
 
+TEST_F(Advisor, AMergedValueIsStaleIfItLacksTheWriteOfAnyReplica) {
+  ASSERT_EQ(cluster.ask(leader, "KV.KEYSPACE CREATE m leaderless conflict=merge"), "OK");
+  cluster.run_for(1s);
+  TestClient near(cluster, leader, "m");
+  TestClient far(cluster, follower, "m");
+  // Each node lacks the other's increment, whichever of them comes last in the context.
+  EXPECT_THAT(near.packet({"KV.AT all INCR a:1", "KV.AT all INCR a:2"}), ElementsAre("1", "1"));
+  EXPECT_THAT(far.packet({"KV.AT all INCR a:1", "KV.AT all INCR a:2"}), ElementsAre("2", "2"));
+  const auto read_after_missed_write = [&](TestClient& writer, TestClient& reader,
+                                           const std::string& key) {
+    cluster.isolate(follower);
+    EXPECT_EQ(writer.ask("INCR " + key), "3");
+    cluster.run_for(100ms);
+    cluster.heal();
+    EXPECT_EQ(reader.ask("KV.AT all GET " + key), "\"3\"");
+  };
+  read_after_missed_write(near, far, "a:1");
+  read_after_missed_write(far, near, "a:2");
+  EXPECT_EQ(far.ask("KV.AT all GET a:1"), "\"3\"");
+  EXPECT_EQ(number(row("a:"), "samples"), 3);
+  EXPECT_EQ(number(row("a:"), "stale_samples"), 2);
+}
+
 TEST_F(Advisor, NamesSilentNodesAndResetsAllOthers) {
   cluster.ask(follower, "GET a:1");
   EXPECT_THAT(cluster.ask(leader, "KV.ADVISE"),
