@@ -2,7 +2,8 @@ kvorum_library(dynamo
   SOURCES answers.cc causal.cc clock.cc cold.cc core.cc cover.cc cut.cc disk.cc forward.cc get.cc
           frontier.cc frontier_requests.cc frontiers.cc
           hints.cc impl.cc light.cc move.cc outbox.cc partition.cc put.cc reconcile.cc repair.cc
-          rounds.cc schedule.cc table.cc table_records.cc timers.cc token.cc version.cc
+          rounds.cc schedule.cc table.cc table_ranges.cc
+          table_records.cc timers.cc token.cc version.cc
           merge/amount.cc merge/change.cc merge/element_map.cc merge/entry.cc merge/exchange.cc
           merge/gaps.cc merge/garbage.cc merge/join.cc merge/patch.cc merge/queries.cc
           merge/reads.cc merge/record.cc merge/records.cc merge/upkeep.cc

@@ -159,6 +159,10 @@ bool Core::refilled(PartitionId partition) const {
   const Partition* found = impl_->partitions.find(partition);
   return found != nullptr && !found->is_refilling();
 }
+Context Core::implied_context(PartitionId partition) const {
+  const Partition* found = impl_->partitions.find(partition);
+  return found != nullptr && found->merges() ? found->cut : Context();
+}
 Context Core::cover(PartitionId partition) const {
   const Partition* found = impl_->partitions.find(partition);
   return found != nullptr && found->mine ? found->cover() : Context();

@@ -376,6 +376,9 @@ class Core {
   // Whether the configured reconciliation is complete and on disk, or this node is no replica.
   bool is_reconciled(PartitionId partition) const;
   bool refilled(PartitionId partition) const;
+  // With conflict=merge: the writes that every record here has seen, even if its context no longer
+  // says so. Otherwise empty.
+  Context implied_context(PartitionId partition) const;
   Context cover(PartitionId partition) const;
   std::uint64_t cover_of(PartitionId partition, ReplicaId origin) const;  // one entry of it
   // A replica whose cover of this node reaches this counter has every write that this node has

@@ -14,14 +14,11 @@
 namespace kvorum::dynamo {
 namespace {
 
-constexpr int kBits = 4;  // of a hash, a level
-static_assert(1 << kBits == Table::kFanOut);
-
 constexpr std::size_t kFoundBytes = 64 << 10;  // a longer row's memory is not kept for the next
 
 // Where in a leaf of that size a hash ought to be.
 std::size_t guess(std::uint64_t hash, std::size_t size) {
-  const auto within = hash << (kBits * Table::kDepth);
+  const auto within = hash << (Table::kBits * Table::kDepth);
   return static_cast<std::size_t>((static_cast<unsigned __int128>(within) * size) >> 64);
 }
 
@@ -85,10 +82,6 @@ Table::Item Table::Slot::item() const {
 std::size_t Table::Slot::memory_bytes() const {
   const auto head = this->head();
   return block_bytes(sizeof(Head) + head.key_bytes + head.row_bytes);
-}
-
-bool Table::has(Range range) {
-  return range.level <= kDepth && range.number < std::uint32_t{1} << (kBits * range.level);
 }
 
 std::uint64_t Table::hash_of(ByteView key) { return checksum(key); }
@@ -569,50 +562,6 @@ void Table::take_changed(const std::function<void(ByteView key, ByteView packed)
     }
   }
   changed_.clear();
-}
-
-std::uint64_t Table::sum(Range range) const {
-  if (range == Range()) {
-    return digest_;  // all that anti-entropy needs of an idle partition
-  }
-  std::uint64_t sum = 0;
-  for (const auto& leaf : leaves(range)) {
-    sum += leaf.sum;
-  }
-  return sum;
-}
-
-std::span<const Table::Leaf> Table::leaves(Range range) const {
-  CHECK(has(range));
-  const auto below = kBits * (kDepth - range.level);
-  return std::span(leaves_).subspan(std::size_t{range.number} << below, std::size_t{1} << below);
-}
-
-std::vector<KeyPrint> Table::prints(Range range) const {
-  std::vector<KeyPrint> prints;
-  for (const auto& leaf : leaves(range)) {
-    const auto& slots = leaf.slots;
-    for (std::size_t at = 0; at < slots.size(); ++at) {
-      bring_near(slots[std::min(at + kFetch, slots.size() - 1)].block.get());
-      prints.push_back({slots[at].hash, slots[at].head().fingerprint});
-    }
-  }
-  return prints;
-}
-
-void Table::each(Range range,
-                 const std::function<bool(const std::string& key, const Row& row)>& visit) const {
-  Row row;
-  std::string key;
-  for (const auto& leaf : leaves(range)) {
-    for (const auto& slot : leaf.slots) {
-      key.assign(slot.key());
-      unpack(slot, row);
-      if (!visit(key, row)) {
-        return;
-      }
-    }
-  }
 }
 
 }  // namespace kvorum::dynamo

@@ -43,7 +43,8 @@ struct KeyPrint {
 
 class Table {
  public:
-  static constexpr int kFanOut = 16;
+  static constexpr int kBits = 4;  // of a hash, for each level
+  static constexpr int kFanOut = 1 << kBits;
   static constexpr int kDepth = 3;  // 4096 ranges at the last level
 
   static bool has(Range range);  // whether there is such a range; ask of what came from elsewhere

@@ -1,6 +1,7 @@
 #include "node/backup/replica_pages.h"
 
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <utility>
 
@@ -17,6 +18,9 @@ namespace {
 constexpr std::size_t kReplicaPageBytes = std::size_t{256} << 10;
 constexpr std::size_t kReplicaPageRecords = 1024;
 constexpr std::size_t kBusyPageDivisor = 8;  // of both, while the node serves clients
+
+constexpr std::uint8_t kPageIsRefilling = 1;
+constexpr std::uint8_t kPageHasContext = 2;
 
 struct PageItems {
   std::vector<dynamo::Table::Item> items;
@@ -48,12 +52,25 @@ PageItems page_items(const dynamo::Table& table, std::uint64_t first_hash, bool 
   return page;
 }
 
-// False if a row is malformed.
-bool merge_replica_row(dynamo::Row& into, const dynamo::Row& from, Conflict conflict) {
-  if (conflict == Conflict::kMerge) {
-    return into == from || dynamo::merge_rows(into, from);
+struct ReplicaRow {
+  dynamo::Row row;
+  const dynamo::Context* implied = nullptr;  // of the first page that had it
+};
+
+// False if a row is malformed. One replica may have removed a retired writer from a context while
+// another was read with that writer's counter still unfolded.
+bool merge_replica_row(ReplicaRow& into, dynamo::Row& from, const dynamo::Context& implied,
+                       Conflict conflict) {
+  if (conflict != Conflict::kMerge) {
+    dynamo::merge(into.row, from);
+  } else if (into.implied == nullptr) {
+    into = {std::move(from), &implied};
+    return dynamo::MergeRecord().load(into.row);
+  } else if (into.row != from) {
+    into.row.context.merge(*into.implied);
+    from.context.merge(implied);
+    return dynamo::merge_rows(into.row, from);
   }
-  dynamo::merge(into, from);
   return true;
 }
 
@@ -62,16 +79,24 @@ bool merge_replica_row(dynamo::Row& into, const dynamo::Row& from, Conflict conf
 Bytes ReplicaPage::encode() const {
   Bytes out;
   put_fixed(out, next_hash.value_or(0));  // a next page never begins at 0
-  put_fixed(out, static_cast<std::uint8_t>(refilling));
+  put_fixed(out, static_cast<std::uint8_t>((refilling ? kPageIsRefilling : 0) |
+                                           (implied.empty() ? 0 : kPageHasContext)));
+  if (!implied.empty()) {
+    dynamo::encode(implied, out);
+  }
   return out + records;
 }
 
 std::optional<ReplicaPage> ReplicaPage::decode(ByteView bytes) {
   Reader reader(bytes);
   const auto next = reader.fixed<std::uint64_t>();
-  const ReplicaPage page{next != 0 ? std::optional(next) : std::nullopt,
-                         reader.fixed<std::uint8_t>() != 0, Bytes(reader.rest())};
-  return reader.ok() ? std::optional(page) : std::nullopt;
+  const auto flags = reader.fixed<std::uint8_t>();
+  dynamo::Context context;
+  if (!reader.ok() || ((flags & kPageHasContext) != 0 && !dynamo::decode(reader, context))) {
+    return std::nullopt;
+  }
+  return ReplicaPage{next != 0 ? std::optional(next) : std::nullopt,
+                     (flags & kPageIsRefilling) != 0, Bytes(reader.rest()), std::move(context)};
 }
 
 Result<MergedPage> merge_pages(std::span<const ReplicaPage> pages, Conflict conflict, WallMs now) {
@@ -81,20 +106,22 @@ Result<MergedPage> merge_pages(std::span<const ReplicaPage> pages, Conflict conf
       merged.next_hash = page.next_hash;
     }
   }
-  std::map<ByteView, dynamo::Row> rows;
-  const auto add = [&](ByteView key, ByteView value) {
+  std::map<ByteView, ReplicaRow> rows;
+  const auto add = [&](const ReplicaPage& page, ByteView key, ByteView value) {
     Reader reader(value);
     dynamo::Row row;
     const bool is_covered = !merged.next_hash || dynamo::Table::hash_of(key) < *merged.next_hash;
     return decode(reader, row) && reader.done() &&
-           (!is_covered || merge_replica_row(rows[key], row, conflict));
+           (!is_covered || merge_replica_row(rows[key], row, page.implied, conflict));
   };
-  if (!std::ranges::all_of(pages,
-                           [&](const auto& page) { return each_record(page.records, add); })) {
+  if (!std::ranges::all_of(pages, [&](const auto& page) {
+        return each_record(page.records, std::bind_front(add, std::cref(page)));
+      })) {
     return fail(ErrorCode::kCorrupt, "a replica sent a malformed record");
   }
   Bytes value;
-  for (auto& [key, row] : rows) {
+  for (auto& [key, found] : rows) {
+    auto& row = found.row;
     if (conflict != Conflict::kMerge) {
       std::vector<dynamo::Sibling> losers;
       dynamo::settle(row, conflict, losers);
@@ -131,7 +158,10 @@ Result<std::optional<ReplicaPage>> PageReader::read(PartitionId partition, std::
     }
     return std::nullopt;
   }
-  ReplicaPage page{cold != items.end() ? cold->hash : next_hash, !core.refilled(partition), {}};
+  ReplicaPage page{cold != items.end() ? cold->hash : next_hash,
+                   !core.refilled(partition),
+                   {},
+                   core.implied_context(partition)};
   CHECK(!page.next_hash || *page.next_hash > first_hash, "a page must make progress");
   Bytes scratch;
   for (const auto& item : items) {

@@ -18,6 +18,7 @@ struct ReplicaPage {
   std::optional<std::uint64_t> next_hash;  // where the next page begins; nothing after the last
   bool refilling = false;                  // the replica may lack records
   Bytes records;                           // as in BackupRecords
+  dynamo::Context implied = {};            // Core::implied_context()
 
   Bytes encode() const;
   static std::optional<ReplicaPage> decode(ByteView bytes);

@@ -136,7 +136,7 @@ void Journal::write(dynamo::RowsWrite write, dynamo::Table* table, store::Batch&
 
 void Journal::begin_checkpoint(Log& log) {
   log.to_erase = log.gone.size();
-  log.bytes = 0;
+  log.bytes = log.large_bytes = 0;
   log.covers = log.last;
   log.next = 0;
 }
@@ -156,6 +156,7 @@ void Journal::go_on(Log& log, PartitionId partition, dynamo::Table& table,
   const bool done =
       log.to_erase == 0 && table.take_unput(log.next, slice, [&](const dynamo::Table::Item& item) {
         changes.put(item.key, item.row(scratch));
+        log.large_bytes += item.large != nullptr ? item.bytes : 0;
         put_.emplace_back(partition, dynamo::KeyPrint{item.hash, item.print});
       });
   batch.operations.push_back(store::ChangeRows{partition, log.generation, std::move(changes)});
@@ -169,7 +170,9 @@ void Journal::go_on(Log& log, PartitionId partition, dynamo::Table& table,
 
 bool Journal::may_hurry(PartitionId partition) const {
   const auto log = logs_.find(partition);
-  return log != logs_.end() && (log->second.covers || log->second.bytes > least_ / kHurry);
+  return log != logs_.end() &&
+         (log->second.covers ||
+          log->second.bytes > std::max(least_ / kHurry, log->second.large_bytes / 2));
 }
 
 std::vector<PartitionId> Journal::to_hurry() {

@@ -60,7 +60,10 @@ class Journal {
   struct Log {
     Index last;
     Generation generation;
-    std::size_t bytes = 0;   // since the last checkpoint began
+    std::size_t bytes = 0;  // since the last checkpoint began
+    // Of the large mergeable records in that checkpoint. Their changes take little log, so an early
+    // checkpoint waits longer, or it would rewrite them all the time.
+    std::size_t large_bytes = 0;
     std::deque<Bytes> gone;  // deleted keys that no checkpoint has erased yet, oldest first
     // The checkpoint in progress: the last entry that it covers, how many keys of `gone` it still
     // has to erase, and the hash at which its pass over the table continues.
