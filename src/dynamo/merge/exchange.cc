@@ -31,14 +31,41 @@ MergeRecord::Applied Records::apply(Partition& partition, ByteView key, const De
   return applied;
 }
 
+// The usual case: a small record in `row_` has all that this replica's has. False if it is not so.
+bool Records::replace_older(Partition& partition, ByteView key) {
+  if (row_.siblings.empty() ||
+      row_.siblings.front().value.size() > self_.options.large_record_bytes) {
+    return false;
+  }
+  const Sibling& summary = row_.siblings.front();
+  const Row none;
+  const Row* held = partition.table.find(key);
+  const Row& ours = held != nullptr ? *held : none;
+  if (ours.context == row_.context ||
+      (!ours.siblings.empty() && ours.siblings.front().stamp > summary.stamp) ||
+      !is_plain_successor(row_, ours.context, partition.cut)) {
+    return false;
+  }
+  self_.clock.note(summary.stamp);
+  partition.table.replace(key, row_);
+  partition.on_stored(summary.deadline || partition.names_former_writer(row_.context));
+  return true;
+}
+
 Records::Received Records::merge_row(Partition& partition, ByteView key, ByteView bytes) {
   Received received;
   Reader reader(bytes);
-  if (!decode(reader, row_) || !reader.done() || !theirs_.load(row_)) {
+  const bool is_valid = decode(reader, row_) && reader.done();
+  received.theirs = row_.context;
+  if (is_valid && replace_older(partition, key)) {
+    partition.note_actors(row_.context);
+    received.print = partition.table.print(key);
+    return received;
+  }
+  if (!is_valid || !theirs_.load(row_)) {
     received.outcome = ReceiveOutcome::kMalformed;
     return received;
   }
-  received.theirs = row_.context;
   received.print = fingerprint(key, row_);
   const bool was_dropped_there = row_.siblings.empty();
   partition.note_actors(row_.context);

@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "base/check.h"
 #include "base/mutant.h"
@@ -164,6 +165,28 @@ MergeRecord::Applied MergeRecord::apply(const Delta& delta, const Context& stabl
   // Not the base, which may name replicas that this record has already forgotten.
   join.finish(delta.gained(), delta.stamp);
   return Applied::kDone;
+}
+
+bool is_plain_successor(const Row& from, const Context& ours, const Context& stable) {
+  if (from.siblings.size() != 1 || from.siblings.front().deleted || !from.context.covers(ours)) {
+    return false;
+  }
+  const ValueType type = type_of(from.siblings.front());
+  Entries entries;
+  ByteView previous;
+  bool is_plain = true;
+  const auto examine = [&](ByteView key, ByteView bytes) {
+    is_plain = is_plain && key > std::exchange(previous, key) && !bytes.empty() &&
+               (key == kExpiryKey || (type_in(key) == type && type != ValueType::kNone)) &&
+               decode_element(key, bytes, from.context, entries);
+    std::size_t values = 0;
+    for (const Entry& entry : entries) {
+      values += entry.kind == Entry::Kind::kValue ? 1 : 0;
+      is_plain = is_plain && values <= 1 && entry.kind != Entry::Kind::kOffset &&
+                 (ours.covers(entry.dot) || !stable.covers(entry.dot));
+    }
+  };
+  return ElementMap::each_pair(from.siblings.front().value, examine) && is_plain;
 }
 
 bool merge_rows(Row& into, const Row& from) {

@@ -190,6 +190,10 @@ class MergeRecord {
   std::size_t backlog_bytes_ = 0;  // of the names in the view's `changed`, unless that is empty
 };
 
+// Whether `from` is valid, and merging it into a record with the context `ours` would give exactly
+// `from`, with no conflict to report and no garbage to collect. It decodes neither record.
+bool is_plain_successor(const Row& from, const Context& ours, const Context& stable);
+
 // Merges records in their Row form. False if one is malformed.
 bool merge_rows(Row& into, const Row& from);
 

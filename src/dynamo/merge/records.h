@@ -74,6 +74,7 @@ class Records {
   Writer begin_write(Partition& partition, const MergeRecord& record, HybridTime after);
   void end_write(Partition& partition, ByteView key, const Open& opened, const Writer& writer,
                  Result& result, Bytes& patch);
+  bool replace_older(Partition& partition, ByteView key);
   Received merge_row(Partition& partition, ByteView key, ByteView bytes);
   void note_losers(const Partition& partition, ByteView key);
   bool is_purgeable(const Partition& partition, const Row& row) const;
