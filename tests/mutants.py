@@ -18,12 +18,14 @@ from concurrent.futures import ThreadPoolExecutor
 VIOLATION, NOT_CONVERGED = 1, 4
 # These remove what a scenario teaches. tests/e2e/lessons_test.py has to catch them instead.
 OF_SCENARIOS = {"no-failover", "no-read-repair"}
+# Few default seeds have the load that these need.
+OF_MERGES = {"count-twice", "revive-element", "clear-unseen", "skip-gap"}
 
 
-def run(program, mutant, seed, out):
+def run(program, mutant, seed, out, settings):
     """(how it was caught or None, the reason in words)"""
     command = [program] + (["--mutant", mutant] if mutant else [])
-    command += ["sim", "--seed", str(seed), "--out", out, "--budget", "1"]
+    command += ["sim", "--seed", str(seed), "--out", out, "--budget", "1", *settings]
     done = subprocess.run(command, capture_output=True, text=True, errors="replace",
                           timeout=300)
     if done.returncode < 0:
@@ -45,10 +47,11 @@ def run(program, mutant, seed, out):
 def look(program, mutant, seeds, out):
     """(seed, how, the reason in words) of the first that notices, and finds nothing without it."""
     out = os.path.join(out, mutant)
+    settings = ["--set", "load=merge"] if mutant in OF_MERGES else []
     for seed in range(1, seeds + 1):
-        how, why = run(program, mutant, seed, out)
+        how, why = run(program, mutant, seed, out, settings)
         if how:
-            clean, reason = run(program, None, seed, out)
+            clean, reason = run(program, None, seed, out, settings)
             if clean:
                 sys.exit("seed %d fails without any planted bug: %s" % (seed, reason))
             return seed, how, why

@@ -56,6 +56,8 @@ constexpr auto kSteps = std::to_array<Shrinking>({
     {"pipeline", 1, true},
     {"clients", 1, true},
     {"operations", 1, true},
+    {"merge_clients", 0, true},
+    {"merge_operations", 1, true},
     {"keys", 1, true},
     {"partitions", 1, true},
     {"nodes", 1, true},

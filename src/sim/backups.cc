@@ -66,6 +66,7 @@ void Backups::on_piece(const wire::Reply& reply) {
   caller_.close(conn_);
   auto file = std::move(*current_);
   current_.reset();
+  file.end = cluster.now();
   if (reply.is_error()) {
     ++failed_;
     last_error_ = reply.text;

@@ -23,6 +23,7 @@ struct BackupFile {
   std::set<std::string> entries = {};  // of the ledger
   std::map<PartitionId, std::uint64_t> digests = {};
   bool has_warning = false;
+  Instant end = {};
 
   Result<void> each_frame(const std::function<Result<void>(const node::BackupFrame&)>& visit) const;
 };

@@ -22,7 +22,7 @@ Options without_conflicts(Options options) {
   if (options.lose_majority_ms > 0 || evicts_any_key(options)) {
     options.consumers = options.subscribers = 0;
   }
-  if (options.lose_majority_ms > 0 || options.replace_ms > 0) {
+  if (options.lose_majority_ms > 0 || options.replace_ms > 0 || options.merge_clients > 0) {
     options.unmount_ms = 0;
   }
   // A disk that returns can be older than a policy that its empty stand-in has confirmed.
@@ -93,7 +93,7 @@ void Features::stop() {
   replacement_.pause();
 }
 
-void Features::check() {
+void Features::check(const OnRestored& on_restored) {
   if (!is_on() || cluster_.failure() != Failure::kNone) {
     return;
   }
@@ -111,7 +111,7 @@ void Features::check() {
     backups_.take_last();
   }
   if (const auto& file = backups_.kept(); file && cluster_.failure() == Failure::kNone) {
-    check_restore(*file, contents);
+    check_restore(*file, contents, on_restored);
   }
   catalog_.check(disaster_.loss());
   probe_cluster(caller_, node, "finally");
@@ -132,7 +132,8 @@ void Features::check_ledger(const Ledger::Contents& contents) {
   }
 }
 
-void Features::check_restore(const BackupFile& file, const Ledger::Contents& surviving) {
+void Features::check_restore(const BackupFile& file, const Ledger::Contents& surviving,
+                             const OnRestored& on_restored) {
   ++restores_;
   RestoredCluster restored(cluster_, sink_);
   restored.boot(file);
@@ -167,6 +168,7 @@ void Features::check_restore(const BackupFile& file, const Ledger::Contents& sur
     read.value = reply.is_nil() ? std::nullopt : std::optional(reply.text);
     restored_reads_.push_back(read);
   }
+  on_restored(caller, file);
   probe_cluster(caller, node, "restored");
   cluster_.fail_like(copy, "in the restored cluster, ");
 }

@@ -31,8 +31,10 @@ class Features {
   // faults, which a recovery postpones.
   Instant run(Instant faults_end, const std::function<void()>& on_disaster);
   void stop();
+  // Checks further data in the cluster that was restored from the backup.
+  using OnRestored = std::function<void(Caller& caller, const BackupFile& file)>;
   // When the cluster is at rest.
-  void check();
+  void check(const OnRestored& on_restored);
 
   bool lost_table() const { return disaster_.lost_table(); }
   // What the checker can require of the clients' history in `main`. A restored backup adds a read
@@ -44,7 +46,8 @@ class Features {
   bool is_on() const;
   bool has_ledger() const;
   void check_ledger(const Ledger::Contents& contents);
-  void check_restore(const BackupFile& file, const Ledger::Contents& surviving);
+  void check_restore(const BackupFile& file, const Ledger::Contents& surviving,
+                     const OnRestored& on_restored);
 
   Cluster& cluster_;
   const Options& options_;

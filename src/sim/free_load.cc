@@ -45,7 +45,19 @@ std::string field(const wire::Reply& receipt, ByteView name) {
   return {};
 }
 
-// "n3:00000000000000ff:17"
+// An answer and its receipt, if it came with one.
+struct WithReceipt {
+  const wire::Reply& reply;
+  const wire::Reply* receipt = nullptr;
+};
+WithReceipt answer_of(const wire::Reply& reply, const std::vector<std::string>& args) {
+  const bool with =
+      args.front() == "KV.RECEIPT" && reply.type == Type::kArray && reply.elements.size() == 2;
+  return with ? WithReceipt{reply.elements[0], &reply.elements[1]} : WithReceipt{reply};
+}
+
+}  // namespace
+
 std::optional<Dot> parse_dot(const std::string& text) {
   const auto first = text.find(':');
   const auto second = text.find(':', first + 1);
@@ -61,19 +73,6 @@ std::optional<Dot> parse_dot(const std::string& text) {
   }
   return Dot{{NodeId(*node), Incarnation(*life)}, *counter};
 }
-
-// An answer and its receipt, if it came with one.
-struct WithReceipt {
-  const wire::Reply& reply;
-  const wire::Reply* receipt = nullptr;
-};
-WithReceipt answer_of(const wire::Reply& reply, const std::vector<std::string>& args) {
-  const bool with =
-      args.front() == "KV.RECEIPT" && reply.type == Type::kArray && reply.elements.size() == 2;
-  return with ? WithReceipt{reply.elements[0], &reply.elements[1]} : WithReceipt{reply};
-}
-
-}  // namespace
 
 FreeLoad::FreeLoad(const Options& options, EventQueue& events, Trace& trace, Access& access,
                    Fail fail, Acked acked, Answered answered)

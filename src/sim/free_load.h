@@ -24,6 +24,9 @@
 
 namespace kvorum::sim {
 
+// Parses the version in a receipt, such as "n3:00000000000000ff:17".
+std::optional<Dot> parse_dot(const std::string& text);
+
 // A write of one key, as its client asked for it.
 struct FreeWrite {
   std::string keyspace;

@@ -68,6 +68,10 @@ constexpr OptionInfo kTable[] = {
     {"session_deletes", &Options::session_deletes, 0, 1},
     {"sloppy_percent", &Options::sloppy_percent, 0, 100},
     {"sweepers", &Options::sweepers, 0, 4096},
+    {"merge_clients", &Options::merge_clients, 0, 4096},
+    {"merge_operations", &Options::merge_operations, 0, 100 * kMillion},
+    {"merge_round_ms", &Options::merge_round_ms, 1, kHour},
+    {"large_record_bytes", &Options::large_record_bytes, 0, kMillion},
     {"backup_ms", &Options::backup_ms, 0, kHour},
     {"eviction", &Options::eviction, 0, 8},
     {"catalog_clients", &Options::catalog_clients, 0, 4096},
@@ -368,6 +372,55 @@ void draw_features(Draw& draw, Options& options) {
       std::max(options.think_us, 10 * kMillion * options.clients / options.operations);
 }
 
+void draw_merges(Draw& draw, Options& options) {
+  options.merge_clients = draw.of({3, 6, 6, 10});
+  options.merge_round_ms = 25 * options.merge_clients;  // the clients last for eight seconds
+  options.large_record_bytes = draw.of({0, 0, 60, 150, 512});
+}
+
+// A short run of the merge load alone, with membership changes.
+Options draw_merge_run(std::uint64_t seed) {
+  Options options;
+  options.seed = seed;
+  Draw draw(chance_of(seed, "merge run"));
+  options.clients = options.operations = 0;
+  options.keys = 1;
+  options.spares = draw.of({1, 2});
+  options.nodes = options.spares + draw.of({3, 3, 4});
+  options.member_ms = draw.of({1'000, 3'000});
+  options.request_timeout_ms = 1'000;
+  options.give_up_ms = draw.of({300, 2'000});
+  options.checkpoint_ms = draw.of({50, 500, 5'000});
+  options.log_keep_kb = draw.of({1, 16, 65'536});
+  options.delay_mean_us = draw.of({100, 2'000});
+  options.disk_mean_us = draw.of({200, 5'000});
+  options.vote_again_ms = 200;
+  options.sync_ms = draw.of({100, 500});
+  draw_faults(draw, options);
+  options.faults_end_ms = 8'000;
+  options.disk_full_ms = draw.maybe(15, {3'000});
+  draw_memory(draw, options);
+  draw_merges(draw, options);
+  options.backup_ms = draw.maybe(15, {1'500});
+  options.replace_ms = draw.maybe(8, {2'000});
+  options.lose_majority_ms = draw.maybe(8, {3'000});
+  // Former replicas are closed, and garbage is collected, while the clients run. Short hints are
+  // safe only if no node or message is delayed for longer.
+  if (draw.maybe(50, {1}) != 0) {
+    options.pause_ms = options.slow_ms = options.clog_ms = 0;
+    options.drift_ppm = std::min<std::int64_t>(options.drift_ppm, 10'000);
+    options.crash_ms = draw.of({1'500, 3'000});
+    options.sync_ms = 20;
+    options.hint_life_ms = 200;
+    if (draw.maybe(20, {1}) != 0) {
+      options.cut_ms = 2'000;
+      options.fault_for_ms = 4'000;
+      options.fence_ms = 1'000;
+    }
+  }
+  return options;
+}
+
 }  // namespace
 
 std::uint32_t founders_of(const Options& options) {
@@ -439,10 +492,18 @@ Options draw(std::uint64_t seed) {
   draw_features(features, options);
   const bool has_features = copies_data(options) || options.catalog_clients > 0;
   options.policy_ms = Draw(chance_of(seed, "policies")).maybe(has_features ? 40 : 15, {50, 200});
+  Draw merges(chance_of(seed, "merges"));
+  if (options.unmount_ms == 0 && merges.maybe(15, {1}) != 0) {
+    draw_merges(merges, options);
+  }
   return options;
 }
 
 Result<void> set(Options& options, std::string_view assignment) {
+  if (assignment == "load=merge") {
+    options = draw_merge_run(options.seed);
+    return {};
+  }
   const auto equals = assignment.find('=');
   const auto name = assignment.substr(0, equals);
   const auto* const found =

@@ -75,6 +75,12 @@ struct Options {
   std::int64_t sloppy_percent = 0;    // of writes: stand-ins may acknowledge
   std::int64_t sweepers = 0;          // further clients, of a keyspace that they flush
 
+  // The load on keyspaces with conflict=merge (sim/merge_load.h).
+  std::int64_t merge_clients = 0;
+  std::int64_t merge_operations = 1000;
+  std::int64_t merge_round_ms = 150;      // between two bursts of requests
+  std::int64_t large_record_bytes = 512;  // the writes to larger records travel as deltas
+
   // Other features (sim/features.h); 0 turns each off.
   std::int64_t backup_ms = 0;         // mean time between two backups
   std::int64_t eviction = 0;          // 1: noeviction; 2 to 5: volatile policies; 6 to 8: allkeys
@@ -145,6 +151,7 @@ inline bool copies_data(const Options& options) {
 Options draw(std::uint64_t seed);
 
 // "loss_ppm=1000". kConfig: no such name, or out of its range; nothing is changed then.
+// "load=merge" replaces all options with a run of that load alone, drawn from the same seed.
 Result<void> set(Options& options, std::string_view assignment);
 
 // "nodes=5 partitions=1 ...": all of them, in the table's order; set() reads each word back.

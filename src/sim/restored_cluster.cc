@@ -21,6 +21,7 @@ Options restored_options(const Options& original) {
   options.max_value_kb = original.max_value_kb;
   options.memory_budget = random.chance(1, 3) ? 1 : 0;
   options.sync_ms = original.sync_ms;
+  options.large_record_bytes = original.large_record_bytes;
   return options;
 }
 

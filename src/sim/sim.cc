@@ -11,6 +11,7 @@
 #include "sim/features.h"
 #include "sim/free_load.h"
 #include "sim/leases.h"
+#include "sim/merge_load.h"
 #include "sim/nemesis.h"
 #include "sim/operator.h"
 #include "sim/pubsub_load.h"
@@ -38,6 +39,7 @@ class World final : private Audience {
         operator_(cluster_, [this] { return nemesis_.all_whole(); }),
         features_(cluster_, nemesis_, operator_, sink),
         leases_(features_.caller()),
+        merges_(features_.caller(), [this] { return tracks_merges(); }),
         workload_(options_, cluster_.events(), cluster_.trace(), cluster_,
                   [this](const std::string& why) { fail("replies", why); }),
         queues_(options_, cluster_.events(), cluster_,
@@ -96,23 +98,29 @@ class World final : private Audience {
   }
   void started(const Server& server) override {
     tracks_versions() ? versions_.started(server) : void();
+    tracks_merges() ? merges_.replicas().on_start(server) : void();
   }
   void turned(const Server& server) override {
     leases_.check(server);
     tracks_versions() ? versions_.turn(server, cluster_.now()) : void();
+    tracks_merges() ? merges_.replicas().on_iteration(server) : void();
   }
   void exited(NodeId node, bool disk_damaged) override { nemesis_.exited(node, disk_damaged); }
-  void retired(const Server& server) override { versions_.retired(server); }
+  void retired(const Server& server) override {
+    versions_.retired(server);
+    tracks_merges() ? merges_.replicas().on_retired(server) : void();
+  }
 
   void fail(const char* invariant, const std::string& why) {
     cluster_.fail(Failure::kSafety, invariant, why);
   }
   // Versions cannot follow a keyspace table that goes back in a recovery.
   bool tracks_versions() const { return !features_.lost_table(); }
+  bool tracks_merges() const { return options_.merge_clients > 0 && tracks_versions(); }
   void form_apart();
   void start_all();
   bool run_until(Instant end, const std::function<bool()>& done);
-  bool idle() const { return workload_.idle() && free_load_.idle(); }
+  bool idle() const { return workload_.idle() && free_load_.idle() && merges_.idle(); }
   std::string unrest() const;
   void tell(Outcome& outcome);
 
@@ -122,6 +130,7 @@ class World final : private Audience {
   Operator operator_;
   Features features_;
   Leases leases_;
+  MergeLoad merges_;
   Workload workload_;
   QueueLoad queues_;
   PubSubLoad pubsub_;
@@ -186,6 +195,7 @@ Outcome World::run() {
   free_load_.on_refusal(
       [this](const FreeRefusal& refusal) { versions_.refused(refusal, cluster_.now()); });
   free_load_.start();
+  merges_.start();
   nemesis_.begin();
   leases_.start();
   operator_.begin();
@@ -193,12 +203,14 @@ Outcome World::run() {
   const auto faults_end = features_.run(Instant(milliseconds(options_.faults_end_ms)), [this] {
     free_load_.stop();
     leases_.stop();
+    merges_.on_disaster();
   });
   run_until(faults_end, [this] { return idle(); });
   nemesis_.end();
   leases_.stop();
   operator_.end();
   features_.stop();
+  merges_.stop();
   workload_.calm();
   run_until(cluster_.now() + kDrainTime, [this] { return idle(); });
   workload_.stop();
@@ -206,18 +218,22 @@ Outcome World::run() {
   pubsub_.stop();
   free_load_.stop();
   const auto rests = [this] { return idle() && unrest().empty(); };
+  merges_.await_collection();
   if (!run_until(cluster_.now() + kPatience, rests)) {
     cluster_.fail(Failure::kLiveness, "not converged", idle() ? unrest() : "a client still waits");
   }
   if (cluster_.failure() == Failure::kNone && tracks_versions()) {
     versions_.judge();
+    merges_.check();
   }
   workload_.read_finally();
   if (!run_until(cluster_.now() + kPatience, rests)) {
     cluster_.fail(Failure::kLiveness, "not converged",
                   workload_.idle() ? unrest() : "the final reads of all keys are not answered");
   }
-  features_.check();
+  features_.check([this](Caller& caller, const BackupFile& file) {
+    tracks_merges() ? merges_.check_restored(caller, file) : void();
+  });
   Outcome outcome;
   tell(outcome);
   return outcome;
@@ -239,6 +255,7 @@ void World::tell(Outcome& outcome) {
   outcome.counts = nemesis_.counts();
   outcome.counts.insert(operator_.counts().begin(), operator_.counts().end());
   outcome.counts.merge(features_.counts());
+  outcome.counts.merge(merges_.counts());
   outcome.counts.insert(leases_.counts().begin(), leases_.counts().end());
   outcome.queue_history = queues_.take_history();
   outcome.counts["jobs delivered"] = queues_.delivered();

@@ -64,7 +64,7 @@ void Versions::learn_keyspaces(const Server& server) {
   const auto before = std::exchange(table_, std::move(*table));
   for (const auto& keyspace : table_.keyspaces) {
     if (!keyspace.leaderless() || before.find(keyspace.id) != nullptr ||
-        keyspace.name == FreeLoad::kSwept) {
+        keyspace.name == FreeLoad::kSwept || keyspace.conflict == Conflict::kMerge) {
       continue;
     }
     for (std::int64_t i = 0; i < 2 * options_.free_keys; ++i) {
@@ -498,7 +498,8 @@ std::string Versions::difference(const dynamo::Core& a, const dynamo::Core& b,
   };
   for (const auto* all : {&one, &other}) {
     for (const auto& [key, row] : *all) {
-      if (!one.contains(key) || !other.contains(key) || one.at(key) != other.at(key)) {
+      if (!one.contains(key) || !other.contains(key) ||
+          fingerprint(key, one.at(key)) != fingerprint(key, other.at(key))) {
         return fmt::format("{}: {} against {}", key, text(other, key), text(one, key));
       }
     }

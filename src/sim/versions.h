@@ -41,6 +41,7 @@ class Versions {
   void started(const Server& server);  // with what its disk has kept
   void turn(const Server& server, Instant now);
   void retired(const Server& server);
+  static bool is_fenced(const Server& server, NodeId node);
   // Whether a version that only a removed node had is gone. Sessions are not told of that.
   bool is_bereft(const std::string& keyspace) const { return bereft_.contains(keyspace); }
   std::uint64_t fenced() const { return fenced_; }    // and started over
@@ -129,8 +130,6 @@ class Versions {
   bool tells_of(const Key& key, const FreeRead& read, const Made& made) const;
   bool explained(const Dot& dot) const;
   std::string told(const Dot& dot) const;
-  // versions_read.cc
-  static bool is_fenced(const Server& server, NodeId node);
   // versions_move.cc
   void note_placements();
   void check_placed(const Dot& dot);

@@ -7,10 +7,14 @@
 #include <vector>
 
 #include "base/shown_text.h"
+#include "dynamo/merge/patch.h"
 #include "model/command.h"
+#include "node/leaderless/merge_values.h"
 
 namespace kvorum::trace {
 namespace {
+
+constexpr std::size_t kMaxShownElements = 32;  // of a mergeable collection
 
 // Keeps the numbers of different kinds of Raft requests apart.
 enum class Exchange : std::uint8_t { kAppend = 1, kRound, kReadIndex };
@@ -160,15 +164,47 @@ void describe_sync(const dynamo::Message& message, Event& event) {
   }
 }
 
-void append_records(const dynamo::Message& message, Event& event) {
+std::string record_text(const dynamo::MergeRecord& record) {
+  using enum dynamo::ValueType;
+  const auto type = record.type();
+  if (type == kString) {
+    return node::text_of(record.find({}).value_or(dynamo::ElementValue()));
+  }
+  if (record.size() > kMaxShownElements) {
+    return fmt::format("{} {}", record.size(), type == kHash ? "fields" : "members");
+  }
+  std::vector<std::string> elements;
+  record.each([&](ByteView name, const dynamo::ElementValue& value) {
+    elements.push_back(type == kSet ? clipped(name)
+                       : type == kHash
+                           ? clipped(name) + ": " + clipped(node::text_of(value))
+                           : fmt::format("{}: {}", clipped(name), node::score_of(value)));
+  });
+  return fmt::format("{{{}}}", fmt::join(elements, ", "));
+}
+
+// A patch without deltas is only the sender's context, in a request that names the key anyway.
+void append_patch(ByteView key, const dynamo::Patch& patch, Event& event) {
+  if (const auto deltas = patch.steps.size(); deltas > 0) {
+    event.keys.push_back(clipped(key));
+    append_detail(event,
+                  fmt::format("{} delta{} of {}", deltas, deltas > 1 ? "s" : "", shown(key)));
+  }
+}
+
+void append_records(const dynamo::Message& message, bool merges, Event& event) {
   for (const auto& [key, bytes] : message.rows) {
-    if (event.states.size() == kMaxItems) {
+    if (event.states.size() + event.keys.size() == kMaxItems) {
       break;
+    }
+    if (dynamo::Patch patch; decode(bytes, patch)) {
+      append_patch(key, patch, event);
+      continue;
     }
     Reader reader(bytes);
     dynamo::Row row;
     if (bytes.empty() || decode(reader, row)) {
-      event.states.push_back(state_of(key, row));
+      event.states.push_back(merges ? merged_state_of(key, row, nullptr) : state_of(key, row));
     }
   }
   for (const auto key : message.keys) {
@@ -233,12 +269,13 @@ void describe(const Forward& forward, Event& event) {
   append_omitted(event, count);
 }
 
-void describe(const dynamo::Message& message, Event& event) {
+void describe(const dynamo::Message& message, bool merges, Event& event) {
   using enum dynamo::MessageType;
   const auto type = message.type;
   event.exchange = message.id;
   event.is_reply = type == kRowsDone || type == kReadDone || type == kWriteDone ||
-                   type == kSyncDone || type == kPrintsDone || type == kFrontiersDone;
+                   type == kSyncDone || type == kPrintsDone || type == kFrontiersDone ||
+                   type == kQueryDone;
   switch (type) {
     case kRows:
       describe_rows(message, event);
@@ -256,6 +293,10 @@ void describe(const dynamo::Message& message, Event& event) {
     case kWrite:
       label(event, Topic::kReplication, "Forward to replica");
       break;
+    case kQuery:
+    case kQueryDone:
+      label(event, Topic::kRead, type == kQuery ? "Forward read to replica" : "Read result");
+      break;
     case kPrints:
       label(event, Topic::kRepair, message.keys.empty() ? "Anti-entropy pull" : "Compare version");
       break;
@@ -271,7 +312,7 @@ void describe(const dynamo::Message& message, Event& event) {
       describe_sync(message, event);
       break;
   }
-  append_records(message, event);
+  append_records(message, merges, event);
 }
 
 std::string clipped(ByteView text) {
@@ -293,6 +334,16 @@ KeyState state_of(ByteView key, const dynamo::Row& row) {
   }
   for (const auto& seen : row.context.seen()) {
     state.clock.push_back({seen.replica, seen.counter});
+  }
+  return state;
+}
+
+KeyState merged_state_of(ByteView key, const dynamo::Row& row, const dynamo::LargeRecord* large) {
+  auto state = state_of(key, row);
+  dynamo::MergeRecord small;
+  if (!state.siblings.empty() && state.siblings.front().value &&
+      (large != nullptr || small.load(row))) {
+    state.siblings.front().value = clipped(record_text(large != nullptr ? large->record : small));
   }
   return state;
 }

@@ -23,11 +23,15 @@ struct Announced {
 
 void describe(const raft::Message& message, Announced& announced, Event& event);
 void describe(const Forward& forward, Event& event);
-void describe(const dynamo::Message& message, Event& event);
+// `merges`: the message is about a keyspace with conflict=merge.
+void describe(const dynamo::Message& message, bool merges, Event& event);
 
 // Keeps both ends of a text that is longer than kMaxTextBytes.
 std::string clipped(ByteView text);
 Sibling sibling_of(const dynamo::Sibling& sibling);
 KeyState state_of(ByteView key, const dynamo::Row& row);
+// Shows a mergeable record as one version, with the value that a reader sees. `large` is its
+// decoded form, if the row is only its summary.
+KeyState merged_state_of(ByteView key, const dynamo::Row& row, const dynamo::LargeRecord* large);
 
 }  // namespace kvorum::trace

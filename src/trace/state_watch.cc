@@ -39,7 +39,8 @@ void StateWatch::append_changes(const node::Node& node, std::vector<Event>& out)
         continue;
       }
       table->each({}, [&](const std::string& key, const dynamo::Row& row) {
-        states[key] = state_of(key, row);
+        states[key] =
+            merges_ ? merged_state_of(key, row, table->large_of(key)) : state_of(key, row);
         return true;
       });
     }
@@ -89,9 +90,13 @@ void StateWatch::append_conflicts(const dynamo::Core& core, std::vector<Event>& 
   conflicts_ = count;
   for (auto i = ledger.size() - fresh; i < ledger.size(); ++i) {
     const auto& loss = ledger[i];
-    out.push_back(key_event(
-        Kind::kConflict, loss.partition,
-        {clipped(loss.key), {{std::nullopt, loss.winner}, sibling_of(loss.lost)}, {}, 0}));
+    auto lost = sibling_of(loss.lost);
+    if (loss.element) {
+      lost.value = clipped(*loss.element + ": " + lost.value.value_or(""));
+    }
+    out.push_back(
+        key_event(Kind::kConflict, loss.partition,
+                  {clipped(loss.key), {{std::nullopt, loss.winner}, std::move(lost)}, {}, 0}));
   }
 }
 

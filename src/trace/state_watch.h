@@ -19,7 +19,8 @@ inline constexpr std::size_t kMaxWatchedKeys = 64;
 
 class StateWatch {
  public:
-  explicit StateWatch(PartitionRange partitions) : partitions_(partitions) {}
+  explicit StateWatch(const Keyspace& keyspace)
+      : partitions_(partitions_of(keyspace)), merges_(keyspace.conflict == Conflict::kMerge) {}
 
   // Appends events without node and time. The first call reports the whole state.
   void append_changes(const node::Node& node, std::vector<Event>& out);
@@ -40,6 +41,7 @@ class StateWatch {
   void append_conflicts(const dynamo::Core& core, std::vector<Event>& out);
 
   PartitionRange partitions_;
+  bool merges_;
   std::map<PartitionId, Known> known_;
   std::optional<std::uint64_t> conflicts_;  // counted by the node at the last call
 };

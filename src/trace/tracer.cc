@@ -10,7 +10,7 @@ Tracer::Tracer(NodeId self, Keyspace keyspace, Sink& sink, std::size_t max_messa
       keyspace_(std::move(keyspace)),
       sink_(sink),
       max_message_bytes_(max_message_bytes),
-      watch_(partitions_of(keyspace_)) {}
+      watch_(keyspace_) {}
 
 void Tracer::on_start() {
   started_ = true;
@@ -53,7 +53,7 @@ void Tracer::on_drain(const node::Node& node, const node::Output& out) {
   const auto received = events_.size();
   if (std::exchange(started_, false) || size < stored_) {
     records_messages_ = records_state_ = true;
-    watch_ = StateWatch(partitions_of(keyspace_));
+    watch_ = StateWatch(keyspace_);
     add_mark(Kind::kReset);
   }
   if (size >= max_message_bytes_ && std::exchange(records_messages_, false)) {
@@ -108,7 +108,8 @@ void Tracer::add_sends(const node::Output& out) {
   }
   for (const auto& message : out.leaderless) {
     wire::encode_dynamo(message, frame_);
-    describe(message, add_message(Kind::kSend, message.to, message.partition));
+    const bool merges = keyspace_.conflict == Conflict::kMerge && keyspace_.has(message.partition);
+    describe(message, merges, add_message(Kind::kSend, message.to, message.partition));
   }
 }
 

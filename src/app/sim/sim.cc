@@ -321,7 +321,7 @@ void add_sim_verb(CLI::App& app, int& exit_code) {
     for (const auto& option : sim::option_table()) {
       text += fmt::format("  {:<20} {} to {}\n", option.name, option.min, option.max);
     }
-    return text;
+    return text + "--set load=merge draws all of them anew, for the conflict=merge load alone.\n";
   });
   verb->callback([flags, &exit_code] { exit_code = run_sim(*flags); });
 }
