@@ -431,6 +431,19 @@ Result<void> parse_into(Args args, const Limits& limits, Parsed& parsed) {
   return check_sizes(command, limits);
 }
 
+// Returns `spec` if the subcommand has a row and the right number of arguments.
+Result<const CommandSpec*> check_subcommand_row(const CommandSpec& spec,
+                                                std::span<const ByteView> args) {
+  const auto* subcommand = cmd::find_subcommand(spec, args[1]);
+  if (subcommand == nullptr) {
+    return unknown_subcommand(args);
+  }
+  if (!subcommand->accepts(args.size())) {
+    return wrong_arity(*subcommand);
+  }
+  return &spec;
+}
+
 }  // namespace
 
 Result<const CommandSpec*> look_up(std::span<const ByteView> args) {
@@ -441,16 +454,15 @@ Result<const CommandSpec*> look_up(std::span<const ByteView> args) {
   if (!spec->accepts(args.size())) {
     return wrong_arity(*spec);
   }
-  if (spec->has(cmd::kStrictSubcommands)) {
-    const auto* subcommand = cmd::find_subcommand(*spec, args[1]);
-    if (subcommand == nullptr) {
-      return unknown_subcommand(args);
-    }
-    if (!subcommand->accepts(args.size())) {
-      return wrong_arity(*subcommand);
-    }
-  }
-  return spec;
+  return spec->has(cmd::kStrictSubcommands) ? check_subcommand_row(*spec, args) : spec;
+}
+
+Result<const CommandSpec*> look_up_queued(std::span<const ByteView> args) {
+  return look_up(args).and_then([args](const CommandSpec* spec) -> Result<const CommandSpec*> {
+    const bool has_rows = args.size() > 1 && spec->group != Group::kKvorum &&
+                          (spec->subcommand_rank != UINT8_MAX || spec->name == "pubsub");
+    return has_rows ? check_subcommand_row(*spec, args) : spec;
+  });
 }
 
 const CommandSpec* node_subcommand(std::span<const ByteView> args) {

@@ -38,6 +38,8 @@ struct Parsed {
 Result<Parsed> parse(std::span<const ByteView> args, const Limits& limits);
 // Its first part: whether there is such a command, and with so many arguments.
 Result<const CommandSpec*> look_up(std::span<const ByteView> args);
+// The same between MULTI and EXEC, where Redis also checks the subcommand.
+Result<const CommandSpec*> look_up_queued(std::span<const ByteView> args);
 // The row of a subcommand without arguments that has a handler of its own, as MEMORY STATS has.
 // Otherwise null. look_up() does not know these.
 const CommandSpec* node_subcommand(std::span<const ByteView> args);

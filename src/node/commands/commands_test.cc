@@ -393,6 +393,10 @@ TEST(CommandReply, GetKeysFindsMovableKeys) {
   EXPECT_EQ(command_reply("COMMAND GETKEYS EVAL s 0 arg"), "[0] ");
   EXPECT_EQ(command_reply("COMMAND GETKEYS SORT k STORE a STORE b"), "[2] k b ");
   EXPECT_EQ(command_reply("COMMAND GETKEYS SORT k BY store ALPHA"), "[1] k ");
+  EXPECT_EQ(command_reply("COMMAND GETKEYS GEORADIUS k 1 1 1 m STORE d"), "[2] d k ");
+  for (const std::string name : {"georadius", "georadiusbymember"}) {
+    EXPECT_NE(command_reply("COMMAND INFO " + name).find("movablekeys"), std::string::npos);
+  }
 }
 
 // The longest request of the form "name 1 2 3 ..." that parses, with up to four optional arguments.

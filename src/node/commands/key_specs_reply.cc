@@ -132,8 +132,6 @@ KeyFlags key_flags(const cmd::CommandSpec& command, std::size_t index,
   } else if (is_bitfield) {
     reads = true;
     writes = has_any_word(request.subspan(2), {"SET", "INCRBY"});
-  } else if (command.name == "restore") {
-    reads = false;
   }
   if (!writes) {
     return reads ? KeyFlags{"RO", "access"} : KeyFlags{"RO"};

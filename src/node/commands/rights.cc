@@ -8,7 +8,6 @@
 #include "base/ascii.h"
 #include "base/check.h"
 #include "base/shown_text.h"
-#include "model/calls.h"
 #include "node/commands/arguments.h"
 
 namespace kvorum::node {
@@ -129,14 +128,11 @@ Denial denied_key(const access::Selector& selector, const cmd::KeySpecs& specs,
   return denied;
 }
 
-// The call's `direct_keys` if it has any, and otherwise `in_table`. RESTORE only writes its key.
+// The call's `direct_keys` if it has any, and otherwise `in_table`.
 cmd::KeySpecs current_keys(const Command& command, const cmd::KeySpecs& in_table) {
   using Kind = cmd::KeySpec::Kind;
   if (!cmd::is_call(command.op)) {
     return in_table;
-  }
-  if (command.number == static_cast<std::int64_t>(Call::restore)) {
-    return {cmd::key_at(1, cmd::kWrites)};
   }
   const auto& direct = cmd::spec_of_call(command.number).direct_keys;
   if (direct[0].kind == Kind::kNone) {

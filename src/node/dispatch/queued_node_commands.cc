@@ -26,7 +26,7 @@ bool is_client_mode(ByteView subcommand) {
 Result<void> QueuedNodeCommands::add(Session& session, const Parsed& parsed, Args args) const {
   auto request = make_request(parsed, args);
   if (request == nullptr) {
-    return fail(ErrorCode::kGeneric, "'{}' is not allowed in a transaction",
+    return fail(ErrorCode::kGeneric, "Command not allowed inside a transaction: '{}'",
                 row_of(*parsed.spec, args).name);
   }
   auto& transaction = session.transaction;

@@ -77,7 +77,7 @@ Result<void> TransactionBuilder::add(Session& session, Args args) {
                 "put KV.AT, KV.CONTEXT and KV.RECEIPT before EXEC, not inside the transaction");
   }
   const auto* const help = help_subject(args);
-  if (const auto known = look_up(args);
+  if (const auto known = look_up_queued(args);
       !known && help == nullptr && node_subcommand(args) == nullptr) {
     return tl::unexpected(known.error());
   }
@@ -273,7 +273,8 @@ Result<Command> TransactionBuilder::nested(Session& session, const Parsed& parse
   }
   auto command = parsed.command;
   if (cmd::spec_of(command).has(cmd::kNoMulti)) {
-    return fail(ErrorCode::kGeneric, "'{}' is not allowed in a transaction", lower(args[0]));
+    return fail(ErrorCode::kGeneric, "Command not allowed inside a transaction: '{}'",
+                lower(args[0]));
   }
   builder_.complete(session, command);
   return command;

@@ -61,7 +61,8 @@ TEST_F(NodeCommands, RunAtTheirPlacesInTransactions) {
   EXPECT_THAT(exec({"GET n", "TIME"}), StartsWith(R"(["1" ["10)"));
   EXPECT_THAT(exec({"INFO server", "INCRBYFLOAT n 1"}),
               AllOf(HasSubstr("redis_version:"), EndsWith(R"( "2"])")));
-  EXPECT_THAT(exec({"CLIENT NOSUCH", "MEMORY PURGE"}), AllOf(HasSubstr("-ERR "), EndsWith(" OK]")));
+  EXPECT_THAT(exec({"CLIENT NO-EVICT maybe", "MEMORY PURGE"}),
+              AllOf(HasSubstr("-ERR "), EndsWith(" OK]")));
   EXPECT_EQ(exec({"WAIT 5 0"}), "[1]");
   const auto once = "KV.ONCE " + client_.ask("KV.ONCE OPEN") + " 1 EXEC";
   for (int attempt = 0; attempt < 2; ++attempt) {
@@ -180,6 +181,16 @@ TEST_F(NodeCommands, AWaitingConsumerIsNotIdle) {
   }
   const auto info = client_.ask("XINFO CONSUMERS jobs workers");
   EXPECT_LT(std::stoi(info.substr(info.find("\"idle\" ") + 7)), 1700) << info;
+}
+
+TEST_F(NodeCommands, ABadSubcommandAbortsATransaction) {
+  for (const std::string line : {"CLIENT NOSUCH", "CLIENT SETNAME", "CONFIG GET", "PUBSUB NUMPAT x",
+                                 "OBJECT ENCODING k k", "SCRIPT LOAD a b"}) {
+    EXPECT_THAT(exec({"INCR n", line}), StartsWith("-EXECABORT")) << line;
+  }
+  EXPECT_THAT(client_.packet({"MULTI", "CLIENT ID 1", "SAVE", "DISCARD", "GET n"}),
+              ElementsAre("OK", "-ERR wrong number of arguments for 'client|id' command",
+                          "-ERR Command not allowed inside a transaction: 'save'", "OK", "nil"));
 }
 
 }  // namespace
