@@ -1,7 +1,10 @@
 #include "node/commands/arguments.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
+#include "base/ascii.h"
 #include "base/check.h"
 #include "base/codec.h"
 #include "node/commands/commands.h"
@@ -48,6 +51,46 @@ Brief::Brief(const CommandSpec& command, Args args)
     bytes = static_cast<std::uint32_t>(shown.size());
     std::copy_n(shown.data(), std::min(shown.size(), first.size()), first.data());
   }
+}
+
+void Brief::keep_all(Args args) {
+  constexpr std::size_t kMaxWords = 32;  // including the note on further ones
+  const auto kept = args.first(args.size() > kMaxWords ? kMaxWords - 1 : args.size());
+  std::size_t size = 0;
+  for (const auto word : kept) {
+    size += sizeof(std::uint32_t) + std::min(word.size(), kShownWord);
+  }
+  Bytes packed;
+  packed.reserve(size);
+  for (const auto word : kept) {
+    put_fixed(packed, static_cast<std::uint32_t>(word.size()));
+    packed += word.substr(0, kShownWord);
+  }
+  all = share(std::move(packed));
+}
+
+std::vector<Bytes> Brief::words() const {
+  std::vector<Bytes> shown;
+  const auto add = [&shown](ByteView start, std::size_t size) {
+    shown.push_back(start.size() < size
+                        ? fmt::format("{}... ({} more bytes)", start, size - start.size())
+                        : Bytes(start));
+  };
+  if (all != nullptr) {
+    for (Reader reader(*all); !reader.done();) {
+      const std::size_t size = reader.fixed<std::uint32_t>();
+      add(reader.take(std::min(size, kShownWord)), size);
+    }
+  } else {
+    shown.push_back(upper(spec->name.substr(0, spec->name.find('|'))));
+    if (arguments > 0) {
+      add(ByteView(first.data(), std::min<std::size_t>(bytes, first.size())), bytes);
+    }
+  }
+  if (const auto omitted = arguments + 1 - shown.size(); omitted > 0) {
+    shown.push_back(fmt::format("... ({} more arguments)", omitted));
+  }
+  return shown;
 }
 
 void Brief::redact(const CommandSpec& row) {

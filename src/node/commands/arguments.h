@@ -30,9 +30,15 @@ struct Brief {
   std::uint32_t bytes = 0;      // of the first argument
   std::uint32_t arguments = 0;  // behind the name
   std::array<char, 32> first{};
+  SharedBytes all = {};  // see keep_all()
 
   Brief() = default;
   Brief(const CommandSpec& command, Args args);
+
+  // Keeps as much as Redis does. That allocates, so a plain GET or SET does without it.
+  void keep_all(Args args);
+  // The command and its arguments, with notes on what was left out.
+  std::vector<Bytes> words() const;
 
   // For a node command, whose arguments may be passwords: keeps only the name of a subcommand.
   // `row` is that of the subcommand, or else `spec`.

@@ -174,6 +174,10 @@ Result<void> Dispatcher::admit_command(Session& session, Args args, Pending& pen
     return tl::unexpected(std::move(parsed.error()));
   }
   pending.brief = Brief(*parsed->spec, args);
+  if (parsed->handler == Handler::kData) {  // other commands may carry passwords
+    pending.brief.keep_all(args);
+    pending.charge.add(pending.brief.all->size());
+  }
   note_command(session, parsed->spec, args, pending);
   if (session.client.monitors && !CommandFeed::is_allowed_in_monitor(*parsed->spec)) {
     return fail(ErrorCode::kGeneric, "a connection in MONITOR mode cannot use data; send RESET");

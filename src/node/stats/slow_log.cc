@@ -145,16 +145,10 @@ void SlowLog::tell(std::int64_t count, ReplyWriter& reply) const {
     reply.integer(id);
     reply.integer(seconds);
     reply.integer(microseconds);
-    reply.array(1 + std::min<std::size_t>(brief.arguments, 2));
-    reply.bulk(upper(without_subcommand(brief.spec->name)));
-    if (brief.arguments > 0) {
-      const auto kept = std::min<std::size_t>(brief.bytes, brief.first.size());
-      Bytes first(brief.first.data(), kept);
-      first += kept < brief.bytes ? fmt::format("... ({} more bytes)", brief.bytes - kept) : "";
-      reply.bulk(first);
-    }
-    if (brief.arguments > 1) {
-      reply.bulk(fmt::format("... ({} more arguments)", brief.arguments - 1));
+    const auto words = brief.words();
+    reply.array(words.size());
+    for (const auto& word : words) {
+      reply.bulk(word);
     }
     reply.bulk(client.address);
     reply.bulk(client.name);

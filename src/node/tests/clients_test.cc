@@ -104,6 +104,27 @@ TEST(RequestsThatTookLong, AreToldByTheNode) {
   EXPECT_THAT(client.ask("LATENCY HISTOGRAM set get"), StartsWith("[\"set\" [\"calls\" 1 "));
 }
 
+TEST(SlowLog, ShowsTheArgumentsOfDataCommandsUpToTheLimitsOfRedis) {
+  TestCluster cluster(1);
+  cluster.wait_leader();
+  TestClient client(cluster, 1, "main");
+  EXPECT_EQ(client.ask("CONFIG SET slowlog-log-slower-than 0"), "OK");
+  const auto logged = [&](const std::string& line) {
+    client.ask(line);
+    cluster.run_for(1ms);
+    return client.ask("SLOWLOG GET 1");
+  };
+  EXPECT_THAT(logged("hset h f v"), HasSubstr(R"(["hset" "h" "f" "v"])"));
+  const std::string kept(128, 'x');
+  EXPECT_THAT(logged("SADD s " + kept + "y"), HasSubstr('"' + kept + "... (1 more bytes)\"]"));
+  std::string line = "SADD s";
+  for (int i = 3; i <= 32; ++i) {
+    line += " " + std::to_string(i);
+  }
+  EXPECT_THAT(logged(line), HasSubstr(R"("31" "32"])"));
+  EXPECT_THAT(logged(line + " 33"), HasSubstr("\"31\" \"... (2 more arguments)\"]"));
+}
+
 std::string ask(SlowLog& log, const std::string& line) {
   TextConnections connections;
   const auto parts = words(line);
