@@ -6,6 +6,8 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <map>
 #include <span>
 
 #include "base/bytes.h"
@@ -17,6 +19,20 @@ namespace kvorum {
 struct ErrorCounts : std::array<std::uint64_t, kErrorCodes> {
   std::uint64_t total = 0;
   ErrorCode last = ErrorCode::kGeneric;
+  // Those of ErrorCode::kScript again, by the code that their text starts with.
+  std::map<Bytes, std::uint64_t, std::less<>> script_codes = {};
+
+  void add_script_code(ByteView text) {
+    constexpr std::size_t kMaxCodes = 64;
+    constexpr std::size_t kMaxCodeBytes = 32;
+    const auto code = text.substr(0, text.find(' '));
+    if (const auto known = script_codes.find(code); known != script_codes.end()) {
+      ++known->second;
+    } else if (script_codes.size() < kMaxCodes && !code.empty() && code.size() <= kMaxCodeBytes &&
+               code.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ_0123456789") == ByteView::npos) {
+      script_codes.emplace(code, 1);
+    }
+  }
 };
 
 struct Marks;
@@ -45,6 +61,9 @@ class ReplyWriter {
       ++(*counts_)[static_cast<std::size_t>(error.code)];
       ++counts_->total;
       counts_->last = error.code;
+      if (error.code == ErrorCode::kScript) {
+        counts_->add_script_code(error.detail);
+      }
     }
     put_error(error);
   }

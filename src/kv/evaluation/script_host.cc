@@ -299,12 +299,15 @@ bool ScriptHost::call(std::span<const ByteView> args, ReplyWriter& reply) {
   Bytes recorded;
   ReplyRecorder recorder(recorded);
   auto command = translate(args, true);
+  if (command && command->op != Op::kNoop) {
+    if (auto prepared = prepare(*command); !prepared) {
+      command = tl::unexpected(std::move(prepared.error()));
+    }
+  }
   if (!command) {
     recorder.error(command.error());
   } else if (command->op == Op::kNoop) {
     ask_node(args, recorder);
-  } else if (const auto prepared = prepare(*command); !prepared) {
-    recorder.error(prepared.error());
   } else if (command->op == Op::kSay && command->args.empty()) {
     reply_time(recorder);
   } else if (command->op == Op::kKeys || command->op == Op::kScan) {
@@ -312,12 +315,26 @@ bool ScriptHost::call(std::span<const ByteView> args, ReplyWriter& reply) {
   } else {
     runner_.run(*command, recorded);
   }
+  report_call(args, command, recorded);
   work::charge_bytes(recorded.size());
   if (must_stop()) {
     return false;
   }
   replay_own(recorded, reply);
   return true;
+}
+
+void ScriptHost::report_call(std::span<const ByteView> args, const Result<Command>& command,
+                             ByteView recorded) {
+  if (command && command->op == Op::kFlush && !legacy::lacks_flush_note(command_) &&
+      !runner_.denials_.starts_with(kFlushNote)) {
+    runner_.denials_.insert(0, kFlushNote);
+  }
+  if (const auto* const node = runner_.state_.options.node) {
+    using enum NodeHost::CallResult;
+    const auto ran = is_recorded_error(recorded) ? kFailed : kSucceeded;
+    node->on_call(scripts_.partition, args, command ? ran : kRejected);
+  }
 }
 
 void ScriptHost::ask_node(std::span<const ByteView> args, ReplyWriter& reply) const {

@@ -35,6 +35,8 @@ class ScriptHost final : private script::Host {
   Result<void> prepare(Command& command);
   void walk_keys(const Command& command, std::span<const ByteView> args, ReplyWriter& reply);
   void ask_node(std::span<const ByteView> args, ReplyWriter& reply) const;
+  void report_call(std::span<const ByteView> args, const Result<Command>& command,
+                   ByteView recorded);
   void reply_time(ReplyWriter& reply);
 
   // script::Host

@@ -60,6 +60,9 @@ inline bool has_fixed_time_limit(const Command& command) { return predates_versi
 // A script cannot call what version 7 added, because older nodes could not apply its effects.
 inline bool lacks_version7_commands(const Command& command) { return predates_version7(command); }
 
+// FLUSHDB in a script is not reported for the audit log: older nodes would log it as a denial.
+inline bool lacks_flush_note(const Command& command) { return predates_version7(command); }
+
 // Effects and reply are limited to 64 MiB, because they cannot span a series of log entries.
 inline bool fits_one_entry(const Command& command) { return predates_version7(command); }
 

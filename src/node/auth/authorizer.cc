@@ -93,7 +93,13 @@ kv::MakeTranslate Authorizer::script_translator() {
 
 void Authorizer::log_script_denials(const Session& session) {
   for (auto& [reason, object] : refused_) {
-    if (session.login.user != nullptr) {
+    if (session.login.user == nullptr) {
+      break;
+    }
+    if (reason == Denial::Reason::kNone) {  // kv::kFlushNote
+      const ByteView words[] = {"FLUSHDB", "(script)"};
+      audit(session, Handler::kData, words);
+    } else {
       log_denial(session, reason, "lua", std::move(object));
     }
   }

@@ -51,7 +51,7 @@ void CommandFeed::subscribe(Session& session) {
   }
 }
 
-void CommandFeed::send(const Session& sender, Args args) {
+void CommandFeed::send(ConnId sender, KeyspaceId keyspace, ByteView address, Args args) {
   std::erase_if(subscribers_, [this](ConnId conn) {
     const auto* const session = sessions_.find(conn);
     return session == nullptr || !session->client.monitors || session->ends;
@@ -65,8 +65,7 @@ void CommandFeed::send(const Session& sender, Args args) {
     return;
   }
   const auto ms = runtime_.now().wall.value();
-  auto line = fmt::format("{}.{:03}000 [{} {}]", ms / 1000, ms % 1000, sender.keyspace.value(),
-                          sender.address);
+  auto line = fmt::format("{}.{:03}000 [{} {}]", ms / 1000, ms % 1000, keyspace.value(), address);
   for (std::size_t i = 0; i < args.size(); ++i) {
     if (line.size() > kMaxFeedLineBytes) {
       append_quoted(line, fmt::format("... ({} more arguments)", args.size() - i));
@@ -78,7 +77,7 @@ void CommandFeed::send(const Session& sender, Args args) {
   }
   auto receivers = subscribers_;
   if (spec->handler == Handler::kReset) {  // a client that leaves expects the reply to that next
-    std::erase(receivers, sender.id);
+    std::erase(receivers, sender);
   }
   sessions_.connections().broadcast_status(receivers, line);
 }

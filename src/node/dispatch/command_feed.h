@@ -23,13 +23,18 @@ class CommandFeed {
   }
   // `args` begins with the name of a command that exists.
   void publish(const Session& sender, Args args) {
-    if (!subscribers_.empty()) {
-      send(sender, args);
+    if (has_subscribers()) {
+      send(sender.id, sender.keyspace, sender.address, args);
     }
+  }
+  bool has_subscribers() const { return !subscribers_.empty(); }
+  // For a script that this node runs.
+  void publish_script_call(KeyspaceId keyspace, Args args) {
+    send(ConnId(), keyspace, "lua", args);
   }
 
  private:
-  void send(const Session& sender, Args args);
+  void send(ConnId sender, KeyspaceId keyspace, ByteView address, Args args);
 
   Runtime& runtime_;
   Sessions& sessions_;

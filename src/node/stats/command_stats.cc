@@ -15,6 +15,12 @@ void CommandStats::on_answered(const CommandSpec& row, Instant arrived, bool fai
   }
 }
 
+void CommandStats::on_script_call(const CommandSpec& row, bool failed) {
+  auto& counters = rows_[&row];
+  ++counters.calls;
+  counters.failed += failed ? 1 : 0;
+}
+
 void CommandStats::end_iteration(Instant now) {
   for (const auto& [row, arrived, calls] : answered_) {
     auto& counters = rows_[row];

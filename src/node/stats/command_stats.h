@@ -15,6 +15,8 @@ class CommandStats {
  public:
   void on_rejected(const CommandSpec& row) { ++rows_[&row].rejected; }
   void on_answered(const CommandSpec& row, Instant arrived, bool failed);
+  // Its time counts as that of the script.
+  void on_script_call(const CommandSpec& row, bool failed);
   // The replies of this iteration leave now.
   void end_iteration(Instant now);
 

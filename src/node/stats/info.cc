@@ -259,6 +259,11 @@ void Info::add_errors(const Sample& sample, status::Section& out) const {
       by_word[resp_code(static_cast<ErrorCode>(i))] += counts[i];
     }
   }
+  for (const auto& [code, count] : counts.script_codes) {
+    by_word[resp_code(ErrorCode::kScript)] -= count;
+    by_word[code] += count;
+  }
+  std::erase_if(by_word, [](const auto& item) { return item.second == 0; });
   for (const auto& [word, count] : by_word) {
     out.records.push_back({status::kErrorRecord, std::string(word), {{"count", count}}});
   }

@@ -43,7 +43,8 @@ StatsModule::StatsModule(const Deps& deps)
               deps.leaderless.fencing, deps.members.command, deps.sessions}),
       config(deps.sessions, deps.cluster.metadata, deps.statistics, deps.cluster.settings,
              {deps.dispatch.busy.threshold_ms(), deps.pubsub.tracking.max_keys()}),
-      script_commands(deps.cluster.metadata, info, saves) {
+      script_commands(deps.cluster.metadata, info, saves, deps.statistics.commands(),
+                      deps.dispatch.feed) {
   deps.staleness.summarize_with([this] { return topology.summarize(); });
   auto& handlers = deps.handlers;
   saves.bind(handlers);

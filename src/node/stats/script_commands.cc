@@ -9,14 +9,40 @@
 #include "node/dispatch/replica_waits.h"
 
 namespace kvorum::node {
+namespace {
+
+bool has_partition(const Keyspace& keyspace, PartitionId partition) {
+  const auto partitions = partitions_of(keyspace);
+  return std::find(partitions.begin(), partitions.end(), partition) != partitions.end();
+}
+
+}  // namespace
 
 bool ScriptNodeCommands::names_keyspace_of(PartitionId partition, ByteView keyspace) const {
   const auto* const named = metadata_.keyspaces().find(keyspace);
-  if (named == nullptr) {
-    return false;
+  return named != nullptr && has_partition(*named, partition);
+}
+
+void ScriptNodeCommands::on_call(PartitionId partition, Args args, CallResult result) const {
+  const auto* const spec = find_command(args[0]);
+  if (spec == nullptr) {
+    return;
   }
-  const auto partitions = partitions_of(*named);
-  return std::find(partitions.begin(), partitions.end(), partition) != partitions.end();
+  const auto& row = row_of(*spec, args);
+  if (result == CallResult::kRejected) {
+    stats_.on_rejected(row);
+    return;
+  }
+  stats_.on_script_call(row, result == CallResult::kFailed);
+  if (!feed_.has_subscribers()) {
+    return;
+  }
+  const Fiber::NoYield no_yield;
+  for (const auto& keyspace : metadata_.keyspaces().keyspaces) {
+    if (has_partition(keyspace, partition)) {
+      feed_.publish_script_call(keyspace.id, args);
+    }
+  }
 }
 
 void ScriptNodeCommands::run(PartitionId partition, Args args, ReplyWriter& reply) const {

@@ -4,6 +4,8 @@
 
 #include "kv/node_host.h"
 #include "node/cluster/metadata.h"
+#include "node/dispatch/command_feed.h"
+#include "node/stats/command_stats.h"
 #include "node/stats/info.h"
 #include "node/stats/saves.h"
 
@@ -11,16 +13,20 @@ namespace kvorum::node {
 
 class ScriptNodeCommands final : public kv::NodeHost {
  public:
-  ScriptNodeCommands(const Metadata& metadata, const Info& info, const Saves& saves)
-      : metadata_(metadata), info_(info), saves_(saves) {}
+  ScriptNodeCommands(const Metadata& metadata, const Info& info, const Saves& saves,
+                     CommandStats& stats, CommandFeed& feed)
+      : metadata_(metadata), info_(info), saves_(saves), stats_(stats), feed_(feed) {}
 
   bool names_keyspace_of(PartitionId partition, ByteView keyspace) const override;
   void run(PartitionId partition, Args args, ReplyWriter& reply) const override;
+  void on_call(PartitionId partition, Args args, CallResult result) const override;
 
  private:
   const Metadata& metadata_;
   const Info& info_;
   const Saves& saves_;
+  CommandStats& stats_;
+  CommandFeed& feed_;
 };
 
 }  // namespace kvorum::node

@@ -42,6 +42,7 @@ class Statistics final : public RequestObserver {
   void reset(std::uint64_t expired);
 
   const CommandStats& commands() const { return commands_; }
+  CommandStats& commands() { return commands_; }
   const LevelStats& levels() const { return levels_; }
   std::uint64_t commands_per_second() const { return commands_per_second_; }
   const Counters& counters() const { return counters_; }

@@ -193,5 +193,40 @@ TEST_F(NodeCommands, ABadSubcommandAbortsATransaction) {
                           "-ERR Command not allowed inside a transaction: 'save'", "OK", "nil"));
 }
 
+TEST_F(NodeCommands, TheLeaderShowsAndCountsTheCallsOfScripts) {
+  const auto leader = cluster_.wait_leader();
+  TestClient monitor(cluster_, leader, "main");
+  ASSERT_EQ(monitor.ask("MONITOR"), "OK");
+  EXPECT_EQ(call("SET k v"), "OK");
+  EXPECT_THAT(monitor.last(), EndsWith(R"([0 lua] "SET" "k" "v")"));
+  EXPECT_THAT(call("LPUSH k v"), StartsWith("-WRONGTYPE"));
+  EXPECT_THAT(call("AUTH secret"), StartsWith("-ERR"));
+  EXPECT_THAT(monitor.last(), EndsWith(R"("LPUSH" "k" "v")"));
+  const auto counted = [](const char* name, int calls, int rejected, int failed) {
+    return HasSubstr(fmt::format(
+        "cmdstat_{}:calls={},usec=0,usec_per_call=0.00,rejected_calls={},failed_calls={}", name,
+        calls, rejected, failed));
+  };
+  EXPECT_THAT(cluster_.ask(leader, "INFO commandstats"),
+              AllOf(counted("set", 1, 0, 0), counted("lpush", 1, 0, 1), counted("auth", 0, 1, 0)));
+}
+
+TEST_F(NodeCommands, ErrorsOfScriptsCountByTheirOwnCode) {
+  client_.ask("CONFIG RESETSTAT");
+  for (const std::string code : {"MY_CODE", "MY_CODE", "other"}) {
+    client_.ask("EVAL return{err=ARGV[1]..string.char(32,120)} 0 " + code);
+  }
+  EXPECT_EQ(client_.ask("INFO errorstats"),
+            "\"# Errorstats\r\nerrorstat_ERR:count=1\r\nerrorstat_MY_CODE:count=2\r\n\"");
+}
+
+TEST_F(NodeCommands, AFlushInAScriptIsAuditedByTheNodeOfItsClient) {
+  EXPECT_EQ(call("FLUSHDB"), "OK");
+  cluster_.run_for(1ms);
+  EXPECT_THAT(cluster_.node(follower_).notes,
+              HasSubstr("audit: default from test: FLUSHDB (script)"));
+  EXPECT_EQ(client_.ask("ACL LOG"), "[]");
+}
+
 }  // namespace
 }  // namespace kvorum::node::node_commands_test
