@@ -11,6 +11,7 @@
 #include "kv/commands/execute.h"
 #include "kv/evaluation/effects.h"
 #include "kv/kept_reply.h"
+#include "kv/legacy/rules.h"
 #include "kv/opcodes.h"
 #include "kv/state.h"
 #include "kv/storage/string_value.h"
@@ -198,7 +199,7 @@ void Machine::State::execute(const Command& command, const KeyRef& first, Place 
   switch (command.op) {
     case Op::kFlush:
       if (scripts.missing == nullptr) {  // a script on trial may find more than it will
-        flush();
+        flush(command);
       }
       return place.reply.status("OK");
     case Op::kOpenClient:
@@ -230,11 +231,11 @@ void Machine::State::execute(const Command& command, const KeyRef& first, Place 
   }
 }
 
-void Machine::State::flush() {
+void Machine::State::flush(const Command& command) {
   if (checkpoint) {
     checkpoint->encoder.encode(INT64_MAX);
   }
-  garbage.push_back(table.drop());
+  garbage.push_back(table.drop(!legacy::flushes_absent_keys(command)));
   dropped = dropped.value_or(generation);
   generation = generation.next();
   // Clients live on, but their rows on disk go with the old generation.

@@ -44,7 +44,7 @@ struct Machine::State {
   void prefetch_elements(std::span<const Command> commands) const;
   bool apply_run(const RunHead& head, Version first, Observer& observer);
   void execute(const Command& command, const KeyRef& first, Place place);
-  void flush();
+  void flush(const Command& command);
   void open_client(ClientId id, ByteView user, ReplyWriter& reply);
   // Runs the command inside a KV.ONCE, and returns its recorded reply.
   using RunInner = std::function<Bytes(const Command&)>;

@@ -209,7 +209,7 @@ void limit_memory(Command& command, std::size_t bytes);
 inline void mark_version7(Command& command) {
   const auto op = command.op;
   if (op == Op::kCall || op == Op::kAsk || op == Op::kAppend || op == Op::kSetRange ||
-      command.memory_limit_kb != 0 || adds_code(op)) {
+      op == Op::kFlush || command.memory_limit_kb != 0 || adds_code(op)) {
     command.flags |= kVersion7;
   }
 }

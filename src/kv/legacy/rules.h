@@ -29,6 +29,11 @@ inline bool keeps_strings_dense(const Command& command) { return predates_versio
 // A HyperLogLog is always stored in the dense encoding.
 inline bool keeps_sketches_dense(const Command& command) { return predates_version6(command); }
 
+// Transactions.
+
+// A flush counts as a deletion of every key, present or not, and so aborts all watchers.
+inline bool flushes_absent_keys(const Command& command) { return predates_version7(command); }
+
 // Scripts.
 
 // Every replica runs the command when it applies the entry; scripts use the frozen engine

@@ -7,6 +7,7 @@
 #include "base/checksum.h"
 #include "base/codec.h"
 #include "base/work_containers.h"
+#include "kv/storage/rows.h"
 
 namespace kvorum::kv {
 namespace {
@@ -46,6 +47,22 @@ void Deletions::record_flush() {
   }
   floor_ = entry_;
   dirty_ = true;
+}
+
+void Deletions::record_flush(const Rows& rows) {
+  if (!is_tracking() || rows.live() > kMaxFlushedKeys) {
+    return record_flush();
+  }
+  std::vector<const Row*> bucket;
+  for (std::uint64_t position = 0; position < Rows::kEnd; bucket.clear()) {
+    rows.next_bucket(position, bucket);
+    for (const auto* row : bucket) {
+      if (!row->gone()) {
+        record(checksum(row->key()));
+      }
+    }
+  }
+  dirty_ = true;  // the stored record is dropped with the rows
 }
 
 bool Deletions::may_be_deleted_after(std::uint64_t key_hash, Index index) const {

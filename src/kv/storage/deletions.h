@@ -18,10 +18,13 @@
 
 namespace kvorum::kv {
 
+class Rows;
+
 class Deletions {
  public:
   // Decides the result of EXEC, so changing it needs a new cluster version.
   static constexpr std::size_t kMaxKeys = 16384;
+  static constexpr std::size_t kMaxFlushedKeys = 4096;  // the same
   // The key of the record that holds the map in checkpoints and snapshots.
   static constexpr ByteView kStoreKey = "d";
 
@@ -31,7 +34,10 @@ class Deletions {
   bool is_tracking() const { return floor_ != Index(); }
   void start_tracking();
   void record(std::uint64_t key_hash);
+  // Afterwards every key may have been deleted.
   void record_flush();
+  // Records each of the rows instead, unless there are more than kMaxFlushedKeys.
+  void record_flush(const Rows& rows);
 
   // False only if it is certain that no entry after `index` deleted the key.
   bool may_be_deleted_after(std::uint64_t key_hash, Index index) const;

@@ -116,6 +116,18 @@ TEST(Deletions, SurviveCheckpointsAndLeaveTheOldOpcodeAlone) {
   restart();
   EXPECT_EQ(log.run(exec_watching(Op::kExecRead, "other", Index(3))), "nil");
   EXPECT_EQ(log.run(exec_watching(Op::kExecRead, "other", machine.applied())), "[]");
+  const auto watched_at = machine.applied();
+  const Spec flush{Op::kFlush, {}, kVersion7};
+  log.apply({Op::kSet, {"k", "v"}});
+  log.apply(flush);
+  restart();
+  EXPECT_EQ(log.run(exec_watching(Op::kExecRead, "k", watched_at)), "nil");
+  EXPECT_EQ(log.run(exec_watching(Op::kExecRead, "other", watched_at)), "[]");
+  for (std::size_t key = 0; key <= Deletions::kMaxFlushedKeys; ++key) {
+    log.apply({Op::kSet, {std::to_string(key), "v"}});
+  }
+  log.apply(flush);
+  EXPECT_EQ(log.run(exec_watching(Op::kExecRead, "other", watched_at)), "nil");
 }
 
 }  // namespace

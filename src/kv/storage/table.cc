@@ -311,11 +311,11 @@ void Table::restore(const Spot& spot, ByteView value) {
   laps_ = 0;
 }
 
-Rows Table::drop() {
+Rows Table::drop(bool lists_keys) {
   if (listener() != nullptr) {
     listener_->on_flush();
   }
-  deletions_.record_flush();
+  lists_keys ? deletions_.record_flush(rows_) : deletions_.record_flush();
   deadlines_.clear();
   expiring_hashes_ = {};
   digest_ = scrub_digest_ = logical_bytes_ = 0;

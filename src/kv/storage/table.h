@@ -148,8 +148,8 @@ class Table {
   bool restore(const ColdRow& chunk, const std::optional<Bytes>& stored);
 
   // Forgets every row and hands the memory over, to be freed later. A checkpoint in progress must
-  // have encoded all records.
-  Rows drop();
+  // have encoded all records. With `lists_keys`, deletions() learns which keys there were.
+  Rows drop(bool lists_keys = false);
   // Frees some of the large collections that are gone; true while more is left.
   bool free_some(std::size_t count);
 

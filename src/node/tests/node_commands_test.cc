@@ -228,5 +228,12 @@ TEST_F(NodeCommands, AFlushInAScriptIsAuditedByTheNodeOfItsClient) {
   EXPECT_EQ(client_.ask("ACL LOG"), "[]");
 }
 
+TEST_F(NodeCommands, AFlushDoesNotAbortTheWatcherOfAnAbsentKey) {
+  for (const std::string flush : {"FLUSHDB", "FLUSHALL"}) {
+    EXPECT_THAT(client_.packet({"SET k 1", "WATCH absent", flush}), ElementsAre("OK", "OK", "OK"));
+    EXPECT_EQ(exec({"INCR n"}), "[1]") << flush;
+  }
+}
+
 }  // namespace
 }  // namespace kvorum::node::node_commands_test
