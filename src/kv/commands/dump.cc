@@ -68,7 +68,9 @@ std::optional<RestoredValue> decode_rdb_payload(const CallStep& step,
     refuse(step, ErrorCode::kTooLong);
   } else if ((info->kind == rdb::Kind::kString && info->longest <= step.max_value_bytes) ||
              reserve_restore(step, info->elements, info->bytes)) {
-    if (auto decoded = read_rdb_value(*step.target, {value, *info, step.now})) {
+    const RdbInput input{value, *info, step.now,
+                         !legacy::leaves_entries_read_unknown(step.command)};
+    if (auto decoded = read_rdb_value(*step.target, input)) {
       return decoded;
     }
     refuse(step, "Bad data format");

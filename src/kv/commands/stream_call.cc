@@ -27,20 +27,6 @@ bool has_gap_from(const Stream& stream, StreamId id) {
   return stream.size() > 0 && deleted != kMinStreamId && id <= deleted;
 }
 
-// How many entries were ever added up to `id`. That is known only at the ends of the stream.
-std::uint64_t entries_up_to(const Stream& stream, StreamId id) {
-  const auto& header = stream.header();
-  if (header.entries_added == 0 || id == header.last_id ||
-      (stream.size() == 0 && id < header.last_id)) {
-    return header.entries_added;
-  }
-  const auto first = stream.first_id();
-  if (id > first || has_gap_from(stream, first)) {
-    return ConsumerGroup::kUnknown;
-  }
-  return header.entries_added - stream.size() + (id == first ? 1 : 0);
-}
-
 }  // namespace
 
 Result<StreamId> parse_id(ByteView text, std::uint64_t default_seq) {
@@ -172,6 +158,19 @@ Consumer touch_consumer(const CallStep& step, Change& stream, const ConsumerGrou
     notify(step, {kStreamEvents, "xgroup-createconsumer", stream.key()});
   }
   return consumer;
+}
+
+std::uint64_t entries_up_to(const Stream& stream, StreamId id) {
+  const auto& header = stream.header();
+  if (header.entries_added == 0 || id == header.last_id ||
+      (stream.size() == 0 && id < header.last_id)) {
+    return header.entries_added;
+  }
+  const auto first = stream.first_id();
+  if (id > first || has_gap_from(stream, first)) {
+    return ConsumerGroup::kUnknown;
+  }
+  return header.entries_added - stream.size() + (id == first ? 1 : 0);
 }
 
 void advance(const Stream& stream, ConsumerGroup& group, StreamId id) {

@@ -75,12 +75,14 @@ class Change : public StreamEditor {
 Consumer touch_consumer(const CallStep& step, Change& stream, const ConsumerGroup& group,
                         ByteView name);
 
+// How many entries were ever added up to `id`. That is known only at the ends of the stream.
+std::uint64_t entries_up_to(const Stream& stream, StreamId id);
 // Moves the group to `id`, the next entry of the stream.
 void advance(const Stream& stream, ConsumerGroup& group, StreamId id);
 // How many entries the group has yet to read, if that is known.
 std::optional<std::uint64_t> lag_of(const Stream& stream, const ConsumerGroup& group);
 
-// Approximate trimming removes a multiple of this many entries.
+// Approximate trimming removes whole batches of this many entries.
 std::size_t trim_batch(const Stream& stream);
 
 inline Span first_n(Span positions, std::size_t count) {

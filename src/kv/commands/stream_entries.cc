@@ -101,7 +101,7 @@ Result<void> check_trim(const Trim& trim, bool adds) {
   return {};
 }
 
-std::size_t entries_to_trim(const Stream& stream, const Trim& trim) {
+std::size_t entries_to_trim(const Command& command, const Stream& stream, const Trim& trim) {
   const auto size = stream.size();
   auto count = trim.min_id ? stream.entries({*trim.min_id}).first
                            : size - std::min(size, trim.max_length.value_or(size));
@@ -111,12 +111,18 @@ std::size_t entries_to_trim(const Stream& stream, const Trim& trim) {
   if (const auto limit = trim.limit.value_or(kDefaultTrimLimit); limit > 0) {
     count = std::min(count, limit);
   }
-  return count == size ? count : count - count % trim_batch(stream);
+  if (count == size) {
+    return count;
+  }
+  // As with the nodes of Redis, an exact trim leaves a short first batch.
+  const std::uint64_t removed =
+      legacy::trims_unaligned_batches(command) ? 0 : stream.header().entries_added - size;
+  return count - std::min<std::size_t>(count, (removed + count) % trim_batch(stream));
 }
 
 // Trims the stream at the first argument, and returns how many entries that removed.
 std::size_t trim_entries(const CallStep& step, const Stream& stream, const Trim& trim) {
-  auto count = entries_to_trim(stream, trim);
+  auto count = entries_to_trim(step.command, stream, trim);
   if (count == 0) {
     return 0;
   }

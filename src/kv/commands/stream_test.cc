@@ -189,6 +189,27 @@ TEST_F(StreamTest, ApproximateTrimmingRemovesWholeBatches) {
   EXPECT_EQ(run("XTRIM s MAXLEN ~ 0"), ":251");
 }
 
+TEST_F(StreamTest, ApproximateTrimmingFinishesABatchThatAnExactOneBegan) {
+  fill(400);
+  EXPECT_EQ(run("XTRIM s MAXLEN 355"), ":45");
+  EXPECT_EQ(run("XTRIM s MAXLEN ~ 290"), ":0") << "before version 7";
+  EXPECT_EQ(run(version7("XTRIM s MAXLEN ~ 301")), ":0");
+  EXPECT_EQ(run(version7("XTRIM s MAXLEN ~ 290")), ":55");
+  EXPECT_EQ(run(version7("XTRIM s MAXLEN ~ 200")), ":100");
+}
+
+TEST_F(StreamTest, RestoreEstimatesTheEntriesReadInAStreamFromRedis6) {
+  // No entries, the last ID 5-0, and the group g at 5-0 without pending entries or consumers.
+  Bytes payload{15, 0, 0, 5, 0, 1, 1, 'g', 5, 0, 0, 0};
+  rdb::seal_payload(payload);
+  auto spec = restore(payload);
+  ASSERT_EQ(run(spec), "+OK");
+  EXPECT_THAT(run("XINFO GROUPS copy"), HasSubstr(R"("entries-read", nil)"));
+  spec.flags |= kVersion7;
+  ASSERT_EQ(run(spec), "+OK");
+  EXPECT_THAT(run("XINFO GROUPS copy"), HasSubstr(R"("entries-read", :0)"));
+}
+
 TEST_F(StreamTest, ApproximateTrimmingKeepsNoSurplusOfLargeEntries) {
   fill(12, Bytes(5000, 'x'));
   EXPECT_EQ(run("XTRIM s MAXLEN ~ 10"), ":2");

@@ -81,7 +81,16 @@ inline bool restores_strings_of_any_size(const Command& command) {
   return predates_version6(command);
 }
 
+// In a stream from Redis 6, which has no counters, entries-read of every group stays unknown.
+inline bool leaves_entries_read_unknown(const Command& command) {
+  return predates_version7(command);
+}
+
 // Arguments.
+
+// Approximate trimming counts its batches from the stream's oldest entry, not from the first one
+// that was ever added.
+inline bool trims_unaligned_batches(const Command& command) { return predates_version7(command); }
 
 // GEORADIUS and GEORADIUSBYMEMBER refuse STORE and STOREDIST.
 inline bool lacks_georadius_store(const Command& command) { return predates_version6(command); }

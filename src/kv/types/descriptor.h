@@ -28,6 +28,7 @@ struct RdbInput {
   const rdb::EncodedValue& value;
   const rdb::ValueInfo& info;
   WallMs now;
+  bool estimates_entries_read = true;  // of the groups of a stream without counters
 };
 
 // A string, a collection in one buffer, or one that needs chunks whatever its size.

@@ -79,8 +79,11 @@ void write_rdb_stream(Bytes& out, const Elements& value) {
 
 StreamId from_rdb(rdb::EntryId id) { return {id.ms, id.seq}; }
 
-void add_rdb_group(StreamEditor& stream, const rdb::Group& from) {
+void add_rdb_group(StreamEditor& stream, const rdb::Group& from, const RdbInput& input) {
   ConsumerGroup group{from.name, 0, from_rdb(from.last_delivered), from.entries_read};
+  if (input.estimates_entries_read && input.value.encoding == rdb::Encoding::kStream) {
+    group.entries_read = streams::entries_up_to(stream, group.last_delivered);
+  }
   stream.save(group);
   for (const auto& owner : from.consumers) {
     Consumer consumer{owner.name, 0, owner.seen_ms, owner.active_ms};
@@ -106,7 +109,7 @@ std::optional<RestoredValue> read_rdb_stream(Table& table, const RdbInput& input
   }
   stream.set_history(from_rdb(state.last_id), from_rdb(state.max_deleted_id), state.entries_added);
   for (const auto& group : state.groups) {
-    add_rdb_group(stream, group);
+    add_rdb_group(stream, group, input);
   }
   return large;
 }
