@@ -29,6 +29,14 @@ def version_of(program):
     return tuple(map(int, re.search(r" v=(\d+)\.(\d+)", text).groups()))
 
 
+def differs_in_valkey(args):
+    """Valkey takes the largest index of LSET for the last element. In a large sorted set it counts
+    a negative LIMIT offset from the end; in a small one it returns nothing, as Redis does."""
+    if {"ZRANGE", "ZRANGESTORE"} & set(args) and "LIMIT" in args[:-1]:
+        return str(args[args.index("LIMIT") + 1]).startswith("-")
+    return {"LSET", str(2**63 - 1)} <= set(args)
+
+
 class BesideNewerServer(Comparison):
     def neutral(self, reply):
         if isinstance(reply, tuple) and reply[0] == "-":
@@ -47,9 +55,7 @@ class BesideNewerServer(Comparison):
         return super().alike(args, self.neutral(mine), self.neutral(right))
 
     def packet(self, rng, groups):
-        """Valkey takes the largest index of LSET for the last element."""
-        return [args for args in super().packet(rng, groups)
-                if not {"LSET", str(2**63 - 1)} <= set(args)]
+        return [args for args in super().packet(rng, groups) if not differs_in_valkey(args)]
 
 
 @unittest.skipUnless(version_of(VALKEY) >= (9, 1), "needs Valkey 9.1")

@@ -11,7 +11,8 @@ namespace kvorum::node {
 
 class ClientMemorySetting {
  public:
-  ClientMemorySetting(ClientMemory& memory, ClusterSettings& settings);
+  // A percentage refers to `memory_budget`. If that is 0, it returns the node to its own limit.
+  ClientMemorySetting(ClientMemory& memory, ClusterSettings& settings, std::size_t memory_budget);
   ClientMemorySetting(const ClientMemorySetting&) = delete;
   ClientMemorySetting& operator=(const ClientMemorySetting&) = delete;
 

@@ -22,7 +22,7 @@ ClusterModule::ClusterModule(const Deps& deps)
       changes{deps.runtime, deps.sessions, membership, metadata, deps.meta, health, queries},
       settings(changes, version),
       value_limit(deps.runtime.options(), settings),
-      client_memory(deps.sessions.memory(), settings),
+      client_memory(deps.sessions.memory(), settings, deps.runtime.options().memory_budget),
       keyspaces(membership, metadata, health, version, changes) {
   auto& handlers = deps.handlers;
   keyspaces.bind(handlers);

@@ -68,6 +68,18 @@ bool AccessTable::touch(std::uint64_t hash, Instant now) {
   return true;
 }
 
+void AccessTable::set(std::uint64_t hash, Access access, Instant now) {
+  touch(hash, now);
+  auto& shard = shards_[hash % kShards];
+  const auto tag = tag_in(hash);
+  for (auto& entry : shard[tag & (shard.size() - 1)]) {
+    if (entry.tag == tag) {
+      entry.frequency = access.frequency;
+      entry.used_at = ticks(now) - static_cast<std::uint32_t>(access.idle / kResolution);
+    }
+  }
+}
+
 AccessTable::Access AccessTable::find(std::uint64_t hash, Instant now) const {
   const auto& shard = shards_[hash % kShards];
   const auto tag = tag_in(hash);

@@ -16,6 +16,7 @@ class AccessTable {
  public:
   static constexpr Duration kResolution = 10ms;
   static constexpr std::uint8_t kInitialFrequency = 5;
+  static constexpr Duration kMaxIdle = std::chrono::hours(365 * 24);  // that set() takes
 
   struct Access {
     Duration idle;
@@ -31,6 +32,8 @@ class AccessTable {
   void expect(std::size_t keys) { wanted_buckets_ = 2 * keys / (kShards * kWays) + 1; }
   // Returns false if this use has told it nothing new.
   bool touch(std::uint64_t hash, Instant now);
+  // Replaces what is known about the key.
+  void set(std::uint64_t hash, Access access, Instant now);
   // An unknown key counts as unused since the table was made.
   Access find(std::uint64_t hash, Instant now) const;
 

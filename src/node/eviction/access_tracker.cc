@@ -1,10 +1,13 @@
 #include "node/eviction/access_tracker.h"
 
+#include <algorithm>
 #include <chrono>
 
 #include "base/ascii.h"
 #include "base/checksum.h"
 #include "base/codec.h"
+#include "base/parse.h"
+#include "model/calls.h"
 #include "model/keys.h"
 #include "model/meta.h"
 #include "node/commands/arguments.h"
@@ -17,6 +20,27 @@ constexpr std::size_t kMaxReportBytes = 4096 * sizeof(std::uint64_t);
 
 std::uint64_t access_hash(PartitionId partition, ByteView key) {
   return checksum(key) ^ partition.value() * std::uint64_t{0x9e3779b97f4a7c15};
+}
+
+// What RESTORE says about its key: FREQ counts only under LFU, and IDLETIME only under LRU.
+std::optional<AccessTable::Access> restored_access(const Command& command, bool by_frequency) {
+  if (command.op != Op::kCall || command.number != static_cast<std::int64_t>(Call::restore)) {
+    return std::nullopt;
+  }
+  std::optional<std::uint64_t> number;
+  for (std::size_t i = 3; i + 1 < command.args.size(); ++i) {
+    if (same_word(command.args[i], by_frequency ? "FREQ" : "IDLETIME")) {
+      number = parse_number<std::uint64_t>(command.args[i + 1]);
+    }
+  }
+  if (!number) {
+    return std::nullopt;
+  }
+  if (by_frequency) {
+    return AccessTable::Access{Duration(), static_cast<std::uint8_t>(*number)};
+  }
+  const auto seconds = std::min<std::uint64_t>(*number, AccessTable::kMaxIdle / 1s);
+  return AccessTable::Access{static_cast<std::int64_t>(seconds) * 1s, 0};
 }
 
 }  // namespace
@@ -91,7 +115,12 @@ bool AccessTracker::observes(PartitionId partition) const {
 }
 
 void AccessTracker::before_write(PartitionId partition, const Command& command, const kv::Table&) {
-  if (table_ && command.op != Op::kDel) {
+  if (!table_ || command.op == Op::kDel) {
+    return;
+  }
+  if (const auto access = restored_access(command, table_->counts_uses())) {
+    table_->set(access_hash(partition, command.args[0]), *access, runtime_.now().mono);
+  } else {
     each_key(command, [&](ByteView key) {
       table_->touch(access_hash(partition, key), runtime_.now().mono);
     });

@@ -36,6 +36,15 @@ TEST(ClientAccount, WhatNoConnectionCanFreeLeavesRoomForOthers) {
   EXPECT_FALSE(account->has_room(1'000'001));
 }
 
+TEST(ClientMemoryLimit, APercentageRefersToTheMemoryBudget) {
+  TestCluster cluster(1, 1, [](Options& options) { options.memory_budget = 400'000'000; });
+  cluster.wait_leader();
+  ASSERT_TRUE(
+      cluster.run_until([&] { return cluster.ask(1, "CONFIG SET maxmemory-clients 5%") == "OK"; }));
+  EXPECT_EQ(cluster.node(1).connections->memory().limit(), 20'000'000U);
+  EXPECT_EQ(cluster.ask(1, "CONFIG GET maxmemory-clients"), R"(["maxmemory-clients" "5%"])");
+}
+
 class ClientMemoryTest : public testing::Test {
  protected:
   ClientMemoryTest() : admin_((cluster_.wait_leader(), cluster_), 1, "main") {
@@ -63,7 +72,8 @@ TEST_F(ClientMemoryTest, TheSettingAppliesToAllNodesAndSurvivesARestart) {
   EXPECT_TRUE(cluster_.run_until([&] { return memory(2).limit() == 1 << 20; }));
   cluster_.wait_leader();
   EXPECT_EQ(admin_.ask("CONFIG GET maxmemory-clients"), "[\"maxmemory-clients\" \"1048576\"]");
-  EXPECT_THAT(admin_.ask("CONFIG SET maxmemory-clients 5%"), HasSubstr("must be a memory value"));
+  EXPECT_THAT(admin_.ask("CONFIG SET maxmemory-clients x%"), HasSubstr("must be a memory value"));
+  EXPECT_THAT(admin_.ask("CONFIG SET maxmemory-clients 101%"), HasSubstr("or equal to 100"));
   EXPECT_EQ(admin_.ask("CONFIG SET maxmemory-clients default"), "OK");
   EXPECT_EQ(memory(3).limit(), SIZE_MAX);
 }

@@ -254,6 +254,26 @@ TEST_F(EvictionTest, ObjectReportsIdleTimeAndFrequency) {
   EXPECT_EQ(cluster.ask(leader, "OBJECT FREQ absent"), "nil");
 }
 
+TEST_F(EvictionTest, RestoreSetsIdleTimeAndFrequencyOnEveryNode) {
+  const auto restore = [this](const std::string& options) {
+    return cluster.ask(follower,
+                       "EVAL return(redis.call('restore','to',0,redis.call('dump','k000'),"
+                       "'replace',unpack(ARGV))) 0 " +
+                           options);
+  };
+  limit("allkeys-lru");
+  fill('k', 1);
+  ASSERT_EQ(restore("IDLETIME 1000"), "OK");
+  EXPECT_EQ(cluster.ask(leader, "OBJECT IDLETIME to"), "1000");
+  EXPECT_EQ(cluster.ask(follower, "OBJECT IDLETIME to"), "1000");
+  ASSERT_EQ(restore("IDLETIME 9223372036854775807"), "OK");
+  EXPECT_EQ(cluster.ask(follower, "OBJECT IDLETIME to"), "31536000");
+  limit("allkeys-lfu");
+  fill('k', 1);
+  ASSERT_EQ(restore("FREQ 100"), "OK");
+  EXPECT_EQ(cluster.ask(leader, "OBJECT FREQ to"), "100");
+}
+
 TEST_F(EvictionTest, TheLogicalSizeFollowsCollectionsAndRestarts) {
   for (int i = 0; i < 20; ++i) {
     cluster.ask(leader, fmt::format("HSET h f{} {}", i, value()));
