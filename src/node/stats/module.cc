@@ -8,6 +8,16 @@
 #include "node/session/session.h"
 
 namespace kvorum::node {
+namespace {
+
+void bind_slow_log(Handlers& handlers, SlowLog& log) {
+  for (const auto handler : {Handler::kSlowLog, Handler::kLatency}) {
+    handlers.on_reply(handler,
+                      [&log](Session&, Args args, ReplyWriter& reply) { log.answer(args, reply); });
+  }
+}
+
+}  // namespace
 
 StatsModule::StatsModule(const Deps& deps)
     : readiness({deps.runtime, deps.disk, deps.cluster.membership, deps.cluster.metadata,
@@ -74,11 +84,7 @@ StatsModule::StatsModule(const Deps& deps)
         }
         return config.make_request(args);
       });
-  auto& log = deps.statistics.slow_log();
-  for (const auto handler : {Handler::kSlowLog, Handler::kLatency}) {
-    handlers.on_reply(handler,
-                      [&log](Session&, Args args, ReplyWriter& reply) { log.answer(args, reply); });
-  }
+  bind_slow_log(handlers, deps.statistics.slow_log());
 }
 
 }  // namespace kvorum::node
