@@ -2,7 +2,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <memory>
+
 #include "base/prng.h"
+#include "kv/commands/execute.h"
 #include "kv/opcodes.h"
 #include "kv/storage/packed.h"
 #include "kv/test_log.h"
@@ -230,6 +233,20 @@ TEST(MachineTest, TwoMachinesWithOneLogAgree) {
   log_a.apply(set("x", "1"));
   log_b.apply(set("y", "1"));
   EXPECT_NE(a.digest(), b.digest());
+}
+
+TEST(WellFormed, OnlyCommandsOfVersion7MayWrapMoreThanAValue) {
+  const auto untouched = std::make_unique_for_overwrite<char[]>(Row::kMaxBytes);
+  const ByteView bytes(untouched.get(), Row::kMaxBytes);
+  for (auto command : {Command{.op = Op::kExec, .args = {"", bytes}},
+                       Command{.op = Op::kEffects, .args = {"", bytes, bytes, ""}},
+                       Command{.op = Op::kOnce, .args = {bytes, "1"}},
+                       Command{.op = Op::kStore, .args = {"k", bytes}}}) {
+    EXPECT_FALSE(well_formed(command));
+    command.flags = kVersion7;
+    EXPECT_TRUE(well_formed(command));
+  }
+  EXPECT_FALSE(well_formed({.op = Op::kSet, .flags = kVersion7, .args = {"k", bytes}}));
 }
 
 }  // namespace

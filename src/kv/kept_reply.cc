@@ -1,5 +1,7 @@
 #include "kv/kept_reply.h"
 
+#include <algorithm>
+
 #include "base/check.h"
 #include "base/error.h"
 #include "base/work_containers.h"
@@ -111,6 +113,18 @@ void ReplyRecorder::tagged(char tag, ByteView bytes) {
   work::append(out_, bytes);
 }
 
+void ReplyRecorder::bulk_parts(std::span<const ByteView> parts) {
+  const auto size = total_size(parts);
+  work::make_room(out_, size + kRecordMarginBytes);
+  out_.reserve(std::max(out_.capacity(), out_.size() + size + kRecordMarginBytes));
+  out_.push_back('$');
+  put_varint(out_, size);
+  for (const auto part : parts) {
+    out_ += part;
+    work::charge_bytes(2 * part.size());  // the target's pages are usually new
+  }
+}
+
 void ReplyRecorder::integer(std::int64_t value) {
   work::make_room(out_, 1 + sizeof value);
   out_.push_back(':');
@@ -172,12 +186,24 @@ void replay_own(ByteView recorded, ReplyWriter& reply) {
   CHECK(replay_all(recorded, reply), "it was recorded here");
 }
 
-ByteView replay_some(ByteView recorded, std::size_t bytes, ReplyWriter& reply) {
-  Reader reader(recorded);
-  while (!reader.done() && recorded.size() - reader.rest().size() < bytes) {
-    CHECK(replay_one(reader, reply), "it was recorded or checked here");
+void PartialReplay::write(std::size_t bytes, std::size_t slice_bytes, ReplyWriter& reply) {
+  for (const auto before = remaining_bytes();
+       !rest_.empty() && before - remaining_bytes() < bytes;) {
+    Reader reader(rest_);
+    if (!rest_.starts_with('$')) {
+      CHECK(replay_one(reader, reply), "it was recorded or checked here");
+    } else {
+      reader.take(1);
+      const auto text = reader.bytes();
+      if (written_ == 0 && text.size() <= slice_bytes) {
+        reply.bulk(text);
+      } else if ((written_ = reply.bulk_slice(text, written_, slice_bytes)) < text.size()) {
+        return;
+      }
+    }
+    rest_ = reader.rest();
+    written_ = 0;
   }
-  return reader.rest();
 }
 
 bool replay_in_steps(ByteView recorded, ReplyWriter& reply) {

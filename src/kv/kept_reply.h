@@ -1,6 +1,10 @@
 // Replies as bytes: what a KV.ONCE client was answered, kept to be answered again.
 #pragma once
 
+#include <cstddef>
+#include <cstdint>
+#include <span>
+
 #include "base/bytes.h"
 #include "base/codec.h"
 #include "model/reply.h"
@@ -15,6 +19,7 @@ class ReplyRecorder final : public ReplyWriter {
   void status(ByteView text) override { tagged('+', text); }
   void integer(std::int64_t value) override;
   void bulk(ByteView bytes) override { tagged('$', bytes); }
+  void bulk_parts(std::span<const ByteView> parts) override;
   void nil() override { out_.push_back('_'); }
   void put_error(const Error& error) override;
   void array(std::size_t count) override;
@@ -48,8 +53,26 @@ bool replay(ByteView recorded, ReplyWriter& reply);
 bool replay_in_steps(ByteView recorded, ReplyWriter& reply);
 // The same of what this process has just recorded: in one pass.
 void replay_own(ByteView recorded, ReplyWriter& reply);
-// Replays the first elements, about `bytes` of them, and returns the rest.
-ByteView replay_some(ByteView recorded, std::size_t bytes, ReplyWriter& reply);
+
+// Replays a reply that this process has recorded or checked, a part at a time.
+class PartialReplay {
+ public:
+  PartialReplay() = default;
+  explicit PartialReplay(ByteView recorded) : rest_(recorded) {}
+
+  std::size_t remaining_bytes() const { return rest_.size() - written_; }
+
+  // These two write about `bytes`. The first may stop inside a string, the second finishes it.
+  void write_part(std::size_t bytes, ReplyWriter& reply) { write(bytes, bytes, reply); }
+  void write_elements(std::size_t bytes, ReplyWriter& reply) { write(bytes, SIZE_MAX, reply); }
+  void write_rest(ReplyWriter& reply) { write_elements(SIZE_MAX, reply); }
+
+ private:
+  void write(std::size_t bytes, std::size_t slice_bytes, ReplyWriter& reply);
+
+  ByteView rest_;            // begins with an element
+  std::size_t written_ = 0;  // of that element, if it is a bulk string
+};
 
 inline bool is_recorded_error(ByteView recorded) { return recorded.starts_with('-'); }
 // The reply must be one bulk string.

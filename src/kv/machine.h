@@ -121,6 +121,7 @@ struct ScrubStep {
 struct LongRead {
   Bytes reply;    // recorded (kv/kept_reply.h)
   Bytes denials;  // Options::take_denials
+  RowRead found;  // by a GET
 };
 
 class Supervisor;

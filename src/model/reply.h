@@ -55,6 +55,12 @@ class ReplyWriter {
     }
     bulk(joined);
   }
+  // Writes up to `most` more bytes of a bulk string of which `done` are written, and returns the
+  // new total. A writer that needs whole values takes all of it in the first call.
+  virtual std::size_t bulk_slice(ByteView bytes, std::size_t /*done*/, std::size_t /*most*/) {
+    bulk(bytes);
+    return bytes.size();
+  }
   virtual void nil() = 0;
   void error(const Error& error) {
     if (counts_ != nullptr) {

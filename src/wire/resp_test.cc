@@ -312,6 +312,19 @@ TEST(RespWriter, AnErrorCannotForgeAReply) {
   EXPECT_THAT(out, HasSubstr("\r\n-UNKNOWN the outcome is unknown"));
 }
 
+TEST(RespWriter, ABulkStringInSlicesCountsWhenItIsWhole) {
+  Bytes out;
+  RespWriter writer(out);
+  writer.mute(1);
+  for (std::uint64_t replies = 0; replies < 2; ++replies) {
+    EXPECT_EQ(writer.bulk_slice("hello", 0, 3), 3U);
+    EXPECT_EQ(writer.replies(), replies);
+    EXPECT_EQ(writer.bulk_slice("hello", 3, 3), 5U);
+    EXPECT_EQ(writer.replies(), replies + 1);
+  }
+  EXPECT_EQ(out, "$5\r\nhello\r\n");
+}
+
 TEST(RespWriter, CountsWholeReplies) {
   Bytes out;
   RespWriter writer(out);

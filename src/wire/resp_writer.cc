@@ -82,6 +82,22 @@ void RespWriter::bulk_parts(std::span<const ByteView> parts) {
   count(0);
 }
 
+std::size_t RespWriter::bulk_slice(ByteView bytes, std::size_t done, std::size_t most) {
+  if (done == 0) {
+    number('$', static_cast<std::int64_t>(bytes.size()));
+  }
+  const auto slice = bytes.substr(done, most);
+  if (out_ == &client_) {
+    out_->reserve(out_->size() + slice.size() + 2);
+    out_->append(slice);
+  }
+  if (done + slice.size() == bytes.size()) {
+    out_->append("\r\n", 2);
+    count(0);
+  }
+  return done + slice.size();
+}
+
 void RespWriter::nil() {
   out_->append(resp3_ ? ByteView("_\r\n") : ByteView("$-1\r\n"));
   count(0);

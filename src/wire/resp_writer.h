@@ -20,6 +20,7 @@ class RespWriter final : public ReplyWriter {
   void integer(std::int64_t value) override;
   void bulk(ByteView bytes) override;
   void bulk_parts(std::span<const ByteView> parts) override;
+  std::size_t bulk_slice(ByteView bytes, std::size_t done, std::size_t most) override;
   void nil() override;
   void put_error(const Error& error) override;
   void array(std::size_t count) override;

@@ -47,5 +47,32 @@ class LargeWrites(ClusterTest):
         self.assert_replicas_agree()
 
 
+class VeryLargeValues(ClusterTest):
+    nodes = 1
+
+    def setUp(self):
+        super().setUp()
+        wait_for(lambda: self.cluster.status(1)["cluster-version"] == "7", "the version")
+        self.client = self.cluster.connect(1, timeout=120)
+        self.client.ask("CONFIG", "SET", "command_memory_bytes", "2gb")
+
+    def test_the_effects_of_a_script_exceed_the_largest_value(self):
+        script = """local value = string.rep('x', 2^23)
+            for i = 1, 65 do redis.call('SET', 'k', value) end
+            return redis.call('INCR', 'runs')"""
+        self.client.ask("KV.ONCE", "OPEN", 7)
+        self.assertEqual(self.client.ask("KV.ONCE", 7, 1, "EVAL", script, 0), 1)
+        self.assertEqual(self.client.ask("STRLEN", "k"), 2**23)
+
+    def test_a_bitmap_above_the_output_limit_is_read_whole(self):
+        size = 100_000_000
+        self.client.ask("SETRANGE", "b", 0, "a")
+        self.client.ask("SETRANGE", "b", size - 1, "z")
+        for command in ("GET", "GETDEL"):
+            value = self.client.ask(command, "b")
+            self.assertEqual((len(value), value[0], value[-1]), (size, "a", "z"))
+            self.assertEqual(value.count("\0"), size - 2)
+
+
 if __name__ == "__main__":
     unittest.main(verbosity=2)

@@ -121,6 +121,15 @@ TEST_F(BitmapTest, WhatNeedsTheWholeStringIsRefusedAboveTheMemoryLimit) {
   EXPECT_EQ(machine_.digest(), digest);
 }
 
+TEST_F(BitmapTest, SortStoresNoElementAboveTheValueSizeLimit) {
+  run("SETBIT long 160000000 1");
+  run("SETBIT short 800000 1");
+  run("RPUSH l short long");
+  EXPECT_EQ(run("SORT l BY nosort LIMIT 0 1 GET * STORE d"), ":1");
+  EXPECT_THAT(run("SORT l BY nosort GET * STORE d"), HasSubstr("exceeds maximum allowed size"));
+  EXPECT_EQ(run("LLEN d"), ":1");
+}
+
 TEST_F(BitmapTest, GetFollowsAChangeOfTheMemoryLimit) {
   run("SETBIT b 8000000 1");
   machine_.set_memory_limits({.command_memory_bytes = 500'000});
@@ -137,6 +146,13 @@ TEST_F(BitmapTest, ABitmapAboveTheMemoryLimitCanBeWrittenAndCounted) {
   EXPECT_EQ(run("BITCOUNT b"), ":100");
   EXPECT_EQ(run("BITCOUNT b 0 20000"), ":4");
   EXPECT_THAT(run("BITCOUNT b 1 -1"), HasSubstr("needs more than 40960 bytes"));
+  std::string fields;
+  for (std::size_t page = 1; page <= 11; ++page) {
+    fields += fmt::format(" GET u1 {}", 8 * kBitmapPage * page);
+  }
+  EXPECT_THAT(run("BITFIELD_RO b" + fields), HasSubstr("needs more than 40960 bytes"));
+  EXPECT_THAT(run("BITFIELD b SET u1 0 1" + fields), HasSubstr("needs more than 40960 bytes"));
+  EXPECT_EQ(run("BITFIELD b GET u1 0 GET u1 32768"), "[:0, :1]");
 }
 
 TEST_F(BitmapTest, OperatorsGiveTheSameBitsForFlatAndSparseSources) {

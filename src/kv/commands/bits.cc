@@ -453,6 +453,9 @@ void bitfield(const CallStep& step) {
   if (!found || (end > 0 && !may_grow_to(step, (end + 7) / 8))) {
     return;
   }
+  if (!reserve_scan(step.table, *found, fields->size() * step.table.page_bytes())) {
+    return;
+  }
   step.reply.array(fields->size());
   const auto spot = step.table.look(step.arg(0));
   // A write clears the memcached flags, which requires replacing the value. A sparse string is too

@@ -256,6 +256,15 @@ bool keys_fit(const Command& command) {
   }
 }
 
+// No value is too long to be stored. Arguments that hold commands or a whole collection are limited
+// only by memory.
+bool args_fit(const Command& command) {
+  const auto fits = [](ByteView arg) { return arg.size() < Row::kMaxBytes; };
+  return std::all_of(command.args.begin(), command.args.end(), fits) ||
+         ((is_transaction(command.op) || is_once(command.op) || command.op == Op::kStore) &&
+          !legacy::fits_one_entry(command));
+}
+
 }  // namespace
 
 ScoreFormatter score_format(const Command& command) {
@@ -287,8 +296,7 @@ bool well_formed(const Command& command) {
   const auto [least, most, step] = arity(command.op);
   const auto count = command.args.size();
   return count >= least && count <= most && count % step == 0 && keys_fit(command) &&
-         std::all_of(command.args.begin(), command.args.end(),
-                     [](ByteView arg) { return arg.size() < Row::kMaxBytes; });
+         args_fit(command);
 }
 
 bool needs_values(const Command& command) {

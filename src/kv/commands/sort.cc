@@ -133,7 +133,8 @@ class Named {
   ByteView joined(const Row& row) {
     const auto [at, is_new] = joined_.try_emplace(&row);
     if (is_new) {
-      at->second = StringValue(step_.table, &row).read();
+      StringValue text(step_.table, &row);
+      at->second = work::copy(text.read());
     }
     return at->second;
   }
@@ -281,6 +282,11 @@ void sort(const CallStep& step) {
   }
   Packed list(Type::kList);
   for (const auto& value : values) {
+    // A sparse string can be longer than any element.
+    if (value && value->size() > step.max_value_bytes &&
+        !legacy::keeps_strings_dense(step.command)) {
+      return refuse(step, ErrorCode::kTooLong);
+    }
     list.append(value.value_or(ByteView()));
   }
   if (replace(step, *options->store, list)) {

@@ -70,7 +70,8 @@ void apply_effect(const Command& effect, Machine::State& state, Version version)
 
 Command Effects::command() const {
   return {Op::kEffects,
-          static_cast<std::uint16_t>(tracks_deletions ? kIfPresent : 0),
+          static_cast<std::uint32_t>((tracks_deletions ? kIfPresent : 0) |
+                                     (is_version7 ? kVersion7 : 0)),
           static_cast<std::int64_t>(digest_before),
           static_cast<std::int64_t>(digest_after),
           {"", commands, reply, denials}};
@@ -90,7 +91,8 @@ std::optional<Effects> Effects::of(const Command& command) {
                  command.args[3],
                  static_cast<std::uint64_t>(command.number),
                  static_cast<std::uint64_t>(command.number2),
-                 command.has(kIfPresent)};
+                 command.has(kIfPresent),
+                 command.has(kVersion7)};
 }
 
 void encode_in_steps(const Command& command, Bytes& out) {

@@ -16,6 +16,7 @@ struct Effects {
   std::uint64_t digest_before = 0;
   std::uint64_t digest_after = 0;
   bool tracks_deletions = false;  // it stands for an Op::kExecWatched
+  bool is_version7 = false;       // it stands for a command with kVersion7
 
   Command command() const;
   // Of an Op::kEffects, also inside KV.ONCE.

@@ -110,7 +110,8 @@ Effects Runner::evaluate(const Command& command, Version version) {
     ReplyRecorder(reply_).error(*failure_);
   }
   work::append(effects_, script_effects_);
-  return {effects_, reply_, denials_, digest_before, table_->digest(), tracks};
+  return {
+      effects_, reply_, denials_, digest_before, table_->digest(), tracks, command.has(kVersion7)};
 }
 
 void Runner::read(const Command& command, LongRead& result) {
@@ -125,7 +126,8 @@ void Runner::read(const Command& command, LongRead& result) {
     reply_.clear();
     ReplyRecorder(reply_).error(*failure_);
   }
-  result = {std::move(reply_), std::move(denials_)};
+  result = {std::move(reply_), std::move(denials_),
+            command.op == Op::kGet && !failure_ ? found_ : RowRead{}};
 }
 
 ByteView Runner::rehearse(const Command& command, Version version) {
@@ -293,7 +295,7 @@ void Runner::expire_fields(Index index) {
 void Runner::execute(const Command& command, Bytes& out) {
   ReplyRecorder reply(out);
   if (!is_write(command.op)) {
-    kv::read(command, {*table_, now_, reply, state_.scripts});
+    found_ = kv::read(command, {*table_, now_, reply, state_.scripts});
   } else if (is_transaction(command.op)) {
     state_.transact(command, {version_, reply});
   } else {

@@ -72,6 +72,7 @@ class Runner {
   Bytes effects_;
   Bytes script_effects_;  // those on script state, which stay if the command fails
   Bytes denials_;
+  RowRead found_;  // by the last read
   std::optional<Error> failure_;
 };
 

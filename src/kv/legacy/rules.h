@@ -68,7 +68,8 @@ inline bool lacks_version7_commands(const Command& command) { return predates_ve
 // FLUSHDB in a script is not reported for the audit log: older nodes would log it as a denial.
 inline bool lacks_flush_note(const Command& command) { return predates_version7(command); }
 
-// Effects and reply are limited to 64 MiB, because they cannot span a series of log entries.
+// Effects and reply are limited to 64 MiB, because they cannot span a series of log entries. A
+// command that wraps others is malformed if they take 512 MiB or more.
 inline bool fits_one_entry(const Command& command) { return predates_version7(command); }
 
 // DUMP and RESTORE.

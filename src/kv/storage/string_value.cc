@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "base/work.h"
+#include "base/work_containers.h"
 
 namespace kvorum::kv {
 namespace {
@@ -108,6 +108,7 @@ StringValue::Parts StringValue::parts(Span range) {
     if (pages_ == nullptr) {
       return {row_->value().substr(range.first, range.size())};
     }
+    work::charge(work::kLookupNs);
     result.push_back(first_part(range));
   }
   return result;

@@ -322,6 +322,7 @@ Rows Table::drop(bool lists_keys) {
   dirty_.clear();
   dirty_row_bytes_ = dirty_chunk_bytes_ = 0;
   long_keys_.reset();
+  had_sparse_string_ = false;
   hand_ = laps_ = 0;
   larges_.merge(detached_);
   dropped_.push_back(std::exchange(larges_, {}));

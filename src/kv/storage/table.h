@@ -90,6 +90,9 @@ class Table {
     return row.is_flat_string() ? nullptr : large_of_collection(row);
   }
   bool has_large() const { return !larges_.empty(); }
+  // Whether it has had a sparse string since the last drop(). Only those exceed the value size
+  // limit.
+  bool may_have_sparse_string() const { return had_sparse_string_; }
   bool is_large(ByteView bytes) const { return bytes.size() > 4 * room_.most; }
   Large make_large(const Elements& from) { return {room_, ++last_id_, from}; }
   Large copy_of(const Large& large);
@@ -240,6 +243,7 @@ class Table {
   std::size_t page_bytes_;
   Larges larges_;  // by the ids that rows have
   std::uint64_t last_id_ = 0;
+  bool had_sparse_string_ = false;
   std::size_t large_bytes_ = 0;  // memory that they take
   std::size_t cold_chunks_ = 0;
   std::uint64_t chunk_hand_ = 0;  // of the clock, within a collection; 0: it is between rows

@@ -56,6 +56,7 @@ void Table::keep(Large large) {
   const auto [at, is_new] = larges_.emplace(id, std::move(large));
   CHECK(is_new, "two rows name one collection");
   count(at->second);
+  had_sparse_string_ = had_sparse_string_ || at->second.marks() == Packed::kSparsePages;
   gone_.erase(id);  // it only moved, or is put back
   detached_.erase(id);
 }

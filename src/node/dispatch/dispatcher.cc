@@ -253,6 +253,8 @@ Result<void> Dispatcher::admit_data_command(Session& session, Command& command, 
   deps_.sampler.on_command(session, command, *pending.request);
   if (is_transaction(command.op) && pending.request->kind == Request::Kind::kOrderedWrite) {
     deps_.transactions.move_if_long(command, *pending.request);
+  } else if (pending.is_once && pending.request->kind == Request::Kind::kOrderedWrite) {
+    deps_.once.move_if_long(command, *pending.request);
   }
   enqueue(session, pending, command);
   return {};

@@ -12,13 +12,22 @@ namespace {
 
 constexpr std::uint32_t kOnceOwnersSince = 6;  // cluster version
 
+bool publishes(const Command& command) {
+  return is_transaction(command.op)
+             ? !each_command(command, [](const Command& one) { return !publishes(one); })
+             : cmd::spec_of(command).has(cmd::kPubSub);
+}
+
 // Every replica stores the reply, so it cannot contain a node's count of subscribers.
 void encode_uncounted(Command command, Bytes& out) {
+  if (!publishes(command)) {
+    return encode(command, out);
+  }
   Bytes nested;
   if (is_transaction(command.op)) {
     each_command(command, [&](const Command& one) { return encode_uncounted(one, nested), true; });
     command.args[1] = nested;
-  } else if (cmd::spec_of(command).has(cmd::kPubSub)) {
+  } else {
     command.flags |= kUncounted;
   }
   encode(command, out);
@@ -102,13 +111,23 @@ Result<Command> OnceBuilder::parse(Session& session, Args args) {
   }
   builder_.complete(session, inner->command);
   inner_.clear();
+  if (const auto bytes = request_bytes(inner->command); bytes > kLongTransactionBytes) {
+    inner_.reserve(bytes + kTransactionSpareBytes);
+  }
   encode_uncounted(inner->command, inner_);
   answered_ = numbers->answered_below;
   command.op = Op::kOnce;
+  command.flags = inner->command.flags & kVersion7;
   command.number = numbers->client;
   command.number2 = numbers->seq;
   command.args = {inner_, answered_};
   return command;
+}
+
+void OnceBuilder::move_if_long(Command& once, Request& request) {
+  if (inner_.size() > kLongTransactionBytes && once.args[0].data() == inner_.data()) {
+    move_into_request(once, 0, std::exchange(inner_, {}), request);
+  }
 }
 
 std::int64_t OnceBuilder::new_client_id() {

@@ -34,6 +34,8 @@ class OnceBuilder {
 
   // The result borrows from this builder until the next call.
   Result<Command> build(Session& session, Args args);
+  // For the last result: calls move_into_request() if it wraps a long command.
+  void move_if_long(Command& once, Request& request);
   // Frees what the last result borrows, which can be a large transaction.
   void release() { Bytes().swap(inner_); }
 

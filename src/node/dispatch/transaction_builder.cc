@@ -23,11 +23,6 @@ namespace {
 // Of a transaction, until it can span a series of log entries.
 constexpr std::size_t kMaxOneEntryTransactionBytes = std::size_t{64} << 20;
 
-// Up to this size, the buffer of a transaction doubles when it is full.
-constexpr std::size_t kLongTransactionBytes = kMaxEntryBytes / 2;
-// For what is put around the commands, and for other writes of the same run.
-constexpr std::size_t kTransactionSpareBytes = std::size_t{1} << 20;
-
 // A long buffer gets its greatest size at once, so that it is never copied again. Pages take no
 // memory until they are touched. Returns false if the system has no address space to spare.
 bool reserve_address_space(Bytes& buffer, std::size_t bytes) {
@@ -56,6 +51,25 @@ Command load_only(ByteView text) {
 }
 
 }  // namespace
+
+void move_into_request(Command& command, std::size_t at, Bytes argument, Request& request) {
+  auto bare = command;
+  bare.args.clear();
+  Bytes head;
+  encode(bare, head);
+  head.pop_back();  // the number of arguments
+  put_varint(head, command.args.size());
+  for (std::size_t i = 0; i < at; ++i) {
+    put_bytes(head, command.args[i]);
+  }
+  put_varint(head, argument.size());
+  argument.insert(0, head);
+  for (auto i = at + 1; i < command.args.size(); ++i) {
+    put_bytes(argument, command.args[i]);
+  }
+  request.saved_command = std::move(argument);
+  command = decoded(request.saved_command);
+}
 
 Result<void> TransactionBuilder::add(Session& session, Args args) {
   const auto* keyspace = keyspaces_.of(session);
@@ -217,20 +231,7 @@ void TransactionBuilder::move_if_long(Command& exec, Request& request) {
   if (executed_.commands.size() <= kLongTransactionBytes) {
     return;
   }
-  auto bare = exec;
-  bare.args.clear();
-  Bytes head;
-  encode(bare, head);
-  head.pop_back();  // the number of arguments
-  put_varint(head, exec.args.size());
-  put_bytes(head, exec.args[0]);
-  put_varint(head, exec.args[1].size());
-  request.saved_command = std::exchange(executed_.commands, {});
-  request.saved_command.insert(0, head);
-  if (exec.args.size() > 2) {
-    put_bytes(request.saved_command, exec.args[2]);
-  }
-  exec = decoded(request.saved_command);
+  move_into_request(exec, 1, std::exchange(executed_.commands, {}), request);
 }
 
 const Transaction& TransactionBuilder::discard(Session& session) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "model/command.h"
+#include "model/entry.h"
 #include "node/cluster/keyspaces.h"
 #include "node/cluster/version_gate.h"
 #include "node/commands/arguments.h"
@@ -14,6 +15,15 @@
 #include "node/session/transaction.h"
 
 namespace kvorum::node {
+
+// Up to this size, the buffer of a transaction doubles when it is full.
+inline constexpr std::size_t kLongTransactionBytes = kMaxEntryBytes / 2;
+// For what is put around the commands, and for other writes of the same run.
+inline constexpr std::size_t kTransactionSpareBytes = std::size_t{1} << 20;
+
+// Encodes the command around `argument`, which is its argument number `at`, and moves the result to
+// the request, where `command` then points. A copy would stop the event loop for too long.
+void move_into_request(Command& command, std::size_t at, Bytes argument, Request& request);
 
 class TransactionBuilder {
  public:
@@ -33,8 +43,7 @@ class TransactionBuilder {
   void attach_node_commands(Session& session, Pending& exec);
   // Ends the transaction whose EXEC was refused, before or after finish(), and returns it.
   const Transaction& discard(Session& session);
-  // After finish(): encodes a long transaction inside the buffer of its commands, and moves that to
-  // the request, where `exec` then points. A copy would stop the event loop for too long.
+  // After finish(): calls move_into_request() for a long transaction.
   void move_if_long(Command& exec, Request& request);
   // Frees the last transaction once its EXEC is dispatched.
   void release() { std::exchange(executed_, {}); }

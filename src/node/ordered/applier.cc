@@ -25,7 +25,7 @@ constexpr std::size_t kKeptReplyBytes = 4096;
 
 bool replies_directly(const Command& command) {
   // The script engine of cluster version 5 never yields.
-  return command.op == Op::kSet || command.op == Op::kIncrBy ||
+  return (command.op == Op::kSet && !command.has(kReturnOld)) || command.op == Op::kIncrBy ||
          (command.op != Op::kEffects && kv::holds_script(command));
 }
 
@@ -70,6 +70,7 @@ void Applier::apply(const OnApplied& on_applied) {
     }
     const auto& entry = backlog_.front();
     bytes += entry.byte_size();
+    last_index_ = last_joined_index(backlog_);
     machine.apply(entry, *this);
     if (entry.type == EntryType::kConfig) {
       CHECK(raft::decode(*entry.payload, deps_.state.config), "raft/ has validated it");
@@ -206,9 +207,10 @@ void Applier::after(ClientId client, std::uint64_t seq, Version version) {
 void Applier::finish_reply(std::uint64_t seq, Version version) {
   auto long_reply = no_yield_ ? Bytes() : write_recorded(seq, version);
   if (applying_) {
-    deps_.listener.after_write(std::exchange(applying_, {}),
-                               {deps_.state.id, deps_.state.machine->applied_term(), version, seq},
-                               std::move(long_reply));
+    deps_.listener.after_write(
+        std::exchange(applying_, {}),
+        {deps_.state.id, deps_.state.machine->applied_term(), version, seq, last_index_},
+        std::move(long_reply));
   }
   no_yield_.reset();
 }

@@ -98,6 +98,7 @@ class Applier final : private kv::Observer {
   bool detached_ = false;
   std::deque<Entry> backlog_;
   Index own_series_;  // where this node's latest series begins
+  Index last_index_;  // of the entry or the series that is being applied
   std::shared_ptr<const void> hold_ = std::make_shared<char>();
   std::vector<ConnId> missed_;
   ConnId applying_;  // whose write is taking effect

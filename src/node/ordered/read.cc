@@ -7,9 +7,9 @@
 
 #include "base/mutant.h"
 #include "kv/evaluation/effects.h"
-#include "kv/kept_reply.h"
 #include "kv/lookups.h"
 #include "kv/scripts.h"
+#include "kv/storage/table.h"
 #include "model/calls.h"
 #include "model/entry.h"
 #include "model/level.h"
@@ -28,8 +28,19 @@ Duration bound_of(const Level& met) {
                                          : Duration();
 }
 
+constexpr std::size_t kMaxShortReplyBytes = std::size_t{4} << 20;
+
+// It spares the reads of all other partitions a second lookup of their keys.
+bool may_have_long_strings(const Partition& partition) {
+  return partition.machine().table().may_have_sparse_string() && !partition.is_locked();
+}
+
+bool returns_long_string(const Partition& partition, const Command& command) {
+  return (command.op == Op::kGet || command.op == Op::kGetRange || command.op == Op::kMGet) &&
+         partition.machine().value_bytes(command) > kMaxShortReplyBytes;
+}
+
 bool needs_fiber(const Partition& partition, const Command& command) {
-  constexpr std::size_t kMaxShortReplyBytes = std::size_t{4} << 20;
   return kv::may_take_long(command) ||
          (command.op == Op::kMGet && command.args.size() > 1 &&
           (partition.is_locked() ||
@@ -49,8 +60,9 @@ bool is_short_range(const Partition& partition, const Command& command) {
 
 bool OrderedRead::reply_at_once(Session& session, const Command& command) {
   const bool waits = !session.queue.empty() || names_many(command) || !waits_for_nothing(session) ||
-                     needs_fiber(target_, command) || !fetch_values(session, command) ||
-                     !has_memory(session, command);
+                     needs_fiber(target_, command) ||
+                     (may_have_long_strings(target_) && returns_long_string(target_, command)) ||
+                     !fetch_values(session, command) || !has_memory(session, command);
   if (waits && !(KVORUM_MUTANT(kOverrunOrder) && kind == kKind && !target_.is_locked())) {
     return false;
   }
@@ -174,13 +186,22 @@ bool OrderedRead::ready(Session& session) {
   if (deps_.sessions.memory().is_half_full() && !has_memory(session, command())) {
     return false;
   }
-  if (task_ != nullptr) {
+  if (needs_task(session)) {
     return continue_task(session);
   }
   if (walk_ != nullptr) {
     return continue_scan(session.id) && stream(session);
   }
   return target_.machine().cold() == 0 ? await_unlocked(session) : fetch_values(session, command());
+}
+
+bool OrderedRead::needs_task(const Session& session) {
+  if (task_ == nullptr && walk_ == nullptr && may_have_long_strings(target_)) [[unlikely]] {
+    if (const auto read = command(); returns_long_string(target_, read)) {
+      task_ = target_.worker().make_read(read, session.id);
+    }
+  }
+  return task_ != nullptr;
 }
 
 bool OrderedRead::await_unlocked(const Session& session) {
@@ -220,23 +241,25 @@ bool OrderedRead::continue_task(Session& session) {
       !target_.worker().try_read(task_, target_.clock().at(deps_.runtime.now().mono))) {
     return false;
   }
-  const bool done = stream_task(session);
+  const bool done = stream_task(session, true);
   if (!done) {
     deps_.runtime.yield(session.id);
   }
   return done;
 }
 
-bool OrderedRead::stream_task(Session& session) {
-  if (task_->unsent.size() <= kReplyPartBytes) {
+bool OrderedRead::stream_task(Session& session, bool is_paced) {
+  if (task_->unsent.remaining_bytes() <= kReplyPartBytes) {
     return true;
   }
   auto& reply = deps_.sessions.reply(session);
   if (!task_->is_streaming() && terms_.with_receipt) {
     reply.array(2);
   }
-  task_->unsent = kv::replay_some(task_->unsent, kReplyPartBytes, reply);
-  return task_->unsent.empty();
+  auto& unsent = task_->unsent;
+  is_paced ? unsent.write_part(kReplyPartBytes, reply)
+           : unsent.write_elements(kReplyPartBytes, reply);
+  return unsent.remaining_bytes() == 0;
 }
 
 bool OrderedRead::extend_timeout(Session& session) const {
@@ -398,7 +421,7 @@ bool OrderedRead::stream(Session& session) {
 }
 
 void OrderedRead::reply(Session& session) {
-  if (key_.has_value()) {
+  if (key_.has_value() && task_ == nullptr) {
     if (!prefetched_ && session.started > 1 && !target_.is_locked()) {
       prefetch_pipeline(session);
     }
@@ -448,7 +471,8 @@ void OrderedRead::reply(Session& session, const Command& command) {
   if (command.op == Op::kWatch) {
     deps_.watches.watch(session, command, reply);
   } else if (task_ != nullptr) {
-    kv::replay_own(task_->unsent, reply);
+    task_->unsent.write_rest(reply);
+    found = task_->result.found;
     deps_.authorizer.log_script_denials(session, task_->result.denials);
   } else if (walk != nullptr) {
     const bool too_long = !streaming && deps_.memory.is_too_long(walk->walk.bytes());

@@ -94,9 +94,13 @@ class OrderedRead : public DataRequest {
   void on_write_cancelled(const Session& session);
   // Null unless it may take long.
   const std::shared_ptr<ReadTask>& task() const { return task_; }
+  // Call it just before the reply. Returns whether the read has a task, which it gets now if its
+  // reply has turned out to be long.
+  bool needs_task(const Session& session);
   // Writes the next part of the finished task's reply. Returns true when only reply() is left to
-  // do.
-  bool stream_task(Session& session);
+  // do. `is_paced`: the caller waits for the client to read each part. Otherwise strings are
+  // written whole, because the output limit makes an exception only for a single value.
+  bool stream_task(Session& session, bool is_paced);
 
  protected:
   // For WATCH, which is neither pipelined nor counted as a read.

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <memory>
 
+#include "kv/kept_reply.h"
 #include "kv/machine.h"
 #include "node/options.h"
 
@@ -22,11 +23,11 @@ struct ReadTask {
   State state = State::kWaiting;
   int attempts = 0;
   kv::LongRead result = {};
-  Index index = {};      // the applied index that it saw
-  ByteView unsent = {};  // of the reply
+  Index index = {};  // the applied index that it saw
+  kv::PartialReplay unsent = {};
 
   bool is_done() const { return state == State::kDone; }
-  bool is_streaming() const { return unsent.size() < result.reply.size(); }
+  bool is_streaming() const { return unsent.remaining_bytes() < result.reply.size(); }
 };
 
 }  // namespace kvorum::node

@@ -1,6 +1,7 @@
 #include "node/ordered/series.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "base/codec.h"
@@ -145,6 +146,13 @@ void join_series(std::deque<Entry>& committed) {
   }
   first.replace_payload(share(std::move(whole)));
   first.type = EntryType::kCommands;
+}
+
+Index last_joined_index(const std::deque<Entry>& committed) {
+  const auto is_emptied = [](const Entry& entry) {
+    return entry.type == EntryType::kPart && entry.payload->empty();
+  };
+  return std::prev(std::find_if_not(committed.begin() + 1, committed.end(), is_emptied))->index;
 }
 
 }  // namespace kvorum::node

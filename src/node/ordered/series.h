@@ -70,5 +70,7 @@ bool is_inside_series(const std::deque<Entry>& committed);
 // empty parts; an interrupted one stays as it is. It may yield, and entries may be appended
 // meanwhile.
 void join_series(std::deque<Entry>& committed);
+// After join_series(): the index of the last part, or of the first entry if that is no series.
+Index last_joined_index(const std::deque<Entry>& committed);
 
 }  // namespace kvorum::node

@@ -31,30 +31,32 @@ class StreamedReply final : public DataRequest {
   }
 
   bool ready(Session& session) override {
-    if (unsent_.empty() || !sessions_.has_room(session) ||
-        !sessions_.has_memory(session, std::min(unsent_.size(), kReplyPartBytes))) {
-      return unsent_.empty();
+    if (is_sent() || !sessions_.has_room(session) ||
+        !sessions_.has_memory(session, std::min(unsent_.remaining_bytes(), kReplyPartBytes))) {
+      return is_sent();
     }
-    unsent_ = kv::replay_some(unsent_, kReplyPartBytes, sessions_.reply(session));
-    if (!unsent_.empty()) {
+    unsent_.write_part(kReplyPartBytes, sessions_.reply(session));
+    if (!is_sent()) {
       runtime_.yield(session.id);
     }
-    return unsent_.empty();
+    return is_sent();
   }
 
   void reply(Session& session) override {
     auto& writer = sessions_.reply(session);
-    kv::replay_own(unsent_, writer);
+    unsent_.write_rest(writer);
     if (terms_.with_receipt) {
       sessions_.reply_receipt(session.receipt, writer);
     }
   }
 
  private:
+  bool is_sent() const { return unsent_.remaining_bytes() == 0; }
+
   Runtime& runtime_;
   Sessions& sessions_;
   SharedBytes recorded_;
-  ByteView unsent_ = *recorded_;
+  kv::PartialReplay unsent_{*recorded_};
 };
 
 }  // namespace kvorum::node

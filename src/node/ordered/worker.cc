@@ -150,7 +150,7 @@ void Worker::run_read(ReadTask& read, WallMs log_time) {
   if (read.state == ReadTask::State::kRunning) {
     read.state = ReadTask::State::kDone;
     read.result = std::move(result);
-    read.unsent = read.result.reply;
+    read.unsent = kv::PartialReplay(read.result.reply);
     read.index = state_.machine->applied();
   }
 }

@@ -62,7 +62,8 @@ void OrderedWrite::submit(Partition& target, const Command& command, ConnId conn
   target.cold().prefetch(command);
   auto& outbox = target.outbox();
   seals_ = outbox.seals();
-  if (is_transaction(command.op) && saved_command.size() > kMaxEntryBytes / 2) {
+  if ((is_transaction(command.op) || is_once(command.op)) &&
+      saved_command.size() > kMaxEntryBytes / 2) {
     outbox.adopt(std::exchange(saved_command, {}), conn);  // `command` points into it
   } else {
     outbox.push(command, conn);

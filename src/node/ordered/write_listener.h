@@ -23,6 +23,7 @@ class WriteListener {
     Term term;
     Version version;
     std::uint64_t seq = 0;
+    Index last_index;  // of the write's entry, or of the last part of its series
   };
   // `writes` of the same connection are ahead of the read.
   using VisitRead = std::function<void(const Command& read, std::size_t writes)>;

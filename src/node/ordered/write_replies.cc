@@ -20,7 +20,7 @@ std::shared_ptr<ReadTask> WriteReplies::reply_ahead(ConnId conn) {
       break;
     }
     if (read != nullptr && read->task() != nullptr &&
-        !(read->task()->is_done() && read->stream_task(*session))) {
+        !(read->task()->is_done() && read->stream_task(*session, false))) {
       return read->task();
     }
     deps_.pipeline.reply_first(*session);
@@ -73,7 +73,7 @@ void WriteReplies::after_write(ConnId conn, const Applied& applied, Bytes long_r
   }
   auto& write = *first.as<OrderedWrite>();
   deps_.authorizer.log_script_denials(*session);
-  session->writes.add_committed(applied.partition, applied.version.index(),
+  session->writes.add_committed(applied.partition, applied.last_index,
                                 deps_.metadata.voters().size());
   if (!write.on_applied()) {
     return;
@@ -111,7 +111,7 @@ void WriteReplies::after_write(ConnId conn, const Applied& applied, Bytes long_r
     return !session->queue.empty() && session->queue.front().is_part();
   };
   while ((is_part() || (next_read() != nullptr && next_read()->is_behind_write() &&
-                        next_read()->task() == nullptr)) &&
+                        !next_read()->needs_task(*session))) &&
          deps_.sessions.has_room(*session)) {
     deps_.pipeline.reply_first(*session);
   }

@@ -31,6 +31,9 @@ class ExecReply final : public ReplyFilter {
   void integer(std::int64_t value) override { client_->integer(value); }
   void bulk(ByteView bytes) override { client_->bulk(bytes); }
   void bulk_parts(std::span<const ByteView> parts) override { client_->bulk_parts(parts); }
+  std::size_t bulk_slice(ByteView bytes, std::size_t done, std::size_t most) override {
+    return client_->bulk_slice(bytes, done, most);
+  }
   void nil() override { client_->nil(); }
   void array(std::size_t count) override { client_->array(count); }
   void map(std::size_t pairs) override { client_->map(pairs); }

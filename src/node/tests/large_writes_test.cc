@@ -192,6 +192,20 @@ TEST_P(LargeWrites, ARetryWithKvOnceGetsTheStoredReply) {
   }
 }
 
+TEST_P(LargeWrites, WaitAofCountsOnlyTheReplicasThatHaveSyncedTheLastPart) {
+  send_a_fifth();
+  cluster_.node(other_).disk_held = true;
+  EXPECT_THAT(last_reply(), HasSubstr("done"));
+  const auto count_synced = [this] {
+    cluster_.send(origin_, conn_, words("WAITAOF 1 2 500"));
+    ++sent_;
+    return last_reply();
+  };
+  EXPECT_EQ(count_synced(), "[1 1]");
+  hold_disks(false);
+  EXPECT_EQ(count_synced(), "[1 2]");
+}
+
 TEST_P(LargeWrites, TheMemoryLimitRefusesTheWholeWrite) {
   std::vector<Line> lines(17, {"RPUSH", "l", std::string(1 << 20, 'x')});
   lines.insert(lines.begin(), {"MULTI"});
@@ -231,6 +245,25 @@ TEST(LongTransaction, KeepsItsCommandsAndItsWatchedKeys) {
       ASSERT_TRUE(has_replies(kValues + 3));
       EXPECT_EQ(cluster.ask(1, "LLEN l"), conflicts ? "0" : "17");
     }
+  }
+}
+
+TEST(LongTransaction, TakesEffectOnceWithKvOnce) {
+  constexpr std::size_t kValues = 17;
+  TestCluster cluster(1, 1);
+  cluster.wait_leader();
+  cluster.run_for(2s);
+  const auto client = cluster.ask(1, "KV.ONCE OPEN 7");
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    const auto conn = cluster.connect(1);
+    cluster.send(1, conn, words("MULTI"));
+    for (std::size_t i = 0; i < kValues; ++i) {
+      cluster.send(1, conn, Line{"RPUSH", "l", std::string(1 << 20, 'x')});
+    }
+    cluster.send(1, conn, Line{"KV.ONCE", client, "1", "EXEC"});
+    ASSERT_TRUE(cluster.run_until([&] { return cluster.replies(1, conn).size() == kValues + 2; }));
+    EXPECT_THAT(cluster.replies(1, conn).back(), testing::EndsWith(" 16 17]"));
+    EXPECT_EQ(cluster.ask(1, "LLEN l"), "17");
   }
 }
 

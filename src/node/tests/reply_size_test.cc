@@ -34,5 +34,38 @@ TEST(ReplySize, IsLimitedForScriptsAndCommandsThatInspectANode) {
   }
 }
 
+TEST(ReplySize, ALongBitmapIsReadInSlicesAndInTheOrderOfItsConnection) {
+  constexpr std::size_t kBytes = std::size_t{32} << 20;
+  TestCluster cluster(1);
+  cluster.wait_leader();
+  cluster.run_for(2s);
+  TestClient client(cluster, 1, "main");
+  const auto set_last_bit = fmt::format("SETBIT b {} 1", 8 * kBytes - 1);
+  const auto value = '"' + std::string(kBytes - 1, '\0') + "\1\"";
+  EXPECT_TRUE(client.packet({set_last_bit, "GET b", "SET b short", "GET b"}) ==
+              (std::vector<std::string>{"0", value, "OK", "\"short\""}));
+  client.packet({"DEL b", set_last_bit});
+  for (const auto* line : {"GET b", "KV.AT prefix GET b", "GETRANGE b 0 -1", "MGET b",
+                           "KV.RECEIPT GET b", "GETSET b short"}) {
+    const auto turns = cluster.turns();
+    const auto reply = client.ask(line);
+    EXPECT_TRUE(reply.substr(reply.starts_with('[') ? 1 : 0).starts_with(value)) << line;
+    EXPECT_GT(cluster.turns() - turns, 32U) << line;
+  }
+}
+
+TEST(ReplySize, TheReceiptOfALongBitmapHasItsVersion) {
+  TestCluster cluster(1);
+  cluster.wait_leader();
+  cluster.run_for(2s);
+  const auto version_of = [&cluster](const std::string& line) {
+    const auto reply = cluster.ask(1, "KV.RECEIPT " + line);
+    return words(reply.substr(reply.rfind("\"version\""))).at(1);
+  };
+  const auto written = version_of("SETBIT b 40000000 1");
+  cluster.ask(1, "SET other 1");
+  EXPECT_EQ(version_of("GET b"), written);
+}
+
 }  // namespace
 }  // namespace kvorum::node::reply_size_test
