@@ -5,6 +5,7 @@ configure_file(version.h.in ${CMAKE_CURRENT_BINARY_DIR}/generated/app/version.h)
 
 kvorum_library(app
   SOURCES config.cc endpoint.cc files.cc protocols.cc trust.cc unit_flags.cc units.cc
+          config_section.cc environment.cc ready/ready.cc server/flag_variables.cc
           advise/advise.cc bench/bench.cc
           check/check.cc check/check_run.cc check/run_logs.cc
           cli/cli.cc cli/cli_format.cc cli/cli_sender.cc cli/cli_session.cc cli/cli_shell.cc
@@ -31,7 +32,7 @@ kvorum_library(app
           import/temp_file.cc import/translation.cc import/verifier.cc
   DEPS base model access wire front rdb kv node store net client trace sim check lab load
   LIBS OpenSSL::SSL fmt spdlog::spdlog edit ZLIB::ZLIB
-  TESTS config_test.cc unit_flags_test.cc
+  TESTS config_test.cc environment_test.cc unit_flags_test.cc
         cli/cli_test.cc cli/shell_test.cc
         cluster/cluster_test.cc
         import/import_test.cc

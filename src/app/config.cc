@@ -9,10 +9,10 @@
 #include <optional>
 #include <set>
 #include <sstream>
-#include <toml.hpp>
 #include <utility>
 
 #include "access/password.h"
+#include "app/config_section.h"
 #include "app/files.h"
 #include "base/ascii.h"
 #include "base/parse.h"
@@ -21,180 +21,6 @@
 
 namespace kvorum::app {
 namespace {
-
-constexpr std::int64_t kMaxMs = 86'400'000;
-
-// toml11 changed these interfaces in version 4.
-#if TOML11_VERSION_MAJOR >= 4
-std::size_t line_number(const toml::value& value) { return value.location().first_line_number(); }
-std::size_t line_number(const toml::syntax_error& error) {
-  const auto& errors = error.errors();
-  return errors.empty() || errors.front().locations().empty()
-             ? 1
-             : errors.front().locations().front().first.first_line_number();
-}
-#else
-std::size_t line_number(const toml::value& value) { return value.location().line(); }
-std::size_t line_number(const toml::syntax_error& error) { return error.location().line(); }
-#endif
-
-// One table of the file: hands out its keys, and at the end whatever nobody asked for. Keeps the
-// first error.
-class Section {
- public:
-  Section(const toml::value& value, std::string name, const std::string& file_name)
-      : table_(value.as_table()),
-        line_(line_number(value)),
-        name_(std::move(name)),
-        file_name_(file_name) {}
-
-  void number(const char* key, std::int64_t least, std::int64_t most, auto& out) {
-    const auto* value = find(key);
-    if (value == nullptr) {
-      return;
-    }
-    if (!value->is_integer()) {
-      return complain(*value, fmt::format("{} must be a whole number", key));
-    }
-    if (value->as_integer() < least || value->as_integer() > most) {
-      return complain(*value, fmt::format("{} must be from {} to {}", key, least, most));
-    }
-    using Out = std::remove_reference_t<decltype(out)>;
-    if constexpr (std::is_integral_v<Out>) {
-      out = static_cast<Out>(value->as_integer());
-    } else {
-      out = static_cast<typename Out::value_type>(value->as_integer());
-    }
-  }
-
-  // Reads a number of milliseconds, or a string with a unit.
-  void milliseconds(const char* key, std::int64_t least, auto& out) {
-    const auto* value = find(key);
-    if (value == nullptr || !value->is_string()) {
-      return number(key, least, kMaxMs, out);
-    }
-    const auto duration = parse_duration(
-        toml::get<std::string>(*value),
-        {.bare_unit = 1ms, .resolution = 1ms, .min = least * 1ms, .max = kMaxMs * 1ms});
-    if (!duration) {
-      return complain(*value, fmt::format("{}: {}", key, duration.error().detail));
-    }
-    out = *duration / 1ms;
-  }
-
-  // Reads a number of bytes, or a string with a unit.
-  void size(const char* key, std::int64_t least, std::int64_t most, auto& out) {
-    const auto* value = find(key);
-    if (value == nullptr || !value->is_string()) {
-      return number(key, least, most, out);
-    }
-    const auto bytes = parse_size(
-        toml::get<std::string>(*value),
-        {.min = static_cast<std::uint64_t>(least), .max = static_cast<std::uint64_t>(most)});
-    if (!bytes) {
-      return complain(*value, fmt::format("{}: {}", key, bytes.error().detail));
-    }
-    out = *bytes;
-  }
-
-  void text(const char* key, std::string& out) {
-    const auto* value = find(key);
-    if (value == nullptr) {
-      return;
-    }
-    if (!value->is_string() || toml::get<std::string>(*value).empty()) {
-      return complain(*value, fmt::format("{} must be a quoted string", key));
-    }
-    out = toml::get<std::string>(*value);
-  }
-
-  void flag(const char* key, bool& out) {
-    const auto* value = find(key);
-    if (value == nullptr) {
-      return;
-    }
-    if (!value->is_boolean()) {
-      return complain(*value, fmt::format("{} must be true or false", key));
-    }
-    out = value->as_boolean();
-  }
-
-  void texts(const char* key, std::vector<std::string>& out) {
-    const auto* value = find(key);
-    if (value == nullptr) {
-      return;
-    }
-    const auto wrong = fmt::format("{} must be a list of strings: [\"...\"]", key);
-    if (!value->is_array()) {
-      return complain(*value, wrong);
-    }
-    for (const auto& one : value->as_array()) {
-      if (!one.is_string() || toml::get<std::string>(one).empty()) {
-        return complain(*value, wrong);
-      }
-      out.push_back(toml::get<std::string>(one));
-    }
-  }
-
-  void choice(const char* key, bool (*fits)(const std::string&), const char* choices,
-              std::string& out) {
-    text(key, out);
-    if (!fits(out)) {
-      complain_at(line_of(key), fmt::format("{} must be one of {}", key, choices));
-    }
-  }
-
-  void require(const char* key) {
-    if (table_.find(key) == table_.end()) {
-      complain_at(line_, fmt::format("key '{}' is missing in {}", key, name_));
-    }
-  }
-
-  const toml::value* find(const char* key) {
-    known_.insert(key);
-    const auto at = table_.find(key);
-    return at == table_.end() ? nullptr : &at->second;
-  }
-
-  std::size_t line_of(const char* key) const {
-    const auto at = table_.find(key);
-    return at == table_.end() ? line_ : line_number(at->second);
-  }
-
-  void complain(const toml::value& value, const std::string& text) {
-    complain_at(line_number(value), text);
-  }
-  void complain_at(std::size_t line, const std::string& text) {
-    if (!error_) {
-      error_ = fmt::format("{}:{}: {}", file_name_, line, text);
-    }
-  }
-
-  // Typos come first: a misspelt key also makes a key missing.
-  std::optional<std::string> finish() {
-    const toml::value* first = nullptr;
-    std::string first_key;
-    for (const auto& [key, value] : table_) {
-      if (!known_.contains(key) && (first == nullptr || line_number(value) < line_number(*first))) {
-        first = &value;
-        first_key = key;
-      }
-    }
-    if (first != nullptr) {
-      error_ = fmt::format("{}:{}: unknown key '{}' in {}", file_name_, line_number(*first),
-                           first_key, name_);
-    }
-    return error_;
-  }
-
- private:
-  const toml::table& table_;
-  std::size_t line_;
-  std::string name_;
-  const std::string& file_name_;
-  std::set<std::string> known_;
-  std::optional<std::string> error_;
-};
 
 using MaybeError = std::optional<std::string>;
 
@@ -214,6 +40,15 @@ bool is_host(const std::string& text) {
   return is_plain_name(text);
 }
 
+void read_other_ports(Section& section, NodeConfig& node) {
+  section.number("peer_port", 1, 65535, node.peer_port);
+  section.number("http_port", 0, 65535, node.http_port);
+  section.number("sentinel_port", 0, 65535, node.sentinel_port);
+  for (std::size_t i = 0; i < kProtocolCount; ++i) {
+    section.number(kProtocols[i].setting, 0, 65535, node.more_ports[i]);
+  }
+}
+
 MaybeError read_node(const toml::value& value, const std::string& file_name, NodeConfig& node) {
   if (!value.is_table()) {
     return fmt::format("{}:{}: each node must begin with [[node]]", file_name, line_number(value));
@@ -223,16 +58,10 @@ MaybeError read_node(const toml::value& value, const std::string& file_name, Nod
   section.number("id", 1, kMaxNodeId, id);
   section.text("host", node.host);
   if (!is_host(node.host)) {
-    section.complain_at(section.line_of("host"),
-                        "host must be only a name or an address, such as \"10.0.0.5\"");
+    section.complain({"host"}, "host must be only a name or an address, such as \"10.0.0.5\"");
   }
   section.number("resp_port", 1, 65535, node.resp_port);
-  section.number("peer_port", 1, 65535, node.peer_port);
-  section.number("http_port", 0, 65535, node.http_port);
-  section.number("sentinel_port", 0, 65535, node.sentinel_port);
-  for (std::size_t i = 0; i < kProtocolCount; ++i) {
-    section.number(kProtocols[i].setting, 0, 65535, node.more_ports[i]);
-  }
+  read_other_ports(section, node);
   section.require("id");
   section.require("resp_port");
   section.require("peer_port");
@@ -266,7 +95,7 @@ MaybeError read_nodes(Section& top, const std::string& file_name, ClusterConfig&
     return std::nullopt;
   }
   if (!nodes->is_array()) {
-    top.complain(*nodes, "each node must begin with [[node]]");
+    top.complain({"node"}, "each node must begin with [[node]]");
     return std::nullopt;
   }
   for (const auto& value : nodes->as_array()) {
@@ -275,15 +104,15 @@ MaybeError read_nodes(Section& top, const std::string& file_name, ClusterConfig&
     }
   }
   if (config.nodes.empty()) {
-    top.complain(*nodes, "the file has no [[node]] section");
+    top.complain({"node"}, "the file has no [[node]] section");
   }
   std::sort(config.nodes.begin(), config.nodes.end(),
             [](const auto& a, const auto& b) { return a.id < b.id; });
   return check_clashes(config, file_name);
 }
 
-// When the nodes are known: the counts must fit them.
-void read_main(Section& top, ClusterConfig& config) {
+// The replica counts must fit the number of nodes.
+void read_main(Section& top, std::size_t nodes, ClusterConfig& config) {
   MainWords words;
   const auto number = [&](const char* key, std::uint32_t most, auto& into) {
     std::uint32_t value = 0;
@@ -303,9 +132,9 @@ void read_main(Section& top, ClusterConfig& config) {
   text("conflict", words.conflict);
   text("durability", words.durability);
   config.level = words.level.value_or(config.level);
-  auto main = describe_main(words, config.nodes.size());
+  auto main = describe_main(words, nodes);
   if (!main) {
-    return top.complain_at(top.line_of("level"), main.error().detail);
+    return top.complain({"level", "n", "w", "r", "conflict", "durability"}, main.error().detail);
   }
   config.main = std::move(*main);
 }
@@ -313,8 +142,8 @@ void read_main(Section& top, ClusterConfig& config) {
 // A password, or '#' and its hash as ACL LIST tells it. An error does not repeat it.
 void read_password(Section& top, ClusterConfig& config) {
   std::string text;
-  top.text("requirepass", text);
-  const bool hashed = text.starts_with('#') && access::is_hash(text.substr(1));
+  top.password("requirepass", text);
+  const bool hashed = is_hashed_password(text);
   config.password = text.empty() ? "" : hashed ? text.substr(1) : access::hash_password(text);
 }
 
@@ -323,20 +152,62 @@ void read_address_limits(Section& top, ClusterConfig& config) {
   top.text("address_limits", text);
   const auto limits = access::parse_quota(text);
   if (!limits) {
-    return top.complain_at(top.line_of("address_limits"),
-                           "address_limits must have the form \"max-connections=100 "
-                           "max-commands=20000 max-unread=100000000\"");
+    return top.complain({"address_limits"},
+                        "address_limits must have the form \"max-connections=100 "
+                        "max-commands=20000 max-unread=100000000\"");
   }
   config.address_limits = *limits;
 }
 
-MaybeError read_top(const toml::value& root, const std::string& file_name, ClusterConfig& config) {
-  Section top(root, "the cluster's settings", file_name);
+// `tls` and `tls_certificate` both name the certificate file, which the key and CA default to.
+void read_tls(Section& top, ClusterConfig& config) {
+  std::string certificate;
+  top.path("tls", config.tls);
+  top.path("tls_certificate", certificate);
+  top.path("tls_key", config.tls_key);
+  top.path("tls_ca", config.tls_ca);
+  top.flag("tls_clients_prove", config.clients_prove);
+  top.flag("tls_required", config.tls_required);
+  const auto is_variable = [&](const char* key) {
+    return top.environment().source(key).has_value();
+  };
+  if (!config.tls.empty() && !certificate.empty() &&
+      is_variable("tls") == is_variable("tls_certificate")) {
+    top.complain({"tls_certificate"}, "set either tls or tls_certificate, not both");
+  }
+  if (!certificate.empty() && !is_variable("tls")) {
+    config.tls = certificate;
+  }
+  if (config.tls.empty() && (!config.tls_key.empty() || !config.tls_ca.empty())) {
+    top.complain({config.tls_key.empty() ? "tls_ca" : "tls_key"}, "tls_certificate is missing");
+  }
+  if (config.tls.empty() && config.clients_prove && is_variable("tls_clients_prove")) {
+    top.complain({"tls_clients_prove"}, "tls_certificate is missing");
+  }
+}
+
+// The key and the _FILE variable name a file. KVORUM_PEER_SECRET is the secret itself.
+void read_peer_secret(Section& top, ClusterConfig& config) {
+  const auto text = top.environment().find("peer_secret");
+  if (!text || top.environment().find("peer_secret_file")) {
+    return top.path("peer_secret", config.peer_secret);
+  }
+  top.text("peer_secret", config.peer_secret_text);
+  config.peer_secret = variable_name("peer_secret");
+  // A mistyped path must not become the secret. Base64 may begin with '/', but has no '.' or '-'.
+  std::error_code ignored;
+  if (std::filesystem::exists(*text, ignored) ||
+      (text->starts_with('/') && text->find_first_of(".-_") != std::string::npos)) {
+    top.complain({"peer_secret"}, "this is a path; name a file with KVORUM_PEER_SECRET_FILE");
+  }
+}
+
+void read_settings(Section& top, ClusterConfig& config) {
   std::string cluster;
   top.text("cluster", cluster);
   const auto id = parse_number<std::uint64_t>(cluster, 16);
   if (!cluster.empty() && (!id || *id == 0)) {
-    top.complain_at(top.line_of("cluster"), "cluster must be 1 to 16 hex digits, not all zero");
+    top.complain({"cluster"}, "cluster must be 1 to 16 hex digits, not all zero");
   }
   config.cluster = ClusterId(id.value_or(0));
   top.number("databases", 1, kMostDatabases, config.databases);
@@ -356,29 +227,32 @@ MaybeError read_top(const toml::value& root, const std::string& file_name, Clust
   top.choice("store", is_store, "rocks, mem", config.store);
   top.texts("http_origins", config.http_origins);
   read_password(top, config);
-  top.text("tls", config.tls);
-  top.flag("tls_clients_prove", config.clients_prove);
-  top.text("peer_secret", config.peer_secret);
-  top.flag("tls_required", config.tls_required);
+  read_tls(top, config);
+  read_peer_secret(top, config);
   read_address_limits(top, config);
   top.text("sentinel_name", config.sentinel_name);
   if (!is_plain_name(config.sentinel_name)) {
-    top.complain_at(top.line_of("sentinel_name"),
-                    "sentinel_name may contain only letters, digits, '.', '-' and '_'");
+    top.complain({"sentinel_name"},
+                 "sentinel_name may contain only letters, digits, '.', '-' and '_'");
   }
   top.choice("log_level", is_log_level, "debug, info, warn, error", config.log_level);
   if (config.election_timeout_ms < 2 * config.heartbeat_ms) {
-    top.complain_at(top.line_of("election_timeout_ms"),
-                    "election_timeout_ms must be at least twice heartbeat_ms");
+    top.complain({"election_timeout_ms", "heartbeat_ms"},
+                 "election_timeout_ms must be at least twice heartbeat_ms");
   }
   if (config.memory_budget_bytes.value_or(0) > 0 && config.store == "mem") {
-    top.complain_at(top.line_of("memory_budget_bytes"),
-                    "memory_budget_bytes needs store = \"rocks\", because values above the budget "
-                    "are kept on disk");
+    top.complain({"memory_budget_bytes"},
+                 "memory_budget_bytes needs store = \"rocks\", because values above the budget "
+                 "are kept on disk");
   }
+}
+
+MaybeError read_top(Section& top, const std::string& file_name, bool bootstraps,
+                    ClusterConfig& config) {
+  read_settings(top, config);
   top.require("cluster");
   auto nodes_error = read_nodes(top, file_name, config);
-  read_main(top, config);
+  read_main(top, bootstraps ? config.nodes.size() : kMaxNodes, config);
   auto error = top.finish();
   return error ? error : nodes_error;
 }
@@ -455,12 +329,18 @@ bool is_log_level(const std::string& word) {
 
 bool is_store(const std::string& word) { return word == "rocks" || word == "mem"; }
 
-Result<ClusterConfig> parse_config(const std::string& text, const std::string& file_name) {
+bool is_hashed_password(const std::string& text) {
+  return text.starts_with('#') && access::is_hash(text.substr(1));
+}
+
+Result<ClusterConfig> parse_config(const std::string& text, const std::string& file_name,
+                                   const Environment& environment, bool bootstraps) {
   ClusterConfig config;
   try {
     std::istringstream stream(text);
     const auto root = toml::parse(stream, file_name);
-    if (const auto error = read_top(root, file_name, config)) {
+    Section top(root, "the cluster's settings", file_name, environment);
+    if (const auto error = read_top(top, file_name, bootstraps, config)) {
       return fail(ErrorCode::kConfig, "{}", *error);
     }
   } catch (const toml::syntax_error& error) {
@@ -473,19 +353,55 @@ Result<ClusterConfig> parse_config(const std::string& text, const std::string& f
   return config;
 }
 
-Result<ClusterConfig> load_config(const std::string& path) {
+Result<ClusterConfig> load_config(const std::string& path, const Environment& environment,
+                                  bool bootstraps) {
   const auto text = read_file(path);
-  auto config =
-      text ? parse_config(*text, path) : fail(ErrorCode::kConfig, "{}", text.error().detail);
+  auto config = text ? parse_config(*text, path, environment, bootstraps)
+                     : fail(ErrorCode::kConfig, "{}", text.error().detail);
   if (!config) {
     return config;
   }
-  for (auto* const file : {&config->tls, &config->peer_secret}) {
-    if (!file->empty()) {
+  for (auto* const file : {&config->tls, &config->tls_key, &config->tls_ca, &config->peer_secret}) {
+    if (!file->empty() && (file != &config->peer_secret || config->peer_secret_text.empty())) {
       *file = (std::filesystem::path(path).parent_path() / *file).string();
     }
   }
   return config;
+}
+
+Result<ClusterConfig> config_from_environment(const Environment& environment,
+                                              std::vector<NodeConfig> nodes) {
+  const toml::value no_file = toml::table();
+  Section top(no_file, "", "the environment", environment);
+  ClusterConfig config;
+  config.nodes = std::move(nodes);
+  read_settings(top, config);
+  read_main(top, config.nodes.size(), config);
+  if (const auto error = top.finish()) {
+    return fail(ErrorCode::kConfig, "{}", *error);
+  }
+  return config;
+}
+
+Result<NodeConfig> with_port_variables(NodeConfig node, const Environment& environment) {
+  const toml::value no_file = toml::table();
+  Section section(no_file, "", "the environment", environment);
+  read_other_ports(section, node);
+  if (const auto error = section.finish()) {
+    return fail(ErrorCode::kConfig, "{}", *error);
+  }
+  return node;
+}
+
+std::set<std::string> setting_variables() {
+  const toml::value no_file = toml::table();
+  Section section(no_file, "", "");
+  ClusterConfig config;
+  NodeConfig node;
+  read_settings(section, config);
+  read_main(section, 1, config);
+  read_other_ports(section, node);
+  return section.variables();
 }
 
 std::string format_config(const ClusterConfig& config) {
@@ -531,8 +447,10 @@ std::string format_config(const ClusterConfig& config) {
     out += fmt::format("tls = {}\ntls_clients_prove = {}\n", toml::format(toml::value(config.tls)),
                        config.clients_prove);
   }
-  if (!config.peer_secret.empty()) {
-    out += fmt::format("peer_secret = {}\n", toml::format(toml::value(config.peer_secret)));
+  for (const auto& [key, file] :
+       {std::pair("tls_key", &config.tls_key), std::pair("tls_ca", &config.tls_ca),
+        std::pair("peer_secret", &config.peer_secret)}) {
+    out += file->empty() ? "" : fmt::format("{} = {}\n", key, toml::format(toml::value(*file)));
   }
   if (config.sentinel_name != kDefaultSentinelName) {
     out += fmt::format("sentinel_name = \"{}\"\n", config.sentinel_name);

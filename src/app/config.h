@@ -4,10 +4,12 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "access/rules.h"
+#include "app/environment.h"
 #include "app/protocols.h"
 #include "base/error.h"
 #include "base/ids.h"
@@ -66,10 +68,14 @@ struct ClusterConfig {
   // Of the user `default`, until the cluster's users are changed: as access::hash_password() gives
   // it. Empty: none.
   std::string password;
-  std::string
-      tls;  // PEM of certificate, key and authority; load_config() makes it a path. Empty: none
+  // PEM files; load_config() resolves their paths. `tls` has the certificate (empty: no TLS), and
+  // also the key and the CA unless the next two name other files.
+  std::string tls;
+  std::string tls_key;
+  std::string tls_ca;
   bool clients_prove = false;    // by a certificate of their own
-  std::string peer_secret;       // what nodes know in place of certificates: a file, as `tls`
+  std::string peer_secret;       // a file, or the name of the variable that gave the next field
+  std::string peer_secret_text;  // never written to a file
   bool tls_required = true;      // false: plain text goes, too
   access::Quota address_limits;  // what one address may take of a node
   std::string sentinel_name = kDefaultSentinelName;
@@ -86,11 +92,23 @@ inline constexpr std::uint32_t kMaxNodes = 99;
 
 bool is_log_level(const std::string& word);  // debug, info, warn, error
 bool is_store(const std::string& word);      // rocks, mem
+// Whether a value of `requirepass` is '#' and a hash.
+bool is_hashed_password(const std::string& text);
 
 // Errors are one line and name file, line and key: "cluster.toml:12: unknown key 'prot' in
-// [[node]]".
-Result<ClusterConfig> parse_config(const std::string& text, const std::string& file_name);
-Result<ClusterConfig> load_config(const std::string& path);
+// [[node]]". Or they name the variable of `environment` that overrides the key. Unless the nodes
+// are those that bootstrap the cluster, the replica counts need not fit their number.
+Result<ClusterConfig> parse_config(const std::string& text, const std::string& file_name,
+                                   const Environment& environment = {}, bool bootstraps = true);
+Result<ClusterConfig> load_config(const std::string& path, const Environment& environment = {},
+                                  bool bootstraps = true);
+// For a server without a file. The cluster id is 0 unless a variable sets it.
+Result<ClusterConfig> config_from_environment(const Environment& environment,
+                                              std::vector<NodeConfig> nodes);
+// Applies the variables for all ports but the client port, which is the flag --port.
+Result<NodeConfig> with_port_variables(NodeConfig node, const Environment& environment);
+// The names of all variables that these functions read.
+std::set<std::string> setting_variables();
 
 // What parse_config() reads back.
 std::string format_config(const ClusterConfig& config);

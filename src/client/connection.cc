@@ -147,8 +147,13 @@ Result<void> Connection::secure(const Trust& trust, Duration timeout) {
   }
   if (!trust.certificate.empty()) {
     context.use_certificate_chain_file(trust.certificate, error);
-    if (!error) {
+    if (!error && trust.key.empty()) {
       context.use_private_key_file(trust.certificate, asio::ssl::context::pem, error);
+    } else if (!error) {
+      if (context.use_private_key_file(trust.key, asio::ssl::context::pem, error); error) {
+        return fail(ErrorCode::kIo, "{} is not the private key of {}: {}", trust.key,
+                    trust.certificate, error.message());
+      }
     }
     if (error) {
       return fail(ErrorCode::kIo, "{}: {}: {}", trust.certificate_setting, trust.certificate,
@@ -157,7 +162,9 @@ Result<void> Connection::secure(const Trust& trust, Duration timeout) {
   }
   auto& tls = state_->tls.emplace(state_->socket, context);
   tls.set_verify_mode(asio::ssl::verify_peer);
-  tls.set_verify_callback(asio::ssl::host_name_verification(endpoint().host));
+  if (trust.checks_host_name) {
+    tls.set_verify_callback(asio::ssl::host_name_verification(endpoint().host));
+  }
   if (asio::ip::make_address(endpoint().host, error); error) {  // only a name may be sent as SNI
     SSL_set_tlsext_host_name(tls.native_handle(), endpoint().host.c_str());
   }

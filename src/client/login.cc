@@ -4,6 +4,9 @@
 #include <cstdlib>
 #include <cstring>
 #include <fstream>
+#include <sstream>
+
+#include "base/text_in.h"
 
 namespace kvorum::client {
 namespace {
@@ -14,6 +17,31 @@ const char* word_of(const char* name) {
 }
 
 }  // namespace
+
+Result<Bytes> read_password_file(const std::string& variable, const std::string& path) {
+  std::ifstream file(path, std::ios::binary);
+  if (!file) {
+    return fail(ErrorCode::kConfig, "{}: {}: {}", variable, path, std::strerror(errno));
+  }
+  std::ostringstream content;
+  content << file.rdbuf();
+  const auto text = text_in(content.str()).value_or(content.str());
+  auto line = text.substr(0, text.find('\n'));
+  if (line.ends_with('\r')) {
+    line.pop_back();
+  }
+  if (line.empty()) {
+    return fail(ErrorCode::kConfig, "{}: {}: its first line is empty", variable, path);
+  }
+  return line;
+}
+
+void default_to_password(const std::string& password) {
+  if (word_of("KVORUM_USER") == nullptr && word_of("KVORUM_PASSWORD") == nullptr &&
+      word_of("KVORUM_PASSWORD_FILE") == nullptr) {
+    ::setenv("KVORUM_PASSWORD", password.c_str(), 1);
+  }
+}
 
 Result<std::optional<Login>> find_login() {
   const char* const user = word_of("KVORUM_USER");
@@ -26,15 +54,9 @@ Result<std::optional<Login>> find_login() {
   if (path == nullptr) {
     return std::nullopt;
   }
-  std::ifstream file(path);
-  if (!std::getline(file, login.password)) {
-    return fail(ErrorCode::kConfig, "KVORUM_PASSWORD_FILE: {}: {}", path,
-                file.is_open() ? "its first line is empty" : std::strerror(errno));
-  }
-  if (login.password.ends_with('\r')) {
-    login.password.pop_back();
-  }
-  return login;
+  return read_password_file("KVORUM_PASSWORD_FILE", path).map([&login](const Bytes& password) {
+    return std::optional(Login{login.user, password});
+  });
 }
 
 std::optional<Trust> find_trust() {
@@ -43,18 +65,22 @@ std::optional<Trust> find_trust() {
     return std::nullopt;
   }
   const char* const certificate = word_of("KVORUM_CERT");
-  return Trust{authority, certificate == nullptr ? "" : certificate};
+  const char* const key = word_of("KVORUM_KEY");
+  Trust trust{authority, certificate == nullptr ? "" : certificate};
+  trust.key = key == nullptr ? "" : key;
+  return trust;
 }
 
-void believe(const std::string& file) {
+void believe(const std::string& ca, const std::string& certificate, const std::string& key) {
   if (!find_trust()) {
-    believe_alone(file);
+    believe_alone(ca, certificate, key);
   }
 }
 
-void believe_alone(const std::string& file) {
-  ::setenv("KVORUM_CACERT", file.c_str(), 1);
-  ::setenv("KVORUM_CERT", file.c_str(), 1);
+void believe_alone(const std::string& ca, const std::string& certificate, const std::string& key) {
+  ::setenv("KVORUM_CACERT", ca.c_str(), 1);
+  ::setenv("KVORUM_CERT", certificate.c_str(), 1);
+  ::setenv("KVORUM_KEY", key.c_str(), 1);
 }
 
 }  // namespace kvorum::client

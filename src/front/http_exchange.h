@@ -42,6 +42,7 @@ struct HttpOptions {
   // Bound to a loopback address. Then only requests to its own names are answered, lest a web page
   // whose name was made to stand for this address reads as its own (DNS rebinding).
   bool loopback = false;
+  bool probes_only = false;        // /healthz and /readyz, and credentials are ignored
   bool faults = false;             // the node runs with --faults
   std::function<ByteView()> date;  // Framing::date; empty: no such field
 };

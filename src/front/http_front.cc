@@ -7,6 +7,17 @@
 #include "base/check.h"
 
 namespace kvorum::front {
+namespace {
+
+// The probe port has no TLS, so it must not be a way to try passwords.
+Result<std::optional<Login>> login_of(const HttpRequest& request, const HttpOptions& options) {
+  if (options.probes_only) {
+    return std::optional<Login>();
+  }
+  return parse_login(request.field(Field::kAuthorization));
+}
+
+}  // namespace
 
 HttpFront::HttpFront(const HttpOptions& options, Bytes& out)
     : options_(options), out_(out), parser_(options.limits) {}
@@ -39,7 +50,7 @@ bool HttpFront::refuse_above(std::size_t bytes, const Error& error) {
   if (ended_ || !parser_.within_body() || parser_.request().body.size() <= bytes) {
     return false;
   }
-  auto login = parse_login(parser_.request().field(Field::kAuthorization));
+  auto login = login_of(parser_.request(), options_);
   if (login && *login && early_.stage == EarlyLogin::Stage::kNone) {
     early_ = {EarlyLogin::Stage::kDue, std::move(**login), {}};
   } else {
@@ -137,7 +148,7 @@ Front::Status HttpFront::begin_request() {
   pending.request_bytes = sizeof(pending) + request.memory_bytes();
   request_bytes_ += pending.request_bytes;
   ended_ = !request.keep_alive;
-  auto login = parse_login(request.field(Field::kAuthorization));
+  auto login = login_of(request, options_);
   if (auto denial = std::exchange(early_, {}).denial) {
     login = tl::unexpected(std::move(*denial));
   }

@@ -234,6 +234,9 @@ Route route(HttpRequest& request, const HttpOptions& options) {
   if (path == nullptr) {
     return {error_response(404, "NOTFOUND", "no such path"), std::move(origin)};
   }
+  if (options.probes_only && path->path != "/healthz" && !path->path.starts_with("/readyz")) {
+    return refuse(error_response(404, "NOTFOUND", "this port serves only /healthz and /readyz"));
+  }
   const bool stranger = !from.empty() && origin.empty() && !is_same_origin(options, request);
   constexpr ByteView kStranger = "pages of that origin are not allowed to use this node";
   if (request.method == Method::kOptions && !from.empty()) {

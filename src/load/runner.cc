@@ -300,7 +300,7 @@ Result<Measured> Run::run() {
   }
   login_ = *login;
   if (const auto trust = client::find_trust()) {
-    auto tls = net::TlsClient::load(trust->authority, trust->certificate);
+    auto tls = net::TlsClient::load(trust->authority, trust->certificate, trust->key);
     if (!tls) {
       return tl::unexpected(tls.error());
     }

@@ -18,6 +18,10 @@ struct CertificateCheck {
 // In the notation of `openssl req -subj`.
 std::string subject_of(const X509* certificate);
 
+// Whether they are the same certificate, or have an alternative name in common that does not stand
+// for the loopback interface.
+bool share_a_name(const X509* first, const X509* second);
+
 // Without a root CA among the trusted certificates, an intermediate CA takes its place.
 void trust_intermediate_without_root(SSL_CTX* context);
 

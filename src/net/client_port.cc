@@ -47,7 +47,8 @@ void ClientPort::check_patience() {
 void ClientPort::accept(Socket socket) {
   set_client_options(socket);
   const auto address = remote_address(socket.native_handle());
-  if (figures_.connected >= figures_.limit || !node_->may_connect(address)) {
+  const auto limit = figures_.limit + (front_.is_probe ? kSpareProbes : 0);
+  if (figures_.connected >= limit || !node_->may_connect(address)) {
     return refuse(std::move(socket), address);
   }
   if (free_slots_.empty()) {

@@ -43,7 +43,7 @@ class ClientPort {
 
   // For connections from now on; null: none.
   void set_tls(std::shared_ptr<const Tls> tls) {
-    tls_ = front_.path.empty() ? std::move(tls) : nullptr;
+    tls_ = front_.path.empty() && !front_.is_probe ? std::move(tls) : nullptr;
   }
 
   static std::size_t number_of(node::ConnId conn) {
@@ -101,6 +101,8 @@ class ClientPort {
   static constexpr Duration kLinger =
       1s;  // between the last reply and the end of a connection that we close
   static constexpr std::size_t kMaxLingering = 1024;
+  // Beyond the client limit, so that a full node is not restarted for a failed liveness probe.
+  static constexpr std::size_t kSpareProbes = 8;
 
   void accept(Socket socket);
   std::unique_ptr<Transport> make_transport(Socket socket, node::ConnId id);

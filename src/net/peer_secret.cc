@@ -6,8 +6,8 @@
 #include <cerrno>
 #include <cstring>
 #include <fstream>
-#include <iterator>
 #include <memory>
+#include <sstream>
 
 #include "base/bytes.h"
 #include "base/check.h"
@@ -55,11 +55,15 @@ int find(SSL* ssl, const unsigned char* name, std::size_t size, SSL_SESSION** se
   return 1;
 }
 
-Result<std::string> read_secret(const std::string& file) {
-  std::ifstream stream(file, std::ios::binary);
-  std::string text((std::istreambuf_iterator<char>(stream)), {});
-  if (!stream) {
-    return fail(ErrorCode::kConfig, "{}: {}", file, std::strerror(errno));
+Result<std::string> read_secret(const std::string& file, std::string text) {
+  if (text.empty()) {
+    std::ifstream stream(file, std::ios::binary);
+    if (!stream) {
+      return fail(ErrorCode::kConfig, "{}: {}", file, std::strerror(errno));
+    }
+    std::ostringstream content;
+    content << stream.rdbuf();
+    text = content.str();
   }
   text.erase(text.find_last_not_of(" \t\r\n") + 1);
   if (text.size() < kShortestSecret) {
@@ -73,8 +77,8 @@ Result<std::string> read_secret(const std::string& file) {
 
 }  // namespace
 
-Result<void> use_secret(SSL_CTX* context, const std::string& file) {
-  const auto secret = read_secret(file);
+Result<void> use_secret(SSL_CTX* context, const std::string& file, const std::string& text) {
+  const auto secret = read_secret(file, text);
   if (!secret) {
     return tl::unexpected(secret.error());
   }

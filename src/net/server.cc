@@ -48,7 +48,8 @@ Server::Impl::Impl(ServerOptions options, node::ClientMemory& memory)
       guard_(loop_, memory, options_.output_patience, [this] { return list_sessions(); }),
       peers_(loop_, options_),
       fault_caller_(loop_, options_),
-      tls_(loop_, options_.tls),
+      tls_(
+          loop_, options_.tls, [this] { return !links_.empty(); }, [this] { use_tls(); }),
       signals_(loop_.io()),
       timer_(loop_.io()),
       patience_(loop_.io()) {
@@ -89,10 +90,9 @@ void Server::Impl::use_tls() {
 }
 
 Result<void> Server::Impl::open() {
-  if (auto loaded = tls_.load(!links_.empty()); !loaded) {
+  if (auto loaded = tls_.load(); !loaded) {
     return loaded;
   }
-  use_tls();
   const auto files = raise_file_limit(options_.max_clients + kReservedFiles);
   if (files < options_.max_clients + kReservedFiles) {
     options_.max_clients = files > 2 * kReservedFiles ? files - kReservedFiles : files / 2;
@@ -375,8 +375,8 @@ void Server::Impl::watch_signals() {
     }
     if (signal != SIGHUP) {
       begin_shutdown();
-    } else if (tls_.reload(!links_.empty())) {
-      use_tls();
+    } else {
+      tls_.reload();
     }
     watch_signals();
   });

@@ -45,6 +45,7 @@ struct FrontPort {
   std::string plain_refusal = {};  // what a client is sent that speaks no TLS where it must
   std::string path = {};           // of a Unix socket, in place of the address; it has no TLS
   bool is_resp = false;            // I/O threads may scan its requests
+  bool is_probe = false;           // it has no TLS, and takes a few connections beyond max_clients
 };
 
 FrontPort resp_port(Address address, const wire::RequestLimits& limits, node::Door door,

@@ -27,17 +27,6 @@ std::string take_error() {
   return reason == nullptr ? "unknown error" : reason;
 }
 
-// Why a connection failed.
-std::string explain(const SSL* ssl) {
-  const bool is_proof = ERR_GET_REASON(ERR_peek_error()) == SSL_R_CERTIFICATE_VERIFY_FAILED;
-  const auto found = SSL_get_verify_result(ssl);
-  return take_error() + (!is_proof ? ""
-                         : found == X509_V_ERR_APPLICATION_VERIFICATION
-                             ? fmt::format(": a node's certificate must have the subject {}",
-                                           subject_of(SSL_get_certificate(ssl)))
-                             : fmt::format(": {}", X509_verify_cert_error_string(found)));
-}
-
 // Of a chain that the authority signed: whether it is another node's.
 int check_peer(int good, X509_STORE_CTX* store) {
   if (good == 0 || X509_STORE_CTX_get_error_depth(store) > 0) {
@@ -51,6 +40,39 @@ int check_peer(int good, X509_STORE_CTX* store) {
   }
   X509_STORE_CTX_set_error(store, X509_V_ERR_APPLICATION_VERIFICATION);
   return 0;
+}
+
+// cert-manager leaves the subject empty by default, in the certificates of clients too. Nodes with
+// a single PEM file keep the released rule, so that an upgrade cannot split their cluster.
+int check_peer_and_names(int good, X509_STORE_CTX* store) {
+  const int accepted = check_peer(good, store);
+  if (accepted == 0 || X509_STORE_CTX_get_error_depth(store) > 0) {
+    return accepted;
+  }
+  const auto* const ssl =
+      static_cast<SSL*>(X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()));
+  const auto* const own = SSL_get_certificate(ssl);
+  if (X509_NAME_entry_count(X509_get_subject_name(own)) > 0 ||
+      share_a_name(own, X509_STORE_CTX_get_current_cert(store))) {
+    return 1;
+  }
+  X509_STORE_CTX_set_error(store, X509_V_ERR_HOSTNAME_MISMATCH);
+  return 0;
+}
+
+// Why a connection failed.
+std::string explain(const SSL* ssl) {
+  const bool is_proof = ERR_GET_REASON(ERR_peek_error()) == SSL_R_CERTIFICATE_VERIFY_FAILED;
+  const auto found = SSL_get_verify_result(ssl);
+  return take_error() +
+         (!is_proof ? ""
+          : found == X509_V_ERR_HOSTNAME_MISMATCH &&
+                  SSL_get_verify_callback(ssl) == check_peer_and_names
+              ? ": node certificates without a subject must share an alternative name"
+          : found == X509_V_ERR_APPLICATION_VERIFICATION
+              ? fmt::format(": a node's certificate must have the subject {}",
+                            subject_of(SSL_get_certificate(ssl)))
+              : fmt::format(": {}", X509_verify_cert_error_string(found)));
 }
 
 }  // namespace
@@ -178,7 +200,8 @@ void TlsStream::end() {
 }
 
 Result<std::unique_ptr<TlsClient>> TlsClient::load(const std::string& authority,
-                                                   const std::string& certificate) {
+                                                   const std::string& certificate,
+                                                   const std::string& key) {
   auto client = std::make_unique<TlsClient>();
   client->context_.reset(SSL_CTX_new(TLS_client_method()));
   auto* const raw = client->context_.get();
@@ -192,8 +215,9 @@ Result<std::unique_ptr<TlsClient>> TlsClient::load(const std::string& authority,
   }
   trust_intermediate_without_root(raw);
   const char* const own = certificate.c_str();
+  const char* const own_key = key.empty() ? own : key.c_str();
   if (!certificate.empty() && (SSL_CTX_use_certificate_chain_file(raw, own) != 1 ||
-                               SSL_CTX_use_PrivateKey_file(raw, own, SSL_FILETYPE_PEM) != 1)) {
+                               SSL_CTX_use_PrivateKey_file(raw, own_key, SSL_FILETYPE_PEM) != 1)) {
     return kvorum::fail(ErrorCode::kConfig, "KVORUM_CERT: {}: {}", certificate, take_error());
   }
   return client;
@@ -227,21 +251,29 @@ Tls::Context Tls::make_context() {
   return context;
 }
 
-Result<Tls::Context> Tls::make_context(const std::string& file) {
+Result<Tls::Context> Tls::make_context(const TlsOptions& options) {
   auto context = make_context();
   auto* const raw = context.get();
   ERR_clear_error();
   // OpenSSL would otherwise wait on the terminal for the passphrase of an encrypted key.
   SSL_CTX_set_default_passwd_cb(raw, [](char*, int, int, void*) { return -1; });
-  const char* const name = file.c_str();
-  if (SSL_CTX_use_certificate_chain_file(raw, name) != 1 ||
-      SSL_CTX_use_PrivateKey_file(raw, name, SSL_FILETYPE_PEM) != 1 ||
-      SSL_CTX_check_private_key(raw) != 1 ||
-      SSL_CTX_load_verify_locations(raw, name, nullptr) != 1) {
-    return kvorum::fail(ErrorCode::kConfig,
-                        "{}: {}; the file must contain a certificate, its key and the CA "
-                        "certificate, in PEM format",
-                        file, take_error());
+  const auto& key = options.key_file.empty() ? options.file : options.key_file;
+  const auto& ca = options.ca_file.empty() ? options.file : options.ca_file;
+  const auto unusable = [&](const std::string& file, const std::string& content) {
+    const bool is_combined = options.key_file.empty() && options.ca_file.empty();
+    return kvorum::fail(ErrorCode::kConfig, "{}: {}; the file must contain {}, in PEM format", file,
+                        take_error(),
+                        is_combined ? "a certificate, its key and the CA certificate" : content);
+  };
+  if (SSL_CTX_use_certificate_chain_file(raw, options.file.c_str()) != 1) {
+    return unusable(options.file, "a certificate and its chain");
+  }
+  if (SSL_CTX_use_PrivateKey_file(raw, key.c_str(), SSL_FILETYPE_PEM) != 1 ||
+      SSL_CTX_check_private_key(raw) != 1) {
+    return unusable(key, "the unencrypted private key of " + options.file);
+  }
+  if (SSL_CTX_load_verify_locations(raw, ca.c_str(), nullptr) != 1) {
+    return unusable(ca, "CA certificates");
   }
   trust_intermediate_without_root(raw);
   return context;
@@ -251,8 +283,8 @@ Result<std::unique_ptr<Tls>> Tls::load(const TlsOptions& options) {
   constexpr int kProves = SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
   auto tls = std::make_unique<Tls>();
   if (!options.file.empty()) {
-    auto clients = make_context(options.file);
-    auto peers = clients ? make_context(options.file) : tl::unexpected(clients.error());
+    auto clients = make_context(options);
+    auto peers = clients ? make_context(options) : tl::unexpected(clients.error());
     if (!peers) {
       return tl::unexpected(peers.error());
     }
@@ -263,11 +295,14 @@ Result<std::unique_ptr<Tls>> Tls::load(const TlsOptions& options) {
   }
   if (!options.peer_secret.empty()) {
     tls->peers_ = make_context();
-    if (const auto used = use_secret(tls->peers_.get(), options.peer_secret); !used) {
+    if (const auto used =
+            use_secret(tls->peers_.get(), options.peer_secret, options.peer_secret_text);
+        !used) {
       return tl::unexpected(used.error());
     }
   }
-  SSL_CTX_set_verify(tls->peers_.get(), kProves, check_peer);
+  SSL_CTX_set_verify(tls->peers_.get(), kProves,
+                     options.key_file.empty() ? check_peer : check_peer_and_names);
   return tls;
 }
 

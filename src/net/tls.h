@@ -17,12 +17,15 @@
 namespace kvorum::net {
 
 struct TlsOptions {
-  // PEM: this node's certificate, its key, and the authority that signed it and all others. Empty:
-  // none, and clients speak plain text.
+  // PEM: this node's certificate and its chain. Empty: none, and clients speak plain text.
   std::string file;
+  std::string key_file;        // empty: the key is in `file`
+  std::string ca_file;         // empty: the CA is in `file`
   bool clients_prove = false;  // they need a certificate of that authority, too
-  std::string
-      peer_secret;  // a file with what all nodes know, in place of certificates (peer_secret.h)
+  // A file with what all nodes know, in place of certificates (peer_secret.h). If the secret is
+  // given as text, this only names it in messages.
+  std::string peer_secret;
+  std::string peer_secret_text;
   bool required = true;  // false: who speaks plain text is served, too
 
   bool is_on() const { return !file.empty() || !peer_secret.empty(); }
@@ -79,10 +82,11 @@ struct FreeTls {
 // Whom a client believes, and what it shows if it is asked.
 class TlsClient {
  public:
-  // PEM files: the authority that signed the nodes' certificates; the client's own certificate and
-  // its key, or empty.
+  // PEM files: the authority that signed the nodes' certificates; the client's own certificate, or
+  // empty; its key, if that is in another file.
   static Result<std::unique_ptr<TlsClient>> load(const std::string& authority,
-                                                 const std::string& certificate);
+                                                 const std::string& certificate,
+                                                 const std::string& key = {});
   std::unique_ptr<TlsStream> connect(int socket, const std::string& host) const;
 
  private:
@@ -106,7 +110,7 @@ class Tls {
   using Context = std::unique_ptr<SSL_CTX, FreeTls>;
 
   static Context make_context();
-  static Result<Context> make_context(const std::string& file);
+  static Result<Context> make_context(const TlsOptions& options);
   static std::unique_ptr<TlsStream> accept(const Context& context, int socket);
 
   Context clients_;  // null: they speak plain text

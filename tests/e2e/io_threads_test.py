@@ -60,8 +60,8 @@ class IoThreads(unittest.TestCase):
         for setting, flags, variables, name in [
                 ("io_threads = 65", (), {}, "io_threads must be from 0 to 64"),
                 ("", ("--io-threads", "-1"), {}, "--io-threads"),
-                ("", (), {"KVORUM_IO_THREADS": "65"}, "--io-threads"),
-                ("", (), {"KVORUM_IO_THREADS": "many"}, "--io-threads")]:
+                ("", (), {"KVORUM_IO_THREADS": "65"}, "KVORUM_IO_THREADS"),
+                ("", (), {"KVORUM_IO_THREADS": "many"}, "KVORUM_IO_THREADS")]:
             done = run(*self.arguments(setting), *flags, check=False,
                        env={**ENVIRONMENT, **variables})
             self.assertEqual(done.returncode, 2)

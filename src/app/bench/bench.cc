@@ -13,9 +13,9 @@
 #include "app/config.h"
 #include "app/endpoint.h"
 #include "app/files.h"
+#include "app/trust.h"
 #include "app/unit_flags.h"
 #include "app/verbs.h"
-#include "client/login.h"
 #include "load/report.h"
 #include "load/runner.h"
 #include "net/socket.h"
@@ -43,13 +43,14 @@ Result<void> find_targets(const BenchFlags& flags, load::Options& options) {
     if (!config) {
       return tl::unexpected(config.error());
     }
-    if (!config->tls.empty()) {
-      client::believe(config->tls);
-    }
+    trust_nodes(*config);
     for (const auto& node : config->nodes) {
       options.targets.push_back({node.host, node.resp_port});
     }
     return {};
+  }
+  if (auto trusted = trust_environment(Environment(process_variables())); !trusted) {
+    return trusted;
   }
   for (const auto& text : flags.targets) {
     auto target = parse_endpoint(text, kFirstPort, "bench");

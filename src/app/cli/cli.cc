@@ -16,8 +16,8 @@
 #include "app/cli/cli_shell.h"
 #include "app/config.h"
 #include "app/files.h"
+#include "app/trust.h"
 #include "app/verbs.h"
-#include "client/login.h"
 
 namespace kvorum::app {
 namespace {
@@ -37,13 +37,15 @@ std::string number_of(const std::string& host) { return host == "localhost" ? "1
 // next higher id on, and round.
 Result<void> find_nodes(const CliFlags& flags, CliOptions& options) {
   options.endpoints = {flags.endpoint};
+  const Environment environment(process_variables());
   const auto config =
       load_config(flags.config.empty() ? flags.data + "/cluster.toml" : flags.config);
   if (!config) {
-    return flags.config.empty() ? Result<void>() : tl::unexpected(config.error());
+    return flags.config.empty() ? trust_environment(environment) : tl::unexpected(config.error());
   }
-  if (!config->tls.empty()) {
-    client::believe(config->tls);
+  trust_nodes(*config);
+  if (auto trusted = trust_environment(environment); !trusted) {
+    return trusted;
   }
   auto nodes = config->nodes;
   const auto asked = std::find_if(nodes.begin(), nodes.end(), [&flags](const NodeConfig& node) {

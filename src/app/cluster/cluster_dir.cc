@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "app/files.h"
+#include "app/trust.h"
 #include "base/parse.h"
-#include "client/login.h"
 
 namespace kvorum::app {
 namespace {
@@ -47,8 +47,8 @@ Result<ClusterConfig> ClusterDir::config() const {
     return fail(ErrorCode::kConfig, "there is no cluster in {}", shown_);
   }
   auto config = load_config(config_path());
-  if (config && !config->tls.empty()) {
-    client::believe(config->tls);
+  if (config) {
+    trust_nodes(*config);
   }
   return config;
 }

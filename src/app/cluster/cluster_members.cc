@@ -64,7 +64,8 @@ Result<void> add_node(const ClusterDir& dir, const ClusterConfig& config, Admin&
   }
   return admin.wait_until_settled(id).map([&](const MemberTable&) {
     fmt::print("node {} has joined: redis-cli {}{}\n", id.value(),
-               address_flags(node->host, node->resp_port), tls_flags(config.tls));
+               address_flags(node->host, node->resp_port),
+               tls_flags(config.tls_ca.empty() ? config.tls : config.tls_ca));
   });
 }
 

@@ -124,7 +124,7 @@ std::string list_ids(const std::vector<Member>& members) {
 void print_summary(const ClusterDir& dir, const ClusterConfig& config, bool detach) {
   const auto first = address_flags(config.nodes[0].host, config.nodes[0].resp_port);
   // The file has the authority's certificate, too.
-  const auto tls = tls_flags(config.tls);
+  const auto tls = tls_flags(config.tls_ca.empty() ? config.tls : config.tls_ca);
   const auto program = program_word();
   const auto data = data_flag(dir.shown());
   fmt::print("{} node{} of cluster {:016x} serve{}; data and logs in {}\n", config.nodes.size(),

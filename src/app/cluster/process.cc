@@ -22,6 +22,8 @@ extern "C" {
 #include <sstream>
 #include <utility>
 
+#include "app/environment.h"
+
 namespace kvorum::app {
 namespace {
 
@@ -29,7 +31,8 @@ constexpr int kExecFailed = 127;
 constexpr Duration kExitPatience = 10s;
 
 // The child's side of spawn(): only calls that are safe between fork and exec.
-[[noreturn]] void become(char* const* arguments, int log, pid_t parent, Orphan orphan) {
+[[noreturn]] void become(char* const* arguments, char* const* variables, int log, pid_t parent,
+                         Orphan orphan) {
   ::setsid();
   if (orphan != Orphan::kLives) {
     ::prctl(PR_SET_PDEATHSIG, orphan == Orphan::kStops ? SIGTERM : SIGKILL);
@@ -44,8 +47,18 @@ constexpr Duration kExitPatience = 10s;
   ::dup2(null, STDIN_FILENO);
   ::dup2(log, STDOUT_FILENO);
   ::dup2(log, STDERR_FILENO);
-  ::execv(arguments[0], arguments);
+  ::execve(arguments[0], arguments, variables);
   ::_exit(kExecFailed);
+}
+
+// Null-terminated, as exec takes them.
+std::vector<char*> c_strings(const std::vector<std::string>& strings) {
+  std::vector<char*> pointers;
+  for (const auto& string : strings) {
+    pointers.push_back(const_cast<char*>(string.c_str()));
+  }
+  pointers.push_back(nullptr);
+  return pointers;
 }
 
 std::vector<std::string> command_line(pid_t pid) {
@@ -80,15 +93,13 @@ Result<Process> Process::spawn(const std::vector<std::string>& command, const st
   if (log < 0) {
     return fail(ErrorCode::kIo, "{}: {}", log_path, std::strerror(errno));
   }
-  std::vector<char*> arguments;
-  for (const auto& word : command) {
-    arguments.push_back(const_cast<char*>(word.c_str()));
-  }
-  arguments.push_back(nullptr);
+  const auto inherited = local_node_variables();
+  const auto arguments = c_strings(command);
+  const auto variables = c_strings(inherited);
   const pid_t self = ::getpid();
   const pid_t pid = ::fork();
   if (pid == 0) {
-    become(arguments.data(), log, self, orphan);
+    become(arguments.data(), variables.data(), log, self, orphan);
   }
   const int fork_errno = errno;
   ::close(log);

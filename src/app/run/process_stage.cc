@@ -76,7 +76,7 @@ Result<void> write_certificate(const std::string& directory, const ClusterConfig
     return {};
   }
   const auto file = std::filesystem::path(directory) / config.tls;
-  client::believe_alone(file.string());
+  client::believe_alone(file.string(), file.string(), "");
   const auto cluster = fmt::format("{:016x}", config.cluster.value());
   return write_secret(file, make_certificates(cluster, {"127.0.0.1"}).node);
 }

@@ -113,6 +113,22 @@ std::vector<net::FrontPort> fronts_of(const ClusterConfig& config, const NodeCon
   return fronts;
 }
 
+net::FrontPort probe_front(NodeId self, const net::Address& address) {
+  auto options = std::make_shared<front::HttpOptions>();
+  options->self = self;
+  options->version = kVersion;
+  options->probes_only = true;
+  options->limits.body_bytes = 0;
+  options->idle_patience = options->head_patience;
+  net::FrontPort port;
+  port.address = address;
+  port.make = [options](Bytes& out) { return std::make_unique<front::HttpFront>(*options, out); };
+  front::append_response(front::error_response(503, "BUSY", "too many clients"), {.close = true},
+                         port.refusal);
+  port.is_probe = true;
+  return port;
+}
+
 net::FrontPort unix_socket_front(const std::string& path, const wire::RequestLimits& requests) {
   auto front = net::resp_port({}, requests, node::Door::kLogin, {});
   front.path = path;

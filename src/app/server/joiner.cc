@@ -12,8 +12,8 @@
 #include "app/endpoint.h"
 #include "app/files.h"
 #include "app/server/data_directory.h"
+#include "app/trust.h"
 #include "base/shown_text.h"
-#include "client/login.h"
 #include "net/listener.h"
 #include "net/prober.h"
 #include "node/cluster/forming.h"
@@ -80,15 +80,19 @@ std::string shared_config(ClusterConfig config, const NodeConfig& self) {
   config.level = config.main.leaderless() ? ClusterConfig().level : config.level;
   config.main = main_keyspace();  // these matter only at bootstrap
   config.password.clear();        // group 0 has it
+  config.tls_key.clear();         // earlier releases do not know these two
+  config.tls_ca.clear();
   config.nodes = {self};
   return format_config(config);
 }
 
-Joiner::Joiner(JoinFlags flags, NodeId node, std::string data, std::string bind)
+Joiner::Joiner(JoinFlags flags, NodeId node, std::string data, std::string bind,
+               Environment environment)
     : flags_(std::move(flags)),
       node_(node),
       data_(std::move(data)),
       bind_(std::move(bind)),
+      environment_(std::move(environment)),
       target_(parse_endpoint(flags_.target, client::Endpoint().port, "--join")),
       admin_(target_.value_or(client::Endpoint())) {}
 
@@ -118,19 +122,23 @@ Result<ClusterConfig> Joiner::load_settings(const std::string& path) {
   }
   has_own_settings_ = !path.empty();
   const bool fetches = path.empty() && !saved;
-  auto config = fetches ? fetch_settings() : load_config(path.empty() ? settings_path() : path);
+  auto config = fetches ? fetch_settings()
+                        : load_config(path.empty() ? settings_path() : path, environment_, false);
   if (config && fetches) {
+    const bool lacks_tls = !config->tls.empty() && !environment_.source("tls") &&
+                           !environment_.source("tls_certificate");
+    if (lacks_tls || (!config->peer_secret.empty() && !environment_.source("peer_secret"))) {
+      return fail(ErrorCode::kConfig,
+                  "the cluster authenticates its nodes: give --config a cluster.toml with this "
+                  "node's `{}` file, or set {}",
+                  lacks_tls ? "tls" : "peer_secret",
+                  variable_name(lacks_tls ? "tls_certificate" : "peer_secret_file"));
+    }
     fetched_ = *config;
+    config = parse_config(format_config(*fetched_), flags_.target, environment_, false);
   }
-  if (fetched_ && !(config->tls.empty() && config->peer_secret.empty())) {
-    return fail(
-        ErrorCode::kConfig,
-        "the cluster authenticates its nodes: give --config a cluster.toml with this node's "
-        "`{}` file",
-        config->tls.empty() ? "peer_secret" : "tls");
-  }
-  if (config && !config->tls.empty()) {
-    client::believe(config->tls);
+  if (config) {
+    trust_nodes(*config);
   }
   return config;
 }
@@ -216,7 +224,7 @@ Result<void> Joiner::check_settings(const ClusterConfig& config) {
 }
 
 Result<void> Joiner::check_members_reachable(const ClusterConfig& config) {
-  const net::TlsOptions options{config.tls, config.clients_prove, config.peer_secret, true};
+  const auto options = tls_options(config);
   const auto tls = options.is_on() && config.tls_required ? net::Tls::load(options) : nullptr;
   const auto table = tls.and_then([this](const auto&) { return admin_.members(); });
   if (!table) {

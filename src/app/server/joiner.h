@@ -25,7 +25,7 @@ std::string shared_config(ClusterConfig config, const NodeConfig& self);
 class Joiner {
  public:
   // `node` is 0 if the cluster is to choose it, and `bind` empty if it is not given.
-  Joiner(JoinFlags flags, NodeId node, std::string data, std::string bind);
+  Joiner(JoinFlags flags, NodeId node, std::string data, std::string bind, Environment environment);
 
   // The settings of `path`, of the data directory or of the cluster, in this order of preference.
   Result<ClusterConfig> load_settings(const std::string& path);
@@ -51,6 +51,7 @@ class Joiner {
   NodeId node_;
   std::string data_;
   std::string bind_;
+  Environment environment_;
   Result<client::Endpoint> target_;
   Admin admin_;
   bool has_own_settings_ = false;         // from --config

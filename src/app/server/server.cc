@@ -21,13 +21,16 @@
 #include "app/cluster/process.h"
 #include "app/config.h"
 #include "app/draw.h"
+#include "app/endpoint.h"
 #include "app/server/cpu_share.h"
 #include "app/server/data_directory.h"
+#include "app/server/flag_variables.h"
 #include "app/server/fronts.h"
 #include "app/server/joiner.h"
 #include "app/server/memory_share.h"
 #include "app/server/process_figures.h"
 #include "app/server/trace_file.h"
+#include "app/trust.h"
 #include "app/unit_flags.h"
 #include "app/verbs.h"
 #include "app/version.h"
@@ -58,11 +61,13 @@ struct ServerFlags {
   std::optional<std::uint32_t> io_threads;
   PerProtocol<std::optional<std::uint16_t>> more_ports;
   std::optional<std::uint16_t> sentinel_port;
+  std::uint16_t probe_port = 0;  // 0: none
   bool init = false;
   std::vector<std::uint32_t> without;
   bool faults = false;
   std::string trace;
   JoinFlags join;
+  Environment environment{process_variables()};
 };
 
 void set_up_log(const std::string& level) {
@@ -78,6 +83,7 @@ Result<void> check_ports(const ServerFlags& flags, const NodeConfig& node) {
   std::vector<std::pair<std::string, std::uint16_t>> all{{flags.bind, node.resp_port},
                                                          {flags.bind_peers, node.peer_port},
                                                          {flags.bind_http, node.http_port}};
+  all.emplace_back(flags.bind_http, flags.probe_port);
   for (const auto port : node.more_ports) {
     all.emplace_back(flags.bind, port);
   }
@@ -167,9 +173,12 @@ net::ServerOptions server_options(const ServerFlags& flags, const ClusterConfig&
   requests.payload_bytes = kv::max_payload_bytes(command_memory_bytes(config));
   requests.request_bytes =
       std::max<std::size_t>(requests.request_bytes, config.max_value_bytes + kRequestOverhead);
-  options.tls = {config.tls, config.clients_prove, config.peer_secret, config.tls_required};
+  options.tls = tls_options(config);
   options.fronts = fronts_of(config, self, {flags.bind, flags.bind_http},
                              {flags.http_origins, flags.faults}, requests);
+  if (flags.probe_port != 0) {
+    options.fronts.push_back(probe_front(self.id, {flags.bind_http, flags.probe_port}));
+  }
   if (!flags.unix_socket.empty()) {
     options.fronts.push_back(unix_socket_front(flags.unix_socket, requests));
   }
@@ -330,7 +339,8 @@ void choose_ports(ServerFlags& flags, NodeConfig& self) {
 }
 
 int run_server(ServerFlags flags, Joiner* joiner) {
-  auto config = joiner != nullptr ? joiner->load_settings(flags.config) : load_config(flags.config);
+  auto config = joiner != nullptr ? joiner->load_settings(flags.config)
+                                  : load_config(flags.config, flags.environment);
   if (!config) {
     return report(config.error());
   }
@@ -343,7 +353,8 @@ int run_server(ServerFlags flags, Joiner* joiner) {
         kBadInput,
         "a memory budget needs --store rocks, because values above the budget are kept on disk");
   }
-  const auto found = joiner != nullptr ? joiner->describe_self(*config) : find_self(flags, *config);
+  auto found = joiner != nullptr ? joiner->describe_self(*config) : find_self(flags, *config);
+  found = found ? with_port_variables(*found, flags.environment) : found;
   if (!found) {
     return complain(kBadInput, found.error().detail);
   }
@@ -379,9 +390,8 @@ int run_server(ServerFlags flags, Joiner* joiner) {
 
 int start_server(const ServerFlags& flags) {
   std::signal(SIGHUP, SIG_IGN);  // until the event loop handles it
-  // Not by a validator: CLI11 2.4 ignores an environment variable that fails one.
-  if (flags.io_threads > kMaxIoThreads) {
-    return complain(kBadInput, fmt::format("--io-threads must be from 0 to {}", kMaxIoThreads));
+  if (const auto usable = use_server_credentials(flags.environment, flags.config); !usable) {
+    return report(usable.error());
   }
   if (flags.join.target.empty()) {
     return flags.node == 0 || flags.config.empty()
@@ -390,7 +400,7 @@ int start_server(const ServerFlags& flags) {
                : run_server(flags, nullptr);
   }
   Joiner joiner(flags.join, NodeId(flags.node), flags.data,
-                flags.bind_peers.empty() ? flags.bind : flags.bind_peers);
+                flags.bind_peers.empty() ? flags.bind : flags.bind_peers, flags.environment);
   return run_server(flags, &joiner);
 }
 
@@ -400,7 +410,22 @@ void add_io_threads_flag(CLI::App* server, std::optional<std::uint32_t>& threads
                    "Threads for client sockets and TLS, beside the one that executes commands; "
                    "overrides the configuration. Default: half of the available cores, at most 4, "
                    "and none with fewer than 4 cores")
-      ->envname("KVORUM_IO_THREADS");
+      ->check(CLI::Range(0U, kMaxIoThreads));
+}
+
+void add_listener_flags(CLI::App* server, ServerFlags& flags) {
+  server
+      ->add_option("--probe-port", flags.probe_port,
+                   "Also serve /healthz and /readyz, and nothing else, on this port, without TLS")
+      ->check(CLI::Range(0U, 65535U));
+  server->add_option("--bind", flags.bind,
+                     "Address to listen on (default: the loopback address; with --join, --host)");
+  server->add_option("--bind-peers", flags.bind_peers,
+                     "Address to listen on for the other nodes (default: that of --bind)");
+  server->add_option("--bind-http", flags.bind_http,
+                     "Address to listen on for HTTP (default: that of --bind)");
+  server->add_option("--unix-socket", flags.unix_socket,
+                     "Also serve Redis clients on this Unix socket");
 }
 
 void add_join_flags(CLI::App* server, JoinFlags& flags) {
@@ -408,6 +433,11 @@ void add_join_flags(CLI::App* server, JoinFlags& flags) {
       "--join", flags.target,
       "HOST:PORT of any member: join its cluster if the data directory is empty. Then --node and "
       "--config are optional");
+  join->check([](const std::string& text) {
+    const auto endpoint = parse_endpoint(text, client::Endpoint().port, "");
+    return text.empty() || endpoint ? std::string()
+                                    : endpoint.error().detail.substr(2);  // after ": "
+  });
   server
       ->add_option("--host", flags.host,
                    "With --join: the name or address at which the others reach this node (default: "
@@ -456,14 +486,7 @@ void add_server_verb(CLI::App& app, int& exit_code) {
       ->add_option("--sentinel", flags->sentinel_port,
                    "Serve the Sentinel protocol on this port; 0: none. Overrides the configuration")
       ->check(CLI::Range(0u, 65535u));
-  server->add_option("--bind", flags->bind,
-                     "Address to listen on (default: the loopback address; with --join, --host)");
-  server->add_option("--bind-peers", flags->bind_peers,
-                     "Address to listen on for the other nodes (default: that of --bind)");
-  server->add_option("--bind-http", flags->bind_http,
-                     "Address to listen on for HTTP (default: that of --bind)");
-  server->add_option("--unix-socket", flags->unix_socket,
-                     "Also serve Redis clients on this Unix socket");
+  add_listener_flags(server, *flags);
   server->add_option("--http-origin", flags->http_origins,
                      "Allow web pages of this origin, such as http://localhost:8080, to use the "
                      "key routes (CORS); * for all. May be repeated");
@@ -471,6 +494,10 @@ void add_server_verb(CLI::App& app, int& exit_code) {
       ->add_option("--log-level", flags->log_level,
                    "debug, info, warn or error; overrides the configuration")
       ->check(CLI::IsMember({"debug", "info", "warn", "error"}));
+  server->footer(
+      "Each flag, and each key of cluster.toml, is also an environment variable: KVORUM_DATA, "
+      "KVORUM_MAX_VALUE_BYTES. A flag overrides its variable, which overrides the file.");
+  add_flag_variables(server, flags->environment);
   server->callback([flags, &exit_code] { exit_code = start_server(*flags); });
 }
 
