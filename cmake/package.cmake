@@ -20,7 +20,8 @@ install(FILES LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright)
 install_compressed(CHANGELOG.md ${CMAKE_INSTALL_DOCDIR} changelog.gz)
 # Laid out as in the repository, so that the links between them work.
 install(DIRECTORY docs scenarios DESTINATION ${CMAKE_INSTALL_DOCDIR})
-install(FILES packaging/prometheus-alerts.yml DESTINATION ${CMAKE_INSTALL_DATADIR}/kvorum)
+install(FILES packaging/prometheus-alerts.yml packaging/grafana-dashboard.json
+        DESTINATION ${CMAKE_INSTALL_DATADIR}/kvorum)
 install(FILES packaging/kvorum.service packaging/kvorum-backup.service packaging/kvorum-backup.timer
         DESTINATION lib/systemd/system)
 

@@ -1,5 +1,5 @@
 # Alert rules for Prometheus. Add this file to `rule_files`, and scrape every node's HTTP port in a
-# job named `kvorum`. docs/operating/monitoring.md describes the metrics.
+# job named `kvorum`. docs/reference/metrics.md describes the metrics.
 groups:
   - name: kvorum
     rules:
@@ -56,13 +56,53 @@ groups:
           description: The logs of both nodes give the reason.
 
       - alert: KvorumNodeCannotVote
-        expr: kvorum_voter == 0
+        expr: kvorum_voter == 0 unless kvorum_voter_expected == 0
         for: 30m
         labels: {severity: warning}
         annotations:
           summary: >-
             {{ $labels.instance }} does not vote
           description: The node is still joining, or is catching up after it lost its disk.
+
+      - alert: KvorumMembershipChangeStuck
+        expr: max by (job, namespace, cluster_id) (kvorum_membership_changing) == 1
+        for: 2h
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            A membership change of cluster {{ $labels.cluster_id }} has lasted 2 hours
+          description: kvorum members list shows its progress, and the nodes that it waits for.
+
+      - alert: KvorumMixedVersions
+        expr: >-
+          count by (job, namespace, cluster_id)
+          (count by (job, namespace, cluster_id, version) (kvorum_node_info)) > 1
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            The nodes of cluster {{ $labels.cluster_id }} have run different versions for a day
+          description: Finish the upgrade or roll it back. See docs/operating/upgrading.md.
+
+      - alert: KvorumBackupTooOld
+        expr: >-
+          time() - (max by (job, namespace, cluster_id) (kvorum_last_backup_timestamp_seconds) > 0)
+          > 30 * 3600
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            The last backup of cluster {{ $labels.cluster_id }} is more than 30 hours old
+          description: Check the log of the job that runs kvorum backup.
+
+      - alert: KvorumNoBackup
+        expr: max by (job, namespace, cluster_id) (kvorum_last_backup_timestamp_seconds) == 0
+        for: 30h
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Cluster {{ $labels.cluster_id }} has never been backed up
+          description: See docs/operating/backup.md. Remove this rule if the data is only a cache.
 
       - alert: KvorumFrequentElections
         expr: increase(kvorum_elections_total[5m]) > 0
@@ -103,6 +143,15 @@ groups:
           summary: >-
             1% of the writes on {{ $labels.instance }} take more than 500 ms
           description: Check disk latency, network latency and SLOWLOG.
+
+      - alert: KvorumSlowDiskSyncs
+        expr: histogram_quantile(0.99, rate(kvorum_disk_sync_duration_seconds_bucket[5m])) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            1% of the disk syncs on {{ $labels.instance }} take more than 250 ms
+          description: The disk is overloaded, throttled or failing. Writes wait for these syncs.
 
       - alert: KvorumDiskSpaceLow
         expr: kvorum_disk_free_bytes < 2 * kvorum_disk_reserve_bytes

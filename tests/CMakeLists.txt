@@ -13,6 +13,7 @@ list(APPEND more sentinel_clients newer_servers import_cluster)
 list(APPEND everyday policies members tools conformance)
 list(APPEND more hosts links names cluster_start)
 list(APPEND everyday certificates resources alerts)
+list(APPEND more dashboard)
 list(APPEND everyday io_threads)
 list(APPEND everyday advise)
 list(APPEND more diagram lessons)
@@ -36,6 +37,7 @@ foreach(name ${everyday} ${more})
 endforeach()
 
 set_tests_properties(e2e/hosts e2e/names PROPERTIES SKIP_RETURN_CODE 77)  # no user namespaces
+set_tests_properties(e2e/dashboard PROPERTIES SKIP_RETURN_CODE 77)  # no Prometheus
 set_tests_properties(e2e/upgrade PROPERTIES SKIP_REGULAR_EXPRESSION "names no older program")
 
 # Once more with I/O threads, which a machine with few cores does not start by default.

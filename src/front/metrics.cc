@@ -61,6 +61,8 @@ constexpr Source kInfo[] = {
     {"total_net_output_bytes", "kvorum_client_bytes_out_total", "Bytes sent to clients",
      MetricType::Counter},
     {"voter", "kvorum_voter", "Whether the node is a voter", MetricType::Gauge},
+    {"voter_expected", "kvorum_voter_expected", "Whether the node is meant to be a voter",
+     MetricType::Gauge},
     {"lag", "kvorum_lag_entries", "Committed log entries that are not yet applied",
      MetricType::Gauge},
     {"elections", "kvorum_elections_total", "Leader elections that this node has seen",
@@ -89,6 +91,20 @@ constexpr Source kInfo[] = {
      MetricType::Counter},
     {"disk_syncs", "kvorum_disk_syncs_total", "Write batches that required an fsync",
      MetricType::Counter},
+};
+
+// They have the label cluster_id, by which a rule combines the reports of a cluster's nodes.
+constexpr Source kClusterMetrics[] = {
+    {"cluster_version", "kvorum_cluster_version", "Newest version that all nodes support",
+     MetricType::Gauge},
+    {"members", "kvorum_members", "Nodes of the cluster, including those that join or leave",
+     MetricType::Gauge},
+    {"member_list_version", "kvorum_member_list_version",
+     "Increases with each step of a membership change", MetricType::Gauge},
+    {"membership_changing", "kvorum_membership_changing",
+     "Whether a node is joining or leaving, or data is being rebalanced", MetricType::Gauge},
+    {"last_backup_time", "kvorum_last_backup_timestamp_seconds",
+     "When the last completed backup was taken, in Unix time; 0: never", MetricType::Gauge},
 };
 
 constexpr Source kLevelMetrics[] = {
@@ -224,13 +240,14 @@ void add_status(const status::NodeStatus& node, Families& families) {
   }
 }
 
-void add_latency(const char* kind, const status::Value* value, Families& families) {
+void add_histogram(const Source& source, const status::Value* value, Labels labels,
+                   Families& families) {
   const auto* latency = std::get_if<status::Histogram>(value);
   if (latency == nullptr) {
     return;
   }
   prometheus::ClientMetric metric;
-  metric.label = {{"kind", kind}};
+  metric.label = std::move(labels);
   auto& histogram = metric.histogram;
   for (const auto& bucket : latency->buckets) {
     histogram.bucket.push_back({bucket.count, static_cast<double>(bucket.limit_usec) / 1e6});
@@ -238,11 +255,7 @@ void add_latency(const char* kind, const status::Value* value, Families& familie
   histogram.bucket.push_back({latency->count, std::numeric_limits<double>::infinity()});
   histogram.sample_count = latency->count;
   histogram.sample_sum = static_cast<double>(latency->sum_usec) / 1e6;
-  families.add(
-      {nullptr, "kvorum_request_duration_seconds",
-       "Time from a request's arrival to the end of the event-loop iteration that answered it",
-       MetricType::Histogram},
-      std::move(metric));
+  families.add(source, std::move(metric));
 }
 
 void add_section(const status::Fields& fields, Families& families) {
@@ -254,8 +267,27 @@ void add_section(const status::Fields& fields, Families& families) {
                    *state == "ready" ? 1 : 0, {{"requests", requests}});
     }
   }
-  add_latency("read", find_value(fields, "read_usec"), families);
-  add_latency("write", find_value(fields, "write_usec"), families);
+  constexpr Source kRequestDuration{
+      nullptr, "kvorum_request_duration_seconds",
+      "Time from a request's arrival to the end of the event-loop iteration that answered it",
+      MetricType::Histogram};
+  add_histogram(kRequestDuration, find_value(fields, "read_usec"), {{"kind", "read"}}, families);
+  add_histogram(kRequestDuration, find_value(fields, "write_usec"), {{"kind", "write"}}, families);
+  add_histogram({nullptr, "kvorum_disk_sync_duration_seconds",
+                 "Time to write a group of batches to the disk and sync it", MetricType::Histogram},
+                find_value(fields, "disk_sync_usec"), {}, families);
+}
+
+void add_identity(const status::Fields& fields, const status::Node& node, Families& families) {
+  const auto cluster = label_value(fields, "cluster_id");
+  if (cluster.empty()) {
+    return;  // another section has it
+  }
+  families.add(
+      {nullptr, "kvorum_node_info", "Always 1; the labels identify the node and its program",
+       MetricType::Gauge},
+      1, {{"cluster_id", cluster}, {"node", std::to_string(node.id)}, {"version", node.version}});
+  families.add_all(kClusterMetrics, fields, {{"cluster_id", cluster}});
 }
 
 void add_staleness(const status::Fields& record, Families& families) {
@@ -294,6 +326,7 @@ std::string metrics_text(const status::Info& info, const status::NodeStatus& nod
   double cpu = 0;
   for (const auto& section : info.sections) {
     add_section(section.fields, families);
+    add_identity(section.fields, node.node, families);
     cpu += number(section.fields, "used_cpu_sys").value_or(0) +
            number(section.fields, "used_cpu_user").value_or(0);
     for (const auto& record : section.records) {

@@ -65,4 +65,7 @@ Origin decode_origin(ByteView value);
 // What CONFIG SET has changed for the whole cluster (node/cluster/settings.h).
 inline constexpr ByteView kSettingsRowKey = "settings";
 
+// In Unix milliseconds, as a decimal number (node/cluster/last_backup.h).
+inline constexpr ByteView kLastBackupKey = "last-backup";
+
 }  // namespace kvorum

@@ -47,6 +47,7 @@ kvorum_library(node
           ordered/watches.cc ordered/write.cc ordered/write_replies.cc
           cluster/limit_settings.cc ordered/progress.cc ordered/script_timer.cc
           cluster/client_memory_setting.cc cluster/settings.cc cluster/value_limit.cc
+          cluster/last_backup.cc
           pubsub/batch_stream.cc pubsub/cluster_subscribers.cc pubsub/dispatch_hooks.cc
           pubsub/logged_messages.cc pubsub/module.cc pubsub/relay.cc pubsub/relay_format.cc
           pubsub/requests.cc pubsub/subscription_start.cc

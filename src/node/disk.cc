@@ -74,11 +74,14 @@ void Disk::write_pending(std::vector<DiskDone>& done) {
     return;
   }
   std::vector<const store::Batch*> batches;
+  bool is_timed = false;
   for (const auto& job : pending_) {
     if (!job.batch.empty()) {
       batches.push_back(&job.batch);
+      is_timed = is_timed || (job.batch.sync && clock_);
     }
   }
+  const auto began = is_timed ? clock_() : Instant();
   if (!batches.empty()) {
     if (const auto written = store_.write(batches); !written) {
       if (written.error().code == ErrorCode::kDiskFull) {
@@ -90,7 +93,8 @@ void Disk::write_pending(std::vector<DiskDone>& done) {
       return;
     }
   }
-  done.push_back(WriteDone{pending_.back().ticket});
+  done.push_back(
+      WriteDone{pending_.back().ticket, is_timed ? std::optional(clock_() - began) : std::nullopt});
   pending_.clear();
   tell_space(store_.space(), done);
 }

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -13,6 +14,7 @@
 #include <vector>
 
 #include "base/error.h"
+#include "base/time.h"
 #include "kv/machine.h"
 #include "kv/rdb/export.h"
 #include "raft/raft.h"
@@ -67,7 +69,8 @@ using DiskJob =
     std::variant<WriteJob, LoadJob, SnapshotJob, FetchJob, CursorJob, IngestJob, RetryJob>;
 
 struct WriteDone {
-  std::uint64_t ticket = 0;  // all writes up to this one are done
+  std::uint64_t ticket = 0;                          // all writes up to this one are done
+  std::optional<Duration> sync_time = std::nullopt;  // if they were synced, and Disk has a clock
 };
 struct DiskSpace {  // whenever it gets low, after each RetryJob while it is, and when it is not any
                     // more. Writes that found no room wait inside Disk, in order
@@ -105,7 +108,8 @@ using DiskDone = std::variant<WriteDone, DiskSpace, DiskFailed, LoadDone, Snapsh
 
 class Disk {
  public:
-  explicit Disk(store::Store& store) : store_(store) {}
+  explicit Disk(store::Store& store, std::function<Instant()> clock = nullptr)
+      : store_(store), clock_(std::move(clock)) {}
 
   // Runs the jobs in order. Neighbouring writes become one synced write (group commit); appends
   // what happened to `done`.
@@ -129,6 +133,7 @@ class Disk {
   };
 
   store::Store& store_;
+  std::function<Instant()> clock_;
   std::vector<WriteJob> pending_;
   bool low_ = false;
   bool retried_ = false;  // somebody waits to hear how much room there is

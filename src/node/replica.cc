@@ -295,6 +295,9 @@ void Replica::step(DiskDone done, Now now) {
     leaderless_.replica.persisted(written->ticket, cluster_.clock.now());
     members_.recovery.persisted(written->ticket);
     members_.rollback.persisted(written->ticket);
+    if (written->sync_time) {
+      statistics_.on_sync(*written->sync_time);
+    }
   } else if (const auto* space = std::get_if<DiskSpace>(&done)) {
     disk_.on_space(space->space);
     partitions_.wake_all();

@@ -39,6 +39,7 @@ inline constexpr std::uint32_t kSeriesSince = 7;
 inline constexpr std::uint32_t kCallerNamesSince = 7;  // in the permissions of a script
 inline constexpr std::uint32_t kProgressSince = 7;     // reports of long work, and settable limits
 inline constexpr std::uint32_t kPoliciesSince = 7;
+inline constexpr std::uint32_t kLastBackupSince = 7;
 inline constexpr std::uint32_t kQueuedScriptLoadSince = 7;
 
 // What this disk knows of its cluster's version. kFormat: newer than this program.

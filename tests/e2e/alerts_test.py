@@ -9,13 +9,17 @@ import unittest
 import urllib.request
 
 from harness import ClusterTest
-from operations_test import table_words
+from operations_test import documented_metrics
 
 RULES = os.path.abspath(os.path.join(os.path.dirname(__file__),
                                      "../../packaging/prometheus-alerts.yml"))
 DAY = 86400
 EXPIRY = "kvorum_tls_certificate_expiry_timestamp_seconds"
 BUCKET = 'kvorum_request_duration_seconds_bucket{kind="write",le="%s"}'
+SYNC_BUCKET = 'kvorum_disk_sync_duration_seconds_bucket{le="%s"}'
+BACKUP = 'kvorum_last_backup_timestamp_seconds{cluster_id="%s",instance="%s"}'
+INFO = 'kvorum_node_info{cluster_id="%s",instance="%s",version="%s"}'
+CHANGING = 'kvorum_membership_changing{cluster_id="a"}'
 
 # One sample a minute, for an hour.
 HEALTHY = {
@@ -26,6 +30,12 @@ HEALTHY = {
     "kvorum_partition_repairs_total": "1x60",
     "kvorum_peer_up": "1x60",
     "kvorum_voter": "1x60",
+    "kvorum_voter_expected": "1x60",
+    'kvorum_voter{instance="sixth"}': "0x60",
+    'kvorum_voter_expected{instance="sixth"}': "0x60",
+    SYNC_BUCKET % "0.1": "0+100x60",
+    SYNC_BUCKET % "1": "0+100x60",
+    SYNC_BUCKET % "+Inf": "0+100x60",
     "kvorum_elections_total": "1x55 17x4",  # one failover, of many partitions
     "kvorum_staleness_seconds": "0.1x60",
     'kvorum_errors_total{code="WRONGTYPE"}': "0+9x60",
@@ -51,6 +61,8 @@ FAULTS = [
     ("kvorum_partition_repairs_total", "0x30 1x30", ["ReplicaRepaired"]),
     ("kvorum_peer_up", "0x60", ["PeerLinkDown"]),
     ("kvorum_voter", "0x60", ["NodeCannotVote"]),
+    ('kvorum_voter{instance="older release"}', "0x60", ["NodeCannotVote"]),
+    (SYNC_BUCKET % "0.1", "0+50x60", ["SlowDiskSyncs"]),
     ("kvorum_elections_total", "0+1x60", ["FrequentElections"]),
     ("kvorum_staleness_seconds", "0+60x60", ["ReplicaStale"]),
     ('kvorum_errors_total{code="TIMEOUT"}', "0+1x60", ["RequestsFailing"]),
@@ -65,6 +77,18 @@ FAULTS = [
     ("kvorum_open_to_network", "1x60", ["Unauthenticated"]),
     ("kvorum_peer_port_unauthenticated", "1x60", ["Unauthenticated"]),
 ]
+# One sample a minute, for two days: the series, and the alerts that fire.
+CLUSTER_CASES = [
+    ({BACKUP % ("a", 1): f"{DAY}x2880", BACKUP % ("a", 2): "1x2880"}, []),  # node 2 is behind
+    ({BACKUP % ("a", 1): f"{DAY}x2880", BACKUP % ("b", 2): "1x2880"}, ["BackupTooOld"]),
+    ({BACKUP % ("a", 1): "0x2880"}, ["NoBackup"]),
+    ({BACKUP % ("a", 1): "_x1440 0x1440"}, []),  # a cluster that is one day old
+    ({INFO % ("a", 1, "1"): "1x2880", INFO % ("a", 2, "2"): "1x2880"}, ["MixedVersions"]),
+    ({INFO % ("a", 1, "1"): "1x2880", INFO % ("a", 2, "1"): "1x2880",
+      INFO % ("b", 3, "2"): "1x2880"}, []),
+    ({CHANGING: "0x2700 1x180"}, ["MembershipChangeStuck"]),
+    ({CHANGING: "0x2820 1x60"}, []),
+]
 
 
 def rules_text():
@@ -72,13 +96,13 @@ def rules_text():
         return file.read()
 
 
-def promtool_case(series, alerts):
+def promtool_case(series, alerts, eval_time="60m"):
     return {
         "interval": "1m",
         "input_series": [{"series": name, "values": values} for name, values in series.items()],
         "promql_expr_test": [{
             "expr": 'count by (alertname) (ALERTS{alertstate="firing"})',
-            "eval_time": "60m",
+            "eval_time": eval_time,
             "exp_samples": [{"labels": f'{{alertname="Kvorum{name}"}}', "value": 1}
                             for name in alerts]}]}
 
@@ -94,9 +118,10 @@ class Alerts(ClusterTest):
     def test_each_rule_fires_for_its_fault_and_none_on_a_healthy_node(self):
         self.promtool("check", "rules", RULES)
         self.assertEqual(set(re.findall(r"alert: Kvorum(\w+)", rules_text())),
-                         {name for _, _, alerts in FAULTS for name in alerts})
+                         {name for *_, alerts in FAULTS + CLUSTER_CASES for name in alerts})
         cases = [promtool_case({**HEALTHY, name: values}, alerts)
                  for name, values, alerts in FAULTS]
+        cases += [promtool_case(series, alerts, "2d") for series, alerts in CLUSTER_CASES]
         with tempfile.NamedTemporaryFile("w", suffix=".yml") as file:
             json.dump({"rule_files": [RULES], "tests": [promtool_case(HEALTHY, []), *cases]}, file)
             file.flush()
@@ -104,7 +129,7 @@ class Alerts(ClusterTest):
 
     def test_the_rules_use_metrics_that_exist(self):
         used = set(re.findall(r"\b((?:kvorum|process)_\w+?)(?:_bucket)?\b", rules_text()))
-        self.assertEqual(used - table_words("operating/monitoring.md", "Prometheus metrics"), set())
+        self.assertEqual(used - documented_metrics(), set())
         address = f"http://127.0.0.1:{self.cluster.port(1) + 2000}/metrics"
         with urllib.request.urlopen(address, timeout=15) as answer:
             self.promtool("check", "metrics", text=answer.read().decode())

@@ -1,13 +1,15 @@
-"""docs/operating/configuration.md and docs/operating/monitoring.md list every setting,
-status field and metric."""
+"""The manual lists every setting, status field and metric."""
 
+import calendar
 import os
 import re
+import subprocess
+import time
 import unittest
 import urllib.error
 import urllib.request
 
-from harness import ClusterTest, RespError, wait_for
+from harness import BINARY, ClusterTest, RespError, run, wait_for
 
 DOCS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "docs")
 
@@ -24,6 +26,10 @@ def table_words(page, heading):
     return {word for row in rows for word in re.findall(r"`(\w[\w-]*)[^`]*`", row)}
 
 
+def documented_metrics():
+    return set(re.findall(r"`((?:kvorum|process)_\w+)", read("reference/metrics.md")))
+
+
 class Page(ClusterTest):
     def test_configuration(self):
         keys = set(re.findall(r"^(?:# )?(\w+) = ", read("cluster.example.toml"), re.M))
@@ -34,7 +40,7 @@ class Page(ClusterTest):
         self.cluster.ask(1, "SET", "k", "v")
         told = set(re.findall(r"([\w-]+):", self.cluster.ask(self.cluster.leader(), "KV.STATUS")))
         self.assertIn("lag", told)
-        self.assertEqual(told - table_words("operating/monitoring.md", "Node status"), set())
+        self.assertEqual(told - table_words("reference/status.md", "Node status"), set())
 
     def http(self, node, path):
         """The status and the text."""
@@ -53,7 +59,7 @@ class Page(ClusterTest):
                    "aof_rewrite_in_progress", "evicted_keys", "role", "connected_slaves",
                    "used_cpu_sys", "used_cpu_user"}
         self.assertIn("lag", told)
-        self.assertEqual(told - obvious - table_words("operating/monitoring.md", "INFO"), set())
+        self.assertEqual(told - obvious - table_words("reference/status.md", "INFO"), set())
 
     def test_readiness(self):
         self.assertEqual(self.http(1, "/readyz"), (200, '{"reads":"ready","writes":"ready"}\n'))
@@ -73,9 +79,42 @@ class Page(ClusterTest):
         with self.assertRaises(RespError):
             self.cluster.ask(leader, "GET")
         names = set(re.findall(r"^# TYPE (\w+)", self.http(leader, "/metrics")[1], re.M))
-        named = {word for word in table_words("operating/monitoring.md", "Prometheus metrics")
-                 if "_" in word}
-        self.assertEqual(names, named - {"kvorum_tls_certificate_expiry_timestamp_seconds"})
+        self.assertEqual(names,
+                         documented_metrics() - {"kvorum_tls_certificate_expiry_timestamp_seconds"})
+
+    def metric(self, node, name):
+        text = self.http(node, "/metrics")[1]
+        found = re.search(rf"^{name}(?:{{.*}})? (\S+)$", text, re.M)
+        return float(found[1]) if found else None
+
+    def test_all_nodes_report_the_last_completed_backup_after_a_restart(self):
+        name = "kvorum_last_backup_timestamp_seconds"
+        wait_for(lambda: self.metric(2, "kvorum_cluster_version") >= 7, "the cluster version")
+        with open("/dev/full", "wb") as full:
+            failed = subprocess.run([BINARY, "backup", "-p", str(self.cluster.port(2)), "--out",
+                                     "-"], stdout=full, stderr=subprocess.DEVNULL, check=False)
+        self.assertEqual((failed.returncode, self.metric(2, name)), (1, 0))
+        done = run("backup", "-p", self.cluster.port(3), "--out", self.cluster.dir + "/backup")
+        self.assertNotIn("recorded", done.stderr)
+        taken = calendar.timegm(time.strptime(done.stderr.split(" at ")[-1].strip(),
+                                              "%Y-%m-%d %H:%M:%S UTC"))
+        self.cluster.stop()
+        self.cluster.start()
+        wait_for(lambda: [self.metric(node, name) for node in (1, 2, 3)] == [taken] * 3, "the time")
+
+    def test_metrics_follow_a_cluster_that_grows_to_six_nodes(self):
+        before = self.metric(1, "kvorum_member_list_version")
+        self.cluster.nodes = 6
+        for _ in range(3):
+            run("cluster", "add", "--data", self.cluster.data)
+        nodes = range(1, 7)
+        wait_for(lambda: self.metric(1, "kvorum_membership_changing") == 0, "the last change")
+        self.assertEqual(self.metric(1, "kvorum_members"), 6)
+        self.assertGreater(self.metric(1, "kvorum_member_list_version"), before)
+        wait_for(lambda: all(self.http(node, "/readyz")[0] == 200 for node in nodes), "readiness")
+        wait_for(lambda: sorted(
+            (self.metric(node, "kvorum_voter"), self.metric(node, "kvorum_voter_expected"))
+            for node in nodes) == [(0, 0)] + [(1, 1)] * 5, "five voters, and a node that is none")
 
 
 if __name__ == "__main__":

@@ -50,6 +50,16 @@ class NodeSource {
     return std::move(reply->text);
   }
 
+  // Only this process knows that the file is safe. Servers before 0.4.0 report a syntax error.
+  void report_completion() {
+    const std::array<ByteView, 2> request{"KV.BACKUP", "DONE"};
+    const auto reply = client_.call(request, client::Repeat::kNever);
+    if (!reply || (reply->is_error() && reply->text != "ERR syntax error")) {
+      complain(kOk, "warning: the backup is complete, but the cluster has not recorded its time: " +
+                        (reply ? client::explain_error(*reply) : reply.error().detail));
+    }
+  }
+
  private:
   client::Client client_;
   bool started_ = false;
@@ -73,6 +83,7 @@ int take_backup(const BackupFlags& flags) {
   if (!taken) {
     return complain(backup_exit_code(taken.error()), "no backup was made: " + taken.error().detail);
   }
+  node.report_completion();
   input.print_warnings();
   fmt::print(stderr, "Backed up {}\n", input.summary());
   return kOk;

@@ -43,7 +43,7 @@ Result<bool> is_ready(const NodeConfig& node, Readiness readiness) {
     const auto state = status::decode_status(text);
     return std::ranges::all_of(state.peers, &status::Peer::is_up) &&
            (state.node.role == "learner" ||
-            ask_node(node, {"KV.AT", "quorum", "GET", "kvorum:ready"}).has_value());
+            ask_node(node, {"KV.AT", "quorum", "GET", status::kProbeKey}).has_value());
   });
 }
 

@@ -279,7 +279,7 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
     spdlog::info("I/O threads: {}", *config.io_threads);
   }
   log_fronts(self);
-  node::Disk disk(**store);
+  node::Disk disk(**store, [] { return net::Loop::now().mono; });
   return (*server)->run(**node, disk);
 }
 

@@ -18,7 +18,7 @@ struct Decimal {
   int digits = 0;  // that are shown after the point
 };
 
-// Request latencies. Each bucket includes the ones before it.
+// Durations. Each bucket includes the ones before it.
 struct Histogram {
   struct Bucket {
     std::int64_t limit_usec = 0;

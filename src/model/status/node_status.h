@@ -174,6 +174,9 @@ struct NodeStatus {
   std::vector<std::string> notes;  // for the operator
 };
 
+// A tool reads this key to see that a node serves. The advisor ignores it.
+inline constexpr ByteView kProbeKey = "kvorum:ready";
+
 // Each field is "ready", or a reason in one word.
 struct Readiness {
   std::string reads = "unknown";

@@ -9,6 +9,7 @@
 #include "dynamo/table.h"
 #include "model/calls.h"
 #include "model/keys.h"
+#include "model/status/node_status.h"
 #include "model/transaction.h"
 #include "node/commands/arguments.h"
 #include "node/leaderless/leaderless_reply.h"
@@ -171,7 +172,7 @@ void Sampler::sample(const Session& session, const Command& command, Request& re
     key = ++keys == 1 || rate_.random().chance(1, keys) ? one : key;
   };
   is_once(command.op) ? each_key(decoded(command.args[0]), pick) : each_key(command, pick);
-  if (keyspace == nullptr || keys == 0) {
+  if (keyspace == nullptr || keys == 0 || key == status::kProbeKey) {
     return;
   }
   weight *= keys;

@@ -72,7 +72,9 @@ Result<void> Backup::begin_file() {
     return rdb_header(cut_.keyspaces(), deps_.partitions.at(kMetaPartition).machine().scripts())
         .map([this](Bytes bytes) { piece_ = std::move(bytes); });
   }
-  encoder_.add(header(), piece_);
+  const auto first = header();
+  time_ = first.time;
+  encoder_.add(first, piece_);
   leaderless_.emplace(LeaderlessCopy::Deps{deps_.runtime, deps_.cluster, deps_.pages},
                       cut_.keyspaces(), conn_);
   return {};

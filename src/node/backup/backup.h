@@ -26,6 +26,8 @@ class Backup {
   Backup(const Deps& deps, ConnId conn, Format format);
 
   ConnId conn() const { return conn_; }
+  // The time in the file's header. Empty until the cut is taken, and for an RDB file.
+  std::optional<WallMs> time() const { return time_; }
   // Returns nothing while it waits; the connection is then woken. The last piece is empty.
   Result<std::optional<Bytes>> next_piece();
 
@@ -50,6 +52,7 @@ class Backup {
   Format format_;
   Phase phase_ = Phase::kCutting;
   BackupCut cut_;
+  std::optional<WallMs> time_;
   std::optional<LeaderlessCopy> leaderless_;
   BackupEncoder encoder_;
   Bytes piece_;

@@ -10,6 +10,7 @@
 #include "base/shown_text.h"
 #include "node/backup/messages.h"
 #include "node/backup/sync_request.h"
+#include "node/cluster/last_backup.h"
 #include "node/version.h"
 
 namespace kvorum::node {
@@ -65,6 +66,10 @@ BackupModule::BackupModule(const Deps& deps)
              deps.runtime.pacer(), deps.runtime.self()) {
   deps.cluster.query_router.add(Op::kBackup, *this);
   deps.handlers.on_request(Handler::kKvBackup, [this](Args args) -> Result<RequestPtr> {
+    if (same_word(args[1], "DONE")) {
+      return make_last_backup_change(deps_.cluster.changes,
+                                     std::bind_front(&BackupModule::take_downloaded, this));
+    }
     const bool starts = same_word(args[1], "START");
     if (!starts && !same_word(args[1], "NEXT")) {
       return fail(ErrorCode::kSyntax);
@@ -143,9 +148,24 @@ Result<std::optional<Bytes>> BackupModule::next_piece(ConnId conn) {
   if (!piece) {
     end("failed: " + piece.error().detail);
   } else if (*piece == Bytes()) {
+    if (const auto time = backup_->time()) {
+      downloaded_[conn] = *time;
+    }
     end("finished");
   }
   return piece;
+}
+
+Result<WallMs> BackupModule::take_downloaded(ConnId conn) {
+  const auto found = downloaded_.extract(conn);
+  if (found.empty()) {
+    return fail(ErrorCode::kGeneric, "this connection has not read a backup to its end");
+  }
+  if (!deps_.cluster.version.allows(kLastBackupSince)) {
+    return fail(ErrorCode::kRefused,
+                "the time of a backup is recorded once all nodes run this version");
+  }
+  return found.mapped();
 }
 
 void BackupModule::end(ByteView outcome) {
@@ -178,6 +198,7 @@ void BackupModule::on_cursor(CursorDone done) {
 
 void BackupModule::on_disconnect(ConnId conn) {
   wants_rdb_only_.erase(conn);
+  downloaded_.erase(conn);
   if (backup_ != nullptr && backup_->conn() == conn) {
     end("cancelled: its client disconnected");
   }

@@ -17,7 +17,21 @@ void LagTracker::configure(const ReplicaLayout& layout) {
       windows_.try_emplace(series);
     }
   }
-  std::erase_if(unconfirmed_, [this](StreamId id) { return !streams_.contains(id); });
+  const auto is_gone = [this](StreamId id) { return !streams_.contains(id); };
+  std::erase_if(unconfirmed_, is_gone);
+  std::erase_if(awaited_, is_gone);
+}
+
+void LagTracker::await_all() {
+  for (const auto& [id, stream] : streams_) {
+    awaited_.insert(id);
+  }
+}
+
+void LagTracker::on_all_marks(NodeId source) {
+  std::erase_if(awaited_, [&](StreamId id) {
+    return id.second == source && streams_.at(id).heard != runtime_.now().mono;
+  });
 }
 
 void LagTracker::on_mark(const WriteMark& mark, ReplicaId source, Instant made) {
@@ -36,9 +50,9 @@ void LagTracker::on_mark(const WriteMark& mark, ReplicaId source, Instant made) 
   stream.waiting.push_back({mark, source, made, stream.heard});
   // A newer mark supersedes older ones, whose writes the source may have lost in a crash.
   if (positions_.is_visible(mark, source)) {
-    confirm(stream, stream.waiting.size());
+    confirm(id, stream, stream.waiting.size());
   } else {
-    confirm_visible(stream);
+    confirm_visible(id, stream);
     unconfirmed_.insert(id);
   }
 }
@@ -49,21 +63,24 @@ void LagTracker::poll() {
     next = next == unconfirmed_.end() ? unconfirmed_.begin() : next;
     polled_ = *next;
     auto& stream = streams_.at(polled_);
-    confirm_visible(stream);
+    confirm_visible(polled_, stream);
     if (stream.waiting.empty()) {
       unconfirmed_.erase(next);
     }
   }
 }
 
-void LagTracker::confirm_visible(Stream& stream) {
+void LagTracker::confirm_visible(StreamId id, Stream& stream) {
   const auto lacking = std::ranges::find_if(stream.waiting, [this](const Waiting& waiting) {
     return !positions_.is_visible(waiting.mark, waiting.source);
   });
-  confirm(stream, static_cast<std::size_t>(lacking - stream.waiting.begin()));
+  confirm(id, stream, static_cast<std::size_t>(lacking - stream.waiting.begin()));
 }
 
-void LagTracker::confirm(Stream& stream, std::size_t count) {
+void LagTracker::confirm(StreamId id, Stream& stream, std::size_t count) {
+  if (count > 0) {
+    awaited_.erase(id);
+  }
   const auto now = runtime_.now().mono;
   const auto end = stream.waiting.begin() + static_cast<std::ptrdiff_t>(count);
   for (auto waiting = stream.waiting.begin(); waiting != end; ++waiting) {

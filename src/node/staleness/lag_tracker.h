@@ -26,6 +26,8 @@ class LagTracker {
   static constexpr std::size_t kMaxWaitingMarks = 16;  // of one partition and source
   static constexpr std::size_t kMaxChecksPerPoll = 16;
 
+  using StreamId = std::pair<PartitionId, NodeId>;  // the source as in StalenessReading
+
   LagTracker(const Runtime& runtime, const WritePositions& positions)
       : runtime_(runtime), positions_(positions) {}
 
@@ -37,8 +39,13 @@ class LagTracker {
   // For each keyspace and source, the worst of its partitions.
   std::vector<StalenessReading> readings() const;
 
+  // Makes all configured streams awaited, each until one of its marks is visible.
+  void await_all();
+  // The node has just sent a mark for each partition that it has. No others are awaited from it.
+  void on_all_marks(NodeId source);
+  const std::set<StreamId>& awaited() const { return awaited_; }
+
  private:
-  using StreamId = std::pair<PartitionId, NodeId>;  // the source as in StalenessReading
   using SeriesId = std::pair<KeyspaceId, NodeId>;
 
   struct Waiting {
@@ -59,15 +66,16 @@ class LagTracker {
   };
 
   // Confirms the first `count` waiting marks.
-  void confirm(Stream& stream, std::size_t count);
-  void confirm_visible(Stream& stream);
+  void confirm(StreamId id, Stream& stream, std::size_t count);
+  void confirm_visible(StreamId id, Stream& stream);
   StalenessReading read(const Stream& stream) const;
 
   const Runtime& runtime_;
   const WritePositions& positions_;
   std::map<StreamId, Stream> streams_;
   std::set<StreamId> unconfirmed_;  // streams with waiting marks
-  StreamId polled_;                 // where the last poll() stopped
+  std::set<StreamId> awaited_;
+  StreamId polled_;  // where the last poll() stopped
   std::map<SeriesId, VisibilityWindow> windows_;
 };
 

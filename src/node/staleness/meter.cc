@@ -61,6 +61,7 @@ bool StalenessMeter::on_query(const Query& query) {
     tracker_.on_mark(mark, {query.from, probe->replica}, made);
   }
   if (probe->report) {
+    tracker_.on_all_marks(query.from);
     reports_[query.from] = {std::move(*probe->report), made, now};
   }
   return true;
@@ -93,6 +94,9 @@ void StalenessMeter::drain() {
   if (report_.is_due(runtime_.now().mono)) {
     report_.set(runtime_.now().mono + kProbeInterval);
     refresh_layout();
+    if (!std::exchange(has_drained_, true)) {
+      tracker_.await_all();  // the partitions that were on the disk
+    }
     send_reports();
   }
 }

@@ -8,6 +8,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -54,6 +55,8 @@ class StalenessMeter {
 
   // The lines of INFO staleness: one for each keyspace, replica and source.
   std::vector<status::Record> records() const;
+  // The partitions and sources of which this node may still lack writes from before its restart.
+  const std::set<LagTracker::StreamId>& awaited() const { return tracker_.awaited(); }
   // Null if the node has not reported yet.
   const Report* report_of(NodeId node) const;
   bool is_overdue(const Report& report) const {
@@ -85,6 +88,7 @@ class StalenessMeter {
   std::map<NodeId, Report> reports_;               // including this node's
   std::map<PartitionId, std::uint64_t> observed_;  // positions, where this node is a source
   std::map<KeyspaceId, Instant> sample_at_;
+  bool has_drained_ = false;
   Timer report_{runtime_.timers()};
 };
 

@@ -82,6 +82,31 @@ TEST_F(StalenessMeterTest, ReportsTheLinkDelayWithoutWritesOrSynchronizedClocks)
   EXPECT_EQ(meter.round_trip(NodeId(2)), 100ms);
 }
 
+TEST_F(StalenessMeterTest, ARestartedReplicaAwaitsTheWritesOfEachSourceOnce) {
+  start();
+  const auto first = keyspace("fast").first_partition;
+  const auto awaits = [this](PartitionId id, std::uint32_t source) {
+    return meter.awaited().contains({id, NodeId(source)});
+  };
+  receive({{first, 5}});
+  EXPECT_TRUE(awaits(first.next(), 2));
+  receive({{first, 5}}, NodeReport());
+  EXPECT_TRUE(awaits(first, 2));
+  EXPECT_FALSE(awaits(first.next(), 2)) << "node 2 does not have that partition";
+  positions.visible = 5;
+  receive({{first, 9}});
+  EXPECT_FALSE(awaits(first, 2));
+  EXPECT_TRUE(awaits(first, 3));
+}
+
+TEST_F(StalenessMeterTest, ANodeThatStartedEmptyAwaitsNothing) {
+  meter.drain();
+  start();
+  meter.drain();
+  ASSERT_THAT(line(), Not(IsEmpty()));
+  EXPECT_THAT(meter.awaited(), IsEmpty());
+}
+
 TEST_F(StalenessMeterTest, ASampleLastsUntilTheWriteIsVisible) {
   start();
   receive({{.partition = kMain, .position = 5, .is_sample = true}});

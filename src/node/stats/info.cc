@@ -13,8 +13,11 @@
 #include "kv/scripts.h"
 #include "kv/storage/table.h"
 #include "model/expiring.h"
+#include "model/meta.h"
 #include "model/partitions.h"
 #include "model/redis_version.h"
+#include "node/cluster/last_backup.h"
+#include "node/members/member_plan.h"
 
 namespace kvorum::node {
 namespace {
@@ -317,7 +320,10 @@ void Info::add_node(const Sample& sample, status::Section& out) const {
       {"write_usec", deps_.statistics.writes().histogram()},
       {"peer_port_unauthenticated", deps_.runtime.options().open_peer_port},
       {"failed_logins", deps_.logins.failures()},
+      {"voter_expected", deps_.metadata.votes(deps_.runtime.self())},
+      {"disk_sync_usec", deps_.statistics.syncs().histogram()},
   };
+  add_cluster_state(out.fields);
   if (const auto expiry = deps_.sessions.connections().certificate_expiry()) {
     out.fields.emplace_back("tls_certificate_expiry", expiry->value() / 1000);
     out.fields.emplace_back("unencrypted_clients", sample.clients.unencrypted);
@@ -330,6 +336,18 @@ void Info::add_node(const Sample& sample, status::Section& out) const {
       out.fields.emplace_back("disk_reserve", figures.reserve_bytes);
     }
   }
+}
+
+void Info::add_cluster_state(status::Fields& fields) const {
+  const auto& table = deps_.metadata.keyspaces();
+  const auto last_backup = last_backup_time(deps_.partitions.at(kMetaPartition).machine());
+  fields.emplace_back("cluster_id",
+                      fmt::format("{:016x}", deps_.runtime.options().cluster.value()));
+  fields.emplace_back("cluster_version", deps_.version.current());
+  fields.emplace_back("members", deps_.membership.nodes().size());
+  fields.emplace_back("member_list_version", table.members.version);
+  fields.emplace_back("membership_changing", table.members.version != 0 && is_changing(table));
+  fields.emplace_back("last_backup_time", last_backup.value_or(WallMs()).value() / 1000);
 }
 
 bool Info::is_voter() const {

@@ -9,6 +9,7 @@
 #include "node/cluster/clock.h"
 #include "node/cluster/membership.h"
 #include "node/cluster/metadata.h"
+#include "node/cluster/version_gate.h"
 #include "node/commands/arguments.h"
 #include "node/dispatch/levels.h"
 #include "node/eviction/module.h"
@@ -52,6 +53,7 @@ class Info {
     const Topology& topology;
     const StalenessMeter& staleness;
     const Saves& saves;
+    const VersionGate& version;
   };
 
   explicit Info(const Deps& deps) : deps_(deps) {}
@@ -82,6 +84,8 @@ class Info {
   // Tombstones are no keys; what has expired is one until it is forgotten.
   void add_keyspaces(const Sample&, status::Section& out) const;
   void add_node(const Sample& sample, status::Section& out) const;
+  // What all nodes of the cluster report alike.
+  void add_cluster_state(status::Fields& fields) const;
   void add_levels(const Sample&, status::Section& out) const {
     out.records = deps_.statistics.levels().records(deps_.levels);
   }

@@ -14,13 +14,16 @@ std::int64_t microseconds(Duration duration) {
 
 void Latency::end_turn(Instant now) {
   for (const auto& group : open_) {
-    const auto waited = now - group.arrived;
-    const auto bucket =
-        std::lower_bound(kBounds.begin(), kBounds.end(), microseconds(waited)) - kBounds.begin();
-    buckets_[static_cast<std::size_t>(bucket)] += group.requests;
-    sum_ += waited * static_cast<Duration::rep>(group.requests);
+    add(now - group.arrived, group.requests);
   }
   open_.clear();
+}
+
+void Latency::add(Duration duration, std::uint64_t count) {
+  const auto bucket =
+      std::lower_bound(kBounds.begin(), kBounds.end(), microseconds(duration)) - kBounds.begin();
+  buckets_[static_cast<std::size_t>(bucket)] += count;
+  sum_ += duration * static_cast<Duration::rep>(count);
 }
 
 status::Histogram Latency::histogram() const {

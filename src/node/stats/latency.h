@@ -27,6 +27,7 @@ class Latency {
   }
   // The turn's answers leave now.
   void end_turn(Instant now);
+  void add(Duration duration, std::uint64_t count);
 
   status::Histogram histogram() const;
   using Buckets = std::array<std::uint64_t, kBounds.size() + 1>;

@@ -22,7 +22,7 @@ void bind_slow_log(Handlers& handlers, SlowLog& log) {
 StatsModule::StatsModule(const Deps& deps)
     : readiness({deps.runtime, deps.disk, deps.cluster.membership, deps.cluster.metadata,
                  deps.auth.users, deps.partitions, deps.leaderless.fencing, deps.leaderless.replica,
-                 deps.dispatch.levels}),
+                 deps.dispatch.levels, deps.staleness}),
       topology({deps.runtime, deps.disk, deps.memory, deps.cluster, deps.partitions,
                 deps.ordered.voter_recovery, deps.leaderless, deps.staleness, deps.statistics,
                 readiness}),
@@ -46,7 +46,8 @@ StatsModule::StatsModule(const Deps& deps)
             deps.eviction,
             topology,
             deps.staleness,
-            saves}),
+            saves,
+            deps.cluster.version}),
       status({deps.runtime, deps.disk, deps.memory, deps.cluster.membership, deps.cluster.metadata,
               deps.cluster.clock, deps.cluster.health, deps.cluster.version, deps.auth.users,
               deps.partitions, deps.ordered.voter_recovery, deps.leaderless.replica,

@@ -4,6 +4,7 @@
 
 #include "base/mutant.h"
 #include "model/level.h"
+#include "model/meta.h"
 #include "model/partitions.h"
 
 namespace kvorum::node {
@@ -50,7 +51,22 @@ const char* Readiness::redundancy() const {
   if (deps_.fencing.in_doubt()) {
     return "in-doubt";
   }
-  return is_refilling() ? "refilling" : "ready";
+  if (is_refilling()) {
+    return "refilling";
+  }
+  return lacks_missed_writes() ? "catching-up" : "ready";
+}
+
+// Whether writes from the time that this node was down may still be on their way. A leaderless
+// replica that is down is not awaited, unless this node is the one that is out of contact.
+bool Readiness::lacks_missed_writes() const {
+  const bool is_in_contact = deps_.partitions.at(kMetaPartition).raft().leader() != NodeId();
+  return std::ranges::any_of(deps_.staleness.awaited(), [&](const LagTracker::StreamId& stream) {
+    const auto& [partition, source] = stream;
+    const bool is_ordered = source == NodeId();
+    return is_ordered || !is_in_contact ||
+           (deps_.membership.is_up(source) && deps_.leaderless.core().has_data(partition));
+  });
 }
 
 // Two cases do not count, because they can affect all nodes at once: a partition that is still

@@ -13,6 +13,7 @@
 #include "node/ordered/partitions.h"
 #include "node/resources/disk_budget.h"
 #include "node/runtime.h"
+#include "node/staleness/meter.h"
 
 namespace kvorum::node {
 
@@ -28,6 +29,7 @@ class Readiness {
     const Fencing& fencing;
     const Leaderless& leaderless;
     const Levels& levels;
+    const StalenessMeter& staleness;
   };
 
   explicit Readiness(const Deps& deps) : deps_(deps) {}
@@ -41,6 +43,7 @@ class Readiness {
 
  private:
   bool is_refilling() const;
+  bool lacks_missed_writes() const;
   const char* leaderless_state(const Keyspace& keyspace, bool write) const;
 
   Deps deps_;

@@ -38,7 +38,7 @@ void Statistics::on_finished(const Session& session, const Pending& pending) {
 
 void Statistics::reset(std::uint64_t expired) {
   counters_ = {.expired_before = expired};
-  reads_ = writes_ = {};
+  reads_ = writes_ = syncs_ = {};
   commands_ = {};
   levels_ = {};
   slow_log_.reset_histograms();

@@ -34,6 +34,7 @@ class Statistics final : public RequestObserver {
   void on_command() { ++counters_.commands; }
   void on_peer_bytes(std::size_t sent) { counters_.peer_bytes += sent; }
   void on_write(const store::Batch& batch) { counters_.syncs += batch.sync ? 1 : 0; }
+  void on_sync(Duration duration) { syncs_.add(duration, 1); }
   void on_finished(const Session& session, const Pending& pending) override;
   // The replies and messages of this iteration leave now.
   void end_iteration(const Output& out);
@@ -48,6 +49,7 @@ class Statistics final : public RequestObserver {
   const Counters& counters() const { return counters_; }
   const Latency& reads() const { return reads_; }
   const Latency& writes() const { return writes_; }
+  const Latency& syncs() const { return syncs_; }
   kv::Lookups& lookups() { return counters_.lookups; }
   SlowLog& slow_log() { return slow_log_; }
 
@@ -57,6 +59,7 @@ class Statistics final : public RequestObserver {
   Counters counters_;
   Latency reads_;
   Latency writes_;
+  Latency syncs_;
   SlowLog slow_log_;
   CommandStats commands_;
   LevelStats levels_;

@@ -3,6 +3,7 @@
 
 #include "model/status/text.h"
 #include "node/commands/command_table.h"
+#include "node/disk.h"
 #include "node/dispatch/test_dispatch.h"
 #include "node/staleness/module.h"
 #include "node/stats/module.h"
@@ -30,6 +31,23 @@ TEST_F(StatisticsTest, CountsHitsAndMeasuresUntilEndOfIteration) {
   EXPECT_EQ(statistics.counters().lookups.misses, 1U);
   EXPECT_THAT(status::to_text(statistics.reads().histogram()), HasSubstr("inf=3,sum=6000"));
   EXPECT_THAT(status::to_text(statistics.writes().histogram()), HasSubstr("inf=0"));
+}
+
+TEST(DiskSyncTime, IsMeasuredOncePerGroupCommitAndOnlyWithASync) {
+  const auto memory = store::open_mem();
+  Instant clock;
+  Disk disk(*memory, [&clock] { return clock += 3ms; });
+  const auto write = [&disk](bool sync) {
+    store::Batch batch;
+    batch.operations.push_back(put_version(kFirstVersion));
+    batch.sync = sync;
+    std::vector<DiskDone> done;
+    disk.run({WriteJob{1, batch}, WriteJob{2, batch}}, done);
+    EXPECT_EQ(done.size(), 1U);
+    return std::get<WriteDone>(done.at(0)).sync_time;
+  };
+  EXPECT_EQ(write(false), std::nullopt);
+  EXPECT_EQ(write(true), std::optional<Duration>(3ms));
 }
 
 struct StatsModuleTest : DispatchFixture {

@@ -51,6 +51,13 @@ struct Advisor : testing::Test {
   std::uint32_t follower = 0;
 };
 
+TEST_F(Advisor, IgnoresTheReadinessProbe) {
+  cluster.ask(leader, "KV.AT quorum GET kvorum:ready");
+  EXPECT_EQ(row("kvorum:"), "");
+  cluster.ask(leader, "GET kvorum:other");
+  EXPECT_EQ(number(row("kvorum:"), "reads"), 1);
+}
+
 TEST_F(Advisor, CountsWhatADelayedFollowerWouldHaveServedStale) {
   TestClient(cluster, leader, "main").packet({"MSET a:1 x a:2 x a:3 x", "HSET h:1 f x"});
   read_while_behind({"SET a:1 y", "DEL a:2", "SET a:4 y", "HSET h:1 f y"},

@@ -226,6 +226,48 @@ TEST_F(Backups, OmitTheCountsOfAnOrderedPolicyThatExceedTheNewMajority) {
   EXPECT_THAT(run(*copy, 1, {"KV.POLICY LIST"}), HasSubstr("quorum"));
 }
 
+std::int64_t reported_backup_time(TestCluster& cluster, std::uint32_t node) {
+  const std::string field = "last_backup_time:";
+  const auto info = cluster.ask(node, "INFO kvorum");
+  const auto at = info.find(field);
+  return at == std::string::npos ? -1 : std::stoll(info.substr(at + field.size()));
+}
+
+TEST_F(Backups, CountOnlyOnceTheirClientHasStoredTheFile) {
+  const auto conn = cluster_.connect(2);
+  const auto& replies = cluster_.replies(2, conn);
+  const auto confirm = [&] {
+    const auto before = replies.size();
+    cluster_.send(2, conn, {"KV.BACKUP", "DONE"});
+    return cluster_.run_until([&] { return replies.size() > before; }) ? replies.back() : "";
+  };
+  cluster_.send(2, conn, {"KV.BACKUP", "START"});
+  const auto file = download(cluster_, 2, conn);
+  std::int64_t taken = 0;
+  each_frame(file, [&](const BackupFrame& frame) {
+    if (const auto* header = std::get_if<BackupHeader>(&frame)) {
+      taken = header->time.value() / 1000;
+    }
+  });
+  ASSERT_GT(taken, 0);
+  cluster_.run_for(2s);
+  EXPECT_THAT(cluster_.ask(2, "KV.BACKUP DONE"), HasSubstr("has not read a backup"));
+  EXPECT_EQ(reported_backup_time(cluster_, 2), 0);
+  EXPECT_EQ(confirm(), "OK");
+  EXPECT_THAT(confirm(), HasSubstr("has not read a backup"));
+
+  cluster_.wipe(2);
+  cluster_.start(2);
+  cluster_.crash(1);
+  cluster_.start(1);
+  settle(cluster_);
+  for (const std::uint32_t node : {1, 2, 3}) {
+    EXPECT_TRUE(cluster_.run_until([&] { return reported_backup_time(cluster_, node) == taken; }))
+        << node;
+  }
+  EXPECT_EQ(reported_backup_time(*restored(download(cluster_, 3), 1), 1), 0);
+}
+
 TEST_F(Backups, NeedAMajorityAndOneRunsAtATime) {
   const auto first = cluster_.connect(1);
   cluster_.send(1, first, {"KV.BACKUP", "START"});

@@ -75,5 +75,34 @@ TEST_F(Redundancy, AReplicaThatMayHaveLostWritesIsNotReadyUntilItHasRefilled) {
   EXPECT_TRUE(reports(crashed, kReady));
 }
 
+TEST_F(Redundancy, ARestartedNodeIsNotReadyUntilItHasWhatItMissedInEveryKeyspace) {
+  ASSERT_EQ(cluster_.ask(1, "KV.KEYSPACE CREATE other ordered"), "OK");
+  cluster_.run_for(2s);
+  const auto keyspaces =
+      decode_keyspaces(*cluster_.node(3).node->machine(kMetaPartition)->get(kKeyspacesRowKey));
+  const auto other = keyspaces->keyspaces.back().first_partition;
+  cluster_.crash(3);
+  cluster_.run_for(3s);
+  ASSERT_EQ(TestClient(cluster_, 1, "other").ask("SET k v"), "OK");
+  cluster_.deaf.insert({NodeId(3), other});
+  cluster_.start(3);
+  const std::string behind = "\"reads:ready writes:ready redundancy:catching-up\"";
+  ASSERT_TRUE(reports(3, behind));
+  cluster_.run_for(3s);
+  EXPECT_EQ(cluster_.ask(3, "KV.READY"), behind);
+  cluster_.deaf.clear();
+  ASSERT_TRUE(reports(3, kReady));
+  EXPECT_EQ(TestClient(cluster_, 3, "other").ask("KV.AT prefix GET k"), "\"v\"");
+}
+
+TEST_F(Redundancy, ARestartedNodeDoesNotWaitForANodeThatStaysDown) {
+  ASSERT_EQ(TestClient(cluster_, 1).ask("KV.AT all SET k v"), "OK");
+  cluster_.run_for(1s);
+  cluster_.crash(2);
+  cluster_.crash(3);
+  cluster_.start(3);
+  EXPECT_TRUE(reports(3, kReady));
+}
+
 }  // namespace
 }  // namespace kvorum::node::readiness_test

@@ -93,7 +93,8 @@ class HalfDone : public testing::Test {
     EXPECT_EQ(cluster_.ask(survivor_, "SCRIPT FLUSH"), "OK");
     EXPECT_THAT(cluster_.ask(survivor_, "EVALSHA " + sha1_hex("return(3)") + " 0"),
                 HasSubstr("NOSCRIPT"));
-    EXPECT_EQ(cluster_.ask(survivor_, "KV.READY"), "\"reads:ready writes:ready\"");
+    EXPECT_TRUE(cluster_.run_until(
+        [&] { return cluster_.ask(survivor_, "KV.READY") == "\"reads:ready writes:ready\""; }));
     EXPECT_THAT(cluster_.ask(survivor_, "INFO kvorum"), HasSubstr("\r\nlag:0\r\n"));
   }
 
