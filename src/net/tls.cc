@@ -275,7 +275,11 @@ Result<Tls::Context> Tls::make_context(const TlsOptions& options) {
   if (SSL_CTX_load_verify_locations(raw, ca.c_str(), nullptr) != 1) {
     return unusable(ca, "CA certificates");
   }
-  trust_intermediate_without_root(raw);
+  if (options.ca_file.empty()) {
+    trust_intermediate_without_root(raw);
+  } else {  // each of its certificates is trusted, also an intermediate CA beside another root
+    X509_STORE_set_flags(SSL_CTX_get_cert_store(raw), X509_V_FLAG_PARTIAL_CHAIN);
+  }
   return context;
 }
 

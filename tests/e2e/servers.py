@@ -37,11 +37,13 @@ class ServersTest(unittest.TestCase):
             for node, host in enumerate(hosts, 1)))
 
     def start(self, node, *flags, **environment):
+        self.launch(node, "--node", str(node), "--config", self.path("cluster.toml"),
+                    "--data", self.path(f"node{node}"), "--init", *flags, **environment)
+
+    def launch(self, node, *flags, **environment):
         with open(self.path(f"log{node}"), "ab") as log:
-            server = subprocess.Popen(
-                [BINARY, "server", "--node", str(node), "--config", self.path("cluster.toml"),
-                 "--data", self.path(f"node{node}"), "--init", *flags],
-                stdin=subprocess.DEVNULL, stderr=log, env={**os.environ, **environment})
+            server = subprocess.Popen([BINARY, "server", *flags], stdin=subprocess.DEVNULL,
+                                      stderr=log, env={**os.environ, **environment})
         self.addCleanup(server.wait)
         self.addCleanup(server.kill)
         self.servers[node] = server

@@ -135,7 +135,7 @@ std::vector<client::Endpoint> own_endpoints(const OwnServer& own) {
   if (boost::system::error_code ignored; !is_known) {
     host = boost::asio::ip::host_name(ignored);
   }
-  if (!can_listen_on(host)) {
+  if (host == loopback || !can_listen_on(host)) {
     return {{loopback, port}};
   }
   if (is_known && !own.binds_loopback) {
