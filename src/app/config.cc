@@ -425,18 +425,10 @@ std::string format_config(const ClusterConfig& config) {
   add_if_set("script_timeout_ms", config.script_timeout_ms);
   add_if_set("script_total_timeout_ms", config.script_total_timeout_ms);
   add_if_set("script_memory_bytes", config.script_memory_bytes);
-  if (config.maxmemory_clients) {
-    out += fmt::format("maxmemory_clients = {}\n", *config.maxmemory_clients);
-  }
-  if (config.max_pipeline_bytes) {
-    out += fmt::format("max_pipeline_bytes = {}\n", *config.max_pipeline_bytes);
-  }
-  if (config.io_threads) {
-    out += fmt::format("io_threads = {}\n", *config.io_threads);
-  }
-  if (config.memory_budget_bytes) {
-    out += fmt::format("memory_budget_bytes = {}\n", *config.memory_budget_bytes);
-  }
+  add_if_set("maxmemory_clients", config.maxmemory_clients);
+  add_if_set("max_pipeline_bytes", config.max_pipeline_bytes);
+  add_if_set("io_threads", config.io_threads);
+  add_if_set("memory_budget_bytes", config.memory_budget_bytes);
   if (!config.password.empty()) {
     out += fmt::format("requirepass = \"#{}\"\n", config.password);
   }
