@@ -22,6 +22,7 @@ install_compressed(CHANGELOG.md ${CMAKE_INSTALL_DOCDIR} changelog.gz)
 install(DIRECTORY docs scenarios DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(FILES packaging/prometheus-alerts.yml packaging/grafana-dashboard.json
         DESTINATION ${CMAKE_INSTALL_DATADIR}/kvorum)
+install(PROGRAMS packaging/daily-backup DESTINATION lib/kvorum)
 install(FILES packaging/kvorum.service packaging/kvorum-backup.service packaging/kvorum-backup.timer
         DESTINATION lib/systemd/system)
 

@@ -15,7 +15,7 @@ list(APPEND more hosts links names cluster_start)
 list(APPEND everyday certificates resources alerts)
 list(APPEND more dashboard)
 list(APPEND everyday io_threads environment mounted_secret)
-list(APPEND everyday advise)
+list(APPEND everyday advise addresses)
 list(APPEND more diagram lessons)
 list(APPEND more large_writes)
 

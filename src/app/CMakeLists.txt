@@ -6,7 +6,7 @@ configure_file(version.h.in ${CMAKE_CURRENT_BINARY_DIR}/generated/app/version.h)
 kvorum_library(app
   SOURCES config.cc endpoint.cc files.cc protocols.cc trust.cc unit_flags.cc units.cc
           config_section.cc environment.cc ready/ready.cc server/flag_variables.cc
-          advise/advise.cc bench/bench.cc
+          address_flags.cc advise/advise.cc bench/bench.cc
           check/check.cc check/check_run.cc check/run_logs.cc
           cli/cli.cc cli/cli_format.cc cli/cli_sender.cc cli/cli_session.cc cli/cli_shell.cc
           cli/cli_words.cc cli/shell_line.cc cli/shell_replies.cc cli/shell_words.cc
@@ -20,7 +20,7 @@ kvorum_library(app
           run/run_play.cc run/target_stage.cc
           server/fronts.cc server/memory_share.cc server/process_figures.cc server/server.cc
           server/cgroup.cc server/cpu_share.cc server/udp_feed.cc
-          server/trace_file.cc
+          server/announce.cc server/trace_file.cc
           sim/sim.cc sim/sim_report.cc
           backup/backup.cc backup/backup_input.cc backup/output_file.cc backup/restore.cc
           backup/restore_target.cc server/data_directory.cc
@@ -35,7 +35,7 @@ kvorum_library(app
   TESTS config_test.cc environment_test.cc unit_flags_test.cc
         cli/cli_test.cc cli/shell_test.cc
         cluster/cluster_test.cc
-        import/import_test.cc
+        import/import_test.cc server/announce_test.cc
         server/cpu_share_test.cc server/memory_share_test.cc)
 target_include_directories(kvorum_app PUBLIC ${CMAKE_CURRENT_BINARY_DIR}/generated)
 

@@ -1,6 +1,5 @@
 #include "app/config.h"
 
-#include <arpa/inet.h>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -13,7 +12,9 @@
 
 #include "access/password.h"
 #include "app/config_section.h"
+#include "app/endpoint.h"
 #include "app/files.h"
+#include "base/address.h"
 #include "base/ascii.h"
 #include "base/parse.h"
 #include "base/units.h"
@@ -29,15 +30,6 @@ bool is_plain_name(const std::string& text) {
     return (c >= '0' && c <= '9') || (lower(c) >= 'a' && lower(c) <= 'z') || c == '.' || c == '-' ||
            c == '_';
   });
-}
-
-// A name or an address alone. The address of IPv6 stands without brackets.
-bool is_host(const std::string& text) {
-  if (text.find(':') != std::string::npos) {
-    in6_addr ignored{};
-    return ::inet_pton(AF_INET6, text.substr(0, text.find('%')).c_str(), &ignored) == 1;
-  }
-  return is_plain_name(text);
 }
 
 void read_other_ports(Section& section, NodeConfig& node) {
@@ -57,6 +49,7 @@ MaybeError read_node(const toml::value& value, const std::string& file_name, Nod
   std::uint32_t id = 0;
   section.number("id", 1, kMaxNodeId, id);
   section.text("host", node.host);
+  node.host = unbracketed(node.host);
   if (!is_host(node.host)) {
     section.complain({"host"}, "host must be only a name or an address, such as \"10.0.0.5\"");
   }
@@ -81,7 +74,7 @@ MaybeError check_clashes(const ClusterConfig& config, const std::string& file_na
     ports.push_back(node.sentinel_port);
     for (const auto port : ports) {
       if (port != 0 && !addresses.emplace(node.host, port).second) {
-        return fmt::format("{}: {}:{} is used twice", file_name, node.host, port);
+        return fmt::format("{}: {} is used twice", file_name, join_host_port(node.host, port));
       }
     }
   }

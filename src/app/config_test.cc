@@ -214,10 +214,12 @@ TEST(Config, AHostIsANameOrAnAddressAlone) {
   const auto error_with = [](const std::string& host) {
     return error_of(with("\"localhost\"", '"' + host + '"'));
   };
-  for (const std::string host : {"10.0.0.5", "::1", "fe80::1%eth0", "node-1.example", "my_node"}) {
+  for (const std::string host :
+       {"10.0.0.5", "::1", "[::1]", "fe80::1%eth0", "node-1.example", "my_node"}) {
     EXPECT_EQ(error_with(host), "none") << host;
   }
-  for (const std::string host : {"127.0.0.1:26101", "http://node1", "my host", "[::1]", "node1:"}) {
+  for (const std::string host :
+       {"127.0.0.1:26101", "http://node1", "my host", "[::1]:1", "node1:"}) {
     EXPECT_EQ(error_with(host),
               "c.toml:8: host must be only a name or an address, such as \"10.0.0.5\"");
   }

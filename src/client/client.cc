@@ -94,6 +94,7 @@ Result<wire::Reply> Client::call(std::span<const ByteView> args, Repeat repeat) 
         return reply;
       }
       last = std::move(reply.error());
+      sent_before = repeated_ || last.code != ErrorCode::kLoginRefused;  // else nothing was read
     }
     connection_.reset();
     if (sent_before && (repeat == Repeat::kNever || repeated_)) {

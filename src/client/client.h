@@ -33,8 +33,8 @@ class Client {
   // One request, one reply; an error reply of the node is a reply. A request that was not sent
   // whole is sent to the next node; one that was sent is repeated once, if it may be. Errors:
   // kUnknown, a write was sent and no reply came: it may have taken effect, now or later; kIo:
-  // nothing was done, and no node answers; kLoginRefused: nothing was done, and the user or the
-  // password is wrong.
+  // nothing was done, and no node answers; kLoginRefused: nothing was done, and the certificate,
+  // user or password is wrong.
   Result<wire::Reply> call(std::span<const ByteView> args, Repeat repeat);
   // Whether the last call sent its request whole a second time.
   bool repeated() const { return repeated_; }

@@ -15,7 +15,9 @@
 #include <optional>
 #include <utility>
 
+#include "base/address.h"
 #include "client/error_reply.h"
+#include "client/failure_text.h"
 #include "client/login.h"
 #include "model/login_delay.h"
 #include "wire/resp.h"
@@ -32,7 +34,7 @@ constexpr std::size_t kReadBytes = std::size_t{64} << 10;
 }  // namespace
 
 std::string to_string(const Endpoint& endpoint) {
-  return fmt::format("{}:{}", endpoint.host, endpoint.port);
+  return join_host_port(endpoint.host, endpoint.port);
 }
 
 struct Connection::State {
@@ -53,10 +55,9 @@ struct Connection::State {
   }
 
   tl::unexpected<Error> broken(bool in_time, const error_code& error, const char* doing) const {
-    const auto why = !in_time                    ? std::string("timed out")
-                     : error == asio::error::eof ? std::string("the node closed the connection")
-                                                 : error.message();
-    return fail(ErrorCode::kIo, "{} {}: {}", doing, to_string(endpoint), why);
+    const auto code = is_certificate_refusal(error) ? ErrorCode::kLoginRefused : ErrorCode::kIo;
+    return fail(code, "{} {}: {}", doing, to_string(endpoint),
+                in_time ? explain_failure(error, endpoint.host) : "timed out");
   }
 
   // Calls act(stream) with what bytes go over.
@@ -82,6 +83,7 @@ struct Connection::State {
   std::optional<asio::ssl::context> trust;
   std::optional<asio::ssl::stream<tcp::socket&>> tls;
   wire::ReplyParser parser;
+  bool has_replied = false;
   std::array<char, kReadBytes> chunk{};
 };
 
@@ -174,7 +176,8 @@ Result<void> Connection::secure(const Trust& trust, Duration timeout) {
   if (const auto found = SSL_get_verify_result(tls.native_handle());
       in_time && error && found != X509_V_OK) {
     return fail(ErrorCode::kIo, "TLS with {}: the certificate of that node: {}",
-                to_string(endpoint()), X509_verify_cert_error_string(found));
+                to_string(endpoint()),
+                explain_verification(found, endpoint().host, trust.authority));
   }
   return in_time && !error ? Result<void>() : state_->broken(in_time, error, "TLS with");
 }
@@ -222,10 +225,15 @@ Result<wire::Reply> Connection::receive(Duration timeout) {
   const auto deadline = std::chrono::steady_clock::now() + timeout;
   while (true) {
     auto reply = state_->parser.next();
+    if (!reply && !state_->has_replied) {
+      return fail(reply.error().code, "{}: {}; is that the port for Redis clients?",
+                  to_string(endpoint()), reply.error().detail);
+    }
     if (!reply) {
       return fail(reply.error().code, "{}: {}", to_string(endpoint()), reply.error().detail);
     }
     if (*reply) {
+      state_->has_replied = true;
       return std::move(**reply);
     }
     error_code error;

@@ -1,8 +1,10 @@
 // GET /v1/cluster, GET /v1/history and POST /v1/faults.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <sstream>
 
+#include "base/address.h"
 #include "front/http_console.h"
 #include "front/status_exchange.h"
 #include "front/status_json.h"
@@ -23,9 +25,9 @@ class ClusterExchange final : public StatusExchange {
  private:
   HttpResponse respond() const override {
     std::vector<std::string> consoles;
-    for (const auto& node : options_.machines) {
+    for (const auto& node : announced_machines(options_)) {
       consoles.push_back(fmt::format(R"({{"node":{},"host":{},"port":{}}})", node.id.value(),
-                                     json_text(node.host), node.http_port));
+                                     json_text(bracketed(node.host)), node.http_port));
     }
     return json_response(
         200, fmt::format(R"({{"cluster":"{:016x}","fault_injection":{},"consoles":[{}],"nodes":{},)"
@@ -86,6 +88,21 @@ HttpResponse unknown_parameter(const HttpTarget& target) {
 }
 
 }  // namespace
+
+std::vector<Machine> announced_machines(const HttpOptions& options) {
+  auto machines = options.machines;
+  if (options.announced != nullptr) {
+    std::erase_if(machines,
+                  [&](const Machine& node) { return options.announced->contains(node.id); });
+    for (const auto& [id, address] : *options.announced) {
+      if (address.http_port != 0) {
+        machines.push_back({id, address.host, address.http_port});
+      }
+    }
+  }
+  std::ranges::sort(machines, {}, &Machine::id);
+  return machines;
+}
 
 Routed cluster_exchange(const HttpTarget& target, const HttpOptions& options) {
   if (!target.query.empty()) {

@@ -1,9 +1,8 @@
 #include "front/http_console.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
+#include "base/address.h"
 #include "front/advice_view_html.h"
 #include "front/api_html.h"
 #include "front/browser_view_html.h"
@@ -62,10 +61,10 @@ std::string console_policy(const HttpOptions& options) {
       "default-src 'none'; script-src 'self'; style-src 'self'; img-src data:; base-uri 'none'; "
       "form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; "
       "connect-src 'self'";
-  for (const auto& node : options.machines) {
+  for (const auto& node : announced_machines(options)) {
     // The syntax of a policy has no IPv6 addresses.
-    if (options.faults && !node.host.starts_with('[')) {
-      policy += fmt::format(" {}:{}", node.host, node.http_port);
+    if (options.faults && node.host.find(':') == std::string::npos) {
+      policy += ' ' + join_host_port(node.host, node.http_port);
     }
   }
   return policy;

@@ -17,6 +17,7 @@
 #include "front/http_response.h"
 #include "front/http_target.h"
 #include "front/reply_tree.h"
+#include "model/members.h"
 #include "model/receipt.h"
 
 namespace kvorum::front {
@@ -31,7 +32,8 @@ struct HttpOptions {
   ClusterId cluster;
   NodeId self;
   std::string version;
-  std::vector<Machine> machines;     // of the cluster, for `GET /`
+  std::vector<Machine> machines;                        // of the cluster, for `GET /`
+  std::shared_ptr<const AnnouncedAddresses> announced;  // kept current by the node; may be null
   std::vector<std::string> origins;  // of web pages that may use /v1/kv and the older forms
   HttpLimits limits;
   std::size_t value_bytes = std::size_t{16} << 20;
@@ -46,6 +48,9 @@ struct HttpOptions {
   bool faults = false;             // the node runs with --faults
   std::function<ByteView()> date;  // Framing::date; empty: no such field
 };
+
+// The HTTP ports of the nodes as clients reach them.
+std::vector<Machine> announced_machines(const HttpOptions& options);
 
 using Words = std::vector<Bytes>;  // a command for the node
 

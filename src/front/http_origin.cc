@@ -1,5 +1,6 @@
 #include "front/http_origin.h"
 
+#include "base/address.h"
 #include "base/ascii.h"
 #include "base/parse.h"
 #include "base/shown_text.h"
@@ -30,15 +31,14 @@ Result<std::string> parse_origin(const std::string& typed) {
     return never("it must end after the host and port");
   }
   std::string port;
-  const auto colon = host.rfind(':');
-  if (colon != std::string::npos && host.find(']', colon) == std::string::npos) {
-    const auto number = parse_number<std::uint16_t>(ByteView(host).substr(colon + 1));
+  if (const auto named = split_host_port(host).port) {
+    const auto number = parse_number<std::uint16_t>(*named);
     if (!number || *number == 0) {
       return never("the port must be a number from 1 to 65535");
     }
     const bool usual = (scheme == "http" && *number == 80) || (scheme == "https" && *number == 443);
     port = usual ? "" : ":" + std::to_string(*number);
-    host.resize(colon);
+    host.resize(host.size() - named->size() - 1);
   }
   constexpr const char* kHost = "abcdefghijklmnopqrstuvwxyz0123456789-._~[]:";
   if (host.empty() || host.find_first_not_of(kHost) != std::string::npos) {

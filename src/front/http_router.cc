@@ -1,6 +1,7 @@
 // Which request means what.
 #include <algorithm>
 
+#include "base/address.h"
 #include "base/ascii.h"
 #include "front/http_console.h"
 #include "front/http_exchange.h"
@@ -62,8 +63,8 @@ std::string names(const std::vector<Method>& methods) {
 // The page that lists the machines.
 HttpResponse index(const HttpOptions& options) {
   Bytes rows;
-  for (const auto& machine : options.machines) {
-    const auto address = fmt::format("{}:{}", machine.host, machine.http_port);
+  for (const auto& machine : announced_machines(options)) {
+    const auto address = join_host_port(machine.host, machine.http_port);
     rows += fmt::format("<li><a href=\"http://{0}/\">node {1}: {0}</a>{2}</li>\n", address,
                         machine.id.value(), machine.id == options.self ? " (this one)" : "");
   }

@@ -1,9 +1,8 @@
 #include "front/http_trust.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
+#include "base/address.h"
 #include "base/ascii.h"
 
 namespace kvorum::front {
@@ -11,7 +10,7 @@ namespace {
 
 // The name in an authority (RFC 3986, 3.2), in lower case, without the port and a final dot.
 Bytes host_name(ByteView authority) {
-  auto name = lower(authority.substr(0, authority.find(':')));
+  auto name = lower(split_host_port(authority).host);
   if (name.ends_with('.')) {
     name.pop_back();
   }
@@ -32,13 +31,14 @@ ByteView web_authority_of(ByteView origin) {
 // A program that is no browser may send no host.
 bool is_known_host(const HttpOptions& options, ByteView host) {
   if (host.starts_with('[') ||
-      host.substr(0, host.find(':')).find_first_not_of("0123456789.") == ByteView::npos) {
+      split_host_port(host).host.find_first_not_of("0123456789.") == ByteView::npos) {
     return true;
   }
   const auto name = host_name(host);
+  const auto has_name = [&](const Machine& node) { return host_name(node.host) == name; };
   return name == "localhost" || name.ends_with(".localhost") ||
-         std::ranges::any_of(options.machines,
-                             [&](const Machine& node) { return host_name(node.host) == name; }) ||
+         std::ranges::any_of(options.machines, has_name) ||
+         std::ranges::any_of(announced_machines(options), has_name) ||
          std::ranges::any_of(options.origins, [&](ByteView origin) {
            return host_name(authority_of(origin)) == name;
          });
@@ -58,9 +58,9 @@ bool is_same_origin(const HttpOptions& options, const HttpRequest& request) {
 
 bool is_node_origin(const HttpOptions& options, ByteView origin) {
   const auto authority = web_authority_of(origin);
-  return std::ranges::any_of(options.machines, [authority](const Machine& node) {
+  return std::ranges::any_of(announced_machines(options), [authority](const Machine& node) {
     const auto is_at = [&](ByteView host) {
-      return same_word(authority, fmt::format("{}:{}", host, node.http_port));
+      return same_word(authority, join_host_port(host, node.http_port));
     };
     return is_at(node.host) || (node.host == "127.0.0.1" && is_at("localhost"));
   });

@@ -1,6 +1,7 @@
 // Delays of links out of the files of older systems.
 #include <sstream>
 
+#include "base/address.h"
 #include "base/parse.h"
 #include "base/units.h"
 #include "lab/json_reader.h"
@@ -90,9 +91,8 @@ std::uint16_t read_address(const Json& json, const std::string& path, Problem& p
   std::optional<std::uint16_t> port;
   if (json.is_string()) {
     const auto text = json.get<std::string>();
-    const auto colon = text.rfind(':');
-    port = colon == std::string::npos ? std::optional<std::uint16_t>(0)
-                                      : parse_port(ByteView(text).substr(colon + 1));
+    const auto named = split_host_port(text).port;
+    port = named ? parse_port(*named) : std::optional<std::uint16_t>(0);
   } else if (json.is_array() && json.size() == 2 && json[0].is_string() &&
              json[1].is_number_integer()) {
     port = parse_port(json[1].dump());

@@ -40,6 +40,7 @@ struct PeerHello {
   MemberList list;              // the newest one that the sender knows
   NodeAddress address;          // the sender's; empty: of a program that tells none
   Bytes disk_marks;             // of the other nodes (node/members/rollback_guard.h)
+  AnnouncedAddress announced;   // the sender's, for clients
 };
 
 }  // namespace kvorum

@@ -6,6 +6,7 @@
 #include <array>
 #include <utility>
 
+#include "base/address.h"
 #include "base/parse.h"
 #include "base/words.h"
 
@@ -37,9 +38,11 @@ std::optional<ClusterMember> decode_member(ByteView line) {
 
 }  // namespace
 
-bool NodeAddress::is_loopback() const {
-  return host == "localhost" || host == "::1" || host.starts_with("127.");
-}
+bool NodeAddress::is_loopback() const { return is_loopback_host(host); }
+
+std::string NodeAddress::client_text() const { return join_host_port(host, client_port); }
+
+std::string AnnouncedAddress::client_text() const { return join_host_port(host, client_port); }
 
 const char* to_string(MemberState state) { return kStateNames.at(static_cast<std::size_t>(state)); }
 
@@ -126,6 +129,27 @@ std::optional<MemberList> decode_members(ByteView text) {
     list.members.push_back(std::move(*member));
   }
   return list;
+}
+
+Bytes encode_announced(const AnnouncedAddresses& addresses) {
+  Bytes out;
+  for (const auto& [node, address] : addresses) {
+    out += fmt::format("{} {} {} {} {}\n", node.value(), address.host, address.client_port,
+                       address.sentinel_port, address.http_port);
+  }
+  return out;
+}
+
+AnnouncedAddresses decode_announced(ByteView text) {
+  const auto port = [](ByteView word) { return parse_number<std::uint16_t>(word).value_or(0); };
+  AnnouncedAddresses addresses;
+  while (!text.empty()) {
+    const auto words = split_words(take_until(text, '\n'));
+    if (const auto id = words.size() == 5 ? parse_number<std::uint32_t>(words[0]) : std::nullopt) {
+      addresses[NodeId(*id)] = {Bytes(words[1]), port(words[2]), port(words[3]), port(words[4])};
+    }
+  }
+  return addresses;
 }
 
 bool has_node(const std::vector<NodeId>& nodes, NodeId node) {

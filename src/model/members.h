@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -23,9 +24,21 @@ struct NodeAddress {
   std::uint16_t peer_port = 0;
 
   bool is_loopback() const;
-  std::string client_text() const { return host + ':' + std::to_string(client_port); }
+  std::string client_text() const;
   friend bool operator==(const NodeAddress&, const NodeAddress&) = default;
 };
+
+// Where clients reach a node, if that differs from where it listens. A port of 0 is not published.
+struct AnnouncedAddress {
+  std::string host;  // empty: the node announces nothing
+  std::uint16_t client_port = 0;
+  std::uint16_t sentinel_port = 0;
+  std::uint16_t http_port = 0;
+
+  std::string client_text() const;
+  friend bool operator==(const AnnouncedAddress&, const AnnouncedAddress&) = default;
+};
+using AnnouncedAddresses = std::map<NodeId, AnnouncedAddress>;
 
 enum class MemberState : std::uint8_t {
   kJoining,  // a learner that has not caught up yet
@@ -69,6 +82,11 @@ struct MemberList {
 // Text: a line for the list and one for each member, all of which begin with "member".
 Bytes encode(const MemberList& list);
 std::optional<MemberList> decode_members(ByteView text);
+
+// Text: a line for each node.
+Bytes encode_announced(const AnnouncedAddresses& addresses);
+// Skips malformed lines.
+AnnouncedAddresses decode_announced(ByteView text);
 
 bool has_node(const std::vector<NodeId>& nodes, NodeId node);
 // "1,2,3", or "-" for none.

@@ -5,11 +5,15 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include <boost/asio/ip/v6_only.hpp>
 #include <boost/asio/local/stream_protocol.hpp>
 #include <cerrno>
 #include <filesystem>
 #include <string>
 #include <utility>
+#include <vector>
+
+#include "base/address.h"
 
 namespace kvorum::net {
 namespace {
@@ -24,30 +28,45 @@ Result<void> Listener::open(const Address& address) {
     if (failed == asio::error::address_in_use) {
       return fail(ErrorCode::kConfig, "port {} is in use", address.port);
     }
-    return fail(ErrorCode::kConfig, "cannot listen on {}:{}: {}", address.host, address.port,
-                failed.message());
+    return fail(ErrorCode::kConfig, "cannot listen on {}: {}{}",
+                join_host_port(address.host, address.port), failed.message(),
+                failed == boost::system::errc::address_not_available
+                    ? "; this machine does not have that address. Behind NAT, use --bind 0.0.0.0"
+                    : "");
   };
   ErrorOf failed;
-  Resolver resolver(acceptor_.get_executor());
-  const auto found =
-      resolver.resolve(address.host, std::to_string(address.port), Tcp::resolver::passive, failed);
+  std::vector<Tcp::endpoint> endpoints;
+  const bool wildcard = is_wildcard_host(address.host);
+  if (wildcard) {  // the first serves both families, and the second is for a machine without IPv6
+    endpoints = {{Tcp::v6(), address.port}, {Tcp::v4(), address.port}};
+  } else {
+    Resolver resolver(acceptor_.get_executor());
+    for (const auto& entry : resolver.resolve(address.host, std::to_string(address.port),
+                                              Tcp::resolver::passive, failed)) {
+      endpoints.push_back(entry.endpoint());
+    }
+  }
   if (failed) {
     return cannot(failed);
   }
-  for (const auto& entry : found) {  // the first address of the name that this machine has
+  for (const auto& endpoint : endpoints) {  // the first address of the name that this machine has
     ErrorOf ignored;
     acceptor_.close(ignored);
-    acceptor_.open(entry.endpoint().protocol(), failed);
+    acceptor_.open(endpoint.protocol(), failed);
+    if (!failed && wildcard && endpoint.address().is_v6()) {
+      acceptor_.set_option(asio::ip::v6_only(false), failed);
+    }
     if (!failed) {
       acceptor_.set_option(asio::socket_base::reuse_address(true), failed);
     }
     if (!failed) {
-      acceptor_.bind(entry.endpoint(), failed);
+      acceptor_.bind(endpoint, failed);
     }
     if (!failed) {
       acceptor_.listen(kBacklog, failed);
     }
-    if (!failed || failed == asio::error::address_in_use) {
+    // For 0.0.0.0, IPv4 alone will do if another program has the IPv6 port.
+    if (!failed || (failed == asio::error::address_in_use && address.host != "0.0.0.0")) {
       break;
     }
   }

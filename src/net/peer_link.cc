@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <string>
 
+#include "base/address.h"
+
 namespace kvorum::net {
 
 std::string meet(const ServerOptions& ours, node::Node& node, const PeerHello& theirs, Loop& loop) {
@@ -99,7 +101,9 @@ void PeerLink::dial() {
   dialer_.dial(peer_.address.host, peer_.address.port,
                [this](const ErrorOf& failed, Socket socket) {
                  if (failed) {
-                   return fall(failed.message());
+                   return fall(failed.message() + (failed == asio::error::connection_refused
+                                                       ? refused_connection_hint(peer_.address.host)
+                                                       : ""));
                  }
                  channel_.reset(std::move(socket));
                  prove();
@@ -178,8 +182,8 @@ void PeerLink::on_hello(const PeerHello& hello) {
   reads_batches_ = hello.program >= wire::kHeartbeatBatchesSince;
   backoff_ = options_.min_redial;
   timer_.cancel();
-  spdlog::info("link to node {} at {}:{} is up", peer_.node.value(), peer_.address.host,
-               peer_.address.port);
+  spdlog::info("link to node {} at {} is up", peer_.node.value(),
+               join_host_port(peer_.address.host, peer_.address.port));
   node_->peer_up(hello, Loop::now());
   loop_.schedule_turn();
   read();
@@ -199,8 +203,9 @@ void PeerLink::fall(const std::string& why) {
   faults_.out().clear();
   next_address_ = was_up ? 0 : (next_address_ + 1) % addresses_.size();
   if (!retired_ && (was_up || log_limit_.allow(Loop::now().mono))) {
-    spdlog::warn("link to node {} at {}:{} {}: {}{}", peer_.node.value(), peer_.address.host,
-                 peer_.address.port, was_up ? "broke" : "failed", why, log_limit_.more());
+    spdlog::warn("link to node {} at {} {}: {}{}", peer_.node.value(),
+                 join_host_port(peer_.address.host, peer_.address.port),
+                 was_up ? "broke" : "failed", why, log_limit_.more());
   }
   if (was_up) {
     node_->peer_down(peer_.node, Loop::now());

@@ -3,6 +3,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/address.h"
 #include "net/channel.h"
 #include "net/dialer.h"
 #include "net/socket.h"
@@ -23,8 +24,11 @@ class Probing : public std::enable_shared_from_this<Probing> {
 
   void start(const Address& target) {
     dialer_.dial(target.host, target.port,
-                 [self = shared_from_this()](const ErrorOf& failed, Socket socket) {
-                   failed ? self->finish(failed.message()) : self->greet(std::move(socket));
+                 [self = shared_from_this(), hint = refused_connection_hint(target.host)](
+                     const ErrorOf& failed, Socket socket) {
+                   failed ? self->finish(failed.message() +
+                                         (failed == asio::error::connection_refused ? hint : ""))
+                          : self->greet(std::move(socket));
                  });
   }
 

@@ -1,6 +1,5 @@
 #include "net/socket.h"
 
-#include <fmt/format.h>
 #include <netinet/tcp.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
@@ -8,6 +7,8 @@
 #include <unistd.h>
 
 #include <algorithm>
+
+#include "base/address.h"
 
 namespace kvorum::net {
 namespace {
@@ -72,9 +73,11 @@ std::string address_of(int socket, decltype(&::getsockname) get_name) {
     return {};
   }
   end.resize(size);
-  const auto host = end.address().to_string();
-  return end.address().is_v6() ? fmt::format("[{}]:{}", host, end.port())
-                               : fmt::format("{}:{}", host, end.port());
+  auto host = end.address();
+  if (host.is_v6() && host.to_v6().is_v4_mapped()) {  // an IPv4 client of a dual-stack listener
+    host = asio::ip::make_address_v4(asio::ip::v4_mapped, host.to_v6());
+  }
+  return join_host_port(host.to_string(), end.port());
 }
 
 }  // namespace

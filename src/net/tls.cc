@@ -60,10 +60,24 @@ int check_peer_and_names(int good, X509_STORE_CTX* store) {
   return 0;
 }
 
+// What an OpenSSL reason means for an operator, if its own text does not say so.
+const char* cause_of(int reason, long verification) {
+  if (reason == SSL_R_WRONG_VERSION_NUMBER) {
+    return " (the other side does not use TLS)";
+  }
+  if (reason == SSL_R_TLSV1_ALERT_UNKNOWN_CA) {
+    return " (the other side does not trust the CA of this certificate)";
+  }
+  return verification == X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN
+             ? " (the other side's certificate is from another CA)"
+             : "";
+}
+
 // Why a connection failed.
 std::string explain(const SSL* ssl) {
   const bool is_proof = ERR_GET_REASON(ERR_peek_error()) == SSL_R_CERTIFICATE_VERIFY_FAILED;
   const auto found = SSL_get_verify_result(ssl);
+  const auto* const cause = cause_of(ERR_GET_REASON(ERR_peek_error()), found);
   return take_error() +
          (!is_proof ? ""
           : found == X509_V_ERR_HOSTNAME_MISMATCH &&
@@ -72,7 +86,8 @@ std::string explain(const SSL* ssl) {
           : found == X509_V_ERR_APPLICATION_VERIFICATION
               ? fmt::format(": a node's certificate must have the subject {}",
                             subject_of(SSL_get_certificate(ssl)))
-              : fmt::format(": {}", X509_verify_cert_error_string(found)));
+              : fmt::format(": {}", X509_verify_cert_error_string(found))) +
+         cause;
 }
 
 }  // namespace

@@ -27,7 +27,7 @@ kvorum_library(node
           dispatch/transaction_builder.cc dispatch/once_refusals.cc dispatch/replica_waits.cc
           failover/departure.cc failover/events.cc failover/module.cc failover/monitor.cc
           failover/primary.cc failover/sentinel_command.cc failover/sentinel_port.cc
-          failover/stranded_clients.cc
+          failover/client_view.cc failover/stranded_clients.cc
           leaderless/coordinator.cc leaderless/core_requests.cc leaderless/fencing.cc
           leaderless/journal.cc leaderless/leaderless.cc leaderless/leaderless_cold.cc
           leaderless/leaderless_reply.cc leaderless/leaderless_scan.cc leaderless/module.cc

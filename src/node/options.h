@@ -107,6 +107,9 @@ struct Options {
   std::string shared_config;                // cluster.toml for a node that joins
   std::uint16_t sentinel_port = 0;          // 0: none
   std::string sentinel_name;                // the master name that Sentinel clients ask for
+  AnnouncedAddress announced;               // --announce
+  // Called on the node's thread with the addresses of all nodes that announce one.
+  std::function<void(const AnnouncedAddresses&)> on_announced;
   // How long answers took is measured by it. Empty: by the time of their turn.
   std::function<Instant()> clock;
   // For INFO; called on the node's thread. Empty where there is no process: INFO lacks its figures

@@ -2,6 +2,7 @@
 #include <rocksdb/convenience.h>
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/table.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -126,6 +127,11 @@ Result<void> RocksStore::make_folder() {
 Result<void> RocksStore::inspect() {
   rocksdb::FileLock* lock = nullptr;
   if (const auto status = env_->LockFile(at("LOCK"), &lock); !status.ok()) {
+    // RocksDB reports a lock that is held and a file that it cannot open with the same code.
+    if (status.ToString().find("while open a file for lock") != std::string::npos) {
+      return fail(ErrorCode::kIo, "cannot write to the data directory {} as user {} ({})",
+                  options_.path, ::geteuid(), status.ToString());
+    }
     return fail(ErrorCode::kLocked, "another process is using the database in {} ({})",
                 options_.path, status.ToString());
   }

@@ -185,12 +185,32 @@ Result<Frame> get_hello(const pb::Head& head, ByteView body) {
   out.namesake = Incarnation(hello.namesake());
   out.address = {hello.host(), static_cast<std::uint16_t>(hello.client_port()),
                  static_cast<std::uint16_t>(hello.peer_port())};
+  out.announced = {hello.announced_host(),
+                   static_cast<std::uint16_t>(hello.announced_client_port()),
+                   static_cast<std::uint16_t>(hello.announced_sentinel_port()),
+                   static_cast<std::uint16_t>(hello.announced_http_port())};
   auto list = hello.member_list().empty() ? MemberList() : decode_members(hello.member_list());
   if (!list) {
     return fail(ErrorCode::kProtocol, "malformed hello");
   }
   out.list = std::move(*list);
   return out;
+}
+
+// An impossible size is usually the beginning of another protocol.
+std::string explain_frame_size(ByteView received, std::size_t size) {
+  constexpr ByteView kTlsRecord("\x16\x03", 2);  // of a handshake (RFC 8446, 5.1)
+  if (received.starts_with(kTlsRecord)) {
+    return "the peer uses TLS, and this node does not";
+  }
+  if (received.starts_with("-ERR") || received.starts_with("HTTP")) {
+    return "that is a port for clients, not a peer port";
+  }
+  if (received.starts_with("GET ") ||
+      (received.starts_with('*') && received.substr(2, 2) == "\r\n")) {
+    return "a client has connected to the peer port";
+  }
+  return fmt::format("a frame of {} bytes", size);
 }
 
 Result<Frame> get_fault(const pb::Head& head, ByteView body) {
@@ -296,6 +316,10 @@ void encode_hello(const PeerHello& hello, Bytes& out) {
   fields.set_host(hello.address.host);
   fields.set_client_port(hello.address.client_port);
   fields.set_peer_port(hello.address.peer_port);
+  fields.set_announced_host(hello.announced.host);
+  fields.set_announced_client_port(hello.announced.client_port);
+  fields.set_announced_sentinel_port(hello.announced.sentinel_port);
+  fields.set_announced_http_port(hello.announced.http_port);
   fields.set_format(kPeerFormat);
   fields.set_max_value_bytes(hello.max_value_bytes);
   const auto start = out.size();
@@ -394,10 +418,7 @@ Result<std::optional<Frame>> FrameParser::next() {
       return std::optional<Frame>();
     }
     if (size < kFixedBytes || size > max_frame_bytes_) {
-      constexpr ByteView kTlsRecord("\x16\x03", 2);  // of a handshake (RFC 8446, 5.1)
-      error_ = Error{ErrorCode::kProtocol, buffer_.rest().starts_with(kTlsRecord)
-                                               ? "the peer uses TLS, and this node does not"
-                                               : fmt::format("a frame of {} bytes", size)};
+      error_ = Error{ErrorCode::kProtocol, explain_frame_size(buffer_.rest(), size)};
       break;
     }
     if (reader.rest().size() < size) {

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "app/address_flags.h"
 #include "app/members/admin.h"
 #include "app/trust.h"
 #include "app/verbs.h"
@@ -157,7 +158,10 @@ void add_advise_verb(CLI::App& app, int& exit_code) {
   auto* json = advise->add_flag("--json", flags->json, "Print the report as JSON");
   advise->add_flag("--reset", flags->reset, "Discard the observations of all nodes, and start anew")
       ->excludes(json);
-  advise->callback([flags, &exit_code] { exit_code = run_advise(*flags); });
+  advise->callback([flags, advise, &exit_code] {
+    select_node(*advise, flags->admin.config, flags->admin.endpoint);
+    exit_code = run_advise(*flags);
+  });
 }
 
 }  // namespace kvorum::app

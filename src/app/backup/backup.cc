@@ -6,6 +6,7 @@
 #include <memory>
 #include <utility>
 
+#include "app/address_flags.h"
 #include "app/backup/backup_input.h"
 #include "app/backup/output_file.h"
 #include "app/trust.h"
@@ -33,7 +34,8 @@ class NodeSource {
 
   Result<Bytes> next() {
     const std::array<ByteView, 2> request{"KV.BACKUP", started_ ? "NEXT" : "START"};
-    auto reply = client_.call(request, client::Repeat::kNever);
+    auto reply =
+        client_.call(request, started_ ? client::Repeat::kNever : client::Repeat::kHarmless);
     client_.stay(true);
     if (!reply && started_) {
       return fail(ErrorCode::kIo, "the connection to {} broke", to_string(client_.endpoint()));
@@ -43,8 +45,9 @@ class NodeSource {
     }
     if (reply->is_error()) {
       return fail(ErrorCode::kIo, "{}: {}", to_string(client_.endpoint()),
-                  client::is_unknown_command(*reply) ? "this server is not kvorum 0.3.0 or later"
-                                                     : client::explain_error(*reply));
+                  client::is_unknown_command(*reply)
+                      ? "this is not the Redis port of kvorum 0.3.0 or later"
+                      : client::explain_error(*reply));
     }
     started_ = true;
     return std::move(reply->text);
@@ -108,18 +111,16 @@ int verify_backup(const std::string& path) {
 void add_backup_verb(CLI::App& app, int& exit_code) {
   const auto flags = std::make_shared<BackupFlags>();
   auto* backup = app.add_subcommand("backup", "Back up a running cluster, or verify a backup");
-  backup->set_help_flag("--help", "Print this help message and exit");  // -h is the host
-  backup->add_option("-h,--host", flags->endpoint.host, "The address of any node")
-      ->capture_default_str();
-  backup->add_option("-p,--port", flags->endpoint.port, "Its port for Redis clients")
-      ->check(CLI::Range(1, 65535))
-      ->capture_default_str();
-  backup->add_option("--config", flags->config, "A cluster.toml whose TLS certificates to use");
+  add_address_flags(backup, flags->endpoint);
+  add_config_flag(backup, flags->config);
   auto* out = backup->add_option("--out", flags->out,
                                  "Write the backup to this file; - is standard output");
   backup->add_option("--verify", flags->verify, "Check this backup instead; - is standard input")
       ->excludes(out);
-  backup->callback([flags, &exit_code] {
+  backup->callback([flags, backup, &exit_code] {
+    if (!flags->out.empty()) {
+      select_node(*backup, flags->config, flags->endpoint);
+    }
     exit_code = !flags->verify.empty() ? verify_backup(flags->verify)
                 : !flags->out.empty()  ? take_backup(*flags)
                                        : complain(kBadInput, "give --out FILE or --verify FILE");

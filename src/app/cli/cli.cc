@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "app/address_flags.h"
 #include "app/cli/cli_session.h"
 #include "app/cli/cli_shell.h"
 #include "app/config.h"
@@ -112,12 +113,7 @@ void add_cli_verb(CLI::App& app, int& exit_code) {
   const auto flags = std::make_shared<CliFlags>();
   auto* cli = app.add_subcommand(
       "cli", "Run commands: in a shell, from stdin, or the one after the options");
-  cli->set_help_flag("--help",
-                     "Print this help message and exit");  // -h is the host, as in redis-cli
-  cli->add_option("-h,--host", flags->endpoint.host, "The node's address")->capture_default_str();
-  cli->add_option("-p,--port", flags->endpoint.port, "The node's port for Redis clients")
-      ->check(CLI::Range(1, 65535))
-      ->capture_default_str();
+  add_address_flags(cli, flags->endpoint);
   cli->add_flag("--json", flags->json, "Print every reply as one JSON value");
   cli->add_option("--file", flags->file, "Run the commands in this file, one per line, and exit");
   cli->add_option("--rules", flags->rules,

@@ -15,6 +15,7 @@
 #include "app/cluster/cluster_run.h"
 #include "app/draw.h"
 #include "app/verbs.h"
+#include "base/address.h"
 #include "client/login.h"
 #include "front/http_origin.h"
 #include "model/level_table.h"
@@ -149,9 +150,8 @@ void print_summary(const ClusterDir& dir, const ClusterConfig& config, bool deta
     fmt::print("Login:  REDISCLI_AUTH=PASSWORD redis-cli, or KVORUM_PASSWORD=PASSWORD kvorum\n");
   }
   if (const auto& node = config.nodes[0]; node.http_port != 0) {
-    const bool is_ipv6 = node.host.find(':') != std::string::npos;
-    fmt::print("Console: {}://{}:{}/console\n", tls.empty() ? "http" : "https",
-               is_ipv6 ? '[' + node.host + ']' : node.host, node.http_port);
+    fmt::print("Console: {}://{}/console\n", tls.empty() ? "http" : "https",
+               join_host_port(node.host, node.http_port));
   }
   fmt::print("Look:   {} cluster status{}\n", program, data);
   fmt::print("Stop:   {}{} cluster stop{}\n", detach ? "" : "Ctrl-C, or ", program, data);

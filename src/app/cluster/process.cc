@@ -2,6 +2,7 @@
 
 #include <arpa/inet.h>
 #include <fcntl.h>
+#include <netdb.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <sys/prctl.h>
@@ -161,21 +162,25 @@ Result<std::uint16_t> free_port() {
 }
 
 bool port_is_free(const std::string& host, std::uint16_t port) {
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_port = htons(port);
-  if (::inet_pton(AF_INET, host.c_str(), &address.sin_addr) != 1) {
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  addrinfo* found = nullptr;
+  int why = EADDRNOTAVAIL;
+  if (::getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &found) == 0) {
+    // The first address of the name that this machine has, as net::Listener chooses it.
+    for (const auto* one = found; one != nullptr && why != 0 && why != EADDRINUSE;
+         one = one->ai_next) {
+      const int probe = ::socket(one->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+      const int on = 1;
+      ::setsockopt(probe, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+      why =
+          ::bind(probe, one->ai_addr, one->ai_addrlen) == 0 && ::listen(probe, 1) == 0 ? 0 : errno;
+      ::close(probe);
+    }
+    ::freeaddrinfo(found);
   }
-  const int door = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  const int on = 1;
-  ::setsockopt(door, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-  const bool free = ::bind(door, reinterpret_cast<sockaddr*>(&address), sizeof address) == 0 &&
-                    ::listen(door, 1) == 0;
-  const int why = errno;
-  ::close(door);
   errno = why;
-  return free;
+  return why == 0;
 }
 
 }  // namespace kvorum::app

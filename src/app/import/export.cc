@@ -2,6 +2,7 @@
 #include <CLI/CLI.hpp>
 #include <memory>
 
+#include "app/address_flags.h"
 #include "app/backup/output_file.h"
 #include "app/import/replica_link.h"
 #include "app/trust.h"
@@ -80,18 +81,16 @@ int run_export(const ExportFlags& flags) {
 void add_export_verb(CLI::App& app, int& exit_code) {
   const auto flags = std::make_shared<ExportFlags>();
   auto* verb = app.add_subcommand("export", "Write an RDB file for Redis or Valkey");
-  verb->set_help_flag("--help", "Print this help message and exit");  // -h is the host
   verb->add_option("FILE", flags->out, "The file to write; - is standard output")->required();
   verb->add_option("--for", flags->server, "The server that will load the file")
       ->check(CLI::IsMember({"redis", "valkey"}))
       ->capture_default_str();
-  verb->add_option("-h,--host", flags->endpoint.host, "The address of any node")
-      ->capture_default_str();
-  verb->add_option("-p,--port", flags->endpoint.port, "Its port for Redis clients")
-      ->check(CLI::Range(1, 65535))
-      ->capture_default_str();
-  verb->add_option("--config", flags->config, "A cluster.toml whose TLS certificates to use");
-  verb->callback([flags, &exit_code] { exit_code = run_export(*flags); });
+  add_address_flags(verb, flags->endpoint);
+  add_config_flag(verb, flags->config);
+  verb->callback([flags, verb, &exit_code] {
+    select_node(*verb, flags->config, flags->endpoint);
+    exit_code = run_export(*flags);
+  });
 }
 
 }  // namespace kvorum::app

@@ -3,6 +3,7 @@
 #include <cstdlib>
 #include <memory>
 
+#include "app/address_flags.h"
 #include "app/import/job.h"
 #include "app/trust.h"
 #include "app/verbs.h"
@@ -54,15 +55,11 @@ void add_import_verb(CLI::App& app, int& exit_code) {
   const auto flags = std::make_shared<ImportFlags>();
   auto& job = flags->job;
   auto* verb = app.add_subcommand("import", "Copy the data of Redis or Valkey into a cluster");
-  verb->set_help_flag("--help", "Print this help message and exit");  // -h is the host
   verb->add_option("SOURCE", flags->source,
                    "An RDB or AOF file (- is standard input), an appendonlydir, or "
                    "redis[s]://[user:password@]host[:port]")
       ->required();
-  verb->add_option("-h,--host", job.target.host, "The address of any node")->capture_default_str();
-  verb->add_option("-p,--port", job.target.port, "Its port for Redis clients")
-      ->check(CLI::Range(1, 65535))
-      ->capture_default_str();
+  add_address_flags(verb, job.target);
   verb->add_option("--config", flags->config, "A cluster.toml whose TLS certificates to use");
   auto* follow =
       verb->add_flag("--follow", job.follow, "Keep applying the source's writes until Ctrl-C");

@@ -58,7 +58,7 @@ TEST(ImportCluster, ShardsHaveTheirNodesAndSlots) {
                         fmt::join(shard.node_ids, ""), shard.slots.count(), shard.importing.count(),
                         shard.migrating.count(), shard.has_failed ? " failed" : "");
   }
-  EXPECT_EQ(text, "::1:1 ac 101+0-0; seed:9 b 10+1-1; 10.0.0.4:4 d 1+0-0 failed; ");
+  EXPECT_EQ(text, "[::1]:1 ac 101+0-0; seed:9 b 10+1-1; 10.0.0.4:4 d 1+0-0 failed; ");
   auto other = Layout(layout.rbegin(), layout.rend());
   EXPECT_TRUE(has_same_slots(layout, other));
   other[1].migrating.reset();
@@ -111,8 +111,8 @@ TEST(ImportLongString, PiecesSkipZerosAndReachTheEnd) {
 TEST(ImportUrl, HasOptionalCredentialsAndPort) {
   EXPECT_EQ(parsed_url("redis://host"), "||host:6379");
   EXPECT_EQ(parsed_url("REDISS://u:p%40:@x@host:1/"), "u|p@:@x|host:1|tls");
-  EXPECT_EQ(parsed_url("redis://:secret@[::1]"), "|secret|::1:6379");
-  EXPECT_EQ(parsed_url("redis://secret@[::1]:2"), "|secret|::1:2");
+  EXPECT_EQ(parsed_url("redis://:secret@[::1]"), "|secret|[::1]:6379");
+  EXPECT_EQ(parsed_url("redis://secret@[::1]:2"), "|secret|[::1]:2");
 }
 
 TEST(ImportUrl, ErrorsDoNotShowThePassword) {

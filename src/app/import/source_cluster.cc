@@ -43,7 +43,7 @@ void add_slots(ByteView text, Shard& shard) {
 // "ip:port@bus[,hostname[,...]]". A certificate usually names the host, and not its address.
 client::Endpoint parse_node_address(ByteView text, const SourceServer& server) {
   const auto address = text.substr(0, text.find_first_of("@,"));
-  const auto colon = address.rfind(':');
+  const auto colon = address.rfind(':');  // Redis writes IPv6 addresses without brackets here
   const auto comma = text.find(',');
   const auto rest = comma == ByteView::npos ? ByteView() : text.substr(comma + 1);
   const auto name = rest.substr(0, rest.find(','));

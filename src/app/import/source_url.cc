@@ -39,16 +39,10 @@ Result<SourceServer> parse_source_url(std::string_view url) {
     return fail(ErrorCode::kConfig,
                 "SOURCE: remove what follows the port; all databases are imported");
   }
-  // parse_endpoint() knows no IPv6 literals, so it gets a placeholder for one.
-  const auto bracket = address.starts_with('[') ? address.find(']') : std::string_view::npos;
-  const bool is_ipv6 = bracket != std::string_view::npos;
-  auto endpoint = parse_endpoint(is_ipv6 ? address.substr(bracket) : address, kRedisPort, "SOURCE");
+  const auto endpoint = parse_endpoint(address, kRedisPort, "SOURCE");
   if (!endpoint) {
     return fail(ErrorCode::kConfig, "SOURCE must have the form {}://[user:password@]host[:port]",
                 scheme);
-  }
-  if (is_ipv6) {
-    endpoint->host = address.substr(1, bracket - 1);
   }
   return SourceServer{*endpoint, *login,
                       scheme == "rediss" ? std::optional(client::Trust()) : std::nullopt};

@@ -12,6 +12,7 @@
 #include "app/init/certificates.h"
 #include "app/init/password.h"
 #include "app/verbs.h"
+#include "base/address.h"
 
 namespace kvorum::app {
 namespace {
@@ -119,7 +120,9 @@ void add_init_verb(CLI::App& app, int& exit_code) {
   const auto flags = std::make_shared<InitFlags>();
   auto* init = app.add_subcommand(
       "init", "Create the configuration, password and certificates of a new cluster");
-  init->add_option("hosts", flags->hosts, "The host name or address of each node")->required();
+  init->add_option("hosts", flags->hosts, "The host name or address of each node")
+      ->transform([](const std::string& host) { return unbracketed(host); })
+      ->required();
   init->add_option("--folder", flags->folder, "Output directory")->default_str("./kvorum-data");
   init->add_flag(
       "--add", flags->add,

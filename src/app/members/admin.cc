@@ -9,7 +9,9 @@
 #include <iostream>
 #include <thread>
 
+#include "app/address_flags.h"
 #include "app/cluster/cluster_run.h"
+#include "app/endpoint.h"
 #include "app/verbs.h"
 #include "base/parse.h"
 #include "base/words.h"
@@ -72,6 +74,11 @@ std::string progress_text(const MemberTable& table) {
 
 }  // namespace
 
+std::vector<client::Endpoint> MemberTable::Row::endpoints() const {
+  const client::Endpoint own{address.host, address.client_port};
+  return announced ? std::vector{*announced, own} : std::vector{own};
+}
+
 const MemberTable::Row* MemberTable::find(NodeId id) const {
   const auto found = std::ranges::find(members, id, &Row::id);
   return found == members.end() ? nullptr : &*found;
@@ -103,6 +110,9 @@ Result<MemberTable> Admin::members() {
            field_of(row, "state").text,
            field_of(row, "role").text,
            field_of(row, "link").text == "up"});
+      if (auto announced = parse_endpoint(field_of(row, "announced").text, 0, "announced")) {
+        table.members.back().announced = std::move(*announced);
+      }
     }
     for (const auto& row : field_of(reply, "rebalancing").elements) {
       table.moves.push_back({field_of(row, "keyspace").text, field_of(row, "phase").text,
@@ -138,7 +148,7 @@ Result<MemberTable> Admin::wait_until_settled(NodeId node, bool gone) {
       return fail(ErrorCode::kGeneric, "node {} was removed", node.value());
     }
     for (const auto& member : table->members) {
-      client_.add({{member.address.host, member.address.client_port}});
+      client_.add(member.endpoints());
     }
     if (auto text = progress_text(*table);
         text != shown && heard - shown_at >= kWaitReportInterval) {
@@ -171,16 +181,8 @@ Result<void> Admin::remove(NodeId node, bool force) {
 }
 
 void add_admin_flags(CLI::App* verb, AdminFlags& flags) {
-  verb->set_help_flag("--help", "Print this help message and exit");  // -h is the host
-  verb->add_option("-h,--host", flags.endpoint.host, "The address of any node")
-      ->check([](const std::string& host) {
-        return std::ranges::count(host, ':') == 1 ? "give the port with -p" : "";
-      })
-      ->capture_default_str();
-  verb->add_option("-p,--port", flags.endpoint.port, "Its port for Redis clients")
-      ->check(CLI::Range(1, 65535))
-      ->capture_default_str();
-  verb->add_option("--config", flags.config, "A cluster.toml whose TLS certificates to use");
+  add_address_flags(verb, flags.endpoint);
+  add_config_flag(verb, flags.config);
 }
 
 bool confirm(const std::string& question) {

@@ -28,6 +28,10 @@ struct MemberTable {
     std::string state;
     std::string role;
     bool up = false;
+    std::optional<client::Endpoint> announced = std::nullopt;
+
+    // The announced address first, because the caller may be outside the nodes' network.
+    std::vector<client::Endpoint> endpoints() const;
   };
   struct Move {
     std::string keyspace;

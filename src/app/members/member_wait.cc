@@ -22,8 +22,7 @@ constexpr Duration kReadyCallTimeout = 2s;
 // Only the member itself knows how much data it lacks. Empty if it lacks nothing, or if its client
 // port cannot be reached from here.
 std::string missing_at(const MemberTable::Row& member) {
-  Admin node(client::Options{
-      {{member.address.host, member.address.client_port}}, kReadyCallTimeout, kReadyCallTimeout});
+  Admin node(client::Options{member.endpoints(), kReadyCallTimeout, kReadyCallTimeout});
   const auto reply = node.call({"KV.READY"});
   if (!reply) {
     return {};

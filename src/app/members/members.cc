@@ -7,6 +7,7 @@
 #include <memory>
 #include <thread>
 
+#include "app/address_flags.h"
 #include "app/members/admin.h"
 #include "app/members/member_wait.h"
 #include "app/trust.h"
@@ -38,6 +39,11 @@ void print_members(const MemberTable& table) {
   for (const auto& member : table.members) {
     print_row(member.id.value(), printable(member.address.client_text()), member.state, member.role,
               member.up ? "up" : "down");
+  }
+  for (const auto& member : table.members) {
+    if (member.announced) {
+      fmt::print("node {} announces {}\n", member.id.value(), to_string(*member.announced));
+    }
   }
   for (const auto& move : table.moves) {
     fmt::print(
@@ -134,7 +140,8 @@ void add_members_verb(CLI::App& app, int& exit_code) {
   replace->add_option("new-node", flags->successor, "The id of a node that was started with --join")
       ->required()
       ->check(CLI::Range(1U, kMaxNodeId));
-  members->callback([flags, wait, remove, replace, &exit_code] {
+  members->callback([flags, members, wait, remove, replace, &exit_code] {
+    select_node(*members, flags->admin.config, flags->admin.endpoint);
     Admin admin(flags->admin.endpoint);
     const auto done = trust_cluster(flags->admin.config).and_then([&] {
       if (remove->parsed() || replace->parsed()) {

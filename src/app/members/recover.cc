@@ -322,6 +322,8 @@ void add_recover_verb(CLI::App& app, int& exit_code) {
   auto* verb = app.add_subcommand(
       "recover", "Recover a cluster that has lost its majority, or reset its password");
   add_admin_flags(verb, flags->admin);
+  // A recovery never selects its node by itself.
+  verb->get_option("--config")->description("A cluster.toml whose TLS certificates to use");
   auto* data = verb->add_option("--data", flags->data,
                                 "The directory of a `kvorum cluster`, instead of -h and -p; for "
                                 "--reset-password also that of a stopped node")

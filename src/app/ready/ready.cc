@@ -12,12 +12,14 @@
 #include <thread>
 #include <vector>
 
+#include "app/address_flags.h"
 #include "app/config.h"
 #include "app/endpoint.h"
 #include "app/members/admin.h"
 #include "app/trust.h"
 #include "app/unit_flags.h"
 #include "app/verbs.h"
+#include "base/address.h"
 #include "base/parse.h"
 #include "client/connection.h"
 #include "model/status/decode.h"
@@ -77,7 +79,7 @@ Result<void> read_listed_nodes(const std::string& path, const Environment& envir
 
 Result<OwnServer> describe_own_server(const ReadyFlags& flags, const Environment& environment) {
   OwnServer own;
-  own.bind = environment.find("bind").value_or("");
+  own.bind = unbracketed(environment.find("bind").value_or(""));
   own.port = flags.port;
   const auto path = flags.config.empty() ? environment.find("config").value_or("") : flags.config;
   if (auto read = path.empty() ? Result<void>() : read_listed_nodes(path, environment, own);
@@ -87,7 +89,7 @@ Result<OwnServer> describe_own_server(const ReadyFlags& flags, const Environment
   if (own.binds_loopback) {  // such a server ignores the variables below
     return own;
   }
-  own.host = environment.find("host").value_or("");
+  own.host = unbracketed(environment.find("host").value_or(""));
   if (const auto text = environment.find("port"); text && !own.port) {
     own.port = parse_number<std::uint16_t>(*text);
     if (own.port.value_or(0) == 0) {
@@ -129,7 +131,7 @@ std::vector<client::Endpoint> own_endpoints(const OwnServer& own) {
     }
   }
   if (!own.bind.empty()) {
-    return {{own.bind == "0.0.0.0" || own.bind == "::" ? loopback : own.bind, port}};
+    return {{is_wildcard_host(own.bind) ? loopback : own.bind, port}};
   }
   const bool is_known = !host.empty();
   if (boost::system::error_code ignored; !is_known) {
@@ -214,6 +216,7 @@ void add_ready_verb(CLI::App& app, int& exit_code) {
   ready->set_help_flag("--help", "Print this help message and exit");  // -h is the host
   ready->add_option("-h,--host", flags->host,
                     "The node's address (default: the server that this environment configures)");
+  accept_bracketed_hosts(ready, {"--host"});
   ready->add_option("-p,--port", flags->port, "Its port for Redis clients")
       ->check(CLI::Range(1, 65535));
   ready->add_option("--config", flags->config, "The node's cluster.toml, for its address and TLS");

@@ -9,6 +9,7 @@
 #include <memory>
 
 #include "app/version.h"
+#include "base/address.h"
 #include "front/http_front.h"
 #include "front/http_origin.h"
 
@@ -43,9 +44,7 @@ net::FrontPort http_port(const ClusterConfig& config, const NodeConfig& self,
   options->version = kVersion;
   for (const auto& node : config.nodes) {
     if (node.http_port != 0) {
-      const bool brackets = node.host.find(':') != std::string::npos;  // in an address of HTTP
-      options->machines.push_back(
-          {node.id, brackets ? '[' + node.host + ']' : node.host, node.http_port});
+      options->machines.push_back({node.id, node.host, node.http_port});
     }
   }
   for (const auto* typed : {&config.http_origins, &web.origins}) {
@@ -62,6 +61,7 @@ net::FrontPort http_port(const ClusterConfig& config, const NodeConfig& self,
   options->limits.body_bytes = config.max_value_bytes + kRoomBesideValue;
   options->loopback = is_loopback(bind);
   options->faults = web.faults;
+  options->announced = web.announced;
   options->date = [date = std::make_shared<DateField>()] { return date->now(); };
   Bytes refusal;
   front::append_response(front::error_response(503, "BUSY", "too many clients"), {.close = true},
@@ -133,6 +133,26 @@ net::FrontPort unix_socket_front(const std::string& path, const wire::RequestLim
   auto front = net::resp_port({}, requests, node::Door::kLogin, {});
   front.path = path;
   return front;
+}
+
+void log_reachability(const NodeConfig& node, const std::string& bind,
+                      const std::string& bind_peers, const AnnouncedAddress& announced) {
+  if (!announced.host.empty()) {
+    spdlog::info("announcing {} to clients, with Sentinel port {} and HTTP port {}",
+                 announced.client_text(), announced.sentinel_port, announced.http_port);
+  }
+  if (is_loopback(bind)) {
+    const auto& host = announced.host.empty() ? node.host : announced.host;
+    spdlog::log(is_loopback_host(host) ? spdlog::level::info : spdlog::level::warn,
+                "this node listens only on the loopback address {}; to serve other machines, start "
+                "it with --bind 0.0.0.0",
+                bind);
+  } else if (is_loopback(bind_peers) && !is_loopback_host(node.host)) {
+    spdlog::warn(
+        "the peer port listens only on the loopback address {}, so other nodes cannot reach it at "
+        "{}; check --bind-peers",
+        bind_peers, node.host);
+  }
 }
 
 void log_fronts(const NodeConfig& node) {

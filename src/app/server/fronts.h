@@ -1,10 +1,12 @@
 // The protocols that a server speaks beside Redis': a port for each, if it has one.
 #pragma once
 
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "app/config.h"
+#include "model/members.h"
 #include "net/server.h"
 
 namespace kvorum::app {
@@ -17,6 +19,7 @@ struct Bind {
 struct WebAccess {
   std::vector<std::string> origins;  // of pages that may use HTTP, beside the configuration's
   bool faults = false;               // --faults
+  std::shared_ptr<const AnnouncedAddresses> announced = nullptr;
 };
 
 // Of this node, on these addresses, for requests within these limits.
@@ -30,6 +33,10 @@ bool is_loopback(const std::string& bind);
 // Plain HTTP with only the probe routes, for checkers that have no client certificate.
 net::FrontPort probe_front(NodeId self, const net::Address& address);
 net::FrontPort unix_socket_front(const std::string& path, const wire::RequestLimits& requests);
+
+// Logs the announced address, and whether only this machine can connect.
+void log_reachability(const NodeConfig& node, const std::string& bind,
+                      const std::string& bind_peers, const AnnouncedAddress& announced);
 
 // Names the ports in the log.
 void log_fronts(const NodeConfig& node);

@@ -13,6 +13,7 @@
 #include "app/files.h"
 #include "app/server/data_directory.h"
 #include "app/trust.h"
+#include "base/address.h"
 #include "base/shown_text.h"
 #include "net/listener.h"
 #include "net/prober.h"
@@ -38,7 +39,7 @@ std::optional<std::string> local_address_towards(const client::Endpoint& target)
   for (const auto& entry : found) {
     if (Udp::socket socket(loop.io()); !socket.connect(entry.endpoint(), failed)) {
       const auto local = socket.local_endpoint(failed).address();
-      return local.is_loopback() ? "127.0.0.1" : local.to_string();
+      return local.is_loopback() && target.host != "::1" ? "127.0.0.1" : local.to_string();
     }
   }
   return std::nullopt;
@@ -236,8 +237,8 @@ Result<void> Joiner::check_members_reachable(const ClusterConfig& config) {
                                member.address.peer_port};
     if (const auto failure = member.up ? net::probe_now(address, tls->get(), kProbeTimeout) : "";
         !failure.empty() && !goes_down(admin_, member.id)) {
-      return fail(ErrorCode::kIo, "cannot connect to the peer port of node {} at {}:{}: {}",
-                  member.id.value(), address.host, address.port, failure);
+      return fail(ErrorCode::kIo, "cannot connect to the peer port of node {} at {}: {}",
+                  member.id.value(), join_host_port(address.host, address.port), failure);
     }
   }
   return {};
@@ -261,8 +262,8 @@ Result<void> Joiner::check_reachable(const NodeConfig& self, const std::string& 
   loop.io().run_for(kProbeTimeout);
   return arrived ? Result<void>()
                  : fail(ErrorCode::kIo,
-                        "the cluster reaches another process at {}:{}, not this node; check --host",
-                        self.host, self.peer_port);
+                        "the cluster reaches another process at {}, not this node; check --host",
+                        join_host_port(self.host, self.peer_port));
 }
 
 Result<MemberList> Joiner::request_admission(NodeConfig& self) {
@@ -291,8 +292,8 @@ Result<MemberList> Joiner::request_admission(NodeConfig& self) {
 // The identity is written last, so an interrupted join is repeated, and gets the same id.
 Result<void> Joiner::join(store::Store& store, bool on_disk, NodeConfig& self) {
   return request_admission(self).and_then([&](const MemberList& list) {
-    spdlog::info("joining the cluster as node {}, at {}:{}", self.id.value(), self.host,
-                 self.resp_port);
+    spdlog::info("joining the cluster as node {}, at {}", self.id.value(),
+                 join_host_port(self.host, self.resp_port));
     store::Batch batch;
     batch.operations.push_back(node::put_members(list));
     return (fetched_ && on_disk ? replace_file(settings_path(), shared_config(*fetched_, self))

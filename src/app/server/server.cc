@@ -18,10 +18,12 @@
 #include <string>
 #include <vector>
 
+#include "app/address_flags.h"
 #include "app/cluster/process.h"
 #include "app/config.h"
 #include "app/draw.h"
 #include "app/endpoint.h"
+#include "app/server/announce.h"
 #include "app/server/cpu_share.h"
 #include "app/server/data_directory.h"
 #include "app/server/flag_variables.h"
@@ -52,6 +54,8 @@ struct ServerFlags {
   std::string bind;        // empty: the loopback address
   std::string bind_peers;  // empty: as `bind`; so is the next one
   std::string bind_http;
+  std::string announce;
+  AnnouncedAddress announced;  // parsed from `announce`
   std::string unix_socket;
   std::vector<std::string> http_origins;
   std::string store;      // empty: as the configuration says
@@ -152,7 +156,8 @@ struct RaisedSizes {
 
 net::ServerOptions server_options(const ServerFlags& flags, const ClusterConfig& config,
                                   const NodeConfig& self, const node::Identity& identity,
-                                  const std::shared_ptr<RaisedSizes>& raised) {
+                                  const std::shared_ptr<RaisedSizes>& raised,
+                                  const std::shared_ptr<AnnouncedAddresses>& announced) {
   constexpr std::size_t kRequestOverhead = std::size_t{1} << 20;
   net::ServerOptions options;
   options.cluster = config.cluster;
@@ -175,7 +180,7 @@ net::ServerOptions server_options(const ServerFlags& flags, const ClusterConfig&
       std::max<std::size_t>(requests.request_bytes, config.max_value_bytes + kRequestOverhead);
   options.tls = tls_options(config);
   options.fronts = fronts_of(config, self, {flags.bind, flags.bind_http},
-                             {flags.http_origins, flags.faults}, requests);
+                             {flags.http_origins, flags.faults, announced}, requests);
   if (flags.probe_port != 0) {
     options.fronts.push_back(probe_front(self.id, {flags.bind_http, flags.probe_port}));
   }
@@ -233,7 +238,9 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
     return tl::unexpected(identity.error());
   }
   const auto raised = std::make_shared<RaisedSizes>();
-  auto server = net::Server::open(server_options(flags, config, self, *identity, raised));
+  const auto announced = std::make_shared<AnnouncedAddresses>();
+  auto server =
+      net::Server::open(server_options(flags, config, self, *identity, raised, announced));
   if (!server) {
     return tl::unexpected(std::move(server.error()));
   }
@@ -242,6 +249,8 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
   options.on_command_memory = [raised](std::size_t bytes) {
     raised->payload_bytes = kv::max_payload_bytes(bytes);
   };
+  options.announced = flags.announced;
+  options.on_announced = [announced](const AnnouncedAddresses& all) { *announced = all; };
   options.faults = flags.faults;
   options.init = flags.init && joiner == nullptr;
   options.shared_config = shared_config(shared, self);
@@ -279,6 +288,7 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
     spdlog::info("I/O threads: {}", *config.io_threads);
   }
   log_fronts(self);
+  log_reachability(self, flags.bind, flags.bind_peers, flags.announced);
   node::Disk disk(**store, [] { return net::Loop::now().mono; });
   return (*server)->run(**node, disk);
 }
@@ -378,6 +388,11 @@ int run_server(ServerFlags flags, Joiner* joiner) {
         self.sentinel_port, flags.config);
     self.sentinel_port = 0;
   }
+  const auto announced = parse_announcement(flags.announce, self);
+  if (!announced) {
+    return complain(kBadInput, announced.error().detail);
+  }
+  flags.announced = *announced;
   const auto ended = serve(flags, *config, self, shared, joiner);
   if (!ended) {
     spdlog::shutdown();
@@ -424,6 +439,12 @@ void add_listener_flags(CLI::App* server, ServerFlags& flags) {
                      "Address to listen on for the other nodes (default: that of --bind)");
   server->add_option("--bind-http", flags.bind_http,
                      "Address to listen on for HTTP (default: that of --bind)");
+  server
+      ->add_option("--announce", flags.announce,
+                   "HOST[:PORT][,sentinel=PORT][,http=PORT]: where clients reach this node, behind "
+                   "NAT or published ports. The other ports shift with PORT unless they are given")
+      ->check(check_announcement);
+  accept_bracketed_hosts(server, {"--host", "--bind", "--bind-peers", "--bind-http"});
   server->add_option("--unix-socket", flags.unix_socket,
                      "Also serve Redis clients on this Unix socket");
 }

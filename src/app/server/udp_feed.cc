@@ -1,35 +1,31 @@
 #include "app/server/udp_feed.h"
 
-#include <arpa/inet.h>
-#include <netinet/in.h>
-#include <sys/socket.h>
-#include <unistd.h>
-
-#include <cerrno>
-#include <cstring>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/ip/udp.hpp>
 
 namespace kvorum::app {
 
 Result<void> send_lines(const client::Endpoint& to, const std::vector<std::string>& lines) {
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_port = htons(to.port);
-  if (::inet_pton(AF_INET, to.host.c_str(), &address.sin_addr) != 1) {
-    return fail(ErrorCode::kConfig, "'{}' is not an IPv4 address", to.host);
+  using Udp = boost::asio::ip::udp;
+  boost::asio::io_context io;
+  boost::system::error_code failed;
+  const auto found = Udp::resolver(io).resolve(to.host, std::to_string(to.port), failed);
+  if (failed) {
+    return fail(ErrorCode::kConfig, "cannot resolve '{}': {}", to.host, failed.message());
   }
-  const int door = ::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-  bool sent = door >= 0;
-  for (const auto& line : lines) {
-    sent = sent &&
-           ::sendto(door, line.data(), line.size(), 0, reinterpret_cast<const sockaddr*>(&address),
-                    sizeof address) == static_cast<ssize_t>(line.size());
+  // UDP cannot tell at which address of a name somebody listens, so IPv4 is preferred.
+  auto target = found.begin()->endpoint();
+  for (const auto& entry : found) {
+    target =
+        target.address().is_v6() && entry.endpoint().address().is_v4() ? entry.endpoint() : target;
   }
-  const int why = errno;
-  if (door >= 0) {
-    ::close(door);
+  Udp::socket socket(io);
+  socket.open(target.protocol(), failed);
+  for (auto line = lines.begin(); line != lines.end() && !failed; ++line) {
+    socket.send_to(boost::asio::buffer(*line), target, 0, failed);
   }
-  return sent ? Result<void>()
-              : fail(ErrorCode::kIo, "{}: {}", client::to_string(to), std::strerror(why));
+  return failed ? fail(ErrorCode::kIo, "{}: {}", client::to_string(to), failed.message())
+                : Result<void>();
 }
 
 }  // namespace kvorum::app

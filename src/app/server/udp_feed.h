@@ -10,7 +10,7 @@
 namespace kvorum::app {
 
 // One datagram per line, in order. UDP tells nobody whether they arrived. Errors: kConfig, the host
-// is no IPv4 address; kIo.
+// cannot be resolved; kIo.
 Result<void> send_lines(const client::Endpoint& to, const std::vector<std::string>& lines);
 
 }  // namespace kvorum::app

@@ -6,6 +6,7 @@
 
 #include "access/rules.h"
 #include "access/users.h"
+#include "base/address.h"
 #include "node/runtime.h"
 #include "node/session/session.h"
 #include "node/session/sessions.h"
@@ -13,7 +14,7 @@
 namespace kvorum::node {
 
 // The host of host:port.
-constexpr ByteView host_of(ByteView address) { return address.substr(0, address.rfind(':')); }
+inline ByteView host_of(ByteView address) { return split_host_port(address).host; }
 
 // What the connections of one user or address use of this node.
 struct Usage {

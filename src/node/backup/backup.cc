@@ -22,8 +22,8 @@ Backup::Backup(const Deps& deps, ConnId conn, Format format)
     : deps_(deps),
       conn_(conn),
       format_(format),
-      cut_({deps.runtime, deps.cluster.metadata, deps.cluster.queries, deps.partitions,
-            deps.gate}) {}
+      cut_({deps.runtime, deps.disk, deps.memory, deps.cluster.metadata, deps.cluster.queries,
+            deps.partitions, deps.gate}) {}
 
 Result<std::optional<Bytes>> Backup::next_piece() {
   const auto now = deps_.runtime.now().mono;

@@ -13,6 +13,8 @@ class Backup {
  public:
   struct Deps {
     Runtime& runtime;
+    const DiskBudget& disk;
+    const MemoryBudget& memory;
     ClusterModule& cluster;
     Partitions& partitions;
     MarkerGate& gate;

@@ -116,19 +116,33 @@ void BackupCut::begin_attempt() {
 void BackupCut::check_markers() {
   const auto elapsed = deps_.runtime.now().mono - started_;
   if (!committed_ && elapsed >= safe_part(marker_.pause)) {
-    fail_attempt("a partition was too slow to commit, or busy with a long command");
+    fail_attempt(
+        explain_delay("a partition did not commit in time: it runs a long command, or the disks of "
+                      "other nodes are slow or full"));
   } else if (elapsed >= timeout()) {
     const bool is_busy = std::ranges::any_of(pending_, [this](const auto& one) {
       const auto* const partition = deps_.partitions.find(one.first);
       return partition != nullptr && partition->is_locked();
     });
-    fail_attempt("this node was too slow to apply its log and write a checkpoint");
+    fail_attempt(explain_delay("this node was too slow to apply its log and write a checkpoint"));
     if (is_busy) {  // between two attempts, the next long script would start
       retry_at_ = deps_.runtime.now().mono;
     }
   } else {
     committed_ = committed_ || deps_.gate.is_complete(marker_.id);
   }
+}
+
+std::string BackupCut::explain_delay(const char* symptom) const {
+  if (deps_.disk.is_low()) {
+    return "this node's disk is full, and a backup needs room for a checkpoint; free some space, "
+           "or use another node";
+  }
+  if (deps_.memory.is_exceeded()) {
+    return fmt::format("this node is above its memory budget; raise it, or use another node ({})",
+                       symptom);
+  }
+  return symptom;
 }
 
 void BackupCut::capture() {

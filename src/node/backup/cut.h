@@ -14,6 +14,8 @@
 #include "node/ordered/marker_gate.h"
 #include "node/ordered/partitions.h"
 #include "node/output.h"
+#include "node/resources/disk_budget.h"
+#include "node/resources/memory_budget.h"
 #include "node/runtime.h"
 
 namespace kvorum::node {
@@ -22,6 +24,8 @@ class BackupCut {
  public:
   struct Deps {
     Runtime& runtime;
+    const DiskBudget& disk;
+    const MemoryBudget& memory;
     const Metadata& metadata;
     Queries& queries;
     Partitions& partitions;
@@ -55,6 +59,7 @@ class BackupCut {
   void check_markers();
   void capture();
   void open_cursors(Output& out);
+  std::string explain_delay(const char* symptom) const;
   void fail_attempt(const std::string& reason);
 
   Deps deps_;

@@ -129,8 +129,8 @@ Result<void> BackupModule::start(ConnId conn, Backup::Format format) {
     return fail(ErrorCode::kBusy, "this node is already taking a backup");
   }
   backup_ = std::make_unique<Backup>(
-      Backup::Deps{deps_.runtime, deps_.cluster, deps_.partitions, deps_.ordered.marker_gate,
-                   deps_.leaderless.replica, pages_},
+      Backup::Deps{deps_.runtime, deps_.disk, deps_.memory, deps_.cluster, deps_.partitions,
+                   deps_.ordered.marker_gate, deps_.leaderless.replica, pages_},
       conn, format);
   expiry_.set(deps_.runtime.now().mono + kBackupIdleTimeout);
   deps_.runtime.log(LogLevel::kInfo, "backup started");

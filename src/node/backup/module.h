@@ -20,6 +20,8 @@ class BackupModule {
     Runtime& runtime;
     Sessions& sessions;
     Handlers& handlers;
+    const DiskBudget& disk;
+    const MemoryBudget& memory;
     Partitions& partitions;
     ClusterModule& cluster;
     OrderedModule& ordered;

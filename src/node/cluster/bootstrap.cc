@@ -116,6 +116,7 @@ void Bootstrap::fill_handshake(PeerHello& hello) const {
   hello.backup = origin().backup;
   hello.list = membership_.list();
   hello.address = membership_.own_address();
+  hello.announced = runtime_.options().announced;
 }
 
 // An empty node has opened group 0 with the nodes of its file. If they are not the founders, only

@@ -6,6 +6,7 @@ namespace kvorum::node {
 namespace {
 
 constexpr ByteView kMembersRecord = "members";
+constexpr ByteView kAnnouncedRecord = "announced";
 
 }  // namespace
 
@@ -24,6 +25,15 @@ store::Operation put_members(const MemberList& list) {
 }
 
 Result<void> Membership::open(const store::Store& store) {
+  const auto announced = store.record(kAnnouncedRecord);
+  if (!announced) {
+    return tl::unexpected(announced.error());
+  }
+  for (const auto& [node, address] : decode_announced(announced->value_or(Bytes()))) {
+    set_announced(node, address);
+  }
+  announced_due_ = false;
+  set_announced(options_.self, options_.announced);
   return read_members(store).and_then([this](const MemberList& list) -> Result<void> {
     adopt(list);
     list_due_ = false;
@@ -77,7 +87,7 @@ std::vector<NodeAddress> Membership::routes_to(NodeId node) const {
       routes.push_back(found->second);
     }
   };
-  add(announced_);
+  add(reported_);
   const auto* member = list_.find(node);
   if (!options_.addresses.contains(node) || member == nullptr || member->moved ||
       !has_node(list_.founders, node)) {
@@ -116,7 +126,7 @@ void Membership::adopt(const MemberList& list) {
       nodes_.push_back(member.id);
     }
     if (std::exchange(stored_[member.id], member.address) != member.address) {
-      announced_.erase(member.id);
+      reported_.erase(member.id);
     }
   }
   std::ranges::sort(nodes_);
@@ -128,7 +138,7 @@ void Membership::adopt(const MemberList& list) {
 void Membership::on_address(NodeId node, const NodeAddress& address) {
   const auto* member = list_.find(node);
   if (member != nullptr && !address.host.empty() && address != member->address && !is_up(node)) {
-    routes_due_ = std::exchange(announced_[node], address) != address || routes_due_;
+    routes_due_ = std::exchange(reported_[node], address) != address || routes_due_;
   }
 }
 
@@ -137,6 +147,16 @@ void Membership::on_peer_up(const PeerHello& hello, Instant now) {
   peer.up_since = peer.up ? peer.up_since : now;
   peer.up = true;
   peer.hello = hello;
+  set_announced(hello.node, hello.announced);
+}
+
+void Membership::set_announced(NodeId node, const AnnouncedAddress& address) {
+  const bool changed = address.host.empty() ? announced_.erase(node) > 0
+                                            : std::exchange(announced_[node], address) != address;
+  announced_due_ = announced_due_ || changed;
+  if (changed && options_.on_announced) {
+    options_.on_announced(announced_);
+  }
 }
 
 void Membership::on_peer_down(NodeId node, Instant now) {
@@ -151,6 +171,10 @@ void Membership::persist(store::Batch& batch) {
   if (std::exchange(list_due_, false)) {
     batch.operations.push_back(put_members(list_));
     batch.sync = true;
+  }
+  if (std::exchange(announced_due_, false)) {
+    batch.operations.emplace_back(
+        store::PutRecord{Bytes(kAnnouncedRecord), encode_announced(announced_)});
   }
 }
 

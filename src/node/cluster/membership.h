@@ -48,6 +48,8 @@ class Membership {
   // The best one known, also of a node that was removed while this one ran.
   NodeAddress address(NodeId node) const;
   NodeAddress own_address() const;
+  // From the last handshake with each node, even if that was before this node's restart.
+  const AnnouncedAddresses& announced() const { return announced_; }
 
   // The other nodes whose link has gone up or down since the start.
   const std::map<NodeId, Peer>& peers() const { return peers_; }
@@ -76,19 +78,22 @@ class Membership {
 
  private:
   std::vector<NodeAddress> routes_to(NodeId node) const;
+  void set_announced(NodeId node, const AnnouncedAddress& address);
 
   const Options& options_;
   std::vector<NodeId> nodes_;
   MemberList list_;
   Formation awaited_recovery_;
-  std::map<NodeId, NodeAddress> stored_;     // by this list or an earlier one
-  std::map<NodeId, NodeAddress> announced_;  // in handshakes, and not stored yet
+  std::map<NodeId, NodeAddress> stored_;    // by this list or an earlier one
+  std::map<NodeId, NodeAddress> reported_;  // in handshakes, and not stored yet
+  AnnouncedAddresses announced_;
   std::map<NodeId, Peer> peers_;
   std::vector<NodeId> to_disconnect_;
   bool repeat_handshakes_ = false;
   bool changed_ = false;
-  bool list_due_ = false;    // not on disk yet
-  bool routes_due_ = false;  // not handed out yet
+  bool list_due_ = false;       // not on disk yet
+  bool routes_due_ = false;     // not handed out yet
+  bool announced_due_ = false;  // not on disk yet
 };
 
 }  // namespace kvorum::node

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <optional>
 
+#include "base/address.h"
 #include "base/ascii.h"
 #include "base/shown_text.h"
 #include "kv/number.h"
@@ -51,12 +52,6 @@ Result<void> read_client_ids(Args args, std::size_t& i, ClientFilter::Use use,
     ids.insert(ConnId(static_cast<ConnId::rep>(*id)));
   }
   return {};
-}
-
-// Without the port, and without the brackets of IPv6.
-ByteView client_ip(ByteView address) {
-  const auto host = address.substr(0, address.rfind(':'));
-  return host.starts_with('[') ? host.substr(1, host.size() - 2) : host;
 }
 
 bool has_all_letters(ByteView text, ByteView letters) {
@@ -145,7 +140,7 @@ bool ClientFilter::holds(Field field, const Condition& condition, const Session&
     case Field::kLocalAddress:
       return text == connections.socket(session.id).local_address;
     case Field::kIp:
-      return text == client_ip(session.address);
+      return text == split_host_port(session.address).host;
     case Field::kUser:
       return session.login.user != nullptr && text == session.login.user->name;
     case Field::kName:

@@ -6,12 +6,13 @@
 
 #include "base/ascii.h"
 #include "kv/kept_reply.h"
+#include "node/failover/client_view.h"
 #include "node/session/handlers.h"
 
 namespace kvorum::node {
 namespace {
 
-// A node has one address, so only "none" makes a difference.
+// A node announces one address, so only "none" makes a difference.
 constexpr ByteView kEndpointTypes[] = {"internal-ip", "internal-fqdn", "external-ip",
                                        "external-fqdn", "none"};
 
@@ -75,7 +76,9 @@ void Departure::notify(NodeId target) {
     // Clients ignore a sequence number that they have seen, even if another node sent it.
     out.integer(runtime_.now().wall.value());
     out.integer(kMovingTimeout / 1s);
-    wants_endpoint ? out.bulk(membership_.address(target).client_text()) : out.nil();
+    const ClientView view(membership_, monitor_,
+                          sessions_.connections().socket(conn).local_address);
+    wants_endpoint ? out.bulk(view.address(target).client_text()) : out.nil();
     pipeline_.push(sessions_.at(conn), {4, std::make_shared<const Bytes>(std::move(recorded))});
   }
 }

@@ -10,6 +10,14 @@
 #include "node/session/handlers.h"
 
 namespace kvorum::node {
+namespace {
+
+std::string event_address(const ClientView& view, NodeId node) {
+  const auto address = view.address(node);
+  return fmt::format("{} {}", address.host, address.client_port);
+}
+
+}  // namespace
 
 std::string sentinel_id(ClusterId cluster, NodeId node) {
   return fmt::format("{:016x}{:024x}", cluster.value(), node.value());
@@ -80,7 +88,7 @@ void SentinelEvents::announce_changes() {
   if (announced_[previous].down) {
     publish("+odown", instance(previous));
   }
-  publish("+new-epoch", std::to_string(primary_.epoch()));
+  publish("+new-epoch", [this](const ClientView&) { return std::to_string(primary_.epoch()); });
   publish("+failover-end", instance(previous));
   announced_primary_ = current;
   pending_switch_ = {pending_switch_ ? pending_switch_->from : previous, runtime_.now().mono};
@@ -96,10 +104,12 @@ void SentinelEvents::announce_changes() {
 // failoverDetector closes for good if this event arrives during its lookup.
 void SentinelEvents::announce_switch() {
   if (pending_switch_ && runtime_.now().mono >= pending_switch_->at + 3 * monitor_.interval()) {
-    publish("+switch-master",
-            fmt::format("{} {} {}", runtime_.options().sentinel_name,
-                        address(pending_switch_->from), address(announced_primary_)),
-            pending_switch_->at);
+    const auto text = [this](const ClientView& view) {
+      return fmt::format("{} {} {}", runtime_.options().sentinel_name,
+                         event_address(view, pending_switch_->from),
+                         event_address(view, announced_primary_));
+    };
+    publish("+switch-master", text, pending_switch_->at);
     pending_switch_.reset();
   }
 }
@@ -111,12 +121,14 @@ void SentinelEvents::announce_node(NodeId node) {
   if (std::exchange(announced.down, down) != down) {
     publish(down ? "+sdown" : "-sdown", instance(node));
   }
-  const auto port = monitor_.sentinel_port(node);
-  if (std::exchange(announced.sentinel_port, port) != port && port != 0 && node != options.self) {
-    publish("+sentinel",
-            fmt::format("sentinel {} {} {} @ {} {}", sentinel_id(options.cluster, node),
-                        membership_.address(node).host, port, options.sentinel_name,
-                        address(announced_primary_)));
+  const auto address = ClientView(membership_, monitor_, {}).address(node);
+  if (std::exchange(announced.address, address) != address && address.sentinel_port != 0 &&
+      node != options.self) {
+    publish("+sentinel", [&](const ClientView& view) {
+      return fmt::format("sentinel {} {} {} @ {} {}", sentinel_id(options.cluster, node),
+                         view.address(node).host, address.sentinel_port, options.sentinel_name,
+                         event_address(view, announced_primary_));
+    });
   }
 }
 
@@ -130,7 +142,7 @@ void SentinelEvents::confirm(ConnId conn, ByteView action, std::optional<ByteVie
 }
 
 // No reply on this port is written in parts, so a message never has to wait.
-void SentinelEvents::publish(ByteView channel, ByteView message, Instant happened) {
+void SentinelEvents::publish(ByteView channel, const EventText& text, Instant happened) {
   const auto send = [this](ConnId conn, std::initializer_list<ByteView> elements) {
     if (auto* out = sessions_.connections().push(conn, elements.size())) {
       for (const auto element : elements) {
@@ -142,6 +154,8 @@ void SentinelEvents::publish(ByteView channel, ByteView message, Instant happene
     if (subscriber.since > happened) {
       continue;
     }
+    const auto message =
+        text({membership_, monitor_, sessions_.connections().socket(conn).local_address});
     if (subscriber.channels.contains(Bytes(channel))) {
       send(conn, {"message", channel, message});
     }
@@ -153,17 +167,15 @@ void SentinelEvents::publish(ByteView channel, ByteView message, Instant happene
   }
 }
 
-std::string SentinelEvents::address(NodeId node) const {
-  const auto endpoint = membership_.address(node);
-  return fmt::format("{} {}", endpoint.host, endpoint.client_port);
-}
-
-std::string SentinelEvents::instance(NodeId node) const {
-  const auto& options = runtime_.options();
-  return node == announced_primary_
-             ? fmt::format("master {} {}", options.sentinel_name, address(node))
-             : fmt::format("slave {} {} @ {} {}", membership_.address(node).client_text(),
-                           address(node), options.sentinel_name, address(announced_primary_));
+SentinelEvents::EventText SentinelEvents::instance(NodeId node) const {
+  return [this, node](const ClientView& view) {
+    const auto& name = runtime_.options().sentinel_name;
+    return node == announced_primary_
+               ? fmt::format("master {} {}", name, event_address(view, node))
+               : fmt::format("slave {} {} @ {} {}", view.address(node).client_text(),
+                             event_address(view, node), name,
+                             event_address(view, announced_primary_));
+  };
 }
 
 }  // namespace kvorum::node

@@ -1,6 +1,7 @@
 // Subscriptions on the Sentinel port, and the events that they receive.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -8,6 +9,7 @@
 
 #include "node/cluster/membership.h"
 #include "node/commands/arguments.h"
+#include "node/failover/client_view.h"
 #include "node/failover/monitor.h"
 #include "node/failover/primary.h"
 #include "node/runtime.h"
@@ -52,17 +54,18 @@ class SentinelEvents {
   };
   struct Announced {
     bool down = false;
-    std::uint16_t sentinel_port = 0;
+    AnnouncedAddress address;
   };
+  // The addresses in a message depend on the subscriber.
+  using EventText = std::function<std::string(const ClientView&)>;
 
   void update_charge(ConnId conn);
   void confirm(ConnId conn, ByteView action, std::optional<ByteView> name, std::size_t count);
-  void publish(ByteView channel, ByteView message, Instant happened = Instant::max());
+  void publish(ByteView channel, const EventText& text, Instant happened = Instant::max());
   void announce_switch();
   void announce_node(NodeId node);
-  std::string address(NodeId node) const;
   // Sentinel's notation for an instance in an event.
-  std::string instance(NodeId node) const;
+  EventText instance(NodeId node) const;
 
   Runtime& runtime_;
   Sessions& sessions_;

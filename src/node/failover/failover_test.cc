@@ -173,6 +173,54 @@ TEST_F(FailoverTest, AnswersHeldLookupsBeforeItAnnouncesTheSwitch) {
               ElementsAre(HasSubstr("subscribe"), R"(["h3" "7001"])", HasSubstr("message")));
 }
 
+TEST_F(FailoverTest, ClientsAreToldTheAnnouncedAddress) {
+  auto two = hello(2);
+  two.announced = {"fd00::2", 7002, 26380, 9002};
+  cluster.membership.on_peer_up(two, now().mono);
+  ask_for_primary();
+  run(100ms);
+  send({"SENTINEL", "sentinels", "m"});
+  send({"INFO"});
+  send({"SUBSCRIBE", "+switch-master"});
+  peers.erase(2);
+  run(2s);
+  EXPECT_THAT(received(),
+              ElementsAre(R"(["fd00::2" "7002"])", HasSubstr(R"("ip" "fd00::2" "port" "26380")"),
+                          HasSubstr("address=[fd00::2]:7002,"), HasSubstr("subscribe"),
+                          HasSubstr("m fd00::2 7002 h3 7001")));
+}
+
+TEST_F(FailoverTest, AnAnnouncementSurvivesARestartUntilItsNodeWithdrawsIt) {
+  auto two = hello(2);
+  two.announced = {"public", 7002, 26380, 9002};
+  cluster.membership.on_peer_up(two, now().mono);
+  store::Batch batch;
+  cluster.membership.persist(batch);
+  ASSERT_TRUE(storage->write(std::vector<const store::Batch*>{&batch}));
+  Membership restarted(options);
+  ASSERT_TRUE(restarted.open(*storage));
+  EXPECT_EQ(restarted.announced(), (AnnouncedAddresses{{NodeId(2), two.announced}}));
+  restarted.on_peer_up(hello(2), now().mono);
+  EXPECT_THAT(restarted.announced(), IsEmpty());
+}
+
+TEST_F(FailoverTest, ALoopbackHostBecomesTheAddressThatTheClientReached) {
+  options.addresses[NodeId(1)].host = options.addresses[NodeId(2)].host = "localhost";
+  options.addresses[NodeId(3)].host = "127.0.0.3";
+  const auto host = [this](std::uint32_t node, ByteView local_address) {
+    return command.view_from(local_address).address(NodeId(node)).host;
+  };
+  EXPECT_EQ(host(1, "[fd00::1]:26379"), "fd00::1");
+  EXPECT_EQ(host(1, "127.0.0.1:26379"), "localhost");
+  EXPECT_EQ(host(1, "/run/kvorum.sock:0"), "localhost");
+  EXPECT_EQ(host(3, "10.0.0.1:26379"), "127.0.0.3");
+  connections.local_address = "10.0.0.1:26379";
+  send({"SUBSCRIBE", "+sdown"});
+  peers.erase(2);
+  run(2s);
+  EXPECT_THAT(received(), Contains(HasSubstr("master m 10.0.0.1 7001")));
+}
+
 TEST_F(FailoverTest, LimitsSubscriptions) {
   send({"SUBSCRIBE", Bytes(SentinelEvents::kMaxNameBytes + 1, 'x')});
   EXPECT_FALSE(events.is_subscriber(client.id));

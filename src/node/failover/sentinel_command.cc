@@ -66,7 +66,7 @@ bool SentinelCommand::needs_primary(Args args) const {
 
 // Without a primary, each subcommand replies in the way that makes its clients try the next node.
 // The flag s_down would not: node-redis keeps asking the first Sentinel that returns no error.
-void SentinelCommand::run(Args args, bool confirmed, ReplyWriter& reply) {
+void SentinelCommand::run(const ClientView& view, Args args, bool confirmed, ReplyWriter& reply) {
   const auto& options = runtime_.options();
   const auto subcommand = find_sentinel_subcommand(args);
   if (!subcommand) {
@@ -80,7 +80,7 @@ void SentinelCommand::run(Args args, bool confirmed, ReplyWriter& reply) {
   }
   if (subcommand->name == "masters") {
     reply.array(confirmed ? 1 : 0);
-    return confirmed ? write(master(), reply) : void();
+    return confirmed ? write(master(view), reply) : void();
   }
   if (subcommand->name == "get-master-addr-by-name" && !confirmed) {
     return reply.nil_array();
@@ -88,21 +88,22 @@ void SentinelCommand::run(Args args, bool confirmed, ReplyWriter& reply) {
   if (args[2] != options.sentinel_name) {
     return refuse(reply, "No such master with that name");
   }
-  run_named(subcommand->name, confirmed, reply);
+  run_named(view, subcommand->name, confirmed, reply);
 }
 
-void SentinelCommand::run_named(ByteView subcommand, bool confirmed, ReplyWriter& reply) {
+void SentinelCommand::run_named(const ClientView& view, ByteView subcommand, bool confirmed,
+                                ReplyWriter& reply) {
   if (subcommand == "sentinels") {
-    write_all(other_sentinels(), reply);
+    write_all(other_sentinels(view), reply);
   } else if (!confirmed) {
     reply.error(no_primary());
   } else if (subcommand == "get-master-addr-by-name") {
-    const auto endpoint = cluster_.membership.address(primary_.node());
+    const auto endpoint = view.address(primary_.node());
     reply.array(2);
     reply.bulk(endpoint.host);
     reply.bulk(std::to_string(endpoint.client_port));
   } else if (subcommand == "master") {
-    write(master(), reply);
+    write(master(view), reply);
   } else if (subcommand == "failover") {
     const auto started = primary_.fail_over();
     started ? reply.status("OK") : reply.error(started.error());
@@ -115,13 +116,13 @@ void SentinelCommand::run_named(ByteView subcommand, bool confirmed, ReplyWriter
   } else if (subcommand == "slaves") {
     // Predis reads from these nodes unless they are disconnected, and gives up because their ROLE
     // is master. redis-py does not check the role, and ignores this flag.
-    write_all(replicas("slave,disconnected"), reply);
+    write_all(replicas(view, "slave,disconnected"), reply);
   } else {
-    write_all(replicas("slave"), reply);
+    write_all(replicas(view, "slave"), reply);
   }
 }
 
-std::string SentinelCommand::info(Args sections) const {
+std::string SentinelCommand::info(const ClientView& view, Args sections) const {
   const auto wanted = [sections](ByteView section) {
     return sections.empty() || std::any_of(sections.begin(), sections.end(), [&](ByteView name) {
              return same_word(name, section) || same_word(name, "all") ||
@@ -144,8 +145,8 @@ std::string SentinelCommand::info(Args sections) const {
     if (known) {
       text += fmt::format("master0:name={},status={},address={},slaves={},sentinels={}\r\n",
                           options.sentinel_name, primary_.is_usable() ? "ok" : "sdown",
-                          cluster_.membership.address(primary_.node()).client_text(),
-                          replicas("slave").size(), other_sentinels().size() + 1);
+                          view.address(primary_.node()).client_text(),
+                          replicas(view, "slave").size(), other_sentinels(view).size() + 1);
     }
   }
   return text;
@@ -158,54 +159,58 @@ Error SentinelCommand::no_primary() const {
               : "there is no primary until all nodes have joined the cluster and run this version"};
 }
 
-SentinelCommand::Fields SentinelCommand::instance(NodeId node, std::string name, std::uint16_t port,
-                                                  std::string flags) const {
+SentinelCommand::Fields SentinelCommand::instance(NodeId node, std::string name, std::string host,
+                                                  std::uint16_t port, std::string flags) const {
   const auto& options = runtime_.options();
   return {{"name", std::move(name)},
-          {"ip", cluster_.membership.address(node).host},
+          {"ip", std::move(host)},
           {"port", std::to_string(port)},
           {"runid", sentinel_id(options.cluster, node)},
           {"flags", std::move(flags)},
           {"down-after-milliseconds", std::to_string(monitor_.down_after() / 1ms)}};
 }
 
-SentinelCommand::Fields SentinelCommand::master() const {
+SentinelCommand::Fields SentinelCommand::master(const ClientView& view) const {
   const auto& options = runtime_.options();
   const auto node = primary_.node();
-  auto fields = instance(node, options.sentinel_name, cluster_.membership.address(node).client_port,
-                         "master");
+  const auto address = view.address(node);
+  auto fields = instance(node, options.sentinel_name, address.host, address.client_port, "master");
   fields.emplace_back("role-reported", "master");
   fields.emplace_back("config-epoch", std::to_string(primary_.epoch()));
   fields.emplace_back("num-slaves", std::to_string(cluster_.membership.nodes().size() - 1));
-  fields.emplace_back("num-other-sentinels", std::to_string(other_sentinels().size()));
+  fields.emplace_back("num-other-sentinels", std::to_string(other_sentinels(view).size()));
   fields.emplace_back("quorum", std::to_string(quorum()));
   return fields;
 }
 
-std::vector<SentinelCommand::Fields> SentinelCommand::replicas(const char* healthy_flags) const {
+std::vector<SentinelCommand::Fields> SentinelCommand::replicas(const ClientView& view,
+                                                               const char* healthy_flags) const {
   std::vector<Fields> all;
   for (const auto node : cluster_.membership.nodes()) {
     if (node == primary_.node()) {
       continue;
     }
     const bool down = monitor_.health(node) >= NodeHealth::kUnavailable;
-    auto& fields = all.emplace_back(instance(node, cluster_.membership.address(node).client_text(),
-                                             cluster_.membership.address(node).client_port,
-                                             down ? "s_down,slave,disconnected" : healthy_flags));
+    const auto address = view.address(node);
+    auto& fields =
+        all.emplace_back(instance(node, address.client_text(), address.host, address.client_port,
+                                  down ? "s_down,slave,disconnected" : healthy_flags));
     fields.emplace_back("master-link-status", down ? "err" : "ok");
-    fields.emplace_back("master-host", cluster_.membership.address(primary_.node()).host);
-    fields.emplace_back("master-port",
-                        std::to_string(cluster_.membership.address(primary_.node()).client_port));
+    fields.emplace_back("master-host", view.address(primary_.node()).host);
+    fields.emplace_back("master-port", std::to_string(view.address(primary_.node()).client_port));
   }
   return all;
 }
 
-std::vector<SentinelCommand::Fields> SentinelCommand::other_sentinels() const {
+std::vector<SentinelCommand::Fields> SentinelCommand::other_sentinels(
+    const ClientView& view) const {
   std::vector<Fields> all;
   for (const auto node : cluster_.membership.nodes()) {
-    if (const auto port = monitor_.sentinel_port(node); port != 0 && node != runtime_.self()) {
+    if (const auto address = view.address(node);
+        address.sentinel_port != 0 && node != runtime_.self()) {
       const bool down = monitor_.health(node) == NodeHealth::kDown;
-      all.push_back(instance(node, sentinel_id(runtime_.options().cluster, node), port,
+      all.push_back(instance(node, sentinel_id(runtime_.options().cluster, node), address.host,
+                             address.sentinel_port,
                              down ? "s_down,sentinel,disconnected" : "sentinel"));
     }
   }

@@ -8,6 +8,7 @@
 #include "model/reply.h"
 #include "node/cluster/module.h"
 #include "node/commands/arguments.h"
+#include "node/failover/client_view.h"
 #include "node/failover/monitor.h"
 #include "node/failover/primary.h"
 #include "node/runtime.h"
@@ -20,22 +21,26 @@ class SentinelCommand {
                   Primary& primary)
       : runtime_(runtime), cluster_(cluster), monitor_(monitor), primary_(primary) {}
 
+  ClientView view_from(ByteView local_address) const {
+    return {cluster_.membership, monitor_, local_address};
+  }
   // Whether the reply depends on a confirmed primary.
   bool needs_primary(Args args) const;
-  void run(Args args, bool confirmed, ReplyWriter& reply);
-  std::string info(Args sections) const;
+  void run(const ClientView& view, Args args, bool confirmed, ReplyWriter& reply);
+  std::string info(const ClientView& view, Args sections) const;
 
  private:
   using Fields = std::vector<std::pair<ByteView, std::string>>;
 
   // The subcommands that take the master's name.
-  void run_named(ByteView subcommand, bool confirmed, ReplyWriter& reply);
+  void run_named(const ClientView& view, ByteView subcommand, bool confirmed, ReplyWriter& reply);
   Error no_primary() const;
   std::size_t quorum() const { return cluster_.metadata.voters().size() / 2 + 1; }
-  Fields instance(NodeId node, std::string name, std::uint16_t port, std::string flags) const;
-  Fields master() const;
-  std::vector<Fields> replicas(const char* healthy_flags) const;
-  std::vector<Fields> other_sentinels() const;
+  Fields instance(NodeId node, std::string name, std::string host, std::uint16_t port,
+                  std::string flags) const;
+  Fields master(const ClientView& view) const;
+  std::vector<Fields> replicas(const ClientView& view, const char* healthy_flags) const;
+  std::vector<Fields> other_sentinels(const ClientView& view) const;
   static void write(const Fields& fields, ReplyWriter& reply);
   static void write_all(const std::vector<Fields>& instances, ReplyWriter& reply);
 

@@ -27,6 +27,10 @@ constexpr PortCommand kPortCommands[] = {
 };
 constexpr ByteView kSharedCommands[] = {"auth", "hello", "client", "quit"};
 
+std::uint16_t data_port(const Options& options) {
+  return options.announced.host.empty() ? options.resp_port : options.announced.client_port;
+}
+
 }  // namespace
 
 // A request for the primary waits until that node has proved alive after the request arrived, and
@@ -92,7 +96,7 @@ Result<void> SentinelPort::check(Session& session, Args args) {
   if (command == std::end(kPortCommands)) {
     return fail(ErrorCode::kGeneric,
                 "unknown command '{}' on the Sentinel port; data commands go to port {}",
-                printable(args[0].substr(0, kShownWord)), deps_.runtime.options().resp_port);
+                printable(args[0].substr(0, kShownWord)), data_port(deps_.runtime.options()));
   }
   if (args.size() < command->min_args || args.size() > command->max_args) {
     return fail(ErrorCode::kGeneric, "wrong number of arguments for '{}' command", command->name);
@@ -106,6 +110,10 @@ Result<void> SentinelPort::check(Session& session, Args args) {
   return deps_.authorizer.authorize(session, *parse(lead, {}), lead).map([&] {
     deps_.authorizer.audit(session, Handler::kKvLead, args);
   });
+}
+
+ClientView SentinelPort::view_of(const Session& session) const {
+  return deps_.command.view_from(deps_.sessions.connections().socket(session.id).local_address);
 }
 
 void SentinelPort::run(const Session& session, Args args, bool confirmed) {
@@ -127,14 +135,14 @@ void SentinelPort::run(const Session& session, Args args, bool confirmed) {
   } else if (subscribed) {
     refuse(reply, fmt::format("Can't execute '{}' while subscribed in RESP2", name));
   } else if (name == "info") {
-    reply.bulk(deps_.command.info(args.subspan(1)));
+    reply.bulk(deps_.command.info(view_of(session), args.subspan(1)));
   } else if (name == "role") {
     reply.array(2);
     reply.bulk("sentinel");
     reply.array(1);
     reply.bulk(deps_.runtime.options().sentinel_name);
   } else {
-    deps_.command.run(args, confirmed, reply);
+    deps_.command.run(view_of(session), args, confirmed, reply);
   }
 }
 

@@ -38,6 +38,7 @@ class SentinelPort {
   class PortRequest;
 
   Result<void> check(Session& session, Args args);
+  ClientView view_of(const Session& session) const;
   void run(const Session& session, Args args, bool confirmed);
 
   Deps deps_;

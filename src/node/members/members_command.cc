@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <memory>
 
+#include "base/address.h"
 #include "base/ascii.h"
 #include "base/check.h"
 #include "base/parse.h"
@@ -24,16 +25,17 @@ Result<NodeId> parse_node_id(ByteView word) {
   return NodeId(*id);
 }
 
-Result<NodeAddress> parse_node_address(ByteView host, ByteView client_port, ByteView peer_port) {
+Result<NodeAddress> parse_node_address(ByteView text, ByteView client_port, ByteView peer_port) {
+  const auto host = unbracketed(text);
   const auto is_host_character = [](char c) {
     return (c >= '0' && c <= '9') || (lower(c) >= 'a' && lower(c) <= 'z') ||
            ByteView(".-_:%").find(c) != ByteView::npos;
   };
-  if (host.empty() || host.size() > kMaxHostBytes || host.front() == '-' || host == "0.0.0.0" ||
-      host == "::" || !std::ranges::all_of(host, is_host_character)) {
+  if (host.empty() || host.size() > kMaxHostBytes || host.front() == '-' ||
+      is_wildcard_host(host) || !std::ranges::all_of(host, is_host_character)) {
     return fail(ErrorCode::kGeneric, "the host must be a name or the address of one machine");
   }
-  NodeAddress address{Bytes(host), parse_number<std::uint16_t>(client_port).value_or(0),
+  NodeAddress address{host, parse_number<std::uint16_t>(client_port).value_or(0),
                       parse_number<std::uint16_t>(peer_port).value_or(0)};
   if (address.client_port == 0 || address.peer_port == 0) {
     return fail(ErrorCode::kGeneric, "the port must be a number from 1 to 65535");
@@ -119,10 +121,11 @@ class MembersCommand::ProbeRequest final : public Request {
   void reply(Session& session) override {
     const auto failure = command_.probes_.extract(session.id).mapped().value_or("no answer");
     auto& reply = command_.cluster_.changes.sessions.reply(session);
-    failure.empty() ? reply.status("OK")
-                    : refuse(reply, fmt::format("node {} cannot connect to {}:{}: {}",
-                                                command_.cluster_.changes.runtime.self().value(),
-                                                address_.host, address_.peer_port, failure));
+    failure.empty()
+        ? reply.status("OK")
+        : refuse(reply, fmt::format("node {} cannot connect to {}: {}",
+                                    command_.cluster_.changes.runtime.self().value(),
+                                    join_host_port(address_.host, address_.peer_port), failure));
   }
   void on_disconnect(Session& session) override { command_.probes_.erase(session.id); }
 
@@ -184,7 +187,9 @@ void MembersCommand::list(ReplyWriter& reply) const {
     const auto has_vote = [&](const auto& voters) { return has_node(voters, member.id); };
     const bool votes =
         std::ranges::all_of(view.configurations, has_vote) && !has_node(view.voteless, member.id);
-    reply.map(7);
+    const auto announced = cluster_.membership.announced().find(member.id);
+    const bool announces = announced != cluster_.membership.announced().end();
+    reply.map(announces ? 8 : 7);
     put_field(reply, "id", member.id.value());
     put_field(reply, "host", member.address.host);
     put_field(reply, "port", member.address.client_port);
@@ -192,6 +197,9 @@ void MembersCommand::list(ReplyWriter& reply) const {
     put_field(reply, "state", to_string(member.state));
     put_field(reply, "role", votes ? "voter" : "learner");
     put_field(reply, "link", has_node(view.up, member.id) ? "up" : "down");
+    if (announces) {
+      put_field(reply, "announced", announced->second.client_text());
+    }
   }
   const auto moving = unsettled_keyspaces(table);
   reply.bulk("rebalancing");

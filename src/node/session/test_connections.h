@@ -22,6 +22,7 @@ class TextConnections final : public Connections, private ReplyWriter {
   std::size_t unread(ConnId) override { return unread_bytes; }
   void pause(bool on) override { paused = on; }
   bool has_room(ConnId conn) override { return !full.contains(conn); }
+  ClientSocket socket(ConnId) override { return {local_address}; }
   ClientFigures figures() const override { return counted; }
 
   ClientFigures counted;
@@ -30,6 +31,7 @@ class TextConnections final : public Connections, private ReplyWriter {
   std::set<ConnId> full;  // their clients do not read
   std::size_t told = 0;   // replies, and elements of arrays
   bool paused = false;
+  std::string local_address;     // of each connection
   std::size_t unread_bytes = 0;  // of each connection
 
  private:

@@ -279,6 +279,15 @@ TEST_F(Backups, NeedAMajorityAndOneRunsAtATime) {
   EXPECT_THAT(download(cluster_, 1), HasSubstr("no consistent cut"));
 }
 
+TEST_F(Backups, AFullDiskIsNamedAsTheCause) {
+  cluster_.ask(1, "SET k v");
+  cluster_.node(1).node->step(DiskSpace{{true, 0}}, cluster_.now());
+  const auto conn = cluster_.connect(1);
+  cluster_.send(1, conn, {"KV.BACKUP", "START"});
+  ASSERT_TRUE(cluster_.run_until([&] { return !cluster_.replies(1, conn).empty(); }, 60s));
+  EXPECT_THAT(cluster_.replies(1, conn), ElementsAre(HasSubstr("this node's disk is full")));
+}
+
 TEST_F(Backups, MergeLeaderlessReplicasAndNameTheMissingOnes) {
   run(cluster_, 1, {"SELECT fast", "SET old 1", "SET deleted 1"});
   cluster_.run_for(1s);

@@ -1,0 +1,20 @@
+// The value of `kvorum server --announce`.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "app/config.h"
+#include "base/error.h"
+#include "model/members.h"
+
+namespace kvorum::app {
+
+// Parses HOST[:PORT][,sentinel=PORT][,http=PORT] for a node that listens on the ports of `self`.
+// A port that is not given shifts by as much as the client port does. Empty text announces nothing.
+Result<AnnouncedAddress> parse_announcement(std::string_view text, const NodeConfig& self);
+
+// For a CLI11 validator: what is wrong with the syntax, or nothing.
+std::string check_announcement(const std::string& text);
+
+}  // namespace kvorum::app

@@ -1,0 +1,24 @@
+// The addresses of the nodes as one client is told them (docs/operating/sentinel.md).
+#pragma once
+
+#include <string>
+
+#include "node/cluster/membership.h"
+#include "node/failover/monitor.h"
+
+namespace kvorum::node {
+
+class ClientView {
+ public:
+  // `local_address` is this node's end of the client's connection.
+  ClientView(const Membership& membership, const NodeMonitor& monitor, ByteView local_address);
+
+  AnnouncedAddress address(NodeId node) const;
+
+ private:
+  const Membership& membership_;
+  const NodeMonitor& monitor_;
+  std::string reached_host_;  // empty if the client used 127.0.0.1, ::1 or a Unix socket
+};
+
+}  // namespace kvorum::node
