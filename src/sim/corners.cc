@@ -19,8 +19,9 @@ constexpr std::string_view kCorners[] = {
      "change_percent=0 token_percent=0 once_percent=0 "
      "pause_ms=900 cut_ms=900 fault_for_ms=600 faults_end_ms=100000"},
     // A replica that lost a row and one that never had it are asked for it together.
-    {"free_clients=16 free_operations=4000 free_think_us=5000 free_level=2 give_up_ms=100 "
-     "disk_mean_us=20000 crash_ms=200 power_percent=0 fault_for_ms=400"},
+    {"free_clients=16 free_operations=4000 free_keys=16 free_think_us=30000 free_level=2 "
+     "read_percent=85 give_up_ms=100 disk_mean_us=20000 crash_ms=300 power_percent=0 "
+     "fault_for_ms=600"},
     // A read follows a write of its connection that others have long overwritten.
     {"clients=6 operations=3000 keys=1 think_us=5000 pipeline=2 once_percent=0 reader_percent=0 "
      "change_percent=0 delay_mean_us=2000 clog_ms=200 fault_for_ms=300"},
