@@ -46,7 +46,8 @@ Replica::Replica(Options options, Connections& connections, Now now)
       pubsub_({runtime_, sessions_, pipeline_, handlers_, partitions_, cluster_, ordered_}),
       leaderless_({runtime_, sessions_, pipeline_, handlers_, partitions_, cluster_}),
       query_({runtime_, sessions_, memory_, partitions_, cluster_, auth_, ordered_, leaderless_}),
-      backup_({runtime_, sessions_, handlers_, partitions_, cluster_, ordered_, leaderless_}),
+      backup_({runtime_, sessions_, handlers_, disk_, memory_, partitions_, cluster_, ordered_,
+               leaderless_}),
       members_({runtime_, handlers_, partitions_, cluster_, leaderless_}),
       transitions_({runtime_, partitions_, cluster_, leaderless_.replica}),
       eviction_({runtime_, partitions_, cluster_, ordered_}),
@@ -295,6 +296,9 @@ void Replica::step(DiskDone done, Now now) {
     leaderless_.replica.persisted(written->ticket, cluster_.clock.now());
     members_.recovery.persisted(written->ticket);
     members_.rollback.persisted(written->ticket);
+    if (written->sync_time) {
+      statistics_.on_sync(*written->sync_time);
+    }
   } else if (const auto* space = std::get_if<DiskSpace>(&done)) {
     disk_.on_space(space->space);
     partitions_.wake_all();

@@ -6,6 +6,7 @@
 #include <memory>
 #include <utility>
 
+#include "app/address_flags.h"
 #include "app/backup/backup_input.h"
 #include "app/backup/output_file.h"
 #include "app/trust.h"
@@ -33,7 +34,8 @@ class NodeSource {
 
   Result<Bytes> next() {
     const std::array<ByteView, 2> request{"KV.BACKUP", started_ ? "NEXT" : "START"};
-    auto reply = client_.call(request, client::Repeat::kNever);
+    auto reply =
+        client_.call(request, started_ ? client::Repeat::kNever : client::Repeat::kHarmless);
     client_.stay(true);
     if (!reply && started_) {
       return fail(ErrorCode::kIo, "the connection to {} broke", to_string(client_.endpoint()));
@@ -43,11 +45,22 @@ class NodeSource {
     }
     if (reply->is_error()) {
       return fail(ErrorCode::kIo, "{}: {}", to_string(client_.endpoint()),
-                  client::is_unknown_command(*reply) ? "this server is not kvorum 0.3.0 or later"
-                                                     : client::explain_error(*reply));
+                  client::is_unknown_command(*reply)
+                      ? "this is not the Redis port of kvorum 0.3.0 or later"
+                      : client::explain_error(*reply));
     }
     started_ = true;
     return std::move(reply->text);
+  }
+
+  // Only this process knows that the file is safe. Servers before 0.4.0 report a syntax error.
+  void report_completion() {
+    const std::array<ByteView, 2> request{"KV.BACKUP", "DONE"};
+    const auto reply = client_.call(request, client::Repeat::kNever);
+    if (!reply || (reply->is_error() && reply->text != "ERR syntax error")) {
+      complain(kOk, "warning: the backup is complete, but the cluster has not recorded its time: " +
+                        (reply ? client::explain_error(*reply) : reply.error().detail));
+    }
   }
 
  private:
@@ -73,6 +86,7 @@ int take_backup(const BackupFlags& flags) {
   if (!taken) {
     return complain(backup_exit_code(taken.error()), "no backup was made: " + taken.error().detail);
   }
+  node.report_completion();
   input.print_warnings();
   fmt::print(stderr, "Backed up {}\n", input.summary());
   return kOk;
@@ -97,18 +111,16 @@ int verify_backup(const std::string& path) {
 void add_backup_verb(CLI::App& app, int& exit_code) {
   const auto flags = std::make_shared<BackupFlags>();
   auto* backup = app.add_subcommand("backup", "Back up a running cluster, or verify a backup");
-  backup->set_help_flag("--help", "Print this help message and exit");  // -h is the host
-  backup->add_option("-h,--host", flags->endpoint.host, "The address of any node")
-      ->capture_default_str();
-  backup->add_option("-p,--port", flags->endpoint.port, "Its port for Redis clients")
-      ->check(CLI::Range(1, 65535))
-      ->capture_default_str();
-  backup->add_option("--config", flags->config, "A cluster.toml whose TLS certificates to use");
+  add_address_flags(backup, flags->endpoint);
+  add_config_flag(backup, flags->config);
   auto* out = backup->add_option("--out", flags->out,
                                  "Write the backup to this file; - is standard output");
   backup->add_option("--verify", flags->verify, "Check this backup instead; - is standard input")
       ->excludes(out);
-  backup->callback([flags, &exit_code] {
+  backup->callback([flags, backup, &exit_code] {
+    if (!flags->out.empty()) {
+      select_node(*backup, flags->config, flags->endpoint);
+    }
     exit_code = !flags->verify.empty() ? verify_backup(flags->verify)
                 : !flags->out.empty()  ? take_backup(*flags)
                                        : complain(kBadInput, "give --out FILE or --verify FILE");

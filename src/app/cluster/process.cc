@@ -2,6 +2,7 @@
 
 #include <arpa/inet.h>
 #include <fcntl.h>
+#include <netdb.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <sys/prctl.h>
@@ -22,6 +23,8 @@ extern "C" {
 #include <sstream>
 #include <utility>
 
+#include "app/environment.h"
+
 namespace kvorum::app {
 namespace {
 
@@ -29,7 +32,8 @@ constexpr int kExecFailed = 127;
 constexpr Duration kExitPatience = 10s;
 
 // The child's side of spawn(): only calls that are safe between fork and exec.
-[[noreturn]] void become(char* const* arguments, int log, pid_t parent, Orphan orphan) {
+[[noreturn]] void become(char* const* arguments, char* const* variables, int log, pid_t parent,
+                         Orphan orphan) {
   ::setsid();
   if (orphan != Orphan::kLives) {
     ::prctl(PR_SET_PDEATHSIG, orphan == Orphan::kStops ? SIGTERM : SIGKILL);
@@ -44,8 +48,18 @@ constexpr Duration kExitPatience = 10s;
   ::dup2(null, STDIN_FILENO);
   ::dup2(log, STDOUT_FILENO);
   ::dup2(log, STDERR_FILENO);
-  ::execv(arguments[0], arguments);
+  ::execve(arguments[0], arguments, variables);
   ::_exit(kExecFailed);
+}
+
+// Null-terminated, as exec takes them.
+std::vector<char*> c_strings(const std::vector<std::string>& strings) {
+  std::vector<char*> pointers;
+  for (const auto& string : strings) {
+    pointers.push_back(const_cast<char*>(string.c_str()));
+  }
+  pointers.push_back(nullptr);
+  return pointers;
 }
 
 std::vector<std::string> command_line(pid_t pid) {
@@ -80,15 +94,13 @@ Result<Process> Process::spawn(const std::vector<std::string>& command, const st
   if (log < 0) {
     return fail(ErrorCode::kIo, "{}: {}", log_path, std::strerror(errno));
   }
-  std::vector<char*> arguments;
-  for (const auto& word : command) {
-    arguments.push_back(const_cast<char*>(word.c_str()));
-  }
-  arguments.push_back(nullptr);
+  const auto inherited = local_node_variables();
+  const auto arguments = c_strings(command);
+  const auto variables = c_strings(inherited);
   const pid_t self = ::getpid();
   const pid_t pid = ::fork();
   if (pid == 0) {
-    become(arguments.data(), log, self, orphan);
+    become(arguments.data(), variables.data(), log, self, orphan);
   }
   const int fork_errno = errno;
   ::close(log);
@@ -150,21 +162,25 @@ Result<std::uint16_t> free_port() {
 }
 
 bool port_is_free(const std::string& host, std::uint16_t port) {
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_port = htons(port);
-  if (::inet_pton(AF_INET, host.c_str(), &address.sin_addr) != 1) {
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  addrinfo* found = nullptr;
+  int why = EADDRNOTAVAIL;
+  if (::getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &found) == 0) {
+    // The first address of the name that this machine has, as net::Listener chooses it.
+    for (const auto* one = found; one != nullptr && why != 0 && why != EADDRINUSE;
+         one = one->ai_next) {
+      const int probe = ::socket(one->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+      const int on = 1;
+      ::setsockopt(probe, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+      why =
+          ::bind(probe, one->ai_addr, one->ai_addrlen) == 0 && ::listen(probe, 1) == 0 ? 0 : errno;
+      ::close(probe);
+    }
+    ::freeaddrinfo(found);
   }
-  const int door = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  const int on = 1;
-  ::setsockopt(door, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-  const bool free = ::bind(door, reinterpret_cast<sockaddr*>(&address), sizeof address) == 0 &&
-                    ::listen(door, 1) == 0;
-  const int why = errno;
-  ::close(door);
   errno = why;
-  return free;
+  return why == 0;
 }
 
 }  // namespace kvorum::app

@@ -12,8 +12,9 @@
 #include "app/endpoint.h"
 #include "app/files.h"
 #include "app/server/data_directory.h"
+#include "app/trust.h"
+#include "base/address.h"
 #include "base/shown_text.h"
-#include "client/login.h"
 #include "net/listener.h"
 #include "net/prober.h"
 #include "node/cluster/forming.h"
@@ -38,7 +39,7 @@ std::optional<std::string> local_address_towards(const client::Endpoint& target)
   for (const auto& entry : found) {
     if (Udp::socket socket(loop.io()); !socket.connect(entry.endpoint(), failed)) {
       const auto local = socket.local_endpoint(failed).address();
-      return local.is_loopback() ? "127.0.0.1" : local.to_string();
+      return local.is_loopback() && target.host != "::1" ? "127.0.0.1" : local.to_string();
     }
   }
   return std::nullopt;
@@ -80,15 +81,19 @@ std::string shared_config(ClusterConfig config, const NodeConfig& self) {
   config.level = config.main.leaderless() ? ClusterConfig().level : config.level;
   config.main = main_keyspace();  // these matter only at bootstrap
   config.password.clear();        // group 0 has it
+  config.tls_key.clear();         // earlier releases do not know these two
+  config.tls_ca.clear();
   config.nodes = {self};
   return format_config(config);
 }
 
-Joiner::Joiner(JoinFlags flags, NodeId node, std::string data, std::string bind)
+Joiner::Joiner(JoinFlags flags, NodeId node, std::string data, std::string bind,
+               Environment environment)
     : flags_(std::move(flags)),
       node_(node),
       data_(std::move(data)),
       bind_(std::move(bind)),
+      environment_(std::move(environment)),
       target_(parse_endpoint(flags_.target, client::Endpoint().port, "--join")),
       admin_(target_.value_or(client::Endpoint())) {}
 
@@ -118,19 +123,23 @@ Result<ClusterConfig> Joiner::load_settings(const std::string& path) {
   }
   has_own_settings_ = !path.empty();
   const bool fetches = path.empty() && !saved;
-  auto config = fetches ? fetch_settings() : load_config(path.empty() ? settings_path() : path);
+  auto config = fetches ? fetch_settings()
+                        : load_config(path.empty() ? settings_path() : path, environment_, false);
   if (config && fetches) {
+    const bool lacks_tls = !config->tls.empty() && !environment_.source("tls") &&
+                           !environment_.source("tls_certificate");
+    if (lacks_tls || (!config->peer_secret.empty() && !environment_.source("peer_secret"))) {
+      return fail(ErrorCode::kConfig,
+                  "the cluster authenticates its nodes: give --config a cluster.toml with this "
+                  "node's `{}` file, or set {}",
+                  lacks_tls ? "tls" : "peer_secret",
+                  variable_name(lacks_tls ? "tls_certificate" : "peer_secret_file"));
+    }
     fetched_ = *config;
+    config = parse_config(format_config(*fetched_), flags_.target, environment_, false);
   }
-  if (fetched_ && !(config->tls.empty() && config->peer_secret.empty())) {
-    return fail(
-        ErrorCode::kConfig,
-        "the cluster authenticates its nodes: give --config a cluster.toml with this node's "
-        "`{}` file",
-        config->tls.empty() ? "peer_secret" : "tls");
-  }
-  if (config && !config->tls.empty()) {
-    client::believe(config->tls);
+  if (config) {
+    trust_nodes(*config);
   }
   return config;
 }
@@ -216,7 +225,7 @@ Result<void> Joiner::check_settings(const ClusterConfig& config) {
 }
 
 Result<void> Joiner::check_members_reachable(const ClusterConfig& config) {
-  const net::TlsOptions options{config.tls, config.clients_prove, config.peer_secret, true};
+  const auto options = tls_options(config);
   const auto tls = options.is_on() && config.tls_required ? net::Tls::load(options) : nullptr;
   const auto table = tls.and_then([this](const auto&) { return admin_.members(); });
   if (!table) {
@@ -228,8 +237,8 @@ Result<void> Joiner::check_members_reachable(const ClusterConfig& config) {
                                member.address.peer_port};
     if (const auto failure = member.up ? net::probe_now(address, tls->get(), kProbeTimeout) : "";
         !failure.empty() && !goes_down(admin_, member.id)) {
-      return fail(ErrorCode::kIo, "cannot connect to the peer port of node {} at {}:{}: {}",
-                  member.id.value(), address.host, address.port, failure);
+      return fail(ErrorCode::kIo, "cannot connect to the peer port of node {} at {}: {}",
+                  member.id.value(), join_host_port(address.host, address.port), failure);
     }
   }
   return {};
@@ -253,8 +262,8 @@ Result<void> Joiner::check_reachable(const NodeConfig& self, const std::string& 
   loop.io().run_for(kProbeTimeout);
   return arrived ? Result<void>()
                  : fail(ErrorCode::kIo,
-                        "the cluster reaches another process at {}:{}, not this node; check --host",
-                        self.host, self.peer_port);
+                        "the cluster reaches another process at {}, not this node; check --host",
+                        join_host_port(self.host, self.peer_port));
 }
 
 Result<MemberList> Joiner::request_admission(NodeConfig& self) {
@@ -283,8 +292,8 @@ Result<MemberList> Joiner::request_admission(NodeConfig& self) {
 // The identity is written last, so an interrupted join is repeated, and gets the same id.
 Result<void> Joiner::join(store::Store& store, bool on_disk, NodeConfig& self) {
   return request_admission(self).and_then([&](const MemberList& list) {
-    spdlog::info("joining the cluster as node {}, at {}:{}", self.id.value(), self.host,
-                 self.resp_port);
+    spdlog::info("joining the cluster as node {}, at {}", self.id.value(),
+                 join_host_port(self.host, self.resp_port));
     store::Batch batch;
     batch.operations.push_back(node::put_members(list));
     return (fetched_ && on_disk ? replace_file(settings_path(), shared_config(*fetched_, self))

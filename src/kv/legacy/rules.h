@@ -29,6 +29,11 @@ inline bool keeps_strings_dense(const Command& command) { return predates_versio
 // A HyperLogLog is always stored in the dense encoding.
 inline bool keeps_sketches_dense(const Command& command) { return predates_version6(command); }
 
+// Transactions.
+
+// A flush counts as a deletion of every key, present or not, and so aborts all watchers.
+inline bool flushes_absent_keys(const Command& command) { return predates_version7(command); }
+
 // Scripts.
 
 // Every replica runs the command when it applies the entry; scripts use the frozen engine
@@ -60,7 +65,11 @@ inline bool has_fixed_time_limit(const Command& command) { return predates_versi
 // A script cannot call what version 7 added, because older nodes could not apply its effects.
 inline bool lacks_version7_commands(const Command& command) { return predates_version7(command); }
 
-// Effects and reply are limited to 64 MiB, because they cannot span a series of log entries.
+// FLUSHDB in a script is not reported for the audit log: older nodes would log it as a denial.
+inline bool lacks_flush_note(const Command& command) { return predates_version7(command); }
+
+// Effects and reply are limited to 64 MiB, because they cannot span a series of log entries. A
+// command that wraps others is malformed if they take 512 MiB or more.
 inline bool fits_one_entry(const Command& command) { return predates_version7(command); }
 
 // DUMP and RESTORE.
@@ -73,7 +82,16 @@ inline bool restores_strings_of_any_size(const Command& command) {
   return predates_version6(command);
 }
 
+// In a stream from Redis 6, which has no counters, entries-read of every group stays unknown.
+inline bool leaves_entries_read_unknown(const Command& command) {
+  return predates_version7(command);
+}
+
 // Arguments.
+
+// Approximate trimming counts its batches from the stream's oldest entry, not from the first one
+// that was ever added.
+inline bool trims_unaligned_batches(const Command& command) { return predates_version7(command); }
 
 // GEORADIUS and GEORADIUSBYMEMBER refuse STORE and STOREDIST.
 inline bool lacks_georadius_store(const Command& command) { return predates_version6(command); }

@@ -311,17 +311,18 @@ void Table::restore(const Spot& spot, ByteView value) {
   laps_ = 0;
 }
 
-Rows Table::drop() {
+Rows Table::drop(bool lists_keys) {
   if (listener() != nullptr) {
     listener_->on_flush();
   }
-  deletions_.record_flush();
+  lists_keys ? deletions_.record_flush(rows_) : deletions_.record_flush();
   deadlines_.clear();
   expiring_hashes_ = {};
   digest_ = scrub_digest_ = logical_bytes_ = 0;
   dirty_.clear();
   dirty_row_bytes_ = dirty_chunk_bytes_ = 0;
   long_keys_.reset();
+  had_sparse_string_ = false;
   hand_ = laps_ = 0;
   larges_.merge(detached_);
   dropped_.push_back(std::exchange(larges_, {}));

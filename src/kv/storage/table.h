@@ -90,6 +90,9 @@ class Table {
     return row.is_flat_string() ? nullptr : large_of_collection(row);
   }
   bool has_large() const { return !larges_.empty(); }
+  // Whether it has had a sparse string since the last drop(). Only those exceed the value size
+  // limit.
+  bool may_have_sparse_string() const { return had_sparse_string_; }
   bool is_large(ByteView bytes) const { return bytes.size() > 4 * room_.most; }
   Large make_large(const Elements& from) { return {room_, ++last_id_, from}; }
   Large copy_of(const Large& large);
@@ -148,8 +151,8 @@ class Table {
   bool restore(const ColdRow& chunk, const std::optional<Bytes>& stored);
 
   // Forgets every row and hands the memory over, to be freed later. A checkpoint in progress must
-  // have encoded all records.
-  Rows drop();
+  // have encoded all records. With `lists_keys`, deletions() learns which keys there were.
+  Rows drop(bool lists_keys = false);
   // Frees some of the large collections that are gone; true while more is left.
   bool free_some(std::size_t count);
 
@@ -240,6 +243,7 @@ class Table {
   std::size_t page_bytes_;
   Larges larges_;  // by the ids that rows have
   std::uint64_t last_id_ = 0;
+  bool had_sparse_string_ = false;
   std::size_t large_bytes_ = 0;  // memory that they take
   std::size_t cold_chunks_ = 0;
   std::uint64_t chunk_hand_ = 0;  // of the clock, within a collection; 0: it is between rows

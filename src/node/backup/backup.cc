@@ -22,8 +22,8 @@ Backup::Backup(const Deps& deps, ConnId conn, Format format)
     : deps_(deps),
       conn_(conn),
       format_(format),
-      cut_({deps.runtime, deps.cluster.metadata, deps.cluster.queries, deps.partitions,
-            deps.gate}) {}
+      cut_({deps.runtime, deps.disk, deps.memory, deps.cluster.metadata, deps.cluster.queries,
+            deps.partitions, deps.gate}) {}
 
 Result<std::optional<Bytes>> Backup::next_piece() {
   const auto now = deps_.runtime.now().mono;
@@ -75,7 +75,9 @@ Result<void> Backup::begin_file() {
     return rdb_header(cut_.keyspaces(), deps_.partitions.at(kMetaPartition).machine().scripts())
         .map([this](Bytes bytes) { piece_ = std::move(bytes); });
   }
-  encoder_.add(header(), piece_);
+  const auto first = header();
+  time_ = first.time;
+  encoder_.add(first, piece_);
   return {};
 }
 

@@ -8,11 +8,21 @@
 #include "node/session/session.h"
 
 namespace kvorum::node {
+namespace {
+
+void bind_slow_log(Handlers& handlers, SlowLog& log) {
+  for (const auto handler : {Handler::kSlowLog, Handler::kLatency}) {
+    handlers.on_reply(handler,
+                      [&log](Session&, Args args, ReplyWriter& reply) { log.answer(args, reply); });
+  }
+}
+
+}  // namespace
 
 StatsModule::StatsModule(const Deps& deps)
     : readiness({deps.runtime, deps.disk, deps.cluster.membership, deps.cluster.metadata,
                  deps.auth.users, deps.partitions, deps.leaderless.fencing, deps.leaderless.replica,
-                 deps.dispatch.levels}),
+                 deps.dispatch.levels, deps.staleness}),
       topology({deps.runtime, deps.disk, deps.memory, deps.cluster, deps.partitions,
                 deps.ordered.voter_recovery, deps.leaderless, deps.staleness, deps.statistics,
                 readiness}),
@@ -36,14 +46,16 @@ StatsModule::StatsModule(const Deps& deps)
             deps.eviction,
             topology,
             deps.staleness,
-            saves}),
+            saves,
+            deps.cluster.version}),
       status({deps.runtime, deps.disk, deps.memory, deps.cluster.membership, deps.cluster.metadata,
               deps.cluster.clock, deps.cluster.health, deps.cluster.version, deps.auth.users,
               deps.partitions, deps.ordered.voter_recovery, deps.leaderless.replica,
               deps.leaderless.fencing, deps.members.command, deps.sessions}),
       config(deps.sessions, deps.cluster.metadata, deps.statistics, deps.cluster.settings,
              {deps.dispatch.busy.threshold_ms(), deps.pubsub.tracking.max_keys()}),
-      script_commands(deps.cluster.metadata, info, saves) {
+      script_commands(deps.cluster.metadata, info, saves, deps.statistics.commands(),
+                      deps.dispatch.feed) {
   deps.staleness.summarize_with([this] { return topology.summarize(); });
   auto& handlers = deps.handlers;
   saves.bind(handlers);
@@ -73,11 +85,7 @@ StatsModule::StatsModule(const Deps& deps)
         }
         return config.make_request(args);
       });
-  auto& log = deps.statistics.slow_log();
-  for (const auto handler : {Handler::kSlowLog, Handler::kLatency}) {
-    handlers.on_reply(handler,
-                      [&log](Session&, Args args, ReplyWriter& reply) { log.answer(args, reply); });
-  }
+  bind_slow_log(handlers, deps.statistics.slow_log());
 }
 
 }  // namespace kvorum::node

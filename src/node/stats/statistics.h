@@ -34,6 +34,7 @@ class Statistics final : public RequestObserver {
   void on_command() { ++counters_.commands; }
   void on_peer_bytes(std::size_t sent) { counters_.peer_bytes += sent; }
   void on_write(const store::Batch& batch) { counters_.syncs += batch.sync ? 1 : 0; }
+  void on_sync(Duration duration) { syncs_.add(duration, 1); }
   void on_finished(const Session& session, const Pending& pending) override;
   // The replies and messages of this iteration leave now.
   void end_iteration(const Output& out);
@@ -42,11 +43,13 @@ class Statistics final : public RequestObserver {
   void reset(std::uint64_t expired);
 
   const CommandStats& commands() const { return commands_; }
+  CommandStats& commands() { return commands_; }
   const LevelStats& levels() const { return levels_; }
   std::uint64_t commands_per_second() const { return commands_per_second_; }
   const Counters& counters() const { return counters_; }
   const Latency& reads() const { return reads_; }
   const Latency& writes() const { return writes_; }
+  const Latency& syncs() const { return syncs_; }
   kv::Lookups& lookups() { return counters_.lookups; }
   SlowLog& slow_log() { return slow_log_; }
 
@@ -56,6 +59,7 @@ class Statistics final : public RequestObserver {
   Counters counters_;
   Latency reads_;
   Latency writes_;
+  Latency syncs_;
   SlowLog slow_log_;
   CommandStats commands_;
   LevelStats levels_;

@@ -61,7 +61,8 @@ TEST_F(NodeCommands, RunAtTheirPlacesInTransactions) {
   EXPECT_THAT(exec({"GET n", "TIME"}), StartsWith(R"(["1" ["10)"));
   EXPECT_THAT(exec({"INFO server", "INCRBYFLOAT n 1"}),
               AllOf(HasSubstr("redis_version:"), EndsWith(R"( "2"])")));
-  EXPECT_THAT(exec({"CLIENT NOSUCH", "MEMORY PURGE"}), AllOf(HasSubstr("-ERR "), EndsWith(" OK]")));
+  EXPECT_THAT(exec({"CLIENT NO-EVICT maybe", "MEMORY PURGE"}),
+              AllOf(HasSubstr("-ERR "), EndsWith(" OK]")));
   EXPECT_EQ(exec({"WAIT 5 0"}), "[1]");
   const auto once = "KV.ONCE " + client_.ask("KV.ONCE OPEN") + " 1 EXEC";
   for (int attempt = 0; attempt < 2; ++attempt) {
@@ -180,6 +181,57 @@ TEST_F(NodeCommands, AWaitingConsumerIsNotIdle) {
   }
   const auto info = client_.ask("XINFO CONSUMERS jobs workers");
   EXPECT_LT(std::stoi(info.substr(info.find("\"idle\" ") + 7)), 1700) << info;
+}
+
+TEST_F(NodeCommands, ABadSubcommandAbortsATransaction) {
+  for (const std::string line : {"CLIENT NOSUCH", "CLIENT SETNAME", "CONFIG GET", "PUBSUB NUMPAT x",
+                                 "OBJECT ENCODING k k", "SCRIPT LOAD a b"}) {
+    EXPECT_THAT(exec({"INCR n", line}), StartsWith("-EXECABORT")) << line;
+  }
+  EXPECT_THAT(client_.packet({"MULTI", "CLIENT ID 1", "SAVE", "DISCARD", "GET n"}),
+              ElementsAre("OK", "-ERR wrong number of arguments for 'client|id' command",
+                          "-ERR Command not allowed inside a transaction: 'save'", "OK", "nil"));
+}
+
+TEST_F(NodeCommands, TheLeaderShowsAndCountsTheCallsOfScripts) {
+  const auto leader = cluster_.wait_leader();
+  TestClient monitor(cluster_, leader, "main");
+  ASSERT_EQ(monitor.ask("MONITOR"), "OK");
+  EXPECT_EQ(call("SET k v"), "OK");
+  EXPECT_THAT(monitor.last(), EndsWith(R"([0 lua] "SET" "k" "v")"));
+  EXPECT_THAT(call("LPUSH k v"), StartsWith("-WRONGTYPE"));
+  EXPECT_THAT(call("AUTH secret"), StartsWith("-ERR"));
+  EXPECT_THAT(monitor.last(), EndsWith(R"("LPUSH" "k" "v")"));
+  const auto counted = [](const char* name, int calls, int rejected, int failed) {
+    return HasSubstr(fmt::format(
+        "cmdstat_{}:calls={},usec=0,usec_per_call=0.00,rejected_calls={},failed_calls={}", name,
+        calls, rejected, failed));
+  };
+  EXPECT_THAT(cluster_.ask(leader, "INFO commandstats"),
+              AllOf(counted("set", 1, 0, 0), counted("lpush", 1, 0, 1), counted("auth", 0, 1, 0)));
+}
+
+TEST_F(NodeCommands, ErrorsOfScriptsCountByTheirOwnCode) {
+  for (const std::string code : {"MY_CODE", "MY_CODE", "other"}) {
+    client_.ask("EVAL return{err=ARGV[1]..string.char(32,120)} 0 " + code);
+  }
+  EXPECT_THAT(client_.ask("INFO errorstats"),
+              AllOf(HasSubstr("errorstat_MY_CODE:count=2\r"), testing::Not(HasSubstr("other"))));
+}
+
+TEST_F(NodeCommands, AFlushInAScriptIsAuditedByTheNodeOfItsClient) {
+  EXPECT_EQ(call("FLUSHDB"), "OK");
+  cluster_.run_for(1ms);
+  EXPECT_THAT(cluster_.node(follower_).notes,
+              HasSubstr("audit: default from test: FLUSHDB (script)"));
+  EXPECT_EQ(client_.ask("ACL LOG"), "[]");
+}
+
+TEST_F(NodeCommands, AFlushDoesNotAbortTheWatcherOfAnAbsentKey) {
+  for (const std::string flush : {"FLUSHDB", "FLUSHALL"}) {
+    EXPECT_THAT(client_.packet({"SET k 1", "WATCH absent", flush}), ElementsAre("OK", "OK", "OK"));
+    EXPECT_EQ(exec({"INCR n"}), "[1]") << flush;
+  }
 }
 
 }  // namespace
