@@ -10,7 +10,8 @@ kvorum_library(kv
           commands/reads.cc commands/scan.cc commands/script.cc commands/set.cc commands/sort.cc
           commands/strings.cc commands/transaction.cc commands/zset.cc commands/zset_combine.cc
           commands/zset_range.cc
-          commands/geo_cover.cc storage/string_value.cc storage/sparse_string.cc commands/bitop.cc
+          commands/geo_cover.cc commands/geo_order.cc
+          storage/string_value.cc storage/sparse_string.cc commands/bitop.cc
           commands/geo_polygon.cc commands/string_match.cc commands/string_ttl.cc
           commands/stream_delete.cc commands/stream_idempotency.cc
           evaluation/batch.cc evaluation/effects.cc evaluation/runner.cc evaluation/script_host.cc

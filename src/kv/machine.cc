@@ -186,7 +186,9 @@ bool Machine::State::apply_run(const RunHead& head, Version first, Observer& obs
     const auto seq = head.first_seq + i;
     const auto& command = prepared[i];
     work::charge(kCommandNs);
+    const auto digest_before = table.digest();
     execute(command, first_keys[at], {version, observer.before(head.client, seq, command)});
+    changes += table.digest() != digest_before ? 1 : 0;
     observer.after(head.client, seq, version);
   }
   return true;
@@ -406,6 +408,7 @@ const Expiring& Machine::expiring() const {
 std::size_t Machine::expiring_hashes() const {
   return locked_ ? locked_->expiring_hashes : state_->table.expiring_hashes().size();
 }
+std::uint64_t Machine::changes() const { return state_->changes; }
 std::uint64_t Machine::expired() const { return state_->table.expired(); }
 std::uint64_t Machine::digest() const { return locked_ ? locked_->digest : state_->table.digest(); }
 bool Machine::take_digest_mismatch() { return std::exchange(state_->digest_mismatch, false); }

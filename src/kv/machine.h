@@ -56,6 +56,9 @@ struct Options {
   // What one command, transaction or script may take for its input, working memory, reply and
   // result. It may differ between nodes, so applying an entry never consults it.
   std::size_t command_memory_bytes = std::size_t{1} << 30;
+  // stream-node-max-entries, or 0 for the default. XADD and XTRIM carry it in number2, so applying
+  // an entry never consults it.
+  std::int64_t trim_batch_entries = 0;
   std::size_t once_window = 256;                  // replies kept per KV.ONCE client
   std::size_t once_bytes = std::size_t{1} << 20;  // and their bytes
   std::int64_t client_idle_ms = 600'000;  // log time after which an idle KV.ONCE client is closed
@@ -152,7 +155,7 @@ class Machine {
   // Moves only index and term to the entry at applied() + 1: a part of a series.
   void pass_over(const Entry& entry);
   void set_listener(KeyListener* listener);
-  // Adopts command_memory_bytes and script_memory_bytes, which can change while a node runs.
+  // Adopts the memory limits and trim_batch_entries, which can change while a node runs.
   void set_memory_limits(const Options& options);
 
   // Turns the first runs of the batch into entries whose evaluated commands are replaced by their
@@ -233,6 +236,7 @@ class Machine {
   std::size_t count_due(WallMs now, std::size_t limit) const;  // keys that expire by then
   const Expiring& expiring() const;
   std::size_t expiring_hashes() const;
+  std::uint64_t changes() const;  // applied commands that changed keys, since it was made
   std::uint64_t expired() const;  // rows that were deleted at their deadline, since it was made
   std::uint64_t digest() const;   // over every live row: key, value, version, deadline.
                                   // Order-independent, kept up as rows change

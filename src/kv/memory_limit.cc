@@ -48,6 +48,7 @@ ByteView script_memory_setting(const Options& options) {
 void Machine::set_memory_limits(const Options& options) {
   state_->options.command_memory_bytes = options.command_memory_bytes;
   state_->options.script_memory_bytes = options.script_memory_bytes;
+  state_->options.trim_batch_entries = options.trim_batch_entries;
   state_->scripts.command_memory_bytes = options.command_memory_bytes;
 }
 

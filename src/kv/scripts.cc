@@ -345,26 +345,30 @@ void reply_library_payload(const std::vector<Scripts::Library>& libraries, Reply
   reply.bulk(rdb::library_payload(texts));
 }
 
-// It waits for a running script of its database, so it never sees one.
+// A node that runs a long function answers FUNCTION STATS itself.
 void reply_library_stats(const std::vector<Scripts::Library>& libraries, ReplyWriter& reply) {
-  std::int64_t functions = 0;
+  std::size_t functions = 0;
   for (const auto& library : libraries) {
-    functions += std::ssize(library.content.functions);
+    functions += library.content.functions.size();
   }
   reply.map(2);
   reply.bulk("running_script");
   reply.nil();
+  reply_engines(libraries.size(), functions, reply);
+}
+
+}  // namespace
+
+void reply_engines(std::size_t libraries, std::size_t functions, ReplyWriter& reply) {
   reply.bulk("engines");
   reply.map(1);
   reply.bulk("LUA");
   reply.map(2);
   reply.bulk("libraries_count");
-  reply.integer(std::ssize(libraries));
+  reply.integer(static_cast<std::int64_t>(libraries));
   reply.bulk("functions_count");
-  reply.integer(functions);
+  reply.integer(static_cast<std::int64_t>(functions));
 }
-
-}  // namespace
 
 void list_libraries(const Command& command, const ReadStep& step) {
   const auto folded = [&command](ByteView text) {

@@ -177,4 +177,7 @@ void Scripts::take_dirty(bool with_metadata, Gone gone, Changed changed) {
   }
 }
 
+// Writes the field `engines` of FUNCTION STATS.
+void reply_engines(std::size_t libraries, std::size_t functions, ReplyWriter& reply);
+
 }  // namespace kvorum::kv

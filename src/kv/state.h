@@ -69,6 +69,7 @@ struct Machine::State {
   Term term;
   WallMs log_time;
   std::uint32_t cluster_version = 0;  // see Machine::Record
+  std::uint64_t changes = 0;          // see Machine::changes()
   Generation generation{1};
   std::optional<Generation> dropped;     // the first generation dropped since the last checkpoint
   std::optional<Checkpoint> checkpoint;  // that is being encoded

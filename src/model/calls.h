@@ -22,6 +22,14 @@ inline bool is_script(const Command& command) {
   return cmd::is_call(command.op) && cmd::spec_of(command).has(cmd::kRunsScript);
 }
 
+// Approximate trimming removes batches of at most this many entries, unless number2 has another
+// size.
+inline constexpr std::int64_t kTrimBatchEntries = 100;
+inline bool may_trim_stream(const Command& command) {
+  const auto call = static_cast<Call>(command.number);
+  return command.op == Op::kCall && (call == Call::xadd || call == Call::xtrim);
+}
+
 inline bool may_block(const Command& command) {
   return cmd::is_call(command.op) && cmd::spec_of(command).has(cmd::kBlocking);
 }

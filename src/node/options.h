@@ -100,6 +100,7 @@ struct Options {
   kv::Options kv;
   std::string version = "unknown";
   std::uint16_t resp_port = 0;  // for INFO
+  std::string bind;             // for CONFIG GET
   bool faults = false;          // KV.FAULT is allowed
   bool durable = true;          // the store survives a power cut; false with --store mem
   std::map<NodeId, NodeAddress> addresses;  // of cluster.toml

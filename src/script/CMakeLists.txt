@@ -2,7 +2,7 @@
 # differ. The one that throws C++ exceptions.
 find_library(LUA_LIBRARY liblua5.1-c++.a REQUIRED)
 kvorum_library(script
-  SOURCES api.cc engine.cc json_options.cc launcher.cc state.cc table_guard.cc
+  SOURCES api.cc engine.cc json_options.cc launcher.cc load_globals.cc state.cc table_guard.cc
           lib/base.cc lib/bits.cc lib/internals.cc lib/json.cc lib/msgpack.cc
           lib/pattern.cc lib/redis.cc lib/sandbox.cc lib/stack_guard.cc lib/struct.cc lib/text.cc
           lib/values.cc lib/wrappers.cc

@@ -8,6 +8,7 @@
 #include "script/api.h"
 #include "script/launcher.h"
 #include "script/lib/sandbox.h"
+#include "script/load_globals.h"
 #include "script/state.h"
 #include "script/table_guard.h"
 
@@ -164,6 +165,10 @@ class Interpreter {
       error = stop == State::Stop::kMemory
                   ? kLoadLimitError
                   : "ERR Error registering functions: ERR FUNCTION LOAD timeout";
+    } else if (!error.empty()) {
+      if (const auto other = error_in_redis(id, text); !other.empty() && other != error) {
+        error += fmt::format(" (with the globals that Redis has during loading: {})", other);
+      }
     }
     if (!error.empty()) {
       return tl::unexpected(Error{ErrorCode::kScript, std::move(error)});
@@ -203,6 +208,21 @@ class Interpreter {
       lua_settop(lua_, 0);
     }
     return error;
+  }
+
+  // Runs a separate copy of a library's body with fewer globals, and returns its error.
+  Bytes error_in_redis(ByteView id, ByteView text) {
+    const auto copy = load(fmt::format("{} restricted", id), text, true, nullptr);
+    if (!copy) {
+      return {};
+    }
+    auto library = (*copy)->library;
+    state_.begin(nullptr, kMaxLoadBytes, true);
+    auto error = protect([&] {
+      restrict_to_load_globals(lua_, (*copy)->reference);
+      return run_body(**copy, library);
+    });
+    return end() == State::Stop::kNone ? error : Bytes();
   }
 
   State::Stop end() {

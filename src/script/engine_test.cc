@@ -388,6 +388,9 @@ TEST(Engine, RefusesBadLibrariesButRunsThoseThatVersion5Stored) {
       "return 1 end}";
   const std::pair<Bytes, const char*> cases[] = {{bad_flags, "must be a table"},
                                                  {"", "No functions registered"},
+                                                 {"table.concat({})", "No functions registered ("},
+                                                 {"table.concat({})", "global variable 'table'"},
+                                                 {"redis.sha1hex('')", "global variable 'sha1hex'"},
                                                  {"redis.call('x')", "global variable 'call'"},
                                                  {"while true do end", "FUNCTION LOAD timeout"},
                                                  {"string.rep('x', 1e9)", "too long"}};

@@ -18,7 +18,7 @@ class Supervisor final : public kv::Supervisor {
     return true;
   }
   void begin_command() override { polls_ = 0; }
-  void set_in_script(bool) override {}
+  void set_script(const Command*) override {}
   // The number of polls takes the place of time.
   std::optional<Error> script_interruption() const override {
     return ++polls_ > kMaxPolls ? std::optional(Error{ErrorCode::kGeneric, "timed out"})

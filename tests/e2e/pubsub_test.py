@@ -79,9 +79,9 @@ class SameAsRedis(BesideRedis):
                 self.both(scenario)
 
 
-# SPOP is random, LTRIM and SETBIT differ when they change nothing (docs/developing/pubsub.md),
+# SPOP is random, LTRIM differs when it changes nothing (docs/developing/pubsub.md),
 # and the others changed between Redis 7.0 and 7.2.
-NOT_COMPARED = {"SPOP", "LTRIM", "SETBIT", "XSETID", "XREADGROUP", "XCLAIM", "XAUTOCLAIM"}
+NOT_COMPARED = {"SPOP", "LTRIM", "XSETID", "XREADGROUP", "XCLAIM", "XAUTOCLAIM"}
 
 
 def push_or_none(reply):

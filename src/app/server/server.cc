@@ -262,6 +262,7 @@ Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeCon
   options.resource_usage = usage_of_process(config.store == "mem" ? "" : flags.data);
   options.clock = [] { return net::Loop::now().mono; };
   options.durable = config.store != "mem";
+  options.bind = flags.bind;
   options.on_network = !is_loopback(flags.bind) || !is_loopback(flags.bind_http);
   const bool authenticates_peers =
       config.tls_required && (!config.tls.empty() || !config.peer_secret.empty());

@@ -220,7 +220,10 @@ void setbit(const CallStep& step) {
   byte.resize(1);
   const bool before = bit_at(byte, *at % 8);
   set_bit_at(byte, *at % 8, step.arg(2) == "1");
-  writer_of(step).write(*at / 8, byte);
+  if (before != (step.arg(2) == "1") || *at / 8 >= value->size() ||
+      legacy::rewrites_unchanged_bits(step.command)) {
+    writer_of(step).write(*at / 8, byte);
+  }
   step.reply.integer(before ? 1 : 0);
 }
 
@@ -415,20 +418,25 @@ void change_field(const FieldStep& field, Bytes& value, ReplyWriter& reply) {
   reply.integer(static_cast<std::int64_t>(sets ? before : after));
 }
 
-void run_field(const FieldStep& field, Bytes& value, ReplyWriter& reply) {
+// Returns whether the value has changed.
+bool run_field(const FieldStep& field, Bytes& value, ReplyWriter& reply) {
   work::charge(work::kLookupNs);
-  field.kind == FieldStep::Kind::kGet ? reply.integer(static_cast<std::int64_t>(field.read(value)))
+  const auto before = field.read(value);
+  field.kind == FieldStep::Kind::kGet ? reply.integer(static_cast<std::int64_t>(before))
                                       : change_field(field, value, reply);
+  return field.read(value) != before;
 }
 
 // Reads and writes only the field's bytes. Even a write that overflows extends the string.
 void run_field_in_place(const CallStep& step, FieldStep field) {
   const auto range = BitRange{field.at, field.at + field.bits}.bytes();
   Bytes bytes(StringValue(step.table, step.table.find(step.arg(0))).read(range));
+  const bool extends = bytes.size() < range.size();
   bytes.resize(range.size());
   field.at %= 8;
-  run_field(field, bytes, step.reply);
-  if (field.kind != FieldStep::Kind::kGet) {
+  const bool changed = run_field(field, bytes, step.reply);
+  if (field.kind != FieldStep::Kind::kGet &&
+      (changed || extends || legacy::rewrites_unchanged_bits(step.command))) {
     writer_of(step).write(range.first, bytes);
   }
 }
@@ -469,9 +477,13 @@ void bitfield(const CallStep& step) {
     return;
   }
   Bytes value(found->read());
+  bool changed = value.size() < (end + 7) / 8 || legacy::rewrites_unchanged_bits(step.command);
   value.resize(std::max<std::size_t>(value.size(), (end + 7) / 8));
   for (const auto& field : *fields) {
-    run_field(field, value, step.reply);
+    changed = run_field(field, value, step.reply) || changed;
+  }
+  if (!changed) {
+    return;
   }
   step.target->put(spot, value, step.version,
                    spot.row != nullptr ? step.table.deadline(*spot.row) : std::nullopt);

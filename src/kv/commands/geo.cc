@@ -6,6 +6,7 @@
 #include "base/ascii.h"
 #include "kv/commands/call.h"
 #include "kv/commands/geo_cover.h"
+#include "kv/commands/geo_order.h"
 #include "kv/commands/geo_polygon.h"
 #include "kv/legacy/rules.h"
 #include "kv/number.h"
@@ -14,9 +15,6 @@ namespace kvorum::kv {
 namespace {
 
 constexpr double kPi = 3.14159265358979323846;
-constexpr double kEarth = 6372797.560856;  // its radius in metres, as Redis has it
-constexpr double kMostLongitude = 180;
-constexpr double kMostLatitude = 85.05112878;
 constexpr double kScores = 0x1p52;  // those of places are below
 
 std::uint64_t gathered(std::uint64_t bits) {
@@ -228,6 +226,14 @@ std::optional<std::vector<Found>> search(const CallStep& step, const GeoQuery& q
   if (query.order != 0 || (query.count > 0 && !query.any)) {
     work::stable_sort(found, [&query](const Found& a, const Found& b) {
       return query.order < 0 ? b.distance < a.distance : a.distance < b.distance;
+    });
+  } else if (found.size() > 1 && !query.polygon && !legacy::orders_places_by_score(step.command)) {
+    const auto east = query.radius.value_or(query.width / 2);
+    const auto north = query.radius.value_or(query.height / 2);
+    const GeoOrder order(*query.center,
+                         {east, north, query.radius.value_or(std::hypot(east, north))});
+    work::stable_sort(found, [&order](const Found& a, const Found& b) {
+      return order.rank(a.score) < order.rank(b.score);
     });
   }
   if (query.count > 0 && found.size() > static_cast<std::size_t>(query.count)) {

@@ -6,6 +6,10 @@
 
 namespace kvorum::kv {
 
+inline constexpr double kEarth = 6372797.560856;  // its radius in meters, as Redis has it
+inline constexpr double kMostLongitude = 180;
+inline constexpr double kMostLatitude = 85.05112878;
+
 // Bits of each coordinate in a score.
 inline constexpr int kGeoBits = 26;
 

@@ -53,6 +53,23 @@ TEST_F(Redis8, NegatedConditionsOfSetHoldForAnAbsentKey) {
   EXPECT_EQ(set(kByDigest, "65cd25028f98f158"), "+OK");
 }
 
+TEST_F(Redis8, UnsortedPlacesStartAtTheCenterFromVersion7On) {
+  run("GEOADD g 1 1 own -1 1 west 1 -1 south");
+  EXPECT_EQ(run("GEORADIUS g 1 1 300 km"), R"(["own", "south", "west"])");
+  EXPECT_EQ(run("GEORADIUS g 1 1 300 km", kVersion6), R"(["west", "south", "own"])");
+}
+
+TEST_F(Redis8, UnchangedBitsKeepTheirVersionFromVersion7On) {
+  run("SETBIT b 0 1");
+  for (const auto* line : {"SETBIT b 0 1", "BITFIELD b INCRBY u4 0 0"}) {
+    const auto before = machine_.version_of("b").packed;
+    run(line);
+    EXPECT_EQ(machine_.version_of("b").packed, before) << line;
+    run(line, kVersion6);
+    EXPECT_GT(machine_.version_of("b").packed, before) << line;
+  }
+}
+
 TEST_F(Redis8, MsetexSetsAllKeysOrNone) {
   expect({{"MSETEX 2 a 1 b 2 NX EX 5", ":1"},
           {"MSETEX 2 c 3 a 4 NX", ":0"},

@@ -199,11 +199,10 @@ std::optional<std::uint64_t> lag_of(const Stream& stream, const ConsumerGroup& g
 
 // Redis removes whole nodes, which have these limits. Replicas must agree on the result, so the
 // average size of an entry stands in for the layout in memory.
-std::size_t trim_batch(const Stream& stream) {
-  constexpr std::size_t kBatchEntries = 100;
+std::size_t trim_batch(const Stream& stream, std::size_t max_entries) {
   constexpr std::size_t kBatchBytes = 4096;
   return std::clamp<std::size_t>(kBatchBytes * stream.size() / (stream.entry_bytes() + 1), 1,
-                                 kBatchEntries);
+                                 max_entries);
 }
 
 bool ReplySize::surely_fits(const Table& table, std::size_t entries, std::size_t bytes) {

@@ -83,7 +83,7 @@ void advance(const Stream& stream, ConsumerGroup& group, StreamId id);
 std::optional<std::uint64_t> lag_of(const Stream& stream, const ConsumerGroup& group);
 
 // Approximate trimming removes whole batches of this many entries.
-std::size_t trim_batch(const Stream& stream);
+std::size_t trim_batch(const Stream& stream, std::size_t max_entries = kTrimBatchEntries);
 
 inline Span first_n(Span positions, std::size_t count) {
   return {positions.first, positions.first + std::min(count, positions.size())};

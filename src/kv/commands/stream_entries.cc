@@ -9,7 +9,7 @@
 namespace kvorum::kv::streams {
 namespace {
 
-constexpr std::size_t kDefaultTrimLimit = 10'000;
+constexpr std::size_t kDefaultTrimBatches = 100;
 
 struct Trim {
   std::optional<std::size_t> max_length;
@@ -108,7 +108,9 @@ std::size_t entries_to_trim(const Command& command, const Stream& stream, const 
   if (!trim.approximate) {
     return count;
   }
-  if (const auto limit = trim.limit.value_or(kDefaultTrimLimit); limit > 0) {
+  const bool has_batch = command.number2 > 0 && !legacy::has_fixed_trim_batches(command);
+  const auto batch = static_cast<std::size_t>(has_batch ? command.number2 : kTrimBatchEntries);
+  if (const auto limit = trim.limit.value_or(kDefaultTrimBatches * batch); limit > 0) {
     count = std::min(count, limit);
   }
   if (count == size) {
@@ -117,7 +119,7 @@ std::size_t entries_to_trim(const Command& command, const Stream& stream, const 
   // As with the nodes of Redis, an exact trim leaves a short first batch.
   const std::uint64_t removed =
       legacy::trims_unaligned_batches(command) ? 0 : stream.header().entries_added - size;
-  return count - std::min<std::size_t>(count, (removed + count) % trim_batch(stream));
+  return count - std::min<std::size_t>(count, (removed + count) % trim_batch(stream, batch));
 }
 
 // Trims the stream at the first argument, and returns how many entries that removed.

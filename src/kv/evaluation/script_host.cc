@@ -196,11 +196,11 @@ Result<void> ScriptHost::run(const Source& source, std::size_t keys, Bytes& out)
   if (legacy::lacks_resp3_script_types(command_)) {
     reply.use_released_types();
   }
-  runner_.supervisor_.set_in_script(true);
+  runner_.supervisor_.set_script(&command_);
   auto outcome = script::run({source.id, *source.text, source.function, args.first(keys),
                               args.subspan(keys), random_.next()},
                              memory_limit, *this, reply);
-  runner_.supervisor_.set_in_script(false);
+  runner_.supervisor_.set_script(nullptr);
   if (outcome.end == script::End::kReplied) {
     return {};
   }
@@ -290,6 +290,9 @@ Result<void> ScriptHost::prepare(Command& command) {
     // The calls of a script share one version, so each needs a seed of its own.
     command.number2 =
         finds_keys(command) ? command_.number2 : static_cast<std::uint32_t>(random_.next());
+    if (may_trim_stream(command)) {
+      command.number2 = runner_.state_.options.trim_batch_entries;
+    }
   }
   return {};
 }

@@ -21,7 +21,8 @@ class Supervisor {
   virtual void on_key_changed() {}
   // A script's longest call does not count against the default time limit.
   virtual void set_in_call(bool /*in_call*/) {}
-  virtual void set_in_script(bool in_script) = 0;
+  // The EVAL or FCALL whose script starts, or null when it has ended.
+  virtual void set_script(const Command* command) = 0;
   // Why the running script has to stop, if it has to.
   virtual std::optional<Error> script_interruption() const = 0;
   // Whether an evaluation should take no further command.

@@ -34,6 +34,9 @@ inline bool keeps_sketches_dense(const Command& command) { return predates_versi
 // A flush counts as a deletion of every key, present or not, and so aborts all watchers.
 inline bool flushes_absent_keys(const Command& command) { return predates_version7(command); }
 
+// SETBIT and BITFIELD count as a change of the key even if they leave it as it was.
+inline bool rewrites_unchanged_bits(const Command& command) { return predates_version7(command); }
+
 // Scripts.
 
 // Every replica runs the command when it applies the entry; scripts use the frozen engine
@@ -93,6 +96,9 @@ inline bool leaves_entries_read_unknown(const Command& command) {
 // that was ever added.
 inline bool trims_unaligned_batches(const Command& command) { return predates_version7(command); }
 
+// XADD and XTRIM do not carry stream-node-max-entries in number2.
+inline bool has_fixed_trim_batches(const Command& command) { return predates_version7(command); }
+
 // GEORADIUS and GEORADIUSBYMEMBER refuse STORE and STOREDIST.
 inline bool lacks_georadius_store(const Command& command) { return predates_version6(command); }
 
@@ -134,6 +140,9 @@ inline bool prints_exponents_by_magnitude(const Command& command) {
 inline bool aggregates_in_argument_order(const Command& command) {
   return predates_version7(command);
 }
+
+// Geospatial results that are not sorted by distance come in the order of their scores.
+inline bool orders_places_by_score(const Command& command) { return predates_version7(command); }
 
 // SORT of a set BY a constant keeps the set's own order.
 inline bool leaves_sets_unsorted(const Command& command) { return predates_version7(command); }

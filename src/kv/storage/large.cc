@@ -389,9 +389,14 @@ std::uint64_t Large::evict(std::uint64_t place, bool& any) {
   return place < first + names_.size() ? place : 0;
 }
 
-void Large::leave(std::vector<boost::intrusive_ptr<Chunks::Node>>& loose) {
+bool Large::leave(std::vector<boost::intrusive_ptr<Chunks::Node>>& loose) {
+  constexpr std::size_t kMaxElementsFreedAtOnce = 64;
+  if (order_.size() + names_.size() <= kMaxElementsFreedAtOnce) {
+    return false;
+  }
   order_.leave(loose);
   names_.leave(loose);
+  return true;
 }
 
 }  // namespace kvorum::kv

@@ -89,7 +89,8 @@ class Large {
   bool restore(std::uint32_t number, const ColdRow& asked, std::optional<ByteView> stored);
   // As Chunks::evict; places go on behind those of the first sequence. 0: it went through all.
   std::uint64_t evict(std::uint64_t place, bool& any);
-  void leave(std::vector<boost::intrusive_ptr<Chunks::Node>>& loose);
+  // Hands its chunks over to be freed in slices. Returns false if it is small enough to keep them.
+  bool leave(std::vector<boost::intrusive_ptr<Chunks::Node>>& loose);
 
  private:
   friend class FieldTtls;

@@ -155,6 +155,9 @@ class Table {
   Rows drop(bool lists_keys = false);
   // Frees some of the large collections that are gone; true while more is left.
   bool free_some(std::size_t count);
+  // Collections that wait for free_some(), and those that it has begun to free in slices.
+  std::size_t awaiting_free() const;
+  std::uint64_t lazily_freed() const { return lazily_freed_; }
 
   // Of the running command; null if it has no limit (kv/memory_limit.h).
   MemoryScope*& memory_scope() const { return memory_scope_; }
@@ -256,6 +259,7 @@ class Table {
   // To be freed at leisure.
   std::vector<boost::intrusive_ptr<Chunks::Node>> loose_;
   std::vector<Larges> dropped_;
+  std::uint64_t lazily_freed_ = 0;
 };
 
 }  // namespace kvorum::kv

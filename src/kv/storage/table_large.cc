@@ -77,7 +77,7 @@ void Table::release_detached(std::size_t count) {
     if (auto rows = large.rows(); !rows.empty()) {
       gone_[id] = std::move(rows);
     }
-    large.leave(loose_);
+    lazily_freed_ += large.leave(loose_) ? 1 : 0;
     detached_.erase(detached_.begin());
   }
 }
@@ -163,12 +163,20 @@ bool Table::evict_chunks(const Row& row, std::size_t& seen, std::size_t count) {
   return chunk_hand_ == 0;
 }
 
+std::size_t Table::awaiting_free() const {
+  auto count = detached_.size() + (loose_.empty() ? 0 : 1);
+  for (const auto& larges : dropped_) {
+    count += larges.size();
+  }
+  return count;
+}
+
 bool Table::free_some(std::size_t count) {
   release_detached(count);
   while (count > 0 && !dropped_.empty()) {
     auto& larges = dropped_.back();
     for (; count > 0 && !larges.empty(); --count) {
-      larges.begin()->second.leave(loose_);
+      lazily_freed_ += larges.begin()->second.leave(loose_) ? 1 : 0;
       larges.erase(larges.begin());
     }
     if (larges.empty()) {

@@ -6,6 +6,7 @@
 #include "base/ascii.h"
 #include "base/parse.h"
 #include "base/units.h"
+#include "model/calls.h"
 #include "node/version.h"
 
 namespace kvorum::node {
@@ -28,6 +29,15 @@ Result<std::uint64_t> parse_memory_limit(std::uint64_t min, ByteView text) {
   return bytes;
 }
 
+Result<std::uint64_t> parse_trim_batch(ByteView text) {
+  constexpr std::uint64_t kMax = 10'000;
+  const auto entries = parse_number<std::uint64_t>(text).value_or(0);
+  if (entries == 0 || entries > kMax) {
+    return fail(ErrorCode::kGeneric, "argument must be between 1 and {} inclusive", kMax);
+  }
+  return entries;
+}
+
 Duration time_limit_of(std::uint64_t ms) { return std::chrono::milliseconds(ms); }
 
 }  // namespace
@@ -37,6 +47,7 @@ LimitSettings::LimitSettings(Options& options, ClusterSettings& settings,
     : options_(options), settings_(settings), version_(version) {
   define_time_limits();
   define_memory_limits();
+  define_trim_batch();
 }
 
 void LimitSettings::define_time_limits() {
@@ -70,6 +81,17 @@ void LimitSettings::define_memory_limits() {
             }
           },
           [this] { return options_.kv.command_memory_bytes; }});
+}
+
+void LimitSettings::define_trim_batch() {
+  define({"stream-node-max-entries", parse_trim_batch,
+          [this](std::optional<std::uint64_t> entries) {
+            options_.kv.trim_batch_entries = static_cast<std::int64_t>(entries.value_or(0));
+          },
+          [this] {
+            const auto entries = options_.kv.trim_batch_entries;
+            return static_cast<std::uint64_t>(entries > 0 ? entries : kTrimBatchEntries);
+          }});
 }
 
 void LimitSettings::define(const Limit& limit) {

@@ -1,5 +1,6 @@
-// CONFIG SET of the time and memory limits of scripts and commands. It changes the node's options.
-// The value `default` returns each node to the limit that it started with.
+// CONFIG SET of the time and memory limits of scripts and commands, and of the batches of stream
+// trimming. It changes the node's options. The value `default` returns each node to the limit that
+// it started with.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +20,7 @@ class LimitSettings {
   LimitSettings& operator=(const LimitSettings&) = delete;
 
  private:
-  // Milliseconds or bytes.
+  // Milliseconds, bytes or entries.
   struct Limit {
     ByteView name;
     std::function<Result<std::uint64_t>(ByteView)> parse;
@@ -29,6 +30,7 @@ class LimitSettings {
 
   void define_time_limits();
   void define_memory_limits();
+  void define_trim_batch();
   void define(const Limit& limit);
 
   Options& options_;

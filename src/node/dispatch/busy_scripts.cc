@@ -1,23 +1,37 @@
 #include "node/dispatch/busy_scripts.h"
 
+#include <fmt/format.h>
+
 #include <chrono>
 
 namespace kvorum::node {
 
 Result<void> BusyScripts::admit(const Session& session, const CommandSpec& row) const {
   const bool is_exec = row.handler == Handler::kExec && session.transaction.is_open();
-  const bool is_affected = is_exec || row.handler == Handler::kPing ||
-                           (row.handler == Handler::kData && !row.name.ends_with("|kill"));
-  const auto is_busy = [this](Partition& partition) {
-    const auto running = partition.worker().killable_script_time();
-    return running && *running / 1ms >= threshold_ms_;
-  };
+  const bool is_affected =
+      is_exec || row.handler == Handler::kPing || row.handler == Handler::kData;
   // A command that is pipelined behind others, perhaps behind the script, waits for them.
-  if (!is_affected || !session.queue.empty() || !partitions_.ready().any(is_busy)) {
+  if (!is_affected || !session.queue.empty()) {
+    return {};
+  }
+  const auto runs = [this](bool function) {
+    return partitions_.ready().any([this, function](Partition& partition) {
+      const auto time = partition.worker().killable_script_time();
+      return time && *time / 1ms >= threshold_ms_ &&
+             (partition.worker().running_function() != nullptr) == function;
+    });
+  };
+  const bool runs_function = runs(true);
+  const bool runs_script = runs(false);
+  const bool is_allowed =
+      (runs_script && row.name == "script|kill") ||
+      (runs_function && (row.name == "function|kill" || row.name == "function|stats"));
+  if (is_allowed || (!runs_function && !runs_script)) {
     return {};
   }
   const Error busy{ErrorCode::kBusy,
-                   "a script has exceeded busy-reply-threshold; wait, or use SCRIPT KILL"};
+                   fmt::format("a script has exceeded busy-reply-threshold; wait, or use {} KILL",
+                               runs_script ? "SCRIPT" : "FUNCTION")};
   if (is_exec) {
     return fail(ErrorCode::kExecAbort, "Transaction discarded because of: {}", to_string(busy));
   }

@@ -56,7 +56,8 @@ bool ClientPause::may_write(const Session& session, const CommandSpec& spec, Arg
   if (spec.has(cmd::kRunsScript)) {
     return !spec.has(cmd::kReadOnly) && !catalog.is_declared_read_only(spec, innermost(args)[1]);
   }
-  return spec.has(cmd::kWrite) || spec.acl.starts_with("@write");
+  // Redis also holds PFCOUNT, because it may store its result there.
+  return spec.name == "pfcount" || spec.has(cmd::kWrite) || spec.acl.starts_with("@write");
 }
 
 RequestPtr ClientPause::admit(const Session& session, const CommandSpec& spec, Args args) {

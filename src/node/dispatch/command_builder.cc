@@ -120,6 +120,8 @@ void CommandBuilder::complete(Session& session, Command& command) {
     command.number2 = reach_of(*keyspace, runtime_.random().next());
   } else if (command.op == Op::kAsk) {
     command.number2 = static_cast<std::int64_t>(runtime_.random().next());
+  } else if (may_trim_stream(command)) {
+    command.number2 = runtime_.options().kv.trim_batch_entries;
   }
 }
 

@@ -12,6 +12,7 @@
 #include "model/meta.h"
 #include "model/transaction.h"
 #include "node/commands/arguments.h"
+#include "node/dispatch/function_stats.h"
 #include "node/leaderless/leaderless.h"
 #include "node/session/walk.h"
 
@@ -65,6 +66,13 @@ Result<RequestPtr> Router::route(const Session& session, const Command& command,
                                  Wrappers&& around) const {
   if (command.op == Op::kKillScript) {
     return std::make_unique<ScriptKill>(deps_.script_kills);
+  }
+  if (command.op == Op::kLibraries && session.queue.empty() && !around.receipt &&
+      static_cast<LibraryReport>(command.number) == LibraryReport::kStats) {
+    const auto& node = deps_.script_kills;
+    if (auto report = report_running_function(node.sessions, node.partitions)) {
+      return report;
+    }
   }
   const auto* keyspace = deps_.keyspaces.of(session);
   if (keyspace == nullptr) {

@@ -90,6 +90,9 @@ Result<void> TransactionBuilder::add(Session& session, Args args) {
     return fail(ErrorCode::kGeneric,
                 "put KV.AT, KV.CONTEXT and KV.RECEIPT before EXEC, not inside the transaction");
   }
+  if (same_word(args[0], "SHUTDOWN")) {
+    return fail(ErrorCode::kGeneric, "Command not allowed inside a transaction: 'shutdown'");
+  }
   const auto* const help = help_subject(args);
   if (const auto known = look_up_queued(args);
       !known && help == nullptr && node_subcommand(args) == nullptr) {

@@ -15,8 +15,7 @@ namespace {
 constexpr std::uint64_t kStartPercentBelow = 2;
 constexpr std::uint64_t kStopPercentBelow = 3;
 constexpr std::size_t kMaxVictims = 1024;
-constexpr std::size_t kSliceVictims = 128;  // chosen in one event-loop iteration
-constexpr std::size_t kSamplesPerVictim = 10;
+constexpr std::size_t kSliceVictims = 128;      // chosen in one event-loop iteration
 constexpr std::size_t kMaxVisitedRows = 65536;  // deleted rows stay until the next checkpoint
 // In the outbox; no connection has this id.
 constexpr ConnId kEvictionOwner(ConnId::rep{1} << 62);

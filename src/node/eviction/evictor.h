@@ -19,6 +19,8 @@ namespace kvorum::node {
 
 class Evictor final : public KeyObserver {
  public:
+  static constexpr std::size_t kSamplesPerVictim = 10;
+
   Evictor(Runtime& runtime, Partitions& partitions, const MemoryLimit& limit,
           const AccessTracker& access)
       : runtime_(runtime), partitions_(partitions), limit_(limit), access_(access) {}

@@ -4,6 +4,7 @@
 
 #include "base/shown_text.h"
 #include "kv/evaluation/effects.h"
+#include "model/calls.h"
 #include "model/meta.h"
 #include "node/commands/arguments.h"
 
@@ -109,13 +110,18 @@ bool Worker::is_long() const {
 
 std::optional<Duration> Worker::killable_script_time() const {
   const Duration time = runtime_.now().mono - command_.timer.started();
-  const bool is_killable = command_.in_script && !command_.killed && time >= kKillableAfter;
+  const bool is_killable = command_.script != nullptr && !command_.killed && time >= kKillableAfter;
   return is_killable ? std::optional(time) : std::nullopt;
+}
+
+const Command* Worker::running_function() const {
+  const auto* const script = command_.script;
+  return script != nullptr && cmd::spec_of(*script).name.starts_with("fcall") ? script : nullptr;
 }
 
 bool Worker::kill_script() {
   command_.killed = command_.killed || killable_script_time().has_value();
-  return command_.in_script && command_.killed;
+  return command_.script != nullptr && command_.killed;
 }
 
 std::shared_ptr<ReadTask> Worker::make_read(const Command& command, ConnId conn) const {

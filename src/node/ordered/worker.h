@@ -50,6 +50,8 @@ class Worker final : public kv::Supervisor {
   void finish();
   // How long the current script has run, if SCRIPT KILL would stop it and has not yet.
   std::optional<Duration> killable_script_time() const;
+  // The FCALL or FCALL_RO that is running, or null.
+  const Command* running_function() const;
   // For SCRIPT KILL. Returns whether a script has been running for long enough to be meant.
   bool kill_script();
 
@@ -71,7 +73,7 @@ class Worker final : public kv::Supervisor {
   void set_in_call(bool in_call) override {
     command_.timer.set_in_call(in_call, runtime_.now().mono);
   }
-  void set_in_script(bool in_script) override { command_.in_script = in_script; }
+  void set_script(const Command* command) override { command_.script = command; }
   std::optional<Error> script_interruption() const override;
   bool is_batch_over() const override;
   void log(int level, ByteView message) override;
@@ -79,7 +81,7 @@ class Worker final : public kv::Supervisor {
  private:
   struct RunningCommand {
     ScriptTimer timer;
-    bool in_script = false;
+    const Command* script = nullptr;
     bool killed = false;
     std::size_t log_lines = 0;
   };

@@ -14,6 +14,7 @@
 #include "kv/glob.h"
 #include "kv/number.h"
 #include "node/commands/subcommands.h"
+#include "node/eviction/evictor.h"
 
 namespace kvorum::node {
 
@@ -102,6 +103,7 @@ std::vector<Setting> ConfigCommand::settings() {
   };
   std::vector<Setting> known = {
       {"appendonly", "yes"},
+      {"bind", node_settings_.options.bind},
       changes("busy-reply-threshold", node_settings_.busy_threshold_ms, 0, 1ms),
       {"daemonize", "no"},
       {"databases",
@@ -109,7 +111,11 @@ std::vector<Setting> ConfigCommand::settings() {
       changes("latency-monitor-threshold", slow.spike_ms, 0, 1ms),
       changes("lua-time-limit", node_settings_.busy_threshold_ms, 0, 1ms),  // its older name
       {"maxclients", std::to_string(sessions_.connections().figures().limit)},
+      {"maxmemory-samples", std::to_string(Evictor::kSamplesPerVictim)},
+      {"port", std::to_string(node_settings_.options.resp_port)},
+      {"replicaof", ""},
       {"save", ""},
+      {"slaveof", ""},
       changes("slowlog-log-slower-than", slow.log_above_us, -1, std::chrono::microseconds(1)),
       changes("slowlog-max-len", slow.most_kept, 0, Duration()),
       {"timeout", "0"},

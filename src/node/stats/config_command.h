@@ -5,6 +5,7 @@
 #include "node/cluster/metadata.h"
 #include "node/cluster/settings.h"
 #include "node/commands/arguments.h"
+#include "node/options.h"
 #include "node/session/sessions.h"
 #include "node/stats/statistics.h"
 
@@ -16,6 +17,7 @@ class ConfigCommand {
   struct NodeSettings {
     std::int64_t& busy_threshold_ms;
     std::int64_t& max_tracked_keys;
+    const Options& options;
   };
 
   ConfigCommand(Sessions& sessions, const Metadata& metadata, Statistics& statistics,

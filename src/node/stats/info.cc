@@ -42,6 +42,14 @@ std::string human_size(std::uint64_t bytes) {
   return fmt::format("{:.{}f}{}", size, *unit == 'B' ? 0 : 2, *unit);
 }
 
+std::uint64_t lazily_freed_objects(const Partitions& partitions) {
+  std::uint64_t freed = 0;
+  for (const auto& [id, partition] : partitions) {
+    freed += partition->machine().table().lazily_freed();
+  }
+  return freed;
+}
+
 }  // namespace
 
 status::Info Info::collect(Args sections) const {
@@ -106,7 +114,7 @@ MemoryFigures Info::memory_figures() const {
 }
 
 void Info::reset_statistics() {
-  deps_.statistics.reset(expired_keys());
+  deps_.statistics.reset(expired_keys(), lazily_freed_objects(deps_.partitions));
   deps_.levels.reset_refusals();
   deps_.eviction.evictor.reset_statistics();
 }
@@ -155,7 +163,9 @@ void Info::add_memory(const Sample& sample, status::Section& out) const {
   auto cold = leaderless.cold;
   auto fetches = leaderless.fetches;
   std::size_t scripts = 0;
+  std::size_t awaiting_free = 0;
   for (const auto& [id, partition] : deps_.partitions) {
+    awaiting_free += partition->machine().table().awaiting_free();
     scripts += partition->machine().scripts().text_count();
     cold += partition->machine().cold();
     fetches += partition->cold().fetches();
@@ -165,6 +175,8 @@ void Info::add_memory(const Sample& sample, status::Section& out) const {
   auto& limit = deps_.eviction.limit;
   limit.refresh();
   const auto& clients = deps_.sessions.memory();
+  const auto freed_before = deps_.statistics.counters().lazily_freed_before;
+  const auto freed = std::max(lazily_freed_objects(deps_.partitions), freed_before) - freed_before;
   out.fields = {
       {"used_memory", limit.total().bytes},
       {"used_memory_rss", resident},
@@ -179,6 +191,8 @@ void Info::add_memory(const Sample& sample, status::Section& out) const {
       {"used_memory_peak_human", human_size(peak)},
       {"used_memory_logical", limit.total().bytes},
       {"number_of_cached_scripts", scripts},
+      {"lazyfree_pending_objects", awaiting_free},
+      {"lazyfreed_objects", freed},
       {"maxmemory", limit.bytes()},
       {"maxmemory_human", human_size(limit.bytes())},
       {"maxmemory_policy", limit.policy().name},

@@ -53,7 +53,8 @@ StatsModule::StatsModule(const Deps& deps)
               deps.partitions, deps.ordered.voter_recovery, deps.leaderless.replica,
               deps.leaderless.fencing, deps.members.command, deps.sessions}),
       config(deps.sessions, deps.cluster.metadata, deps.statistics, deps.cluster.settings,
-             {deps.dispatch.busy.threshold_ms(), deps.pubsub.tracking.max_keys()}),
+             {deps.dispatch.busy.threshold_ms(), deps.pubsub.tracking.max_keys(),
+              deps.runtime.options()}),
       script_commands(deps.cluster.metadata, info, saves, deps.statistics.commands(),
                       deps.dispatch.feed) {
   deps.staleness.summarize_with([this] { return topology.summarize(); });

@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "base/ascii.h"
+#include "model/meta.h"
 
 namespace kvorum::node {
 namespace {
@@ -63,6 +64,7 @@ status::Fields Saves::fields() const {
   constexpr const char* kOk = "ok";
   return {
       {"loading", 0},
+      {"rdb_changes_since_last_save", std::max(total_changes(), saved_changes_) - saved_changes_},
       {"rdb_bgsave_in_progress", timer_.is_pending()},
       {"rdb_last_save_time", last_save()},
       {"rdb_last_bgsave_status", kOk},
@@ -74,7 +76,16 @@ status::Fields Saves::fields() const {
   };
 }
 
+std::uint64_t Saves::total_changes() const {
+  std::uint64_t changes = 0;
+  for (const auto& [id, partition] : partitions_) {
+    changes += id != kMetaPartition ? partition->machine().changes() : 0;
+  }
+  return changes;
+}
+
 void Saves::begin() {
+  changes_at_begin_ = total_changes();
   for (const auto& [id, partition] : partitions_) {
     partition->request_checkpoint();
     targets_[id] = partition->machine().applied();
@@ -94,6 +105,7 @@ void Saves::poll() {
   timer_.cancel();
   is_rewrite_ = false;
   ++completed_;
+  saved_changes_ = changes_at_begin_;
   last_save_ = runtime_.now().wall;
   for (const auto conn : waiting_) {
     runtime_.wake(conn);

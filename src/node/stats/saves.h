@@ -31,6 +31,7 @@ class Saves {
   // Starts a save, or extends the one in progress.
   void begin();
   void poll();
+  std::uint64_t total_changes() const;
 
   Runtime& runtime_;
   Sessions& sessions_;
@@ -39,6 +40,8 @@ class Saves {
   std::set<ConnId> waiting_;              // in SAVE
   bool is_rewrite_ = false;               // BGREWRITEAOF has asked for it
   std::uint64_t completed_ = 0;
+  std::uint64_t changes_at_begin_ = 0;  // of the latest save
+  std::uint64_t saved_changes_ = 0;
   WallMs last_save_ = runtime_.now().wall;
   Timer timer_{runtime_.timers(), [this] { poll(); }};
 };

@@ -36,8 +36,8 @@ void Statistics::on_finished(const Session& session, const Pending& pending) {
   }
 }
 
-void Statistics::reset(std::uint64_t expired) {
-  counters_ = {.expired_before = expired};
+void Statistics::reset(std::uint64_t expired, std::uint64_t lazily_freed) {
+  counters_ = {.expired_before = expired, .lazily_freed_before = lazily_freed};
   reads_ = writes_ = syncs_ = {};
   commands_ = {};
   levels_ = {};

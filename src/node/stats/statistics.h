@@ -27,6 +27,7 @@ class Statistics final : public RequestObserver {
     std::uint64_t peer_bytes = 0;
     std::uint64_t syncs = 0;           // requested; the disk may combine several
     std::uint64_t expired_before = 0;  // the last reset
+    std::uint64_t lazily_freed_before = 0;
   };
 
   Statistics(Runtime& runtime, Sessions& sessions) : runtime_(runtime), sessions_(sessions) {}
@@ -39,8 +40,8 @@ class Statistics final : public RequestObserver {
   // The replies and messages of this iteration leave now.
   void end_iteration(const Output& out);
 
-  // `expired`: the keys that have expired so far.
-  void reset(std::uint64_t expired);
+  // Takes the totals that the partitions have counted so far.
+  void reset(std::uint64_t expired, std::uint64_t lazily_freed);
 
   const CommandStats& commands() const { return commands_; }
   CommandStats& commands() { return commands_; }

@@ -52,6 +52,69 @@ TEST_F(NodeSettings, ALongScriptCausesBusyOnlyWithAThreshold) {
   EXPECT_EQ(transaction.ask("INCR n"), "1");
 }
 
+TEST_F(NodeSettings, ALongFunctionIsReportedAndNeedsItsOwnKillWhenBusy) {
+  const std::string library =
+      "#!lua name=l\nredis.register_function('spin', function() while true do end end)";
+  ASSERT_THAT(send({{"FUNCTION", "LOAD", library}}), ElementsAre("\"l\""));
+  ASSERT_THAT(send({{"FCALL", "spin", "0", "x"}}), ElementsAre());
+  const auto* const running = R"(["name" "spin" "command" ["fcall" "spin" "0" "x"] "duration_ms")";
+  EXPECT_THAT(ask("FUNCTION STATS"), HasSubstr(running));
+  ASSERT_EQ(ask("CONFIG SET busy-reply-threshold 10"), "OK");
+  EXPECT_THAT(ask("FUNCTION STATS"), HasSubstr(R"("libraries_count" 1 "functions_count" 1)"));
+  EXPECT_THAT(ask("SCRIPT KILL"), HasSubstr("use FUNCTION KILL"));
+  EXPECT_EQ(ask("FUNCTION KILL"), "OK");
+  EXPECT_THAT(ask("FUNCTION STATS"), HasSubstr(R"("running_script" nil)"));
+  ASSERT_THAT(send({{"EVAL", "while true do end", "0"}}), ElementsAre());
+  EXPECT_THAT(ask("FUNCTION KILL"), HasSubstr("use SCRIPT KILL"));
+  EXPECT_EQ(ask("SCRIPT KILL"), "OK");
+}
+
+TEST_F(NodeSettings, APauseOfWritesHoldsPfcountAndPublish) {
+  ASSERT_EQ(ask("CLIENT PAUSE 60000 WRITE"), "OK");
+  EXPECT_THAT(send({{"PFCOUNT", "h"}}), ElementsAre());
+  EXPECT_THAT(send({{"PUBLISH", "c", "m"}}), ElementsAre());
+  EXPECT_THAT(ask("INFO clients"), HasSubstr("blocked_clients:2\r"));
+}
+
+TEST_F(NodeSettings, ShutdownAbortsATransaction) {
+  EXPECT_THAT(connect().packet({"MULTI", "SHUTDOWN", "EXEC"}),
+              ElementsAre("OK", HasSubstr("not allowed inside"), StartsWith("-EXECABORT")));
+}
+
+TEST_F(NodeSettings, FixedSettingsAreReportedButCannotChange) {
+  EXPECT_EQ(ask("CONFIG GET *of maxmemory-samples"),
+            R"(["maxmemory-samples" "10" "replicaof" "" "slaveof" ""])");
+  EXPECT_THAT(ask("CONFIG SET bind 0.0.0.0"), HasSubstr("immutable"));
+  EXPECT_THAT(ask("CONFIG SET port 1"), HasSubstr("immutable"));
+}
+
+TEST_F(NodeSettings, ApproximateTrimmingUsesTheConfiguredBatches) {
+  EXPECT_THAT(ask("CONFIG SET stream-node-max-entries 0"), HasSubstr("between 1 and 10000"));
+  connect().packet(std::vector<std::string>(20, "XADD s * f v"));
+  EXPECT_EQ(ask("XTRIM s MAXLEN ~ 13"), "0");
+  ASSERT_EQ(ask("CONFIG SET stream-node-max-entries 3"), "OK");
+  EXPECT_EQ(ask("XTRIM s MAXLEN ~ 13"), "6");
+  EXPECT_EQ(ask("EVAL return(redis.call(unpack(ARGV))) 0 XTRIM s MAXLEN ~ 9"), "3");
+}
+
+TEST_F(NodeSettings, InfoCountsOnlyLargeCollectionsAsLazilyFreed) {
+  connect().packet(std::vector<std::string>(200, "XADD long * f v"));
+  ask("XADD short * f v");
+  ASSERT_EQ(ask("UNLINK long short"), "2");
+  cluster.run_for(100ms);
+  EXPECT_THAT(ask("INFO memory"), HasSubstr("pending_objects:0\r\nlazyfreed_objects:1\r"));
+  ask("CONFIG RESETSTAT");
+  EXPECT_THAT(ask("INFO memory"), HasSubstr("lazyfreed_objects:0\r"));
+}
+
+TEST_F(NodeSettings, InfoCountsTheWritesThatChangedKeysSinceASave) {
+  connect().packet({"SETBIT a 0 0", "SETBIT a 0 0", "SETBIT a 0 1", "SETBIT a 9 0", "DEL absent",
+                    "BITFIELD a SET u1 0 1", "BITFIELD a SET u1 0 0"});
+  EXPECT_THAT(ask("INFO persistence"), HasSubstr("rdb_changes_since_last_save:4\r"));
+  ASSERT_EQ(ask("SAVE"), "OK");
+  EXPECT_THAT(ask("INFO persistence"), HasSubstr("rdb_changes_since_last_save:0\r"));
+}
+
 TEST_F(NodeSettings, APauseOfWritesLetsScriptsWithoutWritesRun) {
   const std::string script = "#!lua flags=no-writes\nreturn 1";
   const std::string library =

@@ -1,0 +1,60 @@
+#include "node/dispatch/function_stats.h"
+
+#include <chrono>
+#include <memory>
+
+#include "kv/scripts.h"
+#include "model/calls.h"
+#include "node/session/immediate.h"
+
+namespace kvorum::node {
+namespace {
+
+Partition* find_long_function(const Partitions& partitions) {
+  for (const auto& [id, partition] : partitions) {
+    const auto& worker = partition->worker();
+    if (worker.running_function() != nullptr && worker.killable_script_time()) {
+      return &*partition;
+    }
+  }
+  return nullptr;
+}
+
+void reply_running_function(const Worker& worker, ReplyWriter& reply) {
+  const auto& command = *worker.running_function();
+  const auto args = key_args(command);
+  reply.map(3);
+  reply.bulk("name");
+  reply.bulk(args[0]);
+  reply.bulk("command");
+  reply.array(1 + args.size());
+  reply.bulk(cmd::spec_of(command).name);
+  for (const auto arg : args) {
+    reply.bulk(arg);
+  }
+  reply.bulk("duration_ms");
+  reply.integer(worker.killable_script_time().value_or(Duration()) / 1ms);
+}
+
+}  // namespace
+
+RequestPtr report_running_function(Sessions& sessions, const Partitions& partitions) {
+  if (find_long_function(partitions) == nullptr) {
+    return nullptr;
+  }
+  return std::make_unique<LocalReply>(sessions, [&partitions](ReplyWriter& reply) {
+    auto* const running = find_long_function(partitions);  // it may have ended meanwhile
+    reply.map(2);
+    reply.bulk("running_script");
+    running != nullptr ? reply_running_function(running->worker(), reply) : reply.nil();
+    const auto& machine = running != nullptr ? running->machine() : partitions.machine();
+    const auto libraries = machine.scripts().resolve_libraries();
+    std::size_t functions = 0;
+    for (const auto& [name, library] : libraries) {
+      functions += library->content.functions.size();
+    }
+    kv::reply_engines(libraries.size(), functions, reply);
+  });
+}
+
+}  // namespace kvorum::node
