@@ -11,7 +11,9 @@ kvorum_library(dynamo
   TESTS causal_test.cc chaos_test.cc cold_test.cc contract_test.cc cover_test.cc delete_test.cc
         frontier_test.cc reconcile_test.cc
         light_test.cc merge_test.cc repair_test.cc schedule_test.cc stamp_test.cc table_test.cc
-        merge/amount_test.cc
+        merge/amount_test.cc merge/element_map_test.cc merge/faults_test.cc merge/model_test.cc
+        merge/record_test.cc merge/replication_test.cc merge/upkeep_test.cc
+        merge/test_commands.cc merge/test_merging.cc merge/test_model.cc
         test_cluster.cc test_cluster.h test_session.h version_test.cc
   TEST_LIBS rapidcheck)
 if(TARGET dynamo_test AND (KVORUM_SANITIZE OR CMAKE_BUILD_TYPE STREQUAL "Release"))

@@ -6,6 +6,7 @@
 #include <iterator>
 
 #include "base/check.h"
+#include "dynamo/merge/patch.h"
 
 namespace kvorum::dynamo::test {
 
@@ -26,6 +27,11 @@ std::string context(const Context& seen) {
 void Disk::apply(const Batch& batch) {
   for (const RowsWrite& write : batch.rows) {
     for (const auto& [key, row] : write.rows) {
+      if (is_patch(row)) {
+        patches[{write.partition, Bytes(key)}].emplace_back(row);
+        continue;
+      }
+      patches.erase({write.partition, Bytes(key)});
       if (row.empty()) {
         rows.erase({write.partition, Bytes(key)});
       } else {
@@ -115,6 +121,11 @@ void Cluster::start(unsigned id) {
   for (const auto& [name, row] : disk.rows) {
     if (row.first == config_.generation) {
       CHECK(target.core->load_row(name.first, name.second, row.second, true, false));
+    }
+  }
+  for (const auto& [name, patches] : disk.patches) {
+    for (const Bytes& patch : patches) {
+      CHECK(target.core->load_row(name.first, name.second, patch, false, false));
     }
   }
   for (auto [partition, cut] : disk.cuts) {
@@ -214,7 +225,12 @@ std::uint64_t Cluster::del(unsigned id, const std::string& key, unsigned w) {
 }
 
 std::uint64_t Cluster::get(unsigned id, const std::string& key, unsigned r) {
-  core(id).read({++tickets_, kPartition, key, static_cast<std::uint8_t>(r)}, now(id));
+  return read(id, {0, kPartition, key, static_cast<std::uint8_t>(r)});
+}
+
+std::uint64_t Cluster::read(unsigned id, ReadRequest request) {
+  request.ticket = ++tickets_;
+  core(id).read(request, now(id));
   collect(node(id));
   return tickets_;
 }
@@ -315,6 +331,9 @@ void Cluster::write_disk(unsigned id) {
   std::vector<std::pair<PartitionId, KeyPrint>> rows;
   for (const RowsWrite& write : done.rows) {
     for (const auto& [key, bytes] : write.rows) {
+      if (is_patch(bytes)) {
+        continue;
+      }
       Row row;
       Reader reader(bytes);
       CHECK(bytes.empty() || decode(reader, row));
@@ -347,6 +366,32 @@ void Cluster::read_disk(unsigned id) {
     rows.push_back(there ? std::optional(at->second.second) : std::nullopt);
   }
   CHECK(target.core->restore(missing, rows, now(id)), "n{}: the disk lacks a cold row", id);
+  collect(target);
+}
+
+void Cluster::checkpoint(unsigned id) {
+  Node& target = node(id);
+  Table* table = target.core->table(kPartition);
+  if (table == nullptr || table->changed() != 0 || !target.queue.empty()) {
+    return;
+  }
+  for (; !target.written.empty(); target.written.pop_front()) {
+    target.synced.apply(target.written.front());
+  }
+  std::vector<KeyPrint> stored;
+  const auto store = [&](const Table::Item& item) {
+    Bytes scratch;
+    if (!item.cold) {
+      target.synced.rows[{kPartition, Bytes(item.key)}] = {config_.generation,
+                                                           Bytes(item.row(scratch))};
+      stored.push_back({item.hash, item.print});
+    }
+  };
+  for (std::uint64_t next = 0; !table->take_unput(next, {SIZE_MAX}, store);) {
+  }
+  for (const KeyPrint& row : stored) {
+    target.core->on_disk(kPartition, row);
+  }
   collect(target);
 }
 

@@ -33,6 +33,7 @@ struct Batch {
 struct Disk {
   Bounds bounds;
   std::map<std::pair<PartitionId, Bytes>, std::pair<Generation, Bytes>> rows;
+  std::map<std::pair<PartitionId, Bytes>, std::vector<Bytes>> patches;  // since the row
   std::map<PartitionId, CutWrite> cuts;
   std::map<std::uint64_t, StoredFrontier> frontiers;  // by slot
 
@@ -93,6 +94,7 @@ class Cluster {
   std::uint64_t put(unsigned id, const std::string& key, const std::string& value, unsigned w = 1);
   std::uint64_t del(unsigned id, const std::string& key, unsigned w = 1);
   std::uint64_t get(unsigned id, const std::string& key, unsigned r = 1);
+  std::uint64_t read(unsigned id, ReadRequest request);
   const Result* result(unsigned id, std::uint64_t ticket);
   // With everything delivered: what a reader sees, "-" for nothing, "a|b" for siblings, or why not.
   std::string put_now(unsigned id, const std::string& key, const std::string& value,
@@ -108,8 +110,11 @@ class Cluster {
   void drain(unsigned id);
   void deliver(const Message& message);  // even over a cut link
   bool deliver_at(std::size_t position);
-  void write_disk(unsigned id);              // the disk finishes its oldest batch
-  void read_disk(unsigned id);               // the disk answers what it was asked first
+  void write_disk(unsigned id);  // the disk finishes its oldest batch
+  void read_disk(unsigned id);   // the disk answers what it was asked first
+  // Replaces the stored rows with the present ones, so that patched records can become cold. The
+  // patches stay, as in a log that is not trimmed yet. Does nothing while writes are pending.
+  void checkpoint(unsigned id);
   void lose(MessageType type, unsigned to);  // what is under way
   // What waits for company leaves without it. Whether something is under way now.
   bool depart();

@@ -43,7 +43,7 @@ bool Records::replace_older(Partition& partition, ByteView key) {
   const Row& ours = held != nullptr ? *held : none;
   if (ours.context == row_.context ||
       (!ours.siblings.empty() && ours.siblings.front().stamp > summary.stamp) ||
-      !is_plain_successor(row_, ours.context, partition.cut)) {
+      !is_plain_successor(row_, ours, partition.cut)) {
     return false;
   }
   self_.clock.note(summary.stamp);

@@ -46,6 +46,37 @@ void note_lost_values(ByteView key, const Entries& before, const Entries& after,
   }
 }
 
+// Returns the value of the key, if any, and leaves the reader before the first key above it.
+ByteView skip_to(Reader& pairs, ByteView key) {
+  while (!pairs.rest().empty()) {
+    Reader next = pairs;
+    const int order = next.bytes().compare(key);
+    const ByteView value = next.bytes();
+    if (order > 0) {
+      break;
+    }
+    pairs = next;
+    if (order == 0) {
+      return value;
+    }
+  }
+  return {};
+}
+
+// Whether an element with these entries and bytes has a stable entry that ours lacks.
+bool has_obsolete(const Entries& entries, ByteView bytes, ByteView ours, const Context& stable) {
+  const auto is_stable = [&stable](const Entry& entry) { return stable.covers(entry.dot); };
+  if (bytes == ours || std::none_of(entries.begin(), entries.end(), is_stable)) {
+    return false;
+  }
+  Entries held;
+  CHECK(decode(ours, held));
+  return std::any_of(entries.begin(), entries.end(), [&](const Entry& entry) {
+    const auto is_same = [&entry](const Entry& own) { return own.dot == entry.dot; };
+    return is_stable(entry) && std::none_of(held.begin(), held.end(), is_same);
+  });
+}
+
 }  // namespace
 
 // Joins elements one at a time. The record's context must not change until finish().
@@ -167,10 +198,12 @@ MergeRecord::Applied MergeRecord::apply(const Delta& delta, const Context& stabl
   return Applied::kDone;
 }
 
-bool is_plain_successor(const Row& from, const Context& ours, const Context& stable) {
-  if (from.siblings.size() != 1 || from.siblings.front().deleted || !from.context.covers(ours)) {
+bool is_plain_successor(const Row& from, const Row& ours, const Context& stable) {
+  if (from.siblings.size() != 1 || from.siblings.front().deleted ||
+      !from.context.covers(ours.context)) {
     return false;
   }
+  Reader held(ours.siblings.empty() ? ByteView() : ours.siblings.front().value);
   const ValueType type = type_of(from.siblings.front());
   Entries entries;
   ByteView previous;
@@ -182,9 +215,9 @@ bool is_plain_successor(const Row& from, const Context& ours, const Context& sta
     std::size_t values = 0;
     for (const Entry& entry : entries) {
       values += entry.kind == Entry::Kind::kValue ? 1 : 0;
-      is_plain = is_plain && values <= 1 && entry.kind != Entry::Kind::kOffset &&
-                 (ours.covers(entry.dot) || !stable.covers(entry.dot));
+      is_plain = is_plain && values <= 1 && entry.kind != Entry::Kind::kOffset;
     }
+    is_plain = is_plain && !has_obsolete(entries, bytes, skip_to(held, key), stable);
   };
   return ElementMap::each_pair(from.siblings.front().value, examine) && is_plain;
 }

@@ -105,7 +105,10 @@ void MergeRecord::to_row(Row& row, bool values) const {
   row.context = context_;
   row.siblings.resize(context_.empty() ? 0 : 1);
   for (Sibling& summary : row.siblings) {
-    summary.dot = {context_.seen().back().replica, context_.seen().back().counter};
+    // This dot names no write. It puts the size into the fingerprint, so that anti-entropy notices
+    // obsolete entries, which a replica with a new disk may have taken from an old message.
+    summary.dot = highest_dot();
+    summary.dot.counter = 1 + bytes() % summary.dot.counter;
     summary.stamp = stamp_;
     summary.deleted = type_ == ValueType::kNone;
     summary.deadline = deadline();
@@ -116,6 +119,11 @@ void MergeRecord::to_row(Row& row, bool values) const {
       elements_.encode(summary.value);
     }
   }
+}
+
+Dot MergeRecord::highest_dot() const {
+  const auto highest = std::ranges::max_element(context_.seen(), {}, &Context::Seen::counter);
+  return highest != context_.seen().end() ? Dot{highest->replica, highest->counter} : Dot();
 }
 
 std::size_t MergeRecord::memory_bytes() const {

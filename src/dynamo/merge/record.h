@@ -118,6 +118,7 @@ class MergeRecord {
   void to_row(Row& row, bool values = true) const;
 
   const Context& context() const { return context_; }
+  Dot highest_dot() const;                     // of the context; shown as the record's version
   HybridTime stamp() const { return stamp_; }  // of the latest write
   std::size_t bytes() const { return elements_.bytes(); }
   std::size_t memory_bytes() const;
@@ -190,9 +191,9 @@ class MergeRecord {
   std::size_t backlog_bytes_ = 0;  // of the names in the view's `changed`, unless that is empty
 };
 
-// Whether `from` is valid, and merging it into a record with the context `ours` would give exactly
-// `from`, with no conflict to report and no garbage to collect. It decodes neither record.
-bool is_plain_successor(const Row& from, const Context& ours, const Context& stable);
+// Whether `from` is valid, and merging it into `ours` would give exactly `from`, with no conflict
+// to report and no garbage to collect. It loads neither record. `ours` may be only a summary.
+bool is_plain_successor(const Row& from, const Row& ours, const Context& stable);
 
 // Merges records in their Row form. False if one is malformed.
 bool merge_rows(Row& into, const Row& from);

@@ -15,6 +15,7 @@ namespace {
 void describe(const MergeRecord& record, WallMs now, Result& result) {
   record.to_row(result.row, false);
   for (Sibling& summary : result.row.siblings) {
+    summary.dot = record.highest_dot();
     summary.tag = 0;
     if (summary.deadline && *summary.deadline <= now) {
       summary.stamp = std::max(summary.stamp, HybridTime::at(*summary.deadline));
@@ -103,6 +104,9 @@ void Records::end_write(Partition& partition, ByteView key, const Open& opened,
 
 std::optional<Error> Records::write(Partition& partition, const WriteRequest& request,
                                     Result& result, Bytes& patch) {
+  if (request.value.empty()) {  // it passes for garbage collection, so its row may still be cold
+    return Error{ErrorCode::kGeneric, "empty command"};
+  }
   const Open opened = open(partition, request.key);
   MergeRecord& record = opened.record;
   const WallMs now = std::max(self_.now.wall, request.after.wall());

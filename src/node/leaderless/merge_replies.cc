@@ -134,13 +134,12 @@ std::size_t reply_merge_record(const dynamo::Table& table, ByteView key, bool de
     reply.array(0);
     return 0;
   }
-  const auto version = row->siblings.front().dot;
   dynamo::MergeRecord scratch;
   const auto& record = table.record(key, scratch);
   reply.array(1);
   reply.array(details ? 7 : 4);
   reply_record_value(record, reply);
-  reply.bulk(to_string(version));
+  reply.bulk(to_string(record.highest_dot()));
   reply.integer(record.deadline().value_or(WallMs(-1)).value());
   reply.bulk(record.type() == dynamo::ValueType::kNone ? "deleted" : "live");
   if (details) {

@@ -1,0 +1,334 @@
+#include "dynamo/merge/test_model.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "base/check.h"
+#include "base/checksum.h"
+#include "dynamo/limits.h"
+#include "dynamo/merge/test_commands.h"
+
+namespace kvorum::dynamo::test {
+namespace {
+
+constexpr WallMs kModelTime(100);
+constexpr std::uint64_t kModelStampStep = 1024;  // the lower bits tell the replica
+
+}  // namespace
+
+Model::Model() {
+  for (unsigned at = 0; at < kReplicas; ++at) {
+    const State empty{std::make_shared<MergeRecord>(), {}};
+    replicas_[at] = {{{NodeId(at + 1), Incarnation(1)}, 0}, empty, empty};
+  }
+}
+
+Model::FactSet Model::facts_of(const WriteSet& seen) const {
+  FactSet stated;
+  FactSet retracted;
+  for (std::size_t i = 0; i < writes_.size(); ++i) {
+    if (seen[i]) {
+      stated |= writes_[i]->states;
+      retracted |= writes_[i]->retracts;
+    }
+  }
+  return stated & ~retracted;
+}
+
+template <class Predicate>
+Model::FactSet Model::select(const FactSet& facts, const Predicate& predicate) const {
+  FactSet selected;
+  for (std::size_t i = 0; i < 2 * writes_.size(); ++i) {
+    selected[i] = facts[i] && predicate(fact(i));
+  }
+  return selected;
+}
+
+ValueType Model::type_of(const FactSet& facts) const {
+  std::pair<HybridTime, ValueType> latest;
+  for (std::size_t i = 0; i < writes_.size(); ++i) {
+    if (facts[2 * i]) {
+      latest = std::max(latest, {writes_[i]->writer.stamp, fact(2 * i).type});
+    }
+  }
+  return latest.second;
+}
+
+std::optional<WallMs> Model::deadline_of(const FactSet& facts) const {
+  std::optional<WallMs> latest;
+  for (std::size_t i = 1; i < 2 * writes_.size(); i += 2) {
+    if (facts[i] && !fact(i).deadline) {
+      return std::nullopt;
+    }
+    latest = facts[i] ? std::max(latest, fact(i).deadline) : latest;
+  }
+  return latest;
+}
+
+std::string Model::expected(const WriteSet& seen) const {
+  const FactSet facts = facts_of(seen);
+  const ValueType type = type_of(facts);
+  std::map<std::string, ShownElement> elements;
+  std::map<std::string, HybridTime> written;
+  for (std::size_t i = 0; i < writes_.size(); ++i) {
+    if (!facts[2 * i] || fact(2 * i).type != type) {
+      continue;
+    }
+    const Edit::Step& step = fact(2 * i).step;
+    ShownElement& element = elements[step.name];
+    if (step.action == Edit::Step::Action::kAdd) {
+      element.sum = element.sum.value_or(0) + step.amount.to_integer().value();
+    } else if (writes_[i]->writer.stamp > written[step.name]) {
+      written[step.name] = writes_[i]->writer.stamp;
+      element.base = step.value;
+    }
+  }
+  return show(type, elements, deadline_of(facts));
+}
+
+void Model::interpret(const Edit& edit, const WriteSet& seen, Write& write) const {
+  CHECK(edit.steps.size() <= 1);
+  const FactSet before = facts_of(seen);
+  const ValueType type = type_of(before);
+  const bool starts_anew = edit.clears || (!edit.steps.empty() && edit.type != type) ||
+                           deadline_of(before).value_or(kModelTime + 1) <= kModelTime;
+  FactSet elements = select(before, [&](const Fact& one) {
+    return one.type == type && type != ValueType::kNone && !starts_anew;
+  });
+  FactSet expiry = select(before, [&](const Fact& one) {
+    return one.type == ValueType::kNone && elements.any() && edit.expiry == Edit::Expiry::kKeep;
+  });
+  const std::size_t own = 2 * writes_.size();
+  for (const Edit::Step& step : edit.steps) {
+    if (step.action != Edit::Step::Action::kAdd) {
+      elements = select(elements, [&](const Fact& one) { return one.step.name != step.name; });
+    }
+    write.facts[0] = {edit.type, step, std::nullopt};
+    write.states[own] = step.action != Edit::Step::Action::kRemove;
+  }
+  if (elements.none() && write.states.none()) {
+    expiry.reset();
+  } else if (edit.expiry != Edit::Expiry::kKeep) {
+    write.states[own + 1] = true;
+    if (edit.expiry == Edit::Expiry::kSet) {
+      write.facts[1].deadline = edit.deadline;
+    }
+  }
+  write.retracts = before & ~(elements | expiry);
+}
+
+void Model::check(bool holds, const std::string& what) {
+  if (!holds && failure_.empty()) {
+    failure_ = what + " after" + trace_;
+  }
+}
+
+MergeRecord Model::copy(std::size_t at) const {
+  Row row;
+  record(at).to_row(row);
+  MergeRecord loaded;
+  CHECK(loaded.load(row), "after{}", trace_);
+  return loaded;
+}
+
+bool Model::store(std::size_t at, MergeRecord changed, const WriteSet& seen) {
+  Replica& replica = replicas_[at];
+  const Bytes bytes = row_bytes(changed);
+  if (seen == replica.now.seen && bytes == row_bytes(record(at))) {
+    return false;
+  }
+  replica.disk = replica.now;
+  replica.now = {std::make_shared<MergeRecord>(std::move(changed)), seen};
+  const MergeRecord& stored = record(at);
+  const std::string shown = show(stored);
+  const std::string wanted = expected(seen);
+  check(shown == wanted, shown + " instead of " + wanted);
+  const MergeRecord loaded = copy(at);
+  check(row_bytes(loaded) == bytes && loaded.size() == stored.size() &&
+            loaded.has_leftovers() == stored.has_leftovers(),
+        "a wrong summary");
+  for (std::size_t other = 0; other < kReplicas; ++other) {
+    if (other != at && record(other).context() == stored.context()) {
+      check(row_bytes(record(other)) == bytes, "equal contexts in different records");
+    }
+  }
+  return true;
+}
+
+Writer Model::next_writer(std::size_t at) {
+  Replica& replica = replicas_[at];
+  ++replica.last.counter;
+  std::uint64_t steps = 0;
+  for (std::size_t i = 0; i < writes_.size(); ++i) {
+    const std::uint64_t seen = writes_[i]->writer.stamp.packed / kModelStampStep;
+    steps = replica.now.seen[i] ? std::max(steps, seen) : steps;
+  }
+  const std::uint64_t own = replica.last.replica.incarnation.value() * kReplicas + at;
+  return {replica.last, {(steps + 1) * kModelStampStep + own}};
+}
+
+void Model::commit(std::size_t at, MergeRecord changed, Write write, const std::string& name) {
+  trace_ += fmt::format(", {}: {} (#{})", at, name, writes_.size());
+  WriteSet seen = replicas_[at].now.seen;
+  write.hash = checksum(fmt::format("{} {} {}", name, write.writer.stamp.packed, hash_of(seen)));
+  seen.set(writes_.size());
+  const auto added = std::make_shared<Write>(std::move(write));
+  writes_.push_back(added);
+  store(at, std::move(changed), seen);
+  added->after = replicas_[at].now;
+}
+
+bool Model::write(std::size_t at, const std::string& command) {
+  if (writes_.size() == kMaxWrites) {
+    return false;
+  }
+  const Edit edit = parse_edit(command).value();
+  Write write;
+  write.writer = next_writer(at);
+  interpret(edit, replicas_[at].now.seen, write);
+  MergeRecord changed = copy(at);
+  changed.write(edit, write.writer, kModelTime, &write.delta);
+  commit(at, std::move(changed), std::move(write), command);
+  return true;
+}
+
+bool Model::merge(std::size_t at, std::size_t from) {
+  trace_ += fmt::format(", {}: merge {}", at, from);
+  MergeRecord changed = copy(at);
+  std::vector<Loser> losers;
+  const bool reported = changed.merge(record(from), cut_, losers).changed;
+  Row ours;
+  Row theirs;
+  record(at).to_row(ours);
+  record(from).to_row(theirs);
+  if (is_plain_successor(theirs, ours, cut_)) {
+    Row merged;
+    changed.to_row(merged);
+    check(merged.siblings.front().value == theirs.siblings.front().value && losers.empty(),
+          "a successor that is not plain");
+  }
+  check(reported == (row_bytes(changed) != row_bytes(record(at))), "a misreported merge");
+  return store(at, std::move(changed), replicas_[at].now.seen | replicas_[from].now.seen);
+}
+
+bool Model::deliver(std::size_t at, std::size_t number, bool whole) {
+  const Write& write = *writes_[number];
+  if (lost_[number]) {
+    return false;
+  }
+  trace_ += fmt::format(", {}: {} #{}", at, whole ? "record" : "delta", number);
+  const WriteSet& seen = replicas_[at].now.seen;
+  MergeRecord changed = copy(at);
+  std::vector<Loser> losers;
+  if (whole || write.delta.empty()) {
+    changed.merge(*write.after.record, cut_, losers);
+    return store(at, std::move(changed), seen | write.after.seen);
+  }
+  Delta delta;
+  CHECK(decode(write.delta, delta));
+  const auto missing = (write.after.seen & ~seen).count();
+  using enum MergeRecord::Applied;
+  const auto wanted = missing == 0 ? kRepeated : missing == 1 ? kDone : kGap;
+  check(changed.apply(delta, cut_, losers) == wanted, "a wrong decision about a delta");
+  return store(at, std::move(changed), wanted == kDone ? seen | write.after.seen : seen);
+}
+
+bool Model::crash(std::size_t at, bool loses) {
+  trace_ += fmt::format(", {}: crash{}", at, loses ? " with loss" : "");
+  Replica& replica = replicas_[at];
+  crashed_.push_back(replica.last.replica);
+  replica.last.replica.incarnation = Incarnation(replica.last.replica.incarnation.value() + 1);
+  loses ? replica.now = replica.disk : replica.disk = replica.now;
+  return true;
+}
+
+Context Model::context_of(const WriteSet& writes) const {
+  Context context;
+  for (std::size_t i = 0; i < writes_.size(); ++i) {
+    if (writes[i]) {
+      context.add(writes_[i]->writer.dot);
+    }
+  }
+  return context;
+}
+
+// As in the core, nothing is collected until what is left of each crashed replica is everywhere.
+bool Model::stabilize(Context& limit) {
+  const WriteSet everywhere = replicas_[0].now.seen & replicas_[1].now.seen & replicas_[2].now.seen;
+  const WriteSet anywhere = replicas_[0].now.seen | replicas_[1].now.seen | replicas_[2].now.seen;
+  WriteSet passed = everywhere;
+  WriteSet closed;
+  for (std::size_t i = 0; i < writes_.size(); ++i) {
+    closed[i] = std::ranges::count(crashed_, writes_[i]->writer.dot.replica) != 0;
+    if (anywhere[i] && !everywhere[i]) {
+      passed &= writes_[i]->after.seen;
+    }
+  }
+  if ((closed & anywhere & ~passed).any()) {
+    return false;
+  }
+  lost_ = ~anywhere & closed;
+  cut_ = context_of(everywhere);
+  limit = context_of(passed);
+  for (const ReplicaId& replica : crashed_) {
+    cut_.add({replica, kClosed});
+    limit.add({replica, kClosed});
+  }
+  for (Replica& replica : replicas_) {
+    replica.disk = replica.now;
+  }
+  return true;
+}
+
+bool Model::collect(std::size_t at) {
+  Context limit;
+  if (writes_.size() == kMaxWrites || !stabilize(limit)) {
+    return false;
+  }
+  const Stability stability{
+      limit, [&](const Context::Seen& seen) { return limit.of(seen.replica) == kClosed; }, at == 0};
+  if (record(at).find_garbage(stability) != MergeRecord::Garbage::kNow) {
+    return false;
+  }
+  Write write;
+  write.writer = next_writer(at);
+  MergeRecord changed = copy(at);
+  changed.collect(stability, write.writer, &write.delta);
+  commit(at, std::move(changed), std::move(write), "collect");
+  return true;
+}
+
+bool Model::drop(std::size_t at) {
+  Context limit;
+  if (record(at).bytes() != 0 || !stabilize(limit) || !cut_.covers(record(at).context())) {
+    return false;
+  }
+  trace_ += fmt::format(", {}: drop", at);
+  return store(at, {}, replicas_[at].now.seen);
+}
+
+std::uint64_t Model::hash_of(const WriteSet& writes) const {
+  std::uint64_t sum = 0;
+  for (std::size_t i = 0; i < writes_.size(); ++i) {
+    sum += writes[i] ? writes_[i]->hash : 0;
+  }
+  return sum;
+}
+
+// Leaves out the disks, so a search tries only one of the changes that a crash could lose.
+std::uint64_t Model::hash() const {
+  Bytes state;
+  put_fixed(state, hash_of(~lost_));
+  encode(cut_, state);
+  for (const Replica& replica : replicas_) {
+    encode(replica.last, state);
+    encode(replica.now.record->context(), state);
+    put_fixed(state, hash_of(replica.now.seen));
+  }
+  return checksum(state);
+}
+
+}  // namespace kvorum::dynamo::test

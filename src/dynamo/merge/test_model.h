@@ -1,0 +1,99 @@
+// Test support: three replicas of one MergeRecord, checked against an oracle.
+//
+// The oracle has no dots, contexts, totals or offsets. Each write states some facts, and retracts
+// some of those that it has seen. A replica must show the facts that its writes have not retracted.
+#pragma once
+
+#include <array>
+#include <bitset>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "dynamo/merge/record.h"
+
+namespace kvorum::dynamo::test {
+
+// A copy is an independent state. Each step returns false if it is impossible or changes nothing.
+class Model {
+ public:
+  static constexpr std::size_t kReplicas = 3;
+  static constexpr std::size_t kMaxWrites = 64;
+
+  Model();
+
+  bool write(std::size_t at, const std::string& command);
+  bool merge(std::size_t at, std::size_t from);
+  // Delivers a write's delta, or the whole record as it was after the write.
+  bool deliver(std::size_t at, std::size_t number, bool whole);
+  // The replica becomes a new incarnation, and loses its last change if `loses` and it can.
+  bool crash(std::size_t at, bool loses);
+  // Raises the stable cut, and collects garbage. Only replica 0 folds.
+  bool collect(std::size_t at);
+  bool drop(std::size_t at);  // a record without entries
+
+  std::size_t writes() const { return writes_.size(); }
+  const MergeRecord& record(std::size_t at) const { return *replicas_[at].now.record; }
+  const Context& cut() const { return cut_; }
+  // Equal for states that differ only in the order of independent steps.
+  std::uint64_t hash() const;
+  const std::string& failure() const { return failure_; }  // empty if all is well
+
+ private:
+  using WriteSet = std::bitset<kMaxWrites>;  // by number
+  using FactSet = std::bitset<2 * kMaxWrites>;
+
+  struct Fact {
+    ValueType type = ValueType::kNone;  // kNone: an expiry time, or none
+    Edit::Step step;
+    std::optional<WallMs> deadline;
+  };
+  struct State {
+    std::shared_ptr<const MergeRecord> record;
+    WriteSet seen;
+  };
+  struct Write {
+    Writer writer;
+    std::uint64_t hash = 0;
+    std::array<Fact, 2> facts;  // of its step, and of its expiry time
+    FactSet states;
+    FactSet retracts;
+    State after;
+    Bytes delta;
+  };
+  struct Replica {
+    Dot last;
+    State now;
+    State disk;
+  };
+
+  const Fact& fact(std::size_t number) const { return writes_[number / 2]->facts[number % 2]; }
+  FactSet facts_of(const WriteSet& seen) const;
+  template <class Predicate>
+  FactSet select(const FactSet& facts, const Predicate& predicate) const;
+  ValueType type_of(const FactSet& facts) const;
+  std::optional<WallMs> deadline_of(const FactSet& facts) const;
+  std::string expected(const WriteSet& seen) const;
+  void interpret(const Edit& edit, const WriteSet& seen, Write& write) const;
+
+  MergeRecord copy(std::size_t at) const;
+  Writer next_writer(std::size_t at);
+  void commit(std::size_t at, MergeRecord record, Write write, const std::string& name);
+  bool store(std::size_t at, MergeRecord record, const WriteSet& seen);
+  void check(bool holds, const std::string& what);
+  bool stabilize(Context& limit);
+  Context context_of(const WriteSet& writes) const;
+  std::uint64_t hash_of(const WriteSet& writes) const;
+
+  std::array<Replica, kReplicas> replicas_;
+  std::vector<std::shared_ptr<const Write>> writes_;
+  std::vector<ReplicaId> crashed_;
+  WriteSet lost_;  // of closed incarnations, and on no replica
+  Context cut_;
+  std::string trace_;
+  std::string failure_;
+};
+
+}  // namespace kvorum::dynamo::test
