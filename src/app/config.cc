@@ -12,6 +12,7 @@
 
 #include "access/password.h"
 #include "app/config_section.h"
+#include "app/draw.h"
 #include "app/endpoint.h"
 #include "app/files.h"
 #include "base/address.h"
@@ -198,7 +199,8 @@ void read_peer_secret(Section& top, ClusterConfig& config) {
 void read_settings(Section& top, ClusterConfig& config) {
   std::string cluster;
   top.text("cluster", cluster);
-  const auto id = parse_number<std::uint64_t>(cluster, 16);
+  config.cluster_is_automatic = cluster == "auto";
+  const auto id = config.cluster_is_automatic ? draw() : parse_number<std::uint64_t>(cluster, 16);
   if (!cluster.empty() && (!id || *id == 0)) {
     top.complain({"cluster"}, "cluster must be 1 to 16 hex digits, not all zero");
   }
@@ -240,11 +242,19 @@ void read_settings(Section& top, ClusterConfig& config) {
   }
 }
 
+// Several nodes would each generate another id.
+void check_automatic_id(Section& top, const ClusterConfig& config) {
+  if (config.cluster_is_automatic && config.nodes.size() > 1) {
+    top.complain({"cluster"}, "cluster = \"auto\" needs a single node; several need the same id");
+  }
+}
+
 MaybeError read_top(Section& top, const std::string& file_name, bool bootstraps,
                     ClusterConfig& config) {
   read_settings(top, config);
   top.require("cluster");
   auto nodes_error = read_nodes(top, file_name, config);
+  check_automatic_id(top, config);
   read_main(top, bootstraps ? config.nodes.size() : kMaxNodes, config);
   auto error = top.finish();
   return error ? error : nodes_error;
@@ -369,6 +379,7 @@ Result<ClusterConfig> config_from_environment(const Environment& environment,
   ClusterConfig config;
   config.nodes = std::move(nodes);
   read_settings(top, config);
+  check_automatic_id(top, config);
   read_main(top, config.nodes.size(), config);
   if (const auto error = top.finish()) {
     return fail(ErrorCode::kConfig, "{}", *error);

@@ -46,6 +46,8 @@ std::optional<NodeConfig> with_client_port(NodeConfig node, int resp_port);
 
 struct ClusterConfig {
   ClusterId cluster;
+  // With cluster = "auto": the id above is random, and that of the data directory replaces it.
+  bool cluster_is_automatic = false;
   Keyspace main = main_keyspace();
   std::uint32_t databases = 1;  // keyspaces like `main`, it included
   std::int64_t election_timeout_ms = 300;

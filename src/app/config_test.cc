@@ -183,6 +183,8 @@ TEST(Config, ErrorsNameLineAndKey) {
       {with("resp_port = 7002\n", ""), "c.toml:2: key 'resp_port' is missing in [[node]]"},
       {with("\"localhost\"", "7"), "c.toml:8: host must be a quoted string"},
       {with("\"abc\"", "\"xyz\""), "c.toml:1: cluster must be 1 to 16 hex digits, not all zero"},
+      {with("\"abc\"", "\"auto\""),
+       "c.toml:1: cluster = \"auto\" needs a single node; several need the same id"},
       {with("\"abc\"", "\"0\""), "c.toml:1: cluster must be 1 to 16 hex digits, not all zero"},
       {with("[[node]]", "log_level = \"loud\"\n[[node]]"),
        "c.toml:2: log_level must be one of debug, info, warn, error"},

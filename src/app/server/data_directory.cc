@@ -9,6 +9,7 @@
 #include <filesystem>
 #include <system_error>
 
+#include "node/cluster/identity.h"
 #include "node/resources/memory_plan.h"
 
 namespace kvorum::app {
@@ -22,6 +23,19 @@ constexpr std::uint64_t kOwnReserveBytes = std::uint64_t{16} << 20;
 bool is_data_directory(const std::string& path) {
   std::error_code unreadable;
   return std::filesystem::exists(std::filesystem::path(path) / "CURRENT", unreadable);
+}
+
+// If the directory cannot be read, the start reports the cause when it opens it again.
+void adopt_stored_cluster_id(const std::string& path, ClusterConfig& config) {
+  if (!config.cluster_is_automatic || config.store == "mem" || !is_data_directory(path)) {
+    return;
+  }
+  const auto identity = open_data_directory(path, config).and_then([](const auto& store) {
+    return node::read_identity(*store);
+  });
+  if (identity && *identity) {
+    config.cluster = (*identity)->cluster;
+  }
 }
 
 // RocksDB holds a POSIX write lock on the whole file LOCK.

@@ -13,6 +13,9 @@ namespace kvorum::app {
 // Whether a node has stored anything there.
 bool is_data_directory(const std::string& path);
 
+// For cluster = "auto": sets the id that the directory has, if any.
+void adopt_stored_cluster_id(const std::string& path, ClusterConfig& config);
+
 // Calls `change` while holding the database's lock; does nothing if another process holds it. This
 // process must not have the database open.
 void unless_in_use(const std::string& path, const std::function<void()>& change);

@@ -370,6 +370,7 @@ int run_server(ServerFlags flags, Joiner* joiner) {
     return complain(kBadInput, found.error().detail);
   }
   auto self = *found;
+  adopt_stored_cluster_id(flags.data, *config);
   const auto shared = *config;
   if (flags.io_threads) {
     config->io_threads = flags.io_threads;

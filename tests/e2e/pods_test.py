@@ -1,0 +1,367 @@
+#!/usr/bin/env python3
+"""The Helm chart's pods under a real control plane, each in its own namespaces, and under numbered
+writes. `./dev test containers` runs this."""
+
+import base64
+import functools
+import http.client
+import ssl
+import sys
+import unittest
+
+from container import GATEWAY, NameServer
+from control_plane import SLOW_DEADLINE, ControlPlane, Release, issue_certificate
+from harness import Connection, RespError, run, wait_for
+from hosts import enter_private_network, fields
+from kubelet import Kubelet
+from numbered_writes import NumberedWrites
+
+PASSWORD = "a long $password"
+
+
+@functools.cache
+def control_plane():
+    plane = ControlPlane(GATEWAY)
+    unittest.addModuleCleanup(plane.destroy)
+    plane.start_api_server()
+    plane.start_controllers()
+    return plane, NameServer()
+
+
+class Node:
+    """A client's view of the pod with this ordinal, wherever it runs now."""
+
+    def __init__(self, test, ordinal):
+        self.test, self.name = test, f"kvorum-{ordinal}"
+        self.host = f"{self.name}.kvorum-headless.{test.kubelet.domain}"
+
+    @property
+    def pod(self):
+        return self.test.kubelet.pods.get(self.name)
+
+    def address(self):
+        if address := self.test.kubelet.name_server.records.get(self.host):
+            return address
+        raise OSError(f"{self.host} does not exist")
+
+    def connect(self, timeout=15.0, port=7001):
+        connection = Connection(port, timeout, self.address())
+        try:
+            if self.test.tls:
+                connection.file.close()
+                connection.sock = self.test.tls.wrap_socket(connection.sock,
+                                                            server_hostname=self.host)
+                connection.file = connection.sock.makefile("rb")
+            if self.test.password:
+                connection.ask("AUTH", self.test.password)
+        except (OSError, RespError):
+            connection.close()
+            raise
+        return connection
+
+    def ask(self, *args, **options):
+        with self.connect(**options) as connection:
+            return connection.ask(*args)
+
+    def log(self):
+        return self.test.kubelet.log_path(self.name).read_text()
+
+
+class PodsTest(unittest.TestCase):
+    def setUp(self):
+        plane, name_server = control_plane()
+        self.release = Release(plane)
+        self.kubelet = Kubelet(plane, self.release.namespace, name_server)
+        self.addCleanup(self.kubelet.destroy)
+        self.nodes = [Node(self, ordinal) for ordinal in range(5)]
+        self.values = {"backup": {"enabled": True, "keep": 2}}
+        self.password = self.tls = None
+        self.writers = []
+
+    def wait(self, condition, what):
+        def check():
+            self.assertEqual(self.kubelet.errors, [])
+            return condition()
+        try:
+            wait_for(check, what, SLOW_DEADLINE)
+        except AssertionError as error:
+            logs = [f"--- {log.name}\n" + "".join(log.read_text().splitlines(True)[-30:])
+                    for log in sorted(self.kubelet.dir.glob("*.log"))]
+            raise AssertionError("\n".join([str(error), *logs])) from None
+
+    def helm(self, action, **values):
+        self.values.update(values)
+        self.release.helm(action, self.values)
+
+    def scale(self, replicas):
+        self.release.kubectl("scale", "statefulset/kvorum", f"--replicas={replicas}")
+
+    def members(self):
+        """{ordinal: row of KV.MEMBERS}"""
+        rows = map(fields, fields(self.nodes[0].ask("KV.MEMBERS"))["members"])
+        return {int(row["host"].split(".")[0].split("-")[1]): row for row in rows}
+
+    def ids(self):
+        return {ordinal: row["id"] for ordinal, row in self.members().items()}
+
+    def uids(self, count):
+        return {node.pod.uid for node in self.nodes[:count] if node.pod}
+
+    def wait_for_cluster(self, count, replaced=frozenset()):
+        """Until exactly the first `count` pods exist, are ready and are voters."""
+        def is_complete():
+            pods = [node.pod for node in self.nodes]
+            return (all(pod and pod.ready and pod.uid not in replaced for pod in pods[:count])
+                    and not any(pods[count:])
+                    and {ordinal: (row["state"], row["role"], row["link"])
+                         for ordinal, row in self.members().items()}
+                    == dict.fromkeys(range(count), ("active", "voter", "up")))
+        self.wait(is_complete, f"a cluster of {count}")
+        self.wait(lambda: self.kubelet.get("configmaps", "kvorum-state").get("data"),
+                  "the record of the bootstrap")
+        self.wait_for_writes()
+
+    def start_writers(self):
+        self.nodes[0].ask("KV.KEYSPACE", "CREATE", "safe", "leaderless", "durability=fsync")
+        self.writers = [NumberedWrites(lambda: self.nodes, "main", "linearizable"),
+                        NumberedWrites(lambda: self.nodes, "safe", "quorum")]
+        for writer in self.writers:
+            self.addCleanup(writer.finish)
+        self.wait_for_writes()
+
+    def wait_for_writes(self):
+        before = {writer: writer.acknowledged for writer in self.writers}
+        self.wait(lambda: all(writer.acknowledged > count + 20 for writer, count in before.items()),
+                  "acknowledged writes")
+
+    def assert_nothing_lost(self, count):
+        for writer in self.writers:
+            writer.finish()
+        for writer in self.writers:
+            for node in self.nodes[:count]:
+                self.assertEqual(writer.missing(node), [], f"{writer.keyspace} on {node.name}")
+
+    def kill(self, nodes, lose_volumes=False):
+        """Returns the uids of the pods."""
+        pods = [node.pod for node in nodes]
+        for pod in pods:
+            pod.killed.set()
+        for pod in pods:
+            pod.join()
+        if lose_volumes:
+            self.release.kubectl("delete", "pvc", "--wait=false",
+                                 *(f"data-{node.name}" for node in nodes))
+        self.release.kubectl("delete", "pod", "--force", "--grace-period=0", "--wait=false",
+                             *(node.name for node in nodes))
+        return {pod.uid for pod in pods}
+
+    def back_up(self, job):
+        self.release.kubectl("create", "job", job, "--from=cronjob/kvorum-backup")
+        self.wait(lambda: self.kubelet.plane.api(
+            "GET", f"/apis/batch/v1/namespaces/{self.release.namespace}/jobs/{job}")["status"]
+            .get("succeeded"), "the backup")
+        return sorted(self.kubelet.claim_path("kvorum-backup").glob("kvorum-*"))
+
+
+class Lifecycle(PodsTest):
+    def start_in_order(self, order):
+        self.kubelet.unschedulable = {node.name for node in self.nodes[:3]}
+        self.helm("install")
+        for node in (self.nodes[ordinal] for ordinal in order):
+            self.assertFalse(any(pod.ready for pod in self.kubelet.pods.values()))
+            self.kubelet.unschedulable.remove(node.name)
+            if self.kubelet.unschedulable:
+                self.wait(lambda: "waiting: " in node.log(), f"{node.name} to wait")
+        self.wait_for_cluster(3)
+        self.assertEqual([node.pod.restarts for node in self.nodes[:3]], [0, 0, 0])
+
+    def test_the_first_start_works_in_any_order(self):
+        for order in ((0, 1, 2), (0, 2, 1), (1, 0, 2), (1, 2, 0), (2, 1, 0)):
+            with self.subTest(order):
+                self.start_in_order(order)
+                self.nodes[order[0]].ask("SET", "k", "v")
+                self.assertEqual(self.nodes[order[2]].ask("GET", "k"), "v")
+            self.doCleanups()
+            self.setUp()
+
+    def test_no_acknowledged_write_is_lost(self):
+        self.start_in_order((2, 0, 1))
+        self.start_writers()
+        ids = self.ids()
+
+        addresses = {node.address() for node in self.nodes[:3]}
+        self.wait_for_cluster(3, replaced=self.kill(self.nodes[:3]))
+        self.assertFalse(addresses & {node.address() for node in self.nodes[:3]})
+
+        for node in self.nodes[:3]:
+            volume = node.pod.volumes["data"]
+            self.wait_for_cluster(3, replaced=self.kill([node], lose_volumes=True))
+            self.assertNotEqual(node.pod.volumes["data"], volume)
+
+        before = self.uids(3)
+        self.release.kubectl("rollout", "restart", "statefulset/kvorum")
+        self.wait_for_cluster(3, replaced=before)
+        self.assertEqual(self.ids(), ids)
+
+        before = self.uids(3)
+        for replicas in (5, 3, 5):
+            self.helm("upgrade", replicas=replicas)
+            self.wait_for_cluster(replicas)
+        self.assertEqual(self.uids(3), before, "scaling has restarted pods")
+        self.assertEqual(sorted(self.ids().values()), [1, 2, 3, 6, 7])
+
+        first, second, third = (self.back_up(job) for job in ("one", "two", "three"))
+        self.assertEqual([len(first), second[0], len(third), third[0]], [1, first[0], 2, second[1]])
+        run("backup", "--verify", third[1])
+        self.assert_nothing_lost(5)
+
+
+class SecuredLifecycle(Lifecycle):
+    """With a password and mutual TLS. The test issues the certificate that the chart requests."""
+
+    test_the_first_start_works_in_any_order = None
+
+    def setUp(self):
+        super().setUp()
+        self.password = PASSWORD
+        self.values.update(auth={"password": PASSWORD},
+                           tls={"issuerRef": {"name": "ca"}, "mutual": True},
+                           monitoring={"serviceMonitor": {"enabled": True}})
+
+    def helm(self, action, **values):
+        super().helm(action, **values)
+        if action != "install":
+            return
+        folder, wanted = self.kubelet.dir, self.release.get("certificate/kvorum")["spec"]
+        issue_certificate(folder / "ca", "/CN=ca")
+        issue_certificate(folder / "client", "/CN=client", issuer=folder / "ca")
+        issue_certificate(folder / "tls", f"/CN={wanted['commonName']}",
+                          [f"DNS:{name}" for name in wanted["dnsNames"]], folder / "ca")
+        self.release.kubectl("create", "secret", "generic", wanted["secretName"],
+                             *(f"--from-file={folder / name}"
+                               for name in ("tls.crt", "tls.key", "ca.crt")))
+        self.tls = ssl.create_default_context(cafile=folder / "ca.crt")
+        self.tls.load_cert_chain(folder / "client.crt", folder / "client.key")
+
+    def secret(self, reference):
+        data = self.kubelet.get("secrets", reference["name"])["data"]
+        return base64.b64decode(data[reference["key"]]).decode()
+
+    def test_only_the_service_monitors_credentials_can_scrape(self):
+        self.helm("install")
+        self.wait_for_cluster(3)
+        endpoint, = self.release.get("servicemonitor/kvorum")["spec"]["endpoints"]
+        tls, login = endpoint["tlsConfig"], endpoint["basicAuth"]
+        context = ssl.create_default_context(cadata=self.secret(tls["ca"]["secret"]))
+
+        def scrape(password):
+            connection = http.client.HTTPConnection(self.nodes[1].address(), 9001, timeout=30)
+            self.addCleanup(connection.close)
+            connection.connect()
+            connection.sock = context.wrap_socket(connection.sock,
+                                                  server_hostname=tls["serverName"])
+            basic = base64.b64encode(f"{self.secret(login['username'])}:{password}".encode())
+            connection.request("GET", endpoint["path"], None, {"Authorization": b"Basic " + basic})
+            return connection.getresponse().status
+
+        self.assertRaises(OSError, scrape, PASSWORD)
+        pem = self.kubelet.dir / "scraper.pem"
+        pem.write_text(self.secret(tls["cert"]["secret"]) + self.secret(tls["keySecret"]))
+        context.load_cert_chain(pem)
+        self.assertEqual([scrape("wrong"), scrape(self.secret(login["password"]))], [401, 200])
+
+
+class Scaling(PodsTest):
+    def test_kubectl_scale_removes_members_and_brings_their_names_back(self):
+        self.release.apply({"replicas": 1})
+        self.wait_for_cluster(1)
+        self.start_writers()
+        for replicas in (5, 2, 3):
+            self.scale(replicas)
+            self.wait_for_cluster(replicas)
+        self.assertEqual(self.ids()[2], 6)
+        # The list of peers names only this pod.
+        self.wait_for_cluster(3, replaced=self.kill(self.nodes[:1], lose_volumes=True))
+        self.assert_nothing_lost(3)
+
+    def test_a_pod_keeps_serving_while_its_removal_is_refused(self):
+        self.helm("install")
+        self.wait_for_cluster(3)
+        self.nodes[0].ask("KV.KEYSPACE", "CREATE", "wide", "leaderless", "w=3")
+        self.helm("upgrade", replicas=1)
+        for node in self.nodes[1:3]:
+            self.wait(lambda: "keyspace 'wide' has w=3" in node.log(), "the refusal")
+        self.assertEqual(self.nodes[2].ask("SET", "k", "v"), "OK")
+        self.nodes[0].ask("KV.KEYSPACE", "DROP", "wide")
+        self.wait_for_cluster(1)
+        self.assertEqual(self.nodes[0].ask("GET", "k"), "v")
+
+    def test_a_node_that_is_down_at_a_scale_down_is_removed_and_can_come_back(self):
+        self.release.apply({"replicas": 4})
+        self.wait_for_cluster(4)
+        self.kubelet.unschedulable = {"kvorum-3"}
+        self.kill(self.nodes[3:4])
+        self.release.apply({"replicas": 3})
+        self.wait_for_cluster(3)
+        self.kubelet.unschedulable = set()
+        self.release.apply({"replicas": 4})
+        self.wait_for_cluster(4)
+        self.assertEqual(self.ids()[3], 5)
+
+    def test_stopping_and_uninstalling_remove_no_member(self):
+        self.helm("install")
+        self.wait_for_cluster(3)
+        self.start_writers()
+        ids = self.ids()
+        self.scale(0)
+        self.wait(lambda: not self.kubelet.pods, "the pods to stop")
+        self.scale(3)
+        self.wait_for_cluster(3)
+        self.kubelet.plane.run("helm", "-n", self.release.namespace, "uninstall", "kvorum")
+        self.wait(lambda: not self.kubelet.pods, "the pods to stop")
+        self.helm("install")
+        self.wait_for_cluster(3)
+        self.assertEqual(self.ids(), ids)
+        self.assert_nothing_lost(3)
+
+    def test_only_a_cluster_that_never_ran_is_bootstrapped(self):
+        self.kubelet.unschedulable = {"kvorum-0", "kvorum-1", "kvorum-2"}
+        self.helm("install")
+        self.helm("upgrade")
+        self.kubelet.unschedulable = set()
+        self.wait_for_cluster(3)
+        self.helm("upgrade")
+        self.kill(self.nodes[:3], lose_volumes=True)
+        for node in self.nodes[:3]:
+            self.wait(lambda: "--no-bootstrap" in node.log(), f"{node.name} to wait")
+            self.assertRaisesRegex(RespError, "^LOADING", node.ask, "SET", "k", "v")
+
+
+class Restore(PodsTest):
+    def test_a_new_installation_starts_from_a_backup(self):
+        self.helm("install", replicas=1)
+        self.wait_for_cluster(1)
+        self.nodes[0].ask("SET", "k", "v")
+        backup = self.back_up("job")[0].read_bytes()
+        self.doCleanups()
+        self.setUp()
+
+        def restore(node, data):
+            container = node.pod.containers["kvorum"].container
+            return container.run(["sh", "/scripts/pod.sh", "restore"], input=data).returncode
+        self.helm("install", restore=True)
+        for node in self.nodes[:3]:
+            self.wait(lambda: "waiting for a backup" in node.log(), f"{node.name} to wait")
+            self.assertEqual([restore(node, data) for data in (backup[:-9], backup, backup)],
+                             [1, 0, 1])
+        self.wait_for_cluster(3)
+        self.helm("upgrade", replicas=4)
+        self.wait_for_cluster(4)
+        self.wait_for_cluster(4, replaced=self.kill(self.nodes[:4]))
+        self.assertEqual(self.nodes[3].ask("GET", "k"), "v")
+
+
+if __name__ == "__main__":
+    if not enter_private_network():
+        sys.exit("this system does not allow user namespaces")
+    unittest.main()
