@@ -10,7 +10,7 @@ set(more clock fault sim run target seeds fronts quiz bench memory operations co
     released disk pipeline repair)
 list(APPEND everyday sentinel import import_files export)
 list(APPEND more sentinel_clients newer_servers import_cluster)
-list(APPEND everyday policies members tools conformance)
+list(APPEND everyday policies members peers tools conformance)
 list(APPEND more hosts links names cluster_start)
 list(APPEND everyday certificates resources alerts)
 list(APPEND more dashboard)

@@ -15,6 +15,7 @@ kvorum_library(app
           cluster/cluster_start.cc cluster/process.cc
           cluster/cluster_members.cc members/admin.cc members/members.cc members/recover.cc
           members/member_wait.cc members/recovery_report.cc server/joiner.cc
+          server/peer_list.cc server/peer_start.cc server/peer_plan.cc server/waiting_server.cc
           init/certificates.cc init/init.cc
           run/order_log.cc run/process_stage.cc run/run.cc run/run_compare.cc run/run_folder.cc
           run/run_play.cc run/target_stage.cc
@@ -35,7 +36,7 @@ kvorum_library(app
   TESTS config_test.cc environment_test.cc unit_flags_test.cc
         cli/cli_test.cc cli/shell_test.cc
         cluster/cluster_test.cc
-        import/import_test.cc server/announce_test.cc
+        import/import_test.cc server/announce_test.cc server/peer_start_test.cc
         server/cpu_share_test.cc server/memory_share_test.cc)
 target_include_directories(kvorum_app PUBLIC ${CMAKE_CURRENT_BINARY_DIR}/generated)
 

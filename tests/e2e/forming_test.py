@@ -125,10 +125,11 @@ class Forming(unittest.TestCase):
                          "^LOADING the cluster is not bootstrapped yet: "
                          "waiting for node 1 to connect")
         self.machines.kill(1)
-        done = run(*self.machines.command(1)[1:], check=False)
-        self.assertNotEqual(done.returncode, 0)
-        self.assertIn("lists nodes 1 2 3, but the cluster of this data directory has nodes 1:",
-                      done.stderr)
+        self.machines.start(1)
+        wait_for(lambda: self.machines.ask(1, "GET", "k") == "alone", "the stored list to count")
+        self.assertIn("node 3 is in the configuration, but is not a member", self.machines.log(1))
+        self.assertRegex(self.machines.refusal(2, "GET", "k"), "^LOADING")
+        self.machines.kill(1)
         shutil.rmtree(self.machines.data(1))
         self.machines.start(1)
         wait_for(lambda: self.machines.ask(2, "SET", "k", "v") == "OK", "the cluster of three")

@@ -68,6 +68,20 @@ class Membership(ClusterTest):
             self.assertIn(" rows:500 ", cluster.ask(node, "KV.STATUS"))
         self.assertEqual(read_all(cluster, 4, "fast", 500, "one"), numbers(500))
 
+    def test_a_node_can_be_started_while_an_add_or_remove_waits_for_it(self):
+        cluster = self.cluster
+        cluster.nodes = 4
+        for change in (["add"], ["remove", "3"]):
+            cluster.kill(2)
+            with subprocess.Popen([BINARY, "cluster", *change, "--data", cluster.data], text=True,
+                                  stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as waiting:
+                try:
+                    self.assertIn("waiting: ", waiting.stderr.readline())
+                    cluster.restart(2)
+                    self.assertEqual(waiting.wait(120), 0)
+                finally:
+                    waiting.kill()
+
     def test_readyz_and_members_wait_include_the_vote_of_a_new_disk(self):
         cluster = self.cluster
         cluster.ask(1, "SET", "k", "v")

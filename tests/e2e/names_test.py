@@ -9,6 +9,7 @@ import unittest
 
 from harness import run, wait_for
 from hosts import INSIDE, ip
+from peers_harness import PeersTest
 from servers import ServersTest
 
 NAME_SERVER = "127.0.0.53"
@@ -34,13 +35,47 @@ class NameServer:
                 threading.Timer(self.delay, self.socket.sendto, (answer, sender)).start()
 
 
-class Names(ServersTest):
+class SystemFiles(ServersTest):
     def replace(self, name, text):
         """Of a file in /etc, in this mount namespace."""
         self.write(name, text)
         subprocess.run(["mount", "--bind", self.path(name), f"/etc/{name}"], check=True)
         self.addCleanup(subprocess.run, ["umount", f"/etc/{name}"], check=True)
 
+
+class PeerNames(SystemFiles, PeersTest):
+    def test_late_stale_and_new_addresses(self):
+        def start_all():
+            for node in (1, 2, 3):
+                self.start(node, "--host", f"kv{node}.test", peers=peers)
+
+        def ask(host, *words):
+            return run("cli", "-h", host, "-p", self.port(1), *words, check=False).stdout
+
+        def resolve(*numbers):
+            self.write("hosts", "".join(f"127.0.0.{number} kv{node}.test\n"
+                                        for node, number in enumerate(numbers, 1)))
+
+        self.port = lambda node: self.base  # the nodes differ only in their addresses
+        peers = "kv1.test,kv2.test,kv3.test"
+        self.replace("nsswitch.conf", "hosts: files\n")
+        self.replace("hosts", "")
+        resolve(11, 12)
+        self.start(1, "--bind", "127.0.0.11", peers=peers)
+        self.start(2, "--bind", "127.0.0.12", peers=peers)
+        self.start(3, "--bind", "127.0.0.13", peers=peers)
+        self.wait_for_log(1, f"waiting: peer kv3.test:{self.base}: ")
+        resolve(11, 12, 12)
+        self.wait_for_log(1, f"the node there is kv2.test:{self.base}")
+        resolve(11, 12, 13)
+        wait_for(lambda: ask("kv3.test", "SET", "k", "7") == "OK\n", "the bootstrap")
+        self.kill(1, 2, 3)
+        resolve(13, 21, 11)
+        start_all()
+        wait_for(lambda: ask("kv2.test", "STRLEN", "k").split()[-1:] == ["1"], "the restart")
+
+
+class Names(SystemFiles):
     def test_every_address_of_a_name_is_tried(self):
         # Nothing listens on the first two.
         self.replace("hosts", "::1 kv.test\n127.0.0.1 kv.test\n127.0.0.2 kv.test\n")

@@ -98,11 +98,15 @@ Result<void> ClusterDir::lock(bool create) {
   if (error) {
     return fail(ErrorCode::kIo, "{}: {}", shown_, error.message());
   }
+  return take_lock(false);
+}
+
+Result<void> ClusterDir::take_lock(bool waits) {
   lock_ = ::open((root_ / "lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0644);
   if (lock_ < 0) {
     return fail(ErrorCode::kIo, "{}/lock: {}", shown_, std::strerror(errno));
   }
-  if (::flock(lock_, LOCK_EX | LOCK_NB) != 0) {
+  if (::flock(lock_, waits ? LOCK_EX : LOCK_EX | LOCK_NB) != 0) {
     return fail(ErrorCode::kIo, "another `kvorum cluster` command is running in {}", shown_);
   }
   return {};

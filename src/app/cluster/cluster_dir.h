@@ -37,6 +37,8 @@ class ClusterDir {
   // Creates the directory if asked to. Fails while another `kvorum cluster` command changes the
   // same cluster; goes on until this object is destroyed or unlock() is called.
   Result<void> lock(bool create);
+  // Takes the lock again after unlock(), and waits for it.
+  Result<void> relock() { return take_lock(true); }
   void unlock();
   ~ClusterDir() { unlock(); }
   ClusterDir(const ClusterDir&) = delete;
@@ -64,6 +66,7 @@ class ClusterDir {
   std::filesystem::path file(NodeId node, const char* suffix) const {
     return root_ / ("node" + std::to_string(node.value()) + suffix);
   }
+  Result<void> take_lock(bool waits);
   std::set<NodeId> formed() const;
   Result<void> write_formed(const std::set<NodeId>& nodes) const;
 

@@ -44,7 +44,13 @@ Result<NodeConfig> next_node(const ClusterConfig& config, NodeId id) {
   return taken ? fail(ErrorCode::kGeneric, "{}", *taken) : Result<NodeConfig>(*node);
 }
 
-Result<void> add_node(const ClusterDir& dir, const ClusterConfig& config, Admin& admin) {
+// The change may need a node that is down, so other commands must be able to start it.
+Result<MemberTable> wait_unlocked(ClusterDir& dir, Admin& admin, NodeId id, bool gone) {
+  dir.unlock();
+  return admin.wait_until_settled(id, gone);
+}
+
+Result<void> add_node(ClusterDir& dir, const ClusterConfig& config, Admin& admin) {
   const auto node = admin.members().and_then([&](const MemberTable& table) {
     return next_node(config, std::max(table.next_id, config.nodes.back().id.next()));
   });
@@ -62,17 +68,18 @@ Result<void> add_node(const ClusterDir& dir, const ClusterConfig& config, Admin&
     }
     return started;
   }
-  return admin.wait_until_settled(id).map([&](const MemberTable&) {
+  return wait_unlocked(dir, admin, id, false).map([&](const MemberTable&) {
     fmt::print("node {} has joined: redis-cli {}{}\n", id.value(),
                address_flags(node->host, node->resp_port),
                tls_flags(config.tls_ca.empty() ? config.tls : config.tls_ca));
   });
 }
 
-Result<void> remove_node(const ClusterDir& dir, Admin& admin, NodeId id, bool force) {
+Result<void> remove_node(ClusterDir& dir, Admin& admin, NodeId id, bool force) {
   return admin.remove(id, force)
-      .and_then([&] { return admin.wait_until_settled(id, true); })
-      .and_then([&](const MemberTable&) {
+      .and_then([&] { return wait_unlocked(dir, admin, id, true); })
+      .and_then([&](const MemberTable&) { return dir.relock(); })
+      .and_then([&] {
         if (auto process = dir.find(id)) {
           std::vector<Member> stopping;
           stopping.push_back({NodeConfig{.id = id}, std::move(*process)});

@@ -16,6 +16,7 @@
 #include "app/members/admin.h"
 #include "app/members/recovery_report.h"
 #include "app/server/data_directory.h"
+#include "app/server/waiting_server.h"
 #include "app/trust.h"
 #include "app/verbs.h"
 #include "base/shown_text.h"
@@ -106,6 +107,11 @@ Result<void> check_bootstrap_id(Admin& admin, Admin& other) {
       ours->formation.value(), join_nodes(linked));
 }
 
+// A node that waits with an empty directory is lost too, and joins after the recovery.
+bool is_lost(const Error& answer) {
+  return answer.code == ErrorCode::kIo || answer.detail.find(kEmptyNodeMarker) != std::string::npos;
+}
+
 // One that answers from here may be on the other side of a network partition.
 Result<void> check_silent(Admin& admin, const MemberList& list, const std::vector<NodeId>& lost) {
   for (const auto& member : list.members) {
@@ -114,7 +120,7 @@ Result<void> check_silent(Admin& admin, const MemberList& list, const std::vecto
     }
     const auto& address = member.address;
     Admin node(client::Options{{{address.host, address.client_port}}, kLinkTimeout, kLinkTimeout});
-    if (const auto ready = node.call({"KV.READY"}); ready || ready.error().code != ErrorCode::kIo) {
+    if (const auto ready = node.call({"KV.READY"}); ready || !is_lost(ready.error())) {
       if (auto same = check_bootstrap_id(admin, node); !same) {
         return same;
       }

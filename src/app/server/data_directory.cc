@@ -8,8 +8,11 @@
 #include <cerrno>
 #include <filesystem>
 #include <system_error>
+#include <vector>
 
+#include "app/files.h"
 #include "node/cluster/identity.h"
+#include "node/cluster/membership.h"
 #include "node/resources/memory_plan.h"
 
 namespace kvorum::app {
@@ -17,6 +20,41 @@ namespace {
 
 // Of the reserve, what merges and checkpoints leave alone; as much is taken beforehand.
 constexpr std::uint64_t kOwnReserveBytes = std::uint64_t{16} << 20;
+
+constexpr const char* kRemovalMark = "removed";  // holds the name of the subdirectory
+// Collects the files, and gets its final name when it has all of them.
+constexpr const char* kUnfinishedAside = "removed-node.partial";
+
+Result<void> create_data_directory(const std::string& path) {
+  std::error_code error;
+  if (std::filesystem::create_directories(path, error)) {
+    std::error_code unsupported;  // by some file systems
+    std::filesystem::permissions(path, std::filesystem::perms::others_all,
+                                 std::filesystem::perm_options::remove, unsupported);
+  }
+  return error ? fail(ErrorCode::kIo, "{}: {}", path, error.message()) : Result<void>();
+}
+
+Result<void> move_files_aside(const std::filesystem::path& root, const std::string& name) {
+  std::error_code error;
+  std::vector<std::filesystem::path> files;
+  for (std::filesystem::directory_iterator at(root, error), end; !error && at != end;
+       at.increment(error)) {
+    const auto file = at->path().filename().string();
+    if (file != "lost+found" && !file.starts_with(kRemovalMark) && !file.starts_with('.')) {
+      files.emplace_back(file);
+    }
+  }
+  for (auto file = files.begin(); !error && file != files.end(); ++file) {
+    std::filesystem::rename(root / *file, root / kUnfinishedAside / *file, error);
+  }
+  if (!error) {
+    std::filesystem::rename(root / kUnfinishedAside, root / name, error);
+  }
+  return error ? fail(ErrorCode::kIo, "cannot move the files in {} to {}: {}", root.string(), name,
+                      error.message())
+               : Result<void>();
+}
 
 }  // namespace
 
@@ -53,14 +91,8 @@ void unless_in_use(const std::string& path, const std::function<void()>& change)
 
 Result<std::unique_ptr<store::Store>> open_data_directory(const std::string& path,
                                                           const ClusterConfig& config) {
-  std::error_code error;
-  if (std::filesystem::create_directories(path, error)) {
-    std::error_code unsupported;  // by some file systems
-    std::filesystem::permissions(path, std::filesystem::perms::others_all,
-                                 std::filesystem::perm_options::remove, unsupported);
-  }
-  if (error) {
-    return fail(ErrorCode::kIo, "{}: {}", path, error.message());
+  if (auto created = create_data_directory(path); !created) {
+    return tl::unexpected(std::move(created.error()));
   }
   store::RocksOptions options;
   options.path = path;
@@ -72,6 +104,71 @@ Result<std::unique_ptr<store::Store>> open_data_directory(const std::string& pat
   options.rotate_bytes = node::plan_memory(config.memory_budget_bytes.value_or(0)).memtable_bytes;
   options.notice = [](const std::string& text) { spdlog::warn("{}", text); };
   return store::open_rocks(options);
+}
+
+Result<DirectoryState> inspect_directory(const std::string& path) {
+  if (is_data_directory(path)) {
+    return open_data_directory(path, ClusterConfig()).and_then([](const auto& store) {
+      return node::read_identity(*store).and_then([&](const auto& identity) {
+        return node::read_members(*store).map([&](const MemberList& members) {
+          return DirectoryState{identity, members};
+        });
+      });
+    });
+  }
+  return create_data_directory(path).and_then([&]() -> Result<DirectoryState> {
+    if (::access(path.c_str(), R_OK | W_OK | X_OK) != 0) {
+      return fail(ErrorCode::kIo, "{}: {}", path, std::generic_category().message(errno));
+    }
+    // The store refuses what is left of a database; such a node must not pass for an empty one.
+    std::error_code error;
+    for (std::filesystem::directory_iterator at(path, error), end; !error && at != end;
+         at.increment(error)) {
+      if (const auto& file = at->path(); file.filename() == "cluster.toml" ||
+                                         file.extension() == ".sst" || file.extension() == ".log") {
+        return fail(ErrorCode::kIo,
+                    "{} has the file {}, but is not the intact data directory of a single node; "
+                    "choose an empty directory",
+                    path, file.filename().string());
+      }
+    }
+    return DirectoryState();
+  });
+}
+
+Result<std::string> set_aside(const std::string& path, NodeId node) {
+  const std::filesystem::path root(path);
+  std::error_code unreadable;
+  auto name = fmt::format("removed-node-{}", node.value());
+  while (std::filesystem::exists(root / name, unreadable)) {  // of an earlier cluster
+    name += '+';
+  }
+  return replace_file(root / kRemovalMark, name)
+      .and_then([&] { return create_data_directory(root / kUnfinishedAside); })
+      .and_then([&] { return finish_setting_aside(path); })
+      .map([&] { return (root / name).string(); });
+}
+
+Result<void> finish_setting_aside(const std::string& path) {
+  const std::filesystem::path root(path);
+  if (std::error_code unreadable; !std::filesystem::exists(root / kUnfinishedAside, unreadable)) {
+    return {};
+  }
+  return read_file(root / kRemovalMark).and_then([&](const std::string& name) {
+    Result<void> moved = fail(ErrorCode::kLocked, "another process is using {}", path);
+    unless_in_use(path, [&] { moved = move_files_aside(root, name); });
+    return moved;
+  });
+}
+
+bool holds_removal_mark(const std::string& path) {
+  std::error_code unreadable;
+  return std::filesystem::exists(std::filesystem::path(path) / kRemovalMark, unreadable);
+}
+
+void clear_removal_mark(const std::string& path) {
+  std::error_code ignored;
+  std::filesystem::remove(std::filesystem::path(path) / kRemovalMark, ignored);
 }
 
 }  // namespace kvorum::app

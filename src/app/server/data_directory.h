@@ -3,9 +3,12 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "app/config.h"
+#include "model/members.h"
+#include "node/cluster/identity.h"
 #include "store/store.h"
 
 namespace kvorum::app {
@@ -23,5 +26,20 @@ void unless_in_use(const std::string& path, const std::function<void()>& change)
 // Creates it if it does not exist. kLocked: another process has it open.
 Result<std::unique_ptr<store::Store>> open_data_directory(const std::string& path,
                                                           const ClusterConfig& config);
+
+struct DirectoryState {
+  std::optional<node::Identity> identity;  // nothing: it is no node's
+  MemberList members;
+};
+// Fails if a node could not use the directory. Creates it, but no database in it.
+Result<DirectoryState> inspect_directory(const std::string& path);
+
+// Moves a removed node's files into a subdirectory, whose path it returns, and leaves a mark. The
+// directory itself stays, since it may be a mount point.
+Result<std::string> set_aside(const std::string& path, NodeId node);
+// Completes a set_aside() that was interrupted, if any.
+Result<void> finish_setting_aside(const std::string& path);
+bool holds_removal_mark(const std::string& path);
+void clear_removal_mark(const std::string& path);
 
 }  // namespace kvorum::app

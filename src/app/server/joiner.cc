@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 #include <spdlog/spdlog.h>
 
-#include <boost/asio/ip/udp.hpp>
 #include <chrono>
 #include <filesystem>
 #include <thread>
@@ -12,6 +11,7 @@
 #include "app/endpoint.h"
 #include "app/files.h"
 #include "app/server/data_directory.h"
+#include "app/server/peer_list.h"
 #include "app/trust.h"
 #include "base/address.h"
 #include "base/shown_text.h"
@@ -29,30 +29,14 @@ constexpr Duration kCheckTimeout = 500ms;  // of a start that needs no answer
 constexpr Duration kAdmissionTimeout = 30s;
 constexpr Duration kAdmissionPause = 200ms;
 
-// The address from which this machine would reach the target. It sends nothing.
-std::optional<std::string> local_address_towards(const client::Endpoint& target) {
-  using Udp = net::asio::ip::udp;
-  net::Loop loop;
-  net::ErrorOf failed;
-  const auto found =
-      Udp::resolver(loop.io()).resolve(target.host, std::to_string(target.port), failed);
-  for (const auto& entry : found) {
-    if (Udp::socket socket(loop.io()); !socket.connect(entry.endpoint(), failed)) {
-      const auto local = socket.local_endpoint(failed).address();
-      return local.is_loopback() && target.host != "::1" ? "127.0.0.1" : local.to_string();
-    }
-  }
-  return std::nullopt;
-}
-
 // Repeats the attempt while the cluster is busy with another change, or has no leader.
 template <class Attempt>
-auto with_retries(const Attempt& attempt) {
+auto with_retries(bool retries, const Attempt& attempt) {
   const auto deadline = std::chrono::steady_clock::now() + kAdmissionTimeout;
   std::string logged;
   while (true) {
     auto result = attempt();
-    if (result || result.error().code != ErrorCode::kBusy ||
+    if (result || !retries || result.error().code != ErrorCode::kBusy ||
         std::chrono::steady_clock::now() >= deadline) {
       return result;
     }
@@ -98,9 +82,10 @@ Joiner::Joiner(JoinFlags flags, NodeId node, std::string data, std::string bind,
       admin_(target_.value_or(client::Endpoint())) {}
 
 Result<ClusterConfig> Joiner::fetch_settings() {
-  return with_retries([this] {
-           return admin_.call({"KV.MEMBERS", "SETTINGS"});
-         })
+  return with_retries(flags_.retries,
+                      [this] {
+                        return admin_.call({"KV.MEMBERS", "SETTINGS"});
+                      })
       .map_error([this](const Error& error) {
         return Error{ErrorCode::kIo,
                      fmt::format("cannot join {}: {}", flags_.target, error.detail)};
@@ -155,7 +140,7 @@ Result<NodeConfig> Joiner::describe_self(const ClusterConfig& config) const {
   }
   auto self = *shifted;
   self.id = node_;
-  const bool binds_one = !bind_.empty() && bind_ != "0.0.0.0" && bind_ != "::";
+  const bool binds_one = !bind_.empty() && !is_wildcard_host(bind_);
   if (!flags_.host.empty()) {
     self.host = flags_.host;
   } else if (listed == nullptr ||
@@ -277,7 +262,7 @@ Result<MemberList> Joiner::request_admission(NodeConfig& self) {
   if (self.id) {
     args.insert(args.end(), {"ID", std::to_string(self.id.value())});
   }
-  return with_retries([&] { return admin_.call(args); })
+  return with_retries(flags_.retries, [&] { return admin_.call(args); })
       .and_then([&](const wire::Reply& reply) -> Result<MemberList> {
         auto list =
             reply.elements.size() == 2 ? decode_members(reply.elements[1].text) : std::nullopt;
@@ -285,15 +270,27 @@ Result<MemberList> Joiner::request_admission(NodeConfig& self) {
           return fail(ErrorCode::kProtocol, "{} runs another release", flags_.target);
         }
         self.id = NodeId(static_cast<NodeId::rep>(reply.elements[0].integer));
+        spdlog::info("joining the cluster as node {}, at {}", self.id.value(),
+                     join_host_port(self.host, self.resp_port));
         return std::move(*list);
       });
+}
+
+Result<void> Joiner::check_can_join(const ClusterConfig& config, const NodeConfig& self,
+                                    const std::string& bind_peers) {
+  return check_settings(config)
+      .and_then([&] { return check_members_reachable(config); })
+      .and_then([&] { return check_reachable(self, bind_peers); });
+}
+
+Result<MemberList> Joiner::admit(const ClusterConfig& config, NodeConfig& self,
+                                 const std::string& bind_peers) {
+  return check_can_join(config, self, bind_peers).and_then([&] { return request_admission(self); });
 }
 
 // The identity is written last, so an interrupted join is repeated, and gets the same id.
 Result<void> Joiner::join(store::Store& store, bool on_disk, NodeConfig& self) {
   return request_admission(self).and_then([&](const MemberList& list) {
-    spdlog::info("joining the cluster as node {}, at {}", self.id.value(),
-                 join_host_port(self.host, self.resp_port));
     store::Batch batch;
     batch.operations.push_back(node::put_members(list));
     return (fetched_ && on_disk ? replace_file(settings_path(), shared_config(*fetched_, self))
@@ -317,15 +314,12 @@ Result<std::unique_ptr<store::Store>> Joiner::open(const ClusterConfig& config, 
       self.id = self.id ? self.id : known->node;
       return check_same_cluster(**store, config);
     }
-    return check_settings(config)
-        .and_then([&] { return check_members_reachable(config); })
-        .and_then([&] { return check_reachable(self, bind_peers); })
-        .and_then([&] {
-          if (!used) {
-            store = on_disk ? open_data_directory(data_, config) : store::open_mem();
-          }
-          return store.and_then([&](const auto& opened) { return join(*opened, on_disk, self); });
-        });
+    return check_can_join(config, self, bind_peers).and_then([&] {
+      if (!used) {
+        store = on_disk ? open_data_directory(data_, config) : store::open_mem();
+      }
+      return store.and_then([&](const auto& opened) { return join(*opened, on_disk, self); });
+    });
   });
   if (admitted) {
     return store;

@@ -14,9 +14,10 @@
 namespace kvorum::app {
 
 struct JoinFlags {
-  std::string target;  // HOST:PORT of any member; empty: no --join
-  std::string host;    // where the others reach this node
-  std::optional<std::uint16_t> port;
+  std::string target = {};  // HOST:PORT of any member; empty: no --join
+  std::string host = {};    // where the others reach this node
+  std::optional<std::uint16_t> port = {};
+  bool retries = true;  // for a while, if the cluster is busy
 };
 
 // The cluster.toml that `self` gives a node that joins through it.
@@ -34,6 +35,9 @@ class Joiner {
   // Opens the data directory as that of a member, and gives `self` its id.
   Result<std::unique_ptr<store::Store>> open(const ClusterConfig& config, NodeConfig& self,
                                              const std::string& bind_peers);
+  // Only asks the cluster for a place, and gives `self` its id. The caller stores the list.
+  Result<MemberList> admit(const ClusterConfig& config, NodeConfig& self,
+                           const std::string& bind_peers);
 
  private:
   Result<ClusterConfig> fetch_settings();
@@ -43,6 +47,8 @@ class Joiner {
   Result<void> check_settings(const ClusterConfig& config);
   Result<void> check_members_reachable(const ClusterConfig& config);
   Result<void> check_reachable(const NodeConfig& self, const std::string& bind_peers);
+  Result<void> check_can_join(const ClusterConfig& config, const NodeConfig& self,
+                              const std::string& bind_peers);
   Result<MemberList> request_admission(NodeConfig& self);
   Result<void> join(store::Store& store, bool on_disk, NodeConfig& self);
   std::string settings_path() const { return data_ + "/cluster.toml"; }

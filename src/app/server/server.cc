@@ -30,12 +30,14 @@
 #include "app/server/fronts.h"
 #include "app/server/joiner.h"
 #include "app/server/memory_share.h"
+#include "app/server/peer_start.h"
 #include "app/server/process_figures.h"
 #include "app/server/trace_file.h"
 #include "app/trust.h"
 #include "app/unit_flags.h"
 #include "app/verbs.h"
 #include "app/version.h"
+#include "base/address.h"
 #include "kv/rdb/limits.h"
 #include "net/loop.h"
 #include "node/cluster/identity.h"
@@ -71,10 +73,13 @@ struct ServerFlags {
   bool faults = false;
   std::string trace;
   JoinFlags join;
+  PeerFlags peers;
+  std::optional<PeerStart> peer_start;  // what --peers has led to
   Environment environment{process_variables()};
 };
 
 void set_up_log(const std::string& level) {
+  spdlog::drop("kvorum");
   auto log = spdlog::stderr_color_mt("kvorum");
   log->set_pattern("%Y-%m-%dT%H:%M:%S.%e %^%l%$ %v");
   log->set_level(spdlog::level::from_str(level));
@@ -227,6 +232,7 @@ void warn_of_strangers(const store::Store& store, const ClusterConfig& config) {
 Result<int> serve(const ServerFlags& flags, const ClusterConfig& config, NodeConfig& self,
                   const ClusterConfig& shared, Joiner* joiner) {
   auto store = joiner != nullptr       ? joiner->open(config, self, flags.bind_peers)
+               : flags.peer_start      ? flags.peer_start->open(flags.data, config)
                : config.store == "mem" ? store::open_mem()
                                        : open_data_directory(flags.data, config);
   if (!store) {
@@ -350,8 +356,9 @@ void choose_ports(ServerFlags& flags, NodeConfig& self) {
 }
 
 int run_server(ServerFlags flags, Joiner* joiner) {
-  auto config = joiner != nullptr ? joiner->load_settings(flags.config)
-                                  : load_config(flags.config, flags.environment);
+  auto config = flags.peer_start    ? flags.peer_start->config
+                : joiner != nullptr ? joiner->load_settings(flags.config)
+                                    : load_config(flags.config, flags.environment);
   if (!config) {
     return report(config.error());
   }
@@ -405,12 +412,39 @@ int run_server(ServerFlags flags, Joiner* joiner) {
   return *ended == 0 ? kOk : kFailed;
 }
 
+int run_with_peers(ServerFlags flags) {
+  set_up_log(flags.log_level.empty() ? "info" : flags.log_level);
+  const auto start = prepare_peer_start({flags.peers, unbracketed(flags.join.host), flags.join.port,
+                                         flags.data, flags.store, flags.bind, flags.bind_peers,
+                                         flags.bind_http, flags.probe_port, flags.environment});
+  if (!start) {
+    return report(start.error());
+  }
+  flags.node = start->node.value();
+  flags.init = start->bootstraps;
+  flags.bind = start->bind;
+  flags.peer_start = *start;
+  return run_server(flags, nullptr);
+}
+
 int start_server(const ServerFlags& flags) {
   std::signal(SIGHUP, SIG_IGN);  // until the event loop handles it
   if (const auto usable = use_server_credentials(flags.environment, flags.config); !usable) {
     return report(usable.error());
   }
+  if (!flags.peers.list.empty()) {
+    return run_with_peers(flags);
+  }
   if (flags.join.target.empty()) {
+    for (const auto& [name, given] : {std::pair{"host", !flags.join.host.empty()},
+                                      std::pair{"port", flags.join.port.has_value()}}) {
+      if (flags.environment.find(name)) {
+        complain(kOk, fmt::format("warning: {} is ignored without --join or --peers",
+                                  variable_name(name)));
+      } else if (given) {
+        return complain(kBadInput, fmt::format("--{} requires --join or --peers", name));
+      }
+    }
     return flags.node == 0 || flags.config.empty()
                ? complain(kBadInput, fmt::format("--{} is required (try `kvorum server --help`)",
                                                  flags.node == 0 ? "node" : "config"))
@@ -435,8 +469,9 @@ void add_listener_flags(CLI::App* server, ServerFlags& flags) {
       ->add_option("--probe-port", flags.probe_port,
                    "Also serve /healthz and /readyz, and nothing else, on this port, without TLS")
       ->check(CLI::Range(0U, 65535U));
-  server->add_option("--bind", flags.bind,
-                     "Address to listen on (default: the loopback address; with --join, --host)");
+  server->add_option(
+      "--bind", flags.bind,
+      "Address to listen on (default: the loopback address; with --join or --peers, --host)");
   server->add_option("--bind-peers", flags.bind_peers,
                      "Address to listen on for the other nodes (default: that of --bind)");
   server->add_option("--bind-http", flags.bind_http,
@@ -461,17 +496,27 @@ void add_join_flags(CLI::App* server, JoinFlags& flags) {
     return text.empty() || endpoint ? std::string()
                                     : endpoint.error().detail.substr(2);  // after ": "
   });
-  server
-      ->add_option("--host", flags.host,
-                   "With --join: the name or address at which the others reach this node (default: "
-                   "that of --bind, or the one from which it reaches the member)")
-      ->needs(join);
+  server->add_option(
+      "--host", flags.host,
+      "With --join or --peers: the name or address at which the others reach this node "
+      "(default: its entry in --peers, that of --bind, or the one from which it reaches the "
+      "member)");
   server
       ->add_option("--port", flags.port,
-                   "With --join: the port for Redis clients (default: the member's). The other "
-                   "ports are shifted alike")
-      ->check(CLI::Range(1U, 65535U))
-      ->needs(join);
+                   "With --join or --peers: the port for Redis clients (default: its entry's, or "
+                   "the member's). The other ports are shifted alike")
+      ->check(CLI::Range(1U, 65535U));
+}
+
+void add_peer_flags(CLI::App* server, PeerFlags& flags) {
+  auto* peers =
+      server
+          ->add_option("--peers", flags.list,
+                       "HOST[:PORT],... of the nodes, the same on each. An empty node joins their "
+                       "cluster, or bootstraps one if all of them are empty")
+          ->excludes("--join", "--node", "--config", "--init");
+  server->add_flag("--no-bootstrap", flags.no_bootstrap, "With --peers: never create a cluster")
+      ->needs(peers);
 }
 
 }  // namespace
@@ -492,6 +537,7 @@ void add_server_verb(CLI::App& app, int& exit_code) {
                    "With --init: bootstrap without waiting for this lost node. May be repeated")
       ->needs(init);
   add_join_flags(server, flags->join);
+  add_peer_flags(server, flags->peers);
   server->add_option("--store", flags->store, "rocks or mem; overrides the configuration")
       ->check(CLI::IsMember({"rocks", "mem"}));
   add_memory_budget(server, flags->memory_budget_bytes);

@@ -39,7 +39,10 @@ Result<void> Authorizer::authorize(Session& session, const Parsed& parsed, Args 
                                                 "this protocol has no authentication: on a secured "
                                                 "cluster it is served only on a loopback address");
   }
-  if (!deps_.users.directory().is_known() && !is_node_local(parsed.handler)) {
+  // Founders that start with --peers read each other's member list and settings.
+  const bool asks_founder =
+      parsed.handler == Handler::kKvMembers && args.size() == 2 && !deps_.metadata.is_formed();
+  if (!deps_.users.directory().is_known() && !is_node_local(parsed.handler) && !asks_founder) {
     return tl::unexpected(deps_.metadata.is_formed() && deps_.health.diagnosis().empty()
                               ? users_unknown()
                               : deps_.health.not_formed());

@@ -34,10 +34,9 @@ Result<void> Bootstrap::open(const store::Store& store) {
     return tl::unexpected(formation.error());
   }
   formation_ = *formation;
-  // With other members, the file may be ahead of a list that has changed while this node was down.
-  const auto& list = membership_.list();
-  const bool knows_all = list.version == 0 || (list.members.size() == 1 && !list.has_changed());
-  return knows_all ? check_members(store, runtime_.options().members) : Result<void>();
+  // Once a list is stored, the file provides only addresses.
+  return membership_.list().version == 0 ? check_members(store, runtime_.options().members)
+                                         : Result<void>();
 }
 
 Origin Bootstrap::origin() const {
