@@ -55,6 +55,9 @@ Brief::Brief(const CommandSpec& command, Args args)
 
 void Brief::keep_all(Args args) {
   constexpr std::size_t kMaxWords = 32;  // including the note on further ones
+  if (arguments <= 1 && bytes <= first.size()) {
+    return;  // `first` has it all
+  }
   const auto kept = args.first(args.size() > kMaxWords ? kMaxWords - 1 : args.size());
   std::size_t size = 0;
   for (const auto word : kept) {

@@ -176,7 +176,7 @@ Result<void> Dispatcher::admit_command(Session& session, Args args, Pending& pen
   pending.brief = Brief(*parsed->spec, args);
   if (parsed->handler == Handler::kData) {  // other commands may carry passwords
     pending.brief.keep_all(args);
-    pending.charge.add(pending.brief.all->size());
+    pending.charge.add(pending.brief.all != nullptr ? pending.brief.all->size() : 0);
   }
   note_command(session, parsed->spec, args, pending);
   if (session.client.monitors && !CommandFeed::is_allowed_in_monitor(*parsed->spec)) {
