@@ -52,7 +52,7 @@ const Result* Writes::write_here(const WriteRequest& request) {
   if (partition->is_behind(request) || partition->lacks_values(request)) {
     return nullptr;
   }
-  const Row* held = partition->table.find(request.key);
+  const Row* held = partition->merges() ? nullptr : partition->table.find(request.key);
   if (held != nullptr) {
     self_.clock.note(*held);
   }

@@ -55,7 +55,7 @@ const MergeRecord& Table::record(ByteView key, MergeRecord& scratch) const {
     return found->record;
   }
   if (const Row* row = find(key)) {
-    CHECK(scratch.load(*row), "a mergeable record is cold or damaged");
+    scratch.load_own(*row);
   } else {
     scratch.clear();
   }

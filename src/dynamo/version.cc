@@ -23,6 +23,7 @@ constexpr ByteView kHex = "0123456789abcdef";
 constexpr std::uint8_t kIsDeleted = 1;
 constexpr std::uint8_t kHasDeadline = 2;
 constexpr std::uint8_t kHasTag = 4;
+constexpr std::uint8_t kIsSummary = 8;
 
 auto lww_order(const Sibling& sibling) { return std::tie(sibling.stamp, sibling.dot); }
 
@@ -290,9 +291,9 @@ void encode(const Row& row, Bytes& out) {
     fields.varint(static_cast<std::uint64_t>(replica - seen.begin()));
     fields.varint(sibling.dot.counter);
     fields.fixed(sibling.stamp.packed);
-    fields.fixed(static_cast<std::uint8_t>((sibling.deleted ? kIsDeleted : 0) |
-                                           (sibling.deadline ? kHasDeadline : 0) |
-                                           (sibling.tag != 0 ? kHasTag : 0)));
+    fields.fixed(static_cast<std::uint8_t>(
+        (sibling.deleted ? kIsDeleted : 0) | (sibling.deadline ? kHasDeadline : 0) |
+        (sibling.tag != 0 ? kHasTag : 0) | (sibling.is_summary ? kIsSummary : 0)));
     if (sibling.deadline) {
       fields.fixed(sibling.deadline->value());
     }
@@ -329,12 +330,13 @@ bool decode(Reader& reader, Row& row) {
     sibling.dot = {seen[replica].replica, counter};
     sibling.stamp.packed = reader.fixed<std::uint64_t>();
     const auto flags = reader.fixed<std::uint8_t>();
-    if (flags > (kIsDeleted | kHasDeadline | kHasTag) ||
+    if (flags > (kIsDeleted | kHasDeadline | kHasTag | kIsSummary) ||
         (i > 0 && sibling.dot <= row.siblings[i - 1].dot)) {
       return false;
     }
     sibling.deleted = (flags & kIsDeleted) != 0;
     sibling.cold = false;
+    sibling.is_summary = (flags & kIsSummary) != 0;
     sibling.deadline.reset();
     if ((flags & kHasDeadline) != 0) {
       sibling.deadline = WallMs(reader.fixed<std::int64_t>());
@@ -406,7 +408,8 @@ std::uint64_t fingerprint(std::uint64_t key_sum, const Row& row) {
   for (const auto& sibling : row.siblings) {
     add_dot(sibling.dot.replica, sibling.dot.counter);
     *next++ = sibling.stamp.packed;
-    *next++ = (sibling.deleted ? kIsDeleted : 0u) | (sibling.deadline ? kHasDeadline : 0u);
+    *next++ = (sibling.deleted ? kIsDeleted : 0u) | (sibling.deadline ? kHasDeadline : 0u) |
+              (sibling.is_summary ? std::uint64_t{sibling.tag} << 32 : 0);
     *next++ = static_cast<std::uint64_t>(sibling.deadline.value_or(WallMs()).value());
   }
   return checksum({reinterpret_cast<const char*>(words.data()), words.size() * sizeof words[0]});

@@ -67,7 +67,9 @@ struct Sibling {
   bool deleted = false;            // a tombstone
   std::optional<WallMs> deadline;  // absolute, computed once where it was written
   Bytes value;
-  bool cold = false;      // its value is on the disk alone (table.h), and empty here
+  bool cold = false;  // its value is on the disk alone (table.h), and empty here
+  // It stands for a mergeable record, and its tag is part of the fingerprint (merge/record.h).
+  bool is_summary = false;
   std::uint32_t tag = 0;  // of the value (model/command.h)
 
   // Whether a reader at this time sees nothing.

@@ -122,6 +122,7 @@ void MergeRecord::rewrite(const std::function<void(ByteView key, Entries& entrie
   const ElementMap before = std::exchange(elements_, {});
   live_ = {};
   leftovers_ = 0;
+  checksum_ = 0;
   deadline_.reset();
   view_.reset();
   Entries entries;

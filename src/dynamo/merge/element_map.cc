@@ -108,6 +108,15 @@ void ElementMap::append(ByteView key, ByteView value) {
   count(*chunk, 1);
 }
 
+void ElementMap::assign(ByteView pairs) {
+  if (pairs.size() <= kMaxChunkBytes) {
+    first_ = pairs;
+    bytes_ = pairs.size();
+  } else {
+    each_pair(pairs, [this](ByteView key, ByteView value) { append(key, value); });
+  }
+}
+
 void ElementMap::clear() {
   rest_.clear();
   first_.clear();

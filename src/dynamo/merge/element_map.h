@@ -20,6 +20,8 @@ class ElementMap {
   void set(ByteView key, ByteView value);
   // The key must be above all others.
   void append(ByteView key, ByteView value);
+  // Of an empty map: takes what encode() wrote.
+  void assign(ByteView pairs);
   // Keeps the memory of one chunk.
   void clear();
 

@@ -52,7 +52,8 @@ bool Records::replace_older(Partition& partition, ByteView key) {
   return true;
 }
 
-Records::Received Records::merge_row(Partition& partition, ByteView key, ByteView bytes) {
+Records::Received Records::merge_row(Partition& partition, ByteView key, ByteView bytes,
+                                     const Context& their_cut) {
   Received received;
   Reader reader(bytes);
   const bool is_valid = decode(reader, row_) && reader.done();
@@ -78,7 +79,7 @@ Records::Received Records::merge_row(Partition& partition, ByteView key, ByteVie
   }
   const Open opened = open(partition, key);
   MergeRecord& record = opened.record;
-  const auto merged = record.merge(theirs_, partition.cut, losers_);
+  const auto merged = record.merge(theirs_, partition.cut, losers_, their_cut);
   self_.clock.note(theirs_.stamp());
   note_losers(partition, key);
   if (was_dropped_there && record.bytes() == 0 && partition.table.print(key) != 0 &&
@@ -94,9 +95,17 @@ Records::Received Records::merge_row(Partition& partition, ByteView key, ByteVie
   return received;
 }
 
-Records::Received Records::receive(Partition& partition, ByteView key, ByteView bytes) {
+Records::Received Records::receive(Partition& partition, ByteView key, ByteView bytes,
+                                   const Context& their_cut) {
+  if (bytes.empty()) {
+    const Open opened = open(partition, key);
+    if (!their_cut.empty() && opened.record.merge({}, partition.cut, losers_, their_cut).changed) {
+      store(partition, key, opened, nullptr, {});
+    }
+    return {};
+  }
   if (!is_patch(bytes)) {
-    return bytes.empty() ? Received() : merge_row(partition, key, bytes);
+    return merge_row(partition, key, bytes, their_cut);
   }
   Received received;
   Patch patch;

@@ -156,8 +156,9 @@ class MergeRecord::Join {
 };
 
 MergeRecord::Merged MergeRecord::merge(const MergeRecord& other, const Context& stable,
-                                       std::vector<Loser>& losers) {
+                                       std::vector<Loser>& losers, const Context& stable_there) {
   Context seen_there = other.context_;
+  seen_there.merge(stable_there);
   if (KVORUM_MUTANT(kClearUnseen) && other.type_ == ValueType::kNone && other.stamp_ > stamp_) {
     seen_there.merge(context_);
   }
@@ -200,7 +201,7 @@ MergeRecord::Applied MergeRecord::apply(const Delta& delta, const Context& stabl
 
 bool is_plain_successor(const Row& from, const Row& ours, const Context& stable) {
   if (from.siblings.size() != 1 || from.siblings.front().deleted ||
-      !from.context.covers(ours.context)) {
+      !from.siblings.front().is_summary || !from.context.covers(ours.context)) {
     return false;
   }
   Reader held(ours.siblings.empty() ? ByteView() : ours.siblings.front().value);

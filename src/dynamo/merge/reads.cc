@@ -28,7 +28,7 @@ const Result* Reads::query_here(const ReadRequest& request) {
 
 // False if the answer could not be merged.
 bool Reads::merge_answer(Partition& partition, ByteView key, ByteView bytes, Answer& answer) {
-  auto received = self_.records.receive(partition, key, bytes);
+  auto received = self_.records.receive(partition, key, bytes, *answer.cut);
   answer.row = std::make_unique<Row>(Row{std::move(received.theirs), {}});
   return received.outcome == Records::Received::Outcome::kMerged;
 }

@@ -15,6 +15,13 @@ namespace {
 constexpr std::size_t kMinViewBacklog = 64;
 constexpr std::size_t kViewBacklogDivisor = 4;
 
+// An entry never changes, so its dot identifies its contents.
+std::uint32_t checksum_of(const Entry& entry) {
+  constexpr std::uint64_t kOdd = 0x9e3779b97f4a7c15;
+  const std::uint64_t mixed = (entry.dot.replica.incarnation.value() + entry.dot.counter) * kOdd;
+  return static_cast<std::uint32_t>(((mixed ^ (mixed >> 32)) * kOdd) >> 32) | 1;
+}
+
 bool is_valid_value(ByteView key, ByteView value) {
   if (key == kRetiredKey) {
     Reader reader(value);
@@ -90,12 +97,29 @@ bool MergeRecord::load(const Row& row) {
   return true;
 }
 
+void MergeRecord::load_own(const Row& row) {
+  clear();
+  context_ = row.context;
+  for (const Sibling& summary : row.siblings) {
+    CHECK(!summary.cold, "a mergeable record is used without its values");
+    stamp_ = summary.stamp;
+    type_ = type_of(summary);
+    elements_.assign(summary.value);
+    Entries entries;
+    CHECK(ElementMap::each_pair(summary.value, [&](ByteView key, ByteView bytes) {
+      CHECK(!key.empty() && type_in(key) <= ValueType::kSortedSet && decode(bytes, entries));
+      count(key, entries, 1);
+    }));
+  }
+}
+
 void MergeRecord::clear() {
   context_.clear();
   stamp_ = {};
   elements_.clear();
   live_ = {};
   leftovers_ = 0;
+  checksum_ = 0;
   type_ = ValueType::kNone;
   deadline_.reset();
   view_.reset();
@@ -105,15 +129,13 @@ void MergeRecord::to_row(Row& row, bool values) const {
   row.context = context_;
   row.siblings.resize(context_.empty() ? 0 : 1);
   for (Sibling& summary : row.siblings) {
-    // This dot names no write. It puts the size into the fingerprint, so that anti-entropy notices
-    // obsolete entries, which a replica with a new disk may have taken from an old message.
     summary.dot = highest_dot();
-    summary.dot.counter = 1 + bytes() % summary.dot.counter;
     summary.stamp = stamp_;
     summary.deleted = type_ == ValueType::kNone;
     summary.deadline = deadline();
     summary.cold = false;
-    summary.tag = static_cast<std::uint32_t>(type_);
+    summary.is_summary = true;
+    summary.tag = checksum_ * (kSummaryTypeMask + 1) + static_cast<std::uint32_t>(type_);
     summary.value.clear();
     if (values) {
       elements_.encode(summary.value);
@@ -177,6 +199,9 @@ void MergeRecord::each_entries(
 // Unsigned arithmetic, so that -1 subtracts.
 void MergeRecord::count(ByteView key, const Entries& entries, int sign) {
   const auto step = static_cast<std::size_t>(sign);
+  for (const Entry& entry : entries) {
+    checksum_ += static_cast<std::uint32_t>(sign) * checksum_of(entry);
+  }
   if (type_in(key) != ValueType::kNone) {
     live_[static_cast<std::size_t>(type_in(key))] += is_live(entries) ? step : 0;
     for (const Entry& entry : entries) {

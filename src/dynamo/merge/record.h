@@ -6,7 +6,9 @@
 // the same context have the same entries.
 //
 // In tables, messages and files, a record is a Row with one sibling. Its value is the encoded
-// elements, and its other fields summarize them: `deleted`, `deadline`, and the type as `tag`.
+// elements, and its other fields summarize them: `deleted`, `deadline`, and in `tag` the type and a
+// checksum. Equal contexts would do for the fingerprint, except that a replica with a new disk may
+// take obsolete entries from an old message.
 #pragma once
 
 #include <array>
@@ -27,8 +29,11 @@ namespace kvorum::dynamo {
 // Stored: append new ones.
 enum class ValueType : std::uint8_t { kNone = 0, kString, kHash, kSet, kSortedSet };
 
+inline constexpr std::uint32_t kSummaryTypeMask = 7;
 // Of a Row's only sibling, which may be cold.
-inline ValueType type_of(const Sibling& summary) { return static_cast<ValueType>(summary.tag); }
+inline ValueType type_of(const Sibling& summary) {
+  return static_cast<ValueType>(summary.tag & kSummaryTypeMask);
+}
 
 // What a command does to a key. If the key has expired, or has elements of a type that lost a
 // conflict, those are removed first. A key that ends up without elements loses its expiry time.
@@ -113,6 +118,8 @@ class MergeRecord {
   // Replaces this record. A Row without siblings is a record without elements. False if the Row is
   // cold or malformed.
   bool load(const Row& row);
+  // The same for what to_row() made on this replica, which needs no checks.
+  void load_own(const Row& row);
   void clear();
   // Without `values`, only the summary.
   void to_row(Row& row, bool values = true) const;
@@ -146,8 +153,9 @@ class MergeRecord {
   // Applies a local write, whose dot must be new. Appends its encoded Delta to `delta`, unless that
   // is null or the write replaces the whole record.
   void write(const Edit& edit, const Writer& writer, WallMs now, Bytes* delta);
-  // `stable` is this replica's stable cut.
-  Merged merge(const MergeRecord& other, const Context& stable, std::vector<Loser>& losers);
+  // `stable` is this replica's stable cut, and `stable_there` the other one's, if it is known.
+  Merged merge(const MergeRecord& other, const Context& stable, std::vector<Loser>& losers,
+               const Context& stable_there = {});
   // Changes nothing unless this record has all that the delta's origin had.
   Applied apply(const Delta& delta, const Context& stable, std::vector<Loser>& losers);
 
@@ -185,6 +193,7 @@ class MergeRecord {
   ElementMap elements_;
   std::array<std::size_t, kTypes> live_ = {};  // elements by type
   std::size_t leftovers_ = 0;
+  std::uint32_t checksum_ = 0;  // the sum over all entries
   ValueType type_ = ValueType::kNone;
   std::optional<WallMs> deadline_;
   mutable std::unique_ptr<RecordView> view_;

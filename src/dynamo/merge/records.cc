@@ -15,7 +15,7 @@ namespace {
 void describe(const MergeRecord& record, WallMs now, Result& result) {
   record.to_row(result.row, false);
   for (Sibling& summary : result.row.siblings) {
-    summary.dot = record.highest_dot();
+    summary.is_summary = false;
     summary.tag = 0;
     if (summary.deadline && *summary.deadline <= now) {
       summary.stamp = std::max(summary.stamp, HybridTime::at(*summary.deadline));

@@ -43,7 +43,8 @@ class Records {
   Upkeep examine(Partition& partition, ByteView key, const Row& row);
 
   // Merges a whole record or a patch. No bytes mean that the sender has no record.
-  Received receive(Partition& partition, ByteView key, ByteView bytes);
+  Received receive(Partition& partition, ByteView key, ByteView bytes,
+                   const Context& their_cut = {});
   MergeRecord::Applied apply(Partition& partition, ByteView key, const Delta& delta,
                              ByteView encoded);
   // Applies a patch from the log. False if it is malformed.
@@ -75,7 +76,7 @@ class Records {
   void end_write(Partition& partition, ByteView key, const Open& opened, const Writer& writer,
                  Result& result, Bytes& patch);
   bool replace_older(Partition& partition, ByteView key);
-  Received merge_row(Partition& partition, ByteView key, ByteView bytes);
+  Received merge_row(Partition& partition, ByteView key, ByteView bytes, const Context& their_cut);
   void note_losers(const Partition& partition, ByteView key);
   bool is_purgeable(const Partition& partition, const Row& row) const;
   Stability stability(const Partition& partition) const;

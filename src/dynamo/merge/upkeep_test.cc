@@ -160,6 +160,12 @@ TEST(MergeUpkeep, AntiEntropyRemovesAnObsoleteElement) {
   EXPECT_EQ(cluster.agreed(), "{live}");
 }
 
+TEST(MergeUpkeep, AQuorumReadDoesNotShowAnObsoleteElement) {
+  MergingCluster cluster;
+  ASSERT_NO_FATAL_FAILURE(plant_obsolete_element(cluster));
+  EXPECT_EQ(cluster.query(3, "all", 3), "{live}");
+}
+
 TEST(MergeUpkeep, AWriteDoesNotSpreadAnObsoleteElement) {
   MergingCluster cluster;
   ASSERT_NO_FATAL_FAILURE(plant_obsolete_element(cluster));

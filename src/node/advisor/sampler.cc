@@ -145,7 +145,9 @@ Sampler::Sampler(const Deps& deps)
       reset_at_(adapted_) {}
 
 void Sampler::note_uses(const Session& session, const Command& command) {
-  if (const auto* keyspace = deps_.cluster.keyspaces.of(session)) {
+  // Whatever a merging keyspace serves, it serves at every level.
+  const auto* keyspace = deps_.cluster.keyspaces.of(session);
+  if (keyspace != nullptr && keyspace->conflict != Conflict::kMerge) {
     note_uses_in(keyspace->first_partition, command);
   }
 }
