@@ -372,21 +372,6 @@ Result<ClusterConfig> load_config(const std::string& path, const Environment& en
   return config;
 }
 
-Result<ClusterConfig> config_from_environment(const Environment& environment,
-                                              std::vector<NodeConfig> nodes) {
-  const toml::value no_file = toml::table();
-  Section top(no_file, "", "the environment", environment);
-  ClusterConfig config;
-  config.nodes = std::move(nodes);
-  read_settings(top, config);
-  check_automatic_id(top, config);
-  read_main(top, config.nodes.size(), config);
-  if (const auto error = top.finish()) {
-    return fail(ErrorCode::kConfig, "{}", *error);
-  }
-  return config;
-}
-
 Result<NodeConfig> with_port_variables(NodeConfig node, const Environment& environment) {
   const toml::value no_file = toml::table();
   Section section(no_file, "", "the environment", environment);

@@ -104,9 +104,6 @@ Result<ClusterConfig> parse_config(const std::string& text, const std::string& f
                                    const Environment& environment = {}, bool bootstraps = true);
 Result<ClusterConfig> load_config(const std::string& path, const Environment& environment = {},
                                   bool bootstraps = true);
-// For a server without a file. The cluster id is 0 unless a variable sets it.
-Result<ClusterConfig> config_from_environment(const Environment& environment,
-                                              std::vector<NodeConfig> nodes);
 // Applies the variables for all ports but the client port, which is the flag --port.
 Result<NodeConfig> with_port_variables(NodeConfig node, const Environment& environment);
 // The names of all variables that these functions read.

@@ -68,12 +68,8 @@ TEST(EnvironmentVariables, OverrideKeysOfEveryType) {
   EXPECT_EQ(config->level, "sequential");
 }
 
-TEST(EnvironmentVariables, NeedNoFile) {
-  const Environment environment(Entries{"KVORUM_LEVEL=quorum", "KVORUM_HTTP_PORT=80"});
-  const auto config = config_from_environment(environment, std::vector<NodeConfig>(3));
-  ASSERT_TRUE(config) << config.error().detail;
-  EXPECT_EQ(config->cluster, ClusterId(0));
-  EXPECT_EQ(config->main.w, 2);
+TEST(EnvironmentVariables, SetThePortsOfTheNode) {
+  const Environment environment(Entries{"KVORUM_HTTP_PORT=80"});
   EXPECT_EQ(with_port_variables({}, environment)->http_port, 80);
 }
 

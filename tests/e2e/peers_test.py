@@ -2,6 +2,7 @@
 """`kvorum server --peers`: one command line bootstraps, joins, replaces a disk and restarts."""
 
 import os
+import re
 import signal
 import socket
 import unittest
@@ -58,6 +59,7 @@ class Bootstrap(PeersTest):
         self.start(2)
         for node in (1, 2):
             self.wait_for_log(node, "start number 1")
+        self.wait_for_log(1, "with --peers, start an empty node under its name")
         self.kill(1, 3)
         self.lose_disk(2)
         self.start(1)
@@ -94,6 +96,21 @@ class Bootstrap(PeersTest):
             self.assertEqual(done.returncode, 2, done.stderr)
             self.assertIn(told, done.stderr)
 
+    def test_a_list_in_the_environment_is_never_ignored(self):
+        self.configure(["127.0.0.1"])
+        done = run("server", "--node", 1, "--config", self.path("cluster.toml"), "--init", "--data",
+                   self.path("node1"), env={"KVORUM_PEERS": self.peers()}, check=False)
+        self.assertEqual(done.returncode, 2)
+        self.assertIn("KVORUM_PEERS cannot be used with --node", done.stderr)
+
+    def test_the_variables_for_addresses_apply(self):
+        with socket.create_server(("127.0.0.1", self.port(2))):
+            self.start(1, peers=self.peers(1), KVORUM_ANNOUNCE="127.0.0.2:7001",
+                       KVORUM_SENTINEL_PORT=str(self.port(2)))
+            self.wait_until_ready(1)
+        self.assertIn("Sentinel port; change KVORUM_SENTINEL_PORT", self.read("log1"))
+        self.assertIn("announces 127.0.0.2:7001", run("members", "-p", self.port(1)).stdout)
+
 
 class Changes(PeersTest):
     def test_several_nodes_join_at_once(self):
@@ -106,6 +123,7 @@ class Changes(PeersTest):
 
     def test_the_first_node_never_bootstraps_again_after_losing_its_disk(self):
         self.form(1, 2, 3)
+        budget = re.search(r"memory budget \d+ bytes", self.read("log1"))[0]
         self.kill(2, 3)
         self.lose_disk(1)
         self.start(1)
@@ -114,6 +132,7 @@ class Changes(PeersTest):
         self.start(3)
         self.wait_until_ready(1)
         self.assertEqual(self.members(1), {1: 1, 2: 2, 3: 3})
+        self.assertIn(budget, self.read("log1"))  # it still shares the machine
         self.kill(2)
         wait_for(lambda: self.ask(1, "APPEND", "other", "") == 0, "a majority with node 1")
         self.assertEqual(self.ask(1, "GET", "k"), "v")
@@ -130,6 +149,39 @@ class Changes(PeersTest):
         self.wait_until_ready(2, 3)
         wait_for(lambda: sorted(self.members(1).values()) == [1, 4, 5], "new ids")
         self.assertEqual(self.ask(3, "GET", "k"), "v")
+
+    def test_recover_counts_running_empty_nodes_as_lost_and_they_keep_their_ids(self):
+        self.configure(["127.0.0.1"] * 3)
+        for node in (1, 2, 3):
+            ServersTest.start(self, node)
+        self.wait_until_ready(1, 2, 3)
+        self.assertEqual(self.ask(1, "SET", "k", "v"), "OK")
+        self.kill(1)
+        self.lose_disk(2, 3)
+        for node in (1, 2, 3):
+            ServersTest.start(self, node)
+        self.wait_for_log(2, "nodes 2 and 3 started with an empty data directory")
+        for word in ("LIST", "SETTINGS"):  # it cannot know whether they need a password
+            self.assertRaisesRegex(RespError, "^LOADING", self.ask, 2, "KV.MEMBERS", word)
+        self.assertEqual(run("recover", "-p", self.port(2), "--yes", check=False).returncode, 1)
+        shown = run("recover", "-p", self.port(1), "--yes").stdout
+        self.assertRegex(shown, "Surviving: node 1 at [^,]*\nLost: +node 2 at .*, node 3 at ")
+        self.assertIn("writes to keyspace 'fast' that no surviving replica", shown)
+        self.wait_until_ready(2, 3)
+        self.assertEqual(self.members(3), {1: 1, 2: 2, 3: 3})
+        self.assertEqual(self.ask(3, "GET", "k"), "v")
+
+    def test_a_node_that_recover_has_dropped_keeps_its_files_and_joins_again(self):
+        self.form(1, 2, 3)
+        self.kill(2, 3)
+        run("recover", "-p", self.port(1), "--yes")
+        self.start(2)
+        self.assertEqual(self.servers[2].wait(60), 1)
+        self.assertIn("CURRENT", os.listdir(self.path("node2/removed-node-2")))
+        self.start(2)
+        self.wait_until_ready(2)
+        self.assertEqual(self.members(2), {1: 1, 2: 4})
+        self.assertEqual(self.ask(2, "GET", "k"), "v")
 
     def test_a_removed_node_joins_again_only_if_it_is_listed(self):
         self.form(1, 2, 3)

@@ -43,6 +43,27 @@ std::string log_row(ByteView name, PartitionRange partitions,
   return text + "   " + (heirs.empty() ? "its majority" : node::name_nodes(heirs)) + '\n';
 }
 
+// The nodes that run with an empty data directory, and have received nothing since.
+std::vector<NodeId> empty_nodes(const std::vector<node::Survey>& surveys) {
+  std::vector<NodeId> nodes;
+  for (const auto& survey : surveys) {
+    const auto metadata = survey.groups.find(kMetaPartition);
+    if (metadata == survey.groups.end() || !metadata->second.last_index) {
+      nodes.push_back(survey.node);
+    }
+  }
+  std::ranges::sort(nodes);
+  return nodes;
+}
+
+// Only for the report: empty nodes have lost their data, but stay members.
+node::RecoveryPlan counting_as_lost(node::RecoveryPlan plan, const std::vector<NodeId>& empty) {
+  std::erase_if(plan.survivors, [&](NodeId node) { return has_node(empty, node); });
+  plan.lost.insert(plan.lost.end(), empty.begin(), empty.end());
+  std::ranges::sort(plan.lost);
+  return plan;
+}
+
 std::string leaderless_losses(const Keyspace& keyspace, const node::RecoveryPlan& plan) {
   const auto survives = [&plan](NodeId node) { return has_node(plan.survivors, node); };
   const auto& sets = keyspace.placement.replicas;
@@ -65,15 +86,30 @@ std::string leaderless_losses(const Keyspace& keyspace, const node::RecoveryPlan
 std::string describe_recovery(const std::vector<node::Survey>& surveys,
                               const node::RecoveryPlan& plan) {
   const auto table = node::newest_table(surveys);
+  const auto empty = empty_nodes(surveys);
+  const auto data = counting_as_lost(plan, empty);
+  auto holders = surveys;
+  std::erase_if(holders, [&](const node::Survey& one) { return has_node(empty, one.node); });
   auto text = fmt::format("Surviving: {}\nLost:      {}\n\n  {:<16}",
-                          nodes_with_addresses(plan.survivors, table.members),
-                          nodes_with_addresses(plan.lost, table.members), "log entries of");
-  for (const auto& survey : surveys) {
+                          nodes_with_addresses(data.survivors, table.members),
+                          nodes_with_addresses(data.lost, table.members), "log entries of");
+  for (const auto& survey : holders) {
     text += fmt::format(" {:>12}", fmt::format("node {}", survey.node.value()));
   }
-  text += "   continues from\n" + log_row("(metadata)", {kMetaPartition, 1}, surveys, plan);
+  text += "   continues from\n" + log_row("(metadata)", {kMetaPartition, 1}, holders, plan);
   std::string losses;
   std::string notes;
+  if (!empty.empty()) {
+    notes += fmt::format(
+        "Running with an empty data directory: {}. Such a node keeps its id, and copies the data "
+        "of the survivors.\n",
+        node::name_nodes(empty));
+  }
+  if (!plan.lost.empty()) {
+    notes += fmt::format(
+        "The {}lost nodes can return only with empty data directories, as new members.\n",
+        empty.empty() ? "" : "other ");
+  }
   for (const auto& keyspace : table.keyspaces) {
     if (const auto level = node::level_beyond(keyspace, plan.survivors.size())) {
       notes +=
@@ -81,10 +117,10 @@ std::string describe_recovery(const std::vector<node::Survey>& surveys,
                       keyspace.name, to_string(*level));
     }
     if (!keyspace.leaderless()) {
-      text += log_row(keyspace.name, partitions_of(keyspace), surveys, plan);
+      text += log_row(keyspace.name, partitions_of(keyspace), holders, plan);
       continue;
     }
-    losses += leaderless_losses(keyspace, plan);
+    losses += leaderless_losses(keyspace, data);
     if (std::max(keyspace.w, keyspace.r) > plan.survivors.size()) {
       notes += fmt::format("Keyspace '{}' has w={} r={}, and needs that many nodes to serve.\n",
                            keyspace.name, keyspace.w, keyspace.r);
@@ -93,10 +129,7 @@ std::string describe_recovery(const std::vector<node::Survey>& surveys,
   return text +
          "\nWhat may be lost:\n"
          "  - acknowledged writes, and changes of users and keyspaces, after those entries\n" +
-         losses +
-         "Writes that the survivors had logged but not committed take effect.\n"
-         "The lost nodes can return only with empty data directories, as new members.\n" +
-         notes;
+         losses + "Writes that the survivors had logged but not committed take effect.\n" + notes;
 }
 
 }  // namespace kvorum::app

@@ -4,7 +4,6 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <boost/asio/ip/host_name.hpp>
-#include <boost/asio/ip/udp.hpp>
 #include <chrono>
 #include <memory>
 #include <optional>
@@ -13,6 +12,7 @@
 #include <vector>
 
 #include "app/address_flags.h"
+#include "app/cluster/process.h"
 #include "app/config.h"
 #include "app/endpoint.h"
 #include "app/members/admin.h"
@@ -49,19 +49,7 @@ struct OwnServer {
   bool binds_loopback = false;  // by default, whatever its host is
 };
 
-bool can_listen_on(const std::string& host) {
-  using Udp = boost::asio::ip::udp;
-  boost::asio::io_context io;
-  boost::system::error_code failed;
-  for (const auto& entry : Udp::resolver(io).resolve(host, "0", failed)) {
-    Udp::socket socket(io);
-    if (!socket.open(entry.endpoint().protocol(), failed) &&
-        !socket.bind(entry.endpoint(), failed)) {
-      return true;
-    }
-  }
-  return false;
-}
+bool can_listen_on(const std::string& host) { return port_is_free(host, 0); }
 
 Result<void> read_listed_nodes(const std::string& path, const Environment& environment,
                                OwnServer& own) {

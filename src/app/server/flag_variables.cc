@@ -52,6 +52,12 @@ void read_flag_variables(const std::vector<CLI::Option*>& options, Environment& 
     if (option->count() > 0) {
       environment.erase(setting_of(option));
       for (const auto* excluded : option->get_excludes()) {
+        // Without their list, the nodes would each bootstrap a cluster of their own.
+        if (setting_of(excluded) == "peers" && excluded->count() == 0 &&
+            environment.find("peers")) {
+          throw CLI::ValidationError(
+              fmt::format("KVORUM_PEERS cannot be used with {}", option->get_name()));
+        }
         environment.erase(setting_of(excluded));
       }
     }

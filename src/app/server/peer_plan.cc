@@ -190,6 +190,15 @@ ClusterId derive_cluster_id(const PeerList& peers, const std::vector<std::string
   return ClusterId(parse_number<std::uint64_t>(sha256.substr(0, kHexDigits), 16).value_or(0) | 1);
 }
 
+bool has_dropped(const PeerReport& report, ClusterId cluster, NodeId node) {
+  const auto* running = std::get_if<RunningNode>(&report.answer);
+  if (running == nullptr || running->settings.cluster != cluster || !running->table.formation) {
+    return false;
+  }
+  const auto* row = running->table.find(node);
+  return row == nullptr ? node < running->table.next_id : row->state == "lost";
+}
+
 PeerPlan plan_peer_start(const EmptyNode& self, bool was_removed,
                          const std::vector<PeerReport>& reports) {
   const bool is_listed = std::ranges::any_of(

@@ -56,6 +56,9 @@ std::vector<std::string> bootstrap_settings(const ClusterConfig& config);
 // The same on every founder and at every attempt, so an interrupted bootstrap can continue.
 ClusterId derive_cluster_id(const PeerList& peers, const std::vector<std::string>& settings);
 
+// Whether the peer belongs to that cluster, which once had the node and no longer does.
+bool has_dropped(const PeerReport& report, ClusterId cluster, NodeId node);
+
 // `reports` has one element for each entry of the list, in its order.
 PeerPlan plan_peer_start(const EmptyNode& self, bool was_removed,
                          const std::vector<PeerReport>& reports);

@@ -101,6 +101,14 @@ std::vector<PeerReport> ask_peers(const PeerList& peers) {
   return reports;
 }
 
+Result<void> set_aside_removed(const std::string& data, NodeId node) {
+  return set_aside(data, node).map([&](const std::string& path) {
+    spdlog::warn(
+        "node {} was removed from the cluster; its files are now in {}, which you can delete",
+        node.value(), path);
+  });
+}
+
 class PeerStarter {
  public:
   PeerStarter(const PeerStartOptions& options, PeerList peers)
@@ -181,7 +189,7 @@ Result<PeerStart> PeerStarter::finish(const std::string& settings, const NodeCon
   return read_settings(settings, bootstraps).map([&](ClusterConfig config) {
     std::erase_if(config.nodes, [&](const NodeConfig& node) { return node.id == self.id; });
     config.nodes.insert(std::ranges::lower_bound(config.nodes, self.id, {}, &NodeConfig::id), self);
-    return PeerStart{std::move(config), self.id, bind_for(self.host), bootstraps};
+    return PeerStart{std::move(config), self.id, bind_for(self.host), peers_, bootstraps};
   });
 }
 
@@ -230,12 +238,7 @@ Result<std::optional<PeerStart>> PeerStarter::resume() {
     return resume_as(*identity, list);
   }
   was_removed_ = true;
-  return set_aside(data, identity->node).map([&](const std::string& path) {
-    spdlog::warn(
-        "node {} was removed from the cluster; its files are now in {}, which you can delete",
-        identity->node.value(), path);
-    return std::optional<PeerStart>();
-  });
+  return set_aside_removed(data, identity->node).map([] { return std::optional<PeerStart>(); });
 }
 
 // A directory has no saved settings if it was restored, or used with --config.
@@ -434,6 +437,26 @@ Result<std::unique_ptr<store::Store>> PeerStart::open(const std::string& data,
     saved = (*store)->write({&batch}).map([&] { clear_removal_mark(data); });
   }
   return saved ? std::move(store) : tl::unexpected(std::move(saved.error()));
+}
+
+Result<void> PeerStart::set_aside_if_dropped(const std::string& data) const {
+  const auto says_so = [this](const PeerReport& report) {
+    return has_dropped(report, config.cluster, node);
+  };
+  if (config.store == "mem" || !is_data_directory(data) ||
+      std::ranges::none_of(ask_peers(peers), says_so)) {
+    return {};
+  }
+  // The `cluster` setting may be wrong, and the directory that of another cluster.
+  return inspect_directory(data).and_then([&](const DirectoryState& state) -> Result<void> {
+    if (!state.identity || state.identity->cluster != config.cluster ||
+        state.identity->node != node) {
+      return {};
+    }
+    return set_aside_removed(data, node).map([] {
+      spdlog::warn("start this node again to join the cluster under a new id");
+    });
+  });
 }
 
 Result<PeerStart> prepare_peer_start(const PeerStartOptions& options) {

@@ -8,6 +8,7 @@
 
 #include "app/config.h"
 #include "app/server/joiner.h"
+#include "app/server/peer_list.h"
 #include "model/members.h"
 #include "store/store.h"
 
@@ -36,6 +37,7 @@ struct PeerStart {
   ClusterConfig config;  // its nodes include this one
   NodeId node;
   std::string bind;
+  PeerList peers;
   bool bootstraps = false;
   // Of a node that had no data: what to save as cluster.toml, and the list that admitted it.
   std::string settings = {};
@@ -44,6 +46,9 @@ struct PeerStart {
   // Opens the data directory and saves these. The identity, which makes it a member's, comes later.
   Result<std::unique_ptr<store::Store>> open(const std::string& data,
                                              const ClusterConfig& effective) const;
+  // After the node has failed. One that `kvorum recover` has dropped stores nothing about it, and
+  // would fail at every start.
+  Result<void> set_aside_if_dropped(const std::string& data) const;
 };
 
 // Waits for as long as it takes. SIGTERM and SIGINT end the process at once, until the server

@@ -192,6 +192,22 @@ TEST_F(PeerPlanTest, ANodeThatMayBeAListedOneDoesNotJoinAsANewOne) {
   EXPECT_EQ(plan().action, Action::kJoin);
 }
 
+TEST(DroppedNode, IsRecognizedOnlyFromItsOwnCluster) {
+  auto peer = running('a', 7, "ab");
+  peer.table.next_id = NodeId(4);
+  const auto dropped = [&peer](std::uint64_t cluster, std::uint32_t id) {
+    return has_dropped({{"a"}, peer}, ClusterId(cluster), NodeId(id));
+  };
+  EXPECT_TRUE(dropped(5, 3));
+  EXPECT_FALSE(dropped(6, 3));
+  EXPECT_FALSE(dropped(5, 4));  // the peer has not heard of its join yet
+  EXPECT_FALSE(dropped(5, 2));
+  peer.table.members[1].state = "lost";
+  EXPECT_TRUE(dropped(5, 2));
+  peer.table.formation = Formation();
+  EXPECT_FALSE(dropped(5, 3));
+}
+
 TEST(EmptyNodeDescription, SurvivesEncodingAndRefusesDamage) {
   auto fields = empty("a").encode();
   EXPECT_EQ(EmptyNode::decode(fields), empty("a"));

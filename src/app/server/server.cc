@@ -316,9 +316,18 @@ Result<void> check_without(const ServerFlags& flags, const ClusterConfig& config
   return {};
 }
 
-void set_automatic_limits(ClusterConfig& config, const NodeConfig& self) {
-  const auto here = static_cast<std::size_t>(
-      std::max<std::ptrdiff_t>(std::ranges::count(config.nodes, self.host, &NodeConfig::host), 1));
+// The settings of a node that has joined list only itself.
+std::size_t count_nodes_on(const std::string& host, const ServerFlags& flags,
+                           const ClusterConfig& config) {
+  const auto configured = std::ranges::count(config.nodes, host, &NodeConfig::host);
+  const auto listed =
+      flags.peer_start ? std::ranges::count(flags.peer_start->peers, host, &client::Endpoint::host)
+                       : 0;
+  return static_cast<std::size_t>(std::max<std::ptrdiff_t>({configured, listed, 1}));
+}
+
+// `here` is the number of nodes that share the machine.
+void set_automatic_limits(ClusterConfig& config, std::size_t here) {
   const auto share = within_address_space(allowed_memory() / here, address_space_limit());
   if (!config.memory_budget_bytes && config.store != "mem") {
     config.memory_budget_bytes = memory_share(share);
@@ -382,7 +391,7 @@ int run_server(ServerFlags flags, Joiner* joiner) {
   if (flags.io_threads) {
     config->io_threads = flags.io_threads;
   }
-  set_automatic_limits(*config, self);
+  set_automatic_limits(*config, count_nodes_on(self.host, flags, *config));
   choose_ports(flags, self);
   if (const auto free = check_ports(flags, self); !free) {
     return complain(kFailed, free.error().detail);
@@ -392,9 +401,9 @@ int run_server(ServerFlags flags, Joiner* joiner) {
   if (self.sentinel_port != 0 && !port_is_free(flags.bind, self.sentinel_port) &&
       errno == EADDRINUSE) {
     spdlog::warn(
-        "port {} is in use, so this node starts without a Sentinel port; change sentinel_port in "
-        "{}",
-        self.sentinel_port, flags.config);
+        "port {} is in use, so this node starts without a Sentinel port; change {}",
+        self.sentinel_port,
+        flags.config.empty() ? variable_name("sentinel_port") : "sentinel_port in " + flags.config);
     self.sentinel_port = 0;
   }
   const auto announced = parse_announcement(flags.announce, self);
@@ -413,7 +422,8 @@ int run_server(ServerFlags flags, Joiner* joiner) {
 }
 
 int run_with_peers(ServerFlags flags) {
-  set_up_log(flags.log_level.empty() ? "info" : flags.log_level);
+  const std::string log_level = flags.log_level.empty() ? "info" : flags.log_level;
+  set_up_log(log_level);
   const auto start = prepare_peer_start({flags.peers, unbracketed(flags.join.host), flags.join.port,
                                          flags.data, flags.store, flags.bind, flags.bind_peers,
                                          flags.bind_http, flags.probe_port, flags.environment});
@@ -424,7 +434,13 @@ int run_with_peers(ServerFlags flags) {
   flags.init = start->bootstraps;
   flags.bind = start->bind;
   flags.peer_start = *start;
-  return run_server(flags, nullptr);
+  const int exit_code = run_server(flags, nullptr);
+  if (exit_code != kFailed) {
+    return exit_code;
+  }
+  set_up_log(log_level);  // the failure may have shut it down
+  const auto checked = start->set_aside_if_dropped(flags.data);
+  return checked ? exit_code : report(checked.error());
 }
 
 int start_server(const ServerFlags& flags) {

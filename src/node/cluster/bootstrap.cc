@@ -140,8 +140,8 @@ void Bootstrap::meet(const PeerHello& peer) {
       peer.formation == peer.list.recovery && peer.list.is_removed(self) &&
       peer.list.founders == membership_.founders()) {
     runtime_.stop(fmt::format(
-        "node {} has continued without this node after `kvorum recover`. To add this machine "
-        "again, start it with --join, a new data directory and another node id",
+        "node {} has continued without this node after `kvorum recover`. Unless it has "
+        "--peers, add this machine again with --join, a new data directory and another node id",
         peer.node.value()));
   }
   if (objection(peer).empty()) {

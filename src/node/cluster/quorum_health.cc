@@ -46,7 +46,8 @@ std::string QuorumHealth::diagnosis() const {
                ? std::string()
                : fmt::format(
                      "the cluster is not bootstrapped yet: waiting for {} to connect with {}. To "
-                     "leave out a lost node, use --init --without {}. If the cluster already "
+                     "leave out a lost node, use --init --without {}; with --peers, start an empty "
+                     "node under its name instead. If the cluster already "
                      "exists, start its other members or use --join",
                      name_nodes(nodes),
                      bootstrap_.is_restored() ? "the same backup" : "an empty data directory",

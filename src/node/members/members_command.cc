@@ -158,6 +158,11 @@ Result<RequestPtr> MembersCommand::make_request(Args args) {
 }
 
 void MembersCommand::reply(Args args, ReplyWriter& reply) const {
+  // Only founders answer before they know the users. This is an empty node of an existing cluster.
+  if (cluster_.bootstrap.is_blank() && cluster_.bootstrap.formation() &&
+      !cluster_.metadata.is_formed()) {
+    return reply.error(cluster_.health.not_formed());
+  }
   if (args.size() == 1 || (args.size() == 2 && same_word(args[1], "LIST"))) {
     return list(reply);
   }
