@@ -18,7 +18,7 @@ list(APPEND everyday io_threads environment mounted_secret)
 list(APPEND everyday advise addresses)
 list(APPEND more diagram lessons)
 list(APPEND more large_writes)
-list(APPEND everyday merge merge_data)
+list(APPEND everyday merge merge_clients merge_data)
 list(APPEND more merge_faults)
 
 add_library(glibc_malloc MODULE e2e/glibc_malloc.cc)  # for e2e/clock

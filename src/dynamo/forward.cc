@@ -155,7 +155,9 @@ void Writes::forward(const Partition& partition, std::unique_ptr<Write> write) {
                            fmt::format("0 of {} replicas are up, w={}",
                                        partition.config.replicas.size(), write->request.w)});
   }
-  const NodeId to = up[self_.prng.below(up.size())];
+  // A mergeable write depends on what its replica has seen: EXPIRE must find the INCR before it.
+  const NodeId to = up[partition.merges() ? Table::hash_of(write->request.key) % up.size()
+                                          : self_.prng.below(up.size())];
   Message message = partition.make(MessageType::kWrite, to);
   // In one space with the dots, so that it is never used again, whatever crashes.
   message.id = self_.clock.number_write();

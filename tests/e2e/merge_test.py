@@ -83,8 +83,8 @@ class OneNode(Merging, Comparison):
             for line in lines:
                 with self.subTest(line), self.assertRaisesRegex(RespError, error):
                     one.ask(*line.split())
-        with self.assertRaisesRegex(RespError, "^REFUSED"):
-            ask_all(self.open(1), "MULTI", "DEL n", "EXEC")
+        with self.assertRaisesRegex(RespError, "^ERR transactions are not available"):
+            ask_all(self.open(1), "MULTI", "DEL n")
         self.expect(one, {"n": top, "h": {"f": top, "t": "text"}, "s": {"a"}, "z": ["m", "inf"]})
         self.assertEqual(ask_all(one, "DBSIZE", "TTL n"), [4, -1])
         with self.assertRaisesRegex(RespError, "^REFUSED .*conflict=merge"):

@@ -51,7 +51,7 @@ void Queries::forward(const Partition& partition, const ReadRequest& request, In
     return;  // its sender asks another replica
   }
   const std::uint64_t id = self_.timers.set(deadline);
-  Query query{request, self_.prng.below(partition.config.replicas.size())};
+  Query query{request, Table::hash_of(request.key)};  // first the replica that gets its writes
   if (!send(partition, id, query)) {
     return reads_.refuse(
         request, {ErrorCode::kNoQuorum, fmt::format("0 of {} replicas are up, r={}",

@@ -217,6 +217,19 @@ TEST(MergeReplication, ANodeWithoutAReplicaForwardsCommands) {
   EXPECT_EQ(cluster.agreed(), "{a b}");
 }
 
+TEST(MergeReplication, ForwardedCommandsOfOneKeySeeEachOtherWithoutReplication) {
+  MergingCluster cluster(merging(4));
+  cluster.run(1, "set 0", 3);
+  cluster.run_for(5s);
+  cluster.loses = [](const Message& message) {
+    return message.from != NodeId(4) && message.to != NodeId(4);
+  };
+  for (int count = 1; count <= 20; ++count) {
+    cluster.run(4, "incr 1");
+    ASSERT_EQ(cluster.query(4), std::to_string(count));
+  }
+}
+
 TEST(MergeReplication, AForwardedReadTriesAnotherReplicaButAWriteDoesNot) {
   MergingCluster cluster(merging(4));
   cluster.run(1, "set 0", 3);

@@ -77,6 +77,8 @@ MergeAction action_of_call(const Command& command) {
     case Call::zremrangebyscore:
     case Call::zremrangebylex:
       return MergeAction::kRemoveRange;
+    case Call::delex:
+      return command.args.size() == 1 ? MergeAction::kDelete : MergeAction::kNone;
     case Call::restore:
       return restore_replaces(command) ? MergeAction::kRestore : MergeAction::kNone;
     default:

@@ -67,6 +67,12 @@ TEST_F(MergeKeyspace, ServesSeveralKeysOneByOne) {
   EXPECT_EQ(client.ask("OBJECT REFCOUNT s"), "1");
 }
 
+TEST_F(MergeKeyspace, DelexWithoutAConditionDeletes) {
+  create();
+  EXPECT_THAT(at(1).packet({"SET k v", "DELEX k IFEQ v", "DELEX k", "DELEX k", "EXISTS k"}),
+              ElementsAre("OK", StartsWith("-REFUSED"), "1", "0", "0"));
+}
+
 TEST_F(MergeKeyspace, BothSidesOfAPartitionKeepTheirWrites) {
   create();
   auto one = at(1), three = at(3);
