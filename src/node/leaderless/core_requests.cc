@@ -61,15 +61,33 @@ void encode_for_key(const Command& command, ByteView key, ByteView value, Bytes&
   }
 }
 
-// As set_request(), with conflict=merge. A write can remove only what it has seen. It therefore
-// reads first, but needs no more replicas for that than for its acknowledgement.
-void set_merge_request(const Command& command, ByteView key, ByteView value, const Counts& counts,
+// A write can remove only what it has seen. An addition removes nothing, unless its coordinator
+// finds the key expired or of another type, and that copy may be out of date.
+bool must_read_first(const dynamo::Core& core, const Command& command,
+                     const dynamo::WriteRequest& request, WallMs now) {
+  if (removes_or_overwrites(command) || !core.coordinates(request.partition)) {
+    return true;
+  }
+  const auto* row = core.table(request.partition)->find(request.key);
+  if (row == nullptr || row->siblings.empty() || row->siblings.front().deleted) {
+    return false;
+  }
+  const auto& summary = row->siblings.front();
+  const bool may_wait = summary.cold || core.writes_wait();
+  return summary.gone(std::max(now, request.after.wall())) || (summary.deadline && may_wait) ||
+         dynamo::type_of(summary) != merge_type_for(command);
+}
+
+// As set_request(), with conflict=merge, for a request that has its partition. A write that reads
+// first needs no more replicas for that than for its acknowledgement.
+void set_merge_request(const dynamo::Core& core, const Command& command, ByteView key,
+                       ByteView value, const Counts& counts, WallMs now,
                        dynamo::WriteRequest& request) {
   request.key = key;
   encode_for_key(command, key, value, request.value);
   set_counts(counts, request);
   const auto r = std::min(counts.r, counts.w);
-  request.r = r > 1 && !counts.sloppy && removes_or_overwrites(command) ? r : 0;
+  request.r = r > 1 && !counts.sloppy && must_read_first(core, command, request, now) ? r : 0;
 }
 
 }  // namespace
@@ -105,8 +123,8 @@ const dynamo::Result* CoreRequests::merge_here(PartitionId partition, const Comm
   if (stopping_ || command.op == Op::kMSet || (command.op == Op::kDel && command.args.size() > 1)) {
     return nullptr;
   }
-  set_merge_request(command, command.args[0], {}, counts, merge_);
   merge_.partition = partition;
+  set_merge_request(*core_, command, command.args[0], {}, counts, now.wall, merge_);
   return core_->write_here(merge_, now);
 }
 
@@ -187,14 +205,14 @@ std::uint64_t CoreRequests::begin(ConnId conn, const Keyspace& keyspace, const C
                        : pairs                ? command.args[2 * i + 1]
                                               : ByteView();
     dynamo::WriteRequest one;
+    one.partition = partition;
     if (merges) {
-      set_merge_request(command, key, value, own, one);
+      set_merge_request(*core_, command, key, value, own, now.wall, one);
       request.remote = request.remote || one.r > 1 || one.since;
     } else {
       set_request(command, key, value, own, one);
     }
     one.ticket = ticket;
-    one.partition = partition;
     one.seen = seen;
     start_write(std::move(one), now);
   }

@@ -107,6 +107,20 @@ TEST_F(MergeKeyspace, AQuorumRemovalSeesAnAcknowledgedAddThatItsNodeLacks) {
               ElementsAre("1", "1", R"(["b"])"));
 }
 
+TEST_F(MergeKeyspace, AQuorumIncrementSeesARenewalThatItsNodeLacks) {
+  create();
+  auto one = at(1), three = at(3);
+  ASSERT_EQ(one.ask("KV.AT all SET n 5 PX 1200"), "OK");
+  cluster.cut(1, 3);
+  cluster.cut(2, 3);
+  cluster.run_for(1s);
+  ASSERT_EQ(one.ask("KV.AT quorum PERSIST n"), "1");
+  cluster.run_for(1s);
+  ASSERT_EQ(three.ask("GET n"), "nil");
+  cluster.heal();
+  EXPECT_EQ(three.ask("KV.AT quorum INCR n"), "6");
+}
+
 TEST_F(MergeKeyspace, ASessionCarriesAllThatItsRecordHadToAnotherNode) {
   create();
   auto one = at(1), two = at(2), three = at(3);
