@@ -16,7 +16,7 @@ from harness import wait_for
 
 CHART = PACKAGING / "helm" / "kvorum"
 API_PORT = 6443
-SLOW_DEADLINE = 300
+SLOW_DEADLINE = 180
 CONTROLLERS = ("statefulset,endpointslice,job,disruption,serviceaccount,root-ca-cert-publisher,"
                "garbagecollector,pvc-protection")
 
@@ -25,7 +25,7 @@ def issue_certificate(path, subject, names=(), issuer=None):
     """Writes PATH.crt and PATH.key. Without an issuer, the certificate is a CA."""
     command = ["openssl", "req", "-x509", "-nodes", "-newkey", "ec", "-pkeyopt",
                "ec_paramgen_curve:P-256", "-subj", subject, "-keyout", f"{path}.key",
-               "-out", f"{path}.crt"]
+               "-out", f"{path}.crt", "-days", "365"]
     if names:
         command += ["-addext", "subjectAltName=" + ",".join(names)]
     if issuer:

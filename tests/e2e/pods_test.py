@@ -5,6 +5,7 @@ writes. `./dev test containers` runs this."""
 import base64
 import functools
 import http.client
+import re
 import ssl
 import sys
 import unittest
@@ -17,6 +18,7 @@ from kubelet import Kubelet
 from numbered_writes import NumberedWrites
 
 PASSWORD = "a long $password"
+ROUTINE_LINE = re.compile("info partition|audit:|similar message")
 
 
 @functools.cache
@@ -44,8 +46,8 @@ class Node:
             return address
         raise OSError(f"{self.host} does not exist")
 
-    def connect(self, timeout=15.0, port=7001):
-        connection = Connection(port, timeout, self.address())
+    def connect(self, timeout=15.0):
+        connection = Connection(7001, timeout, self.address())
         try:
             if self.test.tls:
                 connection.file.close()
@@ -59,8 +61,8 @@ class Node:
             raise
         return connection
 
-    def ask(self, *args, **options):
-        with self.connect(**options) as connection:
+    def ask(self, *args):
+        with self.connect() as connection:
             return connection.ask(*args)
 
     def log(self):
@@ -85,9 +87,11 @@ class PodsTest(unittest.TestCase):
         try:
             wait_for(check, what, SLOW_DEADLINE)
         except AssertionError as error:
-            logs = [f"--- {log.name}\n" + "".join(log.read_text().splitlines(True)[-30:])
-                    for log in sorted(self.kubelet.dir.glob("*.log"))]
-            raise AssertionError("\n".join([str(error), *logs])) from None
+            lines = [str(error)]
+            for log in sorted(self.kubelet.dir.glob("*.log")):
+                lines += [log.name, *[line for line in log.read_text().splitlines()
+                                      if not ROUTINE_LINE.search(line)][-30:]]
+            raise AssertionError("\n".join(lines)) from None
 
     def helm(self, action, **values):
         self.values.update(values)
@@ -230,7 +234,7 @@ class SecuredLifecycle(Lifecycle):
 
     def helm(self, action, **values):
         super().helm(action, **values)
-        if action != "install":
+        if self.tls or not self.values["tls"]:
             return
         folder, wanted = self.kubelet.dir, self.release.get("certificate/kvorum")["spec"]
         issue_certificate(folder / "ca", "/CN=ca")
@@ -242,6 +246,18 @@ class SecuredLifecycle(Lifecycle):
                                for name in ("tls.crt", "tls.key", "ca.crt")))
         self.tls = ssl.create_default_context(cafile=folder / "ca.crt")
         self.tls.load_cert_chain(folder / "client.crt", folder / "client.key")
+
+    def test_tls_can_be_enabled_on_a_running_cluster(self):
+        tls = {"issuerRef": {"name": "ca"}}
+        self.helm("install", tls={})
+        self.wait_for_cluster(3)
+        self.start_writers()
+        for settings in ({"tls_required": False}, {}):
+            before = self.uids(3)
+            self.helm("upgrade", tls=tls, settings=settings)
+            self.wait_for_cluster(3, replaced=before)
+        self.assertNotIn("note:", self.nodes[0].ask("KV.STATUS"))
+        self.assert_nothing_lost(3)
 
     def secret(self, reference):
         data = self.kubelet.get("secrets", reference["name"])["data"]
@@ -308,6 +324,47 @@ class Scaling(PodsTest):
         self.wait_for_cluster(4)
         self.assertEqual(self.ids()[3], 5)
 
+    def test_a_node_that_is_down_stays_a_member_if_it_may_have_leaderless_writes(self):
+        self.helm("install")
+        self.wait_for_cluster(3)
+        with self.nodes[0].connect() as connection:
+            connection.ask("SELECT", "fast")
+            connection.ask("KV.AT", "all", "SET", "k", "v")
+        self.kubelet.unschedulable = {"kvorum-2"}
+        self.kill(self.nodes[2:3])
+        self.scale(2)
+        self.wait(lambda: "Start it first, or add --force" in self.nodes[0].log(), "the refusal")
+        self.assertEqual(self.members()[2]["state"], "active")
+
+    def test_a_scale_down_works_while_the_password_changes(self):
+        self.helm("install", replicas=5, auth={"password": PASSWORD},
+                  peerSecret={"existingSecret": "peers"})
+        self.release.kubectl("create", "secret", "generic", "peers",
+                             f"--from-literal=peer-secret={'0123' * 8}")
+        self.password = PASSWORD
+        self.wait_for_cluster(5)
+        self.assertNotIn("note:", self.nodes[0].ask("KV.STATUS"))
+        self.start_writers()
+        before = self.uids(3)
+        for node in self.nodes:  # as the kubelet does when the secret changes
+            file = node.pod.volumes["auth"] / "password"
+            file.unlink()
+            file.write_text("new")
+        self.password = "new"
+        self.helm("upgrade", replicas=3, auth={"password": "new"})
+        self.wait_for_cluster(3, replaced=before)
+        self.assert_nothing_lost(3)
+
+    def test_a_pod_does_not_stop_without_an_answer_from_the_api_server(self):
+        self.helm("install", replicas=1)
+        self.wait_for_cluster(1)
+        running = self.nodes[0].pod.containers["kvorum"]
+        running.container.env["KUBERNETES_SERVICE_PORT"] = "1"  # for the hook; nothing listens
+        self.release.kubectl("delete", "pod", "kvorum-0", "--wait=false")
+        self.wait(lambda: "cannot tell a restart" in self.nodes[0].log(), "the hook's message")
+        self.assertEqual(self.nodes[0].ask("SET", "k", "v"), "OK")
+        self.assertIsNone(running.hook.poll())
+
     def test_stopping_and_uninstalling_remove_no_member(self):
         self.helm("install")
         self.wait_for_cluster(3)
@@ -325,19 +382,33 @@ class Scaling(PodsTest):
         self.assert_nothing_lost(3)
 
     def test_only_a_cluster_that_never_ran_is_bootstrapped(self):
-        self.kubelet.unschedulable = {"kvorum-0", "kvorum-1", "kvorum-2"}
-        self.helm("install")
-        self.helm("upgrade")
-        self.kubelet.unschedulable = set()
+        self.kubelet.unschedulable = {"kvorum-4"}
+        self.helm("install", replicas=5)
+        self.wait(lambda: all("waiting: " in node.log() for node in self.nodes[:4]), "four pods")
+        self.helm("upgrade", replicas=3)
+        self.release.kubectl("delete", "pod", "kvorum-0", "kvorum-1", "kvorum-2")
         self.wait_for_cluster(3)
         self.helm("upgrade")
         self.kill(self.nodes[:3], lose_volumes=True)
         for node in self.nodes[:3]:
-            self.wait(lambda: "--no-bootstrap" in node.log(), f"{node.name} to wait")
+            self.wait(lambda: "--no-bootstrap" in node.log() and node.address(), "a waiting node")
             self.assertRaisesRegex(RespError, "^LOADING", node.ask, "SET", "k", "v")
 
 
-class Restore(PodsTest):
+class Disasters(PodsTest):
+    def test_one_survivor_recovers_the_cluster(self):
+        self.helm("install")
+        self.wait_for_cluster(3)
+        self.nodes[0].ask("SET", "k", "v")
+        lost = self.kill(self.nodes[1:3], lose_volumes=True)
+        for node in self.nodes[1:3]:
+            self.wait(lambda: "cannot join the cluster yet" in node.log(), "a waiting node")
+        done = self.nodes[0].pod.containers["kvorum"].container.run(
+            ["sh", "-c", "kvorum recover -h $KVORUM_HOST"], input=b"yes\n")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.wait_for_cluster(3, replaced=lost)
+        self.assertEqual(self.nodes[2].ask("GET", "k"), "v")
+
     def test_a_new_installation_starts_from_a_backup(self):
         self.helm("install", replicas=1)
         self.wait_for_cluster(1)

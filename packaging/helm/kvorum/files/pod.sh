@@ -43,15 +43,21 @@ read_replicas() {
 # Zero replicas stop the cluster, and remove no member.
 is_surplus() { [ "$replicas" -gt 0 ] && [ "$1" -ge "$replicas" ]; }
 
-# Sets `members` to one line "ORDINAL ID LINK" for each member that is a pod of this StatefulSet.
+# read_members HOST sets `members` to one line "ORDINAL ID LINK" for each member that is a pod of
+# this StatefulSet, or to the error. `remove` then uses the same host.
 read_members() {
-  members=$(kvorum members -h "$KVORUM_HOST" 2>&1) || return
+  asked=$1
+  members=$(kvorum members -h "$asked" 2>&1) || return
   members=$(echo "$members" | awk -v pod="^$STATEFUL_SET-[0-9]+[.]${KVORUM_HOST#*.}:" '
     $2 ~ pod && $3 != "lost" { sub(/[.].*/, "", $2); sub(/.*-/, "", $2); print $2, $1, $5 }')
 }
 
-# Never with --force: the cluster refuses a removal that would lose data or the majority.
-remove() { log "$(kvorum members -h "$KVORUM_HOST" remove "$1" --no-wait 2>&1 </dev/null)"; }
+pod_host() { echo "$STATEFUL_SET-$1.${KVORUM_HOST#*.}"; }
+
+# The cluster refuses a removal that would cost the majority, also with --force.
+remove() { log "$(kvorum members -h "$asked" remove "$@" --no-wait 2>&1 </dev/null)"; }
+
+own_id() { echo "$members" | awk -v ordinal="${POD_NAME##*-}" '$1 == ordinal { print $2 }'; }
 
 is_ready() { kvorum ready >/dev/null 2>&1; }
 
@@ -70,7 +76,7 @@ pause() {
 start() {
   if [ "${KVORUM_NO_BOOTSTRAP:-}" = true ]; then
     for ordinal in 0 1 2 "${POD_NAME##*-}"; do
-      peer=$STATEFUL_SET-$ordinal.${KVORUM_HOST#*.}
+      peer=$(pod_host "$ordinal")
       case ,$KVORUM_PEERS, in
         *,"$peer",*) ;;
         *) KVORUM_PEERS=${KVORUM_PEERS:+$KVORUM_PEERS,}$peer ;;
@@ -108,20 +114,25 @@ restore() {
 # terminating pod, so the node cannot join again.
 leave() {
   [ ! -w /proc/1/fd/2 ] || exec 2>>/proc/1/fd/2 # the container's log
-  ordinal=${POD_NAME##*-}
   while :; do
     if ! read_replicas; then
       case $status in 401 | 403 | 404) return 0 ;; esac # the release was uninstalled
       log "cannot tell a restart from a scale-down: the API server's status is $status"
-    elif ! is_surplus "$ordinal" || awaits_bootstrap; then
+    elif ! is_surplus "${POD_NAME##*-}" || awaits_bootstrap; then
       return 0
-    elif read_members; then
-      id=$(echo "$members" | awk -v ordinal="$ordinal" '$1 == ordinal { print $2 }')
+    elif read_members "$KVORUM_HOST"; then
+      id=$(own_id)
       [ -n "$id" ] || return 0
       remove "$id"
     else
       case $members in *'has no data yet'*) return 0 ;; esac
-      log "cannot remove this node yet: $members"
+      # If the password has changed, only nodes that have restarted since then accept it.
+      cause=$members
+      if read_members "$(pod_host 0)" && id=$(own_id) && [ -n "$id" ]; then
+        remove "$id"
+      else
+        log "cannot remove this node yet: $cause"
+      fi
     fi
     sleep 1
   done
@@ -134,13 +145,27 @@ record_bootstrap() {
   return 1
 }
 
+# Every cluster has the leaderless keyspace `fast`. Succeeds if there is no other one, and no
+# running member has any leaderless data.
+is_leaderless_unused() {
+  keyspaces=$(kvorum cli -h "$KVORUM_HOST" KV.KEYSPACE LIST) &&
+    keyspaces=$(echo "$keyspaces" | sed '/ "fast"$/d; s/^ *[0-9]*)/KV.KEYSPACE DESCRIBE/' |
+      kvorum cli -h "$KVORUM_HOST") || return
+  case $keyspaces in *'"leaderless"'*) return 1 ;; esac
+  for running in $(echo "$members" | awk '$3 == "up" { print $1 }'); do
+    kvorum cli -h "$(pod_host "$running")" KV.STATUS |
+      grep -q '^leaderless: rows:0 tombstones:0 ' || return
+  done
+}
+
 # The members are read before the replicas, so a node that a scale-up has just added is not surplus.
 remove_abandoned() {
-  read_members || return
+  read_members "$KVORUM_HOST" || return
   down=$(echo "$members" | awk '$3 == "down" { print $1 ":" $2 }')
   [ -n "$down" ] && read_replicas || return
   for member in $down; do
-    if is_surplus "${member%:*}"; then remove "${member#*:}"; fi
+    is_surplus "${member%:*}" || continue
+    if is_leaderless_unused; then remove "${member#*:}" --force; else remove "${member#*:}"; fi
   done
 }
 
