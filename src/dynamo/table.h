@@ -110,6 +110,7 @@ class Table {
   // Null if it is not kept so. Only the first counts as a use, which delays eviction.
   LargeRecord* large(ByteView key);
   LargeRecord* large_of(ByteView key) const;
+  bool has_large() const { return !large_.empty(); }
   Context context_of(const Item& item) const;
   // Keeps the record decoded. It must equal the row, or the row must be updated next.
   LargeRecord& make_large(ByteView key, MergeRecord&& record);

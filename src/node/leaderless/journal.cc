@@ -12,6 +12,7 @@ namespace {
 
 constexpr std::size_t kReadBytes = std::size_t{4} << 20;  // of a log, at a time
 constexpr std::size_t kHurry = 128;  // memory is short: a part of what a log else holds at least
+constexpr std::size_t kRewriteRatio = 8;  // of bytes rewritten early to bytes logged
 // A checkpoint step may write this much, however little the clients wrote.
 constexpr std::size_t kJournalStepBytes = std::size_t{16} << 10;
 
@@ -93,6 +94,7 @@ Result<void> Journal::open(const store::Store& store, PartitionId partition, Gen
     }
     return whole;
   });
+  log.patched_bytes = patched.empty() ? 0 : least_;
   // A patch needs the key's values, so they must not be left on the disk.
   const auto load = [&](ByteView key, ByteView row, bool on_disk) {
     return visit(key, row, on_disk && !patched.contains(key));
@@ -110,11 +112,23 @@ void Journal::note(Log& log, const dynamo::RowList& rows) {
   }
 }
 
+void Journal::note_patches(Log& log, const dynamo::RowList& rows, const dynamo::Table& table) {
+  for (const auto& [key, row] : rows) {
+    if (dynamo::is_patch(row)) {
+      const auto item = table.item(key);
+      log.patched_bytes += log.rewritten.contains(item.hash) ? 0 : item.bytes;
+    }
+  }
+}
+
 void Journal::write(dynamo::RowsWrite write, dynamo::Table* table, store::Batch& batch) {
   Log& log = logs_[write.partition];
   grown_.insert(write.partition);
   log.generation = write.generation;
   note(log, write.rows);
+  if (table != nullptr && table->has_large()) {
+    note_patches(log, write.rows, *table);
+  }
   // A checkpoint advances twice as fast as the table can grow, which limits the log's length.
   const dynamo::Table::Slice slice{2 * write.rows.size(),
                                    std::max(kJournalStepBytes, 2 * write.rows.bytes().size())};
@@ -136,7 +150,8 @@ void Journal::write(dynamo::RowsWrite write, dynamo::Table* table, store::Batch&
 
 void Journal::begin_checkpoint(Log& log) {
   log.to_erase = log.gone.size();
-  log.bytes = log.large_bytes = 0;
+  log.bytes = log.patched_bytes = log.rewritten_bytes = 0;
+  log.rewritten.clear();
   log.covers = log.last;
   log.next = 0;
 }
@@ -156,7 +171,10 @@ void Journal::go_on(Log& log, PartitionId partition, dynamo::Table& table,
   const bool done =
       log.to_erase == 0 && table.take_unput(log.next, slice, [&](const dynamo::Table::Item& item) {
         changes.put(item.key, item.row(scratch));
-        log.large_bytes += item.large != nullptr ? item.bytes : 0;
+        if (item.large != nullptr && item.bytes > least_ / kHurry) {
+          log.rewritten.insert(item.hash);
+          log.rewritten_bytes += item.bytes;
+        }
         put_.emplace_back(partition, dynamo::KeyPrint{item.hash, item.print});
       });
   batch.operations.push_back(store::ChangeRows{partition, log.generation, std::move(changes)});
@@ -171,8 +189,8 @@ void Journal::go_on(Log& log, PartitionId partition, dynamo::Table& table,
 bool Journal::may_hurry(PartitionId partition) const {
   const auto log = logs_.find(partition);
   return log != logs_.end() &&
-         (log->second.covers ||
-          log->second.bytes > std::max(least_ / kHurry, log->second.large_bytes / 2));
+         (log->second.covers || log->second.bytes + log->second.patched_bytes >
+                                    least_ / kHurry + log->second.rewritten_bytes / kRewriteRatio);
 }
 
 std::vector<PartitionId> Journal::to_hurry() {

@@ -61,9 +61,12 @@ class Journal {
     Index last;
     Generation generation;
     std::size_t bytes = 0;  // since the last checkpoint began
-    // Of the large mergeable records in that checkpoint. Their changes take little log, so an early
-    // checkpoint waits longer, or it would rewrite them all the time.
-    std::size_t large_bytes = 0;
+    // A small patch keeps its whole record in memory until the next checkpoint, so the record's
+    // size counts towards an early one. Not so for the very large records that the last checkpoint
+    // wrote: they are probably in constant use, and would be rewritten all the time.
+    std::size_t patched_bytes = 0;
+    std::set<std::uint64_t> rewritten;  // hashes of their keys
+    std::size_t rewritten_bytes = 0;
     std::deque<Bytes> gone;  // deleted keys that no checkpoint has erased yet, oldest first
     // The checkpoint in progress: the last entry that it covers, how many keys of `gone` it still
     // has to erase, and the hash at which its pass over the table continues.
@@ -74,6 +77,7 @@ class Journal {
 
   bool may_hurry(PartitionId partition) const;
   static void note(Log& log, const dynamo::RowList& rows);
+  static void note_patches(Log& log, const dynamo::RowList& rows, const dynamo::Table& table);
   static void begin_checkpoint(Log& log);
   void go_on(Log& log, PartitionId partition, dynamo::Table& table, dynamo::Table::Slice slice,
              store::Batch& batch);

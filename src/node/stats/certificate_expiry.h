@@ -20,7 +20,7 @@ inline std::string certificate_warning(std::optional<WallMs> expiry, WallMs now)
     return {};
   }
   const auto days = (expiry->value() - now.value()) / kDayMs + 1;
-  return fmt::format("the TLS certificate or its CA {}. Renew it and send SIGHUP to the node",
+  return fmt::format("the TLS certificate or its CA {}. Renew it; the node reloads its files",
                      *expiry <= now ? "has expired, so new connections fail"
                      : days == 1    ? "expires within a day"
                                     : fmt::format("expires within {} days", days));
