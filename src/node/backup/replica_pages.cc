@@ -52,14 +52,14 @@ PageItems page_items(const dynamo::Table& table, std::uint64_t first_hash, bool 
   return page;
 }
 
-struct ReplicaRow {
+struct PagedRow {
   dynamo::Row row;
   const dynamo::Context* implied = nullptr;  // of the first page that had it
 };
 
 // False if a row is malformed. One replica may have removed a retired writer from a context while
 // another was read with that writer's counter still unfolded.
-bool merge_replica_row(ReplicaRow& into, dynamo::Row& from, const dynamo::Context& implied,
+bool merge_replica_row(PagedRow& into, dynamo::Row& from, const dynamo::Context& implied,
                        Conflict conflict) {
   if (conflict != Conflict::kMerge) {
     dynamo::merge(into.row, from);
@@ -106,7 +106,7 @@ Result<MergedPage> merge_pages(std::span<const ReplicaPage> pages, Conflict conf
       merged.next_hash = page.next_hash;
     }
   }
-  std::map<ByteView, ReplicaRow> rows;
+  std::map<ByteView, PagedRow> rows;
   const auto add = [&](const ReplicaPage& page, ByteView key, ByteView value) {
     Reader reader(value);
     dynamo::Row row;

@@ -18,7 +18,7 @@ namespace {
 using EditAction = dynamo::Edit::Step::Action;
 using MergeCall = dynamo::Interpreter::Call;
 
-constexpr std::size_t kNewElementBytes = 48;  // of metadata, at most
+constexpr std::size_t kElementMetadataBytes = 48;  // of metadata, at most
 
 // Turns the members that a range read returns into removals.
 class RangeRemovals final : public ReplyWriter {
@@ -106,7 +106,7 @@ Result<void> check_growth(const MergeCall& call, const dynamo::Edit& edit) {
   for (const auto& step : edit.steps) {
     if (step.action != EditAction::kRemove) {
       ++elements;
-      bytes += kNewElementBytes + step.name.size() + step.value.size();
+      bytes += kElementMetadataBytes + step.name.size() + step.value.size();
     }
   }
   if (elements <= MergeInterpreter::kMaxElements && bytes <= MergeInterpreter::kMaxBytes) {
@@ -116,7 +116,7 @@ Result<void> check_growth(const MergeCall& call, const dynamo::Edit& edit) {
     const bool adds = step.action != EditAction::kRemove;
     if (const auto old = keeps && adds ? call.record.find(step.name) : std::nullopt) {
       --elements;
-      bytes -= kNewElementBytes + step.name.size();
+      bytes -= kElementMetadataBytes + step.name.size();
       bytes -= step.action == EditAction::kPut && old->base ? old->base->size() : 0;
     }
   }
