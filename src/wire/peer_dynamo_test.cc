@@ -187,12 +187,12 @@ TEST(PeerDynamo, AnAbsentRangeIsRefused) {
 
 TEST(PeerDynamo, AnUnknownTypeIsRefused) {
   dynamo::Message message;
-  message.type = static_cast<dynamo::MessageType>(12);
+  message.type = static_cast<dynamo::MessageType>(14);
   Bytes bytes;
   ASSERT_TRUE(encode_dynamo(message, bytes));
   const auto frame = parse(bytes);
   ASSERT_FALSE(frame);
-  EXPECT_EQ(frame.error().detail, "unknown leaderless message type 12");
+  EXPECT_EQ(frame.error().detail, "unknown leaderless message type 14");
 }
 
 TEST(PeerDynamo, TooManyItemsAreNeitherSentNorTaken) {

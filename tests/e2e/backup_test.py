@@ -6,6 +6,7 @@ import os
 import pathlib
 import random
 import re
+import shutil
 import signal
 import subprocess
 import threading
@@ -183,6 +184,7 @@ class Backups(ClusterTest):
     def test_the_commands_of_the_manual(self):
         self.cluster.ask(1, "SET", "greeting", "hello")
         port = free_base_port(5)
+        shutil.copy(os.path.join(self.cluster.data, "cluster.toml"), self.folder)
         script = "".join(re.findall(r"```sh\n(.*?)```", PAGE.read_text(), re.S))
         ports = {"7001": self.cluster.port(1), "7101": port}
         script = re.sub("7001|7101", lambda found: str(ports[found[0]]), script)

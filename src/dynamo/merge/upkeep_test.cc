@@ -144,10 +144,11 @@ void plant_obsolete_element(MergingCluster& cluster) {
   cluster.wipe(3);
   cluster.start(3);
   cluster.deliver(old);
-  cluster.loses = [](const Message& message) { return message.type == MessageType::kRows; };
-  for (const unsigned id : {3, 1, 2}) {
-    cluster.query(id, "all", 3);
-  }
+  cluster.run(2, "sadd live", 3);
+  cluster.loses = [](const Message& message) {
+    return message.type == MessageType::kRows && message.to == NodeId(3);
+  };
+  cluster.run(3, "sadd live", 3);
   cluster.loses = nullptr;
   ASSERT_EQ(cluster.record(3).context(), cluster.record(1).context());
   ASSERT_EQ(cluster.agreed(), "{live} | {live} | {deleted live}");

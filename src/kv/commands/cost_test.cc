@@ -267,7 +267,8 @@ TEST_F(CostTest, SparseStringsBehaveLikeFlatOnes) {
     const bool shows_representation =
         spec.op == Op::kAsk && (spec.number == static_cast<std::int64_t>(Call::dump) ||
                                 spec.number == static_cast<std::int64_t>(Call::memory));
-    if (!shows_representation) {
+    // The reference gives the key a new version even if SETBIT leaves it as it was.
+    if (!shows_representation && spec.op != Op::kSearch) {
       run(spec, i % 5 == 0 ? kVersion6 : kCurrent);
     }
     const auto key = fmt::format("k{}", i % 3);

@@ -109,15 +109,13 @@ TEST_F(MergeKeyspace, AQuorumRemovalSeesAnAcknowledgedAddThatItsNodeLacks) {
 
 TEST_F(MergeKeyspace, AQuorumIncrementSeesARenewalThatItsNodeLacks) {
   create();
-  auto one = at(1), three = at(3);
-  ASSERT_EQ(one.ask("KV.AT all SET n 5 PX 1200"), "OK");
+  auto one = at(1), two = at(2), three = at(3);
   cluster.cut(1, 3);
-  cluster.cut(2, 3);
-  cluster.run_for(1s);
+  cluster.run_for(2s);
+  ASSERT_EQ(two.ask("KV.AT all SET n 5 PX 200"), "OK");
   ASSERT_EQ(one.ask("KV.AT quorum PERSIST n"), "1");
-  cluster.run_for(1s);
-  ASSERT_EQ(three.ask("GET n"), "nil");
-  cluster.heal();
+  cluster.run_for(300ms);
+  ASSERT_EQ(three.ask("DBSIZE"), "0") << "it has not heard of the renewal";
   EXPECT_EQ(three.ask("KV.AT quorum INCR n"), "6");
 }
 
@@ -192,6 +190,7 @@ TEST(MergeVersion, MainMayMergeFromTheStart) {
   TestCluster cluster(3, 1, [](Options& options) {
     options.main = parse_keyspace("main", {"leaderless", "conflict=merge"}, 3).value();
   });
+  cluster.wait_leader();
   EXPECT_EQ(TestClient(cluster, 2, "main").ask("KV.AT all HINCRBY h f 2"), "2");
   EXPECT_EQ(TestClient(cluster, 3, "main").ask("HGET h f"), "\"2\"");
 }
