@@ -190,7 +190,7 @@ TEST(MergeVersion, MainMayMergeFromTheStart) {
   TestCluster cluster(3, 1, [](Options& options) {
     options.main = parse_keyspace("main", {"leaderless", "conflict=merge"}, 3).value();
   });
-  cluster.wait_leader();
+  cluster.run_for(5s);  // `main` has no leader to wait for
   EXPECT_EQ(TestClient(cluster, 2, "main").ask("KV.AT all HINCRBY h f 2"), "2");
   EXPECT_EQ(TestClient(cluster, 3, "main").ask("HGET h f"), "\"2\"");
 }
