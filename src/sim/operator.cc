@@ -81,10 +81,12 @@ bool Operator::has_three_voters() const {
   return true;
 }
 
+// A destroyed member that still seemed up when it was removed is only leaving, and may be a voter.
 bool Operator::allows_disk_loss() const {
   const auto& list = cluster_.members();
   return std::ranges::all_of(steps_,
                              [](const Step& step) { return step.kind == Step::Kind::kAdd; }) &&
+         std::ranges::none_of(list.members, &ClusterMember::forced) &&
          list.in_state(MemberState::kLost).empty() && list.voters().size() >= 3 &&
          has_three_voters();
 }

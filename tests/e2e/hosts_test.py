@@ -153,9 +153,11 @@ class Membership(HostsTest):
         shutil.copy(os.path.join(one.dir, "cluster", four.address, "nodes.pem"), four.dir)
         listing = ("members", "--config", "cluster.toml", "-h")
         wait_for(lambda: four.run(*listing, one.address, env=secret).returncode == 0, "node 1")
+        wrong = {**secret, "KVORUM_PASSWORD": "wrong"}
+        wait_for(lambda: "WRONGPASS" in four.run(*listing, one.address, env=wrong).stderr, "users")
         join = self.arguments(join.removeprefix("KVORUM_PASSWORD=PASSWORD "), four)
         self.refused(four, "set KVORUM_PASSWORD", *join)
-        self.refused(four, "WRONGPASS", *join, env={**secret, "KVORUM_PASSWORD": "wrong"})
+        self.refused(four, "WRONGPASS", *join, env=wrong)
         four.start(*join, env=secret)
         # The client checks that the new node's certificate names its address.
         wait_for(lambda: four.run(*listing, four.address, env=secret).stdout.count("voter") == 2,

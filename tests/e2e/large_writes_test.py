@@ -55,6 +55,7 @@ class VeryLargeValues(ClusterTest):
         wait_for(lambda: self.cluster.status(1)["cluster-version"] == "7", "the version")
         self.client = self.cluster.connect(1, timeout=120)
         self.client.ask("CONFIG", "SET", "command_memory_bytes", "2gb")
+        self.client.ask("CONFIG", "SET", "script_timeout_ms", 60_000)
 
     def test_the_effects_of_a_script_exceed_the_largest_value(self):
         script = """local value = string.rep('x', 2^23)
