@@ -18,14 +18,14 @@
 namespace kvorum::app {
 namespace {
 
-using Udp = net::asio::ip::udp;
+using UdpProtocol = net::asio::ip::udp;
 using IpAddress = net::asio::ip::address;
 
 std::vector<IpAddress> resolve_host(const std::string& host) {
   net::Loop loop;
   net::ErrorOf failed;
   std::vector<IpAddress> addresses;
-  for (const auto& entry : Udp::resolver(loop.io()).resolve(host, "1", {}, failed)) {
+  for (const auto& entry : UdpProtocol::resolver(loop.io()).resolve(host, "1", {}, failed)) {
     addresses.push_back(entry.endpoint().address());
   }
   return addresses;
@@ -34,8 +34,8 @@ std::vector<IpAddress> resolve_host(const std::string& host) {
 bool is_local_address(const IpAddress& address) {
   net::Loop loop;
   net::ErrorOf failed;
-  const Udp::endpoint endpoint(address, 0);
-  Udp::socket socket(loop.io());
+  const UdpProtocol::endpoint endpoint(address, 0);
+  UdpProtocol::socket socket(loop.io());
   return !socket.open(endpoint.protocol(), failed) && !socket.bind(endpoint, failed);
 }
 
@@ -175,7 +175,7 @@ std::optional<std::string> local_address_towards(const client::Endpoint& target)
   net::Loop loop;
   net::ErrorOf failed;
   for (const auto& address : resolve_host(target.host)) {
-    if (Udp::socket socket(loop.io()); !socket.connect({address, target.port}, failed)) {
+    if (UdpProtocol::socket socket(loop.io()); !socket.connect({address, target.port}, failed)) {
       const auto local = socket.local_endpoint(failed).address();
       return local.is_loopback() && target.host != "::1" ? "127.0.0.1" : local.to_string();
     }

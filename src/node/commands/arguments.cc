@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cstring>
 
 #include "base/ascii.h"
 #include "base/check.h"
@@ -63,11 +64,12 @@ void Brief::keep_all(Args args) {
   for (const auto word : kept) {
     size += sizeof(std::uint32_t) + std::min(word.size(), kShownWord);
   }
-  Bytes packed;
-  packed.reserve(size);
+  Bytes packed(size, '\0');
+  char* next = packed.data();
   for (const auto word : kept) {
-    put_fixed(packed, static_cast<std::uint32_t>(word.size()));
-    packed += word.substr(0, kShownWord);
+    const auto length = static_cast<std::uint32_t>(word.size());
+    std::memcpy(next, &length, sizeof length);
+    next += sizeof length + word.copy(next + sizeof length, kShownWord);
   }
   all = share(std::move(packed));
 }
