@@ -15,9 +15,8 @@
 
 #include "base/error.h"
 #include "base/time.h"
-#include "kv/machine.h"
 #include "kv/rdb/export.h"
-#include "raft/raft.h"
+#include "raft/disk_reads.h"
 #include "store/store.h"
 
 namespace kvorum::node {

@@ -18,8 +18,7 @@
 #include <vector>
 
 #include "base/time.h"
-#include "dynamo/core.h"
-#include "kv/machine.h"
+#include "dynamo/message.h"
 #include "model/forward.h"
 #include "model/level.h"
 #include "model/query.h"
@@ -28,8 +27,20 @@
 #include "node/options.h"
 #include "node/output.h"
 #include "node/session/connections.h"
-#include "raft/raft.h"
-#include "store/store.h"
+#include "raft/message.h"
+
+namespace kvorum::dynamo {
+class Core;
+}
+namespace kvorum::kv {
+class Machine;
+}
+namespace kvorum::raft {
+class Raft;
+}
+namespace kvorum::store {
+class Store;
+}
 
 namespace kvorum::node {
 

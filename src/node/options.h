@@ -12,7 +12,7 @@
 #include "base/fiber.h"
 #include "base/ids.h"
 #include "base/time.h"
-#include "kv/machine.h"
+#include "kv/options.h"
 #include "model/keyspace.h"
 #include "model/level.h"
 #include "model/status/info.h"

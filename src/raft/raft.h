@@ -18,6 +18,7 @@
 #include "base/prng.h"
 #include "base/time.h"
 #include "model/entry.h"
+#include "raft/disk_reads.h"
 #include "raft/message.h"
 
 namespace kvorum::raft {
@@ -64,20 +65,6 @@ const char* to_string(Role role);
 struct Persisted {  // every batch up to and including this ticket is on disk
   std::uint64_t ticket = 0;
 };
-struct Loaded {  // answer to LoadRequest; empty entries: they are gone (compacted), send a snapshot
-  NodeId to;
-  Index prev_index;
-  Term prev_term;
-  std::vector<Entry> entries;
-};
-struct SnapshotChunk {  // answer to SnapshotRead; empty optional meta: no snapshot can be had now,
-                        // ask again later
-  NodeId to;
-  std::optional<SnapshotMeta> meta;
-  std::uint64_t chunk = 0;
-  bool last = false;
-  Bytes data;
-};
 struct Compacted {  // the log on disk now begins at first_index; base is the entry before it
   Index first_index;
   Term before_first;
@@ -91,17 +78,6 @@ struct Trust {
   Incarnation disk = {};
 };
 
-struct LoadRequest {  // read entries [prev_index + 1, ...] up to max_bytes, with the term of
-                      // prev_index
-  NodeId to;
-  Index prev_index;
-  Index last_index;  // no further than this
-  std::size_t max_bytes = 0;
-};
-struct SnapshotRead {  // chunk 0 opens a new snapshot for this follower
-  NodeId to;
-  std::uint64_t chunk = 0;
-};
 struct SnapshotWrite {  // a received chunk. With `last`, install: switch rows and restart the log
                         // behind meta.index
   SnapshotMeta meta;

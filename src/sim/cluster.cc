@@ -5,9 +5,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "kv/machine.h"
 #include "model/meta.h"
 #include "model/partitions.h"
 #include "node/members/member_plan.h"
+#include "raft/raft.h"
 #include "sim/chance.h"
 
 namespace kvorum::sim {

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "raft/raft.h"
 #include "sim/chance.h"
 
 namespace kvorum::sim {

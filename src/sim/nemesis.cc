@@ -6,7 +6,9 @@
 #include <utility>
 #include <vector>
 
+#include "kv/machine.h"
 #include "model/meta.h"
+#include "raft/raft.h"
 #include "sim/chance.h"
 
 namespace kvorum::sim {

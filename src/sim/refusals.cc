@@ -6,6 +6,7 @@
 #include <chrono>
 #include <vector>
 
+#include "dynamo/core.h"
 #include "node/node.h"
 #include "sim/errors.h"
 

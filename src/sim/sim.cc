@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "model/meta.h"
+#include "raft/raft.h"
 #include "sim/chance.h"
 #include "sim/cluster.h"
 #include "sim/features.h"

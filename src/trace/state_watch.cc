@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "dynamo/core.h"
+#include "kv/machine.h"
+#include "raft/raft.h"
 #include "trace/describe.h"
 
 namespace kvorum::trace {

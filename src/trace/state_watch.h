@@ -12,6 +12,10 @@
 #include "node/node.h"
 #include "trace/event.h"
 
+namespace kvorum::raft {
+enum class Role : std::uint8_t;
+}
+
 namespace kvorum::trace {
 
 // The values of a partition are followed while it has at most this many keys.
@@ -29,7 +33,7 @@ class StateWatch {
   using States = std::map<std::string, KeyState>;
 
   struct Known {
-    raft::Role role = raft::Role::kFollower;
+    raft::Role role = {};  // follower
     Term term;
     std::uint64_t digest = 0;
     States states;

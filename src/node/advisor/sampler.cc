@@ -13,6 +13,7 @@
 #include "model/transaction.h"
 #include "node/commands/arguments.h"
 #include "node/leaderless/leaderless_reply.h"
+#include "node/ordered/partition.h"
 
 namespace kvorum::node {
 namespace {

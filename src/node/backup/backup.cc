@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "model/partitions.h"
 #include "node/backup/rdb_layout.h"
+#include "node/ordered/partition.h"
 
 namespace kvorum::node {
 namespace {

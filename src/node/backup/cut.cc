@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "model/partitions.h"
 #include "node/backup/messages.h"
+#include "node/ordered/partition.h"
 
 namespace kvorum::node {
 namespace {

@@ -4,6 +4,8 @@
 
 #include <chrono>
 
+#include "node/ordered/partition.h"
+
 namespace kvorum::node {
 
 Result<void> BusyScripts::admit(const Session& session, const CommandSpec& row) const {

@@ -10,6 +10,7 @@
 #include "model/keyspace.h"
 #include "model/level.h"
 #include "node/commands/commands.h"
+#include "node/ordered/partition.h"
 
 namespace kvorum::node {
 namespace {

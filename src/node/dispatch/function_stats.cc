@@ -5,6 +5,7 @@
 
 #include "kv/scripts.h"
 #include "model/calls.h"
+#include "node/ordered/partition.h"
 #include "node/session/immediate.h"
 
 namespace kvorum::node {

@@ -7,6 +7,7 @@
 
 #include "kv/number.h"
 #include "node/commands/arguments.h"
+#include "node/ordered/partition.h"
 
 namespace kvorum::node {
 namespace {

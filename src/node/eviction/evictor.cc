@@ -7,6 +7,7 @@
 #include "base/checksum.h"
 #include "base/mutant.h"
 #include "kv/storage/table.h"
+#include "node/ordered/partition.h"
 
 namespace kvorum::node {
 namespace {

@@ -3,6 +3,7 @@
 #include "kv/storage/table.h"
 #include "model/meta.h"
 #include "model/transaction.h"
+#include "node/ordered/partition.h"
 
 namespace kvorum::node {
 

@@ -13,6 +13,7 @@
 #include "model/calls.h"
 #include "model/keys.h"
 #include "node/commands/arguments.h"
+#include "node/ordered/partition.h"
 
 namespace kvorum::node {
 namespace {

@@ -9,6 +9,7 @@
 #include "node/cluster/forming.h"
 #include "node/cluster/peer_request.h"
 #include "node/members/member_plan.h"
+#include "node/ordered/partition.h"
 
 namespace kvorum::node {
 

@@ -8,6 +8,7 @@
 #include "model/meta.h"
 #include "node/members/controller.h"
 #include "node/members/member_plan.h"
+#include "node/ordered/partition.h"
 #include "node/version.h"
 
 namespace kvorum::node {

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "kv/machine.h"
+
 namespace kvorum::node {
 
 bool BackgroundScan::run(kv::Machine& machine, std::vector<DiskJob>& fetches, Instant now) {

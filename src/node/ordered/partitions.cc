@@ -2,13 +2,29 @@
 
 #include <utility>
 
+#include "node/ordered/partition.h"
+
 namespace kvorum::node {
+
+Partitions::Partitions() = default;
+Partitions::~Partitions() = default;
 
 void Partitions::add(std::unique_ptr<Partition> partition) {
   const auto id = partition->id();
   group0_ = id == kMetaPartition ? partition.get() : group0_;
   all_.emplace(id, std::move(partition));
   ++revision_;
+}
+
+void Partitions::remove(PartitionId id) { revision_ += all_.erase(id); }
+
+void Partitions::wake_after_apply(PartitionId id, ConnId conn) const {
+  at(id).read_index().wait_applied(at(id).machine().applied().next(), conn);
+}
+
+std::optional<Instant> Partitions::recent_progress_of(PartitionId id) const {
+  const auto* const partition = find(id);
+  return partition != nullptr ? partition->progress().recent() : std::nullopt;
 }
 
 bool Partitions::on_progress(const Query& query) const {
@@ -42,6 +58,19 @@ std::size_t Partitions::outbox_bytes() const {
   });
   return bytes;
 }
+
+bool Partitions::take_metadata_repair() {
+  const auto repairs = group0_->integrity().repairs();
+  return std::exchange(metadata_repairs_, repairs) != repairs;
+}
+
+const raft::Raft& Partitions::raft() { return group0_->raft(); }
+raft::Raft& Partitions::mutable_raft() { return group0_->mutable_raft(); }
+const kv::Machine& Partitions::machine() const { return group0_->machine(); }
+const LogClock& Partitions::clock() const { return group0_->clock(); }
+Outbox& Partitions::outbox() { return group0_->outbox(); }
+void Partitions::request_checkpoint() { group0_->request_checkpoint(); }
+Index Partitions::durable_applied() const { return group0_->checkpointer().durable_applied(); }
 
 void Partitions::set_trust(const raft::Trust& trust) {
   for (const auto& [id, partition] : all_) {

@@ -11,7 +11,7 @@
 #include "model/query.h"
 #include "node/cluster/log_clock.h"
 #include "node/cluster/metadata_group.h"
-#include "node/ordered/partition.h"
+#include "node/ordered/partition_lists.h"
 #include "node/outbox.h"
 #include "node/output.h"
 #include "node/resources/memory_budget.h"
@@ -19,10 +19,15 @@
 
 namespace kvorum::node {
 
+class Partition;
+
 class Partitions final : public MetadataGroup, public MemoryUser {
  public:
+  Partitions();
+  ~Partitions() override;
+
   void add(std::unique_ptr<Partition> partition);
-  void remove(PartitionId id) { revision_ += all_.erase(id); }
+  void remove(PartitionId id);
 
   Partition* find(PartitionId id) const {
     const auto found = all_.find(id);
@@ -39,18 +44,14 @@ class Partitions final : public MetadataGroup, public MemoryUser {
   bool any(Test test) const {
     return std::any_of(begin(), end(), [&](const auto& entry) { return test(*entry.second); });
   }
-  void wake_after_apply(PartitionId id, ConnId conn) const {
-    at(id).read_index().wait_applied(at(id).machine().applied().next(), conn);
-  }
+  void wake_after_apply(PartitionId id, ConnId conn) const;
 
   // The latest Progress::recent() of those of these partitions that are open.
   template <class Ids>
   std::optional<Instant> recent_progress(const Ids& ids) const {
     std::optional<Instant> latest;
     for (const auto id : ids) {
-      if (const auto* const partition = find(id)) {
-        latest = std::max(latest, partition->progress().recent());
-      }
+      latest = std::max(latest, recent_progress_of(id));
     }
     return latest;
   }
@@ -69,19 +70,16 @@ class Partitions final : public MetadataGroup, public MemoryUser {
   // Size of this node's writes that are not applied yet, without a very long first run.
   std::size_t outbox_bytes() const;
   // Whether group 0 was repaired since the last call.
-  bool take_metadata_repair() {
-    const auto repairs = group0_->integrity().repairs();
-    return std::exchange(metadata_repairs_, repairs) != repairs;
-  }
+  bool take_metadata_repair();
 
   // MetadataGroup
-  const raft::Raft& raft() override { return group0_->raft(); }
-  raft::Raft& mutable_raft() override { return group0_->mutable_raft(); }
-  const kv::Machine& machine() const override { return group0_->machine(); }
-  const LogClock& clock() const override { return group0_->clock(); }
-  Outbox& outbox() override { return group0_->outbox(); }
-  void request_checkpoint() override { group0_->request_checkpoint(); }
-  Index durable_applied() const override { return group0_->checkpointer().durable_applied(); }
+  const raft::Raft& raft() override;
+  raft::Raft& mutable_raft() override;
+  const kv::Machine& machine() const override;
+  const LogClock& clock() const override;
+  Outbox& outbox() override;
+  void request_checkpoint() override;
+  Index durable_applied() const override;
   void set_trust(const raft::Trust& trust) override;
 
   // MemoryUser
@@ -91,6 +89,8 @@ class Partitions final : public MetadataGroup, public MemoryUser {
   bool evict(std::size_t keys) override;
 
  private:
+  std::optional<Instant> recent_progress_of(PartitionId id) const;
+
   PartitionLists lists_;
   std::map<PartitionId, std::unique_ptr<Partition>> all_;
   std::uint64_t revision_ = 0;

@@ -5,6 +5,7 @@
 
 #include "base/mutant.h"
 #include "model/entry.h"
+#include "node/ordered/partition.h"
 
 namespace kvorum::node {
 namespace {

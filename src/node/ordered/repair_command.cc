@@ -2,6 +2,7 @@
 
 #include "base/ascii.h"
 #include "base/parse.h"
+#include "node/ordered/partition.h"
 #include "node/ordered/partitions.h"
 
 namespace kvorum::node {

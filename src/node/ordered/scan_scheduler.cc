@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "node/ordered/partition.h"
+
 namespace kvorum::node {
 
 void ScanScheduler::begin_round() {

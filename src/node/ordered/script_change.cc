@@ -5,6 +5,7 @@
 #include "base/mutant.h"
 #include "kv/legacy/rules.h"
 #include "model/meta.h"
+#include "node/ordered/partition.h"
 #include "rdb/payload.h"
 
 namespace kvorum::node {

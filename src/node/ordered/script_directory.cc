@@ -7,6 +7,7 @@
 #include "model/calls.h"
 #include "model/keyspace.h"
 #include "model/meta.h"
+#include "node/ordered/partition.h"
 
 namespace kvorum::node {
 

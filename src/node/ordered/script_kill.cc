@@ -1,6 +1,7 @@
 #include "node/ordered/script_kill.h"
 
 #include "kv/kept_reply.h"
+#include "node/ordered/partition.h"
 #include "node/session/gather.h"
 #include "node/version.h"
 

@@ -6,6 +6,7 @@
 #include "model/command.h"
 #include "model/meta.h"
 #include "node/options.h"
+#include "node/ordered/partition.h"
 
 namespace kvorum::node {
 

@@ -6,6 +6,7 @@
 
 #include "base/checksum.h"
 #include "node/options.h"
+#include "node/ordered/partition.h"
 #include "node/session/transaction.h"
 #include "node/version.h"
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "model/meta.h"
+#include "node/ordered/partition.h"
 
 namespace kvorum::node {
 

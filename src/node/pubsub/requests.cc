@@ -4,6 +4,7 @@
 
 #include "base/ascii.h"
 #include "model/calls.h"
+#include "node/ordered/partition.h"
 #include "node/session/handlers.h"
 
 namespace kvorum::node {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "model/meta.h"
+#include "node/ordered/partition.h"
 
 namespace kvorum::node {
 

@@ -5,6 +5,7 @@
 #include "kv/machine.h"
 #include "node/leaderless/leaderless_reply.h"
 #include "node/leaderless/merge_replies.h"
+#include "node/ordered/partition.h"
 
 namespace kvorum::node {
 

@@ -11,6 +11,7 @@
 #include "node/cluster/settings.h"
 #include "node/options.h"
 #include "node/ordered/integrity_message.h"
+#include "node/ordered/partition.h"
 #include "node/ordered/script_kill.h"
 
 namespace kvorum::node {

@@ -13,6 +13,7 @@
 #include "model/query.h"
 #include "node/commands/arguments.h"
 #include "node/leaderless/leaderless_reply.h"
+#include "node/ordered/partition.h"
 #include "node/session/gather.h"
 
 namespace kvorum::node {

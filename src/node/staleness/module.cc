@@ -1,5 +1,7 @@
 #include "node/staleness/module.h"
 
+#include "node/ordered/partition.h"
+
 namespace kvorum::node {
 
 void StalenessModule::drain() {

@@ -6,6 +6,7 @@
 #include "model/level.h"
 #include "model/meta.h"
 #include "model/partitions.h"
+#include "node/ordered/partition.h"
 
 namespace kvorum::node {
 

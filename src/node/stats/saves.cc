@@ -6,6 +6,7 @@
 
 #include "base/ascii.h"
 #include "model/meta.h"
+#include "node/ordered/partition.h"
 
 namespace kvorum::node {
 namespace {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "model/meta.h"
+#include "node/ordered/partition.h"
 #include "node/stats/certificate_expiry.h"
 
 namespace kvorum::node {

@@ -10,6 +10,7 @@
 #include "model/meta.h"
 #include "model/status/decode.h"
 #include "model/status/text.h"
+#include "node/ordered/partition.h"
 
 namespace kvorum::node {
 namespace {
