@@ -3,10 +3,12 @@
 
     tests/mutants.py KVORUM [--seeds N] [--part K/N] [NAME...]
 
-KVORUM is the program of the `mutants` build. Exit 0: each one was caught within N seeds, by a
-seed that finds nothing while all of them sleep.
+KVORUM is the program of the `mutants` build. The search begins in the corner case that a bug's row
+names, and continues with the default seeds. Exit 0: each one was caught within N seeds, by a seed
+that finds nothing while all of them sleep.
 """
 import argparse
+import functools
 import os
 import re
 import signal
@@ -16,10 +18,7 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
 VIOLATION, NOT_CONVERGED = 1, 4
-# These remove what a scenario teaches. tests/e2e/lessons_test.py has to catch them instead.
-OF_SCENARIOS = {"no-failover", "no-read-repair"}
-# Few default seeds have the load that these need.
-OF_MERGES = {"count-twice", "revive-element", "clear-unseen", "skip-gap"}
+CORNER_SEEDS = 40  # tried before the default seeds
 
 
 def run(program, mutant, seed, out, settings):
@@ -44,17 +43,32 @@ def run(program, mutant, seed, out, settings):
     return None, ""
 
 
-def look(program, mutant, seeds, out):
-    """(seed, how, the reason in words) of the first that notices, and finds nothing without it."""
-    out = os.path.join(out, mutant)
-    settings = ["--set", "load=merge"] if mutant in OF_MERGES else []
-    for seed in range(1, seeds + 1):
-        how, why = run(program, mutant, seed, out, settings)
+@functools.cache
+def run_without_mutant(program, seed, out, settings):
+    return run(program, None, seed, out, settings)
+
+
+def runs_for(corner, seeds):
+    """(where, its arguments, seed) of each run, in the order of the search."""
+    if corner == "merge":
+        return [(corner, ("--set", "load=merge"), seed) for seed in range(1, seeds + 1)]
+    default = [("default seeds", (), seed) for seed in range(1, seeds + 1)]
+    if corner == "scenario":
+        return default
+    settings = ("--set", "corner=" + corner)
+    return [(corner, settings, seed) for seed in range(1, min(seeds, CORNER_SEEDS) + 1)] + default
+
+
+def look(program, mutant, corner, seeds, out):
+    """(where, seed, how, the reason in words) of the first run that notices, and finds nothing
+    without the mutant."""
+    for where, settings, seed in runs_for(corner, seeds):
+        how, why = run(program, mutant, seed, os.path.join(out, mutant), settings)
         if how:
-            clean, reason = run(program, None, seed, out, settings)
+            clean, reason = run_without_mutant(program, seed, out, settings)
             if clean:
-                sys.exit("seed %d fails without any planted bug: %s" % (seed, reason))
-            return seed, how, why
+                sys.exit("seed %d of %s fails without any planted bug: %s" % (seed, where, reason))
+            return where, seed, how, why
     return None
 
 
@@ -69,13 +83,17 @@ def main():
     part, parts = map(int, args.part.split("/"))
     listing = subprocess.run([args.program, "--mutants"], capture_output=True, text=True,
                              check=True).stdout
-    listed = [line.split()[0] for line in listing.splitlines()]
-    names = args.names or [name for name in listed if name not in OF_SCENARIOS]
+    corners = dict(line.split()[:2] for line in listing.splitlines())
+    if unknown := set(args.names) - set(corners):
+        parser.error("there is no mutant called " + ", ".join(sorted(unknown)))
+    names = args.names or [name for name, corner in corners.items() if corner != "scenario"]
     names = names[part - 1::parts]
     missed = 0
     with tempfile.TemporaryDirectory() as out, ThreadPoolExecutor(os.cpu_count()) as pool:
-        print("%-28s %5s  %-9s %s" % ("planted bug", "seeds", "caught by", "what was seen"))
-        looks = [pool.submit(look, args.program, name, args.seeds, out) for name in names]
+        row = "%-26s %-19s %4s  %-9s %s"
+        print(row % ("planted bug", "corner case", "seed", "caught by", "what was seen"))
+        looks = [pool.submit(look, args.program, name, corners[name], args.seeds, out)
+                 for name in names]
         for name, found in zip(names, looks):
             try:
                 caught = found.result()
@@ -83,11 +101,11 @@ def main():
                 pool.shutdown(cancel_futures=True)
                 raise
             if caught:
-                seed, how, why = caught
-                print("%-28s %5d  %-9s %s" % (name, seed, how, why[:100]), flush=True)
+                where, seed, how, why = caught
+                print(row % (name, where, seed, how, why[:80]), flush=True)
             else:
                 missed += 1
-                print("%-28s %5s  %-9s NOT CAUGHT in %d seeds" % (name, "-", "-", args.seeds),
+                print(row % (name, corners[name], "-", "-", "NOT CAUGHT in %d seeds" % args.seeds),
                       flush=True)
     print("%d of %d caught" % (len(names) - missed, len(names)))
     return 1 if missed else 0

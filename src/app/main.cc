@@ -86,8 +86,8 @@ int run(int argc, char** argv) {
         }
       });
   app.add_flag_callback("--mutants", [] {
-    for (const auto& [word, text] : mutants()) {
-      fmt::print("{:<28} {}\n", word, text);
+    for (const auto& [word, corner, text] : mutants()) {
+      fmt::print("{:<26} {:<19} {}\n", word, corner, text);
     }
     throw CLI::Success();
   });

@@ -13,7 +13,7 @@ bool mutant(Mutant which) { return which == picked; }
 
 const std::vector<MutantInfo>& mutants() {
   static const std::vector<MutantInfo> all = {
-#define KVORUM_MUTANT_ROW(name, word, text) {word, text},
+#define KVORUM_MUTANT_ROW(name, word, corner, text) {word, corner, text},
 #include "base/mutants.def"
 #undef KVORUM_MUTANT_ROW
   };

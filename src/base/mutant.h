@@ -13,7 +13,7 @@ namespace kvorum {
 
 enum class Mutant : std::uint8_t {
   kNone,
-#define KVORUM_MUTANT_ROW(name, word, text) name,
+#define KVORUM_MUTANT_ROW(name, word, corner, text) name,
 #include "base/mutants.def"
 #undef KVORUM_MUTANT_ROW
 };
@@ -25,6 +25,7 @@ bool pick_mutant(std::string_view word);
 
 struct MutantInfo {
   std::string_view word;
+  std::string_view corner;
   std::string_view text;
 };
 const std::vector<MutantInfo>& mutants();

@@ -16,6 +16,8 @@ const char* to_string(Finding finding) {
   switch (finding) {
     case Finding::kOk:
       return "ok";
+    case Finding::kNoHistory:
+      return "no history";
     case Finding::kUndecided:
       return "undecided";
     case Finding::kNotConverged:
@@ -64,6 +66,9 @@ void judge_cheaply(SeedRun& run, std::chrono::nanoseconds budget) {
 }
 
 void judge(SeedRun& run, std::chrono::nanoseconds budget) {
+  if (run.history.operations.empty()) {
+    return;
+  }
   run.verdict =
       check::judge(run.history, {check::ModelKind::kLevels, 0}, check::Budget(budget, kJudgeBytes));
   if (run.verdict.answer == check::Answer::kViolation) {
@@ -80,9 +85,6 @@ void judge(SeedRun& run, std::chrono::nanoseconds budget) {
 // Clients at `session` and at `causal` have keys of their own. Judged with all others, which
 // promise as much or more, they would take most of the time.
 void judge_sessions(SeedRun& run, check::History sessions, std::chrono::nanoseconds budget) {
-  if (sessions.operations.empty()) {
-    return;
-  }
   SeedRun apart;
   apart.history = std::move(sessions);
   judge(apart, budget);
@@ -116,6 +118,7 @@ SeedRun run_seed(const sim::Options& options, std::chrono::nanoseconds budget,
   const CheckContext context("see it again: " + replay_command(options));
   SeedRun run;
   run.outcome = sim::run(options, trace);
+  const bool has_history = !run.outcome.history.empty() || !run.outcome.queue_history.empty();
   std::map<std::string, check::History> apart = {{"session", {}}, {"causal", {}}};
   for (const auto& record : std::exchange(run.outcome.history, {})) {
     const auto own = apart.find(record.level);
@@ -126,6 +129,9 @@ SeedRun run_seed(const sim::Options& options, std::chrono::nanoseconds budget,
   if (run.outcome.failure != sim::Failure::kNone) {
     run.finding =
         run.outcome.failure == sim::Failure::kSafety ? Finding::kUnsafe : Finding::kNotConverged;
+  } else if (!has_history) {
+    run.finding = Finding::kNoHistory;
+    run.why = "the invariants hold, and there is no client operation to check";
   } else {
     judge(run, budget);
     for (auto& [level, history] : apart) {

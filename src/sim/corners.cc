@@ -11,61 +11,216 @@ namespace {
 
 constexpr std::uint64_t kCornerEvery = 4;
 
-// In the words of --set, on top of the defaults, which have no faults.
+struct Corner {
+  std::string_view name;
+  std::string_view settings;  // as for --set, on top of the defaults, which have no faults
+};
+
 constexpr std::string_view kAllCorners = "nodes=3 clients=0 weak_percent=0 other_percent=0";
-constexpr std::string_view kCorners[] = {
+
+// Situations that random options rarely produce. They take turns in the seeds of a sweep.
+constexpr Corner kRareCorners[] = {
     // A leader that was frozen and cut off is asked to read before it hears of the next one.
-    {"clients=16 operations=15000 keys=1 think_us=75000 give_up_ms=300 reader_percent=60 "
+    {"frozen-leader",
+     "clients=16 operations=15000 keys=1 think_us=75000 give_up_ms=300 reader_percent=60 "
      "change_percent=0 token_percent=0 once_percent=0 "
      "pause_ms=900 cut_ms=900 fault_for_ms=600 faults_end_ms=100000"},
     // A replica that lost a row and one that never had it are asked for it together.
-    {"free_clients=16 free_operations=4000 free_keys=16 free_think_us=30000 free_level=2 "
+    {"lost-record",
+     "free_clients=16 free_operations=4000 free_keys=16 free_think_us=30000 free_level=2 "
      "read_percent=85 give_up_ms=100 disk_mean_us=20000 crash_ms=300 power_percent=0 "
      "fault_for_ms=600"},
     // A read follows a write of its connection that others have long overwritten.
-    {"clients=6 operations=3000 keys=1 think_us=5000 pipeline=2 once_percent=0 reader_percent=0 "
+    {"overwritten-write",
+     "clients=6 operations=3000 keys=1 think_us=5000 pipeline=2 once_percent=0 reader_percent=0 "
      "change_percent=0 delay_mean_us=2000 clog_ms=200 fault_for_ms=300"},
     // A keyspace is flushed under reads that wait for other replicas.
-    {"sweepers=8 free_clients=1 free_operations=4000 free_keys=1 "
+    {"flush-under-reads",
+     "sweepers=8 free_clients=1 free_operations=4000 free_keys=1 "
      "delay_mean_us=2000 clog_ms=200 fault_for_ms=300"},
     // A replica is silent for long enough to be fenced, and comes back.
-    {"free_clients=4 free_operations=2000 free_think_us=40000 give_up_ms=300 "
+    {"fenced-replica",
+     "free_clients=4 free_operations=2000 free_think_us=40000 give_up_ms=300 "
      "sync_ms=20 hint_life_ms=200 fence_ms=1000 cut_ms=2000 fault_for_ms=4000"},
     // A read overtakes the version that the read before it told.
-    {"free_clients=48 free_operations=4000 free_keys=1 free_think_us=500 read_percent=85 "
+    {"overtaking-read",
+     "free_clients=48 free_operations=4000 free_keys=1 free_think_us=500 read_percent=85 "
      "give_up_ms=50 delay_mean_us=2000 reorder_ppm=300000 split=1"},
     // Clients go on with weak reads at a node that is cut off from the writers.
-    {"clients=16 operations=10000 keys=1 think_us=20000 give_up_ms=100 weak_percent=30 "
+    {"isolated-reads",
+     "clients=16 operations=10000 keys=1 think_us=20000 give_up_ms=100 weak_percent=30 "
      "reader_percent=60 change_percent=0 pause_ms=1000 cut_ms=1000 fault_for_ms=700"},
     // Large collections change between checkpoints, and are loaded from them.
-    {"clients=4 keys=1 think_us=10000 list_percent=100 reader_percent=0 once_percent=0 "
+    {"large-collections",
+     "clients=4 keys=1 think_us=10000 list_percent=100 reader_percent=0 once_percent=0 "
      "checkpoint_ms=50 crash_ms=500 fault_for_ms=100"},
     // Clocks jump past deadlines while nobody starts anew: time must pass all the same.
-    {"clients=1 think_us=50000 free_clients=4 free_keys=8 free_think_us=50000 "
+    {"clock-jumps",
+     "clients=1 think_us=50000 free_clients=4 free_keys=8 free_think_us=50000 "
      "sync_ms=20 hint_life_ms=200 clock_ms=200"},
     // Causal clients find keys whose tombstones were dropped.
-    {"free_clients=4 free_keys=8 free_think_us=100000 talk_percent=100 session_deletes=1 "
+    {"dropped-tombstones",
+     "free_clients=4 free_keys=8 free_think_us=100000 talk_percent=100 session_deletes=1 "
      "sync_ms=20 hint_life_ms=200"},
     // A causal client has seen a crashed node's counter in one partition, and reads another.
-    {"nodes=5 free_clients=6 free_keys=8 free_think_us=600000 talk_percent=100 "
+    {"crashed-counter",
+     "nodes=5 free_clients=6 free_keys=8 free_think_us=600000 talk_percent=100 "
      "crash_ms=1000 power_percent=0 fault_for_ms=300 faults_end_ms=15000"},
     // Partitions move while some nodes are late to hear of it, and rows are late to arrive.
-    {"nodes=8 spares=5 member_ms=200 free_clients=16 free_operations=8000 free_keys=8 "
+    {"late-placement",
+     "nodes=8 spares=5 member_ms=200 free_clients=16 free_operations=8000 free_keys=8 "
      "free_think_us=20000 read_percent=20 give_up_ms=300 sync_ms=100 loss_ppm=20000 "
      "clog_ms=100 cut_ms=1500 fault_for_ms=500"},
     // A backup's markers reach some leaders late, while writes go on through other nodes.
-    {"nodes=5 partitions=4 backup_ms=50 clog_ms=100 fault_for_ms=200"},
+    {"late-markers", "nodes=5 partitions=4 backup_ms=50 clog_ms=100 fault_for_ms=200"},
     // A leader with a lease does not hear that it was replaced. Writes are rare, so that a node
     // that has missed heartbeats can still win an election.
-    {"clients=8 operations=12000 keys=1 think_us=40000 give_up_ms=300 read_percent=99 "
+    {"replaced-lease",
+     "clients=8 operations=12000 keys=1 think_us=40000 give_up_ms=300 read_percent=99 "
      "change_percent=0 lease_percent=100 lease_fault_ms=1000 faults_end_ms=60000"},
     // W and R change while replicas lack writes that only anti-entropy would bring.
-    {"clients=1 think_us=20000 policy_ms=300 sync_ms=10000 cut_ms=600 fault_for_ms=300 "
+    {"stale-quorums",
+     "clients=1 think_us=20000 policy_ms=300 sync_ms=10000 cut_ms=600 fault_for_ms=300 "
      "faults_end_ms=30000"},
     // W and R change often, and some nodes are late to hear of it.
-    {"clients=1 think_us=20000 policy_ms=100 sync_ms=10000 clog_ms=200 fault_for_ms=200 "
+    {"late-quorums",
+     "clients=1 think_us=20000 policy_ms=100 sync_ms=10000 clog_ms=200 fault_for_ms=200 "
      "faults_end_ms=30000"},
 };
+
+// Short runs of situations that a sweep meets anyway, but only in some of its seeds.
+constexpr Corner kCommonCorners[] = {
+    // Leaders change often, and power failures lose what was not synced.
+    {"crashes",
+     "clients=8 operations=2000 keys=4 think_us=20000 give_up_ms=300 pipeline=4 once_percent=40 "
+     "other_percent=10 disk_mean_us=5000 delay_mean_us=2000 loss_ppm=10000 checkpoint_ms=50 "
+     "log_keep_kb=1 crash_ms=300 power_percent=100 cut_ms=500 fault_for_ms=300 "
+     "faults_end_ms=6000"},
+    // Writes time out while their entries are in the log.
+    {"timeouts",
+     "clients=8 operations=1500 keys=2 think_us=20000 once_percent=0 request_timeout_ms=300 "
+     "give_up_ms=2000 disk_slow_ms=500 pause_ms=800 cut_ms=500 fault_for_ms=600 "
+     "faults_end_ms=6000"},
+    // Checkpoints are encoded in short slices under writes, and followers load them.
+    {"snapshots",
+     "clients=16 operations=3000 keys=16 value_bytes=1000 think_us=10000 pipeline=4 "
+     "once_percent=0 give_up_ms=8000 checkpoint_ms=50 log_keep_kb=1 slice_us=3 disk_mean_us=5000 "
+     "delay_mean_us=2000 cut_ms=300 crash_ms=500 power_percent=100 fault_for_ms=400 "
+     "faults_end_ms=5000"},
+    // A node's own writes reach it inside a snapshot.
+    {"missed-commits",
+     "nodes=5 clients=16 operations=3000 keys=4 value_bytes=1000 read_percent=10 "
+     "reader_percent=0 once_percent=0 think_us=10000 give_up_ms=8000 checkpoint_ms=50 "
+     "log_keep_kb=1 delay_mean_us=5000 cut_ms=500 fault_for_ms=2000 faults_end_ms=6000"},
+    // A voter returns with an empty disk while another one is unreachable.
+    {"lost-disks",
+     "clients=8 operations=3000 keys=4 think_us=20000 give_up_ms=300 vote_again_ms=200 "
+     "disk_lost_ms=500 crash_ms=1500 cut_ms=1500 fault_for_ms=3000 faults_end_ms=10000"},
+    // Disks fill up, and get room again.
+    {"full-disks",
+     "clients=4 operations=500 think_us=20000 disk_full_ms=500 fault_for_ms=300 "
+     "faults_end_ms=3000"},
+    // One node has a wrong node list, and a majority starts without its disks.
+    {"bootstrap",
+     "clients=4 operations=500 think_us=50000 give_up_ms=300 other_list=1 unmount_ms=2000 "
+     "fault_for_ms=2000 faults_end_ms=8000"},
+    // Values are overwritten while they are fetched or evicted.
+    {"cold-values",
+     "clients=8 operations=2000 keys=4 think_us=20000 memory_budget=1 checkpoint_ms=50 "
+     "disk_mean_us=5000 disk_slow_ms=500 fault_for_ms=200 faults_end_ms=5000"},
+    // Scripts and transactions yield, and leaders change meanwhile.
+    {"scripts",
+     "clients=8 operations=1000 keys=2 think_us=20000 give_up_ms=300 exec_percent=30 "
+     "script_percent=40 slice_us=3 part_bytes=32 disk_mean_us=2000 checkpoint_ms=50 crash_ms=300 "
+     "cut_ms=500 fault_for_ms=300 faults_end_ms=4000"},
+    // Leaders fail in the middle of a series of log entries.
+    {"series",
+     "part_bytes=32 exec_percent=40 script_percent=50 clients=8 think_us=10000 value_bytes=1000 "
+     "operations=600 disk_mean_us=2000 crash_ms=300 cut_ms=500 checkpoint_ms=50 log_keep_kb=1"},
+    // Scripts and functions are called while their changes reach the partitions.
+    {"catalog",
+     "partitions=4 clients=1 operations=200 think_us=30000 catalog_clients=3 delay_mean_us=2000 "
+     "clog_ms=200 fault_for_ms=200 faults_end_ms=6000"},
+    // Blocked consumers and subscribers live through changes of the leader.
+    {"queues",
+     "clients=1 operations=60 think_us=100000 consumers=6 subscribers=3 duplicate_ppm=50000 "
+     "loss_ppm=10000 crash_ms=1000 cut_ms=500 fault_for_ms=500 faults_end_ms=6000"},
+    // A volatile policy has to make room.
+    {"eviction", "clients=2 operations=300 think_us=30000 eviction=2 faults_end_ms=5000"},
+    // All disks are replaced, one after another.
+    {"new-disks",
+     "clients=2 operations=400 think_us=40000 replace_ms=500 vote_again_ms=200 "
+     "faults_end_ms=8000"},
+    // A majority is destroyed while the survivors lag behind.
+    {"recovery",
+     "nodes=5 clients=2 operations=300 think_us=40000 catalog_clients=3 lose_majority_ms=1500 "
+     "clog_ms=200 cut_ms=500 fault_for_ms=500 faults_end_ms=5000"},
+    // Leaderless writes conflict on an unreliable network, and nodes restart.
+    {"replicas",
+     "free_clients=8 free_operations=1500 free_keys=4 free_think_us=10000 give_up_ms=300 "
+     "sync_ms=100 delay_mean_us=2000 disk_mean_us=2000 loss_ppm=10000 duplicate_ppm=50000 "
+     "reorder_ppm=50000 stop_ms=1000 crash_ms=1000 cut_ms=500 fault_for_ms=300 "
+     "faults_end_ms=4000"},
+    // A write that is forwarded to a replica arrives twice.
+    {"forwarded-writes",
+     "nodes=5 free_clients=8 free_operations=600 free_think_us=5000 duplicate_ppm=200000 split=1 "
+     "faults_end_ms=3000"},
+    // Only anti-entropy can bring a replica the writes that it missed.
+    {"lost-updates",
+     "free_clients=8 free_operations=400 free_keys=16 free_level=1 read_percent=5 "
+     "free_think_us=20000 sync_ms=100 hint_life_ms=200 loss_ppm=100000 crash_ms=500 cut_ms=300 "
+     "fault_for_ms=1000 faults_end_ms=3000"},
+    // Old versions arrive after their tombstones were dropped.
+    {"tombstones",
+     "free_clients=8 free_operations=1500 free_keys=4 free_think_us=30000 give_up_ms=300 "
+     "sync_ms=20 hint_life_ms=200 delay_mean_us=2000 duplicate_ppm=50000 reorder_ppm=50000 "
+     "cut_ms=1000 fault_for_ms=500 faults_end_ms=6000"},
+    // Leaderless records are overwritten while they are fetched or evicted.
+    {"cold-records",
+     "free_clients=16 free_operations=2000 free_keys=20 free_think_us=5000 memory_budget=1 "
+     "checkpoint_ms=50 sync_ms=500 delay_mean_us=20000 disk_min_us=500 reorder_ppm=50000 split=1 "
+     "crash_ms=200 fault_for_ms=2 faults_end_ms=3000 log_keep_kb=1"},
+    // Causal clients share a few keys, and messages between the replicas are lost.
+    {"sessions",
+     "nodes=5 free_clients=16 free_operations=2000 free_keys=3 free_think_us=5000 "
+     "talk_percent=100 give_up_ms=300 delay_mean_us=2000 loss_ppm=50000 reorder_ppm=50000 "
+     "cut_ms=500 fault_for_ms=300 faults_end_ms=3000"},
+    // An effect reaches a replica long before its cause.
+    {"slow-causes",
+     "nodes=5 free_clients=16 free_operations=2000 free_keys=8 free_think_us=20000 "
+     "talk_percent=100 give_up_ms=300 sync_ms=20 delay_mean_us=2000 loss_ppm=100000 clog_ms=200 "
+     "cut_ms=300 fault_for_ms=500 split=1 faults_end_ms=4000"},
+    // A causal client has seen a write that only unreachable replicas have.
+    {"long-cuts",
+     "nodes=5 clients=1 operations=10 free_clients=16 free_operations=2000 free_keys=3 "
+     "free_think_us=5000 talk_percent=100 give_up_ms=300 sync_ms=20 delay_mean_us=2000 "
+     "cut_ms=500 fault_for_ms=8000 faults_end_ms=8000"},
+    // A session moves to a node whose clock is behind.
+    {"unsynced-clocks",
+     "nodes=7 free_clients=16 free_operations=1500 free_keys=1 free_think_us=2000 offset_ms=2000 "
+     "drift_ppm=200000 delay_mean_us=2000 clog_ms=500 fault_for_ms=2000 faults_end_ms=5000"},
+    // A stronger policy reaches some nodes late.
+    {"late-policies",
+     "clients=1 think_us=20000 operations=500 policy_ms=50 clog_ms=100 delay_mean_us=20000 "
+     "cut_ms=500 fault_for_ms=400 faults_end_ms=10000"},
+};
+
+Options options_of(const Corner& corner, std::uint64_t seed) {
+  Options options;
+  options.seed = seed;
+  for (const auto text : {kAllCorners, corner.settings}) {
+    for (const auto word : split_words(text)) {
+      CHECK(set(options, word).has_value(), "{}", word);
+    }
+  }
+  return options;
+}
+
+std::vector<Corner> all_corners() {
+  std::vector<Corner> all(std::begin(kRareCorners), std::end(kRareCorners));
+  all.insert(all.end(), std::begin(kCommonCorners), std::end(kCommonCorners));
+  return all;
+}
 
 }  // namespace
 
@@ -73,14 +228,24 @@ std::optional<Options> corner_of(std::uint64_t seed) {
   if (seed % kCornerEvery != 0) {
     return std::nullopt;
   }
-  Options options;
-  options.seed = seed;
-  for (const auto text : {kAllCorners, kCorners[(seed / kCornerEvery - 1) % std::size(kCorners)]}) {
-    for (const auto word : split_words(text)) {
-      CHECK(set(options, word).has_value(), "{}", word);
+  return options_of(kRareCorners[(seed / kCornerEvery - 1) % std::size(kRareCorners)], seed);
+}
+
+std::optional<Options> corner_named(std::string_view name, std::uint64_t seed) {
+  for (const auto& corner : all_corners()) {
+    if (corner.name == name) {
+      return options_of(corner, seed);
     }
   }
-  return options;
+  return std::nullopt;
+}
+
+std::vector<std::string_view> corner_names() {
+  std::vector<std::string_view> names;
+  for (const auto& corner : all_corners()) {
+    names.push_back(corner.name);
+  }
+  return names;
 }
 
 }  // namespace kvorum::sim

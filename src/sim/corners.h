@@ -4,6 +4,8 @@
 
 #include <cstdint>
 #include <optional>
+#include <string_view>
+#include <vector>
 
 #include "sim/options.h"
 
@@ -11,5 +13,8 @@ namespace kvorum::sim {
 
 // Every fourth seed has one, and they take turns.
 std::optional<Options> corner_of(std::uint64_t seed);
+// For `--set corner=NAME`.
+std::optional<Options> corner_named(std::string_view name, std::uint64_t seed);
+std::vector<std::string_view> corner_names();
 
 }  // namespace kvorum::sim

@@ -506,6 +506,15 @@ Result<void> set(Options& options, std::string_view assignment) {
   }
   const auto equals = assignment.find('=');
   const auto name = assignment.substr(0, equals);
+  if (name == "corner" && equals != std::string_view::npos) {
+    const auto corner = corner_named(assignment.substr(equals + 1), options.seed);
+    if (!corner) {
+      return fail(ErrorCode::kConfig, "there is no corner case '{}'; there are: {}",
+                  assignment.substr(equals + 1), fmt::join(corner_names(), ", "));
+    }
+    options = *corner;
+    return {};
+  }
   const auto* const found =
       std::find_if(std::begin(kTable), std::end(kTable),
                    [name](const OptionInfo& option) { return option.name == name; });

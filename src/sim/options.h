@@ -152,6 +152,7 @@ Options draw(std::uint64_t seed);
 
 // "loss_ppm=1000". kConfig: no such name, or out of its range; nothing is changed then.
 // "load=merge" replaces all options with a run of that load alone, drawn from the same seed.
+// "corner=NAME" replaces them with those of a corner case (sim/corners.h).
 Result<void> set(Options& options, std::string_view assignment);
 
 // "nodes=5 partitions=1 ...": all of them, in the table's order; set() reads each word back.

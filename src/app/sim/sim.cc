@@ -23,6 +23,7 @@
 #include "base/parse.h"
 #include "base/shown_text.h"
 #include "lab/seed_run.h"
+#include "sim/corners.h"
 
 namespace kvorum::app {
 namespace {
@@ -51,6 +52,7 @@ using Counts = std::map<std::string, std::uint64_t>;
 int exit_code_of(lab::Finding finding) {
   switch (finding) {
     case lab::Finding::kOk:
+    case lab::Finding::kNoHistory:
       return kOk;
     case lab::Finding::kUndecided:
       return kUndecided;
@@ -187,7 +189,7 @@ void Sweep::tell(const sim::Options& options, const lab::SeedRun& run) {
   for (const auto& [name, count] : run.outcome.counts) {
     counts_[name] += count;
   }
-  if (run.finding != lab::Finding::kOk) {
+  if (exit_code_of(run.finding) != kOk) {
     fmt::print("{}seed {}: {}: {}\n  see it again: {}\n", shows_ ? "\r\x1b[K" : "", options.seed,
                lab::to_string(run.finding), run.why, replay(options, flags_));
     std::fflush(stdout);
@@ -246,6 +248,9 @@ int Sweep::conclude() {
              simulated_ms_ / 1000, findings_[lab::Finding::kUnsafe],
              findings_[lab::Finding::kNotConverged], undecided,
              undecided > 0 ? fmt::format(" ({} of them durable and convergent)", cheap_hold_) : "");
+  if (const auto count = findings_[lab::Finding::kNoHistory]; count > 0) {
+    fmt::print("{} of them had no client history, so only their invariants were checked\n", count);
+  }
   for (const auto finding :
        {lab::Finding::kUnsafe, lab::Finding::kNotConverged, lab::Finding::kUndecided}) {
     if (findings_[finding] > 0) {
@@ -321,7 +326,12 @@ void add_sim_verb(CLI::App& app, int& exit_code) {
     for (const auto& option : sim::option_table()) {
       text += fmt::format("  {:<20} {} to {}\n", option.name, option.min, option.max);
     }
-    return text + "--set load=merge draws all of them anew, for the conflict=merge load alone.\n";
+    text += "--set load=merge draws all of them anew, for the conflict=merge load alone.\n";
+    text += "--set corner=NAME replaces all of them with one of these corner cases:\n";
+    for (const auto name : sim::corner_names()) {
+      text += fmt::format("  {}\n", name);
+    }
+    return text;
   });
   verb->callback([flags, &exit_code] { exit_code = run_sim(*flags); });
 }
