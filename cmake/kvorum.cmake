@@ -13,11 +13,6 @@ if(MOLD)
   add_link_options(-fuse-ld=mold)
 endif()
 
-# Most of a compilation is reading headers, so several sources are compiled as one. The price: names
-# in unnamed namespaces of one folder must differ.
-set(CMAKE_UNITY_BUILD ON)
-set(CMAKE_UNITY_BUILD_BATCH_SIZE 30)
-
 find_package(GTest)  # the program alone needs none
 find_package(Threads REQUIRED)
 find_package(OpenSSL REQUIRED)
@@ -39,6 +34,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # In a unity build every source is an included file, whose unnamed namespace GCC takes for that of
   # a header.
   target_compile_options(kvorum_flags INTERFACE -Wno-subobject-linkage)
+  # GCC collects its own garbage from 128 MB on, which takes a tenth of a large batch's time.
+  target_compile_options(kvorum_flags INTERFACE --param=ggc-min-heapsize=1200000)
 else()
   target_compile_options(kvorum_flags INTERFACE -Wshadow)
 endif()
@@ -57,25 +54,50 @@ if(KVORUM_MUTANTS)
   add_compile_definitions(KVORUM_MUTANTS)
 endif()
 
+include(cmake/batches.cmake)
+include(cmake/precompiled.cmake)
+
 if(GTest_FOUND)
   add_custom_target(unit_tests)  # every FOLDER_test
 endif()
 add_custom_target(fuzzers)     # every kvorum_fuzz
 
-# kvorum_library(FOLDER SOURCES ... [DEPS folders...] [LIBS external...]
-#                [TESTS ... [TEST_DEPS folders...] [TEST_LIBS external...]])
+# Makes each test of FOLDER_test known to CTest. Those that match `long_tests` are known a second
+# time, at their full size (base/test_size.h).
+function(kvorum_register_tests folder long_tests)
+  set(common ${folder}_test DISCOVERY_TIMEOUT 60 WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+  set(long_run ENVIRONMENT KVORUM_LONG_TESTS=1)
+  if(KVORUM_SANITIZE)
+    # The longest simulated runs take some minutes then.
+    gtest_discover_tests(${common} TEST_PREFIX ${folder}/ PROPERTIES TIMEOUT 1200 ${long_run})
+    return()
+  endif()
+  gtest_discover_tests(${common} TEST_PREFIX ${folder}/ PROPERTIES TIMEOUT 300)
+  if(long_tests)
+    list(JOIN long_tests : filter)
+    gtest_discover_tests(${common} TEST_PREFIX ${folder}/long/ TEST_FILTER ${filter}
+                         PROPERTIES TIMEOUT 600 LABELS more ${long_run})
+  endif()
+endfunction()
+
+# kvorum_library(FOLDER SOURCES ... [DEPS folders...] [LIBS external...] [BATCHES a+b...]
+#                [TESTS ... [LONG_TESTS filters...] [TEST_DEPS folders...] [TEST_LIBS external...]])
 #
 # The library kvorum_FOLDER from SOURCES, and one test program FOLDER_test from TESTS. DEPS are the
 # folders that it may include, TEST_DEPS those that only its tests may; tools/tidy.py reads them
-# here and compares them with #include lines.
+# here and compares them with #include lines. BATCHES divides a large library by its subdirectories
+# (cmake/batches.cmake).
 function(kvorum_library folder)
-  cmake_parse_arguments(ARG "" "" "SOURCES;DEPS;LIBS;TESTS;TEST_DEPS;TEST_LIBS" ${ARGN})
+  cmake_parse_arguments(ARG "" "" "SOURCES;DEPS;LIBS;BATCHES;TESTS;LONG_TESTS;TEST_DEPS;TEST_LIBS"
+                        ${ARGN})
   set(target kvorum_${folder})
   list(TRANSFORM ARG_DEPS PREPEND kvorum_)
   list(TRANSFORM ARG_TEST_DEPS PREPEND kvorum_)
   if(ARG_SOURCES)
     add_library(${target} STATIC ${ARG_SOURCES})
     target_link_libraries(${target} PUBLIC kvorum_flags ${ARG_DEPS} ${ARG_LIBS})
+    kvorum_batches(${target} "${ARG_BATCHES}" ${ARG_SOURCES})
+    kvorum_precompile(${target} source_headers)
   else()
     add_library(${target} INTERFACE)
     target_link_libraries(${target} INTERFACE kvorum_flags ${ARG_DEPS} ${ARG_LIBS})
@@ -84,16 +106,21 @@ function(kvorum_library folder)
     add_executable(${folder}_test ${ARG_TESTS})
     target_link_libraries(${folder}_test PRIVATE ${target} ${ARG_TEST_DEPS} ${ARG_TEST_LIBS}
                           GTest::gmock GTest::gtest GTest::gtest_main)
+    kvorum_batches(${folder}_test "${ARG_BATCHES}" ${ARG_TESTS})
+    kvorum_precompile(${folder}_test test_headers)
     # Optimising the tests takes longer than running them; what they test is optimised.
     target_compile_options(${folder}_test PRIVATE -O0)
-    set(most_seconds 300)
-    if(KVORUM_SANITIZE)
-      set(most_seconds 1200)  # the longest simulated runs take some minutes then
-    endif()
-    gtest_discover_tests(${folder}_test TEST_PREFIX "${folder}/" DISCOVERY_TIMEOUT 60
-                         WORKING_DIRECTORY ${CMAKE_SOURCE_DIR} PROPERTIES TIMEOUT ${most_seconds})
+    kvorum_register_tests(${folder} "${ARG_LONG_TESTS}")
     add_dependencies(unit_tests ${folder}_test)
   endif()
+endfunction()
+
+# kvorum_cold(TARGET)
+#
+# For code that no request, simulation or check spends its time in: it is optimized less, and
+# compiles faster.
+function(kvorum_cold target)
+  target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O1>)
 endfunction()
 
 # kvorum_page(FOLDER NAME.html CONSTANT)

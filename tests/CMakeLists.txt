@@ -3,27 +3,34 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 # `./dev test` runs the first list; the tests labelled `more` belong to `./dev test processes`.
 set(everyday cluster cut clients check leaderless http shell saved session text forming manual redis
-    blocking pubsub scripts backup
+    blocking pubsub scripts
     users tls rights upgrade)
 set(more clock fault sim run target seeds fronts quiz bench memory operations connect tour
     client_memory memory_limit console
     released disk pipeline repair)
 list(APPEND everyday sentinel import import_files export)
 list(APPEND more sentinel_clients newer_servers import_cluster)
-list(APPEND everyday policies members peers tools conformance)
-list(APPEND more hosts links names cluster_start)
-list(APPEND everyday certificates resources alerts)
-list(APPEND more dashboard)
-list(APPEND everyday io_threads environment mounted_secret)
+list(APPEND everyday policies tools conformance)
+list(APPEND more members peers hosts links names cluster_start)
+list(APPEND everyday certificates resources)
+list(APPEND more alerts dashboard)
+list(APPEND everyday io_threads environment)
+list(APPEND more mounted_secret)
 list(APPEND everyday advise addresses)
 list(APPEND more diagram lessons)
 list(APPEND more large_writes)
-list(APPEND everyday merge merge_clients merge_data)
-list(APPEND more merge_faults)
+list(APPEND everyday merge_clients merge_data)
+list(APPEND more backup merge merge_faults)
+
+foreach(name build passed)
+  add_test(NAME tools/${name}
+           COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/tools/${name}_test.py)
+endforeach()
 
 add_library(glibc_malloc MODULE e2e/glibc_malloc.cc)  # for e2e/clock
 add_library(disk_quota MODULE e2e/disk_quota.cc)  # for e2e/resources
-add_dependencies(unit_tests glibc_malloc disk_quota)
+add_custom_target(e2e_libraries DEPENDS glibc_malloc disk_quota)
+add_dependencies(unit_tests e2e_libraries)
 
 add_library(fuzz_replay STATIC fuzz_replay.cc)  # for kvorum_fuzz
 target_link_libraries(fuzz_replay PRIVATE kvorum_flags)
@@ -37,6 +44,19 @@ foreach(name ${everyday} ${more})
     set_tests_properties(e2e/${name} PROPERTIES LABELS more)
   endif()
 endforeach()
+
+# The everyday sample of a long file: the tests whose names contain one of the patterns.
+function(e2e_sample name)
+  list(TRANSFORM ARGN PREPEND "-k;")
+  add_test(NAME e2e/sample/${name}
+           COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/e2e/${name}_test.py ${ARGN})
+  set_tests_properties(e2e/sample/${name} PROPERTIES TIMEOUT 900 COST 1
+    ENVIRONMENT "KVORUM_BIN=$<TARGET_FILE:kvorum>;PYTHONDONTWRITEBYTECODE=1")
+endfunction()
+e2e_sample(backup consistent_cut commands_of_the_manual)
+e2e_sample(merge replies_of_redis increments_add_up)
+e2e_sample(members adds_and_removes_a_node continues_from_the_best_log)
+e2e_sample(peers wait_for_all_and_then_restart never_bootstraps_again)
 
 set_tests_properties(e2e/hosts e2e/names PROPERTIES SKIP_RETURN_CODE 77)  # no user namespaces
 set_tests_properties(e2e/dashboard PROPERTIES SKIP_RETURN_CODE 77)  # no Prometheus

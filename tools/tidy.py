@@ -171,7 +171,7 @@ def cmake_words(text):
 
 def declared_folders(tree):
     """{folder: {"line", "DEPS", "TEST_DEPS"}} out of every kvorum_library(...) call."""
-    keys = {"SOURCES", "DEPS", "LIBS", "TESTS", "TEST_DEPS", "TEST_LIBS"}
+    keys = {"SOURCES", "DEPS", "LIBS", "BATCHES", "TESTS", "LONG_TESTS", "TEST_DEPS", "TEST_LIBS"}
     declared = {}
     for file in tree.files:
         if not re.fullmatch(r"src/\w+/CMakeLists\.txt", file.path):

@@ -38,10 +38,12 @@ kvorum_library(app
         cluster/cluster_test.cc
         import/import_test.cc server/announce_test.cc server/peer_start_test.cc
         server/cpu_share_test.cc server/memory_share_test.cc)
+kvorum_cold(kvorum_app)
 target_include_directories(kvorum_app PUBLIC ${CMAKE_CURRENT_BINARY_DIR}/generated)
 
 add_executable(kvorum main.cc large_blocks.cc)
 target_link_libraries(kvorum PRIVATE kvorum_app)
+kvorum_cold(kvorum)
 if(NOT KVORUM_SANITIZE)
   find_library(JEMALLOC jemalloc REQUIRED)  # rows are very many small blocks
   target_link_libraries(kvorum PRIVATE ${JEMALLOC})

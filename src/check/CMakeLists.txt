@@ -20,6 +20,8 @@ kvorum_library(check
           report/anomaly.cc report/page.cc report/report.cc report/html.cc report/timeline.cc
   DEPS base model
   LIBS simdjson::simdjson ZLIB::ZLIB
+  LONG_TESTS BoundedRandom.* IsolationRandom.* LinearizableProperty.* LinearizableRandom.*
+             Transactions.TheJudgeAgrees* Witness.*
   TESTS bounded_test.cc causal_test.cc durability_test.cc ends_test.cc histories_test.cc
         history_test.cc judge_test.cc linearizable_random_test.cc linearizable_test.cc
         load/jepsen_test.cc load/load_test.cc report/report_test.cc sequential_test.cc

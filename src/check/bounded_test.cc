@@ -1,6 +1,6 @@
 #include <gtest/gtest.h>
 
-#include "base/sanitized.h"
+#include "base/test_size.h"
 #include "check/judge.h"
 #include "check/test_brute.h"
 #include "check/test_history.h"
@@ -8,7 +8,7 @@
 namespace kvorum::check::bounded_test {
 namespace {
 
-constexpr int kCases = kSanitized ? 1000 : 20000;
+const int kCases = test_size(1000, 20000);
 
 Answer by_time(std::string_view text, std::int64_t bound_ns) {
   return judge_bounded_time(small_history(text), bound_ns, {}).answer;

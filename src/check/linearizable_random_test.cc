@@ -1,14 +1,14 @@
 // The judge against one that tries every order, on many tiny histories.
 #include <gtest/gtest.h>
 
-#include "base/sanitized.h"
+#include "base/test_size.h"
 #include "check/judge.h"
 #include "check/test_brute.h"
 
 namespace kvorum::check::linearizable_random_test {
 namespace {
 
-constexpr int kCases = kSanitized ? 1500 : 30000;
+const int kCases = test_size(1500, 30000);
 
 void keep(History& history, const std::vector<std::uint32_t>& kept) {
   std::vector<Operation> operations;

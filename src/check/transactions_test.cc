@@ -6,7 +6,7 @@
 #include <map>
 
 #include "base/prng.h"
-#include "base/sanitized.h"
+#include "base/test_size.h"
 #include "check/judge.h"
 #include "check/test_brute.h"
 #include "check/test_history.h"
@@ -172,7 +172,7 @@ bool any_order(const History& history, const std::vector<std::uint32_t>& left,
 }
 
 TEST(Transactions, TheJudgeAgreesWithOneThatTriesEveryOrder) {
-  constexpr int kCases = kSanitized ? 1000 : 20000;
+  const int kCases = test_size(1000, 20000);
   Maker maker(1);
   int violations = 0;
   for (int i = 0; i < kCases; ++i) {

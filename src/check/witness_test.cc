@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "base/sanitized.h"
+#include "base/test_size.h"
 #include "check/judge.h"
 #include "check/test_history.h"
 #include "check/test_weak.h"
@@ -10,7 +10,7 @@
 namespace kvorum::check {
 namespace {
 
-constexpr int kCases = kSanitized ? 100 : 1000;
+const int kCases = test_size(100, 1000);
 
 bool has_witness(const char* text) { return has_sequential_witness(small_history(text), {}); }
 

@@ -8,6 +8,7 @@ kvorum_library(dynamo
           merge/gaps.cc merge/garbage.cc merge/join.cc merge/patch.cc merge/queries.cc
           merge/reads.cc merge/record.cc merge/records.cc merge/upkeep.cc
   DEPS base model quorum
+  LONG_TESTS */Chaos.* MergeFaults.* MergeModel.*
   TESTS causal_test.cc chaos_test.cc cold_test.cc contract_test.cc cover_test.cc delete_test.cc
         frontier_test.cc reconcile_test.cc
         light_test.cc merge_test.cc repair_test.cc schedule_test.cc stamp_test.cc table_test.cc

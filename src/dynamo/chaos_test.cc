@@ -11,7 +11,7 @@
 #include <set>
 #include <utility>
 
-#include "base/sanitized.h"
+#include "base/test_size.h"
 #include "dynamo/test_cluster.h"
 
 namespace kvorum::dynamo::test {
@@ -594,7 +594,7 @@ std::uint64_t from_environment(const char* name, std::uint64_t otherwise) {
   return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
 }
 
-constexpr std::uint64_t kRuns = kSanitized ? 15 : 150;
+const std::uint64_t kRuns = test_size(15, 150);
 
 class Chaos : public testing::TestWithParam<Kind> {};
 

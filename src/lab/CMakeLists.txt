@@ -18,11 +18,14 @@ kvorum_library(lab
           merged_reads.cc quorums.cc
           diagram_data.cc node_lanes.cc run_trace.cc
   DEPS base model wire client trace sim check
+  LONG_TESTS Produced.Causal* Produced.Overlapping* ScenarioErrors.AreOneLine* SeedRun.Swarm*
+             SimPlay.TheScenarios*
   TESTS applications/application_test.cc comparison_test.cc variant_test.cc
         at_level_test.cc delay_files_test.cc node_watch_test.cc produced_test.cc read_age_test.cc
         run_logs_test.cc run_page_test.cc scenario_test.cc seed_run_test.cc side_by_side_test.cc
         applications/merging_test.cc
         run_trace_test.cc siblings_test.cc sim_play_test.cc tally_test.cc ../check/test_history.cc)
+kvorum_cold(kvorum_lab)
 target_include_directories(kvorum_lab PRIVATE ${generated})
 kvorum_page(lab run_page.html kRunPage)
 kvorum_page(lab comparison.html kComparisonPage)

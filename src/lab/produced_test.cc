@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/test_size.h"
 #include "check/judge.h"
 #include "sim/sim.h"
 
@@ -52,6 +53,7 @@ TEST(Produced, EventualIsWeakerThanSequential) {
 }
 
 TEST(Produced, CausalIsWeakerThanSequential) {
+  SKIP_UNLESS_LONG_RUN();
   int violations = 0;
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     auto options = calm(seed, 0);
@@ -71,6 +73,7 @@ TEST(Produced, CausalIsWeakerThanSequential) {
 // rare and clocks drift, a later write at a slow clock loses against an earlier one that it has not
 // seen.
 TEST(Produced, OverlappingQuorumsAreNotLinearizable) {
+  SKIP_UNLESS_LONG_RUN();
   int violations = 0;
   for (std::uint64_t seed = 1; violations == 0 && seed <= 100; ++seed) {
     auto options = calm(seed, 2);

@@ -8,6 +8,7 @@
 #include <sstream>
 
 #include "base/prng.h"
+#include "base/test_size.h"
 #include "lab/scenario_words.h"
 
 namespace kvorum::lab {
@@ -504,7 +505,7 @@ void spoil(Json& json, Prng& prng) {
 
 TEST(ScenarioErrors, AreOneLineWithAPathWhateverTheFile) {
   Prng prng(7);
-  for (int round = 0; round < 4'000; ++round) {
+  for (int round = 0; round < test_size(800, 4'000); ++round) {
     auto json = Json::parse(round % 4 == 0 ? kOlder : kOurs);
     for (auto left = 1 + prng.below(3); left > 0; --left) {
       spoil(json, prng);

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "base/sanitized.h"
+#include "base/test_size.h"
 
 namespace kvorum::lab {
 namespace {
@@ -11,12 +11,12 @@ namespace {
 using std::chrono_literals::operator""s;
 
 TEST(SeedRun, SwarmFindsNothing) {
-  for (std::uint64_t seed = 1; seed <= (kSanitized ? 12 : 40); ++seed) {
+  for (std::uint64_t seed = 1; seed <= test_size(12U, 40U); ++seed) {
     auto options = sim::draw(seed);
     options.operations = std::min<std::int64_t>(options.operations, 2000);
     options.free_operations = std::min<std::int64_t>(options.free_operations, 500);
     const auto run = run_seed(options, 1s);
-    EXPECT_TRUE(run.finding == Finding::kOk || run.finding == Finding::kUndecided)
+    EXPECT_TRUE(run.finding != Finding::kUnsafe && run.finding != Finding::kNotConverged)
         << "seed " << seed << ": " << run.why;
   }
 }
@@ -91,6 +91,15 @@ TEST(SeedRun, WhatTakesTooLongToJudgeIsJudgedByCheaperModels) {
   const auto run = run_seed(options, std::chrono::nanoseconds(0));
   EXPECT_EQ(run.finding, Finding::kUndecided);
   EXPECT_THAT(run.why, testing::ContainsRegex("; durability .*; convergence holds"));
+}
+
+TEST(SeedRun, ARunWithoutClientOperationsIsReportedApart) {
+  sim::Options options;
+  options.nodes = 1;
+  options.operations = 20;
+  EXPECT_EQ(run_seed(options, 10s).finding, Finding::kOk);
+  options.eviction = 6;  // an allkeys policy: the history of `main` is not checked
+  EXPECT_EQ(run_seed(options, 10s).finding, Finding::kNoHistory);
 }
 
 TEST(SeedRunDeathTest, ABrokenInvariantNamesTheRun) {

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/test_size.h"
 #include "lab/expect.h"
 
 namespace kvorum::lab {
@@ -344,7 +345,7 @@ TEST(SimPlay, TheScenariosOfTheRepository) {
     const auto scenario = parse_scenario(text, file.path().stem().string());
     ASSERT_TRUE(scenario.has_value()) << to_string(scenario.error());
     std::vector<bool> seen(scenario->expect.once.size());
-    const auto plays = std::max<std::uint32_t>(scenario->repeat, 20);
+    const auto plays = std::max(scenario->repeat, is_long_run() ? 20U : 3U);
     for (std::uint64_t seed = 1; seed <= plays; ++seed) {
       SCOPED_TRACE(seed);
       const auto record = played(*scenario, seed);

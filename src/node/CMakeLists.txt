@@ -82,6 +82,8 @@ kvorum_library(node
           staleness/probe.cc staleness/replica_layout.cc staleness/visibility_window.cc
           stats/rate_history.cc stats/topology.cc
   DEPS base model access raft dynamo rdb kv store
+  BATCHES ordered+query+resources+blocking+eviction
+          dispatch+session+commands+auth+policy+leaderless+pubsub tests
   TESTS auth/auth_module_test.cc auth/cluster_password_test.cc auth/login_log_test.cc
         auth/user_directory_test.cc
         advisor/advisor_parts_test.cc tests/advisor_test.cc

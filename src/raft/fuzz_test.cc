@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "base/prng.h"
-#include "base/sanitized.h"
+#include "base/test_size.h"
 #include "raft/test_cluster.h"
 
 namespace kvorum::raft::test::fuzz_test {
@@ -310,7 +310,7 @@ std::uint64_t from_environment(const char* name, std::uint64_t otherwise) {
 
 TEST(Fuzz, SafeAlwaysAndLiveOnceHealed) {
   const auto only = from_environment("KVORUM_SEED", 0);
-  const auto runs = from_environment("KVORUM_SEEDS", kSanitized ? 60 : 300);
+  const auto runs = from_environment("KVORUM_SEEDS", test_size(60, 300));
   std::size_t committed = 0;
   std::size_t reads = 0;
   std::size_t snapshots = 0;

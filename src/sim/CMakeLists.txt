@@ -8,6 +8,8 @@ kvorum_library(sim
           nemesis.cc network.cc options.cc request.cc server.cc sim.cc trace.cc versions.cc
           operator.cc versions_move.cc versions_read.cc refusals.cc watch.cc workload.cc
   DEPS base model wire dynamo node store
+  LONG_TESTS FeaturesTest.WritesFromBefore* MergeLoadTest.Reaches* Sim.EveryKindOfFault*
+             Sim.TakingOneKind*
   TESTS features_test.cc merge_test.cc policy_test.cc sim_test.cc
   TEST_DEPS check kv raft)
 

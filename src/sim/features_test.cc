@@ -7,6 +7,7 @@
 #include <set>
 #include <string>
 
+#include "base/test_size.h"
 #include "base/words.h"
 #include "sim/regular.h"
 #include "sim/sim.h"
@@ -84,6 +85,7 @@ TEST(FeaturesTest, PoliciesChangeUnderFaultsAndRequestsAreChecked) {
 
 // After a crash, a write need not be found unless it was synced. So these runs have none.
 TEST(FeaturesTest, WritesFromBeforeAHigherWAreChecked) {
+  SKIP_UNLESS_LONG_RUN();
   auto counts = run_seeds(3, "policy_ms=50 clog_ms=500 fault_for_ms=200 faults_end_ms=30000");
   EXPECT_GT(counts["policy reads of older writes"], 0U);
 }

@@ -3,6 +3,7 @@
 #include <map>
 #include <string>
 
+#include "base/test_size.h"
 #include "base/words.h"
 #include "sim/merge_history.h"
 #include "sim/sim.h"
@@ -99,6 +100,7 @@ std::map<std::string, std::uint64_t> run_seeds(std::uint64_t seeds, ByteView set
 }
 
 TEST(MergeLoadTest, ReachesDeltasCollectionAndMembershipChanges) {
+  SKIP_UNLESS_LONG_RUN();
   auto counts = run_seeds(12, "load=merge");
   for (const char* name : {"merge writes acknowledged", "merge quorum reads", "merge session reads",
                            "merge type errors", "merge deltas held", "merge keys folded",

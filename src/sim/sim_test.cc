@@ -11,9 +11,12 @@
 #include <vector>
 
 #include "base/sanitized.h"
+#include "base/test_size.h"
 #include "kv/machine.h"
 #include "model/fault.h"
+#include "raft/raft.h"
 #include "sim/clock.h"
+#include "sim/corners.h"
 #include "sim/disk.h"
 #include "sim/events.h"
 #include "sim/network.h"
@@ -448,6 +451,7 @@ std::vector<std::string> strikes(const Options& options, const std::string& faul
 }
 
 TEST(Sim, TakingOneKindOfFaultAwayLeavesTheOthersInPlace) {
+  SKIP_UNLESS_LONG_RUN();
   Options options;
   options.clients = 2;
   options.operations = 1'000'000;
@@ -487,6 +491,35 @@ TEST(OptionsTest, GoThroughTextAndRefuseNonsense) {
     EXPECT_FALSE(done.error().detail.empty());
   }
   EXPECT_EQ(to_string(read), before);
+}
+
+TEST(OptionsTest, ACornerCaseIsChosenByName) {
+  auto options = draw(5);
+  ASSERT_TRUE(set(options, "corner=flush-under-reads"));
+  EXPECT_EQ(options.seed, 5U);
+  EXPECT_EQ(options.sweepers, 8);
+  EXPECT_EQ(options.clients, 0);
+  const auto before = to_string(options);
+  const auto unknown = set(options, "corner=none");
+  ASSERT_FALSE(unknown);
+  EXPECT_THAT(unknown.error().detail, testing::HasSubstr("flush-under-reads"));
+  EXPECT_EQ(to_string(options), before);
+}
+
+TEST(OptionsTest, EveryMutantNamesWhereItIsCaught) {
+  std::set<std::string_view> places = {"merge", "scenario"};
+  for (const auto name : corner_names()) {
+    EXPECT_TRUE(corner_named(name, 1)) << name;
+    EXPECT_TRUE(places.insert(name).second) << name;
+  }
+  const std::map<std::string_view, std::string_view> corners = {
+#define KVORUM_MUTANT_ROW(name, word, corner, text) {word, corner},
+#include "base/mutants.def"
+#undef KVORUM_MUTANT_ROW
+  };
+  for (const auto& [mutant, corner] : corners) {
+    EXPECT_TRUE(places.contains(corner)) << mutant;
+  }
 }
 
 TEST(OptionsTest, DurationsAndSizesMayHaveUnits) {
@@ -538,6 +571,7 @@ TEST(Sim, SameSeedSameRunAndAnotherSeedAnother) {
 
 // A fault that never strikes tests nothing.
 TEST(Sim, EveryKindOfFaultHappens) {
+  SKIP_UNLESS_LONG_RUN();
   if (kSanitized) {
     GTEST_SKIP() << "it needs all its seeds, and they are the same runs in every build";
   }

@@ -6,6 +6,7 @@ kvorum_library(store
           rocks_quota.cc rocks_room.cc rocks_table_verifier.cc rocks_wal_files.cc wal_scan.cc
   DEPS base model
   LIBS rocksdb
+  LONG_TESTS Crash.* FailingDisk.AStartThatMoves*
   TESTS file_shrinker_test.cc
         conformance_test.cc crash_test.cc read_ahead_test.cc
         rocks_crc32c_test.cc rocks_files_test.cc

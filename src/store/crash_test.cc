@@ -8,6 +8,7 @@
 #include <map>
 
 #include "base/prng.h"
+#include "base/test_size.h"
 #include "store/conformance.h"
 #include "store/rocks_forgetful_fs.h"
 
@@ -265,7 +266,7 @@ class Machine {
 TEST(Crash, KeepsWhatWasSyncedAndAPrefixOfTheRest) {
   Prng prng(1);
   int old_zeros = 0;
-  for (std::uint64_t seed = 1; seed <= 15; ++seed) {
+  for (std::uint64_t seed = 1; seed <= (is_long_run() ? 15U : 5U); ++seed) {
     SCOPED_TRACE(seed);
     Machine machine(seed);
     for (int life = 0; life < 4; ++life) {
@@ -282,7 +283,7 @@ TEST(Crash, KeepsWhatWasSyncedAndAPrefixOfTheRest) {
 TEST(Crash, CutsOffTornTails) {
   Prng prng(2);
   int tails_cut = 0;
-  for (std::uint64_t seed = 1; seed <= 25; ++seed) {
+  for (std::uint64_t seed = 1; seed <= (is_long_run() ? 25U : 8U); ++seed) {
     SCOPED_TRACE(seed);
     Machine machine(seed);
     for (int life = 0; life < 4; ++life) {
@@ -299,7 +300,7 @@ TEST(Crash, CutsOffTornTails) {
 // Lives long enough for old logs' entries to be moved, and the logs removed.
 TEST(Crash, KeepsEntriesThatMoved) {
   Prng prng(3);
-  for (std::uint64_t seed = 1; seed <= 8; ++seed) {
+  for (std::uint64_t seed = 1; seed <= (is_long_run() ? 8U : 3U); ++seed) {
     SCOPED_TRACE(seed);
     Machine machine(seed, 12'000);
     for (int life = 0; life < 3; ++life) {
@@ -313,7 +314,7 @@ TEST(Crash, KeepsEntriesThatMoved) {
 
 // Each length of life cuts the power at another step of an ingestion.
 TEST(Crash, KeepsAnIngestedCheckpointWholeOrNotAtAll) {
-  for (std::uint64_t changes = 30; changes < 130; ++changes) {
+  for (std::uint64_t changes = 30; changes < 130; changes += is_long_run() ? 1 : 7) {
     SCOPED_TRACE(changes);
     Machine machine(changes / 50);
     machine.ingest_too();

@@ -11,6 +11,7 @@
 #include <fstream>
 
 #include "base/prng.h"
+#include "base/test_size.h"
 #include "store/rocks_fixture.h"
 #include "store/rocks_forgetful_fs.h"
 #include "store/rocks_keys.h"
@@ -516,7 +517,7 @@ TEST_F(FailingDisk, AStartThatMovesEntriesMayBeCutShort) {
   Prng prng(3);
   bool done = false;
   int cuts = 0;
-  for (std::uint64_t changes = 0; !done; changes += 3) {
+  for (std::uint64_t changes = 0; !done; changes += is_long_run() ? 3 : 7) {
     SCOPED_TRACE(changes);
     options_.path = fmt::format("{}/moved{}", disk_->disk(), changes);
     options_.create = true;

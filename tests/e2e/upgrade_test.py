@@ -14,6 +14,9 @@ from harness import BINARY, Cluster, RespError, run, wait_for
 
 RELEASED = os.environ.get("KVORUM_RELEASED")
 
+VERSION = 7  # the cluster version of this program
+BACKUP_VERSION, MERGING_VERSION = 6, 7  # the first ones with these features
+
 CREATE_MERGING = ("KV.KEYSPACE", "CREATE", "merged", "leaderless", "conflict=merge")
 
 SCRIPT = """local n = redis.call('INCR', 'runs')
@@ -104,8 +107,9 @@ class Upgrade(unittest.TestCase):
         for node in (1, 2):
             self.change(node, BINARY)
         self.assertEqual(self.cluster.status(1)["cluster-version"], before)
-        with self.assertRaisesRegex(RespError, "^REFUSED conflict=merge .*all nodes"):
-            self.cluster.ask(1, *CREATE_MERGING)
+        if int(before) < MERGING_VERSION:
+            with self.assertRaisesRegex(RespError, "^REFUSED conflict=merge .*all nodes"):
+                self.cluster.ask(1, *CREATE_MERGING)
         if before != "1":  # this must not log anything that prevents the rollback
             with self.cluster.connect(1) as connection:
                 for command in ("WATCH absent", "MULTI", "INCR watched"):
@@ -115,25 +119,38 @@ class Upgrade(unittest.TestCase):
             self.change(node, RELEASED)
         for node in (3, 1, 2):
             self.change(node, BINARY)
-        wait_for(lambda: self.cluster.status(3)["cluster-version"] == "7", "the newer version")
+        wait_for(lambda: self.cluster.status(3)["cluster-version"] == str(VERSION),
+                 "the newer version")
         self.change(1, BINARY)
         self.check()
         self.check_scripts()
-        self.check_merging(has_backups=int(before) >= 6)
-        self.check_older_program_is_locked_out()
+        self.check_merging()
+        if int(before) < VERSION:
+            if int(before) >= BACKUP_VERSION:
+                self.check_older_program_refuses_backups()
+            self.check_older_program_is_locked_out()
+        else:
+            self.cluster_command(RELEASED, "restart", 3)
+            self.check_merged_value(3)
 
-    def check_merging(self, has_backups):
+    def check_merging(self):
         with self.cluster.connect(3) as connection:
             connection.ask(*CREATE_MERGING)
             wait_for(lambda: connection.ask("SELECT", "merged"), "the keyspace")
             self.assertEqual(connection.ask("KV.AT", "quorum", "INCRBY", "n", 5), 5)
-        if has_backups:
-            file = os.path.join(self.cluster.dir, "backup")
-            run("backup", "-p", self.cluster.port(3), "--out", file)
-            done = subprocess.run([RELEASED, "restore", file, "--data", file + ".restored"],
-                                  capture_output=True, text=True, timeout=60)
-            self.assertNotEqual(done.returncode, 0)
-            self.assertIn("the backup has cluster version 7", done.stderr)
+
+    def check_merged_value(self, node):
+        with self.cluster.connect(node) as connection:
+            wait_for(lambda: connection.ask("SELECT", "merged"), "the keyspace")
+            wait_for(lambda: connection.ask("KV.AT", "quorum", "GET", "n") == "5", "the counter")
+
+    def check_older_program_refuses_backups(self):
+        file = os.path.join(self.cluster.dir, "backup")
+        run("backup", "-p", self.cluster.port(3), "--out", file)
+        done = subprocess.run([RELEASED, "restore", file, "--data", file + ".restored"],
+                              capture_output=True, text=True, timeout=60)
+        self.assertNotEqual(done.returncode, 0)
+        self.assertIn(f"the backup has cluster version {VERSION}", done.stderr)
 
     def check_older_program_is_locked_out(self):
         self.assertEqual(self.cluster.ask(3, "HSET", "hash", "field", "value"), 1)
@@ -144,7 +161,8 @@ class Upgrade(unittest.TestCase):
             capture_output=True, text=True, timeout=60)
         self.assertNotEqual(done.returncode, 0)
         self.assertRegex(done.stderr,
-                         "has format [56]; this program knows|the cluster version is 7, but this")
+                         "has format [56]; this program knows|"
+                         f"the cluster version is {VERSION}, but this")
         self.cluster.restart(3)
         wait_for(lambda: self.cluster.ask(3, "HGET", "hash", "field") == "value", "the last write")
 

@@ -9,7 +9,7 @@
 #include <set>
 
 #include "base/prng.h"
-#include "base/sanitized.h"
+#include "base/test_size.h"
 #include "check/isolation/dependencies.h"
 #include "check/isolation/test_store.h"
 #include "check/judge.h"
@@ -201,7 +201,7 @@ void expect_closed_cycles(const Anomaly& anomaly, const IsolationRules& rules) {
 }
 
 void expect_agreement(bool registers) {
-  constexpr int kCases = kSanitized ? 1000 : 10'000;
+  const int kCases = test_size(1000, 10'000);
   Prng prng(registers ? 2 : 1);
   std::array<int, kLevels.size()> violations{};
   std::map<std::string, int> types;
@@ -240,7 +240,7 @@ TEST(IsolationRandom, ListAppendAgreesWithBruteForce) { expect_agreement(false);
 TEST(IsolationRandom, RegistersAgreeWithBruteForce) { expect_agreement(true); }
 
 TEST(IsolationRandom, TheSearchForAWriteOrderAgreesWithBruteForce) {
-  constexpr int kCases = kSanitized ? 400 : 2000;
+  const int kCases = test_size(400, 2000);
   Prng prng(5);
   int refuted_by_search = 0;
   for (int i = 0; i < kCases; ++i) {

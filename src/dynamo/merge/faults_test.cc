@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "base/sanitized.h"
+#include "base/test_size.h"
 #include "dynamo/merge/test_merging.h"
 
 namespace kvorum::dynamo::faults_test {
@@ -267,7 +267,7 @@ TEST(MergeFaults, CountsExactlyAndRevivesNothing) {
   const char* only = std::getenv("KVORUM_SEED");
   const char* many = std::getenv("KVORUM_SEEDS");
   const std::uint64_t first = only != nullptr ? std::stoull(only) : 1;
-  const std::uint64_t count = many != nullptr ? std::stoull(many) : kSanitized ? 8 : 40;
+  const std::uint64_t count = many != nullptr ? std::stoull(many) : test_size(8, 40);
   Totals totals;
   for (std::uint64_t seed = first; seed < first + (only != nullptr ? 1 : count); ++seed) {
     SCOPED_TRACE(fmt::format("KVORUM_SEED={}", seed));

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/prng.h"
-#include "base/sanitized.h"
+#include "base/test_size.h"
 #include "dynamo/merge/test_commands.h"
 #include "dynamo/merge/test_model.h"
 
@@ -144,7 +144,7 @@ void take_random_step(Model& model, Prng& prng, bool collects) {
   }
 }
 
-constexpr std::uint64_t kSeeds = kSanitized ? 30 : 300;
+const std::uint64_t kSeeds = test_size(30, 300);
 
 TEST(MergeModel, LongHistoriesLeaveNoGarbage) {
   for (std::uint64_t seed = 1; seed <= kSeeds; ++seed) {

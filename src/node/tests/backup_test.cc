@@ -1,6 +1,7 @@
 // Backups of running clusters, and the clusters that are restored from them.
 #include <gmock/gmock.h>
 
+#include "dynamo/core.h"
 #include "kv/test_log.h"
 #include "model/meta.h"
 #include "node/backup/restorer.h"

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "node/tests/test_client.h"
+#include "raft/raft.h"
 
 namespace kvorum::node::blocking_test {
 

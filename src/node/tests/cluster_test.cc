@@ -5,6 +5,7 @@
 #include "base/checksum.h"
 #include "model/meta.h"
 #include "node/tests/test_client.h"
+#include "raft/raft.h"
 
 namespace kvorum::node {
 namespace {

@@ -1,6 +1,7 @@
 // Pipelined reads whose cold data depends on the writes before them.
 #include <gmock/gmock.h>
 
+#include "kv/machine.h"
 #include "node/tests/test_client.h"
 
 namespace kvorum::node::cold_pipeline_test {

@@ -2,8 +2,10 @@
 #include <gmock/gmock.h>
 
 #include "access/password.h"
+#include "kv/machine.h"
 #include "node/auth/password_reset.h"
 #include "node/tests/test_cluster.h"
+#include "raft/raft.h"
 
 namespace kvorum::node::credentials_test {
 namespace {

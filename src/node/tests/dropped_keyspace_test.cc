@@ -3,6 +3,7 @@
 
 #include "model/meta.h"
 #include "node/tests/test_client.h"
+#include "raft/raft.h"
 
 namespace kvorum::node::dropped_keyspace_test {
 namespace {

@@ -2,7 +2,9 @@
 #include <gmock/gmock.h>
 
 #include "base/sha1.h"
+#include "kv/machine.h"
 #include "node/tests/test_cluster.h"
+#include "raft/raft.h"
 
 namespace kvorum::node::evaluation_test {
 namespace {

@@ -6,6 +6,7 @@
 
 #include "model/meta.h"
 #include "node/tests/test_client.h"
+#include "raft/raft.h"
 
 namespace kvorum::node {
 namespace {

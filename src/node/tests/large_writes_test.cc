@@ -1,7 +1,9 @@
 // Scripts and transactions that span a series of log entries.
 #include <gmock/gmock.h>
 
+#include "kv/machine.h"
 #include "node/tests/test_cluster.h"
+#include "raft/raft.h"
 
 namespace kvorum::node::large_writes_test {
 namespace {

@@ -1,8 +1,10 @@
 // What must go on while clients run long scripts back to back. Times are simulated.
 #include <gmock/gmock.h>
 
+#include "kv/machine.h"
 #include "model/meta.h"
 #include "node/tests/test_cluster.h"
+#include "raft/raft.h"
 
 namespace kvorum::node::long_scripts_test {
 namespace {

@@ -1,9 +1,12 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
+#include "dynamo/core.h"
+#include "kv/machine.h"
 #include "model/meta.h"
 #include "node/members/member_plan.h"
 #include "node/tests/test_cluster.h"
+#include "raft/raft.h"
 
 namespace kvorum::node {
 namespace {

@@ -2,6 +2,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "dynamo/core.h"
+#include "kv/machine.h"
 #include "node/tests/test_client.h"
 
 namespace kvorum::node {

@@ -5,6 +5,7 @@
 
 #include "node/pacer.h"
 #include "node/tests/test_client.h"
+#include "raft/raft.h"
 
 namespace kvorum::node::pacing_test {
 namespace {

@@ -1,8 +1,10 @@
 // A node is ready only when the next one may be taken down.
 #include <gmock/gmock.h>
 
+#include "kv/machine.h"
 #include "model/meta.h"
 #include "node/tests/test_client.h"
+#include "raft/raft.h"
 
 namespace kvorum::node::readiness_test {
 namespace {

@@ -2,10 +2,12 @@
 #include <gmock/gmock.h>
 
 #include "base/sha1.h"
+#include "kv/machine.h"
 #include "model/meta.h"
 #include "node/members/member_plan.h"
 #include "node/members/recovery_plan.h"
 #include "node/tests/test_client.h"
+#include "raft/raft.h"
 
 namespace kvorum::node::recovery_test {
 namespace {

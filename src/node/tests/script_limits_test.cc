@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 
 #include "node/tests/test_cluster.h"
+#include "raft/raft.h"
 
 namespace kvorum::node::script_limits_test {
 namespace {

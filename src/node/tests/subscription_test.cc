@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "kv/machine.h"
 #include "model/meta.h"
 #include "node/tests/test_client.h"
 

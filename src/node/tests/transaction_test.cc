@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "kv/machine.h"
 #include "node/tests/test_client.h"
 #include "node/version.h"
 

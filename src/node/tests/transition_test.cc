@@ -10,6 +10,7 @@
 #include "node/leaderless/leaderless.h"
 #include "node/tests/test_client.h"
 #include "node/transitions/message.h"
+#include "raft/raft.h"
 
 namespace kvorum::node::transition_test {
 namespace {

@@ -4,6 +4,7 @@
 
 #include "model/meta.h"
 #include "node/tests/test_client.h"
+#include "raft/raft.h"
 
 namespace kvorum::node {
 namespace {
