@@ -7,6 +7,7 @@ release build's headers first. What passed once is remembered in build/lint/ unt
 header of ours that it includes, changes.
 """
 
+import argparse
 import collections
 import concurrent.futures
 import hashlib
@@ -95,16 +96,24 @@ def python_linters(paths: list[str]) -> list[str]:
 
 
 def main() -> int:
+    parser = argparse.ArgumentParser(description="Runs the linters for new files.")
+    parser.add_argument("--only", nargs="*", metavar="PATH", help="check only these files")
+    only = parser.parse_args().only
     PASSED.mkdir(parents=True, exist_ok=True)
     new = new_files(tracked())
-    sources = [path for path in new if path.endswith((".cc", ".h"))]
+    chosen = new if only is None else [path for path in new if path in only]
+    sources = [path for path in chosen if path.endswith((".cc", ".h"))]
     if not shutil.which(CLANG_TIDY):
         print(f"new_files: C++ is not checked, because {CLANG_TIDY} is missing", file=sys.stderr)
         sources = []
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         said = list(pool.map(lambda batch: clang_tidy(batch, sources), batches(sources)))
-    said += python_linters([path for path in new if path.endswith(".py")])
-    said += script_linters.javascript(new) + script_linters.shell(new)
+    # A change of types shows in the files that use them, so a language is checked as a whole.
+    if any(path.endswith(".py") for path in chosen):
+        said += python_linters([path for path in new if path.endswith(".py")])
+    if any(path.endswith((".js", ".d.ts")) for path in chosen):
+        said += script_linters.javascript(new)
+    said += script_linters.shell(chosen)
     found = [text for text in said if text]
     print("".join(found), end="")
     return 1 if found else 0
