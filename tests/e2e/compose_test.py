@@ -111,11 +111,13 @@ def ask(port, *args, password=None):
 
 
 class Compose(unittest.TestCase):
-    def up(self, **variables):
-        config = subprocess.check_output(
+    def specs(self, **variables):
+        return json.loads(subprocess.check_output(
             ["docker-compose", "-f", PACKAGING / "compose.yaml", "config", "--format", "json"],
-            env={"PATH": os.environ["PATH"], **variables})
-        services = [Service(self, *item) for item in json.loads(config)["services"].items()]
+            env={"PATH": os.environ["PATH"], **variables}))["services"]
+
+    def up(self, **variables):
+        services = [Service(self, *item) for item in self.specs(**variables).items()]
         self.start(services)
         return services
 
@@ -124,6 +126,20 @@ class Compose(unittest.TestCase):
             service.start()
         for service in services:
             service.wait_until_healthy()
+
+    def test_each_node_has_a_memory_limit(self):
+        for variables, limit in (({}, 1 << 30), ({"KVORUM_MEMORY_LIMIT": "4g"}, 4 << 30)):
+            self.assertEqual([int(spec["mem_limit"]) for spec in self.specs(**variables).values()],
+                             [limit] * 3)
+
+    def test_the_manual_builds_the_image_that_compose_and_the_chart_use(self):
+        chart = subprocess.check_output(["helm", "template", PACKAGING / "helm/kvorum"], text=True)
+        images = set(re.findall(r'image: "(.*)"', chart))
+        images.update(spec["image"] for spec in self.specs().values())
+        for path in ("../docs/operating/containers.md", "Containerfile", "compose.yaml"):
+            images.update(re.findall(r"(?:build -t |docker tag |docker push REGISTRY/)(\S+)",
+                                     (PACKAGING / path).read_text()))
+        self.assertEqual(len(images), 1, images)
 
     def test_no_acknowledged_write_is_lost(self):
         services = self.up()
@@ -192,6 +208,14 @@ class Image(unittest.TestCase):
         service.start()
         service.wait_until_healthy()
         return re.findall(r"of cluster (\w+):", (service.dir / "log").read_text())[-1]
+
+    def test_the_build_context_has_what_the_image_copies_and_the_user_is_numeric(self):
+        recipe = (PACKAGING / "Containerfile").read_text()
+        ignored = (PACKAGING.parent / ".dockerignore").read_text()
+        self.assertEqual(re.findall(r"^!(.*)", ignored, re.M),
+                         re.findall(r"^COPY (\S+)", recipe, re.M))
+        uid, gid = re.search(r"--uid (\d+) --gid (\d+)", recipe).groups()
+        self.assertIn(f"\nUSER {uid}:{gid}\n", recipe)
 
     def test_each_volume_gets_a_cluster_id_and_keeps_it(self):
         one, two = self.service("one"), self.service("two", command=self.OLD_COMMAND)
