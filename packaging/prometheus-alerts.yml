@@ -12,6 +12,37 @@ groups:
             {{ $labels.instance }} does not respond
           description: Check the process, its log and the network. Further failures may cost the majority.
 
+      # A target that leaves service discovery, such as a pending or deleted pod, has no `up`.
+      - alert: KvorumNodeMissing
+        expr: >-
+          max by (job, namespace, cluster_id) (kvorum_members)
+          - count by (job, namespace, cluster_id) (kvorum_members) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            Cluster {{ $labels.cluster_id }} has {{ $value }} members that report no metrics
+          description: Look for pending or deleted pods, and check that every node is scraped.
+
+      - alert: KvorumClusterMissing
+        expr: >-
+          count by (job, namespace, cluster_id) (last_over_time(kvorum_members[1d]))
+          unless count by (job, namespace, cluster_id) (kvorum_members)
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            No node of cluster {{ $labels.cluster_id }} reports metrics any more
+          description: If you have deleted the cluster, silence this alert. It ends after a day.
+
+      - alert: KvorumNoTargets
+        expr: absent(up{job="kvorum"})
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: The job kvorum has no targets
+          description: All nodes have left service discovery, or the job has another name.
+
       - alert: KvorumNotReady
         expr: kvorum_ready == 0
         for: 1m
@@ -196,12 +227,13 @@ groups:
             The clock of {{ $labels.instance }} differs from those of the other nodes
           description: Check time synchronization.
 
+      # By default, cert-manager renews a certificate 30 days before it expires.
       - alert: KvorumCertificateExpiresSoon
-        expr: kvorum_tls_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        expr: kvorum_tls_certificate_expiry_timestamp_seconds - time() < 21 * 86400
         labels: {severity: warning}
         annotations:
           summary: >-
-            The TLS certificate of {{ $labels.instance }} expires within 30 days
+            The TLS certificate of {{ $labels.instance }} expires within 21 days
           description: Renew it and reload the node.
             See Rotating certificates in docs/operating/security.md.
 

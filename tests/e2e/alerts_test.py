@@ -19,11 +19,16 @@ BUCKET = 'kvorum_request_duration_seconds_bucket{kind="write",le="%s"}'
 SYNC_BUCKET = 'kvorum_disk_sync_duration_seconds_bucket{le="%s"}'
 BACKUP = 'kvorum_last_backup_timestamp_seconds{cluster_id="%s",instance="%s"}'
 INFO = 'kvorum_node_info{cluster_id="%s",instance="%s",version="%s"}'
+MEMBERS = 'kvorum_members{cluster_id="%s",instance="%s"}'
+UP = 'up{job="kvorum"}'
 CHANGING = 'kvorum_membership_changing{cluster_id="a"}'
 
 # One sample a minute, for an hour.
 HEALTHY = {
-    'up{job="kvorum"}': "1x60",
+    UP: "1x60",
+    MEMBERS % ("a", 1): "2x60",
+    MEMBERS % ("a", 2): "2x60",
+    MEMBERS % ("b", 3): "1x60",
     "kvorum_ready": "1x60",
     "kvorum_partition_leader": "2x60",
     "kvorum_partition_alarm": "0x60",
@@ -54,7 +59,12 @@ HEALTHY = {
 }
 # The series that differs from HEALTHY, its values, and the alerts that fire.
 FAULTS = [
-    ('up{job="kvorum"}', "0x60", ["NodeDown"]),
+    (UP, "0x60", ["NodeDown"]),
+    (UP, "1x50 stale", ["NoTargets"]),
+    (MEMBERS % ("a", 2), "2x50 stale", ["NodeMissing"]),
+    (MEMBERS % ("a", 2), "2x57 stale", []),  # a pod is being replaced
+    (MEMBERS % ("b", 3), "1x50 stale", ["ClusterMissing"]),
+    (EXPIRY, f"{29 * DAY}x60", []),  # a renewal is a day late
     ("kvorum_ready", "0x60", ["NotReady"]),
     ("kvorum_partition_leader", "0x60", ["NoLeader"]),
     ("kvorum_partition_alarm", "1x60", ["IntegrityAlarm"]),
@@ -121,7 +131,8 @@ class Alerts(ClusterTest):
                          {name for *_, alerts in FAULTS + CLUSTER_CASES for name in alerts})
         cases = [promtool_case({**HEALTHY, name: values}, alerts)
                  for name, values, alerts in FAULTS]
-        cases += [promtool_case(series, alerts, "2d") for series, alerts in CLUSTER_CASES]
+        cases += [promtool_case({UP: "1x2880", **series}, alerts, "2d")
+                  for series, alerts in CLUSTER_CASES]
         with tempfile.NamedTemporaryFile("w", suffix=".yml") as file:
             json.dump({"rule_files": [RULES], "tests": [promtool_case(HEALTHY, []), *cases]}, file)
             file.flush()
