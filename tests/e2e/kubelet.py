@@ -267,7 +267,7 @@ class Kubelet(threading.Thread):
     def update_names(self):
         """From the endpoint slices, as CoreDNS does. In place of a virtual address, a service's
         name has the address of one of its ready pods."""
-        records = {}
+        records = {"kubernetes.default.svc.cluster.local": self.plane.address}
         path = f"/apis/discovery.k8s.io/v1/namespaces/{self.namespace}/endpointslices"
         for piece in self.plane.api("GET", path)["items"]:
             service = f"{piece['metadata']['labels']['kubernetes.io/service-name']}.{self.domain}"

@@ -82,8 +82,8 @@ podSecurityContext:
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
 
-# How long a pod may wait for its removal from the cluster after a scale-down: one week. A restart
-# does not wait.
+# How long a terminating pod may wait until the others have a majority without it, or after a
+# scale-down for its removal from the cluster: one week.
 terminationGracePeriodSeconds: 604800
 
 backup:
@@ -97,6 +97,8 @@ backup:
   storageClass: ""
   resources:
     requests: {cpu: 100m, memory: 128Mi}
+  # A pod that mounts the claim for an hour, so that you can copy backups out of it.
+  reader: false
 
 # The pods of a new installation wait for a backup, instead of bootstrapping an empty cluster.
 restore: false

@@ -4,15 +4,20 @@
 #
 #   start    the node's command
 #   restore  reads a backup from standard input, for a node that waits for it
-#   leave    the node's preStop hook: after a scale-down, removes the node before it stops
+#   leave    the node's preStop hook: waits until the others have a majority without the node, or
+#            after a scale-down until it has been removed
 #   watch    the sidecar: records the bootstrap, and removes nodes that were down at a scale-down
 set -u
 trap 'exit 0' TERM INT # process 1 has no default handlers
 
 account=/var/run/secrets/kubernetes.io/serviceaccount
-scale=apis/apps/v1/namespaces/$NAMESPACE/statefulsets/$STATEFUL_SET/scale
-state=api/v1/namespaces/$NAMESPACE/configmaps/$STATEFUL_SET-state
+namespace_path=api/v1/namespaces/$NAMESPACE
+workload=apis/apps/v1/namespaces/$NAMESPACE/statefulsets/$STATEFUL_SET
+state=$namespace_path/configmaps/$STATEFUL_SET-state
+own_ordinal=${POD_NAME##*-}
+max_voters=5
 last_message=
+replicas=
 
 log() {
   [ "$1" = "$last_message" ] || echo "$(date +%FT%T) $1" >&2
@@ -29,13 +34,13 @@ api() {
   reply=$(echo "Authorization: Bearer $(cat $account/token)" |
     curl --silent --globoff --noproxy '*' --max-time 10 --cacert $account/ca.crt --header @- \
       --write-out '%{http_code}' "$@" "$url" | tr -d ' \n')
-  status=${reply#"${reply%???}"}
+  status=$(printf %s "$reply" | tail -c 3)
   [ "$status" = 200 ]
 }
 
-# Sets `replicas`. The API leaves out the value 0.
+# Sets `replicas`, or fails and keeps the last value. The API leaves out the value 0.
 read_replicas() {
-  api "$scale" || return
+  api "$workload/scale" || return
   replicas=$(echo "$reply" | sed -n 's/.*"spec":{"replicas":\([0-9]*\).*/\1/p')
   replicas=${replicas:-0}
 }
@@ -43,13 +48,15 @@ read_replicas() {
 # Zero replicas stop the cluster, and remove no member.
 is_surplus() { [ "$replicas" -gt 0 ] && [ "$1" -ge "$replicas" ]; }
 
-# read_members HOST sets `members` to one line "ORDINAL ID LINK" for each member that is a pod of
-# this StatefulSet, or to the error. `remove` then uses the same host.
+# read_members HOST sets `members` to one line "ORDINAL ID LINK STATE ROLE" for each member that is
+# a pod of this StatefulSet, or to the error. `remove` then uses the same host.
 read_members() {
   asked=$1
   members=$(kvorum members -h "$asked" 2>&1) || return
   members=$(echo "$members" | awk -v pod="^$STATEFUL_SET-[0-9]+[.]${KVORUM_HOST#*.}:" '
-    $2 ~ pod && $3 != "lost" { sub(/[.].*/, "", $2); sub(/.*-/, "", $2); print $2, $1, $5 }')
+    $2 ~ pod && $3 != "lost" {
+      sub(/[.].*/, "", $2); sub(/.*-/, "", $2); print $2, $1, $5, $3, $4
+    }')
 }
 
 pod_host() { echo "$STATEFUL_SET-$1.${KVORUM_HOST#*.}"; }
@@ -57,12 +64,17 @@ pod_host() { echo "$STATEFUL_SET-$1.${KVORUM_HOST#*.}"; }
 # The cluster refuses a removal that would cost the majority, also with --force.
 remove() { log "$(kvorum members -h "$asked" remove "$@" --no-wait 2>&1 </dev/null)"; }
 
-own_id() { echo "$members" | awk -v ordinal="${POD_NAME##*-}" '$1 == ordinal { print $2 }'; }
+own_id() { echo "$members" | awk -v ordinal="$own_ordinal" '$1 == ordinal { print $2 }'; }
 
 is_ready() { kvorum ready >/dev/null 2>&1; }
 
+reply_has_mark() { case $reply in *'"bootstrapped":"true"'*) ;; *) false ;; esac; }
+
+# The mark may have been erased, so the node must confirm that it knows no cluster.
 awaits_bootstrap() {
-  api "$state" && case $reply in *'"bootstrapped":"true"'*) false ;; *) ! is_ready ;; esac
+  api "$state" && ! reply_has_mark || return
+  [ -e "$KVORUM_DATA" ] || return 0
+  case $(kvorum ready 2>&1) in *reads:not-formed* | *' LOADING '*) ;; *) false ;; esac
 }
 
 # In the background, so that a signal interrupts it.
@@ -75,7 +87,7 @@ pause() {
 # names it, and an empty node needs other members in it, even if the cluster began with one node.
 start() {
   if [ "${KVORUM_NO_BOOTSTRAP:-}" = true ]; then
-    for ordinal in 0 1 2 "${POD_NAME##*-}"; do
+    for ordinal in 0 1 2 "$own_ordinal"; do
       peer=$(pod_host "$ordinal")
       case ,$KVORUM_PEERS, in
         *,"$peer",*) ;;
@@ -110,35 +122,157 @@ restore() {
     >/dev/null && mv "$KVORUM_DATA.partial" "$KVORUM_DATA" && rm "$KVORUM_DATA.toml"
 }
 
-# A removed node exits, which also ends this hook. The kubelet does not restart the containers of a
-# terminating pod, so the node cannot join again.
-leave() {
-  [ ! -w /proc/1/fd/2 ] || exec 2>>/proc/1/fd/2 # the container's log
-  while :; do
-    if ! read_replicas; then
-      case $status in 401 | 403 | 404) return 0 ;; esac # the release was uninstalled
-      log "cannot tell a restart from a scale-down: the API server's status is $status"
-    elif ! is_surplus "${POD_NAME##*-}" || awaits_bootstrap; then
-      return 0
-    elif read_members "$KVORUM_HOST"; then
-      id=$(own_id)
-      [ -n "$id" ] || return 0
+# Prints the time at which the object in `reply` is to be deleted, if there is one.
+deletion_time() { echo "$reply" | sed -n 's/.*"deletionTimestamp":"\([^"]*\)".*/\1/p'; }
+
+resolves() { getent hosts "$1." >/dev/null; }
+
+# After a failed request. An uninstall deletes the service account, so the API server refuses the
+# token, as it does an expired one. But it also deletes the headless service, which DNS shows.
+is_uninstalled() {
+  case $status:$reply in
+    404:*'"kind":"statefulsets"'*) return 0 ;;
+    401:* | 403:*) ;;
+    *) return 1 ;;
+  esac
+  ! resolves "${KVORUM_HOST#*.}" && resolves "kubernetes.default.${KVORUM_HOST#*.*.*.}" &&
+    ! resolves "${KVORUM_HOST#*.}"
+}
+
+# A deletion of the namespace (KEP-5080), or one of the StatefulSet in the foreground, waits for the
+# pods before it deletes anything else.
+is_being_deleted() {
+  for owner in "$workload" "$namespace_path"; do
+    api "$owner" && [ -n "$(deletion_time)" ] && return
+  done
+  return 1
+}
+
+# Sets `voters` to the ordinals of the voters that this node reaches, and `needed` to the size of a
+# majority. After a change of the password there is no member list, and the replicas stand in.
+read_voters() {
+  if read_members "$KVORUM_HOST"; then
+    voters=$(echo "$members" | awk '$3 == "up" && $5 == "voter" { print $1 }')
+    size=$(echo "$members" | awk '$4 != "joining"' | wc -l)
+  else
+    size=$replicas
+    voters=$(seq 0 $((size - 1)) | head -n $max_voters)
+  fi
+  needed=$(((size < max_voters ? size : max_voters) / 2 + 1))
+}
+
+# Whether that pod stops before this one. Terminating pods take turns in the order of their deletion
+# times, and then of their ordinals. A surplus pod does not stop while it is a member. `behind` lists
+# the pods that were not ahead, or did not exist, because they cannot get ahead later. Without an
+# answer from the API server, every other pod counts as ahead.
+is_ahead() {
+  ! is_surplus "$1" || return
+  # 403: a rollback has restored a role that cannot read pods. Only their readiness counts then.
+  if api "$namespace_path/pods/$STATEFUL_SET-$1" || [ "$status" = 404 ] || [ "$status" = 403 ]; then
+    theirs=$(deletion_time)
+    first=$(printf '%s\n' "$theirs $1" "${own_turn:-never}" | LC_ALL=C sort | head -n 1)
+    [ -n "$theirs" ] && [ "$first" != "$own_turn" ] && return
+    behind="$behind $1"
+  fi
+  case " $behind " in *" $1 "*) false ;; esac
+}
+
+# A node with a full disk counts, because a restart of all pods may be the cure.
+can_stand_in() {
+  case $(kvorum ready -h "$(pod_host "$1")" 2>&1) in
+    ready | *'reads:ready writes:disk-full') ;;
+    *) false ;;
+  esac
+}
+
+# Whether the other voters have a majority without this node. One or two nodes never have.
+is_dispensable() {
+  if [ -z "$own_turn" ] && api "$namespace_path/pods/$POD_NAME"; then
+    own_turn=$(deletion_time)
+    own_turn="${own_turn:-never} $own_ordinal"
+    sleep 1 # deletion times are whole seconds, so another pod may still get the same one
+  fi
+  read_voters
+  [ "$size" -gt 2 ] || return 0
+  others=0
+  missing=
+  for voter in $(seq 0 $((replicas - 1))) $(echo "$voters" | awk -v n="$replicas" '$1 >= n'); do
+    [ "$voter" != "$own_ordinal" ] || continue
+    if ! is_ahead "$voter" && echo "$voters" | grep -qx "$voter" && can_stand_in "$voter"; then
+      others=$((others + 1))
+    else
+      missing="$missing $STATEFUL_SET-$voter"
+    fi
+  done
+  [ "$others" -ge "$needed" ]
+}
+
+# Whether the node has been without a majority, or without data, for longer than an election takes.
+# Then there is nothing to protect, and the restart may be the cure.
+is_out_of_service() {
+  case $(kvorum ready --writes --wait 15s 2>&1) in
+    *writes:no-leader* | *writes:not-formed*) ;;
+    ready | *writes:*) false ;;
+  esac
+}
+
+# The StatefulSet controller deletes a pod although one with a lower ordinal is down, and ignores the
+# disruption budget (kubernetes/kubernetes#96218).
+may_restart() {
+  is_dispensable || is_being_deleted || is_out_of_service && return
+  log "stopping would cost the majority: waiting for$missing"
+  return 1
+}
+
+# Succeeds if the node is no member. A removed node exits, which also ends this hook. The kubelet
+# does not restart the containers of a terminating pod, so the node cannot join again.
+remove_self() {
+  if read_members "$KVORUM_HOST"; then
+    id=$(own_id)
+    [ -n "$id" ] || return 0
+    remove "$id"
+  else
+    case $members in *'has no data yet'*) return 0 ;; esac
+    # If the password has changed, only nodes that have restarted since then accept it.
+    cause=$members
+    if read_members "$(pod_host 0)" && id=$(own_id) && [ -n "$id" ]; then
       remove "$id"
     else
-      case $members in *'has no data yet'*) return 0 ;; esac
-      # If the password has changed, only nodes that have restarted since then accept it.
-      cause=$members
-      if read_members "$(pod_host 0)" && id=$(own_id) && [ -n "$id" ]; then
-        remove "$id"
-      else
-        log "cannot remove this node yet: $cause"
-      fi
+      log "cannot remove this node yet: $cause"
+    fi
+  fi
+  is_being_deleted
+}
+
+# The kubelet does not renew the token of a terminating pod (kubernetes/kubernetes#116481), so the
+# hook goes on with the last number of replicas that it has read.
+leave() {
+  [ ! -w /proc/1/fd/2 ] || exec 2>>/proc/1/fd/2 # the container's log
+  own_turn=
+  behind=
+  while :; do
+    read_replicas || ! is_uninstalled || return 0
+    if [ -z "$replicas" ]; then
+      log "cannot tell a restart from a scale-down: the API server's status is $status"
+    elif [ "$replicas" = 0 ] || awaits_bootstrap; then
+      return 0
+    elif is_surplus "$own_ordinal"; then
+      remove_self && return
+    else
+      may_restart && return
     fi
     sleep 1
   done
 }
 
-record_bootstrap() {
+# `helm upgrade --force-replace` erases the mark. Fails until the mark is there.
+keep_bootstrap_mark() {
+  if api "$state" && reply_has_mark; then
+    has_bootstrapped=true
+    return
+  fi
+  [ -n "$has_bootstrapped" ] || is_ready || return
+  has_bootstrapped=true
   api "$state" --request PATCH --header 'Content-Type: application/merge-patch+json' \
     --data '{"data": {"bootstrapped": "true"}}' && return
   log "cannot record the bootstrap: the API server's status is $status"
@@ -170,10 +304,12 @@ remove_abandoned() {
 }
 
 watch() {
-  until is_ready && record_bootstrap; do pause 1; done
+  has_bootstrapped=
+  until keep_bootstrap_mark; do pause 1; done
   while :; do
     remove_abandoned
     pause 10
+    keep_bootstrap_mark
   done
 }
 

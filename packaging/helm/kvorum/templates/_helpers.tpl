@@ -120,6 +120,10 @@ securityContext: {{ toJson .Values.podSecurityContext }}
 {{- include "kvorum.clientEnv" . }}
 {{- end }}
 
+{{- define "kvorum.backupClaim" -}}
+{{ .Values.backup.existingClaim | default (printf "%s-backup" (include "kvorum.name" .)) | quote }}
+{{- end }}
+
 {{/* The spec of a claim, from `persistence` or `backup`. */}}
 {{- define "kvorum.claim" -}}
 accessModes: [ReadWriteOnce]

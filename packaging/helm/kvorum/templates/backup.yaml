@@ -38,7 +38,7 @@ spec:
             {{- include "kvorum.clientVolumes" . | nindent 12 }}
             - name: backups
               persistentVolumeClaim:
-                claimName: {{ .Values.backup.existingClaim | default (printf "%s-backup" (include "kvorum.name" .)) | quote }}
+                claimName: {{ include "kvorum.backupClaim" . }}
 {{- if not .Values.backup.existingClaim }}
 ---
 apiVersion: v1

@@ -10,8 +10,17 @@ metadata:
   {{- include "kvorum.metadata" (list . "") | nindent 2 }}
 rules:
   - apiGroups: [apps]
-    resources: [statefulsets/scale]
+    resources: [statefulsets, statefulsets/scale]
     resourceNames: [{{ $name }}]
+    verbs: [get]
+  # The preStop hook reads what is being deleted. `kubectl scale` may add pods, up to 64.
+  - apiGroups: [""]
+    resources: [pods]
+    resourceNames: [{{ range until 64 }}{{ if . }}, {{ end }}{{ $name }}-{{ . }}{{ end }}]
+    verbs: [get]
+  - apiGroups: [""]
+    resources: [namespaces]
+    resourceNames: [{{ quote .Release.Namespace }}]
     verbs: [get]
   - apiGroups: [""]
     resources: [configmaps]
