@@ -133,7 +133,7 @@ std::uint64_t size_unit_of(ByteView name, bool redis_units) {
   const auto prefix = ByteView("kmgt").find(lower(name[0]));
   const auto rest = name.substr(1);
   if (prefix == ByteView::npos ||
-      !(rest.empty() || same_word(rest, "b") || same_word(rest, "ib"))) {
+      !(rest.empty() || same_word(rest, "b") || same_word(rest, "i") || same_word(rest, "ib"))) {
     return 0;
   }
   const std::uint64_t base = redis_units && rest.empty() ? 1000 : 1024;

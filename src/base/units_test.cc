@@ -67,6 +67,12 @@ TEST(Units, ReleasedSizesOfConfigSetKeepTheirMeaning) {
   }
 }
 
+TEST(Units, TheSuffixesOfKubernetesAreBinary) {
+  EXPECT_EQ(size_of("1Gi", {}), "1073741824");
+  EXPECT_EQ(size_of("512Mi", {.redis_units = true}), "536870912");
+  EXPECT_FALSE(parse_size("1i"));
+}
+
 TEST(Units, CaseDoesNotMatterAndIecUnitsAreBinary) {
   EXPECT_EQ(size_of("512mb"), "536870912");
   EXPECT_EQ(size_of("1k"), "1024");
