@@ -13,7 +13,7 @@ import unittest
 from container import GATEWAY, NameServer
 from control_plane import SLOW_DEADLINE, ControlPlane, Release, issue_certificate
 from harness import Connection, RespError, run, wait_for
-from hosts import enter_private_network, fields
+from hosts import enter_private_network, fields, ip
 from kubelet import Kubelet
 from numbered_writes import NumberedWrites
 
@@ -395,7 +395,148 @@ class Scaling(PodsTest):
             self.assertRaisesRegex(RespError, "^LOADING", node.ask, "SET", "k", "v")
 
 
+class Majority(PodsTest):
+    def setUp(self):
+        super().setUp()
+        self.helm("install")
+        self.wait_for_cluster(3)
+
+    def take_down(self, node):
+        self.kubelet.unschedulable = {node.name}
+        killed = self.kill([node])
+        self.wait(lambda: node.pod and node.pod.uid not in killed, "a pending pod")
+        self.wait_for_writes()
+
+    def expire_token(self, node):
+        folder, = (path for name, path in node.pod.volumes.items() if "api-access" in name)
+        (folder / "token").write_text("expired")
+
+    def test_a_rolling_restart_waits_for_a_pod_that_is_down(self):
+        self.start_writers()
+        last = self.nodes[2]
+        for down in self.nodes[:3]:
+            self.take_down(down)
+            before = self.uids(3)
+            self.release.kubectl("rollout", "restart", "statefulset/kvorum")
+            if down is not last:
+                self.wait(lambda: f"majority: waiting for {down.name}" in last.log(), "the hook")
+                self.expire_token(last)
+            self.wait_for_writes()
+            self.assertTrue(all(node.pod.uid in before for node in self.nodes[:3] if node != down))
+            self.kubelet.unschedulable = set()
+            self.wait_for_cluster(3, replaced=before)
+        self.assert_nothing_lost(3)
+
+    def test_a_scale_down_waits_for_a_pod_that_is_down(self):
+        self.start_writers()
+        for down in self.nodes[:2]:
+            self.take_down(down)
+            seen = len(self.nodes[2].log())
+            self.scale(2)
+            self.wait(lambda: re.search("kvorum: .*majority", self.nodes[2].log()[seen:]),
+                      "the refusal")
+            self.wait_for_writes()
+            self.kubelet.unschedulable = set()
+            self.wait_for_cluster(2)
+            self.scale(3)
+            self.wait_for_cluster(3)
+        self.take_down(self.nodes[2])
+        self.scale(2)
+        self.wait(lambda: "Start it first" in self.nodes[0].log(), "the refusal")
+        self.wait_for_writes()
+        self.assert_nothing_lost(2)
+
+    def test_pods_that_are_deleted_together_stop_one_at_a_time(self):
+        self.start_writers()
+        before = self.uids(3)
+        self.release.kubectl("delete", "pod", "--all", "--wait=false")
+
+        def is_replaced():
+            pods = [pod for pod in self.kubelet.pods.values() if "kvorum" in pod.containers]
+            nodes = [pod.containers["kvorum"] for pod in pods]
+            if sum(node.container.is_running() and not node.signaled for node in nodes) < 2:
+                self.kubelet.errors.append("two nodes are down")
+            return not self.uids(3) & before
+        self.wait(is_replaced, "new pods")
+        self.wait_for_cluster(3)
+        self.assert_nothing_lost(3)
+
+    def test_an_expired_token_does_not_end_a_scale_down(self):
+        self.nodes[0].ask("KV.KEYSPACE", "CREATE", "first", "leaderless", "w=3")
+        self.nodes[0].ask("KV.KEYSPACE", "CREATE", "second", "leaderless", "w=3")
+        self.scale(1)
+        for keyspace in ("first", "second"):
+            for node in self.nodes[1:3]:
+                self.wait(lambda: f"keyspace '{keyspace}' has w=3" in node.log(), "the refusal")
+                self.expire_token(node)
+            self.nodes[0].ask("KV.KEYSPACE", "DROP", keyspace)
+        self.wait_for_cluster(1)
+
+    def test_no_pod_waits_when_the_stateful_set_is_deleted(self):
+        for cascade in ("foreground", "background"):
+            self.wait_for_cluster(3)
+            self.release.kubectl("delete", "statefulset/kvorum", f"--cascade={cascade}")
+            self.wait(lambda: not self.kubelet.pods, "the pods to stop")
+            self.helm("upgrade")
+
+    def test_no_pod_waits_when_the_namespace_is_deleted(self):
+        self.release.kubectl("delete", "namespace", self.release.namespace, "--wait=false")
+        self.release.kubectl("delete", "pod", "--all", "--wait=false")  # as its controller does
+        self.wait(lambda: not self.kubelet.pods, "the pods to stop")
+
+    def test_a_pod_does_not_wait_when_the_majority_is_already_lost(self):
+        self.kubelet.unschedulable = {"kvorum-0", "kvorum-1"}
+        self.kill(self.nodes[:2])
+        uid = self.nodes[2].pod.uid
+        self.release.kubectl("delete", "pod", "kvorum-2", "--wait=false")
+        self.wait(lambda: uid not in self.uids(3), "the pod to stop")
+
+    def test_a_restarted_node_is_not_ready_without_a_link_to_a_running_voter(self):
+        leader, other, restarted = self.nodes[:3]
+        route = ("blackhole", restarted.address())
+        ip("route", "add", *route, prefix=other.pod.host.prefix)
+        restarted.pod.containers["kvorum"].container.kill()
+
+        def lacks_link():
+            leader.ask("KV.LEAD")
+            return restarted.ask("KV.READY") == "reads:ready writes:ready redundancy:no-link"
+        self.wait(lacks_link, "the reason")
+        self.wait(lambda: other.ask("KV.READY") == "reads:ready writes:ready", "the other node")
+        ip("route", "delete", *route, prefix=other.pod.host.prefix)
+        self.wait_for_cluster(3)
+
+
 class Disasters(PodsTest):
+    def test_the_bootstrap_mark_returns_after_a_forced_upgrade(self):
+        def state():
+            return self.kubelet.get("configmaps", "kvorum-state").get("data")
+        self.helm("install", replicas=1, backup={})
+        self.wait_for_cluster(1)
+        for lose_volume in (False, True):
+            if lose_volume:
+                self.kill(self.nodes[:1], lose_volumes=True)
+                self.wait(lambda: "--no-bootstrap" in self.nodes[0].log(), "a waiting node")
+            before = self.kubelet.get("configmaps", "kvorum-state")["metadata"]["resourceVersion"]
+            self.release.helm("upgrade", self.values, "--force-replace", "--server-side=false")
+            self.wait(state, "the mark")
+            after = self.kubelet.get("configmaps", "kvorum-state")["metadata"]["resourceVersion"]
+            self.assertNotEqual(before, after)
+
+    def test_a_backup_can_be_copied_out_after_an_uninstall(self):
+        self.helm("install", replicas=1)
+        self.wait_for_cluster(1)
+        backup, = self.back_up("job")
+        self.kubelet.plane.run("helm", "-n", self.release.namespace, "uninstall", "kvorum")
+        reader = self.release.helm("template", {}, "--set", "backup.reader=true",
+                                   "--show-only", "templates/backup-reader.yaml")
+        self.release.kubectl("apply", "--warnings-as-errors", "-f", "-", stdin=reader.stdout)
+        self.wait(lambda: getattr(self.kubelet.pods.get("kvorum-backup-reader"), "ready", False),
+                  "the reader")
+        container = self.kubelet.pods["kvorum-backup-reader"].containers["reader"].container
+        self.assertEqual(container.run(["cat", f"/backups/{backup.name}"]).stdout,
+                         backup.read_bytes())
+        self.release.kubectl("delete", "pod", "kvorum-backup-reader")
+
     def test_one_survivor_recovers_the_cluster(self):
         self.helm("install")
         self.wait_for_cluster(3)

@@ -21,8 +21,8 @@ void bind_slow_log(Handlers& handlers, SlowLog& log) {
 
 StatsModule::StatsModule(const Deps& deps)
     : readiness({deps.runtime, deps.disk, deps.cluster.membership, deps.cluster.metadata,
-                 deps.auth.users, deps.partitions, deps.leaderless.fencing, deps.leaderless.replica,
-                 deps.dispatch.levels, deps.staleness}),
+                 deps.cluster.version, deps.auth.users, deps.partitions, deps.leaderless.fencing,
+                 deps.leaderless.replica, deps.dispatch.levels, deps.staleness}),
       topology({deps.runtime, deps.disk, deps.memory, deps.cluster, deps.partitions,
                 deps.ordered.voter_recovery, deps.leaderless, deps.staleness, deps.statistics,
                 readiness}),

@@ -6,6 +6,7 @@
 #include "model/level.h"
 #include "model/meta.h"
 #include "model/partitions.h"
+#include "model/status/decode.h"
 #include "node/ordered/partition.h"
 
 namespace kvorum::node {
@@ -55,7 +56,38 @@ const char* Readiness::redundancy() const {
   if (is_refilling()) {
     return "refilling";
   }
-  return lacks_missed_writes() ? "catching-up" : "ready";
+  if (lacks_missed_writes()) {
+    return "catching-up";
+  }
+  has_linked_ = has_linked_ || !lacks_first_link();
+  return has_linked_ ? "ready" : "no-link";
+}
+
+// Whether a voter is running, and this node has had no link to it since its start, for example
+// because a DNS cache has its old address. The two could not form a majority without the leader.
+bool Readiness::lacks_first_link() const {
+  const auto& peers = deps_.membership.peers();
+  return std::ranges::any_of(deps_.metadata.voters(), [&](NodeId voter) {
+    const bool was_linked = peers.contains(voter) && peers.at(voter).hello.node == voter;
+    return voter != deps_.runtime.self() && !was_linked && may_be_running(voter);
+  });
+}
+
+// The reports of the followers count too, because this node may be the leader.
+bool Readiness::may_be_running(NodeId voter) const {
+  const auto leader = deps_.partitions.at(kMetaPartition).raft().leader();
+  return std::ranges::any_of(deps_.membership.connected_nodes(), [&](NodeId peer) {
+    const auto* report = deps_.staleness.report_of(peer);
+    if (report == nullptr) {
+      return deps_.version.allows(kStalenessSince) &&
+             (peer == leader || leader == deps_.runtime.self());
+    }
+    const auto links = status::decode_summary(report->content.summary).links;
+    return !deps_.staleness.is_overdue(*report) &&
+           std::ranges::any_of(links, [&](const status::Link& link) {
+             return link.to == voter.value() && link.up;
+           });
+  });
 }
 
 // Whether writes from the time that this node was down may still be on their way. A leaderless

@@ -7,6 +7,7 @@
 #include "node/auth/user_store.h"
 #include "node/cluster/membership.h"
 #include "node/cluster/metadata.h"
+#include "node/cluster/version_gate.h"
 #include "node/dispatch/levels.h"
 #include "node/leaderless/fencing.h"
 #include "node/leaderless/leaderless.h"
@@ -24,6 +25,7 @@ class Readiness {
     DiskBudget& disk;
     Membership& membership;
     const Metadata& metadata;
+    const VersionGate& version;
     UserStore& users;
     Partitions& partitions;
     const Fencing& fencing;
@@ -44,9 +46,12 @@ class Readiness {
  private:
   bool is_refilling() const;
   bool lacks_missed_writes() const;
+  bool lacks_first_link() const;
+  bool may_be_running(NodeId voter) const;
   const char* leaderless_state(const Keyspace& keyspace, bool write) const;
 
   Deps deps_;
+  mutable bool has_linked_ = false;  // from then on, a voter that restarts awaits the link
 };
 
 }  // namespace kvorum::node

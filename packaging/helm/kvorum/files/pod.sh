@@ -162,9 +162,9 @@ read_voters() {
 }
 
 # Whether that pod stops before this one. Terminating pods take turns in the order of their deletion
-# times, and then of their ordinals. A surplus pod does not stop while it is a member. `behind` lists
-# the pods that were not ahead, or did not exist, because they cannot get ahead later. Without an
-# answer from the API server, every other pod counts as ahead.
+# times, and then of their ordinals. A surplus pod does not stop while it is a member. `behind`
+# lists the pods that were not ahead, or did not exist, because they cannot get ahead later. Without
+# an answer from the API server, every other pod counts as ahead.
 is_ahead() {
   ! is_surplus "$1" || return
   # 403: a rollback has restored a role that cannot read pods. Only their readiness counts then.
@@ -216,8 +216,8 @@ is_out_of_service() {
   esac
 }
 
-# The StatefulSet controller deletes a pod although one with a lower ordinal is down, and ignores the
-# disruption budget (kubernetes/kubernetes#96218).
+# The StatefulSet controller deletes a pod although one with a lower ordinal is down, and ignores
+# the disruption budget (kubernetes/kubernetes#96218).
 may_restart() {
   is_dispensable || is_being_deleted || is_out_of_service && return
   log "stopping would cost the majority: waiting for$missing"
