@@ -227,6 +227,11 @@ class RuleReader {
       draft.set_all_commands(true);
     } else if (same_word(rule, "nocommands") || same_word(rule, "-@all")) {
       draft.set_all_commands(false);
+    } else if (same_word(rule, "alldbs")) {
+      return {};  // of Valkey; every user has all databases
+    } else if (same_word(rule, "resetdbs") || same_word(rule.substr(0, 3), "db=")) {
+      return fail(ErrorCode::kGeneric,
+                  "kvorum cannot restrict a user to databases; use key patterns instead");
     } else if (rule.starts_with('~') || rule.starts_with('%')) {
       return read_keys(rule, draft);
     } else if (rule.starts_with('&')) {
