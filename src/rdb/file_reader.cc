@@ -39,6 +39,22 @@ bool is_delimiter(ByteView bytes) {
          std::ranges::all_of(bytes, [](unsigned char c) { return std::isxdigit(c) != 0; });
 }
 
+// A module that has nothing to save may still write its record, with no fields or with counts of 0.
+bool is_empty_module_record(ByteView record) {
+  constexpr std::uint64_t kLastIntegerField = 2;
+  const ReadOptions options;
+  Input in(record, options);
+  in.length();  // the module
+  in.length();  // the type of the next field
+  in.length();  // whether the record precedes or follows the keys
+  for (auto field = in.length(); field != 0; field = in.length()) {
+    if (field > kLastIntegerField || in.length() != 0) {
+      return false;
+    }
+  }
+  return in.ok();
+}
+
 class FileReader {
  public:
   // Where the checksummed bytes end, and their stored checksum, which is 0 if there is none.
@@ -133,13 +149,21 @@ class FileReader {
       case Opcode::kKeyMetadata:
         return key_.value.version == kValkeyVersion ? skip_slot_migration() : skip_key_metadata();
       case Opcode::kModuleData:
-        return report(visitor_.on_module_data, skip_module_data(in_));
+        return read_module_data();
       case Opcode::kProperty: {
         const auto name = in_.string(name_);
         return report(visitor_.on_property, name, in_.string(value_));
       }
       default:
         return read_key(static_cast<Encoding>(type));
+    }
+  }
+
+  void read_module_data() {
+    const bool is_empty = is_empty_module_record(in_.rest());
+    const auto name = skip_module_data(in_);
+    if (!is_empty) {
+      report(visitor_.on_module_data, name);
     }
   }
 
@@ -161,8 +185,8 @@ class FileReader {
   }
 
   void skip_key_metadata() {
-    has_metadata_ = true;
     for (auto classes = in_.length(); classes > 0 && in_.ok(); --classes) {
+      has_metadata_ = true;
       in_.take(4);  // the name and version of the class
       skip_module_fields(in_);
     }

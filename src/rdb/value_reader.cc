@@ -120,6 +120,11 @@ class ValueReader {
   }
 
   bool read_obsolete(Encoding encoding, unsigned version) {
+    // In older versions, the numbers of the previews can only be those of a fork's own types.
+    constexpr unsigned kPreviewVersion = 12;
+    if (encoding != Encoding::kHashZipmap && version < kPreviewVersion) {
+      return false;
+    }
     switch (encoding) {
       case Encoding::kHashZipmap:
         read_zipmap();
