@@ -72,12 +72,16 @@ TEST(CounterInvariant, ARunWithoutAcknowledgedRequestsProvesNothing) {
 }
 
 TEST(LockInvariant, ALockIsHeldUntilItsReleaseIsSent) {
+  const std::string end = "9 get lock1 1.1 9-9 final; 9 get lock1:data none 9-9 final";
   EXPECT_EQ(outcome("lock",
-                    "0 cas lock1 free>0.1 0-1; 1 cas lock1 free>1.1 2-3; 0 cas lock1 0.1>free 4-5"),
+                    "0 cas lock1 free>0.1 0-1; 1 cas lock1 free>1.1 2-3;"
+                    "0 cas lock1 0.1>free 4-5;" +
+                        end),
             "broken: 1 of 2 acquisitions succeeded while another client held the lock");
   EXPECT_THAT(outcome("lock",
                       "0 cas lock1 free>0.1 0-1; 1 cas lock1 free>1.1 2-5;"
-                      "0 cas lock1 0.1>free 4-?; 0 cas lock1 free>0.2 6-?"),
+                      "0 cas lock1 0.1>free 4-?; 0 cas lock1 free>0.2 6-?;" +
+                          end),
               StartsWith("kept: 0 of 2 "));
 }
 
@@ -85,11 +89,31 @@ TEST(LockInvariant, AHolderMustSeeAcknowledgedWritesOfEarlierHolders) {
   const auto with_write_until = [](const char* end) {
     return outcome("lock", fmt::format("0 cas lock1 free>0.1 0-1; 0 put lock1:data 0.1 2-{};"
                                        "0 cas lock1 0.1>free 4-5; 1 cas lock1 free>1.1 6-7;"
-                                       "1 get lock1:data none 8-9",
+                                       "1 get lock1:data none 8-9; 9 get lock1 1.1 10-10 final;"
+                                       "9 get lock1:data 0.1 10-10 final",
                                        end));
   };
   EXPECT_EQ(with_write_until("3"), "broken: 1 of 1 lock holders missed an earlier holder's write");
   EXPECT_THAT(with_write_until("?"), StartsWith("kept: "));
+}
+
+TEST(LockInvariant, TheFinalStateFollowsFromTheRequests) {
+  const auto ending = [](const char* release, const char* lock, const char* data) {
+    return outcome("lock", fmt::format("0 cas lock1 free>0.1 0-1; 0 put lock1:data 0.1 2-3;"
+                                       "0 cas lock1 0.1>free 4-{}; 9 get lock1 {} 9-9 final;"
+                                       "9 get lock1:data {} 9-9 final",
+                                       release, lock, data));
+  };
+  for (const auto& [release, lock] :
+       {std::pair("5", "free"), {"?", "free"}, {"?", "0.1"}, {"5 err", "0.1"}}) {
+    EXPECT_THAT(ending(release, lock, "0.1"), StartsWith("kept: ")) << release << " " << lock;
+  }
+  for (const auto& [release, lock] : {std::pair("5", "0.1"), {"5 err", "free"}, {"5", "7.7"}}) {
+    EXPECT_THAT(ending(release, lock, "0.1"), StartsWith("broken: 1 of 1 locks ended in a state"))
+        << release << " " << lock;
+  }
+  EXPECT_EQ(ending("5", "free", "none"),
+            "broken: 1 of 1 protected keys ended without their last write");
 }
 
 TEST(CartInvariant, OnlyAcknowledgedItemsCanVanish) {
@@ -137,14 +161,43 @@ TEST(BankInvariant, OverdraftsAndUnexplainedBalancesBreakIt) {
   EXPECT_EQ(outcome("bank",
                     "0 incr bank1 +-60=40 0-1; 0 incr bank1 +-60=-20 2-3;"
                     "9 get bank1 -20 9-9 final; 9 get bank2 100 9-9 final"),
-            "broken: 1 of 2 transfers overdrew an account");
+            "broken: 1 of 2 transfers overdrew an account; 1 of 2 accounts ended below zero");
+}
+
+TEST(BankInvariant, AnOverdraftCountsEvenIfNoReplyShowsIt) {
+  const auto with_credit = [](const char* times, int balance) {
+    return outcome("bank", fmt::format("0 incr bank1 +-60=40 0-1; 0 incr bank1 +-60=40 2-4;"
+                                       "1 incr bank1 +50= {}; 9 get bank1 {} 9-9 final;"
+                                       "9 get bank2 100 9-9 final",
+                                       times, balance));
+  };
+  EXPECT_EQ(with_credit("3-?", 30), "kept: 0 of 2 transfers overdrew an account");
+  EXPECT_EQ(with_credit("5-?", 30), "broken: 1 of 2 transfers overdrew an account");
+  EXPECT_EQ(with_credit("3-?", -20), "broken: 1 of 2 accounts ended below zero");
+  EXPECT_THAT(with_credit("3-4 err", -20), StartsWith("broken: 1 of 2 transfers overdrew"));
+}
+
+TEST(PostInvariant, TheLatestPostMustRemain) {
+  const auto ending = [](const char* post) {
+    return outcome("post", fmt::format("0 put post1 a 0-1; 0 put post1 b 2-3; 0 get post1 b 4-5;"
+                                       "0 put post1 c 6-?; 0 put post1 d 7-8 err;"
+                                       "9 get post1 {} 9-9 final; 9 get post2 - 9-9 final",
+                                       post));
+  };
+  for (const auto* post : {"b", "c"}) {
+    EXPECT_THAT(ending(post), StartsWith("kept: ")) << post;
+  }
+  for (const auto* post : {"a", "d", "-"}) {
+    EXPECT_EQ(ending(post), "broken: 1 of 2 authors' latest posts were missing in the end") << post;
+  }
 }
 
 TEST(PostInvariant, AnOlderPostWithAnUnknownOutcomeMayBeTheLatest) {
-  EXPECT_EQ(outcome("post", "0 put post1 a 0-1; 0 put post1 b 2-3; 0 get post1 a 4-5"),
+  const std::string rest =
+      "0 put post1 b 2-3; 0 get post1 a 4-5; 9 get post1 b 9-9 final; 9 get post2 - 9-9 final";
+  EXPECT_EQ(outcome("post", "0 put post1 a 0-1;" + rest),
             "broken: 1 of 1 posts were missing when their authors read them");
-  EXPECT_THAT(outcome("post", "0 put post1 a 0-?; 0 put post1 b 2-3; 0 get post1 a 4-5"),
-              StartsWith("kept: "));
+  EXPECT_THAT(outcome("post", "0 put post1 a 0-?;" + rest), StartsWith("kept: "));
 }
 
 // The first client of a workload, with the test in place of the cluster.

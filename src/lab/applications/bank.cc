@@ -55,26 +55,46 @@ class BankClient final : public ApplicationClient {
   std::int64_t reserved_ = 0;  // debits with an unknown outcome, which may take effect at any time
 };
 
+// The reply to a debit may be one replica's view, which lacks earlier debits. So a debit also
+// overdraws if the acknowledged debits exceed all money that can have arrived before its reply.
+void count_overdrafts(const std::vector<const HistoryRecord*>& requests,
+                      InvariantFinding& overdrafts) {
+  std::int64_t highest_balance = kOpeningBalance;
+  auto next = requests.begin();
+  for (const auto* debit : requests) {
+    if (debit->op != HistoryOp::kIncr || debit->by >= 0 || debit->ended != Ended::kOk) {
+      continue;
+    }
+    for (; next != requests.end() && (*next)->start_ns <= debit->end_ns; ++next) {
+      const auto& credit = **next;
+      if (credit.op == HistoryOp::kIncr && credit.by > 0 && credit.ended != Ended::kFailed) {
+        highest_balance += credit.by;
+      }
+    }
+    highest_balance += debit->by;
+    ++overdrafts.total;
+    overdrafts.count += highest_balance < 0 || balance_in(*debit) < 0 ? 1 : 0;
+  }
+}
+
 InvariantResult check_accounts(const RunRecord& record) {
   InvariantFinding overdrafts{"transfers overdrew an account"};
+  InvariantFinding overdrawn{"accounts ended below zero"};
   InvariantFinding unbalanced{"accounts ended with a balance that their transfers do not explain"};
   for (const auto& key : record.scenario.load->keys) {
     const auto requests = requests_for(record, key);
-    for (const auto* request : requests) {
-      if (request->op == HistoryOp::kIncr && request->by < 0 && request->ended == Ended::kOk) {
-        ++overdrafts.total;
-        overdrafts.count += balance_in(*request) < 0 ? 1 : 0;
-      }
-    }
+    count_overdrafts(requests, overdrafts);
     const auto change = sum_of_increments(requests);
     const auto balance = parse_number<std::int64_t>(final_value(record, key));
     const bool is_explained = balance && *balance >= kOpeningBalance + change.least &&
                               *balance <= kOpeningBalance + change.most;
+    ++overdrawn.total;
+    overdrawn.count += balance.value_or(0) < 0 ? 1 : 0;
     ++unbalanced.total;
     unbalanced.count += is_explained ? 0 : 1;
   }
   InvariantResult result;
-  result.findings = {overdrafts, unbalanced};
+  result.findings = {overdrafts, overdrawn, unbalanced};
   return result;
 }
 

@@ -7,9 +7,36 @@
 
 #include "lab/applications/application.h"
 #include "lab/requests.h"
+#include "lab/siblings.h"
 #include "lab/tally.h"
 
 namespace kvorum::lab {
+namespace {
+
+bool ends_with_last_write(const RunRecord& record, const std::string& key) {
+  const auto read = std::ranges::find(record.rest, key, &HistoryRecord::key);
+  if (read == record.rest.end()) {
+    return false;
+  }
+  const auto sibling = last_sibling(record, *read);
+  const auto value = sibling ? sibling : read->value;
+  const HistoryRecord* source = nullptr;
+  const HistoryRecord* last_acknowledged = nullptr;
+  for (const auto* write : requests_for(record, key)) {
+    if (write->op == HistoryOp::kPut && write->ended != Ended::kFailed) {
+      source = write->value == value ? write : source;
+      last_acknowledged = write->ended == Ended::kOk ? write : last_acknowledged;
+    }
+  }
+  if (source == nullptr) {
+    const auto initial = record.scenario.initial.find(key);
+    return last_acknowledged == nullptr &&
+           (initial == record.scenario.initial.end() ? !value : value == initial->second);
+  }
+  return source->ended == Ended::kUnknown || source->end_ns >= last_acknowledged->start_ns;
+}
+
+}  // namespace
 
 const char* to_string(InvariantState state) {
   switch (state) {
@@ -120,6 +147,15 @@ InvariantFinding count_stale_reads(std::string_view text, const RunRecord& recor
       ++finding.total;
       finding.count += ages[i]->newer > 0 ? 1 : 0;
     }
+  }
+  return finding;
+}
+
+InvariantFinding count_lost_last_writes(std::string_view text, const RunRecord& record,
+                                        const std::vector<std::string>& keys) {
+  InvariantFinding finding{text, 0, keys.size()};
+  for (const auto& key : keys) {
+    finding.count += ends_with_last_write(record, key) ? 0 : 1;
   }
   return finding;
 }

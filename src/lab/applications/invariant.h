@@ -51,6 +51,11 @@ std::string final_value(const RunRecord& record, const std::string& key);
 InvariantFinding count_stale_reads(std::string_view text, const RunRecord& record,
                                    const std::vector<std::string>& keys);
 
+// Counts these keys, and those that ended with a value that nobody wrote or that an acknowledged
+// write had replaced. The keys are written only by puts of unique values.
+InvariantFinding count_lost_last_writes(std::string_view text, const RunRecord& record,
+                                        const std::vector<std::string>& keys);
+
 // What increments must have added up to, if any of those with an unknown outcome took effect.
 struct SumRange {
   std::int64_t least = 0;

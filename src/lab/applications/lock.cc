@@ -3,6 +3,7 @@
 // free a later acquisition.
 #include <algorithm>
 #include <limits>
+#include <set>
 #include <utility>
 
 #include "lab/applications/application.h"
@@ -70,16 +71,47 @@ void count_overlaps(const std::vector<const HistoryRecord*>& requests, Invariant
   overlaps.total += holds.size();
 }
 
+// In the end, the lock has a token that was acquired and not released, or it is free. Every other
+// acknowledged acquisition needs a release that may have taken effect.
+bool explains_last_holder(const std::vector<const HistoryRecord*>& requests,
+                          const std::string& holder) {
+  std::set<std::string> unreleased;
+  bool may_hold = holder == kUnlocked;
+  for (const auto* request : requests) {
+    if (request->op != HistoryOp::kCas || request->ended == Ended::kFailed) {
+      continue;
+    }
+    const bool is_acknowledged = request->ended == Ended::kOk;
+    if (request->expect == kUnlocked) {
+      may_hold = may_hold || request->value == holder;
+      if (is_acknowledged && request->value != holder) {
+        unreleased.insert(request->value.value_or(""));
+      }
+    } else if (is_acknowledged && request->expect == holder) {
+      return false;
+    } else {
+      unreleased.erase(request->expect.value_or(""));
+    }
+  }
+  return may_hold && unreleased.empty();
+}
+
 InvariantResult check_locks(const RunRecord& record) {
   InvariantFinding overlaps{"acquisitions succeeded while another client held the lock"};
+  InvariantFinding unexplained{"locks ended in a state that their requests do not explain"};
   std::vector<std::string> data;
   for (const auto& lock : record.scenario.load->keys) {
-    count_overlaps(requests_for(record, lock), overlaps);
+    const auto requests = requests_for(record, lock);
+    count_overlaps(requests, overlaps);
+    ++unexplained.total;
+    unexplained.count += explains_last_holder(requests, final_value(record, lock)) ? 0 : 1;
     data.push_back(protected_key(lock));
   }
   InvariantResult result;
   result.findings = {
-      overlaps, count_stale_reads("lock holders missed an earlier holder's write", record, data)};
+      overlaps, count_stale_reads("lock holders missed an earlier holder's write", record, data),
+      unexplained,
+      count_lost_last_writes("protected keys ended without their last write", record, data)};
   return result;
 }
 

@@ -55,6 +55,10 @@ TEST(MergingApplications, ReadingAndWritingBackLosesUpdates) {
   EXPECT_EQ(state_of(partitioned("cart", "eventual")), InvariantState::kBroken);
 }
 
+TEST(MergingApplications, MergingDoesNotPreventOverdrafts) {
+  EXPECT_EQ(state_of(partitioned("bank", "eventual+conflict=merge")), InvariantState::kBroken);
+}
+
 TEST(MergingApplications, AnOrderedKeyspaceLosesNothing) {
   for (const auto* application : {"counter", "cart"}) {
     EXPECT_EQ(state_of(partitioned(application, "linearizable")), InvariantState::kKept);

@@ -21,8 +21,10 @@ class PostClient final : public ApplicationClient {
 
 InvariantResult check_posts(const RunRecord& record) {
   InvariantResult result;
-  result.findings = {count_stale_reads("posts were missing when their authors read them", record,
-                                       record.scenario.load->keys)};
+  const auto& keys = record.scenario.load->keys;
+  result.findings = {
+      count_stale_reads("posts were missing when their authors read them", record, keys),
+      count_lost_last_writes("authors' latest posts were missing in the end", record, keys)};
   return result;
 }
 
