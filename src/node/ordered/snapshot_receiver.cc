@@ -94,7 +94,8 @@ void SnapshotReceiver::on_chunk(const raft::SnapshotWrite& write, store::Batch& 
           "load() has validated the snapshot");
     operations.push_back(store::PutPartition{state_.id, kv::Machine::encode(*record)});
     operations.push_back(store::ResetLog{state_.id, write.meta.index, write.meta.term});
-    operations.push_back(store::DropGeneration{state_.id, current});
+    // After a FLUSHDB without a checkpoint, the disk still has an earlier generation.
+    operations.push_back(store::DropGeneration{state_.id, state_.machine->stored_generation()});
     batch.sync = true;
     installing_ = true;
   }

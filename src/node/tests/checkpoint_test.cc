@@ -74,6 +74,27 @@ TEST_F(Checkpoints, OneThatIsLateDoesNotOverwriteASnapshot) {
   EXPECT_EQ(stored_index(follower_), installed);
 }
 
+TEST_F(Checkpoints, ASnapshotFreesWhatWasFlushedSinceTheLastOne) {
+  write("SET flushed 1");
+  cluster_.run_for(1s);
+  const auto generation = machine(follower_).generation();
+  auto& node = cluster_.node(follower_);
+  ASSERT_TRUE(node.store->rows(kData, generation)->valid());
+  hold_checkpoint(follower_);  // no later one begins
+  write("FLUSHDB");
+  ASSERT_TRUE(cluster_.run_until([&] { return machine(follower_).generation() != generation; }));
+  cluster_.isolate(follower_);
+  for (int i = 0; i < 5; ++i) {
+    write(fmt::format("SET later {}", i));
+    cluster_.run_for(1s);
+  }
+  ASSERT_TRUE(node.store->rows(kData, generation)->valid());
+  cluster_.heal();
+  ASSERT_TRUE(cluster_.run_until(
+      [&] { return node.notes.find("partition 1: installed a snapshot") != std::string::npos; }));
+  EXPECT_FALSE(node.store->rows(kData, generation)->valid());
+}
+
 TEST_F(Checkpoints, OneThatFindsNoSpaceIsReplacedByANewerOneThatFits) {
   auto& node = cluster_.node(leader_);
   for (const auto* frees : {"DEL large", "FLUSHDB"}) {
