@@ -102,6 +102,12 @@ bool Membership::is_up(NodeId node) const {
   return peer != peers_.end() && peer->second.up;
 }
 
+std::vector<NodeId> Membership::connected_nodes() const {
+  auto connected = nodes_;
+  std::erase_if(connected, [this](NodeId node) { return !is_up(node); });
+  return connected;
+}
+
 bool Membership::reaches_all() const {
   return std::all_of(nodes_.begin(), nodes_.end(),
                      [this](NodeId node) { return node == options_.self || is_up(node); });

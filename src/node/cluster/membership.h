@@ -54,6 +54,8 @@ class Membership {
   // The other nodes whose link has gone up or down since the start.
   const std::map<NodeId, Peer>& peers() const { return peers_; }
   bool is_up(NodeId node) const;
+  // The other members to which this node has a link.
+  std::vector<NodeId> connected_nodes() const;
   bool reaches_all() const;
   // Of this node, or of one whose link is up; otherwise 0.
   Incarnation incarnation_of(NodeId node) const;

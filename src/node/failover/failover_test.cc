@@ -104,6 +104,16 @@ TEST_F(FailoverTest, KeepsAHealthyPrimaryThatIsNotTheLeader) {
   EXPECT_THAT(received(), ElementsAre(R"(["h2" "7001"])"));
 }
 
+TEST_F(FailoverTest, AcceptsTheNamesOfValkey) {
+  send({"SENTINEL", "GET-PRIMARY-ADDR-BY-NAME", "m"});
+  send({"SENTINEL", "primary", "m"});
+  send({"SENTINEL", "primaries"});
+  send({"SENTINEL", "primary"});
+  run(1s);
+  EXPECT_THAT(received(), ElementsAre(R"(["h2" "7001"])", HasSubstr("h2"), HasSubstr("h2"),
+                                      HasSubstr("'sentinel|primary'")));
+}
+
 TEST_F(FailoverTest, NeverNamesANodeThatDiedBeforeTheRequest) {
   peers.erase(2);
   ask_for_primary();

@@ -2,7 +2,28 @@
 
 #include <utility>
 
+#include "node/failover/client_view.h"
+
 namespace kvorum::node {
+namespace {
+
+// Every node accepts writes, so each is a master, and lists the others as its replicas.
+void reply_role(const ClientView& view, const Membership& membership, ReplyWriter& reply) {
+  const auto connected = membership.connected_nodes();
+  reply.array(3);
+  reply.bulk("master");
+  reply.integer(0);
+  reply.array(connected.size());
+  for (const auto node : connected) {
+    const auto address = view.address(node);
+    reply.array(3);
+    reply.bulk(address.host);
+    reply.bulk(std::to_string(address.client_port));
+    reply.bulk("0");
+  }
+}
+
+}  // namespace
 
 FailoverModule::FailoverModule(const Deps& deps)
     : deps_(deps),
@@ -18,13 +39,12 @@ FailoverModule::FailoverModule(const Deps& deps)
   deps.dispatch.dispatcher.on_sentinel_port(std::bind_front(&SentinelPort::make_request, &port_));
   deps.dispatch.client_commands.on_maint_notifications(
       std::bind_front(&Departure::configure, &departure_));
-  // Every node accepts writes, so none is a replica in Redis' sense.
-  deps.handlers.on_reply(Handler::kRole, [](Session&, Args, ReplyWriter& reply) {
-    reply.array(3);
-    reply.bulk("master");
-    reply.integer(0);
-    reply.array(0);
-  });
+  deps.handlers.on_reply(
+      Handler::kRole, [this, &sessions = deps.sessions, &membership = deps.cluster.membership](
+                          Session& session, Args, ReplyWriter& reply) {
+        const auto socket = sessions.connections().socket(session.id);
+        reply_role(ClientView(membership, monitor_, socket.local_address), membership, reply);
+      });
 }
 
 bool FailoverModule::on_query(const Query& query) {

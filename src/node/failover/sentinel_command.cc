@@ -32,14 +32,24 @@ constexpr SentinelSubcommand kSentinelSubcommands[] = {
     {"slaves", true, true, "The same as REPLICAS, but each node has the flag disconnected."},
 };
 
+constexpr std::pair<ByteView, ByteView> kValkeyNames[] = {
+    {"get-primary-addr-by-name", "get-master-addr-by-name"},
+    {"primaries", "masters"},
+    {"primary", "master"},
+};
+
 Result<SentinelSubcommand> find_sentinel_subcommand(Args args) {
+  auto name = args[1];
+  for (const auto& [alias, original] : kValkeyNames) {
+    name = same_word(name, alias) ? original : name;
+  }
   for (const auto& subcommand : kSentinelSubcommands) {
-    if (!same_word(args[1], subcommand.name)) {
+    if (!same_word(name, subcommand.name)) {
       continue;
     }
     if (args.size() != (subcommand.takes_name ? 3 : 2)) {
       return fail(ErrorCode::kGeneric, "wrong number of arguments for 'sentinel|{}' command",
-                  subcommand.name);
+                  lower(args[1]));
     }
     return subcommand;
   }
@@ -48,11 +58,15 @@ Result<SentinelSubcommand> find_sentinel_subcommand(Args args) {
 }
 
 void reply_sentinel_help(ReplyWriter& reply) {
-  reply.array(1 + 2 * std::size(kSentinelSubcommands));
+  reply.array(1 + 2 * (std::size(kSentinelSubcommands) + std::size(kValkeyNames)));
   reply.status("SENTINEL <subcommand> [<master-name>]. Subcommands are:");
   for (const auto& subcommand : kSentinelSubcommands) {
     reply.status(upper(subcommand.name) + (subcommand.takes_name ? " <master-name>" : ""));
     reply.status(fmt::format("    {}", subcommand.help));
+  }
+  for (const auto& [alias, original] : kValkeyNames) {
+    reply.status(upper(alias));
+    reply.status(fmt::format("    The same as {}.", upper(original)));
   }
 }
 

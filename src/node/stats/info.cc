@@ -251,7 +251,7 @@ void Info::add_replication(const Sample&, status::Section& out) const {
     applied += partition->machine().applied().value();
   }
   out.fields = {{"role", "master"},
-                {"connected_slaves", deps_.membership.nodes().size() - 1},
+                {"connected_slaves", deps_.membership.connected_nodes().size()},
                 {"master_repl_offset", applied}};
 }
 

@@ -234,5 +234,17 @@ TEST_F(NodeCommands, AFlushDoesNotAbortTheWatcherOfAnAbsentKey) {
   }
 }
 
+TEST(ReplicaCount, InfoAndRoleLeaveOutANodeThatIsDown) {
+  TestCluster cluster(3);
+  cluster.wait_leader();
+  const auto listed = [&cluster] { return std::ranges::count(cluster.ask(1, "ROLE"), '[') - 2; };
+  EXPECT_THAT(cluster.ask(1, "INFO replication"), testing::HasSubstr("connected_slaves:2"));
+  EXPECT_EQ(listed(), 2);
+  cluster.crash(3);
+  cluster.run_for(1s);
+  EXPECT_THAT(cluster.ask(1, "INFO replication"), testing::HasSubstr("connected_slaves:1"));
+  EXPECT_EQ(listed(), 1);
+}
+
 }  // namespace
 }  // namespace kvorum::node::node_commands_test
