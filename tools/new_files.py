@@ -24,6 +24,7 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 PASSED = ROOT / "build" / "lint"
 GENERATED = ROOT / "build" / "release" / "src"
 CLANG_TIDY = "clang-tidy-14"  # later versions have more checks under the same patterns
+CONFIGURATION = {".clang-tidy", "tools/older_files.txt", "tools/eslint.config.js"}  # of all files
 
 
 def tracked() -> list[str]:
@@ -101,7 +102,8 @@ def main() -> int:
     only = parser.parse_args().only
     PASSED.mkdir(parents=True, exist_ok=True)
     new = new_files(tracked())
-    chosen = new if only is None else [path for path in new if path in only]
+    is_complete = only is None or not CONFIGURATION.isdisjoint(only)
+    chosen = new if is_complete else [path for path in new if path in only]
     sources = [path for path in chosen if path.endswith((".cc", ".h"))]
     if not shutil.which(CLANG_TIDY):
         print(f"new_files: C++ is not checked, because {CLANG_TIDY} is missing", file=sys.stderr)

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "node/cluster/metadata.h"
+#include "node/ordered/partition.h"
 #include "node/ordered/partitions.h"
 
 namespace kvorum::node {
