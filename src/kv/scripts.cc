@@ -37,6 +37,19 @@ void Scripts::keep(const Bytes& id, ByteView text, Version version, std::size_t 
   last_kept_ = version.index();
 }
 
+bool Scripts::needs_use_mark(ByteView id) const {
+  const auto found = texts_.find(id);
+  return found != texts_.end() && found->second.version <= newest_cached_;
+}
+
+void Scripts::mark_used(ByteView id, Version version) {
+  if (const auto found = texts_.find(id);
+      found != texts_.end() && found->second.version != kPinned) {
+    found->second.version = version;
+    found->second.dirty = true;
+  }
+}
+
 void Scripts::pin(const Bytes& id, ByteView text, Version version) {
   add_text(id, {kPinned, share(Bytes(text))});
   last_kept_ = version.index();
@@ -65,6 +78,7 @@ void Scripts::add_text(const Bytes& id, Text text) {
   if (text.version == kPinned) {
     pinned_bytes_ += loaded_size(*text.text);
   } else {
+    newest_cached_ = std::max(newest_cached_, text.version);
     ++cached_texts_;
     cached_bytes_ += text.text->size();
   }

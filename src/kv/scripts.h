@@ -18,7 +18,7 @@ namespace kvorum::kv {
 
 class Scripts {
  public:
-  // Of the cached scripts together. Beyond either limit, the oldest are evicted.
+  // Of the cached scripts together. Beyond either limit, the one with the oldest use mark goes.
   static constexpr std::size_t kMostBytes = std::size_t{8} << 20;
   static constexpr std::size_t kMostTexts = 1024;
   // Only for legacy::has_fixed_code_limits().
@@ -37,6 +37,9 @@ class Scripts {
   SharedBytes find(ByteView id) const;
   // Caches a script that is not known yet, unless it is longer than `max_bytes`.
   void keep(const Bytes& id, ByteView text, Version version, std::size_t max_bytes = kLongest);
+  // Whether no use of this one has been marked since the newest script was cached.
+  bool needs_use_mark(ByteView id) const;
+  void mark_used(ByteView id, Version version);
   // Stores a script that only SCRIPT FLUSH removes.
   void pin(const Bytes& id, ByteView text, Version version);
   bool is_pinned(ByteView id) const;
@@ -114,7 +117,7 @@ class Scripts {
   static constexpr const char* kCatalog = "tc";
   static constexpr Version kPinned{UINT64_MAX};
   struct Text {
-    Version version;  // of the command that cached it, or kPinned
+    Version version;  // of the command that cached it or last marked its use, or kPinned
     SharedBytes text;
     bool dirty = true;
   };
@@ -135,6 +138,7 @@ class Scripts {
   std::size_t pinned_bytes_ = 0;
   std::size_t library_bytes_ = 0;
   Index last_kept_;
+  Version newest_cached_;
   std::map<Bytes, Library, std::less<>> libraries_;
   // Keeps names together that differ only in case, with capitals first.
   struct FunctionOrder {

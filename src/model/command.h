@@ -135,8 +135,9 @@ constexpr bool is_transaction(Op op) {
 
 // Cluster versions (node/version.h): the newest one that this program can read, and the first one
 // that runs and snapshots name.
-inline constexpr std::uint32_t kNewestVersion = 7;
+inline constexpr std::uint32_t kNewestVersion = 8;
 inline constexpr std::uint32_t kFirstNamedVersion = 6;
+inline constexpr std::uint32_t kScriptUsesSince = 8;  // kMarksUse
 
 // Encoded as a varint. Names share a bit only if no command can have both. A new flag takes the bit
 // of kFirstUnknownFlag and moves that up; it may be logged only from a new cluster version on.
@@ -144,6 +145,7 @@ enum CommandFlag : std::int32_t {
   kIfAbsent = 1 << 0,
   kUncounted = 1 << 0,  // pub/sub calls: the reply is stored, so it must not depend on the node
   kIfPresent = 1 << 1,
+  kMarksUse = 1 << 1,  // kCacheScript without a text: a cached script was used
   kReturnOld = 1 << 2,
   kShowsText = 1 << 2,  // kKnowsScripts: SCRIPT SHOW, which returns the script
   kKeepTtl = 1 << 3,

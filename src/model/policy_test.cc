@@ -103,6 +103,17 @@ TEST(ProvidedLevel, ATransitionUsesTheLargerCounts) {
   EXPECT_EQ(to_string(*provided_leaderless(keyspace, level_named("eventual"))), "w=2,r=1");
 }
 
+TEST(ProvidedLevel, AnInheritedQuorumFollowsTheNumberOfReplicas) {
+  const auto keyspace = *parse_keyspace("k", {"leaderless", "level=quorum"}, 3);
+  const auto all = level_named("all");
+  const auto share = [&](const LevelSources& sources, bool write) {
+    return provided_with_inherited_count(keyspace, level_named("r=1"), sources, write)->share;
+  };
+  EXPECT_EQ(share({}, true), Share::kMajority);
+  EXPECT_EQ(share({.user = &all}, true), Share::kAll);
+  EXPECT_EQ(share({}, false), Share::kCount);
+}
+
 TEST(ProvidedLevel, LevelsArePartlyOrdered) {
   const auto is_stronger = [](ByteView a, ByteView b) {
     return covers(level_named(a), level_named(b)) && !covers(level_named(b), level_named(a));

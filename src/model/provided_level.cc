@@ -109,6 +109,38 @@ Result<Level> provided_by_default(const Keyspace& keyspace) {
   return met;
 }
 
+Result<InheritedLevel> provided_with_inherited_count(const Keyspace& keyspace, const Level& asked,
+                                                     const LevelSources& sources, bool write) {
+  const auto missing = asked.w == 0 ? &Level::w : &Level::r;
+  const auto next_source = [&]() -> Result<InheritedLevel> {
+    for (const auto* level : {sources.connection, sources.prefix, sources.user}) {
+      if (level == nullptr || (names_one_count(*level) && level->*missing == 0)) {
+        continue;
+      }
+      // A user's or a connection's level may be meant for ordered keyspaces.
+      if (const auto met = provided_leaderless(keyspace, *level)) {
+        return InheritedLevel{*met, share_of(*level)};
+      }
+    }
+    // During a transition the counts apply, which may exceed those of the level's name.
+    const bool is_named = keyspace.level && !keyspace.transition;
+    return provided_by_default(keyspace).map([&](const Level& met) {
+      return InheritedLevel{met, is_named ? share_of(*keyspace.level) : Share::kCount};
+    });
+  };
+  return provided_leaderless(keyspace, asked).map([&](const Level& met) {
+    InheritedLevel result{met};
+    if (const auto next = next_source()) {
+      result.met.*missing = next->met.*missing;
+      if (write == (asked.w == 0)) {
+        result.met.kind = next->met.kind;
+        result.share = next->share;
+      }
+    }
+    return result;
+  });
+}
+
 bool covers(const Level& a, const Level& b) {
   switch (b.kind) {
     case LevelKind::kPrefix:

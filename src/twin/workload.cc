@@ -33,6 +33,7 @@ Step Workload::next(const kv::Machine& machine) {
     return step;
   }
   RunHead head{ClientId(1 + random_.below(3))};
+  head.version = kNewestVersion;
   head.first_seq = machine.next_of(head.client);
   Bytes body;
   std::vector<Bytes> ahead;  // reads that wait for the next write

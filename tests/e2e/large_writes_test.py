@@ -2,7 +2,7 @@
 
 import unittest
 
-from harness import ClusterTest, wait_for
+from harness import CLUSTER_VERSION, ClusterTest, wait_for
 
 FILL = """local padding = string.rep('.', 4090)
     for i = ARGV[1], ARGV[2] do
@@ -20,7 +20,8 @@ class LargeWrites(ClusterTest):
     def setUp(self):
         super().setUp()
         self.node = self.cluster.leader() % 3 + 1
-        wait_for(lambda: self.cluster.status(self.node)["cluster-version"] == "7", "the version")
+        wait_for(lambda: self.cluster.status(self.node)["cluster-version"] == CLUSTER_VERSION,
+                 "the version")
 
     def assert_replicas_agree(self):
         self.assertEqual(len({self.cluster.ask(node, "KV.DIGEST") for node in (1, 2, 3)}), 1)
@@ -52,7 +53,8 @@ class VeryLargeValues(ClusterTest):
 
     def setUp(self):
         super().setUp()
-        wait_for(lambda: self.cluster.status(1)["cluster-version"] == "7", "the version")
+        wait_for(lambda: self.cluster.status(1)["cluster-version"] == CLUSTER_VERSION,
+                 "the version")
         self.client = self.cluster.connect(1, timeout=120)
         self.client.ask("CONFIG", "SET", "command_memory_bytes", "2gb")
         self.client.ask("CONFIG", "SET", "script_timeout_ms", 60_000)

@@ -15,7 +15,7 @@ import tarfile
 import tempfile
 import unittest
 
-from harness import Cluster, free_base_port, run, wait_for
+from harness import CLUSTER_VERSION, Cluster, free_base_port, run, wait_for
 
 DATA = os.path.join(os.path.dirname(__file__), "../released")
 READ = {"string": ["GET"], "hash": ["HGETALL"], "set": ["SMEMBERS"], "list": ["LRANGE", 0, -1],
@@ -125,7 +125,8 @@ class Released(unittest.TestCase):
                     for keyspace, want in held["keyspaces"].items():
                         self.assertEqual(contents(connection, keyspace), want,
                                          f"{version}, node {node}, {keyspace}")
-            wait_for(lambda c=cluster: c.status(1)["cluster-version"] == "7", "the newer version")
+            wait_for(lambda c=cluster: c.status(1)["cluster-version"] == CLUSTER_VERSION,
+                     "the newer version")
             cluster.stop()
             cluster.restart_all()
             with cluster.connect(1) as connection:

@@ -3,14 +3,15 @@
 import resource
 import unittest
 
-from harness import ClusterTest, RespError, wait_for
+from harness import CLUSTER_VERSION, ClusterTest, RespError, wait_for
 
 
 class RealScripts(ClusterTest):
     def setUp(self):
         super().setUp()
         self.node = self.cluster.leader() % 3 + 1
-        wait_for(lambda: self.cluster.status(self.node)["cluster-version"] == "7", "the version")
+        wait_for(lambda: self.cluster.status(self.node)["cluster-version"] == CLUSTER_VERSION,
+                 "the version")
 
     def run_script(self, text):
         return self.cluster.ask(self.node, "EVAL", text, 0)

@@ -10,11 +10,11 @@ import threading
 import unittest
 
 from cluster_test import Writer
-from harness import BINARY, Cluster, RespError, run, wait_for
+from harness import BINARY, CLUSTER_VERSION, Cluster, RespError, run, wait_for
 
 RELEASED = os.environ.get("KVORUM_RELEASED")
 
-VERSION = 7  # the cluster version of this program
+VERSION = int(CLUSTER_VERSION)
 BACKUP_VERSION, MERGING_VERSION = 6, 7  # the first ones with these features
 
 CREATE_MERGING = ("KV.KEYSPACE", "CREATE", "merged", "leaderless", "conflict=merge")
@@ -119,7 +119,7 @@ class Upgrade(unittest.TestCase):
             self.change(node, RELEASED)
         for node in (3, 1, 2):
             self.change(node, BINARY)
-        wait_for(lambda: self.cluster.status(3)["cluster-version"] == str(VERSION),
+        wait_for(lambda: self.cluster.status(3)["cluster-version"] == CLUSTER_VERSION,
                  "the newer version")
         self.change(1, BINARY)
         self.check()

@@ -52,6 +52,8 @@ void apply_effect(const Command& effect, Machine::State& state, Version version)
     case Op::kCacheScript:
       if (effect.has(kOnlyLoads)) {
         state.scripts.pin(Bytes(effect.args[0]), effect.args[1], version);
+      } else if (effect.has(kMarksUse)) {
+        state.scripts.mark_used(effect.args[0], version);
       } else if (state.scripts.find(effect.args[0]) == nullptr) {
         state.scripts.keep(Bytes(effect.args[0]), effect.args[1], version,
                            legacy::has_fixed_code_limits(effect) ? Scripts::kLongest : SIZE_MAX);

@@ -191,6 +191,15 @@ void Runner::report_known_scripts(const Command& command, Bytes& out) {
   }
 }
 
+// The order of eviction is replicated, so a use counts only as an effect. None is needed until
+// another script is cached.
+void Runner::note_script_use(ByteView id) {
+  if (cluster_version_ >= kScriptUsesSince && state_.scripts.needs_use_mark(id)) {
+    encode(Command{.op = Op::kCacheScript, .flags = kMarksUse, .args = {id, ByteView()}},
+           script_effects_);
+  }
+}
+
 void Runner::run_transaction(const Command& transaction, Bytes& out) {
   ReplyRecorder reply(out);
   if (!may_transact(transaction)) {

@@ -27,6 +27,8 @@ class Runner {
   void fetch_keys(std::span<const Command> commands);
   // As applying the entry at `index` will.
   void expire_fields(Index index);
+  // Of the run whose commands are evaluated next.
+  void set_cluster_version(std::uint32_t version) { cluster_version_ = version; }
 
   // Cold data was not delivered, so the results are void.
   bool is_aborted() const { return aborted_; }
@@ -41,6 +43,7 @@ class Runner {
   void run(const Command& command, Bytes& out);
   void run_transaction(const Command& transaction, Bytes& out);
   void report_known_scripts(const Command& command, Bytes& out);
+  void note_script_use(ByteView id);
   void run_recorded(const Command& given, Bytes& out);
   void repeat_until_fetched(const std::function<void()>& action);
   void run_with_cold_data(const Command& command, Bytes& out);
@@ -57,6 +60,7 @@ class Runner {
   Table* table_;
   std::shared_ptr<Table> flushed_;
   bool aborted_ = false;
+  std::uint32_t cluster_version_ = 0;  // stays 0 for reads, which log nothing
   // Script state that the effects so far will have changed.
   std::map<Bytes, SharedBytes> cached_scripts_;
   std::int64_t script_time_;

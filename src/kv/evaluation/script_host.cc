@@ -91,6 +91,7 @@ Result<ScriptHost::Source> ScriptHost::find_source() {
     return fail(ErrorCode::kNoScript);
   }
   runner_.last_script_ = {source.id, source.text};
+  runner_.note_script_use(source.id);
   return source;
 }
 
@@ -126,6 +127,7 @@ Result<ScriptHost::Source> ScriptHost::take_text() {
   Source source{sha1_hex(text), nullptr};
   source.text = scripts_.find(source.id);
   if (source.text != nullptr) {
+    runner_.note_script_use(source.id);
     return source;
   }
   source.text = share(Bytes(text));

@@ -11,6 +11,7 @@
 #include "model/provided_level.h"
 #include "model/transaction.h"
 #include "node/commands/arguments.h"
+#include "node/session/level_sources.h"
 #include "node/version.h"
 
 namespace kvorum::node {
@@ -79,9 +80,20 @@ Result<Level> Levels::provide(const Keyspace& keyspace, Choice choice, bool writ
   return met;
 }
 
-Result<void> Levels::apply(const Keyspace& keyspace, Choice choice, bool write,
+Result<void> Levels::apply(const Session& session, const Keyspace& keyspace,
+                           const PrefixPolicy* policy, Choice choice, bool write,
                            Terms& terms) const {
-  auto met = provide(keyspace, choice, write);
+  const bool inherits = choice.source < LevelSource::kKeyspace && names_one_count(*choice.level) &&
+                        keyspace.leaderless() && version_.allows(kInheritedCountsSince);
+  const auto inherit = [&] {
+    const auto sources = level_sources(session, policy, *choice.level);
+    return provided_with_inherited_count(keyspace, *choice.level, sources, write)
+        .map([&terms](const InheritedLevel& level) {
+          terms.inherited = level.share;
+          return level.met;
+        });
+  };
+  auto met = inherits ? inherit() : provide(keyspace, choice, write);
   if (choice.level != nullptr) {
     terms.asked = *choice.level;
   }
@@ -119,20 +131,22 @@ Result<void> Levels::choose(const Session& session, const Keyspace& keyspace,
                             const Command& command, const std::optional<Level>& requested,
                             Terms& terms, std::unique_ptr<KeyLevels>& mixed) const {
   const bool write = is_write(command.op);
-  if (requested) {
-    return apply(keyspace, {&*requested, LevelSource::kRequest}, write, terms);
-  }
-  if (const auto& own = write ? session.write_level : session.read_level) {
-    return apply(keyspace, {&*own, LevelSource::kConnection}, write, terms);
+  const auto& own = write ? session.write_level : session.read_level;
+  if (requested || own) {
+    const auto named = requested ? Choice{&*requested, LevelSource::kRequest}
+                                 : Choice{&*own, LevelSource::kConnection};
+    return keyspace.leaderless() && !keyspace.prefixes.empty() && names_one_count(*named.level)
+               ? choose_for_each_key(session, keyspace, command, named, terms, mixed)
+               : apply(session, keyspace, nullptr, named, write, terms);
   }
   const auto fallback = of_policy(session, keyspace, nullptr);
   if (keyspace.prefixes.empty() && (fallback.level == nullptr || keyspace.leaderless())) {
-    return apply(keyspace, fallback, write, terms);
+    return apply(session, keyspace, nullptr, fallback, write, terms);
   }
   if (keyspace.leaderless()) {
-    return choose_for_each_key(session, keyspace, command, terms, mixed);
+    return choose_for_each_key(session, keyspace, command, {}, terms, mixed);
   }
-  return apply(keyspace, strongest(session, keyspace, command), write, terms);
+  return apply(session, keyspace, nullptr, strongest(session, keyspace, command), write, terms);
 }
 
 Levels::Choice Levels::strongest(const Session& session, const Keyspace& keyspace,
@@ -175,9 +189,13 @@ Levels::Choice Levels::strongest(const Session& session, const Keyspace& keyspac
 }
 
 Result<void> Levels::choose_for_each_key(const Session& session, const Keyspace& keyspace,
-                                         const Command& command, Terms& terms,
+                                         const Command& command, Choice named, Terms& terms,
                                          std::unique_ptr<KeyLevels>& mixed) const {
   const bool write = is_write(command.op);
+  const auto apply_under = [&](const PrefixPolicy* policy, Terms& out) {
+    const auto choice = named.level != nullptr ? named : of_policy(session, keyspace, policy);
+    return apply(session, keyspace, policy, choice, write, out);
+  };
   boost::container::small_vector<const PrefixPolicy*, 4> policies;  // each one once
   boost::container::small_vector<std::uint16_t, 8> of_key;
   each_key(command, [&](ByteView key) {
@@ -189,20 +207,22 @@ Result<void> Levels::choose_for_each_key(const Session& session, const Keyspace&
     }
   });
   if (policies.size() <= 1) {
-    const auto* policy = policies.empty() ? nullptr : policies.front();
-    return apply(keyspace, of_policy(session, keyspace, policy), write, terms);
+    return apply_under(policies.empty() ? nullptr : policies.front(), terms);
   }
   mixed = std::make_unique<KeyLevels>();
   mixed->of_key.assign(of_key.begin(), of_key.end());
   for (const auto* policy : policies) {
-    auto applied =
-        apply(keyspace, of_policy(session, keyspace, policy), write, mixed->levels.emplace_back());
+    auto applied = apply_under(policy, mixed->levels.emplace_back());
     if (!applied) {
       terms.asked = mixed->levels.back().asked;
       return applied;
     }
   }
   terms = weakest_terms(mixed->levels, terms);
+  if (named.level != nullptr) {
+    terms.asked = *named.level;
+    terms.source = named.source;
+  }
   return {};
 }
 

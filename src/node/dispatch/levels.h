@@ -83,12 +83,15 @@ class Levels {
   bool weaken_plain(const Session& session, const Keyspace& keyspace, Choice choice, bool write,
                     Terms& terms) const;
   Result<Level> provide(const Keyspace& keyspace, Choice choice, bool write) const;
-  Result<void> apply(const Keyspace& keyspace, Choice choice, bool write, Terms& terms) const;
+  // `policy` is that of the key's prefix in a leaderless keyspace, if it has one.
+  Result<void> apply(const Session& session, const Keyspace& keyspace, const PrefixPolicy* policy,
+                     Choice choice, bool write, Terms& terms) const;
   // For an ordered keyspace: the strongest level of the keys that the command may read.
   // One that the keyspace cannot provide comes first.
   Choice strongest(const Session& session, const Keyspace& keyspace, const Command& command) const;
+  // `named` has the level of the request or the connection, if there is one.
   Result<void> choose_for_each_key(const Session& session, const Keyspace& keyspace,
-                                   const Command& command, Terms& terms,
+                                   const Command& command, Choice named, Terms& terms,
                                    std::unique_ptr<KeyLevels>& mixed) const;
 
   Runtime& runtime_;

@@ -11,6 +11,8 @@
 #include "node/commands/arguments.h"
 #include "node/leaderless/leaderless_reply.h"
 #include "node/leaderless/merge_replies.h"
+#include "node/session/level_sources.h"
+#include "node/version.h"
 
 namespace kvorum::node {
 namespace {
@@ -36,11 +38,15 @@ bool all_sync(const Keyspace& keyspace) {
   return keyspace.flush_ms == 0 && (!keyspace.transition || keyspace.transition->flush_ms == 0);
 }
 
-Share share_of(const std::optional<Level>& asked) {
-  if (asked && asked->kind == LevelKind::kQuorum && asked->w == 0 && asked->r == 0) {
-    return Share::kMajority;
-  }
-  return asked && asked->kind == LevelKind::kAll ? Share::kAll : Share::kCount;
+Share share_in(const Terms& terms) {
+  return terms.inherited != Share::kCount || !terms.asked ? terms.inherited
+                                                          : share_of(*terms.asked);
+}
+
+// Whether a change of the policies may change the W of a write.
+bool follows_policies(const Terms& terms) {
+  return terms.source >= LevelSource::kPrefix ||
+         (terms.asked && names_one_count(*terms.asked) && terms.asked->w == 0);
 }
 
 }  // namespace
@@ -56,8 +62,7 @@ bool LeaderlessOperation::may_follow(Session& session, const Request& ahead) {
 }
 
 Result<void> LeaderlessOperation::start(Session& session, const Command& command) {
-  if (writes() && terms_.source >= LevelSource::kPrefix &&
-      table_version_ != deps_.leaderless.table().version) {
+  if (writes() && table_version_ != deps_.leaderless.table().version && follows_policies(terms_)) {
     raise_to_current_policies(session, command);
   }
   syncs_ = all_sync(*deps_.keyspaces.of(session));
@@ -86,9 +91,19 @@ void LeaderlessOperation::raise_to_current_policies(const Session& session,
   each_key(command, [&](ByteView key) {
     const auto* policy = keyspace.prefixes.match(key);
     const auto* user = session.login.user;
-    const auto met = policy != nullptr                ? provided_leaderless(keyspace, policy->level)
-                     : user != nullptr && user->level ? provided_leaderless(keyspace, *user->level)
-                                                      : provided_by_default(keyspace);
+    const auto* level = terms_.source < LevelSource::kPrefix ? &*terms_.asked
+                        : policy != nullptr                  ? &policy->level
+                        : user != nullptr && user->level     ? &*user->level
+                                                             : nullptr;
+    const auto inherit = [&] {
+      const auto sources = level_sources(session, policy, *level);
+      return provided_with_inherited_count(keyspace, *level, sources, true)
+          .map([](const InheritedLevel& inherited) { return inherited.met; });
+    };
+    const auto met = level == nullptr ? provided_by_default(keyspace)
+                     : names_one_count(*level) && deps_.version.allows(kInheritedCountsSince)
+                         ? inherit()
+                         : provided_leaderless(keyspace, *level);
     w = met ? std::max(w, met->w) : w;
     strict = strict || (met && !met->sloppy);
   });
@@ -97,6 +112,7 @@ void LeaderlessOperation::raise_to_current_policies(const Session& session,
       terms.met.w = std::max(w, terms.met.w);
       terms.met.sloppy = terms.met.sloppy && !strict;
       terms.asked.reset();
+      terms.inherited = Share::kCount;
     }
   };
   raise(terms_);
@@ -170,13 +186,13 @@ Counts LeaderlessOperation::counts(const Session& session, const Terms& terms) {
           met.sloppy,
           terms.in_session ? &session.leaderless.token : nullptr,
           terms.catches_up,
-          share_of(terms.asked)};
+          share_in(terms)};
 }
 
 bool LeaderlessOperation::read_at_once(Session& session, const Command& command) {
   // A placement that came after the level was resolved may have more replicas.
   if (terms_.met.r != 1 ||
-      (deps_.keyspaces.of(session)->n > 1 && share_of(terms_.asked) != Share::kCount)) {
+      (deps_.keyspaces.of(session)->n > 1 && share_in(terms_) != Share::kCount)) {
     return false;
   }
   if (terms_.merges) {

@@ -14,6 +14,7 @@
 #include "model/keyspace.h"
 #include "node/cluster/clock.h"
 #include "node/cluster/keyspaces.h"
+#include "node/cluster/version_gate.h"
 #include "node/leaderless/leaderless.h"
 #include "node/leaderless/session_tokens.h"
 #include "node/runtime.h"
@@ -40,6 +41,7 @@ class LeaderlessOperation final : public DataRequest {
     const Keyspaces& keyspaces;
     Leaderless& leaderless;
     const SessionTokens& tokens;
+    const VersionGate& version;
   };
 
   // `seen` is the context that KV.CONTEXT gave.

@@ -144,14 +144,24 @@ bool PolicyChange::delete_prefix(Keyspace& keyspace, ByteView prefix) {
 
 bool PolicyChange::may_strengthen(const Keyspace& before, const Keyspace& after,
                                   ByteView prefix) const {
-  const auto strengthens = [&](const std::optional<Level>& users_level) {
+  const auto strengthens_kind = [&](const std::optional<Level>& users_level, bool write) {
     const auto met_in = [&](const Keyspace& keyspace) {
       const auto* policy = keyspace.prefixes.match(prefix);
-      return provided(keyspace, policy != nullptr ? policy->level : users_level);
+      const auto level = policy != nullptr ? policy->level : users_level;
+      if (level && keyspace.leaderless() && names_one_count(*level) &&
+          version_.allows(kInheritedCountsSince)) {
+        const LevelSources sources{.user = users_level ? &*users_level : nullptr};
+        return provided_with_inherited_count(keyspace, *level, sources, write)
+            .map([](const InheritedLevel& inherited) { return inherited.met; });
+      }
+      return provided(keyspace, level);
     };
     const auto earlier = met_in(before);
     const auto later = met_in(after);
     return earlier && (!later || !covers(*earlier, *later));  // a refusal is never too weak
+  };
+  const auto strengthens = [&](const std::optional<Level>& users_level) {
+    return strengthens_kind(users_level, false) || strengthens_kind(users_level, true);
   };
   return strengthens(std::nullopt) ||
          std::ranges::any_of(users_.directory().applied().all,

@@ -9,6 +9,7 @@
 
 #include "model/command.h"
 #include "model/level.h"
+#include "model/placement.h"
 #include "model/receipt.h"
 #include "model/reply.h"
 #include "node/client_memory.h"
@@ -198,12 +199,13 @@ struct Terms {
   std::optional<Level> asked;  // else the keyspace's own
   Level met;
   LevelSource source = LevelSource::kCluster;
-  PartitionId partition;      // of several keys the first one's
-  bool with_receipt = false;  // KV.RECEIPT <command>
-  bool in_session = false;    // leaderless: it answers no less than its session has seen
-  bool causal = false;        // ... and its keyspace is
-  bool catches_up = false;    // ... and a write is done where its node has all that
-  bool merges = false;        // its keyspace has conflict=merge
+  PartitionId partition;            // of several keys the first one's
+  bool with_receipt = false;        // KV.RECEIPT <command>
+  bool in_session = false;          // leaderless: it answers no less than its session has seen
+  bool causal = false;              // ... and its keyspace is
+  bool catches_up = false;          // ... and a write is done where its node has all that
+  bool merges = false;              // its keyspace has conflict=merge
+  Share inherited = Share::kCount;  // if `asked` names one count, and the request uses the other
 };
 
 class DataRequest : public Request {

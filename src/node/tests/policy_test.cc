@@ -101,6 +101,53 @@ TEST_F(Policies, LeaderlessKeysKeepTheirOwnLevels) {
   EXPECT_THAT(client.ask("MGET b safe:a"), StartsWith("-NOQUORUM"));
 }
 
+TEST_F(Policies, AMissingCountComesFromTheNextSource) {
+  change("KV.KEYSPACE ALTER fast level=quorum");
+  TestClient client(cluster, 1);
+  const auto level = [&](const std::string& command) { return level_and_source(client, command); };
+  EXPECT_EQ(level("KV.AT r=3 SET k 1"), "w=2,r=3 request");
+  EXPECT_EQ(level("KV.AT w=3 GET k"), "w=3,r=2 request");
+  EXPECT_EQ(level("KV.AT w=1,r=3 SET k 1"), "w=1,r=3 request");
+  change("ACL SETUSER default level=r=3");
+  EXPECT_EQ(level("SET k 1"), "w=2,r=3 user");
+  change("KV.POLICY SET fast a: w=3");
+  change("KV.POLICY SET fast b: r=1");
+  EXPECT_EQ(level("GET a:1"), "w=3,r=3 prefix");
+  EXPECT_EQ(level("SET b:1 1"), "w=2,r=1 prefix");
+  EXPECT_EQ(level("KV.AT r=2 SET a:1 1"), "w=3,r=2 request");
+  EXPECT_EQ(level("KV.AT r=2 MSET a:1 1 k 1"), "w=2,r=2 request");
+  ASSERT_EQ(client.ask("KV.LEVEL r=2"), "OK");
+  EXPECT_EQ(level("SET a:1 1"), "w=3,r=2 connection");
+  EXPECT_EQ(level("KV.AT w=1 GET a:1"), "w=1,r=2 request");
+
+  cluster.crash(3);
+  cluster.run_for(1s);
+  EXPECT_THAT(client.ask("MSET a:1 2 k 2"), StartsWith("-UNKNOWN")) << "a: keeps its W of 3";
+  EXPECT_EQ(client.ask("MGET a:1 k"), R"(["1" "2"])");
+}
+
+TEST_F(Policies, AMissingCountSkipsALevelForOrderedKeyspacesAndKeepsASession) {
+  change("KV.KEYSPACE ALTER fast level=session");
+  change("ACL SETUSER default level=linearizable");
+  TestClient client(cluster, 1);
+  EXPECT_EQ(level_and_source(client, "KV.AT w=2 SET k 1"), "w=2,r=1 request");
+  EXPECT_EQ(level_and_source(client, "KV.AT w=2 GET k"), "session request");
+  EXPECT_EQ(level_and_source(client, "KV.AT r=2 SET k 1"), "session request");
+}
+
+TEST_F(Policies, APrefixThatInheritsAHigherCountWaitsForAllNodes) {
+  change("KV.KEYSPACE ALTER fast level=quorum");
+  change("KV.POLICY SET fast a: w=1,r=2");
+  cluster.crash(3);
+  cluster.run_for(2s);
+  TestClient client(cluster, 1);
+  const auto before = client.count();
+  client.send("KV.POLICY SET fast a: r=2");
+  cluster.run_for(12s);
+  ASSERT_GT(client.count(), before);
+  EXPECT_THAT(client.last(), StartsWith("-UNKNOWN"));
+}
+
 TEST_F(Policies, AQueuedLeaderlessWriteGetsAStrongerPolicyThatCameMeanwhile) {
   TestClient client(cluster, 1);
   client.ask("SET other v");
@@ -112,6 +159,19 @@ TEST_F(Policies, AQueuedLeaderlessWriteGetsAStrongerPolicyThatCameMeanwhile) {
   ASSERT_EQ(cluster.ask(1, "CLIENT UNBLOCK " + std::to_string(client.conn().value())), "1");
   ASSERT_TRUE(cluster.run_until([&] { return client.count() == before + 2; }));
   EXPECT_THAT(client.last(), HasSubstr("w=2"));
+}
+
+TEST_F(Policies, AQueuedWriteInheritsACountThatCameMeanwhile) {
+  TestClient client(cluster, 1);
+  client.ask("SET other v");
+  const auto before = client.count();
+  client.send("WAIT 5 0");
+  client.send("KV.RECEIPT KV.AT r=3 SET k v");
+  change("KV.KEYSPACE ALTER fast level=quorum");
+  ASSERT_EQ(client.count(), before) << client.last();
+  ASSERT_EQ(cluster.ask(1, "CLIENT UNBLOCK " + std::to_string(client.conn().value())), "1");
+  ASSERT_TRUE(cluster.run_until([&] { return client.count() == before + 2; }));
+  EXPECT_THAT(client.last(), HasSubstr("w=2,r=3"));
 }
 
 TEST_F(Policies, AUsersLevelIsRefusedWhereItCannotBeProvided) {
@@ -211,6 +271,26 @@ TEST_F(Policies, OnlyAStrengtheningWaitsForANodeThatIsDown) {
   EXPECT_THAT(cluster.ask(2, "KV.KEYSPACE DESCRIBE main"), Not(HasSubstr("transition")));
   TestClient returned(cluster, 3, "main");
   EXPECT_EQ(level_and_source(returned, "GET b"), "bounded:5000ms prefix");
+}
+
+TEST(PolicyVersion, CountsAreInheritedOnceAllNodesAreUpgraded) {
+  TestCluster cluster(3);
+  cluster.old_programs = {3};
+  cluster.old_version = 7;
+  for (const std::uint32_t id : {1U, 2U, 3U}) {
+    cluster.crash(id);
+    cluster.start(id);
+  }
+  cluster.wait_leader();
+  cluster.run_for(2s);
+  ASSERT_EQ(cluster.ask(1, "KV.KEYSPACE ALTER fast level=quorum"), "OK");
+  TestClient client(cluster, 1);
+  EXPECT_EQ(level_and_source(client, "KV.AT r=3 SET k 1"), "w=1,r=3 request");
+  cluster.old_programs = {};
+  cluster.crash(3);
+  cluster.start(3);
+  cluster.run_for(3s);
+  EXPECT_EQ(level_and_source(client, "KV.AT r=3 SET k 1"), "w=2,r=3 request");
 }
 
 TEST(PolicyVersion, PoliciesWaitForTheUpgradeOfAllNodes) {

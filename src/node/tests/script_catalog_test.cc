@@ -66,6 +66,40 @@ class SharedScripts : public testing::Test {
   const std::string id_ = sha1_hex("return(8)");
 };
 
+class CachedScripts : public SharedScripts {
+ protected:
+  // Whether a script that is called between 1,200 new ones is still cached, on every node.
+  bool stays_cached(const std::string& call) {
+    TestClient client(cluster_, 1, "main");
+    client.ask("EVAL return(8) 0");
+    for (int round = 0; round < 4; ++round) {
+      std::vector<std::string> others;
+      for (int i = 0; i < 300; ++i) {
+        others.push_back(fmt::format("EVAL return({}) 0", 100 + round * 300 + i));
+      }
+      client.packet(others);
+      client.ask(call);
+      cluster_.crash(3);
+      cluster_.start(3);
+    }
+    cluster_.run_for(2s);
+    const auto cached = ask(1, "main", "SCRIPT EXISTS " + id_);
+    EXPECT_EQ(ask(3, "main", "SCRIPT EXISTS " + id_), cached);
+    EXPECT_EQ(ask(1, "main", "SCRIPT EXISTS " + sha1_hex("return(100)")), "[0]");
+    return cached == "[1]";
+  }
+};
+
+TEST_F(CachedScripts, OneThatEvalshaUsesIsNotEvicted) {
+  start();
+  EXPECT_TRUE(stays_cached("EVALSHA " + id_ + " 0"));
+}
+
+TEST_F(CachedScripts, UsesDoNotCountWhileAnOlderNodeWouldIgnoreThem) {
+  start(kScriptUsesSince - 1);
+  EXPECT_FALSE(stays_cached("EVALSHA " + id_ + " 0"));
+}
+
 TEST_F(SharedScripts, LoadsReachAllKeyspacesAndSurviveRestarts) {
   start();
   create("other");
