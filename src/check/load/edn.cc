@@ -170,7 +170,7 @@ EdnReader::Answer EdnReader::read(int depth) {
       }
       return std::nullopt;
     case '"':
-      return read_string();
+      return read_string(Escapes::kDecode);
     case '#':
       return read_dispatch(depth);
     case '^':
@@ -209,14 +209,18 @@ EdnReader::Answer EdnReader::read_closed(char close, Form::Kind kind, int depth)
   return form;
 }
 
-// What begins with '#': a set, a regular expression, a tagged value.
+// What begins with '#': a symbolic value such as ##Inf, a var such as #'jepsen.core/run, a set, a
+// regular expression, a tagged value.
 EdnReader::Answer EdnReader::read_dispatch(int depth) {
+  if (rest_.starts_with("##") || rest_.starts_with("#'")) {
+    return read_atom();
+  }
   rest_.remove_prefix(1);
   if (rest_.starts_with('{')) {
     return read_closed('}', Form::Kind::kList, depth);
   }
   if (rest_.starts_with('"')) {
-    return read_string();
+    return read_string(Escapes::kKeep);
   }
   take_atom();  // the tag
   auto form = read(depth + 1);
@@ -226,7 +230,7 @@ EdnReader::Answer EdnReader::read_dispatch(int depth) {
   return form;
 }
 
-EdnReader::Answer EdnReader::read_string() {
+EdnReader::Answer EdnReader::read_string(Escapes escapes) {
   Form form;
   form.kind = Form::Kind::kString;
   form.line = line_;
@@ -246,7 +250,9 @@ EdnReader::Answer EdnReader::read_string() {
     }
     constexpr std::string_view kShort = "ntrfb\"\\";
     constexpr std::string_view kMeant = "\n\t\r\f\b\"\\";
-    if (const auto at = kShort.find(rest_[i]); at != std::string_view::npos) {
+    if (escapes == Escapes::kKeep) {
+      form.text += rest_.substr(i - 1, 2);
+    } else if (const auto at = kShort.find(rest_[i]); at != std::string_view::npos) {
       form.text += kMeant[at];
     } else if (rest_[i] == 'u') {
       const auto code = parse_number<std::uint16_t>(rest_.substr(i + 1, 4), 16);

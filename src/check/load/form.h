@@ -55,7 +55,9 @@ class EdnReader {
   Answer read(int depth);
   Answer read_closed(char close, Form::Kind kind, int depth);
   Answer read_dispatch(int depth);
-  Answer read_string();
+  // The escapes of a regular expression are its own.
+  enum class Escapes : std::uint8_t { kDecode, kKeep };
+  Answer read_string(Escapes escapes);
   Form read_atom();
   std::string_view take_atom();
 

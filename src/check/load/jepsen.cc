@@ -50,8 +50,14 @@ std::string_view workload_hint(const Form& f) {
   return f.is_word("transfer") ? "; try --model bank" : "";
 }
 
+// [:r key], a read that has no result yet.
+bool is_short_read(const Form& form) {
+  return form.is_pair() && op_of(form.items[0]) == HistoryOp::kGet;
+}
+
 bool is_step(const Form& form) {
-  return form.is_list() && form.items.size() == 3 && op_of(form.items[0]).has_value();
+  return is_short_read(form) ||
+         (form.is_list() && form.items.size() == 3 && op_of(form.items[0]).has_value());
 }
 
 // Some workloads name a transaction after what it does, as in {:f :read, :value [[:r 1 nil]]}.
@@ -320,6 +326,10 @@ Result<void> JepsenEvents::read_transaction_results(const Event& event, const Op
     return differs();
   }
   for (std::size_t i = 0; i < open.count; ++i) {
+    if (is_short_read(event.value->items[i])) {
+      return source_.error(event.line, "the completed read {} has no result",
+                           shown(edn_of(event.value->items[i])));
+    }
     Operation completed;
     if (auto read = read_step(event.value->items[i], completed); !read) {
       return read;
@@ -335,6 +345,11 @@ Result<void> JepsenEvents::read_transaction_results(const Event& event, const Op
 }
 
 Result<void> JepsenEvents::read_step(const Form& step, Operation& out) {
+  if (is_short_read(step)) {
+    out.op = HistoryOp::kGet;
+    out.key = history_.texts.add(bare(step.items[1]));
+    return {};
+  }
   if (!step.is_list() || step.items.size() != 3) {
     return source_.error(step.line, "an operation of a transaction is [f key value], not {}",
                          edn_of(step));

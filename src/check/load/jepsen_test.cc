@@ -178,6 +178,31 @@ TEST(LoadEdn, ACompletionMustMatchItsTransaction) {
   }
 }
 
+TEST(LoadEdn, AReadNeedsNoValueUntilItCompletes) {
+  for (const std::string f : {"", ":f :txn ", ":f :read "}) {
+    const auto invoke = "{:process 0 :type :invoke " + f + ":value [[:r 8] [:r 9]]}\n";
+    const auto ok = invoke + "{:process 0 :type :ok " + f;
+    EXPECT_THAT(described(ok + ":value [[:r 8 1] [:r 9 nil]]}"),
+                ElementsAre(HasSubstr("get 8 = 1 "), HasSubstr("get 9 = absent ")));
+    EXPECT_EQ(error_of(ok + ":value [[:r 8 1] [:r 9]]}"),
+              R"(h:2: the completed read "[:r 9]" has no result)");
+  }
+  EXPECT_THAT(described(R"({"process":0,"type":"info","value":[["r",8],["w",8,1]]})"),
+              ElementsAre(HasSubstr("get 8"), HasSubstr("put 8 = 1 ")));
+  EXPECT_EQ(error_of("{:process 0 :type :invoke :f :txn :value [[:w 8]]}"),
+            "h:1: an operation of a transaction is [f key value], not [:w 8]");
+}
+
+TEST(LoadEdn, SymbolicValuesVarsAndRegularExpressionsAreOneFormEach) {
+  for (const std::string form : {"##Inf", "##-Inf", "##NaN", "#'db/open!", R"(#"\d+\"")"}) {
+    EXPECT_THAT(described("{:a " + form + " :type :ok :f :write :value 1 :b " + form + "}"),
+                ElementsAre(HasSubstr("put register = 1 ")))
+        << form;
+  }
+  EXPECT_THAT(described("{:type :ok :f :write :value ##-Inf}"),
+              ElementsAre(HasSubstr("put register = ##-Inf ")));
+}
+
 TEST(LoadEdn, ALostCompletionIsAnUnknownOutcome) {
   const auto history = loaded(
       "{:process 0, :type :invoke, :f :write, :value 1}\n"
