@@ -67,6 +67,8 @@ struct Operation {
   bool is_merged_addition() const;
   // Whether its outcome says what the key held.
   bool observes() const;
+  // The same, except for an increment whose result was not recorded.
+  bool has_result() const { return observes() && (op != HistoryOp::kIncr || value != kAbsent); }
   bool is_with(const Operation& other) const {  // in one transaction
     return exec >= 0 && exec == other.exec && client == other.client;
   }

@@ -176,11 +176,6 @@ Verdict nothing_to_judge(const Model& model) {
   return verdict;
 }
 
-bool observes_nothing(const History& history) {
-  return std::none_of(history.operations.begin(), history.operations.end(),
-                      [](const Operation& operation) { return operation.observes(); });
-}
-
 bool has_queue_ops(const History& history) {
   return std::any_of(history.operations.begin(), history.operations.end(),
                      [](const Operation& operation) { return is_queue_op(operation.op); });
@@ -462,6 +457,22 @@ Verdict settle(const History& history, const Model& model, const Budget& budget)
   return verdict;
 }
 
+bool observes_nothing(const History& history) {
+  return std::ranges::none_of(history.operations, &Operation::has_result);
+}
+
+std::optional<Verdict> nothing_to_check(const History& history, const Model& model) {
+  if (model.kind != ModelKind::kProgramOrder && observes_nothing(history)) {
+    return nothing_to_judge(model);
+  }
+  if (model.kind == ModelKind::kLevels && !levels_cover_a_result(history)) {
+    auto verdict = nothing_to_judge(model);
+    verdict.detail = "nothing to check: no read at a named level succeeded";
+    return verdict;
+  }
+  return std::nullopt;
+}
+
 Verdict judge_recording(const History& history, const Model& model, const Budget& budget) {
   if (workload_of(model.kind) != WorkloadKind::kGeneral) {
     return judge(history, model, budget);
@@ -471,8 +482,8 @@ Verdict judge_recording(const History& history, const Model& model, const Budget
     verdict.detail = "enqueue and dequeue need --model queue";
     return verdict;
   }
-  if (model.kind != ModelKind::kProgramOrder && observes_nothing(history)) {
-    return nothing_to_judge(model);
+  if (auto verdict = nothing_to_check(history, model)) {
+    return std::move(*verdict);
   }
   return has_transactions(history) ? WholeTransactions(history).check(model, budget)
                                    : settle(history, model, budget);

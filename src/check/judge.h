@@ -2,6 +2,7 @@
 // only with a proof. Thread: any; a history may be judged by several threads at once.
 #pragma once
 
+#include <optional>
 #include <vector>
 
 #include "check/history.h"
@@ -18,6 +19,11 @@ Verdict settle(const History& history, const Model& model, const Budget& budget)
 // The same of what somebody recorded: without an observation nothing was judged, so it is unknown.
 // Unlike the two above, it answers ok only if the model is proven for whole transactions.
 Verdict judge_recording(const History& history, const Model& model, const Budget& budget);
+
+// Whether no result of the history shows the value of a key.
+bool observes_nothing(const History& history);
+// An unknown verdict if the history has no result that the model checks; judge() would say ok.
+std::optional<Verdict> nothing_to_check(const History& history, const Model& model);
 
 struct Ranking {
   std::vector<Verdict> verdicts;   // one per model, strongest first
@@ -60,6 +66,8 @@ Verdict judge_program_order(const History& history);
 Verdict judge_queue(const History& history);
 // levels.cc: what a level promises of a whole history, the strongest first.
 std::vector<Model> models_of(const Level& level);
+// Whether a level that the history names covers one of its results.
+bool levels_cover_a_result(const History& history);
 using ModelCheck = Verdict (*)(const History&, const Model&, const Budget&);
 Verdict judge_levels(const History& history, const Budget& budget, ModelCheck check = settle);
 

@@ -88,6 +88,32 @@ TEST(JudgeAll, WithoutAnObservationNothingHolds) {
   EXPECT_EQ(judge_recording(history, {ModelKind::kProgramOrder, 0}, {}).answer, Answer::kOk);
 }
 
+TEST(Recordings, NoModelOfResultsHoldsWithoutAResult) {
+  for (const char* text : {"0 put x 1 0-1 level=quorum", "0 append x a, 0-1 level=causal",
+                           "0 incr x +1= 0-1 level=linearizable", "0 cas x ->1 0-? level=lease"}) {
+    auto history = small_history(std::string(text) + "; 1 get x - 2-3 err");
+    if (auto& write = history.operations[0]; write.op == HistoryOp::kIncr) {
+      write.value = kAbsent;
+    }
+    for (int i = 0; i <= static_cast<int>(ModelKind::kMutex); ++i) {
+      const Model model{static_cast<ModelKind>(i), 0};
+      EXPECT_EQ(judge_recording(history, model, {}).answer,
+                model.kind == ModelKind::kProgramOrder ? Answer::kOk : Answer::kUnknown)
+          << to_string(model) << ": " << text;
+    }
+  }
+}
+
+TEST(Recordings, LevelsNeedAResultThatALevelCovers) {
+  const auto answer = [](const char* text) {
+    return judge_recording(small_history(text), kLevels, {}).answer;
+  };
+  EXPECT_EQ(answer("0 put x 1 0-1 level=session; 1 get x 7 2-3"), Answer::kUnknown);
+  EXPECT_EQ(answer("0 put x 1 0-1 level=quorum; 1 get x 7 2-3"), Answer::kUnknown);
+  EXPECT_EQ(answer("0 put x 1 0-1 level=quorum; 1 get x 1 2-3 final"), Answer::kOk);
+  EXPECT_EQ(answer("0 put x 1 0-1; 1 get x 1 2-3 level=session"), Answer::kOk);
+}
+
 TEST(JudgeAll, BoundsAreJudgedWhereTheyForbidSomething) {
   const auto bounds = [](const char* text) {
     std::string out;

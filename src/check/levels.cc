@@ -126,6 +126,22 @@ class Levels {
     return verdict;
   }
 
+  // Also true without valid levels, for which judge() has a more specific message.
+  bool cover_a_result() const {
+    for (const auto& level : named_) {
+      for (const auto& model : models_of(level)) {
+        for (std::uint32_t i = 0; i < levels_.size(); ++i) {
+          const auto& op = history_.operations[i];
+          if (op.has_result() && concerns(i, level, model) &&
+              (op.final || model.kind != ModelKind::kConvergence)) {
+            return true;
+          }
+        }
+      }
+    }
+    return named_.empty() || !strange_.empty();
+  }
+
  private:
   void name(const Level& level) {
     if (std::ranges::find(named_, level) == named_.end()) {
@@ -219,6 +235,10 @@ std::vector<Model> models_of(const Level& level) {
     default:
       return {{kJudged[static_cast<std::size_t>(level.kind)], 0}};
   }
+}
+
+bool levels_cover_a_result(const History& history) {
+  return Levels(history, settle).cover_a_result();
 }
 
 Verdict judge_levels(const History& history, const Budget& budget, ModelCheck check) {

@@ -5,7 +5,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "check/judge.h"
 #include "lab/conflict_losses.h"
+#include "lab/expect.h"
 #include "lab/fault_log.h"
 #include "lab/nearest.h"
 #include "lab/quiet.h"
@@ -196,11 +198,14 @@ Result<void> Director::end(RunRecord& record) {
     return tl::unexpected(healed.error());
   }
   const bool asked = scenario_.until_quiet;
-  if (!asked && keys_of(scenario_).size() > kFewKeys) {
+  // If no client saw a value, only the final values give a model something to check.
+  const bool needed = asked || ((scenario_.expect.model || scenario_.expect.violates) &&
+                                check::observes_nothing(history_of(record)));
+  if (!needed && keys_of(scenario_).size() > kFewKeys) {
     return {};
   }
   const auto held = wait_until_quiet(venue_, scenario_,
-                                     asked ? kQuietPatience + patience_of(scenario_) : kMoment);
+                                     needed ? kQuietPatience + patience_of(scenario_) : kMoment);
   if (!held) {
     return asked || !venue_.look() ? tl::unexpected(held.error()) : Result<void>();
   }
@@ -215,7 +220,7 @@ Result<void> Director::end(RunRecord& record) {
     read.start_ns = read.end_ns = last;
     record.rest.push_back(std::move(read));
   }
-  if (asked) {
+  if (needed) {
     record.history.insert(record.history.end(), record.rest.begin(), record.rest.end());
   }
   return {};

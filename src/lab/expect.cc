@@ -149,6 +149,9 @@ check::Verdict check_model(const RunRecord& record, const check::History& histor
     verdict.detail = "a read returned siblings, so only convergence and quorum can be checked";
     return verdict;
   }
+  if (auto verdict = check::nothing_to_check(history, model)) {
+    return std::move(*verdict);
+  }
   return check::judge(history, model, check::Budget(budget, kJudgeBytes));
 }
 

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <map>
 #include <nlohmann/json.hpp>
 #include <utility>
@@ -118,12 +119,18 @@ SeedRun run_seed(const sim::Options& options, std::chrono::nanoseconds budget,
   const CheckContext context("see it again: " + replay_command(options));
   SeedRun run;
   run.outcome = sim::run(options, trace);
-  const bool has_history = !run.outcome.history.empty() || !run.outcome.queue_history.empty();
   std::map<std::string, check::History> apart = {{"session", {}}, {"causal", {}}};
   for (const auto& record : std::exchange(run.outcome.history, {})) {
     const auto own = apart.find(record.level);
     (own == apart.end() ? run.history : own->second).add(record);
   }
+  const bool has_history =
+      !check::observes_nothing(run.history) ||
+      std::ranges::any_of(apart,
+                          [](const auto& part) { return !check::observes_nothing(part.second); }) ||
+      std::ranges::any_of(run.outcome.queue_history, [](const HistoryRecord& record) {
+        return record.op == HistoryOp::kDequeue && record.ended == Ended::kOk;
+      });
   run.kind = run.outcome.kind;
   run.why = run.outcome.why;
   if (run.outcome.failure != sim::Failure::kNone) {
@@ -131,7 +138,7 @@ SeedRun run_seed(const sim::Options& options, std::chrono::nanoseconds budget,
         run.outcome.failure == sim::Failure::kSafety ? Finding::kUnsafe : Finding::kNotConverged;
   } else if (!has_history) {
     run.finding = Finding::kNoHistory;
-    run.why = "the invariants hold, and there is no client operation to check";
+    run.why = "the invariants hold, and no client got a result to check";
   } else {
     judge(run, budget);
     for (auto& [level, history] : apart) {

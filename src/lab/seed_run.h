@@ -13,7 +13,7 @@ namespace kvorum::lab {
 
 enum class Finding : std::uint8_t {
   kOk,
-  kNoHistory,  // the invariants hold, and no client left an operation for the checker
+  kNoHistory,  // the invariants hold, and no client got a result for the checker
   kUndecided,  // nothing was found; the judge ran out of its budget
   kNotConverged,
   kUnsafe,  // an invariant broke, or the history breaks its levels

@@ -193,6 +193,20 @@ TEST(SimPlay, TheHistoryHasTheQuorumsAndWhenAWriteMayBeLost) {
   EXPECT_EQ(record.history[3].quorum.lost_ns, check::kNever);
 }
 
+TEST(SimPlay, WithoutReadsTheModelIsCheckedOnTheFinalValues) {
+  Scenario scenario;
+  scenario.clients = {client(0, 1, {put("a", "1"), put("a", "2")})};
+  scenario.expect.model = model(check::ModelKind::kLinearizable);
+  const auto record = played(scenario);
+  expect_met(record);
+  ASSERT_EQ(record.history.size(), 5u);
+  EXPECT_TRUE(record.history.back().final);
+  EXPECT_EQ(record.history.back().value, "2");
+
+  scenario.clients = {client(0, 1, {Sleep{{1ms, 1ms}}})};
+  EXPECT_EQ(result_of(played(scenario)), PlayResult::kUndecided);
+}
+
 TEST(SimPlay, ALoadSurvivesTheDeathOfItsLeader) {
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     SCOPED_TRACE(seed);

@@ -182,7 +182,8 @@ class Page(Report):
         self.assertLessEqual(self.driver.execute_script("return document.body.scrollWidth"), 360)
 
     def test_a_long_run_has_pages_and_the_timeline_leads_to_a_request(self):
-        self.open({"clients": [{"requests": [put("x", i) for i in range(100)]}]})
+        puts = [put("x", i) for i in range(100)]
+        self.open({"clients": [{"requests": [{"type": "get", "key": "x"}, *puts]}]})
         self.assertIn("1–400 of", self.text(".pager"))
         self.find("[data-turn='1']").click()
         self.assertIn("401–800 of", self.text(".pager"))

@@ -83,7 +83,7 @@ Verdict check_counter(const History& history) {
   for (std::uint32_t i = 0; i < history.operations.size(); ++i) {
     const auto& op = history.operations[i];
     // An increment that returned a value is also a read, and includes its own amount.
-    if (!op.observes() || (op.is_write() && op.value == kAbsent)) {
+    if (!op.has_result()) {
       continue;
     }
     ++reads;
@@ -103,9 +103,11 @@ Verdict check_counter(const History& history) {
                        {i});
     }
   }
+  if (reads == 0) {
+    return unproven("unsupported", "nothing to check: no read of a counter succeeded");
+  }
   if (wrong == 0) {
-    return holds(reads == 0 ? "the counter was never read, so the history shows no lost increment"
-                            : fmt::format("reads: {}, all within their limits", reads));
+    return holds(fmt::format("reads: {}, all within their limits", reads));
   }
   first.sentence = fmt::format("{} of {} reads are out of range: {}", wrong, reads, first.sentence);
   return first;

@@ -79,6 +79,13 @@ TEST(Workloads, CounterChecksTheResultsOfIncrements) {
   EXPECT_THAT(checked("counter", incr(1, 0) + incr(1, 5)), StartsWith("violation"));
 }
 
+TEST(Workloads, CounterNeedsARead) {
+  const auto add = call("add", "1");
+  EXPECT_EQ(checked("counter", add + call("read", "nil", "fail") + call("read", "nil", "info")),
+            "unknown: nothing to check: no read of a counter succeeded");
+  EXPECT_THAT(checked("counter", add + call("read", "1")), StartsWith("ok"));
+}
+
 TEST(Workloads, SetNeedsAReadAfterAnAdd) {
   EXPECT_THAT(checked("set", call("read", "[]") + call("add", "1")), StartsWith("unknown"));
 }
@@ -186,8 +193,10 @@ void expect_agreement(const char* model, Fill fill, Allows allows) {
       one.type = sure || below(3) != 0 ? "ok" : below(2) == 0 ? "info" : "fail";
     }
     const bool allowed = allows(calls);
-    ASSERT_THAT(checked(model, edn_text(calls)), StartsWith(allowed ? "ok" : "violation"))
-        << edn_text(calls);
+    const bool only_adds =
+        std::ranges::all_of(calls, [](const Call& one) { return one.f == std::string("add"); });
+    const auto* expected = only_adds ? "unknown" : allowed ? "ok" : "violation";
+    ASSERT_THAT(checked(model, edn_text(calls)), StartsWith(expected)) << edn_text(calls);
     violations += allowed ? 0 : 1;
   }
   EXPECT_GT(violations, kCases / 10);
