@@ -49,6 +49,8 @@ Json result_json(const LevelResult& result) {
   Json json = {
       {"name", result.name()},
       {"leaderless", result.keyspace.leaderless()},
+      {"conflict", result.keyspace.leaderless() ? to_string(result.keyspace.conflict) : ""},
+      {"runs", tally.plays},
       {"mean", cost.mean_ms},
       {"read", summary_json(result.read_ms)},
       {"write", summary_json(result.write_ms)},

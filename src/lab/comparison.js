@@ -23,6 +23,8 @@
  * @property {Times} stale_age
  * @property {?number} conflict_losses
  * @property {number} messages per successful request; negative if there was none
+ * @property {string} conflict the keyspace's conflict rule; empty if it is ordered
+ * @property {number} runs
  * @property {string} verdict ok, violated, undecided or refused
  * @property {string} model
  * @property {string} why
@@ -117,12 +119,26 @@ function addKeptLink(parent, text, level, model) {
   element.title = `Report of the run with seed ${kept.seed}`;
 }
 
+/**
+ * Adds a level's label, which wraps before its settings.
+ * @param {HTMLElement} parent
+ * @param {"span" | "td"} tag
+ * @param {string} name
+ */
+function addLabel(parent, tag, name) {
+  const label = add(parent, tag, "", "name");
+  for (const part of name.split(/(?=[+=])/)) label.append(document.createElement("wbr"), part);
+  return label;
+}
+
 function showApplication() {
   $("application").hidden = false;
   $("invariant").textContent = `Invariant: ${comparison.invariant}`;
   const count = comparison.weakest.length;
-  $("weakest").textContent = count === 0 ? "No level is known to have kept it in this run."
-    : `Weakest ${count === 1 ? "level" : "levels"} that kept it in this run: `;
+  const {runs} = comparison.results[0];
+  const scope = runs === 1 ? "this run" : `all ${runs} runs`;
+  $("weakest").textContent = count === 0 ? `No level is known to have kept it in ${scope}.`
+    : `Weakest ${count === 1 ? "level" : "levels"} that kept it in ${scope}: `;
   add($("weakest"), "b", comparison.weakest.join(", "));
   if (count > 0) {
     add($("weakest"), "small", `${count > 1 ? "None of them is weaker than another. " : ""}` +
@@ -130,7 +146,7 @@ function showApplication() {
   }
   for (const {name, invariant} of comparison.results) {
     const item = add($("outcomes"), "li");
-    add(item, "span", name, "name");
+    addLabel(item, "span", name);
     add(item, "span", invariant.state, `state ${invariant.state}`);
     addKeptLink(item, invariant.text, name, "invariant");
   }
@@ -159,7 +175,8 @@ function showSummary() {
   }
   for (const result of comparison.results) {
     const row = add(body, "tr", undefined, result.verdict);
-    add(add(row, "td", result.name, "name"), "small", result.leaderless ? "leaderless" : "ordered");
+    add(addLabel(row, "td", result.name), "small",
+        result.leaderless ? `leaderless, ${result.conflict}` : "ordered");
     addMeasurements(row, result);
     const cell = add(row, "td", undefined, `verdict state ${result.verdict}`);
     cell.title = result.why || `Checked with the model ${result.model}`;

@@ -77,6 +77,9 @@ TEST(Comparison, AWriteThatLosesAConflictCountsOnceEvenIfTheWinnerIsOverwritten)
                                             "eventual,eventual+conflict=siblings,linearizable");
   EXPECT_THAT(comparison_text(comparison, ""),
               ContainsRegex("writes lost to conflicts +1 +0 +0\n"));
+  EXPECT_THAT(comparison_text(comparison, ""),
+              ContainsRegex("\n  eventual +lww .*\n  eventual.conflict=siblings +siblings .*\n"
+                            "  linearizable +- "));
 }
 
 TEST(Comparison, ShowsTheWaitOfAPartitionedClientAndTheAgeOfItsStaleRead) {

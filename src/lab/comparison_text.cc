@@ -71,14 +71,15 @@ std::string kept_runs_text(const std::vector<LevelResult>& results,
 }
 
 std::string summary_text(const std::vector<LevelResult>& results) {
-  TextRows rows = {{"level", "read p50", "write p50", "worst wait", "refused", "unknown",
-                    "stale reads", "oldest", "lost to conflicts", "verdict"}};
+  TextRows rows = {{"level", "conflict", "read p50", "write p50", "worst wait", "refused",
+                    "unknown", "stale reads", "oldest", "lost to conflicts", "verdict"}};
   for (const auto& result : results) {
     const auto& tally = result.side.tally;
     const auto stale = summarize(tally.stale_ms);
     const std::string verdict = result.verdict();
     rows.push_back(
-        {result.name(), median_text(result.read_ms), median_text(result.write_ms),
+        {result.name(), result.keyspace.leaderless() ? to_string(result.keyspace.conflict) : "-",
+         median_text(result.read_ms), median_text(result.write_ms),
          duration_text(result.worst_wait_of_all_ms()), fmt::to_string(tally.refused),
          fmt::to_string(tally.unknown),
          tally.reads == 0 ? "-"
@@ -99,11 +100,14 @@ std::string invariant_text(const Application& application,
         {result.name(), to_string(result.invariant->state()), result.invariant->describe()});
   }
   const auto weakest = weakest_that_kept_invariant(results);
-  return fmt::format("\ninvariant: {}\n{}{}\n", application.invariant, indented_table(rows),
-                     weakest.empty()
-                         ? std::string("no level is known to have kept the invariant in this run")
-                         : fmt::format("weakest level{} that kept the invariant in this run: {}",
-                                       weakest.size() == 1 ? "" : "s", fmt::join(weakest, ", ")));
+  const auto count = results.front().side.tally.plays;
+  const auto runs = count == 1 ? std::string("this run") : fmt::format("all {} runs", count);
+  return fmt::format(
+      "\ninvariant: {}\n{}{}\n", application.invariant, indented_table(rows),
+      weakest.empty()
+          ? "no level is known to have kept the invariant in " + runs
+          : fmt::format("weakest level{} that kept the invariant in {}: {}",
+                        weakest.size() == 1 ? "" : "s", runs, fmt::join(weakest, ", ")));
 }
 
 }  // namespace

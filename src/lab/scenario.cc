@@ -197,6 +197,7 @@ void read_file(const Object& file, bool older, Scenario& scenario) {
   file.flag("until_quiet", scenario.until_quiet);
   read_expectations(file, scenario);
   file.number("repeat", 1, kMostRepeats, scenario.repeat);
+  scenario.has_repeat = file.find("repeat") != nullptr;
   if (const auto* seed = file.find("seed")) {
     if (!seed->is_number_unsigned()) {
       problem.add(file.path_of("seed"), "must be a whole number, 0 or more");

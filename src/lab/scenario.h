@@ -151,6 +151,7 @@ struct Scenario {
   bool until_quiet = false;  // wait for equal replicas at the end; always so with `final`
   Expectations expect;
   std::uint32_t repeat = 1;
+  bool has_repeat = false;  // the file or the command line sets it
   std::optional<std::uint64_t> seed;
 
   bool merges() const { return conflict == "merge"; }

@@ -217,12 +217,13 @@ class Levels(Run):
 
     def test_all_levels_are_compared_except_those_that_the_scenario_rules_out(self):
         done = self.play({"level": "one", "conflict": "lexical", "clients": [PUT]},
-                         "--compare=all", "--sim")
+                         "--compare=all", "--sim", "--repeat", 1)
         summary = done.stdout.partition("\nsummary:\n")[2]
         rows = {line.split()[0]: line for line in summary.splitlines() if line.startswith("  ")}
-        self.assertEqual(list(rows), ["level", "eventual", "session", "quorum", "all", "prefix",
-                                      "bounded:200ms", "sequential", "lease", "linearizable"])
-        self.assertRegex(rows["session"], "refuses SET$")
+        leaderless = [f"{one}+conflict=lexical" for one in ("eventual", "session", "quorum", "all")]
+        self.assertEqual(list(rows), ["level", *leaderless, "prefix", "bounded:200ms", "sequential",
+                                      "lease", "linearizable"])
+        self.assertRegex(rows["session+conflict=lexical"], "refuses SET$")
         self.assertIn("\nnote: Skipped causal: ", summary)
 
     def test_an_application_is_compared_in_its_own_terms(self):
@@ -230,7 +231,7 @@ class Levels(Run):
                     "delays": [{"from": 1, "to": 2, "ms": 300}]}
         for flags in ((), ("--sim",)):
             with self.subTest(flags=flags):
-                done = self.play(scenario, "--compare=eventual,session", *flags)
+                done = self.play(scenario, "--compare=eventual,session", "--repeat", 1, *flags)
                 self.assertRegex(done.stdout, "eventual +broken +[12] of 2 posts were missing")
                 self.assertIn("weakest level that kept the invariant in this run: session\n",
                               done.stdout)
@@ -238,6 +239,34 @@ class Levels(Run):
                               read(self.out, "eventual-violates-invariant", "verdict.txt"))
         done = self.play(scenario, "--level", "eventual", "--sim")
         self.assertRegex(done.stdout, "\ninvariant broken: [12] of 2 posts were missing")
+
+    COUNTER = {"level": "eventual", "conflict": "merge",
+               "workload": {"application": "counter", "clients": 2, "operations": 2},
+               "delays": [{"ms": 20}]}
+
+    def test_a_conflict_rule_from_the_scenario_is_part_of_the_label(self):
+        levels = "eventual,eventual+conflict=lww,eventual+conflict=merge,linearizable"
+        done = self.play(self.COUNTER, f"--compare={levels}", "--sim", "--repeat", 1)
+        summary = done.stdout.partition("\nsummary:\n")[2].partition("\n\n")[0]
+        self.assertEqual([line.split()[:2] for line in summary.splitlines()],
+                         [["level", "conflict"], ["eventual+conflict=merge", "merge"],
+                          ["eventual+conflict=lww", "lww"], ["linearizable", "-"]])
+        self.assertIn("invariant in this run: eventual+conflict=merge\n", done.stdout)
+        self.assertIn("\nnote: eventual+conflict=merge ran only once: ", done.stdout)
+        self.assertIn('"weakest":["eventual+conflict=merge"]', read(self.out, "comparison.html"))
+
+    def test_a_simulated_comparison_repeats_unless_a_count_is_given(self):
+        for fields, flags, runs in (({}, (), "all 10 runs"), ({"repeat": 1}, (), "this run"),
+                                    ({"repeat": 3}, ("--repeat", 2), "all 2 runs")):
+            with self.subTest(fields=fields, flags=flags):
+                done = self.play({**self.COUNTER, **fields}, "--compare=one", "--sim", *flags)
+                self.assertIn(f"kept the invariant in {runs}: one+conflict=merge\n", done.stdout)
+
+    def test_a_run_without_reads_is_checked_on_its_final_values_or_is_undecided(self):
+        self.play({"clients": [PUT]}, "--sim")
+        self.check_verdict(self.out)
+        done = self.play({"clients": [PUT]}, "--sim", "--level", "session", code=3)
+        self.assertIn("\n?    levels holds: unsupported: nothing to check", done.stdout)
 
     def test_the_comparison_says_what_each_level_allowed(self):
         done = self.play(json.loads(read(self.STALE)), "--compare")
@@ -255,7 +284,7 @@ class Levels(Run):
     def test_the_comparison_keeps_the_history_behind_each_violation(self):
         for flags in ((), ("--sim",)):
             with self.subTest(flags=flags):
-                done = self.play(json.loads(read(self.STALE)), "--compare", *flags)
+                done = self.play(json.loads(read(self.STALE)), "--compare", "--repeat", 1, *flags)
                 kept = re.findall(r"(?m)^  (\S+)-violates-(\S+) \(seed \d+\)$", done.stdout)
                 self.assertIn((os.path.join(self.out, "sequential"), "linearizable"), kept)
                 self.assertEqual(len(kept), len(re.findall("  violation", done.stdout)))
@@ -270,7 +299,7 @@ class Levels(Run):
         puts = [{"type": "put", "key": "x", "value": i} for i in range(50)]
         first, again, other = (
             self.play({"clients": [{"requests": puts}]}, "--compare", "--sim", "--delay", 5,
-                      "--seed", seed).stdout for seed in (1, 1, 2))
+                      "--repeat", 2, "--seed", seed).stdout for seed in (1, 1, 2))
         self.assertEqual(first, again)
         self.assertNotEqual(first, other)
         _, _, mean_ms, _, _, messages, syncs = re.search("(?m)^linearizable .*", first)[0].split()

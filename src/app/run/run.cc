@@ -65,6 +65,7 @@ Result<lab::Scenario> load(const RunFlags& flags) {
   }
   scenario->local_write = flags.mode == "local-write";
   scenario->repeat = flags.repeat.value_or(scenario->repeat);
+  scenario->has_repeat = scenario->has_repeat || flags.repeat.has_value();
   return scenario;
 }
 
@@ -133,7 +134,8 @@ void add_run_verb(CLI::App& app, int& exit_code) {
   auto* level = run->add_option("--level", flags->level,
                                 "Use this consistency level, and expect what it guarantees");
   run->add_option("--seed", flags->seed, "Seed for random requests, sleeps and delays");
-  run->add_option("--repeat", flags->repeat, "Number of runs, each with the next seed")
+  run->add_option("--repeat", flags->repeat,
+                  "Number of runs, each with the next seed (default 1, or 10 with --compare --sim)")
       ->check(CLI::Range(1u, 1'000'000u));
   run->add_option(
       "--links", flags->links,

@@ -81,6 +81,14 @@ void put_delay(Duration delay, lab::Scenario& scenario) {
   }
 }
 
+// Names a conflict rule that comes from the scenario, unless it is the default.
+std::string label_of(const lab::Variant& variant, const lab::Scenario& applied) {
+  const auto rule = applied.conflict.value_or("lww");
+  return variant.settings.conflict || rule == "lww"
+             ? variant.name
+             : fmt::format("{}+conflict={}", variant.name, rule);
+}
+
 bool is_kept(const std::string& model, const lab::LevelResult& result) {
   return std::ranges::count(result.violations, model, &lab::KeptViolation::model) > 0;
 }
@@ -227,7 +235,13 @@ Result<ComparisonPlan> plan_comparison(const lab::Scenario& scenario, const std:
       if (delay > Duration()) {
         put_delay(delay, *applied);
       }
-      plan.entries.push_back({variant.name, std::move(*applied)});
+      auto name = label_of(variant, *applied);
+      if (std::ranges::count(plan.entries, name, &ComparisonPlan::Entry::name) > 0) {
+        plan.skipped.push_back(fmt::format(
+            "{} ran only once: a level without a conflict rule uses that of the scenario.", name));
+        continue;
+      }
+      plan.entries.push_back({std::move(name), std::move(*applied)});
     } else if (is_all && variant.level != Level()) {  // the default level must always be possible
       plan.skipped.push_back("Skipped " + applied.error().detail);
     } else {
@@ -253,7 +267,9 @@ int run_comparison(const ComparisonPlan& plan, const CompareOptions& options) {
       return complain(measured.error().code == ErrorCode::kConfig ? kBadInput : kFailed,
                       fmt::format("{}: {}", entry.name, measured.error().detail));
     }
-    if (result.result != lab::PlayResult::kMet) {
+    // A level that refuses the scenario's commands may leave nothing to check.
+    if (result.result == lab::PlayResult::kNotMet ||
+        (result.result == lab::PlayResult::kUndecided && result.refused_command.empty())) {
       fmt::print("{}: {}\n", entry.name, result.why);
       const bool failed = exit_code == kFailed || result.result == lab::PlayResult::kNotMet;
       exit_code = failed ? kFailed : kUndecided;

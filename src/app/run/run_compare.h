@@ -18,7 +18,7 @@ struct ComparisonPlan {
     lab::Scenario scenario;
   };
   std::vector<Entry> entries;        // at least one
-  std::vector<std::string> skipped;  // levels of "all" that the scenario rules out, and why
+  std::vector<std::string> skipped;  // levels that are left out, and why
 };
 
 // `list` is the value of --compare. A `delay` above 0 replaces the scenario's link delays.

@@ -24,6 +24,9 @@ namespace {
 
 namespace fs = std::filesystem;
 
+// A weak level often keeps an invariant for one seed by luck, and simulated runs are cheap.
+constexpr std::uint32_t kSimulatedRepeats = 10;
+
 int exit_code_of(lab::PlayResult result) {
   switch (result) {
     case lab::PlayResult::kMet:
@@ -213,7 +216,8 @@ int Runner::compare_levels() {
   if (const auto prepared = prepare_folder("comparison.txt"); !prepared) {
     return complain_of(prepared.error());
   }
-  return run_comparison(*plan, {folder_, seed_, scenario_.repeat, flags_.budget, flags_.sim});
+  const auto repeat = flags_.sim && !scenario_.has_repeat ? kSimulatedRepeats : scenario_.repeat;
+  return run_comparison(*plan, {folder_, seed_, repeat, flags_.budget, flags_.sim});
 }
 
 int Runner::run_here() {
