@@ -9,7 +9,7 @@ set(more clock fault sim run target seeds fronts quiz bench memory operations co
     client_memory memory_limit console
     released disk pipeline repair)
 list(APPEND everyday sentinel import import_files export)
-list(APPEND more sentinel_clients newer_servers import_cluster)
+list(APPEND more sentinel_clients newer_servers import_cluster import_complete)
 list(APPEND everyday policies tools conformance)
 list(APPEND more members peers hosts links names cluster_start)
 list(APPEND everyday certificates resources)

@@ -30,6 +30,7 @@ kvorum_library(app
           import/loader.cc import/long_string.cc import/repair.cc import/replayer.cc
           import/replica_link.cc import/snapshot.cc import/source_cluster.cc import/source_files.cc
           import/source_url.cc import/stream_spool.cc import/target.cc import/target_info.cc
+          import/aux_fields.cc import/determinism.cc import/splitting.cc
           import/temp_file.cc import/translation.cc import/verifier.cc
   DEPS base model access wire front rdb kv node store net client trace sim check lab load
   LIBS OpenSSL::SSL fmt spdlog::spdlog edit ZLIB::ZLIB

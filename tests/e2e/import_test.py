@@ -138,9 +138,9 @@ class Snapshots(ImportTest):
             self.file.write_bytes(content)
             self.expect_nothing_written(1, text, self.file)
         self.expect_nothing_written(2, "No such file", self.file.with_name("absent"))
-        self.expect_nothing_written(2, "has no manifest", self.file.parent)
-        self.file.write_bytes(rdb_file(b"\0\1k\1v\xfe\5\0\1k\1v"))
-        self.expect_nothing_written(2, "KV.KEYSPACE CREATE db5", self.file)
+        self.expect_nothing_written(2, "has no manifest", self.cluster.data)
+        self.file.write_bytes(rdb_file(b"\0\1k\1v\xfe\3\0\1k\1v"))
+        self.expect_nothing_written(2, "KV.KEYSPACE DROP fast", self.file)
         self.expect(2, "--follow needs a redis://", self.file, "--follow")
 
         self.kvorum.ask("SET", "precious", 1)
@@ -337,7 +337,7 @@ class Following(ImportTest):
             add(self.kvorum, key, 6)
             self.assertNotEqual(add(self.kvorum, key, 0), expected[0])
 
-    def test_a_restored_field_ttl_is_corrected_at_the_cutover(self):
+    def test_a_restored_field_ttl_is_postponed_until_the_cutover(self):
         redis = Redis(self)
         if not redis.has("HSETEX"):
             self.skipTest("this server has no field TTLs")

@@ -1,23 +1,28 @@
 #include "app/import/dataset.h"
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <utility>
 
 #include "app/import/aof_reader.h"
+#include "app/import/aux_fields.h"
 #include "app/import/replayer.h"
 #include "base/ascii.h"
 #include "base/parse.h"
+#include "base/shown_text.h"
 
 namespace kvorum::app::importer {
 
-Result<Dataset> Dataset::check(std::vector<Part> parts, Console& console) {
-  Dataset dataset(std::move(parts));
+Result<Dataset> Dataset::check(std::vector<Part> parts, const DatabaseMap& mapping,
+                               Console& console) {
+  Dataset dataset(std::move(parts), mapping);
+  std::vector<std::uint64_t> hashes;
   const auto options = dataset.read_options(console, "Checking");
   for (auto& part : dataset.parts_) {
     Result<void> checked;
     if (part.has_snapshot) {
-      checked = dataset.check_snapshot(part, options);
+      checked = dataset.check_snapshot(part, options, console, hashes);
     } else {
       part.commands_offset = 0;
     }
@@ -28,20 +33,36 @@ Result<Dataset> Dataset::check(std::vector<Part> parts, Console& console) {
       return fail(checked.error().code, "{}: {}", part.name, checked.error().detail);
     }
   }
+  std::ranges::sort(hashes);
+  for (std::size_t i = 1; i < hashes.size(); ++i) {
+    if (hashes[i] == hashes[i - 1]) {
+      dataset.repeated_keys_.insert(hashes[i]);
+    }
+  }
   return dataset;
 }
 
-Result<void> Dataset::check_snapshot(Part& part, const rdb::ReadOptions& options) {
+Result<void> Dataset::add_to_scope(std::uint64_t source_database) {
+  return mapping_.target_of(source_database).map([this](std::uint64_t database) {
+    summary_.scope.databases.insert(database);
+  });
+}
+
+Result<void> Dataset::check_snapshot(Part& part, const rdb::ReadOptions& options, Console& console,
+                                     std::vector<std::uint64_t>& key_hashes) {
   const auto file = part.file.bytes();
+  const auto earlier_keys = summary_.keys;
   const rdb::FileVisitor visitor{
       .on_key =
           [&](const rdb::Key& key) {
             ++summary_.keys;
-            summary_.scope.databases.insert(key.database);
+            if (!part.is_download) {
+              key_hashes.push_back(key_hash(key.database, key.name));
+            }
             if (has_key(part.importing, key.name)) {
               moved_keys_.insert(key_hash(key.database, key.name));
             }
-            return Result<void>();
+            return add_to_scope(key.database);
           },
       .on_library = [this](ByteView) { summary_.scope.functions = true; },
       .on_property =
@@ -49,10 +70,14 @@ Result<void> Dataset::check_snapshot(Part& part, const rdb::ReadOptions& options
             if (name == "repl-stream-db") {
               part.stream_database = parse_number<std::uint64_t>(value).value_or(0);
             } else if (name == "aof-base") {
-              summary_.is_aof_base = value == "1";
+              summary_.is_aof_base |= value == "1";
             } else if (name == "redis-ver") {
               summary_.has_relative_ttls |=
                   parse_number<int>(value.substr(0, value.find('.'))).value_or(0) < 7;
+            } else if (summary_.keys == earlier_keys &&
+                       classify_aux_field(name, value) == AuxField::kUnknown) {
+              console.print(fmt::format("{} has the unknown header field {}. Ignoring it.",
+                                        part.name, shown(name)));
             }
           },
       .on_rest = [&](ByteView rest) { part.commands_offset = file.size() - rest.size(); }};
@@ -67,7 +92,8 @@ Result<void> Dataset::check_commands(const Part& part, const rdb::ReadOptions& o
     if (changes_data(command)) {
       ++summary_.commands;
       summary_.scope.functions |= same_word(command[0], "FUNCTION");
-      summary_.scope.databases.insert({database, other_database(command).value_or(database)});
+      return add_to_scope(database).and_then(
+          [&] { return add_to_scope(other_database(command).value_or(database)); });
     }
     return Result<void>();
   };
@@ -103,27 +129,109 @@ bool Dataset::is_current(const Part& part, const rdb::Key& key) const {
              : has_key(part.importing, key.name);
 }
 
-Result<void> Dataset::read(const rdb::ReadOptions& options, const rdb::FileVisitor& visitor) const {
-  std::set<std::uint64_t> libraries;
-  auto filtered = visitor;
-  filtered.on_rest = [](ByteView) {};
-  filtered.on_library = [&](ByteView code) {
-    if (visitor.on_library && libraries.insert(checksum(code)).second) {
-      visitor.on_library(code);
+// The state of one call of read().
+class Dataset::Pass {
+ public:
+  Pass(const Dataset& dataset, const rdb::FileVisitor& visitor, const OnOmission& on_omission)
+      : dataset_(dataset), visitor_(visitor), on_omission_(on_omission) {}
+
+  Result<void> read(const Part& part, const rdb::ReadOptions& options) {
+    part_ = &part;
+    last_database_.reset();
+    return rdb::read_file(part.file.bytes(), options,
+                          {.on_key = std::bind_front(&Pass::on_key, this),
+                           .on_library = std::bind_front(&Pass::on_library, this),
+                           .on_property = std::bind_front(&Pass::on_aux_field, this),
+                           .on_module_data = std::bind_front(&Pass::on_module_data, this),
+                           .on_rest = [](ByteView) {}});
+  }
+
+ private:
+  Result<void> on_key(const rdb::Key& key) {
+    last_database_ = key.database;
+    last_key_ = key.name;
+    if (!dataset_.is_current(*part_, key) || is_duplicate(key)) {
+      return {};
     }
-  };
-  for (const auto& part : parts_) {
-    filtered.on_key = [&](const rdb::Key& key) {
-      return is_current(part, key) ? visitor.on_key(key) : Result<void>();
-    };
-    if (!part.has_snapshot) {
-      continue;
+    return dataset_.mapping_.target_of(key.database).and_then([&](std::uint64_t database) {
+      if (database == key.database) {
+        return visitor_.on_key(key);
+      }
+      auto mapped = key;
+      mapped.database = database;
+      return visitor_.on_key(mapped);
+    });
+  }
+
+  bool is_duplicate(const rdb::Key& key) {
+    const auto& repeated = dataset_.repeated_keys_;
+    if (repeated.empty() || !repeated.contains(key_hash(key.database, key.name))) {
+      return false;
     }
-    if (auto done = rdb::read_file(part.file.bytes(), options, filtered); !done) {
-      return done;
+    const auto [first, is_new] = first_parts_.try_emplace({key.database, Bytes(key.name)}, part_);
+    if (!is_new) {
+      on_omission_(fmt::format("{} in {}", key_text(key.database, key.name), part_->name),
+                   fmt::format("the key occurs twice; its first value, in {}, is used",
+                               first->second->name));
+    }
+    return !is_new;
+  }
+
+  // Every shard has a copy of each library, whose first line is "#!lua name=NAME".
+  void on_library(ByteView code) {
+    const auto line = code.substr(0, code.find('\n'));
+    const auto start = line.find("name=");
+    const auto rest = start == ByteView::npos ? line : line.substr(start + 5);
+    const auto name = rest.substr(0, rest.find_first_of(" \t\r"));
+    const auto [first, is_new] = libraries_.try_emplace(Bytes(name), checksum(code));
+    if (is_new && visitor_.on_library) {
+      visitor_.on_library(code);
+    } else if (first->second != checksum(code)) {
+      on_omission_(fmt::format("the library {} in {}", shown(name), part_->name),
+                   "an earlier library has the same name and other code");
     }
   }
-  return {};
+
+  // An unknown field in the header describes the file. After a key, it may belong to a key.
+  void on_aux_field(ByteView name, ByteView value) {
+    const auto kind = classify_aux_field(name, value);
+    if (kind == AuxField::kMemberTtl && last_database_) {
+      on_omission_(key_text(*last_database_, last_key_),
+                   "the TTLs of its members (KeyDB); the key is imported without them");
+    } else if (kind == AuxField::kSearch) {
+      on_omission_(fmt::format("the {} {}", name, shown(value)), "kvorum has no search indexes");
+    } else if (kind == AuxField::kWarning) {
+      on_omission_("keys that " + part_->name + " may lack", Bytes(value));
+    } else if (kind == AuxField::kUnknown && last_database_) {
+      on_omission_(fmt::format("the auxiliary field {} in {}", shown(name), part_->name),
+                   "it is unknown, and may hold data of the keys around it");
+    }
+  }
+
+  void on_module_data(ByteView name) {
+    on_omission_(fmt::format("the data of the module {}", name), "kvorum has no modules");
+  }
+
+  const Dataset& dataset_;
+  const rdb::FileVisitor& visitor_;
+  const OnOmission& on_omission_;
+  const Part* part_ = nullptr;
+  std::optional<std::uint64_t> last_database_;  // empty before the part's first key
+  Bytes last_key_;
+  std::map<std::pair<std::uint64_t, Bytes>, const Part*> first_parts_;  // of repeated keys
+  std::map<Bytes, std::uint64_t> libraries_;  // the checksum of the code, by name
+};
+
+Result<void> Dataset::read(const rdb::ReadOptions& options, const rdb::FileVisitor& visitor,
+                           const OnOmission& on_omission) const {
+  Pass pass(*this, visitor, on_omission);
+  Result<void> done;
+  for (const auto& part : parts_) {
+    if (done && part.has_snapshot) {
+      done = pass.read(part, options);
+    }
+  }
+  return done;
 }
 
 }  // namespace kvorum::app::importer

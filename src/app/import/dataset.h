@@ -1,7 +1,8 @@
 // All data of a source: one snapshot, one for each shard of a Redis Cluster, or the files of an
-// append-only directory.
+// append-only directory. It reports keys with the database numbers of the target.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <unordered_set>
@@ -17,6 +18,7 @@ struct Part {
   Snapshot file;
   std::string name;  // for messages
   bool has_snapshot = true;
+  bool is_download = false;  // a server has just sent it, so its keys are distinct
   // A shard may hold keys of other slots, which its clients do not see.
   Slots slots = all_slots();
   Slots importing = {};  // of other shards, whose keys are being moved here
@@ -36,26 +38,39 @@ class Dataset {
     bool is_aof_base = false;
   };
 
+  // Gets what the snapshots have and read() leaves out.
+  using OnOmission = std::function<void(const std::string& what, const std::string& reason)>;
+
   // Reads all parts once, and fails if one is damaged.
-  static Result<Dataset> check(std::vector<Part> parts, Console& console);
+  static Result<Dataset> check(std::vector<Part> parts, const DatabaseMap& mapping,
+                               Console& console);
 
   const std::vector<Part>& parts() const { return parts_; }
   const Summary& summary() const { return summary_; }
 
   rdb::ReadOptions read_options(Console& console, ByteView phase) const;
-  // Reports each key and library of the snapshots once.
-  Result<void> read(const rdb::ReadOptions& options, const rdb::FileVisitor& visitor) const;
+  // Reports each key and library of the snapshots once, from the first part that has it.
+  Result<void> read(
+      const rdb::ReadOptions& options, const rdb::FileVisitor& visitor,
+      const OnOmission& on_omission = [](const std::string&, const std::string&) {}) const;
 
  private:
-  explicit Dataset(std::vector<Part> parts) : parts_(std::move(parts)) {}
+  class Pass;
 
-  Result<void> check_snapshot(Part& part, const rdb::ReadOptions& options);
+  Dataset(std::vector<Part> parts, DatabaseMap mapping)
+      : parts_(std::move(parts)), mapping_(std::move(mapping)) {}
+
+  Result<void> check_snapshot(Part& part, const rdb::ReadOptions& options, Console& console,
+                              std::vector<std::uint64_t>& key_hashes);
+  Result<void> add_to_scope(std::uint64_t source_database);
   Result<void> check_commands(const Part& part, const rdb::ReadOptions& options, Console& console);
   bool is_current(const Part& part, const rdb::Key& key) const;
 
   std::vector<Part> parts_;
+  DatabaseMap mapping_;
   Summary summary_;
-  std::unordered_set<std::uint64_t> moved_keys_;  // that an importing shard has
+  std::unordered_set<std::uint64_t> repeated_keys_;  // hashes that occur several times
+  std::unordered_set<std::uint64_t> moved_keys_;     // that an importing shard has
 };
 
 }  // namespace kvorum::app::importer

@@ -134,6 +134,7 @@ Result<Download> download_once(SourceCluster& source, const Layout& layout, bool
 Part shard_part(Snapshot snapshot, const Shard& shard) {
   return {.file = std::move(snapshot),
           .name = "the snapshot of " + to_string(shard.primary),
+          .is_download = true,
           .slots = shard.slots,
           .importing = shard.importing};
 }

@@ -4,6 +4,7 @@
 #include <thread>
 #include <utility>
 
+#include "app/import/determinism.h"
 #include "app/import/loader.h"
 #include "app/units.h"
 #include "base/ascii.h"
@@ -21,6 +22,7 @@ const wire::RequestLimits kReplicatedLimits{.args = kMaxReplicatedBytes,
                                             .drain_bytes = kMaxReplicatedBytes,
                                             .request_bytes = kMaxReplicatedBytes};
 constexpr auto kFollowerIdlePause = 10ms;
+constexpr auto kReplicaPollInterval = 250ms;
 constexpr std::size_t kMaxDoubts = 20;
 constexpr std::size_t kMaxMovedKeys = std::size_t{1} << 20;
 // The clocks of source and target may differ by this much.
@@ -29,28 +31,6 @@ constexpr const char* kResharding = "the source moves slots between its shards";
 
 bool is_named(Arguments command, std::initializer_list<ByteView> names) {
   return std::ranges::any_of(names, [&](ByteView name) { return same_word(command[0], name); });
-}
-
-bool has_field_ttls(ByteView payload) {
-  const auto encoding = Reader(payload).fixed<rdb::Encoding>();
-  return encoding >= rdb::Encoding::kValkeyHashWithTtls &&
-         encoding <= rdb::Encoding::kHashListpackWithTtls;
-}
-
-// A replica computes these itself. The results depend on the order of equal elements, on rounding,
-// on the source's encoding, or on the TTLs of a script or payload, which are not postponed.
-bool may_have_other_result(Arguments command) {
-  if (is_named(command, {"RESTORE"})) {
-    return command.size() > 3 && has_field_ttls(command[3]);
-  }
-  if (is_named(command, {"ZUNIONSTORE", "ZINTERSTORE"})) {
-    return command.size() > 2 && parse_number<int>(command[2]).value_or(0) > 2;
-  }
-  if (is_named(command, {"XADD", "XTRIM"})) {
-    return std::ranges::any_of(command, [](ByteView word) { return same_word(word, "ACKED"); });
-  }
-  return is_named(command,
-                  {"SORT", "GEOSEARCHSTORE", "GEORADIUS", "GEORADIUSBYMEMBER", "EVAL", "EVALSHA"});
 }
 
 // The source sends a deletion for each key or field that expires. It is a write only if the target
@@ -134,7 +114,7 @@ Result<void> Follower::apply_command(Stream& stream, Arguments command) {
       }
     }
     return kept.size() > 1 ? stream.replayer.replay(kept) : Result<void>();
-  } else if (may_have_other_result(command)) {
+  } else if (may_have_other_result(command) || is_script(command)) {
     doubt(fmt::format("{} can have another result in kvorum", upper(command[0])));
   } else if (streams_.size() > 1 && is_named(command, {"FUNCTION"})) {
     doubt("each shard changes its functions separately");
@@ -160,6 +140,8 @@ Result<void> Follower::apply_commands(Stream& stream, ByteView bytes) {
                           to_string(parser.error()));
     if (replayed && !stream.replayer.in_transaction()) {
       sent_offset = stream.read.offset - parser.buffered();
+      stream.has_heartbeat |= stream.heartbeat_after && sent_offset > *stream.heartbeat_after &&
+                              is_named(parser.args(), {"PING"});
     }
   }
   parser.keep();
@@ -174,16 +156,20 @@ Result<void> Follower::apply_commands(Stream& stream, ByteView bytes) {
 Result<void> Follower::reload(Stream& stream, Snapshot snapshot) {
   std::vector<Part> parts;
   parts.push_back(shard_part(std::move(snapshot), stream.shard));
-  return Dataset::check(std::move(parts), to_.console).and_then([&](const Dataset& dataset) {
-    stream.parser.clear();
-    stream.replayer.restart(dataset.parts()[0].stream_database);
-    const Scope scope{to_.info.databases, streams_.size() == 1};
-    return to_.info.check_scope(dataset.summary().scope)
-        .and_then([&] { return make_empty(to_.target, scope, stream.shard.slots); })
-        .and_then([&] {
-          return Loader(to_.target, to_.info, to_.console, &to_.postponed).load(dataset);
-        });
-  });
+  return Dataset::check(std::move(parts), to_.info.mapping, to_.console)
+      .and_then([&](const Dataset& dataset) {
+        stream.parser.clear();
+        stream.replayer.restart(dataset.parts()[0].stream_database);
+        stream.heartbeat_after.reset();
+        stream.has_heartbeat = false;
+        const Scope scope{to_.info.databases, streams_.size() == 1};
+        return create_databases(to_.target, to_.info, dataset.summary().scope.databases,
+                                to_.console)
+            .and_then([&] { return make_empty(to_.target, scope, stream.shard.slots); })
+            .and_then([&] {
+              return Loader(to_.target, to_.info, to_.console, &to_.postponed).load(dataset);
+            });
+      });
 }
 
 // Returns whether anything had arrived.
@@ -206,6 +192,30 @@ Result<bool> Follower::apply_next(Stream& stream) {
   return applied.map([&] { return !piece->bytes.empty() || piece->unread_bytes > 0; });
 }
 
+// A replica may lack the last writes of its primary, and notices a silent link only after a minute.
+// A heartbeat that arrives after the signal shows that the link works and has delivered them.
+bool Follower::is_up_to_date(Stream& stream, const ReplicationState& state) {
+  if (!state.is_replica || (stream.has_heartbeat && !state.has_lost_primary)) {
+    return true;
+  }
+  stream.has_heartbeat = false;
+  if (state.has_lost_primary) {
+    stream.heartbeat_after.reset();
+  } else if (!stream.heartbeat_after) {
+    stream.heartbeat_after = state.position.offset;
+  }
+  const std::string reason =
+      state.has_lost_primary
+          ? "The source is a replica that has lost its primary, and may lack writes. The cutover "
+            "waits until it reconnects or is promoted."
+          : "The source is a replica. The cutover waits for the next heartbeat of its primary.";
+  if (std::exchange(stream.wait_reason, reason) != reason) {
+    to_.console.print(reason);
+  }
+  stream.next_poll = std::chrono::steady_clock::now() + kReplicaPollInterval;
+  return false;
+}
+
 // The position comes from the shard's present primary. It is asked again after a reconnection, and
 // while it cannot be reached.
 Result<void> Follower::approach_cutover(Stream& stream) {
@@ -214,19 +224,25 @@ Result<void> Follower::approach_cutover(Stream& stream) {
     return {};
   }
   if (!stream.cutover) {
+    if (std::chrono::steady_clock::now() < stream.next_poll) {
+      return {};
+    }
     const auto server = source_.locate(stream.shard);
     if (stream.state == StreamSpool::State::kEnded || (server && !*server)) {
       doubt(kResharding);
       stream.is_finished = true;
       return {};
     }
-    auto position = server.and_then([](const auto& found) { return current_position(*found); });
-    if (!position) {
-      to_.console.status("Finishing: " + position.error().detail);
-      return position.error().code == ErrorCode::kRefused ? tl::unexpected(position.error())
-                                                          : Result<void>();
+    auto state = server.and_then([](const auto& found) { return replication_state(*found); });
+    if (!state) {
+      to_.console.status("Finishing: " + state.error().detail);
+      return state.error().code == ErrorCode::kRefused ? tl::unexpected(state.error())
+                                                       : Result<void>();
     }
-    stream.cutover = std::move(*position);
+    if (!is_up_to_date(stream, *state)) {
+      return {};
+    }
+    stream.cutover = std::move(state->position);
   }
   if (is_same_stream(*stream.cutover, stream.read)) {
     stream.is_finished = stream.applied_offset >= stream.cutover->offset;
@@ -291,7 +307,7 @@ Result<void> Follower::follow() {
 // The operator may have stopped the source by now. Then only what has arrived is counted.
 Result<void> Follower::count_late_writes(Stream& stream, std::uint64_t& count) {
   const auto end = source_.locate(stream.shard).and_then([](const auto& server) {
-    return server ? current_position(*server) : Position();
+    return server ? replication_state(*server) : ReplicationState();
   });
   auto database = stream.replayer.database();
   for (bool is_last = false; !is_last;) {
@@ -303,8 +319,10 @@ Result<void> Follower::count_late_writes(Stream& stream, std::uint64_t& count) {
     while (stream.parser.next() == ParseStatus::kRequest) {
       const auto command = stream.parser.args();
       database = selected_database(command).value_or(database);
-      if (is_named(command, {"DEL", "UNLINK", "HDEL"}) && to_.info.databases.contains(database)) {
-        to_.target.select(database);
+      const auto mapped = to_.info.mapping.target_of(database);
+      if (is_named(command, {"DEL", "UNLINK", "HDEL"}) && mapped &&
+          to_.info.databases.contains(*mapped)) {
+        to_.target.select(*mapped);
         count_if_kept(to_.target, command, count);
       } else if (changes_data(command)) {
         ++count;
@@ -315,9 +333,9 @@ Result<void> Follower::count_late_writes(Stream& stream, std::uint64_t& count) {
         !running) {
       return running;
     }
-    const bool is_awaited =
-        end && is_same_stream(*end, piece->end) && piece->state == StreamSpool::State::kConnected;
-    is_last = is_awaited ? piece->end.offset >= end->offset : piece->unread_bytes == 0;
+    const bool is_awaited = end && is_same_stream(end->position, piece->end) &&
+                            piece->state == StreamSpool::State::kConnected;
+    is_last = is_awaited ? piece->end.offset >= end->position.offset : piece->unread_bytes == 0;
     if (!is_last && piece->bytes.empty()) {
       std::this_thread::sleep_for(kFollowerIdlePause);
     }

@@ -1,6 +1,7 @@
 // Applies the writes of all shards until the cutover, which the operator starts with a signal.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <list>
 #include <set>
@@ -40,6 +41,11 @@ class Follower {
     std::uint64_t lag_bytes = 0;
     StreamSpool::State state = StreamSpool::State::kConnected;
     std::optional<Position> cutover = {};
+    // If the source is a replica: the offset after which a heartbeat of its primary is awaited.
+    std::optional<std::uint64_t> heartbeat_after = {};
+    bool has_heartbeat = false;
+    std::chrono::steady_clock::time_point next_poll = {};
+    std::string wait_reason = {};  // the last one that was printed
     bool is_finished = false;
   };
 
@@ -48,6 +54,7 @@ class Follower {
   Result<void> apply_command(Stream& stream, Arguments command);
   Result<void> reload(Stream& stream, Snapshot snapshot);
   Result<void> approach_cutover(Stream& stream);
+  bool is_up_to_date(Stream& stream, const ReplicationState& state);
   void check_layout();
   void show_status(bool is_finishing);
   void doubt(const std::string& reason);

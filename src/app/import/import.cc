@@ -1,5 +1,6 @@
 // kvorum import
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <cstdlib>
 #include <memory>
 
@@ -7,33 +8,48 @@
 #include "app/import/job.h"
 #include "app/trust.h"
 #include "app/verbs.h"
+#include "base/parse.h"
+#include "base/shown_text.h"
 
 namespace kvorum::app {
 namespace {
 
 struct ImportFlags {
   importer::JobOptions job;
-  std::string source;
+  std::vector<std::string> sources;
+  std::vector<std::string> mappings;
   std::string config;
   client::Trust source_tls{"", "", "--source-cacert", "--source-cert"};
 };
 
 Result<importer::JobOptions> import_options(const ImportFlags& flags) {
   auto options = flags.job;
-  if (importer::is_url(flags.source)) {
-    auto server = importer::parse_source_url(flags.source);
-    if (!server) {
-      return tl::unexpected(server.error());
+  for (const ByteView mapping : flags.mappings) {
+    const auto equals = mapping.find('=');
+    const auto from = parse_number<std::uint64_t>(mapping.substr(0, equals));
+    if (!from || equals >= mapping.size() - 1) {
+      return fail(ErrorCode::kConfig, "--map-db: {} must have the form FROM=TO, such as 20=5",
+                  shown(mapping));
+    }
+    if (!options.destinations.emplace(*from, mapping.substr(equals + 1)).second) {
+      return fail(ErrorCode::kConfig, "--map-db: database {} is mapped twice", *from);
+    }
+  }
+  if (std::ranges::any_of(flags.sources, importer::is_url)) {
+    if (flags.sources.size() > 1) {
+      return fail(ErrorCode::kConfig,
+                  "a URL must be the only SOURCE; of a Redis Cluster, name any one node");
     }
     const char* const password = std::getenv("KVORUM_SOURCE_PASSWORD");
-    if (password != nullptr && server->login.password.empty()) {
-      server->login.password = password;
+    auto server = importer::parse_source_url(flags.sources[0], password != nullptr ? password : "");
+    if (!server) {
+      return tl::unexpected(server.error());
     }
     options.server = std::move(*server);
   } else if (options.follow) {
     return fail(ErrorCode::kConfig, "--follow needs a redis:// or rediss:// URL as SOURCE");
   } else {
-    options.path = flags.source;
+    options.paths = flags.sources;
   }
   if (options.server && options.server->tls) {
     options.server->tls = flags.source_tls;
@@ -55,8 +71,9 @@ void add_import_verb(CLI::App& app, int& exit_code) {
   const auto flags = std::make_shared<ImportFlags>();
   auto& job = flags->job;
   auto* verb = app.add_subcommand("import", "Copy the data of Redis or Valkey into a cluster");
-  verb->add_option("SOURCE", flags->source,
-                   "An RDB or AOF file (- is standard input), an appendonlydir, or "
+  verb->add_option("SOURCE", flags->sources,
+                   "RDB files or their directory, an AOF file or appendonlydir, - for standard "
+                   "input, or "
                    "redis[s]://[user:password@]host[:port]")
       ->required();
   add_address_flags(verb, job.target);
@@ -69,6 +86,10 @@ void add_import_verb(CLI::App& app, int& exit_code) {
   verb->add_flag("--verify", job.verify, "Compare source and target afterwards");
   verb->add_flag("--verify-only", job.verify_only, "Compare them, and write nothing")
       ->excludes(follow, replace);
+  verb->add_option("--map-db", flags->mappings,
+                   "FROM=TO copies a database to another number or to a keyspace; can be repeated")
+      ->type_name("MAPPING")
+      ->allow_extra_args(false);
   verb->add_option("--source-cacert", flags->source_tls.authority,
                    "The CA of a rediss:// source, if the system does not trust it")
       ->check(CLI::ExistingFile);

@@ -10,13 +10,14 @@
 #include "app/import/source_cluster.h"
 #include "app/import/source_files.h"
 #include "app/import/source_url.h"
+#include "app/import/splitting.h"
 #include "app/import/translation.h"
 
 namespace kvorum::app::importer {
 namespace {
 
-std::string parsed_url(std::string_view url) {
-  const auto server = parse_source_url(url);
+std::string parsed_url(std::string_view url, std::string_view password = {}) {
+  const auto server = parse_source_url(url, password);
   return server ? fmt::format("{}|{}|{}{}", server->login.user, server->login.password,
                               to_string(server->endpoint), server->tls ? "|tls" : "")
                 : server.error().detail;
@@ -32,6 +33,17 @@ std::string translated(const std::string& line) {
              [&out](std::span<const ByteView> command) {
                out += fmt::format("{}{}", out.empty() ? "" : "; ", fmt::join(command, " "));
              }});
+  return out;
+}
+
+// Into at most 4 arguments of elements, with at most 8 bytes.
+std::string split_line(const std::string& line) {
+  std::istringstream in(line);
+  const std::vector<Bytes> words{std::istream_iterator<Bytes>(in), {}};
+  std::string out;
+  split_command(std::vector<ByteView>(words.begin(), words.end()), {4, 8}, [&out](Arguments part) {
+    out += fmt::format("{}{}", out.empty() ? "" : "; ", fmt::join(part, " "));
+  });
   return out;
 }
 
@@ -51,7 +63,7 @@ TEST(ImportCluster, ShardsHaveTheirNodesAndSlots) {
       "b :2@3 myself,master - 0 0 2 connected 100-109 [100->-a] [5-<-a]\n"
       "c 10.0.0.3:3@4,,shard-id=x slave a 0 0 1 connected\n"
       "d 10.0.0.4:4@5 master,fail - 0 0 1 disconnected 16383\n",
-      {{"seed", 9}, {}, {}});
+      {{"seed", 9}, {}, {}}, [](const std::string&) { return false; });
   std::string text;
   for (const auto& shard : layout) {
     text += fmt::format("{} {} {}+{}-{}{}; ", to_string(shard.primary),
@@ -106,6 +118,27 @@ TEST(ImportLongString, PiecesSkipZerosAndReachTheEnd) {
     pieces += fmt::format("{}+{} ", request[2], request[3].size());
   });
   EXPECT_EQ(pieces, "5000+2000 7000+1011 50000+1 99999+1 ");
+}
+
+TEST(ImportSplitting, EachPartHasTheOptionsAndWholeElements) {
+  EXPECT_EQ(split_line("RPUSH l a b c d e"), "RPUSH l a b c d; RPUSH l e");
+  EXPECT_EQ(split_line("ZADD z GT ch 1 a 2 b 3 c"), "ZADD z GT ch 1 a 2 b; ZADD z GT ch 3 c");
+  EXPECT_EQ(split_line("MSETNX a 1 b 123456789 c 3"), "MSET a 1; MSET b 123456789; MSET c 3");
+  EXPECT_EQ(split_line("HSETEX h PXAT 5 FIELDS 3 a 1 b 2 c 3"),
+            "HSETEX h PXAT 5 FIELDS 2 a 1 b 2; HSETEX h PXAT 5 FIELDS 1 c 3");
+  EXPECT_EQ(split_line("APPEND s 123456789"), "APPEND s 12345678; APPEND s 9");
+  EXPECT_EQ(split_line("SETRANGE s 3 123456789"), "SETRANGE s 3 12345678; SETRANGE s 11 9");
+  for (const auto* line : {"HSET h a 1 b 2 c", "HPERSIST h FIELDS 9 a b c d e", "HPERSIST h FIELDS",
+                           "SUNIONSTORE d a b c d e", "SETRANGE s x 123456789"}) {
+    EXPECT_EQ(split_line(line), line);
+  }
+}
+
+TEST(ImportUrl, WithAPasswordFromTheEnvironmentASingleNameIsTheUser) {
+  EXPECT_EQ(parsed_url("redis://u@host", "p"), "u|p|host:6379");
+  EXPECT_EQ(parsed_url("redis://u:@host", "p"), "u|p|host:6379");
+  EXPECT_EQ(parsed_url("redis://host", "p"), "|p|host:6379");
+  EXPECT_EQ(parsed_url("redis://u:own@host", "p"), "u|own|host:6379");
 }
 
 TEST(ImportUrl, HasOptionalCredentialsAndPort) {

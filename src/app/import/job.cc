@@ -1,21 +1,28 @@
 #include "app/import/job.h"
 
+#include <algorithm>
 #include <cstdio>
 #include <utility>
 
 #include "app/import/aof_reader.h"
+#include "app/import/determinism.h"
 #include "app/import/loader.h"
 #include "app/import/repair.h"
 #include "app/import/source_files.h"
 #include "app/import/verifier.h"
 #include "app/units.h"
 #include "app/verbs.h"
+#include "base/ascii.h"
 #include "base/shown_text.h"
 
 namespace kvorum::app::importer {
 namespace {
 
 constexpr ByteView kStartOver = "Run the import again with --replace.";
+
+bool has_commands(const Part& part) {
+  return part.commands_offset && *part.commands_offset < part.file.bytes().size();
+}
 
 }  // namespace
 
@@ -52,15 +59,24 @@ Result<void> Job::connect() {
     source_.emplace(*options_.server);
   }
   return Target::open(options_.target)
-      .and_then(
-          [this](Target target) { return inspect_target(target_.emplace(std::move(target))); })
+      .and_then([this](Target target) {
+        return inspect_target(target_.emplace(std::move(target)), options_.destinations);
+      })
       .map([this](TargetInfo info) { info_ = std::move(info); });
 }
 
 Result<void> Job::copy() {
   const bool verifies = options_.verify || options_.verify_only;
   return fetch().and_then([&](const Dataset& dataset) -> Result<void> {
+    const auto& parts = dataset.parts();
     if (dataset.summary().commands > 0) {
+      // A command such as FLUSHALL would also affect the keys of the other sources.
+      if (options_.paths.size() > 1 || std::ranges::count(parts, true, &Part::has_snapshot) > 1) {
+        return fail(ErrorCode::kConfig,
+                    "{} has the commands of an append-only file, which cannot be imported together "
+                    "with other sources; save each shard as an RDB file",
+                    std::ranges::find_if(parts, has_commands)->name);
+      }
       if (verifies) {
         return fail(ErrorCode::kConfig,
                     "an append-only file has no final snapshot to verify; import it without that "
@@ -68,7 +84,7 @@ Result<void> Job::copy() {
       }
       return load(dataset).and_then([&] { return replay(dataset); });
     }
-    if (dataset.summary().is_aof_base && dataset.parts().size() == 1) {
+    if (dataset.summary().is_aof_base && std::ranges::all_of(parts, &Part::has_snapshot)) {
       console_.print("This is the base of an append-only file. Later writes are not part of it.");
     }
     const auto loaded = options_.verify_only ? Result<void>() : load(dataset);
@@ -93,14 +109,16 @@ Result<Dataset> Job::fetch() {
   auto parts = source_ ? download(*source_, false, console_).map([](Download shards) {
     return std::move(shards.parts);
   })
-                       : open_source_files(options_.path, console_);
+                       : open_source_files(options_.paths, console_);
   return parts.and_then([this](std::vector<Part>& all) { return check(std::move(all)); });
 }
 
 Result<Dataset> Job::check(std::vector<Part> parts) {
-  return Dataset::check(std::move(parts), console_).and_then([this](Dataset dataset) {
-    return info_.check_scope(dataset.summary().scope).map([&] { return std::move(dataset); });
-  });
+  return Dataset::check(std::move(parts), info_.mapping, console_)
+      .and_then([this](Dataset dataset) {
+        return info_.check_databases(dataset.summary().scope.databases, !options_.verify_only)
+            .map([&] { return std::move(dataset); });
+      });
 }
 
 // A source that is followed may write to any database later.
@@ -112,12 +130,17 @@ Result<void> Job::load(const Dataset& dataset) {
   if (options_.replace) {
     state_ = "Nothing was imported, but existing data may have been deleted.";
   }
-  auto empty = options_.replace ? make_empty(*target_, scope_of(dataset))
-                                : check_empty(*target_, scope_of(dataset));
-  if (!empty) {
-    return empty;
-  }
   const auto& summary = dataset.summary();
+  auto existing = scope_of(dataset);
+  std::erase_if(existing.databases,
+                [this](std::uint64_t database) { return !info_.databases.contains(database); });
+  auto prepared =
+      (options_.replace ? make_empty(*target_, existing) : check_empty(*target_, existing))
+          .and_then(
+              [&] { return create_databases(*target_, info_, summary.scope.databases, console_); });
+  if (!prepared) {
+    return prepared;
+  }
   Loader loader(*target_, info_, console_,
                 options_.follow || summary.commands > 0 ? &postponed_ : nullptr);
   auto loaded = loader.load(dataset);
@@ -130,13 +153,13 @@ Result<void> Job::load(const Dataset& dataset) {
   if (!dataset.parts()[0].has_snapshot && summary.commands > 0) {
     return {};
   }
-  const auto shards = source_ ? dataset.parts().size() : 1;
+  const auto shards = std::ranges::count(dataset.parts(), true, &Part::has_snapshot);
   print_result(fmt::format(
       "Imported {}{}{}{}", counted(counts.keys, "key"),
       counts.libraries == 0 ? ""
                             : fmt::format(" and {} function librar{}", counts.libraries,
                                           counts.libraries == 1 ? "y" : "ies"),
-      shards > 1             ? fmt::format(" from {} shards", shards)
+      shards > 1             ? fmt::format(" from {} {}", shards, source_ ? "shards" : "files")
       : summary.commands > 0 ? " from the snapshot"
                              : "",
       counts.expired == 0 ? "" : fmt::format("; {} had expired", counted(counts.expired, "key"))));
@@ -155,12 +178,15 @@ Result<void> Job::replay(const Dataset& dataset) {
   };
   Replayer replayer(destination(), dataset.summary().scope.databases, all_slots(), list);
   const auto options = dataset.read_options(console_, "Replaying");
+  const auto replay_one = [&](Arguments command) {
+    report_uncertain(replayer.database(), command);
+    return replayer.replay(command);
+  };
   Result<void> replayed;
   for (const auto& part : dataset.parts()) {
     if (replayed && part.commands_offset) {
       replayer.restart(0);
-      replayed = read_commands(part.file.bytes(), *part.commands_offset, options,
-                               std::bind_front(&Replayer::replay, &replayer))
+      replayed = read_commands(part.file.bytes(), *part.commands_offset, options, replay_one)
                      .map([](std::size_t) {});
     }
   }
@@ -168,6 +194,22 @@ Result<void> Job::replay(const Dataset& dataset) {
       .and_then([&] { return replayed; })
       .and_then([this] { return postponed_.restore(*target_, console_); })
       .map([&] { print_result(fmt::format("Replayed {}", counted(replayer.writes(), "write"))); });
+}
+
+// An append-only file has no final snapshot with which the results could be compared.
+void Job::report_uncertain(std::uint64_t database, Arguments command) {
+  if (is_script(command) && may_be_nondeterministic(command)) {
+    console_.omit(fmt::format("database {}, the exact effects of the script {}", database,
+                              shown(command.size() > 1 ? command[1] : "")),
+                  "it is run again, and may depend on the time, on random numbers or on the order "
+                  "of elements; rewrite the file with BGREWRITEAOF first");
+  } else if (may_have_other_result(command) &&
+             uncertain_commands_.insert(upper(command[0])).second) {
+    console_.print(fmt::format(
+        "{} can have another result in kvorum. For an exact copy, rewrite the file with "
+        "BGREWRITEAOF first.",
+        upper(command[0])));
+  }
 }
 
 Result<void> Job::follow(Follower& follower) {
@@ -202,7 +244,8 @@ Result<void> Job::finish_cutover(Follower& follower) {
   state_ = fmt::format("Some keys of the target may differ from the source. {}", kStartOver);
   return fetch().and_then([&](const Dataset& dataset) {
     console_.forget_omissions();
-    return repair(dataset, *target_, info_, console_)
+    return create_databases(*target_, info_, dataset.summary().scope.databases, console_)
+        .and_then([&] { return repair(dataset, *target_, info_, console_); })
         .and_then([&](std::uint64_t keys) {
           print_result("Compared all keys, and corrected " + with_commas(keys));
           return complete();

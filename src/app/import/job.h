@@ -1,17 +1,20 @@
 // One run of `kvorum import`: its steps in order, and the state in which it leaves the target.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "app/import/follower.h"
 
 namespace kvorum::app::importer {
 
 struct JobOptions {
-  std::string path;  // of the file or directory, if there is no server
+  std::vector<std::string> paths;  // of files or directories, if there is no server
   std::optional<SourceServer> server;
   client::Endpoint target;
+  std::map<std::uint64_t, std::string> destinations;  // --map-db
   bool follow = false;
   bool replace = false;
   bool verify = false;
@@ -34,6 +37,7 @@ class Job {
   Scope scope_of(const Dataset& dataset) const;
   Result<void> load(const Dataset& dataset);
   Result<void> replay(const Dataset& dataset);
+  void report_uncertain(std::uint64_t database, Arguments command);
   Result<void> follow(Follower& follower);
   Result<void> finish_cutover(Follower& follower);
   Result<void> verify(const Dataset& dataset);
@@ -47,6 +51,7 @@ class Job {
   std::optional<SourceCluster> source_;
   PostponedDeadlines postponed_;
   std::string state_ = "Nothing was written.";  // follows an error message
+  std::set<std::string> uncertain_commands_;    // that have been reported
   std::uint64_t differences_ = 0;
 };
 

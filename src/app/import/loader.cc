@@ -33,13 +33,8 @@ Result<void> Loader::load(const Dataset& dataset,
   };
   options_ = dataset.read_options(console_, "Importing");
   const rdb::FileVisitor visitor{.on_key = on_key,
-                                 .on_library = [this](ByteView code) { load_library(code); },
-                                 .on_module_data =
-                                     [this](ByteView name) {
-                                       console_.omit(fmt::format("the data of the module {}", name),
-                                                     "kvorum has no modules");
-                                     }};
-  const auto read = dataset.read(options_, visitor);
+                                 .on_library = [this](ByteView code) { load_library(code); }};
+  const auto read = dataset.read(options_, visitor, std::bind_front(&Console::omit, &console_));
   const auto drained = target_.drain();
   return read ? drained : read;
 }

@@ -26,11 +26,12 @@ class Loader {
   // Writes all libraries, and all keys or those that are wanted.
   Result<void> load(const Dataset& dataset,
                     const std::function<bool(const rdb::Key&)>& is_wanted = nullptr);
+  // Writes one key that does not exist. Its value must have been checked.
+  Result<void> load_key(const rdb::Key& key);
   const Counts& counts() const { return counts_; }
 
  private:
   void load_library(ByteView code);
-  Result<void> load_key(const rdb::Key& key);
   Result<void> write_string(const rdb::Key& key, ByteView deadline);
   Result<void> write_long_string(const rdb::Key& key);
   Result<void> write_collection(const rdb::Key& key);
@@ -47,7 +48,7 @@ class Loader {
   const TargetInfo& info_;
   Console& console_;
   PostponedDeadlines* postponed_;
-  rdb::ReadOptions options_;
+  rdb::ReadOptions options_{.accepts_obsolete = true};
   Batch batch_;
   Counts counts_;
   // Keys are numbered from 1, so that replies can tell them apart.

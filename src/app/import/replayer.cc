@@ -5,11 +5,38 @@
 #include <utility>
 
 #include "app/import/long_string.h"
+#include "app/import/splitting.h"
 #include "app/import/translation.h"
 #include "base/ascii.h"
 #include "base/parse.h"
+#include "rdb/payload.h"
+#include "wire/resp.h"
 
 namespace kvorum::app::importer {
+namespace {
+
+// The checksum 0 means that there is none. The result points into `payload` or `buffer`.
+std::optional<rdb::EncodedValue> open_replayed_payload(ByteView payload, Bytes& buffer) {
+  constexpr ByteView kNoChecksum("\0\0\0\0\0\0\0\0", sizeof(std::uint64_t));
+  if (!payload.ends_with(kNoChecksum)) {
+    return rdb::open_payload(payload);
+  }
+  buffer = payload.substr(0, payload.size() - kNoChecksum.size());
+  rdb::Checksum sum;
+  sum.add(buffer);
+  put_fixed(buffer, sum.value());
+  return rdb::open_payload(buffer);
+}
+
+// Whether the request sets the string in its second argument to its third.
+bool sets_one_string(Arguments request) {
+  const auto name = lower(request[0]);
+  return name == "set"
+             ? request.size() >= 3
+             : request.size() == 3 && (name == "mset" || name == "setnx" || name == "getset");
+}
+
+}  // namespace
 
 bool changes_data(Arguments command) {
   constexpr std::array<ByteView, 9> kOthers = {"PING",    "REPLCONF", "SELECT", "MULTI",  "EXEC",
@@ -58,9 +85,23 @@ Result<void> Replayer::replay(Arguments command) {
   return {};
 }
 
+Replayer::Loss Replayer::loss_of(Arguments command, std::string reason) const {
+  return {database_, upper(command[0]), Bytes(command.size() > 1 ? command[1] : ""),
+          std::move(reason)};
+}
+
+Result<std::uint64_t> Replayer::open_database(std::uint64_t source_database) {
+  auto database = to_.info.mapping.target_of(source_database);
+  if (!database || to_.info.databases.contains(*database)) {
+    return database;
+  }
+  return create_databases(to_.target, to_.info, {*database}, to_.console).map([&] {
+    return *database;
+  });
+}
+
 Target::OnReply Replayer::report_if_refused(Arguments command) {
-  Loss refused{database_, upper(command[0]), Bytes(command.size() > 1 ? command[1] : ""), ""};
-  return [this, loss = std::move(refused)](const wire::Reply& reply) mutable {
+  return [this, loss = loss_of(command, "")](const wire::Reply& reply) mutable {
     if (reply.is_error()) {
       loss.reason = reply.text;
       on_loss_(loss);
@@ -73,40 +114,85 @@ Result<void> Replayer::execute(Arguments command) {
   if (!changes_data(command)) {
     return {};
   }
-  if (auto exists = to_.info.check_database(database_); !exists) {
-    return exists;
+  const auto opened = open_database(database_);
+  if (!opened) {
+    return tl::unexpected(opened.error());
   }
+  target_database_ = *opened;
   ++writes_;
   if (same_word(command[0], "FLUSHALL")) {
     return make_empty(to_.target, {databases_}, slots_);
   }
   if (same_word(command[0], "FLUSHDB")) {
-    return make_empty(to_.target, {std::set{database_}}, slots_);
+    return make_empty(to_.target, {std::set{target_database_}}, slots_);
   }
-  to_.target.select(database_);
+  to_.target.select(target_database_);
   if (same_word(command[0], "FUNCTION")) {
     to_.target.select_for_functions();
   }
   if (const auto database = other_database(command)) {
-    return copy_to_database(command, *database);
+    return open_database(*database).and_then(
+        [&](std::uint64_t destination) { return copy_to_database(command, destination); });
   }
   translate(command, {to_.target.now_ms(),
                       [this](std::int64_t deadline, bool of_field) {
-                        return of_field ? to_.postponed.postpone_field(database_, deadline)
-                                        : to_.postponed.postpone(database_, deadline);
+                        return of_field ? to_.postponed.postpone_field(target_database_, deadline)
+                                        : to_.postponed.postpone(target_database_, deadline);
                       },
                       [&](Arguments request) { send(request, command); }});
   return to_.target.status();
 }
 
 void Replayer::send(Arguments request, Arguments command) {
+  if (same_word(request[0], "RESTORE") && restore(request, command)) {
+    return;
+  }
+  SplitLimits limits;
+  limits.bytes = std::min<std::size_t>(limits.bytes, to_.info.max_value_bytes);
+  split_command(request, limits, [&](Arguments part) { send_part(part, command); });
+}
+
+// Writes the value like one of a snapshot, so that it can have any size and its field TTLs are
+// postponed. The translation has already postponed the key's TTL. False if the payload is invalid.
+bool Replayer::restore(Arguments request, Arguments command) {
+  Bytes buffer;
+  const auto value = request.size() >= 4 ? open_replayed_payload(request[3], buffer) : std::nullopt;
+  if (!value) {
+    return false;
+  }
+  auto info = rdb::read_value(*value, {.accepts_obsolete = true});
+  if (!info) {
+    return false;
+  }
+  if (info->kind == rdb::Kind::kStream) {
+    info->unsupported.clear();  // the loader writes the message IDs of XADD IDMP
+  }
+  const rdb::Key key{target_database_, request[1], std::nullopt, *value, std::move(*info)};
+  to_.target.send({"DEL", key.name}, report_if_refused(command));
+  if (auto obstacle = to_.info.obstacle(key); !obstacle.empty()) {
+    on_loss_(loss_of(command, std::move(obstacle)));
+  } else if (const auto loaded = loader_.load_key(key); !loaded && to_.target.status()) {
+    on_loss_(loss_of(command, loaded.error().detail));
+  } else if (request[2] != "0") {
+    to_.target.send({"PEXPIREAT", key.name, request[2]}, report_if_refused(command));
+  }
+  return true;
+}
+
+void Replayer::send_part(Arguments request, Arguments command) {
+  // The target would close the connection.
+  if (static const auto kMaxArguments = wire::RequestLimits().args;
+      request.size() > kMaxArguments) {
+    return on_loss_(loss_of(command, fmt::format("it has more than {} arguments", kMaxArguments)));
+  }
   const auto emit = [&](Arguments part) { to_.target.send(part, report_if_refused(command)); };
-  const auto size = request.size() >= 3 && same_word(request[0], "SET") ? request[2].size() : 0;
+  const auto size = sets_one_string(request) ? request[2].size() : 0;
   if (size <= to_.info.max_value_bytes || size > to_.info.max_string_bytes ||
-      to_.info.merging.contains(database_)) {
+      to_.info.merging.contains(target_database_)) {
     return emit(request);
   }
   std::vector<ByteView> empty(request.begin(), request.end());
+  empty[0] = "SET";
   empty[2] = "";
   emit(empty);
   write_in_pieces(request[1], request[2], to_.info.max_value_bytes, emit);
@@ -122,7 +208,7 @@ Result<void> Replayer::copy_to_database(Arguments command, std::uint64_t databas
   target.send({"PEXPIRETIME", command[1]}, [&](const wire::Reply& reply) {
     deadline_ms = std::max<std::int64_t>(reply.integer, 0);
   });
-  return target.drain().and_then([&] { return to_.info.check_database(database); }).map([&] {
+  return target.drain().map([&] {
     if (payload.type != wire::Reply::Type::kBulk) {
       return report_if_refused(command)(payload);
     }

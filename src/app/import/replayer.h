@@ -9,6 +9,7 @@
 
 #include "app/import/console.h"
 #include "app/import/deadlines.h"
+#include "app/import/loader.h"
 #include "app/import/target_info.h"
 
 namespace kvorum::app::importer {
@@ -23,7 +24,7 @@ std::optional<std::uint64_t> other_database(Arguments command);
 // What replaying writes to.
 struct Destination {
   Target& target;
-  const TargetInfo& info;
+  TargetInfo& info;
   Console& console;
   PostponedDeadlines& postponed;
 };
@@ -39,11 +40,12 @@ class Replayer {
   };
   using OnLoss = std::function<void(const Loss&)>;
 
-  // FLUSHALL and FLUSHDB delete only the keys of these databases and slots.
-  Replayer(const Destination& destination, std::set<std::uint64_t> databases, const Slots& slots,
-           OnLoss on_loss)
+  // FLUSHALL and FLUSHDB delete only the keys of these databases and slots. It borrows the former.
+  Replayer(const Destination& destination, const std::set<std::uint64_t>& databases,
+           const Slots& slots, OnLoss on_loss)
       : to_(destination),
-        databases_(std::move(databases)),
+        loader_(to_.target, to_.info, to_.console, &to_.postponed),
+        databases_(databases),
         slots_(slots),
         on_loss_(std::move(on_loss)) {}
 
@@ -54,20 +56,26 @@ class Replayer {
   void restart(std::uint64_t database);
 
   bool in_transaction() const { return transaction_.has_value(); }
-  std::uint64_t database() const { return database_; }
+  std::uint64_t database() const { return database_; }  // of the source
   std::uint64_t writes() const { return writes_; }
 
  private:
   Result<void> execute(Arguments command);
+  Result<std::uint64_t> open_database(std::uint64_t source_database);
   void send(Arguments request, Arguments command);
+  void send_part(Arguments request, Arguments command);
+  bool restore(Arguments request, Arguments command);
+  Loss loss_of(Arguments command, std::string reason) const;
   Result<void> copy_to_database(Arguments command, std::uint64_t database);
   Target::OnReply report_if_refused(Arguments command);
 
   Destination to_;
-  std::set<std::uint64_t> databases_;
+  Loader loader_;
+  const std::set<std::uint64_t>& databases_;
   Slots slots_;
   OnLoss on_loss_;
   std::uint64_t database_ = 0;
+  std::uint64_t target_database_ = 0;  // of the command that is being executed
   std::optional<std::vector<std::vector<Bytes>>> transaction_;
   std::uint64_t writes_ = 0;
 };

@@ -20,7 +20,7 @@ constexpr std::size_t kMaxSyncLineBytes = 4096;
 
 }  // namespace
 
-Result<Position> current_position(const SourceServer& server) {
+Result<ReplicationState> replication_state(const SourceServer& server) {
   auto link = ReplicaLink::open(server);
   const auto info = link.and_then([](ReplicaLink& open) {
     return open.ask({"INFO", "replication"});
@@ -32,7 +32,10 @@ Result<Position> current_position(const SourceServer& server) {
   if (!fields.master_repl_offset) {
     return link->refusal("INFO", info->is_error() ? info->text : "it has no replication offset");
   }
-  return Position{fields.master_replid.value_or(""), *fields.master_repl_offset};
+  const auto has = [&info](ByteView text) { return info->text.find(text) != Bytes::npos; };
+  return ReplicationState{{fields.master_replid.value_or(""), *fields.master_repl_offset},
+                          has("master_link_status:"),
+                          has("master_link_status:down")};
 }
 
 Result<ReplicaLink> ReplicaLink::open(const SourceServer& server) {
@@ -65,8 +68,9 @@ Result<wire::Reply> ReplicaLink::ask(std::initializer_list<ByteView> request) {
 tl::unexpected<Error> ReplicaLink::refusal(ByteView command, ByteView error) const {
   const auto* hint =
       error.starts_with("NOAUTH") ? " Put the password in the URL, or in KVORUM_SOURCE_PASSWORD."
-      : command == "PSYNC"        ? ". If it allows no replicas, import an RDB file instead."
-                                  : "";
+      : error.starts_with("NOMASTERLINK") ? ". This replica has lost its primary."
+      : command == "PSYNC" ? ". If it allows no replicas, import an RDB file instead."
+                           : "";
   return fail(ErrorCode::kRefused, "the source {} refused {}: {}{}", address(), command, error,
               hint);
 }

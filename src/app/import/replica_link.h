@@ -19,8 +19,13 @@ struct Position {
   std::uint64_t offset = 0;
 };
 
-// The position up to which the server has executed writes.
-Result<Position> current_position(const SourceServer& server);
+struct ReplicationState {
+  Position position;  // up to which the server has executed writes
+  bool is_replica = false;
+  bool has_lost_primary = false;
+};
+
+Result<ReplicationState> replication_state(const SourceServer& server);
 
 class ReplicaLink {
  public:

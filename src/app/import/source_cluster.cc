@@ -1,5 +1,7 @@
 #include "app/import/source_cluster.h"
 
+#include <netdb.h>
+
 #include <algorithm>
 #include <iterator>
 #include <map>
@@ -40,14 +42,15 @@ void add_slots(ByteView text, Shard& shard) {
   }
 }
 
-// "ip:port@bus[,hostname[,...]]". A certificate usually names the host, and not its address.
-client::Endpoint parse_node_address(ByteView text, const SourceServer& server) {
+// "ip:port@bus[,hostname[,...]]".
+client::Endpoint parse_node_address(ByteView text, const SourceServer& server,
+                                    const UsesHostName& uses_name) {
   const auto address = text.substr(0, text.find_first_of("@,"));
   const auto colon = address.rfind(':');  // Redis writes IPv6 addresses without brackets here
   const auto comma = text.find(',');
   const auto rest = comma == ByteView::npos ? ByteView() : text.substr(comma + 1);
   const auto name = rest.substr(0, rest.find(','));
-  const auto host = server.tls && !name.empty() ? name : address.substr(0, colon);
+  const auto host = !name.empty() && uses_name(std::string(name)) ? name : address.substr(0, colon);
   return {host.empty() ? server.endpoint.host : std::string(host),
           parse_number<std::uint16_t>(address.substr(colon + 1)).value_or(0)};
 }
@@ -67,11 +70,21 @@ Result<Layout> with_all_slots(Layout layout) {
   return layout;
 }
 
+bool is_resolvable(const std::string& name) {
+  addrinfo* addresses = nullptr;
+  if (::getaddrinfo(name.c_str(), nullptr, nullptr, &addresses) != 0) {
+    return false;
+  }
+  ::freeaddrinfo(addresses);
+  return true;
+}
+
 bool is_unused(const Shard& shard) { return shard.slots.none() && shard.importing.none(); }
 
 }  // namespace
 
-Layout parse_cluster_nodes(ByteView text, const SourceServer& server) {
+Layout parse_cluster_nodes(ByteView text, const SourceServer& server,
+                           const UsesHostName& uses_name) {
   std::map<std::string, Shard> shards;  // by the ID of the primary
   std::istringstream lines{std::string(text)};
   for (std::string line; std::getline(lines, line);) {
@@ -86,8 +99,9 @@ Layout parse_cluster_nodes(ByteView text, const SourceServer& server) {
     const bool is_primary = columns[kPrimaryColumn] == "-";
     auto& shard = shards[columns[is_primary ? kIdColumn : kPrimaryColumn]];
     shard.node_ids.insert(columns[kIdColumn]);
-    const auto endpoint =
-        has_flag("myself") ? server.endpoint : parse_node_address(columns[kAddressColumn], server);
+    const auto endpoint = has_flag("myself")
+                              ? server.endpoint
+                              : parse_node_address(columns[kAddressColumn], server, uses_name);
     if (!is_primary) {
       shard.replicas.push_back(endpoint);
       continue;
@@ -120,6 +134,15 @@ SourceServer SourceCluster::server_at(const client::Endpoint& endpoint) const {
   return {endpoint, seed_.login, seed_.tls};
 }
 
+// A certificate usually names the host, and not its address. Without TLS, the address serves if the
+// name is known only inside the source's network.
+bool SourceCluster::uses_host_name(const std::string& name) {
+  if (!seed_.tls && !resolvable_.contains(name)) {
+    resolvable_[name] = is_resolvable(name);
+  }
+  return seed_.tls || resolvable_[name];
+}
+
 Result<Layout> SourceCluster::ask(const client::Endpoint& node) {
   const Layout standalone{{.primary = node, .slots = all_slots()}};
   if (is_standalone()) {
@@ -134,7 +157,8 @@ Result<Layout> SourceCluster::ask(const client::Endpoint& node) {
   }
   if (nodes->text.find("myself") != Bytes::npos) {
     mode_ = Mode::kCluster;
-    return parse_cluster_nodes(nodes->text, server_at(node));
+    return parse_cluster_nodes(nodes->text, server_at(node),
+                               std::bind_front(&SourceCluster::uses_host_name, this));
   }
   if (mode_ == Mode::kCluster) {
     return link->refusal("CLUSTER NODES", nodes->text);

@@ -2,6 +2,8 @@
 // with all slots.
 #pragma once
 
+#include <functional>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -26,8 +28,12 @@ struct Shard {
 
 using Layout = std::vector<Shard>;
 
+// Whether to connect to a host name that a node announces, instead of its address.
+using UsesHostName = std::function<bool(const std::string& name)>;
+
 // The reply of that server to CLUSTER NODES. Shards without slots are included.
-Layout parse_cluster_nodes(ByteView text, const SourceServer& server);
+Layout parse_cluster_nodes(ByteView text, const SourceServer& server,
+                           const UsesHostName& uses_name);
 
 // Whether the slots are divided in the same way. A failover does not change that.
 bool has_same_slots(const Layout& first, const Layout& second);
@@ -51,9 +57,11 @@ class SourceCluster {
 
   Result<Layout> ask(const client::Endpoint& node);
   Result<Layout> ask_any();
+  bool uses_host_name(const std::string& name);
 
   SourceServer seed_;
   std::vector<client::Endpoint> nodes_;
+  std::map<std::string, bool> resolvable_;  // by host name
   Mode mode_ = Mode::kUnknown;
 };
 

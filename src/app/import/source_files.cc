@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <fstream>
 #include <map>
 #include <optional>
 #include <sstream>
@@ -34,23 +35,23 @@ std::vector<Path> list_files(const Path& directory) {
   return files;
 }
 
+// Redis is still writing it, or macOS has added it.
+bool is_scratch_file(const Path& file) {
+  const auto name = file.filename().string();
+  return name.starts_with("temp-") || name.starts_with("._");
+}
+
 // The directory may also be Redis' working directory, which has the append-only directory.
-Result<Path> find_manifest(const Path& directory) {
+std::vector<Path> find_manifests(const Path& directory) {
   std::vector<Path> found;
   for (const auto& place : {directory, directory / "appendonlydir"}) {
     for (const auto& file : list_files(place)) {
-      const auto name = original_name(file);
-      if (name.ends_with(".manifest") && !name.starts_with("temp-") && !name.starts_with("._")) {
+      if (original_name(file).ends_with(".manifest") && !is_scratch_file(file)) {
         found.push_back(file);
       }
     }
   }
-  if (found.size() == 1) {
-    return found[0];
-  }
-  return fail(ErrorCode::kConfig, "{}: the directory has {}; name the file to import",
-              directory.string(),
-              found.empty() ? "no manifest of an append-only file" : "several manifests");
+  return found;
 }
 
 // The PREFIX. of PREFIX.SEQUENCE.base.rdb, .base.aof or .incr.aof.
@@ -137,6 +138,121 @@ Result<std::vector<Part>> open_single_file(const std::string& path, Snapshot fil
   });
 }
 
+Result<std::vector<Part>> open_file(const std::string& path, Console& console) {
+  return Snapshot::open(path, console).and_then([&](Snapshot file) {
+    const bool is_manifest =
+        original_name(path).ends_with(".manifest") || parse_manifest(file.bytes()).has_value();
+    return is_manifest ? open_listed_files(path, file.bytes(), console)
+                       : open_single_file(path, std::move(file));
+  });
+}
+
+bool is_named_as_snapshot(const Path& file) {
+  return original_name(file).ends_with(".rdb") && !aof_prefix(file) && !is_scratch_file(file);
+}
+
+bool is_named_as_data(const Path& file) {
+  const auto name = original_name(file);
+  return (name.ends_with(".rdb") || name.ends_with(".aof")) && !is_scratch_file(file);
+}
+
+// Whether an entry of a directory looks like a snapshot or an append-only file, may be a compressed
+// one, or is a directory with such files.
+bool may_hold_data(const Path& entry) {
+  constexpr std::size_t kHeadBytes = 512;
+  if (std::error_code error; !std::filesystem::is_regular_file(entry, error)) {
+    return is_named_as_data(entry) || std::ranges::any_of(list_files(entry), is_named_as_data);
+  }
+  Bytes head(kHeadBytes, '\0');
+  std::ifstream(entry, std::ios::binary).read(head.data(), kHeadBytes);
+  return !is_scratch_file(entry) &&
+         (is_named_as_data(entry) || begins_with_snapshot(head) || head.starts_with("\x1f\x8b") ||
+          !container_format(head).empty());
+}
+
+// Redis leaves its append-only files behind when `appendonly` is turned off, and then saves only
+// snapshots.
+Result<void> check_is_newest(const std::vector<Part>& parts, const Path& manifest,
+                             const Path& directory, Console& console) {
+  std::error_code error;
+  auto written_at = std::filesystem::file_time_type::min();
+  for (const auto& part : parts) {
+    written_at = std::max(written_at, std::filesystem::last_write_time(part.name, error));
+  }
+  for (const auto& file : list_files(directory)) {
+    const auto is_file = [&file](const Part& part) { return Path(part.name) == file; };
+    if (file == manifest || aof_prefix(file) || std::ranges::any_of(parts, is_file) ||
+        std::filesystem::is_directory(file, error) || !may_hold_data(file)) {
+      continue;
+    }
+    if (std::filesystem::last_write_time(file, error) >= written_at) {
+      return fail(ErrorCode::kConfig,
+                  "{} is not older than the append-only file, which may be out of date; name "
+                  "either that file or {}",
+                  file.string(), manifest.string());
+    }
+    console.print(
+        fmt::format("Importing the append-only file. Ignoring {}, which is older.", file.string()));
+  }
+  return {};
+}
+
+using OpenPath = Result<std::vector<Part>> (*)(const std::string&, Console&);
+
+Result<std::vector<Part>> open_each(const std::vector<std::string>& paths, OpenPath open,
+                                    Console& console) {
+  std::vector<Part> all;
+  for (const auto& path : paths) {
+    auto parts = open(path, console);
+    if (!parts) {
+      return parts;
+    }
+    for (auto& part : *parts) {
+      all.push_back(std::move(part));
+    }
+  }
+  return all;
+}
+
+Result<std::vector<Part>> open_snapshots(const Path& directory, Console& console) {
+  std::vector<std::string> snapshots;
+  for (const auto& file : list_files(directory)) {
+    if (is_named_as_snapshot(file)) {
+      snapshots.push_back(file.string());
+    } else if (may_hold_data(file)) {
+      return fail(ErrorCode::kConfig,
+                  "{}: the directory has no manifest of an append-only file, and {} is not an .rdb "
+                  "file but may hold data; name the files to import",
+                  directory.string(), file.filename().string());
+    }
+  }
+  if (snapshots.empty()) {
+    return fail(ErrorCode::kConfig,
+                "{}: the directory has no manifest of an append-only file, and no .rdb files",
+                directory.string());
+  }
+  return open_each(snapshots, open_file, console);
+}
+
+Result<std::vector<Part>> open_path(const std::string& path, Console& console) {
+  if (std::error_code error; path == "-" || !std::filesystem::is_directory(path, error)) {
+    return open_file(path, console);
+  }
+  const auto manifests = find_manifests(path);
+  if (manifests.empty()) {
+    return open_snapshots(path, console);
+  }
+  if (manifests.size() > 1) {
+    return fail(ErrorCode::kConfig,
+                "{}: the directory has several manifests; name the file to import", path);
+  }
+  return open_file(manifests[0].string(), console).and_then([&](std::vector<Part> parts) {
+    return check_is_newest(parts, manifests[0], path, console).map([&parts] {
+      return std::move(parts);
+    });
+  });
+}
+
 }  // namespace
 
 // Each line has pairs of a name and a value, which are quoted like an inline command.
@@ -176,20 +292,9 @@ Result<std::vector<std::string>> parse_manifest(ByteView text) {
   return names;
 }
 
-Result<std::vector<Part>> open_source_files(const std::string& path, Console& console) {
-  if (std::error_code error; path != "-" && std::filesystem::is_directory(path, error)) {
-    return find_manifest(path).and_then([&](const Path& manifest) {
-      return Snapshot::open(manifest.string(), console).and_then([&](const Snapshot& file) {
-        return open_listed_files(manifest, file.bytes(), console);
-      });
-    });
-  }
-  return Snapshot::open(path, console).and_then([&](Snapshot file) {
-    const bool is_manifest =
-        original_name(path).ends_with(".manifest") || parse_manifest(file.bytes()).has_value();
-    return is_manifest ? open_listed_files(path, file.bytes(), console)
-                       : open_single_file(path, std::move(file));
-  });
+Result<std::vector<Part>> open_source_files(const std::vector<std::string>& paths,
+                                            Console& console) {
+  return open_each(paths, open_path, console);
 }
 
 }  // namespace kvorum::app::importer

@@ -9,27 +9,31 @@ namespace {
 
 constexpr std::uint16_t kRedisPort = 6379;
 
-// As in redis-cli, text without a colon is the password.
-Result<client::Login> parse_user_info(std::string_view text) {
+// As in redis-cli, text without a colon is the password, unless that is known already.
+Result<client::Login> parse_user_info(std::string_view text, std::string_view known_password) {
   const auto colon = text.find(':');
   const auto user = percent_decode(text.substr(0, colon == std::string_view::npos ? 0 : colon));
   const auto password = percent_decode(text.substr(colon + 1));
   if (!user || !password) {
     return fail(ErrorCode::kConfig, "SOURCE: write a % in the user or password as %25");
   }
-  return client::Login{*user, *password};
+  if (colon == std::string_view::npos && !known_password.empty()) {
+    return client::Login{*password, std::string(known_password)};
+  }
+  return client::Login{*user, password->empty() ? std::string(known_password) : *password};
 }
 
 }  // namespace
 
-Result<SourceServer> parse_source_url(std::string_view url) {
+Result<SourceServer> parse_source_url(std::string_view url, std::string_view password) {
   const auto scheme = lower(url.substr(0, url.find("://")));
   if (scheme != "redis" && scheme != "rediss") {
     return fail(ErrorCode::kConfig, "SOURCE must be a file, a redis:// URL or a rediss:// URL");
   }
   url.remove_prefix(scheme.size() + 3);
   const auto at = url.rfind('@');
-  const auto login = parse_user_info(url.substr(0, at == std::string_view::npos ? 0 : at));
+  const auto login =
+      parse_user_info(url.substr(0, at == std::string_view::npos ? 0 : at), password);
   if (!login) {
     return tl::unexpected(login.error());
   }

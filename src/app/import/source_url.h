@@ -17,7 +17,8 @@ struct SourceServer {
 
 inline bool is_url(std::string_view source) { return source.find("://") != std::string_view::npos; }
 
-// Errors are kConfig, and never contain the password.
-Result<SourceServer> parse_source_url(std::string_view url);
+// `password` comes from the environment, and is used unless the URL has one after a colon. Errors
+// are kConfig, and never contain a password.
+Result<SourceServer> parse_source_url(std::string_view url, std::string_view password = {});
 
 }  // namespace kvorum::app::importer

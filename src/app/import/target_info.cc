@@ -4,7 +4,6 @@
 #include <optional>
 #include <utility>
 
-#include "app/import/console.h"
 #include "base/parse.h"
 #include "model/keyspace.h"
 #include "model/status/decode.h"
@@ -33,8 +32,35 @@ Result<std::uint32_t> read_cluster_version(Target& target) {
   return version;
 }
 
+using Destinations = std::map<std::uint64_t, std::string>;
+
+bool names_keyspace(ByteView text, std::uint64_t number, ByteView name) {
+  return text == name || parse_number<std::uint64_t>(text) == number;
+}
+
+// A numbered database need not exist yet.
+Result<void> add_mapping(TargetInfo& info, std::uint64_t from, const std::string& to) {
+  for (const auto& [number, name] : info.keyspaces) {
+    if (names_keyspace(to, number, name)) {
+      return info.databases.contains(number)
+                 ? info.mapping.add(from, number)
+                 : fail(ErrorCode::kConfig,
+                        "--map-db: the keyspace {} is leaderless without conflict=merge", name);
+    }
+  }
+  for (std::uint32_t number = 0; number < kMostDatabases; ++number) {
+    if (names_keyspace(to, number, database_name(number))) {
+      return info.mapping.add(from, number);
+    }
+  }
+  return fail(ErrorCode::kConfig,
+              "--map-db: the target has no keyspace {}; name a database from 0 to {}, or a "
+              "keyspace that you have created with KV.KEYSPACE CREATE",
+              to, kMostDatabases - 1);
+}
+
 // Fills in only the databases.
-Result<TargetInfo> list_databases(Target& target) {
+Result<TargetInfo> list_databases(Target& target, const Destinations& destinations) {
   const auto names = target.call({"KV.KEYSPACE", "LIST"});
   if (!names) {
     return tl::unexpected(names.error());
@@ -44,7 +70,15 @@ Result<TargetInfo> list_databases(Target& target) {
   for (const auto& name : names->elements) {
     target.send({"KV.KEYSPACE", "DESCRIBE", name.text}, [&](const wire::Reply& reply) {
       const auto number = static_cast<std::uint32_t>(field_of(reply, "id").integer);
-      if (name.text != database_name(number)) {
+      const auto is_destination = [&](const auto& pair) {
+        return names_keyspace(pair.second, number, name.text);
+      };
+      if (reply.is_error()) {  // it has just been dropped
+        return;
+      }
+      info.keyspaces[number] = name.text;
+      if (name.text != database_name(number) &&
+          std::ranges::none_of(destinations, is_destination)) {
         return;
       }
       if (field_of(reply, "core").text == "ordered") {
@@ -56,7 +90,11 @@ Result<TargetInfo> list_databases(Target& target) {
       }
     });
   }
-  return target.drain().map([&] {
+  auto listed = target.drain();
+  for (const auto& pair : destinations) {
+    listed = listed.and_then([&] { return add_mapping(info, pair.first, pair.second); });
+  }
+  return listed.map([&] {
     target.set_databases(info.merging, ordered);
     return std::move(info);
   });
@@ -87,30 +125,50 @@ tl::unexpected<Error> not_empty(const std::string& what) {
 
 }  // namespace
 
-Result<void> TargetInfo::check_database(std::uint64_t database) const {
-  if (databases.contains(database)) {
-    return {};
+Result<void> TargetInfo::check_databases(const std::set<std::uint64_t>& numbers,
+                                         bool may_create) const {
+  for (const auto number : numbers) {
+    if (databases.contains(number)) {
+      continue;
+    }
+    if (number >= kMostDatabases) {
+      return fail(ErrorCode::kConfig,
+                  "the source uses database {0}, and kvorum has only 0 to {1}; choose another "
+                  "database or a keyspace with --map-db {0}=NAME",
+                  number, kMostDatabases - 1);
+    }
+    if (const auto other = keyspaces.find(number); other != keyspaces.end()) {
+      return fail(ErrorCode::kConfig,
+                  "the source uses database {0}, and the target has no ordered database {0}, nor "
+                  "one with conflict=merge; choose another with --map-db {0}=NUMBER{1}",
+                  number,
+                  number == 0 ? ""
+                              : fmt::format(", or free the number with KV.KEYSPACE DROP {}, which "
+                                            "deletes that keyspace's data",
+                                            other->second));
+    }
+    if (!may_create) {
+      return fail(ErrorCode::kConfig, "the source uses database {}, which the target lacks",
+                  number);
+    }
   }
-  if (database >= kMostDatabases) {
-    return fail(ErrorCode::kConfig, "the source uses database {}, and kvorum has only 0 to {}",
-                database, kMostDatabases - 1);
-  }
-  return fail(ErrorCode::kConfig,
-              "the source uses database {0}, and the target has no ordered database {0}, nor one "
-              "with conflict=merge{1}",
-              database,
-              database == 0   ? ""
-              : database == 1 ? "; replace the keyspace `fast` with KV.KEYSPACE DROP fast and "
-                                "KV.KEYSPACE CREATE db1"
-                              : fmt::format("; create it with KV.KEYSPACE CREATE db{}", database));
+  return {};
 }
 
-Result<void> TargetInfo::check_scope(const Scope& scope) const {
-  Result<void> checked;
-  for (const auto database : scope.databases) {
-    checked = checked.and_then([&] { return check_database(database); });
+Result<void> create_databases(Target& target, TargetInfo& info,
+                              const std::set<std::uint64_t>& numbers, Console& console) {
+  auto created = info.check_databases(numbers, true);
+  for (const auto number : numbers) {
+    if (created && !info.databases.contains(number)) {
+      const auto name = database_name(static_cast<std::uint32_t>(number));
+      created = target.call({"KV.KEYSPACE", "CREATE", name}).map([&](const wire::Reply&) {
+        info.databases.insert(number);
+        info.keyspaces[number] = name;
+        console.print(fmt::format("Created database {} in the target", number));
+      });
+    }
   }
-  return checked;
+  return created;
 }
 
 std::string TargetInfo::obstacle(const rdb::Key& key) const {
@@ -137,10 +195,10 @@ std::uint64_t evicted_keys(Target& target) {
   return info ? status::decode_info(info->text).evicted_keys.value_or(0) : 0;
 }
 
-Result<TargetInfo> inspect_target(Target& target) {
+Result<TargetInfo> inspect_target(Target& target, const Destinations& destinations) {
   constexpr ByteView kLimit = "proto-max-bulk-len";
   const auto version = read_cluster_version(target);
-  return version.and_then([&](std::uint32_t) { return list_databases(target); })
+  return version.and_then([&](std::uint32_t) { return list_databases(target, destinations); })
       .and_then([&](TargetInfo info) {
         return target.call({"CONFIG", "GET", kLimit}).map([&](const wire::Reply& reply) {
           info.max_value_bytes =

@@ -3,9 +3,12 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <set>
 #include <string>
 
+#include "app/import/console.h"
+#include "app/import/database_map.h"
 #include "app/import/slots.h"
 #include "app/import/target.h"
 #include "rdb/file_reader.h"
@@ -19,22 +22,29 @@ struct Scope {
 };
 
 struct TargetInfo {
-  std::set<std::uint64_t> databases;  // the numbered ones that are ordered or have conflict=merge
-  std::set<std::uint64_t> merging;    // the latter
+  // The numbered or mapped ones that are ordered or have conflict=merge.
+  std::set<std::uint64_t> databases;
+  std::set<std::uint64_t> merging;                 // the latter
+  std::map<std::uint64_t, std::string> keyspaces;  // the names of all, by number
+  DatabaseMap mapping;
   std::uint64_t max_value_bytes = 0;
   std::uint64_t max_string_bytes = 0;  // that SETRANGE can reach
   std::uint64_t evicted_keys = 0;      // before the import
   bool has_xnack = false;
 
-  // Errors are kConfig, and say how to create it.
-  Result<void> check_database(std::uint64_t database) const;
-  Result<void> check_scope(const Scope& scope) const;
+  // Whether the databases exist, or with `may_create` can be created. Errors are kConfig.
+  Result<void> check_databases(const std::set<std::uint64_t>& numbers, bool may_create) const;
   // Why the key cannot be imported at all; empty if it can.
   std::string obstacle(const rdb::Key& key) const;
 };
 
 // Fails unless the target is a kvorum cluster of a version that has all data types.
-Result<TargetInfo> inspect_target(Target& target);
+// `destinations` has the target's database number or keyspace name for databases of the source.
+Result<TargetInfo> inspect_target(Target& target,
+                                  const std::map<std::uint64_t, std::string>& destinations);
+// Creates those that the target lacks.
+Result<void> create_databases(Target& target, TargetInfo& info,
+                              const std::set<std::uint64_t>& numbers, Console& console);
 
 // The target's count of evicted keys; 0 if it cannot be read.
 std::uint64_t evicted_keys(Target& target);

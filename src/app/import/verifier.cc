@@ -83,8 +83,11 @@ Result<void> Verifier::verify(const Dataset& dataset, const Scope& scope) {
   const rdb::FileVisitor visitor{
       .on_key = [this](const rdb::Key& key) { return check_key(key); },
       .on_library = [&codes](ByteView code) { codes.emplace_back(code); }};
+  const auto on_omission = [this](const std::string& what, const std::string& reason) {
+    report(fmt::format("{}: {}", what, reason));
+  };
   return count_keys(scope)
-      .and_then([&] { return dataset.read(options_, visitor); })
+      .and_then([&] { return dataset.read(options_, visitor, on_omission); })
       .and_then([&] {
         check_libraries(codes);
         return target_.drain();

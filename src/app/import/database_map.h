@@ -1,0 +1,42 @@
+// Which database of the target receives each database of the source (--map-db).
+#pragma once
+
+#include <cstdint>
+#include <map>
+
+#include "base/error.h"
+
+namespace kvorum::app::importer {
+
+class DatabaseMap {
+ public:
+  // Fails if another database is already mapped to `to`.
+  Result<void> add(std::uint64_t from, std::uint64_t to) {
+    if (const auto [other, is_new] = sources_.emplace(to, from); !is_new) {
+      return fail(ErrorCode::kConfig, "--map-db: databases {} and {} have the same destination",
+                  other->second, from);
+    }
+    targets_[from] = to;
+    return {};
+  }
+
+  // A database that is not mapped keeps its number, unless another one is mapped to that.
+  Result<std::uint64_t> target_of(std::uint64_t from) const {
+    if (const auto found = targets_.find(from); found != targets_.end()) {
+      return found->second;
+    }
+    if (const auto other = sources_.find(from); other != sources_.end()) {
+      return fail(ErrorCode::kConfig,
+                  "the source uses database {0}, which --map-db makes the destination of database "
+                  "{1}; map database {0} too",
+                  from, other->second);
+    }
+    return from;
+  }
+
+ private:
+  std::map<std::uint64_t, std::uint64_t> targets_;  // by source
+  std::map<std::uint64_t, std::uint64_t> sources_;  // by target
+};
+
+}  // namespace kvorum::app::importer
