@@ -20,10 +20,10 @@ class PeersTest(ServersTest):
     def peers(self, *nodes):
         return ",".join(f"127.0.0.1:{self.port(node)}" for node in nodes or (1, 2, 3))
 
-    def start(self, node, *flags, peers=None, **environment):
+    def start(self, node, *flags, peers=None, program=BINARY, **environment):
         with open(self.path(f"log{node}"), "wb") as log:
             server = subprocess.Popen(
-                [BINARY, "server", "--data", self.path(f"node{node}"), "--peers",
+                [program, "server", "--data", self.path(f"node{node}"), "--peers",
                  peers or self.peers(), "--port", str(self.port(node)), *flags],
                 stdin=subprocess.DEVNULL, stderr=log, env={**os.environ, **environment})
         self.addCleanup(server.wait)

@@ -5,11 +5,14 @@ import os
 import re
 import signal
 import socket
+import subprocess
 import unittest
 
 from harness import RespError, run, wait_for
 from peers_harness import PeersTest
 from servers import ServersTest
+
+RELEASED = os.environ.get("KVORUM_RELEASED")
 
 
 class Bootstrap(PeersTest):
@@ -29,6 +32,24 @@ class Bootstrap(PeersTest):
         self.start(1, peers=self.peers(1))
         self.start(2, "--no-bootstrap", peers=self.peers(5, 6))
         wait_for(lambda: self.ask(1, "GET", "k") == "v", "the stored cluster")
+
+    def test_a_waiting_node_describes_itself_with_names_and_by_position(self):
+        self.start(1, KVORUM_MAX_VALUE_BYTES="48Mi")
+        self.wait_for_reason(1, f"peer {self.peers(2)}: ")
+        pairs = self.ask(1, "KV.MEMBERS", "DESCRIBE")
+        self.assertEqual(pairs[2:4], ["address", self.peers(1)])
+        self.assertIn(f"max_value_bytes = {48 << 20}", pairs)
+        self.assertEqual(self.ask(1, "KV.MEMBERS", "EMPTY"), pairs[1::2])
+
+    @unittest.skipUnless(RELEASED, "KVORUM_RELEASED names no older program")
+    def test_nodes_of_an_older_build_bootstrap_with_this_one(self):
+        if b"--peers" not in subprocess.check_output([RELEASED, "server", "--help"]):
+            self.skipTest("the older program has no --peers")
+        self.start(1)
+        self.start(2, program=RELEASED)
+        self.start(3)
+        self.wait_until_ready(1, 2, 3)
+        self.assertEqual(self.members(2), {1: 1, 2: 2, 3: 3})
 
     def test_a_waiting_node_stops_on_sigterm_although_a_peer_hangs(self):
         with socket.create_server(("127.0.0.1", self.port(2))):
@@ -149,6 +170,17 @@ class Changes(PeersTest):
         self.wait_until_ready(2, 3)
         wait_for(lambda: sorted(self.members(1).values()) == [1, 4, 5], "new ids")
         self.assertEqual(self.ask(3, "GET", "k"), "v")
+
+    def test_recover_counts_an_empty_node_with_another_password_as_lost(self):
+        login = {**os.environ, "KVORUM_PASSWORD": "secret"}
+        for node in (1, 2):
+            self.start(node, peers=self.peers(1, 2), KVORUM_REQUIREPASS="secret")
+        self.wait_until_ready(1, 2)
+        self.lose_disk(2)
+        self.start(2, peers=self.peers(1, 2), KVORUM_REQUIREPASS="other")
+        self.wait_for_reason(2, "WRONGPASS")
+        done = run("recover", "-p", self.port(1), "--yes", env=login)
+        self.assertRegex(done.stdout, "Lost: +node 2 at ")
 
     def test_recover_counts_running_empty_nodes_as_lost_and_they_keep_their_ids(self):
         self.configure(["127.0.0.1"] * 3)

@@ -16,10 +16,11 @@
 #include "app/members/admin.h"
 #include "app/members/recovery_report.h"
 #include "app/server/data_directory.h"
-#include "app/server/waiting_server.h"
 #include "app/trust.h"
 #include "app/verbs.h"
 #include "base/shown_text.h"
+#include "client/connection.h"
+#include "client/error_reply.h"
 #include "node/auth/password_reset.h"
 #include "node/cluster/forming.h"
 
@@ -107,9 +108,20 @@ Result<void> check_bootstrap_id(Admin& admin, Admin& other) {
       ours->formation.value(), join_nodes(linked));
 }
 
-// A node that waits with an empty directory is lost too, and joins after the recovery.
-bool is_lost(const Error& answer) {
-  return answer.code == ErrorCode::kIo || answer.detail.find(kEmptyNodeMarker) != std::string::npos;
+// A node that waits with an empty directory is lost too, and joins after the recovery. Only such a
+// node replies LOADING to KV.READY. It may have another password, so this does not log in.
+bool is_waiting_node(const client::Endpoint& endpoint) {
+  auto connection = client::Connection::open(endpoint, client::find_trust(), kLinkTimeout);
+  if (!connection || !connection->send("*1\r\n$8\r\nKV.READY\r\n", kLinkTimeout)) {
+    return false;
+  }
+  const auto reply = connection->receive(kLinkTimeout);
+  return reply && client::has_error_code(*reply, ErrorCode::kLoading);
+}
+
+bool is_lost(Admin& node) {
+  const auto ready = node.call({"KV.READY"});
+  return !ready && (ready.error().code == ErrorCode::kIo || is_waiting_node(node.endpoint()));
 }
 
 // One that answers from here may be on the other side of a network partition.
@@ -120,7 +132,7 @@ Result<void> check_silent(Admin& admin, const MemberList& list, const std::vecto
     }
     const auto& address = member.address;
     Admin node(client::Options{{{address.host, address.client_port}}, kLinkTimeout, kLinkTimeout});
-    if (const auto ready = node.call({"KV.READY"}); ready || !is_lost(ready.error())) {
+    if (!is_lost(node)) {
       if (auto same = check_bootstrap_id(admin, node); !same) {
         return same;
       }

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 
 #include "access/password.h"
 #include "base/parse.h"
@@ -10,7 +11,10 @@
 namespace kvorum::app {
 namespace {
 
-constexpr std::size_t kFixedEmptyNodeFields = 8;
+// In the order of the positional format, in which the settings follow.
+constexpr std::array<ByteView, 8> kEmptyNodeFields = {
+    "process", "address", "peer-port", "http-port", "peers", "cluster", "has-password", "obstacle"};
+constexpr ByteView kEmptyNodeSetting = "setting";
 
 std::string client_address(const MemberTable::Row& row) {
   return to_string(client::Endpoint{row.address.host, row.address.client_port});
@@ -143,6 +147,40 @@ std::optional<PeerPlan> plan_join(const EmptyNode& self, const std::vector<PeerR
 }  // namespace
 
 std::vector<std::string> EmptyNode::encode() const {
+  std::vector<std::string> pairs;
+  for (auto& value : encode_by_position()) {
+    const auto index = pairs.size() / 2;
+    pairs.emplace_back(index < kEmptyNodeFields.size() ? kEmptyNodeFields[index]
+                                                       : kEmptyNodeSetting);
+    pairs.push_back(std::move(value));
+  }
+  return pairs;
+}
+
+std::optional<EmptyNode> EmptyNode::decode(const std::vector<std::string>& pairs) {
+  if (pairs.size() % 2 != 0) {
+    return std::nullopt;
+  }
+  std::vector<std::string> fields;
+  const auto append_values = [&](ByteView name) {
+    const auto before = fields.size();
+    for (std::size_t i = 0; i < pairs.size(); i += 2) {
+      if (pairs[i] == name) {
+        fields.push_back(pairs[i + 1]);
+      }
+    }
+    return fields.size() - before;
+  };
+  for (const auto name : kEmptyNodeFields) {
+    if (append_values(name) != 1) {
+      return std::nullopt;
+    }
+  }
+  append_values(kEmptyNodeSetting);
+  return decode_by_position(fields);
+}
+
+std::vector<std::string> EmptyNode::encode_by_position() const {
   std::vector<std::string> fields{
       std::to_string(process),   address, std::to_string(peer_port),
       std::to_string(http_port), peers,   std::to_string(cluster.value()),
@@ -151,8 +189,8 @@ std::vector<std::string> EmptyNode::encode() const {
   return fields;
 }
 
-std::optional<EmptyNode> EmptyNode::decode(const std::vector<std::string>& fields) {
-  if (fields.size() < kFixedEmptyNodeFields) {
+std::optional<EmptyNode> EmptyNode::decode_by_position(const std::vector<std::string>& fields) {
+  if (fields.size() < kEmptyNodeFields.size()) {
     return std::nullopt;
   }
   const auto process = parse_number<std::uint64_t>(fields[0]);
@@ -165,7 +203,7 @@ std::optional<EmptyNode> EmptyNode::decode(const std::vector<std::string>& field
   return EmptyNode{
       *process,         fields[1], *peer_port,
       *http_port,       fields[4], ClusterId(*cluster),
-      fields[6] == "1", fields[7], {fields.begin() + kFixedEmptyNodeFields, fields.end()}};
+      fields[6] == "1", fields[7], {fields.begin() + kEmptyNodeFields.size(), fields.end()}};
 }
 
 std::vector<std::string> bootstrap_settings(const ClusterConfig& config) {

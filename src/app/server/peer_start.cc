@@ -67,6 +67,25 @@ std::string lasting_settings(const ClusterConfig& cluster, std::vector<NodeConfi
   return text;
 }
 
+// Reports `refusal` if the peer has no description, because it is not a waiting node.
+PeerReport ask_empty_peer(Admin& admin, const client::Endpoint& peer, const Error& refusal) {
+  auto reply = admin.call({"KV.MEMBERS", kDescribeEmptyNode});
+  const bool by_position = !reply && reply.error().code == ErrorCode::kBusy;
+  if (by_position) {
+    reply = admin.call({"KV.MEMBERS", kDescribeEmptyNodeByPosition});
+  }
+  if (!reply) {
+    const auto code = reply.error().code;
+    return {peer, code == ErrorCode::kNoAuth || code == ErrorCode::kIo ? reply.error() : refusal};
+  }
+  std::vector<std::string> fields;
+  std::ranges::transform(reply->elements, std::back_inserter(fields), &wire::Reply::text);
+  const auto empty =
+      by_position ? EmptyNode::decode_by_position(fields) : EmptyNode::decode(fields);
+  return empty ? PeerReport{peer, *empty}
+               : PeerReport{peer, Error{ErrorCode::kProtocol, "it runs another release"}};
+}
+
 PeerReport ask_peer(const client::Endpoint& peer) {
   Admin admin(client::Options{{peer}, kPeerAnswerTimeout, kPeerAnswerTimeout});
   auto table = admin.members();
@@ -77,18 +96,9 @@ PeerReport ask_peer(const client::Endpoint& peer) {
     return settings ? PeerReport{peer, RunningNode{std::move(*settings), std::move(*table)}}
                     : PeerReport{peer, settings.error()};
   }
-  if (!table.error().detail.starts_with(kEmptyNodeMarker)) {
-    return {peer, table.error()};
-  }
-  const auto reply = admin.call({"KV.MEMBERS", kDescribeEmptyNode});
-  if (!reply) {
-    return {peer, reply.error()};
-  }
-  std::vector<std::string> fields;
-  std::ranges::transform(reply->elements, std::back_inserter(fields), &wire::Reply::text);
-  const auto empty = EmptyNode::decode(fields);
-  return empty ? PeerReport{peer, *empty}
-               : PeerReport{peer, Error{ErrorCode::kProtocol, "it runs another release"}};
+  // A waiting node replies LOADING. Only its description proves that it is empty.
+  return table.error().code == ErrorCode::kBusy ? ask_empty_peer(admin, peer, table.error())
+                                                : PeerReport{peer, table.error()};
 }
 
 std::vector<PeerReport> ask_peers(const PeerList& peers) {
@@ -351,7 +361,8 @@ Result<void> PeerStarter::find_self() {
                               {{bind_http, self_.http_port}, {bind_http, options_.probe_port}},
                               tls_options(config_),
                               config_.password,
-                              description_.encode()},
+                              description_.encode(),
+                              description_.encode_by_position()},
                              reason_)
       .map([this](auto server) { server_ = std::move(server); });
 }

@@ -209,11 +209,20 @@ TEST(DroppedNode, IsRecognizedOnlyFromItsOwnCluster) {
 }
 
 TEST(EmptyNodeDescription, SurvivesEncodingAndRefusesDamage) {
-  auto fields = empty("a").encode();
-  EXPECT_EQ(EmptyNode::decode(fields), empty("a"));
+  auto fields = empty("a").encode_by_position();
+  EXPECT_EQ(EmptyNode::decode_by_position(fields), empty("a"));
   fields[2] = "70000";
-  EXPECT_FALSE(EmptyNode::decode(fields));
-  EXPECT_FALSE(EmptyNode::decode({"1"}));
+  EXPECT_FALSE(EmptyNode::decode_by_position(fields));
+  EXPECT_FALSE(EmptyNode::decode_by_position({"1"}));
+}
+
+TEST(EmptyNodeDescription, IgnoresUnknownNamesAndNeedsTheKnownOnes) {
+  auto pairs = empty("a").encode();
+  pairs.insert(pairs.begin(), {"zone", "east"});
+  EXPECT_EQ(EmptyNode::decode(pairs), empty("a"));
+  *std::ranges::find(pairs, "obstacle") = "other";
+  EXPECT_FALSE(EmptyNode::decode(pairs));
+  EXPECT_FALSE(EmptyNode::decode({"process"}));
 }
 
 TEST(DerivedClusterId, DependsOnListAndSettings) {

@@ -25,6 +25,8 @@ namespace {
 constexpr Duration kWaitingConnectionLife = 10s;
 constexpr std::size_t kWaitingInputBytes = std::size_t{64} << 10;
 constexpr Duration kWrongPasswordDelay = 500ms;
+// Begins every error message. Older builds and the Helm chart recognize a waiting node by it.
+constexpr ByteView kEmptyNodeMarker = "this node has no data yet: ";
 
 front::HttpResponse answer_probe(ByteView target, const std::string& reason) {
   const auto path = target.substr(0, target.find('?'));
@@ -167,15 +169,18 @@ class WaitingServer::Connection : public std::enable_shared_from_this<Connection
     if (same_word(args[0], "AUTH")) {
       return reply.status("OK");
     }
-    if (args.size() != 2 || !same_word(args[0], "KV.MEMBERS") ||
-        !same_word(args[1], kDescribeEmptyNode)) {
+    const auto subcommand = args.size() == 2 && same_word(args[0], "KV.MEMBERS") ? args[1] : "";
+    const bool by_position = same_word(subcommand, kDescribeEmptyNodeByPosition);
+    if (!by_position && !same_word(subcommand, kDescribeEmptyNode)) {
       return reply.error({ErrorCode::kLoading, Bytes(kEmptyNodeMarker) + state_.reason});
     }
     if (!logged_in_) {
       return reply.error({ErrorCode::kNoAuth, {}});
     }
-    reply.array(state_.options.description.size());
-    for (const auto& field : state_.options.description) {
+    const auto& options = state_.options;
+    const auto& fields = by_position ? options.positional_description : options.description;
+    reply.array(fields.size());
+    for (const auto& field : fields) {
       reply.bulk(field);
     }
   }

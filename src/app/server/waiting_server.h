@@ -12,10 +12,10 @@
 
 namespace kvorum::app {
 
-// Begins the error messages of a waiting node.
-inline constexpr ByteView kEmptyNodeMarker = "this node has no data yet: ";
-// The subcommand of KV.MEMBERS that returns the node's description. Only waiting nodes have it.
-inline constexpr const char* kDescribeEmptyNode = "EMPTY";
+// The subcommands of KV.MEMBERS that return the node's description, with and without the names of
+// its fields. Only waiting nodes have them, and those of older builds only the second.
+inline constexpr const char* kDescribeEmptyNode = "DESCRIBE";
+inline constexpr const char* kDescribeEmptyNodeByPosition = "EMPTY";
 
 class WaitingServer {
  public:
@@ -25,6 +25,7 @@ class WaitingServer {
     net::TlsOptions tls;
     std::string password;  // hashed; empty: none
     std::vector<std::string> description;
+    std::vector<std::string> positional_description;
   };
   static constexpr std::size_t kMaxConnections = 256;
 
