@@ -38,8 +38,8 @@ class Protocol(unittest.TestCase):
         self.assertEqual(fields(ask("HELLO"))["mode"], "sentinel")
         self.assertIn("redis_mode:sentinel", ask("INFO"))
         self.assertEqual(ask("ROLE"), ["sentinel", ["mymaster"]])
-        others = [["127.0.0.1", str(self.cluster.port(node)), "0"] for node in (1, 3)]
-        self.assertEqual(self.cluster.ask(2, "ROLE"), ["master", 0, others])
+        replicas = [["127.0.0.1", str(self.cluster.port(node)), "0"] for node in (1, 3)]
+        self.assertEqual(self.cluster.ask(2, "ROLE"), ["master", 0, replicas])
         self.assertFalse(ask("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "other"))
         for command, error in (("SET k v", "unknown command"), ("MULTI", "unknown command"),
                                ("SENTINEL", "wrong number"), ("SENTINEL MASTER", "wrong number"),
