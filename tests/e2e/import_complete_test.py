@@ -199,6 +199,15 @@ class Databases(CompleteTest):
         self.assertNotIn("Compared", self.finish(process, 0, "no differences"))
         self.assertEqual([self.keys_of(number) for number in (10, 11, 12)], [["a"], ["b"], ["c"]])
 
+    def test_a_database_that_is_mapped_away_keeps_its_keys(self):
+        self.kvorum.ask("SET", "theirs", 1)
+        redis = Redis(self)
+        send_all(redis.client, [("SET", "flushed", 1)])
+        process = self.follow(redis, "--map-db", "0=10", "--replace", "--verify")
+        send_all(redis.client, [("FLUSHALL",), ("SET", "a", 1)])
+        self.finish(process, 0, "no differences")
+        self.assertEqual([self.keys_of(number) for number in (0, 10)], [["theirs"], ["a"]])
+
 
 class ClusterNode(socketserver.StreamRequestHandler):
     """Answers with the server's `nodes` and `snapshot`."""

@@ -9,7 +9,8 @@
 namespace kvorum::app::importer {
 namespace {
 
-// The TTLs that a script sets are not postponed, and those that it reads are.
+// The TTLs that a script sets are not postponed, and those that it reads are. The databases that
+// it names are not mapped.
 constexpr ByteView kVaryingWords[] = {
     "ex",        "exat",           "expire",      "expireat",  "georadius",  "georadiusbymember",
     "geosearch", "geosearchstore", "hgetall",     "hkeys",     "hrandfield", "hscan",
@@ -17,7 +18,8 @@ constexpr ByteView kVaryingWords[] = {
     "px",        "pxat",           "randomkey",   "restore",   "scan",       "sdiff",
     "setex",     "sinter",         "smembers",    "sort",      "spop",       "srandmember",
     "sscan",     "sunion",         "time",        "ttl",       "xadd",       "xautoclaim",
-    "xclaim",    "xreadgroup",     "zrandmember", "zscan"};
+    "xclaim",    "xreadgroup",     "zrandmember", "zscan",     "copy",       "flushall",
+    "move",      "select",         "swapdb"};
 
 bool is_varying_word(ByteView text) {
   return std::ranges::any_of(kVaryingWords, [text](ByteView one) { return same_word(text, one); });

@@ -94,6 +94,13 @@ Result<TargetInfo> list_databases(Target& target, const Destinations& destinatio
   for (const auto& pair : destinations) {
     listed = listed.and_then([&] { return add_mapping(info, pair.first, pair.second); });
   }
+  // No database of the source is copied to a number that is only mapped away.
+  std::erase_if(info.databases, [&](std::uint64_t number) {
+    return destinations.contains(number) &&
+           std::ranges::none_of(destinations, [&](const auto& pair) {
+             return names_keyspace(pair.second, number, info.keyspaces.at(number));
+           });
+  });
   return listed.map([&] {
     target.set_databases(info.merging, ordered);
     return std::move(info);
