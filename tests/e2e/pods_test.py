@@ -5,6 +5,7 @@ writes. `./dev test containers` runs this."""
 import base64
 import functools
 import http.client
+import json
 import re
 import ssl
 import sys
@@ -144,6 +145,21 @@ class PodsTest(unittest.TestCase):
         for writer in self.writers:
             for node in self.nodes[:count]:
                 self.assertEqual(writer.missing(node), [], f"{writer.keyspace} on {node.name}")
+
+    def expire_token(self, node):
+        folder, = (path for name, path in node.pod.volumes.items() if "api-access" in name)
+        (folder / "token").write_text("expired")
+
+    def delete(self, *nodes, **hook_env):
+        for node in nodes:
+            node.pod.containers["kvorum"].container.env.update(hook_env)
+        self.release.kubectl("delete", "pod", "--wait=false", *(node.name for node in nodes))
+
+    def wait_for_hook(self, node, message):
+        """Fails if the node stops instead of logging the message."""
+        running = node.pod.containers["kvorum"]
+        self.wait(lambda: running.signaled or message in node.log(), "the hook")
+        self.assertFalse(running.signaled, f"{node.name} has stopped")
 
     def kill(self, nodes, lose_volumes=False):
         """Returns the uids of the pods."""
@@ -356,14 +372,22 @@ class Scaling(PodsTest):
         self.assert_nothing_lost(3)
 
     def test_a_pod_does_not_stop_without_an_answer_from_the_api_server(self):
-        self.helm("install", replicas=1)
-        self.wait_for_cluster(1)
+        self.helm("install", replicas=2)
+        self.wait_for_cluster(2)
         running = self.nodes[0].pod.containers["kvorum"]
         running.container.env["KUBERNETES_SERVICE_PORT"] = "1"  # for the hook; nothing listens
         self.release.kubectl("delete", "pod", "kvorum-0", "--wait=false")
         self.wait(lambda: "cannot tell a restart" in self.nodes[0].log(), "the hook's message")
         self.assertEqual(self.nodes[0].ask("SET", "k", "v"), "OK")
         self.assertIsNone(running.hook.poll())
+
+    def test_the_only_member_stops_although_its_token_is_refused(self):
+        self.helm("install", replicas=1)
+        self.wait_for_cluster(1)
+        before = self.uids(1)
+        self.expire_token(self.nodes[0])
+        self.delete(self.nodes[0])
+        self.wait_for_cluster(1, replaced=before)
 
     def test_stopping_and_uninstalling_remove_no_member(self):
         self.helm("install")
@@ -407,9 +431,15 @@ class Majority(PodsTest):
         self.wait(lambda: node.pod and node.pod.uid not in killed, "a pending pod")
         self.wait_for_writes()
 
-    def expire_token(self, node):
-        folder, = (path for name, path in node.pod.volumes.items() if "api-access" in name)
-        (folder / "token").write_text("expired")
+    def wait_for_replacement_in_turn(self, before):
+        def is_replaced():
+            pods = [pod for pod in self.kubelet.pods.values() if "kvorum" in pod.containers]
+            nodes = [pod.containers["kvorum"] for pod in pods]
+            if sum(node.container.is_running() and not node.signaled for node in nodes) < 2:
+                self.kubelet.errors.append("two nodes are down")
+            return not self.uids(3) & before
+        self.wait(is_replaced, "new pods")
+        self.wait_for_cluster(3)
 
     def test_a_rolling_restart_waits_for_a_pod_that_is_down(self):
         self.start_writers()
@@ -450,16 +480,52 @@ class Majority(PodsTest):
         self.start_writers()
         before = self.uids(3)
         self.release.kubectl("delete", "pod", "--all", "--wait=false")
-
-        def is_replaced():
-            pods = [pod for pod in self.kubelet.pods.values() if "kvorum" in pod.containers]
-            nodes = [pod.containers["kvorum"] for pod in pods]
-            if sum(node.container.is_running() and not node.signaled for node in nodes) < 2:
-                self.kubelet.errors.append("two nodes are down")
-            return not self.uids(3) & before
-        self.wait(is_replaced, "new pods")
-        self.wait_for_cluster(3)
+        self.wait_for_replacement_in_turn(before)
         self.assert_nothing_lost(3)
+
+    def test_pods_stop_in_a_fixed_order_if_they_may_not_read_pods(self):
+        self.release.kubectl("patch", "role/kvorum", "--type=json", "--patch", """[
+            {"op": "test", "path": "/rules/1/resources", "value": ["pods"]},
+            {"op": "remove", "path": "/rules/1"}]""")
+        before = self.uids(3)
+        self.delete(*self.nodes[:2])
+        self.wait_for_hook(self.nodes[0], "waiting for kvorum-1 kvorum-2")
+        self.wait_for_hook(self.nodes[1], "waiting for kvorum-2")
+        self.delete(self.nodes[2])
+        self.wait_for_replacement_in_turn(before)
+
+    def test_a_tls_error_in_the_hook_does_not_stop_a_pod(self):
+        self.take_down(self.nodes[0])
+        self.delete(self.nodes[2], KVORUM_CACERT="/missing.crt")
+        self.assertIn(b"/missing.crt", self.nodes[2].pod.containers["kvorum"].container.run(
+            ["kvorum", "ready"]).stderr)
+        self.wait_for_hook(self.nodes[2], "stopping would cost the majority")
+        self.assertEqual(self.nodes[1].ask("SET", "k", "v"), "OK")
+
+    def test_a_pod_does_not_wait_if_its_port_is_closed(self):
+        uid = self.nodes[2].pod.uid
+        self.delete(self.nodes[2], KVORUM_PORT="1", KUBERNETES_SERVICE_PORT="1",
+                    KVORUM_BIND="127.0.0.1")
+        self.wait(lambda: uid not in self.uids(3), "the pod to stop")
+
+    def test_a_replaced_pod_is_not_ahead_after_the_token_expires(self):
+        self.take_down(self.nodes[0])
+        before = {node.pod.uid for node in self.nodes[1:3]}
+        self.delete(*self.nodes[1:3])
+        self.wait_for_hook(self.nodes[2], "waiting for kvorum-0 kvorum-1")
+        self.expire_token(self.nodes[2])
+        self.kubelet.unschedulable = set()
+        self.wait_for_cluster(3, replaced=before)
+
+    def test_a_surplus_pod_counts_without_a_member_list(self):
+        self.nodes[0].ask("KV.KEYSPACE", "CREATE", "wide", "leaderless", "w=3")
+        self.scale(2)
+        self.wait(lambda: "keyspace 'wide' has w=3" in self.nodes[2].log(), "the refusal")
+        self.take_down(self.nodes[1])
+        self.delete(self.nodes[0], KVORUM_PASSWORD_FILE="/missing")
+        self.assertIn(b"/missing", self.nodes[0].pod.containers["kvorum"].container.run(
+            ["kvorum", "members"]).stderr)
+        self.wait_for_hook(self.nodes[0], "majority: waiting for kvorum-1")
 
     def test_an_expired_token_does_not_end_a_scale_down(self):
         self.nodes[0].ask("KV.KEYSPACE", "CREATE", "first", "leaderless", "w=3")
@@ -507,6 +573,16 @@ class Majority(PodsTest):
 
 
 class Disasters(PodsTest):
+    def test_a_full_disk_does_not_hide_a_lost_majority(self):
+        self.helm("install", settings={"reserve_bytes": "1000000Gi"})
+        for node in self.nodes[:3]:
+            self.wait(lambda: node.ask("KV.READY") == "reads:ready writes:disk-full", "a full disk")
+        self.kubelet.unschedulable = {"kvorum-0", "kvorum-1"}
+        self.kill(self.nodes[:2])
+        uid = self.nodes[2].pod.uid
+        self.delete(self.nodes[2])
+        self.wait(lambda: uid not in self.uids(3), "the pod to stop")
+
     def test_the_bootstrap_mark_returns_after_a_forced_upgrade(self):
         def state():
             return self.kubelet.get("configmaps", "kvorum-state").get("data")
@@ -526,8 +602,10 @@ class Disasters(PodsTest):
         self.helm("install", replicas=1)
         self.wait_for_cluster(1)
         backup, = self.back_up("job")
+        values = json.loads(self.kubelet.plane.run("helm", "-n", self.release.namespace, "get",
+                                                   "values", "kvorum", "-o", "json").stdout)
         self.kubelet.plane.run("helm", "-n", self.release.namespace, "uninstall", "kvorum")
-        reader = self.release.helm("template", {}, "--set", "backup.reader=true",
+        reader = self.release.helm("template", values, "--set", "backup.reader=true",
                                    "--show-only", "templates/backup-reader.yaml")
         self.release.kubectl("apply", "--warnings-as-errors", "-f", "-", stdin=reader.stdout)
         self.wait(lambda: getattr(self.kubelet.pods.get("kvorum-backup-reader"), "ready", False),

@@ -148,33 +148,72 @@ is_being_deleted() {
   return 1
 }
 
-# Sets `voters` to the ordinals of the voters that this node reaches, and `needed` to the size of a
-# majority. After a change of the password there is no member list, and the replicas stand in.
+# If the password has changed, only nodes that have restarted since then accept it.
+read_members_anywhere() {
+  for ordinal in "$own_ordinal" $(seq 0 $((replicas - 1)) | grep -vx "$own_ordinal"); do
+    read_members "$(pod_host "$ordinal")" && return
+  done
+  return 1
+}
+
+# Sets `voters` to the ordinals of the reachable voters, and `needed` to the size of a majority.
+# Without a member list, the replicas and the surplus pods count, and `size` does not shrink.
 read_voters() {
-  if read_members "$KVORUM_HOST"; then
+  if read_members_anywhere; then
     voters=$(echo "$members" | awk '$3 == "up" && $5 == "voter" { print $1 }')
     size=$(echo "$members" | awk '$4 != "joining"' | wc -l)
   else
-    size=$replicas
-    voters=$(seq 0 $((size - 1)) | head -n $max_voters)
+    voters=$(for ordinal in $(seq 0 $((replicas + max_voters - 1))); do
+      if [ "$ordinal" -lt "$replicas" ] || resolves "$(pod_host "$ordinal")"; then
+        echo "$ordinal"
+      fi
+    done | head -n $max_voters)
+    pods=$(echo "$voters" | wc -l)
+    size=$((pods > size ? pods : size))
   fi
   needed=$(((size < max_voters ? size : max_voters) / 2 + 1))
+}
+
+# Prints that pod's address, "none" if DNS confirms that it has none, or nothing if DNS fails.
+pod_address() {
+  getent hosts "$(pod_host "$1")." | awk '{ print $1 }' | sort | head -n 1 | grep . && return
+  resolves "${KVORUM_HOST#*.}" && ! resolves "$(pod_host "$1")" && echo none
+}
+
+# `addresses` has one line "ORDINAL ADDRESS" for each pod that has counted as ahead.
+remember_address() {
+  address=$(pod_address "$1") || return
+  addresses=$(echo "$addresses" | grep -v "^$1 "; echo "$1 $address")
+}
+
+# Whether that pod has a new address since it counted as ahead. It is then a new pod.
+is_replaced() {
+  known=$(echo "$addresses" | sed -n "s/^$1 //p")
+  [ -n "$known" ] || { remember_address "$1"; return 1; }
+  address=$(pod_address "$1") && [ "$address" != none ] && [ "$address" != "$known" ]
 }
 
 # Whether that pod stops before this one. Terminating pods take turns in the order of their deletion
 # times, and then of their ordinals. A surplus pod does not stop while it is a member. `behind`
 # lists the pods that were not ahead, or did not exist, because they cannot get ahead later. Without
-# an answer from the API server, every other pod counts as ahead.
+# an answer from the API server, every other pod counts as ahead until it has been replaced.
 is_ahead() {
   ! is_surplus "$1" || return
-  # 403: a rollback has restored a role that cannot read pods. Only their readiness counts then.
-  if api "$namespace_path/pods/$STATEFUL_SET-$1" || [ "$status" = 404 ] || [ "$status" = 403 ]; then
+  if api "$namespace_path/pods/$STATEFUL_SET-$1" || [ "$status" = 404 ]; then
     theirs=$(deletion_time)
     first=$(printf '%s\n' "$theirs $1" "${own_turn:-never}" | LC_ALL=C sort | head -n 1)
-    [ -n "$theirs" ] && [ "$first" != "$own_turn" ] && return
+    if [ -n "$theirs" ] && [ "$first" != "$own_turn" ]; then
+      remember_address "$1"
+      return 0
+    fi
     behind="$behind $1"
+  elif [ "$status" = 403 ]; then
+    # A rollback has restored a role that cannot read pods. All hooks then use a fixed order, with
+    # the highest ordinal first, and the order of the deletion times no longer holds.
+    behind=
+    [ "$1" -gt "$own_ordinal" ] || return
   fi
-  case " $behind " in *" $1 "*) false ;; esac
+  case " $behind " in *" $1 "*) false ;; *) ! is_replaced "$1" ;; esac
 }
 
 # A node with a full disk counts, because a restart of all pods may be the cure.
@@ -207,14 +246,33 @@ is_dispensable() {
   [ "$others" -ge "$needed" ]
 }
 
-# Whether the node has been without a majority, or without data, for longer than an election takes.
-# Then there is nothing to protect, and the restart may be the cure.
+lacks_majority() {
+  kvorum members -h "$KVORUM_HOST" 2>&1 | grep -q 'warning: .* does not reach a majority'
+}
+
+# Whether the node has been without a majority, data or an open port for longer than an election
+# takes. Then there is nothing to protect, and the restart may be the cure. Any other failure of
+# `kvorum ready`, such as a TLS error or a timeout, proves nothing about the node.
+#
+# States such as disk-full and leaving hide no-leader. A diverged or quarantined node still votes,
+# so it is out of service only if it does not reach a majority.
 is_out_of_service() {
-  case $(kvorum ready --writes --wait 15s 2>&1) in
-    *writes:no-leader* | *writes:not-formed*) ;;
-    ready | *writes:*) false ;;
+  lacked_majority=false
+  ! lacks_majority || lacked_majority=true
+  readiness=$(kvorum ready --writes --wait 15s 2>&1)
+  case $readiness in
+    *writes:no-leader* | *writes:not-formed* | *' reports LOADING '*) return 0 ;;
+    *'connecting to '*': Connection refused'*) return 0 ;;
+    *' reports reads:'*) $lacked_majority && lacks_majority && return ;;
+    *) return 1 ;;
+  esac
+  case $readiness in
+    *reads:no-leader*) kvorum ready --reads --wait 15s 2>&1 | grep -q reads:no-leader ;;
+    *) false ;;
   esac
 }
+
+is_only_member() { read_members "$KVORUM_HOST" && [ "$(echo "$members" | grep -c .)" = 1 ]; }
 
 # The StatefulSet controller deletes a pod although one with a lower ordinal is down, and ignores
 # the disruption budget (kubernetes/kubernetes#96218).
@@ -250,10 +308,14 @@ leave() {
   [ ! -w /proc/1/fd/2 ] || exec 2>>/proc/1/fd/2 # the container's log
   own_turn=
   behind=
+  addresses=
+  size=0
   while :; do
     read_replicas || ! is_uninstalled || return 0
     if [ -z "$replicas" ]; then
       log "cannot tell a restart from a scale-down: the API server's status is $status"
+      # For example after an uninstall and a quick reinstall, which DNS does not show.
+      is_only_member || is_out_of_service && return
     elif [ "$replicas" = 0 ] || awaits_bootstrap; then
       return 0
     elif is_surplus "$own_ordinal"; then
