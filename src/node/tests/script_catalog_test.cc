@@ -74,6 +74,7 @@ class CachedScripts : public SharedScripts {
     client.ask("EVAL return(8) 0");
     for (int round = 0; round < 4; ++round) {
       std::vector<std::string> others;
+      others.reserve(300);
       for (int i = 0; i < 300; ++i) {
         others.push_back(fmt::format("EVAL return({}) 0", 100 + round * 300 + i));
       }
