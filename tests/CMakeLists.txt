@@ -35,11 +35,16 @@ add_dependencies(unit_tests e2e_libraries)
 add_library(fuzz_replay STATIC fuzz_replay.cc)  # for kvorum_fuzz
 target_link_libraries(fuzz_replay PRIVATE kvorum_flags)
 
-foreach(name ${everyday} ${more})
+# The test e2e/NAME, which runs e2e/FILE_test.py with the further arguments.
+function(e2e_test name file)
   add_test(NAME e2e/${name}
-           COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/e2e/${name}_test.py)
+           COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/e2e/${file}_test.py ${ARGN})
   set_tests_properties(e2e/${name} PROPERTIES TIMEOUT 900 COST 1  # long ones first
     ENVIRONMENT "KVORUM_BIN=$<TARGET_FILE:kvorum>;PYTHONDONTWRITEBYTECODE=1")
+endfunction()
+
+foreach(name ${everyday} ${more})
+  e2e_test(${name} ${name})
   if(name IN_LIST more)
     set_tests_properties(e2e/${name} PROPERTIES LABELS more)
   endif()
@@ -48,10 +53,7 @@ endforeach()
 # The everyday sample of a long file: the tests whose names contain one of the patterns.
 function(e2e_sample name)
   list(TRANSFORM ARGN PREPEND "-k;")
-  add_test(NAME e2e/sample/${name}
-           COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/e2e/${name}_test.py ${ARGN})
-  set_tests_properties(e2e/sample/${name} PROPERTIES TIMEOUT 900 COST 1
-    ENVIRONMENT "KVORUM_BIN=$<TARGET_FILE:kvorum>;PYTHONDONTWRITEBYTECODE=1")
+  e2e_test(sample/${name} ${name} ${ARGN})
 endfunction()
 e2e_sample(backup consistent_cut commands_of_the_manual)
 e2e_sample(merge replies_of_redis increments_add_up)
@@ -64,18 +66,15 @@ set_tests_properties(e2e/upgrade PROPERTIES SKIP_REGULAR_EXPRESSION "names no ol
 
 # Once more with I/O threads, which a machine with few cores does not start by default.
 foreach(name blocking pubsub tls pipeline fronts client_memory)
-  add_test(NAME e2e/io_threads/${name}
-           COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/e2e/${name}_test.py)
-  set_tests_properties(e2e/io_threads/${name} PROPERTIES TIMEOUT 900 COST 1 LABELS more
-    ENVIRONMENT "KVORUM_BIN=$<TARGET_FILE:kvorum>;PYTHONDONTWRITEBYTECODE=1;KVORUM_IO_THREADS=2")
+  e2e_test(io_threads/${name} ${name})
+  set_tests_properties(e2e/io_threads/${name} PROPERTIES LABELS more)
+  set_property(TEST e2e/io_threads/${name} APPEND PROPERTY ENVIRONMENT KVORUM_IO_THREADS=2)
 endforeach()
 
 # One test per application, since a full backlog takes minutes. Only the smoke test is everyday.
 foreach(name smoke bullmq bull sidekiq celery rq channels socket_io)
-  add_test(NAME e2e/apps/${name} COMMAND Python3::Interpreter
-           ${CMAKE_CURRENT_SOURCE_DIR}/e2e/apps_test.py Applications.test_${name})
-  set_tests_properties(e2e/apps/${name} PROPERTIES TIMEOUT 1800 COST 1
-    ENVIRONMENT "KVORUM_BIN=$<TARGET_FILE:kvorum>;PYTHONDONTWRITEBYTECODE=1")
+  e2e_test(apps/${name} apps Applications.test_${name})
+  set_tests_properties(e2e/apps/${name} PROPERTIES TIMEOUT 1800)
   if(NOT name STREQUAL smoke)
     set_tests_properties(e2e/apps/${name} PROPERTIES LABELS more)
   endif()
