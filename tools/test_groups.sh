@@ -1,8 +1,7 @@
 # shellcheck shell=bash disable=SC2154  # `./dev` sources this file, and sets its variables
 # The groups of `./dev test` (docs/internals/testing.md).
 
-# What `./dev test all` has beside the everyday tests and the linters, in parts of less than 20
-# minutes.
+# What `./dev test all` has beside the everyday tests and the linters.
 groups=(processes simulations fuzzed "sanitized parts" "sanitized clusters" mutants threads)
 test_results=build/release/everyday.xml
 
