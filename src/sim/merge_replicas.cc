@@ -211,9 +211,12 @@ void MergeReplicas::note_losses() {
 void MergeReplicas::note_loss(std::size_t key, std::size_t index) {
   auto& history = keys_[key];
   auto& write = history.writes[index];
+  const auto* keyspace = cluster_.table().find(ByteView(history.keyspace));
   const auto has_it = [&](const auto& process) {
     const auto copy = process.second.copies.find(key);
     return copy != process.second.copies.end() && !given_up_.contains(process.first) &&
+           (keyspace == nullptr ||
+            !Versions::is_filling(*keyspace, history.partition, process.first)) &&
            (copy->second.covered.covers(write.dot) || copy->second.shown_before[index]);
   };
   // A forgotten write was on the disks of all replicas, so no crash can take it.

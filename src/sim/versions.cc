@@ -130,7 +130,8 @@ void Versions::came_back(const Server& server, Key& key, const dynamo::Row& row,
     made_.at(dot).on_disk_of.erase(server.id());
     made_.at(dot).dropped_in_crash = true;
     const bool elsewhere = std::any_of(key.at.begin(), key.at.end(), [&](const auto& item) {
-      return item.first != server.id() && item.second.context.covers(dot);
+      return item.first != server.id() && item.second.context.covers(dot) &&
+             !is_filling(*table_.find(key.keyspace), key.partition, item.first);
     });
     if (!elsewhere) {
       lost_.insert(dot);

@@ -42,6 +42,9 @@ class Versions {
   void turn(const Server& server, Instant now);
   void retired(const Server& server);
   static bool is_fenced(const Server& server, NodeId node);
+  // Whether the node receives the partition in a move, but no read asks it yet. A write that only
+  // such nodes have is as good as lost.
+  static bool is_filling(const Keyspace& keyspace, PartitionId partition, NodeId node);
   // Whether a version that only a removed node had is gone. Sessions are not told of that.
   bool is_bereft(const std::string& keyspace) const { return bereft_.contains(keyspace); }
   std::uint64_t fenced() const { return fenced_; }    // and started over

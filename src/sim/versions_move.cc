@@ -7,6 +7,12 @@
 
 namespace kvorum::sim {
 
+bool Versions::is_filling(const Keyspace& keyspace, PartitionId partition, NodeId node) {
+  const auto& placement = keyspace.placement;
+  const auto ordinal = partition.value() - keyspace.first_partition.value();
+  return placement.phase == MovePhase::kCopy && !has_node(placement.replicas[ordinal], node);
+}
+
 void Versions::note_placements() {
   for (const auto& keyspace : table_.keyspaces) {
     if (!keyspace.leaderless() || keyspace.placement.replicas.empty()) {
