@@ -18,17 +18,17 @@ class Manual(ClusterTest):
         connection = self.cluster.connect(1)
         self.addCleanup(connection.close)
         self.assertEqual(pages.read(pages.API_PAGE), pages.api_page(connection.ask),
-                         "docs/reference/commands.md is old; ./dev seeds --write")
+                         "docs/reference/commands.md is old; ./dev docs")
 
 
 class WithoutCluster(unittest.TestCase):
     def test_the_page_of_the_command_line_is_as_the_help_says(self):
         self.assertEqual(pages.read(pages.COMMAND_LINE_PAGE), pages.command_line_page(),
-                         "docs/reference/command-line.md is old; ./dev seeds --write")
+                         "docs/reference/command-line.md is old; ./dev docs")
 
     def test_the_page_of_errors_is_as_the_error_table_says(self):
         self.assertEqual(pages.read(pages.ERRORS_PAGE), pages.errors_page(),
-                         "docs/reference/errors.md is old; ./dev seeds --write")
+                         "docs/reference/errors.md is old; ./dev docs")
 
 
 if __name__ == "__main__":

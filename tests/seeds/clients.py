@@ -224,4 +224,4 @@ def texts(lab):
 @row(42, "A page about the client's side")
 def api_page(lab):
     must(pages.read(pages.API_PAGE) == pages.api_page(lab.cluster(1).connect(1).ask),
-         "docs/reference/commands.md is old; ./dev seeds --write")
+         "docs/reference/commands.md is old; ./dev docs")
