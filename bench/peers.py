@@ -28,6 +28,7 @@ import subprocess
 import sys
 import time
 
+import page_tables
 import plot
 import recovery
 import tail
@@ -396,11 +397,7 @@ def lines_of_page(run, told, part):
         yield from (*tail.table(run.tail), "", *tail.notes(run.tail), "")
         yield "![Median and maximum latency of each 100 ms](../images/tail.svg)"
         return
-    shown_columns = HEAD.index("Aim")
-    yield f"| {' | '.join(HEAD[:shown_columns])} |"
-    yield "|---" * shown_columns + "|"
-    for row in run.parts[part]:
-        yield f"| {' | '.join(cells(row)[:shown_columns])} |"
+    yield from page_tables.table(part, [cells(row) for row in run.parts[part]])
     if part == "peers":
         yield ""
         yield "![Throughput and p99 latency of each consistency level](../images/levels.svg)"

@@ -1,5 +1,5 @@
-"""The programs of docs/developing/connect.md, as they stand there, while the node that they
-talk to dies."""
+"""The programs of docs/developing/connect.md and examples/count/, as they stand there, while the
+node that they talk to dies."""
 
 import os
 import re
@@ -15,15 +15,21 @@ PAGE = os.path.join(HERE, "..", "..", "docs", "developing", "connect.md")
 DEBIAN_PYTHON = "/usr/bin/python3"  # the one that sees Debian's python3-redis
 
 
-def blocks(language):
+def source(name):
+    """The Python program is on the page, and the others are examples."""
+    if name != "count.py":
+        with open(os.path.join(HERE, "..", "..", "examples", "count", name),
+                  encoding="utf-8") as file:
+            return file.read()
     with open(PAGE, encoding="utf-8") as file:
-        return re.findall(rf"^## [^\n]*\n\n```{language}\n(.*?)^```$", file.read(), re.M | re.S)
+        program, = re.findall(r"^## [^\n]*\n\n```python\n(.*?)^```$", file.read(), re.M | re.S)
+    return program
 
 
 class Programs(ClusterTest):
-    def start(self, language, name, *command, **environment):
-        """The program for that language, with this cluster's ports in place of the page's."""
-        program, = blocks(language)
+    def start(self, name, *command, **environment):
+        """The program of that name, with this cluster's ports in place of the page's."""
+        program = source(name)
         for node in (1, 2, 3):
             self.assertIn(f"700{node}", program)
             program = program.replace(f"700{node}", str(self.cluster.port(node)))
@@ -50,14 +56,14 @@ class Programs(ClusterTest):
         self.assertEqual(self.cluster.ask(2, "GET", "visits"), "1000")
 
     def test_python(self):
-        self.counts_through_a_death(self.start("python", "count.py", DEBIAN_PYTHON))
+        self.counts_through_a_death(self.start("count.py", DEBIAN_PYTHON))
 
     def test_javascript(self):
-        self.counts_through_a_death(self.start("js", "count.mjs", "node"))
+        self.counts_through_a_death(self.start("count.mjs", "node"))
 
     def test_go(self):
         self.counts_through_a_death(self.start(
-            "go", "count.go", "go", "run", GO111MODULE="off", GOPATH="/usr/share/gocode",
+            "count.go", "go", "run", GO111MODULE="off", GOPATH="/usr/share/gocode",
             GOCACHE=os.path.join(self.cluster.dir, "go")))
 
 

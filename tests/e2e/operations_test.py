@@ -59,7 +59,10 @@ class Page(ClusterTest):
                    "aof_rewrite_in_progress", "evicted_keys", "role", "connected_slaves",
                    "used_cpu_sys", "used_cpu_user"}
         self.assertIn("lag", told)
-        self.assertEqual(told - obvious - table_words("reference/status.md", "INFO"), set())
+        described = (table_words("reference/status.md", "INFO")
+                     | table_words("reference/metrics.md", "Metrics of a node")
+                     | table_words("reference/metrics.md", "Metrics of the cluster"))
+        self.assertEqual(told - obvious - described, set())
 
     def test_readiness(self):
         self.assertEqual(self.http(1, "/readyz"), (200, '{"reads":"ready","writes":"ready"}\n'))
