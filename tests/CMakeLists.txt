@@ -4,7 +4,7 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 # `./dev test` runs the first list; the tests labelled `more` belong to `./dev test processes`.
 set(everyday cluster cut clients check leaderless http shell saved session text forming manual redis
     blocking pubsub scripts
-    users tls rights upgrade)
+    users tls rights database_rules upgrade)
 set(more clock fault sim run target seeds fronts quiz bench memory operations connect tour
     client_memory memory_limit console
     released disk pipeline repair)

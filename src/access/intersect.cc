@@ -10,6 +10,7 @@ namespace {
 Selector common_selector(const Selector& a, const Selector& b) {
   Selector common;
   common.commands = a.commands & b.commands;
+  common.databases = common_databases(a.databases, b.databases);
   for (const auto* selector : {&a, &b}) {
     for (const auto& [place, argument] : selector->first_arguments) {
       if (const ByteView args[] = {{}, argument};
@@ -44,7 +45,7 @@ Selector common_selector(const Selector& a, const Selector& b) {
 
 bool same_selector(const Selector& a, const Selector& b) {
   return a.commands == b.commands && a.first_arguments == b.first_arguments &&
-         a.channels == b.channels &&
+         a.channels == b.channels && a.databases == b.databases &&
          std::equal(a.keys.begin(), a.keys.end(), b.keys.begin(), b.keys.end(),
                     [](const KeyPattern& x, const KeyPattern& y) {
                       return x.text == y.text && x.rights == y.rights;

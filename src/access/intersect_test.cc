@@ -53,6 +53,16 @@ TEST(Intersect, ACommandMustBeAllowedByBothLists) {
   }
 }
 
+TEST(Intersect, ADatabaseMustBeInBothLists) {
+  const auto common = [](const std::string& a, const std::string& b) {
+    return databases_text(intersect(list(a), list(b)).find("u")->selectors[0].databases);
+  };
+  EXPECT_EQ(common("u db=1,2,a,b", "u db=2,3,b"), "db=2,b");
+  EXPECT_EQ(common("u on", "u db=1"), "db=1");
+  EXPECT_EQ(common("u db=1", "u on"), "db=1");
+  EXPECT_EQ(common("u db=1", "u db=2"), "resetdbs");
+}
+
 TEST(Intersect, TheLowerQuotaApplies) {
   const auto common =
       intersect(list("u max-connections=5 max-commands=7"), list("u max-connections=3"));

@@ -166,6 +166,7 @@ class RuleReader {
  private:
   static constexpr ByteView kQuotaWord = "max-";
   static constexpr ByteView kLevelWord = "level=";
+  static constexpr ByteView kDatabasesWord = "db=";
 
   static Result<void> read_level(ByteView name, User& user) {
     if (same_word(name, "default")) {
@@ -228,10 +229,13 @@ class RuleReader {
     } else if (same_word(rule, "nocommands") || same_word(rule, "-@all")) {
       draft.set_all_commands(false);
     } else if (same_word(rule, "alldbs")) {
-      return {};  // of Valkey; every user has all databases
-    } else if (same_word(rule, "resetdbs") || same_word(rule.substr(0, 3), "db=")) {
-      return fail(ErrorCode::kGeneric,
-                  "kvorum cannot restrict a user to databases; use key patterns instead");
+      draft.selector.databases = {};
+    } else if (same_word(rule, "resetdbs")) {
+      draft.selector.databases = {.all = false};
+    } else if (same_word(rule.substr(0, kDatabasesWord.size()), kDatabasesWord)) {
+      return parse_databases(rule.substr(kDatabasesWord.size())).map([&draft](DatabaseSet set) {
+        draft.selector.databases = std::move(set);
+      });
     } else if (rule.starts_with('~') || rule.starts_with('%')) {
       return read_keys(rule, draft);
     } else if (rule.starts_with('&')) {
@@ -396,7 +400,9 @@ std::string selector_text(const Selector& selector) {
   text += text.empty() ? "" : " ";
   const bool all_channels = selector.channels == std::vector<Bytes>{"*"};
   text += all_channels ? "" : selector.channels.empty() ? "resetchannels" : "resetchannels ";
-  return text + channels_text(selector) + " " + commands_text(selector);
+  text += channels_text(selector);
+  text += selector.databases.all ? "" : " " + databases_text(selector.databases);
+  return text + " " + commands_text(selector);
 }
 
 }  // namespace
@@ -431,7 +437,11 @@ bool Selector::may_use_channel(ByteView name, bool is_pattern) const {
 
 bool User::may_do_all() const {
   const auto& own = selectors.front();
-  return own.commands.all() && own.may_use_all(kBoth);
+  return own.commands.all() && own.may_use_all(kBoth) && own.databases.all;
+}
+
+bool User::has_database_rules() const {
+  return std::ranges::any_of(selectors, [](const Selector& one) { return !one.databases.all; });
 }
 
 Result<void> check_user_name(ByteView name) {

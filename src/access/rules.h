@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "access/catalog.h"
+#include "access/databases.h"
 #include "base/error.h"
 #include "kv/glob.h"
 #include "model/level.h"
@@ -34,6 +35,7 @@ struct Selector {
   std::set<std::pair<std::size_t, Bytes>> first_arguments;
   std::vector<KeyPattern> keys;
   std::vector<Bytes> channels;  // patterns
+  DatabaseSet databases;
 
   // `args` begins with the command's name.
   bool may_run(std::size_t place, std::span<const ByteView> args) const;
@@ -60,8 +62,10 @@ struct User {
   std::vector<Bytes> passwords;                                // as hash_password() gives them
   std::vector<Selector> selectors = std::vector<Selector>(1);  // the first is the user's own
 
-  // Every command on every key.
+  // Every command on every key of every database.
   bool may_do_all() const;
+  // Whether some selector lacks a database.
+  bool has_database_rules() const;
 };
 
 Result<void> check_user_name(ByteView name);

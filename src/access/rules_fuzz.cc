@@ -42,6 +42,7 @@ void check_user(ByteView lines) {
     const auto& one = user.selectors[i];
     const auto& other = same.selectors[i];
     CHECK_EQ(one.commands.to_string(), other.commands.to_string());
+    CHECK(one.databases == other.databases);
     for (const ByteView key : {"a", "cache:1", "", "fuzz*"}) {
       CHECK_EQ(one.may_use(key, kReads), other.may_use(key, kReads));
       CHECK(!one.may_use(key, kReads | kWrites) || one.may_use(key, kWrites));

@@ -42,6 +42,24 @@ std::string names(const Selector& selector) {
   return out;
 }
 
+TEST(DatabaseRules, EachRuleReplacesTheList) {
+  EXPECT_EQ(text_of({"db=7", "DB=shop,10,02,2"}), "off resetchannels db=2,10,shop -@all");
+  EXPECT_EQ(text_of({"&*", "resetdbs", "(db=1 +get)", "(+set)"}),
+            "off &* resetdbs -@all (resetchannels db=1 -@all +get) (resetchannels -@all +set)");
+  EXPECT_EQ(text_of({"db=1", "alldbs"}), text_of({}));
+  EXPECT_EQ(text_of({"db=1", "reset"}), text_of({}));
+  EXPECT_FALSE(user_of({"~*", "+@all", "db=0"}).may_do_all());
+}
+
+TEST(DatabaseRules, MalformedListsAreRefused) {
+  for (const ByteView rule : {"db=", "db=1,", "db=,1", "db=1,,2", "db=1x", "db=a b", "db=*"}) {
+    EXPECT_TRUE(error_of({rule}).ends_with("Syntax error")) << rule;
+  }
+  for (const ByteView rule : {"db=-1", "db=4294967296"}) {
+    EXPECT_TRUE(error_of({rule}).ends_with("out of range")) << rule;
+  }
+}
+
 TEST(ManyRules, KeepTheirOrderWithoutRepeats) {
   std::vector<Bytes> rules;
   for (int i = 5000; i > 0; --i) {

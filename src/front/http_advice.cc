@@ -9,8 +9,6 @@ namespace {
 
 class AdviceExchange final : public Exchange {
  public:
-  AdviceExchange() : Exchange(Ask()) {}
-
   Step begin() override { return std::vector<Words>{Words{"KV.ADVISE"}}; }
 
   Step answered(std::vector<ReplyTree::Taken> replies) override {

@@ -59,7 +59,7 @@ class HistoryExchange final : public StatusExchange {
 
 class FaultExchange final : public Exchange {
  public:
-  explicit FaultExchange(Words command) : Exchange(Ask()), command_(std::move(command)) {}
+  explicit FaultExchange(Words command) : command_(std::move(command)) {}
 
   Step begin() override { return std::vector<Words>{command_}; }
 

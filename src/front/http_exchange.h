@@ -75,10 +75,13 @@ inline Words with_context(const Ask& ask, Words write) {
 
 class Exchange {
  public:
-  explicit Exchange(Ask ask) : ask_(std::move(ask)) {}
+  // For a request that uses no keyspace. It selects none, because its user may lack `main`.
+  Exchange() = default;
+  explicit Exchange(Ask ask) : ask_(std::move(ask)), uses_keyspace_(true) {}
   virtual ~Exchange() = default;
   // Its keyspace and session are in force on the connection before it begins.
   const Ask& ask() const { return ask_; }
+  bool uses_keyspace() const { return uses_keyspace_; }
   // Once, first.
   virtual Step begin() = 0;
   // With the replies to what the last step sent, in order.
@@ -103,6 +106,7 @@ class Exchange {
 
  private:
   Ask ask_;
+  bool uses_keyspace_ = false;
 };
 
 // An exchange, or the response where there is nothing to ask the node.

@@ -190,7 +190,7 @@ void HttpFront::prepare(Pending& pending) {
     before.push_back({"RESET"});
     keyspace_ = "main";
   }
-  pending.selects = ask.keyspace != keyspace_;
+  pending.selects = pending.exchange->uses_keyspace() && ask.keyspace != keyspace_;
   if (pending.selects) {
     before.push_back({"SELECT", ask.keyspace});
   }

@@ -57,7 +57,7 @@ class PolicyCommandExchange final : public Exchange {
   using Respond = HttpResponse (*)(const wire::Reply&);
 
   PolicyCommandExchange(Words command, Respond respond)
-      : Exchange(Ask()), command_(std::move(command)), respond_(respond) {}
+      : command_(std::move(command)), respond_(respond) {}
 
   Step begin() override { return std::vector<Words>{command_}; }
   Step answered(std::vector<ReplyTree::Taken> replies) override {
@@ -72,8 +72,6 @@ class PolicyCommandExchange final : public Exchange {
 
 class KeyspaceListExchange final : public Exchange {
  public:
-  KeyspaceListExchange() : Exchange(Ask()) {}
-
   Step begin() override { return std::vector<Words>{Words{"KV.KEYSPACE", "LIST"}}; }
   bool one_step() const override { return false; }
 
@@ -123,8 +121,7 @@ class KeyspaceListExchange final : public Exchange {
 // ACL SETUSER would create a missing user, so the user is looked up first.
 class UserLevelExchange final : public Exchange {
  public:
-  UserLevelExchange(Bytes user, Bytes level)
-      : Exchange(Ask()), user_(std::move(user)), level_(std::move(level)) {}
+  UserLevelExchange(Bytes user, Bytes level) : user_(std::move(user)), level_(std::move(level)) {}
 
   Step begin() override { return std::vector<Words>{{"ACL", "GETUSER", user_}}; }
   bool one_step() const override { return false; }

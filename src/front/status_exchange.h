@@ -13,8 +13,6 @@ namespace kvorum::front {
 
 class StatusExchange : public Exchange {
  public:
-  StatusExchange() : Exchange(Ask()) {}
-
   void take_report(StatusReply&& reply) final {
     std::visit([this]<class T>(T& content) { std::get<T>(reports_) = std::move(content); },
                reply.content);

@@ -18,7 +18,7 @@ kvorum_library(node
           cluster/registration.cc cluster/version_gate.cc cluster/version_marker.cc
           commands/arguments.cc commands/command_reply.cc
           commands/radius_store.cc commands/script_arguments.cc commands/subcommands.cc
-          commands/command_table.cc
+          commands/command_table.cc commands/database_rights.cc
           commands/commands.cc commands/instead.cc commands/prefixes.cc commands/rights.cc
           dispatch/basic_commands.cc dispatch/client_commands.cc dispatch/client_filter.cc
           dispatch/command_builder.cc dispatch/busy_scripts.cc dispatch/function_stats.cc
@@ -118,5 +118,5 @@ kvorum_library(node
         tests/once_test.cc tests/wait_test.cc tests/voters_test.cc tests/walk_test.cc
         backup/format_test.cc tests/backup_test.cc
         members/plan_test.cc tests/members_test.cc tests/readiness_test.cc tests/recovery_test.cc
-        tests/rollback_test.cc tests/transition_test.cc
+        tests/rollback_test.cc tests/transition_test.cc tests/database_rules_test.cc
         eviction/access_table_test.cc tests/eviction_test.cc)

@@ -506,6 +506,7 @@ void Replica::refresh_metadata() {
   }
   auth_.logins.refresh();
   pubsub_.subscriptions.disconnect_unauthorized();
+  pubsub_.tracking.on_users_changed();
   cluster_.bootstrap.refresh();
   cluster_.version.refresh();
   failover_.on_metadata();

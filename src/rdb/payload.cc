@@ -21,7 +21,7 @@ struct PayloadBody {
   ByteView bytes;
 };
 
-std::optional<PayloadBody> checked_body(ByteView payload) {
+std::optional<PayloadBody> checked_body(ByteView payload, ZeroChecksum zero) {
   constexpr auto kFooterBytes = sizeof(std::uint16_t) + sizeof(std::uint64_t);
   if (payload.size() < kFooterBytes) {
     return std::nullopt;
@@ -29,7 +29,9 @@ std::optional<PayloadBody> checked_body(ByteView payload) {
   Reader footer(payload.substr(payload.size() - kFooterBytes));
   const auto version = footer.fixed<std::uint16_t>();
   const auto summed = payload.substr(0, payload.size() - sizeof(std::uint64_t));
-  if (!is_known_version(version) || footer.fixed<std::uint64_t>() != payload_checksum(summed)) {
+  const auto sum = footer.fixed<std::uint64_t>();
+  const bool has_sum = sum != 0 || zero == ZeroChecksum::kRefuse;
+  if (!is_known_version(version) || (has_sum && sum != payload_checksum(summed))) {
     return std::nullopt;
   }
   return PayloadBody{version, payload.substr(0, payload.size() - kFooterBytes)};
@@ -37,8 +39,8 @@ std::optional<PayloadBody> checked_body(ByteView payload) {
 
 }  // namespace
 
-std::optional<EncodedValue> open_payload(ByteView payload) {
-  const auto body = checked_body(payload);
+std::optional<EncodedValue> open_payload(ByteView payload, ZeroChecksum zero) {
+  const auto body = checked_body(payload, zero);
   if (!body || body->bytes.empty()) {
     return std::nullopt;
   }
@@ -58,7 +60,7 @@ Bytes library_payload(const std::vector<ByteView>& texts) {
 }
 
 Result<std::vector<Bytes>> open_library_payload(ByteView payload, std::size_t max_text_bytes) {
-  const auto body = checked_body(payload);
+  const auto body = checked_body(payload, ZeroChecksum::kRefuse);
   if (!body) {
     return fail(ErrorCode::kGeneric, "payload version or checksum are wrong");
   }

@@ -1,6 +1,7 @@
 // The payload of DUMP and RESTORE: the encoding, the value, the RDB version and a checksum.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <vector>
 
@@ -8,8 +9,12 @@
 
 namespace kvorum::rdb {
 
+// For Redis 8.8, the checksum 0 means that there is none.
+enum class ZeroChecksum : std::uint8_t { kRefuse, kAccept };
+
 // Empty if the checksum is wrong or the version is unknown.
-std::optional<EncodedValue> open_payload(ByteView payload);
+std::optional<EncodedValue> open_payload(ByteView payload,
+                                         ZeroChecksum zero = ZeroChecksum::kRefuse);
 
 // Completes a payload that has its encoding and value, with the oldest version that fits.
 void seal_payload(Bytes& payload);

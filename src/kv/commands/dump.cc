@@ -8,6 +8,7 @@
 #include "kv/legacy/dump_payload.h"
 #include "kv/legacy/rules.h"
 #include "kv/rdb/limits.h"
+#include "kv/rdb/restore_flags.h"
 #include "kv/storage/string_value.h"
 #include "kv/types/descriptor.h"
 #include "rdb/payload.h"
@@ -82,8 +83,11 @@ std::optional<RestoredValue> decode_payload(const CallStep& step, ByteView paylo
   if (const auto body = legacy::open_payload(payload)) {
     return decode_legacy_payload(step, *body);
   }
-  if (const auto value =
-          legacy::lacks_rdb_payloads(step.command) ? std::nullopt : rdb::open_payload(payload)) {
+  const auto zero =
+      step.command.has(kOptionalChecksum) ? rdb::ZeroChecksum::kAccept : rdb::ZeroChecksum::kRefuse;
+  if (const auto value = legacy::lacks_rdb_payloads(step.command)
+                             ? std::nullopt
+                             : rdb::open_payload(payload, zero)) {
     return decode_rdb_payload(step, *value);
   }
   refuse(step, "DUMP payload version or checksum are wrong");

@@ -142,7 +142,8 @@ std::vector<Advice> advise(const Keyspace& keyspace, const Observations::Rows& r
   return all;
 }
 
-bool may_read_whole_prefix(const access::User& user, ByteView prefix) {
+bool may_read_whole_prefix(const access::User& user, ByteView prefix,
+                           const access::Database& database) {
   // A pattern that ends in a wildcard matches every continuation of a text that it matches. After
   // a backslash or an opening bracket, the last `*` might not be one.
   const auto covers = [prefix](const access::KeyPattern& pattern) {
@@ -150,7 +151,8 @@ bool may_read_whole_prefix(const access::User& user, ByteView prefix) {
            pattern.text.find_first_of("\\[") == Bytes::npos && pattern.glob.matches(prefix);
   };
   return std::ranges::any_of(user.selectors, [&](const access::Selector& selector) {
-    return selector.may_use_all(access::kReads) || std::ranges::any_of(selector.keys, covers);
+    return selector.databases.contains(database) &&
+           (selector.may_use_all(access::kReads) || std::ranges::any_of(selector.keys, covers));
   });
 }
 

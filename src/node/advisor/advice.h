@@ -29,7 +29,9 @@ struct Advice {
 std::vector<Advice> advise(const Keyspace& keyspace, const Observations::Rows& rows);
 
 // Whether the user may read every key with this prefix. `~cache:a*` does not cover "cache:".
-bool may_read_whole_prefix(const access::User& user, ByteView prefix);
+// Without a database, the user needs all of them.
+bool may_read_whole_prefix(const access::User& user, ByteView prefix,
+                           const access::Database& database = {});
 
 // An argument for the prompt of redis-cli or `kvorum cli`. A shell would expand nothing in it.
 std::string prompt_argument(ByteView bytes);

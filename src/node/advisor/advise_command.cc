@@ -12,6 +12,7 @@
 #include "model/command.h"
 #include "node/advisor/advice.h"
 #include "node/cluster/peer_request.h"
+#include "node/commands/database_rights.h"
 #include "node/commands/subcommands.h"
 #include "node/version.h"
 
@@ -140,7 +141,7 @@ class AdviseRequest final : public PeerRequest {
         continue;
       }
       for (auto& advice : advise(keyspace, rows->second)) {
-        if (may_read_whole_prefix(*user, advice.prefix)) {
+        if (may_read_whole_prefix(*user, advice.prefix, database_of(keyspace))) {
           visible.emplace_back(&keyspace, std::move(advice));
         }
       }

@@ -80,6 +80,10 @@ void reply_words(const std::vector<ByteView>& words, ReplyWriter& reply) {
   }
 }
 
+std::size_t selector_fields(const access::Selector& selector) {
+  return selector.databases.all ? 3 : 4;
+}
+
 void reply_selector(const access::Selector& selector, ReplyWriter& reply) {
   for (const auto& [name, text] :
        {std::pair("commands", commands_text(selector)), std::pair("keys", keys_text(selector)),
@@ -87,11 +91,17 @@ void reply_selector(const access::Selector& selector, ReplyWriter& reply) {
     reply.bulk(name);
     reply.bulk(text);
   }
+  if (!selector.databases.all) {
+    reply.bulk("databases");
+    const bool has_none = selector.databases == access::DatabaseSet{.all = false};
+    reply.bulk(has_none ? "" : databases_text(selector.databases));
+  }
 }
 
 void reply_user(const access::User& user, ReplyWriter& reply) {
   const auto quota = quota_text(user.quota);
-  reply.map(6 + (quota.empty() ? 0 : 1) + (user.level ? 1 : 0));
+  reply.map(3 + selector_fields(user.selectors.front()) + (quota.empty() ? 0 : 1) +
+            (user.level ? 1 : 0));
   if (!quota.empty()) {
     reply.bulk("limits");
     reply.bulk(ByteView(quota).substr(1));
@@ -108,7 +118,7 @@ void reply_user(const access::User& user, ReplyWriter& reply) {
   reply.bulk("selectors");
   reply.array(user.selectors.size() - 1);
   for (std::size_t i = 1; i < user.selectors.size(); ++i) {
-    reply.map(3);
+    reply.map(selector_fields(user.selectors[i]));
     reply_selector(user.selectors[i], reply);
   }
   if (user.level) {
@@ -167,7 +177,7 @@ void AclCommand::run(const Session& session, Args args, ReplyWriter& reply) {
     return reply_secret(args, reply);
   }
   if (word == "DRYRUN") {
-    return dry_run(args, reply);
+    return dry_run(session, args, reply);
   }
   if (word == "LOG") {
     return denial_log(args, reply);
@@ -193,7 +203,7 @@ void AclCommand::run(const Session& session, Args args, ReplyWriter& reply) {
   reply.error({ErrorCode::kGeneric, "kvorum has no ACL file: users are stored in the cluster"});
 }
 
-void AclCommand::dry_run(Args args, ReplyWriter& reply) const {
+void AclCommand::dry_run(const Session& session, Args args, ReplyWriter& reply) const {
   const auto* user = users_.directory().applied().find(args[2]);
   if (user == nullptr) {
     return reply.error({ErrorCode::kGeneric, shown("User '{}' not found", args[2])});
@@ -209,8 +219,9 @@ void AclCommand::dry_run(Args args, ReplyWriter& reply) const {
   if (!parsed) {
     return reply.error(parsed.error());
   }
-  const auto denial =
-      needs_no_login(parsed->handler) ? Denial{} : authorizer_.denial_for(*user, *parsed, asked);
+  const auto denial = needs_no_login(parsed->handler)
+                          ? Denial{}
+                          : authorizer_.denial_for(*user, session.keyspace, *parsed, asked);
   denial.reason == Denial::Reason::kNone ? reply.status("OK")
                                          : reply.bulk(denial_text(denial, user->name, true));
 }

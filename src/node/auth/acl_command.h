@@ -19,7 +19,7 @@ class AclCommand {
   void run(const Session& session, Args args, ReplyWriter& reply);
 
  private:
-  void dry_run(Args args, ReplyWriter& reply) const;
+  void dry_run(const Session& session, Args args, ReplyWriter& reply) const;
   void denial_log(Args args, ReplyWriter& reply);
 
   Runtime& runtime_;

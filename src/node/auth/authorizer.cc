@@ -17,9 +17,10 @@ namespace kvorum::node {
 namespace {
 
 ByteView denied_object(Denial::Reason reason) {
-  return reason == Denial::Reason::kKey       ? "key"
-         : reason == Denial::Reason::kChannel ? "channel"
-                                              : "command";
+  return reason == Denial::Reason::kKey        ? "key"
+         : reason == Denial::Reason::kChannel  ? "channel"
+         : reason == Denial::Reason::kDatabase ? "database"
+                                               : "command";
 }
 
 }  // namespace
@@ -47,7 +48,7 @@ Result<void> Authorizer::authorize(Session& session, const Parsed& parsed, Args 
                               ? users_unknown()
                               : deps_.health.not_formed());
   }
-  const auto denial = denial_for(*session.login.user, parsed, args);
+  const auto denial = denial_for(*session.login.user, session.keyspace, parsed, args);
   if (denial.reason == Denial::Reason::kNone) {
     return {};
   }
@@ -56,12 +57,13 @@ Result<void> Authorizer::authorize(Session& session, const Parsed& parsed, Args 
   return tl::unexpected(denial_error(denial, session.login.user->name));
 }
 
-Denial Authorizer::denial_for(const access::User& user, const Parsed& parsed, Args args) const {
+Denial Authorizer::denial_for(const access::User& user, KeyspaceId keyspace, const Parsed& parsed,
+                              Args args) const {
   if (parsed.spec->group == Group::kScript && !user.may_do_all() &&
       !deps_.version.allows(kCallersSince)) {
     return {Denial::Reason::kCommand, parsed.spec->name};
   }
-  return judge(user, parsed, args);
+  return judge(user, parsed, args, selection(keyspace));
 }
 
 void Authorizer::audit(const Session& session, Handler handler, Args args) {

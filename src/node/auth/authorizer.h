@@ -46,7 +46,9 @@ class Authorizer {
   // Every command of a client passes here, whatever prefix it has.
   Result<void> authorize(Session& session, const Parsed& parsed, Args args);
   // Until all nodes can check permissions inside scripts, only unrestricted users may run them.
-  Denial denial_for(const access::User& user, const Parsed& parsed, Args args) const;
+  Denial denial_for(const access::User& user, KeyspaceId keyspace, const Parsed& parsed,
+                    Args args) const;
+  Selection selection(KeyspaceId keyspace) const { return {deps_.metadata.keyspaces(), keyspace}; }
   // Logs commands that change what other clients rely on, without values, rules or passwords.
   void audit(const Session& session, Handler handler, Args args);
 

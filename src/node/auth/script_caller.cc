@@ -37,11 +37,11 @@ access::Commands decode_commands(ByteView bits) {
 
 }  // namespace
 
-Bytes encode_rights(const access::User& user) {
+Bytes encode_rights(const access::User& user, const access::Database& database) {
   Bytes out;
   put_varint(out, user.selectors.size());
   for (const auto& selector : user.selectors) {
-    put_bytes(out, command_bits(selector.commands));
+    put_bytes(out, command_bits(commands_in(selector, database)));
     put_varint(out, selector.keys.size());
     for (const auto& key : selector.keys) {
       put_fixed(out, key.rights);
@@ -124,6 +124,7 @@ kv::Translate script_commands(ByteView rights, std::size_t max_value_bytes,
       case Denial::Reason::kNone:
         return std::move(parsed->command);
       case Denial::Reason::kCommand:
+      case Denial::Reason::kDatabase:
         return fail(ErrorCode::kNoPerm,
                     "The user executing the script can't run this command or subcommand");
       case Denial::Reason::kChannel:

@@ -12,8 +12,9 @@
 namespace kvorum::node {
 
 // Of a user who may not do everything. Commands are told by numbers that stay as they are, since
-// nodes of several versions may apply the same entry.
-Bytes encode_rights(const access::User& user);
+// nodes of several versions may apply the same entry. A script stays in one database, so
+// the entry has only the commands that the user may run in that one.
+Bytes encode_rights(const access::User& user, const access::Database& database = {});
 // What follows the above: from cluster version 6 on the channels, and from 7 on the user's name.
 // Without the name, a script has KeyRules::kOldScript and the error texts of Redis 7.0.
 Bytes encode_newer_rights(const access::User& user, std::uint32_t cluster_version);

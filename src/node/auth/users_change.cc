@@ -104,6 +104,10 @@ Result<access::Users> UsersChange::next_users() {
       return fail(ErrorCode::kRefused,
                   "user levels are not available until all nodes run this version");
     }
+    if (user.has_database_rules() && !version_.allows(kDatabaseRulesSince)) {
+      return fail(ErrorCode::kRefused,
+                  "permissions per database are not available until all nodes run this version");
+    }
   }
   if (encode(users).size() > access::Users::kMostBytes) {
     return fail(ErrorCode::kTooLong,

@@ -33,6 +33,7 @@ class Keyspaces {
   const Keyspace* of(const Session& session) const {
     return metadata_.keyspaces().find(session.keyspace);
   }
+  const KeyspaceTable& table() const { return metadata_.keyspaces(); }
   // The error for a session without a keyspace.
   Error missing() const;
   // Whether this name or number is that of the session's keyspace.

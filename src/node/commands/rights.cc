@@ -164,6 +164,46 @@ Denial denied_channel(const access::Selector& selector, const Parsed& parsed,
   return {};
 }
 
+Denial judge_selectors(const access::User& user, const Parsed& parsed,
+                       std::span<const ByteView> args, KeyRules rules, const Selection* selected) {
+  const auto& layout = catalog_layout();
+  // GEORADIUS is in @read, so with STORE it also needs the permission for GEOSEARCHSTORE.
+  const auto place = layout.find(*parsed.spec, args);
+  const bool is_radius = parsed.spec->group == Group::kGeo && parsed.command.has(kFromRadius);
+  const auto sent = is_radius ? layout.find(*find_command(args[0]), args) : place;
+  const auto& row = *layout.rows()[place];
+  const auto& in_table =
+      row.keys[0].kind != cmd::KeySpec::Kind::kNone ? row.keys : parsed.spec->keys;
+  const auto keys =
+      rules == KeyRules::kOldScript ? in_table : current_keys(parsed.command, in_table);
+  Denial furthest{Denial::Reason::kCommand, row.name};
+  for (const auto& selector : user.selectors) {
+    if (!selector.may_run(place, args) || (sent != place && !selector.may_run(sent, args))) {
+      continue;
+    }
+    if (const auto database = selected != nullptr
+                                  ? missing_database(selector.databases, place, args, *selected)
+                                  : std::nullopt) {
+      furthest = furthest.reason == Denial::Reason::kCommand
+                     ? Denial{Denial::Reason::kDatabase, *database}
+                     : furthest;
+      continue;
+    }
+    const auto denial = parsed.spec->has(cmd::kPubSub)
+                            ? denied_channel(selector, parsed, args)
+                            : denied_key(selector, keys, parsed.command, args, rules);
+    if (denial.reason == Denial::Reason::kNone) {
+      return {};
+    }
+    if (furthest.reason == Denial::Reason::kCommand ||
+        furthest.reason == Denial::Reason::kDatabase ||
+        denial.allowed_before > furthest.allowed_before) {
+      furthest = denial;
+    }
+  }
+  return furthest;
+}
+
 }  // namespace
 
 access::Categories categories_of(const CommandSpec& spec) {
@@ -192,35 +232,18 @@ const access::Catalog& catalog() {
   return kCatalog;
 }
 
+std::size_t catalog_place(const CommandSpec& command, std::span<const ByteView> args) {
+  return catalog_layout().find(command, args);
+}
+
 Denial judge(const access::User& user, const Parsed& parsed, std::span<const ByteView> args,
              KeyRules rules) {
-  const auto& layout = catalog_layout();
-  // GEORADIUS is in @read, so with STORE it also needs the permission for GEOSEARCHSTORE.
-  const auto place = layout.find(*parsed.spec, args);
-  const bool is_radius = parsed.spec->group == Group::kGeo && parsed.command.has(kFromRadius);
-  const auto sent = is_radius ? layout.find(*find_command(args[0]), args) : place;
-  const auto& row = *layout.rows()[place];
-  const auto& in_table =
-      row.keys[0].kind != cmd::KeySpec::Kind::kNone ? row.keys : parsed.spec->keys;
-  const auto keys =
-      rules == KeyRules::kOldScript ? in_table : current_keys(parsed.command, in_table);
-  Denial furthest{Denial::Reason::kCommand, row.name};
-  for (const auto& selector : user.selectors) {
-    if (!selector.may_run(place, args) || (sent != place && !selector.may_run(sent, args))) {
-      continue;
-    }
-    const auto denial = parsed.spec->has(cmd::kPubSub)
-                            ? denied_channel(selector, parsed, args)
-                            : denied_key(selector, keys, parsed.command, args, rules);
-    if (denial.reason == Denial::Reason::kNone) {
-      return {};
-    }
-    if (furthest.reason == Denial::Reason::kCommand ||
-        denial.allowed_before > furthest.allowed_before) {
-      furthest = denial;
-    }
-  }
-  return furthest;
+  return judge_selectors(user, parsed, args, rules, nullptr);
+}
+
+Denial judge(const access::User& user, const Parsed& parsed, std::span<const ByteView> args,
+             const Selection& selected) {
+  return judge_selectors(user, parsed, args, KeyRules::kCurrent, &selected);
 }
 
 std::string denial_text(const Denial& denial, ByteView user, bool names_object) {
@@ -228,6 +251,12 @@ std::string denial_text(const Denial& denial, ByteView user, bool names_object) 
   const auto object = printable(denial.object.substr(0, kShownWord));
   if (denial.reason == Denial::Reason::kCommand) {
     return fmt::format("User {} has no permissions to run the '{}' command", name, object);
+  }
+  if (denial.reason == Denial::Reason::kDatabase) {
+    const ByteView hint = denial.object == kAllDatabases ? ": the command needs alldbs" : "";
+    return names_object ? fmt::format("User {} has no permissions to access database {}{}", name,
+                                      object, hint)
+                        : fmt::format("No permissions to access database{}", hint);
   }
   const ByteView kind = denial.reason == Denial::Reason::kKey ? "key" : "channel";
   return names_object

@@ -8,6 +8,7 @@
 
 #include "access/rules.h"
 #include "node/commands/command_table.h"
+#include "node/commands/database_rights.h"
 
 namespace kvorum::node {
 
@@ -16,6 +17,8 @@ access::Categories categories_of(const CommandSpec& spec);
 const access::Catalog& catalog();
 // The row of each catalog entry.
 std::span<const CommandSpec* const> catalog_rows();
+// The position of a row of the command table, or of the subcommand that `args` names.
+std::size_t catalog_place(const CommandSpec& command, std::span<const ByteView> args);
 
 // What anybody may ask.
 inline bool needs_no_login(Handler handler) { return cmd::spec_of(handler).has(cmd::kNoAuth); }
@@ -26,9 +29,9 @@ inline bool is_node_local(Handler handler) { return cmd::spec_of(handler).has(cm
 
 // Why a request is refused.
 struct Denial {
-  enum class Reason : std::uint8_t { kNone, kCommand, kKey, kChannel };
+  enum class Reason : std::uint8_t { kNone, kCommand, kKey, kChannel, kDatabase };
   Reason reason = Reason::kNone;
-  ByteView object;                 // the command, key or channel; borrowed from the request
+  ByteView object;                 // the command, key, channel or database; borrowed
   ByteView sort_option = {};       // BY or GET, if its pattern needs access to all keys
   std::size_t allowed_before = 0;  // how many keys or channels were allowed before this one
 };
@@ -40,8 +43,12 @@ enum class KeyRules : std::uint8_t { kCurrent, kOldScript };
 // is judged when it runs (script_caller.h).
 Denial judge(const access::User& user, const Parsed& parsed, std::span<const ByteView> args,
              KeyRules rules = KeyRules::kCurrent);
+// The same for a connection's request. Only this one checks databases.
+Denial judge(const access::User& user, const Parsed& parsed, std::span<const ByteView> args,
+             const Selection& selected);
 
-// The text of Redis for a denial. Only ACL DRYRUN sets `names_object`, for a key or channel.
+// The text of Redis for a denial. Only ACL DRYRUN sets `names_object`, for a key, channel or
+// database.
 std::string denial_text(const Denial& denial, ByteView user, bool names_object);
 // The reply to a denied request. `context` precedes the text of a NOPERM error.
 Error denial_error(const Denial& denial, ByteView user, ByteView context = {});

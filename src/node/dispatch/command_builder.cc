@@ -7,6 +7,7 @@
 #include "kv/legacy/version5.h"
 #include "kv/legacy/version6.h"
 #include "kv/rdb/limits.h"
+#include "kv/rdb/restore_flags.h"
 #include "model/calls.h"
 #include "model/copy_options.h"
 #include "model/keys.h"
@@ -80,6 +81,10 @@ Result<void> CommandBuilder::check(Session& session, Args args, Parsed& parsed) 
   if (command.op == Op::kCall && version_.allows(kLargeSince)) {
     command.flags |= kMayBeLarge;
   }
+  if (command.op == Op::kCall && static_cast<Call>(command.number) == Call::restore &&
+      version_.allows(kv::kOptionalChecksumSince)) {
+    command.flags |= kv::kOptionalChecksum;
+  }
   if (version_.allows(kEvaluationSince)) {
     mark_version6(command);
     limit(command);
@@ -106,10 +111,12 @@ void CommandBuilder::complete(Session& session, Command& command) {
   const bool channels = version_.allows(kPubSubSince);
   if (is_script(command) &&
       (!login.may_do_all || (channels && !login.user->selectors.front().may_use_all_channels()))) {
-    if (login.rights.empty() || login.rights_version != version_.current()) {
+    if (login.rights.empty() || login.rights_version != version_.current() ||
+        login.user->has_database_rules()) {
       login.rights_version = version_.current();
       login.rights =
-          encode_rights(*login.user) + encode_newer_rights(*login.user, login.rights_version);
+          encode_rights(*login.user, authorizer_.selection(session.keyspace).database()) +
+          encode_newer_rights(*login.user, login.rights_version);
     }
     command.flags |= kOfUser;
     command.args.push_back(session.login.rights);

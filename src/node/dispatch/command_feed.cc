@@ -6,6 +6,7 @@
 #include <string>
 
 #include "base/ascii.h"
+#include "node/commands/database_rights.h"
 
 namespace kvorum::node {
 namespace {
@@ -76,6 +77,12 @@ void CommandFeed::send(ConnId sender, KeyspaceId keyspace, ByteView address, Arg
     append_quoted(line, secret ? kRedacted : args[i]);
   }
   auto receivers = subscribers_;
+  std::erase_if(receivers, [&](ConnId conn) {
+    constexpr ByteView kViewer[] = {"MONITOR"};
+    const auto* const user = sessions_.at(conn).login.user;
+    return user == nullptr ||
+           !may_see_request(*user, kViewer, *spec, {metadata_.keyspaces(), keyspace});
+  });
   if (spec->handler == Handler::kReset) {  // a client that leaves expects the reply to that next
     std::erase(receivers, sender);
   }

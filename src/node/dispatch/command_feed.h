@@ -3,6 +3,7 @@
 
 #include <vector>
 
+#include "node/cluster/metadata.h"
 #include "node/commands/arguments.h"
 #include "node/runtime.h"
 #include "node/session/session.h"
@@ -12,7 +13,8 @@ namespace kvorum::node {
 
 class CommandFeed {
  public:
-  CommandFeed(Runtime& runtime, Sessions& sessions) : runtime_(runtime), sessions_(sessions) {}
+  CommandFeed(Runtime& runtime, Sessions& sessions, const Metadata& metadata)
+      : runtime_(runtime), sessions_(sessions), metadata_(metadata) {}
 
   // It ends when the connection closes or its flag is reset.
   void subscribe(Session& session);
@@ -38,6 +40,7 @@ class CommandFeed {
 
   Runtime& runtime_;
   Sessions& sessions_;
+  const Metadata& metadata_;
   std::vector<ConnId> subscribers_;
 };
 

@@ -21,7 +21,7 @@ DispatchModule::DispatchModule(const Deps& deps)
                      router, deps.partitions}),
       pause(deps.runtime, deps.partitions),
       busy(deps.partitions),
-      feed(deps.runtime, deps.sessions),
+      feed(deps.runtime, deps.sessions, deps.cluster.metadata),
       dispatcher({deps.sessions, deps.pipeline, deps.handlers, deps.pubsub.hooks, deps.auth.quotas,
                   deps.auth.authorizer, deps.leaderless.coordinator, router, builder, transactions,
                   once, once_refusals, deps.cluster.keyspaces, deps.eviction, pause, busy, feed,

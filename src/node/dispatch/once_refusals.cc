@@ -100,7 +100,8 @@ bool OnceRefusals::may_log(const Session& session, Args once, const Error& error
       error.code == ErrorCode::kExecAbort || error.code == ErrorCode::kCrossSlot;
   const Parsed outer{Handler::kKvOnce, {}, &cmd::spec_of(Handler::kKvOnce)};
   return is_verdict && deps_.version.allows(kTransactionsSince) &&
-         judge(*session.login.user, outer, once).reason == Denial::Reason::kNone;
+         judge(*session.login.user, outer, once, {deps_.keyspaces.table(), session.keyspace})
+                 .reason == Denial::Reason::kNone;
 }
 
 Command OnceRefusals::logged_refusal(const Session& session, const OnceNumbers& numbers,

@@ -8,6 +8,7 @@
 
 #include "access/rules.h"
 #include "node/commands/commands.h"
+#include "node/commands/database_rights.h"
 #include "node/commands/subcommands.h"
 
 namespace kvorum::node {
@@ -16,9 +17,10 @@ namespace {
 constexpr SubcommandForm kPolicyForms[] = {{"SET", 5, 5}, {"DEL", 4, 4}, {"LIST", 2, 3}};
 
 // A prefix is a part of key names, so it is as private as a key of that name.
-bool may_see_prefix(const access::User& user, ByteView prefix) {
-  return std::ranges::any_of(user.selectors, [prefix](const access::Selector& selector) {
-    return selector.may_use(prefix, access::kReads);
+bool may_see_prefix(const access::User& user, const Keyspace& keyspace, ByteView prefix) {
+  return std::ranges::any_of(user.selectors, [&](const access::Selector& selector) {
+    return selector.databases.contains(database_of(keyspace)) &&
+           selector.may_use(prefix, access::kReads);
   });
 }
 
@@ -68,7 +70,7 @@ void PolicyCommands::list(const Session& session, Args args, ReplyWriter& reply)
   for (const auto& keyspace : table.keyspaces) {
     for (const auto& policy : keyspace.prefixes.all()) {
       if ((only == nullptr || only == &keyspace) && user != nullptr &&
-          may_see_prefix(*user, policy.prefix)) {
+          may_see_prefix(*user, keyspace, policy.prefix)) {
         visible.emplace_back(&keyspace, &policy);
       }
     }

@@ -23,12 +23,12 @@ constexpr struct {
 }  // namespace
 
 PubSubModule::PubSubModule(const Deps& deps)
-    : subscriptions(deps.runtime, deps.sessions, deps.pipeline),
+    : subscriptions(deps.runtime, deps.sessions, deps.pipeline, deps.cluster.metadata),
       relay(deps.runtime, deps.cluster.membership, subscriptions,
             [this](PartitionId id, Index index) { return logged.has_delivered(id, index); }),
       subscribers(subscriptions, relay),
       logged(deps.cluster.metadata, deps.partitions, subscriptions, relay),
-      tracking(deps.sessions, deps.pipeline, deps.partitions),
+      tracking(deps.sessions, deps.pipeline, deps.partitions, deps.cluster.metadata),
       tracking_commands(deps.sessions, deps.cluster.keyspaces, tracking),
       requests{deps.runtime, deps.sessions, deps.partitions, subscriptions, relay, logged},
       hooks({requests, deps.pipeline, deps.cluster.version, subscribers, tracking,

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "node/commands/database_rights.h"
 
 namespace kvorum::node {
 namespace {
@@ -12,6 +13,17 @@ namespace {
 // The subscriber's copy of the name, and its place among the receivers.
 std::size_t subscription_bytes(ByteView name) {
   return kTreeNodeBytes<Bytes> + string_bytes(name.size()) + 2 * sizeof(void*);
+}
+
+std::vector<Session*> notification_receivers(std::vector<Session*> subscribers, TopicKind kind,
+                                             ByteView name, ByteView channel,
+                                             const Selection& source) {
+  const ByteView subscription[] = {kind == TopicKind::kPattern ? "PSUBSCRIBE" : "SUBSCRIBE", name};
+  std::erase_if(subscribers, [&](const Session* session) {
+    const auto* user = session->login.user;
+    return user == nullptr || !may_receive_notification(*user, subscription, channel, source);
+  });
+  return subscribers;
 }
 
 }  // namespace
@@ -112,7 +124,15 @@ void Subscriptions::remove_all(Session& session) {
 
 std::size_t Subscriptions::deliver(const Publication& message) {
   std::size_t total = 0;
-  table_.match(message, [&](TopicKind kind, ByteView name, const auto& receivers) {
+  const auto source =
+      message.kind == TopicKind::kChannel ? notified_keyspace(message.channel) : std::nullopt;
+  std::vector<Session*> allowed;
+  table_.match(message, [&](TopicKind kind, ByteView name, const auto& subscribers) {
+    if (source) {
+      allowed = notification_receivers(subscribers, kind, name, message.channel,
+                                       {metadata_.keyspaces(), *source});
+    }
+    const auto& receivers = source ? allowed : subscribers;
     total += receivers.size();
     if (kind == TopicKind::kPattern) {
       const ByteView elements[] = {"pmessage", name, message.channel, message.payload};

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "node/cluster/metadata.h"
 #include "node/pubsub/topics.h"
 #include "node/runtime.h"
 #include "node/session/pipeline.h"
@@ -27,8 +28,8 @@ class Subscriptions {
   using Table = TopicTable<std::vector<Session*>>;
   using OnChange = std::function<void(TopicKind, ByteView name, std::size_t count, bool added)>;
 
-  Subscriptions(Runtime& runtime, Sessions& sessions, Pipeline& pipeline)
-      : runtime_(runtime), sessions_(sessions), pipeline_(pipeline) {}
+  Subscriptions(Runtime& runtime, Sessions& sessions, Pipeline& pipeline, const Metadata& metadata)
+      : runtime_(runtime), sessions_(sessions), pipeline_(pipeline), metadata_(metadata) {}
   void on_change(OnChange callback) { on_change_ = std::move(callback); }
 
   const Table& table() const { return table_; }
@@ -46,7 +47,7 @@ class Subscriptions {
   void remove(Session& session, TopicKind kind, const Bytes& name);
   void remove_all(Session& session);
 
-  // Returns the number of deliveries.
+  // Returns the number of deliveries. A keyspace notification reaches only its database's users.
   std::size_t deliver(const Publication& message);
 
   // Disconnects the confirmed subscribers, because they may have missed messages.
@@ -68,6 +69,7 @@ class Subscriptions {
   Runtime& runtime_;
   Sessions& sessions_;
   Pipeline& pipeline_;
+  const Metadata& metadata_;
   OnChange on_change_;
   Table table_;
   Charge table_charge_{sessions_.memory().shared(), MemoryKind::kSubscriptions};

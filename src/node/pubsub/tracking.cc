@@ -7,16 +7,17 @@
 #include "base/mutant.h"
 #include "kv/kept_reply.h"
 #include "model/meta.h"
+#include "node/commands/database_rights.h"
 
 namespace kvorum::node {
 namespace {
 
-bool may_see_key(const Session& session, ByteView key) {
-  const auto* user = session.login.user;
-  return session.login.may_do_all ||
-         (user != nullptr &&
-          std::any_of(user->selectors.begin(), user->selectors.end(),
-                      [key](const access::Selector& one) { return one.may_use(key, 0); }));
+bool has_database_rules(const Session& session) {
+  return session.login.user != nullptr && session.login.user->has_database_rules();
+}
+
+std::size_t database_rules_hash(const Session& session) {
+  return has_database_rules(session) ? std::hash<std::string>()(to_text(*session.login.user)) : 0;
 }
 
 bool ignores_writer(const Session& session, ConnId writer) {
@@ -36,6 +37,7 @@ std::size_t Tracking::prefix_bytes(const std::vector<ByteView>& prefixes) {
 
 void Tracking::enable(const Session& session, const std::vector<ByteView>& prefixes) {
   auto& client = clients_[session.id];
+  client.rules_hash = database_rules_hash(session);
   client.charge = {
       *session.account, MemoryKind::kTracking,
       std::max(client.charge.bytes(), kTreeNodeBytes<Client>) + prefix_bytes(prefixes)};
@@ -125,6 +127,15 @@ void Tracking::check_lag(LagMonitor& monitor, Instant now) {
   }
 }
 
+void Tracking::on_users_changed() {
+  for (auto& [conn, client] : clients_) {
+    const auto hash = database_rules_hash(sessions_.at(conn));
+    if (std::exchange(client.rules_hash, hash) != hash) {
+      outdated_clients_.insert(conn);
+    }
+  }
+}
+
 void Tracking::flush() {
   trim();
   if (!has_pending()) {
@@ -146,9 +157,12 @@ void Tracking::flush() {
       prefix.changed.clear();
     }
   }
-  if (std::exchange(invalidate_all_, false)) {
+  const auto outdated = std::exchange(outdated_clients_, {});
+  if (const bool all = std::exchange(invalidate_all_, false); all || !outdated.empty()) {
     for (const auto& [conn, client] : clients_) {
-      send(sessions_.at(conn), {});
+      if (all || outdated.contains(conn)) {
+        send(sessions_.at(conn), {});
+      }
     }
   }
 }
@@ -162,17 +176,23 @@ void Tracking::on_key_changed(PartitionId partition, ByteView key) {
   if (!writer && KVORUM_MUTANT(kMissInvalidation)) {
     return;
   }
-  auto readers = table_.take(key);
-  // A client that has changed to BCAST since it read the key is told through its prefixes.
-  const auto uses_prefixes = [this](ConnId conn) {
+  TrackingTable::Readers readers;
+  for (const auto conn : table_.take(key)) {
     const auto* const reader = sessions_.find(conn);
-    return reader != nullptr && reader->pubsub.tracking.broadcast;
-  };
-  readers.erase(std::remove_if(readers.begin(), readers.end(), uses_prefixes), readers.end());
+    // A client that has changed to BCAST since it read the key is told through its prefixes.
+    if (reader == nullptr || reader->pubsub.tracking.broadcast) {
+      continue;
+    }
+    if (has_database_rules(*reader) && !may_see(*reader, partition, key)) {
+      table_.add(key, conn);  // it has read a key of that name in another database
+    } else {
+      readers.push_back(conn);
+    }
+  }
   invalidate(key, std::move(readers), writer);
   for (auto& [name, prefix] : prefixes_) {
     if (!invalidate_all_ && key.starts_with(name)) {
-      auto& only_writer = prefix.changed.emplace(key, writer).first->second;
+      auto& only_writer = prefix.changed.try_emplace({Bytes(key), partition}, writer).first->second;
       only_writer = only_writer == writer ? writer : ConnId();
       count_pending(key);
     }
@@ -191,6 +211,18 @@ void Tracking::on_state_replaced(PartitionId partition) {
   if (observes(partition)) {
     invalidate_all();
   }
+}
+
+bool Tracking::may_see(const Session& session, PartitionId partition, ByteView key) const {
+  const auto* user = session.login.user;
+  if (session.login.may_do_all || user == nullptr) {
+    return session.login.may_do_all;
+  }
+  const auto* keyspace = user->has_database_rules() ? metadata_.keyspace_of(partition) : nullptr;
+  const auto database = keyspace != nullptr ? database_of(*keyspace) : access::Database();
+  return std::ranges::any_of(user->selectors, [&](const access::Selector& selector) {
+    return selector.databases.contains(database) && selector.may_use(key, 0);
+  });
 }
 
 void Tracking::invalidate(ByteView key, TrackingTable::Readers readers, ConnId writer) {
@@ -218,8 +250,10 @@ void Tracking::flush_prefix(const Prefix& prefix) {
   for (const auto conn : prefix.clients) {
     auto& session = sessions_.at(conn);
     keys.clear();
-    for (const auto& [key, writer] : prefix.changed) {
-      if (!ignores_writer(session, writer) && may_see_key(session, key)) {
+    for (const auto& [change, writer] : prefix.changed) {
+      const auto& [key, partition] = change;
+      if ((keys.empty() || keys.back() != key) && !ignores_writer(session, writer) &&
+          may_see(session, partition, key)) {
         keys.emplace_back(key);
       }
     }

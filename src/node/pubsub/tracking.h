@@ -4,8 +4,11 @@
 #include <cstdint>
 #include <map>
 #include <set>
+#include <string>
+#include <utility>
 #include <vector>
 
+#include "node/cluster/metadata.h"
 #include "node/ordered/key_events.h"
 #include "node/ordered/partitions.h"
 #include "node/pubsub/lag_monitor.h"
@@ -22,8 +25,8 @@ class Tracking final : public KeyObserver {
   // Changed keys between two calls of flush(). Beyond it everything is invalidated.
   static constexpr std::size_t kMaxPendingBytes = std::size_t{16} << 20;
 
-  Tracking(Sessions& sessions, Pipeline& pipeline, Partitions& partitions)
-      : sessions_(sessions), pipeline_(pipeline), partitions_(partitions) {}
+  Tracking(Sessions& sessions, Pipeline& pipeline, Partitions& partitions, const Metadata& metadata)
+      : sessions_(sessions), pipeline_(pipeline), partitions_(partitions), metadata_(metadata) {}
 
   // What enable() charges for them.
   static std::size_t prefix_bytes(const std::vector<ByteView>& prefixes);
@@ -36,8 +39,13 @@ class Tracking final : public KeyObserver {
   // partition has changed since the reply was computed.
   void on_read(const Session& session, PartitionId partition, Args keys, bool outdated);
   void check_lag(LagMonitor& monitor, Instant now);
+  // Invalidates everything for the clients whose database rules have changed, because they get
+  // no invalidations from a database while they may not use it.
+  void on_users_changed();
   void flush();
-  bool has_pending() const { return pending_bytes_ > 0 || invalidate_all_; }
+  bool has_pending() const {
+    return pending_bytes_ > 0 || invalidate_all_ || !outdated_clients_.empty();
+  }
 
   std::int64_t& max_keys() { return max_keys_; }  // 0: only their memory is limited
   std::size_t clients() const { return clients_.size(); }
@@ -56,10 +64,12 @@ class Tracking final : public KeyObserver {
     // Changed by its running transaction or script, which may have read them before.
     std::set<Bytes, std::less<>> written;
     Charge charge;
+    std::size_t rules_hash = 0;  // 0 for a user without database rules
   };
   struct Prefix {
     std::set<ConnId> clients;
-    std::map<Bytes, ConnId> changed;  // with the writer, if there was only one
+    std::map<std::pair<Bytes, PartitionId>, ConnId>
+        changed;  // with the writer, if there was only one
   };
   struct Invalidation {
     Bytes key;
@@ -67,6 +77,7 @@ class Tracking final : public KeyObserver {
     ConnId writer;
   };
 
+  bool may_see(const Session& session, PartitionId partition, ByteView key) const;
   void invalidate(ByteView key, TrackingTable::Readers readers, ConnId writer);
   void invalidate_all();
   // Invalidates the oldest keys until the table is within its limits.
@@ -79,6 +90,7 @@ class Tracking final : public KeyObserver {
   Sessions& sessions_;
   Pipeline& pipeline_;
   Partitions& partitions_;
+  const Metadata& metadata_;
   std::map<ConnId, Client> clients_;
   TrackingTable table_;
   std::int64_t max_keys_ = 1'000'000;
@@ -88,6 +100,7 @@ class Tracking final : public KeyObserver {
   std::vector<Invalidation> pending_;
   std::size_t pending_bytes_ = 0;
   bool invalidate_all_ = false;
+  std::set<ConnId> outdated_clients_;  // everything is invalidated for these
 };
 
 }  // namespace kvorum::node

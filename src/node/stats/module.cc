@@ -5,15 +5,21 @@
 #include "model/status/status_reply.h"
 #include "node/commands/arguments.h"
 #include "node/commands/commands.h"
+#include "node/commands/database_rights.h"
 #include "node/session/session.h"
 
 namespace kvorum::node {
 namespace {
 
-void bind_slow_log(Handlers& handlers, SlowLog& log) {
+void bind_slow_log(Handlers& handlers, SlowLog& log, const Metadata& metadata) {
   for (const auto handler : {Handler::kSlowLog, Handler::kLatency}) {
-    handlers.on_reply(handler,
-                      [&log](Session&, Args args, ReplyWriter& reply) { log.answer(args, reply); });
+    handlers.on_reply(handler, [&log, &metadata](Session& session, Args args, ReplyWriter& reply) {
+      log.answer(args, reply, [&](const CommandSpec& request, KeyspaceId keyspace) {
+        const auto* user = session.login.user;
+        return user != nullptr &&
+               may_see_request(*user, args, request, {metadata.keyspaces(), keyspace});
+      });
+    });
   }
 }
 
@@ -86,7 +92,7 @@ StatsModule::StatsModule(const Deps& deps)
         }
         return config.make_request(args);
       });
-  bind_slow_log(handlers, deps.statistics.slow_log());
+  bind_slow_log(handlers, deps.statistics.slow_log(), deps.cluster.metadata);
 }
 
 }  // namespace kvorum::node

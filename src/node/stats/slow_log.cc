@@ -79,8 +79,8 @@ void SlowLog::end_turn(Instant end, Now now, const std::function<Client(ConnId)>
   auto slow_left = std::count_if(open_.begin(), open_.end(), is_slow);
   for (auto one = open_.begin(); slow_left > 0; ++one) {
     if (is_slow(*one) && slow_left-- <= settings.most_kept) {
-      entries_.push_front(
-          {next_id_, seconds, microseconds(one->arrived), one->brief, client(one->conn)});
+      entries_.push_front({next_id_, seconds, microseconds(one->arrived), one->brief,
+                           client(one->conn), one->keyspace});
       entries_.resize(std::min(entries_.size(), static_cast<std::size_t>(settings.most_kept)));
     }
     next_id_ += is_slow(*one) ? 1 : 0;
@@ -108,11 +108,11 @@ void SlowLog::end_turn(Instant end, Now now, const std::function<Client(ConnId)>
   open_.clear();
 }
 
-void SlowLog::answer(std::span<const ByteView> args, ReplyWriter& reply) {
-  same_word(args[0], "SLOWLOG") ? slowlog(args, reply) : latency(args, reply);
+void SlowLog::answer(std::span<const ByteView> args, ReplyWriter& reply, const Filter& shows) {
+  same_word(args[0], "SLOWLOG") ? slowlog(args, shows, reply) : latency(args, reply);
 }
 
-void SlowLog::slowlog(std::span<const ByteView> args, ReplyWriter& reply) {
+void SlowLog::slowlog(std::span<const ByteView> args, const Filter& shows, ReplyWriter& reply) {
   const auto word = check_subcommand(args, kSlowForms);
   if (!word) {
     return reply.error(word.error());
@@ -121,7 +121,7 @@ void SlowLog::slowlog(std::span<const ByteView> args, ReplyWriter& reply) {
     return reply_lines(kSlowHelp, reply);
   }
   if (*word == "LEN") {
-    return reply.integer(static_cast<std::int64_t>(entries_.size()));
+    return reply.integer(std::ssize(visible(shows)));
   }
   if (*word == "RESET") {
     entries_.clear();
@@ -131,16 +131,27 @@ void SlowLog::slowlog(std::span<const ByteView> args, ReplyWriter& reply) {
   if (!count || *count < -1) {
     return reply.error({ErrorCode::kGeneric, "count should be greater than or equal to -1"});
   }
-  tell(*count, reply);
+  tell(*count, shows, reply);
+}
+
+std::vector<const SlowLog::Entry*> SlowLog::visible(const Filter& shows) const {
+  std::vector<const Entry*> found;
+  for (const auto& entry : entries_) {
+    if (!shows || shows(*entry.brief.spec, entry.keyspace)) {
+      found.push_back(&entry);
+    }
+  }
+  return found;
 }
 
 // The arguments as far as they were kept.
-void SlowLog::tell(std::int64_t count, ReplyWriter& reply) const {
+void SlowLog::tell(std::int64_t count, const Filter& shows, ReplyWriter& reply) const {
+  const auto entries = visible(shows);
   const auto most =
-      count < 0 ? entries_.size() : std::min(entries_.size(), static_cast<std::size_t>(count));
+      count < 0 ? entries.size() : std::min(entries.size(), static_cast<std::size_t>(count));
   reply.array(most);
   for (std::size_t i = 0; i < most; ++i) {
-    const auto& [id, seconds, microseconds, brief, client] = entries_[i];
+    const auto& [id, seconds, microseconds, brief, client, keyspace] = *entries[i];
     reply.array(6);
     reply.integer(id);
     reply.integer(seconds);

@@ -30,11 +30,14 @@ class SlowLog {
     std::int64_t most_kept = 128;
     std::int64_t spike_ms = 0;  // from which on LATENCY notes one; 0: none
   };
+  // Whether the asking client may see a request that was sent in that keyspace. Null: it sees all.
+  using Filter = std::function<bool(const CommandSpec&, KeyspaceId)>;
+
   Settings settings;
 
-  void answered(const Brief& brief, Instant arrived, ConnId conn) {
+  void answered(const Brief& brief, Instant arrived, ConnId conn, KeyspaceId keyspace = {}) {
     if (brief.spec != nullptr) {
-      open_.push_back({brief, arrived, conn});
+      open_.push_back({brief, arrived, conn, keyspace});
     }
   }
   // The turn's answers leave at `end`.
@@ -43,13 +46,14 @@ class SlowLog {
   void reset_histograms() { histograms_.clear(); }
 
   // SLOWLOG and LATENCY.
-  void answer(std::span<const ByteView> args, ReplyWriter& reply);
+  void answer(std::span<const ByteView> args, ReplyWriter& reply, const Filter& shows = nullptr);
 
  private:
   struct Answered {
     Brief brief;
     Instant arrived;
     ConnId conn;
+    KeyspaceId keyspace;
   };
   struct Entry {
     std::int64_t id = 0;
@@ -57,6 +61,7 @@ class SlowLog {
     std::int64_t microseconds = 0;
     Brief brief;
     Client client;
+    KeyspaceId keyspace;
   };
   struct Spike {
     std::int64_t seconds = 0;
@@ -66,9 +71,10 @@ class SlowLog {
   static constexpr std::size_t kPowers = 32;
   using Histogram = std::array<std::uint64_t, kPowers>;  // by powers of two, in microseconds
 
-  void slowlog(std::span<const ByteView> args, ReplyWriter& reply);
+  void slowlog(std::span<const ByteView> args, const Filter& shows, ReplyWriter& reply);
   void latency(std::span<const ByteView> args, ReplyWriter& reply);
-  void tell(std::int64_t count, ReplyWriter& reply) const;
+  std::vector<const Entry*> visible(const Filter& shows) const;
+  void tell(std::int64_t count, const Filter& shows, ReplyWriter& reply) const;
   void histogram(std::span<const ByteView> names, ReplyWriter& reply) const;
   std::string doctor() const;
 

@@ -7,7 +7,7 @@
 namespace kvorum::node {
 
 void Statistics::on_finished(const Session& session, const Pending& pending) {
-  slow_log_.answered(pending.brief, pending.arrived, session.id);
+  slow_log_.answered(pending.brief, pending.arrived, session.id, session.keyspace);
   const auto& request = *pending.request;
   if (request.access != Request::Access::kNone) {
     (request.access == Request::Access::kWrite ? writes_ : reads_).answered(pending.arrived);
