@@ -16,6 +16,8 @@ kvorum_library(app
           cluster/cluster_members.cc members/admin.cc members/members.cc members/recover.cc
           members/member_wait.cc members/recovery_report.cc server/joiner.cc
           server/peer_list.cc server/peer_start.cc server/peer_plan.cc server/waiting_server.cc
+          help/command.cc help/completion.cc help/help.cc help/help_pages.cc help/help_text.cc
+          help/usage_errors.cc cli/shell_recorder.cc progress_line.cc run/run_json.cc
           init/certificates.cc init/init.cc
           run/order_log.cc run/process_stage.cc run/run.cc run/run_compare.cc run/run_folder.cc
           run/run_play.cc run/target_stage.cc
@@ -31,6 +33,7 @@ kvorum_library(app
           import/replica_link.cc import/snapshot.cc import/source_cluster.cc import/source_files.cc
           import/source_url.cc import/stream_spool.cc import/target.cc import/target_info.cc
           import/aux_fields.cc import/determinism.cc import/splitting.cc
+          import/aof_age.cc import/source_users.cc import/user_import.cc
           import/temp_file.cc import/translation.cc import/verifier.cc
   DEPS base model access wire front rdb kv node store net client trace sim check lab load
   LIBS OpenSSL::SSL fmt spdlog::spdlog edit ZLIB::ZLIB

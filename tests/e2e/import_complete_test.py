@@ -66,11 +66,13 @@ class CompleteTest(ImportTest):
 
 class Files(CompleteTest):
     def test_a_record_is_a_loss_only_if_it_holds_data(self):
-        harmless = (aux_field("new-header", "1") + module_record("scdtype00", b"")
+        harmless = (aux_field("ctime", "1") + module_record("scdtype00", b"")
                     + module_record("ft_index0", b"\2\0") + key("k") + aux_field("lua", "return 1")
                     + aux_field("mvcc-tstamp", "5") + aux_field("empty", ""))
         self.file.write_bytes(rdb_file(harmless))
-        self.expect(0, "unknown header field new-header", self.file, "--verify")
+        self.expect(0, "no differences", self.file, "--verify")
+        self.file.write_bytes(rdb_file(aux_field("new-header", "1") + harmless))
+        self.expect(1, "the auxiliary field new-header", self.file, "--replace")
         for record, text in (
                 (module_record("ft_index0", b"\2\1"), "the data of the module ft_index0"),
                 (module_record("ft_index0", b"\2\0\5\1x"), "the data of the module ft_index0"),
@@ -91,14 +93,28 @@ class Files(CompleteTest):
         self.expect(0, "Imported 1 key", self.file)
 
     def test_a_directory_is_not_imported_from_its_older_files(self):
-        manifest = self.write("appendonlydir/a.manifest", b"file a.1.incr.aof seq 1 type i\n")
+        manifest = self.write("appendonlydir/a.manifest", b"file a.1.base.rdb seq 1 type b\n"
+                              b"file a.1.incr.aof seq 1 type i\n")
+        base = self.write("appendonlydir/a.1.base.rdb", rdb_file(aux_field("ctime", "1000")))
         log = self.write("appendonlydir/a.1.incr.aof", aof("SET from aof"))
-        snapshot = self.write("dump.rdb", rdb_file(key("from", "rdb")))
-        os.utime(log, (1000, 1000))
-        self.expect_nothing_written(2, "dump.rdb is not older than the append-only", self.folder)
-        os.utime(snapshot, (999, 999))
-        self.expect(0, "dump.rdb, which is older", self.folder)
-        self.assertEqual(self.kvorum.ask("GETDEL", "from"), "aof")
+        # When the snapshot was created; then the modification times of base, log and snapshot.
+        for created, *times, is_newer in ((2000, 1000, 1500, 2000, False),
+                                          (2000, 9001, 9005, 9000, False),  # a copy
+                                          (2000, 1000, 1500, 1200, False),
+                                          (2000, 1000, 2500, 2000, True),
+                                          (900, 9000, 9000, 9005, True)):
+            snapshot = self.write("dump.rdb", rdb_file(aux_field("ctime", str(created))))
+            for file, time in zip((base, log, snapshot), times):
+                os.utime(file, (time, time))
+            for source in (self.folder, manifest.parent):
+                if is_newer:
+                    self.expect(0, "dump.rdb, which is older", source)
+                    self.assertEqual(self.kvorum.ask("GETDEL", "from"), "aof")
+                else:
+                    self.expect_nothing_written(2, "dump.rdb may be newer than the", source)
+            self.expect(0, "Replayed 1 write", manifest)
+            self.assertEqual(self.kvorum.ask("GETDEL", "from"), "aof")
+        snapshot.unlink()
         manifest.unlink()
         self.expect_nothing_written(2, "appendonlydir is not an .rdb file", self.folder)
 
@@ -151,7 +167,7 @@ class Files(CompleteTest):
     def test_a_script_that_may_have_other_effects_is_listed(self):
         self.file.write_bytes(encode("EVAL", "redis.call('INCR', KEYS[1])", 1, "n")
                               + aof("RPUSH l 2 1", "SORT l STORE sorted"))
-        self.expect(0, "SORT can have another result", self.file)
+        self.assertIn("1 item listed", self.expect(1, "exact result of SORT l", self.file).stderr)
         for code, *more in (("redis.call('SET', KEYS[1], math.random(9))",),
                             ('redis.call("SET", KEYS[1], redis.call("Time")[1])',),
                             ("redis.call(ARGV[1], KEYS[1], 1)", "EXPIRE")):
@@ -198,6 +214,15 @@ class Databases(CompleteTest):
                                 ("MOVE", "b", 31), ("SELECT", 12), ("SET", "c", 1)])
         self.assertNotIn("Compared", self.finish(process, 0, "no differences"))
         self.assertEqual([self.keys_of(number) for number in (10, 11, 12)], [["a"], ["b"], ["c"]])
+
+    def test_commands_for_all_databases_may_come_from_one_without_a_destination(self):
+        code = "#!lua name=lib\nredis.register_function('f', function() return 1 end)"
+        self.file.write_bytes(aof("SELECT 20", "SET gone 1", "SELECT 0", "FLUSHALL", "SELECT 20",
+                                  "SET kept 1", "SELECT 0", "FLUSHDB")
+                              + encode("FUNCTION", "LOAD", code))
+        self.expect(0, "Replayed 5 writes", self.file, "--map-db", "20=0")
+        self.assertEqual(self.keys_of(0), ["kept"])
+        self.assertEqual(self.kvorum.ask("FCALL", "f", 0), 1)
 
     def test_a_database_that_is_mapped_away_keeps_its_keys(self):
         self.kvorum.ask("SET", "theirs", 1)
@@ -265,20 +290,61 @@ class Servers(CompleteTest):
         self.expect(0, "Imported 2 keys from 2 shards",
                     f"redis://127.0.0.1:{servers[0].server_address[1]}")
 
-    def test_the_users_of_redis_are_accepted_unless_they_restrict_databases(self):
+
+class Users(CompleteTest):
+    def tearDown(self):
+        self.kvorum.ask("ACL", "DELUSER", "shop", "watch", "odd")
+
+    def users(self):
+        return [line for line in self.kvorum.ask("ACL", "LIST") if "user default" not in line]
+
+    def test_the_users_of_a_server_arrive_as_they_are_at_the_cutover(self):
         redis = Redis(self)
         rules = [*(f"+{name}" for name in redis.ask("COMMAND", "LIST")),
                  *(f"-@{name}" for name in redis.ask("ACL", "CAT"))]
         redis.ask("ACL", "SETUSER", "shop", "on", ">pw", "%R~a*", "&c", *rules, "(+get ~b*)")
-        line, = (line for line in redis.ask("ACL", "LIST") if line.startswith("user shop"))
-        self.addCleanup(self.kvorum.ask, "ACL", "DELUSER", "shop")
-        self.kvorum.ask("ACL", "SETUSER", "shop", *rules, "reset", *line.split()[2:])
-        self.kvorum.ask("ACL", "SETUSER", "shop", "alldbs", "+@json", "-ft.search", "(alldbs +set)")
-        before = self.kvorum.ask("ACL", "LIST")
-        for rule in ("db=0", "DB=1,2", "resetdbs", "(db=1 +get)"):
-            with self.assertRaisesRegex(RespError, "cannot restrict a user to databases"):
-                self.kvorum.ask("ACL", "SETUSER", "shop", "off", rule)
-        self.assertEqual(self.kvorum.ask("ACL", "LIST"), before)
+        process = self.follow(redis, "--users")
+        redis.ask("ACL", "SETUSER", "watch", *rules)
+        self.assertIn("default is not copied", self.finish(process, 0, "Imported 2 users"))
+        with self.cluster.connect(3) as shop:
+            shop.ask("AUTH", "shop", "pw")
+            self.assertIsNone(shop.ask("GET", "b"))
+            with self.assertRaisesRegex(RespError, "NOPERM"):
+                shop.ask("GET", "c")
+        redis.ask("ACL", "SETUSER", "default", "-acl|list")
+        self.expect_nothing_written(1, "ACL LIST", redis.url, "--users")
+
+    def test_the_databases_of_a_user_follow_the_mapping(self):
+        self.kvorum.ask("KV.KEYSPACE", "CREATE", "carts")
+        self.file.write_bytes(rdb_file(key("k")))
+        lines = ("\ufeff# As Valkey 9.1 lists them", "",
+                 "user default on nopass sanitize-payload ~* &* alldbs +@all",
+                 "user shop on nopass sanitize-payload ~* &* db=1,20,21 +@all",
+                 "user watch off resetchannels resetdbs -@all (~* resetchannels db=20 -@all +get)")
+        acl = self.write("users.acl", "\r\n".join(lines).encode())
+        flags = (self.file, "--acl-file", acl, "--map-db", "20=2", "--map-db", "21=carts")
+        self.expect(0, "Imported 2 users", *flags)
+        self.assertEqual(self.users(), ["user shop on nopass ~* &* db=1,2,carts +@all",
+                                        lines[-1].replace("db=20", "db=2")])
+        self.kvorum.ask("FLUSHALL")
+        acl.write_text("user shop db=1,2,16,30\nuser odd on >private +nonsense\n")
+        self.expect_nothing_written(2, "has the user shop with other rules", *flags)
+        errors = self.expect(1, "4 items listed", *flags, "--replace").stderr
+        self.assertIn("the access of the user shop to database 2", errors)
+        self.assertIn("the user odd: Error in ACL SETUSER modifier '+nonsense'", errors)
+        self.assertEqual(self.users()[0], "user shop off resetchannels db=1 -@all")
+
+    def test_a_malformed_acl_file_changes_nothing(self):
+        self.file.write_bytes(rdb_file(key("k")))
+        for content, text in ((b"user shop on\n>private", "line 2 does not begin with 'user'"),
+                              (b"user shop\nuser shop", "line 2 repeats the user shop"),
+                              ("user shop".encode("utf-16"), "not UTF-8"), (b"", "has no users")):
+            acl = self.write("users.acl", content)
+            self.expect_nothing_written(1, text, self.file, "--acl-file", acl)
+        for path in (self.folder, self.folder / "absent"):
+            self.expect_nothing_written(2, str(path), self.file, "--acl-file", path)
+        self.expect(2, "--users needs a URL", self.file, "--users")
+        self.assertEqual(self.users(), [])
 
 
 class Manual(unittest.TestCase):
@@ -297,7 +363,8 @@ class Manual(unittest.TestCase):
         snapshot = redis.save().read_bytes()
         (folder / "export").mkdir()
         for name, content in (("dump.rdb", snapshot), ("dump.rdb.gz", gzip.compress(snapshot)),
-                              ("export/1.rdb", snapshot), ("export/2.rdb", rdb_file(key("b")))):
+                              ("export/1.rdb", snapshot), ("export/2.rdb", rdb_file(key("b"))),
+                              ("users.acl", b"user shop on >pw ~* db=20 +@all\n")):
             (folder / name).write_bytes(content)
         return {"old-host:6379": f"127.0.0.1:{redis.port}", "old-host:6380": f"127.0.0.1:{port}",
                 "/var/lib/redis": str(redis.folder)}

@@ -81,9 +81,9 @@ class AppendOnlyFiles(ImportTest):
         self.assertEqual(self.kvorum.ask("XADD", "s", "IDMP", "p", "m", "*", "f", "v"), entry)
         self.assertEqual([self.kvorum.ask("XLEN", key) for key in ("s", "old")], [1, 1])
 
-    def test_a_truncated_tail_is_ignored_with_its_transaction(self):
+    def test_a_truncated_tail_is_listed_with_its_transaction(self):
         self.file.write_bytes(aof("MULTI", "INCR n", "EXEC", "MULTI", "INCR n", "EXEC")[:-4])
-        self.expect(0, "incomplete command or transaction. Ignoring 46 bytes", self.file)
+        self.expect(1, "not imported: the last 46 bytes of", self.file)
         self.assertEqual(self.kvorum.ask("GET", "n"), "1")
 
     def test_flushall_spares_other_databases_and_a_refused_command_is_listed(self):

@@ -10,7 +10,8 @@ namespace kvorum::app::importer {
 AuxField classify_aux_field(ByteView name, ByteView value) {
   static const auto kWithoutData = split_words(
       "aof-base aof-preamble ctime lua redis-bits redis-ver repl-id repl-offset repl-stream-db "
-      "used-mem slot-info valkey-ver df-ver keydb-subexpire-when mvcc-tstamp repl-masters "
+      "cluster-asm-task used-mem slot-info valkey-ver df-ver keydb-subexpire-when mvcc-tstamp "
+      "repl-masters "
       "big-ram-overhead big-used-data big-used-disk big-used-ram bigdb-disk-keys bigdb-ram-keys");
   if (name == "keydb-subexpire-key") {
     return AuxField::kMemberTtl;

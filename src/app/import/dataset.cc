@@ -22,12 +22,12 @@ Result<Dataset> Dataset::check(std::vector<Part> parts, const DatabaseMap& mappi
   for (auto& part : dataset.parts_) {
     Result<void> checked;
     if (part.has_snapshot) {
-      checked = dataset.check_snapshot(part, options, console, hashes);
+      checked = dataset.check_snapshot(part, options, hashes);
     } else {
       part.commands_offset = 0;
     }
     if (checked && part.commands_offset) {
-      checked = dataset.check_commands(part, options, console);
+      checked = dataset.check_commands(part, options);
     }
     if (!checked) {
       return fail(checked.error().code, "{}: {}", part.name, checked.error().detail);
@@ -48,10 +48,9 @@ Result<void> Dataset::add_to_scope(std::uint64_t source_database) {
   });
 }
 
-Result<void> Dataset::check_snapshot(Part& part, const rdb::ReadOptions& options, Console& console,
+Result<void> Dataset::check_snapshot(Part& part, const rdb::ReadOptions& options,
                                      std::vector<std::uint64_t>& key_hashes) {
   const auto file = part.file.bytes();
-  const auto earlier_keys = summary_.keys;
   const rdb::FileVisitor visitor{
       .on_key =
           [&](const rdb::Key& key) {
@@ -74,42 +73,39 @@ Result<void> Dataset::check_snapshot(Part& part, const rdb::ReadOptions& options
             } else if (name == "redis-ver") {
               summary_.has_relative_ttls |=
                   parse_number<int>(value.substr(0, value.find('.'))).value_or(0) < 7;
-            } else if (summary_.keys == earlier_keys &&
-                       classify_aux_field(name, value) == AuxField::kUnknown) {
-              console.print(fmt::format("{} has the unknown header field {}. Ignoring it.",
-                                        part.name, shown(name)));
             }
           },
       .on_rest = [&](ByteView rest) { part.commands_offset = file.size() - rest.size(); }};
   return rdb::check_file(file, options, visitor);
 }
 
-Result<void> Dataset::check_commands(const Part& part, const rdb::ReadOptions& options,
-                                     Console& console) {
+Result<void> Dataset::check_commands(Part& part, const rdb::ReadOptions& options) {
   std::uint64_t database = 0;
   const auto note = [&](Arguments command) {
     database = selected_database(command).value_or(database);
-    if (changes_data(command)) {
-      ++summary_.commands;
-      summary_.scope.functions |= same_word(command[0], "FUNCTION");
-      return add_to_scope(database).and_then(
-          [&] { return add_to_scope(other_database(command).value_or(database)); });
+    if (!changes_data(command)) {
+      return Result<void>();
     }
-    return Result<void>();
+    ++summary_.commands;
+    summary_.scope.functions |= same_word(command[0], "FUNCTION");
+    if (!writes_selected_database(command, database, mapping_)) {
+      return Result<void>();
+    }
+    return add_to_scope(database).and_then(
+        [&] { return add_to_scope(other_database(command).value_or(database)); });
   };
   const auto file = part.file.bytes();
   const auto end = read_commands(file, *part.commands_offset, options, note);
   if (!end || *end == file.size()) {
     return end.map([](std::size_t) {});
   }
-  const bool is_last = std::all_of(&part + 1, std::as_const(parts_).data() + parts_.size(),
+  const bool is_last = std::all_of(&part + 1, parts_.data() + parts_.size(),
                                    [](const Part& later) { return later.file.bytes().empty(); });
   if (!is_last) {
     return fail(ErrorCode::kCorrupt, "the file is truncated at byte {}, and later files follow it",
                 *end);
   }
-  console.print(fmt::format("{} ends with an incomplete command or transaction. Ignoring {}.",
-                            part.name, counted(file.size() - *end, "byte")));
+  part.incomplete_bytes = file.size() - *end;
   return {};
 }
 
@@ -192,7 +188,6 @@ class Dataset::Pass {
     }
   }
 
-  // An unknown field in the header describes the file. After a key, it may belong to a key.
   void on_aux_field(ByteView name, ByteView value) {
     const auto kind = classify_aux_field(name, value);
     if (kind == AuxField::kMemberTtl && last_database_) {
@@ -202,9 +197,9 @@ class Dataset::Pass {
       on_omission_(fmt::format("the {} {}", name, shown(value)), "kvorum has no search indexes");
     } else if (kind == AuxField::kWarning) {
       on_omission_("keys that " + part_->name + " may lack", Bytes(value));
-    } else if (kind == AuxField::kUnknown && last_database_) {
+    } else if (kind == AuxField::kUnknown) {
       on_omission_(fmt::format("the auxiliary field {} in {}", shown(name), part_->name),
-                   "it is unknown, and may hold data of the keys around it");
+                   "it is unknown, and may hold data");
     }
   }
 
@@ -229,6 +224,12 @@ Result<void> Dataset::read(const rdb::ReadOptions& options, const rdb::FileVisit
   for (const auto& part : parts_) {
     if (done && part.has_snapshot) {
       done = pass.read(part, options);
+    }
+    if (done && part.incomplete_bytes > 0) {
+      on_omission(
+          fmt::format("the last {} of {}", counted(part.incomplete_bytes, "byte"), part.name),
+          "they are an incomplete command or transaction; Redis crashed while writing it, or this "
+          "copy of the file is truncated");
     }
   }
   return done;

@@ -26,6 +26,7 @@ struct Part {
   // These are set by Dataset::check().
   std::optional<std::size_t> commands_offset = {};  // where the commands of an AOF begin
   std::uint64_t stream_database = 0;                // the one that the replication stream starts in
+  std::size_t incomplete_bytes = 0;                 // after the last complete command
 };
 
 class Dataset {
@@ -38,7 +39,7 @@ class Dataset {
     bool is_aof_base = false;
   };
 
-  // Gets what the snapshots have and read() leaves out.
+  // Gets what the parts have and read() leaves out.
   using OnOmission = std::function<void(const std::string& what, const std::string& reason)>;
 
   // Reads all parts once, and fails if one is damaged.
@@ -60,10 +61,10 @@ class Dataset {
   Dataset(std::vector<Part> parts, DatabaseMap mapping)
       : parts_(std::move(parts)), mapping_(std::move(mapping)) {}
 
-  Result<void> check_snapshot(Part& part, const rdb::ReadOptions& options, Console& console,
+  Result<void> check_snapshot(Part& part, const rdb::ReadOptions& options,
                               std::vector<std::uint64_t>& key_hashes);
   Result<void> add_to_scope(std::uint64_t source_database);
-  Result<void> check_commands(const Part& part, const rdb::ReadOptions& options, Console& console);
+  Result<void> check_commands(Part& part, const rdb::ReadOptions& options);
   bool is_current(const Part& part, const rdb::Key& key) const;
 
   std::vector<Part> parts_;

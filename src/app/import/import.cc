@@ -6,7 +6,6 @@
 
 #include "app/address_flags.h"
 #include "app/import/job.h"
-#include "app/trust.h"
 #include "app/verbs.h"
 #include "base/parse.h"
 #include "base/shown_text.h"
@@ -18,12 +17,13 @@ struct ImportFlags {
   importer::JobOptions job;
   std::vector<std::string> sources;
   std::vector<std::string> mappings;
-  std::string config;
+  ClusterAddress address;
   client::Trust source_tls{"", "", "--source-cacert", "--source-cert"};
 };
 
 Result<importer::JobOptions> import_options(const ImportFlags& flags) {
   auto options = flags.job;
+  options.target = flags.address.endpoint;
   for (const ByteView mapping : flags.mappings) {
     const auto equals = mapping.find('=');
     const auto from = parse_number<std::uint64_t>(mapping.substr(0, equals));
@@ -48,6 +48,8 @@ Result<importer::JobOptions> import_options(const ImportFlags& flags) {
     options.server = std::move(*server);
   } else if (options.follow) {
     return fail(ErrorCode::kConfig, "--follow needs a redis:// or rediss:// URL as SOURCE");
+  } else if (options.users) {
+    return fail(ErrorCode::kConfig, "--users needs a URL as SOURCE; with files, use --acl-file");
   } else {
     options.paths = flags.sources;
   }
@@ -59,8 +61,8 @@ Result<importer::JobOptions> import_options(const ImportFlags& flags) {
   return options;
 }
 
-int run_import(const ImportFlags& flags) {
-  auto options = trust_cluster(flags.config).and_then([&] { return import_options(flags); });
+int run_import(ImportFlags& flags) {
+  auto options = resolve_address(flags.address).and_then([&] { return import_options(flags); });
   return options ? importer::Job(std::move(*options)).run()
                  : complain(kBadInput, options.error().detail);
 }
@@ -76,16 +78,21 @@ void add_import_verb(CLI::App& app, int& exit_code) {
                    "input, or "
                    "redis[s]://[user:password@]host[:port]")
       ->required();
-  add_address_flags(verb, job.target);
-  verb->add_option("--config", flags->config, "A cluster.toml whose TLS certificates to use");
+  flags->address.config_selects_node = false;
+  add_address_flags(verb, flags->address);
   auto* follow =
       verb->add_flag("--follow", job.follow, "Keep applying the source's writes until Ctrl-C");
   auto* replace =
       verb->add_flag("--replace", job.replace,
                      "First empty the databases and functions that the import writes to");
+  auto* users = verb->add_flag("--users", job.users, "Also copy the server's users");
+  auto* acl_file =
+      verb->add_option("--acl-file", job.acl_file, "Also copy the users of this ACL file")
+          ->type_name("FILE")
+          ->excludes(users);
   verb->add_flag("--verify", job.verify, "Compare source and target afterwards");
   verb->add_flag("--verify-only", job.verify_only, "Compare them, and write nothing")
-      ->excludes(follow, replace);
+      ->excludes(follow, replace, users, acl_file);
   verb->add_option("--map-db", flags->mappings,
                    "FROM=TO copies a database to another number or to a keyspace; can be repeated")
       ->type_name("MAPPING")

@@ -27,8 +27,10 @@ bool has_commands(const Part& part) {
 }  // namespace
 
 int Job::run() {
-  const auto done =
-      connect().and_then([this] { return options_.follow ? copy_and_follow() : copy(); });
+  const auto done = connect()
+                        .and_then([this] { return plan_users(); })
+                        .and_then([this] { return options_.follow ? copy_and_follow() : copy(); })
+                        .and_then([this] { return copy_users(); });
   if (const auto evicted = done && !options_.verify_only ? evicted_keys(*target_) : 0;
       evicted > info_.evicted_keys) {
     console_.omit(counted(evicted - info_.evicted_keys, "key"),
@@ -63,6 +65,28 @@ Result<void> Job::connect() {
         return inspect_target(target_.emplace(std::move(target)), options_.destinations);
       })
       .map([this](TargetInfo info) { info_ = std::move(info); });
+}
+
+Result<void> Job::plan_users() {
+  if (!options_.users && options_.acl_file.empty()) {
+    return {};
+  }
+  return (options_.users ? fetch_users(*options_.server) : read_acl_file(options_.acl_file))
+      .and_then([this](const std::vector<SourceUser>& users) {
+        return UserImport::plan(users, *target_, info_, options_.replace);
+      })
+      .map([this](UserImport users) { users_ = std::move(users); });
+}
+
+Result<void> Job::copy_users() {
+  if (!users_) {
+    return {};
+  }
+  state_ = fmt::format("The target has the data, but may lack users. {}", kStartOver);
+  // The source's users may have changed while it was followed.
+  return (options_.follow ? plan_users() : Result<void>())
+      .and_then([this] { return users_->write(*target_, console_); })
+      .map([this](std::uint64_t count) { print_result("Imported " + counted(count, "user")); });
 }
 
 Result<void> Job::copy() {
@@ -203,12 +227,11 @@ void Job::report_uncertain(std::uint64_t database, Arguments command) {
                               shown(command.size() > 1 ? command[1] : "")),
                   "it is run again, and may depend on the time, on random numbers or on the order "
                   "of elements; rewrite the file with BGREWRITEAOF first");
-  } else if (may_have_other_result(command) &&
-             uncertain_commands_.insert(upper(command[0])).second) {
-    console_.print(fmt::format(
-        "{} can have another result in kvorum. For an exact copy, rewrite the file with "
-        "BGREWRITEAOF first.",
-        upper(command[0])));
+  } else if (may_have_other_result(command)) {
+    console_.omit(fmt::format("database {}, the exact result of {} {}", database, upper(command[0]),
+                              shown(command.size() > 1 ? command[1] : "")),
+                  "it is run again, and can have another result in kvorum; rewrite the file with "
+                  "BGREWRITEAOF first");
   }
 }
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "app/import/follower.h"
+#include "app/import/user_import.h"
 
 namespace kvorum::app::importer {
 
@@ -15,6 +16,8 @@ struct JobOptions {
   std::optional<SourceServer> server;
   client::Endpoint target;
   std::map<std::uint64_t, std::string> destinations;  // --map-db
+  std::string acl_file;
+  bool users = false;  // those of the server
   bool follow = false;
   bool replace = false;
   bool verify = false;
@@ -30,6 +33,8 @@ class Job {
 
  private:
   Result<void> connect();
+  Result<void> plan_users();
+  Result<void> copy_users();
   Result<void> copy();
   Result<void> copy_and_follow();
   Result<Dataset> fetch();
@@ -49,9 +54,9 @@ class Job {
   std::optional<Target> target_;
   TargetInfo info_;
   std::optional<SourceCluster> source_;
+  std::optional<UserImport> users_;
   PostponedDeadlines postponed_;
   std::string state_ = "Nothing was written.";  // follows an error message
-  std::set<std::string> uncertain_commands_;    // that have been reported
   std::uint64_t differences_ = 0;
 };
 

@@ -15,19 +15,6 @@
 namespace kvorum::app::importer {
 namespace {
 
-// The checksum 0 means that there is none. The result points into `payload` or `buffer`.
-std::optional<rdb::EncodedValue> open_replayed_payload(ByteView payload, Bytes& buffer) {
-  constexpr ByteView kNoChecksum("\0\0\0\0\0\0\0\0", sizeof(std::uint64_t));
-  if (!payload.ends_with(kNoChecksum)) {
-    return rdb::open_payload(payload);
-  }
-  buffer = payload.substr(0, payload.size() - kNoChecksum.size());
-  rdb::Checksum sum;
-  sum.add(buffer);
-  put_fixed(buffer, sum.value());
-  return rdb::open_payload(buffer);
-}
-
 // Whether the request sets the string in its second argument to its third.
 bool sets_one_string(Arguments request) {
   const auto name = lower(request[0]);
@@ -42,6 +29,15 @@ bool changes_data(Arguments command) {
   constexpr std::array<ByteView, 9> kOthers = {"PING",    "REPLCONF", "SELECT", "MULTI",  "EXEC",
                                                "PUBLISH", "SPUBLISH", "SCRIPT", "PFCOUNT"};
   return std::ranges::none_of(kOthers, [&](ByteView name) { return same_word(command[0], name); });
+}
+
+bool writes_selected_database(Arguments command, std::uint64_t database,
+                              const DatabaseMap& mapping) {
+  if (same_word(command[0], "FLUSHDB")) {
+    return mapping.target_of(database).has_value();  // otherwise the target has none of its keys
+  }
+  return !same_word(command[0], "FLUSHALL") && !same_word(command[0], "FUNCTION") &&
+         !same_word(command[0], "SWAPDB");
 }
 
 std::optional<std::uint64_t> selected_database(Arguments command) {
@@ -114,26 +110,39 @@ Result<void> Replayer::execute(Arguments command) {
   if (!changes_data(command)) {
     return {};
   }
+  if (!writes_selected_database(command, database_, to_.info.mapping)) {
+    return execute_without_database(command);
+  }
   const auto opened = open_database(database_);
   if (!opened) {
     return tl::unexpected(opened.error());
   }
   target_database_ = *opened;
   ++writes_;
-  if (same_word(command[0], "FLUSHALL")) {
-    return make_empty(to_.target, {databases_}, slots_);
-  }
   if (same_word(command[0], "FLUSHDB")) {
     return make_empty(to_.target, {std::set{target_database_}}, slots_);
   }
   to_.target.select(target_database_);
-  if (same_word(command[0], "FUNCTION")) {
-    to_.target.select_for_functions();
-  }
   if (const auto database = other_database(command)) {
     return open_database(*database).and_then(
         [&](std::uint64_t destination) { return copy_to_database(command, destination); });
   }
+  return send_translated(command);
+}
+
+Result<void> Replayer::execute_without_database(Arguments command) {
+  ++writes_;
+  if (same_word(command[0], "FLUSHALL")) {
+    return make_empty(to_.target, {databases_}, slots_);
+  }
+  if (same_word(command[0], "FLUSHDB")) {
+    return {};
+  }
+  to_.target.select_for_functions();
+  return send_translated(command);
+}
+
+Result<void> Replayer::send_translated(Arguments command) {
   translate(command, {to_.target.now_ms(),
                       [this](std::int64_t deadline, bool of_field) {
                         return of_field ? to_.postponed.postpone_field(target_database_, deadline)
@@ -155,8 +164,8 @@ void Replayer::send(Arguments request, Arguments command) {
 // Writes the value like one of a snapshot, so that it can have any size and its field TTLs are
 // postponed. The translation has already postponed the key's TTL. False if the payload is invalid.
 bool Replayer::restore(Arguments request, Arguments command) {
-  Bytes buffer;
-  const auto value = request.size() >= 4 ? open_replayed_payload(request[3], buffer) : std::nullopt;
+  const auto value = request.size() >= 4 ? rdb::open_payload(request[3], rdb::ZeroChecksum::kAccept)
+                                         : std::nullopt;
   if (!value) {
     return false;
   }

@@ -16,6 +16,9 @@ namespace kvorum::app::importer {
 
 // False for the commands that a replica needs only for its connection, its cache or its clients.
 bool changes_data(Arguments command);
+// False for a write that does not need a destination for `database`, which the source has selected.
+bool writes_selected_database(Arguments command, std::uint64_t database,
+                              const DatabaseMap& mapping);
 // The argument of SELECT.
 std::optional<std::uint64_t> selected_database(Arguments command);
 // The database that MOVE or COPY ... DB writes to.
@@ -61,6 +64,8 @@ class Replayer {
 
  private:
   Result<void> execute(Arguments command);
+  Result<void> execute_without_database(Arguments command);
+  Result<void> send_translated(Arguments command);
   Result<std::uint64_t> open_database(std::uint64_t source_database);
   void send(Arguments request, Arguments command);
   void send_part(Arguments request, Arguments command);

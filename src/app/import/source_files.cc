@@ -8,6 +8,7 @@
 #include <sstream>
 #include <utility>
 
+#include "app/import/aof_age.h"
 #include "app/import/aof_reader.h"
 #include "wire/resp.h"
 
@@ -170,25 +171,36 @@ bool may_hold_data(const Path& entry) {
           !container_format(head).empty());
 }
 
-// Redis leaves its append-only files behind when `appendonly` is turned off, and then saves only
-// snapshots.
+// The entries of the directory, and the snapshots of Redis' working directory if that is above it.
+std::vector<Path> files_beside(const Path& manifest, const Path& directory) {
+  auto files = list_files(directory);
+  std::error_code error;
+  if (!std::filesystem::equivalent(manifest.parent_path(), directory, error)) {
+    return files;
+  }
+  const auto real = std::filesystem::canonical(directory, error);
+  for (const auto& file : list_files(real.parent_path())) {
+    if (real.filename() == "appendonlydir" ? is_named_as_snapshot(file)
+                                           : original_name(file) == "dump.rdb") {
+      files.push_back(file);
+    }
+  }
+  return files;
+}
+
 Result<void> check_is_newest(const std::vector<Part>& parts, const Path& manifest,
                              const Path& directory, Console& console) {
   std::error_code error;
-  auto written_at = std::filesystem::file_time_type::min();
-  for (const auto& part : parts) {
-    written_at = std::max(written_at, std::filesystem::last_write_time(part.name, error));
-  }
-  for (const auto& file : list_files(directory)) {
+  for (const auto& file : files_beside(manifest, directory)) {
     const auto is_file = [&file](const Part& part) { return Path(part.name) == file; };
     if (file == manifest || aof_prefix(file) || std::ranges::any_of(parts, is_file) ||
         std::filesystem::is_directory(file, error) || !may_hold_data(file)) {
       continue;
     }
-    if (std::filesystem::last_write_time(file, error) >= written_at) {
+    if (!is_aof_newer(parts, file)) {
       return fail(ErrorCode::kConfig,
-                  "{} is not older than the append-only file, which may be out of date; name "
-                  "either that file or {}",
+                  "{} may be newer than the append-only file; name that file, or if Redis ran with "
+                  "'appendonly yes', name {}",
                   file.string(), manifest.string());
     }
     console.print(

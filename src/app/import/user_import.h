@@ -1,0 +1,37 @@
+// Copies users to the target, with their databases renumbered as the data's are.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "access/rules.h"
+#include "app/import/console.h"
+#include "app/import/source_users.h"
+#include "app/import/target_info.h"
+
+namespace kvorum::app::importer {
+
+class UserImport {
+ public:
+  // Writes nothing. Without `replace`, it fails if the target has one of the users with other
+  // rules.
+  static Result<UserImport> plan(const std::vector<SourceUser>& users, Target& target,
+                                 const TargetInfo& info, bool replace);
+
+  // Lists what it leaves out, and returns the number of users that the target has received.
+  Result<std::uint64_t> write(Target& target, Console& console) const;
+
+ private:
+  void add(const SourceUser& source, const TargetInfo& info);
+  access::DatabaseSet map_databases(const access::DatabaseSet& source, ByteView user,
+                                    const TargetInfo& info);
+
+  std::map<Bytes, std::string> rules_;  // by name, as the target's ACL LIST would show them
+  std::vector<std::pair<std::string, std::string>> omissions_;  // with their reasons
+  bool skips_default_ = false;
+};
+
+}  // namespace kvorum::app::importer
