@@ -10,10 +10,17 @@ function(install_compressed source destination name)
   install(FILES ${compressed} DESTINATION ${destination})
 endfunction()
 
+function(install_completion shell destination name)
+  set(script ${CMAKE_BINARY_DIR}/completion.${shell})
+  install(CODE "execute_process(COMMAND \"$<TARGET_FILE:kvorum>\" completion ${shell}
+                OUTPUT_FILE \"${script}\" COMMAND_ERROR_IS_FATAL ANY)")
+  install(FILES ${script} DESTINATION ${destination} RENAME ${name})
+endfunction()
+
 install(TARGETS kvorum)
 install_compressed(packaging/kvorum.1 ${CMAKE_INSTALL_MANDIR}/man1 kvorum.1.gz)
-install(FILES packaging/kvorum.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions
-        RENAME kvorum)
+install_completion(bash ${CMAKE_INSTALL_DATADIR}/bash-completion/completions kvorum)
+install_completion(zsh ${CMAKE_INSTALL_DATADIR}/zsh/vendor-completions _kvorum)
 install(FILES docs/cluster.example.toml README.md CHANGELOG.md LICENSE
         DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(FILES LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright)

@@ -57,7 +57,8 @@ test "$(stat -c %a /var/lib/kvorum)" = 750
 cd /usr/share/doc/kvorum
 ls README.md docs/operating/installation.md scenarios/linearizable.json copyright changelog.gz \
   /usr/share/man/man1/kvorum.1.gz /usr/share/kvorum/prometheus-alerts.yml \
-  /usr/share/kvorum/grafana-dashboard.json
+  /usr/share/kvorum/grafana-dashboard.json /usr/share/bash-completion/completions/kvorum \
+  /usr/share/zsh/vendor-completions/_kvorum
 cd /
 
 : neither a reload nor an upgrade under policy-rc.d restarts the node, but a plain upgrade does

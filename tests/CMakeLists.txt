@@ -19,6 +19,7 @@ list(APPEND more mounted_secret)
 list(APPEND everyday advise addresses)
 list(APPEND more diagram lessons)
 list(APPEND more large_writes)
+list(APPEND everyday command_line help_examples)
 list(APPEND everyday merge_clients merge_data)
 list(APPEND more backup merge merge_faults)
 

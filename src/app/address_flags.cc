@@ -1,5 +1,7 @@
 #include "app/address_flags.h"
 
+#include <fmt/format.h>
+
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <vector>
@@ -7,29 +9,109 @@
 #include "app/cluster/process.h"
 #include "app/config.h"
 #include "app/endpoint.h"
+#include "app/import/source_url.h"
+#include "app/trust.h"
 #include "base/address.h"
+#include "client/login.h"
 
 namespace kvorum::app {
 namespace {
 
 constexpr Duration kSelectionTimeout = 2s;  // for each node
 
+constexpr const char* kClusterSection = "Cluster";
+
+// Removes "/DATABASE" from the end of a URL, and returns the database.
+std::string take_url_database(std::string& url) {
+  const auto at = url.rfind('@');
+  const auto slash = url.find('/', at == std::string::npos ? url.find("://") + 3 : at);
+  if (slash == std::string::npos) {
+    return {};
+  }
+  auto database = url.substr(slash + 1);
+  url.resize(slash);
+  return database;
+}
+
+std::string check_not_empty(const std::string& text) {
+  return text.empty() ? "must not be empty" : "";
+}
+
 }  // namespace
 
 // A repeated flag overrides the earlier one, so that users can override the backup timer's flags.
-void add_address_flags(CLI::App* verb, client::Endpoint& endpoint) {
-  verb->set_help_flag("--help", "Print this help message and exit");
-  verb->add_option("-h,--host", endpoint.host, "The name or address of any node")
-      ->transform([](const std::string& host) { return unbracketed(host); })
-      ->check([](const std::string& host) {
-        return split_host_port(host).port ? "give the port with -p" : "";
-      })
-      ->take_last()
-      ->capture_default_str();
-  verb->add_option("-p,--port", endpoint.port, "Its port for Redis clients")
-      ->check(CLI::Range(1, 65535))
-      ->take_last()
-      ->capture_default_str();
+void add_address_flags(CLI::App* verb, ClusterAddress& address) {
+  verb->set_help_flag("--help", "Show this help");
+  auto* host =
+      verb->add_option("-h,--host", address.endpoint.host, "The name or address of any node")
+          ->transform([](const std::string& text) { return unbracketed(text); })
+          ->check([](const std::string& text) {
+            return split_host_port(text).port ? "give the port with -p" : "";
+          })
+          ->each([&address](const std::string&) { address.has_host = true; })
+          ->capture_default_str();
+  auto* port = verb->add_option("-p,--port", address.endpoint.port, "Its port for Redis clients")
+                   ->check(CLI::Range(1, 65535))
+                   ->each([&address](const std::string&) { address.has_port = true; })
+                   ->capture_default_str();
+  auto* url =
+      verb->add_option("-u,--url", address.url,
+                       fmt::format("Instead of -h and -p: redis://[[USER]:PASSWORD@]HOST:PORT{}, "
+                                   "or rediss:// for TLS",
+                                   address.takes_database ? "[/DB]" : ""))
+          ->check(check_not_empty)
+          ->excludes(host, port);
+  auto* data =
+      verb->add_option("--data", address.data,
+                       "The directory of a local cluster: use its nodes and TLS certificates");
+  auto* config =
+      verb->add_option(
+              "--config", address.config,
+              address.config_selects_node
+                  ? "A cluster.toml whose TLS certificates to use, and without -h whose nodes"
+                  : "A cluster.toml whose TLS certificates to use")
+          ->excludes(data);
+  for (auto* option : {host, port, url, data, config}) {
+    option->take_last()->group(kClusterSection);
+  }
+}
+
+Result<void> apply_url(ClusterAddress& address) {
+  if (address.url.empty()) {
+    return {};
+  }
+  const auto malformed = [&address] {
+    return fail(ErrorCode::kConfig,
+                "--url must have the form redis[s]://[[USER]:PASSWORD@]HOST:PORT{}",
+                address.takes_database ? "[/DB]" : "");
+  };
+  auto url = address.url;
+  if (!importer::is_url(url)) {
+    return malformed();
+  }
+  address.database = take_url_database(url);
+  const auto known = client::find_login().value_or(std::nullopt);
+  const auto server = importer::parse_source_url(url, known ? known->password : Bytes());
+  if (!server || address.database.find_first_of("/?#") != std::string::npos) {
+    return malformed();
+  }
+  if (!address.takes_database && !address.database.empty() && address.database != "0") {
+    return fail(ErrorCode::kConfig,
+                "--url: remove the database, because this subcommand acts on the whole cluster");
+  }
+  address.endpoint = server->endpoint;
+  address.has_host = address.has_port = true;
+  client::override_login(server->login);
+  if (server->tls) {
+    client::require_tls();
+  }
+  return {};
+}
+
+Result<void> resolve_address(ClusterAddress& address) {
+  return trust_cluster(address.config_path()).and_then([&] { return apply_url(address); }).map([&] {
+    select_node(address);
+  });
 }
 
 void accept_bracketed_hosts(CLI::App* verb, std::initializer_list<const char*> options) {
@@ -44,23 +126,20 @@ void accept_bracketed_hosts(CLI::App* verb, std::initializer_list<const char*> o
   }
 }
 
-void add_config_flag(CLI::App* verb, std::string& config_path) {
-  verb->add_option("--config", config_path,
-                   "A cluster.toml whose TLS certificates to use, and without -h whose nodes")
-      ->take_last();
-}
-
-void select_node(const CLI::App& verb, const std::string& config_path, client::Endpoint& endpoint) {
-  if (config_path.empty() || verb.count("--host") > 0) {
+void select_node(ClusterAddress& address) {
+  const auto config_path =
+      address.config_selects_node || !address.data.empty() ? address.config_path() : "";
+  if (config_path.empty() || address.has_host) {
     return;
   }
+  auto& endpoint = address.endpoint;
   const auto config = load_config(config_path);
   if (!config) {
     return;  // trust_cluster() reports it
   }
   std::vector<client::Endpoint> nodes;
   for (const auto& node : config->nodes) {
-    if (verb.count("--port") == 0 || node.resp_port == endpoint.port) {
+    if (!address.has_port || node.resp_port == endpoint.port) {
       nodes.push_back({node.host, node.resp_port});
     }
   }

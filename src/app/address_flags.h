@@ -12,15 +12,39 @@ class App;
 
 namespace kvorum::app {
 
-// Adds -h and -p, and leaves only --help for the help.
-void add_address_flags(CLI::App* verb, client::Endpoint& endpoint);
+// How the command line names a cluster: -h and -p, -u, or --data; and --config.
+struct ClusterAddress {
+  client::Endpoint endpoint;
+  bool has_host = false;
+  bool has_port = false;
+  std::string url;
+  std::string data;
+  std::string config;
+  std::string database;  // of the URL, after apply_url()
+
+  // What a subcommand does with them.
+  bool config_selects_node = true;  // otherwise --config provides only TLS certificates
+  bool takes_database = false;
+
+  // --config, or the cluster.toml in --data. Empty: neither was given.
+  std::string config_path() const { return data.empty() ? config : data + "/cluster.toml"; }
+};
+
+// Adds these flags, and leaves only --help for the help. `address` must outlive `verb`.
+void add_address_flags(CLI::App* verb, ClusterAddress& address);
+
+// Sets the endpoint, and this process's login and TLS files. Errors are kConfig.
+Result<void> resolve_address(ClusterAddress& address);
+
+// The steps of resolve_address(), for a subcommand that chooses its TLS files itself, and first.
+
+// Takes the endpoint, the login, the database and the use of TLS from -u, if it was given.
+Result<void> apply_url(ClusterAddress& address);
+// Without a host, selects a node of the configuration that accepts connections, and prefers those
+// on this machine. -p limits the choice to nodes with that port.
+void select_node(ClusterAddress& address);
+
 // Lets these options take "[::1]" for "::1", and refuse a port.
 void accept_bracketed_hosts(CLI::App* verb, std::initializer_list<const char*> options);
-// Adds --config.
-void add_config_flag(CLI::App* verb, std::string& config_path);
-
-// Without -h, selects a node of the configuration that accepts connections, and prefers those on
-// this machine. -p limits the choice to nodes with that port.
-void select_node(const CLI::App& verb, const std::string& config_path, client::Endpoint& endpoint);
 
 }  // namespace kvorum::app

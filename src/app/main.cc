@@ -2,11 +2,9 @@
 #include <fmt/format.h>
 
 #include <CLI/CLI.hpp>
-#include <algorithm>
-#include <memory>
 #include <string>
-#include <vector>
 
+#include "app/help/help.h"
 #include "app/large_blocks.h"
 #include "app/verbs.h"
 #include "app/version.h"
@@ -15,51 +13,11 @@
 namespace kvorum::app {
 namespace {
 
-// One line that says what is wrong with the command line, and where to read on.
-std::string failure_message(const CLI::App* app, const CLI::Error& error) {
-  std::string verb = "kvorum";
-  const auto* chosen = app;
-  for (; !chosen->get_subcommands().empty(); chosen = chosen->get_subcommands().front()) {
-    verb += ' ' + chosen->get_subcommands().front()->get_name();
-  }
-  std::string line = error.what();
-  const auto rest = app->remaining(true);
-  const bool verb_missing = line == "A subcommand is required";
-  if (verb_missing) {
-    line = rest.empty() ? "a subcommand is missing" : "unknown subcommand '" + rest.front() + "'";
-  }
-  std::replace(line.begin(), line.end(), '\n', ' ');
-  return "kvorum: " + printable(line) + " (try `" + verb + " --help`)\n";
-}
-
-// `kvorum help cluster start` prints what `kvorum cluster start --help` does.
-void add_help_verb(CLI::App& app, int& exit_code) {
-  const auto words = std::make_shared<std::vector<std::string>>();
-  auto* help = app.add_subcommand("help", "Show the usage of a subcommand");
-  help->add_option("verb", *words, "The subcommand, such as: cluster start");
-  help->callback([&app, words, &exit_code] {
-    const auto* verb = &app;
-    std::string name = "kvorum";
-    for (const auto& word : *words) {
-      const auto verbs =
-          verb->get_subcommands([&](const CLI::App* one) { return one->check_name(word); });
-      if (verbs.empty()) {
-        exit_code = complain(kBadInput, fmt::format("{} has no subcommand '{}'", name, word));
-        return;
-      }
-      verb = verbs.front();
-      name += ' ' + word;
-    }
-    // Not its help(), which prints that of the verb which was parsed: this one.
-    fmt::print("{}", verb->get_formatter()->make_help(verb, name, CLI::AppFormatMode::Normal));
-  });
-}
-
 int run(int argc, char** argv) {
   CLI::App app("kvorum: a replicated key-value store that speaks the Redis protocol", "kvorum");
-  app.set_version_flag("--version", std::string("kvorum ") + kVersion);
+  app.set_version_flag("--version", std::string("kvorum ") + kVersion, "Show the version");
   app.require_subcommand(1);
-  app.failure_message(failure_message);
+  set_help_format(app);
   int exit_code = kOk;
   add_init_verb(app, exit_code);
   add_server_verb(app, exit_code);
@@ -77,7 +35,7 @@ int run(int argc, char** argv) {
   add_check_verb(app, exit_code);
   add_sim_verb(app, exit_code);
   add_bench_verb(app, exit_code);
-  add_help_verb(app, exit_code);
+  add_help_verbs(app, exit_code);
 #ifdef KVORUM_MUTANTS
   app.add_option("--mutant", "the mutant (deliberate bug) to enable")
       ->each([](const std::string& word) {
@@ -95,7 +53,7 @@ int run(int argc, char** argv) {
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
-    return app.exit(error) == 0 ? kOk : kBadInput;
+    return error.get_exit_code() == 0 ? app.exit(error) : report_usage_error(app, error);
   }
   return exit_code;
 }

@@ -11,6 +11,8 @@
 namespace kvorum::client {
 namespace {
 
+bool tls_is_required = false;  // set before any thread starts
+
 const char* word_of(const char* name) {
   const char* const value = std::getenv(name);
   return value == nullptr || *value == '\0' ? nullptr : value;
@@ -43,6 +45,15 @@ void default_to_password(const std::string& password) {
   }
 }
 
+void override_login(const Login& login) {
+  if (!login.user.empty()) {
+    ::setenv("KVORUM_USER", login.user.c_str(), 1);
+  }
+  if (!login.password.empty()) {
+    ::setenv("KVORUM_PASSWORD", login.password.c_str(), 1);
+  }
+}
+
 Result<std::optional<Login>> find_login() {
   const char* const user = word_of("KVORUM_USER");
   Login login{user == nullptr ? "default" : user, {}};
@@ -61,15 +72,17 @@ Result<std::optional<Login>> find_login() {
 
 std::optional<Trust> find_trust() {
   const char* const authority = word_of("KVORUM_CACERT");
-  if (authority == nullptr) {
+  if (authority == nullptr && !tls_is_required) {
     return std::nullopt;
   }
   const char* const certificate = word_of("KVORUM_CERT");
   const char* const key = word_of("KVORUM_KEY");
-  Trust trust{authority, certificate == nullptr ? "" : certificate};
+  Trust trust{authority == nullptr ? "" : authority, certificate == nullptr ? "" : certificate};
   trust.key = key == nullptr ? "" : key;
   return trust;
 }
+
+void require_tls() { tls_is_required = true; }
 
 void believe(const std::string& ca, const std::string& certificate, const std::string& key) {
   if (!find_trust()) {

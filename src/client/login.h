@@ -25,6 +25,8 @@ struct Login {
 Result<std::optional<Login>> find_login();
 // Makes find_login() return this password of `default`, unless the environment has a login.
 void default_to_password(const std::string& password);
+// Makes find_login() return these instead of the environment's. An empty one changes nothing.
+void override_login(const Login& login);
 // The first line, without a byte-order mark or line ending. Errors begin with `variable`.
 Result<Bytes> read_password_file(const std::string& variable, const std::string& path);
 
@@ -40,6 +42,8 @@ struct Trust {
 
 // Nothing: plain text is spoken.
 std::optional<Trust> find_trust();
+// Makes find_trust() return the system's certificate authorities if the environment names no CA.
+void require_tls();
 // Makes find_trust() return these PEM files, unless the environment names a CA.
 void believe(const std::string& ca, const std::string& certificate, const std::string& key);
 // The same, whatever the environment names.

@@ -10,7 +10,7 @@ kvorum_library(lab
           read_age.cc recorder.cc requests.cc run_logs.cc run_page.cc scenario.cc
           scenario_check.cc scenario_expect.cc scenario_steps.cc scenario_words.cc seed_run.cc
           shrink.cc siblings.cc sim_actor.cc sim_client.cc side_by_side.cc sim_play.cc stage.cc
-          tally.cc
+          tally.cc text_table.cc
           applications/application.cc applications/application_client.cc applications/bank.cc
           applications/cart.cc applications/counter.cc applications/invariant.cc
           applications/lock.cc applications/post.cc scenario_application.cc step_source.cc
@@ -23,7 +23,7 @@ kvorum_library(lab
   TESTS applications/application_test.cc comparison_test.cc variant_test.cc
         at_level_test.cc delay_files_test.cc node_watch_test.cc produced_test.cc read_age_test.cc
         run_logs_test.cc run_page_test.cc scenario_test.cc seed_run_test.cc side_by_side_test.cc
-        applications/merging_test.cc
+        applications/merging_test.cc writers_test.cc
         run_trace_test.cc siblings_test.cc sim_play_test.cc tally_test.cc ../check/test_history.cc)
 kvorum_cold(kvorum_lab)
 target_include_directories(kvorum_lab PRIVATE ${generated})

@@ -11,6 +11,7 @@
 #include "lab/comparison_html.h"
 #include "lab/json_reader.h"
 #include "lab/latency.h"
+#include "lab/text_table.h"
 
 namespace kvorum::lab {
 namespace {
@@ -95,21 +96,17 @@ LevelRow cost_of(const LevelResult& result) {
 }
 
 std::string comparison_table(const std::vector<LevelRow>& rows, const std::string& conditions) {
-  std::size_t wide = 5;
+  const auto ms = [](double value) { return fmt::format("{:.3f}", value); };
+  TextRows lines = {
+      {"level", "operations", "mean ms", "p50 ms", "p99 ms", "messages/op", "fsyncs/op"}};
   for (const auto& row : rows) {
-    wide = std::max(wide, row.level.size());
+    lines.push_back({row.level, fmt::to_string(row.operations), ms(row.mean_ms), ms(row.p50_ms),
+                     ms(row.p99_ms), or_dash(row.messages), or_dash(row.fsyncs)});
   }
-  constexpr auto kLine = "{:<{}}  {:>10}  {:>9}  {:>9}  {:>9}  {:>11}  {:>9}\n";
-  auto out = conditions.empty() ? std::string() : conditions + "\n";
-  const auto at = std::back_inserter(out);
-  fmt::format_to(at, kLine, "level", wide, "operations", "mean ms", "p50 ms", "p99 ms",
-                 "messages/op", "fsyncs/op");
-  for (const auto& row : rows) {
-    const auto ms = [](double value) { return fmt::format("{:.3f}", value); };
-    fmt::format_to(at, kLine, row.level, wide, row.operations, ms(row.mean_ms), ms(row.p50_ms),
-                   ms(row.p99_ms), or_dash(row.messages), or_dash(row.fsyncs));
-  }
-  return out;
+  const auto number = number_column(9);
+  return (conditions.empty() ? "" : conditions + "\n") +
+         text_table(lines,
+                    {{}, number_column(10), number, number, number, number_column(11), number});
 }
 
 std::string comparison_page(const Comparison& comparison) {

@@ -8,11 +8,10 @@
 #include "lab/applications/application.h"
 #include "lab/comparison.h"
 #include "lab/latency.h"
+#include "lab/text_table.h"
 
 namespace kvorum::lab {
 namespace {
-
-using TextRows = std::vector<std::vector<std::string>>;
 
 constexpr std::size_t kLevelsPerTable = 5;
 
@@ -21,7 +20,7 @@ std::string indented_table(const TextRows& rows) {
   for (auto& row : shifted) {
     row.insert(row.begin(), "");
   }
-  return aligned(shifted);
+  return text_table(shifted);
 }
 
 std::string duration_text(double ms) {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/shown_text.h"
-#include "check/report/page.h"
+#include "lab/json_writer.h"
 
 namespace kvorum::lab {
 namespace {
@@ -66,7 +66,7 @@ void keep_window(const RunRecord& record, std::size_t count, std::vector<Diagram
 
 class RowWriter {
  public:
-  RowWriter(const RunRecord& record, std::string& out) : record_(record), out_(out) {}
+  RowWriter(const RunRecord& record, JsonWriter& json) : record_(record), json_(json) {}
 
   void write(const TraceEntry& entry);
   void write(const Event& event);
@@ -74,27 +74,12 @@ class RowWriter {
  private:
   void write_send(const TraceEntry& entry);
   void write_states(const trace::Event& event);
-  void text(const char* name, std::string_view value) { check::append_member(name, value, out_); }
-  template <class Number>
-  void number(const char* name, Number value) {
-    fmt::format_to(std::back_inserter(out_), "\"{}\":{},", name, value);
-  }
-  // Replaces the comma after the last member or element.
-  void close(char bracket);
   std::string name_of(const Dot& dot);
 
   const RunRecord& record_;
-  std::string& out_;
+  JsonWriter& json_;
   std::map<NodeId, std::vector<Incarnation>> incarnations_;
 };
-
-void RowWriter::close(char bracket) {
-  if (out_.back() == ',') {
-    out_.pop_back();
-  }
-  out_ += bracket;
-  out_ += ',';
-}
 
 // "n2:7". A node that has crashed writes as a new replica, "n2':1".
 std::string RowWriter::name_of(const Dot& dot) {
@@ -108,33 +93,33 @@ std::string RowWriter::name_of(const Dot& dot) {
 }
 
 void RowWriter::write_states(const trace::Event& event) {
-  out_ += "\"states\":[";
+  json_.key("states").begin_array();
   for (const auto& state : event.states) {
-    out_ += '{';
-    text("key", kvorum::shown(state.key));
-    out_ += "\"siblings\":[";
+    json_.begin_object();
+    json_.member("key", kvorum::shown(state.key));
+    json_.key("siblings").begin_array();
     for (const auto& sibling : state.siblings) {
-      out_ += '{';
+      json_.begin_object();
       if (sibling.value) {
-        text("value", kvorum::shown(*sibling.value));
+        json_.member("value", kvorum::shown(*sibling.value));
       }
       if (sibling.dot.counter != 0) {
-        text("dot", name_of(sibling.dot));
+        json_.member("dot", name_of(sibling.dot));
       }
-      close('}');
+      json_.end_object();
     }
-    close(']');
+    json_.end_array();
     std::vector<std::string> clock;
     std::ranges::transform(state.clock, std::back_inserter(clock),
                            [this](const Dot& dot) { return name_of(dot); });
     if (!clock.empty()) {
-      text("clock", fmt::format("[{}]", fmt::join(clock, ", ")));
+      json_.member("clock", fmt::format("[{}]", fmt::join(clock, ", ")));
     } else if (state.index != 0) {
-      number("index", state.index);
+      json_.member("index", state.index);
     }
-    close('}');
+    json_.end_object();
   }
-  close(']');
+  json_.end_array();
 }
 
 void RowWriter::write_send(const TraceEntry& entry) {
@@ -142,70 +127,69 @@ void RowWriter::write_send(const TraceEntry& entry) {
                                      "read",     "repair",      "background"};
   constexpr const char* kDeliveries[] = {"delivered", "dropped", "link down", "pending"};
   const auto& event = entry.event;
-  number("id", &entry - record_.trace->entries.data());
-  number("to", event.peer.value());
-  text("topic", kTopics[static_cast<std::size_t>(event.topic)]);
-  text("name", event.name);
-  text("detail", event.detail);
-  text("delivery", kDeliveries[static_cast<std::size_t>(entry.delivery)]);
-  out_ += "\"keys\":[";
+  json_.member("id", &entry - record_.trace->entries.data());
+  json_.member("to", event.peer.value());
+  json_.member("topic", kTopics[static_cast<std::size_t>(event.topic)]);
+  json_.member("name", event.name);
+  json_.member("detail", event.detail);
+  json_.member("delivery", kDeliveries[static_cast<std::size_t>(entry.delivery)]);
+  json_.key("keys").begin_array();
   for (const auto& key : event.keys) {
-    append_json_string(kvorum::shown(key), out_);
-    out_ += ',';
+    json_.value(kvorum::shown(key));
   }
-  close(']');
+  json_.end_array();
 }
 
 void RowWriter::write(const TraceEntry& entry) {
   constexpr const char* kTypes[] = {"restart", "send", "receive", "value", "conflict", "role"};
   const auto& event = entry.event;
-  out_ += '{';
-  text("type", kTypes[static_cast<std::size_t>(event.kind)]);
-  number("at", event.at_ns);
-  number("node", event.node.value());
+  json_.begin_object();
+  json_.member("type", kTypes[static_cast<std::size_t>(event.kind)]);
+  json_.member("at", event.at_ns);
+  json_.member("node", event.node.value());
   if (event.kind == trace::Kind::kSend) {
     write_send(entry);
   } else if (event.kind == trace::Kind::kReceive) {
-    number("send", entry.send);
+    json_.member("send", entry.send);
   } else if (event.kind == trace::Kind::kRole) {
-    text("role", event.name);
-    number("term", event.term);
+    json_.member("role", event.name);
+    json_.member("term", event.term);
   }
   if (event.kind == trace::Kind::kSend || event.kind == trace::Kind::kRole) {
-    number("partition", event.partition.value());
+    json_.member("partition", event.partition.value());
   }
   if (!event.states.empty()) {
     write_states(event);
   }
   if (entry.is_initial) {
-    number("initial", true);
+    json_.member("initial", true);
   }
-  close('}');
+  json_.end_object();
 }
 
 void RowWriter::write(const Event& event) {
-  out_ += '{';
-  text("type", event.kind == EventKind::kFault     ? "fault"
-               : event.kind == EventKind::kRequest ? "request"
-                                                   : "reply");
-  number("at", event.at_ns);
-  number("node", event.node.value());
-  text("text", event.text);
+  json_.begin_object();
+  json_.member("type", event.kind == EventKind::kFault     ? "fault"
+                       : event.kind == EventKind::kRequest ? "request"
+                                                           : "reply");
+  json_.member("at", event.at_ns);
+  json_.member("node", event.node.value());
+  json_.member("text", event.text);
   if (event.kind != EventKind::kFault) {
     const auto& operation = record_.history.at(static_cast<std::size_t>(event.operation));
-    number("client", event.client);
-    text("key", kvorum::shown(operation.key));
-    text("level", operation.level);
-    number("start", operation.start_ns);
+    json_.member("client", event.client);
+    json_.member("key", kvorum::shown(operation.key));
+    json_.member("level", operation.level);
+    json_.member("start", operation.start_ns);
     if (operation.ended != Ended::kOk) {
-      number("failed", true);
+      json_.member("failed", true);
     }
     // A read may have been retried on another node.
     if (!has_reply(operation) || operation.node != event.node.value()) {
-      number("unanswered", true);
+      json_.member("unanswered", true);
     }
   }
-  close('}');
+  json_.end_object();
 }
 
 std::string limits_reached(const RunTrace& trace) {
@@ -235,18 +219,14 @@ void append_diagram(const RunRecord& record, std::size_t max_rows, std::string& 
     omitted += fmt::format("The report holds {} of {} events. ", max_rows, rows.size());
     keep_window(record, max_rows, rows);
   }
-  out += '{';
-  check::append_member("omitted", omitted, out);
-  fmt::format_to(std::back_inserter(out), R"("partitions":{},"finished":{},"rows":[)",
-                 record.trace->partitions, record.took_ns);
-  RowWriter writer(record, out);
+  JsonWriter json(out);
+  json.begin_object().member("omitted", omitted).member("partitions", record.trace->partitions);
+  json.member("finished", record.took_ns).key("rows").begin_array();
+  RowWriter writer(record, json);
   for (const auto& row : rows) {
     row.traced != nullptr ? writer.write(*row.traced) : writer.write(*row.recorded);
   }
-  if (!rows.empty()) {
-    out.pop_back();
-  }
-  out += "]}";
+  json.end_array().end_object();
 }
 
 }  // namespace kvorum::lab

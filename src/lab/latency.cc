@@ -8,6 +8,8 @@
 #include <map>
 #include <numeric>
 
+#include "lab/text_table.h"
+
 namespace kvorum::lab {
 namespace {
 
@@ -104,21 +106,20 @@ std::vector<ClientTime> client_times(const RunRecord& record) {
 }
 
 std::string latency_table(const RunRecord& record) {
-  const auto rows = latencies(record);
-  std::size_t wide = 5;
-  for (const auto& row : rows) {
-    wide = std::max(wide, row.level.size());
+  const auto ms = [](double value) { return fmt::format("{:.3f}", value); };
+  TextRows lines = {
+      {"level", "op", "count", "mean ms", "p50 ms", "p99 ms", "max ms", "failed", "unknown"}};
+  for (const auto& row : latencies(record)) {
+    lines.push_back({row.level, to_string(row.op), fmt::to_string(row.count), ms(row.mean_ms),
+                     ms(row.p50_ms), ms(row.p99_ms), ms(row.max_ms), fmt::to_string(row.failed),
+                     fmt::to_string(row.unknown)});
   }
-  auto out =
-      fmt::format("{:<{}}  {:<6}  {:>6}  {:>9}  {:>9}  {:>9}  {:>9}  {:>6}  {:>7}\n", "level", wide,
-                  "op", "count", "mean ms", "p50 ms", "p99 ms", "max ms", "failed", "unknown");
+  const auto count = number_column(6);
+  const auto millis = number_column(9);
+  auto out = text_table(
+      lines,
+      {{}, {.min_width = 6}, count, millis, millis, millis, millis, count, number_column(7)});
   const auto at = std::back_inserter(out);
-  for (const auto& row : rows) {
-    fmt::format_to(at,
-                   "{:<{}}  {:<6}  {:>6}  {:>9.3f}  {:>9.3f}  {:>9.3f}  {:>9.3f}  {:>6}  {:>7}\n",
-                   row.level, wide, to_string(row.op), row.count, row.mean_ms, row.p50_ms,
-                   row.p99_ms, row.max_ms, row.failed, row.unknown);
-  }
   for (const auto& time : client_times(record)) {
     fmt::format_to(at, "client {:<4}  {:>5} operation{}  in {:.3f} ms\n", time.client,
                    time.operations, time.operations == 1 ? " " : "s", time.ms);

@@ -2,12 +2,12 @@
 
 #include <fmt/format.h>
 
-#include <iterator>
 #include <string_view>
 
 #include "check/report/page.h"
 #include "lab/applications/invariant.h"
 #include "lab/diagram_data.h"
+#include "lab/json_writer.h"
 #include "lab/latency.h"
 #include "lab/read_age.h"
 #include "lab/run_page_html.h"
@@ -29,122 +29,93 @@ std::string about(const RunRecord& record) {
       static_cast<double>(record.took_ns) / 1e6, invariant ? "; " + invariant->describe() : "");
 }
 
-void append_expected(const RunRecord& record, std::string& out) {
-  out += "\"expected\":[";
+void write_expected(const RunRecord& record, JsonWriter& json) {
+  json.key("expected").begin_array();
   for (const auto& expected : record.expected) {
-    out += &expected == record.expected.data() ? "[" : ",[";
-    append_json_string(expected.text, out);
-    out += expected.undecided ? ",2," : expected.met ? ",0," : ",1,";
-    append_json_string(expected.why, out);
-    out += ']';
+    json.array(expected.text, expected.undecided ? 2 : expected.met ? 0 : 1, expected.why);
   }
-  out += "],";
+  json.end_array();
 }
 
-void append_latencies(const RunRecord& record, std::string& out) {
-  out += "\"latency\":[";
-  const char* between = "[";
+void write_latencies(const RunRecord& record, JsonWriter& json) {
+  json.key("latency").begin_array();
   for (const auto& row : latencies(record)) {
-    out += between;
-    append_json_string(row.level, out);
-    fmt::format_to(std::back_inserter(out), R"(,"{}",{},{:.6f},{:.6f},{:.6f}])", to_string(row.op),
-                   row.count, row.mean_ms, row.p50_ms, row.p99_ms);
-    between = ",[";
+    json.array(row.level, to_string(row.op), row.count, row.mean_ms, row.p50_ms, row.p99_ms);
   }
-  out += "],";
+  json.end_array();
 }
 
-void append_faults(const RunRecord& record, std::int64_t base_ns, std::string& out) {
-  out += "\"faults\":[";
+void write_faults(const RunRecord& record, std::int64_t base_ns, JsonWriter& json) {
+  json.key("faults").begin_array();
   for (const auto& fault : record.faults) {
-    fmt::format_to(std::back_inserter(out), R"({}{{"from":{},"to":{},"nodes":[)",
-                   &fault == record.faults.data() ? "" : ",", fault.from_ns - base_ns,
-                   fault.to_ns - base_ns);
+    json.begin_object().member("from", fault.from_ns - base_ns).member("to", fault.to_ns - base_ns);
+    json.key("nodes").begin_array();
     for (const auto& node : fault.nodes) {
-      fmt::format_to(std::back_inserter(out), "{}{}", &node == fault.nodes.data() ? "" : ",",
-                     node.value());
+      json.value(node.value());
     }
-    out += "],\"text\":";
-    append_json_string(fault.text, out);
-    out += '}';
+    json.end_array().member("text", fault.text).end_object();
   }
-  out += "],";
+  json.end_array();
 }
 
 // What each node held, and when it led.
-void append_nodes(const RunRecord& record, std::int64_t base_ns, std::string& out) {
-  out += "\"held\":[";
+void write_nodes(const RunRecord& record, std::int64_t base_ns, JsonWriter& json) {
+  json.key("held").begin_array();
   for (const auto& one : record.holdings) {
-    fmt::format_to(std::back_inserter(out), "{}[{},{},", &one == record.holdings.data() ? "" : ",",
-                   one.node.value(), one.from_ns - base_ns);
-    append_json_string(check::shown(one.key), out);
-    out += ',';
-    if (one.value) {
-      append_json_string(check::shown(*one.value), out);
-    } else {
-      out += "null";
-    }
-    out += ']';
+    json.array(one.node.value(), one.from_ns - base_ns, check::shown(one.key),
+               one.value ? std::optional(check::shown(*one.value)) : std::nullopt);
   }
-  out += "],\"led\":[";
+  json.end_array().key("led").begin_array();
   for (const auto& one : record.leadings) {
-    fmt::format_to(std::back_inserter(out), "{}[{},{},{},{}]",
-                   &one == record.leadings.data() ? "" : ",", one.node.value(), one.term,
-                   one.from_ns - base_ns, one.to_ns - base_ns);
+    json.array(one.node.value(), one.term, one.from_ns - base_ns, one.to_ns - base_ns);
   }
-  out += "],";
+  json.end_array();
 }
 
 // What run_page.js calls a source: the write's place, or one of these.
-std::string source_of(const ReadAge& age, const check::PageData& data) {
+std::optional<std::int64_t> source_of(const ReadAge& age, const check::PageData& data) {
   if (age.source == Source::kInitial) {
-    return "-1";
+    return -1;
   }
   if (age.source == Source::kNobody) {
-    return "-2";
+    return -2;
   }
-  if (age.source == Source::kMerged) {
-    return "null";
-  }
-  const auto place = data.place(age.write);
-  return place ? fmt::to_string(*place) : "null";
+  const auto place = age.source == Source::kMerged ? std::nullopt : data.place(age.write);
+  return place ? std::optional(static_cast<std::int64_t>(*place)) : std::nullopt;
 }
 
-void append_ages(const check::History& history, const check::PageData& data, std::string& out) {
+void write_ages(const check::History& history, const check::PageData& data, JsonWriter& json) {
   const auto ages = read_ages(history);
-  out += "\"ages\":[";
+  json.key("ages").begin_array();
   for (const auto operation : data.operations()) {
-    out += operation == data.operations().front() ? "" : ",";
     if (const auto& age = ages[operation]) {
-      fmt::format_to(std::back_inserter(out), "[{},{},{}]", source_of(*age, data), age->newer,
-                     age->outdated_ns);
+      json.array(source_of(*age, data), age->newer, age->outdated_ns);
     } else {
-      out += "null";
+      json.null();
     }
   }
-  out += "],";
+  json.end_array();
 }
 
 }  // namespace
 
 std::string run_page(const check::History& history, const RunRecord& record) {
   const check::PageData data(history, record.verdict, kMaxOperations);
-  std::string json = "{";
-  check::append_member("name", record.scenario.name, json);
-  check::append_member("teaches", record.scenario.teaches, json);
-  check::append_member("about", about(record), json);
-  fmt::format_to(std::back_inserter(json), "\"nodes\":{},", record.scenario.nodes);
-  append_expected(record, json);
-  append_latencies(record, json);
-  append_faults(record, data.base_ns(), json);
-  append_nodes(record, data.base_ns(), json);
-  append_ages(history, data, json);
-  json += "\"diagram\":";
-  append_diagram(record, kMaxDiagramRows, json);
-  json += ',';
-  data.append(json);
-  json += '}';
-  return check::filled(kRunPage, json);
+  std::string out;
+  JsonWriter json(out);
+  json.begin_object()
+      .member("name", record.scenario.name)
+      .member("teaches", record.scenario.teaches);
+  json.member("about", about(record)).member("nodes", record.scenario.nodes);
+  write_expected(record, json);
+  write_latencies(record, json);
+  write_faults(record, data.base_ns(), json);
+  write_nodes(record, data.base_ns(), json);
+  write_ages(history, data, json);
+  append_diagram(record, kMaxDiagramRows, json.key("diagram").next());
+  data.append(json.next());
+  json.end_object();
+  return check::filled(kRunPage, out);
 }
 
 }  // namespace kvorum::lab

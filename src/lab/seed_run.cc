@@ -92,6 +92,7 @@ void judge_sessions(SeedRun& run, check::History sessions, std::chrono::nanoseco
   if (apart.finding == Finding::kUnsafe ||
       (apart.finding != Finding::kOk && run.finding == Finding::kOk)) {
     apart.outcome = std::move(run.outcome);
+    apart.operations = run.operations;
     run = std::move(apart);
   }
 }
@@ -115,10 +116,15 @@ void judge_queues(SeedRun& run) {
 }  // namespace
 
 SeedRun run_seed(const sim::Options& options, std::chrono::nanoseconds budget,
-                 const std::function<void(const std::string& line)>& trace) {
+                 const std::function<void(const std::string& line)>& trace,
+                 const std::function<void()>& on_checking) {
   const CheckContext context("see it again: " + replay_command(options));
   SeedRun run;
   run.outcome = sim::run(options, trace);
+  run.operations = run.outcome.history.size() + run.outcome.queue_history.size();
+  if (on_checking) {
+    on_checking();
+  }
   std::map<std::string, check::History> apart = {{"session", {}}, {"causal", {}}};
   for (const auto& record : std::exchange(run.outcome.history, {})) {
     const auto own = apart.find(record.level);

@@ -29,12 +29,14 @@ struct SeedRun {
   std::string why;   // a sentence; empty when ok
   // Of kUndecided: durability and convergence, which are cheap to judge, were found to hold.
   bool cheap_hold = false;
+  std::size_t operations = 0;  // of all histories: `history`, sessions and queues
 };
 
 // Runs and judges. The judge may take `budget` of real time, so kUndecided alone may differ between
-// machines.
+// machines. `on_checking` is called when the simulation has ended.
 SeedRun run_seed(const sim::Options& options, std::chrono::nanoseconds budget,
-                 const std::function<void(const std::string& line)>& trace = {});
+                 const std::function<void(const std::string& line)>& trace = {},
+                 const std::function<void()>& on_checking = {});
 
 // The command that repeats a run of these options: its seed, and what differs from the seed's draw.
 // A CHECK that fails within run_seed() prints it.

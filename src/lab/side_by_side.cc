@@ -9,6 +9,7 @@
 #include "lab/expect.h"
 #include "lab/latency.h"
 #include "lab/tally.h"
+#include "lab/text_table.h"
 
 namespace kvorum::lab {
 namespace {
@@ -54,24 +55,6 @@ std::string percentiles(const Side& side, HistoryOp op) {
 }
 
 }  // namespace
-
-std::string aligned(const std::vector<std::vector<std::string>>& rows) {
-  std::vector<std::size_t> widths(rows.front().size());
-  for (const auto& row : rows) {
-    for (std::size_t i = 0; i < row.size(); ++i) {
-      widths[i] = std::max(widths[i], row[i].size());
-    }
-  }
-  std::string out;
-  for (const auto& row : rows) {
-    std::string line;
-    for (std::size_t i = 0; i < row.size(); ++i) {
-      line += fmt::format("{:<{}}", row[i], widths[i] + 2);
-    }
-    out += line.substr(0, line.find_last_not_of(' ') + 1) + "\n";
-  }
-  return out;
-}
 
 std::vector<check::Verdict> add_play(const RunRecord& record, std::chrono::nanoseconds budget,
                                      Side& side) {
@@ -137,6 +120,6 @@ std::vector<std::vector<std::string>> compared(const std::vector<Side>& sides) {
   return rows;
 }
 
-std::string side_by_side(const std::vector<Side>& sides) { return aligned(compared(sides)); }
+std::string side_by_side(const std::vector<Side>& sides) { return text_table(compared(sides)); }
 
 }  // namespace kvorum::lab

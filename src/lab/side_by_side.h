@@ -34,8 +34,6 @@ std::vector<check::Verdict> add_play(const RunRecord& record, std::chrono::nanos
 
 // A row for each thing to compare: its name, and a cell for each side. The first has their names.
 std::vector<std::vector<std::string>> compared(const std::vector<Side>& sides);
-// Pads each column to its widest cell.
-std::string aligned(const std::vector<std::vector<std::string>>& rows);
 // As text, in aligned columns.
 std::string side_by_side(const std::vector<Side>& sides);
 

@@ -297,7 +297,7 @@ class BadInput(Check):
         self.assertIn("'4X' is not a size", self.one_line("--memory", "4X", good))
         self.assertIn("'x' is not KEY=VALUE", self.one_line("--initial", "x", good))
         self.assertIn("one history", self.one_line("--html", "out", good, good))
-        self.assertIn("files", self.one_line())
+        self.assertIn("FILES is missing", self.one_line())
         self.assertIn("try `kvorum check --help`", self.one_line("--nope", good))
 
     def test_files(self):

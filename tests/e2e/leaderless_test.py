@@ -408,7 +408,7 @@ class BadInput(Leaderless):
         data, base = os.path.join(directory, "data"), free_base_port()
         for flags, error in (
                 (("--level", "strong"), "'strong' is not a valid default level"),
-                (("--level", "session"), "'session' is not a valid default level"),
+                (("--level", "session", "-R", 2), "-R must be 1"),
                 (("--level", "causal", "--conflict", "lexical"),
                  "'level=causal' is not available with"),
                 (("--level", "eventual", "-W", 4), "n=3 w=4 r=1: n must not exceed the 3 nodes"),

@@ -4,20 +4,27 @@ import re
 
 from harness import run
 
-DESCRIPTION_COLUMN = 30
-# CLI11 2.1 prints a default as TEXT=value, and later versions as TEXT [value].
-DEFAULT = re.compile(r"(?<=\S)=(\S+)| \[([^\] ]+)\]")
+WITHOUT_ARGUMENTS = ("Subcommands", "Examples", "Exit codes")
+
+
+def section(text, heading):
+    return text.partition(f"\n{heading}:\n")[2].partition("\n\n")[0]
 
 
 def entries(text, heading):
     """The (syntax, description) pairs of one section of a help text."""
-    section = text.partition(f"\n{heading}:\n")[2].partition("\n\n")[0]
-    for entry in re.split(r"\n(?=  \S)", section) if section else []:
-        first, wrapped, rest = entry.rstrip().partition("\n")
-        if wrapped:
-            yield first.strip(), " ".join(rest.split())
-        else:
-            yield first[:DESCRIPTION_COLUMN].strip(), first[DESCRIPTION_COLUMN:]
+    for entry in re.split(r"\n(?=  \S)", section(text, heading)):
+        if entry:
+            syntax, description = re.split(r"\s\s+", entry.strip(), maxsplit=1)
+            yield syntax, " ".join(description.split())
+
+
+def help_texts(words=()):
+    """The (words, help text) pairs of a command and of all commands below it."""
+    text = run(*words, "--help").stdout
+    yield words, text
+    for name, _ in entries(text, "Subcommands"):
+        yield from help_texts((*words, name))
 
 
 def markdown(description):
@@ -25,42 +32,27 @@ def markdown(description):
     return linked.replace("*", "\\*")
 
 
-def argument(syntax, description):
-    """An argument's name with the type of its value, and its description with its default."""
-    name = re.sub(r"\{.*?\}", "", syntax.split()[0])
-    if value := re.match(r"-\S+ (?:TEXT:\{(.*?)\}|([A-Z]+)\b)", syntax):
-        name += " " + (value[1].replace(",", "|") if value[1] else value[2])
-    if default := DEFAULT.search(syntax):
-        description += f" (default `{default[1] or default[2]}`)"
-    if "REQUIRED" in syntax:
-        description += " (required)"
-    return name, markdown(description)
-
-
-def command_lines(words, seen):
-    """The section of a subcommand and of those below it. `seen` maps each argument that has been
-    described to its subcommand, so that it is described only once."""
-    text = run(*words, "--help").stdout
+def command_lines(words, text, seen):
+    """The section of a subcommand. `seen` maps each argument that has been described to its
+    subcommand, so that it is described only once."""
     title = " ".join(words)
     yield from ("", f"{'#' * (len(words) + 1)} {title}", "", markdown(text.splitlines()[0]) + ".")
     own, shared = [], {}
-    for entry in (*entries(text, "Positionals"), *entries(text, "Options")):
-        name, description = argument(*entry)
-        if name.endswith("--help"):
-            continue
-        first = seen.setdefault((name, description), title)
-        if first == title:
-            own.append(f"- `{name}`: {description}")
-        else:
-            shared.setdefault(first, []).append(f"`{name.split()[0]}`")
+    for heading in re.findall(r"^([\w ]+):$", text, re.M):
+        for syntax, description in () if heading in WITHOUT_ARGUMENTS else entries(text, heading):
+            if syntax.endswith("--help"):
+                continue
+            first = seen.setdefault((syntax, description), title)
+            if first == title:
+                own.append(f"- `{syntax}`: {markdown(description)}")
+            elif first != " ".join(words[:-1]):  # the parent's options need no repetition
+                shared.setdefault(first, []).append(f"`{syntax.split()[0].rstrip(',')}`")
     own += [f"- {', '.join(names)}: as for `{first}`" for first, names in shared.items()]
     if own:
         yield from ("", *own)
-    for name, _ in entries(text, "Subcommands"):
-        yield from command_lines([*words, name], seen)
 
 
 def lines():
     seen = {}
-    names = [name for name, _ in entries(run("--help").stdout, "Subcommands") if name != "help"]
-    return [line for name in names for line in command_lines([name], seen)][1:]
+    return [line for words, text in help_texts() if words not in ((), ("help",))
+            for line in command_lines(words, text, seen)][1:]

@@ -2,24 +2,23 @@
 #include <fmt/format.h>
 
 #include <CLI/CLI.hpp>
-#include <algorithm>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "app/address_flags.h"
 #include "app/members/admin.h"
-#include "app/trust.h"
 #include "app/verbs.h"
 #include "client/client.h"
 #include "client/error_reply.h"
 #include "front/advice_json.h"
+#include "lab/text_table.h"
 
 namespace kvorum::app {
 namespace {
 
 struct AdviseFlags {
-  AdminFlags admin;
+  ClusterAddress address;
   bool json = false;
   bool reset = false;
 };
@@ -58,25 +57,14 @@ std::vector<std::string> advice_cells(const wire::Reply& row) {
 }
 
 void print_advice_table(const std::vector<wire::Reply>& rows) {
-  std::vector<std::vector<std::string>> lines;
+  lab::TextRows lines;
   lines.reserve(rows.size() + 1);
   lines.push_back({"keyspace", "prefix", "level", "reads", "local", "writes", "samples",
                    "stale if local", "by mean / max", "saved per read", "conflicts"});
   for (const auto& row : rows) {
     lines.push_back(advice_cells(row));
   }
-  std::vector<std::size_t> widths(lines.front().size());
-  for (const auto& cells : lines) {
-    for (std::size_t i = 0; i < widths.size(); ++i) {
-      widths[i] = std::max(widths[i], cells[i].size());
-    }
-  }
-  for (const auto& cells : lines) {
-    for (std::size_t i = 0; i + 1 < widths.size(); ++i) {
-      fmt::print("{:<{}}  ", cells[i], widths[i]);
-    }
-    fmt::print("{}\n", cells.back());
-  }
+  fmt::print("{}", lab::text_table(lines));
 }
 
 void print_suggestion(const wire::Reply& row) {
@@ -113,11 +101,11 @@ void print_advice(const wire::Reply& advice) {
   }
 }
 
-int run_advise(const AdviseFlags& flags) {
-  if (const auto trusted = trust_cluster(flags.admin.config); !trusted) {
-    return report(trusted.error());
+int run_advise(AdviseFlags& flags) {
+  if (const auto resolved = resolve_address(flags.address); !resolved) {
+    return report(resolved.error());
   }
-  client::Client connection(client::Options{{flags.admin.endpoint}});
+  client::Client connection(client::Options{{flags.address.endpoint}});
   std::vector<ByteView> args{"KV.ADVISE"};
   if (flags.reset) {
     args.emplace_back("RESET");
@@ -154,14 +142,11 @@ void add_advise_verb(CLI::App& app, int& exit_code) {
   const auto flags = std::make_shared<AdviseFlags>();
   auto* advise = app.add_subcommand(
       "advise", "Estimate what weaker consistency levels would gain and risk for real traffic");
-  add_admin_flags(advise, flags->admin);
+  add_address_flags(advise, flags->address);
   auto* json = advise->add_flag("--json", flags->json, "Print the report as JSON");
   advise->add_flag("--reset", flags->reset, "Discard the observations of all nodes, and start anew")
       ->excludes(json);
-  advise->callback([flags, advise, &exit_code] {
-    select_node(*advise, flags->admin.config, flags->admin.endpoint);
-    exit_code = run_advise(*flags);
-  });
+  advise->callback([flags, &exit_code] { exit_code = run_advise(*flags); });
 }
 
 }  // namespace kvorum::app

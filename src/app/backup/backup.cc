@@ -9,7 +9,6 @@
 #include "app/address_flags.h"
 #include "app/backup/backup_input.h"
 #include "app/backup/output_file.h"
-#include "app/trust.h"
 #include "app/verbs.h"
 #include "client/client.h"
 #include "client/error_reply.h"
@@ -21,8 +20,7 @@ namespace {
 constexpr Duration kBackupReplyTimeout = 60s;  // longer than a node tries to take its cut
 
 struct BackupFlags {
-  client::Endpoint endpoint;
-  std::string config;
+  ClusterAddress address;
   std::string out;
   std::string verify;
 };
@@ -68,23 +66,29 @@ class NodeSource {
   bool started_ = false;
 };
 
-int take_backup(const BackupFlags& flags) {
+int report_no_backup(const Error& error) {
+  return complain(backup_exit_code(error), "no backup was made: " + error.detail);
+}
+
+int take_backup(BackupFlags& flags) {
+  if (const auto resolved = resolve_address(flags.address); !resolved) {
+    return report_no_backup(resolved.error());
+  }
   OutputFile file;
-  NodeSource node(flags.endpoint);
+  NodeSource node(flags.address.endpoint);
   BackupInput input;
   const auto download = [&] {
     return node.next().and_then(
         [&](Bytes bytes) { return file.write(bytes).map([&] { return std::move(bytes); }); });
   };
   const auto taken =
-      trust_cluster(flags.config)
-          .and_then([&] { return file.open(flags.out); })
+      file.open(flags.out)
           .and_then([&] {
             return input.read(download, [](const node::BackupFrame&) { return Result<void>(); });
           })
           .and_then([&] { return file.commit(); });
   if (!taken) {
-    return complain(backup_exit_code(taken.error()), "no backup was made: " + taken.error().detail);
+    return report_no_backup(taken.error());
   }
   node.report_completion();
   input.print_warnings();
@@ -111,16 +115,12 @@ int verify_backup(const std::string& path) {
 void add_backup_verb(CLI::App& app, int& exit_code) {
   const auto flags = std::make_shared<BackupFlags>();
   auto* backup = app.add_subcommand("backup", "Back up a running cluster, or verify a backup");
-  add_address_flags(backup, flags->endpoint);
-  add_config_flag(backup, flags->config);
+  add_address_flags(backup, flags->address);
   auto* out = backup->add_option("--out", flags->out,
                                  "Write the backup to this file; - is standard output");
   backup->add_option("--verify", flags->verify, "Check this backup instead; - is standard input")
       ->excludes(out);
-  backup->callback([flags, backup, &exit_code] {
-    if (!flags->out.empty()) {
-      select_node(*backup, flags->config, flags->endpoint);
-    }
+  backup->callback([flags, &exit_code] {
     exit_code = !flags->verify.empty() ? verify_backup(flags->verify)
                 : !flags->out.empty()  ? take_backup(*flags)
                                        : complain(kBadInput, "give --out FILE or --verify FILE");

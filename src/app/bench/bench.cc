@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "app/address_flags.h"
 #include "app/config.h"
 #include "app/endpoint.h"
 #include "app/files.h"
@@ -29,7 +30,7 @@ constexpr std::size_t kOtherFiles = 64;
 struct BenchFlags {
   load::Options options;
   std::vector<std::string> targets;
-  std::string data;
+  ClusterAddress address;
   double reads_percent = 50;
   std::string distribution = "uniform";
   std::optional<Duration> duration;
@@ -37,30 +38,41 @@ struct BenchFlags {
   bool quiet = false;
 };
 
+// A configuration stands for all its nodes, unless -h, -p or -u names one.
 Result<void> find_targets(const BenchFlags& flags, load::Options& options) {
-  if (!flags.data.empty()) {
-    const auto config = load_config(flags.data + "/cluster.toml");
+  auto address = flags.address;
+  std::vector<client::Endpoint> configured;
+  if (const auto path = address.config_path(); !path.empty()) {
+    const auto config = load_config(path);
     if (!config) {
       return tl::unexpected(config.error());
     }
     trust_nodes(*config);
     for (const auto& node : config->nodes) {
-      options.targets.push_back({node.host, node.resp_port});
+      configured.push_back({node.host, node.resp_port});
     }
-    return {};
-  }
-  if (auto trusted = trust_environment(Environment(process_variables())); !trusted) {
+  } else if (auto trusted = trust_environment(Environment(process_variables())); !trusted) {
     return trusted;
   }
+  if (auto applied = apply_url(address); !applied) {
+    return applied;
+  }
+  options.keyspace = options.keyspace.empty() ? address.database : options.keyspace;
   for (const auto& text : flags.targets) {
+    if (text.find("://") != std::string::npos) {
+      return fail(ErrorCode::kConfig, "a cluster's URL must follow -u");
+    }
     auto target = parse_endpoint(text, kFirstPort, "bench");
     if (!target) {
       return tl::unexpected(std::move(target.error()));
     }
     options.targets.push_back(std::move(*target));
   }
-  if (options.targets.empty()) {
-    options.targets.push_back({"127.0.0.1", kFirstPort});
+  if (options.targets.empty() && (configured.empty() || address.has_host || address.has_port)) {
+    select_node(address);
+    options.targets = {address.endpoint};
+  } else if (options.targets.empty()) {
+    options.targets = std::move(configured);
   }
   return {};
 }
@@ -164,7 +176,8 @@ void add_work_options(CLI::App* bench, BenchFlags& flags) {
       ->capture_default_str();
   bench->add_option("--seed", plan.seed, "Seed for keys, values and the order of reads and writes")
       ->capture_default_str();
-  bench->add_option("--keyspace", flags.options.keyspace, "Keyspace name or number (SELECT)");
+  bench->add_option("-n,--keyspace", flags.options.keyspace,
+                    "Database number or keyspace name (SELECT)");
   bench->add_option("--read-level", flags.options.read_level,
                     "Consistency level of GETs (default: that of the keyspace)");
   bench->add_option("--write-level", flags.options.write_level,
@@ -211,16 +224,20 @@ void add_bench_verb(CLI::App& app, int& exit_code) {
   auto* bench = app.add_subcommand("bench", "Measure the throughput and latency of a cluster");
   const auto flags = std::make_shared<BenchFlags>();
   auto* targets = bench->add_option("targets", flags->targets,
-                                    "HOST:PORT of the nodes' Redis ports (default 127.0.0.1:7001)");
-  bench->add_option("--data", flags->data, "Use all nodes of the local cluster in this directory")
-      ->excludes(targets);
+                                    "HOST:PORT of each node to use, instead of -h and -p");
+  flags->address.takes_database = true;
+  add_address_flags(bench, flags->address);
+  targets->excludes("--host", "--port", "--url", "--data");
   add_work_options(bench, *flags);
   add_pace_options(bench, *flags);
   bench->add_flag(
       "--redis", flags->options.redis,
       "The targets are Redis or compatible: no consistency levels and no server statistics");
-  bench->add_option("--json", flags->json,
-                    "Write the result to this file as JSON; - for stdout, without the table");
+  bench
+      ->add_option("--json", flags->json,
+                   "Print the result as JSON instead of the table, or also write it to FILE")
+      ->expected(0, 1)
+      ->default_str("-");
   bench->add_flag("--quiet", flags->quiet, "Show no progress");
   bench->callback([flags, &exit_code] { exit_code = run_bench(*flags); });
 }

@@ -41,8 +41,7 @@ Jepsen's workloads, one at a time:
   bank, counter, set, set-full, long-fork, mutex
 
 Files: JSON Lines, Jepsen's EDN, JSON and logs, CSV; also gzipped. "-" is standard input.
-A line per file: `FILE: ok|violation|unknown ops=N time=SECONDS`, and below a violation why.
-Exit code: 0 all ok, 1 a violation, 2 bad input, 3 unknown. For `all`: 1 if no model holds.)";
+A line per file: `FILE: ok|violation|unknown ops=N time=SECONDS`, and below a violation why.)";
 
 std::string needs(std::string_view what, const std::string& word) {
   return fmt::format("'{}' is not {}", word, what);
@@ -149,7 +148,7 @@ void add_check_verb(CLI::App& app, int& exit_code) {
   verb->add_flag("--json", options->json, "Print one JSON object per verdict");
   verb->add_option("--html", options->html,
                    "Write a page that shows the history and the violation");
-  verb->add_option("--initial", words->initial, "KEY=VALUE: the initial value of a key")
+  verb->add_option("--initial", words->initial, "The initial value of a key. May be repeated")
       ->allow_extra_args(false);
   verb->add_option("--clock-error", words->clock_error,
                    "Maximum skew between the recorders' clocks; widens every interval")

@@ -10,12 +10,15 @@
 #include "app/check/check.h"
 #include "app/check/run_logs.h"
 #include "app/cli/shell_line.h"
+#include "app/progress_line.h"
 #include "app/verbs.h"
 #include "base/shown_text.h"
+#include "base/units.h"
 #include "check/initial.h"
 #include "check/judge.h"
 #include "check/report/report.h"
 #include "check/stats.h"
+#include "lab/json_writer.h"
 
 namespace kvorum::app {
 namespace {
@@ -65,6 +68,22 @@ bool write_page(const std::string& path, const std::string& bytes) {
   return std::fclose(file) == 0 && written;
 }
 
+std::string strongest_json(const std::string& model) {
+  std::string out;
+  lab::JsonWriter(out).begin_object().member("strongest", model).end_object();
+  return out + '\n';
+}
+
+// Standard input may be the terminal itself.
+Result<check::History> load_with_progress(const std::vector<std::string>& files,
+                                          const check::LoadOptions& options) {
+  std::optional<ProgressLine> progress;
+  if (std::ranges::count(files, "-") == 0) {
+    progress.emplace("reading " + files.front());
+  }
+  return check::load(files, options);
+}
+
 // One history, judged and reported.
 class Judgement {
  public:
@@ -86,12 +105,29 @@ class Judgement {
  private:
   check::Budget budget() const { return {options_.budget, options_.memory}; }
 
+  ProgressLine show_progress(const std::string& activity) const {
+    return ProgressLine(fmt::format("{}: {} operations, {}", history_.source,
+                                    history_.operations.size(), activity));
+  }
+
+  check::Verdict check_one(const check::Model& model) const {
+    const auto progress = show_progress(fmt::format("checking {} for up to {}", to_string(model),
+                                                    format_duration(options_.budget)));
+    const auto begin = Clock::now();
+    auto verdict = judge_recording(history_, model, budget());
+    verdict.seconds = std::chrono::duration<double>(Clock::now() - begin).count();
+    return verdict;
+  }
+
+  check::Ranking check_all() const {
+    const auto progress = show_progress("checking all models");
+    return judge_all(history_, budget());
+  }
+
   int run_each() {
     int code = kOk;
     for (const auto& model : options_.models) {
-      const auto begin = Clock::now();
-      auto verdict = judge_recording(history_, model, budget());
-      verdict.seconds = std::chrono::duration<double>(Clock::now() - begin).count();
+      const auto verdict = check_one(model);
       const auto weaker =
           verdict.answer == check::Answer::kViolation ? weaker_than(model) : std::string();
       if (options_.json) {
@@ -111,7 +147,7 @@ class Judgement {
   }
 
   int run_all() {
-    const auto ranking = judge_all(history_, budget());
+    const auto ranking = check_all();
     bool undecided = false;
     for (const auto& verdict : ranking.verdicts) {
       undecided |= verdict.answer == check::Answer::kUnknown;
@@ -126,8 +162,7 @@ class Judgement {
       keep_for_page(verdict, {});
     }
     const auto strongest = ranking.strongest ? to_string(*ranking.strongest) : "none";
-    print(options_.json ? fmt::format("{{\"strongest\":\"{}\"}}\n", strongest)
-                        : fmt::format("strongest={}\n", strongest));
+    print(options_.json ? strongest_json(strongest) : fmt::format("strongest={}\n", strongest));
     print(options_.json || !page_ ? std::string() : hint(*page_));
     return ranking.strongest ? kOk : undecided ? kUndecided : kFailed;
   }
@@ -155,6 +190,7 @@ class Judgement {
     if (check::workload_of(model.kind) != check::WorkloadKind::kGeneral) {
       return {};
     }
+    const auto progress = show_progress("looking for a weaker model that holds");
     const auto time = std::min<std::chrono::nanoseconds>(options_.budget, kWeakerBudget);
     const auto strongest = strongest_model(history_, {time, options_.memory});
     return strongest && *strongest != model ? to_string(*strongest) : std::string();
@@ -203,7 +239,7 @@ int check_files(const CheckOptions& options, const std::vector<std::string>& fil
     const auto initial = initial_values_of_run(files.front());
     load.initial.insert(load.initial.begin(), initial.begin(), initial.end());
   }
-  auto history = check::load(files, load);
+  auto history = load_with_progress(files, load);
   if (history && files.size() > 1 && options.files.size() == 1) {
     history->source = options.files.front();
   }

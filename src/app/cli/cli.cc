@@ -17,6 +17,7 @@
 #include "app/cli/cli_shell.h"
 #include "app/config.h"
 #include "app/files.h"
+#include "app/members/admin.h"
 #include "app/trust.h"
 #include "app/verbs.h"
 
@@ -24,9 +25,10 @@ namespace kvorum::app {
 namespace {
 
 struct CliFlags {
-  client::Endpoint endpoint;
-  std::string data = "./kvorum-data";
-  std::string config;
+  ClusterAddress address;
+  std::string database;
+  std::string level;
+  std::string record;
   std::string file;
   std::string rules;
   bool json = false;
@@ -36,22 +38,32 @@ std::string number_of(const std::string& host) { return host == "localhost" ? "1
 
 // The node asked for, and behind it the others of its cluster, if a cluster.toml names it: from the
 // next higher id on, and round.
-Result<void> find_nodes(const CliFlags& flags, CliOptions& options) {
-  options.endpoints = {flags.endpoint};
-  const Environment environment(process_variables());
-  const auto config =
-      load_config(flags.config.empty() ? flags.data + "/cluster.toml" : flags.config);
-  if (!config) {
-    return flags.config.empty() ? trust_environment(environment) : tl::unexpected(config.error());
+Result<void> find_nodes(ClusterAddress& address, CliOptions& options) {
+  const auto path = address.config_path();
+  const auto config = load_config(path.empty() ? "./kvorum-data/cluster.toml" : path);
+  const bool names_node = address.has_host || address.has_port || !address.url.empty();
+  if (config) {
+    trust_nodes(*config);
+  } else if (!address.config.empty() || (!address.data.empty() && !names_node)) {
+    return tl::unexpected(config.error());
   }
-  trust_nodes(*config);
-  if (auto trusted = trust_environment(environment); !trusted) {
-    return trusted;
+  if (auto applied = trust_environment(Environment(process_variables())).and_then([&] {
+        return apply_url(address);
+      });
+      !applied) {
+    return applied;
+  }
+  if (!names_node) {
+    select_node(address);
+  }
+  options.endpoints = {address.endpoint};
+  if (!config) {
+    return {};
   }
   auto nodes = config->nodes;
-  const auto asked = std::find_if(nodes.begin(), nodes.end(), [&flags](const NodeConfig& node) {
-    return node.resp_port == flags.endpoint.port &&
-           number_of(node.host) == number_of(flags.endpoint.host);
+  const auto asked = std::find_if(nodes.begin(), nodes.end(), [&address](const NodeConfig& node) {
+    return node.resp_port == address.endpoint.port &&
+           number_of(node.host) == number_of(address.endpoint.host);
   });
   if (asked == nodes.end()) {
     return {};
@@ -83,19 +95,8 @@ int run_file(CliSession& session, const std::string& path) {
   return exit_code;
 }
 
-int run_cli(const CliFlags& flags, const std::vector<std::string>& command) {
-  CliOptions options;
-  if (const auto found = find_nodes(flags, options); !found) {
-    return complain(kBadInput, found.error().detail);
-  }
-  if (!flags.file.empty() && !command.empty()) {
-    return complain(kBadInput, "--file and a command exclude each other");
-  }
-  options.json = flags.json;
-  options.rules = flags.rules.empty() ? Rules::kPlain : Rules::k2015;
-  options.terminal = ::isatty(STDOUT_FILENO) == 1;
-  options.colour = !flags.json && options.terminal && std::getenv("NO_COLOR") == nullptr;
-  CliSession session(options, stdout, stderr);
+int run_commands(CliSession& session, const CliFlags& flags,
+                 const std::vector<std::string>& command) {
   if (!command.empty()) {
     const std::vector<ByteView> args(command.begin(), command.end());
     const auto result = session.run_command(args, {});
@@ -107,26 +108,78 @@ int run_cli(const CliFlags& flags, const std::vector<std::string>& command) {
   return ::isatty(STDIN_FILENO) == 1 ? run_shell(session) : session.run_script(stdin);
 }
 
+int run_cli(CliFlags& flags, const std::vector<std::string>& command) {
+  CliOptions options;
+  if (const auto found = find_nodes(flags.address, options); !found) {
+    return complain(kBadInput, found.error().detail);
+  }
+  if (!flags.file.empty() && !command.empty()) {
+    return complain(kBadInput, "--file and a command exclude each other");
+  }
+  options.json = flags.json;
+  options.rules = flags.rules.empty() ? Rules::kPlain : Rules::k2015;
+  options.terminal = ::isatty(STDOUT_FILENO) == 1;
+  options.colour = !flags.json && options.terminal && std::getenv("NO_COLOR") == nullptr;
+  const auto level = level_word(flags.level, options.rules);
+  if (!flags.level.empty() && !level) {
+    return complain(kBadInput, fmt::format("--level: '{}' is not a consistency level, such as "
+                                           "linearizable, sequential, quorum or w=2,r=2",
+                                           flags.level));
+  }
+  ShellRecorder recorder;
+  if (!flags.record.empty()) {
+    if (const auto opened = recorder.open(flags.record); !opened) {
+      return complain(kBadInput, opened.error().detail);
+    }
+    options.recorder = &recorder;
+  }
+  CliSession session(options, stdout, stderr);
+  const auto& database = flags.database.empty() ? flags.address.database : flags.database;
+  auto preset = database.empty() ? Result<void>() : session.preset("SELECT", database);
+  if (preset && !flags.level.empty()) {
+    preset = session.preset("KV.LEVEL", *level);
+  }
+  if (!preset) {
+    return report(preset.error());
+  }
+  const int exit_code = run_commands(session, flags, command);
+  return exit_code == kOk && recorder.failed() ? kFailed : exit_code;
+}
+
 }  // namespace
 
 void add_cli_verb(CLI::App& app, int& exit_code) {
   const auto flags = std::make_shared<CliFlags>();
   auto* cli = app.add_subcommand(
       "cli", "Run commands: in a shell, from stdin, or the one after the options");
-  add_address_flags(cli, flags->endpoint);
+  flags->address.config_selects_node = false;
+  flags->address.takes_database = true;
+  add_address_flags(cli, flags->address);
+  cli->get_option("--config")
+      ->description("A cluster.toml with the TLS certificates, and the nodes to fail over to");
+  cli->add_option("-n,--keyspace", flags->database, "Database number or keyspace name (SELECT)");
+  cli->add_option("--level", flags->level, "Consistency level of all requests (KV.LEVEL)");
   cli->add_flag("--json", flags->json, "Print every reply as one JSON value");
   cli->add_option("--file", flags->file, "Run the commands in this file, one per line, and exit");
+  cli->add_option("--record", flags->record,
+                  "Append the operations on strings to this history for `kvorum check`: CSV if the "
+                  "name ends in .csv or .txt, otherwise JSON Lines");
   cli->add_option("--rules", flags->rules,
                   "2015: level 1 is linearizable, 2 sequential, 3 w=1,r=1 and 4 w=2,r=2")
       ->check(CLI::IsMember({"2015"}));
-  auto* data = cli->add_option("--data", flags->data,
-                               "Directory of a local cluster; if the node is one of its nodes, the "
-                               "client fails over to the others")
-                   ->capture_default_str();
-  cli->add_option("--config", flags->config, "Read the other nodes from this cluster.toml instead")
-      ->excludes(data);
+  cli->footer(
+      "The first argument that is not an option begins the command. The client fails over to the "
+      "other nodes of the cluster in --data, which is ./kvorum-data by default.");
   cli->prefix_command();
-  cli->callback([flags, cli, &exit_code] { exit_code = run_cli(*flags, cli->remaining()); });
+  cli->callback([flags, cli, &exit_code] {
+    // The parser leaves unknown options in front of the command.
+    const auto command = cli->remaining();
+    if (!command.empty() &&
+        (command[0].starts_with('-') || command[0].find("://") != std::string::npos)) {
+      throw CLI::ExtrasError(command);
+    }
+    exit_code = run_cli(*flags, command);
+  });
 }
 
 }  // namespace kvorum::app

@@ -32,6 +32,9 @@ class CliSender {
   // request id, so that the repeat on another node is never a second effect.
   Result<wire::Reply> send(std::span<const ByteView> args);
 
+  // Makes every connection begin with this SELECT or KV.LEVEL.
+  void preset(std::span<const ByteView> args) { remember_settings(args, true); }
+
   // Whether the connection's keyspace is leaderless. Asks a node if need be; an error reply is in
   // `refused`.
   Result<bool> is_leaderless(std::optional<wire::Reply>& refused);

@@ -75,7 +75,7 @@ LineResult CliSession::run_command(std::span<const ByteView> args, const std::st
   if (*planned) {
     return run_plan(**planned, where);
   }
-  const auto reply = sender_.send(args);
+  const auto reply = send_recorded(args);
   const Style style{.colour = options_.colour, .lines = answers_text(args)};
   return tell(reply, where, [&] { return format_reply(*reply, style); });
 }
@@ -146,7 +146,27 @@ Result<wire::Reply> CliSession::check_and_write(const Plan& plan) {
 }
 
 Result<wire::Reply> CliSession::send(const std::vector<Bytes>& words) {
-  return sender_.send(std::vector<ByteView>(words.begin(), words.end()));
+  return send_recorded(std::vector<ByteView>(words.begin(), words.end()));
+}
+
+Result<wire::Reply> CliSession::send_recorded(std::span<const ByteView> args) {
+  const auto send_now = [&] { return sender_.send(args); };
+  return options_.recorder == nullptr ? send_now() : options_.recorder->record(args, send_now);
+}
+
+Result<void> CliSession::preset(ByteView command, ByteView argument) {
+  const ByteView args[] = {command, argument};
+  if (const auto reply = sender_.send(args); reply && reply->is_error()) {
+    return fail(reply->text.starts_with("ERR") || client::has_error_code(*reply, ErrorCode::kLevel)
+                    ? ErrorCode::kConfig
+                    : ErrorCode::kGeneric,
+                "{} {}: {}", command, argument, client::explain_error(*reply));
+  }
+  sender_.preset(args);
+  if (options_.recorder != nullptr) {
+    options_.recorder->track_settings(args);
+  }
+  return {};
 }
 
 // `text` makes the reply readable, if it is no error.

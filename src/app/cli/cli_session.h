@@ -8,6 +8,7 @@
 
 #include "app/cli/cli_format.h"
 #include "app/cli/cli_sender.h"
+#include "app/cli/shell_recorder.h"
 #include "app/cli/shell_words.h"
 
 namespace kvorum::app {
@@ -20,6 +21,7 @@ struct CliOptions {
   bool colour = false;
   // A person reads it: a value of several lines is quoted, too. Programs get its bytes.
   bool terminal = false;
+  ShellRecorder* recorder = nullptr;
 };
 
 enum class LineResult : unsigned char {
@@ -38,6 +40,10 @@ class CliSession {
         out_(out),
         err_(err) {}
 
+  // Applies SELECT or KV.LEVEL to this and every later connection. Fails if a node rejects it, with
+  // kConfig if the argument is wrong. If no node answers, the first command reports that.
+  Result<void> preset(ByteView command, ByteView argument);
+
   // `where` stands in front of what goes to stderr: "line 3: ", or nothing.
   LineResult run_line(ByteView line, const std::string& where);
   LineResult run_command(std::span<const ByteView> args, const std::string& where);
@@ -55,6 +61,7 @@ class CliSession {
   Result<wire::Reply> carry_out(const Plan& plan);
   Result<wire::Reply> check_and_write(const Plan& plan);
   Result<wire::Reply> send(const std::vector<Bytes>& words);
+  Result<wire::Reply> send_recorded(std::span<const ByteView> args);
   template <class Text>
   LineResult tell(const Result<wire::Reply>& reply, const std::string& where, Text text);
   void say(const std::string& text);

@@ -4,11 +4,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <span>
 #include <vector>
 
 #include "base/shown_text.h"
+#include "lab/text_table.h"
 
 namespace kvorum::app {
 namespace {
@@ -46,17 +46,9 @@ class RecordTable {
 
   std::string text() const {
     constexpr std::size_t kMaxWidth = 48;  // a longer cell shifts only its own line
-    std::array<std::size_t, 3> widths{};
-    for (const auto& line : lines_) {
-      for (std::size_t i = 0; i < widths.size(); ++i) {
-        widths[i] = std::max(widths[i], std::min(line[i].size(), kMaxWidth));
-      }
-    }
-    std::string out;
-    for (const auto& line : lines_) {
-      out += fmt::format("{}{:<{}}  {:<{}}  {:<{}}  {}", out.empty() ? "" : "\n", line[0],
-                         widths[0], line[1], widths[1], line[2], widths[2], line[3]);
-    }
+    const lab::TableColumn column{.max_width = kMaxWidth};
+    auto out = lab::text_table(lines_, {column, column, column});
+    out.pop_back();
     return out;
   }
 
@@ -95,7 +87,7 @@ class RecordTable {
     return fmt::format("[{}]", fmt::join(items, ", "));
   }
 
-  std::vector<std::array<std::string, 4>> lines_;
+  lab::TextRows lines_;
 };
 
 }  // namespace

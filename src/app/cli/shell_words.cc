@@ -37,17 +37,6 @@ tl::unexpected<Error> usage(const WordSpec& spec) {
               spec.syntax);
 }
 
-// None: there is no such level.
-std::optional<Bytes> level_word(ByteView typed, Rules rules) {
-  const auto number = parse_number<std::size_t>(typed);
-  if (rules == Rules::k2015 && number) {
-    return *number >= 1 && *number <= kLevels2015.size()
-               ? std::optional(Bytes(kLevels2015[*number - 1]))
-               : std::nullopt;
-  }
-  return parse_level(typed) ? std::optional(Bytes(typed)) : std::nullopt;
-}
-
 tl::unexpected<Error> bad_level(ByteView typed, const WordSpec& spec, Rules rules) {
   return fail(ErrorCode::kGeneric,
               "bad level '{}': linearizable, lease, sequential, prefix, eventual, one, quorum, "
@@ -110,6 +99,16 @@ const WordSpec* find_word(ByteView name) {
   const auto found = std::find_if(std::begin(kWords), std::end(kWords),
                                   [name](const auto& spec) { return same_word(name, spec.name); });
   return found == std::end(kWords) ? nullptr : found;
+}
+
+std::optional<Bytes> level_word(ByteView typed, Rules rules) {
+  const auto number = parse_number<std::size_t>(typed);
+  if (rules == Rules::k2015 && number) {
+    return *number >= 1 && *number <= kLevels2015.size()
+               ? std::optional(Bytes(kLevels2015[*number - 1]))
+               : std::nullopt;
+  }
+  return parse_level(typed) ? std::optional(Bytes(typed)) : std::nullopt;
 }
 
 Result<std::optional<Plan>> plan(std::span<const ByteView> args, Rules rules) {

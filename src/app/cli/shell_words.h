@@ -46,6 +46,9 @@ std::span<const WordSpec> shell_words();
 // In any case; null: no word of the shell's.
 const WordSpec* find_word(ByteView name);
 
+// The level as a node takes it. None: there is no such level.
+std::optional<Bytes> level_word(ByteView typed, Rules rules);
+
 struct Plan {
   Word word = Word::kGet;
   Bytes key;                   // of the words that have one

@@ -21,7 +21,7 @@ struct ClusterFlags {
 
 std::string check_level(const std::string& word) {
   const auto level = parse_main_level(word);
-  return level ? std::string() : level.error().detail;
+  return level || word == "session" ? std::string() : level.error().detail;
 }
 
 // The keyspace `main`, when the cluster is formed.
@@ -32,9 +32,10 @@ void add_main(CLI::App* start, MainWords& main) {
                    "Number of partitions (default 1; leaderless 12)")
       ->check(CLI::Range(1u, kMaxPartitions));
   start
-      ->add_option("--level", main.level,
-                   "Default consistency level: linearizable (default), lease, sequential or "
-                   "prefix. With eventual, one, causal, quorum or all, `main` is leaderless")
+      ->add_option(
+          "--level", main.level,
+          "Default consistency level: linearizable (default), lease, sequential or "
+          "prefix. With eventual, one, session, causal, quorum or all, `main` is leaderless")
       ->transform([](const std::string& word) { return standard_spelling(word); })
       ->check(check_level);
   start->add_option("-N", main.n, "Leaderless: replicas of each key (default 3)")->check(count);
@@ -109,6 +110,13 @@ void add_start(CLI::App* cluster, const std::shared_ptr<ClusterFlags>& flags, in
   add_links(start, options);
   start->callback([flags, &exit_code] {
     flags->start.data = flags->data;
+    if (auto& main = flags->start.main; main.level == "session") {
+      if (main.r.value_or(1) > 1) {
+        throw CLI::ValidationError("--level session reads one replica, so -R must be 1");
+      }
+      main.level = "eventual";
+      flags->start.session = true;
+    }
     exit_code = cluster_start(flags->start);
   });
 }

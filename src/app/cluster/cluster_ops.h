@@ -23,7 +23,8 @@ struct StartOptions {
   std::optional<std::uint64_t> memory_budget_bytes;
   std::optional<std::vector<std::string>> http_origins;
   MainWords main;
-  std::string links;             // a topology file; empty: none
+  bool session = false;  // --level session: `main` is eventual, and gets that level as its policy
+  std::string links;     // a topology file; empty: none
   std::string links_unit = "s";  // or ms
   bool requirepass = false;
   PerProtocol<bool> speaks{};       // beside Redis' and HTTP

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <csignal>
 #include <set>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -14,6 +15,7 @@
 #include "app/cluster/cluster_ops.h"
 #include "app/cluster/cluster_run.h"
 #include "app/draw.h"
+#include "app/members/admin.h"
 #include "app/verbs.h"
 #include "base/address.h"
 #include "client/login.h"
@@ -28,6 +30,7 @@ constexpr std::uint32_t kDefaultBasePort = 7001;
 constexpr std::uint32_t kPeerOffset = 1000;
 constexpr std::uint32_t kHttpOffset = 2000;
 constexpr Duration kWatchInterval = 500ms;
+constexpr Duration kPolicyRetryInterval = 100ms;
 
 // The password that --requirepass asks for, as the configuration has it; empty: it does not.
 Result<std::string> wanted_password(const StartOptions& options) {
@@ -120,6 +123,21 @@ std::string list_ids(const std::vector<Member>& members) {
     out += fmt::format("{}{}", i == 0 ? "" : ", ", members[i].config.id.value());
   }
   return out;
+}
+
+// A new cluster accepts policies only once its nodes have agreed on their cluster version.
+Result<void> set_session_policy(const NodeConfig& node) {
+  Admin admin(endpoint_of(node));
+  const auto deadline = std::chrono::steady_clock::now() + kAppearanceTimeout;
+  for (;; std::this_thread::sleep_for(kPolicyRetryInterval)) {
+    const auto altered = admin.call({"KV.KEYSPACE", "ALTER", "main", "level=session"});
+    if (altered) {
+      return {};
+    }
+    if (std::chrono::steady_clock::now() >= deadline) {
+      return fail(ErrorCode::kGeneric, "--level session: {}", altered.error().detail);
+    }
+  }
 }
 
 void print_summary(const ClusterDir& dir, const ClusterConfig& config, bool detach) {
@@ -384,9 +402,11 @@ int cluster_start(const StartOptions& options) {
   if (!members) {
     return complain(kFailed, members.error().detail);
   }
-  if (const auto delayed = set_delays(dir, *plan); !delayed) {
+  auto prepared = options.session ? set_session_policy(members->front().config) : Result<void>();
+  prepared = prepared ? set_delays(dir, *plan) : prepared;
+  if (!prepared) {
     stop_all(*members);
-    return complain(kFailed, delayed.error().detail);
+    return complain(kFailed, prepared.error().detail);
   }
   dir.unlock();
   if (std::error_code error; std::filesystem::exists(delays_path(dir), error)) {

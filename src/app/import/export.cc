@@ -5,7 +5,6 @@
 #include "app/address_flags.h"
 #include "app/backup/output_file.h"
 #include "app/import/replica_link.h"
-#include "app/trust.h"
 #include "app/verbs.h"
 #include "rdb/valkey_writer.h"
 #include "rdb/writer.h"
@@ -18,8 +17,7 @@ constexpr Duration kExportConnectTimeout = 10s;
 struct ExportFlags {
   std::string out;
   std::string server = "redis";
-  client::Endpoint endpoint;
-  std::string config;
+  ClusterAddress address;
 };
 
 Result<importer::Snapshot> fetch_export(const client::Endpoint& endpoint,
@@ -65,12 +63,12 @@ Result<std::uint64_t> write_export(ByteView export_bytes, bool for_valkey, Outpu
   return written.and_then([&file] { return file.commit(); }).map([&keys] { return keys; });
 }
 
-int run_export(const ExportFlags& flags) {
+int run_export(ExportFlags& flags) {
   OutputFile file;
-  const auto opened = trust_cluster(flags.config).and_then([&] { return file.open(flags.out); });
+  const auto opened = resolve_address(flags.address).and_then([&] { return file.open(flags.out); });
   importer::Console console;
   const auto keys =
-      opened.and_then([&] { return fetch_export(flags.endpoint, console); })
+      opened.and_then([&] { return fetch_export(flags.address.endpoint, console); })
           .and_then([&](const importer::Snapshot& snapshot) {
             return write_export(snapshot.bytes(), flags.server == "valkey", file, console);
           });
@@ -92,12 +90,8 @@ void add_export_verb(CLI::App& app, int& exit_code) {
   verb->add_option("--for", flags->server, "The server that will load the file")
       ->check(CLI::IsMember({"redis", "valkey"}))
       ->capture_default_str();
-  add_address_flags(verb, flags->endpoint);
-  add_config_flag(verb, flags->config);
-  verb->callback([flags, verb, &exit_code] {
-    select_node(*verb, flags->config, flags->endpoint);
-    exit_code = run_export(*flags);
-  });
+  add_address_flags(verb, flags->address);
+  verb->callback([flags, &exit_code] { exit_code = run_export(*flags); });
 }
 
 }  // namespace kvorum::app

@@ -123,10 +123,11 @@ void add_init_verb(CLI::App& app, int& exit_code) {
   init->add_option("hosts", flags->hosts, "The host name or address of each node")
       ->transform([](const std::string& host) { return unbracketed(host); })
       ->required();
-  init->add_option("--folder", flags->folder, "Output directory")->default_str("./kvorum-data");
+  init->add_option("--data,--folder", flags->folder, "Output directory")
+      ->default_str("./kvorum-data");
   init->add_flag(
       "--add", flags->add,
-      "Issue the certificate of one more machine of the cluster in --folder, with these names");
+      "Issue the certificate of one more machine of the cluster in --data, with these names");
   flags->folder = "./kvorum-data";
   init->callback(
       [flags, &exit_code] { exit_code = flags->add ? add_hosts(*flags) : run_init(*flags); });

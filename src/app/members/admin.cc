@@ -3,13 +3,11 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <array>
 #include <iostream>
 #include <thread>
 
-#include "app/address_flags.h"
 #include "app/cluster/cluster_run.h"
 #include "app/endpoint.h"
 #include "app/verbs.h"
@@ -178,11 +176,6 @@ Result<void> Admin::remove(NodeId node, bool force) {
     removed = call(args);
   }
   return removed.map([](const wire::Reply&) {});
-}
-
-void add_admin_flags(CLI::App* verb, AdminFlags& flags) {
-  add_address_flags(verb, flags.endpoint);
-  add_config_flag(verb, flags.config);
 }
 
 bool confirm(const std::string& question) {

@@ -10,10 +10,6 @@
 #include "client/client.h"
 #include "model/members.h"
 
-namespace CLI {
-class App;
-}
-
 namespace kvorum::app {
 
 inline constexpr Duration kAppearanceTimeout = 10s;  // for a node that was started just now
@@ -70,13 +66,6 @@ class Admin {
  private:
   client::Client client_;
 };
-
-// -h, -p and --config
-struct AdminFlags {
-  client::Endpoint endpoint;
-  std::string config;
-};
-void add_admin_flags(CLI::App* verb, AdminFlags& flags);
 
 // Prints the question, and returns whether the answer on standard input is "yes".
 bool confirm(const std::string& question);

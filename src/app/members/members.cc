@@ -2,7 +2,6 @@
 #include <fmt/format.h>
 
 #include <CLI/CLI.hpp>
-#include <algorithm>
 #include <chrono>
 #include <memory>
 #include <thread>
@@ -10,8 +9,8 @@
 #include "app/address_flags.h"
 #include "app/members/admin.h"
 #include "app/members/member_wait.h"
-#include "app/trust.h"
 #include "app/verbs.h"
+#include "lab/text_table.h"
 
 namespace kvorum::app {
 namespace {
@@ -19,7 +18,7 @@ namespace {
 constexpr Duration kJoinPollInterval = 100ms;
 
 struct MembersFlags {
-  AdminFlags admin;
+  ClusterAddress address;
   std::uint32_t node = 0;
   std::uint32_t successor = 0;
   bool force = false;
@@ -27,19 +26,12 @@ struct MembersFlags {
 };
 
 void print_members(const MemberTable& table) {
-  std::size_t width = std::string_view("address").size();
+  lab::TextRows rows = {{"node", "address", "state", "role", "link"}};
   for (const auto& member : table.members) {
-    width = std::max(width, member.address.client_text().size());
+    rows.push_back({fmt::to_string(member.id.value()), printable(member.address.client_text()),
+                    member.state, member.role, member.up ? "up" : "down"});
   }
-  const auto print_row = [width](const auto&... cells) {
-    fmt::print(fmt::runtime(fmt::format("{{:<5}} {{:<{}}}  {{:<9}} {{:<8}} {{}}\n", width)),
-               cells...);
-  };
-  print_row("node", "address", "state", "role", "link");
-  for (const auto& member : table.members) {
-    print_row(member.id.value(), printable(member.address.client_text()), member.state, member.role,
-              member.up ? "up" : "down");
-  }
+  fmt::print("{}", lab::text_table(rows, {{}, {}, {.min_width = 8}, {.min_width = 7}}));
   for (const auto& member : table.members) {
     if (member.announced) {
       fmt::print("node {} announces {}\n", member.id.value(), to_string(*member.announced));
@@ -116,7 +108,7 @@ Result<void> replace_node(Admin& admin, const MembersFlags& flags) {
 void add_members_verb(CLI::App& app, int& exit_code) {
   const auto flags = std::make_shared<MembersFlags>();
   auto* members = app.add_subcommand("members", "List, remove and replace the nodes of a cluster");
-  add_admin_flags(members, flags->admin);
+  add_address_flags(members, flags->address);
   members->require_subcommand(0, 1)->fallthrough();
   members->add_subcommand("list", "Show every node, and what is being rebalanced (the default)");
   auto* wait = members->add_subcommand(
@@ -124,7 +116,6 @@ void add_members_verb(CLI::App& app, int& exit_code) {
   wait->add_option("node", flags->node,
                    "First wait until the node with this id has joined and is up")
       ->check(CLI::Range(1U, kMaxNodeId));
-  members->footer("To add a node, start it with `kvorum server --join HOST:PORT`.");
   auto* remove = members->add_subcommand("remove", "Move a node's data and vote away, and stop it");
   auto* replace =
       members->add_subcommand("replace", "Remove a node once a new one has joined and caught up");
@@ -140,10 +131,10 @@ void add_members_verb(CLI::App& app, int& exit_code) {
   replace->add_option("new-node", flags->successor, "The id of a node that was started with --join")
       ->required()
       ->check(CLI::Range(1U, kMaxNodeId));
-  members->callback([flags, members, wait, remove, replace, &exit_code] {
-    select_node(*members, flags->admin.config, flags->admin.endpoint);
-    Admin admin(flags->admin.endpoint);
-    const auto done = trust_cluster(flags->admin.config).and_then([&] {
+  members->footer("To add a node, start it with `kvorum server --join HOST:PORT`.");
+  members->callback([flags, wait, remove, replace, &exit_code] {
+    const auto done = resolve_address(flags->address).and_then([&] {
+      Admin admin(flags->address.endpoint);
       if (remove->parsed() || replace->parsed()) {
         return remove->parsed() ? remove_node(admin, *flags) : replace_node(admin, *flags);
       }

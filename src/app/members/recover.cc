@@ -9,6 +9,7 @@
 #include <memory>
 #include <thread>
 
+#include "app/address_flags.h"
 #include "app/cli/shell_line.h"
 #include "app/cluster/cluster_run.h"
 #include "app/draw.h"
@@ -16,7 +17,6 @@
 #include "app/members/admin.h"
 #include "app/members/recovery_report.h"
 #include "app/server/data_directory.h"
-#include "app/trust.h"
 #include "app/verbs.h"
 #include "base/shown_text.h"
 #include "client/connection.h"
@@ -35,8 +35,7 @@ constexpr Duration kElectionTimeout = 30s;
 constexpr Duration kLeaseTimeout = 250ms;  // raft::kLeasePromise
 
 struct RecoverFlags {
-  AdminFlags admin;
-  std::string data;
+  ClusterAddress address;
   bool yes = false;
   bool reset_password = false;
 };
@@ -236,7 +235,7 @@ Result<MemberList> recover(Admin& admin, bool yes) {
 
 // The nodes that still have their data are the survivors.
 Result<void> recover_local_cluster(const RecoverFlags& flags) {
-  ClusterDir dir(flags.data);
+  ClusterDir dir(flags.address.data);
   const auto config = dir.config();
   if (auto locked = config.and_then([&](const ClusterConfig&) { return dir.lock(false); });
       !locked) {
@@ -312,25 +311,25 @@ Result<void> reset_password(const std::string& path) {
   });
 }
 
-Result<void> run_recover(const RecoverFlags& flags) {
+Result<void> run_recover(RecoverFlags& flags) {
   if (flags.reset_password) {
-    return directory_to_reset(flags.data).and_then(reset_password);
+    return directory_to_reset(flags.address.data).and_then(reset_password);
   }
-  if (!flags.data.empty()) {
-    return is_data_directory(flags.data)
+  if (!flags.address.data.empty()) {
+    return is_data_directory(flags.address.data)
                ? fail(ErrorCode::kConfig,
                       "{} is the directory of one node. Start all surviving nodes, and name one "
                       "with -h and -p",
-                      flags.data)
+                      flags.address.data)
                : recover_local_cluster(flags);
   }
-  Admin admin(flags.admin.endpoint);
-  return trust_cluster(flags.admin.config)
-      .and_then([&] { return recover(admin, flags.yes); })
-      .map([&](const MemberList& list) {
-        fmt::print("Add nodes with: kvorum server --join {} --data DIR\n",
-                   join_target(admin, list));
-      });
+  if (auto resolved = resolve_address(flags.address); !resolved) {
+    return resolved;
+  }
+  Admin admin(flags.address.endpoint);
+  return recover(admin, flags.yes).map([&](const MemberList& list) {
+    fmt::print("Add nodes with: kvorum server --join {} --data DIR\n", join_target(admin, list));
+  });
 }
 
 }  // namespace
@@ -339,13 +338,16 @@ void add_recover_verb(CLI::App& app, int& exit_code) {
   const auto flags = std::make_shared<RecoverFlags>();
   auto* verb = app.add_subcommand(
       "recover", "Recover a cluster that has lost its majority, or reset its password");
-  add_admin_flags(verb, flags->admin);
-  // A recovery never selects its node by itself.
-  verb->get_option("--config")->description("A cluster.toml whose TLS certificates to use");
-  auto* data = verb->add_option("--data", flags->data,
-                                "The directory of a `kvorum cluster`, instead of -h and -p; for "
-                                "--reset-password also that of a stopped node")
-                   ->excludes("--host", "--port");
+  flags->address.config_selects_node = false;  // a recovery never selects its node by itself
+  add_address_flags(verb, flags->address);
+  auto* data = verb->get_option("--data")
+                   ->description(
+                       "The directory of a `kvorum cluster`, instead of -h and -p; for "
+                       "--reset-password also that of a stopped node")
+                   ->excludes("--host", "--port", "--url");
+  auto* config = verb->get_option("--config");  // it has no effect beside --data
+  data->remove_excludes(config);
+  config->remove_excludes(data);
   auto* yes = verb->add_flag("--yes", flags->yes, "Do not ask for confirmation");
   verb->add_flag("--reset-password", flags->reset_password,
                  "Give the user default all permissions and a new password: that of "

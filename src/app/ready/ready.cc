@@ -16,7 +16,6 @@
 #include "app/config.h"
 #include "app/endpoint.h"
 #include "app/members/admin.h"
-#include "app/trust.h"
 #include "app/unit_flags.h"
 #include "app/verbs.h"
 #include "base/address.h"
@@ -31,12 +30,19 @@ constexpr Duration kReadyAttemptTimeout = 2s;
 constexpr Duration kReadyRetryInterval = 100ms;
 
 struct ReadyFlags {
-  std::string host;  // empty: the server of this environment
-  std::optional<std::uint16_t> port;
-  std::string config;
+  ClusterAddress address;
   bool reads = false;
   bool writes = false;
   Duration wait = 0s;
+
+  // Empty: the server of this environment.
+  std::string host() const {
+    return address.has_host || !address.data.empty() ? address.endpoint.host : "";
+  }
+  std::optional<std::uint16_t> port() const {
+    const bool is_selected = !address.data.empty() && !address.has_host;
+    return address.has_port || is_selected ? std::optional(address.endpoint.port) : std::nullopt;
+  }
 };
 
 // What the environment says about the address of its server.
@@ -68,8 +74,9 @@ Result<void> read_listed_nodes(const std::string& path, const Environment& envir
 Result<OwnServer> describe_own_server(const ReadyFlags& flags, const Environment& environment) {
   OwnServer own;
   own.bind = unbracketed(environment.find("bind").value_or(""));
-  own.port = flags.port;
-  const auto path = flags.config.empty() ? environment.find("config").value_or("") : flags.config;
+  own.port = flags.port();
+  const auto named = flags.address.config_path();
+  const auto path = named.empty() ? environment.find("config").value_or("") : named;
   if (auto read = path.empty() ? Result<void>() : read_listed_nodes(path, environment, own);
       !read) {
     return tl::unexpected(std::move(read.error()));
@@ -156,7 +163,7 @@ Result<void> ask_first_reachable(const std::vector<client::Endpoint>& endpoints,
                                  const ReadyFlags& flags) {
   auto trust = client::find_trust();
   if (trust) {  // a certificate rarely names the address at which a node is reached locally
-    trust->checks_host_name = !flags.host.empty();
+    trust->checks_host_name = !flags.host().empty();
   }
   std::string causes;
   for (const auto& endpoint : endpoints) {
@@ -169,23 +176,23 @@ Result<void> ask_first_reachable(const std::vector<client::Endpoint>& endpoints,
   return fail(ErrorCode::kIo, "{}", causes);
 }
 
-int run_ready(const ReadyFlags& flags) {
-  const auto own = trust_cluster(flags.config).and_then([&] {
+int run_ready(ReadyFlags& flags) {
+  const auto own = resolve_address(flags.address).and_then([&] {
     return describe_own_server(flags, Environment(process_variables()));
   });
   if (!own) {
     return report(own.error());
   }
   const auto named = parse_endpoint(
-      flags.host, own->port.value_or(own->listed.empty() ? own->default_port : own->listed[0].port),
-      "--host");
-  if (!flags.host.empty() && !named) {
+      flags.host(),
+      own->port.value_or(own->listed.empty() ? own->default_port : own->listed[0].port), "--host");
+  if (!flags.host().empty() && !named) {
     return report(named.error());
   }
   const auto deadline = std::chrono::steady_clock::now() + flags.wait;
   for (;; std::this_thread::sleep_for(kReadyRetryInterval)) {
-    const auto ready =
-        ask_first_reachable(flags.host.empty() ? own_endpoints(*own) : std::vector{*named}, flags);
+    const auto ready = ask_first_reachable(
+        flags.host().empty() ? own_endpoints(*own) : std::vector{*named}, flags);
     if (ready) {
       fmt::print("ready\n");
       return kOk;
@@ -201,13 +208,14 @@ int run_ready(const ReadyFlags& flags) {
 void add_ready_verb(CLI::App& app, int& exit_code) {
   const auto flags = std::make_shared<ReadyFlags>();
   auto* ready = app.add_subcommand("ready", "Exit with 0 if a node is ready, and with 1 if not");
-  ready->set_help_flag("--help", "Print this help message and exit");  // -h is the host
-  ready->add_option("-h,--host", flags->host,
-                    "The node's address (default: the server that this environment configures)");
+  flags->address.config_selects_node = false;
+  add_address_flags(ready, flags->address);
+  ready->get_option("--host")
+      ->description("The node's address (default: the server that this environment configures)")
+      ->default_str("");
   accept_bracketed_hosts(ready, {"--host"});
-  ready->add_option("-p,--port", flags->port, "Its port for Redis clients")
-      ->check(CLI::Range(1, 65535));
-  ready->add_option("--config", flags->config, "The node's cluster.toml, for its address and TLS");
+  ready->get_option("--port")->default_str("");
+  ready->get_option("--config")->description("The node's cluster.toml, for its address and TLS");
   auto* reads = ready->add_flag("--reads", flags->reads, "Require only that it serves reads");
   ready->add_flag("--writes", flags->writes, "Require only that it serves writes")->excludes(reads);
   add_duration_flag(

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <filesystem>
 #include <memory>
 #include <random>
@@ -82,7 +83,7 @@ int run_on_target(const RunFlags& flags, lab::Scenario scenario, const fs::path&
   if (!flags.beside || !theirs.concluded()) {
     return code;
   }
-  fmt::print("\n");
+  fmt::print("{}", flags.json ? "" : "\n");
   Runner ours(flags, scenario, folder / "kvorum");
   if (const int own = ours.run_here(); !ours.concluded()) {
     return own;
@@ -91,7 +92,7 @@ int run_on_target(const RunFlags& flags, lab::Scenario scenario, const fs::path&
   if (const auto written = write_file(folder / "beside.txt", table); !written) {
     return complain(kFailed, written.error().detail);
   }
-  fmt::print("\n{}", table);
+  fmt::print("{}", flags.json ? "" : "\n" + table);
   return code;
 }
 
@@ -122,6 +123,38 @@ int run_scenario(const RunFlags& flags, lab::Scenario scenario) {
   return compares ? runner.compare_levels() : runner.run_here();
 }
 
+void add_run_output_flags(CLI::App* run, RunFlags& flags) {
+  run->add_option("--feed", flags.feed,
+                  "Send the servers' logs to HOST:PORT as UDP datagrams, for a visualizer "
+                  "(docs/reference/older-systems.md)");
+  auto* quiet = run->add_flag("--quiet", flags.quiet, "Print only the verdict");
+  auto* verbose =
+      run->add_flag("--verbose", flags.verbose, "Print each request and reply, also on a terminal")
+          ->excludes(quiet);
+  run->add_flag("--json", flags.json,
+                "Print only the result, as one JSON object; two with --beside")
+      ->excludes(verbose);
+}
+
+// `--compare SCENARIO` is valid, so the parser cannot take the next argument as the flag's value.
+// If there are two positional arguments, the one that follows --compare lists the levels.
+void take_compared_levels(const CLI::App& run, RunFlags& flags) {
+  const auto* const second = run.get_option("levels");
+  if (second->count() == 0) {
+    return;
+  }
+  auto levels = second->results().front();
+  const auto& order = run.parse_order();
+  const auto compare = std::ranges::find(order, run.get_option("--compare"));
+  if (flags.compare != "true" || order.end() - compare < 2 || !compare[1]->get_positional()) {
+    throw CLI::ValidationError(fmt::format("unexpected argument '{}'", levels));
+  }
+  if (compare[1] != second) {
+    std::swap(levels, flags.scenario);
+  }
+  flags.compare = std::move(levels);
+}
+
 }  // namespace
 
 void add_run_verb(CLI::App& app, int& exit_code) {
@@ -130,6 +163,7 @@ void add_run_verb(CLI::App& app, int& exit_code) {
   const auto flags = std::make_shared<RunFlags>();
   run->add_option("scenario", flags->scenario, "The file (docs/reference/scenario-files.md)")
       ->required();
+  run->add_option("levels")->group("");
   run->add_option("--out", flags->out, "Output directory (default kvorum-run/NAME)");
   auto* level = run->add_option("--level", flags->level,
                                 "Use this consistency level, and expect what it guarantees");
@@ -163,19 +197,14 @@ void add_run_verb(CLI::App& app, int& exit_code) {
       ->check(CLI::IsMember({"remote-write", "local-write"}))
       ->capture_default_str()
       ->excludes(target);
-  run->add_option("--feed", flags->feed,
-                  "Send the servers' logs to HOST:PORT as UDP datagrams, for a visualizer "
-                  "(docs/reference/older-systems.md)");
-  auto* quiet = run->add_flag("--quiet", flags->quiet, "Print only the verdict");
-  run->add_flag("--verbose", flags->verbose, "Print each request and reply, also on a terminal")
-      ->excludes(quiet);
+  add_run_output_flags(run, *flags);
   run->add_flag("--sim", flags->sim,
                 "Use the deterministic simulator: the same seed repeats the same run")
       ->excludes(target);
   auto* compare =
       run->add_flag("--compare", flags->compare,
-                    "Compare the anomalies and costs of eventual, sequential and linearizable; "
-                    "with --compare=LEVEL,LEVEL,... of those levels, and with --compare=all of all")
+                    "Compare the anomalies and costs of levels: those that follow, as "
+                    "LEVEL,LEVEL,... or `all`, or else eventual, sequential and linearizable")
           ->excludes(target)
           ->excludes(level);
   add_duration_flag(
@@ -183,7 +212,8 @@ void add_run_verb(CLI::App& app, int& exit_code) {
       [flags](Duration delay) { flags->delay = delay; },
       "Delay of each message between nodes; without a unit, in milliseconds")
       ->needs(compare);
-  run->callback([flags, &exit_code] {
+  run->callback([flags, run, &exit_code] {
+    take_compared_levels(*run, *flags);
     const auto feed = parse_endpoint(flags->feed, kFeedPort, "--feed");
     if (!flags->feed.empty() && !feed) {
       exit_code = complain(kBadInput, feed.error().detail);

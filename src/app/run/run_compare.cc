@@ -12,6 +12,7 @@
 #include "app/files.h"
 #include "app/run/process_stage.h"
 #include "app/run/run_folder.h"
+#include "app/run/run_json.h"
 #include "app/verbs.h"
 #include "base/shown_text.h"
 #include "client/client.h"
@@ -270,20 +271,26 @@ int run_comparison(const ComparisonPlan& plan, const CompareOptions& options) {
     // A level that refuses the scenario's commands may leave nothing to check.
     if (result.result == lab::PlayResult::kNotMet ||
         (result.result == lab::PlayResult::kUndecided && result.refused_command.empty())) {
-      fmt::print("{}: {}\n", entry.name, result.why);
+      if (!options.json) {
+        fmt::print("{}: {}\n", entry.name, result.why);
+      }
       const bool failed = exit_code == kFailed || result.result == lab::PlayResult::kNotMet;
       exit_code = failed ? kFailed : kUndecided;
     }
   }
   const auto text = lab::comparison_text(comparison, options.folder.string());
-  fmt::print("{}", text);
+  fmt::print("{}", options.json ? comparison_json(comparison, options.seed, options.simulated,
+                                                  options.folder)
+                                : text);
   for (const auto& [name, content] : {std::pair<const char*, std::string>{"comparison.txt", text},
                                       {"comparison.html", lab::comparison_page(comparison)}}) {
     if (const auto written = write_file(options.folder / name, content); !written) {
       return complain(kFailed, written.error().detail);
     }
   }
-  fmt::print("tables and charts: {}\n", printable((options.folder / "comparison.html").string()));
+  if (!options.json) {
+    fmt::print("tables and charts: {}\n", printable((options.folder / "comparison.html").string()));
+  }
   return exit_code;
 }
 

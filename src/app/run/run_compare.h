@@ -31,6 +31,7 @@ struct CompareOptions {
   std::uint32_t repeat = 1;
   std::chrono::nanoseconds budget{};
   bool simulated = false;
+  bool json = false;
 };
 
 // Runs each entry on a fresh cluster, checks each run at its level, prints the results and writes

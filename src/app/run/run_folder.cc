@@ -17,6 +17,7 @@
 #include "check/report/report.h"
 #include "lab/applications/invariant.h"
 #include "lab/expect.h"
+#include "lab/json_writer.h"
 #include "lab/run_logs.h"
 #include "lab/run_page.h"
 #include "model/history.h"
@@ -28,14 +29,17 @@ namespace fs = std::filesystem;
 
 // What the keys held before the first operation, for the judge; empty if that is nothing.
 std::string initial_line(const lab::Scenario& scenario) {
-  std::string line;
-  for (const auto& [key, value] : scenario.initial) {
-    line += line.empty() ? R"({"initial":{)" : ",";
-    append_json_string(key, line);
-    line += ':';
-    append_json_string(value, line);
+  if (scenario.initial.empty()) {
+    return {};
   }
-  return line.empty() ? line : line + "}}\n";
+  std::string line;
+  lab::JsonWriter json(line);
+  json.begin_object().key("initial").begin_object();
+  for (const auto& [key, value] : scenario.initial) {
+    json.member(key, value);
+  }
+  json.end_object().end_object();
+  return line + '\n';
 }
 
 // Of a run, or of the clusters and runs that it keeps inside.

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <memory>
 #include <random>
@@ -12,6 +13,7 @@
 #include "app/files.h"
 #include "app/run/order_log.h"
 #include "app/run/run_compare.h"
+#include "app/run/run_json.h"
 #include "app/server/udp_feed.h"
 #include "app/verbs.h"
 #include "base/shown_text.h"
@@ -52,9 +54,12 @@ Runner::Runner(const RunFlags& flags, lab::Scenario scenario, fs::path folder)
       seed_(flags.seed       ? *flags.seed
             : scenario_.seed ? *scenario_.seed
                              : std::random_device()()),
-      sums_up_(!flags.quiet && ::isatty(STDOUT_FILENO) == 1) {}
+      sums_up_(!flags.quiet && !flags.json && ::isatty(STDOUT_FILENO) == 1) {}
 
 void Runner::introduce(const std::string& where) const {
+  if (flags_.json) {
+    return;
+  }
   fmt::print("{}: {} node{}, {}\n", printable(scenario_.name), scenario_.nodes,
              scenario_.nodes == 1 ? "" : "s", where);
   if (!scenario_.teaches.empty()) {
@@ -67,7 +72,7 @@ Result<lab::RunRecord> Runner::play_once(lab::Stage* stage, std::uint64_t seed) 
   lab::PlayOptions options;
   options.seed = seed;
   options.watch = true;
-  if (!flags_.quiet && scenario_.repeat == 1) {
+  if (!flags_.quiet && !flags_.json && scenario_.repeat == 1) {
     const bool all = !sums_up_ || flags_.verbose;
     options.tell = [all](const lab::Event& event) {
       if (all || event.kind == lab::EventKind::kFault) {
@@ -120,7 +125,7 @@ Result<void> Runner::play_all(lab::Stage* stage) {
     if (!record) {
       return tl::unexpected(std::move(record.error()));
     }
-    if (flags_.beside) {
+    if (flags_.beside || flags_.json) {
       lab::add_play(*record, flags_.budget, side_);
     } else if (sums_up_) {
       lab::add_play(*record, flags_.budget, side_.tally);
@@ -152,25 +157,26 @@ Result<void> Runner::leave_orders(const ProcessStage& stage) {
 }
 
 // `once` is about all repetitions, so no single record has it.
-Result<void> Runner::write_results() {
-  auto& expected = kept_->expected;
-  const auto own = expected.size();
+std::vector<lab::Expected> Runner::all_expected() const {
+  auto expected = kept_->expected;
   for (std::size_t i = 0; i < seen_.size(); ++i) {
     expected.push_back({"once: " + lab::describe(scenario_.expect.once[i]), seen_[i], false, ""});
   }
+  return expected;
+}
+
+Result<void> Runner::write_results() {
+  auto own = std::exchange(kept_->expected, all_expected());
   auto written = write_folder(folder_, *kept_);
-  expected.resize(own);
+  kept_->expected = std::move(own);
   return written;
 }
 
-int Runner::conclude() {
-  concluded_ = true;
+void Runner::print_verdict() const {
   fmt::print("{}", verdict_text(folder_, *kept_));
   const auto& once = scenario_.expect.once;
   for (std::size_t i = 0; i < once.size(); ++i) {
-    const bool seen = seen_[i];
-    fmt::print("{} once: {}\n", seen ? "yes " : "NO  ", lab::describe(once[i]));
-    result_ = seen ? result_ : lab::PlayResult::kNotMet;
+    fmt::print("{} once: {}\n", seen_[i] ? "yes " : "NO  ", lab::describe(once[i]));
   }
   if (scenario_.repeat > 1) {
     fmt::print("{} of {} plays as expected\n", met_, scenario_.repeat);
@@ -181,14 +187,28 @@ int Runner::conclude() {
   if (sums_up_) {
     fmt::print("\n{}\n", lab::tally_text(side_.tally));
   }
+}
+
+int Runner::conclude() {
+  concluded_ = true;
+  if (std::find(seen_.begin(), seen_.end(), false) != seen_.end()) {
+    result_ = lab::PlayResult::kNotMet;
+  }
+  if (flags_.json) {
+    fmt::print("{}", run_json({*kept_, all_expected(), side_, invariant_, result_}, folder_));
+  } else {
+    print_verdict();
+  }
   if (!flags_.feed.empty()) {
     const auto to = parse_endpoint(flags_.feed, kFeedPort, "--feed");
     if (const auto sent = send_lines(*to, lab::visualizer_lines(*kept_)); !sent) {
       return complain(kFailed, sent.error().detail);
     }
   }
-  fmt::print("seed {}; log, history, verdict and report.html: {}\n", kept_->seed,
-             printable(folder_.string()));
+  if (!flags_.json) {
+    fmt::print("seed {}; log, history, verdict and report.html: {}\n", kept_->seed,
+               printable(folder_.string()));
+  }
   return exit_code_of(result_);
 }
 
@@ -217,7 +237,7 @@ int Runner::compare_levels() {
     return complain_of(prepared.error());
   }
   const auto repeat = flags_.sim && !scenario_.has_repeat ? kSimulatedRepeats : scenario_.repeat;
-  return run_comparison(*plan, {folder_, seed_, repeat, flags_.budget, flags_.sim});
+  return run_comparison(*plan, {folder_, seed_, repeat, flags_.budget, flags_.sim, flags_.json});
 }
 
 int Runner::run_here() {

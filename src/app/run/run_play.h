@@ -34,6 +34,7 @@ struct RunFlags {
   std::string mode = "remote-write";
   bool quiet = false;
   bool verbose = false;
+  bool json = false;
   std::optional<std::string> target;
   std::uint32_t wait = 0;
   bool replica_reads = false;
@@ -65,6 +66,8 @@ class Runner {
   Result<void> leave_orders(const ProcessStage& stage);
   Result<void> write_results();
   Result<void> prepare_folder(const char* result_file);
+  std::vector<lab::Expected> all_expected() const;
+  void print_verdict() const;
   int conclude();
 
   const RunFlags& flags_;

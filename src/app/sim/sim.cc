@@ -17,6 +17,8 @@
 
 #include "app/cli/shell_line.h"
 #include "app/files.h"
+#include "app/help/help_text.h"
+#include "app/progress_line.h"
 #include "app/sim/sim_report.h"
 #include "app/unit_flags.h"
 #include "app/verbs.h"
@@ -112,17 +114,23 @@ bool failed(const lab::SeedRun& run) {
   return run.finding == lab::Finding::kUnsafe || run.finding == lab::Finding::kNotConverged;
 }
 
+lab::SeedRun run_with_feedback(const sim::Options& options, const SimFlags& flags) {
+  if (flags.trace) {
+    return lab::run_seed(options, flags.budget,
+                         [](const std::string& line) { fmt::print("{}\n", line); });
+  }
+  ProgressLine progress(fmt::format("simulating seed {}", options.seed));
+  return lab::run_seed(options, flags.budget, {}, [&] {
+    progress.set_text(fmt::format("checking the history of seed {}", options.seed));
+  });
+}
+
 int run_one(const sim::Options& options, const SimFlags& flags) {
   fmt::print("seed {}: {}\n", options.seed, sim::to_string(options));
-  std::function<void(const std::string&)> trace;
-  if (flags.trace) {
-    trace = [](const std::string& line) { fmt::print("{}\n", line); };
-  }
-  const auto run = lab::run_seed(options, flags.budget, trace);
+  const auto run = run_with_feedback(options, flags);
   fmt::print("{}", count_text(run.outcome.counts));
   fmt::print("simulated {} ms in {} events, trace {:016x}, {} operations judged\n",
-             run.outcome.simulated_ms, run.outcome.events, run.outcome.trace_hash,
-             run.history.operations.size());
+             run.outcome.simulated_ms, run.outcome.events, run.outcome.trace_hash, run.operations);
   fmt::print("{}{}{}\n", lab::to_string(run.finding), run.why.empty() ? "" : ": ", run.why);
   if (failed(run)) {
     fmt::print("see it again: {}\n", replay(options, flags));
@@ -249,7 +257,8 @@ int Sweep::conclude() {
              findings_[lab::Finding::kNotConverged], undecided,
              undecided > 0 ? fmt::format(" ({} of them durable and convergent)", cheap_hold_) : "");
   if (const auto count = findings_[lab::Finding::kNoHistory]; count > 0) {
-    fmt::print("{} of them had no client history, so only their invariants were checked\n", count);
+    fmt::print("{} of them had no client result to check, so only their invariants were checked\n",
+               count);
   }
   for (const auto finding :
        {lab::Finding::kUnsafe, lab::Finding::kNotConverged, lab::Finding::kUndecided}) {
@@ -270,6 +279,19 @@ Result<sim::Options> read_scenario(const std::string& path) {
     return fail(ErrorCode::kConfig, "{}: {}", path, options.error().detail);
   }
   return options;
+}
+
+std::string simulator_options_help() {
+  std::string text = "Options of a run, for --set. A mean time of 0 turns its event off:\n";
+  for (const auto& option : sim::option_table()) {
+    text += help_entry(option.name,
+                       fmt::format("{} ({} to {})", option.description, option.min, option.max));
+  }
+  return text +
+         fmt::format(
+             "\n--set load=merge generates all options anew, for the conflict=merge load alone.\n"
+             "--set corner=NAME replaces them with one of these corner cases: {}",
+             fmt::join(sim::corner_names(), ", "));
 }
 
 int run_sim(SimFlags& flags) {
@@ -305,34 +327,23 @@ int run_sim(SimFlags& flags) {
 void add_sim_verb(CLI::App& app, int& exit_code) {
   auto* verb = app.add_subcommand("sim", "Run deterministic simulations of clusters under faults");
   auto flags = std::make_shared<SimFlags>();
-  verb->add_option("--seed,--seeds", flags->seeds, "a seed N, or a range of seeds A..B");
-  verb->add_option("--scenario", flags->scenario, "a run that --shrink or a failure has saved");
+  verb->add_option("--seed,--seeds", flags->seeds, "A seed N, or a range of seeds A..B");
+  verb->add_option("--scenario", flags->scenario, "A run that --shrink or a failure has saved");
   verb->add_option("--set", flags->settings,
-                   "NAME=NUMBER: override an option that the seed generates (repeatable)");
+                   "Override an option that the seed generates. May be repeated");
   verb->add_option("--out", flags->out,
-                   "directory for the trace, history and report of a failing run")
+                   "Directory for the trace, history and report of a failing run")
       ->capture_default_str();
   add_duration_flag(
       verb, "--budget", kTimeLimitRules, [flags](Duration budget) { flags->budget = budget; },
-      "time limit for checking a run")
+      "Time limit for checking a run")
       ->default_str(format_duration(flags->budget));
-  verb->add_option("--jobs", flags->jobs, "seeds that run at once (default: one per core)")
+  verb->add_option("--jobs", flags->jobs, "Seeds that run at once (default: one per core)")
       ->check(CLI::Range(1, 1024));
-  verb->add_flag("--trace", flags->trace, "print every event of a single run");
-  verb->add_flag("--shrink", flags->shrink, "minimize a failing run, and save it");
-  verb->add_flag("--first", flags->first, "stop at the first failing seed of a range");
-  verb->footer([] {
-    std::string text = "Options of a run, and their ranges:\n";
-    for (const auto& option : sim::option_table()) {
-      text += fmt::format("  {:<20} {} to {}\n", option.name, option.min, option.max);
-    }
-    text += "--set load=merge draws all of them anew, for the conflict=merge load alone.\n";
-    text += "--set corner=NAME replaces all of them with one of these corner cases:\n";
-    for (const auto name : sim::corner_names()) {
-      text += fmt::format("  {}\n", name);
-    }
-    return text;
-  });
+  verb->add_flag("--trace", flags->trace, "Print every event of a single run");
+  verb->add_flag("--shrink", flags->shrink, "Minimize a failing run, and save it");
+  verb->add_flag("--first", flags->first, "Stop at the first failing seed of a range");
+  verb->footer(simulator_options_help);
   verb->callback([flags, &exit_code] { exit_code = run_sim(*flags); });
 }
 

@@ -1,0 +1,182 @@
+#include "app/cli/shell_recorder.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <chrono>
+#include <csignal>
+#include <cstring>
+#include <limits>
+
+#include "app/cli/cli_words.h"
+#include "app/verbs.h"
+#include "base/ascii.h"
+#include "base/parse.h"
+#include "lab/requests.h"
+#include "lab/run_logs.h"
+
+namespace kvorum::app {
+namespace {
+
+// A write that takes effect but is missing from the history would look like a violation.
+class DeferredSignals {
+ public:
+  DeferredSignals() {
+    sigset_t deferred;
+    sigemptyset(&deferred);
+    for (const int number : {SIGINT, SIGTERM, SIGHUP}) {
+      sigaddset(&deferred, number);
+    }
+    ::pthread_sigmask(SIG_BLOCK, &deferred, &before_);
+  }
+  ~DeferredSignals() { ::pthread_sigmask(SIG_SETMASK, &before_, nullptr); }
+  DeferredSignals(const DeferredSignals&) = delete;
+  DeferredSignals& operator=(const DeferredSignals&) = delete;
+
+ private:
+  sigset_t before_{};
+};
+
+std::int64_t wall_clock_ns() {
+  return std::chrono::nanoseconds(std::chrono::system_clock::now().time_since_epoch()).count();
+}
+
+// Empty if it is not a level, such as `default`.
+std::string recorded_level(ByteView word) {
+  const auto level = parse_level(word);
+  return level ? to_string(*level) : std::string();
+}
+
+// Empty if histories have no such operation.
+std::optional<lab::Operation> history_operation(std::span<const ByteView> args) {
+  const auto is = [args](ByteView name, std::size_t size) {
+    return args.size() == size && same_word(args[0], name);
+  };
+  const auto is_set_with = [&](ByteView flag) { return is("SET", 4) && same_word(args[3], flag); };
+  lab::Operation operation;
+  if (is("GET", 2)) {
+    operation.op = HistoryOp::kGet;
+  } else if (is("DEL", 2) || is("UNLINK", 2)) {
+    operation.op = HistoryOp::kDelete;
+  } else if (is("SET", 3) || is_set_with("XX") || is("APPEND", 3)) {
+    operation.op = is("APPEND", 3) ? HistoryOp::kAppend : HistoryOp::kPut;
+    operation.value = args[2];
+  } else if (is("SETNX", 3) || is_set_with("NX")) {
+    operation.op = HistoryOp::kCas;
+    operation.value = args[2];
+  } else if (is("KV.CAS", 4)) {
+    operation.op = HistoryOp::kCas;
+    operation.expect = args[2];
+    operation.value = args[3];
+  } else if (is("INCR", 2) || is("DECR", 2) || is("INCRBY", 3) || is("DECRBY", 3)) {
+    const auto by = parse_number<std::int64_t>(args.size() == 3 ? args[2] : "1");
+    if (!by || *by == std::numeric_limits<std::int64_t>::min()) {
+      return std::nullopt;
+    }
+    operation.op = HistoryOp::kIncr;
+    operation.by = lower(args[0]).starts_with("incr") ? *by : -*by;
+  } else {
+    return std::nullopt;
+  }
+  operation.key = args[1];
+  return operation;
+}
+
+// SET NX and SET XX report their condition as OK or nil, which lab::conclude() does not expect.
+void conclude_typed(sim::Request& request, const Result<wire::Reply>& reply) {
+  lab::conclude(request, reply);
+  auto& record = request.record;
+  if (reply && record.op == HistoryOp::kCas && reply->type == wire::Reply::Type::kStatus) {
+    record.ended = Ended::kOk;
+  } else if (reply && record.op == HistoryOp::kPut && reply->is_nil()) {
+    record.op = HistoryOp::kGet;
+    record.value.reset();
+    record.level.clear();  // that of a write promises nothing about a read
+  }
+}
+
+}  // namespace
+
+Result<void> ShellRecorder::open(const std::string& path) {
+  path_ = path;
+  file_.open(path, std::ios::app | std::ios::binary);
+  return file_ ? Result<void>() : fail(ErrorCode::kConfig, "{}: {}", path, std::strerror(errno));
+}
+
+std::optional<sim::Request> ShellRecorder::request_of(std::span<const ByteView> args) const {
+  const bool has_level = args.size() > 2 && same_word(args[0], "KV.AT");
+  const auto operation = history_operation(args.subspan(has_level ? 2 : 0));
+  if (!operation) {
+    return std::nullopt;
+  }
+  auto request = lab::make_request(*operation, std::nullopt);
+  auto& record = request.record;
+  record.client = static_cast<std::uint32_t>(::getpid());
+  record.key.insert(0, key_prefix_);
+  record.level = has_level                      ? recorded_level(args[1])
+                 : record.op == HistoryOp::kGet ? read_level_
+                                                : write_level_;
+  return request;
+}
+
+Result<wire::Reply> ShellRecorder::record(std::span<const ByteView> args, const Send& send) {
+  auto request = request_of(args);
+  std::optional<DeferredSignals> deferred;
+  if (request && request->record.op != HistoryOp::kGet) {
+    deferred.emplace();
+  }
+  const auto start_ns = wall_clock_ns();
+  auto reply = send();
+  const bool queued = reply && reply->type == wire::Reply::Type::kStatus && reply->text == "QUEUED";
+  if (request && !queued) {
+    request->record.start_ns = start_ns;
+    request->record.end_ns = std::max(start_ns, wall_clock_ns());
+    conclude_typed(*request, reply);
+    append(request->record);
+    return reply;
+  }
+  const bool succeeded = reply && !reply->is_error();
+  const bool unknown = reply ? reply->is_error() && reply->text.starts_with("UNKNOWN")
+                             : reply.error().code == ErrorCode::kUnknown;
+  if (succeeded && !queued) {
+    track_settings(args);
+  }
+  if ((succeeded || unknown) && !is_repeatable(args)) {
+    complain(kOk, fmt::format("warning: this {} is not recorded, so the history may lack a write",
+                              upper(args[0])));
+  }
+  return reply;
+}
+
+void ShellRecorder::track_settings(std::span<const ByteView> args) {
+  if (same_word(args[0], "RESET")) {
+    key_prefix_ = read_level_ = write_level_ = "";
+  } else if (same_word(args[0], "SELECT") && args.size() == 2) {
+    key_prefix_ = args[1] == "0" || args[1] == "main" ? "" : fmt::format("{}/", args[1]);
+  } else if (same_word(args[0], "KV.LEVEL") && args.size() == 2) {
+    read_level_ = write_level_ = recorded_level(args[1]);
+  } else if (same_word(args[0], "KV.LEVEL")) {
+    for (std::size_t i = 1; i + 1 < args.size(); i += 2) {
+      (same_word(args[i], "READ") ? read_level_ : write_level_) = recorded_level(args[i + 1]);
+    }
+  }
+}
+
+void ShellRecorder::append(const HistoryRecord& record) {
+  std::string lines;
+  if (!path_.ends_with(".csv") && !path_.ends_with(".txt")) {
+    append_json(record, lines);
+  } else if (record.err.empty()) {  // CSV cannot express an operation that never ran
+    lab::RunRecord run;
+    run.history = {record};
+    lines = lab::output_log(run, NodeId());
+  }
+  if (file_ && !(file_ << lines << std::flush)) {
+    complain(kFailed,
+             fmt::format("{}: {}; the recording has stopped", path_, std::strerror(errno)));
+  }
+}
+
+}  // namespace kvorum::app

@@ -1,0 +1,13 @@
+// Completion scripts for shells, generated from the description of the command line.
+#pragma once
+
+#include <string>
+
+#include "app/help/command.h"
+
+namespace kvorum::app {
+
+std::string bash_completion(const Command& program);
+std::string zsh_completion(const Command& program);
+
+}  // namespace kvorum::app
