@@ -267,6 +267,8 @@ class Levels(Run):
         self.check_verdict(self.out)
         done = self.play({"clients": [PUT]}, "--sim", "--level", "session", code=3)
         self.assertIn("\n?    levels holds: unsupported: nothing to check", done.stdout)
+        done = self.play({"clients": [PUT]}, "--sim", "--compare=session,one", "--repeat", 1)
+        self.assertRegex(done.stdout, r"\n  session .* undecided\n")
 
     def test_the_comparison_says_what_each_level_allowed(self):
         done = self.play(json.loads(read(self.STALE)), "--compare")

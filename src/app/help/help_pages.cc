@@ -77,7 +77,7 @@ constexpr HelpPage kHelpPages[] = {
      "kvorum check --model all --html report.html history.jsonl",
      "0 all ok, 1 a violation (with `all`: no model holds), 2 bad input, 3 unknown"},
     {"kvorum sim",
-     "kvorum sim --seed 7 --set operations=200\n"
+     "kvorum sim --seed 3 --set operations=100 --set faults_end_ms=500\n"
      "kvorum sim --seeds 1..2 --set nodes=3 --set operations=200",
      "0 ok, 1 a violation, 2 bad input, 3 undecided, 4 not converged"},
     {"kvorum bench",

@@ -203,6 +203,13 @@ void show_status(const std::string& status) {
   }
 }
 
+// The session guarantees concern only reads.
+bool guarantees_nothing_here(const lab::LevelResult& result) {
+  const auto& tally = result.side.tally;
+  return result.level.kind == LevelKind::kSession &&
+         tally.reads + tally.refused + tally.unknown == 0;
+}
+
 std::string conditions_of(const lab::Scenario& scenario, const CompareOptions& options) {
   Duration most{};
   for (const auto& link : scenario.delays) {
@@ -275,7 +282,8 @@ int run_comparison(const ComparisonPlan& plan, const CompareOptions& options) {
         fmt::print("{}: {}\n", entry.name, result.why);
       }
       const bool failed = exit_code == kFailed || result.result == lab::PlayResult::kNotMet;
-      exit_code = failed ? kFailed : kUndecided;
+      const bool is_moot = plan.entries.size() > 1 && guarantees_nothing_here(result);
+      exit_code = failed ? kFailed : is_moot ? exit_code : kUndecided;
     }
   }
   const auto text = lab::comparison_text(comparison, options.folder.string());
