@@ -63,7 +63,7 @@ Argument describe_option(const CLI::Option& option, const std::string& path) {
   return argument;
 }
 
-void add_described_options(const CLI::App& app, bool with_help, Command& command) {
+void add_described_options(const CLI::App& app, bool with_help, CommandInfo& command) {
   for (const auto* option : app.get_options()) {
     if (!option->get_group().empty() && (with_help || option != app.get_help_ptr())) {
       command.arguments.push_back(describe_option(*option, command.path));
@@ -77,8 +77,8 @@ bool Argument::takes_path() const {
   return value.starts_with("FILE") || value == "DIR" || value == "SOURCE" || value == "SCENARIO";
 }
 
-Command describe_command(const CLI::App& app) {
-  Command command;
+CommandInfo describe_command(const CLI::App& app) {
+  CommandInfo command;
   command.name = app.get_name();
   command.path = command_path(app);
   command.summary = app.get_description();

@@ -25,16 +25,16 @@ struct Argument {
   bool takes_path() const;
 };
 
-struct Command {
+struct CommandInfo {
   std::string name;  // "start"
   std::string path;  // "kvorum cluster start"
   std::string summary;
   std::string notes;
   std::vector<Argument> arguments;  // without hidden ones
-  std::vector<Command> subcommands;
+  std::vector<CommandInfo> subcommands;
   bool needs_subcommand = false;
 };
 
-Command describe_command(const CLI::App& app);
+CommandInfo describe_command(const CLI::App& app);
 
 }  // namespace kvorum::app

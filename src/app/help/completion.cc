@@ -72,7 +72,7 @@ struct BashCases {
   std::string commands;
 };
 
-void add_bash_cases(const Command& command, BashCases& cases) {
+void add_bash_cases(const CommandInfo& command, BashCases& cases) {
   std::vector<std::string> flags;
   std::vector<std::string> words;
   for (const auto& argument : command.arguments) {
@@ -136,7 +136,7 @@ std::string zsh_specifications(const Argument& argument) {
   return out;
 }
 
-std::string zsh_functions(const Command& command) {
+std::string zsh_functions(const CommandInfo& command) {
   auto function = '_' + command.path;
   std::ranges::replace(function, ' ', '_');
   if (command.name == "help") {
@@ -165,14 +165,14 @@ std::string zsh_functions(const Command& command) {
 
 }  // namespace
 
-std::string bash_completion(const Command& program) {
+std::string bash_completion(const CommandInfo& program) {
   BashCases cases;
   add_bash_cases(program, cases);
   return fmt::format(kBashScript, fmt::arg("paths", cases.paths), fmt::arg("values", cases.values),
                      fmt::arg("commands", cases.commands));
 }
 
-std::string zsh_completion(const Command& program) {
+std::string zsh_completion(const CommandInfo& program) {
   return fmt::format(kZshScript, zsh_functions(program));
 }
 

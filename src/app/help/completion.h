@@ -7,7 +7,7 @@
 
 namespace kvorum::app {
 
-std::string bash_completion(const Command& program);
-std::string zsh_completion(const Command& program);
+std::string bash_completion(const CommandInfo& program);
+std::string zsh_completion(const CommandInfo& program);
 
 }  // namespace kvorum::app

@@ -16,10 +16,10 @@
 namespace kvorum::app {
 namespace {
 
-int print_help_of(const Command& program, const std::vector<std::string>& names) {
+int print_help_of(const CommandInfo& program, const std::vector<std::string>& names) {
   const auto* command = &program;
   for (const auto& name : names) {
-    const auto found = std::ranges::find(command->subcommands, name, &Command::name);
+    const auto found = std::ranges::find(command->subcommands, name, &CommandInfo::name);
     if (found == command->subcommands.end()) {
       return complain(kBadInput, unexpected_argument(*command, name));
     }

@@ -58,7 +58,7 @@ std::string argument_entry(const Argument& argument) {
   return help_entry(argument_syntax(argument), description);
 }
 
-std::string usage_line(const Command& command) {
+std::string usage_line(const CommandInfo& command) {
   auto usage = fmt::format("Usage: {} [OPTIONS]", command.path);
   for (const auto& argument : command.arguments) {
     if (argument.required) {
@@ -73,7 +73,7 @@ std::string usage_line(const Command& command) {
   return usage + '\n';
 }
 
-std::string argument_sections(const Command& command) {
+std::string argument_sections(const CommandInfo& command) {
   std::vector<std::string> titles = {"Arguments", "Options"};
   for (const auto& argument : command.arguments) {
     if (std::ranges::count(titles, argument.section) == 0) {
@@ -101,7 +101,7 @@ std::string help_entry(std::string_view term, std::string_view description) {
   return start + wrap_paragraph(description, kDescriptionColumn);
 }
 
-std::string help_text(const Command& command) {
+std::string help_text(const CommandInfo& command) {
   auto out = wrap_lines(command.summary) + '\n' + usage_line(command);
   if (!command.subcommands.empty()) {
     out += "\nSubcommands:\n";

@@ -8,7 +8,7 @@
 
 namespace kvorum::app {
 
-std::string help_text(const Command& command);
+std::string help_text(const CommandInfo& command);
 
 // An indented term, and its description wrapped in a second column. Ends with a newline.
 std::string help_entry(std::string_view term, std::string_view description);

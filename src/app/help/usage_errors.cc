@@ -35,7 +35,7 @@ std::string_view without_dashes(std::string_view flag) {
   return flag.substr(std::min(flag.find_first_not_of('-'), flag.size()));
 }
 
-std::string unknown_option(const Command& command, const std::string& flag) {
+std::string unknown_option(const CommandInfo& command, const std::string& flag) {
   std::vector<lab::Word> candidates;
   for (const auto& argument : command.arguments) {
     for (const auto& name : argument.flags) {
@@ -50,7 +50,7 @@ std::string unknown_option(const Command& command, const std::string& flag) {
 }
 
 // `kvorum start` suggests `cluster start`.
-std::string unknown_subcommand(const Command& command, const std::string& name) {
+std::string unknown_subcommand(const CommandInfo& command, const std::string& name) {
   std::vector<lab::Word> candidates;
   for (const auto& subcommand : command.subcommands) {
     candidates.push_back({subcommand.name, subcommand.name});
@@ -65,7 +65,7 @@ std::string unknown_subcommand(const Command& command, const std::string& name) 
 }
 
 // `name` is a flag, or the name of a positional argument.
-const Argument* argument_named(const Command& command, std::string_view name) {
+const Argument* argument_named(const CommandInfo& command, std::string_view name) {
   const auto found = std::ranges::find_if(command.arguments, [name](const Argument& one) {
     return one.positional() ? one.value == upper(name) : std::ranges::count(one.flags, name) > 0;
   });
@@ -111,7 +111,7 @@ std::string reword_value_error(const Argument& argument, std::string_view name,
 
 }  // namespace
 
-std::string unexpected_argument(const Command& command, const std::string& argument) {
+std::string unexpected_argument(const CommandInfo& command, const std::string& argument) {
   // Neither a URL nor an option's value is repeated, because it may contain a password.
   if (argument.size() > 1 && argument.starts_with('-')) {
     return unknown_option(command, argument.substr(0, argument.find('=')));
@@ -124,7 +124,7 @@ std::string unexpected_argument(const Command& command, const std::string& argum
                                      : unknown_subcommand(command, argument);
 }
 
-std::string reword_parser_error(const Command& command, const std::string& message) {
+std::string reword_parser_error(const CommandInfo& command, const std::string& message) {
   if (message == "A subcommand is required") {
     return "a subcommand is missing";
   }
