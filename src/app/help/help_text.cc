@@ -38,7 +38,7 @@ std::string argument_syntax(const Argument& argument) {
   if (argument.positional()) {
     return argument.value + (argument.repeats ? "..." : "");
   }
-  const auto flags = fmt::format("{}", fmt::join(argument.flags, ", "));
+  auto flags = fmt::format("{}", fmt::join(argument.flags, ", "));
   const auto value = argument.choices.empty() ? argument.value
                                               : fmt::format("{}", fmt::join(argument.choices, "|"));
   if (value.empty()) {
