@@ -6,7 +6,8 @@ import pathlib
 import socket
 import unittest
 
-from harness import DEADLINE, ClusterTest, Connection, RespError, free_base_port, run, wait_for
+from harness import (DEADLINE, ClusterTest, Connection, RespError, encode, free_base_port, run,
+                     wait_for)
 
 HTTP, MEMCACHED, THREE_BYTE = 2000, 3000, 4000  # above the port of Redis clients
 DENIED = "NOPERM No permissions to access database"
@@ -30,6 +31,14 @@ class DatabaseRules(ClusterTest):
         connection.ask("AUTH", "shop", "pw")
         return connection
 
+    def talk(self, offset: int, request: bytes) -> bytes:
+        address = ("127.0.0.1", self.cluster.port(2) + offset)
+        with socket.create_connection(address, timeout=DEADLINE) as sock:
+            sock.sendall(request)
+            sock.shutdown(socket.SHUT_WR)
+            with sock.makefile("rb") as file:
+                return file.read()
+
     def expect_limited(self, port: int) -> None:
         client = self.log_in(port)
         for command in (("GET", "secret"), ("KEYS", "*"), ("SELECT", 2), ("FLUSHALL",), ("SYNC",),
@@ -52,6 +61,55 @@ class DatabaseRules(ClusterTest):
         self.addCleanup(run, "cluster", "stop", "--data", data)
         run("cluster", "start", "--data", data, "--detach")
         self.expect_limited(port)
+
+    def test_no_command_shows_a_key_or_value_of_another_database(self) -> None:
+        """Every private key and value contains `hidden`, except the name `secret`."""
+        owner, subscriber, blocked = (self.enterContext(self.cluster.connect(2)) for _ in range(3))
+        owner.ask("CONFIG", "SET", "slowlog-log-slower-than", 0, "slowlog-max-len", 100_000)
+        owner.ask("KV.POLICY", "SET", "main", "hidden:", "prefix")
+        subscriber.ask("SUBSCRIBE", "__keyspace@0__:hidden:1")
+        blocked.send("BLPOP", "hidden:list", 0)
+        owner.ask("EVAL", "return redis.call('SET', 'hidden:script', 'hidden')", 0)
+        for keyspace in ("main", "db2", "fast"):
+            # The last command selects the user's database before the others have been answered.
+            commands = [("SELECT", keyspace), ("MSET", "secret", "hidden"), ("SET", "hidden:1", 1),
+                        ("GET", "hidden:1"), ("SELECT", 1)]
+            owner.send_raw(b"".join(encode(*command) for command in commands))
+            for _ in commands:
+                self.assertNotIsInstance(owner.read(), RespError)
+        disruptive = {"client|kill", "client|pause", "client|unblock", "slowlog|reset", "wait",
+                      "waitaof", "kv.advise|reset", *owner.ask("ACL", "CAT", "blocking")}
+        arguments = ((), ("secret",), ("*",), (0,), (100_000,), ("main",), ("everything",),
+                     ("secret", 0), ("secret", "secret"), ("main", "secret"))
+        for name in sorted(set(owner.ask("COMMAND", "LIST")) - disruptive):
+            requests = b"".join(encode(*name.split("|"), *more) for more in arguments)
+            for select in (b"", encode("SELECT", 1)):
+                replies = self.talk(0, encode("AUTH", "shop", "pw") + select + requests)
+                self.assertTrue(replies.startswith(b"+OK"), name)
+                self.assertNotIn(b"hidden", replies, name)
+        self.assertEqual(self.admin.ask("GET", "secret"), "hidden")
+
+    def test_a_function_keeps_no_data_for_a_caller_in_another_database(self) -> None:
+        self.admin.ask("FUNCTION", "LOAD", "#!lua name=lib\nlocal last = 'none'\n"
+                       "redis.register_function('swap', function(keys) local previous = last "
+                       "last = redis.call('GET', keys[1]) return previous end)")
+        self.admin.ask("FCALL", "swap", 1, "secret")
+        self.assertEqual(self.shop.ask("FCALL", "swap", 1, "mine"), "none")
+
+    def test_blocked_clients_fail_when_they_lose_their_database(self) -> None:
+        self.shop.ask("XGROUP", "CREATE", "events", "g", "$", "MKSTREAM")
+        clients = []
+        for command in ("XREAD BLOCK 0 STREAMS events $", "BLMOVE jobs done LEFT LEFT 0",
+                        "XREADGROUP GROUP g c BLOCK 0 STREAMS events >", "BZPOPMIN ranks 0"):
+            clients.append(self.log_in(self.cluster.port(2)))
+            clients[-1].ask("SELECT", 1)
+            clients[-1].send(*command.split())
+        wait_for(lambda: "blocked_clients:4" in self.shop.ask("INFO", "clients"), "the clients")
+        for command in ("ACL SETUSER shop db=2", "SELECT 1", "XADD events * f hidden",
+                        "RPUSH jobs hidden", "ZADD ranks 1 hidden"):
+            self.admin.ask(*command.split())
+        for client in clients:
+            self.assertIn(DENIED, str(client.read()))
 
     def test_notifications_and_monitor(self) -> None:
         self.admin.ask("CONFIG", "SET", "notify-keyspace-events", "KEA")
@@ -92,21 +150,13 @@ class DatabaseRules(ClusterTest):
             self.assertNotIn("secret:", body)
 
     def test_protocols_without_a_login_have_the_rules_of_default(self) -> None:
-        def talk(offset: int, request: bytes) -> bytes:
-            address = ("127.0.0.1", self.cluster.port(2) + offset)
-            with socket.create_connection(address, timeout=DEADLINE) as sock:
-                sock.sendall(request)
-                sock.shutdown(socket.SHUT_WR)
-                with sock.makefile("rb") as file:
-                    return file.read()
-
         reads = ((MEMCACHED, b"get secret\r\n", b"hidden"), (THREE_BYTE, b"gx", b"7"),
                  (THREE_BYTE, b"d", b"A"), (0, b"GET secret\r\n", b"hidden"))
         for offset, request, value in reads:
-            self.assertIn(value, talk(offset, request))
+            self.assertIn(value, self.talk(offset, request))
         self.admin.ask("ACL", "SETUSER", "default", "db=1")
         for offset, request, value in (*reads, (MEMCACHED, b"flush_all\r\n", b"OK")):
-            reply = talk(offset, request)
+            reply = self.talk(offset, request)
             self.assertIn(b"NOPERM", reply)
             self.assertNotIn(value, reply)
 

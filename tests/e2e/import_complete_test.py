@@ -118,6 +118,19 @@ class Files(CompleteTest):
         manifest.unlink()
         self.expect_nothing_written(2, "appendonlydir is not an .rdb file", self.folder)
 
+    def test_a_manifest_must_list_the_files_with_later_writes(self) -> None:
+        self.write("a.3.base.rdb", rdb_file(key("k")))
+        self.write("a.8.incr.aof", aof("SET k history"))
+        self.write("a.9.incr.aof", aof("SET k listed"))
+        later = self.write("a.10.incr.aof", aof("SET k later"))
+        base = b"file a.3.base.rdb seq 3 type b\n"
+        for lines in (base, base + b"file a.9.incr.aof seq 9 type i\n"):
+            for source in (self.write("a.manifest", lines), self.folder):
+                self.expect_nothing_written(1, "does not list a.10.incr.aof", source)
+        later.write_bytes(b"")
+        self.expect(0, "Replayed 1 write", self.folder)
+        self.assertEqual(self.kvorum.ask("GET", "k"), "listed")
+
     def test_the_files_of_several_shards_go_into_one_cluster(self):
         files = [self.write("1.rdb", rdb_file(library(1) + key("a"))),
                  self.write("2.rdb.gz", gzip.compress(rdb_file(library(1) + key("b")))),
@@ -333,6 +346,36 @@ class Users(CompleteTest):
         self.assertIn("the access of the user shop to database 2", errors)
         self.assertIn("the user odd: Error in ACL SETUSER modifier '+nonsense'", errors)
         self.assertEqual(self.users()[0], "user shop off resetchannels db=1 -@all")
+
+    def import_acl(self, code: int, text: str, lines: str, *flags: str) -> None:
+        self.file.write_bytes(rdb_file(b""))
+        self.expect(code, text, self.file, "--acl-file", self.write("users.acl", lines.encode()),
+                    *flags)
+
+    def test_an_empty_database_of_a_user_is_created(self) -> None:
+        self.import_acl(0, "Created database 9", "user shop on >pw ~* db=9 +@all")
+        with self.cluster.connect(2) as shop:
+            shop.ask("AUTH", "shop", "pw")
+            self.assertEqual(shop.ask("SELECT", 9), "OK")
+
+    def test_rules_for_select_follow_the_mapping(self) -> None:
+        self.import_acl(1, "the access of the user shop to database 2",
+                        "user shop +select|1 +select|2 (+SELECT|1) (+get +select|2) (+select|2)",
+                        "--map-db", "1=2")
+        self.assertEqual([rule for rule in self.users()[0].split() if "+" in rule],
+                         ["+select|2", "+select|2)", "+get)"])
+
+    def test_restrictions_of_default_are_listed_if_the_target_lacks_them(self) -> None:
+        for rules in ("off", "on >pw ~* &* +@all"):
+            self.import_acl(1, "the login of the user default", f"user default {rules}")
+        restricted = "user default on nopass ~* &* +@all -keys"
+        self.import_acl(1, "the permissions of the user default", restricted)
+        self.addCleanup(self.kvorum.ask, "ACL", "SETUSER", "default", "nopass", "+@all")
+        self.kvorum.ask("ACL", "SETUSER", "default", "-keys")
+        self.import_acl(0, "default is not copied", restricted)
+
+    def test_an_acl_file_may_mix_line_endings(self) -> None:
+        self.import_acl(0, "Imported 3 users", "# users\ruser shop\r\nuser watch\nuser odd\r")
 
     def test_a_malformed_acl_file_changes_nothing(self):
         self.file.write_bytes(rdb_file(key("k")))

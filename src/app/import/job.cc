@@ -85,6 +85,8 @@ Result<void> Job::copy_users() {
   state_ = fmt::format("The target has the data, but may lack users. {}", kStartOver);
   // The source's users may have changed while it was followed.
   return (options_.follow ? plan_users() : Result<void>())
+      // Otherwise a later keyspace could take the number of a user's empty database.
+      .and_then([this] { return create_databases(*target_, info_, users_->databases(), console_); })
       .and_then([this] { return users_->write(*target_, console_); })
       .map([this](std::uint64_t count) { print_result("Imported " + counted(count, "user")); });
 }

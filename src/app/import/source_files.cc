@@ -10,6 +10,7 @@
 
 #include "app/import/aof_age.h"
 #include "app/import/aof_reader.h"
+#include "base/parse.h"
 #include "wire/resp.h"
 
 namespace kvorum::app::importer {
@@ -100,6 +101,36 @@ bool begins_with_snapshot(ByteView file) {
   return file.starts_with("REDIS") || file.starts_with("VALKEY");
 }
 
+// The SEQUENCE of PREFIX.SEQUENCE.incr.aof; 0 for other files.
+std::uint64_t incr_sequence(const Path& file) {
+  const auto name = original_name(file);
+  const auto number = Path(name).stem().stem().extension().string();
+  return name.ends_with(".incr.aof") && !number.empty()
+             ? parse_number<std::uint64_t>(ByteView(number).substr(1)).value_or(0)
+             : 0;
+}
+
+// Redis lists a new file in the manifest before it writes to that file.
+Result<void> check_manifest_is_current(const Path& manifest,
+                                       const std::vector<std::string>& names) {
+  const auto prefix = aof_prefix(names.back());
+  std::uint64_t last = 0;
+  for (const auto& name : names) {
+    last = std::max(last, incr_sequence(name));
+  }
+  std::error_code error;
+  for (const auto& file : list_files(std::filesystem::absolute(manifest, error).parent_path())) {
+    if (aof_prefix(file) == prefix && incr_sequence(file) > last &&
+        std::filesystem::file_size(file, error) != 0) {
+      return fail(ErrorCode::kCorrupt,
+                  "{} does not list {}, which has later writes; the manifest is truncated or older "
+                  "than that file, so copy the directory again",
+                  manifest.string(), file.filename().string());
+    }
+  }
+  return {};
+}
+
 Result<std::vector<Part>> open_listed_files(const Path& manifest, ByteView text, Console& console) {
   const auto names = parse_manifest(text);
   if (!names) {
@@ -119,7 +150,7 @@ Result<std::vector<Part>> open_listed_files(const Path& manifest, ByteView text,
     const bool has_snapshot = parts.empty() && begins_with_snapshot(file->bytes());
     parts.push_back({std::move(*file), path, has_snapshot});
   }
-  return parts;
+  return check_manifest_is_current(manifest, *names).map([&parts] { return std::move(parts); });
 }
 
 Result<std::vector<Part>> open_single_file(const std::string& path, Snapshot file) {

@@ -15,7 +15,7 @@ namespace {
 constexpr std::size_t kMaxAclFileBytes = std::size_t{8} << 20;
 
 std::vector<ByteView> split_at_blanks(ByteView line) {
-  constexpr ByteView kBlanks = " \t\r";
+  constexpr ByteView kBlanks = " \t";
   std::vector<ByteView> words;
   for (auto begin = line.find_first_not_of(kBlanks); begin != ByteView::npos;) {
     const auto end = line.find_first_of(kBlanks, begin);
@@ -23,6 +23,15 @@ std::vector<ByteView> split_at_blanks(ByteView line) {
     begin = line.find_first_not_of(kBlanks, end);
   }
   return words;
+}
+
+// A line ends with LF, CR or CRLF.
+ByteView take_acl_line(ByteView& text) {
+  const auto line = text.substr(0, text.find_first_of("\r\n"));
+  text.remove_prefix(line.size());
+  text.remove_prefix(text.starts_with('\r') ? 1 : 0);
+  text.remove_prefix(text.starts_with('\n') ? 1 : 0);
+  return line;
 }
 
 }  // namespace
@@ -33,11 +42,10 @@ Result<std::vector<SourceUser>> parse_acl_lines(ByteView text) {
     return fail(ErrorCode::kFormat, "it is not UTF-8 text");
   }
   text.remove_prefix(text.starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0);
-  const char line_end = text.find('\n') == ByteView::npos ? '\r' : '\n';
   std::vector<SourceUser> users;
   std::set<ByteView> names;
   for (std::size_t number = 1; !text.empty(); ++number) {
-    const auto words = split_at_blanks(take_until(text, line_end));
+    const auto words = split_at_blanks(take_acl_line(text));
     if (words.empty() || words[0].starts_with('#')) {
       continue;
     }

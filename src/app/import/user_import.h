@@ -3,6 +3,8 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -21,6 +23,9 @@ class UserImport {
   static Result<UserImport> plan(const std::vector<SourceUser>& users, Target& target,
                                  const TargetInfo& info, bool replace);
 
+  // The target's databases that the users' rules name. Some may not exist yet.
+  const std::set<std::uint64_t>& databases() const { return databases_; }
+
   // Lists what it leaves out, and returns the number of users that the target has received.
   Result<std::uint64_t> write(Target& target, Console& console) const;
 
@@ -28,10 +33,15 @@ class UserImport {
   void add(const SourceUser& source, const TargetInfo& info);
   access::DatabaseSet map_databases(const access::DatabaseSet& source, ByteView user,
                                     const TargetInfo& info);
+  Bytes map_select_rule(ByteView rule, ByteView user, const TargetInfo& info);
+  std::optional<access::Database> map_database(std::uint32_t number, ByteView user,
+                                               const TargetInfo& info);
+  void compare_default(ByteView target_rules);
 
   std::map<Bytes, std::string> rules_;  // by name, as the target's ACL LIST would show them
   std::vector<std::pair<std::string, std::string>> omissions_;  // with their reasons
-  bool skips_default_ = false;
+  std::set<std::uint64_t> databases_;
+  std::optional<access::User> default_;  // of the source; it is only compared
 };
 
 }  // namespace kvorum::app::importer
