@@ -7,7 +7,7 @@ import time
 import urllib.error
 import urllib.request
 
-VIEWS = 200
+VIEWS = 300
 PRODUCTS = 5
 START_TIMEOUT_SECONDS = 20
 

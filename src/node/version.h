@@ -44,6 +44,7 @@ inline constexpr std::uint32_t kLastBackupSince = 7;
 inline constexpr std::uint32_t kQueuedScriptLoadSince = 7;
 inline constexpr std::uint32_t kInheritedCountsSince = 8;  // of a level such as r=3
 inline constexpr std::uint32_t kDatabaseRulesSince = 8;    // db= and resetdbs
+inline constexpr std::uint32_t kAdviceEvidenceSince = 8;   // Observations::Format
 
 // What this disk knows of its cluster's version. kFormat: newer than this program.
 Result<std::uint32_t> read_version(const store::Store& store);

@@ -15,7 +15,8 @@ class Advise(unittest.TestCase):
         self.cluster = Cluster(3)
         self.addCleanup(self.cluster.destroy)
         wait_for(lambda: self.cluster.ask(1, "KV.ADVISE", "RESET") == "OK", "the advisor")
-        with self.cluster.connect(2) as client:
+        self.follower = 2 if self.cluster.leader() != 2 else 1
+        with self.cluster.connect(self.follower) as client:
             for i in range(40):
                 client.ask("GET", f"cache:{i}")
                 client.ask("GET", f"lock:{i}")
@@ -30,18 +31,41 @@ class Advise(unittest.TestCase):
                 for row in json.loads(self.advise("--json", **options).stdout)["rows"]}
 
     def test_reports_the_traffic_of_other_nodes(self):
-        text = self.advise().stdout
+        text = self.advise("--all").stdout
         self.assertRegex(text, r"Observed 121 requests in \d+ s on 3 of 3 nodes")
         self.assertRegex(text, r"main +cache: +linearizable +40 +0 +0 +40 +0.00% \(up to 8.77%\)")
         self.assertIn("try: KV.POLICY SET main cache: bounded:1s\n", text)
-        self.assertIn("try: KV.POLICY SET main lock: lease\n  warning: these keys are used as lock",
-                      text)
+        self.assertIn("keep the current level\n  warning: these keys are used as locks", text)
         self.assertNotIn("safe", text)
         url = f"http://127.0.0.1:{self.cluster.base + 2000}/v1/advice"
         with urllib.request.urlopen(url) as response:
             self.assertEqual({row["prefix"]: row for row in json.load(response)["rows"]},
                              self.rows())
         self.advise("--reset")
+        self.assertEqual(self.rows(), {})
+
+    def test_it_leads_with_the_five_suggestions_that_save_most(self):
+        client = self.enterContext(self.cluster.connect(self.follower))
+
+        def has_enough_samples():
+            for prefix in "abcde" * 5:
+                client.ask("GET", f"{prefix}:1")
+            return self.advise("--all").stdout.count("try: ") == 7
+        wait_for(has_enough_samples, "seven suggestions")
+        text = self.advise().stdout
+        self.assertRegex(text, r"^Set 5 policies to save [\d.]+% .* 2 more would save")
+        self.assertEqual(text.count("try: "), 5)
+
+    def test_the_key_browser_and_the_import_are_not_traffic(self):
+        file = os.path.join(self.cluster.data, "dump.rdb")
+        self.cluster.ask(1, "SET", "page:1", "x")
+        self.advise("--reset")
+        run("export", file, "-p", self.cluster.port(1))
+        run("import", file, "-p", self.cluster.port(1), "--replace", "--verify")
+        for path in ("keys", "replicas/page:1"):
+            url = f"http://127.0.0.1:{self.cluster.base + 2000}/v1/{path}"
+            with urllib.request.urlopen(url) as response:
+                self.assertEqual(response.status, 200)
         self.assertEqual(self.rows(), {})
 
     def test_odd_bytes_are_escaped_and_the_command_works(self):

@@ -19,6 +19,7 @@ namespace {
 
 struct AdviseFlags {
   ClusterAddress address;
+  bool all = false;
   bool json = false;
   bool reset = false;
 };
@@ -67,35 +68,57 @@ void print_advice_table(const std::vector<wire::Reply>& rows) {
   fmt::print("{}", lab::text_table(lines));
 }
 
-void print_suggestion(const wire::Reply& row) {
-  const bool has_command = !field_of(row, "command").is_nil();
-  const auto& warnings = field_of(row, "warnings").elements;
-  if (has_command || !warnings.empty()) {
-    fmt::print("\n{} {}\n", advice_text(row, "keyspace"), advice_prefix(row));
+void print_advice_entry(const wire::Reply& row) {
+  fmt::print("\n{} {}", advice_text(row, "keyspace"), advice_prefix(row));
+  if (const auto& share = field_of(row, "wait_share_ppm"); !share.is_nil()) {
+    fmt::print(" ({:.1f}% of the waiting time)", static_cast<double>(share.integer) / 1e4);
   }
-  if (has_command) {
-    fmt::print("  try: {}\n", advice_text(row, "command"));
+  if (field_of(row, "command").is_nil()) {
+    fmt::print("\n  keep the current level\n");
+  } else {
+    fmt::print("\n  try: {}\n  stale reads: {}\n  evidence: {}\n", advice_text(row, "command"),
+               advice_text(row, "stale"), advice_text(row, "evidence"));
   }
-  for (const auto& warning : warnings) {
+  for (const auto& warning : field_of(row, "warnings").elements) {
     fmt::print("  warning: {}\n", printable(warning.text));
   }
 }
 
-void print_advice(const wire::Reply& advice) {
-  const auto nodes = field_of(advice, "nodes").elements.size();
-  fmt::print("Observed {} requests in {} s on {} of {} nodes.\n\n",
-             field_of(advice, "requests").integer, field_of(advice, "observed_ms").integer / 1000,
-             nodes, nodes + field_of(advice, "silent_nodes").elements.size());
+// Prints the suggestions, and then the other prefixes with warnings.
+void print_advice_entries(const std::vector<wire::Reply>& rows, bool all) {
+  constexpr std::size_t kMaxWarnedPrefixes = 5;
+  for (const auto& row : rows) {
+    if (!field_of(row, "command").is_nil() && (all || field_of(row, "top").integer != 0)) {
+      print_advice_entry(row);
+    }
+  }
+  std::size_t warned = 0;
+  for (const auto& row : rows) {
+    if (field_of(row, "command").is_nil() && !field_of(row, "warnings").elements.empty() &&
+        (all || ++warned <= kMaxWarnedPrefixes)) {
+      print_advice_entry(row);
+    }
+  }
+}
+
+void print_advice(const wire::Reply& advice, bool wants_all) {
+  // A node of release 0.4.0 neither summarizes nor ranks its report.
+  const auto& summary = field_of(advice, "summary");
+  const bool all = wants_all || summary.is_nil();
+  if (!summary.is_nil()) {
+    fmt::print("{}\n", printable(summary.text));
+  }
   const auto& rows = field_of(advice, "rows").elements;
-  if (rows.empty()) {
-    fmt::print("There is nothing to report yet. Run the application, and try again.\n");
-  } else {
+  print_advice_entries(rows, all);
+  if (all && !rows.empty()) {
+    fmt::print("\n");
     print_advice_table(rows);
   }
-  for (const auto& row : rows) {
-    print_suggestion(row);
-  }
-  fmt::print("\n");
+  const auto nodes = field_of(advice, "nodes").elements.size();
+  fmt::print("\nObserved {} requests in {} s on {} of {} nodes.{}\n",
+             field_of(advice, "requests").integer, field_of(advice, "observed_ms").integer / 1000,
+             nodes, nodes + field_of(advice, "silent_nodes").elements.size(),
+             all || rows.empty() ? "" : " --all lists every prefix.");
   for (const auto& note : field_of(advice, "notes").elements) {
     fmt::print("{}\n", printable(note.text));
   }
@@ -126,7 +149,7 @@ int run_advise(AdviseFlags& flags) {
   if (flags.json) {
     fmt::print("{}", front::advice_json(*reply));
   } else {
-    print_advice(*reply);
+    print_advice(*reply, flags.all);
   }
   std::fflush(stdout);
   const auto& silent = field_of(*reply, "silent_nodes").elements;
@@ -143,6 +166,7 @@ void add_advise_verb(CLI::App& app, int& exit_code) {
   auto* advise = app.add_subcommand(
       "advise", "Estimate what weaker consistency levels would gain and risk for real traffic");
   add_address_flags(advise, flags->address);
+  advise->add_flag("--all", flags->all, "Print every suggestion and warning, and the statistics");
   auto* json = advise->add_flag("--json", flags->json, "Print the report as JSON");
   advise->add_flag("--reset", flags->reset, "Discard the observations of all nodes, and start anew")
       ->excludes(json);

@@ -27,18 +27,26 @@ bool concerns_only_its_command(ByteView error) {
 std::int64_t local_time_ms() { return std::chrono::system_clock::now().time_since_epoch() / 1ms; }
 
 // The target's policies may allow stale reads. Both types of keyspace accept `quorum`, and an
-// ordered one serves it as linearizable. An error reply is ignored, so that the import needs no
-// permission for KV.LEVEL.
+// ordered one serves it as linearizable. With NO-TOUCH, the advisor does not take the import for
+// application traffic. Error replies are ignored, so that the import needs neither permission.
 Result<client::Connection> connect_for_current_reads(const client::Endpoint& endpoint) {
-  constexpr ByteView kRequest[] = {"KV.LEVEL", "read", "quorum"};
-  Bytes request;
-  wire::append_request(kRequest, request);
-  return client::Connection::open(endpoint, kTargetConnectTimeout)
-      .and_then([&request](client::Connection connection) {
-        return connection.send(request, kTargetReplyTimeout)
-            .and_then([&connection] { return connection.receive(kTargetReplyTimeout); })
-            .map([&connection](const wire::Reply&) { return std::move(connection); });
-      });
+  constexpr ByteView kRequests[][3] = {{"KV.LEVEL", "read", "quorum"},
+                                       {"CLIENT", "NO-TOUCH", "ON"}};
+  auto connection = client::Connection::open(endpoint, kTargetConnectTimeout);
+  if (!connection) {
+    return connection;
+  }
+  for (const auto& args : kRequests) {
+    Bytes request;
+    wire::append_request(args, request);
+    const auto reply = connection->send(request, kTargetReplyTimeout).and_then([&connection] {
+      return connection->receive(kTargetReplyTimeout);
+    });
+    if (!reply) {
+      return tl::unexpected(reply.error());
+    }
+  }
+  return connection;
 }
 
 }  // namespace

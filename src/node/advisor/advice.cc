@@ -38,14 +38,27 @@ void estimate_stale_share(Advice& advice) {
       fmt::format("{:.2f}% (up to {:.2f}%)", 100 * share, std::ceil(1e4 * highest - 1e-6) / 100);
 }
 
-// A policy for the prefix also applies to all longer ones.
-KeyUses uses_under_prefix(const Observations::Rows& rows, ByteView prefix) {
+// What a policy for a prefix would affect, which includes all longer prefixes.
+struct CoveredKeys {
   KeyUses uses;
+  std::uint64_t writes = 0;
+  std::uint64_t recent_percent = 0;  // the highest of any prefix with enough reads
+};
+
+CoveredKeys keys_under_prefix(const Observations::Rows& rows, ByteView prefix) {
+  constexpr std::uint64_t kMinFoundReads = 10;
+  CoveredKeys covered;
   for (auto row = rows.lower_bound(prefix); row != rows.end() && row->first.starts_with(prefix);
        ++row) {
-    uses.add(row->second.uses);
+    const auto& counts = row->second;
+    covered.uses.add(counts.uses);
+    covered.writes += counts.writes;
+    if (counts.found_reads >= kMinFoundReads) {
+      covered.recent_percent =
+          std::max(covered.recent_percent, 100 * counts.recent_reads / counts.found_reads);
+    }
   }
-  return uses;
+  return covered;
 }
 
 void warn_of_uses(const KeyUses& uses, std::vector<std::string>& warnings) {
@@ -59,6 +72,7 @@ void warn_of_uses(const KeyUses& uses, std::vector<std::string>& warnings) {
   warn(uses.counters, "as counters", "a stale read can miss increments");
   warn(uses.watches, "with WATCH", "the application may rely on current values");
   warn(uses.rewrites, "in read-modify-write cycles", "a stale read can lose an update");
+  warn(uses.queues, "as queues or one-time values", "a stale read can show a consumed item");
   warn(uses.scripts, "in scripts", "they may hold locks, counters or queues");
 }
 
@@ -74,25 +88,29 @@ void warn_of_counts(const PrefixCounts& counts, std::vector<std::string>& warnin
   }
 }
 
-ByteView level_to_try(const Keyspace& keyspace, const PrefixCounts& counts, bool needs_current) {
-  if (counts.is_level_local || counts.samples < kMinAdviceSamples) {
+ByteView level_to_try(const Keyspace& keyspace, const PrefixCounts& counts) {
+  if (counts.is_level_local || counts.samples < kMinAdviceSamples || counts.saved_us == 0) {
     return "";
   }
   if (keyspace.leaderless()) {
-    return needs_current ? "" : keyspace.conflict == Conflict::kLexical ? "eventual" : "session";
-  }
-  if (needs_current) {
-    return counts.level.kind == LevelKind::kLease ? "" : "lease";
+    return keyspace.conflict == Conflict::kLexical ? "eventual" : "session";
   }
   // Bounded reads wait unless the bound is several times as long as a ReadIndex round.
   constexpr std::uint64_t kSlowRoundUs = 200'000;
   return counts.saved_us > kSlowRoundUs * counts.compared_reads ? "bounded:10s" : "bounded:1s";
 }
 
-void suggest_level(const Keyspace& keyspace, bool needs_current, Advice& advice) {
-  advice.level = level_to_try(keyspace, advice.counts, needs_current);
+void suggest_level(const Keyspace& keyspace, const CoveredKeys& covered, Advice& advice) {
+  advice.level = level_to_try(keyspace, advice.counts);
   if (advice.level.empty()) {
     return;
+  }
+  advice.evidence = fmt::format(
+      "no read-modify-write cycle, lock, counter or queue was seen, and {}% of the reads came "
+      "within a second after a write",
+      covered.recent_percent);
+  if (covered.writes == 0) {
+    advice.warnings.emplace_back("no write was sampled, so it is unknown how these keys change");
   }
   const auto name = prompt_argument(keyspace.name);
   if (advice.prefix.empty()) {
@@ -108,10 +126,6 @@ void suggest_level(const Keyspace& keyspace, bool needs_current, Advice& advice)
   }
   if (keyspace.leaderless()) {
     advice.warnings.emplace_back("the level also applies to writes, which may get a smaller W");
-  } else if (needs_current) {
-    advice.warnings.emplace_back(
-        "lease keeps reads linearizable while clocks run at nearly equal rates; on a follower it "
-        "saves only part of the wait");
   }
 }
 
@@ -126,19 +140,27 @@ std::vector<Advice> advise(const Keyspace& keyspace, const Observations::Rows& r
     advice.prefix = prefix;
     advice.counts = counts;
     estimate_stale_share(advice);
-    const auto uses = uses_under_prefix(rows, prefix);
-    warn_of_uses(uses, advice.warnings);
+    const auto covered = keys_under_prefix(rows, prefix);
+    warn_of_uses(covered.uses, advice.warnings);
+    const bool is_read_after_write = covered.recent_percent > 50;
+    if (is_read_after_write) {
+      advice.warnings.push_back(fmt::format(
+          "{}% of the reads came within a second after a write, as with sessions and one-time "
+          "codes: a stale read can miss that write",
+          covered.recent_percent));
+    }
     if (has_unplaced_uses && !prefix.empty()) {
       advice.warnings.emplace_back(
-          "locks, counters, WATCH or scripts were seen while the table was full, possibly on "
+          "locks, counters, queues, WATCH or scripts were seen while the table was full, possibly "
+          "on "
           "these keys");
     }
     warn_of_counts(counts, advice.warnings);
-    suggest_level(keyspace, uses.any() || has_unplaced_uses, advice);
+    if (!covered.uses.any() && !has_unplaced_uses && !is_read_after_write) {
+      suggest_level(keyspace, covered, advice);
+    }
     all.push_back(std::move(advice));
   }
-  std::ranges::stable_sort(
-      all, [](const Advice& a, const Advice& b) { return a.counts.reads > b.counts.reads; });
   return all;
 }
 

@@ -22,10 +22,11 @@ struct Advice {
   std::string stale_text;       // that share with its uncertainty, for people
   std::string level;            // to try; empty if there is none
   std::string command;          // that sets it
+  std::string evidence;         // why that level seems harmless
   std::vector<std::string> warnings;
 };
 
-// One entry for each row, the most read first.
+// One entry for each row.
 std::vector<Advice> advise(const Keyspace& keyspace, const Observations::Rows& rows);
 
 // Whether the user may read every key with this prefix. `~cache:a*` does not cover "cache:".

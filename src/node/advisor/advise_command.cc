@@ -11,6 +11,7 @@
 #include "base/codec.h"
 #include "model/command.h"
 #include "node/advisor/advice.h"
+#include "node/advisor/summary.h"
 #include "node/cluster/peer_request.h"
 #include "node/commands/database_rights.h"
 #include "node/commands/subcommands.h"
@@ -45,16 +46,18 @@ void reply_advice_texts(ReplyWriter& reply, ByteView name, const std::vector<std
   }
 }
 
-void reply_advice_row(ReplyWriter& reply, const Keyspace& keyspace, const Advice& advice) {
+void reply_advice_row(ReplyWriter& reply, const RankedAdvice& row) {
+  const auto& advice = row.advice;
   const auto& counts = advice.counts;
   const auto mean = [](std::uint64_t sum, std::uint64_t n) { return n == 0 ? 0 : sum / n; };
   const std::pair<ByteView, std::string> texts[] = {
-      {"keyspace", keyspace.name},
+      {"keyspace", row.keyspace->name},
       {"prefix", advice.prefix.empty() ? "" : prompt_argument(advice.prefix)},
       {"level", counts.reads == 0 ? "" : kvorum::to_string(counts.level)},
       {"stale", advice.stale_text},
       {"suggested_level", advice.level},
-      {"command", advice.command}};
+      {"command", advice.command},
+      {"evidence", advice.evidence}};
   const std::pair<ByteView, std::uint64_t> numbers[] = {
       {"reads", counts.reads},
       {"local_reads", counts.local_reads},
@@ -71,7 +74,10 @@ void reply_advice_row(ReplyWriter& reply, const Keyspace& keyspace, const Advice
       {"counters", counts.uses.counters},
       {"watches", counts.uses.watches},
       {"rewrites", counts.uses.rewrites},
-      {"scripts", counts.uses.scripts}};
+      {"scripts", counts.uses.scripts},
+      {"queues", counts.uses.queues},
+      {"wait_share_ppm", row.wait_share_ppm},
+      {"top", row.is_top ? 1U : 0U}};
   reply.map(std::size(texts) + std::size(numbers) + 1);
   for (const auto& [name, text] : texts) {
     reply_advice_text(reply, name, text);
@@ -85,12 +91,18 @@ void reply_advice_row(ReplyWriter& reply, const Keyspace& keyspace, const Advice
 class AdviseRequest final : public PeerRequest {
  public:
   AdviseRequest(const AdviseCommand::Deps& deps, bool resets)
-      : PeerRequest(deps.cluster.queries), deps_(deps), resets_(resets) {}
+      : PeerRequest(deps.cluster.queries),
+        deps_(deps),
+        resets_(resets),
+        format_(deps.cluster.version.allows(kAdviceEvidenceSince)
+                    ? Observations::Format::kVersion8
+                    : Observations::Format::kVersion7) {}
 
   Result<void> start(Session& session, const Command&) override {
     Command command;
     command.op = Op::kObservations;
     command.number = resets_ ? 1 : 0;
+    command.number2 = static_cast<std::int64_t>(format_);
     Bytes encoded;
     encode(command, encoded);
     const auto self = deps_.runtime.self();
@@ -111,8 +123,8 @@ class AdviseRequest final : public PeerRequest {
     auto all = deps_.sampler.observations();
     std::vector<NodeId> answered{deps_.runtime.self()};
     for (const auto& [query, answer] : queries_.take(session.id)) {
-      if (auto theirs =
-              answer && !answer->refused ? Observations::decode(answer->reply) : std::nullopt) {
+      if (auto theirs = answer && !answer->refused ? Observations::decode(answer->reply, format_)
+                                                   : std::nullopt) {
         all.merge(std::move(*theirs));
         answered.push_back(query.to);
         std::erase(silent_, query.to);
@@ -133,7 +145,7 @@ class AdviseRequest final : public PeerRequest {
  private:
   void report(const Session& session, const Observations& all, const std::vector<NodeId>& answered,
               ReplyWriter& reply) const {
-    std::vector<std::pair<const Keyspace*, Advice>> visible;
+    std::vector<RankedAdvice> visible;
     const auto* user = session.login.user;
     for (const auto& keyspace : deps_.cluster.metadata.keyspaces().keyspaces) {
       const auto rows = all.keyspaces().find(keyspace.first_partition);
@@ -142,11 +154,12 @@ class AdviseRequest final : public PeerRequest {
       }
       for (auto& advice : advise(keyspace, rows->second)) {
         if (may_read_whole_prefix(*user, advice.prefix, database_of(keyspace))) {
-          visible.emplace_back(&keyspace, std::move(advice));
+          visible.push_back({&keyspace, std::move(advice)});
         }
       }
     }
-    reply.map(6);
+    rank_advice(visible);
+    reply.map(7);
     reply_advice_number(reply, "observed_ms", all.duration_ms);
     reply_advice_number(reply, "requests", all.requests);
     reply_advice_nodes(reply, "nodes", answered);
@@ -154,17 +167,22 @@ class AdviseRequest final : public PeerRequest {
     reply_advice_texts(reply, "notes", notes(session, all));
     reply.bulk("rows");
     reply.array(visible.size());
-    for (const auto& [keyspace, advice] : visible) {
-      reply_advice_row(reply, *keyspace, advice);
+    for (const auto& row : visible) {
+      reply_advice_row(reply, row);
     }
+    reply_advice_text(reply, "summary", summarize_advice(visible));
   }
 
   std::vector<std::string> notes(const Session& session, const Observations& all) const {
     std::vector<std::string> texts;
-    texts.reserve(silent_.size() + 3);
+    texts.reserve(silent_.size() + 4);
     for (const auto node : silent_) {
       texts.push_back(fmt::format(
           "Node {} did not answer, so its requests and their warnings are missing.", node.value()));
+    }
+    if (format_ == Observations::Format::kVersion7) {
+      texts.emplace_back(
+          "Until all nodes run this version, the warnings of other nodes are incomplete.");
     }
     if (all.has_overflowed) {
       texts.emplace_back("The table of prefixes is full. Further ones count as other keys.");
@@ -180,6 +198,7 @@ class AdviseRequest final : public PeerRequest {
 
   const AdviseCommand::Deps& deps_;
   bool resets_;
+  Observations::Format format_;
   std::vector<NodeId> silent_;  // the other members, until their answers are taken
 };
 
@@ -207,8 +226,10 @@ bool AdviseCommand::on_query(const Query& query) {
   if (command.number == 1) {
     deps_.sampler.reset();
   }
+  const auto format =
+      command.number2 == 0 ? Observations::Format::kVersion7 : Observations::Format::kVersion8;
   deps_.cluster.queries.reply({deps_.runtime.self(), query.from, query.id, std::nullopt,
-                               deps_.sampler.observations().encode()});
+                               deps_.sampler.observations().encode(format)});
   return true;
 }
 

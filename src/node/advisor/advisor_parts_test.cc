@@ -8,6 +8,7 @@
 #include "node/advisor/key_prefix.h"
 #include "node/advisor/observations.h"
 #include "node/advisor/sample_rate.h"
+#include "node/advisor/summary.h"
 #include "node/commands/rights.h"
 
 namespace kvorum::node::advisor_parts_test {
@@ -20,6 +21,7 @@ using testing::IsEmpty;
 using testing::Key;
 
 const PartitionId kMain(1);
+constexpr auto kFormat = Observations::Format::kVersion8;
 
 // A name without digits, and another one for each number.
 std::string letters(std::size_t number) {
@@ -28,7 +30,7 @@ std::string letters(std::size_t number) {
 
 void add_fresh_samples(Observations& seen, ByteView key, std::uint64_t samples = 100) {
   auto& row = seen.row(kMain, key);
-  row.reads = row.compared_reads = row.samples = samples;
+  row.reads = row.compared_reads = row.samples = row.saved_us = row.writes = samples;
 }
 
 Advice advice_for(const Observations& seen, ByteView prefix,
@@ -115,12 +117,12 @@ TEST(AdvisorTable, ManyChildrenCollapseIntoTheirParentAlsoAcrossNodes) {
   }
   Observations quiet;
   ++quiet.row(kMain, "user:bob:profile").reads;
-  quiet.merge(Observations::decode(busy.encode()).value());
+  quiet.merge(Observations::decode(busy.encode(kFormat), kFormat).value());
   const auto& rows = quiet.keyspaces().at(kMain);
   ASSERT_THAT(rows, ElementsAre(Key("user:")));
   EXPECT_EQ(rows.begin()->second.reads, 101U);
   EXPECT_EQ(rows.begin()->second.uses.locks, 1U);
-  EXPECT_FALSE(Observations::decode(busy.encode().substr(0, 15)));
+  EXPECT_FALSE(Observations::decode(busy.encode(kFormat).substr(0, 15), kFormat));
 }
 
 TEST(AdvisorTable, ALockThatFindsNoRoomWarnsEveryPrefix) {
@@ -132,7 +134,7 @@ TEST(AdvisorTable, ALockThatFindsNoRoomWarnsEveryPrefix) {
   EXPECT_EQ(seen.keyspaces().at(kMain).size(), Observations::kMaxRows + 1);
   EXPECT_EQ(advice_for(seen, "cache:").level, "bounded:1s");
   seen.add_uses(kMain, "cache:lock:1", {.locks = 1});
-  EXPECT_EQ(advice_for(seen, "cache:").level, "lease");
+  EXPECT_EQ(advice_for(seen, "cache:").level, "");
   EXPECT_THAT(advice_for(seen, "cache:").warnings, Contains(HasSubstr("the table was full")));
 }
 
@@ -144,9 +146,43 @@ TEST(AdvisorAdvice, WarningsRollUpToShorterPrefixesOnly) {
   seen.add_uses(kMain, ":1:lock:job", {.locks = 1});
   EXPECT_EQ(advice_for(seen, ":1:cache:").command, "KV.POLICY SET main :1:cache: bounded:1s");
   EXPECT_THAT(advice_for(seen, ":1:cache:").warnings, IsEmpty());
-  EXPECT_EQ(advice_for(seen, ":1:").command, "KV.POLICY SET main :1: lease");
+  EXPECT_EQ(advice_for(seen, ":1:").command, "");
   EXPECT_THAT(advice_for(seen, ":1:").warnings, Contains(HasSubstr("as locks")));
-  EXPECT_EQ(advice_for(seen, "").command, "KV.KEYSPACE ALTER main level=lease");
+  EXPECT_EQ(advice_for(seen, "").command, "");
+}
+
+TEST(AdvisorAdvice, ReadsAfterWritesOfALongerPrefixPreventASuggestion) {
+  Observations seen;
+  add_fresh_samples(seen, "app:1", 1000);
+  auto& code = seen.row(kMain, "app:code:1");
+  code.found_reads = 20;
+  code.recent_reads = 10;
+  EXPECT_THAT(advice_for(seen, "app:").evidence, HasSubstr("50% of the reads"));
+  code.recent_reads = 11;
+  EXPECT_EQ(advice_for(seen, "app:").command, "");
+  EXPECT_THAT(advice_for(seen, "app:").warnings, ElementsAre(HasSubstr("55% of the reads")));
+}
+
+TEST(AdvisorSummary, CoversTheFiveSuggestionsThatSaveMost) {
+  Observations seen;
+  for (std::size_t i = 1; i <= 7; ++i) {
+    add_fresh_samples(seen, letters(i) + ":1", 1000 - i);
+    seen.row(kMain, letters(i) + ":1").saved_us = i * 100'000;
+  }
+  seen.row(kMain, "lock:1").saved_us = 7'200'000;
+  const auto keyspace = main_keyspace();
+  std::vector<RankedAdvice> rows;
+  for (auto& advice : advise(keyspace, seen.keyspaces().at(kMain))) {
+    rows.push_back({&keyspace, std::move(advice)});
+  }
+  rank_advice(rows);
+  EXPECT_EQ(rows[1].advice.prefix, letters(7) + ":");
+  EXPECT_EQ(rows[1].wait_share_ppm, 70'000U);
+  EXPECT_EQ(summarize_advice(rows),
+            "Set 5 policies to save 25.0% of the time that reads wait (2.500 s so far). 2 more "
+            "would save another 3.0%.");
+  rows.resize(1);
+  EXPECT_THAT(summarize_advice(rows), HasSubstr("Keep the current levels"));
 }
 
 TEST(AdvisorAdvice, StatesItsUncertainty) {

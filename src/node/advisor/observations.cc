@@ -48,7 +48,7 @@ std::size_t count_child_rows(const Observations::Rows& rows, ByteView prefix) {
   return count;
 }
 
-void put_prefix_counts(Bytes& out, const PrefixCounts& counts) {
+void put_prefix_counts(Bytes& out, const PrefixCounts& counts, Observations::Format format) {
   for (const auto field : kSummedCounts) {
     put_varint(out, counts.*field);
   }
@@ -61,9 +61,15 @@ void put_prefix_counts(Bytes& out, const PrefixCounts& counts) {
   put_varint(out, counts.is_level_local ? 1 : 0);
   put_varint(out, static_cast<std::uint64_t>(counts.last_read.value()));
   put_varint(out, counts.is_merged ? 1 : 0);
+  if (format == Observations::Format::kVersion8) {
+    put_varint(out, counts.uses.queues);
+    put_varint(out, counts.unplaced_uses.queues);
+    put_varint(out, counts.found_reads);
+    put_varint(out, counts.recent_reads);
+  }
 }
 
-PrefixCounts read_prefix_counts(Reader& reader) {
+PrefixCounts read_prefix_counts(Reader& reader, Observations::Format format) {
   PrefixCounts counts;
   for (const auto field : kSummedCounts) {
     counts.*field = reader.varint();
@@ -77,6 +83,12 @@ PrefixCounts read_prefix_counts(Reader& reader) {
   counts.is_level_local = reader.varint() != 0;
   counts.last_read = WallMs(static_cast<std::int64_t>(reader.varint()));
   counts.is_merged = reader.varint() != 0;
+  if (format == Observations::Format::kVersion8) {
+    counts.uses.queues = reader.varint();
+    counts.unplaced_uses.queues = reader.varint();
+    counts.found_reads = reader.varint();
+    counts.recent_reads = reader.varint();
+  }
   return counts;
 }
 
@@ -86,12 +98,15 @@ void KeyUses::add(const KeyUses& other) {
   for (const auto field : kUseCounts) {
     this->*field += other.*field;
   }
+  queues += other.queues;
 }
 
 void PrefixCounts::add(const PrefixCounts& other) {
   for (const auto field : kSummedCounts) {
     this->*field += other.*field;
   }
+  found_reads += other.found_reads;
+  recent_reads += other.recent_reads;
   max_stale_us = std::max(max_stale_us, other.max_stale_us);
   uses.add(other.uses);
   unplaced_uses.add(other.unplaced_uses);
@@ -164,7 +179,7 @@ void Observations::merge(Observations&& other) {
   }
 }
 
-Bytes Observations::encode() const {
+Bytes Observations::encode(Format format) const {
   Bytes out;
   put_varint(out, requests);
   put_varint(out, duration_ms);
@@ -173,13 +188,13 @@ Bytes Observations::encode() const {
     for (const auto& [prefix, counts] : rows) {
       put_varint(out, keyspace.value());
       put_bytes(out, prefix);
-      put_prefix_counts(out, counts);
+      put_prefix_counts(out, counts, format);
     }
   }
   return out;
 }
 
-std::optional<Observations> Observations::decode(ByteView bytes) {
+std::optional<Observations> Observations::decode(ByteView bytes, Format format) {
   Reader reader(bytes);
   Observations observations;
   observations.requests = reader.varint();
@@ -191,7 +206,7 @@ std::optional<Observations> Observations::decode(ByteView bytes) {
     if (prefix.size() > KeyPrefix::kMaxBytes) {
       return std::nullopt;
     }
-    observations.keyspaces_[keyspace][Bytes(prefix)] = read_prefix_counts(reader);
+    observations.keyspaces_[keyspace][Bytes(prefix)] = read_prefix_counts(reader, format);
   }
   return reader.ok() ? std::optional(std::move(observations)) : std::nullopt;
 }

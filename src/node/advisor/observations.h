@@ -21,11 +21,12 @@ struct KeyUses {
   std::uint64_t counters = 0;
   std::uint64_t watches = 0;
   std::uint64_t scripts = 0;
-  // SETs of a value that their connection has just read. Only this count depends on samples.
+  // Writes of a key that their connection has just read. Only this count depends on samples.
   std::uint64_t rewrites = 0;
+  std::uint64_t queues = 0;  // commands that take an item away or wait for one
 
   void add(const KeyUses& other);
-  bool any() const { return locks + counters + watches + scripts + rewrites > 0; }
+  bool any() const { return locks + counters + watches + scripts + rewrites + queues > 0; }
 };
 
 struct PrefixCounts {
@@ -39,6 +40,8 @@ struct PrefixCounts {
   std::uint64_t saved_us = 0;  // sum over the compared reads that did not fail
   std::uint64_t stale_us = 0;  // sum over the stale reads
   std::uint64_t writes = 0;
+  std::uint64_t found_reads = 0;   // of keys that exist
+  std::uint64_t recent_reads = 0;  // of those, within about a second after a write of the key
   // Samples of the compared reads.
   std::uint64_t samples = 0;
   std::uint64_t stale_samples = 0;
@@ -75,8 +78,10 @@ class Observations {
   void merge(Observations&& other);
 
   const ByKeyspace& keyspaces() const { return keyspaces_; }
-  Bytes encode() const;
-  static std::optional<Observations> decode(ByteView bytes);
+  // kVersion7 lacks queues, found_reads and recent_reads. The node that asks chooses the format.
+  enum class Format : std::uint8_t { kVersion7, kVersion8 };
+  Bytes encode(Format format) const;
+  static std::optional<Observations> decode(ByteView bytes, Format format);
 
   std::uint64_t requests = 0;     // all data commands, sampled or not
   std::uint64_t duration_ms = 0;  // after merge(): the longest

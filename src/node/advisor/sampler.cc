@@ -11,6 +11,7 @@
 #include "model/keys.h"
 #include "model/status/node_status.h"
 #include "model/transaction.h"
+#include "node/advisor/access_kinds.h"
 #include "node/commands/arguments.h"
 #include "node/leaderless/leaderless_reply.h"
 #include "node/ordered/partition.h"
@@ -108,7 +109,11 @@ class Sampler::Comparison final : public ReplyProbe {
     if (has_failed) {
       ++row.failed_samples;
       row.failed_reads += read_.weight;
-    } else if (!is_behind_write_) {
+      return;
+    }
+    sampler_.remember_read(session, read_, key_, *after);
+    sampler_.count_found(read_, key_, *after, row);
+    if (!is_behind_write_) {
       count_wait(row, *after != before_);
     }
   }
@@ -161,7 +166,9 @@ void Sampler::note_uses_in(PartitionId keyspace, const Command& command) {
       note_uses_in(keyspace, inner);
       return true;
     });
-  } else if (const auto uses = uses_of_command(command); uses.any()) {
+  } else if (const auto uses =
+                 consumes_items(command) ? KeyUses{.queues = 1} : uses_of_command(command);
+             uses.any()) {
     each_key(command, [&](ByteView key) { observations_.add_uses(keyspace, key, uses); });
   }
 }
@@ -176,7 +183,7 @@ void Sampler::sample(const Session& session, const Command& command, Request& re
     key = ++keys == 1 || rate_.random().chance(1, keys) ? one : key;
   };
   is_once(command.op) ? each_key(decoded(command.args[0]), pick) : each_key(command, pick);
-  if (keyspace == nullptr || keys == 0 || key == status::kProbeKey) {
+  if (keyspace == nullptr || keys == 0 || key == status::kProbeKey || session.client.no_touch) {
     return;
   }
   weight *= keys;
@@ -204,32 +211,58 @@ void Sampler::sample(const Session& session, const Command& command, Request& re
                                  terms.source == LevelSource::kConnection};
   deps_.leaderless.coordinator.flush();  // it may hold earlier writes of this connection
   const auto before = local_state(read, key);
-  if (before && *before != KeyState()) {
-    last_read_of(session) = {session.id, read, std::hash<ByteView>()(key), *before,
-                             deps_.runtime.now().mono};
+  if (before) {
+    remember_read(session, read, key, *before);
+  }
+  if (inspects_key(command)) {
+    return;
   }
   // The receipt of a leaderless read describes only one key.
   if (before && !read.is_local && (!is_leaderless || keys == 1)) {
     request.probe = std::make_unique<Comparison>(*this, session, read, key, *before);
     return;
   }
-  count_read(read, key);
+  count_found(read, key, before.value_or(KeyState()), count_read(read, key));
 }
 
-// Filling a cache is no rewrite: the key has expired or was deleted since it was last found.
-void Sampler::check_rewrite(const Session& session, ByteView key) {
+void Sampler::remember_read(const Session& session, const Read& read, ByteView key,
+                            const KeyState& state) {
   constexpr Duration kMaxRewriteDelay = 1s;
-  auto& last = last_read_of(session);
-  const bool is_recent = deps_.runtime.now().mono - last.at <= kMaxRewriteDelay;
-  if (is_recent && last.key_hash != std::hash<ByteView>()(key)) {
+  const auto hash = std::hash<ByteView>()(key);
+  reads_expire_at(session) = deps_.runtime.now().mono + kMaxRewriteDelay;
+  recent_read(session, hash) = {session.id, read, hash, state, reads_expire_at(session)};
+}
+
+// Filling a cache is no rewrite: the read found no key, or the key has changed or expired since.
+void Sampler::check_rewrites(const Session& session, const Command& command) {
+  const auto check = [&](ByteView key) {
+    const auto hash = std::hash<ByteView>()(key);
+    auto& last = recent_read(session, hash);
+    if (last.conn != session.id || last.key_hash != hash) {
+      return;
+    }
+    last.conn = ConnId();
+    const auto* keyspace = deps_.cluster.keyspaces.of(session);
+    if (deps_.runtime.now().mono < last.expires_at && last.state != KeyState() &&
+        keyspace != nullptr && keyspace->first_partition == last.read.keyspace &&
+        local_state(last.read, key) == last.state) {
+      observations_.add_uses(last.read.keyspace, key, {.rewrites = 1});
+    }
+  };
+  is_once(command.op) ? each_key(decoded(command.args[0]), check) : each_key(command, check);
+}
+
+void Sampler::count_found(const Read& read, ByteView key, const KeyState& state,
+                          PrefixCounts& row) const {
+  if (state == KeyState()) {
     return;
   }
-  last.conn = ConnId();
-  const auto* keyspace = deps_.cluster.keyspaces.of(session);
-  if (is_recent && keyspace != nullptr && keyspace->first_partition == last.read.keyspace &&
-      local_state(last.read, key) == last.state) {
-    observations_.add_uses(last.read.keyspace, key, {.rewrites = 1});
-  }
+  const bool is_recent =
+      read.is_leaderless
+          ? age_of_last_write(read.partition, key) < RecentWrites::kWindow
+          : recent_writes_.contains(read.partition, state.version, deps_.runtime.now().mono);
+  row.found_reads += read.weight;
+  row.recent_reads += is_recent ? read.weight : 0;
 }
 
 PrefixCounts& Sampler::count_read(const Read& read, ByteView key) {
@@ -295,6 +328,7 @@ void Sampler::collect_conflicts() {
 void Sampler::tick() {
   const auto now = deps_.runtime.now().mono;
   rate_.adapt(now - std::exchange(adapted_, now));
+  recent_writes_.tick(deps_.partitions, now);
   collect_conflicts();
   observations_.forget_dropped(deps_.cluster.metadata.keyspaces());
 }

@@ -9,6 +9,7 @@
 #include "model/dot.h"
 #include "model/entry.h"
 #include "node/advisor/observations.h"
+#include "node/advisor/recent_writes.h"
 #include "node/advisor/sample_rate.h"
 #include "node/cluster/module.h"
 #include "node/leaderless/module.h"
@@ -32,8 +33,8 @@ class Sampler {
 
   // One of these two precedes the queuing of each data request.
   void on_get_or_set(const Session& session, const Command& command, Request& request) {
-    if (command.op == Op::kSet && last_read_of(session).conn == session.id) [[unlikely]] {
-      check_rewrite(session, command.args[0]);
+    if (is_write(command.op) && deps_.runtime.now().mono < reads_expire_at(session)) [[unlikely]] {
+      check_rewrites(session, command);
     }
     if (rate_.is_due()) [[unlikely]] {
       sample(session, command, request);
@@ -72,20 +73,26 @@ class Sampler {
     bool is_explicit = false;
   };
 
-  // A connection's latest sampled read of an existing key.
-  struct LastRead {
+  // A sampled read, and what it found.
+  struct RecentRead {
     ConnId conn;
     Read read;
     std::size_t key_hash = 0;
     KeyState state;
-    Instant at;
+    Instant expires_at;
   };
 
-  // Connections share slots, so an entry may be another one's.
-  LastRead& last_read_of(const Session& session) {
-    return last_reads_[session.id.value() % last_reads_.size()];
+  // When the connection's last entry in recent_reads_ expires, or later: connections share slots.
+  Instant& reads_expire_at(const Session& session) {
+    return reads_expire_at_[session.id.value() % reads_expire_at_.size()];
   }
-  void check_rewrite(const Session& session, ByteView key);
+  // The slot may hold the read of another connection or key.
+  RecentRead& recent_read(const Session& session, std::size_t key_hash) {
+    return recent_reads_[(key_hash + session.id.value()) % recent_reads_.size()];
+  }
+  void remember_read(const Session& session, const Read& read, ByteView key, const KeyState& state);
+  void check_rewrites(const Session& session, const Command& command);
+  void count_found(const Read& read, ByteView key, const KeyState& state, PrefixCounts& row) const;
   void note_uses(const Session& session, const Command& command);
   void note_uses_in(PartitionId keyspace, const Command& command);
   void sample(const Session& session, const Command& command, Request& request);
@@ -103,7 +110,9 @@ class Sampler {
   std::uint64_t requests_at_reset_ = 0;
   std::uint64_t conflicts_seen_ = 0;  // dynamo::Stats::conflicts at the last collection
   Observations observations_;
-  std::array<LastRead, 256> last_reads_;
+  RecentWrites recent_writes_;
+  std::array<RecentRead, 1024> recent_reads_;  // several times the samples of one second
+  std::array<Instant, 256> reads_expire_at_;
 };
 
 }  // namespace kvorum::node

@@ -46,6 +46,23 @@ struct Advisor : testing::Test {
     ASSERT_TRUE(cluster.run_until([&] { return reader.count() == expected; }));
   }
 
+  // Repeats the commands through the follower, with "#" replaced by the number of the round.
+  void repeat(const std::vector<std::string>& commands) {
+    TestClient client(cluster, follower, "main");
+    for (int round = 0; round < 40; ++round) {
+      for (auto command : commands) {
+        if (const auto at = command.find('#'); at != std::string::npos) {
+          command.replace(at, 1, std::to_string(100 + round));
+        }
+        client.ask(command);
+        cluster.run_for(10ms);
+      }
+    }
+  }
+  void read_often(const std::string& key) {
+    TestClient(cluster, follower, "main").packet(std::vector<std::string>(40, "GET " + key));
+  }
+
   TestCluster cluster{3};
   std::uint32_t leader = 0;
   std::uint32_t follower = 0;
@@ -106,27 +123,62 @@ TEST_F(Advisor, NoLockEscapesOnABusyNode) {
   EXPECT_EQ(number(seen, "locks"), 3);
   EXPECT_EQ(number(seen, "counters"), 2);
   EXPECT_EQ(number(seen, "watches"), 1);
-  EXPECT_THAT(seen, HasSubstr("KV.POLICY SET main a: lease"));
+  EXPECT_THAT(seen, HasSubstr(R"("command" nil)"));
 }
 
-TEST_F(Advisor, TellsAReadModifyWriteFromFillingACache) {
-  TestClient client(cluster, follower, "main");
-  for (int i = 0; i < 40; ++i) {
-    for (const auto* command : {"GET stock:1", "SET stock:1 5", "GET page:1", "SET page:1 x",
-                                "GET page:1", "DEL page:1", "SET page:1 y", "DEL page:1"}) {
-      client.ask(command);
-      cluster.run_for(10ms);
-    }
+TEST_F(Advisor, FindsAReadModifyWriteWithAnyCommandAndWhateverLiesBetween) {
+  TestClient(cluster, leader, "main")
+      .packet({"MSET price:1 5 stock:1 9 sess:1 x cart:1 x", "HSET account:1 balance 0"});
+  repeat({"GET stock:1", "HGET account:1 balance", "GET sess:1", "GET cart:1", "GET price:1",
+          "SET stock:1 #", "HSET account:1 balance #", "EXPIRE sess:1 #", "MULTI", "SET cart:1 #",
+          "EXEC"});
+  for (const auto* prefix : {"stock:", "account:", "sess:", "cart:"}) {
+    EXPECT_EQ(number(row(prefix), "rewrites"), 40) << prefix;
+    EXPECT_THAT(row(prefix), AllOf(HasSubstr(R"("command" nil)"), HasSubstr("lose an update")));
   }
-  EXPECT_EQ(number(row("stock:"), "rewrites"), 39);
-  EXPECT_THAT(row("stock:"), AllOf(HasSubstr("stock: lease"), HasSubstr("lose an update")));
-  EXPECT_EQ(number(row("page:"), "rewrites"), 0);
-  EXPECT_THAT(row("page:"), HasSubstr("page: bounded:1s"));
+  EXPECT_EQ(number(row("price:"), "rewrites"), 0);
+}
+
+TEST_F(Advisor, SuggestsALevelForACacheThatIsFilledAfterAMiss) {
+  repeat({"GET page:#", "SET page:# x"});
+  cluster.run_for(2s);
+  read_often("page:100");
+  EXPECT_THAT(row("page:"), AllOf(HasSubstr("page: bounded:1s"), HasSubstr("and 0% of the reads")));
+  EXPECT_THAT(cluster.ask(leader, "KV.ADVISE"), HasSubstr("Set 1 policy to save 100.0%"));
+}
+
+TEST_F(Advisor, SuggestsNothingForKeysThatAreReadJustAfterAWriteThroughAnotherNode) {
+  for (const std::string keyspace : {"main", "fast"}) {
+    TestClient writer(cluster, leader, keyspace);
+    TestClient reader(cluster, follower, keyspace);
+    for (int i = 10; i < 50; ++i) {
+      writer.ask(fmt::format("SET {}:{} x", keyspace, i));
+      cluster.run_for(50ms);
+      reader.ask(fmt::format("KV.AT quorum GET {}:{}", keyspace, i));
+    }
+    EXPECT_THAT(row(keyspace + ":"), AllOf(HasSubstr(R"("command" nil)"),
+                                           HasSubstr("100% of the reads came within a second")));
+  }
+}
+
+TEST_F(Advisor, SuggestsNothingForQueues) {
+  TestClient(cluster, follower, "main")
+      .packet({"RPUSH queue:1 a b", "LPOP queue:1", "BRPOP queue:1 0", "GETDEL queue:2"});
+  read_often("queue:3");
+  EXPECT_EQ(number(row("queue:"), "queues"), 3);
+  EXPECT_THAT(row("queue:"), AllOf(HasSubstr(R"("command" nil)"), HasSubstr("as queues")));
+}
+
+TEST_F(Advisor, IgnoresKeyBrowsersAndConnectionsWithNoTouch) {
+  TestClient client(cluster, follower, "main");
+  client.packet({"TYPE a:1", "PTTL a:1", "STRLEN a:1", "HLEN a:1", "CLIENT NO-TOUCH ON"});
+  EXPECT_EQ(client.ask("GET a:1"), "nil");
+  EXPECT_EQ(row("a:"), "");
 }
 
 TEST_F(Advisor, ItsCommandMakesTheReadsLocal) {
   TestClient client(cluster, follower, "main");
-  client.packet(std::vector<std::string>(50, "GET cache:1"));
+  read_often("cache:1");
   EXPECT_THAT(row("cache:"), HasSubstr("KV.POLICY SET main cache: bounded:1s"));
   ASSERT_EQ(client.ask("KV.POLICY SET main cache: bounded:1s"), "OK");
   cluster.run_for(100ms);
@@ -197,6 +249,22 @@ TEST_F(Advisor, ForgetsADroppedKeyspace) {
   ASSERT_EQ(cluster.ask(leader, "KV.KEYSPACE DROP jobs"), "OK");
   ASSERT_EQ(cluster.ask(leader, "KV.KEYSPACE CREATE jobs ordered"), "OK");
   EXPECT_THAT(cluster.ask(leader, "KV.ADVISE"), Not(HasSubstr("jobs")));
+}
+
+TEST(AdvisorBeforeVersion8, AsksOtherNodesInTheEarlierFormat) {
+  TestCluster cluster(3);
+  cluster.old_programs = {3};
+  cluster.old_version = 7;
+  for (const std::uint32_t id : {1U, 2U, 3U}) {
+    cluster.crash(id);
+    cluster.start(id);
+  }
+  cluster.wait_leader();
+  cluster.run_for(3s);
+  TestClient(cluster, 2, "main").packet({"INCR a:1", "INCR b:1"});
+  EXPECT_THAT(cluster.ask(1, "KV.ADVISE"),
+              AllOf(HasSubstr(R"("silent_nodes" [])"), HasSubstr(R"("prefix" "b:")"),
+                    HasSubstr("Until all nodes run this version")));
 }
 
 TEST(AdvisorBeforeVersion7, IsRefused) {

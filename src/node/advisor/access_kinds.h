@@ -1,0 +1,14 @@
+// Kinds of commands that the advisor treats specially.
+#pragma once
+
+#include "model/command.h"
+
+namespace kvorum::node {
+
+// Whether it waits for an item or takes one away, as the consumer of a queue does.
+bool consumes_items(const Command& command);
+
+// Whether it reads only a key's type, TTL or size, as key browsers and monitoring probes do.
+bool inspects_key(const Command& command);
+
+}  // namespace kvorum::node

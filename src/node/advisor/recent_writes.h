@@ -1,0 +1,32 @@
+// Finds out whether a key of an ordered partition was written about a second ago or later. A
+// version has a log index but no time, so the applied index is noted once a second.
+#pragma once
+
+#include <map>
+
+#include "base/ids.h"
+#include "base/time.h"
+#include "model/entry.h"
+#include "node/ordered/partitions.h"
+
+namespace kvorum::node {
+
+class RecentWrites {
+ public:
+  static constexpr Duration kWindow = 1s;
+
+  void tick(const Partitions& partitions, Instant now);
+  // It compares with the note whose age is nearest to kWindow.
+  bool contains(PartitionId partition, Version version, Instant now) const;
+
+ private:
+  struct Note {
+    Instant at;
+    std::map<PartitionId, Index> applied;
+  };
+
+  Note latest_;
+  Note previous_;
+};
+
+}  // namespace kvorum::node
