@@ -21,7 +21,7 @@ list(APPEND more diagram lessons)
 list(APPEND more large_writes)
 list(APPEND everyday command_line help_examples)
 list(APPEND everyday merge_clients merge_data)
-list(APPEND more backup merge merge_faults)
+list(APPEND more backup merge merge_expiry merge_faults)
 
 foreach(name build passed)
   add_test(NAME tools/${name}
@@ -58,6 +58,7 @@ function(e2e_sample name)
 endfunction()
 e2e_sample(backup consistent_cut commands_of_the_manual)
 e2e_sample(merge replies_of_redis increments_add_up)
+e2e_sample(merge_expiry renewal)
 e2e_sample(members adds_and_removes_a_node continues_from_the_best_log)
 e2e_sample(peers wait_for_all_and_then_restart never_bootstraps_again)
 

@@ -2,11 +2,11 @@ kvorum_library(dynamo
   SOURCES answers.cc causal.cc clock.cc cold.cc core.cc cover.cc cut.cc disk.cc forward.cc get.cc
           frontier.cc frontier_requests.cc frontiers.cc
           hints.cc impl.cc light.cc move.cc outbox.cc partition.cc put.cc reconcile.cc repair.cc
-          rounds.cc schedule.cc table.cc table_ranges.cc
-          table_records.cc timers.cc token.cc version.cc
+          plain_records.cc rounds.cc schedule.cc stable_cut.cc table.cc table_ranges.cc
+          table_records.cc timers.cc token.cc unconfirmed.cc version.cc
           merge/amount.cc merge/change.cc merge/element_map.cc merge/entry.cc merge/exchange.cc
-          merge/gaps.cc merge/garbage.cc merge/join.cc merge/patch.cc merge/queries.cc
-          merge/reads.cc merge/record.cc merge/records.cc merge/upkeep.cc
+          merge/expiry.cc merge/gaps.cc merge/garbage.cc merge/join.cc merge/patch.cc
+          merge/queries.cc merge/reads.cc merge/record.cc merge/records.cc merge/upkeep.cc
   DEPS base model quorum
   LONG_TESTS */Chaos.* MergeFaults.* MergeModel.*
   TESTS causal_test.cc chaos_test.cc cold_test.cc contract_test.cc cover_test.cc delete_test.cc
@@ -15,7 +15,8 @@ kvorum_library(dynamo
         merge/amount_test.cc merge/element_map_test.cc merge/faults_test.cc merge/model_test.cc
         merge/record_test.cc merge/replication_test.cc merge/upkeep_test.cc
         merge/test_commands.cc merge/test_merging.cc merge/test_model.cc
-        test_cluster.cc test_cluster.h test_session.h version_test.cc
+        merge/expiry_test.cc merge/test_oracle.cc
+        test_cluster.cc test_cluster.h test_session.h unconfirmed_test.cc version_test.cc
   TEST_LIBS rapidcheck)
 if(TARGET dynamo_test AND (KVORUM_SANITIZE OR CMAKE_BUILD_TYPE STREQUAL "Release"))
   # The chaos tests spend their time in their own bookkeeping.

@@ -94,6 +94,9 @@ void Reads::hear_answer(Partition& partition, const Asker& asker, ByteView key, 
     return;
   }
   read.answers.push_back(std::move(answer));
+  if (differs && said.message.exposed != 0) {
+    read.exposed.push_back({{from, said.message.incarnation}, said.message.exposed});
+  }
   if (read.request.since) {
     read.cover.merge(said.message.cover);
     read.copied = std::max(read.copied, said.message.copied);
@@ -151,7 +154,7 @@ bool Reads::judge(Partition& partition, std::uint64_t id, Read& read) {
     end(reads_.find(id));
     return true;
   }
-  if (lacks_seen(partition, read)) {
+  if (lacks_seen(partition, read) && !lacks_only_tails(partition, read)) {
     if (read.answers.size() < partition.count_up(partition.owners.readable()) ||
         request_frontiers(partition, id, read, false)) {
       return false;
@@ -224,8 +227,8 @@ void Reads::finish(Read& read, Ended ended, Error error) {
         write->result.asked.push_back(answer.node);
       }
     }
-    return ended == Ended::kDone ? writes_.go_on(std::move(write))
-                                 : writes_.refuse(*write, std::move(error));
+    return writes_.go_on(std::move(write),
+                         ended == Ended::kDone ? std::nullopt : std::optional(std::move(error)));
   }
   const bool has_run = ended == Ended::kDone && read.result != nullptr;
   Result& result =
@@ -239,6 +242,7 @@ void Reads::finish(Read& read, Ended ended, Error error) {
   }
   result.acks = read.answers.size();
   result.refilling = read.refilling;
+  result.exposed = read.exposed;
   result.coordinator = self_.id.node;
   for (const Answer& answer : read.answers) {
     if (read.request.since && answer.node != self_.id.node) {

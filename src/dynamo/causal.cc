@@ -62,7 +62,7 @@ std::vector<GoneActor> Partition::gone_actors() const {
   std::vector<GoneActor> gone;
   for (const Actor& actor : actors) {
     if (actor.gone) {
-      gone.push_back({actor.replica, cut.of(actor.replica) == kClosed});
+      gone.push_back({actor.replica, stable.cut().of(actor.replica) == kClosed});
     }
   }
   return gone;

@@ -29,22 +29,6 @@ bool Partition::want_cold(const RowList& rows) {
   return any;
 }
 
-// Whether a sibling that the write has not seen is not here: it stays beside it, or loses to it and
-// is noted.
-bool Partition::lacks_values(const WriteRequest& request) {
-  if (merges()) {
-    return !request.value.empty() && want_if_cold(request.key);  // garbage collection needs none
-  }
-  if (!request.seen || !table.is_cold(request.key)) {
-    return false;
-  }
-  const auto& siblings = table.find(request.key)->siblings;
-  const bool lacks = std::any_of(siblings.begin(), siblings.end(), [&](const Sibling& sibling) {
-    return sibling.cold && !request.seen->covers(sibling.dot);
-  });
-  return lacks && want_if_cold(request.key);
-}
-
 // A partition has one fetch in progress at most.
 bool Partition::may_fetch() const {
   return cold.asked == 0 && (!cold.next.rows.empty() || !cold.next.reads.empty());

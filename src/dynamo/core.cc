@@ -42,6 +42,7 @@ bool Core::load_row(PartitionId partition, ByteView key, ByteView value, bool on
 bool Core::load_cut(const CutWrite& cut) { return impl_->load_cut(cut); }
 void Core::load_frontier(const StoredFrontier& stored) { impl_->self.frontiers.load(stored); }
 void Core::enable_frontiers() { impl_->self.frontiers.enable(); }
+void Core::enable_version8() { impl_->self.has_version8 = true; }
 void Core::attend(bool ever) { impl_->attend(ever); }
 void Core::retire(std::vector<NodeId> nodes) { impl_->self.retired = std::move(nodes); }
 void Core::peer(NodeId node, bool up, Incarnation incarnation, Now now) {
@@ -82,7 +83,10 @@ bool Core::has_unstored_writes(Instant begun_by) const {
   return impl_->writes.has_unstored(deadline) || impl_->reads.holds_write(deadline);
 }
 HybridTime Core::clock() const { return impl_->self.clock.latest(); }
-void Core::note_read(const Row& row, bool causal, WallMs now, Token& token) const {
+void Core::note_read(const Row& row, bool causal, WallMs now, Token& token) {
+  if (const auto counter = impl_->self.expose(row.context); counter != 0) {
+    token.seen.add({impl_->self.id, counter});
+  }
   impl_->partitions.note_read(row, causal, now, token);
 }
 void Core::step(Message message, Now now) {
@@ -161,7 +165,7 @@ bool Core::refilled(PartitionId partition) const {
 }
 Context Core::implied_context(PartitionId partition) const {
   const Partition* found = impl_->partitions.find(partition);
-  return found != nullptr && found->merges() ? found->cut : Context();
+  return found != nullptr && found->merges() ? found->stable.cut() : Context();
 }
 Context Core::cover(PartitionId partition) const {
   const Partition* found = impl_->partitions.find(partition);

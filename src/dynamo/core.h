@@ -174,6 +174,8 @@ struct WriteRequest {
   Share share = Share::kCount;  // others take the place of `w`
   // With conflict=merge, if above 1: the write first reads so many replicas, or its share of them.
   std::uint8_t r = 0;
+  // If not 0, the write is applied after the earlier ones with this number. They all read first.
+  std::uint64_t pipeline = 0;
 };
 struct ReadRequest {
   std::uint64_t ticket = 0;
@@ -211,7 +213,8 @@ struct Result {
   // With conflict=merge: the interpreter's reply. `row` is then the record's context and a sibling
   // without a value, which has the string's tag, and a write's own dot. `existed` holds for reads.
   Bytes reply = {};
-  NodeId asker = {};  // within the core: as in ReadRequest
+  std::vector<Dot> exposed = {};  // read: counters that the reader's token needs (unconfirmed.h)
+  NodeId asker = {};              // within the core: as in ReadRequest
 };
 
 // One loser of concurrent writes, for KV.CONFLICTS.
@@ -317,6 +320,8 @@ class Core {
   void load_frontier(const StoredFrontier& stored);
   // Once all nodes understand frontiers (frontier.h), and the disk format allows them.
   void enable_frontiers();
+  // Once all nodes understand horizons (merge/expiry.h) and tails (unconfirmed.h).
+  void enable_version8();
 
   // A link's handshake: who is there. Or its end.
   void peer(NodeId node, bool up, Incarnation incarnation, Now now);
@@ -345,7 +350,7 @@ class Core {
   // Whether a write that began by that time may still be stored for the first time, on any node.
   bool has_unstored_writes(Instant begun_by) const;
   // A session has read such a row; in a causal partition it has seen its causes as well.
-  void note_read(const Row& row, bool causal, WallMs now, Token& token) const;
+  void note_read(const Row& row, bool causal, WallMs now, Token& token);
   HybridTime clock() const;  // no stamp that it has seen is later, but for those of wrong clocks
   void step(Message message, Now now);
   void persisted(std::uint64_t ticket, Now now);  // every batch up to and including this one

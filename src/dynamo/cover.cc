@@ -62,6 +62,19 @@ bool Partition::has_seen(const Context& since) const {
          });
 }
 
+std::uint64_t Partition::witnesses(NodeId origin) const {
+  constexpr std::uint64_t kOdd = 0x9e3779b97f4a7c15;
+  std::uint64_t sum = config.placement * kOdd + config.generation.value();
+  for (const NodeId node : config.replicas) {
+    if (node != origin) {
+      const auto incarnation =
+          node == self->id.node ? self->id.incarnation : self->peers.incarnation(node);
+      sum = (sum ^ (sum >> 32)) * kOdd + incarnation.value_or(Incarnation()).value();
+    }
+  }
+  return sum;
+}
+
 // The makers of what its session has seen and none of those who answered has for certain.
 template <class Visit>
 void Reads::each_lacking(const Partition& partition, const Read& read, const Visit& visit) {
@@ -99,6 +112,30 @@ std::optional<NodeId> Reads::first_lacking(const Partition& partition, const Rea
     }
   });
   return first.value_or(partition.config.replicas.front());
+}
+
+// Whether the writes that are missing are all in tails of crashed replicas. The other replicas have
+// answered, and have lost nothing since those writes, so the read has all that a client was told
+// of.
+bool Reads::lacks_only_tails(const Partition& partition, const Read& read) const {
+  const PartitionConfig& config = partition.config;
+  bool is_excused = config.phase == MovePhase::kStable && read.copied >= config.complete;
+  each_lacking(partition, read, [&](ReplicaId maker) {
+    const Frontier* frontier = self_.frontiers.find(maker);
+    const auto is_heard = [&](NodeId node) {
+      return read.has_answered(node) || (node == maker.node && !partition.waits_for(node));
+    };
+    const auto excuses = [&](const Frontier::Tail& tail) {
+      return tail.partition == config.id && tail.after <= read.cover.of(maker) &&
+             tail.witnesses == partition.witnesses(maker.node);
+    };
+    const bool has_crashed =
+        !partition.waits_for(maker.node) || (maker != self_.id && !self_.peers.is_current(maker));
+    is_excused = is_excused && has_crashed && std::ranges::all_of(config.replicas, is_heard) &&
+                 frontier != nullptr && frontier->counter >= read.request.since->of(maker) &&
+                 std::ranges::any_of(frontier->tails, excuses);
+  });
+  return is_excused;
 }
 
 // All within reach have answered, and do not have what its session has seen.

@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/mutant.h"
 #include "dynamo/partitions.h"
 
 namespace kvorum::dynamo {
@@ -140,12 +139,9 @@ void Partition::hear(const Message& message) {
   if (!replica || !self->peers.is_current({message.from, message.incarnation})) {
     return;  // an earlier incarnation's word says nothing of what this one has
   }
-  heard[message.from].merge(message.known);
+  self->frontiers.unconfirmed().confirm_up_to(config.id, message.known.of(self->id));
   note_actors(message.known);
-  // All replicas have seen it, it says. Of us, that may mean another incarnation.
-  Context theirs = message.cut;
-  theirs.meet(told);
-  cut.merge(theirs);
+  stable.hear(message.from, message.known, message.cut, told);
   raise_cut();
 }
 
@@ -175,40 +171,23 @@ void Partition::mark_known() {
 
 void Partition::raise_cut() {
   ready->actors_changed.add();
-  Stage fresh{told, known};
+  Nodes others;
   for (const auto& [node, pair] : pairs) {
-    if (!waits_for(node)) {
-      continue;
+    if (waits_for(node)) {
+      others.push_back(node);
     }
-    const auto theirs = heard.find(node);
-    if (theirs == heard.end()) {
-      return;
-    }
-    fresh.cut.meet(theirs->second);
-    fresh.made.merge(theirs->second);
   }
-  cut.merge(fresh.cut);
-  if (stage && !cut.covers(stage->made)) {
-    return;
+  if (stable.raise(told, known, {others.data(), others.size()}) && kind().collects_garbage()) {
+    scan_again = true;  // the counters of a closed replica can be folded
+    plan_scan(self->options.sync_interval);
   }
-  if (stage) {
-    const auto closes = [this](const Context::Seen& one) {
-      return one.counter == kClosed && limit.of(one.replica) != kClosed;
-    };
-    if (merges() && std::ranges::any_of(stage->cut.seen(), closes)) {
-      scan_again = true;  // its counters can be folded
-      plan_scan(self->options.sync_interval);
-    }
-    limit.merge(stage->cut);
-  }
-  stage = std::move(fresh);
 }
 
 // Not while rows may be missing here, nor while somebody's last dots may be anywhere.
 bool Partition::may_drop() const {
   return !is_refilling() && actors.size() < kActors &&
          std::all_of(actors.begin(), actors.end(), [&](const Actor& actor) {
-           return !actor.gone || cut.of(actor.replica) == kClosed;
+           return !actor.gone || stable.cut().of(actor.replica) == kClosed;
          });
 }
 
@@ -250,37 +229,21 @@ void Partition::scan(std::vector<std::pair<PartitionId, Bytes>>& garbage) {
   std::vector<std::string> gone;
   const bool may = may_drop();
   const auto examine = [&](ByteView key, const Row& row) {
-    if (merges()) {
-      const auto upkeep = self->records.examine(*this, key, row);
-      if (upkeep == Records::Upkeep::kDrop) {
-        gone.emplace_back(key);
-      } else if (upkeep == Records::Upkeep::kCollect) {
-        garbage.emplace_back(config.id, key);
-        scans_in_vain = 0;
-      }
-      scan_again |= upkeep == Records::Upkeep::kLater || upkeep == Records::Upkeep::kCollect;
-      return;
-    }
-    const auto& siblings = row.siblings;
-    const bool passed = KVORUM_MUTANT(kDropEarly) ||
-                        std::all_of(siblings.begin(), siblings.end(),
-                                    [&](const Sibling& s) { return limit.covers(s.dot); });
-    if (!is_gone(row)) {
-      scan_again |= std::any_of(siblings.begin(), siblings.end(),
-                                [](const Sibling& s) { return s.deadline.has_value(); });
-    } else if (passed && (KVORUM_MUTANT(kDropEarly) || cut.covers(row.context))) {
+    using Upkeep = RecordKind::Upkeep;
+    const auto upkeep = kind().examine(*this, key, row);
+    if (upkeep == Upkeep::kDrop) {
       gone.emplace_back(key);
-    } else {
-      scan_again = true;
-      if (config.placement != 0) {
-        note_actors(row.context);  // some may have left since
-      }
+    } else if (upkeep == Upkeep::kCollect) {
+      garbage.emplace_back(config.id, key);
+      scans_in_vain = 0;
     }
+    scan_again |= upkeep == Upkeep::kLater || upkeep == Upkeep::kCollect;
   };
   // The step grows with the load, so that the scan is faster than clients can add to its work.
   const auto scale = 1 + 4 * std::exchange(scan_debt, 0) / kScanSlice.rows;
   const Table::Slice slice{kScanSlice.rows * scale, kScanSlice.bytes * scale, kScanSlice.leaves};
-  const bool done = !may || table.each_droppable(scan_next, slice, merges(), examine);
+  const bool done =
+      !may || table.each_droppable(scan_next, slice, kind().collects_garbage(), examine);
   for (const std::string& key : gone) {
     drop(key);
   }

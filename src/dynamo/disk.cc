@@ -21,10 +21,8 @@ void Disk::write(Partition& partition, Output& out, Batch& batch) const {
   if (has_rows) {
     out.must_sync = out.must_sync || config.fsync;
     out.rows.push_back({config.id, config.generation, {}});
-    auto each = partition.table.row_bytes() / std::max<std::size_t>(partition.table.rows(), 1);
-    if (partition.merges()) {
-      each = std::min(each, self_.options.large_record_bytes);  // larger ones come as patches
-    }
+    const auto each = partition.kind().change_bytes(
+        partition.table.row_bytes() / std::max<std::size_t>(partition.table.rows(), 1));
     out.rows.back().rows.reserve(std::min(kBatchBytes, partition.table.changed() * each));
     partition.table.take_changed([&](ByteView key, ByteView row) {
       if (out.rows.back().rows.bytes().size() >= kBatchBytes) {
@@ -36,7 +34,7 @@ void Disk::write(Partition& partition, Output& out, Batch& batch) const {
   // The cover is stored with the rows, so that it proves after a crash which writes survived.
   const bool has_cover = self_.frontiers.is_enabled() && partition.mine;
   if (partition.write_cut || (has_rows && has_cover)) {
-    out.cuts.push_back({config.id, config.generation, partition.cut, partition.known,
+    out.cuts.push_back({config.id, config.generation, partition.stable.cut(), partition.known,
                         partition.sure_of == kAnyRead, partition.move.copied,
                         has_cover ? partition.cover() : Context()});
   }

@@ -42,6 +42,14 @@ void Frontier::add(const LastWrite& write) {
   }
 }
 
+std::uint64_t Frontier::last_write(PartitionId partition, Generation generation) const {
+  const auto at = find_last_write(writes, partition);
+  if (at == writes.end() || at->partition != partition) {
+    return floor;
+  }
+  return at->generation < generation ? 0 : at->counter;
+}
+
 std::uint64_t Frontier::extend(PartitionId partition, Generation generation,
                                std::uint64_t covered) const {
   const auto at = find_last_write(writes, partition);
@@ -92,6 +100,31 @@ bool decode(Reader& reader, Frontier& frontier) {
     }
     writes.push_back({PartitionId(static_cast<PartitionId::rep>(partition)), generation,
                       frontier.counter - age});
+  }
+  return reader.ok();
+}
+
+void encode_tails(const Frontier& frontier, Bytes& out) {
+  put_varint(out, frontier.tails.size());
+  for (const auto& tail : frontier.tails) {
+    put_varint(out, tail.partition.value());
+    put_varint(out, frontier.counter - tail.after);
+    put_fixed(out, tail.witnesses);
+  }
+}
+
+bool decode_tails(Reader& reader, Frontier& frontier) {
+  const auto count = reader.varint();
+  frontier.tails.clear();
+  for (std::uint64_t i = 0; i < count; ++i) {
+    const auto partition = reader.varint();
+    const auto age = reader.varint();
+    if (i == kFrontierPartitions || partition > std::numeric_limits<PartitionId::rep>::max() ||
+        age > frontier.counter) {
+      return false;
+    }
+    frontier.tails.push_back({PartitionId(static_cast<PartitionId::rep>(partition)),
+                              frontier.counter - age, reader.fixed<std::uint64_t>()});
   }
   return reader.ok();
 }

@@ -7,7 +7,7 @@
 
 namespace kvorum::dynamo {
 
-Frontiers::Frontiers(const Options& options, const Clock& clock) : clock_(clock) {
+Frontiers::Frontiers(const Options& options, Clock& clock) : clock_(clock), unconfirmed_(clock) {
   own_.origin = options.self;
   own_.floor = options.is_new_incarnation ? 0 : clock.earlier();
 }
@@ -16,6 +16,7 @@ void Frontiers::enable() { enabled_ = !KVORUM_MUTANT(kNoFrontiers); }
 
 const Frontier& Frontiers::own() {
   own_.counter = clock_.counter();
+  unconfirmed_.list_tails(own_.tails);
   return own_;
 }
 
@@ -23,6 +24,9 @@ void Frontiers::load(const StoredFrontier& stored) {
   const Frontier& frontier = stored.frontier;
   if (frontier.origin == own_.origin && frontier.counter == clock_.earlier()) {
     own_ = frontier;  // from a clean shutdown
+    if (!frontier.tails.empty()) {
+      unconfirmed_.assume_earlier();
+    }
   }
   next_sequence_ = std::max(next_sequence_, stored.sequence + 1);
   if (const auto* known = find(frontier.origin);

@@ -8,12 +8,13 @@
 #include "dynamo/clock.h"
 #include "dynamo/core.h"
 #include "dynamo/frontier.h"
+#include "dynamo/unconfirmed.h"
 
 namespace kvorum::dynamo {
 
 class Frontiers {
  public:
-  Frontiers(const Options& options, const Clock& clock);
+  Frontiers(const Options& options, Clock& clock);
 
   // Until then, frontiers are neither sent, requested nor stored.
   void enable();
@@ -23,6 +24,10 @@ class Frontiers {
     own_.add({config.id, config.generation, counter});
   }
   const Frontier& own();
+  std::uint64_t last_write(const PartitionConfig& config) const {
+    return own_.last_write(config.id, config.generation);
+  }
+  Unconfirmed& unconfirmed() { return unconfirmed_; }
 
   void load(const StoredFrontier& stored);
   void learn(const Frontier& frontier);
@@ -41,6 +46,7 @@ class Frontiers {
 
   const Clock& clock_;
   Frontier own_;
+  Unconfirmed unconfirmed_;
   boost::container::flat_map<ReplicaId, Known> known_;
   std::uint64_t next_sequence_ = 0;
   bool enabled_ = false;

@@ -60,6 +60,7 @@ void Reads::Read::begin_anew() {
   have.clear();
   cover.clear();
   copied = 0;
+  exposed.clear();
   frontiers_asked.clear();
   frontiers_from.clear();
 }
@@ -437,7 +438,7 @@ void Reads::send_ask(const Partition& partition, AskBatch batch) {
     message.wants_cover = message.wants_cover || asker.session;
   }
   message.keys = batch.keys;
-  self_.records.add_contexts(partition, message);
+  partition.kind().add_contexts(partition, message);
   if (light) {
     self_.timers.hedge(message.id);
   }

@@ -68,9 +68,7 @@ bool Hints::keep_row(NodeId node, const Partition& partition, ByteView key, Byte
     Row held;
     Reader before(at->second.row);
     CHECK(decode(before, held));
-    if (!partition.merges()) {
-      merge(row, held);
-    } else if (!merge_rows(row, held)) {
+    if (!partition.kind().join(row, held)) {
       return false;
     }
   }
@@ -121,7 +119,7 @@ void Hints::send(NodeId node) {
       continue;
     }
     if (row.empty() && partition != nullptr) {
-      row = self_.records.update_for(*partition, held, nullptr);
+      row = partition->kind().whole(*partition, name.second);
     }
     if (row.empty() || partition->config.generation != hint.generation) {
       forget(node, Key(name));

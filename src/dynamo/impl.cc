@@ -91,6 +91,7 @@ void Core::Impl::remove(PartitionId id) {
     for (const auto& light : reads.take_lights(*partition)) {
       reads.refuse(light.request, {ErrorCode::kNoKeyspace, "no such partition"});
     }
+    self.frontiers.unconfirmed().confirm_up_to(id, kClosed);
     self.table_bytes -= partition->table.memory_bytes();
     self.discard(std::move(partition->table));
     partitions.erase(*partition);
@@ -131,7 +132,7 @@ bool Core::Impl::load_cut(const CutWrite& cut) {
   add_all(cut.known, partition->seen);
   partition->seen.merge(cut.cover);
   partition->told = cut.known;
-  partition->cut = cut.cut;
+  partition->stable.load(cut.cut);
   add_all(cut.cut, partition->dropped);
   partition->note_actors(cut.known);
   partition->ready->known_changed.add();
@@ -172,7 +173,7 @@ void Core::Impl::peer(NodeId node, bool up, Incarnation incarnation) {
     }
     if (other) {
       pair->second.finished.reset();
-      partition.heard.erase(node);
+      partition.stable.forget(node);
     }
     partition.replace_actors({node, incarnation}, self.now.mono);
     if (other || !was_up) {
@@ -272,7 +273,7 @@ void Core::Impl::on_rows(Partition& partition, const Message& message) {
     if (!decode(reader, received_) || !reader.done()) {
       return false;
     }
-    const auto absorbed = partition.absorb(item.key, received_);
+    const auto absorbed = self.plain_records.absorb(partition, item.key, received_);
     cold = cold || absorbed.cold;
     if (absorbed.answer) {
       Bytes encoded;
@@ -307,7 +308,7 @@ void Core::Impl::on_read(Partition& partition, const Message& message) {
   }
   Message answer = partition.make(MessageType::kReadDone, message.from);
   answer.id = message.id;
-  answer.cut = partition.cut;
+  answer.cut = partition.stable.cut();
   answer.refilling = partition.is_refilling();
   if (message.wants_cover) {
     answer.cover = partition.cover();
@@ -315,6 +316,14 @@ void Core::Impl::on_read(Partition& partition, const Message& message) {
   }
   if (!partition.answer_keys(message, answer)) {
     return partition.park(message);
+  }
+  // A replica stores what it reads, so it is a witness.
+  if (self.frontiers.unconfirmed().may_expose() &&
+      !has_node(partition.owners.readable(), message.from)) {
+    for (const auto& item : answer.rows) {
+      const Row* row = partition.table.find(item.key);
+      answer.exposed = std::max(answer.exposed, row != nullptr ? self.expose(row->context) : 0);
+    }
   }
   self.outbox.send(std::move(answer));
 }
@@ -340,7 +349,7 @@ void Core::Impl::on_prints_done(Partition& partition, const Message& message) {
   }
   bool cold = false;
   for (const auto& [key, theirs] : message.rows) {
-    const auto taken = partition.take_row(key, theirs);
+    const auto taken = partition.kind().take(partition, key, theirs);
     cold = cold || taken.cold;
     if (taken.answer) {
       ++self.stats.read_repairs;
@@ -411,7 +420,7 @@ void Core::Impl::send_queued() {
 void Core::Impl::drain(Output& out) {
   gaps.retry();
   queries.send_results();
-  trim(self.merged);
+  self.plain_records.end_turn();
   trim(received_);
   writes.end_turn();
   reads.end_turn();

@@ -93,7 +93,9 @@ struct Message {
   std::uint64_t placement = 0;      // its number at the sender
   std::uint64_t copied = 0;         // the sender's (move.cc)
   Share share = Share::kCount;      // kWrite
-  std::uint8_t purposes = 0;        // for message traces; not sent
+  // kReadDone, kQueryDone: a counter of the sender that the readers' tokens need (unconfirmed.h).
+  std::uint64_t exposed = 0;
+  std::uint8_t purposes = 0;  // for message traces; not sent
 
   friend bool operator==(const Message&, const Message&) = default;
 };

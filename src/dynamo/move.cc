@@ -66,10 +66,8 @@ void Partition::adopt_foreign() {
 }
 
 void Partition::forget_former_owners() {
-  const auto has_left = [this](NodeId node) { return !has_replica(node); };
-  std::erase_if(heard, [&](const auto& item) { return has_left(item.first); });
-  std::erase_if(actors, [&](const Actor& actor) { return has_left(actor.replica.node); });
-  stage.reset();  // it may wait for what only they knew
+  std::erase_if(actors, [this](const Actor& actor) { return !has_replica(actor.replica.node); });
+  stable.keep_only({owners.all().data(), owners.all().size()});
 }
 
 }  // namespace kvorum::dynamo

@@ -106,7 +106,7 @@ void Outbox::send_prints(Partition& partition) {
     message.id = self_.timers.new_id();
     message.keys = std::move(batch.keys);
     message.prints = std::move(batch.prints);
-    self_.records.add_contexts(partition, message);
+    partition.kind().add_contexts(partition, message);
     now_.push_back(std::move(message));
     return true;
   });

@@ -16,6 +16,7 @@ Partition::Partition(Self& node)
 
 void Partition::reset() {
   cancel_scan();
+  self->frontiers.unconfirmed().confirm_up_to(config.id, kClosed);
   Partition fresh(*self);
   fresh.ready = std::move(ready);
   fresh.counted_actors = std::move(counted_actors);
@@ -122,121 +123,9 @@ void Partition::request_sync() {
   }
 }
 
-// Merges what came from elsewhere. Nothing is refused for its stamp: it is stored elsewhere, and
-// replicas must become equal.
-Partition::Absorbed Partition::absorb(ByteView key, Row& from) {
-  const Row* held = table.find(key);
-  const bool undelete = KVORUM_MUTANT(kUndelete) && held != nullptr && is_gone(*held);
-  const Row none;
-  const Row& ours = held != nullptr && !undelete ? *held : none;
-  const bool tells_of_drop = from.siblings.empty();
-  bool dead = false;
-  const auto is_old = [&](const Sibling& sibling) {
-    const bool old =
-        !KVORUM_MUTANT(kIgnoreCut) && cut.covers(sibling.dot) && !ours.context.covers(sibling.dot);
-    self->stats.old_news += old ? 1 : 0;
-    dead = dead || (old && !sibling.deleted);
-    return old;
-  };
-  auto& siblings = from.siblings;
-  siblings.erase(std::remove_if(siblings.begin(), siblings.end(), is_old), siblings.end());
-  note_actors(from.context);
-  if (KVORUM_MUTANT(kCoverByRow)) {
-    seen.merge(from.context);
-  }
-  if (held == nullptr && siblings.empty() && cut.covers(from.context)) {
-    // All of it was dropped here, so its sender may drop it too.
-    return {false, tells_of_drop ? std::nullopt : std::optional(from), false};
-  }
-  const bool whole = supersedes(from, ours);
-  if (!whole) {
-    self->merged = ours;
-  }
-  Row& row = whole ? from : self->merged;
-  if (!whole && !merge(row, from)) {
-    return {};
-  }
-  if (row.cold()) {
-    want_if_cold(key);
-    return {false, std::nullopt, true};
-  }
-  if (tells_of_drop && row.siblings.empty() && held != nullptr && is_gone(*held)) {
-    const bool passed = cut.covers(row.context);
-    if (passed) {
-      drop(key);
-    }
-    return {passed, std::nullopt, false};
-  }
-  std::vector<Sibling> losers;
-  if (KVORUM_MUTANT(kTieStays) && held != nullptr && row.siblings.size() == 2 &&
-      config.conflict == Conflict::kLww &&
-      row.siblings[0].stamp.wall() == row.siblings[1].stamp.wall()) {
-    row.siblings = held->siblings;
-  }
-  if (KVORUM_MUTANT(kFirstStays) && held != nullptr && row.siblings.size() > 1 &&
-      config.conflict == Conflict::kLww) {
-    row.siblings = held->siblings;
-  }
-  settle(row, config.conflict, losers);
-  note_losers(key, row, losers);
-  for (const Sibling& sibling : siblings) {
-    self->clock.note(sibling.stamp);
-  }
-  store(key, row);
-  return {true, dead ? std::optional(row) : std::nullopt, false};
-}
-
-// Merges a row that differed from ours. What its sender must have of it then, if anything.
-Partition::Taken Partition::take_row(ByteView key, ByteView bytes) {
-  if (merges()) {
-    return take_mergeable(key, bytes);
-  }
-  Row theirs;
-  Reader reader(bytes);
-  if (!bytes.empty() && (!decode(reader, theirs) || !reader.done())) {
-    return {};
-  }
-  Row from = theirs;
-  auto absorbed = absorb(key, from);
-  if (absorbed.cold) {
-    return {std::nullopt, true};
-  }
-  auto& answer = absorbed.answer;
-  const Row* ours = table.find(key);
-  if (!answer && ours != nullptr && fingerprint(key, *ours) != fingerprint(key, theirs)) {
-    if (want_if_cold(key)) {
-      return {std::nullopt, true};
-    }
-    answer = *ours;
-  }
-  if (!answer) {
-    return {};
-  }
-  Taken taken;
-  encode(*answer, taken.answer.emplace());
-  return taken;
-}
-
-Partition::Taken Partition::take_mergeable(ByteView key, ByteView bytes) {
-  if (want_if_cold(key)) {
-    return {std::nullopt, true};
-  }
-  auto received = self->records.receive(*this, key, bytes);
-  if (received.outcome != Records::Received::Outcome::kMerged) {
-    return {std::nullopt, false, true};
-  }
-  const auto ours = table.item(key);
-  if (received.correction || ours.print == 0 ||
-      (is_patch(bytes) ? table.context_of(ours) == received.theirs
-                       : ours.print == received.print)) {
-    return {std::move(received.correction)};
-  }
-  return {Bytes(self->records.update_for(*this, ours, &received.theirs))};
-}
-
 void Partition::note_losers(ByteView key, const Row& row, std::vector<Sibling>& losers) {
   for (Sibling& lost : losers) {
-    if (KVORUM_MUTANT(kHideLosers) || (lost.deleted && cut.covers(lost.dot))) {
+    if (KVORUM_MUTANT(kHideLosers) || (lost.deleted && stable.cut().covers(lost.dot))) {
       continue;  // dropped elsewhere, and then written anew: nothing was concurrent
     }
     self->note_loss(
@@ -260,8 +149,8 @@ Message Partition::make(MessageType type, NodeId to) const {
 
 // Seldom a new one.
 const boost::local_shared_ptr<const Context>& Partition::shared_cut() {
-  if (!shared_cut_ || *shared_cut_ != cut) {
-    shared_cut_ = boost::make_local_shared<const Context>(cut);
+  if (!shared_cut_ || *shared_cut_ != stable.cut()) {
+    shared_cut_ = boost::make_local_shared<const Context>(stable.cut());
   }
   return shared_cut_;
 }
@@ -280,7 +169,7 @@ bool Partition::answer_keys(const Message& message, Message& answer) {
     if (bytes > 0 && bytes + item.bytes > kBatchBytes) {
       return answer.keys.add(key);
     }
-    const ByteView row = self->records.answer(*this, item, message);
+    const ByteView row = kind().answer(*this, item, message);
     bytes += key.size() + (item.cold ? item.bytes : row.size());
     answer.rows.add(key, row);
     whole = !want_if_cold(key) && whole;
@@ -299,7 +188,7 @@ bool Partition::answer_hashes(const Message& message, Message& answer) {
     }
     table.each_of(print.hash, [&](const Table::Item& item) {
       if (item.print != print.fingerprint) {
-        const ByteView row = self->records.answer(*this, item, message);
+        const ByteView row = kind().answer(*this, item, message);
         bytes += item.key.size() + (item.cold ? item.bytes : row.size());
         answer.rows.add(item.key, row);
         whole = whole && !item.cold;
@@ -359,13 +248,6 @@ void Partition::drop(ByteView key) {
 }
 
 // A value that expired is as good as deleted, once that is so for every replica.
-bool Partition::is_gone(const Row& row) const {
-  return std::all_of(row.siblings.begin(), row.siblings.end(), [&](const Sibling& sibling) {
-    return sibling.deleted || (self->clock_source == ClockSource::kLeader &&
-                               sibling.gone(self->now.wall + -self->options.max_clock_skew_ms));
-  });
-}
-
 std::size_t size_of(const Message& message) {
   const auto bytes_of = [](const Context& context) { return 20 * context.seen().size(); };
   std::size_t bytes = 40 + bytes_of(message.known) + bytes_of(message.cut) +

@@ -16,6 +16,7 @@
 #include "dynamo/limits.h"
 #include "dynamo/owners.h"
 #include "dynamo/self.h"
+#include "dynamo/stable_cut.h"
 
 namespace kvorum::dynamo {
 
@@ -90,26 +91,11 @@ struct GoneActor {
   bool closed = false;  // by the stable cut
   friend bool operator==(const GoneActor&, const GoneActor&) = default;
 };
-struct Stage {  // of the stable cut: `cut` may be dropped once all have seen `made`
-  Context cut;
-  Context made;
-};
 
 // Whether a replica that says so has, of what R = r is promised to see, all that it ever had.
 bool is_sure(std::size_t r, bool refilling, std::uint8_t sure_of);
 
 struct Partition {
-  struct Absorbed {
-    bool changed = false;
-    std::optional<Row> answer;  // the sender holds what is old news here; this tells it so
-    bool cold = false;          // nothing was done: it waits for the values of our row
-  };
-  struct Taken {                  // of a row that differed from ours
-    std::optional<Bytes> answer;  // what its sender must have of it
-    bool cold = false;
-    bool failed = false;  // a patch did not fit this replica's record
-  };
-
   explicit Partition(Self& node);
   void reset();  // its rows are dropped
 
@@ -120,6 +106,9 @@ struct Partition {
   // Whether the answer to a read of r of so many replicas counts, from one that says so.
   bool counts(std::size_t r, std::size_t replicas, bool refills, std::uint8_t up_to) const;
   bool merges() const { return config.conflict == Conflict::kMerge; }
+  RecordKind& kind() const {
+    return merges() ? static_cast<RecordKind&>(self->records) : self->plain_records;
+  }
   bool is_readable_here() const { return mine && has_node(owners.readable(), self->id.node); }
   // Whether this replica can answer a read with R = 1 by itself. `since` may be null.
   bool reads_alone(const Context* since) const {
@@ -132,8 +121,6 @@ struct Partition {
   void on_stored(bool needs_scan);
   void drop(ByteView key);
   void acknowledge(const Message& rows);
-  Absorbed absorb(ByteView key, Row& from);
-  Taken take_row(ByteView key, ByteView bytes);
   void note_losers(ByteView key, const Row& row, std::vector<Sibling>& losers);
   Message make(MessageType type, NodeId to) const;
   const boost::local_shared_ptr<const Context>& shared_cut();
@@ -151,7 +138,6 @@ struct Partition {
   void want(ByteView key, std::uint64_t print);
   bool want_if_cold(ByteView key);
   bool want_cold(const RowList& rows);  // true if any of these keys is cold
-  bool lacks_values(const WriteRequest& request);
   bool may_fetch() const;
   bool may_evict() const;
   void park(const Message& message);
@@ -160,6 +146,8 @@ struct Partition {
   std::uint64_t cover_of(ReplicaId replica) const;
   Context cover() const;
   bool has_seen(const Context& since) const;
+  // A checksum of the placement, and of the incarnations of the replicas other than `origin`.
+  std::uint64_t witnesses(NodeId origin) const;
 
   // causal.cc
   bool is_behind(const WriteRequest& request) const;
@@ -224,13 +212,10 @@ struct Partition {
   std::uint8_t sure_of = 0;  // ... where R + W > N is promised: up to this R
   Context known;
   Context told;  // what of `known` is on disk
-  Context cut;
-  Context limit;    // tombstones that it covers may go
+  StableCut stable;
   Context dropped;  // what the writers of those that went had seen (causal.cc)
   Context seen;     // without a gap, as rounds have shown; others' links may show more
   std::uint64_t last_counter = 0;  // of the last write that this node coordinated here
-  std::optional<Stage> stage;
-  std::map<NodeId, Context> heard;  // what another replica knows, in its present incarnation
   std::map<NodeId, Pair> pairs;
   std::vector<Actor> actors;              // ascending
   std::vector<GoneActor> counted_actors;  // as of the last Partitions::note_closed()
@@ -249,8 +234,6 @@ struct Partition {
  private:
   boost::local_shared_ptr<const Context> shared_cut_;  // as it was at the last read
   RowsBatch& batch_of(NodeId to, NodeId hint_for, std::size_t bytes);
-  bool is_gone(const Row& row) const;
-  Taken take_mergeable(ByteView key, ByteView bytes);
 };
 
 void add_all(const Context& cut, Context& context);  // causal.cc

@@ -49,19 +49,14 @@ const Result* Writes::write_here(const WriteRequest& request) {
       !has_quorum(*partition, request, {&self_.id.node, 1}) || is_overloaded()) {
     return nullptr;
   }
-  if (partition->is_behind(request) || partition->lacks_values(request)) {
+  if (partition->is_behind(request) || partition->kind().lacks_values(*partition, request)) {
     return nullptr;
-  }
-  const Row* held = partition->merges() ? nullptr : partition->table.find(request.key);
-  if (held != nullptr) {
-    self_.clock.note(*held);
   }
   patch_.clear();
-  if (!self_.clock.can_stamp() ||
-      (partition->merges() ? self_.records.write(*partition, request, written_, patch_)
-                           : apply(*partition, request, held, written_.row, written_))) {
+  if (!partition->kind().try_write(*partition, request, written_, patch_)) {
     return nullptr;
   }
+  self_.frontiers.unconfirmed().require(request.partition, written_.dot.counter);
   spread(*partition, request, patch_, 0);
   written_.acks = 1;
   written_.coordinator = self_.id.node;
@@ -99,6 +94,12 @@ void Writes::begin(std::unique_ptr<Write> write) {
   if (auto why = why_refused(*partition, write->request)) {
     return refuse(*write, std::move(*why));
   }
+  if (!write->caught_up && write->request.pipeline != 0) {
+    write->position = order_.add(write->request.pipeline);
+    if (!partition->is_behind(write->request)) {
+      return go_on(std::move(write));
+    }
+  }
   if (!write->caught_up && partition->is_behind(write->request)) {
     return catch_up(*partition, std::move(write));
   }
@@ -106,7 +107,7 @@ void Writes::begin(std::unique_ptr<Write> write) {
     self_.clock.note(*held);
   }
   // Asks for its values even where it waits behind others.
-  const bool lacks = partition->lacks_values(write->request);
+  const bool lacks = partition->kind().lacks_values(*partition, write->request);
   if (lacks || !waiting_.empty() || !self_.clock.can_stamp()) {
     waiting_.push_back(std::move(write));
     return;
@@ -122,7 +123,8 @@ void Writes::stamp_waiting() {
     const bool stamps = self_.clock.can_stamp();
     Partition* partition = partitions_.find(waiting_.front()->request.partition);
     if (!late &&
-        (!stamps || (partition != nullptr && partition->lacks_values(waiting_.front()->request)))) {
+        (!stamps || (partition != nullptr &&
+                     partition->kind().lacks_values(*partition, waiting_.front()->request)))) {
       return;
     }
     auto write = std::move(waiting_.front());
@@ -158,10 +160,20 @@ Instant Writes::wake_at() const {
                                              : std::min(first.deadline, self_.clock.wake_at());
 }
 
-// Its row has what the session has seen, now.
-void Writes::go_on(std::unique_ptr<Write> write) {
+void Writes::go_on(std::unique_ptr<Write> write, std::optional<Error> failure) {
+  const auto pipeline = write->request.pipeline;
+  const auto position = write->position;
   write->caught_up = true;
-  begin(std::move(write));
+  if (failure) {
+    refuse(*std::exchange(write, nullptr), std::move(*failure));
+  }
+  if (pipeline == 0) {
+    return write != nullptr ? begin(std::move(write)) : void();
+  }
+  order_.finish(pipeline, position, std::move(write));
+  while (auto next = order_.take(pipeline)) {
+    begin(std::move(next));
+  }
 }
 
 bool Writes::is_overloaded() const { return open() + reads_.open() >= kRequests; }
@@ -194,10 +206,19 @@ void Writes::stamp(Partition& partition, std::unique_ptr<Write> write) {
     return write->collects ? void() : forward(partition, std::move(write));
   }
   const WriteRequest& request = write->request;
+  const bool needs_others = !has_quorum(partition, request, {&self_.id.node, 1});
+  const bool has_witness = needs_others && !request.sloppy && self_.has_version8 &&
+                           partition.config.phase == MovePhase::kStable;
+  const auto previous = has_witness ? self_.frontiers.last_write(partition.config) : 0;
   if (!apply(partition, *write)) {
     return;
   }
-  const bool waits = write->synced || !has_quorum(partition, request, {&self_.id.node, 1});
+  Unconfirmed& unconfirmed = self_.frontiers.unconfirmed();
+  const auto counter = write->result.dot.counter;
+  has_witness
+      ? unconfirmed.add(counter, {request.partition, previous, partition.witnesses(self_.id.node)})
+      : unconfirmed.require(request.partition, counter);
+  const bool waits = write->synced || needs_others;
   const std::uint64_t id = waits ? self_.timers.set() : 0;
   spread(partition, request, write->patch, id);
   if (write->asker.node != NodeId()) {
@@ -228,17 +249,7 @@ bool Writes::apply(Partition& partition, Write& write) {
   if (write.collects) {
     return self_.records.collect(partition, request.key, write.result, write.patch);
   }
-  std::optional<Error> why;
-  if (partition.merges()) {
-    why = self_.records.write(partition, request, write.result, write.patch);
-  } else {
-    why = apply(partition, request, partition.table.find(request.key), self_.merged, write.result);
-    if (why) {
-      self_.say(fmt::format("a write was refused: {}", why->detail));
-    } else {
-      std::swap(write.result.row, self_.merged);
-    }
-  }
+  auto why = partition.kind().write(partition, request, write.result, write.patch);
   const bool applied = !why;
   if (why) {
     refuse(write, std::move(*why));
@@ -246,73 +257,11 @@ bool Writes::apply(Partition& partition, Write& write) {
   return applied;
 }
 
-// Applies the write to `held`, stores the new record and leaves it in `row`. After an error,
-// nothing is stored.
-std::optional<Error> Writes::apply(Partition& partition, const WriteRequest& request,
-                                   const Row* held, Row& row, Result& result) {
-  if (held != nullptr) {
-    row = *held;
-  } else {
-    row = {};
-  }
-  Context seen = request.seen ? *request.seen : row.context;
-  if (partition.config.causal && request.seen) {
-    partition.leave_own(seen, row);
-  }
-  if (std::max(seen.of(self_.id), row.context.of(self_.id)) > self_.clock.counter()) {
-    return Error{ErrorCode::kGeneric,
-                 "the context refers to writes of this node that do not exist"};
-  }
-  const auto stay = std::count_if(row.siblings.begin(), row.siblings.end(),
-                                  [&](const Sibling& s) { return !seen.covers(s.dot); });
-  if (partition.config.conflict == Conflict::kSiblings &&
-      static_cast<std::size_t>(stay) >= self_.options.sibling_cap) {
-    return Error{ErrorCode::kSiblings,
-                 fmt::format("the key has {} siblings that the write has not seen", stay)};
-  }
-  result.existed = std::any_of(row.siblings.begin(), row.siblings.end(),
-                               [&](const Sibling& s) { return !s.gone(self_.now.wall); });
-  if (request.seen) {
-    partition.note_actors(*request.seen);
-  }
-  Sibling fresh;
-  self_.clock.stamp(fresh, row, request.after);
-  fresh.deleted = request.deleted;
-  fresh.deadline = request.deadline;
-  if (request.ttl_ms) {
-    fresh.deadline = self_.now.wall + *request.ttl_ms;
-  }
-  if (stay == 0 && !row.siblings.empty() && !KVORUM_MUTANT(kKeepSeen)) {
-    fresh.value = std::move(row.siblings.front().value);  // reuses a superseded value's memory
-  }
-  fresh.value = request.value;
-  fresh.tag = request.tag;
-  result.dot = fresh.dot;
-  partition.on_write(fresh.dot);
-  put(row, std::move(fresh), seen);
-  if (partition.config.causal && request.since && !KVORUM_MUTANT(kForgetCauses)) {
-    row.context.merge(*request.since);
-    partition.note_actors(row.context);
-  }
-  std::vector<Sibling> losers;
-  settle(row, partition.config.conflict, losers);
-  partition.note_losers(request.key, row, losers);
-  partition.store(request.key, row);
-  return std::nullopt;
-}
-
-// The patch, or else the whole record. Valid until the next call.
-ByteView Writes::payload(const Partition& partition, ByteView key, ByteView patch) {
-  return !partition.merges() ? partition.table.packed(key)
-         : patch.empty() ? self_.records.update_for(partition, partition.table.item(key), nullptr)
-                         : patch;
-}
-
 // Sends the write to the other replicas, and to stand-ins for those that are down, if they may
 // count. A stand-in gets the whole record, because it cannot supply what a patch builds on.
 void Writes::spread(Partition& partition, const WriteRequest& request, ByteView patch,
                     std::uint64_t id) {
-  const ByteView row = payload(partition, request.key, patch);
+  const ByteView row = patch.empty() ? partition.kind().whole(partition, request.key) : patch;
   const Nodes others = request.sloppy ? stand_ins(partition, request.key) : Nodes();
   auto next = others.begin();
   for (const NodeId node : partition.owners.all()) {
@@ -327,7 +276,8 @@ void Writes::spread(Partition& partition, const WriteRequest& request, ByteView 
     self_.outbox.skip_rows(node);
     if (next != others.end()) {
       partition.queue_row(kForWrite, *next++, request.key,
-                          patch.empty() ? row : payload(partition, request.key, {}), id, node);
+                          patch.empty() ? row : partition.kind().whole(partition, request.key), id,
+                          node);
     }
   }
 }
@@ -349,7 +299,8 @@ bool Writes::send_again(std::uint64_t id) {
     partition->cold.next.writes.push_back(id);
     return true;
   }
-  const ByteView row = payload(*partition, key, write.patch);
+  const ByteView row =
+      write.patch.empty() ? partition->kind().whole(*partition, key) : ByteView(write.patch);
   for (const NodeId node : partition->owners.all()) {
     if (node != self_.id.node && self_.peers.is_up(node) &&
         std::find(write.acked.begin(), write.acked.end(), node) == write.acked.end()) {
@@ -392,6 +343,9 @@ bool Writes::ack(std::uint64_t id, NodeId node) {
     return true;
   }
   write.acked.push_back(node);
+  if (node != self_.id.node) {
+    self_.frontiers.unconfirmed().confirm(write.result.dot.counter);
+  }
   const Partition* partition = partitions_.find(write.request.partition);
   if (partition != nullptr
           ? has_quorum(*partition, write.request, {write.acked.data(), write.acked.size()})

@@ -76,6 +76,7 @@ class Reads {
     Nodes have;                 // replicas that hold `merged`
     Context cover;              // a session's: of those who answered
     std::uint64_t copied = 0;   // ... and the most that they have (move.cc)
+    std::vector<Dot> exposed;   // as in Result
     Nodes frontiers_asked;
     Nodes frontiers_from;
     std::unique_ptr<Write> write;    // that waits for what it finds; else it is our caller's
@@ -143,6 +144,7 @@ class Reads {
   static void each_lacking(const Partition& partition, const Read& read, const Visit& visit);
   static bool lacks_seen(const Partition& partition, const Read& read);
   std::optional<NodeId> first_lacking(const Partition& partition, const Read& read) const;
+  bool lacks_only_tails(const Partition& partition, const Read& read) const;
   void refuse_stale(const Partition& partition, Read& read);
 
   // frontier_requests.cc

@@ -31,7 +31,7 @@ bool Reads::write_back(std::uint64_t id, Read& read, Partition& partition, const
       continue;
     }
     Row ours = whole;
-    const bool cold = partition.absorb(read.request.key, ours).cold;
+    const bool cold = self_.plain_records.absorb(partition, read.request.key, ours).cold;
     CHECK(!cold, "a read goes on without the values of its row");  // on_read_done() waited for them
     if (partition.config.fsync) {
       self_.disk.add_copy(id);

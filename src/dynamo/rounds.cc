@@ -171,7 +171,7 @@ void Rounds::advance(Round& round) {
     const auto end = round.pulls.begin() + static_cast<std::ptrdiff_t>(round.asked);
     message.prints.assign(round.pulls.begin(), end);
     round.pulls.erase(round.pulls.begin(), end);
-    self_.records.add_contexts(*partition, message);
+    partition->kind().add_contexts(*partition, message);
   } else if (!round.lists.empty()) {
     const auto leaves = kStepPrints * step_scale(round) / round.leaf_prints;
     const auto count =
@@ -183,7 +183,7 @@ void Rounds::advance(Round& round) {
   }
   if (message.type == MessageType::kSync) {
     message.known = partition->told;
-    message.cut = partition->cut;
+    message.cut = partition->stable.cut();
     message.cover = partition->cover();
   }
   // A number of its own, so that an earlier answer that comes again is not taken for this one's.
@@ -215,7 +215,7 @@ void Rounds::take_pushes(Partition& partition, Round& round, Message& message) {
       break;
     }
     if (row.empty()) {
-      row = self_.records.update_for(partition, held, nullptr);
+      row = partition.kind().whole(partition, key);
     }
     if (!row.empty()) {
       bytes += key.size() + row.size();
@@ -310,7 +310,7 @@ void Rounds::on_sync(const Message& message) {
   Message answer = partition.make(MessageType::kSyncDone, message.from);
   answer.id = message.id;
   answer.known = partition.told;
-  answer.cut = partition.cut;
+  answer.cut = partition.stable.cut();
   answer.cover = partition.cover();
   for (std::size_t i = 0; i < std::min(message.sums.size(), kSums); ++i) {
     const auto& [range, sum] = message.sums[i];
@@ -468,7 +468,7 @@ void Rounds::pull(const Message& message, Round& round) {
   std::vector<std::pair<Bytes, Bytes>> pushes;
   bool cold = false;
   const bool merged = each_row(message.rows, partition.table, [&](const RowList::Item& theirs) {
-    auto taken = partition.take_row(theirs.key, theirs.row);
+    auto taken = partition.kind().take(partition, theirs.key, theirs.row);
     cold = cold || taken.cold;
     if (taken.answer) {
       pushes.emplace_back(theirs.key, std::move(*taken.answer));

@@ -16,6 +16,7 @@
 #include "dynamo/merge/records.h"
 #include "dynamo/outbox.h"
 #include "dynamo/peers.h"
+#include "dynamo/plain_records.h"
 #include "dynamo/schedule.h"
 #include "dynamo/timers.h"
 
@@ -33,6 +34,7 @@ struct Self {
         timers(*this, kFirstId + (prng.next() >> 2)),
         outbox(*this),
         disk(*this),
+        plain_records(*this),
         records(*this) {}
 
   void say(std::string line) {  // in the node's log
@@ -51,6 +53,12 @@ struct Self {
 
   bool is_closed(ReplicaId replica) const {
     return std::find(closed.begin(), closed.end(), replica) != closed.end();
+  }
+
+  // A reader sees a record with this context (unconfirmed.h).
+  std::uint64_t expose(const Context& context) {
+    Unconfirmed& unconfirmed = frontiers.unconfirmed();
+    return unconfirmed.may_expose() ? unconfirmed.expose(context.of(id)) : 0;
   }
 
   // Message::wants_sync and frontiers came with the same cluster version.
@@ -73,6 +81,7 @@ struct Self {
   Timers timers;
   Outbox outbox;
   Disk disk;
+  PlainRecords plain_records;
   Records records;
   Schedule schedule;
   std::vector<Result> results;   // of this turn
@@ -83,11 +92,11 @@ struct Self {
   PartitionId last_written;       // Core::last_written()
   std::vector<NodeId> retired;    // Core::retire()
   std::vector<ReplicaId> closed;  // Partitions::note_closed()
-  Row merged;                     // scratch: what a write or another replica's row makes of ours
   std::size_t table_bytes = 0;    // the memory of all partitions' tables
   ClockSource clock_source = ClockSource::kLeader;
-  bool flushing = false;  // in this turn
-  bool flushed = false;   // nothing is issued any more
+  bool has_version8 = false;  // Core::enable_version8()
+  bool flushing = false;      // in this turn
+  bool flushed = false;       // nothing is issued any more
 };
 
 }  // namespace kvorum::dynamo

@@ -117,6 +117,7 @@ void Cluster::start(unsigned id) {
   }
   if (frontiers_) {
     target.core->enable_frontiers();
+    target.core->enable_version8();
   }
   for (const auto& [name, row] : disk.rows) {
     if (row.first == config_.generation) {

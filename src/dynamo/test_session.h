@@ -65,6 +65,9 @@ class Session {
     }
     asked = result->asked;
     note(id, result->row);
+    for (const Dot& dot : result->exposed) {
+      token.seen.add(dot);
+    }
     return cluster_.show(id, *result);
   }
 

@@ -12,6 +12,7 @@
 
 #include "dynamo/hints.h"
 #include "dynamo/partitions.h"
+#include "dynamo/read_order.h"
 
 namespace kvorum::dynamo {
 
@@ -21,6 +22,7 @@ struct Write {
   WriteRequest request;
   ReplicaId asker;  // node 0: our own caller
   std::uint64_t asker_id = 0;
+  std::uint64_t position = 0;  // in its pipeline
   Instant deadline;
   Result result;
   Nodes acked;
@@ -43,11 +45,10 @@ class Writes {
   void write(WriteRequest request);
   const Result* write_here(const WriteRequest& request);
   void collect_garbage(PartitionId partition, Bytes key);
-  // One that has asked other replicas for what its session has seen.
-  void go_on(std::unique_ptr<Write> write);
-  void refuse(Write& write, Error error) { finish(write, Ended::kRefused, std::move(error)); }
+  // A write's read of other replicas has ended, or the partition has moved away during it.
+  void go_on(std::unique_ptr<Write> write, std::optional<Error> failure = std::nullopt);
 
-  std::size_t open() const { return writes_.size() + waiting_.size(); }
+  std::size_t open() const { return writes_.size() + waiting_.size() + order_.waiting(); }
   bool has(std::uint64_t id) const { return writes_.contains(id); }
   bool wait() const { return !waiting_.empty(); }  // for bounds, the clock, or a row's values
   // Whether a write with this deadline or an earlier one waits here, or for its coordinator.
@@ -75,15 +76,13 @@ class Writes {
     std::deque<bool> taken;  // front: highest
   };
   void begin(std::unique_ptr<Write> write);
+  void refuse(Write& write, Error error) { finish(write, Ended::kRefused, std::move(error)); }
   bool is_overloaded() const;
   std::optional<Error> why_refused(const Partition& partition, const WriteRequest& request) const;
   static bool has_quorum(const Partition& partition, const WriteRequest& request,
                          std::span<const NodeId> acked);
   void stamp(Partition& partition, std::unique_ptr<Write> write);
-  std::optional<Error> apply(Partition& partition, const WriteRequest& request, const Row* held,
-                             Row& row, Result& result);
   bool apply(Partition& partition, Write& write);
-  ByteView payload(const Partition& partition, ByteView key, ByteView patch);
   void spread(Partition& partition, const WriteRequest& request, ByteView patch, std::uint64_t id);
   Nodes stand_ins(const Partition& partition, ByteView key) const;
   void finish(Write& write, Ended ended, Error error = {});
@@ -99,6 +98,7 @@ class Writes {
   Reads& reads_;
   boost::unordered_flat_map<std::uint64_t, std::unique_ptr<Write>> writes_;
   std::deque<std::unique_ptr<Write>> waiting_;
+  ReadOrder<Write> order_;
   std::map<ReplicaId, Forwarder> forwarders_;
   std::deque<std::pair<Instant, Message>> deferred_;  // until when
   std::size_t deferred_bytes_ = 0;

@@ -9,7 +9,7 @@ kvorum_library(kv
           notifications.cc commands/pubsub.cc
           commands/reads.cc commands/scan.cc commands/script.cc commands/set.cc commands/sort.cc
           commands/strings.cc commands/transaction.cc commands/zset.cc commands/zset_combine.cc
-          commands/zset_range.cc
+          commands/zset_range.cc commands/write_options.cc
           commands/geo_cover.cc commands/geo_order.cc
           storage/string_value.cc storage/sparse_string.cc commands/bitop.cc
           commands/geo_polygon.cc commands/string_match.cc commands/string_ttl.cc

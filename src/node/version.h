@@ -42,6 +42,7 @@ inline constexpr std::uint32_t kPoliciesSince = 7;
 inline constexpr std::uint32_t kMergeSince = 7;  // conflict=merge
 inline constexpr std::uint32_t kLastBackupSince = 7;
 inline constexpr std::uint32_t kQueuedScriptLoadSince = 7;
+inline constexpr std::uint32_t kHorizonsSince = 8;         // dynamo::Core::enable_version8()
 inline constexpr std::uint32_t kInheritedCountsSince = 8;  // of a level such as r=3
 inline constexpr std::uint32_t kDatabaseRulesSince = 8;    // db= and resetdbs
 inline constexpr std::uint32_t kAdviceEvidenceSince = 8;   // Observations::Format

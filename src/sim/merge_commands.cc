@@ -14,7 +14,7 @@ using MergeType = dynamo::ValueType;
 using MergeAction = MergeWrite::Action;
 
 constexpr std::uint64_t kElementNames = 3;
-constexpr std::uint64_t kLongestShortTtlMs = 1'500;
+constexpr std::uint64_t kShortTtlBits = 12;
 constexpr const char* kLongTtlMs = "86400000000";  // beyond any jump of a clock
 
 MergeAction draw_action(Prng& random, MergeType type) {
@@ -66,8 +66,10 @@ Caller::Args write_command(Prng& random, const MergeHistory& key, double value) 
   const auto& write = key.writes.back();
   const auto& [type, name] = write.element;
   const auto text = fmt::to_string(value);
-  const auto ttl = write.expires ? fmt::to_string(1 + random.below(kLongestShortTtlMs))
-                                 : std::string(kLongTtlMs);
+  // The shortest TTLs end before they reach the other replicas.
+  const auto longest_ms = std::uint64_t{1} << random.below(kShortTtlBits);
+  const auto ttl =
+      write.expires ? fmt::to_string(1 + random.below(longest_ms)) : std::string(kLongTtlMs);
   const bool has_ttl = write.expires || random.chance(1, 2);
   using Args = Caller::Args;
   switch (write.action) {
@@ -104,7 +106,7 @@ bool draw_key_kind(Prng& random, MergeHistory& key) {
   constexpr std::array kUnits = {1.0, -1.0, 0.25};
   key.type = kKeyTypes[random.below(kKeyTypes.size())];
   key.unit = kUnits[random.below(kUnits.size())];
-  return random.chance(1, 6);
+  return random.chance(1, 4);
 }
 
 dynamo::ValueType draw_type(Prng& random, const MergeHistory& key) {

@@ -6,6 +6,7 @@
 #include <cmath>
 
 #include "base/check.h"
+#include "sim/merge_expiry.h"
 
 namespace kvorum::sim {
 namespace {
@@ -158,14 +159,32 @@ std::optional<Violation> MergeHistory::check_one(const Observation& observation,
   return std::nullopt;
 }
 
+std::optional<Violation> MergeHistory::check_reads_before_writes() const {
+  for (const auto& write : writes) {
+    for (std::size_t i = 0; write.is_binding() && i < writes.size(); ++i) {
+      const auto& earlier = writes[i];
+      if (write.must_see[i] && earlier.is_binding() && !write.seen.covers(earlier.dot) &&
+          !write.forgotten.covers(earlier.dot)) {
+        return Violation{
+            "a write sees what its level promises",
+            fmt::format("{} of {} has not seen {}", write.command, title(), earlier.command)};
+      }
+    }
+  }
+  return std::nullopt;
+}
+
 std::optional<Violation> MergeHistory::check() {
+  if (auto violation = check_expiry_times(*this)) {
+    return violation;
+  }
   const auto all = effects();
   for (const auto& observation : std::exchange(observations, {})) {
     if (auto violation = check_one(observation, all)) {
       return violation;
     }
   }
-  return std::nullopt;
+  return check_reads_before_writes();
 }
 
 }  // namespace kvorum::sim

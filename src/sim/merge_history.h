@@ -60,6 +60,14 @@ struct MergeWrite {
   bool is_binding() const { return ended == Ended::kOk && !lost; }
 };
 
+// What a replica's record showed of its expiry time.
+struct ShownExpiry {
+  bool has_elements = false;
+  std::optional<WallMs> deadline;
+  WallMs written;  // the timestamp of the record's last write
+  Dot last;        // that write, if the record still has its entry
+};
+
 // What a replica or a reply showed of a key.
 struct Observation {
   std::string who;
@@ -69,6 +77,7 @@ struct Observation {
   WriteSet required;  // writes that it must reflect, besides those that `context` covers
   dynamo::Context context;
   WriteSet shown_before;  // by this replica
+  std::optional<ShownExpiry> expiry;
   // Set if a guarantee of reads is the reason for `required`.
   const char* guarantee = nullptr;
 };
@@ -116,6 +125,7 @@ class MergeHistory {
   };
 
   std::vector<Effects> effects() const;
+  std::optional<Violation> check_reads_before_writes() const;
   std::optional<Violation> check_one(const Observation& observation,
                                      const std::vector<Effects>& all) const;
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <tuple>
 
 #include "base/codec.h"
 #include "model/meta.h"
@@ -24,6 +25,29 @@ std::string values_text(const ElementValues& values) {
     text += fmt::format(" '{}'={}", element.second, value);
   }
   return text;
+}
+
+ShownExpiry expiry_shown_by(const dynamo::MergeRecord& record) {
+  ShownExpiry shown{
+      record.type() != dynamo::ValueType::kNone, record.deadline(), record.stamp().wall(), {}};
+  record.each_entries([&](dynamo::ValueType, ByteView, const dynamo::Entries& entries) {
+    for (const auto& entry : entries) {
+      if (entry.stamp == record.stamp() && dynamo::is_live(entries, entry)) {
+        shown.last = entry.dot;
+      }
+    }
+  });
+  return shown;
+}
+
+// Whether one replica's resets have left offsets for two sequences of another replica.
+bool has_needless_offset(const dynamo::Entries& entries) {
+  std::map<std::pair<ReplicaId, ReplicaId>, Dot> sequences;
+  return std::ranges::any_of(entries, [&sequences](const dynamo::Entry& entry) {
+    return entry.kind == dynamo::Entry::Kind::kOffset &&
+           sequences.try_emplace({entry.dot.replica, entry.first.replica}, entry.first)
+                   .first->second != entry.first;
+  });
 }
 
 }  // namespace
@@ -156,6 +180,29 @@ ElementValues MergeReplicas::values_of(const dynamo::MergeRecord& record, std::s
   return values;
 }
 
+void MergeReplicas::check_entries(NodeId node, const MergeHistory& key,
+                                  const dynamo::MergeRecord& record) {
+  counts_["merge records with expired entries"] += record.hidden_before().packed != 0 ? 1 : 0;
+  record.each_entries([&](dynamo::ValueType type, ByteView name, const dynamo::Entries& entries) {
+    const auto where = [&] {
+      return fmt::format("'{}' of {} at node {}", name, key.title(), node.value());
+    };
+    if (has_needless_offset(entries)) {
+      fail("resets do not grow a counter", where() + " has an obsolete offset");
+    }
+    const auto shown = type == record.type() ? record.find(name) : std::nullopt;
+    if (!shown || !shown->base) {
+      return;
+    }
+    const auto last = std::ranges::max_element(entries, {}, [](const dynamo::Entry& entry) {
+      return std::tuple(entry.kind == dynamo::Entry::Kind::kValue, entry.stamp, entry.dot);
+    });
+    if (last->value != *shown->base) {
+      fail("the last writer wins", where() + " shows an earlier value");
+    }
+  });
+}
+
 void MergeReplicas::inspect_key(NodeId node, std::size_t index, const dynamo::Table& table) {
   auto& key = keys_[index];
   auto& process = processes_[node];
@@ -179,7 +226,9 @@ void MergeReplicas::inspect_key(NodeId node, std::size_t index, const dynamo::Ta
     return;
   }
   dynamo::MergeRecord scratch;
-  const auto values = values_of(table.record(key.name, scratch), index);
+  const auto& record = table.record(key.name, scratch);
+  const auto values = values_of(record, index);
+  check_entries(node, key, record);
   copy.shown = key.writes_in(values);
   if (!copy.shown) {
     return fail("a write counts once",
@@ -197,6 +246,7 @@ void MergeReplicas::inspect_key(NodeId node, std::size_t index, const dynamo::Ta
   observation.at = cluster_.now();
   observation.shown = *copy.shown;
   observation.context = copy.context;
+  observation.expiry = expiry_shown_by(record);
   observation.shown_before = copy.shown_before;
 }
 

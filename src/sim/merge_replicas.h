@@ -55,6 +55,7 @@ class MergeReplicas {
   void inspect(const Server& server);
   void inspect_key(NodeId node, std::size_t index, const dynamo::Table& table);
   ElementValues values_of(const dynamo::MergeRecord& record, std::size_t key);
+  void check_entries(NodeId node, const MergeHistory& key, const dynamo::MergeRecord& record);
   void note_losses();
   void note_loss(std::size_t key, std::size_t index);
   void fail(const char* invariant, const std::string& why);

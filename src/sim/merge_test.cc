@@ -82,6 +82,28 @@ TEST(MergeHistoryTest, OutcomesAndLevelsChangeWhatIsAllowed) {
   EXPECT_EQ(broken_by(at_quorum, 0b10), "a write removes what it has seen");
 }
 
+TEST(MergeHistoryTest, AnIncrementThatSurvivesADeleteKeepsItsExpiryTime) {
+  const auto broken_with = [](std::optional<WallMs> merged) {
+    auto key = reset_counter();
+    const auto observe = [&key](const dynamo::Context& context, WriteSet shown,
+                                std::optional<WallMs> deadline) {
+      auto& observation = key.observations.emplace_back();
+      observation.at = kLate;
+      observation.shown = shown;
+      observation.context = context;
+      observation.expiry = {shown.any(), deadline, {}, {}};
+    };
+    auto all = key.writes[1].seen;
+    all.merge(key.writes[2].seen);
+    observe(key.writes[1].seen, 0b11, WallMs(5));
+    observe(key.writes[2].seen, 0b00, std::nullopt);
+    observe(all, 0b10, merged);
+    return std::string(key.check().value_or(Violation{"", ""}).invariant);
+  };
+  EXPECT_EQ(broken_with(WallMs(5)), "");
+  EXPECT_EQ(broken_with(std::nullopt), "a write keeps the expiry time that it saw");
+}
+
 // The sums over the first seeds, which must all pass.
 std::map<std::string, std::uint64_t> run_seeds(std::uint64_t seeds, ByteView settings) {
   std::map<std::string, std::uint64_t> counts;
@@ -102,9 +124,10 @@ std::map<std::string, std::uint64_t> run_seeds(std::uint64_t seeds, ByteView set
 TEST(MergeLoadTest, ReachesDeltasCollectionAndMembershipChanges) {
   SKIP_UNLESS_LONG_RUN();
   auto counts = run_seeds(12, "load=merge");
-  for (const char* name : {"merge writes acknowledged", "merge quorum reads", "merge session reads",
-                           "merge type errors", "merge deltas held", "merge keys folded",
-                           "merge replicas forgotten", "members added"}) {
+  for (const char* name :
+       {"merge writes acknowledged", "merge quorum reads", "merge session reads",
+        "merge type errors", "merge deltas held", "merge keys folded",
+        "merge records with expired entries", "merge replicas forgotten", "members added"}) {
     EXPECT_GT(counts[name], 0U) << name;
   }
   EXPECT_EQ(counts["leaderless requests"], 0U);

@@ -1,5 +1,6 @@
 // Messages of leaderless partitions. The body is: known, cut, rows, keys, sums, prints, ranges,
 // each list behind its count, then the command.
+#include <algorithm>
 #include <utility>
 
 #include "base/codec.h"
@@ -57,8 +58,14 @@ pb::Head make_head(const dynamo::Message& message) {
   fields.set_placement(message.placement);
   fields.set_copied(message.copied);
   fields.set_share(static_cast<std::uint32_t>(message.share));
+  fields.set_exposed(message.exposed);
+  const bool has_tails = std::ranges::any_of(
+      message.frontiers, [](const dynamo::Frontier& one) { return !one.tails.empty(); });
   for (const auto& frontier : message.frontiers) {
     encode(frontier, *fields.mutable_frontiers());
+    if (has_tails) {
+      encode_tails(frontier, *fields.mutable_tails());
+    }
   }
   return head;
 }
@@ -192,9 +199,12 @@ Result<Frame> get_dynamo(const pb::Head& head, ByteView body) {
   if (!fields.cover().empty() && (!decode(cover, message.cover) || !cover.done())) {
     return fail(ErrorCode::kProtocol, "malformed leaderless message");
   }
+  message.exposed = fields.exposed();
+  Reader tails(fields.tails());
   for (Reader frontiers(fields.frontiers()); !frontiers.done();) {
     if (message.frontiers.size() > 2 * dynamo::kFrontiers ||
-        !decode(frontiers, message.frontiers.emplace_back())) {
+        !decode(frontiers, message.frontiers.emplace_back()) ||
+        (!fields.tails().empty() && !decode_tails(tails, message.frontiers.back()))) {
       return fail(ErrorCode::kProtocol, "malformed leaderless message");
     }
   }

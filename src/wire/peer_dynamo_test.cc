@@ -81,7 +81,11 @@ dynamo::Message any_message() {
     frontier.origin = {NodeId(node), any_id<Incarnation>()};
     frontier.floor = *number();
     frontier.add({any_id<PartitionId>(), any_id<Generation>(), *number()});
+    if (*rc::gen::arbitrary<bool>()) {
+      frontier.tails.push_back({any_id<PartitionId>(), frontier.counter / 2, *number()});
+    }
   }
+  message.exposed = *number();
   return message;
 }
 

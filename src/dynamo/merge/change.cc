@@ -96,6 +96,38 @@ void MergeRecord::Change::remove_all(bool keeps_own_type) {
   delta_ = nullptr;
 }
 
+void MergeRecord::Change::remove_hidden() {
+  const HybridTime horizon = record_.hidden_before_;
+  record_.rewrite([&](ByteView key, Entries& entries) {
+    if (type_in(key) == ValueType::kNone) {
+      return;
+    }
+    const auto is_reset = [horizon](const Entry& entry) {
+      return entry.kind == Entry::Kind::kOffset || entry.stamp < horizon;
+    };
+    const auto later = std::partition(entries.begin(), entries.end(), is_reset);
+    Entries left = after_reset({entries.begin(), later}, writer_.dot, writer_.stamp);
+    left.insert(left.end(), later, entries.end());
+    sort_entries(left);
+    entries = std::move(left);
+  });
+  delta_ = nullptr;
+}
+
+void MergeRecord::Change::update_expiry(const ExpiryChange& change) {
+  const std::optional<Expiry> before = record_.expiry_;
+  // An entry of the new form proves that the cluster version has risen.
+  const bool is_current =
+      writer_.writes_horizons || (before && (before->is_fallback || before->horizon != kNoHorizon));
+  const auto after =
+      is_current ? expiry_after(before, change) : version7_expiry_after(before, change);
+  if (!after) {
+    remove(kExpiryKey);
+  } else if (change.is_set || after != before) {
+    put(kExpiryKey, encoded(*after));
+  }
+}
+
 void MergeRecord::Change::finish(const Context& retired) {
   if (delta_ != nullptr) {
     const Context causes = writer_.causes != nullptr ? *writer_.causes : Context();
@@ -123,7 +155,8 @@ void MergeRecord::rewrite(const std::function<void(ByteView key, Entries& entrie
   live_ = {};
   leftovers_ = 0;
   checksum_ = 0;
-  deadline_.reset();
+  expiry_.reset();
+  survivors_ = {};
   view_.reset();
   Entries entries;
   before.each([&](ByteView key, ByteView bytes) {
@@ -140,8 +173,12 @@ void MergeRecord::write(const Edit& edit, const Writer& writer, WallMs now, Byte
   Change change(*this, writer, delta);
   const bool is_other_type = edit.type != ValueType::kNone && edit.type != type_;
   const bool is_new = edit.clears || is_other_type || !exists(now);
+  const bool has_lapsed = survivors_.any();
   if (type_ != ValueType::kNone && (is_new || has_mixed_types())) {
     change.remove_all(!is_new);
+  }
+  if (hides_entries() && !is_new) {
+    change.remove_hidden();
   }
   for (const Edit::Step& step : edit.steps) {
     const Bytes key = element_key(edit.type, step.name);
@@ -153,15 +190,17 @@ void MergeRecord::write(const Edit& edit, const Writer& writer, WallMs now, Byte
       change.remove(key);
     }
   }
-  const bool is_empty = std::all_of(live_.begin(), live_.end(), [](auto n) { return n == 0; });
-  if (!is_empty && edit.expiry != Edit::Expiry::kKeep) {
-    Bytes time;
-    if (edit.expiry == Edit::Expiry::kSet) {
-      put_fixed(time, edit.deadline.value());
-    }
-    change.put(kExpiryKey, time);
-  } else if (is_empty || is_new) {
-    change.remove(kExpiryKey);
+  const bool stays_empty = type_ == ValueType::kNone && live_ == Counts();
+  if ((expiry_ || edit.expiry != Edit::Expiry::kKeep) && !stays_empty) {
+    using Effect = ExpiryChange::Effect;
+    const auto effect = live_ == Counts() ? Effect::kLeavesEmpty
+                        : is_new          ? Effect::kCreates
+                                          : Effect::kUpdates;
+    const bool is_set = edit.expiry != Edit::Expiry::kKeep && effect != Effect::kLeavesEmpty;
+    const auto asked =
+        edit.expiry == Edit::Expiry::kSet ? std::optional(edit.deadline) : std::nullopt;
+    change.update_expiry(
+        {effect, is_set, is_set ? asked : deadline(), has_lapsed, writer.stamp, now});
   }
   change.finish();
 }
@@ -169,13 +208,13 @@ void MergeRecord::write(const Edit& edit, const Writer& writer, WallMs now, Byte
 void MergeRecord::flatten(const Dot& dot) {
   Bytes storage;
   rewrite([&](ByteView key, Entries& entries) {
+    leave_visible(entries);
     const auto value = type_in(key) == type_ ? value_of(entries) : std::nullopt;
-    const bool is_expiry = key == kExpiryKey && type_ != ValueType::kNone;
-    const auto time = is_expiry ? deadline_in(entries) : std::nullopt;
+    const auto time = key == kExpiryKey ? deadline() : std::nullopt;
     entries.clear();
     storage.clear();
     if (time) {
-      put_fixed(storage, time->value());
+      storage = encoded(Expiry{time});
       entries.push_back({dot, stamp_, Entry::Kind::kValue, 0, {}, 0, storage});
     }
     if (!value || type_ == ValueType::kNone) {
@@ -191,6 +230,7 @@ void MergeRecord::flatten(const Dot& dot) {
   });
   context_.clear();
   context_.add(dot);
+  summarize();
 }
 
 }  // namespace kvorum::dynamo

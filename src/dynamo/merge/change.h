@@ -19,6 +19,9 @@ class MergeRecord::Change {
   void replace(ByteView key, const Entries& before, const Entries& after);
   // Removes all elements, or all that lost a conflict of types. The write then has no delta.
   void remove_all(bool keeps_own_type);
+  // Removes the entries that have expired in a key that exists. The write then has no delta.
+  void remove_hidden();
+  void update_expiry(const ExpiryChange& change);
 
   // `retired` leave the context.
   void finish(const Context& retired = {});

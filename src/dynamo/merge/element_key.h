@@ -7,7 +7,7 @@
 
 namespace kvorum::dynamo {
 
-// Each value is an expiry time of 8 bytes, or empty for none.
+// Each value is an encoded Expiry.
 inline constexpr ByteView kExpiryKey{"\0e", 2};
 // Each value is an encoded Context of retired replicas that have no entry any more. Removing the
 // value removes them from the record's context.
@@ -20,9 +20,6 @@ inline Bytes element_key(ValueType type, ByteView name) {
   key.append(name);
   return key;
 }
-
-// Of the entries of kExpiryKey. The latest time wins, and no time at all wins over any.
-std::optional<WallMs> deadline_in(const Entries& entries);
 
 // Decodes an element that came from outside. False unless it is valid and `context` covers it.
 bool decode_element(ByteView key, ByteView bytes, const Context& context, Entries& entries);

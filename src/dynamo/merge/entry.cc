@@ -56,6 +56,17 @@ Amount amount_of(const Entry& entry) {
   return amount.value_or(Amount());
 }
 
+// Whether a reset that sees `other` no longer needs the offset. A replica starts a new sequence of
+// increments only after its previous one has ended.
+bool makes_obsolete(const Entry& other, const Entry& offset) {
+  if (other.kind == Entry::Kind::kValue || other.first.replica != offset.first.replica) {
+    return false;
+  }
+  return other.first == offset.first
+             ? other.kind == Entry::Kind::kTotal && other.last > offset.last
+             : other.first.counter > offset.first.counter && !KVORUM_MUTANT(kKeepOffsets);
+}
+
 }  // namespace
 
 void encode(const Dot& dot, Bytes& out) {
@@ -185,7 +196,8 @@ Amount net_amount(const Entries& entries, const Entry& total) {
 const Entry* newest_value(const Entries& entries) {
   const Entry* newest = nullptr;
   for (const Entry& entry : entries) {
-    if (entry.kind == Entry::Kind::kValue && (newest == nullptr || is_newer(entry, *newest))) {
+    if (entry.kind == Entry::Kind::kValue &&
+        (newest == nullptr || is_newer(entry, *newest) != KVORUM_MUTANT(kFirstValueWins))) {
       newest = &entry;
     }
   }
@@ -215,11 +227,8 @@ Entries after_reset(const Entries& entries, const Dot& dot, HybridTime stamp) {
   Entries left;
   for (const Entry& entry : entries) {
     if (entry.kind == Entry::Kind::kOffset) {
-      const bool is_replaced = std::any_of(entries.begin(), entries.end(), [&](const Entry& total) {
-        return total.kind == Entry::Kind::kTotal && total.first == entry.first &&
-               total.last > entry.last;
-      });
-      if (!is_replaced) {
+      const auto replaces = [&entry](const Entry& other) { return makes_obsolete(other, entry); };
+      if (std::none_of(entries.begin(), entries.end(), replaces)) {
         left.push_back(entry);
       }
     } else if (entry.kind == Entry::Kind::kTotal && entry.first.replica != dot.replica &&

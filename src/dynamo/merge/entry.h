@@ -37,6 +37,11 @@ inline bool is_newer(const Entry& a, const Entry& b) {
   return a.stamp != b.stamp ? a.stamp > b.stamp : a.dot > b.dot;
 }
 
+// Whether an expiry with this horizon hides the entry. Offsets stay, because they only subtract.
+inline bool is_written_before(const Entry& entry, HybridTime horizon) {
+  return entry.kind != Entry::Kind::kOffset && entry.stamp < horizon;
+}
+
 void encode(const Dot& dot, Bytes& out);
 bool decode(Reader& reader, Dot& dot);
 void sort_entries(Entries& entries);

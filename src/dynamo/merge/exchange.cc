@@ -21,7 +21,7 @@ void Records::note_losers(const Partition& partition, ByteView key) {
 MergeRecord::Applied Records::apply(Partition& partition, ByteView key, const Delta& delta,
                                     ByteView encoded) {
   const Open opened = open(partition, key);
-  const auto applied = opened.record.apply(delta, partition.cut, losers_);
+  const auto applied = opened.record.apply(delta, partition.stable.cut(), losers_);
   if (applied == MergeRecord::Applied::kDone) {
     partition.note_actors(delta.gained());
     self_.clock.note(delta.stamp);
@@ -43,7 +43,7 @@ bool Records::replace_older(Partition& partition, ByteView key) {
   const Row& ours = held != nullptr ? *held : none;
   if (ours.context == row_.context ||
       (!ours.siblings.empty() && ours.siblings.front().stamp > summary.stamp) ||
-      !is_plain_successor(row_, ours, partition.cut)) {
+      !is_plain_successor(row_, ours, partition.stable.cut())) {
     return false;
   }
   self_.clock.note(summary.stamp);
@@ -70,7 +70,7 @@ Records::Received Records::merge_row(Partition& partition, ByteView key, ByteVie
   received.print = fingerprint(key, row_);
   const bool was_dropped_there = row_.siblings.empty();
   partition.note_actors(row_.context);
-  if (partition.table.print(key) == 0 && partition.cut.covers(row_.context)) {
+  if (partition.table.print(key) == 0 && partition.stable.cut().covers(row_.context)) {
     if (!was_dropped_there) {
       ++self_.stats.old_news;
       encode(Row{row_.context, {}}, received.correction.emplace());
@@ -79,11 +79,11 @@ Records::Received Records::merge_row(Partition& partition, ByteView key, ByteVie
   }
   const Open opened = open(partition, key);
   MergeRecord& record = opened.record;
-  const auto merged = record.merge(theirs_, partition.cut, losers_, their_cut);
+  const auto merged = record.merge(theirs_, partition.stable.cut(), losers_, their_cut);
   self_.clock.note(theirs_.stamp());
   note_losers(partition, key);
   if (was_dropped_there && record.bytes() == 0 && partition.table.print(key) != 0 &&
-      partition.cut.covers(record.context())) {
+      partition.stable.cut().covers(record.context())) {
     partition.drop(key);
   } else if (merged.changed) {
     store(partition, key, opened, nullptr, {});
@@ -99,7 +99,8 @@ Records::Received Records::receive(Partition& partition, ByteView key, ByteView 
                                    const Context& their_cut) {
   if (bytes.empty()) {
     const Open opened = open(partition, key);
-    if (!their_cut.empty() && opened.record.merge({}, partition.cut, losers_, their_cut).changed) {
+    if (!their_cut.empty() &&
+        opened.record.merge({}, partition.stable.cut(), losers_, their_cut).changed) {
       store(partition, key, opened, nullptr, {});
     }
     return {};
@@ -129,15 +130,39 @@ Records::Received Records::receive(Partition& partition, ByteView key, ByteView 
   // It was made for the record that this replica had when it asked, which may be gone.
   const bool is_complete =
       received.theirs.empty() ||
-      SeenDots{open(partition, key).record.context(), partition.cut}.covers(received.theirs);
+      SeenDots{open(partition, key).record.context(), partition.stable.cut()}.covers(
+          received.theirs);
   return ends(is_complete ? ReceiveOutcome::kMerged : ReceiveOutcome::kGap);
+}
+
+RecordKind::Taken Records::take(Partition& partition, ByteView key, ByteView bytes) {
+  if (partition.want_if_cold(key)) {
+    return {std::nullopt, true};
+  }
+  auto received = receive(partition, key, bytes);
+  if (received.outcome != ReceiveOutcome::kMerged) {
+    return {std::nullopt, false, true};
+  }
+  const auto ours = partition.table.item(key);
+  if (received.correction || ours.print == 0 ||
+      (is_patch(bytes) ? partition.table.context_of(ours) == received.theirs
+                       : ours.print == received.print)) {
+    return {std::move(received.correction)};
+  }
+  return {Bytes(update_for(partition, ours, &received.theirs))};
+}
+
+bool Records::join(Row& into, const Row& from) const { return merge_rows(into, from); }
+
+ByteView Records::whole(const Partition& partition, ByteView key) {
+  return update_for(partition, partition.table.item(key), nullptr);
 }
 
 ByteView Records::update_for(const Partition& partition, const Table::Item& item,
                              const Context* theirs) {
   update_.clear();
   if (item.large != nullptr && theirs != nullptr &&
-      item.large->patch_for(*theirs, partition.cut, update_)) {
+      item.large->patch_for(*theirs, partition.stable.cut(), update_)) {
     return update_;
   }
   self_.stats.large_records_sent += item.large != nullptr ? 1 : 0;
@@ -161,9 +186,6 @@ ByteView Records::answer(const Partition& partition, const Table::Item& item,
 // The fingerprint is renewed as well. With an older one, the receiver would take equal records for
 // different ones, and send all of its own.
 void Records::add_contexts(const Partition& partition, Message& request) const {
-  if (partition.config.conflict != Conflict::kMerge) {
-    return;
-  }
   const Table& table = partition.table;
   const auto add = [&](const Table::Item& item, KeyPrint& print) {
     if (item.large != nullptr || item.bytes > self_.options.large_record_bytes) {

@@ -28,18 +28,24 @@ class MergeRecord::Collector {
       }
     }
     unused_ = retired_;
-    if (record.leftovers_ > 0 || !retired_.empty() || record.type_ == ValueType::kNone) {
+    if (record.hides_entries()) {
+      // Until the record is stable, a concurrent EXPIRE or PERSIST may reveal them again.
+      removes_hidden_ = is_stable(stability.limit.covers(record.context_));
+    } else if (record.leftovers_ > 0 || !retired_.empty() || record.type_ == ValueType::kNone) {
       record.elements_.each([this](ByteView key, ByteView bytes) { examine(key, bytes); });
     }
   }
 
   Garbage found() const {
-    return !changes_.empty() || needs_marker() ? Garbage::kNow
-           : waits_                            ? Garbage::kLater
-                                               : Garbage::kNone;
+    return removes_hidden_ || !changes_.empty() || needs_marker() ? Garbage::kNow
+           : waits_                                               ? Garbage::kLater
+                                                                  : Garbage::kNone;
   }
 
   void apply(Change& change) const {
+    if (removes_hidden_) {
+      change.remove_hidden();
+    }
     Entries before;
     Entries after;
     ElementMap::each_pair(changes_, [&](ByteView key, ByteView bytes) {
@@ -78,7 +84,7 @@ class MergeRecord::Collector {
         after.clear();
       }
     } else if (key == kExpiryKey) {
-      // Concurrent removals have emptied the key.
+      // No write that could survive the removal of the key can arrive any more.
       if (record_.type_ == ValueType::kNone &&
           is_stable(stability_.limit.covers(record_.context_))) {
         after.clear();
@@ -160,6 +166,7 @@ class MergeRecord::Collector {
   Bytes changes_;      // pairs of key and new entries
   Bytes amount_;
   bool waits_ = false;
+  bool removes_hidden_ = false;
   bool has_entries_ = false;
   bool has_marker_ = false;
 };

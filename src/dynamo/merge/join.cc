@@ -209,6 +209,7 @@ bool is_plain_successor(const Row& from, const Row& ours, const Context& stable)
   Entries entries;
   ByteView previous;
   bool is_plain = true;
+  HybridTime horizon;  // if a timestamp has reached it
   const auto examine = [&](ByteView key, ByteView bytes) {
     is_plain = is_plain && key > std::exchange(previous, key) && !bytes.empty() &&
                (key == kExpiryKey || (type_in(key) == type && type != ValueType::kNone)) &&
@@ -216,7 +217,12 @@ bool is_plain_successor(const Row& from, const Row& ours, const Context& stable)
     std::size_t values = 0;
     for (const Entry& entry : entries) {
       values += entry.kind == Entry::Kind::kValue ? 1 : 0;
-      is_plain = is_plain && values <= 1 && entry.kind != Entry::Kind::kOffset;
+      is_plain =
+          is_plain && values <= 1 && entry.kind != Entry::Kind::kOffset && entry.stamp >= horizon;
+    }
+    if (is_plain && key == kExpiryKey) {
+      horizon = winning_expiry(entries).value_or(Expiry()).horizon;
+      horizon = horizon <= from.siblings.front().stamp ? horizon : HybridTime();
     }
     is_plain = is_plain && !has_obsolete(entries, bytes, skip_to(held, key), stable);
   };

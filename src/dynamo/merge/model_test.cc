@@ -24,6 +24,9 @@ const std::vector<std::string> kCommands = {"incr 1", "set 10",     "del",      
                                             "srem a", "expire 200", "expire 50", "hincr f 1"};
 
 bool run(Model& model, std::size_t at, const std::string& step) {
+  if (step.starts_with("at ")) {
+    return model.advance(at, WallMs(std::stoll(step.substr(3))));
+  }
   return step == "crash"     ? model.crash(at, false)
          : step == "lose"    ? model.crash(at, true)
          : step == "collect" ? model.collect(at)
@@ -107,6 +110,13 @@ TEST(MergeModel, SetsTypesAndExpiry) {
   explore({{{"incr 1"}}}, {{{"expire 50"}, {"expire 200"}, {"incr 10"}}});
 }
 
+TEST(MergeModel, WritesOnBothSidesOfADeadline) {
+  explore({{{"incr 1"}, {"at 250"}}}, {{{"expire 200"}, {"incr 10", "incr 100"}, {"persist"}}});
+  explore({{{"sadd a"}, {"at 250"}}}, {{{"expire 200", "collect"}, {"sadd b"}, {"sadd c"}}});
+  explore({{{"sadd a expire 200"}}}, {{{"at 250", "del", "sadd b"}, {"sadd c"}}});
+  explore({{{"incr 1 expire 200"}}}, {{{"del", "collect", "incr 10"}, {"at 250", "incr 100"}}});
+}
+
 TEST(MergeModel, CollectingOffsetsIsInvisible) {
   explore({{{}, {"incr 1"}}}, {{{"del", "collect", "drop"}, {"incr 10"}, {"del"}}});
   explore({{{"sadd a", "sadd b", "expire 200"}}}, {{{"srem a", "collect"}, {"srem b", "sadd c"}}});
@@ -126,7 +136,9 @@ void take_random_step(Model& model, Prng& prng, bool collects) {
       "expire 200", "expire 50", "persist",  "incr 7",    "hincr f 9",  "expire 300"};
   const auto at = prng.below(Model::kReplicas);
   const auto choice = prng.below(collects ? 100 : 70);
-  if (choice < 20) {
+  if (choice < 2) {
+    model.advance(at, WallMs(100 + static_cast<std::int64_t>(prng.below(8 * model.writes() + 1))));
+  } else if (choice < 20) {
     model.write(at, commands[prng.below(commands.size())]);
   } else if (choice < 35) {
     model.merge(at, prng.below(Model::kReplicas));

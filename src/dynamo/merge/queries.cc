@@ -91,6 +91,7 @@ void Queries::send_results() {
     message.incarnation = self_.id.incarnation;
     message.id = result.ticket;
     message.refilling = result.refilling;
+    message.exposed = self_.expose(result.row.context);
     message.command = encode_result({}, result);
     self_.outbox.send(std::move(message));
     return true;
@@ -106,6 +107,9 @@ void Queries::on_query_done(const Message& message) {
   }
   result.ticket = at->second.request.ticket;
   result.refilling = message.refilling;
+  if (message.exposed != 0) {
+    result.exposed.push_back({{message.from, message.incarnation}, message.exposed});
+  }
   self_.results.push_back(std::move(result));
   open_.erase(at);
 }

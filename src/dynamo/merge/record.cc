@@ -3,9 +3,11 @@
 
 #include <algorithm>
 #include <cmath>
+#include <numeric>
 #include <utility>
 
 #include "base/check.h"
+#include "base/mutant.h"
 #include "dynamo/merge/element_key.h"
 
 namespace kvorum::dynamo {
@@ -29,7 +31,8 @@ bool is_valid_value(ByteView key, ByteView value) {
     return decode(reader, retired) && reader.done();
   }
   if (key == kExpiryKey) {
-    return value.empty() || value.size() == sizeof(std::int64_t);
+    Expiry expiry;
+    return decode(value, expiry);
   }
   switch (type_in(key)) {
     case ValueType::kString:
@@ -45,17 +48,6 @@ bool is_valid_value(ByteView key, ByteView value) {
 }
 
 }  // namespace
-
-std::optional<WallMs> deadline_in(const Entries& entries) {
-  std::optional<WallMs> latest;
-  for (const Entry& entry : entries) {
-    if (entry.value.empty()) {
-      return std::nullopt;
-    }
-    latest = std::max(latest, std::optional(WallMs(Reader(entry.value).fixed<std::int64_t>())));
-  }
-  return latest;
-}
 
 bool decode_element(ByteView key, ByteView bytes, const Context& context, Entries& entries) {
   if (key.empty() || type_in(key) > ValueType::kSortedSet ||
@@ -111,6 +103,10 @@ void MergeRecord::load_own(const Row& row) {
       count(key, entries, 1);
     }));
   }
+  if (expiry_) {
+    apply_horizon();
+    set_deadline();
+  }
 }
 
 void MergeRecord::clear() {
@@ -121,7 +117,12 @@ void MergeRecord::clear() {
   leftovers_ = 0;
   checksum_ = 0;
   type_ = ValueType::kNone;
-  deadline_.reset();
+  if (expiry_) {
+    expiry_.reset();
+    survivors_ = {};
+    hidden_before_ = {};
+    deadline_.reset();
+  }
   view_.reset();
 }
 
@@ -160,27 +161,44 @@ void MergeRecord::entries_of(ByteView key, Entries& entries) const {
   CHECK(decode(elements_.find(key), entries));
 }
 
+void MergeRecord::leave_visible(Entries& entries) const {
+  if (hides_entries()) {
+    const auto is_hidden = [this](const Entry& one) {
+      return is_written_before(one, hidden_before_);
+    };
+    entries.erase(std::remove_if(entries.begin(), entries.end(), is_hidden), entries.end());
+  }
+}
+
 std::optional<ElementValue> MergeRecord::find(ByteView name) const {
   if (type_ == ValueType::kNone) {
     return std::nullopt;
   }
   Entries entries;
   entries_of(element_key(type_, name), entries);
+  leave_visible(entries);
   return value_of(entries);
 }
 
 std::uint32_t MergeRecord::tag() const {
   Entries entries;
   entries_of(element_key(ValueType::kString, {}), entries);
+  leave_visible(entries);
   const Entry* newest = newest_value(entries);
   return newest != nullptr ? newest->tag : 0;
 }
 
 void MergeRecord::each(
     const std::function<void(ByteView name, const ElementValue& value)>& visit) const {
-  each_entries([&](ValueType type, ByteView name, const Entries& entries) {
-    if (const auto value = type == type_ ? value_of(entries) : std::nullopt) {
-      visit(name, *value);
+  Entries entries;
+  elements_.each([&](ByteView key, ByteView bytes) {
+    if (type_in(key) != type_ || type_ == ValueType::kNone) {
+      return;
+    }
+    CHECK(decode(bytes, entries));
+    leave_visible(entries);
+    if (const auto value = value_of(entries)) {
+      visit(key.substr(1), *value);
     }
   });
 }
@@ -196,6 +214,18 @@ void MergeRecord::each_entries(
   });
 }
 
+void MergeRecord::Survivors::count(ValueType type, const Entries& entries, std::size_t step) {
+  bool has_earlier = false;
+  bool has_later = false;
+  for (const Entry& entry : entries) {
+    if (is_live(entries, entry)) {
+      (entry.stamp < horizon ? has_earlier : has_later) = true;
+    }
+  }
+  elements[static_cast<std::size_t>(type)] += has_later ? step : 0;
+  whole += has_later && !has_earlier ? step : 0;
+}
+
 // Unsigned arithmetic, so that -1 subtracts.
 void MergeRecord::count(ByteView key, const Entries& entries, int sign) {
   const auto step = static_cast<std::size_t>(sign);
@@ -207,8 +237,11 @@ void MergeRecord::count(ByteView key, const Entries& entries, int sign) {
     for (const Entry& entry : entries) {
       leftovers_ += entry.kind == Entry::Kind::kOffset ? step : 0;
     }
+    if (survivors_.horizon != kNoHorizon) {
+      survivors_.count(type_in(key), entries, step);
+    }
   } else if (key == kExpiryKey) {
-    deadline_ = deadline_in(entries);  // the last call has the new entries
+    expiry_ = winning_expiry(entries);  // the last call has the new entries
   } else {
     leftovers_ += step * entries.size();
   }
@@ -234,15 +267,16 @@ void MergeRecord::store(ByteView key, ByteView entries) {
 }
 
 bool MergeRecord::has_mixed_types() const {
-  return std::count(live_.begin(), live_.end(), std::size_t{0}) + 1 < std::ssize(live_);
+  return std::ranges::count(visible(), std::size_t{0}) + 1 < std::ssize(live_);
 }
 
 std::array<std::optional<Entry>, MergeRecord::kTypes> MergeRecord::newest_of_types() const {
   std::array<std::optional<Entry>, kTypes> newest;
-  each_entries([&newest](ValueType type, ByteView, const Entries& entries) {
+  each_entries([&](ValueType type, ByteView, const Entries& entries) {
     auto& best = newest[static_cast<std::size_t>(type)];
     for (const Entry& entry : entries) {
-      if (is_live(entries, entry) && (!best || is_newer(entry, *best))) {
+      if (is_live(entries, entry) && entry.stamp >= hidden_before_ &&
+          (!best || is_newer(entry, *best))) {
         best = entry;
       }
     }
@@ -250,7 +284,49 @@ std::array<std::optional<Entry>, MergeRecord::kTypes> MergeRecord::newest_of_typ
   return newest;
 }
 
+// Usually no timestamp has reached the horizon, so changing the TTL of a large key needs no scan.
+void MergeRecord::apply_horizon() {
+  const bool is_reached =
+      expiry_ && expiry_->horizon <= stamp_ && !KVORUM_MUTANT(kExpireLaterWrites);
+  if (const HybridTime horizon = is_reached ? expiry_->horizon : kNoHorizon;
+      horizon != survivors_.horizon) {
+    survivors_ = {horizon};
+    if (is_reached) {
+      each_entries([this](ValueType type, ByteView, const Entries& entries) {
+        survivors_.count(type, entries, 1);
+      });
+    }
+  }
+  const bool hides =
+      survivors_.any() &&
+      survivors_.whole != std::accumulate(live_.begin(), live_.end(), std::size_t{0});
+  const HybridTime hidden_before = hides ? survivors_.horizon : HybridTime();
+  if (std::exchange(hidden_before_, hidden_before) != hidden_before) {
+    view_.reset();
+  }
+}
+
+void MergeRecord::set_deadline() {
+  deadline_ = expiry_ && !survivors_.any() ? expiry_->deadline : std::nullopt;
+  if (!expiry_ || !survivors_.any() || type_ != ValueType::kString) {
+    return;
+  }
+  Entries entries;
+  entries_of(element_key(ValueType::kString, {}), entries);
+  for (const Entry& entry : entries) {
+    if (entry.kind == Entry::Kind::kTotal && entry.stamp >= survivors_.horizon &&
+        is_live(entries, entry)) {
+      deadline_ = std::max(deadline_, renewed_deadline(*expiry_, entry.stamp));
+    }
+  }
+}
+
 void MergeRecord::summarize() {
+  const bool involves_expiry =
+      expiry_ || deadline_ || survivors_.horizon != kNoHorizon || hides_entries();
+  if (involves_expiry) {
+    apply_horizon();
+  }
   std::size_t type = 0;
   if (has_mixed_types()) {
     std::optional<HybridTime> latest;
@@ -263,12 +339,16 @@ void MergeRecord::summarize() {
       }
     }
   } else {
+    const Counts& counts = visible();
     for (std::size_t i = 0; i < kTypes; ++i) {
-      type = live_[i] != 0 ? i : type;
+      type = counts[i] != 0 ? i : type;
     }
   }
   if (std::exchange(type_, static_cast<ValueType>(type)) != static_cast<ValueType>(type)) {
     view_.reset();
+  }
+  if (involves_expiry) {
+    set_deadline();
   }
 }
 

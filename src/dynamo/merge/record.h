@@ -22,6 +22,7 @@
 
 #include "dynamo/merge/element_map.h"
 #include "dynamo/merge/entry.h"
+#include "dynamo/merge/expiry.h"
 #include "dynamo/version.h"
 
 namespace kvorum::dynamo {
@@ -36,7 +37,7 @@ inline ValueType type_of(const Sibling& summary) {
 }
 
 // What a command does to a key. If the key has expired, or has elements of a type that lost a
-// conflict, those are removed first. A key that ends up without elements loses its expiry time.
+// conflict, those are removed first.
 struct Edit {
   struct Step {
     enum class Action : std::uint8_t { kPut, kAdd, kRemove };
@@ -61,6 +62,7 @@ struct Writer {
   Dot dot;
   HybridTime stamp;
   const Context* causes = nullptr;  // in a causal keyspace: what its session has seen
+  bool writes_horizons = true;      // false before cluster version 8 (expiry.h)
 };
 
 // One write, as the new entries of the elements that it changed. Borrows them.
@@ -139,11 +141,13 @@ class MergeRecord {
     return type_ != ValueType::kNone && (!deadline_ || *deadline_ > now);
   }
   // The elements of type(). Values are valid until the next change.
-  std::size_t size() const { return live_[static_cast<std::size_t>(type_)]; }
+  std::size_t size() const { return visible()[static_cast<std::size_t>(type_)]; }
   std::optional<ElementValue> find(ByteView name) const;
   std::uint32_t tag() const;  // of a string
   void each(const std::function<void(ByteView name, const ElementValue& value)>& visit) const;
-  // Calls visit() for every element that has entries, live or not, of any type.
+  // Entries with an earlier timestamp have expired, although the key exists. Zero if none has.
+  HybridTime hidden_before() const { return hidden_before_; }
+  // Calls visit() for every element that has entries, live, hidden or not, of any type.
   void each_entries(const std::function<void(ValueType type, ByteView name,
                                              const Entries& entries)>& visit) const;
 
@@ -159,13 +163,14 @@ class MergeRecord {
   // Changes nothing unless this record has all that the delta's origin had.
   Applied apply(const Delta& delta, const Context& stable, std::vector<Loser>& losers);
 
-  // Garbage collection (garbage.cc). It is a write that no reader can notice: it drops offsets that
-  // are of no more use, folds the totals of retired replicas, and removes those from the context.
+  // Garbage collection (garbage.cc). It is a write that no reader can notice: it drops hidden
+  // entries and offsets that are of no more use, folds the totals of retired replicas, and removes
+  // those from the context.
   enum class Garbage : std::uint8_t { kNone, kLater, kNow };
   Garbage find_garbage(const Stability& stability) const;
   void collect(const Stability& stability, const Writer& writer, Bytes* delta);
   // Whether a write has left something that collect() may remove later.
-  bool has_leftovers() const { return leftovers_ > 0; }
+  bool has_leftovers() const { return leftovers_ > 0 || hides_entries(); }
 
   // Keeps only what a reader sees, as one write with this dot. For restoring a backup.
   void flatten(const Dot& dot);
@@ -175,6 +180,22 @@ class MergeRecord {
   class Collector;
   class Join;
   static constexpr std::size_t kTypes = 5;
+  using Counts = std::array<std::size_t, kTypes>;  // of elements, by type
+
+  // The elements with a live entry at or after the horizon. They prove that the deadline has
+  // passed.
+  struct Survivors {
+    HybridTime horizon = kNoHorizon;  // kNoHorizon: they are not counted
+    Counts elements = {};
+    std::size_t whole = 0;  // those without an earlier live entry
+
+    void count(ValueType type, const Entries& entries, std::size_t step);
+    bool any() const { return horizon != kNoHorizon && elements != Counts(); }
+  };
+
+  bool hides_entries() const { return hidden_before_.packed != 0; }
+  const Counts& visible() const { return hides_entries() ? survivors_.elements : live_; }
+  void leave_visible(Entries& entries) const;
 
   // These take the keys of element_key.h.
   void entries_of(ByteView key, Entries& entries) const;
@@ -185,17 +206,22 @@ class MergeRecord {
 
   void forget(Context retired);
   void summarize();
+  void apply_horizon();
+  void set_deadline();
   bool has_mixed_types() const;
   std::array<std::optional<Entry>, kTypes> newest_of_types() const;
 
   Context context_;
   HybridTime stamp_;
   ElementMap elements_;
-  std::array<std::size_t, kTypes> live_ = {};  // elements by type
+  Counts live_ = {};
   std::size_t leftovers_ = 0;
   std::uint32_t checksum_ = 0;  // the sum over all entries
   ValueType type_ = ValueType::kNone;
-  std::optional<WallMs> deadline_;
+  std::optional<Expiry> expiry_;  // the winning one
+  Survivors survivors_;
+  HybridTime hidden_before_;
+  std::optional<WallMs> deadline_;  // as a reader sees it
   mutable std::unique_ptr<RecordView> view_;
   std::size_t backlog_bytes_ = 0;  // of the names in the view's `changed`, unless that is empty
 };

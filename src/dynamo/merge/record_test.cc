@@ -27,7 +27,8 @@ struct Replica {
     static std::uint64_t clock = 0;
     ++last.counter;
     Bytes delta;
-    record.write(test::parse_edit(command).value(), {last, {++clock}}, kNow, &delta);
+    record.write(test::parse_edit(command).value(), {last, {HybridTime::at(kNow).packed + ++clock}},
+                 kNow, &delta);
     return delta;
   }
   bool pull(const Replica& other) { return record.merge(other.record, {}, losers).changed; }

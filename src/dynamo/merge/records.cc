@@ -84,7 +84,7 @@ Writer Records::begin_write(Partition& partition, const MergeRecord& record, Hyb
   self_.clock.stamp(fresh, {}, std::max(after, record.stamp()));
   partition.on_write(fresh.dot);
   delta_.clear();
-  return {fresh.dot, fresh.stamp};
+  return {fresh.dot, fresh.stamp, nullptr, self_.has_version8};
 }
 
 void Records::end_write(Partition& partition, ByteView key, const Open& opened,
@@ -129,6 +129,21 @@ std::optional<Error> Records::write(Partition& partition, const WriteRequest& re
   record.write(edit_, writer, now, opened.large != nullptr ? &delta_ : nullptr);
   end_write(partition, request.key, opened, writer, result, patch);
   return std::nullopt;
+}
+
+bool Records::try_write(Partition& partition, const WriteRequest& request, Result& result,
+                        Bytes& patch) {
+  return self_.clock.can_stamp() && !write(partition, request, result, patch);
+}
+
+// Garbage collection has no command, and needs no values.
+bool Records::lacks_values(Partition& partition, const WriteRequest& request) {
+  return !request.value.empty() && partition.want_if_cold(request.key);
+}
+
+// Larger records are stored as patches.
+std::size_t Records::change_bytes(std::size_t bytes) const {
+  return std::min(bytes, self_.options.large_record_bytes);
 }
 
 bool Records::replay(Partition& partition, ByteView key, ByteView bytes) {

@@ -11,14 +11,14 @@
 #include "dynamo/merge/interpreter.h"
 #include "dynamo/merge/patch.h"
 #include "dynamo/merge/record.h"
+#include "dynamo/record_kind.h"
 
 namespace kvorum::dynamo {
 
-struct Partition;
 struct Self;
 
 // Except where a function says so, the key's row must not be cold.
-class Records {
+class Records final : public RecordKind {
  public:
   struct Received {
     enum class Outcome : std::uint8_t { kMerged, kGap, kMalformed };
@@ -31,16 +31,24 @@ class Records {
 
   explicit Records(Self& self) : self_(self) {}
 
-  void read(Partition& partition, const ReadRequest& request, Result& result);
-  // If `patch` stays empty, the write has to be sent as the whole record.
+  bool lacks_values(Partition& partition, const WriteRequest& request) override;
   std::optional<Error> write(Partition& partition, const WriteRequest& request, Result& result,
-                             Bytes& patch);
+                             Bytes& patch) override;
+  bool try_write(Partition& partition, const WriteRequest& request, Result& result,
+                 Bytes& patch) override;
+  Taken take(Partition& partition, ByteView key, ByteView bytes) override;
+  bool join(Row& into, const Row& from) const override;
+  ByteView whole(const Partition& partition, ByteView key) override;
+  ByteView answer(const Partition& partition, const Table::Item& item,
+                  const Message& request) override;
+  void add_contexts(const Partition& partition, Message& request) const override;
+  std::size_t change_bytes(std::size_t bytes) const override;
+  Upkeep examine(Partition& partition, ByteView key, const Row& row) override;
+  bool collects_garbage() const override { return true; }
+
+  void read(Partition& partition, const ReadRequest& request, Result& result);
   // The write of garbage collection, if one is due. The row may be cold.
   bool collect(Partition& partition, ByteView key, Result& result, Bytes& patch);
-
-  enum class Upkeep : std::uint8_t { kNone, kLater, kCollect, kDrop };
-  // What the scan of the table has to do with a record. The row may be cold.
-  Upkeep examine(Partition& partition, ByteView key, const Row& row);
 
   // Merges a whole record or a patch. No bytes mean that the sender has no record.
   Received receive(Partition& partition, ByteView key, ByteView bytes,
@@ -53,11 +61,6 @@ class Records {
   // What a replica with that context needs: a patch if possible, or else the whole record. Valid
   // until the next call.
   ByteView update_for(const Partition& partition, const Table::Item& item, const Context* theirs);
-  // The same for the sender of a kRead or kPrints message.
-  ByteView answer(const Partition& partition, const Table::Item& item, const Message& request);
-  // Adds the contexts of the large records that a kRead or kPrints message asks about. They may be
-  // cold.
-  void add_contexts(const Partition& partition, Message& request) const;
 
   void end_turn();
 

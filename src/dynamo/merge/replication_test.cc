@@ -377,5 +377,26 @@ TEST(MergeReplication, ADeltaCarriesItsCauses) {
   EXPECT_EQ(cluster.outcome(3, cluster.read(3, read)), "why");
 }
 
+TEST(MergeReplication, APipelineKeepsItsOrderWhenItsReadsEndInAnother) {
+  MergingCluster cluster;
+  cluster.run_for(2s);
+  const auto begin = [&cluster](const std::string& command) {
+    auto request = MergingCluster::write_of(command, 2);
+    request.r = 2;
+    request.pipeline = 1;
+    return cluster.write(1, request);
+  };
+  const auto first = begin("set 10");
+  ASSERT_EQ(test::of_type(cluster.network(), MessageType::kRead).size(), 1U);
+  cluster.lose(MessageType::kRead, 2);
+  cluster.lose(MessageType::kRead, 3);
+  const auto second = begin("incr 1");
+  EXPECT_EQ(cluster.outcome(1, second), "waits");
+  cluster.run_for(1s);
+  EXPECT_EQ(cluster.outcome(1, first), "0");
+  EXPECT_EQ(cluster.outcome(1, second), "1");
+  EXPECT_EQ(cluster.agreed(), "11");
+}
+
 }  // namespace
 }  // namespace kvorum::dynamo::replication_test

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <map>
 #include <utility>
 
 #include "base/check.h"
@@ -14,7 +13,6 @@
 namespace kvorum::dynamo::test {
 namespace {
 
-constexpr WallMs kModelTime(100);
 constexpr std::uint64_t kModelStampStep = 1024;  // the lower bits tell the replica
 
 }  // namespace
@@ -24,100 +22,6 @@ Model::Model() {
     const State empty{std::make_shared<MergeRecord>(), {}};
     replicas_[at] = {{{NodeId(at + 1), Incarnation(1)}, 0}, empty, empty};
   }
-}
-
-Model::FactSet Model::facts_of(const WriteSet& seen) const {
-  FactSet stated;
-  FactSet retracted;
-  for (std::size_t i = 0; i < writes_.size(); ++i) {
-    if (seen[i]) {
-      stated |= writes_[i]->states;
-      retracted |= writes_[i]->retracts;
-    }
-  }
-  return stated & ~retracted;
-}
-
-template <class Predicate>
-Model::FactSet Model::select(const FactSet& facts, const Predicate& predicate) const {
-  FactSet selected;
-  for (std::size_t i = 0; i < 2 * writes_.size(); ++i) {
-    selected[i] = facts[i] && predicate(fact(i));
-  }
-  return selected;
-}
-
-ValueType Model::type_of(const FactSet& facts) const {
-  std::pair<HybridTime, ValueType> latest;
-  for (std::size_t i = 0; i < writes_.size(); ++i) {
-    if (facts[2 * i]) {
-      latest = std::max(latest, {writes_[i]->writer.stamp, fact(2 * i).type});
-    }
-  }
-  return latest.second;
-}
-
-std::optional<WallMs> Model::deadline_of(const FactSet& facts) const {
-  std::optional<WallMs> latest;
-  for (std::size_t i = 1; i < 2 * writes_.size(); i += 2) {
-    if (facts[i] && !fact(i).deadline) {
-      return std::nullopt;
-    }
-    latest = facts[i] ? std::max(latest, fact(i).deadline) : latest;
-  }
-  return latest;
-}
-
-std::string Model::expected(const WriteSet& seen) const {
-  const FactSet facts = facts_of(seen);
-  const ValueType type = type_of(facts);
-  std::map<std::string, ShownElement> elements;
-  std::map<std::string, HybridTime> written;
-  for (std::size_t i = 0; i < writes_.size(); ++i) {
-    if (!facts[2 * i] || fact(2 * i).type != type) {
-      continue;
-    }
-    const Edit::Step& step = fact(2 * i).step;
-    ShownElement& element = elements[step.name];
-    if (step.action == Edit::Step::Action::kAdd) {
-      element.sum = element.sum.value_or(0) + step.amount.to_integer().value();
-    } else if (writes_[i]->writer.stamp > written[step.name]) {
-      written[step.name] = writes_[i]->writer.stamp;
-      element.base = step.value;
-    }
-  }
-  return show(type, elements, deadline_of(facts));
-}
-
-void Model::interpret(const Edit& edit, const WriteSet& seen, Write& write) const {
-  CHECK(edit.steps.size() <= 1);
-  const FactSet before = facts_of(seen);
-  const ValueType type = type_of(before);
-  const bool starts_anew = edit.clears || (!edit.steps.empty() && edit.type != type) ||
-                           deadline_of(before).value_or(kModelTime + 1) <= kModelTime;
-  FactSet elements = select(before, [&](const Fact& one) {
-    return one.type == type && type != ValueType::kNone && !starts_anew;
-  });
-  FactSet expiry = select(before, [&](const Fact& one) {
-    return one.type == ValueType::kNone && elements.any() && edit.expiry == Edit::Expiry::kKeep;
-  });
-  const std::size_t own = 2 * writes_.size();
-  for (const Edit::Step& step : edit.steps) {
-    if (step.action != Edit::Step::Action::kAdd) {
-      elements = select(elements, [&](const Fact& one) { return one.step.name != step.name; });
-    }
-    write.facts[0] = {edit.type, step, std::nullopt};
-    write.states[own] = step.action != Edit::Step::Action::kRemove;
-  }
-  if (elements.none() && write.states.none()) {
-    expiry.reset();
-  } else if (edit.expiry != Edit::Expiry::kKeep) {
-    write.states[own + 1] = true;
-    if (edit.expiry == Edit::Expiry::kSet) {
-      write.facts[1].deadline = edit.deadline;
-    }
-  }
-  write.retracts = before & ~(elements | expiry);
 }
 
 void Model::check(bool holds, const std::string& what) {
@@ -148,7 +52,7 @@ bool Model::store(std::size_t at, MergeRecord changed, const WriteSet& seen) {
   check(shown == wanted, shown + " instead of " + wanted);
   const MergeRecord loaded = copy(at);
   check(row_bytes(loaded) == bytes && loaded.size() == stored.size() &&
-            loaded.has_leftovers() == stored.has_leftovers(),
+            loaded.has_leftovers() == stored.has_leftovers() && show(loaded) == shown,
         "a wrong summary");
   for (std::size_t other = 0; other < kReplicas; ++other) {
     if (other != at && record(other).context() == stored.context()) {
@@ -161,7 +65,7 @@ bool Model::store(std::size_t at, MergeRecord changed, const WriteSet& seen) {
 Writer Model::next_writer(std::size_t at) {
   Replica& replica = replicas_[at];
   ++replica.last.counter;
-  std::uint64_t steps = 0;
+  std::uint64_t steps = HybridTime::at(replica.clock).packed / kModelStampStep;
   for (std::size_t i = 0; i < writes_.size(); ++i) {
     const std::uint64_t seen = writes_[i]->writer.stamp.packed / kModelStampStep;
     steps = replica.now.seen[i] ? std::max(steps, seen) : steps;
@@ -188,11 +92,16 @@ bool Model::write(std::size_t at, const std::string& command) {
   const Edit edit = parse_edit(command).value();
   Write write;
   write.writer = next_writer(at);
-  interpret(edit, replicas_[at].now.seen, write);
+  interpret(edit, replicas_[at], write);
   MergeRecord changed = copy(at);
-  changed.write(edit, write.writer, kModelTime, &write.delta);
+  changed.write(edit, write.writer, replicas_[at].clock, &write.delta);
   commit(at, std::move(changed), std::move(write), command);
   return true;
+}
+
+bool Model::advance(std::size_t at, WallMs now) {
+  trace_ += fmt::format(", {}: at {}", at, now.value());
+  return now > std::exchange(replicas_[at].clock, std::max(replicas_[at].clock, now));
 }
 
 bool Model::merge(std::size_t at, std::size_t from) {
@@ -207,7 +116,8 @@ bool Model::merge(std::size_t at, std::size_t from) {
   if (is_plain_successor(theirs, ours, cut_)) {
     Row merged;
     changed.to_row(merged);
-    check(merged.siblings.front().value == theirs.siblings.front().value && losers.empty(),
+    check(merged.siblings.front().value == theirs.siblings.front().value && losers.empty() &&
+              !changed.has_leftovers(),
           "a successor that is not plain");
   }
   check(reported == (row_bytes(changed) != row_bytes(record(at))), "a misreported merge");
@@ -325,6 +235,7 @@ std::uint64_t Model::hash() const {
   encode(cut_, state);
   for (const Replica& replica : replicas_) {
     encode(replica.last, state);
+    put_fixed(state, replica.clock.value());
     encode(replica.now.record->context(), state);
     put_fixed(state, hash_of(replica.now.seen));
   }

@@ -1,13 +1,15 @@
 // Test support: three replicas of one MergeRecord, checked against an oracle.
 //
 // The oracle has no dots, contexts, totals or offsets. Each write states some facts, and retracts
-// some of those that it has seen. A replica must show the facts that its writes have not retracted.
+// some of those that it has seen. A replica must show the facts that its writes have not retracted,
+// except those that have expired. Each replica has its own clock.
 #pragma once
 
 #include <array>
 #include <bitset>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -25,6 +27,7 @@ class Model {
   Model();
 
   bool write(std::size_t at, const std::string& command);
+  bool advance(std::size_t at, WallMs now);  // the replica's clock, which starts at 100
   bool merge(std::size_t at, std::size_t from);
   // Delivers a write's delta, or the whole record as it was after the write.
   bool deliver(std::size_t at, std::size_t number, bool whole);
@@ -48,6 +51,13 @@ class Model {
   struct Fact {
     ValueType type = ValueType::kNone;  // kNone: an expiry time, or none
     Edit::Step step;
+    Expiry expiry;
+  };
+  struct View {
+    FactSet visible;  // of elements
+    ValueType type = ValueType::kNone;
+    std::optional<Expiry> winner;
+    bool has_lapsed = false;
     std::optional<WallMs> deadline;
   };
   struct State {
@@ -67,16 +77,19 @@ class Model {
     Dot last;
     State now;
     State disk;
+    WallMs clock = WallMs(100);
   };
 
   const Fact& fact(std::size_t number) const { return writes_[number / 2]->facts[number % 2]; }
+  // test_oracle.cc
   FactSet facts_of(const WriteSet& seen) const;
-  template <class Predicate>
-  FactSet select(const FactSet& facts, const Predicate& predicate) const;
+  FactSet select(const FactSet& facts, const std::function<bool(const Fact&)>& predicate) const;
   ValueType type_of(const FactSet& facts) const;
-  std::optional<WallMs> deadline_of(const FactSet& facts) const;
+  HybridTime written_at(const FactSet& facts, std::size_t write) const;
+  std::optional<Expiry> winner_of(const FactSet& facts) const;
+  View view_of(const FactSet& facts) const;
   std::string expected(const WriteSet& seen) const;
-  void interpret(const Edit& edit, const WriteSet& seen, Write& write) const;
+  void interpret(const Edit& edit, const Replica& replica, Write& write) const;
 
   MergeRecord copy(std::size_t at) const;
   Writer next_writer(std::size_t at);

@@ -22,7 +22,7 @@ bool is_collector(const Partition& partition) {
 
 bool Partition::names_former_writer(const Context& context) const {
   return std::any_of(context.seen().begin(), context.seen().end(), [this](const auto& one) {
-    return limit.of(one.replica) == kClosed || has_node(self->retired, one.replica.node);
+    return stable.limit().of(one.replica) == kClosed || has_node(self->retired, one.replica.node);
   });
 }
 
@@ -30,14 +30,14 @@ Stability Records::stability(const Partition& partition) const {
   const auto is_retired = [this, &partition](const Context::Seen& seen) {
     const NodeId node = seen.replica.node;
     if (has_node(self_.retired, node) && !partition.has_replica(node)) {
-      return partition.limit.covers(Dot{seen.replica, seen.counter});
+      return partition.stable.limit().covers(Dot{seen.replica, seen.counter});
     }
     // In a causal keyspace, the entry may stand for a write in another partition.
-    return partition.limit.of(seen.replica) == kClosed &&
+    return partition.stable.limit().of(seen.replica) == kClosed &&
            (!partition.config.causal || self_.is_closed(seen.replica));
   };
   // A partitioned replica cannot know that it was fenced, so the role of folding never passes on.
-  return {partition.limit, is_retired, partition.config.replicas.front() == self_.id.node};
+  return {partition.stable.limit(), is_retired, partition.config.replicas.front() == self_.id.node};
 }
 
 // Another replica may have renewed the key in time, so this one must have all that the others wrote
@@ -45,7 +45,7 @@ Stability Records::stability(const Partition& partition) const {
 bool Records::is_purgeable(const Partition& partition, const Row& row) const {
   const auto& deadline = row.siblings.front().deadline;
   if (!deadline || self_.clock_source != ClockSource::kLeader ||
-      !partition.limit.covers(row.context)) {
+      !partition.stable.limit().covers(row.context)) {
     return false;
   }
   Instant heard = self_.now.mono;
@@ -61,9 +61,9 @@ bool Records::is_purgeable(const Partition& partition, const Row& row) const {
   return *deadline <= self_.now.wall + -(age_ms + self_.options.max_clock_skew_ms);
 }
 
-Records::Upkeep Records::examine(Partition& partition, ByteView key, const Row& row) {
+RecordKind::Upkeep Records::examine(Partition& partition, ByteView key, const Row& row) {
   LargeRecord* large = partition.table.large_of(key);
-  const bool is_stable = partition.cut.covers(row.context);
+  const bool is_stable = partition.stable.cut().covers(row.context);
   if (!is_stable && partition.config.placement != 0) {
     partition.note_actors(row.context);  // some may have left since
   }
@@ -95,7 +95,8 @@ Records::Upkeep Records::examine(Partition& partition, ByteView key, const Row& 
     }
     waits = waits || garbage == MergeRecord::Garbage::kLater ||
             row.siblings.front().deadline.has_value() ||
-            (partition.names_former_writer(row.context) && !partition.limit.covers(row.context));
+            (partition.names_former_writer(row.context) &&
+             !partition.stable.limit().covers(row.context));
   }
   return waits ? Upkeep::kLater : Upkeep::kNone;
 }

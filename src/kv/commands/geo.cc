@@ -8,6 +8,7 @@
 #include "kv/commands/geo_cover.h"
 #include "kv/commands/geo_order.h"
 #include "kv/commands/geo_polygon.h"
+#include "kv/commands/write_options.h"
 #include "kv/legacy/rules.h"
 #include "kv/number.h"
 
@@ -488,18 +489,13 @@ namespace calls {
 void geoadd(const CallStep& step) {
   Command add = step.command;
   add.args = {step.arg(0)};
+  const auto options = geoadd_options(step.command);
   std::size_t at = 1;
-  for (; at < step.count() && (same_word(step.arg(at), "NX") || same_word(step.arg(at), "XX") ||
-                               same_word(step.arg(at), "CH"));
-       ++at) {
+  for (; at < options.end; ++at) {
     add.args.push_back(step.arg(at));
   }
-  const auto has = [&add](ByteView option) {
-    return std::any_of(add.args.begin() + 1, add.args.end(),
-                       [option](ByteView given) { return same_word(given, option); });
-  };
   if (at == step.count() || (step.count() - at) % 3 != 0 ||
-      (!legacy::checks_geo_syntax_late(step.command) && has("NX") && has("XX"))) {
+      (!legacy::checks_geo_syntax_late(step.command) && options.only_new && options.only_old)) {
     return refuse(step, ErrorCode::kSyntax);
   }
   std::vector<Bytes> scores((step.count() - at) / 3);

@@ -8,6 +8,7 @@
 #include "base/work_containers.h"
 #include "kv/commands/execute.h"
 #include "kv/commands/string_match.h"
+#include "kv/commands/write_options.h"
 #include "kv/memory_limit.h"
 #include "kv/number.h"
 #include "kv/storage/string_value.h"
@@ -49,27 +50,6 @@ void reply_value(const WriteStep& step, const Row* row) {
   }
 }
 
-// The moment that the command names. False: outside of what 64 bits of milliseconds can say.
-bool deadline_of(const Command& command, const WriteStep& step, Deadline& deadline) {
-  auto ms = command.number;
-  if (command.has(kRelativeTtl)) {
-    if (__builtin_add_overflow(step.now.value(), command.number, &ms)) {
-      return false;
-    }
-  } else if (!command.has(kAbsoluteTtl)) {
-    return true;
-  }
-  deadline = WallMs(ms);
-  return true;
-}
-
-// As above for commands that take a time to live, which must be positive (EXPIRE's may be
-// negative).
-bool lifetime_of(const Command& command, const WriteStep& step, Deadline& deadline) {
-  const bool named = command.has(kRelativeTtl) || command.has(kAbsoluteTtl);
-  return (!named || command.number > 0) && deadline_of(command, step, deadline);
-}
-
 // KV.IF: no row has version 0.
 bool has_version(const Command& command, const Row* row) {
   return !command.has(kIfVersion) || (row == nullptr ? 0 : row->version().packed) ==
@@ -95,7 +75,7 @@ void put_same(const Spot& spot, ByteView value, const WriteStep& step) {
 
 void set(const Command& command, const WriteStep& step) {
   Deadline deadline;
-  if (!lifetime_of(command, step, deadline)) {
+  if (!lifetime_of(command, step.now, deadline)) {
     return invalid_expire(step, "set");
   }
   const auto spot = step.table.look(step.first);
@@ -264,7 +244,7 @@ void change_deadline(const Command& command, Spot spot, Deadline deadline, const
 
 void expire(const Command& command, const WriteStep& step) {
   Deadline deadline;
-  if (!deadline_of(command, step, deadline) || !deadline) {
+  if (!deadline_of(command, step.now, deadline) || !deadline) {
     return invalid_expire(step, "expire");
   }
   const auto spot = step.table.look(step.first);
@@ -289,7 +269,7 @@ bool persist(const Command& command, const Spot& spot, const WriteStep& step) {
 
 void get_ex(const Command& command, const WriteStep& step) {
   Deadline deadline;
-  if (!lifetime_of(command, step, deadline)) {
+  if (!lifetime_of(command, step.now, deadline)) {
     return invalid_expire(step, "getex");
   }
   const auto spot = step.table.look(step.first);
@@ -317,7 +297,7 @@ void get_del(const WriteStep& step) {
 // Like SET where the comparison holds: the deadline goes unless it is kept or named.
 void cas(const Command& command, const WriteStep& step) {
   Deadline deadline;
-  if (!lifetime_of(command, step, deadline)) {
+  if (!lifetime_of(command, step.now, deadline)) {
     return invalid_expire(step, "kv.cas");
   }
   const auto spot = step.table.look(step.first);

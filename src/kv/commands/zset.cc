@@ -5,16 +5,11 @@
 
 #include "base/ascii.h"
 #include "kv/commands/call.h"
+#include "kv/commands/write_options.h"
 #include "kv/number.h"
 
 namespace kvorum::kv::calls {
 namespace {
-
-struct AddOptions {
-  bool only_new = false, only_old = false, greater = false, less = false;
-  bool changes = false;  // CH: count them, too
-  bool adds = false;     // INCR
-};
 
 // What became of one member.
 struct Added {
@@ -23,7 +18,7 @@ struct Added {
   double score = 0;
 };
 
-Added add_one(const AddOptions& options, std::optional<double> old, double score) {
+Added add_one(const ScoreOptions& options, std::optional<double> old, double score) {
   using What = Added::What;
   if (!old) {
     return options.only_old ? Added{} : Added{What::kNew, score};
@@ -41,22 +36,9 @@ Added add_one(const AddOptions& options, std::optional<double> old, double score
   return {score == *old ? What::kSame : What::kChanged, score};
 }
 
-std::optional<AddOptions> add_options(const CallStep& step, std::size_t& at) {
-  AddOptions options;
-  const std::pair<ByteView, bool AddOptions::*> words[] = {
-      {"NX", &AddOptions::only_new}, {"XX", &AddOptions::only_old}, {"GT", &AddOptions::greater},
-      {"LT", &AddOptions::less},     {"CH", &AddOptions::changes},  {"INCR", &AddOptions::adds},
-  };
-  for (; at < step.count(); ++at) {
-    const auto argument = step.arg(at);
-    const auto* const word = std::find_if(std::begin(words), std::end(words), [&](const auto& one) {
-      return same_word(one.first, argument);
-    });
-    if (word == std::end(words)) {
-      break;
-    }
-    options.*word->second = true;
-  }
+std::optional<ScoreOptions> add_options(const CallStep& step) {
+  const auto options = zadd_options(step.command);
+  const auto at = options.end;
   const auto pairs = (step.count() - at) / 2;
   if (pairs == 0 || (step.count() - at) % 2 != 0) {
     refuse(step, ErrorCode::kSyntax);
@@ -77,7 +59,7 @@ bool is_ahead(const Element& one, const Element& other) {
   return one.score < other.score || (one.score == other.score && one.name < other.name);
 }
 
-void reply_added(const CallStep& step, const AddOptions& options, const Added& last,
+void reply_added(const CallStep& step, const ScoreOptions& options, const Added& last,
                  std::int64_t fresh, std::int64_t changed) {
   if (!options.adds) {
     return step.reply.integer(fresh + (options.changes ? changed : 0));
@@ -86,7 +68,8 @@ void reply_added(const CallStep& step, const AddOptions& options, const Added& l
                                      : step.reply.real(format_score(step, last.score));
 }
 
-void add(const CallStep& step, const AddOptions& options, std::size_t first) {
+void add(const CallStep& step, const ScoreOptions& options) {
+  const auto first = options.end;
   boost::container::small_vector<double, 8> scores;
   for (auto i = first; i < step.count(); i += 2) {
     const auto score = parse_double(step.arg(i));
@@ -226,16 +209,15 @@ void pop(const CallStep& step, bool lowest) {
 }  // namespace
 
 void zadd(const CallStep& step) {
-  std::size_t first = 1;
-  if (const auto options = add_options(step, first)) {
-    add(step, *options, first);
+  if (const auto options = add_options(step)) {
+    add(step, *options);
   }
 }
 
 void zincrby(const CallStep& step) {
-  AddOptions options;
+  ScoreOptions options;
   options.adds = true;
-  add(step, options, 1);
+  add(step, options);
 }
 
 void zrem(const CallStep& step) { remove_named(step, Type::kZset); }

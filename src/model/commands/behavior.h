@@ -82,6 +82,44 @@ enum class Frees : std::uint8_t {
   kIfDestroys,     // XGROUP DESTROY and DELCONSUMER
 };
 
+// What a keyspace with conflict=merge does with it (node/leaderless/merge_commands.cc). Options
+// such as NX can still make it refuse a command with an action.
+enum class Merge : std::uint8_t {
+  kRead,
+  kSet,
+  kDelete,
+  kExpire,
+  kIncrement,
+  kPut,  // of elements
+  kRemove,
+  kRemoveRange,
+  kRestore,
+  // The rest have no action. With this one, it is treated as in any other leaderless keyspace.
+  kNone,
+  // These are the reasons of a refusal.
+  kCondition,
+  kTakes,  // it returns what it removes
+  kEditsString,
+  kFieldTtl,
+  kList,
+  kSeveralKeys,
+  kSort,
+  kPubSub,
+};
+
+// The elements that it uses. With conflict=merge, only those are loaded from the record.
+enum class Names : std::uint8_t {
+  kAny,
+  kEach,     // key name ...
+  kPairs,    // key name value ...
+  kScored,   // key [options] score name ...
+  kLocated,  // key [options] longitude latitude name ...
+  kSecond,   // key increment name
+};
+
+// What a write tells the advisor about its keys (node/advisor/sampler.cc).
+enum class Use : std::uint8_t { kPlain, kLock, kCounter };
+
 // The keyspace notifications of a write, for each key that it changed (kv/notifications.cc).
 struct Events {
   enum class Kind : std::uint8_t {
@@ -136,6 +174,9 @@ struct Behavior {
   Kind kind = Kind::kUnstated;
   Reach reach = Reach::kByOpcode;
   Memory memory = Memory::kNone;
+  Merge merge = Merge::kNone;
+  Names names = Names::kAny;
+  Use use = Use::kPlain;
   Growth growth = Growth::kNone;
   Frees frees = Frees::kNo;
   Events events = {};
@@ -143,11 +184,12 @@ struct Behavior {
   bool operator==(const Behavior&) const = default;
 };
 
-constexpr Behavior reading(Reach reach, Memory memory) {
-  return {Behavior::Kind::kRead, reach, memory};
+constexpr Behavior reading(Reach reach, Memory memory, Merge merge, Names names) {
+  return {Behavior::Kind::kRead, reach, memory, merge, names};
 }
-constexpr Behavior writing(Reach reach, Memory memory, Growth growth, Frees frees, Events events) {
-  return {Behavior::Kind::kWrite, reach, memory, growth, frees, events};
+constexpr Behavior writing(Reach reach, Memory memory, Growth growth, Frees frees, Events events,
+                           Merge merge, Names names, Use use) {
+  return {Behavior::Kind::kWrite, reach, memory, merge, names, use, growth, frees, events};
 }
 
 }  // namespace kvorum::cmd

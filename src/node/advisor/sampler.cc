@@ -22,46 +22,18 @@ namespace {
 // The sampler has its own generator, so that its draws do not shift those of other modules.
 constexpr std::uint64_t kSamplerSeedMask = 0x61647669736f72;
 
-KeyUses uses_of_call(const Command& command) {
+KeyUses uses_of_command(const Command& command) {
   if (is_script(command)) {
     return {.scripts = 1};
   }
-  switch (static_cast<Call>(command.number)) {
-    case Call::hsetnx:
-    case Call::delex:
-    case Call::delifeq:
-      return {.locks = 1};
-    case Call::increx:
-    case Call::hincrby:
-    case Call::hincrbyfloat:
-    case Call::zincrby:
-      return {.counters = 1};
-    default:
-      return {};
+  if (command.op == Op::kWatch) {
+    return {.watches = 1};
   }
-}
-
-KeyUses uses_of_command(const Command& command) {
-  switch (command.op) {
-    case Op::kSet:
-      return {.locks = (command.flags & (kIfAbsent | kIfEqual | kIfVersion)) != 0 ? 1U : 0U};
-    case Op::kDel:
-      return {.locks = command.has(kIfVersion) ? 1U : 0U};
-    case Op::kSetNx:
-    case Op::kMSetNx:
-    case Op::kCas:
-      return {.locks = 1};
-    case Op::kIncrBy:
-    case Op::kIncrByFloat:
-      return {.counters = 1};
-    case Op::kWatch:
-      return {.watches = 1};
-    case Op::kCall:
-    case Op::kAsk:
-      return uses_of_call(command);
-    default:
-      return {};
-  }
+  const auto use = cmd::spec_of(command).behavior.use;
+  const bool has_condition = (command.op == Op::kSet || command.op == Op::kDel) &&
+                             (command.flags & (kIfAbsent | kIfEqual | kIfVersion)) != 0;
+  return {.locks = use == cmd::Use::kLock || has_condition ? 1U : 0U,
+          .counters = use == cmd::Use::kCounter ? 1U : 0U};
 }
 
 // Whether the read waits for an earlier request of its connection at any level.

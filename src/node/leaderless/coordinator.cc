@@ -5,6 +5,7 @@
 #include "dynamo/core.h"
 #include "model/receipt.h"
 #include "node/commands/commands.h"
+#include "node/version.h"
 
 namespace kvorum::node {
 namespace {
@@ -49,6 +50,9 @@ void Coordinator::drain(Output& out, store::Batch& batch) {
   if (deps_.version.allows(kFrontiersSince)) {
     deps_.leaderless.enable_frontiers();
   }
+  if (deps_.version.allows(kHorizonsSince)) {
+    deps_.leaderless.enable_version8();
+  }
   deps_.leaderless.drain(out, batch, done_, now);
   timer_.set(deps_.leaderless.tick_at());
   for (const auto& [conn, id] : done_) {
@@ -87,6 +91,7 @@ void Coordinator::on_done(ConnId conn, std::uint64_t id) {
   const auto& request = deps_.leaderless.requests().request(id);
   session->leaderless.open_reads -= request.write ? 0 : 1;
   session->leaderless.open_remote -= request.remote ? 1 : 0;
+  session->leaderless.open_reading -= request.reads_first ? 1 : 0;
   // What stands behind others is answered with them, unless something waits for it to begin.
   const auto* first = session->queue.front().as<LeaderlessOperation>();
   if ((first != nullptr && first->id() == id) || session->started < session->queue.size()) {

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/checksum.h"
+#include "base/mutant.h"
 #include "model/dot.h"
 #include "node/leaderless/merge_commands.h"
 
@@ -61,33 +62,15 @@ void encode_for_key(const Command& command, ByteView key, ByteView value, Bytes&
   }
 }
 
-// A write can remove only what it has seen. An addition removes nothing, unless its coordinator
-// finds the key expired or of another type, and that copy may be out of date.
-bool must_read_first(const dynamo::Core& core, const Command& command,
-                     const dynamo::WriteRequest& request, WallMs now) {
-  if (removes_or_overwrites(command) || !core.coordinates(request.partition)) {
-    return true;
-  }
-  const auto* row = core.table(request.partition)->find(request.key);
-  if (row == nullptr || row->siblings.empty() || row->siblings.front().deleted) {
-    return false;
-  }
-  const auto& summary = row->siblings.front();
-  const bool may_wait = summary.cold || core.writes_wait();
-  return summary.gone(std::max(now, request.after.wall())) || (summary.deadline && may_wait) ||
-         dynamo::type_of(summary) != merge_type_for(command);
-}
-
-// As set_request(), with conflict=merge, for a request that has its partition. A write that reads
-// first needs no more replicas for that than for its acknowledgement.
-void set_merge_request(const dynamo::Core& core, const Command& command, ByteView key,
-                       ByteView value, const Counts& counts, WallMs now,
+// As set_request(), with conflict=merge. A write can remove only what it has seen, and even an
+// addition must see whether the key has expired.
+void set_merge_request(const Command& command, ByteView key, ByteView value, const Counts& counts,
                        dynamo::WriteRequest& request) {
   request.key = key;
   encode_for_key(command, key, value, request.value);
   set_counts(counts, request);
-  const auto r = std::min(counts.r, counts.w);
-  request.r = r > 1 && !counts.sloppy && must_read_first(core, command, request, now) ? r : 0;
+  request.r =
+      KVORUM_MUTANT(kAddWithoutRead) && command.op == Op::kIncrBy ? 0 : counts.read_before_write();
 }
 
 }  // namespace
@@ -124,7 +107,7 @@ const dynamo::Result* CoreRequests::merge_here(PartitionId partition, const Comm
     return nullptr;
   }
   merge_.partition = partition;
-  set_merge_request(*core_, command, command.args[0], {}, counts, now.wall, merge_);
+  set_merge_request(command, command.args[0], {}, counts, merge_);
   return core_->write_here(merge_, now);
 }
 
@@ -207,8 +190,10 @@ std::uint64_t CoreRequests::begin(ConnId conn, const Keyspace& keyspace, const C
     dynamo::WriteRequest one;
     one.partition = partition;
     if (merges) {
-      set_merge_request(*core_, command, key, value, own, now.wall, one);
-      request.remote = request.remote || one.r > 1 || one.since;
+      set_merge_request(command, key, value, own, one);
+      one.pipeline = one.r > 1 ? conn.value() + 1 : 0;
+      request.reads_first = request.reads_first || one.r > 1;
+      request.remote = request.remote || one.since;
     } else {
       set_request(command, key, value, own, one);
     }

@@ -2,6 +2,7 @@
 // ticket for each, and is done when all of them are.
 #pragma once
 
+#include <algorithm>
 #include <boost/container/small_vector.hpp>
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <cstdint>
@@ -31,6 +32,10 @@ struct Counts {
   const dynamo::Token* since = nullptr;
   bool catches_up = false;  // ... once its replica has all of it
   Share share = Share::kCount;
+
+  // With conflict=merge: how many replicas a write reads first, or 0. It needs no more of them for
+  // that than for its acknowledgement.
+  std::uint8_t read_before_write() const { return r > 1 && w > 1 && !sloppy ? std::min(r, w) : 0; }
 };
 
 class CoreRequests {
@@ -38,9 +43,10 @@ class CoreRequests {
   struct Progress {
     ConnId conn;
     bool write = false;
-    // A later request could overtake it: another node coordinates a key, or a write reads first.
+    // A later request could overtake it: another node coordinates a key, or a write catches up.
     bool remote = false;
-    std::size_t open = 0;  // tickets
+    bool reads_first = false;  // only a write that does the same cannot overtake it
+    std::size_t open = 0;      // tickets
     // Once all are there: of each key; of one that is named twice, once.
     boost::container::small_vector<dynamo::Result, 1> results;
     // For each argument of a read of several keys: its result, counted from the last one.
@@ -51,7 +57,7 @@ class CoreRequests {
 
     void begin_anew() {
       conn = ConnId();
-      write = remote = false;
+      write = remote = reads_first = false;
       open = 0;
       results.clear();
       from_end = {};

@@ -99,7 +99,11 @@ class Leaderless final : public MemoryUser {
   void set_clock_source(dynamo::ClockSource source, Now now) {
     core_->set_clock_source(source, now);
   }
+  void note_read(const dynamo::Row& row, bool causal, WallMs now, dynamo::Token& token) {
+    core_->note_read(row, causal, now, token);
+  }
   void enable_frontiers() { core_->enable_frontiers(); }
+  void enable_version8() { core_->enable_version8(); }
   void step(dynamo::Message message, Now now);
   void tick(Now now) { core_->tick(now); }
   // Effects; whose requests are done is appended to `done`.

@@ -52,7 +52,7 @@ tl::unexpected<Error> refuse_unserved(const Command& command) {
   return fail(ErrorCode::kRefused,
               "this keyspace is leaderless, for GET, SET and DEL: for this command, SELECT an "
               "ordered one{} (KV.KEYSPACE LIST shows them)",
-              merge_action_of(command) == MergeAction::kNone ? "" : ", or one with conflict=merge");
+              has_action(merge_action_of(command)) ? ", or one with conflict=merge" : "");
 }
 
 }  // namespace

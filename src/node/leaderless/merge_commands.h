@@ -9,28 +9,16 @@
 #include "base/error.h"
 #include "dynamo/merge/record.h"
 #include "model/command.h"
+#include "model/commands/behavior.h"
 
 namespace kvorum::node {
 
-enum class MergeAction : std::uint8_t {
-  kNone,  // it is refused, or names no key
-  kRead,
-  kSet,
-  kDelete,
-  kExpire,
-  kIncrement,
-  kPut,  // of elements
-  kRemove,
-  kRemoveRange,
-  kRestore,
-};
-
-MergeAction merge_action_of(const Command& command);
+// That of the command's row, unless its arguments make it one that is refused.
+cmd::Merge merge_action_of(const Command& command);
+inline bool has_action(cmd::Merge merge) { return merge < cmd::Merge::kNone; }
 // The counterpart of check_leaderless().
 Result<void> check_merge(const Command& command);
 
-// Whether the write's effect depends on which earlier writes its replica has.
-bool removes_or_overwrites(const Command& command);
 // Empty if the command names no key, or several.
 std::optional<ByteView> only_key_of(const Command& command);
 // The type that the command works on; kNone: any.

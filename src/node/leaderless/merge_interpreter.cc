@@ -31,15 +31,15 @@ std::int64_t memory_usage_of(ByteView key, const dynamo::MergeRecord& record) {
 MergeInterpreter::MergeInterpreter(const kv::Options& options)
     : options_(options), scripts_(PartitionId(), kv::Options()), scratch_(options.chunk_bytes) {}
 
-MergeAction MergeInterpreter::decode_command(const Call& call) {
+cmd::Merge MergeInterpreter::decode_command(const Call& call) {
   Reader reader(call.command);
   if (!decode(reader, command_) || !reader.done() || !kv::well_formed(command_)) {
-    return MergeAction::kNone;
+    return cmd::Merge::kNone;
   }
   const auto op = command_.op;
   const bool has_several_keys = op == Op::kMSet || op == Op::kMGet ||
                                 ((op == Op::kDel || op == Op::kExists) && command_.args.size() > 1);
-  return has_several_keys ? MergeAction::kNone : merge_action_of(command_);
+  return has_several_keys ? cmd::Merge::kNone : merge_action_of(command_);
 }
 
 void MergeInterpreter::prepare_command() {
@@ -93,7 +93,7 @@ kv::Table& MergeInterpreter::load(const Call& call) {
 }
 
 Result<void> MergeInterpreter::read(const Call& call, Bytes& reply) {
-  if (decode_command(call) != MergeAction::kRead) {
+  if (decode_command(call) != cmd::Merge::kRead) {
     return fail(ErrorCode::kRefused, "the replica does not support that command");
   }
   const Fiber::NoYield no_yield;  // the core must not be suspended

@@ -32,7 +32,7 @@ class MergeInterpreter final : public dynamo::Interpreter {
 
  private:
   // Decodes into `command_`. kNone: it is malformed, or not for this interpreter.
-  MergeAction decode_command(const Call& call);
+  cmd::Merge decode_command(const Call& call);
   // Readies `command_` for a handler.
   void prepare_command();
   // Returns a table with as much of the record as `command_` needs.
@@ -41,7 +41,7 @@ class MergeInterpreter final : public dynamo::Interpreter {
   void run_read(const Call& call, ReplyWriter& reply);
 
   // merge_writes.cc
-  Result<void> derive(MergeAction action, const Call& call, dynamo::Edit& edit, Bytes& reply);
+  Result<void> derive(cmd::Merge action, const Call& call, dynamo::Edit& edit, Bytes& reply);
   Result<void> run_write(const Call& call, Bytes& reply);
   Result<void> remove_range(const Call& call, dynamo::Edit& edit, Bytes& reply);
   // These derive the Edit from the table after the handler.

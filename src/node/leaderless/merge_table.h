@@ -19,6 +19,9 @@ class MergeTable final : public dynamo::RecordView {
 
   kv::Table& table() { return table_; }
   const kv::Row* row() const { return table_.find(kKey); }
+  std::optional<WallMs> deadline() const {
+    return row() != nullptr ? table_.deadline(*row()) : std::nullopt;
+  }
   std::size_t memory_bytes() const override { return sizeof(*this) + table_.memory_bytes(); }
 
   // These replace the key. The record must have elements.

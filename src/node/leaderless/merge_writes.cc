@@ -5,6 +5,7 @@
 
 #include "base/fiber.h"
 #include "kv/commands/execute.h"
+#include "kv/commands/write_options.h"
 #include "kv/kept_reply.h"
 #include "kv/number.h"
 #include "kv/storage/string_value.h"
@@ -47,13 +48,8 @@ void set_expiry(std::optional<WallMs> deadline, dynamo::Edit& edit) {
 
 Result<void> set_string(const Command& command, const MergeCall& call, dynamo::Edit& edit) {
   std::optional<WallMs> deadline;
-  if (command.has(kRelativeTtl) || command.has(kAbsoluteTtl)) {
-    const auto start = command.has(kRelativeTtl) ? call.now.value() : 0;
-    std::int64_t ms = 0;
-    if (command.number <= 0 || __builtin_add_overflow(start, command.number, &ms)) {
-      return fail(ErrorCode::kGeneric, "invalid expire time in 'set' command");
-    }
-    deadline = WallMs(ms);
+  if (!kv::lifetime_of(command, call.now, deadline)) {
+    return fail(ErrorCode::kGeneric, "invalid expire time in 'set' command");
   }
   const bool keeps_ttl = command.has(kKeepTtl);
   const bool exists = call.record.exists(call.now);
@@ -135,7 +131,7 @@ Result<void> check_growth(const MergeCall& call, const dynamo::Edit& edit) {
 
 Result<void> MergeInterpreter::write(const Call& call, dynamo::Edit& edit, Bytes& reply) {
   const auto action = decode_command(call);
-  if (action == MergeAction::kNone || action == MergeAction::kRead) {
+  if (!has_action(action) || action == cmd::Merge::kRead) {
     return fail(ErrorCode::kRefused, "the replica does not support that command");
   }
   const Fiber::NoYield no_yield;  // the core must not be suspended
@@ -149,13 +145,13 @@ Result<void> MergeInterpreter::write(const Call& call, dynamo::Edit& edit, Bytes
     recorder.integer(*total);
     return {};
   }
-  if (action == MergeAction::kDelete) {
+  if (action == cmd::Merge::kDelete) {
     edit.clears = true;
     recorder.integer(call.record.exists(call.now) ? 1 : 0);
     return {};
   }
   Result<void> done;
-  if (action == MergeAction::kSet) {
+  if (action == cmd::Merge::kSet) {
     done = set_string(command_, call, edit);
     recorder.status("OK");
   } else {
@@ -165,27 +161,31 @@ Result<void> MergeInterpreter::write(const Call& call, dynamo::Edit& edit, Bytes
   return done ? check_growth(call, edit) : done;
 }
 
-Result<void> MergeInterpreter::derive(MergeAction action, const Call& call, dynamo::Edit& edit,
+Result<void> MergeInterpreter::derive(cmd::Merge action, const Call& call, dynamo::Edit& edit,
                                       Bytes& reply) {
-  if (action == MergeAction::kRemoveRange) {
+  if (action == cmd::Merge::kRemoveRange) {
     return remove_range(call, edit, reply);
   }
   if (auto ran = run_write(call, reply); !ran) {
     return ran;
   }
-  if (action == MergeAction::kRestore) {
+  if (action == cmd::Merge::kRestore) {
     return derive_restored(edit);
   }
-  if (action == MergeAction::kExpire) {
-    if (call.record.exists(call.now)) {
+  if (action == cmd::Merge::kExpire) {
+    // PERSIST on a key without a TTL must not win over a concurrent EXPIRE.
+    const bool changes = command_.op == Op::kExpire || command_.has(kRelativeTtl) ||
+                         command_.has(kAbsoluteTtl) ||
+                         scratch_.deadline() != call.record.deadline();
+    if (call.record.exists(call.now) && changes) {
       derive_expiry(edit);
     }
     return {};
   }
   edit.type = merge_type_for(command_);
-  if (action == MergeAction::kIncrement) {
+  if (action == cmd::Merge::kIncrement) {
     derive_increment(call, edit);
-  } else if (action == MergeAction::kPut) {
+  } else if (action == cmd::Merge::kPut) {
     derive_puts(edit);
   } else {
     for (const auto name : names_) {

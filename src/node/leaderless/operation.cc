@@ -57,6 +57,10 @@ bool LeaderlessOperation::reply_at_once(Session& session, const Command& command
 }
 
 bool LeaderlessOperation::may_follow(Session& session, const Request& ahead) {
+  if (session.leaderless.open_reading > 0 &&
+      (!writes() || mixed_ != nullptr || counts(session).read_before_write() == 0)) {
+    return false;
+  }
   return ahead.kind == kKind && session.leaderless.open_remote == 0 && !terms_.in_session &&
          (writes() ? session.leaderless.open_reads == 0 : !deps_.leaderless.core().writes_wait());
 }
@@ -77,6 +81,7 @@ Result<void> LeaderlessOperation::start(Session& session, const Command& command
   const auto& request = deps_.leaderless.requests().request(id_);
   session.leaderless.open_reads += request.write ? 0 : 1;
   session.leaderless.open_remote += request.remote ? 1 : 0;
+  session.leaderless.open_reading += request.reads_first ? 1 : 0;
   if (saved_command.empty()) {
     encode_for_answer(command, saved_command);
   }
@@ -315,6 +320,9 @@ void LeaderlessOperation::fill_receipt(Session& session, std::span<const dynamo:
       receipt.durable = receipt.durable && one.synced;  // it may have begun before an ALTER
     } else if (one.ended == dynamo::Ended::kDone) {
       deps_.tokens.on_read(session, terms_, one.row, now);
+      for (const Dot& dot : one.exposed) {
+        session.leaderless.token.seen.add(dot);
+      }
     }
   }
   session.leaderless.context = result.row.context;

@@ -56,7 +56,8 @@ class LeaderlessOperation final : public DataRequest {
   bool reply_at_once(Session& session, const Command& command) override;
   // A replica handles its own requests in order, so a read sees the writes ahead of it, and a write
   // only has to wait for open reads. A request that another node coordinates, or that waits for a
-  // timestamp, could be overtaken. A session's token is known only when all ahead are done.
+  // timestamp, could be overtaken. Writes that read first keep their order only among
+  // themselves. A session's token is known only when all ahead are done.
   bool may_follow(Session& session, const Request& ahead) override;
   Result<void> start(Session& session, const Command& command) override;
   // The core applies its own timeout, so there is nothing to cancel.

@@ -29,7 +29,7 @@ WallMs SessionTokens::time_of(const Session& session, const Terms& terms) const 
 
 void SessionTokens::on_read(Session& session, const Terms& terms, const dynamo::Row& row,
                             WallMs now) const {
-  leaderless_.core().note_read(row, terms.causal || terms.merges, now, session.leaderless.token);
+  leaderless_.note_read(row, terms.causal || terms.merges, now, session.leaderless.token);
   if (terms.causal && row.siblings.empty()) {
     session.leaderless.token.stamp =
         std::max(session.leaderless.token.stamp, leaderless_.core().clock());

@@ -88,7 +88,8 @@ Result<std::vector<dynamo::StoredFrontier>> read_frontiers(const store::Store& s
     Reader reader(**record);
     auto& stored = frontiers.emplace_back();
     stored.sequence = reader.varint();
-    if (!decode(reader, stored.frontier) || !reader.done()) {
+    if (!decode(reader, stored.frontier) ||
+        (!reader.done() && !decode_tails(reader, stored.frontier)) || !reader.done()) {
       return fail(ErrorCode::kCorrupt, "the write frontier {} is damaged", slot);
     }
   }
@@ -99,6 +100,9 @@ store::Operation put_frontier(const dynamo::StoredFrontier& stored) {
   Bytes out;
   put_varint(out, stored.sequence);
   encode(stored.frontier, out);
+  if (!stored.frontier.tails.empty()) {
+    encode_tails(stored.frontier, out);
+  }
   return store::PutRecord{frontier_name(stored.slot()), std::move(out)};
 }
 

@@ -48,6 +48,7 @@ struct Session {
     dynamo::Token token;             // what the session has seen
     std::size_t open_reads = 0;      // started and not done
     std::size_t open_remote = 0;     // the same, if a later request could overtake them
+    std::size_t open_reading = 0;    // writes that read other replicas first
   };
   // What CLIENT sets and reports, besides the name.
   struct Client {
