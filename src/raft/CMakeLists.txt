@@ -3,5 +3,5 @@ kvorum_library(raft
           snapshot.cc
   DEPS base model quorum
   LONG_TESTS Fuzz.*
-  TESTS contract_test.cc fuzz_test.cc lease_test.cc raft_paper_test.cc story_test.cc
+  TESTS commit_test.cc contract_test.cc fuzz_test.cc lease_test.cc raft_paper_test.cc story_test.cc
         test_cluster.cc test_cluster.h thesis_test.cc)

@@ -274,6 +274,7 @@ void Raft::Core::on_append_reply(const Message& message) {
     trace("drops an ack of n{} for {}, which does not exist", message.from.value(),
           message.log_index.value());
   } else {
+    peer->wants_commits = message.wants_commits;
     on_ack(*peer, message.log_index);
   }
 }

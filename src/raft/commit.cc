@@ -46,6 +46,19 @@ void Raft::Core::follow_commit(Index index) {
   }
 }
 
+// Under load, the next entries have already told it.
+bool Raft::Core::awaits_commit(const Peer& peer) const {
+  const Index available = std::min(peer.match, log_.commit());
+  return available > peer.commit_told &&
+         (peer.wants_commits || (peer.notify > peer.commit_told && available >= peer.notify));
+}
+
+Message Raft::Core::make_reply(MessageType type, NodeId leader) const {
+  Message reply = make(type, leader);
+  reply.wants_commits = now_.mono < wants_commits_until_;
+  return reply;
+}
+
 // A heartbeat says nothing about the log, so its commit index stays within what the follower
 // acknowledged.
 void Raft::Core::send_heartbeat(Peer& peer) {
@@ -59,7 +72,7 @@ void Raft::Core::send_heartbeat(Peer& peer) {
 
 void Raft::Core::on_heartbeat(const Message& message) {
   follow_commit(message.commit);
-  Message reply = make(MessageType::kHeartbeatReply, message.from);
+  Message reply = make_reply(MessageType::kHeartbeatReply, message.from);
   reply.round = message.round;
   promise_lease(message, reply);
   if (message.commit > log_.last()) {
@@ -78,6 +91,7 @@ void Raft::Core::on_heartbeat_reply(const Message& message) {
   if (message.reject) {
     on_lost_data(*peer, message);
   } else {
+    peer->wants_commits = message.wants_commits;
     peer->read_round = std::max(peer->read_round, std::min(message.round, read_round_));
     on_lease_promise(*peer, message);
   }

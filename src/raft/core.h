@@ -19,6 +19,8 @@
 
 namespace kvorum::raft {
 
+inline constexpr Duration kLocalReadWindow = 1s;
+
 class Raft::Core {
  public:
   Core(const Options& options, Restored restored, Now now);
@@ -32,6 +34,7 @@ class Raft::Core {
   void step(Loaded loaded, Now now);
   bool propose(EntryType type, SharedBytes payload, NodeId notify, Now now);
   void announce_commit(NodeId follower);
+  void note_local_read() { wants_commits_until_ = now_.mono + kLocalReadWindow; }
   // snapshot.cc
   void step(SnapshotChunk chunk, Now now);
   void step(const Compacted& compacted);
@@ -177,6 +180,8 @@ class Raft::Core {
   // commit.cc
   void advance_commit();
   void follow_commit(Index index);
+  bool awaits_commit(const Peer& peer) const;
+  Message make_reply(MessageType type, NodeId leader) const;
   void on_heartbeat(const Message& message);
   void on_heartbeat_reply(const Message& message);
   void send_heartbeat(Peer& peer);
@@ -233,6 +238,7 @@ class Raft::Core {
   Log log_;
   WallMs last_stamp_;
   Instant committing_until_ = Instant::min();  // shortly after the last commit as the leader
+  Instant wants_commits_until_ = Instant::min();
   std::vector<std::pair<Index, Config>>
       configs_;  // by the index they took effect at; the last one rules
 

@@ -72,6 +72,8 @@ struct Message {
   bool force = false;
   // kReadIndex: the leader may answer from its lease; kReadIndexReply: it did.
   bool by_lease = false;
+  // kAppendReply, kHeartbeatReply: the follower serves local reads, and wants each commit at once.
+  bool wants_commits = false;
   // kHeartbeat: the leader's clock, if it asks for a lease; the reply echoes it as its promise
   // (raft/lease.h). Otherwise zero.
   Instant sent_at;

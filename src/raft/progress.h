@@ -91,8 +91,9 @@ struct Peer {
   std::uint64_t read_round = 0;      // highest heartbeat round it answered
   std::int64_t catch_up_credit = 0;  // bytes; see Raft::Core::replicate()
   Instant credited_at;
-  Index commit_told;  // the commit index it knows of once all that was sent arrives
-  Index notify;       // it waits for this one's commit: tell it at once
+  Index commit_told;           // the commit index it knows of once all that was sent arrives
+  Index notify;                // it waits for this one's commit: tell it at once
+  bool wants_commits = false;  // as of its last reply
 
   // Its log ended below what it had acknowledged. Until match is here again, nothing that it says
   // counts.

@@ -56,6 +56,7 @@ void Raft::step(const Trust& trust) { core_->step(trust); }
 void Raft::moving(NodeId node, Instant since, Now now) { core_->moving(node, since, now); }
 void Raft::tick(Now now) { core_->tick(now); }
 void Raft::announce_commit(NodeId follower) { core_->announce_commit(follower); }
+void Raft::note_local_read() { core_->note_local_read(); }
 bool Raft::propose(EntryType type, SharedBytes payload, NodeId notify, Now now) {
   return core_->propose(type, std::move(payload), notify, now);
 }
@@ -320,9 +321,7 @@ void Raft::Core::drain(Output& out, Now now) {
     for (auto& [id, peer] : peers_) {
       replicate(peer);
       const bool asked = round && is_voter(id);
-      const bool waiting =
-          peer.notify > peer.commit_told && std::min(peer.match, log_.commit()) >= peer.notify;
-      if (asked || waiting || now.mono >= heartbeat_at_) {
+      if (asked || awaits_commit(peer) || now.mono >= heartbeat_at_) {
         send_heartbeat(peer);
       }
     }
@@ -334,7 +333,7 @@ void Raft::Core::drain(Output& out, Now now) {
     ask_leader_for_reads();
   }
   if (ack_) {
-    Message reply = make(MessageType::kAppendReply, leader_);
+    Message reply = make_reply(MessageType::kAppendReply, leader_);
     reply.log_index = *std::exchange(ack_, std::nullopt);
     send_persisted(std::move(reply));
   }

@@ -180,6 +180,9 @@ class Raft {
   bool propose(EntryType type, SharedBytes payload, NodeId notify, Now now);
   // Leader: sends the current commit index to this follower without waiting for a heartbeat.
   void announce_commit(NodeId follower);
+  // A read was served without a barrier. For a second, a follower then asks for each commit at
+  // once.
+  void note_local_read();
 
   // A barrier for every read the caller holds under `tag`: comes back in Output::reads or
   // failed_reads. At a follower it asks the leader. Never before the leader committed an entry of

@@ -12,10 +12,10 @@ namespace {
 bool is_plain_heartbeat(const raft::Message& message) {
   return (message.type == raft::MessageType::kHeartbeat ||
           message.type == raft::MessageType::kHeartbeatReply) &&
-         !message.reject && !message.force && !message.by_lease && !message.log_index &&
-         !message.log_term && !message.hint_index && !message.hint_term && message.tag == 0 &&
-         !message.disk && message.entries.empty() && message.chunk == 0 && !message.last_chunk &&
-         message.data.empty() && message.snapshot == raft::SnapshotMeta{};
+         !message.reject && !message.force && !message.by_lease && !message.wants_commits &&
+         !message.log_index && !message.log_term && !message.hint_index && !message.hint_term &&
+         message.tag == 0 && !message.disk && message.entries.empty() && message.chunk == 0 &&
+         !message.last_chunk && message.data.empty() && message.snapshot == raft::SnapshotMeta{};
 }
 
 }  // namespace

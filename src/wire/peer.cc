@@ -95,6 +95,7 @@ pb::Head make_head(PartitionId partition, const raft::Message& message) {
   head.set_reject(message.reject);
   head.set_force(message.force);
   head.set_by_lease(message.by_lease);
+  head.set_wants_commits(message.wants_commits);
   head.set_sent_ns(message.sent_at.time_since_epoch().count());
   head.set_hint_index(message.hint_index.value());
   head.set_hint_term(message.hint_term.value());
@@ -128,6 +129,7 @@ Result<Frame> get_message(const pb::Head& head, ByteView body) {
   message.reject = head.reject();
   message.force = head.force();
   message.by_lease = head.by_lease();
+  message.wants_commits = head.wants_commits();
   message.sent_at = Instant(Duration(head.sent_ns()));
   message.hint_index = Index(head.hint_index());
   message.hint_term = Term(head.hint_term());

@@ -74,6 +74,7 @@ raft::Message random_message(Prng& prng) {
   message.commit = Index(number(prng));
   message.reject = prng.chance(1, 2);
   message.force = prng.chance(1, 2);
+  message.wants_commits = !message.force;
   message.hint_index = Index(number(prng));
   message.hint_term = Term(number(prng));
   message.round = number(prng);
@@ -110,6 +111,7 @@ void expect_same(const raft::Message& a, const raft::Message& b) {
   EXPECT_EQ(a.commit, b.commit);
   EXPECT_EQ(a.reject, b.reject);
   EXPECT_EQ(a.force, b.force);
+  EXPECT_EQ(a.wants_commits, b.wants_commits);
   EXPECT_EQ(a.hint_index, b.hint_index);
   EXPECT_EQ(a.hint_term, b.hint_term);
   EXPECT_EQ(a.round, b.round);

@@ -149,6 +149,7 @@ class Partition {
   void persisted(std::uint64_t ticket, Now now);
   // The follower hears of a new commit index in the next drain(), without waiting for a heartbeat.
   void announce_commit(NodeId follower) { group_.raft().announce_commit(follower); }
+  void note_local_read() { group_.raft().note_local_read(); }
 
   // Has the partition drained in this iteration, or in one that follows at once.
   void wake() { listed(woken_) = true; }

@@ -515,6 +515,9 @@ void OrderedRead::finish(Session& session, Op op, const kv::RowRead& found, Inde
   auto& receipt = looks_inside ? *unused : session.receipt;
   begin_receipt(receipt);
   receipt.path = path(session);
+  if (receipt.path == Path::kLocal && !looks_inside) {
+    target.note_local_read();
+  }
   if (receipt.path == Path::kLocal && bound_of(terms_.met) > Duration()) {
     receipt.age_ms = std::chrono::ceil<std::chrono::milliseconds>(
                          deps_.runtime.now().mono - target.read_index().confirmed_as_of())
