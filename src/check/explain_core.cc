@@ -12,7 +12,10 @@
 namespace kvorum::check {
 namespace {
 
-std::string span_text(std::int64_t ns) {
+std::string span_text(const History& history, std::int64_t ns) {
+  if (!history.has_times) {
+    return fmt::format("{} event{}", ns, ns == 1 ? "" : "s");
+  }
   if (ns >= 1'000'000'000) {
     return fmt::format("{:.4g} s", static_cast<double>(ns) / 1e9);
   }
@@ -114,29 +117,30 @@ class Explainer {
     if (early.kind == StepKind::kCas && late.kind == StepKind::kRead && early.a == late.a) {
       return fmt::format("{} although {}, which overwrote that value, had ended {} before it began",
                          step_name(conflict.b), step_name(conflict.a),
-                         span_text(gap(conflict.a, conflict.b)));
+                         span_text(history_, gap(conflict.a, conflict.b)));
     }
     const bool wrote_it = early.needs_a() && late.b == early.a;
     return fmt::format("{} although {}, {}, began only {} after it had ended",
                        step_name(conflict.a), step_name(conflict.b),
                        wrote_it ? "which wrote that" : "which must come first",
-                       span_text(gap(conflict.a, conflict.b)));
+                       span_text(history_, gap(conflict.a, conflict.b)));
   }
 
   std::string between(const ZoneConflict& conflict) const {
     if (conflict.b != conflict.c) {
-      auto out = fmt::format("{} although {} had ended {} before it began", step_name(conflict.d),
-                             step_name(conflict.c), span_text(gap(conflict.c, conflict.d)));
+      auto out =
+          fmt::format("{} although {} had ended {} before it began", step_name(conflict.d),
+                      step_name(conflict.c), span_text(history_, gap(conflict.c, conflict.d)));
       return conflict.a == ZoneConflict::kNoStep
                  ? out
                  : fmt::format(
                        "{}, and {} although {} had ended {} before it began: each of the "
                        "two values comes before the other",
                        out, step_name(conflict.b), step_name(conflict.a),
-                       span_text(gap(conflict.a, conflict.b)));
+                       span_text(history_, gap(conflict.a, conflict.b)));
     }
     auto out = fmt::format("{} although {} had ended {} before it began", step_name(conflict.d),
-                           step_name(conflict.c), span_text(gap(conflict.c, conflict.d)));
+                           step_name(conflict.c), span_text(history_, gap(conflict.c, conflict.d)));
     if (conflict.a == ZoneConflict::kNoStep) {
       const auto& read = problem_.steps[conflict.d];
       return out + (read.needs_a() && read.a == problem_.first

@@ -95,6 +95,9 @@ std::string time_text(const History& history, std::int64_t ns) {
   if (ns == kNever) {
     return "?";
   }
+  if (!history.has_times) {
+    return fmt::format("event {}", ns);
+  }
   ns -= history.origin_ns;
   if (ns % 1'000'000 == 0) {
     return fmt::format("{} ms", ns / 1'000'000);

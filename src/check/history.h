@@ -83,6 +83,7 @@ struct History {
   std::size_t passed_over = 0;  // events of Jepsen's nemesis
   std::string source;           // file name, for messages
   std::int64_t origin_ns = 0;   // what messages count times from; the operations' times do not
+  bool has_times = true;        // false: the times are the numbers of the file's events
 
   // Adds an operation; the client is named by its number.
   void add(const HistoryRecord& record);
@@ -95,7 +96,7 @@ struct History {
 
 // A key or value for people: control characters escaped, long ones cut in the middle, "" if empty.
 std::string shown(std::string_view text);
-// "12 ms", "8.250 ms", "17 ns", "?" for kNever.
+// "12 ms", "8.250 ms", "17 ns", "event 17" without times, "?" for kNever.
 std::string time_text(const History& history, std::int64_t ns);
 // "client 3"; "node 2 at rest" where a node was asked once all clients had ended.
 std::string who_asked(const History& history, const Operation& operation);

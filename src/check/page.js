@@ -51,6 +51,7 @@ function outcome(o) {
 const UNITS = [["s", 1e9], ["ms", 1e6], ["µs", 1e3], ["ns", 1]];
 // `step` decides on the unit and the digits.
 function time(ns, step) {
+  if (data.untimed) return ns + data.base < 1 ? "" : exact(ns);
   ns += data.base;
   const [unit, worth] = UNITS.find(([, w]) => step >= w * 0.99) || UNITS[3];
   const digits = step >= worth ? 0 : 3;
@@ -58,11 +59,13 @@ function time(ns, step) {
 }
 function exact(ns) {
   ns += data.base;
+  if (data.untimed) return `event ${ns}`;
   const worth = Math.abs(ns) >= 1e6 || ns === 0 ? 1e6 : Math.abs(ns) >= 1e3 ? 1e3 : 1;
   const unit = worth === 1e6 ? "ms" : worth === 1e3 ? "µs" : "ns";
   return `${Number((ns / worth).toFixed(3))} ${unit}`;
 }
 function lasted(ns) {
+  if (data.untimed) return `${ns} event${ns === 1 ? "" : "s"}`;
   const [unit, worth] = UNITS.find(([, w]) => ns >= w) || UNITS[3];
   return `${Number((ns / worth).toPrecision(4))} ${unit}`;
 }

@@ -140,6 +140,7 @@ std::string comparison_page(const Comparison& comparison) {
   };
   if (const auto* application = application_of(scenario)) {
     json["invariant"] = application->invariant;
+    json["clients_move"] = application->moves;
     json["weakest"] = weakest_that_kept_invariant(comparison.results);
   }
   return check::filled(kComparisonPage, json.dump(-1, ' ', false, Json::error_handler_t::replace));

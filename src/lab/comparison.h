@@ -36,9 +36,11 @@ std::string comparison_table(const std::vector<LevelRow>& rows, const std::strin
 std::vector<std::vector<std::string>> detail_rows(const std::vector<LevelResult>& results);
 // What limits the comparison, a sentence each.
 std::vector<std::string> comparison_notes(const Comparison& comparison);
-// Costs, details, a summary with one line per level, and the invariant. The kept runs are listed
-// as directories in `folder`.
+// The invariant, a summary with one line per level, costs and details. The kept runs are listed as
+// directories in `folder`.
 std::string comparison_text(const Comparison& comparison, const std::string& folder);
+// The same for a terminal. If the details need several tables, it leaves them to comparison.txt.
+std::string comparison_overview(const Comparison& comparison, const std::string& folder);
 
 // One self-contained HTML page.
 std::string comparison_page(const Comparison& comparison);

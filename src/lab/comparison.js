@@ -44,6 +44,7 @@
  * @property {{level: string, model: string, folder: string, seed: string}[]} kept
  * @property {string} [invariant]
  * @property {string[]} [weakest]
+ * @property {boolean} [clients_move] to the next node after each round
  */
 /** @type {Comparison} */
 const comparison = data;
@@ -92,9 +93,9 @@ const COLUMNS = [
 ];
 /** @type {Measure[]} */
 const LATENCIES = [
-  {title: "Mean latency", value: (r) => r.mean},
   {title: "Median read", value: (r) => r.read?.p50},
   {title: "Median write", value: (r) => r.write?.p50},
+  {title: "Mean latency", value: (r) => r.mean},
   {title: "Worst wait", value: (r) => r.worst_wait},
 ];
 /** @type {Measure[]} */
@@ -202,7 +203,7 @@ function showDetails() {
     const row = add(body, "tr");
     add(row, "td", name);
     cells.forEach((text, i) => {
-      const cell = add(row, "td", undefined, text.startsWith("violation") ? "violation" : "");
+      const cell = add(row, "td", undefined, /^(violation|broken)/.test(text) ? "violation" : "");
       addKeptLink(cell, text, comparison.results[i].name, name);
     });
   }
@@ -232,6 +233,9 @@ function setUpCharts() {
     for (const choice of choices) add($(id), "option", choice.title);
     $(id).addEventListener("change", showCharts);
   }
+  // A stall during a fault dominates the mean, so the default is a median.
+  /** @type {HTMLSelectElement} */ ($("latency")).selectedIndex =
+    Math.max(0, LATENCIES.findIndex(({value}) => charted.some(value)));
   const legend = {served: "served", stalled: `waiting over ${formatMs(comparison.stall)}`,
                   failing: "failing", fault: "fault"};
   for (const [style, text] of Object.entries(legend)) {
@@ -244,6 +248,7 @@ function setUpCharts() {
     const item = add($("faults"), "li", `Fault from ${formatMs(fault.from)}: `);
     add(item, "code", fault.text);
   }
+  $("clients-move").hidden = !comparison.clients_move || $("faults").childElementCount === 0;
   addEventListener("resize", showCharts);
 }
 

@@ -1,4 +1,4 @@
-// A comparison of levels as text. Only the lines of the first table begin with a level.
+// A comparison of levels as text. Only the lines of the table of costs begin with a level.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -39,6 +39,11 @@ std::string median_text(const std::vector<double>& ms) {
 
 std::string conflict_losses_text(const LevelResult& result) {
   return result.conflict_losses ? fmt::to_string(*result.conflict_losses) : "unknown";
+}
+
+bool hides_loss_by_overwriting(const LevelResult& result) {
+  return result.conflict_losses > 0U ||
+         (result.invariant && result.invariant->state() == InvariantState::kBroken);
 }
 
 std::string details_text(const std::vector<LevelResult>& results) {
@@ -102,11 +107,21 @@ std::string invariant_text(const Application& application,
   const auto count = results.front().side.tally.plays;
   const auto runs = count == 1 ? std::string("this run") : fmt::format("all {} runs", count);
   return fmt::format(
-      "\ninvariant: {}\n{}{}\n", application.invariant, indented_table(rows),
-      weakest.empty()
-          ? "no level is known to have kept the invariant in " + runs
-          : fmt::format("weakest level{} that kept the invariant in {}: {}",
-                        weakest.size() == 1 ? "" : "s", runs, fmt::join(weakest, ", ")));
+      "\ninvariant: {}\n{}\n{}", application.invariant,
+      weakest.empty() ? "no level is known to have kept the invariant in " + runs
+                      : fmt::format("weakest level{} that kept the invariant in {}: {}",
+                                    weakest.size() == 1 ? "" : "s", runs, fmt::join(weakest, ", ")),
+      indented_table(rows));
+}
+
+std::string answer_text(const Comparison& comparison) {
+  const auto* application = application_of(comparison.scenario);
+  auto text = application != nullptr ? invariant_text(*application, comparison.results) : "";
+  text += summary_text(comparison.results);
+  if (const auto notes = comparison_notes(comparison); !notes.empty()) {
+    text += fmt::format("\nnote: {}\n", fmt::join(notes, "\nnote: "));
+  }
+  return text + '\n';
 }
 
 }  // namespace
@@ -124,6 +139,11 @@ TextRows detail_rows(const std::vector<LevelResult>& results) {
       row.push_back(cell(result));
     }
   };
+  if (results.front().invariant) {
+    add_row(kInvariantName,
+            [](const LevelResult& result) { return to_string(result.invariant->state()); });
+    std::rotate(rows.begin() + 1, rows.end() - 1, rows.end());
+  }
   add_row("writes lost to conflicts", conflict_losses_text);
   add_row("stale by: p50 / max ms", [](const LevelResult& result) {
     const auto stale = summarize(result.side.tally.stale_ms);
@@ -166,16 +186,22 @@ std::string comparison_text(const Comparison& comparison, const std::string& fol
     client_means.push_back(
         fmt::format("{} {:.2f} ms", result.name(), summarize(result.client_ms).mean_ms));
   }
-  auto text = comparison_table(costs, comparison.conditions);
+  auto text = answer_text(comparison) + comparison_table(costs, comparison.conditions);
   text += fmt::format("mean total time per client: {}\n", fmt::join(client_means, ", "));
-  text += details_text(results) + kept_runs_text(results, folder) + summary_text(results);
-  if (const auto* application = application_of(comparison.scenario)) {
-    text += invariant_text(*application, results);
+  text += details_text(results);
+  if (std::ranges::any_of(results, hides_loss_by_overwriting)) {
+    text += "a write that a later one replaced does not count as lost, or against durability\n";
   }
-  for (const auto& note : comparison_notes(comparison)) {
-    text += fmt::format("note: {}\n", note);
+  return text + kept_runs_text(results, folder);
+}
+
+std::string comparison_overview(const Comparison& comparison, const std::string& folder) {
+  if (comparison.results.size() <= kLevelsPerTable) {
+    return comparison_text(comparison, folder);
   }
-  return text;
+  return fmt::format("{}{}\ncosts, checks and violations: {}\n", answer_text(comparison),
+                     comparison.conditions,
+                     printable((std::filesystem::path(folder) / "comparison.txt").string()));
 }
 
 }  // namespace kvorum::lab

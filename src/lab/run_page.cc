@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "check/report/page.h"
+#include "lab/applications/application.h"
 #include "lab/applications/invariant.h"
 #include "lab/diagram_data.h"
 #include "lab/json_writer.h"
@@ -21,12 +22,28 @@ std::string about(const RunRecord& record) {
   const auto& scenario = record.scenario;
   const auto what =
       record.system.empty() ? to_string(scenario.level) : record.system + ", which has no levels";
-  const auto invariant = scenario.expect.invariant ? std::nullopt : check_invariant(record);
-  return fmt::format(
-      "{}, {} node{}, {}, took {:.1f} ms{}", what, scenario.nodes, scenario.nodes == 1 ? "" : "s",
-      record.simulated ? fmt::format("simulated with seed {}", record.seed)
-                       : std::string("real processes"),
-      static_cast<double>(record.took_ns) / 1e6, invariant ? "; " + invariant->describe() : "");
+  return fmt::format("{}, {} node{}, {}, took {:.1f} ms", what, scenario.nodes,
+                     scenario.nodes == 1 ? "" : "s",
+                     record.simulated ? fmt::format("simulated with seed {}", record.seed)
+                                      : std::string("real processes"),
+                     static_cast<double>(record.took_ns) / 1e6);
+}
+
+void write_invariant(const RunRecord& record, JsonWriter& json) {
+  const auto result = check_invariant(record);
+  if (!result) {
+    return;
+  }
+  json.key("invariant").begin_object();
+  json.member("rule", std::string(application_of(record.scenario)->invariant));
+  json.member("state", std::string(to_string(result->state()))).member("text", result->describe());
+  json.key("examples").begin_array();
+  for (const auto& finding : result->findings) {
+    for (const auto& example : finding.examples) {
+      json.value(example);
+    }
+  }
+  json.end_array().end_object();
 }
 
 void write_expected(const RunRecord& record, JsonWriter& json) {
@@ -107,6 +124,7 @@ std::string run_page(const check::History& history, const RunRecord& record) {
       .member("name", record.scenario.name)
       .member("teaches", record.scenario.teaches);
   json.member("about", about(record)).member("nodes", record.scenario.nodes);
+  write_invariant(record, json);
   write_expected(record, json);
   write_latencies(record, json);
   write_faults(record, data.base_ns(), json);

@@ -118,6 +118,7 @@ function space() {
 // --- drawing -------------------------------------------------------------------------------------
 
 const MOST_LINES = 300;  // more of them at once would hide what they lead to
+const MOST_LABELS = 40;  // operations in view, up to which narrow bars get a label beside them
 let picked = null;       // by the keyboard
 
 function put(layer, tag, attributes, text) {
@@ -142,7 +143,9 @@ function draw() {
   draw_rows();
   draw_nodes();
   draw_faults();
-  draw_lines(draw_bars());
+  const seen = draw_bars();
+  draw_lines(seen);
+  if (seen.length <= MOST_LABELS) draw_side_labels(seen);
   for (const o of core) if (o.row) draw_core(o);
   draw_arrows();
   for (const o of new Set([hovered, picked])) if (o) draw_chosen(o);
@@ -190,8 +193,9 @@ function draw_faults() {
     for (const {fault, strip} of row.strips) {
       const a = Math.max(x(fault.from), gutter - 4), b = Math.min(x(fault.to), width + 4);
       if (b < gutter || a > width) continue;
-      put(layer, "rect", {class: "fault", x: a, y: y + 2, width: Math.max(b - a, 2),
-        height: row.height - 4});
+      const extent = {x: a, width: Math.max(b - a, 2)};
+      put(layer, "rect", {class: "fault-tint", ...extent, y: y + 2, height: row.height - 4});
+      put(layer, "rect", {class: "fault", ...extent, y: y + 2, height: 5});
       put(layer, "path", {class: "fault-edge", d: `M${a} ${y + 2}v${row.height - 4}` +
         (b - a > 3 ? `M${b} ${y + 2}v${row.height - 4}` : "")});
       const left = Math.min(a + 5, width - fault.text.length * CHAR - 5);
@@ -266,6 +270,18 @@ function draw_bars() {
   for (const name in thin) put($("bars"), "path", {class: name, d: thin[name]});
   for (const name in notches) put($("bars"), "path", {class: name, d: notches[name]});
   return seen;
+}
+function draw_side_labels(seen) {
+  for (const lane of rows.filter((row) => !row.node).flatMap((row) => row.lanes)) {
+    const visible = seen.filter((o) => o.row.lanes[o.lane] === lane);
+    const bars = visible.map((o) => ({
+      left: x(o.start) - (o.no ? 20 : 0), right: x(o.stop),
+      text: x(o.stop) - x(o.start) < 16 ? words(o) : "",
+    }));
+    for (const {left, text} of placeSideLabels(bars, gutter, width, CHAR)) {
+      put($("bars"), "text", {class: "label on-card", x: left, y: middle(visible[0]) + 0.5}, text);
+    }
+  }
 }
 // Above a bar: one tooth for the second newest, two for what is older, a lozenge for nobody's.
 function notch(o, a) {
@@ -410,7 +426,11 @@ view.addEventListener("click", (event) => pick(hit(...place(event))));
 // --- the page around it --------------------------------------------------------------------------
 
 function fill() {
-  document.title = `${data.name}: ${data.answer}`;
+  const {invariant} = data;
+  document.title = `${data.name}: ${invariant ? `invariant ${invariant.state}` : data.answer}`;
+  if (invariant) showInvariant(invariant);
+  $("too-weak").hidden = invariant?.state !== "broken" || data.answer !== "ok";
+  $("details").classList.toggle("no-core", !core.length);
   $("name").textContent = data.name;
   $("about").textContent = `${data.about} · ${count_of_operations()}`;
   $("teaches").textContent = data.teaches;
@@ -483,7 +503,10 @@ function fill_legend() {
     put(svg, "rect", {class: "held", x: 1, y: 3, width: 18, height: 10, rx: 2});
   });
   if (data.faults.length) {
-    entry("fault", (svg) => put(svg, "path", {class: "fault", d: "M1 2h18v12H1z"}));
+    entry("fault", (svg) => {
+      put(svg, "path", {class: "fault-tint", d: "M1 2h18v12H1z"});
+      put(svg, "path", {class: "fault", d: "M1 2h18v5H1z"});
+    });
   }
   if (core.length) entry("contradiction", (svg) => {
     put(svg, "rect", {class: "core", x: 2, y: 3, width: 16, height: 10, rx: 3});

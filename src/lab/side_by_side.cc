@@ -92,7 +92,7 @@ std::vector<std::vector<std::string>> compared(const std::vector<Side>& sides) {
     }
   };
   row("", [](const Side& side) { return side.system; });
-  row("plays as expected",
+  row("runs as expected",
       [](const Side& side) { return fmt::format("{} of {}", side.as_expected, side.tally.plays); });
   for (std::size_t i = 0; i < kComparedModels.size(); ++i) {
     row(check::to_string(check::Model{kComparedModels[i], 0}),

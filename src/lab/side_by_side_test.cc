@@ -39,7 +39,7 @@ TEST(SideBySide, Table) {
   ours.system = "kvorum, linearizable";
   add_play(good, kBudget, ours);
   const auto table = side_by_side({theirs, ours});
-  EXPECT_THAT(table, HasSubstr("plays as expected         2 of 2"));
+  EXPECT_THAT(table, HasSubstr("runs as expected          2 of 2"));
   EXPECT_THAT(table, HasSubstr("linearizable              violation in 1 of 2  ok\n"));
   EXPECT_THAT(table, HasSubstr("acknowledged writes lost  1                    0\n"));
   EXPECT_THAT(table, HasSubstr("put: p50 / p99 ms         1.000 / 2.000        1.000 / 1.000\n"));

@@ -128,7 +128,7 @@ class Scenarios(Run):
     def test_repetitions_and_their_seed(self):
         load = {"clients": 2, "operations": 5, "keys": "a-c"}
         done = self.play({"workload": load, "repeat": 2}, "--seed", 7, "--repeat", 3)
-        self.assertIn("3 of 3 plays as expected", done.stdout)
+        self.assertIn("3 of 3 runs as expected", done.stdout)
         self.assertIn("seed 9;", done.stdout)  # of the last, whose files are kept
         self.assertEqual(len(read(self.out, "history.jsonl").splitlines()), 10)
 
@@ -225,6 +225,8 @@ class Levels(Run):
                                       "lease", "linearizable"])
         self.assertRegex(rows["session+conflict=lexical"], "refuses SET$")
         self.assertIn("\nnote: Skipped causal: ", summary)
+        self.assertNotIn("anomalies at each level", done.stdout)
+        self.assertIn("anomalies at each level", read(self.out, "comparison.txt"))
 
     def test_an_application_is_compared_in_its_own_terms(self):
         scenario = {"workload": {"application": "post", "clients": 1, "operations": 2},
@@ -277,7 +279,7 @@ class Levels(Run):
         levels, *rows = (re.split(r"  +", line.strip()) for line in lines)
         rows = {name: cells for name, *cells in rows}
         self.assertEqual(levels, ["eventual", "sequential", "linearizable"])
-        self.assertEqual(rows["plays as expected"], ["1 of 1"] * 3)
+        self.assertEqual(rows["runs as expected"], ["1 of 1"] * 3)
         self.assertEqual(rows["acknowledged writes lost"], ["0"] * 3)
         self.assertEqual(rows["linearizable"][-1], "ok")
         self.assertRegex(rows["stale reads"][-1], "^0 of ")
@@ -324,6 +326,14 @@ class Report(Run):
         """What the page is made of."""
         page = read(self.out, "report.html")
         return json.loads(re.search('id="data">(.*?)</script>', page, re.DOTALL).group(1))
+
+    def test_the_invariant_names_each_item_that_vanished(self):
+        self.play({"workload": {"application": "cart", "clients": 1, "operations": 3},
+                   "delays": [{"ms": 300}]}, "--sim", "--level", "eventual")
+        invariant = self.data()["invariant"]
+        self.assertEqual((invariant["state"], invariant["text"]),
+                         ("broken", "2 of 3 items vanished from carts"))
+        self.assertRegex(*invariant["examples"], r"^cart\S*: lost the items 0\.\d, 0\.\d$")
 
     def test_nodes_show_what_they_held_and_who_led(self):
         self.play({"initial": {"x": 1}, "clients": [

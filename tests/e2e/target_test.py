@@ -86,7 +86,7 @@ class Plays(Target):
         redis = self.redis()
         done = self.play("store-buffering.json", "--target", redis.url)
         self.assertIn(f"{redis.url}, which has no consistency levels", done.stdout)
-        self.assertIn("20 of 20 plays as expected", done.stdout)
+        self.assertIn("20 of 20 runs as expected", done.stdout)
         self.assertEqual({o["node"] for o in self.history() if not o.get("final")}, {1})
         self.assertTrue(all("level" not in o for o in self.history()))
         self.assertEqual([redis.ask(node, "DBSIZE") for node in (0, 1, 2)], [0, 0, 0])
@@ -134,7 +134,7 @@ class Plays(Target):
 class Failover(Target):
     def rows(self, done):
         """The table by its rows' names: two columns each."""
-        table = done.stdout[done.stdout.index("plays as expected  "):]
+        table = done.stdout[done.stdout.index("runs as expected  "):]
         cells = [[cell for cell in line.split("  ") if cell] for line in table.splitlines()]
         return {name: [cell.strip() for cell in rest] for name, *rest in cells}
 
@@ -143,7 +143,7 @@ class Failover(Target):
         done = self.play(FAILOVER, "--target", redis.url, "--beside", code=1)
         self.assertIn("NO   linearizable holds", done.stdout)
         rows = self.rows(done)
-        self.assertEqual(rows["plays as expected"], ["0 of 1", "1 of 1"])
+        self.assertEqual(rows["runs as expected"], ["0 of 1", "1 of 1"])
         self.assertEqual(rows["linearizable"], ["violation", "ok"])
         self.assertEqual(rows["durability"], ["violation", "ok"])
         self.assertEqual(rows["convergence"], ["violation", "ok"])

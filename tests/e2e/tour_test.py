@@ -96,7 +96,7 @@ class CourseFormats(PageTest):
 
 class Comparison(unittest.TestCase):
     def test_the_sample_is_what_its_command_prints(self):
-        command, sample = re.search(r"`kvorum (run [^`]+)` ends with:\n\n```\n(.*?)```",
+        command, sample = re.search(r"`kvorum (run [^`]+)` prints [\w ]+:\n\n```\n(.*?)```",
                                     page("getting-started/scenarios.md"), re.S).groups()
         with tempfile.TemporaryDirectory() as folder:
             done = run(*shlex.split(command), "--out", folder, cwd=ROOT)

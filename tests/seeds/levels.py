@@ -22,7 +22,7 @@ def linearizable(lab):
     lab.judge("linearizable", os.path.join(played.folder, "history.jsonl"))
     both = lab.play("mutual-reads.json")
     both.says("never client 0 read b = 0 and client 1 read a = 0")
-    must("20 of 20 plays as expected" in both.text, both.text)
+    must("20 of 20 runs as expected" in both.text, both.text)
     done = lab.run("sim", "--seeds", "1..8", "--out", lab.path("sim"))
     return done.stdout.splitlines()[-1]
 
@@ -30,7 +30,7 @@ def linearizable(lab):
 @row(2, "Sequential level: local reads, ordered writes")
 def sequential(lab):
     played = lab.play("two-writers-two-readers.json").says("sequential holds")
-    must("20 of 20 plays as expected" in played.text, played.text)
+    must("20 of 20 runs as expected" in played.text, played.text)
     weaker = lab.play("sequential-not-linearizable.json")
     weaker.says("sequential holds", "linearizable is violated")
     history = os.path.join(weaker.folder, "history.jsonl")

@@ -215,7 +215,7 @@ def leader(lab):
     must(cluster.ask(other, "KV.LEAD") == "OK", "KV.LEAD")
     wait_for(lambda: cluster.status(other)["leader"] == str(other), "the writer to lead")
     played = lab.play("two-writers-two-readers.json", "--mode", "local-write")
-    must("20 of 20 plays as expected" in played.text, played.text)
+    must("20 of 20 runs as expected" in played.text, played.text)
     return f"leader {old}, then {new}, then {other}"
 
 

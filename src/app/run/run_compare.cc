@@ -217,7 +217,7 @@ std::string conditions_of(const lab::Scenario& scenario, const CompareOptions& o
   }
   const auto ms = std::chrono::duration<double>(most).count() * 1e3;
   return fmt::format(
-      "{}: {} nodes {}, {}, run {} time{}; messages and syncs of all nodes, heartbeats included",
+      "{}: {} nodes {}, {}, {} run{}; messages and syncs of all nodes, heartbeats included",
       printable(scenario.name), scenario.nodes,
       options.simulated ? "in simulated time" : "on one machine",
       most > Duration() ? fmt::format("messages between nodes take up to {:g} ms", ms)
@@ -289,7 +289,7 @@ int run_comparison(const ComparisonPlan& plan, const CompareOptions& options) {
   const auto text = lab::comparison_text(comparison, options.folder.string());
   fmt::print("{}", options.json ? comparison_json(comparison, options.seed, options.simulated,
                                                   options.folder)
-                                : text);
+                                : lab::comparison_overview(comparison, options.folder.string()));
   for (const auto& [name, content] : {std::pair<const char*, std::string>{"comparison.txt", text},
                                       {"comparison.html", lab::comparison_page(comparison)}}) {
     if (const auto written = write_file(options.folder / name, content); !written) {

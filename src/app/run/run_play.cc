@@ -179,7 +179,7 @@ void Runner::print_verdict() const {
     fmt::print("{} once: {}\n", seen_[i] ? "yes " : "NO  ", lab::describe(once[i]));
   }
   if (scenario_.repeat > 1) {
-    fmt::print("{} of {} plays as expected\n", met_, scenario_.repeat);
+    fmt::print("{} of {} runs as expected\n", met_, scenario_.repeat);
     if (!invariant_.findings.empty()) {
       fmt::print("in all runs: {}\n", invariant_.describe());
     }

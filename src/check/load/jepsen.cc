@@ -442,6 +442,7 @@ void JepsenEvents::break_ties() {
 }
 
 Result<void> JepsenEvents::finish() {
+  history_.has_times = timed_ || (begin_ > 0 && history_.has_times);
   for (std::size_t i = begin_; i < history_.operations.size(); ++i) {
     auto& operation = history_.operations[i];
     const auto& times = times_[i - begin_];

@@ -65,8 +65,8 @@ TEST(LoadEdn, WithoutTimesTheOrderIsTheTime) {
                         "{:process 1, :type :invoke, :f :read}\n"
                         "{:process 0, :type :ok, :f :write, :value 1, :time 5}\n"
                         "{:process 1, :type :ok, :f :read, :value 1, :time -1}\n"),
-              ElementsAre("client 0 put register = 1 [1 ns, 3 ns]",
-                          "client 1 get register = 1 [2 ns, 4 ns]"));
+              ElementsAre("client 0 put register = 1 [event 1, event 3]",
+                          "client 1 get register = 1 [event 2, event 4]"));
 }
 
 TEST(LoadEdn, RealFilesHaveOddities) {
@@ -77,7 +77,7 @@ TEST(LoadEdn, RealFilesHaveOddities) {
           "#jepsen.history.Op {:process 0N, :type :invoke #_ #_ :gone :gone, :f :write\n"
           "  :value \"a\\n\\\"\\u00e9\", :error #{1 2}, :at #inst \"2015\", :c [\\a \\] nil]}\n"
           "{:process 0, :type :ok, :f :write, :value +7} ; the end"),
-      ElementsAre("client 0 put register = \"a\\n\\\"\xc3\xa9\" [1 ns, 2 ns]"));
+      ElementsAre("client 0 put register = \"a\\n\\\"\xc3\xa9\" [event 1, event 2]"));
 }
 
 TEST(LoadEdn, ClientsMayHaveNamesAndOnlyTheNemesisIsPassedOver) {
@@ -109,8 +109,9 @@ TEST(LoadEdn, IndependentKeysAreTuples) {
                         "{:process 0, :type :invoke, :f :cas, :value [\"k\" [1 2]]}\n"
                         "{:process 0, :type :ok, :f :cas, :value [\"k\" [1 2]]}\n"
                         "{:process 0, :type :invoke, :f :write, :value #t [:k 2]}]"),
-              ElementsAre("client 0 get 7 = 3 [1 ns, 2 ns]", "client 0 cas k 1 to 2 [3 ns, 4 ns]",
-                          "client 0 put :k = 2 [5 ns, ?] outcome unknown"));
+              ElementsAre("client 0 get 7 = 3 [event 1, event 2]",
+                          "client 0 cas k 1 to 2 [event 3, event 4]",
+                          "client 0 put :k = 2 [event 5, ?] outcome unknown"));
 }
 
 TEST(LoadEdn, KeysBesideTheValueBeginEmpty) {
@@ -145,12 +146,12 @@ TEST(LoadEdn, TransactionsOfOneOperation) {
 
 TEST(LoadEdn, TransactionsOfSeveralOperations) {
   const auto wanted =
-      ElementsAre("client 0 append 8 + 1, [1 ns, 2 ns] in transaction 0",
-                  "client 0 get 8 = 3,1, [1 ns, 2 ns] in transaction 0",
-                  "client 1 put 7 = 1 [3 ns, 4 ns] in transaction 1 never ran",
-                  "client 1 put 7 = 2 [3 ns, 4 ns] in transaction 1 never ran",
-                  "client 2 get 7 = absent [5 ns, ?] in transaction 2 outcome unknown",
-                  "client 2 put 7 = 3 [5 ns, ?] in transaction 2 outcome unknown");
+      ElementsAre("client 0 append 8 + 1, [event 1, event 2] in transaction 0",
+                  "client 0 get 8 = 3,1, [event 1, event 2] in transaction 0",
+                  "client 1 put 7 = 1 [event 3, event 4] in transaction 1 never ran",
+                  "client 1 put 7 = 2 [event 3, event 4] in transaction 1 never ran",
+                  "client 2 get 7 = absent [event 5, ?] in transaction 2 outcome unknown",
+                  "client 2 put 7 = 3 [event 5, ?] in transaction 2 outcome unknown");
   EXPECT_THAT(described("{:process 0 :type :invoke :f :txn :value [[:append 8 1] [:r 8 nil]]}"
                         "{:process 0 :type :ok :f :txn :value [[:append 8 1] [:r 8 [3 1]]]}"
                         "{:process 1 :type :invoke :f :write :value [[:w 7 1] [:w 7 2]]}"
@@ -255,15 +256,15 @@ TEST(LoadJepsenLog, LinesOfTheOldLogs) {
                         "INFO  jepsen.util - 1\t:invoke\t:cas\t[0 3]\r\n"
                         "INFO  jepsen.util - 3\t:ok\t:write\t4\n"
                         "INFO  jepsen.util - 1\t:info\t:cas\t:timed-out\n"),
-              ElementsAre("client 3 put register = 4 [1 ns, 3 ns]",
-                          "client 1 cas register 0 to 3 [2 ns, ?] outcome unknown"));
+              ElementsAre("client 3 put register = 4 [event 1, event 3]",
+                          "client 1 cas register 0 to 3 [event 2, ?] outcome unknown"));
   EXPECT_EQ(error_of("\nINFO  jepsen.util - 3\t:ok\t:write\t4\n"),
             "h:2: process 3 completes an operation that it never invoked");
 }
 
 TEST(LoadJepsenLog, HoweverTheLoggerWritesItsName) {
-  const auto wanted = ElementsAre("client 0 put register = 1 [1 ns, 2 ns]",
-                                  "client c1 get register = 1 [3 ns, 4 ns]");
+  const auto wanted = ElementsAre("client 0 put register = 1 [event 1, event 2]",
+                                  "client c1 get register = 1 [event 3, event 4]");
   const std::string events[] = {"0\t:invoke\t:write\t1", "0\t:ok\t:write\t1",
                                 "c1\t:invoke\t:read\tnil", "c1\t:ok\t:read\t1"};
   for (const std::string before :
@@ -282,8 +283,8 @@ TEST(LoadJepsenLog, HoweverTheLoggerWritesItsName) {
 TEST(LoadJepsenLog, ListsOfEvents) {
   EXPECT_THAT(described("[70  :invoke :read nil]\n[:nemesis :info :start nil]\n"
                         "[70  :ok :read 3]\n[71 :invoke :write 1]\n[71 :fail :write 1 :no-conns]"),
-              ElementsAre("client 70 get register = 3 [1 ns, 2 ns]",
-                          "client 71 put register = 1 [3 ns, 4 ns] never ran"));
+              ElementsAre("client 70 get register = 3 [event 1, event 2]",
+                          "client 71 put register = 1 [event 3, event 4] never ran"));
 }
 
 // --- JSON ----------------------------------------------------------------------------------------
@@ -293,8 +294,8 @@ TEST(LoadJepsenJson, ArraysAndLines) {
   const std::string b = R"({"process":9,"type":"ok","f":"cas","value":[3,4]})";
   const std::string c = R"({"process":"nemesis","type":"info","f":"start","value":{"a":[]}})";
   const std::string d = R"({"process":1,"type":"invoke","f":"txn","value":[["append","k",2]]})";
-  const auto wanted = ElementsAre("client 9 cas register 3 to 4 [1 ns, 2 ns]",
-                                  "client 1 append k + 2, [3 ns, ?] outcome unknown");
+  const auto wanted = ElementsAre("client 9 cas register 3 to 4 [event 1, event 2]",
+                                  "client 1 append k + 2, [event 3, ?] outcome unknown");
   EXPECT_THAT(described(a + '\n' + b + '\n' + c + '\n' + d), wanted);
   EXPECT_THAT(described("[" + a + ',' + b + ",\n" + c + ", " + d + "]\n"), wanted);
   EXPECT_EQ(error_of("[" + a + ",\n" + b + ",\n" + b + "]"),

@@ -139,6 +139,7 @@ void PageData::append(std::string& out) const {
   const auto at = std::back_inserter(out);
   fmt::format_to(at, R"("fits":{},"total":{},"base":{},)", verdict_.prefix.size(),
                  history_.operations.size(), base_ - history_.origin_ns);
+  out += history_.has_times ? "" : R"("untimed":true,)";
   Names clients;
   Names keys;
   out += "\"ops\":[";

@@ -31,7 +31,7 @@ Scenario scenario_for(const std::string& application, const std::string& others 
 }
 
 // In values, '_' stands for a space.
-std::string outcome(const std::string& application, std::string_view operations) {
+InvariantResult result_for(const std::string& application, std::string_view operations) {
   RunRecord record;
   record.scenario = scenario_for(application);
   record.history = check::small_records(operations);
@@ -41,8 +41,28 @@ std::string outcome(const std::string& application, std::string_view operations)
     }
   }
   std::ranges::copy_if(record.history, std::back_inserter(record.rest), &HistoryRecord::final);
-  const auto result = check_invariant(record).value();
+  return check_invariant(record).value();
+}
+
+std::string outcome(const std::string& application, std::string_view operations) {
+  const auto result = result_for(application, operations);
   return fmt::format("{}: {}", to_string(result.state()), result.describe());
+}
+
+TEST(InvariantExamples, NameTheKeyAndWhatWasLost) {
+  EXPECT_THAT(result_for("counter", "0 incr counter1 +1=1 0-1; 9 get counter1 0 9-9 final")
+                  .findings.front()
+                  .examples,
+              ElementsAre("counter1: ended at 0 after 1 acknowledged increments"));
+}
+
+TEST(InvariantExamples, AreLimitedButAllCasesCount) {
+  InvariantFinding finding;
+  for (std::size_t i = 0; i <= InvariantFinding::kMaxExamples; ++i) {
+    finding.add_cases(2, "k", "lost");
+  }
+  EXPECT_EQ(finding.examples.size(), InvariantFinding::kMaxExamples);
+  EXPECT_EQ(finding.count, 2 * InvariantFinding::kMaxExamples + 2);
 }
 
 TEST(CounterInvariant, AnIncrementWithAnUnknownOutcomeMayCountOnceOrNotAtAll) {

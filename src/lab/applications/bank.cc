@@ -73,7 +73,11 @@ void count_overdrafts(const std::vector<const HistoryRecord*>& requests,
     }
     highest_balance += debit->by;
     ++overdrafts.total;
-    overdrafts.count += highest_balance < 0 || balance_in(*debit) < 0 ? 1 : 0;
+    if (highest_balance < 0 || balance_in(*debit) < 0) {
+      overdrafts.add_cases(1, debit->key,
+                           fmt::format("client {} withdrew {} at {}", debit->client, -debit->by,
+                                       run_time_text(debit->start_ns)));
+    }
   }
 }
 
@@ -88,10 +92,14 @@ InvariantResult check_accounts(const RunRecord& record) {
     const auto balance = parse_number<std::int64_t>(final_value(record, key));
     const bool is_explained = balance && *balance >= kOpeningBalance + change.least &&
                               *balance <= kOpeningBalance + change.most;
+    const auto outcome = balance ? fmt::format("ended at {}", *balance) : "ended without a balance";
     ++overdrawn.total;
-    overdrawn.count += balance.value_or(0) < 0 ? 1 : 0;
+    overdrawn.add_cases(balance.value_or(0) < 0 ? 1 : 0, key, outcome);
     ++unbalanced.total;
-    unbalanced.count += is_explained ? 0 : 1;
+    unbalanced.add_cases(
+        is_explained ? 0 : 1, key,
+        fmt::format("{}, but its transfers leave at least {} and at most {}", outcome,
+                    kOpeningBalance + change.least, kOpeningBalance + change.most));
   }
   InvariantResult result;
   result.findings = {overdrafts, overdrawn, unbalanced};

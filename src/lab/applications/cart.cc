@@ -75,12 +75,18 @@ InvariantResult check_carts(const RunRecord& record) {
         unknown_but_applied.push_back(write);
       }
     }
+    std::vector<std::string> lost;
     for (const auto* write : missing) {
       const bool is_explained = std::ranges::any_of(unknown_but_applied, [&](const auto* other) {
         return may_have_overwritten(*other, *write);
       });
-      ++(is_explained ? result.uncertain : vanished.count);
+      if (is_explained) {
+        ++result.uncertain;
+      } else {
+        lost.push_back(added_item(*write));
+      }
     }
+    vanished.add_cases(lost.size(), key, fmt::format("lost the items {}", fmt::join(lost, ", ")));
   }
   result.findings = {vanished};
   return result;

@@ -51,9 +51,13 @@ InvariantResult check_counters(const RunRecord& record) {
       }
     }
     const std::int64_t counted = count_in(final_value(record, key));
-    missing.count += static_cast<std::size_t>(std::max<std::int64_t>(sent.least - counted, 0));
+    const auto outcome =
+        fmt::format("ended at {} after {} acknowledged increments", counted, sent.least);
+    missing.add_cases(static_cast<std::size_t>(std::max<std::int64_t>(sent.least - counted, 0)),
+                      key, outcome);
     missing.total += static_cast<std::size_t>(sent.least);
-    surplus.count += static_cast<std::size_t>(std::max<std::int64_t>(counted - sent.most, 0));
+    surplus.add_cases(static_cast<std::size_t>(std::max<std::int64_t>(counted - sent.most, 0)), key,
+                      outcome);
     surplus.total += static_cast<std::size_t>(counted);
   }
   InvariantResult result;

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <set>
 
+#include "base/shown_text.h"
 #include "lab/applications/application.h"
 #include "lab/requests.h"
 #include "lab/siblings.h"
@@ -50,6 +51,13 @@ const char* to_string(InvariantState state) {
       break;
   }
   return "undecided";
+}
+
+void InvariantFinding::add_cases(std::size_t cases, std::string_view key, std::string_view what) {
+  count += cases;
+  if (cases > 0 && examples.size() < kMaxExamples) {
+    examples.push_back(fmt::format("{}: {}", kvorum::shown(key), what));
+  }
 }
 
 void InvariantResult::add(const InvariantResult& other) {
@@ -122,6 +130,10 @@ std::string refused_command(const RunRecord& record, const std::vector<std::stri
   return {};
 }
 
+std::string run_time_text(std::int64_t ns) {
+  return fmt::format("{:.1f} ms", static_cast<double>(ns) / 1e6);
+}
+
 std::vector<const HistoryRecord*> requests_for(const RunRecord& record, const std::string& key) {
   std::vector<const HistoryRecord*> requests;
   for (const auto& request : record.history) {
@@ -145,7 +157,12 @@ InvariantFinding count_stale_reads(std::string_view text, const RunRecord& recor
   for (std::size_t i = 0; i < ages.size(); ++i) {
     if (ages[i] && wanted.contains(record.history[i].key)) {
       ++finding.total;
-      finding.count += ages[i]->newer > 0 ? 1 : 0;
+      if (const auto& read = record.history[i]; ages[i]->newer > 0) {
+        finding.add_cases(1, read.key,
+                          fmt::format("client {} read {} at {}", read.client,
+                                      kvorum::shown(read.value.value_or("nothing")),
+                                      run_time_text(read.start_ns)));
+      }
     }
   }
   return finding;
@@ -155,7 +172,9 @@ InvariantFinding count_lost_last_writes(std::string_view text, const RunRecord& 
                                         const std::vector<std::string>& keys) {
   InvariantFinding finding{text, 0, keys.size()};
   for (const auto& key : keys) {
-    finding.count += ends_with_last_write(record, key) ? 0 : 1;
+    if (!ends_with_last_write(record, key)) {
+      finding.add_cases(1, key, "ended as " + kvorum::shown(final_value(record, key)));
+    }
   }
   return finding;
 }

@@ -17,6 +17,11 @@ struct InvariantFinding {
   std::string_view text;  // follows "7 of 300 "
   std::size_t count = 0;
   std::size_t total = 0;
+  std::vector<std::string> examples = {};  // of one run, each beginning with its key
+
+  static constexpr std::size_t kMaxExamples = 10;
+  // Counts violations that concern one key, and names the first of them.
+  void add_cases(std::size_t cases, std::string_view key, std::string_view what);
 };
 
 enum class InvariantState : std::uint8_t { kKept, kBroken, kRefused, kUndecided };
@@ -43,6 +48,8 @@ std::string refused_command(const RunRecord& record, const std::vector<std::stri
 
 // The rest is for the checks of the applications.
 
+// "1234.5 ms"
+std::string run_time_text(std::int64_t ns);
 // The requests that the clients sent for this key, in the order of their starts.
 std::vector<const HistoryRecord*> requests_for(const RunRecord& record, const std::string& key);
 // The key's value once the replicas are equal; "" if it is absent.

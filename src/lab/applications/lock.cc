@@ -65,7 +65,9 @@ void count_overlaps(const std::vector<const HistoryRecord*>& requests, Invariant
   std::ranges::sort(holds);
   std::int64_t held_until_ns = 0;
   for (const auto& [from_ns, to_ns] : holds) {
-    overlaps.count += from_ns < held_until_ns ? 1 : 0;
+    if (from_ns < held_until_ns) {
+      overlaps.add_cases(1, requests.front()->key, "acquired again at " + run_time_text(from_ns));
+    }
     held_until_ns = std::max(held_until_ns, to_ns);
   }
   overlaps.total += holds.size();
@@ -104,7 +106,9 @@ InvariantResult check_locks(const RunRecord& record) {
     const auto requests = requests_for(record, lock);
     count_overlaps(requests, overlaps);
     ++unexplained.total;
-    unexplained.count += explains_last_holder(requests, final_value(record, lock)) ? 0 : 1;
+    if (const auto holder = final_value(record, lock); !explains_last_holder(requests, holder)) {
+      unexplained.add_cases(1, lock, "ended as " + holder);
+    }
     data.push_back(protected_key(lock));
   }
   InvariantResult result;
