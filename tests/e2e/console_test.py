@@ -84,6 +84,10 @@ class Console(unittest.TestCase):
             self.resize(width, size[1])
             self.driver.save_screenshot(os.path.join(SHOTS, f"{name}-{device}.png"))
             self.assertLessEqual(size[0], width, f"{name} on a {device}")
+            clipped = self.driver.execute_script(
+                "return [...document.querySelectorAll('.scroll:has(.stacking)')]"
+                ".filter((one) => one.scrollWidth > one.clientWidth).map((one) => one.innerText)")
+            self.assertEqual(clipped, [], f"{name} on a {device}")
 
     def find(self, selector):
         return self.driver.find_element(By.CSS_SELECTOR, selector)
@@ -136,7 +140,7 @@ class Console(unittest.TestCase):
         return float(found.group(1)) if found else 0
 
     def shown_ms(self, keyspace, replica, column):
-        texts = self.texts(f"[data-keyspace={keyspace}] [data-replica='{replica}'] .{column}")
+        texts = self.texts(f"[data-keyspace~={keyspace}] [data-replica='{replica}'] .{column}")
         found = re.search(r"([\d.]+)\s(ms|s)", "".join(texts))
         return float(found.group(1)) * (1000 if found.group(2) == "s" else 1) if found else 0
 
@@ -162,6 +166,7 @@ class Console(unittest.TestCase):
             wait_for(lambda: self.shown_ms(keyspace, 1, "now") > 3000, "growing staleness")
         self.assertGreater(self.metric(2, "kvorum_staleness_seconds", keyspace="main", replica=1,
                                        source="leader"), 1)
+        self.expect("#meters h3", "^main", "^(fast, carts|carts, fast)")
         self.shoot("partition")
         self.fault("1 2", "#heal")
         self.expect("#faults code", "cut 1 3")
@@ -372,15 +377,47 @@ class Console(unittest.TestCase):
         self.expect("#prefixes-list tbody tr", "maincache:prefix", "xff")
         self.click("#keyspaces-list [data-keyspace=fast]")
         self.fill("#keyspaces-form", w="2\n")
-        self.expect("#keyspaces-list tbody tr", "^maindefault", "^fastdefault.*w=2 r=1")
+        self.expect("#keyspaces-list tbody tr", r"^0mainlinearizable \(default\)",
+                    r"^\d+fastw=2,r=1 \(default\).*w=2 r=1")
         self.fill("#users-form", account="reports", level="bounded:1s\n")
-        self.expect("#users-list tbody tr", "^defaultdefault", "^reportsbounded:1")
+        self.expect("#users-list tbody tr", "^defaultthat of the", "^reportsbounded:1")
         self.shoot("policies")
         self.fill("#prefixes-form", prefix="unfinished")
         self.click("#prefixes-list tr:last-child [data-action=Delete]")
         self.expect("#prefixes-list tbody tr", "cache:")
         self.assertEqual(self.find("[name=prefix]").get_attribute("value"), "unfinished")
         self.assertEqual(len(self.cluster.ask(1, "KV.POLICY", "LIST")), 1)
+
+    def test_the_advisor_comes_first_and_its_suggestion_fills_in_the_form(self):
+        with self.cluster.connect(self.cluster.leader() % 3 + 1) as client:
+            for _ in range(40):
+                client.ask("GET", "page:1")
+            client.ask("SET", "lock:1", "me", "NX")
+        self.open()
+        self.click("#tabs [data-tab=policies]")
+        self.expect("#advice .answer", "^Set 1 policy to save")
+        self.expect("#advice .suggestion h3", "page:.*try bounded:1s", "lock:.*keep its level")
+        self.expect("#advice .suggestion:last-child .notice.warn", "used as locks")
+        self.click("#advice summary")
+        self.shoot("advice")
+        self.assertLess(self.find("#advice").rect["y"], self.find("#keyspace-policies").rect["y"])
+        self.click("#advice .suggestion button")
+        self.click("#prefixes-form .primary")
+        self.expect("#prefixes-list tbody tr", "mainpage:bounded:1")
+        self.assertFalse(self.find("#account").is_displayed(), "the cluster has no users")
+
+    def test_unused_databases_are_folded_away(self):
+        for name in ("db3", "db4"):
+            self.cluster.ask(1, "KV.KEYSPACE", "CREATE", name, "ordered")
+        with self.cluster.connect(1) as client:
+            client.ask("SELECT", "db4")
+            client.ask("SET", "k", "v")
+        self.open()
+        self.click("#tabs [data-tab=policies]")
+        self.expect("#keyspaces-list code", "main", "fast", "db4")
+        self.expect("#unused-count", "Show 1 unused database$")
+        self.click("#unused-databases")
+        self.expect("#keyspaces-list code", "main", "fast", "db3", "db4")
 
     def test_the_graphs_show_the_time_before_the_page_was_opened(self):
         def has_writes():

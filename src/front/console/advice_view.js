@@ -1,7 +1,9 @@
 // The advisor: what a local level would gain and risk, by keyspace and key prefix.
 
 import { call } from "./api.js";
-import { byId, duration, durations, html, onButton, plural, render, table } from "./dom.js";
+import {
+  badge, byId, duration, durations, html, onButton, plural, render, stackingTable,
+} from "./dom.js";
 import { editPolicy } from "./policy_view.js";
 
 /**
@@ -12,6 +14,9 @@ import { editPolicy } from "./policy_view.js";
  * @property {string} stale
  * @property {?string} suggested_level
  * @property {?string} command
+ * @property {?string} evidence
+ * @property {number} wait_share_ppm
+ * @property {number} top
  * @property {number} reads
  * @property {number} local_reads
  * @property {number} writes
@@ -26,6 +31,7 @@ import { editPolicy } from "./policy_view.js";
  */
 /**
  * @typedef {object} AdviceReport
+ * @property {string} summary
  * @property {number} observed_ms
  * @property {number} requests
  * @property {number[]} nodes
@@ -34,6 +40,7 @@ import { editPolicy } from "./policy_view.js";
  * @property {AdviceRow[]} rows
  */
 
+const MAX_WARNED_PREFIXES = 5;
 const COLUMNS = ["Keyspace", "Prefix", "Level", "Reads", "Local", "Writes", "Samples",
   "Stale if local", "By mean / max", "Saved per read", "Conflicts"];
 
@@ -53,47 +60,66 @@ function tableRow(row) {
   return html("tr", cells.map((cell) => html("td", cell)));
 }
 
-/** @type {(row: AdviceRow) => Content} */
-function suggestion(row) {
-  return (row.command !== null || row.warnings.length > 0) && html("div.suggestion",
-    html("p", html("strong", row.keyspace), " ", prefixOf(row),
-      row.command && [" \u2014 try ", html("code", row.command), " ", html("button", {
+/** @type {(row: AdviceRow) => HTMLElement} */
+function entry(row) {
+  return html("article.tile.suggestion",
+    html("h3", row.keyspace, prefixOf(row),
+      html("small", `${(row.wait_share_ppm / 1e4).toFixed(1)}% of the waiting time`),
+      row.command ? badge("good", `try ${row.suggested_level}`) : badge("", "keep its level")),
+    row.command && [
+      html("p", html("code", row.command), " ", html("button", {
         type: "button", "data-keyspace": row.keyspace, "data-prefix": row.prefix ?? "",
         "data-level": row.suggested_level,
-      }, "Use this")]),
-    row.warnings.map((warning) => html("p.hint", `Warning: ${warning}.`)));
+      }, "Use this")),
+      html("p.hint", `Stale reads: ${row.stale}. Evidence: ${row.evidence}.`)],
+    row.warnings.map((warning) =>
+      html("p.notice.warn", html("strong", "Warning:"), ` ${warning}.`)));
 }
 
-/** @type {(report: AdviceReport) => Content} */
-function reportView(report) {
-  const nodes = report.nodes.length + report.silent_nodes.length;
-  return [
-    html(report.silent_nodes.length > 0 ? "p.error" : "p",
-      `Observed ${plural(report.requests, "request")} in ${duration(report.observed_ms * 1000)} ` +
-      `on ${report.nodes.length} of ${plural(nodes, "node")}.`),
-    report.rows.length === 0 ? html("p.hint", "There is nothing to report yet.")
-      : html("div.scroll", table(COLUMNS, report.rows.map(tableRow))),
-    report.rows.map(suggestion),
-    report.notes.map((note) => html("p.hint", note))];
-}
-
-// A report asks every node, so it is loaded on request and not with each poll.
-async function load() {
-  const mine = (latest = {});
-  const content = await call("", "v1/advice").then(reportView,
-    (error) => html("p.error", error.message));
-  if (latest === mine) {
-    render(byId("advice-report"), content);
-  }
+/** @type {(report: AdviceReport) => void} */
+function showReport({ summary, rows, notes, nodes, silent_nodes: silent, ...totals }) {
+  const entries = rows.filter((row) => row.command || row.warnings.length > 0);
+  const first = [...entries.filter((row) => row.top),
+    ...entries.filter((row) => !row.command).slice(0, MAX_WARNED_PREFIXES)];
+  render(byId("advice-report"), html("p.answer", summary), html("div.tiles", first.map(entry)),
+    html(silent.length > 0 ? "p.notice.bad" : "p.hint",
+      `Observed ${plural(totals.requests, "request")} in ${duration(totals.observed_ms * 1000)} ` +
+      `on ${nodes.length} of ${plural(nodes.length + silent.length, "node")}. `, notes.join(" ")));
+  render(byId("advice-rest"),
+    html("div.tiles", entries.filter((row) => !first.includes(row)).map(entry)),
+    html("div.scroll", stackingTable(COLUMNS, rows.map(tableRow))));
+  byId("advice-details").hidden = rows.length === 0;
 }
 
 // One user's prefixes must not stay on the page for the next.
-export function resetAdvice() {
+function resetAdvice() {
   latest = null;
   render(byId("advice-report"));
+  render(byId("advice-rest"));
+  byId("advice-details").hidden = true;
 }
+
+async function load() {
+  const mine = (latest = {});
+  const result = await call("", "v1/advice").catch((error) => error);
+  if (latest !== mine) {
+    return;
+  }
+  if (result instanceof Error) {
+    resetAdvice();
+    render(byId("advice-report"), html("p.error", result.message));
+  } else {
+    showReport(result);
+  }
+}
+
+// A report asks every node, so it is loaded once when its tab opens, and then on request.
+/** @type {Poller} */
+export const adviceLoader = { start: load, stop: resetAdvice };
 
 export function bindAdvice() {
   byId("advice-load").addEventListener("click", load);
-  onButton("advice-report", ({ keyspace, prefix, level }) => editPolicy(keyspace, prefix, level));
+  for (const id of ["advice-report", "advice-rest"]) {
+    onButton(id, ({ keyspace, prefix, level }) => editPolicy(keyspace, prefix, level));
+  }
 }

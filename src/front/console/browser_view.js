@@ -49,6 +49,8 @@ function keyRow(key, { type, ttl_ms: ttl, size: count }) {
       : type === "string" ? size(count) : plural(count, ELEMENT_NOUNS[type] ?? "element")));
 }
 
+const isOnlyPage = () => starts.length === 1 && page.cursor === null;
+
 /** @type {() => Content} */
 function pageNote() {
   const count = plural(page.keys.size, "key");
@@ -58,14 +60,18 @@ function pageNote() {
   if (page.isLoading) {
     return `Searching, ${count} so far…`;
   }
-  if (starts.length === 1 && page.cursor === null) {
+  if (isOnlyPage()) {
     return page.keys.size === 0 ? "No keys match." : count;
   }
-  return `Page ${starts.length}${page.cursor === null ? " (last)" : ""}: ${count}`;
+  return `Page ${starts.length}${page.cursor === null ? " (last)" : ""}: ${count}, unsorted`;
 }
 
 function showPage() {
-  const keys = [...page?.keys ?? []].sort(([a], [b]) => (a < b ? -1 : 1));
+  const keys = [...page?.keys ?? []];
+  // One sorted page of several would seem to lack the keys that are on the others.
+  if (page && isOnlyPage()) {
+    keys.sort(([a], [b]) => (a < b ? -1 : 1));
+  }
   render(byId("key-list"), keys.length > 0 && html("div.rows",
     table(["Key", "Type", "TTL", "Size"], keys.map(([key, listed]) => keyRow(key, listed)))));
   render(byId("browser-note"), page && pageNote());

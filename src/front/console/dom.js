@@ -41,6 +41,17 @@ export function table(head, rows) {
     html("tbody", rows));
 }
 
+// On a narrow screen, each row becomes a block whose cells carry the names of their columns.
+/** @type {(head: string[], rows: HTMLElement[]) => HTMLElement} */
+export function stackingTable(head, rows) {
+  for (const row of rows) {
+    [...row.children].forEach((cell, i) => cell.setAttribute("data-label", head[i]));
+  }
+  const element = table(head, rows);
+  element.className = "stacking";
+  return element;
+}
+
 /** @type {(old: Element, fresh: Element) => void} */
 function patch(old, fresh) {
   if (old.nodeName !== fresh.nodeName || old.nodeType === Node.TEXT_NODE) {

@@ -32,7 +32,7 @@ export function logScale(values) {
   };
 }
 
-// `moments` are in time order. A missing value interrupts its line.
+// `moments` are in time order. A missing value interrupts its line, and a lone value is a dot.
 /**
  * @type {(options: {title: string, width: number, moments: Moment[], series: Series[],
  *   scaleOf: (values: number[]) => Scale, format: (value: number) => string}) => HTMLElement}
@@ -45,12 +45,15 @@ export function graph({ title, width, moments, series, scaleOf, format }) {
     Math.round(right - (right - MARGIN.left) * Math.min(ageMs / (SPAN_MINUTES * 60000), 1));
   /** @type {(value: number) => number} */
   const y = (value) => Math.round(bottom - (bottom - MARGIN.top) * scale.share(value));
+  /** @type {(values: number[], i: number) => boolean} */
+  const joinsPrevious = (values, i) => values[i] !== undefined && values[i - 1] !== undefined &&
+    moments[i - 1].ageMs - moments[i].ageMs <= MAX_JOINED_MS;
   /** @type {(values: number[]) => string} */
-  const path = (values) => moments.map(({ ageMs }, i) => {
-    const isJoined = values[i - 1] !== undefined && moments[i - 1].ageMs - ageMs <= MAX_JOINED_MS;
-    const point = `${x(ageMs)} ${y(values[i])}`;
-    return values[i] === undefined ? "" : isJoined ? `L${point}` : `M${point}h0`;
-  }).join("");
+  const path = (values) => moments.map(({ ageMs }, i) => (values[i] === undefined ? ""
+    : `${joinsPrevious(values, i) ? "L" : "M"}${x(ageMs)} ${y(values[i])}`)).join("");
+  const dots = series.map(({ values }, n) => values.map((value, i) =>
+    value !== undefined && !joinsPrevious(values, i) && !joinsPrevious(values, i + 1) &&
+    svg("circle", { class: `series${n}`, cx: x(moments[i].ageMs), cy: y(value), r: 3 })));
   const outages = moments.map(({ ageMs, isIncomplete }, i) => {
     const left = x(moments[i - 1]?.ageMs ?? ageMs + SAMPLE_MS);
     return isIncomplete && svg("rect", {
@@ -68,5 +71,5 @@ export function graph({ title, width, moments, series, scaleOf, format }) {
   return html("div.graph", html("h3", title, legend),
     svg("svg", { viewBox: `0 0 ${width} ${HEIGHT}`, role: "img", "aria-label": title },
       outages, valueAxis, timeAxis,
-      series.map(({ values }, i) => svg("path", { class: `series${i}`, d: path(values) }))));
+      series.map(({ values }, i) => svg("path", { class: `series${i}`, d: path(values) })), dots));
 }

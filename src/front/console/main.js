@@ -1,13 +1,13 @@
 // Polls the node, and handles signing in and the loss of the node.
 
-import { bindAdvice, resetAdvice } from "./advice_view.js";
-import { loadCluster, setLogin } from "./api.js";
+import { adviceLoader, bindAdvice } from "./advice_view.js";
+import { loadCluster, poller as pollerOf, setLogin } from "./api.js";
 import { bindBrowser, resetBrowser, showBrowser, showBrowserForm } from "./browser_view.js";
 import { consoleLink, health, showNodes } from "./cluster_view.js";
 import { byId, fieldsOf, html, render } from "./dom.js";
 import { bindInspector, inspect, resetInspector, showKeyForms } from "./key_view.js";
 import { bindLinks, showLinks } from "./link_map.js";
-import { bindPolicies, policyPollers, resetPolicies } from "./policy_view.js";
+import { bindPolicies, policyPollers, resetPolicies, setPolicyCluster } from "./policy_view.js";
 import { bindRates, ratePoller } from "./rate_view.js";
 import { showResources } from "./resource_view.js";
 import { bindStaleness, showStaleness } from "./staleness_view.js";
@@ -16,10 +16,11 @@ import { bindTabs, openTab } from "./tabs.js";
 /** @import { ApiError } from "./api.js" */
 
 const POLL_MS = 500;
+const USERS_POLL_MS = 10000;
 
 // What a tab loads while it is open, besides the cluster's state.
 /** @type {Record<string, Poller[]>} */
-const POLLERS = { load: [ratePoller], policies: policyPollers };
+const POLLERS = { load: [ratePoller], policies: [adviceLoader, ...policyPollers] };
 
 const main = document.querySelector("main");
 /** @type {?string} */
@@ -28,6 +29,14 @@ let user = null;
 let poller = null;  // identifies the running loop
 /** @type {?{cluster: Cluster, at: Date}} */
 let last = null;  // the last cluster state, and when it arrived
+
+// Signing in is offered once the cluster is known to have users or permissions.
+const usersPoller = pollerOf("v1/policies/users", USERS_POLL_MS, (result) => {
+  if (result.users?.length > 1 || [401, 403].includes(result.status)) {
+    byId("account").hidden = false;
+    usersPoller.stop();
+  }
+});
 
 /** @type {(tone: string, text: string) => void} */
 function showHealth(tone, text) {
@@ -61,6 +70,9 @@ function showMain(mode, cluster) {
 
 /** @type {(cluster: Cluster) => void} */
 function showCluster(cluster) {
+  if (last === null && byId("account").hidden) {
+    usersPoller.start();
+  }
   last = { cluster, at: new Date() };
   document.title = `kvorum node ${cluster.home}`;
   render(byId("home"), `node ${cluster.home} · version ${cluster.status.node.version}`);
@@ -70,6 +82,7 @@ function showCluster(cluster) {
   showLinks(cluster);
   showStaleness(cluster);
   showResources(cluster);
+  setPolicyCluster(cluster);
   showMain("live", cluster);
 }
 
@@ -93,6 +106,7 @@ function showDown(error) {
 /** @type {(error: ApiError) => void} */
 function showRestricted(error) {
   showHealth("warn", "restricted");
+  byId("account").hidden = false;
   render(byId("notices"), html("p.notice.warn",
     `The cluster's state and load need the commands INFO and KV.STATUS: ${error.message}.`));
   showMain("restricted", null);
@@ -102,6 +116,8 @@ function showRestricted(error) {
 function askForLogin(reason) {
   switchUser(null);
   showHealth("warn", "signed out");
+  byId("account").hidden = false;
+  usersPoller.stop();
   render(byId("login-reason"), reason);
   byId("login").hidden = false;
 }
@@ -133,7 +149,6 @@ function switchUser(name, password) {
   poller = last = null;
   setLogin(name, password);
   resetInspector();
-  resetAdvice();
   resetBrowser();
   resetPolicies();
   main.hidden = byId("login").hidden = true;

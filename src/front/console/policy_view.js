@@ -1,10 +1,10 @@
 // The stored levels of keyspaces, key prefixes and users, and the forms that change them.
 // Refreshes update the tables, choices and placeholders, but never what has been typed.
 
-import { call, describeError, poller } from "./api.js";
+import { call, describeError, poller, send } from "./api.js";
 import { bytesOf, formatName, parseName, queryOf, utf8 } from "./bytes.js";
 import {
-  badge, byId, fieldsOf, html, onButton, onSubmit, render, setOptions, table,
+  badge, byId, fieldsOf, html, onButton, onSubmit, plural, render, setOptions, stackingTable, table,
 } from "./dom.js";
 import { bindKeyspaceField, levelsOf, namedFirst, showKeyspaceField } from "./keyspace_field.js";
 
@@ -18,11 +18,15 @@ const prefixFields = fieldsOf("prefixes-form");
 const userFields = fieldsOf("users-form");
 /** @type {KeyspacePolicy[]} */
 let keyspaces = [];
+/** @type {?Cluster} */
+let cluster = null;
+/** @type {?{level?: string}} */
+let nodeDefault = null;  // for ordered keyspaces without a level; null until it is requested
 /** @type {Map<string, object>} */
 const changes = new Map();  // identifies the latest change of each kind
 
 /** @type {(level?: string) => HTMLElement} */
-const levelCell = (level) => html("td", level ?? html("span.absent", "default"));
+const levelCell = (level) => html("td", level ?? html("span.absent", "that of the keyspace"));
 /** @type {(action: string, subject: string, data: Attributes) => HTMLElement} */
 const rowButton = (action, subject, data) => html("button",
   { type: "button", "aria-label": `${action} ${subject}`, "data-action": action, ...data }, action);
@@ -37,17 +41,58 @@ function showForms() {
   suggest("prefix-levels", levelsOf(showKeyspaceField(prefixFields, keyspaces)));
 }
 
+// The node's --level shows only in the receipt of a read. The advisor ignores the probe's key.
+/** @type {(keyspace: string) => Promise<void>} */
+async function loadNodeDefault(keyspace) {
+  const mine = (nodeDefault = /** @type {{level?: string}} */ ({}));
+  const response = await send("", `v1/kv/?${queryOf({ keyspace, key: "kvorum:ready" })}`)
+    .catch((error) => error);
+  const receipt = response.headers?.get("Kvorum-Receipt") ?? "";
+  mine.level = receipt.includes("source=cluster") ? receipt.match(/met=([^;]+)/)[1] : undefined;
+}
+
+/** @type {(keyspace: KeyspacePolicy) => Content} */
+function levelInEffect({ core, level, w, r }) {
+  const inherited = core === "leaderless" ? `w=${w},r=${r}` : nodeDefault?.level;
+  return level ?? [inherited && `${inherited} `, html("small", "(default)")];
+}
+
+// A numbered database without settings whose partitions on this node have no keys.
+/** @type {(keyspace: KeyspacePolicy) => boolean} */
+function isUnused({ name, level, transition }) {
+  const { first_partition: first, partitions } =
+    cluster?.keyspaces.find((one) => one.name === name) ?? {};
+  return /^db\d+$/.test(name) && !level && !transition && !cluster?.status.partitions.some(
+    ({ partition, keys }) => partition >= first && partition < first + partitions && keys > 0);
+}
+
 /** @type {(all: KeyspacePolicy[]) => Content} */
 function keyspaceTable(all) {
   keyspaces = all;
   showForms();
-  return table(["Keyspace", "Level", "Replication", ""], namedFirst(all).map(
-    ({ name, core, level, transition, n, w, r, durability, conflict }) => html("tr",
-      html("td", html("code", name), transition && [" ", badge("warn", "in transition")]),
-      levelCell(level),
-      html("td", core, core === "leaderless" &&
-        [" ", html("small", `n=${n} w=${w} r=${r} ${durability} conflict=${conflict}`)]),
-      html("td", rowButton("Edit", name, { "data-keyspace": name })))));
+  const inheriting = all.find(({ core, level }) => core === "ordered" && !level);
+  if (inheriting && nodeDefault === null) {
+    loadNodeDefault(utf8(inheriting.name)).then(() => {
+      if (!byId("keyspace-policies").hidden && keyspaces.length > 0) {
+        pollers.keyspaces.start();
+      }
+    });
+  }
+  const unused = all.filter(isUnused);
+  byId("unused-label").hidden = unused.length === 0;
+  render(byId("unused-count"), `Show ${plural(unused.length, "unused database")}`);
+  const shown = byId("unused-databases").matches(":checked") ? all
+    : all.filter((keyspace) => !unused.includes(keyspace));
+  return stackingTable(["Number", "Keyspace", "Level", "Replication", ""], namedFirst(shown).map(
+    (keyspace) => {
+      const { id, name, core, transition, n, w, r, durability, conflict } = keyspace;
+      return html("tr", html("td", id),
+        html("td", html("code", name), transition && [" ", badge("warn", "in transition")]),
+        html("td", levelInEffect(keyspace)),
+        html("td", core, core === "leaderless" &&
+          [" ", html("small", `n=${n} w=${w} r=${r} ${durability} conflict=${conflict}`)]),
+        html("td", rowButton("Edit", name, { "data-keyspace": name })));
+    }));
 }
 
 /** @type {(policies: PrefixPolicy[]) => Content} */
@@ -61,7 +106,7 @@ function prefixTable(policies) {
       html("td", rowButton("Edit", prefix, data), rowButton("Delete", prefix, data)));
   });
   return rows.length === 0 ? html("p.absent", "No prefix has a policy.")
-    : table(["Keyspace", "Prefix", "Level", ""], rows);
+    : stackingTable(["Keyspace", "Prefix", "Level", ""], rows);
 }
 
 /** @type {(users: UserPolicy[]) => Content} */
@@ -164,9 +209,16 @@ export function editPolicy(keyspace, prefix, level) {
   field.focus();
 }
 
+/** @type {(latest: Cluster) => void} */
+export function setPolicyCluster(latest) {
+  cluster = latest;
+}
+
 // Removes what the previous user has read.
 export function resetPolicies() {
   keyspaces = [];
+  cluster = nodeDefault = null;
+  byId("unused-label").hidden = true;
   changes.clear();
   for (const kind of Object.keys(TABLES)) {
     render(byId(`${kind}-list`));
@@ -183,6 +235,7 @@ export function bindPolicies() {
   suggest("user-levels", ["default", ...levelsOf()]);
   bindKeyspaceField(keyspaceFields, () => chooseKeyspace(keyspaceFields.keyspace.value));
   bindKeyspaceField(prefixFields, showForms);
+  byId("unused-databases").addEventListener("change", pollers.keyspaces.start);
   onSubmit("keyspaces-form", changeKeyspace);
   onSubmit("prefixes-form", setPrefix);
   onSubmit("users-form", changeUser);

@@ -58,6 +58,7 @@ function showGraphs() {
   render(byId("rate-note"), samples.length === 0 ? "There are no samples yet." : [
     choice.value === "" && nodes.length > 1 &&
       "Rates are totals; latencies are the slowest node's. ",
+    "Reads include those of the key browser. ",
     moments.some(({ isIncomplete }) => isIncomplete) &&
       "In shaded periods a node did not report."]);
 }

@@ -1,4 +1,5 @@
-// The staleness meter: one table for each keyspace, one row for each replica.
+// The staleness meter: one row for each replica, in one table for each ordered keyspace. Leaderless
+// keyspaces lag by their links, so those with the same replicas share a table.
 
 import { byId, duration, durations, html, render, svg, table } from "./dom.js";
 
@@ -24,6 +25,7 @@ function explain(cluster, readings) {
     return `no report reaches node ${cluster.home}`;
   }
   const worst = [...readings].sort((a, b) => b.staleness_usec - a.staleness_usec)
+    .filter(({ source }, i, sorted) => sorted.findIndex((one) => one.source === source) === i)
     .slice(0, MAX_NAMED_SOURCES).sort((a, b) => Number(a.source) - Number(b.source));
   return worst.map(({ source, state, staleness_usec: usec }) => {
     const from = source === "leader" ? "the leader" : `node ${source}`;
@@ -50,12 +52,18 @@ function replicaRows(cluster, replica, readings) {
     html("tr.why", html("td"), html("td", { colspan: 3 }, explain(cluster, readings)))];
 }
 
-/** @type {(cluster: Cluster, keyspace: Keyspace, readings: Reading[]) => HTMLElement} */
-function meter(cluster, keyspace, readings) {
-  const replicas = [...new Set(readings.map(({ replica }) => replica))];
+/** @type {(readings: Reading[]) => number[]} */
+const replicasOf = (readings) => [...new Set(readings.map(({ replica }) => replica))];
+
+/** @type {(cluster: Cluster, group: [Keyspace, Reading[]][]) => HTMLElement} */
+function meter(cluster, group) {
+  const [[keyspace]] = group;
+  const names = group.map(([{ name }]) => name);
+  const readings = group.flatMap(([, own]) => own);
+  const replicas = replicasOf(readings);
   const level = keyspace.core === "ordered" ? "prefix" : "eventual";
-  return html("div.meter", { "data-keyspace": keyspace.name },
-    html("h3", keyspace.name,
+  return html("div.meter", { "data-keyspace": names.join(" ") },
+    html("h3", names.join(", "),
       html("small", `${keyspace.core} · age of a read at `, html("code", level))),
     readings.length === 0 ? html("p.hint", "Each key has one replica, so no read is stale.")
       : table(["Replica", "", "Now", "Writes p50 / p99"], replicas.map((replica) =>
@@ -77,8 +85,13 @@ export function showStaleness(cluster) {
   const used = all.filter(([{ name }, readings]) =>
     !/^db\d+$/.test(name) || readings.some(({ recent }) => recent > 0));
   byId("all-label").hidden = used.length === all.length;
-  render(byId("meters"), (byId("all-keyspaces").matches(":checked") ? all : used)
-    .map(([keyspace, readings]) => meter(cluster, keyspace, readings)));
+  /** @type {Map<string, [Keyspace, Reading[]][]>} */
+  const groups = new Map();
+  for (const [keyspace, readings] of byId("all-keyspaces").matches(":checked") ? all : used) {
+    const id = keyspace.core === "ordered" ? keyspace.name : `on ${replicasOf(readings)}`;
+    groups.set(id, [...groups.get(id) ?? [], [keyspace, readings]]);
+  }
+  render(byId("meters"), [...groups.values()].map((group) => meter(cluster, group)));
 }
 
 export function bindStaleness() {

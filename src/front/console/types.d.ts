@@ -122,6 +122,7 @@ interface Sample {
 }
 
 interface KeyspacePolicy {
+  id: number;
   name: string;
   core: "ordered" | "leaderless";
   level?: string;

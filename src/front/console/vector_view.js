@@ -2,10 +2,12 @@
 // conflict=merge, also the entries that its value is made of.
 
 import { bytesOf, escaped } from "./bytes.js";
-import { badge, html, table } from "./dom.js";
+import { badge, html, stackingTable } from "./dom.js";
 
 // A writer is "node:incarnation". A node that loses its disk becomes a new writer.
 /** @typedef {Map<string, bigint>} Vector */
+
+const SKIPPED_AT_RESTART = 1000000n;
 
 // A leaderless version is node:incarnation:counter. The tooltip has the incarnation.
 /** @type {(version: string) => HTMLElement} */
@@ -64,9 +66,12 @@ export function vectorTable(answered) {
     html("td", comparison(vector, all))));
   return writers.length > 0 && [
     html("h3", "Version vectors", html("small", "the writes that each replica has seen")),
-    html("div.scroll", table(
+    html("div.scroll", stackingTable(
       ["Replica", ...writers.map((writer) => writerName(writer, writers)), "Keeps", "Compared"],
-      rows))];
+      rows)),
+    all.some(([, vector]) => [...vector.values()].some((last) => last > SKIPPED_AT_RESTART)) &&
+      html("p.hint", "These are version numbers, not counts: a node skips about a million of them ",
+        "when it restarts.")];
 }
 
 // One row for each entry that any replica has.
@@ -88,5 +93,6 @@ export function entryTable(answered) {
       html(nodes.size < answered.length ? "td.lacks" : "td", [...nodes].join(", "))));
   return rows.length > 0 && [
     html("h3", "Entries", html("small", "the first 100 of each replica")),
-    html("div.scroll", table(["Element", "Kind", "Value", "Version", "On nodes"], rows))];
+    html("div.scroll",
+      stackingTable(["Element", "Kind", "Value", "Version", "On nodes"], rows))];
 }
