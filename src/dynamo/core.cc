@@ -110,6 +110,7 @@ void Core::tick(Now now) {
 }
 void Core::flush() {
   impl_->writes.refuse_waiting();
+  impl_->self.frontiers.unconfirmed().expose_all();
   impl_->self.flushing = impl_->self.flushed = true;
 }
 void Core::drain(Output& out, Now now) { impl_->at(now).drain(out); }

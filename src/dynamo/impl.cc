@@ -405,6 +405,9 @@ void Core::Impl::expire() {
 }
 
 void Core::Impl::send_queued() {
+  if (self.frontiers.unconfirmed().take_exposed()) {
+    self.outbox.announce_frontier();
+  }
   if (!self.outbox.open()) {
     return;
   }

@@ -57,6 +57,20 @@ void Outbox::close() {
   }
 }
 
+// It is an answer that nobody has asked for. close() adds the frontier.
+void Outbox::announce_frontier() {
+  for (const auto& [node, peer] : self_.peers.all()) {
+    if (peer.up && std::ranges::count(now_, node, &Message::to) == 0) {
+      Message message;
+      message.type = MessageType::kFrontiersDone;
+      message.from = self_.id.node;
+      message.to = node;
+      message.incarnation = self_.id.incarnation;
+      send(std::move(message));
+    }
+  }
+}
+
 // A node that learns a counter of ours also gets a frontier that reaches it. Messages with a cover
 // repeat the frontier, in case it was lost.
 void Outbox::attach_frontier() {

@@ -23,6 +23,8 @@ class Outbox {
   void send_after_persist(Message message) { persisted_.push_back(std::move(message)); }
 
   // Of what partitions have queued for it.
+  // Sends this node's frontier to all peers, so that a crash does not strand a token that needs it.
+  void announce_frontier();
   void leaves_now(NodeId to);
   void may_wait(NodeId to, std::size_t bytes);
   bool leaves(NodeId to) const;

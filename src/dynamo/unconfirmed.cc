@@ -53,6 +53,7 @@ void Unconfirmed::confirm_up_to(PartitionId partition, std::uint64_t counter) {
 
 std::uint64_t Unconfirmed::expose(std::uint64_t counter) {
   const auto once = [this](std::uint64_t& at) {
+    has_exposed_ = has_exposed_ || at == 0;
     return at = at != 0 ? at : clock_.number_message();
   };
   if (Pending* write = find(counter)) {
@@ -60,6 +61,13 @@ std::uint64_t Unconfirmed::expose(std::uint64_t counter) {
     return once(write->exposed_at);
   }
   return counter != 0 && counter <= earlier_ ? once(earlier_exposed_at_) : 0;
+}
+
+void Unconfirmed::expose_all() {
+  for (const Pending& write : writes_) {
+    expose(write.counter);
+  }
+  expose(earlier_);
 }
 
 // A tail begins with its partition's oldest unconfirmed write.

@@ -8,6 +8,7 @@
 #include <boost/container/flat_map.hpp>
 #include <cstddef>
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 #include "dynamo/clock.h"
@@ -37,6 +38,11 @@ class Unconfirmed {
   // that its token needs, or 0.
   std::uint64_t expose(std::uint64_t counter);
 
+  // No counter may be issued after the final flush, so it takes the one for later readers now.
+  void expose_all();
+  // Whether expose() has issued a counter since the last call. No peer's frontier reaches it yet.
+  bool take_exposed() { return std::exchange(has_exposed_, false); }
+
   void list_tails(std::vector<Frontier::Tail>& tails) const;
 
  private:
@@ -57,6 +63,7 @@ class Unconfirmed {
   boost::container::flat_map<PartitionId, std::uint64_t> required_;
   std::uint64_t earlier_ = 0;
   std::uint64_t earlier_exposed_at_ = 0;
+  bool has_exposed_ = false;
 };
 
 }  // namespace kvorum::dynamo

@@ -99,5 +99,18 @@ TEST_F(UnconfirmedWrite, IsNotRuledOutWhileAReplicaIsUnreachable) {
   EXPECT_THAT(session.get(3, "key"), HasSubstr("retry later"));
 }
 
+TEST(ExposedWrite, EndsNoSessionIfAnotherReplicaHasIt) {
+  Cluster cluster(two_partitions());
+  cluster.run_for(2s);
+  cluster.loses = [](const Message& message) { return message.type == MessageType::kRowsDone; };
+  EXPECT_EQ(Session(cluster).put(1, "key", "pending"), "waits");
+  Session session(cluster);
+  EXPECT_EQ(session.get(1, "key"), "pending");
+  cluster.settle();
+  cluster.crash(1);
+  cluster.loses = nullptr;
+  EXPECT_EQ(session.get(2, "key"), "pending");
+}
+
 }  // namespace
 }  // namespace kvorum::dynamo::test::unconfirmed_test

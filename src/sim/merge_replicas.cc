@@ -30,6 +30,10 @@ std::string values_text(const ElementValues& values) {
 ShownExpiry expiry_shown_by(const dynamo::MergeRecord& record) {
   ShownExpiry shown{
       record.type() != dynamo::ValueType::kNone, record.deadline(), record.stamp().wall(), {}};
+  if (record.stamp() != HybridTime::at(shown.written)) {
+    return shown;  // it may be ahead of its writer's clock, and equal to that of a concurrent
+                   // EXPIRE
+  }
   record.each_entries([&](dynamo::ValueType, ByteView, const dynamo::Entries& entries) {
     for (const auto& entry : entries) {
       if (entry.stamp == record.stamp() && dynamo::is_live(entries, entry)) {
