@@ -184,6 +184,15 @@ groups:
             1% of the disk syncs on {{ $labels.instance }} take more than 250 ms
           description: The disk is overloaded, throttled or failing. Writes wait for these syncs.
 
+      - alert: KvorumKeyMemoryLow
+        expr: kvorum_key_memory_bytes > 0.8 * (kvorum_key_memory_limit_bytes > 0)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Keys fill more than 80% of the memory that {{ $labels.instance }} has for them
+          description: At the limit, the node refuses new keys. Delete keys or add memory.
+
       - alert: KvorumDiskSpaceLow
         expr: kvorum_disk_free_bytes < 2 * kvorum_disk_reserve_bytes
         for: 1m

@@ -64,7 +64,8 @@ struct ClusterConfig {
   std::optional<std::uint64_t> io_threads;            // none: follows the cores (cpu_share.h)
   // 0: no bound. None named: a share of the machine's (memory_share.h).
   std::optional<std::uint64_t> memory_budget_bytes;
-  std::string store = "rocks";  // or mem
+  std::uint64_t key_memory_limit = 0;  // not in the file: it follows the memory and the budget
+  std::string store = "rocks";         // or mem
   // Of a request on a connection that names none. One of counts makes `main` leaderless.
   std::string level = "linearizable";
   // Of the user `default`, until the cluster's users are changed: as access::hash_password() gives

@@ -116,6 +116,13 @@ void Core::flush() {
 void Core::drain(Output& out, Now now) { impl_->at(now).drain(out); }
 
 std::size_t Core::memory_bytes() const { return impl_->self.table_bytes; }
+std::size_t Core::key_bytes() const {
+  std::size_t bytes = 0;
+  for (const auto& [id, partition] : impl_->partitions.all()) {
+    bytes += partition.table.key_bytes();
+  }
+  return bytes;
+}
 void Core::on_disk(PartitionId id, const KeyPrint& row) {
   if (Partition* partition = impl_->partitions.find(id)) {
     partition->table.on_disk(row);

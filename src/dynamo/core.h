@@ -361,6 +361,7 @@ class Core {
 
   // Rows colder than memory (table.h).
   std::size_t memory_bytes() const;
+  std::size_t key_bytes() const;  // visits every partition
   void on_disk(PartitionId partition, const KeyPrint& row);
   // Examines about this many records in each partition that may have values to evict. Returns the
   // partitions that may have more, in ascending order.

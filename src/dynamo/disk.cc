@@ -11,6 +11,13 @@ Disk::Disk(Self& self) : self_(self), known_written_(self.now.mono - self.option
 
 void Disk::write_by(Instant at) { write_at_ = std::min(write_at_, at); }
 
+void Disk::add_large(std::size_t bytes) {
+  large_bytes_ += bytes;
+  if (large_bytes_ >= 2 * kBatchBytes) {
+    write_by(self_.now.mono);
+  }
+}
+
 void Disk::tell_known() {
   known_at_ = std::min(known_at_, known_written_ + self_.options.sync_interval);
 }
@@ -50,6 +57,7 @@ void Disk::write_partitions(Partitions& partitions, Output& out, Batch& batch, b
   if (self_.flushing || (due && resume_at_ == Instant::max())) {
     write_at_ = Instant::max();
     next_due_ = PartitionId();
+    large_bytes_ = 0;
   }
   std::size_t rows = 0;
   bool postponed = false;

@@ -35,6 +35,13 @@ class Disk {
 
   void write_now() { work_ = true; }  // in this turn
   void write_by(Instant at);
+  // A value of this size has changed. Large ones do not wait for the end of the interval.
+  void note_value(std::size_t bytes) {
+    constexpr std::size_t kLargeValueBytes = 4096;
+    if (bytes >= kLargeValueBytes) {
+      add_large(bytes);
+    }
+  }
   void tell_known();  // what partitions know, soon: that is a sync
   void add_copy(std::uint64_t request) { copies_.push_back(request); }
 
@@ -43,6 +50,7 @@ class Disk {
   Instant wake_at() const { return std::min({write_at_, known_at_, resume_at_}); }
 
  private:
+  void add_large(std::size_t bytes);
   void write(Partition& partition, Output& out, Batch& batch) const;
   void write_partitions(Partitions& partitions, Output& out, Batch& batch, bool due);
 
@@ -56,7 +64,8 @@ class Disk {
   // Set while the partitions from `next_due_` on are overdue: they are written in ascending order.
   Instant resume_at_ = Instant::max();
   PartitionId next_due_;
-  bool work_ = true;  // something must be written in this turn. At first: bounds
+  std::size_t large_bytes_ = 0;  // of the large values that have changed since all were due
+  bool work_ = true;             // something must be written in this turn. At first: bounds
 };
 
 }  // namespace kvorum::dynamo

@@ -87,6 +87,7 @@ void Partition::acknowledge(const Message& rows) {
 
 void Partition::store(ByteView key, const Row& row) {
   table.replace(key, row);
+  self->disk.note_value(row.siblings.empty() ? 0 : row.siblings.back().value.size());
   const bool may_go = row.siblings.empty() || row.siblings.front().deleted ||
                       row.siblings.front().deadline.has_value();
   on_stored(may_go && !row.context.empty());

@@ -1,6 +1,7 @@
 #include "dynamo/table.h"
 
 #include <algorithm>
+#include <bit>
 #include <cstddef>
 #include <cstring>
 #include <utility>
@@ -30,8 +31,17 @@ void prefetch_rest(const void* block) {
   bring_near(reinterpret_cast<const void*>(address + 128));
 }
 
-// glibc's malloc: 8 bytes of its own, then up to a multiple of 16.
-std::size_t block_bytes(std::size_t bytes) { return (bytes + 8 + 15) / 16 * 16; }
+// A small block has 8 bytes of the allocator's, and is rounded up to a multiple of 16. Large ones
+// come in four sizes for each power of two, and lie in huge pages, so their unused part is resident
+// too.
+std::size_t block_bytes(std::size_t bytes) {
+  constexpr std::size_t kLargeBlockBytes = std::size_t{512} << 10;
+  if (bytes < kLargeBlockBytes) [[likely]] {
+    return (bytes + 8 + 15) / 16 * 16;
+  }
+  const auto step = std::bit_floor(bytes) / 4;
+  return (bytes + step - 1) / step * step;
+}
 
 bool is_tombstone(const Row& row) {
   return std::all_of(row.siblings.begin(), row.siblings.end(),
@@ -94,6 +104,7 @@ Range Table::range_of(std::uint64_t hash, int level) {
 
 Table::Table() : leaves_(std::size_t{1} << (kBits * kDepth)) {
   memory_bytes_ += leaves_.size() * sizeof(Leaf);
+  key_bytes_ = memory_bytes_;
 }
 
 Table::Table(Table&&) noexcept = default;
@@ -263,6 +274,8 @@ void Table::count(const Slot& slot, bool added) {
   tombstones_ += sign * head.tombstone;
   add_memory(sign * slot.memory_bytes());
   row_bytes_ += sign * slot.memory_bytes();
+  constexpr std::size_t kColdRecordBytes = 96;  // besides the key: slot, head and versions
+  key_bytes_ += sign * (head.key_bytes + kColdRecordBytes);
   leaves_[leaf_of(slot.hash)].sum += sign * head.fingerprint;
   digest_ += sign * head.fingerprint;
 }

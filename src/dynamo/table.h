@@ -159,7 +159,8 @@ class Table {
   const Expiring& expiring() const { return expiring_; }  // rows all of whose values have deadlines
   std::size_t memory_bytes() const { return memory_bytes_; }  // an estimate
   std::size_t row_bytes() const { return row_bytes_; }        // of it, the rows with their keys
-  std::uint64_t digest() const { return digest_; }            // the sum of the whole table, in O(1)
+  std::size_t key_bytes() const { return key_bytes_; }  // an estimate of what cannot be evicted
+  std::uint64_t digest() const { return digest_; }      // the sum of the whole table, in O(1)
 
   std::uint64_t sum(Range range) const;             // of the fingerprints of its rows, modulo 2^64
   std::vector<KeyPrint> prints(Range range) const;  // ascending by hash
@@ -241,6 +242,7 @@ class Table {
   std::size_t memory_bytes_ = 0;
   std::size_t* memory_total_ = nullptr;
   std::size_t row_bytes_ = 0;
+  std::size_t key_bytes_ = 0;
   std::size_t cold_ = 0;
   std::uint64_t hand_ = 0;  // of the clock: a hash
   unsigned laps_ = 0;       // times that it came round since it last found a row to make cold

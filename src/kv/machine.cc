@@ -374,6 +374,8 @@ Version Machine::version_of(ByteView key) const {
   return row != nullptr ? row->version() : Version();
 }
 
+bool Machine::seems_to_have(ByteView key) const { return state_->table.find(key) != nullptr; }
+
 bool Machine::tracks_deletions() const { return state_->table.deletions().is_tracking(); }
 
 void Machine::each(const std::function<void(ByteView, ByteView)>& visit) const {
@@ -418,6 +420,8 @@ std::size_t Machine::count_due(WallMs now, std::size_t limit) const {
 const Scripts& Machine::scripts() const { return state_->scripts; }
 std::uint64_t Machine::script_steps() const { return state_->scripts.steps; }
 Generation Machine::generation() const { return state_->generation; }
+
+std::size_t Machine::key_bytes() const { return state_->table.key_bytes(); }
 
 std::size_t Machine::memory_bytes() const {
   auto bytes = state_->table.memory_bytes() + state_->scripts.loaded_bytes();

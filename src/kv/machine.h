@@ -168,6 +168,8 @@ class Machine {
   const Table& table() const;
   // Of the live row; packed 0: there is none.
   Version version_of(ByteView key) const;
+  // Also while it is locked, so the answer may reflect a change that is then undone.
+  bool seems_to_have(ByteView key) const;
   // Whether EXEC can detect that an absent key was created and deleted (kv/storage/deletions.h).
   bool tracks_deletions() const;
   // Calls visit(key, value) for every live row, in no particular order.
@@ -184,6 +186,7 @@ class Machine {
   WallMs log_time() const;
   std::size_t size() const;          // live rows
   std::size_t memory_bytes() const;  // estimate of what the rows take
+  std::size_t key_bytes() const;     // of that, what cannot be evicted
   std::optional<WallMs> next_deadline()
       const;  // of the key or field that expires first: the leader then proposes an empty entry
   std::size_t count_due(WallMs now, std::size_t limit) const;  // keys that expire by then

@@ -24,7 +24,7 @@ kvorum_library(node
           dispatch/basic_commands.cc dispatch/client_commands.cc dispatch/client_filter.cc
           dispatch/command_builder.cc dispatch/busy_scripts.cc dispatch/function_stats.cc
           dispatch/consistency_commands.cc dispatch/dispatcher.cc dispatch/levels.cc
-          dispatch/module.cc dispatch/once_builder.cc dispatch/router.cc
+          dispatch/key_limit.cc dispatch/module.cc dispatch/once_builder.cc dispatch/router.cc
           dispatch/transaction_builder.cc dispatch/once_refusals.cc dispatch/replica_waits.cc
           failover/departure.cc failover/events.cc failover/module.cc failover/monitor.cc
           failover/primary.cc failover/sentinel_command.cc failover/sentinel_port.cc
@@ -120,4 +120,4 @@ kvorum_library(node
         backup/format_test.cc tests/backup_test.cc
         members/plan_test.cc tests/members_test.cc tests/readiness_test.cc tests/recovery_test.cc
         tests/rollback_test.cc tests/transition_test.cc tests/database_rules_test.cc
-        eviction/access_table_test.cc tests/eviction_test.cc)
+        eviction/access_table_test.cc tests/eviction_test.cc tests/memory_limits_test.cc)

@@ -76,6 +76,8 @@ struct Options {
   std::size_t series_part_bytes = std::size_t{1} << 20;
   // That rows may take in memory; above, values stay on disk alone. 0: no bound.
   std::size_t memory_budget = 0;
+  // Keys cannot move to disk. At this size, writes that may add one are refused. 0: no limit.
+  std::size_t key_memory_limit = 0;
   std::size_t outbox_bytes = std::size_t{64}
                              << 20;  // waiting client commands; above: clients are paused
   std::uint64_t log_keep_bytes = std::uint64_t{64}

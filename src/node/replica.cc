@@ -52,8 +52,9 @@ Replica::Replica(Options options, Connections& connections, Now now)
       transitions_({runtime_, partitions_, cluster_, leaderless_.replica}),
       eviction_({runtime_, partitions_, cluster_, ordered_}),
       advisor_({runtime_, sessions_, handlers_, partitions_, cluster_, leaderless_}),
-      dispatch_({runtime_, sessions_, pipeline_, handlers_, disk_, partitions_, cluster_, auth_,
-                 ordered_, blocking_, leaderless_, query_, pubsub_, eviction_, advisor_.sampler}),
+      dispatch_({runtime_, sessions_, pipeline_, handlers_, disk_, memory_, partitions_, cluster_,
+                 auth_, ordered_, blocking_, leaderless_, query_, pubsub_, eviction_,
+                 advisor_.sampler}),
       staleness_({runtime_, partitions_, cluster_, leaderless_.replica}),
       stats_({runtime_, sessions_, handlers_, disk_, memory_, partitions_, statistics_, cluster_,
               auth_, ordered_, leaderless_, members_, dispatch_, pubsub_, eviction_,
@@ -70,6 +71,10 @@ Replica::Replica(Options options, Connections& connections, Now now)
     return eviction_.limit.is_exhausted_at(id, bytes);
   };
   memory_.add(partitions_);
+  cluster_.keyspaces.on_create([this](const Keyspace& keyspace) {
+    const auto each = keyspace.leaderless() ? dynamo::Table().key_bytes() : kv::Rows().key_bytes();
+    return memory_.check_key_room(keyspace.partitions * each);
+  });
   sweep_.set(now.mono);
   monitor_.set(now.mono);
   if (options_.observer != nullptr) {

@@ -1,8 +1,13 @@
 #include "script/state.h"
 
+#include <sys/mman.h>
+
+#include <algorithm>
 #include <bit>
 #include <climits>
+#include <cstdint>
 #include <cstdlib>
+#include <cstring>
 
 #include "base/check.h"
 #include "base/work.h"
@@ -22,6 +27,32 @@ constexpr std::size_t kUnchargedAllocationBytes = std::size_t{1} << 20;
 // A string table of this size is resized in steps. Millions of strings take longer than an
 // election.
 constexpr int kLongStringTableBuckets = 1 << 15;
+
+constexpr std::size_t kHugeBlockBytes = std::size_t{2} << 20;
+
+// The allocator keeps freed blocks for seconds. A script that doubles a string can reuse none of
+// them, and would take twice the memory that it is charged for.
+void free_block(void* block, std::size_t size) {
+  constexpr std::size_t kAlignment = std::size_t{64} << 10;  // the largest size of a page
+  if (size >= kHugeBlockBytes) {
+    const auto skipped = -reinterpret_cast<std::uintptr_t>(block) % kAlignment;
+    ::madvise(static_cast<char*>(block) + skipped, (size - skipped) / kAlignment * kAlignment,
+              MADV_DONTNEED);
+  }
+  std::free(block);
+}
+
+void* resize_block(void* block, std::size_t old_size, std::size_t size) {
+  if (old_size < kHugeBlockBytes) {
+    return std::realloc(block, size);
+  }
+  void* const moved = std::malloc(size);
+  if (moved != nullptr) {
+    std::memcpy(moved, block, std::min(old_size, size));
+    free_block(block, old_size);
+  }
+  return moved;
+}
 
 void on_instructions(lua_State* lua, lua_Debug*) {
   // One instruction can copy all the variable arguments, which lie below the frame.
@@ -200,7 +231,7 @@ void* State::allocate(void* run, void* block, std::size_t old_size, std::size_t 
   const auto used = state.used_ - old_size + size;
   if (size == 0) {
     state.used_ = used;
-    std::free(block);
+    free_block(block, old_size);
     return nullptr;
   }
   bool refused = false;
@@ -208,7 +239,7 @@ void* State::allocate(void* run, void* block, std::size_t old_size, std::size_t 
     refused = used > state.refuse_at_ && size > kSmallObjectBytes;
     lua_gc(state.lua_, LUA_GCRESTART, 0);  // Lua calls gc_step() at its next safe point
   }
-  void* const moved = refused ? nullptr : std::realloc(block, size);
+  void* const moved = refused ? nullptr : resize_block(block, old_size, size);
   if (moved != nullptr) {
     state.used_ = used;
     state.allocated_ += size;

@@ -79,6 +79,10 @@ std::uint64_t memory_share(std::uint64_t node_memory) {
   return std::max(rows, node_memory / kLeastPart);
 }
 
+std::uint64_t key_memory(std::uint64_t node_memory, std::uint64_t budget) {
+  return node_memory == 0 || budget == 0 ? 0 : std::max(memory_share(node_memory), budget);
+}
+
 std::uint64_t command_memory(std::uint64_t node_memory, std::uint64_t budget) {
   const auto part = node_memory / kCommandPart;
   return budget == 0 ? part : std::min(part, std::max(budget, kOrdinaryCommandBytes));

@@ -18,6 +18,8 @@ std::uint64_t within_address_space(std::uint64_t node_memory, std::uint64_t limi
 // Of a node with so much memory, the budget for rows; the rest is for what is not counted as rows.
 std::uint64_t memory_share(std::uint64_t node_memory);
 
+// What keys may take on a node with so much memory and this budget (0: none). Zero: no limit.
+std::uint64_t key_memory(std::uint64_t node_memory, std::uint64_t budget);
 // What one command may take on a node with so much memory and this budget (0: none).
 std::uint64_t command_memory(std::uint64_t node_memory, std::uint64_t budget);
 // What all clients of such a node may take together.

@@ -78,6 +78,14 @@ TEST(MemoryShare, IsAtMostHalfOfTheAddressSpace) {
   EXPECT_EQ(within_address_space(0, 1000 * kMega), 500 * kMega);
 }
 
+TEST(MemoryShare, LimitsKeysByTheMachineUnlessTheBudgetIsLargerOrOff) {
+  constexpr std::uint64_t kNode = std::uint64_t{1} << 30;
+  EXPECT_EQ(key_memory(kNode, 1), 560U << 20);
+  EXPECT_EQ(key_memory(kNode, kNode), kNode);
+  EXPECT_EQ(key_memory(kNode, 0), 0U);
+  EXPECT_EQ(key_memory(0, 1), 0U);
+}
+
 TEST(MemoryShare, LeavesRoomForWhatIsNoRow) {
   EXPECT_EQ(memory_share(1128 * kMega), 625 * kMega);
   EXPECT_EQ(memory_share(80 * kMega), 10 * kMega);

@@ -138,6 +138,7 @@ node::Options node_options(const ClusterConfig& config, const NodeConfig& self,
   }
   options.kv.script_memory_bytes = config.script_memory_bytes;
   options.memory_budget = config.memory_budget_bytes.value_or(0);
+  options.key_memory_limit = config.key_memory_limit;
   options.kv.max_value_bytes = config.max_value_bytes;
   options.kv.command_memory_bytes = command_memory_bytes(config);
   if (!config.main.leaderless()) {
@@ -336,6 +337,7 @@ void set_automatic_limits(ClusterConfig& config, std::size_t here) {
     config.io_threads = default_io_threads(cores_within_quota(affinity_cores()), here);
   }
   const auto budget = config.memory_budget_bytes.value_or(0);
+  config.key_memory_limit = key_memory(share, budget);
   if (!config.command_memory_bytes && share != 0) {
     config.command_memory_bytes = command_memory(share, budget);
   }

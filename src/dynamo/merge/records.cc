@@ -53,6 +53,8 @@ void Records::store(Partition& partition, ByteView key, const Open& opened, cons
   } else {
     large.restart();
   }
+  self_.disk.note_value(opened.large != nullptr && delta != nullptr ? encoded.size()
+                                                                    : large.record.bytes());
   partition.table.update_large(key, large, true);
   partition.on_stored(true);  // the scan frees its recent deltas
 }

@@ -12,6 +12,7 @@
 namespace kvorum::kv {
 namespace {
 
+constexpr std::size_t kColdRowBytes = 56;  // besides the key: head, checksum, bucket and padding
 constexpr std::size_t kAllocatorHead = 8;  // what malloc keeps in front of a block
 constexpr unsigned kFirstBits = 1;
 constexpr unsigned kMaxBits = 28;
@@ -96,6 +97,7 @@ Rows::Rows(Rows&& other) noexcept
       live_(std::exchange(other.live_, 0)),
       cold_(std::exchange(other.cold_, 0)),
       memory_bytes_(std::exchange(other.memory_bytes_, 0)),
+      key_bytes_(std::exchange(other.key_bytes_, 0)),
       epoch_(other.epoch_++),
       free_at_(std::exchange(other.free_at_, 0)) {}
 
@@ -104,6 +106,7 @@ Rows& Rows::operator=(Rows&& other) noexcept {
   std::swap(live_, other.live_);
   std::swap(cold_, other.cold_);
   std::swap(memory_bytes_, other.memory_bytes_);
+  std::swap(key_bytes_, other.key_bytes_);
   std::swap(free_at_, other.free_at_);
   epoch_ = other.epoch_ = std::max(epoch_, other.epoch_) + 1;
   return *this;
@@ -372,7 +375,7 @@ bool Rows::free_slice(std::size_t count) {
     std::free(std::exchange(in.buckets, nullptr));
   }
   pages_ = {};
-  live_ = cold_ = memory_bytes_ = 0;
+  live_ = cold_ = memory_bytes_ = key_bytes_ = 0;
   return false;
 }
 
@@ -382,6 +385,7 @@ Row* Rows::allocate(ByteView key, std::size_t value_size, Room room) {
   const auto bytes = block_bytes(need_of(key.size(), value_size, room));
   Row* row = new (checked(std::malloc(bytes))) Row;
   memory_bytes_ += bytes + kAllocatorHead;
+  key_bytes_ += key.size() + kColdRowBytes;
   row->key_bits_ = static_cast<std::uint32_t>(key.size()) << Row::kFlagBits;
   row->set_bit(Row::kTimed, room.timed);
   row->set_bit(Row::kTagged, room.tagged);
@@ -395,6 +399,7 @@ Row* Rows::allocate(ByteView key, std::size_t value_size, Room room) {
 
 void Rows::release(Row* row) {
   cold_ -= row->cold() ? 1 : 0;
+  key_bytes_ -= row->key_size() + kColdRowBytes;
   memory_bytes_ -=
       block_bytes(need_of(row->key_size(), row->stored_size(), row->room())) + kAllocatorHead;
   std::free(static_cast<void*>(row));

@@ -266,6 +266,8 @@ class Rows {
   void count_gone(Slot slot, bool gone);  // keeps the number of live rows
   std::size_t live() const { return live_; }
   std::size_t memory_bytes() const { return memory_bytes_; }
+  // An estimate of the part that would remain if all values were evicted.
+  std::size_t key_bytes() const { return sizeof pages_ + key_bytes_; }
 
   // Frees up to `count` rows, of a table that is no longer used. True while more is left.
   bool free_slice(std::size_t count);
@@ -311,6 +313,7 @@ class Rows {
   std::size_t live_ = 0;
   std::size_t cold_ = 0;
   std::size_t memory_bytes_ = 0;
+  std::size_t key_bytes_ = 0;
   std::uint64_t epoch_ = 1;
   std::size_t free_at_ = 0;  // slots before this one are freed
 };

@@ -336,6 +336,11 @@ std::size_t Table::memory_bytes() const {
          large_bytes_ + expiring_hashes_.memory_bytes();
 }
 
+std::size_t Table::key_bytes() const {
+  return rows_.key_bytes() + deadlines_.memory_bytes() + larges_.size() * sizeof(Large) +
+         expiring_hashes_.memory_bytes();
+}
+
 std::size_t Table::undo_bytes() const { return undo_ != nullptr ? undo_->bytes() : 0; }
 
 std::optional<WallMs> Table::next_deadline() const {

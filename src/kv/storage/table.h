@@ -169,6 +169,7 @@ class Table {
   std::size_t size() const { return rows_.live(); }
   std::uint64_t digest() const { return digest_; }
   std::size_t memory_bytes() const;
+  std::size_t key_bytes() const;  // an estimate of the part that cannot be evicted
   // What maxmemory counts: keys and values, in memory or cold, and a fixed amount for each key.
   std::uint64_t logical_bytes() const { return logical_bytes_; }
   std::size_t logical_bytes(const Row& row) const { return logical_bytes(row, large(row)); }

@@ -92,6 +92,9 @@ Result<RequestPtr> Keyspaces::make_change(Args args) const {
         return tl::unexpected(std::move(met.error()));
       }
     }
+    if (auto fits = check_create_(*keyspace); !fits) {
+      return tl::unexpected(std::move(fits.error()));
+    }
     return std::make_unique<KeyspaceChange>(changes_, KeyspaceChange::Action::kCreate,
                                             std::move(*keyspace));
   }

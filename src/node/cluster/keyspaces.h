@@ -27,6 +27,9 @@ class Keyspaces {
         version_(version),
         changes_(changes) {}
   void bind(Handlers& handlers);
+  // The check may refuse a new keyspace.
+  using CreateCheck = std::function<Result<void>(const Keyspace&)>;
+  void on_create(CreateCheck check) { check_create_ = std::move(check); }
   void on_alter(Handlers::Factory factory) { alter_ = std::move(factory); }
 
   // Null if the session's keyspace was dropped, or the cluster has not formed.
@@ -53,6 +56,7 @@ class Keyspaces {
   const VersionGate& version_;
   const MetadataChange::Deps& changes_;
   Handlers::Factory alter_;
+  CreateCheck check_create_ = [](const Keyspace&) { return Result<void>(); };
 };
 
 }  // namespace kvorum::node

@@ -86,7 +86,11 @@ Result<RequestPtr> Dispatcher::hold(const Session& session, Args args) {
     return tl::unexpected(std::move(idle.error()));
   }
   const auto* const keyspace = deps_.keyspaces.of(session);
-  if (!deps_.eviction.limit.is_reached() || keyspace == nullptr || keyspace->leaderless()) {
+  if (keyspace != nullptr && keyspace->leaderless()) {
+    const bool waits = deps_.coordinator.throttles() && spec->has(cmd::kDenyOom);
+    return waits ? deps_.coordinator.throttle(args) : nullptr;
+  }
+  if (!deps_.eviction.limit.is_reached() || keyspace == nullptr) {
     return nullptr;
   }
   return deps_.eviction.limit.admit(session, *spec, args);
@@ -99,7 +103,8 @@ void Dispatcher::note_command(Session& session, const CommandSpec* spec, Args ar
 }
 
 Result<void> Dispatcher::admit(Session& session, Args args, bool controls, Pending& pending) {
-  if (deps_.pause.is_on() || deps_.busy.is_on() || deps_.eviction.limit.is_reached()) {
+  if (deps_.pause.is_on() || deps_.busy.is_on() || deps_.eviction.limit.is_reached() ||
+      deps_.coordinator.throttles()) {
     if (auto held = hold(session, args); !held || *held != nullptr) {
       return held.map([&](RequestPtr& request) {
         pending.request = std::move(request);

@@ -66,8 +66,8 @@ class Dispatcher {
   void readmit(Session& session, Pending&& pending);
 
  private:
-  // During a pause, a long script or at the memory limit: the request that holds the command, or
-  // null.
+  // During a pause, a long script, at the memory limit or behind a slow disk: the request that
+  // holds the command, or null.
   Result<RequestPtr> hold(const Session& session, Args args);
   void refuse_request(Session& session, Args args, Error error, bool is_exec, Pending& pending);
   void note_command(Session& session, const CommandSpec* spec, Args args, Pending& pending);

@@ -8,7 +8,8 @@ namespace kvorum::node {
 
 DispatchModule::DispatchModule(const Deps& deps)
     : levels(deps.runtime, deps.cluster.metadata, deps.cluster.version),
-      router({deps.disk, deps.cluster.keyspaces, deps.ordered.quarantine, deps.ordered.reads,
+      router({deps.disk, KeyLimit(deps.memory, deps.partitions, deps.leaderless.replica),
+              deps.cluster.keyspaces, deps.ordered.quarantine, deps.ordered.reads,
               deps.ordered.writes, deps.ordered.kills, deps.blocking.requests,
               deps.ordered.script_changes, deps.leaderless.fencing, deps.leaderless.operations,
               deps.query.scatter_reads, levels}),

@@ -35,6 +35,7 @@ struct DispatchModule {
     Pipeline& pipeline;
     Handlers& handlers;
     DiskBudget& disk;
+    MemoryBudget& memory;
     Partitions& partitions;
     ClusterModule& cluster;
     AuthModule& auth;

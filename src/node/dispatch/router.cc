@@ -94,6 +94,9 @@ Result<RequestPtr> Router::route(const Session& session, const Command& command,
   if (write && !deps_.disk.accepts(command)) {
     return fail(ErrorCode::kDiskFull);
   }
+  if (write && !deps_.key_limit.accepts(*keyspace, command)) {
+    return tl::unexpected(deps_.key_limit.refusal());
+  }
   if (keyspace->leaderless()) {
     return route_leaderless(*keyspace, command, terms, std::move(around), std::move(mixed));
   }
@@ -116,7 +119,7 @@ RequestPtr Router::route_plain(const Session& session, const Command& command) c
   terms.partition = partition;
   if (!deps_.levels.choose_plain(session, *keyspace, command.args[0], write, terms) ||
       deps_.quarantine.contains(kMetaPartition) || deps_.quarantine.contains(partition) ||
-      (write && !deps_.disk.accepts(command))) {
+      (write && (!deps_.disk.accepts(command) || !deps_.key_limit.accepts(*keyspace, command)))) {
     return nullptr;
   }
   if (write) {

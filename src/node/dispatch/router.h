@@ -8,6 +8,7 @@
 #include "node/blocking/request.h"
 #include "node/cluster/keyspaces.h"
 #include "node/commands/prefixes.h"
+#include "node/dispatch/key_limit.h"
 #include "node/dispatch/levels.h"
 #include "node/leaderless/fencing.h"
 #include "node/leaderless/operation.h"
@@ -27,6 +28,7 @@ class Router {
  public:
   struct Deps {
     DiskBudget& disk;
+    KeyLimit key_limit;
     const Keyspaces& keyspaces;
     const Quarantine& quarantine;
     const OrderedRead::Deps& ordered_reads;

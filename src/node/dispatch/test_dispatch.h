@@ -18,8 +18,8 @@ struct DispatchFixture : QueryFixture {
   PubSubModule pubsub{{runtime, sessions, pipeline, handlers, partitions, cluster, ordered}};
   EvictionModule eviction{{runtime, partitions, cluster, ordered}};
   AdvisorModule advisor{{runtime, sessions, handlers, partitions, cluster, leaderless}};
-  DispatchModule dispatch{{runtime, sessions, pipeline, handlers, disk, partitions, cluster, auth,
-                           ordered, blocking, leaderless, query, pubsub, eviction,
+  DispatchModule dispatch{{runtime, sessions, pipeline, handlers, disk, memory, partitions, cluster,
+                           auth, ordered, blocking, leaderless, query, pubsub, eviction,
                            advisor.sampler}};
 };
 

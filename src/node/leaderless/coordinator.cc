@@ -55,6 +55,7 @@ void Coordinator::drain(Output& out, store::Batch& batch) {
   }
   deps_.leaderless.drain(out, batch, done_, now);
   timer_.set(deps_.leaderless.tick_at());
+  gate_.wake_if_open();
   for (const auto& [conn, id] : done_) {
     on_done(conn, id);
   }

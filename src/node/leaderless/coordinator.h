@@ -23,6 +23,7 @@
 #include "node/options.h"
 #include "node/output.h"
 #include "node/runtime.h"
+#include "node/session/command_gate.h"
 #include "node/session/handlers.h"
 #include "node/session/pipeline.h"
 #include "node/session/request.h"
@@ -62,6 +63,10 @@ class Coordinator {
     }
   }
 
+  // While the disk is behind, commands that add data wait, so that its queue does not fill memory.
+  bool throttles() const { return deps_.leaderless.is_disk_behind(); }
+  RequestPtr throttle(Args args) { return gate_.hold(args); }
+
   // Collects the core's effects, and wakes the sessions whose requests are done.
   void drain(Output& out, store::Batch& batch);
 
@@ -81,6 +86,10 @@ class Coordinator {
 
   Deps deps_;
   Timer timer_{deps_.runtime.timers(), [this] { tick(); }};
+  CommandGate gate_{deps_.runtime, [this] { return throttles(); },
+                    Error{ErrorCode::kOom,
+                          "the disk does not keep up with the writes that wait in "
+                          "memory; nothing was done"}};
   std::array<Held, dynamo::Table::kFetch> held_;
   std::size_t held_count_ = 0;
   std::vector<std::pair<ConnId, std::uint64_t>> done_;

@@ -133,6 +133,7 @@ void Journal::write(dynamo::RowsWrite write, dynamo::Table* table, store::Batch&
   const dynamo::Table::Slice slice{2 * write.rows.size(),
                                    std::max(kJournalStepBytes, 2 * write.rows.bytes().size())};
   log.last = log.last.next();
+  batched_bytes_ += write.rows.bytes().size();
   batch.operations.push_back(
       store::AppendLog{write.partition,
                        {Entry{Term(write.generation.value()), log.last, EntryType::kRows, WallMs(),
@@ -171,6 +172,7 @@ void Journal::go_on(Log& log, PartitionId partition, dynamo::Table& table,
   const bool done =
       log.to_erase == 0 && table.take_unput(log.next, slice, [&](const dynamo::Table::Item& item) {
         changes.put(item.key, item.row(scratch));
+        batched_bytes_ += item.key.size() + item.bytes;
         if (item.large != nullptr && item.bytes > least_ / kHurry) {
           log.rewritten.insert(item.hash);
           log.rewritten_bytes += item.bytes;
@@ -198,13 +200,13 @@ std::vector<PartitionId> Journal::to_hurry() {
   return {grown_.begin(), grown_.end()};
 }
 
-void Journal::hurry(PartitionId partition, dynamo::Table& table, std::size_t rows,
+void Journal::hurry(PartitionId partition, dynamo::Table& table, dynamo::Table::Slice slice,
                     store::Batch& batch) {
   Log& log = logs_[partition];
   if (!log.covers) {
     begin_checkpoint(log);
   }
-  go_on(log, partition, table, {rows}, batch);
+  go_on(log, partition, table, slice, batch);
 }
 
 void Journal::drop_rows(PartitionId partition, Generation generation, store::Batch& batch) {

@@ -45,8 +45,13 @@ class Journal {
   // Values can be evicted only after a checkpoint. Returns the partitions whose log is worth an
   // early one, in ascending order.
   std::vector<PartitionId> to_hurry();
-  // Begins or continues that checkpoint, over about `rows` records of the table.
-  void hurry(PartitionId partition, dynamo::Table& table, std::size_t rows, store::Batch& batch);
+  // Begins or continues that checkpoint, over one slice of the table.
+  void hurry(PartitionId partition, dynamo::Table& table, dynamo::Table::Slice slice,
+             store::Batch& batch);
+  // The bytes that were given to batches since the last call, or 0 until there are `least`.
+  std::size_t take_bytes(std::size_t least) {
+    return batched_bytes_ >= least ? std::exchange(batched_bytes_, 0) : 0;
+  }
   // What was given to batches as rows since the last call, each as it stood then.
   std::vector<std::pair<PartitionId, dynamo::KeyPrint>> take_put() {
     return std::exchange(put_, {});
@@ -83,6 +88,7 @@ class Journal {
              store::Batch& batch);
 
   std::size_t least_;
+  std::size_t batched_bytes_ = 0;
   std::map<PartitionId, Log> logs_;
   std::set<PartitionId> grown_;  // includes all for which may_hurry() is true
   std::vector<std::pair<PartitionId, dynamo::KeyPrint>> put_;

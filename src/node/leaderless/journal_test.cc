@@ -122,7 +122,7 @@ TEST(Journal, ACheckpointErasesDeletedKeysInSteps) {
   World world(1 << 20);
   const auto step = [&world](std::size_t rows) {
     store::Batch batch;
-    world.journal->hurry(kPartition, *world.table, rows, batch);
+    world.journal->hurry(kPartition, *world.table, {rows}, batch);
     world.apply(batch);
   };
   for (int i = 0; i < 100; ++i) {

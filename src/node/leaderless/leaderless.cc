@@ -258,7 +258,9 @@ void Leaderless::write(store::Batch& batch) {
   batch.sync = batch.sync || turn_.must_sync || syncs_table;
   const bool waits =
       turn_.ticket != 0 || !turn_.send_after_persist.empty() || last || fresh || syncs_table;
-  if (!waits && put.empty()) {
+  constexpr std::size_t kTrackedBytes = std::size_t{1} << 20;  // fewer are not worth a ticket
+  const auto bytes = journal_.take_bytes(kTrackedBytes);
+  if (!waits && put.empty() && bytes == 0) {
     return;
   }
   if (!pending_) {
@@ -272,6 +274,8 @@ void Leaderless::write(store::Batch& batch) {
     pending_->put.emplace_back(partition, row);
   }
   pending_->table = syncs_table ? table_.version : pending_->table;
+  pending_->bytes += bytes;
+  unwritten_bytes_ += bytes;
   pending_->last = pending_->last || last;
   pending_->fresh = pending_->fresh || fresh;
   std::move(turn_.send_after_persist.begin(), turn_.send_after_persist.end(),
@@ -290,6 +294,7 @@ void Leaderless::persisted(std::uint64_t ticket, Now now) {
   while (!flights_.empty() && flights_.front().ticket <= ticket) {
     auto flight = std::move(flights_.front());
     flights_.pop_front();
+    unwritten_bytes_ -= flight.bytes;
     if (flight.core_ticket != 0) {
       core_->persisted(flight.core_ticket, now);
     }
@@ -355,6 +360,7 @@ void Leaderless::start_over(Incarnation fenced, Now now) {
     flight.messages.clear();
     flight.put.clear();
   }
+  unwritten_bytes_ -= pending_ ? pending_->bytes : 0;
   pending_.reset();
   persisted_sends_.clear();
   start_dirty_ = dropping_ = table_dirty_ = true;

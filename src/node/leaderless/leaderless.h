@@ -48,8 +48,9 @@ struct LeaderlessFlight {
   std::uint64_t table = 0;        // the version of the one that it syncs
   std::vector<dynamo::Message> messages;
   std::vector<std::pair<PartitionId, dynamo::KeyPrint>> put;  // rows that it writes
-  bool last = false;                                          // of an orderly stop
-  bool fresh = false;                                         // of starting over
+  std::size_t bytes = 0;  // of rows and log entries, including those of earlier batches
+  bool last = false;      // of an orderly stop
+  bool fresh = false;     // of starting over
 };
 
 class Leaderless final : public MemoryUser {
@@ -110,6 +111,8 @@ class Leaderless final : public MemoryUser {
   void drain(Output& out, store::Batch& batch, std::vector<std::pair<ConnId, std::uint64_t>>& done,
              Now now);
   bool waits_for_disk() const { return pending_.has_value(); }
+  // Whether so much waits for the disk that clients must not add more.
+  bool is_disk_behind() const { return unwritten_bytes_ > plan_.writing_bytes; }
   void ticketed(std::uint64_t ticket);
   void persisted(std::uint64_t ticket, Now now);
   // When the core needs its next tick(), as of the last drain().
@@ -125,6 +128,7 @@ class Leaderless final : public MemoryUser {
   // has cannot, so its checkpoint is hurried. True: there is more to do.
   bool evict(std::size_t rows) override;
   std::size_t memory_bytes() const override { return core_->memory_bytes(); }
+  std::size_t key_bytes() const override { return core_->key_bytes(); }
   std::size_t partitions() const override { return core_->partitions(); }
 
   // For an orderly stop: everything to disk. Nothing is served afterwards.
@@ -163,7 +167,9 @@ class Leaderless final : public MemoryUser {
     bool moved = false;  // to other nodes
   };
   std::vector<Dropped> dropped_;
+  const MemoryPlan plan_ = plan_memory(options_.memory_budget);
   Journal journal_;
+  std::size_t unwritten_bytes_ = 0;  // of the flights
   CoreRequests requests_{core_};
 
   std::vector<ReplicaId> fenced_;

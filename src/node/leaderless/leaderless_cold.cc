@@ -19,9 +19,11 @@ void Leaderless::hurry(store::Batch& batch) {
   if (writes_rows()) {
     return;
   }
-  for (const auto id : std::exchange(in_a_hurry_, {})) {
+  const auto partitions = std::exchange(in_a_hurry_, {});
+  for (const auto id : partitions) {
     if (auto* table = core_->table(id)) {
-      journal_.hurry(id, *table, hurried_rows_, batch);
+      journal_.hurry(id, *table, {hurried_rows_, plan_.checkpoint_bytes / partitions.size()},
+                     batch);
     }
   }
 }

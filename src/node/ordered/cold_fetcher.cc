@@ -23,12 +23,21 @@ constexpr std::int64_t kRestoreNs = 3000;
 bool ColdFetcher::fetch_values(const Command& command, ConnId conn) {
   std::vector<kv::ColdRow> missing;
   state_.machine->missing(command, missing);
-  request(missing, conn);
+  if (conn && !missing.empty() && is_next_fetch_full()) {
+    postponed_.push_back(conn);
+  } else {
+    request(missing, conn);
+  }
   return missing.empty();
 }
 
+// Nothing is evicted until a whole fetch has arrived, so its size is added to the memory budget.
+bool ColdFetcher::is_next_fetch_full() const {
+  return !postponed_.empty() || (!wanted_.empty() && wanted_bytes_ >= kFetchBytes);
+}
+
 void ColdFetcher::prefetch(const Command& command) {
-  if (!state_.machine->is_locked() && state_.machine->cold() > 0) {
+  if (!state_.machine->is_locked() && state_.machine->cold() > 0 && !is_next_fetch_full()) {
     std::vector<kv::ColdRow> missing;
     state_.machine->missing_keys(command, missing);
     request(missing, ConnId());
@@ -38,10 +47,13 @@ void ColdFetcher::prefetch(const Command& command) {
 // The rows are collected first, so that a suspension does not divide them between two fetches.
 void ColdFetcher::request(const std::vector<kv::ColdRow>& rows, ConnId conn) {
   RowSet distinct;
+  std::size_t bytes = 0;
   for (const auto& row : rows) {
     work::charge(kRequestNs);
     distinct.insert(distinct.end(), row);
+    bytes += wanted_.contains(row) ? 0 : row.bytes;
   }
+  wanted_bytes_ = (wanted_.empty() ? 0 : wanted_bytes_) + bytes;
   if (distinct.size() > wanted_.size()) {
     distinct.swap(wanted_);
   }
@@ -200,6 +212,9 @@ void ColdFetcher::each_owner(const Entry& entry, const std::function<void(ConnId
 }
 
 void ColdFetcher::wake_value_waiters() {
+  for (const auto conn : std::exchange(postponed_, {})) {
+    runtime_.wake(conn);
+  }
   for (const auto conn : std::exchange(value_waiters_, {})) {
     runtime_.wake(conn);
   }

@@ -26,7 +26,8 @@ class ColdFetcher {
   ColdFetcher(Runtime& runtime, AppliedState& state, const Outbox& outbox, WriteListener& listener)
       : runtime_(runtime), state_(state), outbox_(outbox), listener_(listener) {}
 
-  // Whether the command's values are in memory. If not, `conn` is woken after the next fetch.
+  // Whether the command's values are in memory. If not, `conn` is woken after the next fetch. That
+  // fetch takes only so many clients' values, and the others get their turn in order.
   bool fetch_values(const Command& command, ConnId conn);
   // Starts to fetch the keys that the command names, so that they come while it waits.
   void prefetch(const Command& command);
@@ -61,6 +62,7 @@ class ColdFetcher {
   // Visits the connections that wait for the entry, some more than once.
   void each_owner(const Entry& entry, const std::function<void(ConnId)>& visit) const;
   void wake_value_waiters();
+  bool is_next_fetch_full() const;
 
   Runtime& runtime_;
   AppliedState& state_;
@@ -71,7 +73,9 @@ class ColdFetcher {
   RowSet wanted_;                  // for the next fetch
   RowSet remaining_;               // of the current fetch
   std::vector<kv::ColdRow> part_;  // in flight, or arrived
+  std::size_t wanted_bytes_ = 0;   // at least those of `wanted_`
   std::vector<ConnId> value_waiters_;
+  std::vector<ConnId> postponed_;  // their values did not fit into the next fetch
   std::optional<FetchDone> arrived_;
   std::uint64_t fetches_ = 0;
 };

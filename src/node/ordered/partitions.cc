@@ -84,6 +84,14 @@ std::size_t Partitions::memory_bytes() const {
   return bytes;
 }
 
+std::size_t Partitions::key_bytes() const {
+  std::size_t bytes = 0;
+  for (const auto& [id, partition] : all_) {
+    bytes += partition->machine().key_bytes();
+  }
+  return bytes;
+}
+
 void Partitions::fetch(Output& out) {
   ready().each([&out](Partition& partition) { partition.fetch(out); });
 }

@@ -19,6 +19,7 @@ constexpr std::size_t kEvictLeast = 64;
 // With rows above the budget, some of them until the next checkpoint: then it is too small.
 constexpr Duration kPatience = 30s;
 constexpr Duration kFreePause = 5ms;  // between slices of discarded keys, unless memory is short
+constexpr Duration kKeyMeasurePause = 5ms;
 constexpr std::size_t kAlwaysAllowedReplyBytes = std::size_t{16} << 20;
 
 }  // namespace
@@ -36,6 +37,36 @@ std::size_t MemoryBudget::available() const {
     return SIZE_MAX;
   }
   return runtime_.options().memory_budget - std::min(runtime_.options().memory_budget, used());
+}
+
+std::size_t MemoryBudget::key_bytes() const {
+  std::size_t bytes = 0;
+  for (const auto* user : tracked_) {
+    bytes += user->key_bytes();
+  }
+  return bytes;
+}
+
+// The total is cheaper to obtain, and usually shows that the keys are far from their limit.
+void MemoryBudget::measure_keys() {
+  const auto limit = runtime_.options().key_memory_limit;
+  measure_keys_at_ = runtime_.now().mono + kKeyMeasurePause;
+  are_keys_full_ = limit != 0 && used() >= limit / 2 && key_bytes() >= limit;
+}
+
+Result<void> MemoryBudget::check_key_room(std::size_t bytes) const {
+  const auto limit = runtime_.options().key_memory_limit;
+  if (limit != 0 && key_bytes() + bytes >= limit) {
+    return tl::unexpected(keys_full());
+  }
+  return {};
+}
+
+Error MemoryBudget::keys_full() const {
+  return {ErrorCode::kOom,
+          fmt::format("keys and partitions cannot move to disk, and node {} has only {} bytes of "
+                      "memory for them; delete keys or keyspaces, or give the nodes more memory",
+                      runtime_.options().self.value(), runtime_.options().key_memory_limit)};
 }
 
 bool MemoryBudget::is_exceeded() const {

@@ -17,6 +17,8 @@ class MemoryUser {
  public:
   virtual ~MemoryUser() = default;
   virtual std::size_t memory_bytes() const = 0;
+  // The part that cannot be evicted. It may visit every partition.
+  virtual std::size_t key_bytes() const = 0;
   virtual std::size_t partitions() const = 0;
   // Asks the disk for the values that requests are waiting for.
   virtual void fetch(Output& out) = 0;
@@ -42,6 +44,18 @@ class MemoryBudget {
   bool is_too_long(std::size_t reply_bytes) const;
   static Error too_long();
 
+  std::size_t key_bytes() const;
+  // Whether keys have reached Options::key_memory_limit, as of at most a few milliseconds ago.
+  bool are_keys_full() {
+    if (runtime_.now().mono >= measure_keys_at_) {
+      measure_keys();
+    }
+    return are_keys_full_;
+  }
+  // Whether so many more bytes of keys or partitions fit.
+  Result<void> check_key_room(std::size_t bytes) const;
+  Error keys_full() const;
+
   MemoryPlan plan() const { return plan_memory(runtime_.options().memory_budget); }
   // The totals that the plan limits.
   SharedTotal& replay() { return replay_; }
@@ -54,6 +68,7 @@ class MemoryBudget {
   void drain(Output& out);
 
  private:
+  void measure_keys();
   void evict();
   void free_discarded();
 
@@ -61,6 +76,8 @@ class MemoryBudget {
   std::vector<MemoryUser*> tracked_;
   std::optional<Instant> above_since_;
   bool logged_ = false;
+  bool are_keys_full_ = false;
+  Instant measure_keys_at_ = Instant::min();
   SharedTotal replay_;
   SharedTotal writing_;
   SharedTotal log_cache_;

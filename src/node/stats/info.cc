@@ -182,6 +182,8 @@ void Info::add_memory(const Sample& sample, status::Section& out) const {
       {"used_memory_rss", resident},
       {"used_memory_dataset", deps_.memory.used()},
       {"memory_budget", deps_.runtime.options().memory_budget},
+      {"used_memory_keys", deps_.memory.key_bytes()},
+      {"key_memory_limit", deps_.runtime.options().key_memory_limit},
       {"cold_rows", cold},
       {"cold_row_fetches", fetches},
       {"memory_above_budget", deps_.memory.is_exceeded()},
