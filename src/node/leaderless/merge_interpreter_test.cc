@@ -53,7 +53,8 @@ struct Key {
     const auto done = writes ? interpreter.write(call, edit, reply) : interpreter.read(call, reply);
     if (done && writes) {
       ++counter;
-      record.write(edit, {{self, counter}, HybridTime{counter}}, now, nullptr);
+      record.write(edit, {{self, counter}, HybridTime{HybridTime::at(now).packed + counter}}, now,
+                   nullptr);
     }
     return done.map([&] { return reply; });
   }
