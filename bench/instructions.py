@@ -76,6 +76,7 @@ LOADS = (
     Load("rate-limiter script", lambda number, sha: ("EVALSHA", sha, 1, f"r:{number:012d}")),
     Load("eventual SET", set_request, "fast"),
     Load("eventual GET", get_request, "fast", reads=True),
+    Load("merging INCR", lambda number, _: ("INCR", f"n:{number:012d}"), "merged"),
 )
 
 
@@ -200,6 +201,10 @@ class CountedCluster:
     def prepare(self, load: Load) -> Optional[list[bytes]]:
         """Creates the load's keys and returns its requests; None if the build lacks the command."""
         try:
+            if load.keyspace == "merged":
+                self.clients[0].ask("KV.KEYSPACE", "CREATE", "merged", "leaderless",
+                                    "conflict=merge")
+                wait_for(lambda: self.write_once("merged"), "the keyspace", TIMEOUT_SECONDS)
             self.select(load)
             sha = self.clients[0].ask("SCRIPT", "LOAD", LIMITER) if "script" in load.name else ""
             fill = set_request if load.reads else load.request
