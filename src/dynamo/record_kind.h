@@ -22,6 +22,7 @@ class RecordKind {
   enum class Upkeep : std::uint8_t { kNone, kLater, kCollect, kDrop };
 
   RecordKind() = default;
+  virtual ~RecordKind() = default;
   RecordKind(const RecordKind&) = delete;
   RecordKind& operator=(const RecordKind&) = delete;
 
@@ -54,9 +55,6 @@ class RecordKind {
   virtual Upkeep examine(Partition& partition, ByteView key, const Row& row) = 0;
   // Whether the scan must also examine records that are neither deleted nor have a TTL.
   virtual bool collects_garbage() const = 0;
-
- protected:
-  ~RecordKind() = default;
 };
 
 }  // namespace kvorum::dynamo
