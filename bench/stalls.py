@@ -10,6 +10,7 @@ Prints the case's duration, the elections, and the longest GET. KVORUM_BIN is th
 import argparse
 import multiprocessing
 import os
+import random
 import re
 import sys
 import time
@@ -23,6 +24,8 @@ NODES = (1, 2, 3)
 BATCH = 1000
 TIMEOUT_SECONDS = 120
 LARGE_VALUES = 10
+MERGING_MEMBERS = 240_000
+MERGING_KEYS = 400_000
 LOOP = "local x = 0 for i = 1, tonumber(ARGV[1]) do x = x + i % 7 end return 1"
 
 
@@ -30,10 +33,11 @@ class Case(NamedTuple):
     name: str
     run: Callable[[], object]
     prepare: Callable[[], object] = lambda: None
+    level: str = "linearizable"  # of the GETs
 
 
 def probe(port: int, pipe: Pipe) -> None:
-    """Answers each message with the longest GET since the previous one, and the failed GETs."""
+    """Receives a level, and answers with the longest GET since the last one, and the failed GETs."""
     with Connection(port, TIMEOUT_SECONDS) as connection:
         connection.ask("SELECT", 1)
         longest, failed = 0.0, 0
@@ -45,7 +49,7 @@ def probe(port: int, pipe: Pipe) -> None:
                 failed += 1
             longest = max(longest, time.monotonic() - start)
             if pipe.poll(0.005):
-                pipe.recv()
+                connection.ask("KV.LEVEL", pipe.recv(), "READ")
                 pipe.send((longest, failed))
                 longest, failed = 0.0, 0
 
@@ -54,11 +58,12 @@ class Workload:
     def __init__(self, connection: Any, args: argparse.Namespace) -> None:
         self.connection = connection
         self.args = args
+        self.size: int = args.size
         self.iterations = 0
 
     def batches(self) -> Iterator[range]:
-        for first in range(0, self.args.size, BATCH):
-            yield range(first, min(first + BATCH, self.args.size))
+        for first in range(0, self.size, BATCH):
+            yield range(first, min(first + BATCH, self.size))
 
     def fill_set(self) -> None:
         if not self.connection.ask("EXISTS", "s"):
@@ -115,13 +120,69 @@ class Workload:
         ]
 
 
+class MergingWorkload(Workload):
+    """In a keyspace with conflict=merge."""
+
+    def __init__(self, connection: Any, args: argparse.Namespace, cluster: Any) -> None:
+        super().__init__(connection, args)
+        self.cluster = cluster
+        self.size = min(args.size, MERGING_KEYS)
+        connection.ask("KV.KEYSPACE", "CREATE", "merging", "leaderless", "conflict=merge")
+        self.writers = [cluster.connect(node, TIMEOUT_SECONDS) for node in NODES]
+        for one in (connection, *self.writers):
+            one.ask("SELECT", "merging")
+
+    def fill_scores(self, members: int) -> None:
+        self.connection.ask("FLUSHDB")
+        for first in range(0, min(members, self.size), BATCH):
+            self.connection.ask("ZADD", "z", *(word for i in range(first, first + BATCH)
+                                               for word in (i * 7919 % members, f"member:{i}")))
+        time.sleep(1)
+
+    def sent_bytes(self) -> int:
+        return sum(int(count) for node in NODES for count in
+                   re.findall(r"\bpeer_bytes_sent:(\d+)", self.cluster.ask(node, "INFO", "ALL")))
+
+    def increment_scores(self, rounds: int) -> None:
+        """Each round sends 100 increments to every node, and takes at least 10 ms."""
+        for _ in range(rounds):
+            end = time.monotonic() + 0.01
+            for connection in self.writers:
+                connection.send_raw(b"".join(
+                    encode("ZINCRBY", "z", 1, f"member:{random.randrange(self.size // 3)}")
+                    for _ in range(100)))
+            for connection in 100 * self.writers:
+                connection.read()
+            time.sleep(max(0, end - time.monotonic()))
+
+    def repair(self) -> str:
+        """Returns how much more the nodes sent than for the same writes without a partition."""
+        start = self.sent_bytes()
+        self.increment_scores(500)
+        usual = self.sent_bytes() - start
+        self.connection.ask("KV.FAULT", "cut", self.cluster.leader() % 3 + 1, "*", "for", "1s")
+        self.increment_scores(500)
+        return f"{(self.sent_bytes() - start - 2 * usual) / 1e6:.0f} MB of repair traffic"
+
+    def cases(self) -> list[Case]:
+        return [
+            Case(f"merging: the first `ZREVRANGE` of {min(MERGING_MEMBERS, self.size):,} members",
+                 lambda: self.connection.ask("ZREVRANGE", "z", 0, 9),
+                 lambda: self.fill_scores(MERGING_MEMBERS)),
+            Case(f"merging: {self.size:,} keys expire together", self.await_expiry,
+                 self.fill_expiring),
+            Case(f"merging: a busy key of {min(150_000, self.size):,} members after a partition "
+                 "of 1 s", self.repair, lambda: self.fill_scores(150_000), "prefix"),
+        ]
+
+
 def elections(cluster: Any) -> list[int]:
     return [int(re.findall(r"\belections:(\d+)", cluster.ask(node, "INFO"))[0]) for node in NODES]
 
 
-def collect(pipes: list[Pipe]) -> tuple[float, int]:
+def collect(pipes: list[Pipe], level: str = "linearizable") -> tuple[float, int]:
     for pipe in pipes:
-        pipe.send(None)
+        pipe.send(level)
     longest, failed = zip(*(pipe.recv() for pipe in pipes))
     return max(longest), sum(failed)
 
@@ -132,11 +193,12 @@ def measure(cluster: Any, pipes: list[Pipe], case: Case, settle: float) -> str:
     except RespError as error:
         return f"| {case.name} | not run: {error} | | | |"
     before = elections(cluster)
-    collect(pipes)
+    collect(pipes, case.level)
     start = time.monotonic()
     try:
-        case.run()
+        note = case.run()
         duration = f"{time.monotonic() - start:.2f}"
+        duration += f", {note}" if str(note).endswith("traffic") else ""
     except RespError as error:
         duration = f"failed: {error}"
     time.sleep(settle)
@@ -167,8 +229,10 @@ def main() -> None:
             pipes.append(ours)
         collect(pipes)  # the second database has a leader
         print("| case | seconds | elections | longest GET, ms | failed GETs |\n" + "|---" * 5 + "|")
-        with cluster.connect(leader, TIMEOUT_SECONDS) as connection:
-            cases = [case for case in Workload(connection, args).cases() if args.only in case.name]
+        with (cluster.connect(leader, TIMEOUT_SECONDS) as connection,
+              cluster.connect(leader, TIMEOUT_SECONDS) as merging):
+            workloads = [Workload(connection, args), MergingWorkload(merging, args, cluster)]
+            cases = [case for one in workloads for case in one.cases() if args.only in case.name]
             for case in [Case("idle", lambda: None), *cases]:
                 print(measure(cluster, pipes, case, args.settle), flush=True)
     finally:

@@ -20,7 +20,7 @@ list(APPEND everyday advise addresses)
 list(APPEND more diagram lessons)
 list(APPEND more large_writes)
 list(APPEND everyday command_line help_examples)
-list(APPEND everyday merge_clients merge_data)
+list(APPEND everyday merge_clients merge_data local_conditions)
 list(APPEND more backup merge merge_expiry merge_faults)
 
 foreach(name build passed)

@@ -124,11 +124,13 @@ void read_main(Section& top, std::size_t nodes, ClusterConfig& config) {
   number("r", Keyspace::kMaxReplicas, words.r);
   text("level", words.level);
   text("conflict", words.conflict);
+  text("conditions", words.conditions);
   text("durability", words.durability);
   config.level = words.level.value_or(config.level);
   auto main = describe_main(words, nodes);
   if (!main) {
-    return top.complain({"level", "n", "w", "r", "conflict", "durability"}, main.error().detail);
+    return top.complain({"level", "n", "w", "r", "conflict", "conditions", "durability"},
+                        main.error().detail);
   }
   config.main = std::move(*main);
 }
@@ -450,6 +452,7 @@ std::string format_config(const ClusterConfig& config) {
   if (const auto& main = config.main; main.leaderless()) {
     out += fmt::format("n = {}\nw = {}\nr = {}\nconflict = \"{}\"\ndurability = \"{}\"\n", main.n,
                        main.w, main.r, to_string(main.conflict), durability_word(main));
+    out += main.local_conditions ? "conditions = \"local\"\n" : "";
   }
   for (const auto& node : config.nodes) {
     out += format_node(node);

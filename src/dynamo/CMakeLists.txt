@@ -4,7 +4,8 @@ kvorum_library(dynamo
           hints.cc impl.cc light.cc move.cc outbox.cc partition.cc put.cc reconcile.cc repair.cc
           plain_records.cc rounds.cc schedule.cc stable_cut.cc table.cc table_ranges.cc
           table_records.cc timers.cc token.cc unconfirmed.cc version.cc
-          merge/amount.cc merge/change.cc merge/element_map.cc merge/entry.cc merge/exchange.cc
+          merge/amount.cc merge/change.cc merge/draft.cc
+          merge/element_map.cc merge/entry.cc merge/exchange.cc
           merge/expiry.cc merge/gaps.cc merge/garbage.cc merge/join.cc merge/patch.cc
           merge/queries.cc merge/reads.cc merge/record.cc merge/records.cc merge/upkeep.cc
   DEPS base model quorum
@@ -15,7 +16,7 @@ kvorum_library(dynamo
         merge/amount_test.cc merge/element_map_test.cc merge/faults_test.cc merge/model_test.cc
         merge/record_test.cc merge/replication_test.cc merge/upkeep_test.cc
         merge/test_commands.cc merge/test_merging.cc merge/test_model.cc
-        merge/expiry_test.cc merge/test_oracle.cc
+        merge/draft_test.cc merge/expiry_test.cc merge/test_oracle.cc
         test_cluster.cc test_cluster.h test_session.h unconfirmed_test.cc version_test.cc
   TEST_LIBS rapidcheck)
 if(TARGET dynamo_test AND (KVORUM_SANITIZE OR CMAKE_BUILD_TYPE STREQUAL "Release"))

@@ -13,6 +13,7 @@ kvorum_library(lab
           tally.cc text_table.cc
           applications/application.cc applications/application_client.cc applications/bank.cc
           applications/cart.cc applications/counter.cc applications/invariant.cc
+          applications/limiter.cc
           applications/lock.cc applications/post.cc scenario_application.cc step_source.cc
           availability.cc comparison_text.cc conflict_losses.cc level_result.cc variant.cc
           merged_reads.cc quorums.cc

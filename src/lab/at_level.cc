@@ -41,7 +41,7 @@ Scenario at_level(Scenario scenario, const Level& level) {
   scenario.w = scenario.r = std::nullopt;
   if (ordered) {
     scenario.n = std::nullopt;
-    scenario.conflict = scenario.durability = std::nullopt;
+    scenario.conflict = scenario.conditions = scenario.durability = std::nullopt;
   }
   for (auto& client : scenario.clients) {
     client.level.reset();

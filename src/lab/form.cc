@@ -26,7 +26,7 @@ bool needs_order(const std::optional<Level>& level) {
 bool needs_order(const Step& step, const Scenario& scenario) {
   if (const auto* operation = std::get_if<Operation>(&step)) {
     const auto op = operation->op;
-    return op == HistoryOp::kAppend || op == HistoryOp::kCas ||
+    return op == HistoryOp::kAppend || (op == HistoryOp::kCas && scenario.conditions != "local") ||
            (op == HistoryOp::kIncr && !scenario.merges()) || needs_order(operation->level);
   }
   const auto* action = std::get_if<FaultAction>(&step);
@@ -59,6 +59,7 @@ MainWords main_words(const Scenario& scenario) {
   words.w = scenario.w;
   words.r = scenario.r;
   words.conflict = scenario.conflict;
+  words.conditions = scenario.conditions;
   words.durability = scenario.durability;
   return words;
 }

@@ -72,6 +72,10 @@ void read_keyspace(const Object& file, Scenario& scenario) {
     file.problem().add_unknown(file.path_of("conflict"), *scenario.conflict, "conflict policy",
                                words_of("conflict"));
   }
+  file.text("conditions", scenario.conditions);
+  if (scenario.conditions && scenario.conditions != "local" && scenario.conditions != "refused") {
+    file.problem().add(file.path_of("conditions"), "must be local or refused");
+  }
   file.text("durability", scenario.durability);
   if (scenario.durability) {
     const auto word = "durability=" + *scenario.durability;

@@ -137,6 +137,7 @@ struct Scenario {
   std::optional<std::uint32_t> w;
   std::optional<std::uint32_t> r;
   std::optional<std::string> conflict;
+  std::optional<std::string> conditions;
   std::optional<std::string> durability;
 
   std::map<std::string, std::string> initial;  // written before the clients begin

@@ -27,7 +27,7 @@ class Checker {
 
   void keyspace() {
     if (is_ordered(scenario_.level)) {
-      for (const auto* name : {"n", "w", "r", "conflict", "durability"}) {
+      for (const auto* name : {"n", "w", "r", "conflict", "conditions", "durability"}) {
         if (file_.find(name) != nullptr) {
           problem_.add(name, "is for leaderless levels (eventual, one, quorum, all); '{}' is not",
                        to_string(scenario_.level));

@@ -21,6 +21,7 @@ constexpr Word kScenarioFields[] = {
     {"w", "w"},
     {"r", "r"},
     {"conflict", "conflict"},
+    {"conditions", "conditions"},
     {"durability", "durability"},
     {"ports", "ports"},
     {"port_number", "ports"},
@@ -107,8 +108,8 @@ constexpr Word kModels[] = {
 };
 constexpr Word kConflicts[] = {
     {"lww", "lww"}, {"siblings", "siblings"}, {"lexical", "lexical"}, {"merge", "merge"}};
-constexpr Word kApplications[] = {
-    {"counter", "counter"}, {"lock", "lock"}, {"cart", "cart"}, {"bank", "bank"}, {"post", "post"}};
+constexpr Word kApplications[] = {{"counter", "counter"}, {"lock", "lock"}, {"cart", "cart"},
+                                  {"bank", "bank"},       {"post", "post"}, {"limiter", "limiter"}};
 constexpr Word kVerbs[] = {
     {"kill", "kill"},       {"stop", "stop"}, {"restart", "restart"}, {"pause", "pause"},
     {"resume", "resume"},   {"cut", "cut"},   {"hold", "hold"},       {"delay", "delay"},

@@ -31,7 +31,8 @@ bool read_setting(const std::string& setting, MainWords& settings) {
     return false;
   }
   for (const auto& [name, field] :
-       {std::pair("conflict", &settings.conflict), std::pair("durability", &settings.durability)}) {
+       {std::pair("conflict", &settings.conflict), std::pair("conditions", &settings.conditions),
+        std::pair("durability", &settings.durability)}) {
     if (parts[0] == name && !*field) {
       *field = parts[1];
       return true;
@@ -78,10 +79,11 @@ Result<Variant> parse_variant(std::string_view text) {
   Variant variant{to_string(*level), *level, {}};
   for (std::size_t i = 1; i < parts.size(); ++i) {
     if (!read_setting(parts[i], variant.settings)) {
-      return fail(ErrorCode::kConfig,
-                  "'{}' is not a valid keyspace setting: use conflict, durability, n, w, r or "
-                  "partitions, once each, as in eventual+conflict=siblings",
-                  printable(parts[i]));
+      return fail(
+          ErrorCode::kConfig,
+          "'{}' is not a valid keyspace setting: use conflict, conditions, durability, n, w, r or "
+          "partitions, once each, as in eventual+conflict=siblings",
+          printable(parts[i]));
     }
     variant.name += '+' + parts[i];
   }
@@ -121,6 +123,10 @@ Result<Scenario> apply_variant(Scenario scenario, const Variant& variant) {
   replace(scenario.w, variant.settings.w);
   replace(scenario.r, variant.settings.r);
   replace(scenario.conflict, variant.settings.conflict);
+  if (!scenario.merges()) {
+    scenario.conditions.reset();
+  }
+  replace(scenario.conditions, variant.settings.conditions);
   replace(scenario.durability, variant.settings.durability);
   scenario.expect.model = promised_model(scenario);  // it depends on the conflict rule
   if (const auto formation = form(scenario); !formation) {

@@ -23,6 +23,7 @@ constexpr std::size_t kMaxName = 64;
 constexpr std::uint32_t kLeaderlessPartitions = 12;
 constexpr ByteView kCausalWord = "level=causal";
 constexpr ByteView kLevelOption = "level=";
+constexpr ByteView kLocalConditionsLine = "+conditions local";
 
 bool is_name(ByteView name) {
   const auto is_letter = [](char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z'); };
@@ -120,6 +121,9 @@ bool decode_addition(ByteView line, Keyspace& keyspace) {
 
 // The lines of a keyspace's policies start with '+', as no other line does.
 void encode_policies(const Keyspace& keyspace, Bytes& out) {
+  if (keyspace.local_conditions) {
+    out += fmt::format("{}\n", kLocalConditionsLine);
+  }
   if (keyspace.level) {
     out += fmt::format("+level {}\n", to_string(*keyspace.level));
   }
@@ -138,6 +142,10 @@ void encode_policies(const Keyspace& keyspace, Bytes& out) {
 }
 
 bool decode_policy(ByteView line, Keyspace& keyspace) {
+  if (line == kLocalConditionsLine) {
+    keyspace.local_conditions = true;
+    return true;
+  }
   const auto kind = take_until(line, ' ');
   if (kind == "+transition") {
     const auto number = [&line]<class Int>(Int& into) {
@@ -176,8 +184,18 @@ bool take_word(ByteView word, Keyspace& keyspace, std::string& reason) {
     return take<std::uint32_t>(parse_number<std::uint32_t>(value), 1, Keyspace::kMaxPartitions,
                                keyspace.partitions);
   }
+  if (name == "id") {
+    reason = fmt::format("a number is from 1 to {}", Keyspace::kMaxChosenId);
+    keyspace.id = KeyspaceId(parse_number<std::uint32_t>(value).value_or(0));
+    return keyspace.id != KeyspaceId(0) && keyspace.id.value() <= Keyspace::kMaxChosenId;
+  }
   if (!keyspace.leaderless()) {
     return false;
+  }
+  if (name == "conditions") {
+    reason = "use local or refused";
+    keyspace.local_conditions = value == "local";
+    return value == conditions_word(keyspace);
   }
   if (name == "n") {
     return count(keyspace.n);
@@ -208,6 +226,13 @@ Result<void> take_option(ByteView option, Keyspace& keyspace) {
                 printable(option.substr(0, kMaxName)),
                 keyspace.leaderless() ? "a leaderless" : "an ordered", reason.empty() ? "" : ": ",
                 reason);
+  }
+  return {};
+}
+
+Result<void> check_conditions(const Keyspace& keyspace) {
+  if (keyspace.local_conditions && keyspace.conflict != Conflict::kMerge) {
+    return fail(ErrorCode::kGeneric, "conditions=local needs conflict=merge");
   }
   return {};
 }
@@ -344,7 +369,10 @@ const Keyspace* KeyspaceTable::find(ByteView name_or_number) const {
 
 Keyspace& KeyspaceTable::add(Keyspace keyspace) {
   std::optional<KeyspaceId> id;
-  for (std::uint32_t number = 1; number < kMostDatabases; ++number) {
+  if (keyspace.id != KeyspaceId(0) && find(keyspace.id) == nullptr) {
+    id = keyspace.id;
+  }
+  for (std::uint32_t number = 1; !id && number < kMostDatabases; ++number) {
     if (keyspace.name == database_name(number) && find(KeyspaceId(number)) == nullptr) {
       id = KeyspaceId(number);
     }
@@ -462,6 +490,12 @@ Result<Keyspace> parse_keyspace(ByteView name, const std::vector<ByteView>& word
       return tl::unexpected(std::move(taken.error()));
     }
   }
+  if (const auto number =
+          name.starts_with("db") ? parse_number<std::uint32_t>(name.substr(2)) : std::nullopt;
+      number && keyspace.id != KeyspaceId(0) && keyspace.id != KeyspaceId(*number)) {
+    return fail(ErrorCode::kGeneric, "the name '{}' does not match id={}", name,
+                keyspace.id.value());
+  }
   if (keyspace.causal && keyspace.conflict == Conflict::kLexical) {
     return fail(
         ErrorCode::kGeneric,
@@ -474,17 +508,19 @@ Result<Keyspace> parse_keyspace(ByteView name, const std::vector<ByteView>& word
                 "n={} w={} r={}: n must not exceed the {} nodes, and w and r must not exceed n",
                 keyspace.n, keyspace.w, keyspace.r, members);
   }
-  return apply_counts_to_level(words, keyspace).map([&] { return keyspace; });
+  return check_conditions(keyspace)
+      .and_then([&] { return apply_counts_to_level(words, keyspace); })
+      .map([&] { return keyspace; });
 }
 
 Result<void> alter_keyspace(Keyspace& keyspace, std::span<const ByteView> options) {
   for (const auto option : options) {
     const auto name = option.substr(0, option.find('='));
-    if (name == "n" || name == "conflict" || name == "partitions" || name == "ordered" ||
-        name == "leaderless") {
+    if (name == "n" || name == "conflict" || name == "partitions" || name == "id" ||
+        name == "ordered" || name == "leaderless") {
       return fail(ErrorCode::kGeneric,
-                  "'{}' is fixed when a keyspace is created; ALTER changes level, w, r and "
-                  "durability",
+                  "'{}' is fixed when a keyspace is created; ALTER changes level, w, r, durability "
+                  "and conditions",
                   name);
     }
     if (auto taken =
@@ -507,7 +543,8 @@ Result<void> alter_keyspace(Keyspace& keyspace, std::span<const ByteView> option
                 keyspace.name, keyspace.causal ? "with" : "without", kCausalWord);
   }
   keyspace.level = keyspace.causal ? std::nullopt : *level;
-  return apply_counts_to_level(options, keyspace);
+  return check_conditions(keyspace).and_then(
+      [&] { return apply_counts_to_level(options, keyspace); });
 }
 
 }  // namespace kvorum

@@ -43,6 +43,7 @@ struct Keyspace {
   static constexpr std::uint32_t kMaxPartitions = 1024;
   static constexpr std::uint8_t kMaxReplicas = 9;
   static constexpr std::uint32_t kMaxFlushMs = 60'000;
+  static constexpr std::uint32_t kMaxChosenId = 65'535;
 
   KeyspaceId id;
   std::string name;
@@ -63,9 +64,10 @@ struct Keyspace {
   std::uint8_t w = 1;  // acks of a write that names no number, and the least of any
   std::uint8_t r = 1;  // answers of a read that names no number
   Conflict conflict = Conflict::kLww;
-  std::uint32_t flush_ms = 100;  // between writes to disk; 0: an ack means a synced disk
-  bool causal = false;           // each write tells what its session had seen
-  Generation generation{1};      // of the rows of all its partitions; FLUSHDB begins another
+  std::uint32_t flush_ms = 100;   // between writes to disk; 0: an ack means a synced disk
+  bool causal = false;            // each write tells what its session had seen
+  bool local_conditions = false;  // with kMerge, one replica may decide a condition; version 9
+  Generation generation{1};       // of the rows of all its partitions; FLUSHDB begins another
 
   bool leaderless() const { return core == Core::kLeaderless; }
   // `w` and `flush_ms` as they apply now: during a transition, the stronger of old and new.
@@ -101,6 +103,9 @@ Keyspace main_keyspace();
 
 // "fsync", or "interval:100ms".
 std::string durability_word(const Keyspace& keyspace);
+inline const char* conditions_word(const Keyspace& keyspace) {
+  return keyspace.local_conditions ? "local" : "refused";
+}
 
 struct KeyspaceTable {
   std::uint64_t version = 0;  // rises with each change; 0: there is none yet
@@ -112,7 +117,8 @@ struct KeyspaceTable {
 
   const Keyspace* find(KeyspaceId id) const;
   const Keyspace* find(ByteView name_or_number) const;
-  // Gives it its number, which is the one in its name if that is free, and its partitions.
+  // Gives it its partitions. Unless it has an unused number, it gets the one in its name if that is
+  // free, or else the next one.
   Keyspace& add(Keyspace keyspace);
   friend bool operator==(const KeyspaceTable&, const KeyspaceTable&) = default;
 };
@@ -124,11 +130,12 @@ std::optional<KeyspaceTable> decode_keyspaces(ByteView value);
 
 // KV.KEYSPACE CREATE's words behind the name: [ordered|leaderless] [n=3] [w=1] [r=1]
 // [conflict=lww|siblings|lexical|merge] [partitions=12] [durability=fsync|interval:100ms]
-// [level=L]. The caller checks that the keyspace provides the level.
+// [level=L] [conditions=local|refused] [id=N]. The caller checks that the keyspace provides the
+// level.
 Result<Keyspace> parse_keyspace(ByteView name, const std::vector<ByteView>& words,
                                 std::size_t members);
-// Applies the options of KV.KEYSPACE ALTER: [level=L|default] [w=] [r=] [durability=]. After an
-// error, the keyspace may be partly changed.
+// Applies the options of KV.KEYSPACE ALTER: [level=L|default] [w=] [r=] [durability=]
+// [conditions=]. After an error, the keyspace may be partly changed.
 Result<void> alter_keyspace(Keyspace& keyspace, std::span<const ByteView> options);
 
 }  // namespace kvorum

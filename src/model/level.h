@@ -91,7 +91,8 @@ struct Receipt {
   NodeId node;  // that answered
   // Leaderless keyspaces alone.
   bool leaderless = false;
-  bool merges = false;  // conflict=merge; only for the protocols that depend on it
+  bool merges = false;           // conflict=merge; only for the protocols that depend on it
+  bool decided_locally = false;  // it needed conditions=local
   NodeId coordinator;
   Dot dot;                 // of the write; of the newest sibling read, if there is one
   bool wrote = false;      // a write that its coordinator has

@@ -34,11 +34,12 @@ Result<Keyspace> describe_main(const MainWords& main, std::size_t members) {
   };
   add("partitions", main.partitions);
   if (is_ordered(*level)) {
-    if (main.n || main.w || main.r || main.conflict || main.durability) {
-      return fail(ErrorCode::kConfig,
-                  "N, W, R, conflict and durability are for leaderless levels (eventual, one, "
-                  "causal, quorum, all); '{}' is ordered: a majority has every write on disk",
-                  level_word);
+    if (main.n || main.w || main.r || main.conflict || main.durability || main.conditions) {
+      return fail(
+          ErrorCode::kConfig,
+          "N, W, R, conflict, conditions and durability are for leaderless levels (eventual, one, "
+          "causal, quorum, all); '{}' is ordered: a majority has every write on disk",
+          level_word);
     }
   } else {
     words.emplace_back(level->kind == LevelKind::kCausal ? "level=causal" : "leaderless");
@@ -53,6 +54,7 @@ Result<Keyspace> describe_main(const MainWords& main, std::size_t members) {
     add("w", main.w ? main.w : std::optional(std::max<std::uint32_t>(level->w, count)));
     add("r", main.r ? main.r : std::optional(std::max<std::uint32_t>(level->r, count)));
     add("conflict", main.conflict);
+    add("conditions", main.conditions);
     add("durability", main.durability);
   }
   auto keyspace = parse_keyspace("main", {words.begin(), words.end()}, members);

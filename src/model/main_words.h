@@ -17,7 +17,7 @@ struct MainWords {
   std::optional<std::string> level = {};
   std::optional<std::uint32_t> partitions = {};
   std::optional<std::uint32_t> n = {}, w = {}, r = {};
-  std::optional<std::string> conflict = {}, durability = {};
+  std::optional<std::string> conflict = {}, durability = {}, conditions = {};
 };
 
 // linearizable, lease, sequential, prefix (ordered), or eventual, one, causal, quorum, all and

@@ -67,6 +67,9 @@ boost::container::small_vector<ReceiptField, 18> fields_of(const Receipt& receip
     text("stand-ins", yes_no(receipt.stand_ins));
     text("refilling", yes_no(receipt.refilling));
     text("durability", durability_of(receipt));
+    if (receipt.decided_locally) {
+      text("conditions", "local");
+    }
   } else {
     number("partition", receipt.partition.value());
     number("term", receipt.term.value());

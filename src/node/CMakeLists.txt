@@ -34,6 +34,8 @@ kvorum_library(node
           leaderless/leaderless_reply.cc leaderless/leaderless_scan.cc leaderless/module.cc
           leaderless/merge_commands.cc leaderless/merge_interpreter.cc leaderless/merge_replies.cc
           leaderless/merge_table.cc leaderless/merge_values.cc leaderless/merge_writes.cc
+          leaderless/key_blocks.cc leaderless/key_parts.cc leaderless/merge_block.cc
+          leaderless/merge_script.cc leaderless/node_scripts.cc
           leaderless/operation.cc leaderless/replica_record.cc leaderless/session_tokens.cc
           ordered/applied_state.cc ordered/applier.cc ordered/background_scan.cc
           ordered/check_proposer.cc ordered/checkpoint_writer.cc ordered/checkpointer.cc
@@ -94,6 +96,7 @@ kvorum_library(node
         dispatch/dispatch_module_test.cc
         failover/failover_test.cc
         leaderless/core_requests_test.cc leaderless/merge_interpreter_test.cc tests/merge_test.cc
+        tests/local_conditions_test.cc
         leaderless/journal_test.cc leaderless/leaderless_module_test.cc leaderless/slots_test.cc
         ordered/catch_up_test.cc ordered/integrity_parts_test.cc ordered/partition_test.cc
         ordered/evaluation_parts_test.cc tests/evaluation_test.cc tests/long_scripts_test.cc

@@ -3,7 +3,8 @@ kvorum_library(sim
           backups.cc cache_load.cc caller.cc catalog_load.cc disaster.cc disk_replacement.cc
           features.cc ledger.cc loss.cc probe.cc regular.cc restored_cluster.cc watch_recovery.cc
           policy_admin.cc policy_check.cc policy_data.cc policy_history.cc policy_load.cc
-          merge_check.cc merge_commands.cc merge_expiry.cc merge_history.cc merge_load.cc
+          merge_check.cc merge_commands.cc merge_expiry.cc
+          merge_extremes.cc merge_history.cc merge_load.cc
           merge_replicas.cc
           leases.cc pubsub_load.cc queue_commands.cc queue_load.cc
           nemesis.cc network.cc options.cc request.cc server.cc sim.cc trace.cc versions.cc

@@ -98,6 +98,31 @@ Caller::Args write_command(Prng& random, const MergeHistory& key, double value) 
                                                                : Args{"PEXPIRE", key.name, ttl};
 }
 
+// A script with the same effect, in several steps that depend on one another. Some fail at the end,
+// and so must have no effect.
+Caller::Args as_script(Prng& random, const MergeHistory& key, const Caller::Args& command) {
+  const auto& name = command.front();
+  std::string text;
+  if (name == "INCRBY" || name == "DECRBY") {
+    text =
+        "redis.call(ARGV[1], KEYS[1], ARGV[2]) "
+        "redis.call(ARGV[1] == 'INCRBY' and 'DECRBY' or 'INCRBY', KEYS[1], ARGV[2]) ";
+  } else if (name == "HSET") {
+    text =
+        "redis.call('HSET', KEYS[1], ARGV[2], 3) "
+        "assert(redis.call('HSETNX', KEYS[1], ARGV[2], 2) == 0) ";
+  } else if (name == "SET") {
+    text =
+        "redis.call('SET', KEYS[1], 3) assert(not redis.call('SET', KEYS[1], 2, 'NX')) "
+        "assert(redis.call('GETDEL', KEYS[1]) == '3') ";
+  }
+  text += "local reply = redis.call(ARGV[1], KEYS[1], unpack(ARGV, 2)) ";
+  text += random.chance(1, 8) ? fmt::format("error('{}')", kPlannedScriptError) : "return reply";
+  Caller::Args args{"EVAL", text, "1", key.name, name};
+  args.insert(args.end(), command.begin() + 2, command.end());
+  return args;
+}
+
 }  // namespace
 
 bool draw_key_kind(Prng& random, MergeHistory& key) {
@@ -130,7 +155,11 @@ Caller::Args draw_merge_write(Prng& random, MergeHistory& key, bool may_expire) 
   const double value = key.add(std::move(write));
   auto args = write_command(random, key, value);
   key.writes.back().command = fmt::format("{} (#{})", fmt::join(args, " "), key.writes.size());
-  return args;
+  if (!random.chance(1, 4)) {
+    return args;
+  }
+  key.writes.back().command += " in a script";
+  return as_script(random, key, args);
 }
 
 Caller::Args read_command(const MergeHistory& key, dynamo::ValueType type) {

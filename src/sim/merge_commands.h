@@ -9,6 +9,8 @@
 
 namespace kvorum::sim {
 
+inline constexpr const char* kPlannedScriptError = "planned failure";
+
 // Draws the type, the unit and whether the key may expire, and returns the last.
 bool draw_key_kind(Prng& random, MergeHistory& key);
 // The key's type, or any type if it has several.

@@ -29,7 +29,8 @@ Caller::Args create_command_for(const Caller::Args& command) {
   if (command.front() == "AUTH") {
     return {"ACL", "SETUSER", name, "on", "nopass", "%R~*", "~*[02468]", "+@all"};
   }
-  Caller::Args args{"KV.KEYSPACE", "CREATE", name, "leaderless", "conflict=merge", "partitions=2"};
+  Caller::Args args{"KV.KEYSPACE",    "CREATE",           name,          "leaderless",
+                    "conflict=merge", "conditions=local", "partitions=2"};
   if (name == kSyncedMerges) {
     args.emplace_back("durability=fsync");
   } else if (name == kCausalMerges) {
@@ -90,6 +91,9 @@ void MergeLoad::next(Client& client) {
   --client.burst;
   const auto* keyspace = cluster_.table().find(ByteView(client.keyspace));
   CHECK(keyspace != nullptr, "a client has selected an unknown keyspace");
+  if (!client.session_level.empty() && client.random.chance(1, 4)) {
+    return send_extremes(client);
+  }
   send(client, slot_for(client, *keyspace));
 }
 
@@ -126,7 +130,7 @@ void MergeLoad::prepare(Client& client, std::deque<Caller::Args> commands) {
     disconnect(client);
     pause(client);
   };
-  caller_.send(client.conn, command, std::chrono::milliseconds(options_.give_up_ms), done);
+  caller_.send(client.conn, command, timeout(), done);
 }
 
 void MergeLoad::disconnect(Client& client) { caller_.close(std::exchange(client.conn, 0)); }
@@ -135,6 +139,7 @@ void MergeLoad::end_session(Client& client) {
   disconnect(client);
   client.token.clear();
   client.known.clear();
+  client.extremes = {};
 }
 
 // A key is replaced when its history is full. The last slot is rarely used, so its key lives long.
@@ -207,17 +212,41 @@ void MergeLoad::send(Client& client, const Slot& slot) {
     args = read_command(key, request.type);
   }
   args.insert(args.begin(), {"KV.RECEIPT", "KV.AT", request.level});
-  const std::chrono::milliseconds timeout(options_.give_up_ms);
-  caller_.send(client.conn, args, timeout, [this, &client, request, timeout](const auto& reply) {
+  caller_.send(client.conn, args, timeout(), [this, &client, request](const auto& reply) {
     on_reply(client, request, reply);
-    if (client.session_level.empty() || client.conn == 0) {
-      return next(client);
+    save_session(client);
+  });
+}
+
+void MergeLoad::send_extremes(Client& client) {
+  ++issued_;
+  const auto commands = client.extremes.transaction(client.random, cluster_.now());
+  for (const auto& command : commands) {
+    caller_.send(client.conn, command, timeout(), [](const wire::Reply&) {});
+  }
+  const auto on_executed = [this, &client](const wire::Reply& reply) {
+    if (reply.is_error()) {
+      end_session(client);
+      return pause(client);
     }
-    caller_.send(client.conn, {"KV.SESSION"}, timeout, [this, &client](const wire::Reply& token) {
-      client.token = token.text;
-      token.is_error() ? end_session(client) : void();
-      next(client);
-    });
+    ++counts_["merge transactions"];
+    const auto violation = client.extremes.check(reply);
+    if (violation && has_guarantees_ && is_tracked_()) {
+      cluster_.fail(Failure::kSafety, violation->invariant, violation->why);
+    }
+    save_session(client);
+  };
+  caller_.send(client.conn, {"KV.AT", client.session_level, "EXEC"}, timeout(), on_executed);
+}
+
+void MergeLoad::save_session(Client& client) {
+  if (client.session_level.empty() || client.conn == 0) {
+    return next(client);
+  }
+  caller_.send(client.conn, {"KV.SESSION"}, timeout(), [this, &client](const wire::Reply& token) {
+    client.token = token.text;
+    token.is_error() ? end_session(client) : void();
+    next(client);
   });
 }
 
@@ -247,6 +276,10 @@ void MergeLoad::on_error(Client& client, const Request& request, const wire::Rep
   const auto is = [&error](ErrorCode code) { return has_code(error, code); };
   if (request.write && !is(ErrorCode::kUnknown)) {
     key.writes[*request.write].ended = Ended::kFailed;
+  }
+  if (error.text.find(kPlannedScriptError) != std::string::npos) {
+    ++counts_["merge scripts undone"];
+    return;
   }
   if (is(ErrorCode::kWrongType) && key.type == dynamo::ValueType::kNone) {
     ++counts_["merge type errors"];

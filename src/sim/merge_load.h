@@ -12,6 +12,7 @@
 
 #include "sim/backups.h"
 #include "sim/caller.h"
+#include "sim/merge_extremes.h"
 #include "sim/merge_history.h"
 #include "sim/merge_replicas.h"
 
@@ -50,6 +51,7 @@ class MergeLoad {
     std::size_t slot = 0;
     std::string token = {};
     Knowledge known = {};  // by its session
+    MergeExtremes extremes = {};
   };
   struct Slot {
     std::size_t key = 0;
@@ -74,6 +76,9 @@ class MergeLoad {
   const Slot& slot_for(Client& client, const Keyspace& keyspace);
   void draw_level(Client& client, bool writes, Request& request) const;
   void send(Client& client, const Slot& slot);
+  void send_extremes(Client& client);
+  void save_session(Client& client);
+  Duration timeout() const { return std::chrono::milliseconds(options_.give_up_ms); }
   void on_reply(Client& client, const Request& request, const wire::Reply& reply);
   void on_error(Client& client, const Request& request, const wire::Reply& error);
   void on_written(Client& client, const Request& request, const wire::Reply& receipt);

@@ -76,7 +76,7 @@ class ThreeNodes(Merging):
                 ("^REFUSED .*use the level session", [f"KV.CONTEXT {context} SET n 5"]),
                 ("^REFUSED KV.ONCE needs an ordered", ["KV.ONCE 7 1 INCR n"]),
                 ("^ERR CLIENT TRACKING needs an ordered", ["CLIENT TRACKING ON"]),
-                ("^ERR transactions are not available", ["MULTI", "INCR n"]),
+                ("^REFUSED a list needs", ["MULTI", "LPUSH n a"]),
                 ("^EXECABORT", ["EXEC"])):
             with self.subTest(lines), self.assertRaisesRegex(RespError, error):
                 ask_all(one, *lines)

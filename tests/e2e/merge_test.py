@@ -77,14 +77,14 @@ class OneNode(Merging, Comparison):
                 ("^ERR .*not (an integer|a float)", ["HINCRBY h t 1", "HINCRBYFLOAT h t 1"]),
                 ("^ERR .*NaN", ["ZINCRBY z -inf m"]),
                 ("^REFUSED .*agreement", ["SET n 1 XX", "HSETNX h g v", "ZADD z NX 1 other",
-                                          "EXPIRE n 5 NX", "SPOP s", "ZPOPMIN z", "GETDEL n",
+                                          "EXPIRE n 5 LT", "SPOP s", "ZPOPMIN z", "GETDEL n",
                                           "RPUSH l a", "SMOVE s other a", "APPEND n 0"]),
                 ("^REFUSED .*ordered", ["XADD x * f v", "EVAL return 0"])):
             for line in lines:
                 with self.subTest(line), self.assertRaisesRegex(RespError, error):
                     one.ask(*line.split())
-        with self.assertRaisesRegex(RespError, "^ERR transactions are not available"):
-            ask_all(self.open(1), "MULTI", "DEL n")
+        with self.assertRaisesRegex(RespError, "^REFUSED .*conditions=local"):
+            ask_all(self.open(1), "MULTI", "DEL n", "DEL h", "EXEC")
         self.expect(one, {"n": top, "h": {"f": top, "t": "text"}, "s": {"a"}, "z": ["m", "inf"]})
         self.assertEqual(ask_all(one, "DBSIZE", "TTL n"), [4, -1])
         with self.assertRaisesRegex(RespError, "^REFUSED .*conflict=merge"):

@@ -47,6 +47,11 @@ void add_main(CLI::App* start, MainWords& main) {
                    "Leaderless: of concurrent writes, lww (default) keeps the latest, siblings "
                    "all, lexical the smallest value; merge combines counters, hashes and sets")
       ->check(CLI::IsMember({"lww", "siblings", "lexical", "merge"}));
+  start
+      ->add_option("--conditions", main.conditions,
+                   "With --conflict merge: local lets one replica decide conditional writes, "
+                   "transactions and one-key scripts. Never use it for locks")
+      ->check(CLI::IsMember({"local", "refused"}));
   start->add_option("--durability", main.durability,
                     "Leaderless: fsync before an acknowledgement, or interval:100ms (default)");
 }

@@ -351,9 +351,11 @@ Result<void> check_unchanged(const StartOptions& options, const ClusterConfig& c
   const auto same_r = differs("-R", wanted.r, main.r);
   const auto same_conflict =
       differs("--conflict", wanted.conflict, std::string(to_string(main.conflict)));
+  const auto same_conditions =
+      differs("--conditions", wanted.conditions, std::string(conditions_word(main)));
   const auto same_durability = differs("--durability", wanted.durability, durability_word(main));
   for (const auto& check :
-       {same_partitions, same_n, same_w, same_r, same_conflict, same_durability}) {
+       {same_partitions, same_n, same_w, same_r, same_conflict, same_conditions, same_durability}) {
     if (!check) {
       return check;
     }

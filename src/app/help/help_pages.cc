@@ -105,7 +105,7 @@ constexpr FlagLabel kHelpSections[] = {
     {"kvorum cluster start", "Clients",
      "--http-origin --requirepass --memcached --three-byte --sentinel"},
     {"kvorum cluster start", "The keyspace main",
-     "--partitions --level -N -W -R --conflict --durability"},
+     "--partitions --level -N -W -R --conflict --conditions --durability"},
     {"kvorum cluster start", "Link delays", "--links --unit"},
     {"kvorum import", "Source", "--follow --source-cacert --source-cert"},
     {"kvorum run", "Link delays", "--links --unit --delay"},

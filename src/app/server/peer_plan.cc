@@ -218,6 +218,9 @@ std::vector<std::string> bootstrap_settings(const ClusterConfig& config) {
                                      fmt::format("conflict = {}", to_string(main.conflict)),
                                      fmt::format("durability = {}", durability_word(main))});
   }
+  if (main.local_conditions) {
+    settings.emplace_back("conditions = local");
+  }
   return settings;
 }
 

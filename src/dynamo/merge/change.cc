@@ -64,11 +64,11 @@ void MergeRecord::Change::replace(ByteView key, const Entries& before, const Ent
   }
 }
 
-void MergeRecord::Change::put(ByteView key, ByteView value, std::uint32_t tag) {
+void MergeRecord::Change::put(ByteView key, ByteView value, std::uint32_t tag, Entry::Rule rule) {
   Entries before;
   record_.entries_of(key, before);
   Entries after = after_reset(before, writer_.dot, writer_.stamp);
-  after.push_back({writer_.dot, writer_.stamp, Entry::Kind::kValue, tag, {}, 0, value});
+  after.push_back({writer_.dot, writer_.stamp, Entry::Kind::kValue, tag, {}, 0, value, rule});
   sort_entries(after);
   replace(key, before, after);
 }
@@ -143,10 +143,14 @@ void MergeRecord::Change::finish(const Context& retired) {
   if (writer_.causes != nullptr) {
     record_.context_.merge(*writer_.causes);
   }
-  record_.stamp_ = std::max(record_.stamp_, writer_.stamp);
   if (!retired.empty()) {
     record_.forget(retired);
   }
+  settle();
+}
+
+void MergeRecord::Change::settle() {
+  record_.stamp_ = std::max(record_.stamp_, writer_.stamp);
   record_.summarize();
 }
 
@@ -169,44 +173,57 @@ void MergeRecord::rewrite(const std::function<void(ByteView key, Entries& entrie
   });
 }
 
-void MergeRecord::write(const Edit& edit, const Writer& writer, WallMs now, Bytes* delta) {
-  Change change(*this, writer, delta);
-  const bool is_other_type = edit.type != ValueType::kNone && edit.type != type_;
-  const bool is_new = edit.clears || is_other_type || !exists(now);
-  const bool has_lapsed = survivors_.any();
-  if (type_ != ValueType::kNone && (is_new || has_mixed_types())) {
-    change.remove_all(!is_new);
+void MergeRecord::Change::apply(const Edit& edit, WallMs now) {
+  const bool is_new = record_.starts_anew(edit, now);
+  const bool has_lapsed = record_.survivors_.any();
+  if (record_.type_ != ValueType::kNone && (is_new || record_.has_mixed_types())) {
+    remove_all(!is_new);
   }
-  if (hides_entries() && !is_new) {
-    change.remove_hidden();
+  if (record_.hides_entries() && !is_new) {
+    remove_hidden();
   }
   for (const Edit::Step& step : edit.steps) {
     const Bytes key = element_key(edit.type, step.name);
     if (step.action == Edit::Step::Action::kPut) {
-      change.put(key, step.value, edit.tag);
+      put(key, step.value, edit.tag, edit.rule);
     } else if (step.action == Edit::Step::Action::kAdd) {
-      change.add(key, step.amount);
+      add(key, step.amount);
     } else {
-      change.remove(key);
+      remove(key);
     }
   }
-  const bool stays_empty = type_ == ValueType::kNone && live_ == Counts();
-  if ((expiry_ || edit.expiry != Edit::Expiry::kKeep) && !stays_empty) {
+  if (!record_.expiry_ && edit.expiry == Edit::Expiry::kKeep) {
+    return;
+  }
+  const bool is_empty = record_.live_ == Counts();
+  if (record_.type_ != ValueType::kNone || !is_empty) {
     using Effect = ExpiryChange::Effect;
-    const auto effect = live_ == Counts() ? Effect::kLeavesEmpty
-                        : is_new          ? Effect::kCreates
-                                          : Effect::kUpdates;
-    const bool is_set = edit.expiry != Edit::Expiry::kKeep && effect != Effect::kLeavesEmpty;
+    const auto effect = is_empty ? Effect::kLeavesEmpty
+                        : is_new ? Effect::kCreates
+                                 : Effect::kUpdates;
+    const bool is_set = edit.expiry != Edit::Expiry::kKeep && !is_empty;
     const auto asked =
         edit.expiry == Edit::Expiry::kSet ? std::optional(edit.deadline) : std::nullopt;
-    change.update_expiry(
-        {effect, is_set, is_set ? asked : deadline(), has_lapsed, writer.stamp, now});
+    update_expiry(
+        {effect, is_set, is_set ? asked : record_.deadline(), has_lapsed, writer_.stamp, now});
+  }
+}
+
+void MergeRecord::write(std::span<const Edit> edits, const Writer& writer, WallMs now,
+                        Bytes* delta) {
+  Change change(*this, writer, delta);
+  for (const Edit& edit : edits) {
+    if (&edit != edits.data()) {
+      change.settle();
+    }
+    change.apply(edit, now);
   }
   change.finish();
 }
 
-void MergeRecord::flatten(const Dot& dot) {
+void MergeRecord::flatten(const Dot& dot, const std::function<Bytes(const ElementValue&)>& unite) {
   Bytes storage;
+  Bytes united;
   rewrite([&](ByteView key, Entries& entries) {
     leave_visible(entries);
     const auto value = type_in(key) == type_ ? value_of(entries) : std::nullopt;
@@ -220,7 +237,10 @@ void MergeRecord::flatten(const Dot& dot) {
     if (!value || type_ == ValueType::kNone) {
       return;
     }
-    if (value->base) {
+    if (!value->united.empty()) {
+      united = unite(*value);
+      entries.push_back({dot, stamp_, Entry::Kind::kValue, 0, {}, 0, united});
+    } else if (value->base) {
       entries.push_back({dot, stamp_, Entry::Kind::kValue, value->tag, {}, 0, *value->base});
     }
     if (value->sum) {

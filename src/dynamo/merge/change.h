@@ -13,7 +13,11 @@ class MergeRecord::Change {
   Change(MergeRecord& record, const Writer& writer, Bytes* delta)
       : record_(record), writer_(writer), delta_(delta) {}
 
-  void put(ByteView key, ByteView value, std::uint32_t tag = 0);
+  void apply(const Edit& edit, WallMs now);
+  // Makes the record readable, so that another edit can follow.
+  void settle();
+
+  void put(ByteView key, ByteView value, std::uint32_t tag = 0, Entry::Rule rule = {});
   void add(ByteView key, const Amount& amount);
   void remove(ByteView key);
   void replace(ByteView key, const Entries& before, const Entries& after);

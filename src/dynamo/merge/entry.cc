@@ -15,6 +15,8 @@ namespace {
 constexpr std::uint8_t kEntryKindMask = 3;
 constexpr std::uint8_t kEntryHasTag = 4;
 constexpr std::uint8_t kEntryHasOrigin = 8;  // `first` is of another replica than `dot`
+constexpr int kEntryRuleShift = 4;           // two bits
+constexpr std::uint8_t kEntryFlagsEnd = 64;
 
 auto identity(const Entry& entry) { return std::tie(entry.dot, entry.kind, entry.first); }
 
@@ -32,8 +34,8 @@ bool read_replica(Reader& reader, ReplicaId& replica) {
 bool read_entry(Reader& reader, Entry& entry) {
   const auto flags = reader.fixed<std::uint8_t>();
   entry.kind = static_cast<Entry::Kind>(flags & kEntryKindMask);
-  if (flags > (kEntryKindMask | kEntryHasTag | kEntryHasOrigin) ||
-      entry.kind > Entry::Kind::kOffset || !decode(reader, entry.dot)) {
+  entry.rule = static_cast<Entry::Rule>(flags >> kEntryRuleShift);
+  if (flags >= kEntryFlagsEnd || entry.kind > Entry::Kind::kOffset || !decode(reader, entry.dot)) {
     return false;
   }
   entry.stamp.packed = reader.fixed<std::uint64_t>();
@@ -67,6 +69,16 @@ bool makes_obsolete(const Entry& other, const Entry& offset) {
              : other.first.counter > offset.first.counter && !KVORUM_MUTANT(kKeepOffsets);
 }
 
+bool has_better_score(const Entry& entry, const Entry& other) {
+  const auto score = Reader(entry.value).fixed<double>();
+  const auto other_score = Reader(other.value).fixed<double>();
+  if (score == other_score) {
+    return is_newer(entry, other);
+  }
+  return entry.rule == Entry::Rule::kMaxScore ? score > other_score && !KVORUM_MUTANT(kLoseMaximum)
+                                              : score < other_score && !KVORUM_MUTANT(kLoseMinimum);
+}
+
 }  // namespace
 
 void encode(const Dot& dot, Bytes& out) {
@@ -96,9 +108,10 @@ Bytes encoded(const Entries& entries) {
   for (const Entry& entry : entries) {
     const bool is_counter = entry.kind != Entry::Kind::kValue;
     const bool has_origin = is_counter && entry.first.replica != entry.dot.replica;
-    put_fixed(out, static_cast<std::uint8_t>(static_cast<std::uint8_t>(entry.kind) |
-                                             (entry.tag != 0 ? kEntryHasTag : 0) |
-                                             (has_origin ? kEntryHasOrigin : 0)));
+    put_fixed(out, static_cast<std::uint8_t>(
+                       static_cast<std::uint8_t>(entry.kind) |
+                       static_cast<std::uint8_t>(entry.rule) << kEntryRuleShift |
+                       (entry.tag != 0 ? kEntryHasTag : 0) | (has_origin ? kEntryHasOrigin : 0)));
     encode(entry.dot, out);
     put_fixed(out, entry.stamp.packed);
     if (entry.tag != 0) {
@@ -193,7 +206,7 @@ Amount net_amount(const Entries& entries, const Entry& total) {
   return amount;
 }
 
-const Entry* newest_value(const Entries& entries) {
+const Entry* winning_value(const Entries& entries) {
   const Entry* newest = nullptr;
   for (const Entry& entry : entries) {
     if (entry.kind == Entry::Kind::kValue &&
@@ -201,16 +214,29 @@ const Entry* newest_value(const Entries& entries) {
       newest = &entry;
     }
   }
-  return newest;
+  if (newest == nullptr || newest->rule == Entry::Rule::kLast ||
+      newest->rule == Entry::Rule::kUnion) {
+    return newest;
+  }
+  const Entry* best = newest;
+  for (const Entry& entry : entries) {
+    best = entry.rule == best->rule && has_better_score(entry, *best) ? &entry : best;
+  }
+  return best;
 }
 
 std::optional<ElementValue> value_of(const Entries& entries) {
   ElementValue value;
-  if (const Entry* newest = newest_value(entries)) {
-    value.base = newest->value;
-    value.tag = newest->tag;
+  const Entry* winner = winning_value(entries);
+  if (winner != nullptr) {
+    value.base = winner->value;
+    value.tag = winner->tag;
   }
   for (const Entry& entry : entries) {
+    if (entry.rule == Entry::Rule::kUnion && winner != nullptr && winner != &entry &&
+        winner->rule == entry.rule && !KVORUM_MUTANT(kLoseSketch)) {
+      value.united.push_back(entry.value);
+    }
     if (entry.kind == Entry::Kind::kTotal && is_live(entries, entry)) {
       if (value.sum) {
         *value.sum += net_amount(entries, entry);

@@ -1,6 +1,6 @@
 // The versions of one element of a mergeable record: a string, a field or a member.
 //
-// An element's value is its newest kValue entry plus its counters. Each replica keeps one running
+// An element's value is its winning kValue entry plus its counters. Each replica keeps one running
 // total for its own increments. A write that resets the element removes the totals that it sees.
 // Their replicas may meanwhile have continued them, so it also leaves an offset for each total.
 #pragma once
@@ -8,6 +8,7 @@
 #include <boost/container/small_vector.hpp>
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "base/bytes.h"
 #include "dynamo/merge/amount.h"
@@ -19,6 +20,9 @@ namespace kvorum::dynamo {
 // Borrows its value. An entry never changes once it has a dot.
 struct Entry {
   enum class Kind : std::uint8_t { kValue = 0, kTotal = 1, kOffset = 2 };
+  // How a value combines with concurrent ones of the same rule. The last writer's rule applies.
+  // Only kLast exists before cluster version 9.
+  enum class Rule : std::uint8_t { kLast = 0, kMaxScore = 1, kMinScore = 2, kUnion = 3 };
 
   Dot dot;  // of the write, which may have made several entries
   HybridTime stamp;
@@ -28,6 +32,7 @@ struct Entry {
   Dot first = {};
   std::uint64_t last = 0;
   ByteView value = {};  // totals and offsets: an encoded Amount
+  Rule rule = Rule::kLast;
 };
 
 // Sorted by dot, kind and `first`.
@@ -76,13 +81,14 @@ bool is_live(const Entries& entries, const Entry& entry);
 bool is_live(const Entries& entries);
 // The increments of a live total that no reset has seen.
 Amount net_amount(const Entries& entries, const Entry& total);
-// The kValue entry of the last writer; null if there is none.
-const Entry* newest_value(const Entries& entries);
+// The kValue entry of the last writer, or the one that its rule prefers; null if there is none.
+const Entry* winning_value(const Entries& entries);
 
 struct ElementValue {
   std::optional<ByteView> base;  // as last written; a score is the 8 bytes of a double
   std::uint32_t tag = 0;
-  std::optional<Amount> sum;  // of the increments on top of it
+  std::optional<Amount> sum;          // of the increments on top of it
+  std::vector<ByteView> united = {};  // with Rule::kUnion: the concurrent values besides `base`
 };
 
 // Empty if the element does not exist.

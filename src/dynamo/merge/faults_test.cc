@@ -33,12 +33,12 @@ Names names_in(const MergeRecord& record) {
 // Notes what each write removes. Every command adds or removes a name that no other command has.
 class Witness : public test::TestInterpreter {
  public:
-  kvorum::Result<void> write(const Call& call, Edit& edit, Bytes& reply) override {
-    auto done = TestInterpreter::write(call, edit, reply);
+  kvorum::Result<void> write(const Call& call, std::vector<Edit>& edits, Bytes& reply) override {
+    auto done = TestInterpreter::write(call, edits, reply);
     const auto [at, is_first] = removed.try_emplace(std::string(call.command));
     EXPECT_TRUE(is_first) << call.command << " ran twice";
     for (const std::string& name : names_in(call.record)) {
-      if (edit.clears || name == edit.steps.back().name) {
+      if (edits.front().clears || name == edits.front().steps.back().name) {
         at->second.insert(name);
       }
     }

@@ -2,6 +2,8 @@
 // this interface on the replica that coordinates the request, and returns the reply's bytes.
 #pragma once
 
+#include <vector>
+
 #include "base/bytes.h"
 #include "base/error.h"
 #include "base/time.h"
@@ -13,16 +15,18 @@ class Interpreter {
  public:
   struct Call {
     ByteView key;
-    ByteView command;           // may come from another node, so it may be malformed
-    const MergeRecord& record;  // empty if the key is absent
-    bool is_large = false;      // the record stays in memory, so a view of it is worth keeping
+    ByteView command;       // may come from another node, so it may be malformed
+    MergeRecord& record;    // empty if the key is absent; only a Draft may change it
+    bool is_large = false;  // the record stays in memory, so a view of it is worth keeping
     WallMs now;
+    PartitionId partition = {};
   };
 
   virtual ~Interpreter() = default;
 
-  // `edit` and `reply` are empty. After an error, nothing is written.
-  virtual kvorum::Result<void> write(const Call& call, Edit& edit, Bytes& reply) = 0;
+  // `reply` is empty, and `edits` has one that changes nothing. They become one write, unless there
+  // is an error.
+  virtual kvorum::Result<void> write(const Call& call, std::vector<Edit>& edits, Bytes& reply) = 0;
   virtual kvorum::Result<void> read(const Call& call, Bytes& reply) = 0;
 };
 

@@ -25,14 +25,15 @@ Sibling lost_write(const Entry& entry, Bytes value) {
 void note_lost_values(ByteView key, const Entries& before, const Entries& after,
                       std::vector<Loser>& losers) {
   const ValueType type = type_in(key);
-  const Entry* winner = after.size() > 1 ? newest_value(after) : nullptr;
+  const Entry* winner = after.size() > 1 ? winning_value(after) : nullptr;
   if (winner == nullptr || type == ValueType::kNone) {
     return;
   }
-  const Entry* previous = newest_value(before);
+  const Entry* previous = winning_value(before);
   for (const Entry& entry : after) {
     const auto is_same = [&entry](const Entry& old) { return old.dot == entry.dot; };
     if (entry.kind != Entry::Kind::kValue || entry.value == winner->value ||
+        (entry.rule == winner->rule && entry.rule != Entry::Rule::kLast) ||
         (std::any_of(before.begin(), before.end(), is_same) &&
          (previous == nullptr || !is_same(*previous)))) {
       continue;

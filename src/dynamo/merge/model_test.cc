@@ -117,6 +117,23 @@ TEST(MergeModel, WritesOnBothSidesOfADeadline) {
   explore({{{"incr 1 expire 200"}}}, {{{"del", "collect", "incr 10"}, {"at 250", "incr 100"}}});
 }
 
+TEST(MergeModel, ScoresAndSketchesFollowTheirRules) {
+  explore({{{"zadd m 5"}}}, {{{"zgt m 9"}, {"zgt m 7"}, {"zlt m 1"}}});
+  explore({{{"zadd m 5"}}}, {{{"zlt m 1"}, {"zlt m 3"}, {"zadd m 8"}}});
+  explore({{{"zincr m 5"}}}, {{{"zgt m 9"}, {"zincr m 1"}, {"del"}}});
+  explore({}, {{{"unite a"}, {"unite b"}, {"set c"}}});
+}
+
+TEST(MergeModel, ABlockIsOneWrite) {
+  for (const char* block : {"incr 1; expire 200", "del; incr 1", "incr 1; del", "sadd a; incr 1",
+                            "expire 50; incr 1", "set 5; incr 1", "srem a; sadd a"}) {
+    for (const char* before : {"incr 100", "sadd a expire 300"}) {
+      explore({{{}, {before}}}, {{{block}, {"incr 10; expire 250"}}});
+      ASSERT_FALSE(HasFailure());
+    }
+  }
+}
+
 TEST(MergeModel, CollectingOffsetsIsInvisible) {
   explore({{{}, {"incr 1"}}}, {{{"del", "collect", "drop"}, {"incr 10"}, {"del"}}});
   explore({{{"sadd a", "sadd b", "expire 200"}}}, {{{"srem a", "collect"}, {"srem b", "sadd c"}}});
@@ -133,13 +150,16 @@ void take_random_step(Model& model, Prng& prng, bool collects) {
   static const std::vector<std::string> commands = {
       "incr 1",     "incr 20",   "incr 300", "hincr f 1", "hincr g -1", "hset f 5",
       "hdel f",     "del",       "set 4000", "sadd a",    "sadd b",     "srem a",
-      "expire 200", "expire 50", "persist",  "incr 7",    "hincr f 9",  "expire 300"};
+      "expire 200", "expire 50", "persist",  "incr 7",    "hincr f 9",  "expire 300",
+      "zgt m 5",    "zgt m 8",   "zlt m 2",  "unite a",   "unite b"};
   const auto at = prng.below(Model::kReplicas);
   const auto choice = prng.below(collects ? 100 : 70);
   if (choice < 2) {
     model.advance(at, WallMs(100 + static_cast<std::int64_t>(prng.below(8 * model.writes() + 1))));
   } else if (choice < 20) {
-    model.write(at, commands[prng.below(commands.size())]);
+    auto command = commands[prng.below(commands.size())];
+    command += prng.chance(1, 5) ? "; " + commands[prng.below(commands.size())] : "";
+    model.write(at, command);
   } else if (choice < 35) {
     model.merge(at, prng.below(Model::kReplicas));
   } else if (choice < 66 && model.writes() > 0) {

@@ -47,6 +47,12 @@ bool is_valid_value(ByteView key, ByteView value) {
   }
 }
 
+bool is_valid_rule(ByteView key, const Entry& entry) {
+  const auto type = entry.rule == Entry::Rule::kUnion ? ValueType::kString : ValueType::kSortedSet;
+  return entry.rule == Entry::Rule::kLast ||
+         (entry.kind == Entry::Kind::kValue && type_in(key) == type);
+}
+
 }  // namespace
 
 bool decode_element(ByteView key, ByteView bytes, const Context& context, Entries& entries) {
@@ -56,7 +62,7 @@ bool decode_element(ByteView key, ByteView bytes, const Context& context, Entrie
   }
   const bool counts = type_in(key) != ValueType::kNone && type_in(key) != ValueType::kSet;
   return std::all_of(entries.begin(), entries.end(), [&](const Entry& entry) {
-    return context.covers(entry.dot) &&
+    return context.covers(entry.dot) && is_valid_rule(key, entry) &&
            (entry.kind == Entry::Kind::kValue ? is_valid_value(key, entry.value)
                                               : counts && Amount::decode(entry.value));
   });
@@ -184,8 +190,8 @@ std::uint32_t MergeRecord::tag() const {
   Entries entries;
   entries_of(element_key(ValueType::kString, {}), entries);
   leave_visible(entries);
-  const Entry* newest = newest_value(entries);
-  return newest != nullptr ? newest->tag : 0;
+  const Entry* winner = winning_value(entries);
+  return winner != nullptr ? winner->tag : 0;
 }
 
 void MergeRecord::each(

@@ -18,6 +18,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "dynamo/merge/element_map.h"
@@ -52,7 +53,8 @@ struct Edit {
   bool clears = false;                // removes the whole key first, as DEL and SET do
   ValueType type = ValueType::kNone;  // of the steps
   boost::container::small_vector<Step, 1> steps;
-  std::uint32_t tag = 0;  // of a string that is put
+  std::uint32_t tag = 0;                  // of a string that is put
+  Entry::Rule rule = Entry::Rule::kLast;  // of the values that are put
   Expiry expiry = Expiry::kKeep;
   WallMs deadline;  // kSet
 };
@@ -156,7 +158,11 @@ class MergeRecord {
 
   // Applies a local write, whose dot must be new. Appends its encoded Delta to `delta`, unless that
   // is null or the write replaces the whole record.
-  void write(const Edit& edit, const Writer& writer, WallMs now, Bytes* delta);
+  void write(std::span<const Edit> edits, const Writer& writer, WallMs now, Bytes* delta);
+  void write(const Edit& edit, const Writer& writer, WallMs now, Bytes* delta) {
+    write({&edit, 1}, writer, now, delta);
+  }
+  class Draft;  // draft.h
   // `stable` is this replica's stable cut, and `stable_there` the other one's, if it is known.
   Merged merge(const MergeRecord& other, const Context& stable, std::vector<Loser>& losers,
                const Context& stable_there = {});
@@ -173,7 +179,8 @@ class MergeRecord {
   bool has_leftovers() const { return leftovers_ > 0 || hides_entries(); }
 
   // Keeps only what a reader sees, as one write with this dot. For restoring a backup.
-  void flatten(const Dot& dot);
+  // `unite` combines the values of a string with Rule::kUnion.
+  void flatten(const Dot& dot, const std::function<Bytes(const ElementValue&)>& unite = {});
 
  private:
   class Change;
@@ -195,6 +202,10 @@ class MergeRecord {
 
   bool hides_entries() const { return hidden_before_.packed != 0; }
   const Counts& visible() const { return hides_entries() ? survivors_.elements : live_; }
+  // Whether the edit replaces the key, or finds none.
+  bool starts_anew(const Edit& edit, WallMs now) const {
+    return edit.clears || (edit.type != ValueType::kNone && edit.type != type_) || !exists(now);
+  }
   void leave_visible(Entries& entries) const;
 
   // These take the keys of element_key.h.
@@ -204,6 +215,7 @@ class MergeRecord {
   void store(ByteView key, ByteView entries);  // without counting
   void rewrite(const std::function<void(ByteView key, Entries& entries)>& change);
 
+  void copy_summary(const MergeRecord& from);  // draft.cc
   void forget(Context retired);
   void summarize();
   void apply_horizon();

@@ -61,11 +61,12 @@ void Records::store(Partition& partition, ByteView key, const Open& opened, cons
 
 void Records::read(Partition& partition, const ReadRequest& request, Result& result) {
   const Open opened = open(partition, request.key);
-  const MergeRecord& record = opened.record;
+  MergeRecord& record = opened.record;
   const WallMs now = std::max(self_.now.wall, request.after.wall());
   result.reply.clear();
   auto done = self_.options.interpreter->read(
-      {request.key, request.command, record, opened.large != nullptr, now}, result.reply);
+      {request.key, request.command, record, opened.large != nullptr, now, partition.config.id},
+      result.reply);
   result.ended = done ? Ended::kDone : Ended::kRefused;
   if (!done) {
     result.code = done.error().code;
@@ -112,10 +113,12 @@ std::optional<Error> Records::write(Partition& partition, const WriteRequest& re
   const Open opened = open(partition, request.key);
   MergeRecord& record = opened.record;
   const WallMs now = std::max(self_.now.wall, request.after.wall());
-  edit_ = {};
+  edits_.clear();
+  edits_.emplace_back();
   result.reply.clear();
   auto done = self_.options.interpreter->write(
-      {request.key, request.value, record, opened.large != nullptr, now}, edit_, result.reply);
+      {request.key, request.value, record, opened.large != nullptr, now, partition.config.id},
+      edits_, result.reply);
   if (!done) {
     if (opened.large != nullptr) {
       partition.table.count_large(*opened.large);
@@ -128,7 +131,7 @@ std::optional<Error> Records::write(Partition& partition, const WriteRequest& re
     writer.causes = &*request.since;
     partition.note_actors(*request.since);
   }
-  record.write(edit_, writer, now, opened.large != nullptr ? &delta_ : nullptr);
+  record.write(edits_, writer, now, opened.large != nullptr ? &delta_ : nullptr);
   end_write(partition, request.key, opened, writer, result, patch);
   return std::nullopt;
 }
@@ -188,8 +191,9 @@ void Records::end_turn() {
       scratch->clear();
     }
   }
-  if (!edit_.steps.empty()) {
-    decltype(edit_.steps)().swap(edit_.steps);
+  edits_.clear();
+  if (edits_.capacity() * sizeof(Edit) > kScratchBytes) {
+    edits_.shrink_to_fit();
   }
 }
 

@@ -89,7 +89,7 @@ class Records final : public RecordKind {
   MergeRecord ours_;
   MergeRecord theirs_;
   Row row_;
-  Edit edit_;
+  std::vector<Edit> edits_;
   Bytes delta_;
   Bytes update_;
   std::vector<Loser> losers_;

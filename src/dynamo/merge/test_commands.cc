@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <set>
 #include <sstream>
 #include <utility>
 #include <vector>
@@ -14,10 +15,12 @@ namespace {
 struct Verb {
   ValueType type;
   Edit::Step::Action action;
+  Entry::Rule rule = Entry::Rule::kLast;
 };
 
 void read_step(const Verb& verb, std::istream& words, Edit& edit) {
   edit.type = verb.type;
+  edit.rule = verb.rule;
   Edit::Step& step = edit.steps.emplace_back();
   step.action = verb.action;
   if (verb.type != ValueType::kString) {
@@ -54,9 +57,18 @@ std::optional<Edit> parse_edit(const std::string& command) {
   using enum ValueType;
   using enum Edit::Step::Action;
   static const std::map<std::string, Verb> verbs = {
-      {"set", {kString, kPut}},   {"incr", {kString, kAdd}},    {"sadd", {kSet, kPut}},
-      {"srem", {kSet, kRemove}},  {"hset", {kHash, kPut}},      {"hincr", {kHash, kAdd}},
-      {"hdel", {kHash, kRemove}}, {"zadd", {kSortedSet, kPut}}, {"zincr", {kSortedSet, kAdd}}};
+      {"set", {kString, kPut}},
+      {"incr", {kString, kAdd}},
+      {"sadd", {kSet, kPut}},
+      {"srem", {kSet, kRemove}},
+      {"hset", {kHash, kPut}},
+      {"hincr", {kHash, kAdd}},
+      {"hdel", {kHash, kRemove}},
+      {"zadd", {kSortedSet, kPut}},
+      {"zincr", {kSortedSet, kAdd}},
+      {"zgt", {kSortedSet, kPut, Entry::Rule::kMaxScore}},
+      {"zlt", {kSortedSet, kPut, Entry::Rule::kMinScore}},
+      {"unite", {kString, kPut, Entry::Rule::kUnion}}};
   Edit edit;
   std::istringstream words(command);
   for (std::string word; words >> word;) {
@@ -105,6 +117,11 @@ std::string show(const MergeRecord& record) {
                          ? fmt::format("{}", Reader(*value.base).fixed<double>())
                          : std::string(*value.base);
     }
+    if (!value.united.empty()) {
+      std::multiset<ByteView> all(value.united.begin(), value.united.end());
+      all.insert(value.base.value_or(""));
+      element.base = fmt::format("{}", fmt::join(all, "+"));
+    }
     element.sum = value.sum ? value.sum->to_integer() : std::nullopt;
   });
   return show(record.type(), elements, record.deadline());
@@ -118,12 +135,13 @@ Bytes row_bytes(const MergeRecord& record) {
   return bytes;
 }
 
-kvorum::Result<void> TestInterpreter::write(const Call& call, Edit& edit, Bytes& reply) {
+kvorum::Result<void> TestInterpreter::write(const Call& call, std::vector<Edit>& edits,
+                                            Bytes& reply) {
   auto parsed = parse_edit(std::string(call.command));
   if (!parsed) {
     return fail(ErrorCode::kGeneric, "unknown command");
   }
-  edit = std::move(*parsed);
+  edits.front() = std::move(*parsed);
   reply = size_of(call);
   return {};
 }

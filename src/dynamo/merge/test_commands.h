@@ -28,7 +28,7 @@ Bytes row_bytes(const MergeRecord& record);
 // A write replies with the number of elements before it. A read is "all" or "size".
 class TestInterpreter : public Interpreter {
  public:
-  kvorum::Result<void> write(const Call& call, Edit& edit, Bytes& reply) override;
+  kvorum::Result<void> write(const Call& call, std::vector<Edit>& edits, Bytes& reply) override;
   kvorum::Result<void> read(const Call& call, Bytes& reply) override;
 };
 

@@ -78,6 +78,9 @@ void Model::commit(std::size_t at, MergeRecord changed, Write write, const std::
   trace_ += fmt::format(", {}: {} (#{})", at, name, writes_.size());
   WriteSet seen = replicas_[at].now.seen;
   write.hash = checksum(fmt::format("{} {} {}", name, write.writer.stamp.packed, hash_of(seen)));
+  if (!writes_.empty() && writes_.back()->is_first_half) {
+    seen.set(writes_.size() - 1);
+  }
   seen.set(writes_.size());
   const auto added = std::make_shared<Write>(std::move(write));
   writes_.push_back(added);
@@ -86,15 +89,26 @@ void Model::commit(std::size_t at, MergeRecord changed, Write write, const std::
 }
 
 bool Model::write(std::size_t at, const std::string& command) {
-  if (writes_.size() == kMaxWrites) {
+  if (writes_.size() + 1 >= kMaxWrites) {
     return false;
   }
-  const Edit edit = parse_edit(command).value();
+  const auto split = command.find(';');
+  std::vector<Edit> edits = {parse_edit(command.substr(0, split)).value()};
   Write write;
   write.writer = next_writer(at);
-  interpret(edit, replicas_[at], write);
+  Replica writer = replicas_[at];
+  if (split != std::string::npos) {
+    Write first = write;
+    first.is_first_half = true;
+    interpret(edits.front(), writer, first);
+    writer.now.seen.set(writes_.size());
+    first.after = writer.now;
+    writes_.push_back(std::make_shared<Write>(std::move(first)));
+    edits.push_back(parse_edit(command.substr(split + 1)).value());
+  }
+  interpret(edits.back(), writer, write);
   MergeRecord changed = copy(at);
-  changed.write(edit, write.writer, replicas_[at].clock, &write.delta);
+  changed.write(edits, write.writer, writer.clock, &write.delta);
   commit(at, std::move(changed), std::move(write), command);
   return true;
 }
@@ -126,7 +140,7 @@ bool Model::merge(std::size_t at, std::size_t from) {
 
 bool Model::deliver(std::size_t at, std::size_t number, bool whole) {
   const Write& write = *writes_[number];
-  if (lost_[number]) {
+  if (lost_[number] || write.is_first_half) {
     return false;
   }
   trace_ += fmt::format(", {}: {} #{}", at, whole ? "record" : "delta", number);
@@ -139,7 +153,10 @@ bool Model::deliver(std::size_t at, std::size_t number, bool whole) {
   }
   Delta delta;
   CHECK(decode(write.delta, delta));
-  const auto missing = (write.after.seen & ~seen).count();
+  std::size_t missing = 0;
+  for (std::size_t i = 0; i < writes_.size(); ++i) {
+    missing += write.after.seen[i] && !seen[i] && !writes_[i]->is_first_half ? 1 : 0;
+  }
   using enum MergeRecord::Applied;
   const auto wanted = missing == 0 ? kRepeated : missing == 1 ? kDone : kGap;
   check(changed.apply(delta, cut_, losers) == wanted, "a wrong decision about a delta");
@@ -173,7 +190,7 @@ bool Model::stabilize(Context& limit) {
   WriteSet closed;
   for (std::size_t i = 0; i < writes_.size(); ++i) {
     closed[i] = std::ranges::count(crashed_, writes_[i]->writer.dot.replica) != 0;
-    if (anywhere[i] && !everywhere[i]) {
+    if (anywhere[i] && !everywhere[i] && !writes_[i]->is_first_half) {
       passed &= writes_[i]->after.seen;
     }
   }

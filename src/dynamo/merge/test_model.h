@@ -26,6 +26,7 @@ class Model {
 
   Model();
 
+  // Two commands that are separated by ";" form a block, which is one write.
   bool write(std::size_t at, const std::string& command);
   bool advance(std::size_t at, WallMs now);  // the replica's clock, which starts at 100
   bool merge(std::size_t at, std::size_t from);
@@ -52,6 +53,7 @@ class Model {
     ValueType type = ValueType::kNone;  // kNone: an expiry time, or none
     Edit::Step step;
     Expiry expiry;
+    Entry::Rule rule = {};
   };
   struct View {
     FactSet visible;  // of elements
@@ -72,6 +74,7 @@ class Model {
     FactSet retracts;
     State after;
     Bytes delta;
+    bool is_first_half = false;  // of a block: it travels only with the next write
   };
   struct Replica {
     Dot last;
@@ -88,6 +91,7 @@ class Model {
   HybridTime written_at(const FactSet& facts, std::size_t write) const;
   std::optional<Expiry> winner_of(const FactSet& facts) const;
   View view_of(const FactSet& facts) const;
+  std::string base_of(const std::vector<std::size_t>& puts) const;
   std::string expected(const WriteSet& seen) const;
   void interpret(const Edit& edit, const Replica& replica, Write& write) const;
 

@@ -1,6 +1,9 @@
 // Test support: what the replicas of test_model.h must show.
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <map>
+#include <set>
 #include <tuple>
 #include <utility>
 
@@ -114,10 +117,29 @@ Model::View Model::view_of(const FactSet& facts) const {
   return view;
 }
 
+// The last writer's value, combined with the others of its rule.
+std::string Model::base_of(const std::vector<std::size_t>& puts) const {
+  const auto stamp_of = [this](std::size_t write) { return writes_[write]->writer.stamp; };
+  const Fact& last = fact(2 * std::ranges::max(puts, {}, stamp_of));
+  std::multiset<std::string> texts;
+  std::set<double> scores;
+  for (const std::size_t write : puts) {
+    const Fact& one = fact(2 * write);
+    if (&one == &last || (one.rule == last.rule && one.rule != Entry::Rule::kLast)) {
+      texts.insert(one.step.value);
+      scores.insert(Reader(one.step.value).fixed<double>());
+    }
+  }
+  return last.type != ValueType::kSortedSet
+             ? fmt::format("{}", fmt::join(texts, "+"))
+             : fmt::format(
+                   "{}", last.rule == Entry::Rule::kMinScore ? *scores.begin() : *scores.rbegin());
+}
+
 std::string Model::expected(const WriteSet& seen) const {
   const View view = view_of(facts_of(seen));
   std::map<std::string, ShownElement> elements;
-  std::map<std::string, HybridTime> written;
+  std::map<std::string, std::vector<std::size_t>> puts;
   for (std::size_t i = 0; i < writes_.size(); ++i) {
     if (!view.visible[2 * i] || fact(2 * i).type != view.type) {
       continue;
@@ -126,9 +148,9 @@ std::string Model::expected(const WriteSet& seen) const {
     ShownElement& element = elements[step.name];
     if (step.action == Edit::Step::Action::kAdd) {
       element.sum = element.sum.value_or(0) + step.amount.to_integer().value();
-    } else if (writes_[i]->writer.stamp > written[step.name]) {
-      written[step.name] = writes_[i]->writer.stamp;
-      element.base = step.value;
+    } else {
+      puts[step.name].push_back(i);
+      element.base = base_of(puts[step.name]);
     }
   }
   return show(view.type, elements, view.deadline);
@@ -147,7 +169,7 @@ void Model::interpret(const Edit& edit, const Replica& replica, Write& write) co
     if (step.action != Edit::Step::Action::kAdd) {
       elements = select(elements, [&](const Fact& one) { return one.step.name != step.name; });
     }
-    write.facts[0] = {edit.type, step, {}};
+    write.facts[0] = {edit.type, step, {}, edit.rule};
     write.states[own] = step.action != Edit::Step::Action::kRemove;
   }
 
@@ -162,6 +184,9 @@ void Model::interpret(const Edit& edit, const Replica& replica, Write& write) co
     expiry = Expiry();
   } else if (expiry && expiry->deadline && (exists || view.type != ValueType::kNone)) {
     expiry = inherited_expiry(*expiry, view.has_lapsed, view.deadline, replica.clock);
+    if (expiry->has_passed && expiry->horizon > write.writer.stamp) {  // its own block has set it
+      expiry->horizon = HybridTime::at(*expiry->deadline);
+    }
     if (!exists) {
       expiry->is_fallback = true;
     } else if (starts_anew && expiry->has_passed) {

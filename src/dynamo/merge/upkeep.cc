@@ -110,7 +110,7 @@ bool Records::collect(Partition& partition, ByteView key, Result& result, Bytes&
     const HybridTime stamp = row->siblings.front().stamp;
     ours_.load({row->context, {}});
     const Writer writer = begin_write(partition, ours_, stamp);
-    ours_.write({}, writer, self_.now.wall, nullptr);
+    ours_.write(Edit(), writer, self_.now.wall, nullptr);
     end_write(partition, key, {ours_, nullptr, 0}, writer, result, patch);
     return true;
   }

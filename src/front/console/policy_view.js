@@ -85,12 +85,13 @@ function keyspaceTable(all) {
     : all.filter((keyspace) => !unused.includes(keyspace));
   return stackingTable(["Number", "Keyspace", "Level", "Replication", ""], namedFirst(shown).map(
     (keyspace) => {
-      const { id, name, core, transition, n, w, r, durability, conflict } = keyspace;
+      const { id, name, core, transition, n, w, r, durability, conflict, conditions } = keyspace;
       return html("tr", html("td", id),
         html("td", html("code", name), transition && [" ", badge("warn", "in transition")]),
         html("td", levelInEffect(keyspace)),
         html("td", core, core === "leaderless" &&
-          [" ", html("small", `n=${n} w=${w} r=${r} ${durability} conflict=${conflict}`)]),
+          [" ", html("small", `n=${n} w=${w} r=${r} ${durability} conflict=${conflict}`,
+            conditions && ` conditions=${conditions}`)]),
         html("td", rowButton("Edit", name, { "data-keyspace": name })));
     }));
 }

@@ -173,6 +173,16 @@ Bytes pack_used(const std::vector<Register>& used) {
   return pack(registers);
 }
 
+Bytes pack_shortest(const Registers& registers) {
+  std::vector<Register> used;
+  for (std::size_t index = 0; index < kRegisters; ++index) {
+    if (registers[index] != 0) {
+      used.push_back({index, registers[index]});
+    }
+  }
+  return pack_used(used);
+}
+
 Register register_of(ByteView element) {
   const auto hash = murmur(element);
   const auto rest = hash >> kIndexBits | std::uint64_t{1} << kRankBits;
@@ -321,6 +331,15 @@ bool is_same_sketch(ByteView first, ByteView second) {
   return registers && registers == registers_of(second);
 }
 
+Bytes unite_sketches(ByteView first, std::span<const ByteView> others) {
+  auto united = registers_of(first).value_or(Registers());
+  for (const auto other : others) {
+    std::ranges::transform(united, registers_of(other).value_or(Registers()), united.begin(),
+                           [](std::uint8_t a, std::uint8_t b) { return std::max(a, b); });
+  }
+  return pack_shortest(united);
+}
+
 namespace calls {
 
 void pfadd(const CallStep& step) {
@@ -364,13 +383,7 @@ void pfmerge(const CallStep& step) {
     }
     sparse = sparse && may_stay_sparse(step, step.arg(i));
   }
-  std::vector<Register> used;
-  for (std::size_t index = 0; sparse && index < kRegisters; ++index) {
-    if (registers[index] != 0) {
-      used.push_back({index, registers[index]});
-    }
-  }
-  store_sketch(step, step.arg(0), sparse ? pack_used(used) : pack(registers));
+  store_sketch(step, step.arg(0), sparse ? pack_shortest(registers) : pack(registers));
   step.reply.status("OK");
 }
 

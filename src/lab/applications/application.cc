@@ -4,7 +4,7 @@ namespace kvorum::lab {
 
 const Application* find_application(std::string_view name) {
   for (const auto* application : {&kBankApplication, &kCartApplication, &kCounterApplication,
-                                  &kLockApplication, &kPostApplication}) {
+                                  &kLimiterApplication, &kLockApplication, &kPostApplication}) {
     if (application->name == name) {
       return application;
     }

@@ -37,6 +37,7 @@ struct Application {
 extern const Application kBankApplication;
 extern const Application kCartApplication;
 extern const Application kCounterApplication;
+extern const Application kLimiterApplication;
 extern const Application kLockApplication;
 extern const Application kPostApplication;
 

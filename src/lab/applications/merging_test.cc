@@ -59,8 +59,15 @@ TEST(MergingApplications, MergingDoesNotPreventOverdrafts) {
   EXPECT_EQ(state_of(partitioned("bank", "eventual+conflict=merge")), InvariantState::kBroken);
 }
 
+TEST(MergingApplications, EachSideOfAPartitionFillsALimitAndTakesALock) {
+  EXPECT_EQ(state_of(partitioned("limiter", "eventual+conflict=merge")), InvariantState::kBroken);
+  EXPECT_EQ(state_of(partitioned("lock", "eventual+conflict=merge")), InvariantState::kRefused);
+  EXPECT_EQ(state_of(partitioned("lock", "eventual+conflict=merge+conditions=local")),
+            InvariantState::kBroken);
+}
+
 TEST(MergingApplications, AnOrderedKeyspaceLosesNothing) {
-  for (const auto* application : {"counter", "cart"}) {
+  for (const auto* application : {"counter", "cart", "limiter"}) {
     EXPECT_EQ(state_of(partitioned(application, "linearizable")), InvariantState::kKept);
   }
 }

@@ -83,7 +83,7 @@ enum class Frees : std::uint8_t {
 };
 
 // What a keyspace with conflict=merge does with it (node/leaderless/merge_commands.cc). Options
-// such as NX can still make it refuse a command with an action.
+// such as NX can make any action depend on conditions=local.
 enum class Merge : std::uint8_t {
   kRead,
   kSet,
@@ -94,11 +94,15 @@ enum class Merge : std::uint8_t {
   kRemove,
   kRemoveRange,
   kRestore,
+  kUnite,  // a HyperLogLog
+  // These need conditions=local.
+  kCondition,         // it may set or delete a string, or put elements
+  kBoundedIncrement,  // it may increment a string, and change its TTL
+  kTakes,             // it returns what it removes
+  kScript,
   // The rest have no action. With this one, it is treated as in any other leaderless keyspace.
   kNone,
   // These are the reasons of a refusal.
-  kCondition,
-  kTakes,  // it returns what it removes
   kEditsString,
   kFieldTtl,
   kList,
@@ -115,6 +119,7 @@ enum class Names : std::uint8_t {
   kScored,   // key [options] score name ...
   kLocated,  // key [options] longitude latitude name ...
   kSecond,   // key increment name
+  kFields,   // key FIELDS count name ...
 };
 
 // What a write tells the advisor about its keys (node/advisor/sampler.cc).

@@ -123,9 +123,10 @@ Sampler::Sampler(const Deps& deps)
       reset_at_(adapted_) {}
 
 void Sampler::note_uses(const Session& session, const Command& command) {
-  // Whatever a merging keyspace serves, it serves at every level.
+  // Without conditions, a merging keyspace serves everything alike at every level.
   const auto* keyspace = deps_.cluster.keyspaces.of(session);
-  if (keyspace != nullptr && keyspace->conflict != Conflict::kMerge) {
+  if (keyspace != nullptr &&
+      (keyspace->conflict != Conflict::kMerge || keyspace->local_conditions)) {
     note_uses_in(keyspace->first_partition, command);
   }
 }

@@ -17,6 +17,7 @@
 #include "node/cluster/forming.h"
 #include "node/cluster/metadata.h"
 #include "node/cluster/version_marker.h"
+#include "node/leaderless/merge_values.h"
 #include "node/leaderless/stored_records.h"
 
 namespace kvorum::node {
@@ -168,7 +169,7 @@ Result<void> Restorer::write_leaderless(const Keyspace& keyspace, const BackupRe
     if (keyspace.conflict == Conflict::kMerge) {
       dynamo::MergeRecord record;
       CHECK(record.load(row), "BackupChecker has validated it");
-      record.flatten({origin, ++last_dot_});
+      record.flatten({origin, ++last_dot_}, [](const auto& sketch) { return text_of(sketch); });
       record.to_row(row);
     } else {
       row.context.clear();

@@ -94,7 +94,8 @@ std::vector<Bytes> Bootstrap::founders(const std::optional<Bytes>& password) {
   }
   // Older programs cannot read such a keyspace, so the version keeps them out from the start.
   if (runtime_.options().main.conflict == Conflict::kMerge && !is_restored()) {
-    oldest = std::max(oldest, kMergeSince);
+    oldest = std::max(
+        oldest, runtime_.options().main.local_conditions ? kLocalConditionsSince : kMergeSince);
     all = true;
   }
   const bool tellers = oldest > kFirstVersion;  // know of formations

@@ -97,7 +97,8 @@ Result<KeyspaceTable> KeyspaceChange::next_table() const {
                   table.keyspaces.size());
     }
     for (const auto& keyspace : table.keyspaces) {
-      if (keyspace_.name == database_name(keyspace.id.value())) {
+      if (keyspace_.name == database_name(keyspace.id.value()) ||
+          (keyspace_.id != KeyspaceId(0) && keyspace_.id == keyspace.id)) {
         return fail(ErrorCode::kGeneric,
                     "number {} is used by keyspace '{}'; KV.KEYSPACE DROP {} frees it, and deletes "
                     "its data",

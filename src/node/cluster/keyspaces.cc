@@ -15,6 +15,44 @@
 #include "node/version.h"
 
 namespace kvorum::node {
+namespace {
+
+void reply_keyspace(const Keyspace& keyspace, ReplyWriter& reply) {
+  const auto number = [&](ByteView name, std::int64_t value) {
+    reply.bulk(name);
+    reply.integer(value);
+  };
+  const auto text = [&](ByteView name, ByteView value) {
+    reply.bulk(name);
+    reply.bulk(value);
+  };
+  const bool has_level = keyspace.causal || keyspace.level;
+  reply.map((keyspace.leaderless() ? 10 : 4) + (has_level ? 1 : 0) + (keyspace.transition ? 1 : 0) +
+            (keyspace.local_conditions ? 1 : 0));
+  text("name", keyspace.name);
+  number("id", keyspace.id.value());
+  text("core", keyspace.leaderless() ? "leaderless" : "ordered");
+  number("partitions", keyspace.partitions);
+  if (keyspace.leaderless()) {
+    number("n", keyspace.n);
+    number("w", keyspace.w);
+    number("r", keyspace.r);
+    text("conflict", to_string(keyspace.conflict));
+    text("durability", durability_word(keyspace));
+    number("generation", static_cast<std::int64_t>(keyspace.generation.value()));
+  }
+  if (keyspace.local_conditions) {
+    text("conditions", conditions_word(keyspace));
+  }
+  if (has_level) {
+    text("level", keyspace.causal ? "causal" : to_string(*keyspace.level));
+  }
+  if (keyspace.transition) {
+    text("transition", "yes");
+  }
+}
+
+}  // namespace
 
 void Keyspaces::bind(Handlers& handlers) {
   handlers.on_reply(Handler::kSelect, std::bind_front(&Keyspaces::select, this));
@@ -83,6 +121,10 @@ Result<RequestPtr> Keyspaces::make_change(Args args) const {
       return fail(ErrorCode::kRefused,
                   "conflict=merge is not available until all nodes run this version");
     }
+    if (keyspace->local_conditions && !version_.allows(kLocalConditionsSince)) {
+      return fail(ErrorCode::kRefused,
+                  "conditions=local is not available until all nodes run this version");
+    }
     if (keyspace->level) {
       if (!version_.allows(kPoliciesSince)) {
         return fail(ErrorCode::kRefused,
@@ -112,52 +154,24 @@ Result<RequestPtr> Keyspaces::make_change(Args args) const {
 
 void Keyspaces::describe(Args args, ReplyWriter& reply) const {
   const auto word = upper(args[1]);
-  if (word == "LIST" && args.size() == 2) {
+  const bool is_verbose = args.size() == 3 && same_word(args[2], "VERBOSE");
+  if (word == "LIST" && (args.size() == 2 || is_verbose)) {
     reply.array(metadata_.keyspaces().keyspaces.size());
     for (const auto& keyspace : metadata_.keyspaces().keyspaces) {
-      reply.bulk(keyspace.name);
+      is_verbose ? reply_keyspace(keyspace, reply) : reply.bulk(keyspace.name);
     }
     return;
   }
   if (word != "DESCRIBE" || args.size() != 3) {
     return reply.error({ErrorCode::kGeneric,
-                        "KV.KEYSPACE LIST | DESCRIBE name | DROP name | CREATE name "
-                        "[ordered|leaderless] [n=] [w=] [r=] [conflict=] [partitions=] "
-                        "[durability=] [level=] | ALTER name [level=] [w=] [r=] [durability=]"});
+                        "KV.KEYSPACE LIST [VERBOSE] | DESCRIBE name | DROP name | CREATE name "
+                        "[ordered|leaderless] [id=] [n=] [w=] [r=] [conflict=] [conditions=] "
+                        "[partitions=] [durability=] [level=] | ALTER name [level=] [w=] [r=] "
+                        "[durability=] [conditions=]"});
   }
   const auto* keyspace = metadata_.keyspaces().find(args[2]);
-  if (keyspace == nullptr) {
-    return reply.error({ErrorCode::kNoKeyspace, {}});
-  }
-  const auto number = [&](ByteView name, std::int64_t value) {
-    reply.bulk(name);
-    reply.integer(value);
-  };
-  const auto text = [&](ByteView name, ByteView value) {
-    reply.bulk(name);
-    reply.bulk(value);
-  };
-  const bool has_level = keyspace->causal || keyspace->level;
-  reply.map((keyspace->leaderless() ? 10 : 4) + (has_level ? 1 : 0) +
-            (keyspace->transition ? 1 : 0));
-  text("name", keyspace->name);
-  number("id", keyspace->id.value());
-  text("core", keyspace->leaderless() ? "leaderless" : "ordered");
-  number("partitions", keyspace->partitions);
-  if (keyspace->leaderless()) {
-    number("n", keyspace->n);
-    number("w", keyspace->w);
-    number("r", keyspace->r);
-    text("conflict", to_string(keyspace->conflict));
-    text("durability", durability_word(*keyspace));
-    number("generation", static_cast<std::int64_t>(keyspace->generation.value()));
-  }
-  if (has_level) {
-    text("level", keyspace->causal ? "causal" : to_string(*keyspace->level));
-  }
-  if (keyspace->transition) {
-    text("transition", "yes");
-  }
+  keyspace != nullptr ? reply_keyspace(*keyspace, reply)
+                      : reply.error({ErrorCode::kNoKeyspace, {}});
 }
 
 }  // namespace kvorum::node

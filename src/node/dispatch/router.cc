@@ -201,8 +201,21 @@ Result<RequestPtr> Router::route_leaderless(const Keyspace& keyspace, const Comm
                                             Terms& terms, Wrappers&& around,
                                             std::unique_ptr<KeyLevels> mixed) const {
   terms.merges = keyspace.conflict == Conflict::kMerge;
-  if (auto allowed = terms.merges ? check_merge(command) : check_leaderless(command); !allowed) {
-    return tl::unexpected(std::move(allowed.error()));
+  auto needed = terms.merges
+                    ? check_merge(command, merge_features(keyspace, deps_.operations.version))
+                    : check_leaderless(command).map([] { return MergeFeatures::kBasic; });
+  if (!needed) {
+    return tl::unexpected(std::move(needed.error()));
+  }
+  if (*needed != MergeFeatures::kBasic) {
+    terms.decides_locally = *needed == MergeFeatures::kLocalConditions;
+    terms.has_blocks =
+        is_transaction(command.op) || is_script(command) || is_script_lookup(command);
+    if (changes_scripts(command.op) && !terms.has_blocks) {
+      terms.met = Level{};
+      terms.partition = keyspace.first_partition;
+      return std::make_unique<ScriptChange>(deps_.script_changes, terms);
+    }
   }
   if (auto sure = deps_.fencing.check_doubt(); !sure && command.op != Op::kFlush) {
     return tl::unexpected(std::move(sure.error()));
@@ -223,7 +236,7 @@ Result<RequestPtr> Router::route_leaderless(const Keyspace& keyspace, const Comm
   each_key(command,
            [&](ByteView key) { first = first ? first : keyspace.partition_of(slot_of(key)); });
   terms.partition = first.value_or(keyspace.first_partition);
-  if (!first || command.op == Op::kSearch) {
+  if ((!first && !terms.has_blocks) || command.op == Op::kSearch) {
     return std::make_unique<ScatterRead>(deps_.scatter_reads, terms);
   }
   return make_pooled<LeaderlessOperation>(pool(), deps_.operations, terms, is_write(command.op),

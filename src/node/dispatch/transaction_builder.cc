@@ -14,6 +14,7 @@
 #include "model/transaction.h"
 #include "node/commands/prefixes.h"
 #include "node/commands/subcommands.h"
+#include "node/leaderless/merge_commands.h"
 #include "node/session/exec_reply.h"
 #include "node/version.h"
 
@@ -76,11 +77,13 @@ Result<void> TransactionBuilder::add(Session& session, Args args) {
   if (keyspace == nullptr) {
     return tl::unexpected(keyspaces_.missing());
   }
-  if (keyspace->leaderless() || !version_.allows(kTransactionsSince)) {
+  const bool merges = keyspace->leaderless() && keyspace->conflict == Conflict::kMerge;
+  const bool lacks_them = keyspace->leaderless() && !merges;
+  if (lacks_them || !version_.allows(merges ? kLocalConditionsSince : kTransactionsSince)) {
     return fail(ErrorCode::kGeneric,
                 "transactions are not available {}: no command between MULTI and EXEC is executed",
-                keyspace->leaderless() ? "in a leaderless keyspace (use an ordered one)"
-                                       : "until all nodes run this version");
+                lacks_them ? "in a leaderless keyspace (use an ordered one, or conflict=merge)"
+                           : "until all nodes run this version");
   }
   Wrappers wrapped;
   if (auto fits = unwrap(args, wrapped); !fits) {
@@ -119,6 +122,11 @@ Result<void> TransactionBuilder::add(Session& session, Args args) {
     command = std::move(*inner);
   } else {
     return tl::unexpected(inner.error());
+  }
+  if (merges) {
+    if (auto served = check_nested_merge(command, merge_features(*keyspace, version_)); !served) {
+      return tl::unexpected(std::move(served.error()));
+    }
   }
   auto& transaction = session.transaction;
   if (transaction.state == Transaction::State::kRefused) {

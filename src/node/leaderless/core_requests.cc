@@ -8,7 +8,7 @@
 #include "base/checksum.h"
 #include "base/mutant.h"
 #include "model/dot.h"
-#include "node/leaderless/merge_commands.h"
+#include "node/leaderless/key_parts.h"
 
 namespace kvorum::node {
 namespace {
@@ -49,17 +49,8 @@ void set_request(const Command& command, ByteView key, ByteView value, const Cou
 // The part of the command that concerns one of its keys, for the interpreter. `value` is for MSET.
 void encode_for_key(const Command& command, ByteView key, ByteView value, Bytes& out) {
   out.clear();
-  switch (command.op) {
-    case Op::kMSet:
-      return encode(Command{.op = Op::kSet, .args = {key, value}}, out);
-    case Op::kMGet:
-      return encode(Command{.op = Op::kGet, .args = {key}}, out);
-    case Op::kDel:
-    case Op::kExists:
-      return encode(Command{.op = command.op, .args = {key}}, out);
-    default:
-      return encode(command, out);
-  }
+  is_divisible(command.op) ? encode(part_for_key(command.op, key, value), out)
+                           : encode(command, out);
 }
 
 // As set_request(), with conflict=merge. A write can remove only what it has seen, and even an
@@ -95,7 +86,8 @@ const dynamo::Result* CoreRequests::query_here(PartitionId partition, const Comm
   if (!key) {
     return nullptr;
   }
-  set_read(command, *key, counts, true);
+  set_read(*key, counts, true);
+  encode_for_key(command, *key, {}, read_.command);
   read_.ticket = 0;
   read_.partition = partition;
   return core_->query_here(read_, now);
@@ -107,12 +99,11 @@ const dynamo::Result* CoreRequests::merge_here(PartitionId partition, const Comm
     return nullptr;
   }
   merge_.partition = partition;
-  set_merge_request(command, command.args[0], {}, counts, merge_);
+  set_merge_request(command, key_of(command), {}, counts, merge_);
   return core_->write_here(merge_, now);
 }
 
-void CoreRequests::set_read(const Command& command, ByteView key, const Counts& counts,
-                            bool merges) {
+void CoreRequests::set_read(ByteView key, const Counts& counts, bool merges) {
   read_.key = key;
   read_.r = counts.r;
   read_.share = counts.share;
@@ -124,8 +115,29 @@ void CoreRequests::set_read(const Command& command, ByteView key, const Counts& 
   }
   if (merges) {
     read_.after = counts.since != nullptr ? counts.since->stamp : HybridTime();
-    encode_for_key(command, key, {}, read_.command);
   }
+}
+
+std::uint64_t CoreRequests::add_ticket(std::uint64_t id, std::size_t position,
+                                       PartitionId partition) {
+  auto& request = requests_.at(id);
+  ++request.open;
+  request.remote = request.remote || !core_->coordinates(partition);
+  if (request.write && request.results.size() > 1) {
+    request.partitions.push_back(partition);
+  }
+  if (position == 0) {
+    return id;
+  }
+  parts_.emplace(next_part_, Part{id, position});
+  return next_part_++;
+}
+
+void CoreRequests::start_merge_write(Progress& request, dynamo::WriteRequest&& write, Now now) {
+  write.pipeline = write.r > 1 ? request.conn.value() + 1 : 0;
+  request.reads_first = request.reads_first || write.r > 1;
+  request.remote = request.remote || write.since;
+  start_write(std::move(write), now);
 }
 
 void CoreRequests::start_write(dynamo::WriteRequest&& request, Now now) {
@@ -148,15 +160,13 @@ std::uint64_t CoreRequests::begin(ConnId conn, const Keyspace& keyspace, const C
   request.write = is_write(command.op);
   const bool merges = keyspace.conflict == Conflict::kMerge;
   const bool pairs = command.op == Op::kMSet;
-  const bool many =
-      pairs || command.op == Op::kDel || command.op == Op::kMGet || command.op == Op::kExists;
+  const bool many = is_divisible(command.op);
   const std::size_t keys = many ? command.args.size() / (pairs ? 2 : 1) : 1;
   request.results.resize(keys > 1 ? keys : 0);
   request.from_end.resize(keys > 1 && !request.write ? keys : 0);
   boost::unordered_flat_map<ByteView, std::size_t> named;
   for (std::size_t i = keys; i-- > 0;) {
-    const auto key =
-        command.op == Op::kAsk ? *only_key_of(command) : command.args[pairs ? 2 * i : i];
+    const auto key = many ? command.args[pairs ? 2 * i : i] : key_of(command);
     if (keys > 1) {
       const auto [known, is_new] = named.try_emplace(key, named.size());
       if (!request.write) {
@@ -166,40 +176,67 @@ std::uint64_t CoreRequests::begin(ConnId conn, const Keyspace& keyspace, const C
         continue;  // the last one named wins, whoever coordinates
       }
     }
-    const auto ticket = i == 0 ? id : next_part_++;
-    ++request.open;
-    if (i > 0) {
-      parts_.emplace(ticket, Part{id, i});
-    }
     const auto partition = keyspace.partition_of(slot_of(key));
-    request.remote = request.remote || !core_->coordinates(partition);
+    const auto ticket = add_ticket(id, i, partition);
     const auto own = counts_of ? counts_of(i) : counts;
     if (!request.write) {
-      set_read(command, key, own, merges);
+      set_read(key, own, merges);
+      if (merges) {
+        encode_for_key(command, key, {}, read_.command);
+      }
       read_.ticket = ticket;
       read_.partition = partition;
       core_->read(read_, now);
       continue;
     }
-    if (keys > 1) {
-      request.partitions.push_back(partition);
-    }
     const auto value = command.op == Op::kSet ? command.args[1]
                        : pairs                ? command.args[2 * i + 1]
                                               : ByteView();
     dynamo::WriteRequest one;
+    one.ticket = ticket;
     one.partition = partition;
+    one.seen = seen;
     if (merges) {
       set_merge_request(command, key, value, own, one);
-      one.pipeline = one.r > 1 ? conn.value() + 1 : 0;
-      request.reads_first = request.reads_first || one.r > 1;
-      request.remote = request.remote || one.since;
+      start_merge_write(request, std::move(one), now);
     } else {
       set_request(command, key, value, own, one);
+      start_write(std::move(one), now);
     }
+  }
+  return id;
+}
+
+std::uint64_t CoreRequests::begin(ConnId conn, const Keyspace& keyspace,
+                                  std::span<KeyBlocks::Block> blocks, bool writes,
+                                  const Counts& counts, Now now,
+                                  const std::function<Counts(std::size_t)>& counts_of) {
+  const auto id = requests_.add();
+  auto& request = requests_.at(id);
+  request.conn = conn;
+  request.write = writes;
+  request.results.resize(blocks.size() > 1 ? blocks.size() : 0);
+  for (auto i = blocks.size(); i-- > 0;) {
+    auto& [key, position, command] = blocks[i];
+    const auto partition = keyspace.partition_of(slot_of(key));
+    const auto ticket = add_ticket(id, i, partition);
+    const auto own = counts_of ? counts_of(position) : counts;
+    if (!writes) {
+      set_read(key, own, true);
+      read_.command = std::move(command);
+      read_.ticket = ticket;
+      read_.partition = partition;
+      core_->read(read_, now);
+      continue;
+    }
+    dynamo::WriteRequest one;
     one.ticket = ticket;
-    one.seen = seen;
-    start_write(std::move(one), now);
+    one.partition = partition;
+    one.key = std::move(key);
+    one.value = std::move(command);
+    set_counts(own, one);
+    one.r = own.read_before_write();
+    start_merge_write(request, std::move(one), now);
   }
   return id;
 }

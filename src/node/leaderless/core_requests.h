@@ -18,6 +18,7 @@
 #include "model/command.h"
 #include "model/keyspace.h"
 #include "node/client_memory.h"
+#include "node/leaderless/key_blocks.h"
 #include "node/leaderless/slots.h"
 #include "node/options.h"
 
@@ -32,10 +33,13 @@ struct Counts {
   const dynamo::Token* since = nullptr;
   bool catches_up = false;  // ... once its replica has all of it
   Share share = Share::kCount;
+  bool also_reads = false;  // a write with a condition, or with reads among its commands
 
-  // With conflict=merge: how many replicas a write reads first, or 0. It needs no more of them for
-  // that than for its acknowledgement.
-  std::uint8_t read_before_write() const { return r > 1 && w > 1 && !sloppy ? std::min(r, w) : 0; }
+  // With conflict=merge: how many replicas a write reads first, or 0. A plain one needs no more of
+  // them for that than for its acknowledgement.
+  std::uint8_t read_before_write() const {
+    return r <= 1 ? 0 : also_reads ? r : w > 1 && !sloppy ? std::min(r, w) : 0;
+  }
 };
 
 class CoreRequests {
@@ -90,6 +94,10 @@ class CoreRequests {
   std::uint64_t begin(ConnId conn, const Keyspace& keyspace, const Command& command,
                       const Counts& counts, const std::optional<dynamo::Context>& seen, Now now,
                       const std::function<Counts(std::size_t)>& counts_of = {});
+  // The same for a transaction or script with at least one block. It takes their commands.
+  std::uint64_t begin(ConnId conn, const Keyspace& keyspace, std::span<KeyBlocks::Block> blocks,
+                      bool writes, const Counts& counts, Now now,
+                      const std::function<Counts(std::size_t)>& counts_of);
   bool done(std::uint64_t id) const;
   const Progress& request(std::uint64_t id) const;
   // Charges the results of a request that is done.
@@ -104,8 +112,11 @@ class CoreRequests {
   void refuse_writes() { stopping_ = true; }
 
  private:
-  // Fills in `read_`, but for the ticket and the partition.
-  void set_read(const Command& command, ByteView key, const Counts& counts, bool merges);
+  // Fills in `read_`, but for the ticket, the partition and the command.
+  void set_read(ByteView key, const Counts& counts, bool merges);
+  // Opens the ticket of the request's key at this position.
+  std::uint64_t add_ticket(std::uint64_t id, std::size_t position, PartitionId partition);
+  void start_merge_write(Progress& request, dynamo::WriteRequest&& write, Now now);
   void start_write(dynamo::WriteRequest&& request, Now now);
   void take_result(dynamo::Result&& result, std::vector<std::pair<ConnId, std::uint64_t>>& done);
 

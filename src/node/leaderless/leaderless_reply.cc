@@ -58,8 +58,8 @@ tl::unexpected<Error> refuse_unserved(const Command& command) {
 }  // namespace
 
 constexpr const char* kNoScripts =
-    "scripts need an ordered keyspace, and this one is leaderless: SELECT an ordered one "
-    "(KV.KEYSPACE LIST shows them)";
+    "scripts need an ordered keyspace, and this one is leaderless: SELECT an ordered one, or one "
+    "with conditions=local (KV.KEYSPACE LIST shows them)";
 
 Result<void> check_leaderless(const Command& command) {
   constexpr std::uint16_t kLifetime = kRelativeTtl | kAbsoluteTtl;

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/ascii.h"
-#include "kv/commands/write_options.h"
 #include "model/calls.h"
 #include "model/keys.h"
 #include "node/leaderless/leaderless.h"
@@ -11,8 +10,15 @@
 namespace kvorum::node {
 namespace {
 
-constexpr std::uint32_t kWriteConditions =
-    kIfAbsent | kIfPresent | kIfGreater | kIfLess | kIfEqual | kIfVersion;
+using cmd::Merge;
+
+constexpr std::uint32_t kWriteConditions = kIfAbsent | kIfPresent | kIfGreater | kIfLess;
+constexpr ByteView kConditionalWrite = "a conditional write";
+
+struct Need {
+  MergeFeatures features = MergeFeatures::kBasic;
+  ByteView what = {};  // for the error
+};
 
 bool restore_replaces(const Command& command) {
   constexpr std::ptrdiff_t kOptionsAt = 3;
@@ -21,38 +27,57 @@ bool restore_replaces(const Command& command) {
                      [](ByteView word) { return same_word(word, "REPLACE"); });
 }
 
-cmd::Merge action_of_scores(const kv::ScoreOptions& options) {
-  return options.is_conditional() ? cmd::Merge::kCondition
-         : options.adds           ? cmd::Merge::kIncrement
-                                  : cmd::Merge::kPut;
-}
-
-cmd::Merge action_of_call(const Command& command, const cmd::Behavior& behavior) {
-  using cmd::Merge;
+Merge action_of_call(const Command& command, const cmd::Behavior& behavior) {
   if (behavior.names == cmd::Names::kScored) {
-    return action_of_scores(kv::zadd_options(command));
+    return kv::zadd_options(command).adds ? Merge::kIncrement : Merge::kPut;
   }
-  if (behavior.names == cmd::Names::kLocated) {
-    return action_of_scores(kv::geoadd_options(command));
-  }
-  if (behavior.merge == Merge::kRead && !only_key_of(command)) {
+  const bool may_name_several = behavior.merge == Merge::kRead || behavior.merge == Merge::kTakes;
+  if (may_name_several && !only_key_of(command)) {
     return Merge::kSeveralKeys;
   }
-  const bool is_conditional = (behavior.merge == Merge::kDelete && command.args.size() > 1) ||
-                              (behavior.merge == Merge::kRestore && !restore_replaces(command));
-  return is_conditional ? Merge::kCondition : behavior.merge;
+  return behavior.merge == Merge::kDelete && command.args.size() > 1 ? Merge::kCondition
+                                                                     : behavior.merge;
 }
 
-// What the command would need agreement for. Empty if it has an action, or if other leaderless
-// keyspaces treat it alike.
-ByteView unmerged_part(const Command& command, cmd::Merge merge) {
+Need need_of_scores(const kv::ScoreOptions& options) {
+  return options.only_new || options.only_old
+             ? Need{MergeFeatures::kLocalConditions, kConditionalWrite}
+         : options.is_conditional() ? Need{MergeFeatures::kVersion9, "ZADD with GT or LT"}
+                                    : Need{};
+}
+
+// The command has this action.
+Need need_of(const Command& command, Merge action) {
+  using enum MergeFeatures;
+  switch (action) {
+    case Merge::kExpire:
+      return (command.flags & (kIfPresent | kIfLess)) != 0
+                 ? Need{kLocalConditions, kConditionalWrite}
+             : (command.flags & kWriteConditions) != 0 ? Need{kVersion9, "EXPIRE with NX or GT"}
+                                                       : Need{};
+    case Merge::kPut:
+    case Merge::kIncrement:
+      return need_of_scores(score_options_of(command));
+    case Merge::kRestore:
+      return restore_replaces(command) ? Need{} : Need{kLocalConditions, "RESTORE without REPLACE"};
+    case Merge::kUnite:
+      return {kVersion9, "PFADD"};
+    case Merge::kCondition:
+    case Merge::kBoundedIncrement:
+      return {kLocalConditions, kConditionalWrite};
+    case Merge::kTakes:
+      return {kLocalConditions, "a write that returns what it removes"};
+    case Merge::kScript:
+      return {kLocalConditions, "a script"};
+    default:
+      return {};
+  }
+}
+
+// What the command would need agreement for. Empty if other leaderless keyspaces treat it alike.
+ByteView unmerged_part(const Command& command, Merge merge) {
   using enum cmd::Merge;
   switch (merge) {
-    case kCondition:
-      return cmd::spec_of(command).behavior.merge == kRestore ? "RESTORE without REPLACE"
-                                                              : "a conditional write";
-    case kTakes:
-      return "a write that returns what it removes";
     case kEditsString:
       return "changing a part of a string";
     case kFieldTtl:
@@ -65,52 +90,117 @@ ByteView unmerged_part(const Command& command, cmd::Merge merge) {
       return "SORT, unlike SORT_RO, may write, and so";
     case kPubSub:
       return "this command";
-    case kNone:
-      return command.op == Op::kWatch || is_transaction(command.op) ? "a transaction" : "";
-    case kRead:
-    case kSet:
-    case kDelete:
-    case kExpire:
-    case kIncrement:
-    case kPut:
-    case kRemove:
-    case kRemoveRange:
-    case kRestore:
-      break;
+    default:
+      return command.op == Op::kWatch ? "WATCH" : command.has(kIfVersion) ? "KV.IF" : "";
   }
-  return {};
+}
+
+tl::unexpected<Error> needs_agreement(ByteView what, ByteView alternative = {}) {
+  return fail(ErrorCode::kRefused,
+              "{} needs agreement among the replicas, and this keyspace is leaderless: SELECT an "
+              "ordered one (KV.KEYSPACE LIST shows them){}",
+              what, alternative);
+}
+
+Result<MergeFeatures> check_need(const Need& need, MergeFeatures offered) {
+  if (need.features <= offered) {
+    return need.features;
+  }
+  if (need.features == MergeFeatures::kVersion9) {
+    return fail(ErrorCode::kRefused,
+                "{} is not available with conflict=merge until all nodes run this version",
+                need.what);
+  }
+  return needs_agreement(
+      need.what, ", or let one replica decide with KV.KEYSPACE ALTER name conditions=local");
+}
+
+Result<MergeFeatures> check_transaction(const Command& transaction, MergeFeatures offered) {
+  auto needed = check_need({MergeFeatures::kVersion9, "a transaction"}, offered);
+  each_command(transaction, [&](const Command& command) {
+    needed = needed.and_then([&](MergeFeatures so_far) {
+      return check_nested_merge(command, offered).map([so_far](MergeFeatures its) {
+        return std::max(so_far, its);
+      });
+    });
+    return needed.has_value();
+  });
+  std::optional<ByteView> first;
+  bool has_several = false;
+  each_key(transaction, [&](ByteView key) {
+    has_several = has_several || (first && *first != key);
+    first = first.value_or(key);
+  });
+  return needed && has_several
+             ? check_need({MergeFeatures::kLocalConditions, "a transaction on several keys"},
+                          offered)
+             : needed;
 }
 
 }  // namespace
 
-cmd::Merge merge_action_of(const Command& command) {
-  using cmd::Merge;
+kv::ScoreOptions score_options_of(const Command& command) {
+  const auto names = cmd::spec_of(command).behavior.names;
+  return names == cmd::Names::kScored    ? kv::zadd_options(command)
+         : names == cmd::Names::kLocated ? kv::geoadd_options(command)
+                                         : kv::ScoreOptions();
+}
+
+Merge merge_action_of(const Command& command) {
   const auto& behavior = cmd::spec_of(command).behavior;
   if (cmd::is_call(command.op)) {
     return action_of_call(command, behavior);
   }
-  const Merge merge = behavior.merge;
-  const bool takes_conditions =
-      merge == Merge::kSet || merge == Merge::kDelete || merge == Merge::kExpire;
-  if (takes_conditions && (command.flags & kWriteConditions) != 0) {
-    return Merge::kCondition;
+  if (command.op == Op::kMSetNx && command.args.size() > 2) {
+    return Merge::kSeveralKeys;
   }
-  return merge == Merge::kSet && command.has(kReturnOld) ? Merge::kTakes : merge;
+  if (command.flags == 0 || behavior.merge == Merge::kRead) {
+    return behavior.merge;
+  }
+  if (command.has(kIfVersion)) {
+    return Merge::kNone;
+  }
+  if (behavior.merge == Merge::kSet && (command.flags & (kWriteConditions | kReturnOld)) != 0) {
+    return (command.flags & kWriteConditions) != 0 ? Merge::kCondition : Merge::kTakes;
+  }
+  return behavior.merge;
 }
 
-Result<void> check_merge(const Command& command) {
+bool is_script_lookup(const Command& command) {
+  return command.op == Op::kLoadScript || command.op == Op::kKnowsScripts ||
+         command.op == Op::kLibraries || (is_script(command) && command.has(kOnlyLoads));
+}
+
+Result<MergeFeatures> check_merge(const Command& command, MergeFeatures offered) {
   const auto merge = merge_action_of(command);
+  if (merge == Merge::kScript && !is_script_lookup(command) && !only_key_of(command)) {
+    return needs_agreement("a script that does not declare exactly one key");
+  }
   if (has_action(merge)) {
-    return {};
+    return check_need(need_of(command, merge), offered);
+  }
+  if (is_transaction(command.op)) {
+    return check_transaction(command, offered);
+  }
+  if (is_script_lookup(command) || changes_scripts(command.op)) {
+    return check_need(need_of(command, Merge::kScript), offered);
   }
   const auto part = unmerged_part(command, merge);
-  if (part.empty()) {
-    return check_leaderless(command);
+  if (!part.empty()) {
+    return needs_agreement(part);
   }
-  return fail(ErrorCode::kRefused,
-              "{} needs agreement among the replicas, and this keyspace is leaderless: SELECT an "
-              "ordered one (KV.KEYSPACE LIST shows them)",
-              part);
+  return check_leaderless(command).map([] { return MergeFeatures::kBasic; });
+}
+
+Result<MergeFeatures> check_nested_merge(const Command& command, MergeFeatures offered) {
+  if (command.op == Op::kSay || command.op == Op::kRefuse) {
+    return MergeFeatures::kBasic;
+  }
+  auto needed = check_merge(command, offered);
+  if (needed && !has_action(merge_action_of(command)) && !is_script_lookup(command)) {
+    return needs_agreement("inside a transaction or script, a command on the whole keyspace");
+  }
+  return needed;
 }
 
 std::optional<ByteView> only_key_of(const Command& command) {
@@ -134,6 +224,9 @@ dynamo::ValueType merge_type_for(const Command& command) {
   if (command.op == Op::kGet) {  // shared with KV.GET
     return command.number == 0 ? dynamo::ValueType::kString : dynamo::ValueType::kNone;
   }
+  if (command.op == Op::kCas) {
+    return dynamo::ValueType::kString;
+  }
   switch (cmd::spec_of(command).group) {
     case cmd::Group::kString:
       return dynamo::ValueType::kString;
@@ -144,8 +237,9 @@ dynamo::ValueType merge_type_for(const Command& command) {
     case cmd::Group::kZset:
     case cmd::Group::kGeo:
       // ZUNION and its like also take sets.
-      return cmd::spec_of(command).has(cmd::kMovableKeys) ? dynamo::ValueType::kNone
-                                                          : dynamo::ValueType::kSortedSet;
+      return command.op == Op::kAsk && cmd::spec_of(command).has(cmd::kMovableKeys)
+                 ? dynamo::ValueType::kNone
+                 : dynamo::ValueType::kSortedSet;
     default:
       return dynamo::ValueType::kNone;
   }
@@ -171,6 +265,8 @@ bool add_named_elements(const Command& command, ElementNames& names) {
       return add(kv::geoadd_options(command).end + 2, 3);
     case cmd::Names::kSecond:
       return add(2, 1);
+    case cmd::Names::kFields:
+      return add(3, 1);
     case cmd::Names::kAny:
       break;
   }

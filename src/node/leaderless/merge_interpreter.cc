@@ -8,16 +8,20 @@
 #include "kv/kept_reply.h"
 #include "kv/storage/value.h"
 #include "model/calls.h"
+#include "node/leaderless/merge_block.h"
 #include "node/leaderless/merge_values.h"
 
 namespace kvorum::node {
 namespace {
 
-// A reply may have to travel to another node, in one frame.
-constexpr std::uint32_t kMaxMergeReplyKb = 512 << 10;
-
 bool is_call_of(const Command& command, Call call) {
   return cmd::is_call(command.op) && static_cast<Call>(command.number) == call;
+}
+
+bool is_block(const Command& command) { return is_transaction(command.op) || is_script(command); }
+
+tl::unexpected<Error> unsupported_command() {
+  return fail(ErrorCode::kRefused, "the replica does not support that command");
 }
 
 // Counts the metadata too, which is most of a small element.
@@ -31,11 +35,14 @@ std::int64_t memory_usage_of(ByteView key, const dynamo::MergeRecord& record) {
 MergeInterpreter::MergeInterpreter(const kv::Options& options)
     : options_(options), scripts_(PartitionId(), kv::Options()), scratch_(options.chunk_bytes) {}
 
-cmd::Merge MergeInterpreter::decode_command(const Call& call) {
+std::optional<ByteView> MergeInterpreter::decode_command(const Call& call) {
   Reader reader(call.command);
-  if (!decode(reader, command_) || !reader.done() || !kv::well_formed(command_)) {
-    return cmd::Merge::kNone;
-  }
+  const bool is_valid = decode(reader, command_) && (reader.done() || is_block(command_)) &&
+                        kv::well_formed(command_);
+  return is_valid ? std::optional(reader.rest()) : std::nullopt;
+}
+
+cmd::Merge MergeInterpreter::action() const {
   const auto op = command_.op;
   const bool has_several_keys = op == Op::kMSet || op == Op::kMGet ||
                                 ((op == Op::kDel || op == Op::kExists) && command_.args.size() > 1);
@@ -43,7 +50,7 @@ cmd::Merge MergeInterpreter::decode_command(const Call& call) {
 }
 
 void MergeInterpreter::prepare_command() {
-  const auto key = command_.op == Op::kAsk ? *only_key_of(command_) : command_.args[0];
+  const auto key = key_of(command_);
   *std::ranges::find(command_.args, key.data(), [](ByteView arg) { return arg.data(); }) =
       MergeTable::kKey;
   // Its sender may not have learned the cluster version yet.
@@ -54,7 +61,7 @@ void MergeInterpreter::prepare_command() {
   if (command_.memory_limit_kb == 0) {
     limit_memory(command_, options_.command_memory_bytes);
   }
-  command_.memory_limit_kb = std::min(command_.memory_limit_kb, kMaxMergeReplyKb);
+  command_.memory_limit_kb = std::min(command_.memory_limit_kb, kMaxReplyKb);
   mark_version7(command_);
 }
 
@@ -80,7 +87,8 @@ kv::Table& MergeInterpreter::load(const Call& call) {
   if (!deserves_view) {
     view.reset();
   }
-  if (!deserves_view || is_write(command_.op)) {
+  // Of the writes to a collection, only pops get here.
+  if (!deserves_view || (is_write(command_.op) && record.type() == dynamo::ValueType::kString)) {
     scratch_.load_all(record);
     return scratch_.table();
   }
@@ -92,14 +100,54 @@ kv::Table& MergeInterpreter::load(const Call& call) {
   return table.table();
 }
 
-Result<void> MergeInterpreter::read(const Call& call, Bytes& reply) {
-  if (decode_command(call) != cmd::Merge::kRead) {
-    return fail(ErrorCode::kRefused, "the replica does not support that command");
+Result<void> MergeInterpreter::write(const Call& call, std::vector<dynamo::Edit>& edits,
+                                     Bytes& reply) {
+  const auto sources = decode_command(call);
+  if (!sources || !is_write(command_.op)) {
+    return unsupported_command();
   }
   const Fiber::NoYield no_yield;  // the core must not be suspended
+  const auto merge = action();
+  if (has_action(merge) && merge != cmd::Merge::kScript) {
+    return write_command(merge, call, edits.front(), reply);
+  }
+  return is_block(command_) ? MergeBlock(*this, call, *sources, edits).run(Command(command_), reply)
+                            : unsupported_command();
+}
+
+Result<void> MergeInterpreter::read(const Call& call, Bytes& reply) {
+  const auto sources = decode_command(call);
+  if (!sources || is_write(command_.op)) {
+    return unsupported_command();
+  }
+  const Fiber::NoYield no_yield;
+  if (action() == cmd::Merge::kRead) {
+    read_command(call, reply);
+    return {};
+  }
+  std::vector<dynamo::Edit> none;
+  return is_block(command_) ? MergeBlock(*this, call, *sources, none).run(Command(command_), reply)
+                            : unsupported_command();
+}
+
+Result<void> MergeInterpreter::run(const Command& command, const Call& call, dynamo::Edit& edit,
+                                   Bytes& reply) {
+  command_ = command;
+  const auto merge = action();
+  if (!has_action(merge) || merge == cmd::Merge::kScript) {
+    return unsupported_command();
+  }
+  if (merge != cmd::Merge::kRead) {
+    return write_command(merge, call, edit, reply);
+  }
+  read_command(call, reply);
+  return {};
+}
+
+void MergeInterpreter::read_command(const Call& call, Bytes& reply) {
   kv::ReplyRecorder recorder(reply);
   if (call.record.exists(call.now) && read_directly(call, recorder)) {
-    return {};
+    return;
   }
   run_read(call, recorder);
   if (is_call_of(command_, kvorum::Call::memory) && call.record.exists(call.now) &&
@@ -107,7 +155,6 @@ Result<void> MergeInterpreter::read(const Call& call, Bytes& reply) {
     reply.clear();
     recorder.integer(memory_usage_of(call.key, call.record));
   }
-  return {};
 }
 
 // Serves what would otherwise copy a whole value to return only its size, or a part of it.

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <set>
 #include <sstream>
 #include <string>
 #include <vector>
@@ -14,6 +15,7 @@
 #include "kv/kept_reply.h"
 #include "kv/test_log.h"
 #include "node/commands/commands.h"
+#include "node/leaderless/merge_values.h"
 
 namespace kvorum::node::merge_interpreter_test {
 namespace {
@@ -49,11 +51,12 @@ struct Key {
   Result<Bytes> run_encoded(ByteView command, bool writes) {
     const dynamo::Interpreter::Call call{"k", command, record, record.bytes() > 512, now};
     Bytes reply;
-    edit = {};
-    const auto done = writes ? interpreter.write(call, edit, reply) : interpreter.read(call, reply);
+    edits.assign(1, {});
+    const auto done =
+        writes ? interpreter.write(call, edits, reply) : interpreter.read(call, reply);
     if (done && writes) {
       ++counter;
-      record.write(edit, {{self, counter}, HybridTime{HybridTime::at(now).packed + counter}}, now,
+      record.write(edits, {{self, counter}, HybridTime{HybridTime::at(now).packed + counter}}, now,
                    nullptr);
     }
     return done.map([&] { return reply; });
@@ -82,7 +85,7 @@ struct Key {
   std::uint64_t counter = 0;
   WallMs now{1'000'000};
   dynamo::MergeRecord record;
-  dynamo::Edit edit;  // of the last write
+  std::vector<dynamo::Edit> edits;  // of the last write
 };
 
 // The same key in an ordered keyspace.
@@ -107,20 +110,88 @@ struct OrderedKey {
 
 // In these patterns, M is a member, I an integer, F a float, S a score and V any value.
 const std::vector<Words> kPatterns = {
-    {"SET k V", "SET k V KEEPTTL", "SET k V PX 50", "SET k V PXAT 5", "INCR k", "DECRBY k 3",
-     "INCRBY k I", "INCRBYFLOAT k F", "GET k", "STRLEN k", "GETRANGE k 1 -2", "GETEX k PX 70",
-     "GETEX k PERSIST", "BITCOUNT k", "GETBIT k 3"},
-    {"HSET k M V", "HSET k M V M V M V", "HMSET k M V", "HSET k M V M", "HDEL k M M",
-     "HINCRBY k M I", "HINCRBY k M V", "HINCRBYFLOAT k M F", "HGET k M", "HMGET k M M", "HLEN k",
-     "HEXISTS k M", "HSTRLEN k M", "HGETALL k", "HVALS k", "HRANDFIELD k 100", "HTTL k FIELDS 1 M"},
+    {"SET k V",
+     "SET k V KEEPTTL",
+     "SET k V PX 50",
+     "SET k V PXAT 5",
+     "INCR k",
+     "DECRBY k 3",
+     "INCRBY k I",
+     "INCRBYFLOAT k F",
+     "GET k",
+     "STRLEN k",
+     "GETRANGE k 1 -2",
+     "GETEX k PX 70",
+     "GETEX k PERSIST",
+     "BITCOUNT k",
+     "GETBIT k 3",
+     "SET k V NX PX 40",
+     "SET k V XX KEEPTTL",
+     "SET k V GET",
+     "SET k V IFEQ 5",
+     "SETNX k V",
+     "MSETNX k V",
+     "GETSET k V",
+     "GETDEL k",
+     "DELEX k IFNE 5",
+     "DELIFEQ k 5",
+     "KV.CAS k 5 V",
+     "KV.CAS k 5 V KEEPTTL",
+     "INCREX k BYINT 2 UBOUND 9 PX 30 ENX",
+     "INCREX k BYFLOAT F PERSIST",
+     "PFADD k M",
+     "PFCOUNT k"},
+    {"HSET k M V",
+     "HSET k M V M V M V",
+     "HMSET k M V",
+     "HSET k M V M",
+     "HDEL k M M",
+     "HINCRBY k M I",
+     "HINCRBY k M V",
+     "HINCRBYFLOAT k M F",
+     "HGET k M",
+     "HMGET k M M",
+     "HLEN k",
+     "HEXISTS k M",
+     "HSTRLEN k M",
+     "HGETALL k",
+     "HVALS k",
+     "HRANDFIELD k 100",
+     "HTTL k FIELDS 1 M",
+     "HSETNX k M V",
+     "HGETDEL k FIELDS 2 M M",
+     "HGETDEL k FIELDS 3 M"},
     {"SADD k M", "SADD k M M M", "SREM k M M", "SISMEMBER k M", "SMISMEMBER k M M", "SCARD k",
      "SMEMBERS k", "SUNION k", "SORT_RO k ALPHA", "ZUNION 1 k WITHSCORES"},
-    {"ZADD k S M", "ZADD k CH S M S M S M", "ZADD k INCR S M", "ZADD k V M", "ZINCRBY k S M",
-     "GEOADD k CH 13.4 52.5 M 2.3 48.8 M", "ZREM k M M", "ZREMRANGEBYRANK k 1 1",
-     "ZREMRANGEBYSCORE k 1 (2", "ZREMRANGEBYSCORE k a b", "ZSCORE k M", "ZMSCORE k M M", "ZCARD k",
-     "ZRANK k M", "ZCOUNT k S S", "ZRANGE k 0 -1 WITHSCORES"}};
-const Words kAnyTypePatterns = {"DEL k",  "PEXPIRE k 90", "PEXPIRE k -1", "PERSIST k",
-                                "PTTL k", "TYPE k",       "EXISTS k",     "KV.GET k"};
+    {"ZADD k S M",
+     "ZADD k CH S M S M S M",
+     "ZADD k INCR S M",
+     "ZADD k V M",
+     "ZINCRBY k S M",
+     "GEOADD k CH 13.4 52.5 M 2.3 48.8 M",
+     "ZREM k M M",
+     "ZREMRANGEBYRANK k 1 1",
+     "ZREMRANGEBYSCORE k 1 (2",
+     "ZREMRANGEBYSCORE k a b",
+     "ZSCORE k M",
+     "ZMSCORE k M M",
+     "ZCARD k",
+     "ZRANK k M",
+     "ZCOUNT k S S",
+     "ZRANGE k 0 -1 WITHSCORES",
+     "ZADD k GT CH S M S M",
+     "ZADD k LT S M",
+     "ZADD k NX S M S M",
+     "ZADD k XX INCR S M",
+     "ZADD k GT INCR S M",
+     "GEOADD k XX 1 1 M",
+     "ZPOPMIN k",
+     "ZPOPMAX k 2",
+     "ZMPOP 1 k MIN COUNT 2"}};
+const Words kAnyTypePatterns = {"DEL k",           "PEXPIRE k 90",    "PEXPIRE k -1",
+                                "PERSIST k",       "PTTL k",          "TYPE k",
+                                "EXISTS k",        "KV.GET k",        "PEXPIRE k 80 NX",
+                                "PEXPIRE k 60 GT", "PEXPIRE k 50 LT", "PEXPIRE k -1 XX"};
 
 std::string filled(const std::string& pattern, Prng& prng) {
   const Words integers = {"1", "-7", "0", "9223372036854775807", "-9223372036854775807"};
@@ -187,7 +258,7 @@ TEST(MergeInterpreter, WritesPointReadsAndSizesNeedNoView) {
   fill(key, "ZADD", 0, 1000);
   for (const auto* line : {"ZADD k 1 a", "ZINCRBY k 1 7", "ZREM k 8", "EXPIRE k 100"}) {
     key.ask(line);
-    EXPECT_LE(key.edit.steps.size(), 1U) << line;
+    EXPECT_LE(key.edits.front().steps.size(), 1U) << line;
   }
   EXPECT_EQ(key.ask("ZSCORE k 7"), "\"8\"");
   EXPECT_EQ(key.ask("ZCARD k"), ":1000");
@@ -235,6 +306,50 @@ TEST(MergeInterpreter, AddingAPresentMemberSurvivesAConcurrentRemoval) {
   EXPECT_EQ(second.ask("SREM k a b"), ":2");
   first.merge(second);
   EXPECT_EQ(first.ask("SMEMBERS k"), R"(["a"])");
+}
+
+TEST(MergeInterpreter, ConcurrentConditionalScoresKeepTheExtreme) {
+  const std::vector<Words> cases = {{"ZADD k GT 9 m", "ZADD k GT 7 m", "\"9\""},
+                                    {"ZADD k LT 1 m", "ZADD k LT 3 m", "\"1\""},
+                                    {"ZADD k GT 9 m", "ZADD k 6 m", "\"6\""},
+                                    {"ZADD k GT 9 m", "ZADD k LT 3 m", "\"3\""},
+                                    {"ZREM k m", "ZADD k GT 4 m", "nil"}};
+  for (const auto& one : cases) {
+    Key first(1), later(2);
+    first.ask("ZADD k 5 m");
+    later.merge(first);
+    later.now = later.now + 1;
+    first.ask(one[0]);
+    later.ask(one[1]);
+    first.merge(later);
+    EXPECT_EQ(first.ask("ZSCORE k m"), one[2]) << one[0] << " and " << one[1];
+  }
+}
+
+TEST(MergeInterpreter, ConcurrentSketchesKeepTheirUnionAlsoWhenFlattened) {
+  Key first(1), second(2);
+  first.ask("PFADD k a b c");
+  second.ask("PFADD k c d");
+  first.merge(second);
+  EXPECT_EQ(first.ask("PFCOUNT k"), ":4");
+  EXPECT_EQ(first.ask("PFADD k a d"), ":0");
+  first.record.flatten({first.self, 9}, [](const auto& value) { return text_of(value); });
+  EXPECT_EQ(first.ask("PFCOUNT k"), ":4");
+}
+
+TEST(MergeInterpreter, PopsFromALargeSetWithoutRebuildingItsView) {
+  Key key;
+  fill(key, "SADD", 0, 2000);
+  std::set<std::string> popped = {key.ask("SPOP k")};
+  const auto* const view = key.record.view().get();
+  ASSERT_NE(view, nullptr);
+  while (popped.size() < 100) {
+    ASSERT_TRUE(popped.insert(key.ask("SPOP k")).second);
+  }
+  EXPECT_EQ(key.record.view().get(), view);
+  EXPECT_EQ(key.ask("SCARD k"), ":1900");
+  key.ask("SPOP k 5000");
+  EXPECT_EQ(key.ask("EXISTS k"), ":0");
 }
 
 TEST(MergeInterpreter, RemovesARangeOfNames) {
@@ -288,7 +403,8 @@ TEST(MergeInterpreter, RefusesMalformedAndUnsupportedCommands) {
     EXPECT_FALSE(key.run_encoded(kv::Spec{Op::kCall, {"k"}, 0, 999}.encoded(), writes));
     EXPECT_FALSE(key.run_encoded(kv::Spec{writes ? Op::kGet : Op::kDel, {"k"}}.encoded(), writes));
   }
-  for (const auto* line : {"LPUSH k a", "DEL k other", "MSET k a", "SUNION k other", "SPOP k"}) {
+  for (const auto* line :
+       {"LPUSH k a", "DEL k other", "MSET k a", "SUNION k other", "ZMPOP 2 k other MIN"}) {
     EXPECT_THAT(key.ask(line), StartsWith("-REFUSED")) << line;
   }
 }

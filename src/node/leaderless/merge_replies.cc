@@ -1,12 +1,15 @@
 #include "node/leaderless/merge_replies.h"
 
 #include <algorithm>
+#include <array>
+#include <vector>
 
 #include "kv/kept_reply.h"
 #include "kv/machine.h"
 #include "kv/number.h"
 #include "kv/types/descriptor.h"
 #include "model/receipt.h"
+#include "node/leaderless/key_parts.h"
 #include "node/leaderless/merge_values.h"
 
 namespace kvorum::node {
@@ -14,18 +17,6 @@ namespace {
 
 constexpr std::size_t kShownMergeEntries = 100;
 constexpr std::size_t kShownEntryBytes = 256;  // of an element's name, and of its value
-
-// The bytes may come from another node.
-void replay_interpreted(ByteView recorded, ReplyWriter& reply) {
-  if (recorded.empty() || !kv::replay(recorded, reply)) {
-    reply.error({ErrorCode::kUnknown, "the replica's reply is malformed"});
-  }
-}
-
-// MGET has no error for a wrong type.
-void reply_mget_value(const dynamo::Result& result, ReplyWriter& reply) {
-  kv::is_recorded_error(result.reply) ? reply.nil() : replay_interpreted(result.reply, reply);
-}
 
 ByteView merge_type_name(dynamo::ValueType type) {
   return type == dynamo::ValueType::kNone ? "none" : kv::descriptor_of(kv_type_of(type)).name();
@@ -92,8 +83,7 @@ void reply_merged(const Command& command, const dynamo::Result& result, ReplyWri
   if (command.op != Op::kMGet) {
     return kv::replay_own(result.reply, reply);
   }
-  reply.array(1);
-  reply_mget_value(result, reply);
+  reply_from_parts(Op::kMGet, std::array<ByteView, 1>{result.reply}, reply);
 }
 
 void reply_merged(const Command& command, const CoreRequests::Progress& request,
@@ -108,23 +98,20 @@ void reply_merged(const Command& command, const CoreRequests::Progress& request,
   }
   if (from_end.empty()) {
     return command.op == Op::kMGet ? reply_merged(command, results.front(), reply)
-                                   : replay_interpreted(results.front().reply, reply);
+                                   : reply_from_replica(results.front().reply, reply);
   }
   if (command.op == Op::kExists) {
     return reply.integer(
         std::ranges::count_if(from_end, [&](std::size_t back) { return result_at(back).existed; }));
   }
+  std::vector<ByteView> values;
+  values.reserve(from_end.size());
   std::size_t bytes = 0;
   for (const auto back : from_end) {
-    bytes += result_at(back).reply.size();
+    bytes += values.emplace_back(result_at(back).reply).size();
   }
-  if (bytes > memory_limit) {
-    return reply.error(kv::over_memory_limit(memory_limit));
-  }
-  reply.array(from_end.size());
-  for (const auto back : from_end) {
-    reply_mget_value(result_at(back), reply);
-  }
+  bytes > memory_limit ? reply.error(kv::over_memory_limit(memory_limit))
+                       : reply_from_parts(Op::kMGet, values, reply);
 }
 
 std::size_t reply_merge_record(const dynamo::Table& table, ByteView key, bool details,

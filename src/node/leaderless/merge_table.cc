@@ -3,11 +3,13 @@
 #include <bit>
 #include <vector>
 
+#include "base/work.h"
 #include "node/leaderless/merge_values.h"
 
 namespace kvorum::node {
 
 void MergeTable::load_all(const dynamo::MergeRecord& record) {
+  work::charge_bytes(8 * record.bytes());  // counts towards the time limit of a script
   if (record.type() != dynamo::ValueType::kString) {
     return put(pack_elements(record), record);
   }

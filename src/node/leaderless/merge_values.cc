@@ -7,6 +7,7 @@
 
 #include "base/codec.h"
 #include "kv/commands/call.h"
+#include "kv/commands/hll.h"
 #include "kv/number.h"
 
 namespace kvorum::node {
@@ -77,6 +78,10 @@ Bytes text_of(const dynamo::ElementValue& value) {
 }
 
 ByteView text_of(const dynamo::ElementValue& value, Bytes& storage) {
+  if (!value.united.empty()) {
+    storage = kv::unite_sketches(value.base.value_or(""), value.united);
+    return storage;
+  }
   const auto total = value.sum ? exact_text(value) : std::nullopt;
   if (!total) {
     return value.base.value_or("");

@@ -3,7 +3,6 @@
 #include <optional>
 #include <utility>
 
-#include "base/fiber.h"
 #include "kv/commands/execute.h"
 #include "kv/commands/write_options.h"
 #include "kv/kept_reply.h"
@@ -21,16 +20,17 @@ using MergeCall = dynamo::Interpreter::Call;
 
 constexpr std::size_t kElementMetadataBytes = 48;  // of metadata, at most
 
-// Turns the members that a range read returns into removals.
-class RangeRemovals final : public ReplyWriter {
+// Turns the members of a reply into removals.
+class ReplyRemovals final : public ReplyWriter {
  public:
-  explicit RangeRemovals(dynamo::Edit& edit) : edit_(edit) {}
+  explicit ReplyRemovals(dynamo::Edit& edit) : edit_(edit) {}
 
   void bulk(ByteView name) override { edit_.steps.push_back({EditAction::kRemove, Bytes(name)}); }
   void status(ByteView) override {}
   void integer(std::int64_t) override {}
   void nil() override {}
-  void array(std::size_t count) override { edit_.steps.reserve(count); }
+  void real(ByteView) override {}
+  void array(std::size_t) override {}
   void map(std::size_t) override {}
 
   std::optional<Error> failure;
@@ -46,26 +46,44 @@ void set_expiry(std::optional<WallMs> deadline, dynamo::Edit& edit) {
   edit.deadline = deadline.value_or(WallMs());
 }
 
-Result<void> set_string(const Command& command, const MergeCall& call, dynamo::Edit& edit) {
-  std::optional<WallMs> deadline;
-  if (!kv::lifetime_of(command, call.now, deadline)) {
-    return fail(ErrorCode::kGeneric, "invalid expire time in 'set' command");
-  }
-  const bool keeps_ttl = command.has(kKeepTtl);
+// What SET does.
+void put_string(ByteView value, std::optional<WallMs> deadline, bool keeps_ttl,
+                const MergeCall& call, dynamo::Edit& edit) {
   const bool exists = call.record.exists(call.now);
   edit.clears = !keeps_ttl || (exists && call.record.type() != dynamo::ValueType::kString);
   if (deadline && *deadline <= call.now) {
-    return {};
+    return;
   }
   edit.type = dynamo::ValueType::kString;
-  edit.steps.emplace_back().value = command.args[1];
-  edit.tag = tag_of(command);
+  edit.steps.emplace_back().value = value;
   if (!keeps_ttl) {
     set_expiry(deadline, edit);
   } else if (edit.clears && call.record.deadline()) {
     set_expiry(call.record.deadline(), edit);
   }
+}
+
+Result<void> set_string(const Command& command, const MergeCall& call, dynamo::Edit& edit) {
+  std::optional<WallMs> deadline;
+  if (!kv::lifetime_of(command, call.now, deadline)) {
+    return fail(ErrorCode::kGeneric, "invalid expire time in 'set' command");
+  }
+  put_string(command.args[1], deadline, command.has(kKeepTtl), call, edit);
+  edit.tag = tag_of(command);
   return {};
+}
+
+std::optional<dynamo::ElementValue> element_before(const MergeCall& call, ByteView name) {
+  return call.record.exists(call.now) ? call.record.find(name) : std::nullopt;
+}
+
+// The start of a reply with two elements, of which the first is this key.
+Bytes named_reply_head(ByteView key) {
+  Bytes head;
+  kv::ReplyRecorder recorder(head);
+  recorder.array(2);
+  recorder.bulk(key);
+  return head;
 }
 
 // INCRBY of a 64-bit integer. Empty: the handler must run.
@@ -129,12 +147,8 @@ Result<void> check_growth(const MergeCall& call, const dynamo::Edit& edit) {
 
 }  // namespace
 
-Result<void> MergeInterpreter::write(const Call& call, dynamo::Edit& edit, Bytes& reply) {
-  const auto action = decode_command(call);
-  if (!has_action(action) || action == cmd::Merge::kRead) {
-    return fail(ErrorCode::kRefused, "the replica does not support that command");
-  }
-  const Fiber::NoYield no_yield;  // the core must not be suspended
+Result<void> MergeInterpreter::write_command(cmd::Merge action, const Call& call,
+                                             dynamo::Edit& edit, Bytes& reply) {
   kv::ReplyRecorder recorder(reply);
   if (const auto total =
           command_.op == Op::kIncrBy ? incremented(call, command_.number) : std::nullopt) {
@@ -163,31 +177,37 @@ Result<void> MergeInterpreter::write(const Call& call, dynamo::Edit& edit, Bytes
 
 Result<void> MergeInterpreter::derive(cmd::Merge action, const Call& call, dynamo::Edit& edit,
                                       Bytes& reply) {
-  if (action == cmd::Merge::kRemoveRange) {
+  using enum cmd::Merge;
+  const auto type = merge_type_for(command_);
+  if (action == kRemoveRange) {
     return remove_range(call, edit, reply);
+  }
+  if (action == kTakes &&
+      (type == dynamo::ValueType::kSet || type == dynamo::ValueType::kSortedSet)) {
+    return pop(call, edit, reply);
   }
   if (auto ran = run_write(call, reply); !ran) {
     return ran;
   }
-  if (action == cmd::Merge::kRestore) {
+  if (action == kRestore) {
     return derive_restored(edit);
   }
-  if (action == cmd::Merge::kExpire) {
-    // PERSIST on a key without a TTL must not win over a concurrent EXPIRE.
-    const bool changes = command_.op == Op::kExpire || command_.has(kRelativeTtl) ||
-                         command_.has(kAbsoluteTtl) ||
-                         scratch_.deadline() != call.record.deadline();
-    if (call.record.exists(call.now) && changes) {
-      derive_expiry(edit);
+  if (action == kExpire) {
+    derive_expiry(call, edit);
+  } else if (action == kIncrement) {
+    if (!kv::is_nil(reply)) {  // otherwise a condition of ZADD has failed
+      edit.type = type;
+      derive_increment(call, edit);
     }
-    return {};
-  }
-  edit.type = merge_type_for(command_);
-  if (action == cmd::Merge::kIncrement) {
-    derive_increment(call, edit);
-  } else if (action == cmd::Merge::kPut) {
+  } else if (type == dynamo::ValueType::kString) {
+    derive_string(action, call, edit);
+  } else if (action == kCondition || score_options_of(command_).is_conditional()) {
+    derive_changed_puts(call, edit);
+  } else if (action == kPut) {
+    edit.type = type;
     derive_puts(edit);
   } else {
+    edit.type = type;
     for (const auto name : names_) {
       if (call.record.find(name)) {
         edit.steps.push_back({EditAction::kRemove, Bytes(name)});
@@ -201,10 +221,34 @@ Result<void> MergeInterpreter::run_write(const Call& call, Bytes& reply) {
   prepare_command();
   kv::ReplyRecorder recorder(reply);
   const kv::KeyRef key(MergeTable::kKey);
+  // It also seeds SPOP, so it differs from write to write. A row does not store the highest bit.
+  version_ = {
+      (HybridTime::at(call.now).packed + call.record.stamp().packed + version_.packed) >> 1 | 1};
   kv::write(command_, {load(call), value_limit_of(command_, options_.max_value_bytes), call.now,
-                       Version(), recorder, key, scripts_});
+                       version_, recorder, key, scripts_});
   if (kv::is_recorded_error(reply)) {
     return tl::unexpected(kv::recorded_error(reply));
+  }
+  return {};
+}
+
+// The handler may run on the record's view. The next refresh restores the members there, unless
+// the edit has removed them from the record by then.
+Result<void> MergeInterpreter::pop(const Call& call, dynamo::Edit& edit, Bytes& reply) {
+  edit.type = merge_type_for(command_);
+  if (auto ran = run_write(call, reply); !ran) {
+    return ran;
+  }
+  ReplyRemovals removals(edit);
+  kv::replay_own(reply, removals);
+  if (cmd::spec_of(command_).has(cmd::kMovableKeys) && !kv::is_nil(reply)) {
+    edit.steps.erase(edit.steps.begin());  // ZMPOP returns the key first
+    reply.replace(0, named_reply_head(MergeTable::kKey).size(), named_reply_head(call.key));
+  }
+  if (const auto& view = call.record.view()) {
+    for (const auto& step : edit.steps) {
+      view->changed.push_back(step.name);
+    }
   }
   return {};
 }
@@ -217,7 +261,7 @@ Result<void> MergeInterpreter::remove_range(const Call& call, dynamo::Edit& edit
   command_.number = static_cast<std::int64_t>(removal == zremrangebyrank    ? zrange
                                               : removal == zremrangebyscore ? zrangebyscore
                                                                             : zrangebylex);
-  RangeRemovals removals(edit);
+  ReplyRemovals removals(edit);
   run_read(call, removals);
   if (removals.failure) {
     return tl::unexpected(std::move(*removals.failure));
@@ -227,19 +271,72 @@ Result<void> MergeInterpreter::remove_range(const Call& call, dynamo::Edit& edit
   return {};
 }
 
-void MergeInterpreter::derive_expiry(dynamo::Edit& edit) {
-  const auto* const row = scratch_.row();
-  edit.clears = row == nullptr;
-  if (row != nullptr) {
-    set_expiry(scratch_.table().deadline(*row), edit);
+// A command that changes nothing, such as PERSIST on a key without a TTL, must not win over a
+// concurrent EXPIRE.
+void MergeInterpreter::derive_expiry(const Call& call, dynamo::Edit& edit) {
+  if (!call.record.exists(call.now)) {
+    return;
   }
+  const bool is_conditional =
+      (command_.flags & (kIfAbsent | kIfPresent | kIfGreater | kIfLess)) != 0;
+  const bool sets_ttl =
+      !is_conditional && (command_.has(kRelativeTtl) || command_.has(kAbsoluteTtl));
+  edit.clears = scratch_.row() == nullptr;
+  if (!edit.clears && (sets_ttl || scratch_.deadline() != call.record.deadline())) {
+    set_expiry(scratch_.deadline(), edit);
+  }
+}
+
+void MergeInterpreter::derive_string(cmd::Merge action, const Call& call, dynamo::Edit& edit) {
+  const bool existed = call.record.exists(call.now);
+  const auto* const row = scratch_.row();
+  if (row == nullptr || row->version() != version_) {
+    edit.clears = row == nullptr && existed;
+    return;
+  }
+  if (action == cmd::Merge::kUnite) {
+    edit.type = dynamo::ValueType::kString;
+    edit.rule = dynamo::Entry::Rule::kUnion;
+    derive_puts(edit);
+  } else if (action == cmd::Merge::kBoundedIncrement) {
+    edit.type = dynamo::ValueType::kString;
+    derive_increment(call, edit);
+    if (scratch_.deadline() != (existed ? call.record.deadline() : std::nullopt)) {
+      set_expiry(scratch_.deadline(), edit);
+    }
+  } else {
+    put_string(kv::StringValue(scratch_.table(), row).read(), scratch_.deadline(),
+               command_.has(kKeepTtl), call, edit);
+    edit.tag = row->tag();
+  }
+}
+
+// An element whose condition has failed is not written, so it does not survive a concurrent
+// removal.
+void MergeInterpreter::derive_changed_puts(const Call& call, dynamo::Edit& edit) {
+  if (scratch_.row() == nullptr) {
+    return;
+  }
+  edit.type = merge_type_for(command_);
+  derive_puts(edit);
+  const auto is_unchanged = [&](const dynamo::Edit::Step& step) {
+    const auto old = element_before(call, step.name);
+    return old &&
+           step.value == (edit.type == dynamo::ValueType::kSortedSet ? encode_score(score_of(*old))
+                                                                     : text_of(*old));
+  };
+  edit.steps.erase(std::remove_if(edit.steps.begin(), edit.steps.end(), is_unchanged),
+                   edit.steps.end());
+  const auto options = score_options_of(command_);
+  edit.rule = options.greater ? dynamo::Entry::Rule::kMaxScore
+              : options.less  ? dynamo::Entry::Rule::kMinScore
+                              : dynamo::Entry::Rule::kLast;
 }
 
 void MergeInterpreter::derive_increment(const Call& call, dynamo::Edit& edit) {
   derive_puts(edit);
   auto& step = edit.steps.front();
-  const auto found = call.record.exists(call.now) ? call.record.find(step.name) : std::nullopt;
-  const auto old = found.value_or(dynamo::ElementValue());
+  const auto old = element_before(call, step.name).value_or(dynamo::ElementValue());
   auto amount = edit.type == dynamo::ValueType::kSortedSet
                     ? increment_to(Reader(step.value).fixed<double>(), old)
                     : increment_to(step.value, old);

@@ -8,8 +8,9 @@ LeaderlessModule::LeaderlessModule(const Deps& deps)
                deps.cluster.clock, deps.cluster.registration, replica}),
       tokens(deps.runtime, deps.cluster.membership, deps.cluster.clock, deps.cluster.keyspaces,
              replica),
-      operations{deps.runtime, deps.sessions, deps.cluster.clock,  deps.cluster.keyspaces,
-                 replica,      tokens,        deps.cluster.version},
+      scripts(deps.runtime.options(), deps.meta),
+      operations{deps.runtime, deps.sessions, deps.cluster.clock,   deps.cluster.keyspaces,
+                 replica,      tokens,        deps.cluster.version, scripts},
       coordinator({deps.runtime, deps.sessions, deps.pipeline, deps.meta, deps.cluster.clock,
                    deps.cluster.version, deps.cluster.keyspaces, replica}) {
   auto& handlers = deps.handlers;

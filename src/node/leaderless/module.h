@@ -6,6 +6,7 @@
 #include "node/leaderless/coordinator.h"
 #include "node/leaderless/fencing.h"
 #include "node/leaderless/leaderless.h"
+#include "node/leaderless/node_scripts.h"
 #include "node/leaderless/operation.h"
 #include "node/leaderless/session_tokens.h"
 #include "node/runtime.h"
@@ -31,6 +32,7 @@ struct LeaderlessModule {
   Leaderless replica;
   Fencing fencing;
   SessionTokens tokens;
+  NodeScripts scripts;
   LeaderlessOperation::Deps operations;
   Coordinator coordinator;
 };

@@ -52,7 +52,7 @@ bool follows_policies(const Terms& terms) {
 }  // namespace
 
 bool LeaderlessOperation::reply_at_once(Session& session, const Command& command) {
-  return session.queue.empty() &&
+  return session.queue.empty() && !terms_.has_blocks &&
          (writes() ? write_at_once(session, command) : read_at_once(session, command));
 }
 
@@ -76,9 +76,24 @@ Result<void> LeaderlessOperation::start(Session& session, const Command& command
       return counts(session, mixed_->levels[mixed_->of_key[key]]);
     };
   }
-  id_ = deps_.leaderless.requests().begin(session.id, *deps_.keyspaces.of(session), command,
-                                          counts(session), seen_, deps_.clock.now(), counts_of);
-  const auto& request = deps_.leaderless.requests().request(id_);
+  const auto& keyspace = *deps_.keyspaces.of(session);
+  auto& requests = deps_.leaderless.requests();
+  const auto now = deps_.clock.now();
+  if (terms_.has_blocks) {
+    auto blocks = KeyBlocks::of(command, deps_.scripts, now.wall);
+    if (!blocks) {
+      return tl::unexpected(std::move(blocks.error()));
+    }
+    blocks_ = std::move(*blocks);
+    if (is_local()) {
+      return {};
+    }
+    id_ = requests.begin(session.id, keyspace, blocks_->blocks(), writes(), counts(session), now,
+                         counts_of);
+  } else {
+    id_ = requests.begin(session.id, keyspace, command, counts(session), seen_, now, counts_of);
+  }
+  const auto& request = requests.request(id_);
   session.leaderless.open_reads += request.write ? 0 : 1;
   session.leaderless.open_remote += request.remote ? 1 : 0;
   session.leaderless.open_reading += request.reads_first ? 1 : 0;
@@ -126,7 +141,27 @@ void LeaderlessOperation::raise_to_current_policies(const Session& session,
   }
 }
 
+void LeaderlessOperation::reply_local(Session& session) {
+  auto& reply = deps_.sessions.reply(session);
+  if (terms_.with_receipt) {
+    reply.array(2);
+  }
+  blocks_->reply({}, reply);
+  session.receipt = receipt();
+  session.receipt.leaderless = true;
+  session.receipt.path = Path::kLocal;
+  session.receipt.coordinator = deps_.runtime.self();
+  session.leaderless.context.clear();
+  session.leaderless.waited_for.clear();
+  if (terms_.with_receipt) {
+    deps_.tokens.reply_receipt(session, reply);
+  }
+}
+
 void LeaderlessOperation::reply(Session& session) {
+  if (is_local()) {
+    return reply_local(session);
+  }
   const auto command = decoded(saved_command);
   const auto* keyspace = deps_.keyspaces.of(session);
   const auto& request = deps_.leaderless.requests().request(id_);
@@ -146,8 +181,11 @@ void LeaderlessOperation::reply(Session& session) {
     for (const auto& result : request.results) {
       remember_write(session, request.partitions.empty() ? terms_.partition : *target++, result);
     }
-    terms_.merges ? reply_merged(command, request, limit, reply)
-                  : reply_written(command, request.results, reply);
+    blocks_ != nullptr ? blocks_->reply({request.results.data(), request.results.size()}, reply)
+    : terms_.merges    ? reply_merged(command, request, limit, reply)
+                       : reply_written(command, request.results, reply);
+  } else if (blocks_ != nullptr) {
+    blocks_->reply({request.results.data(), request.results.size()}, reply);
   } else if (terms_.merges) {
     reply_merged(command, request, limit, reply);
     if (auto* const lookups = deps_.runtime.options().kv.lookups) {
@@ -184,14 +222,15 @@ std::optional<Error> LeaderlessOperation::on_keyspace_dropped(Session&, bool sta
   return started ? std::nullopt : std::optional(deps_.keyspaces.missing());
 }
 
-Counts LeaderlessOperation::counts(const Session& session, const Terms& terms) {
+Counts LeaderlessOperation::counts(const Session& session, const Terms& terms) const {
   const auto& met = terms.met;
   return {met.w,
           met.r,
           met.sloppy,
           terms.in_session ? &session.leaderless.token : nullptr,
           terms.catches_up,
-          share_in(terms)};
+          share_in(terms),
+          terms_.has_blocks || terms_.decides_locally};
 }
 
 bool LeaderlessOperation::read_at_once(Session& session, const Command& command) {
@@ -263,7 +302,7 @@ bool LeaderlessOperation::query_at_once(Session& session, const Command& command
 
 bool LeaderlessOperation::write_at_once(Session& session, const Command& command) {
   const auto wanted = counts(session);
-  if (wanted.w != 1) {
+  if (wanted.w != 1 || (wanted.also_reads && wanted.r > 1)) {
     return false;
   }
   auto& requests = deps_.leaderless.requests();
@@ -295,6 +334,7 @@ void LeaderlessOperation::fill_receipt(Session& session, std::span<const dynamo:
   receipt = this->receipt();
   receipt.leaderless = true;
   receipt.merges = terms_.merges;
+  receipt.decided_locally = terms_.decides_locally;
   receipt.path = Path::kCoordinator;
   receipt.coordinator = result.coordinator;
   receipt.durable = deps_.runtime.options().durable && fsynced;

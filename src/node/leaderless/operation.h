@@ -15,6 +15,7 @@
 #include "node/cluster/clock.h"
 #include "node/cluster/keyspaces.h"
 #include "node/cluster/version_gate.h"
+#include "node/leaderless/key_blocks.h"
 #include "node/leaderless/leaderless.h"
 #include "node/leaderless/session_tokens.h"
 #include "node/runtime.h"
@@ -42,6 +43,7 @@ class LeaderlessOperation final : public DataRequest {
     Leaderless& leaderless;
     const SessionTokens& tokens;
     const VersionGate& version;
+    NodeScripts& scripts;
   };
 
   // `seen` is the context that KV.CONTEXT gave.
@@ -61,11 +63,11 @@ class LeaderlessOperation final : public DataRequest {
   bool may_follow(Session& session, const Request& ahead) override;
   Result<void> start(Session& session, const Command& command) override;
   // The core applies its own timeout, so there is nothing to cancel.
-  bool ready(Session&) override { return deps_.leaderless.requests().done(id_); }
+  bool ready(Session&) override { return is_local() || deps_.leaderless.requests().done(id_); }
   void reply(Session& session) override;
   // The coordinator forgets a request that completes later.
   void on_disconnect(Session&) override {
-    if (deps_.leaderless.requests().done(id_)) {
+    if (!is_local() && deps_.leaderless.requests().done(id_)) {
       deps_.leaderless.requests().forget(id_);
     }
   }
@@ -75,8 +77,11 @@ class LeaderlessOperation final : public DataRequest {
 
  private:
   bool writes() const { return access == Access::kWrite; }
+  // Whether it has started, and needs no replica.
+  bool is_local() const { return blocks_ != nullptr && blocks_->blocks().empty(); }
   Counts counts(const Session& session) const { return counts(session, terms_); }
-  static Counts counts(const Session& session, const Terms& terms);
+  Counts counts(const Session& session, const Terms& terms) const;
+  void reply_local(Session& session);
   // A policy may have changed while the write waited in its queue. The transition would not cover
   // it at the earlier W.
   void raise_to_current_policies(const Session& session, const Command& command);
@@ -92,6 +97,7 @@ class LeaderlessOperation final : public DataRequest {
   bool syncs_ = false;                                              // when it started
   std::optional<dynamo::Context> seen_;
   std::unique_ptr<KeyLevels> mixed_;
+  std::unique_ptr<KeyBlocks> blocks_;
 };
 
 }  // namespace kvorum::node

@@ -96,10 +96,15 @@ Result<void> PolicyChange::start(Session& session, const Command&) {
 }
 
 Result<bool> PolicyChange::alter(Keyspace& keyspace, Args options) const {
-  const auto before = keyspace;
+  auto before = keyspace;
   if (auto altered = alter_keyspace(keyspace, options); !altered) {
     return tl::unexpected(std::move(altered.error()));
   }
+  if (keyspace.local_conditions && !version_.allows(kLocalConditionsSince)) {
+    return fail(ErrorCode::kRefused,
+                "conditions=local is not available until all nodes run this version");
+  }
+  before.local_conditions = keyspace.local_conditions;  // it needs no transition
   const auto met = provided(keyspace, std::nullopt);
   if (!met) {
     return tl::unexpected(met.error());

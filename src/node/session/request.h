@@ -205,6 +205,8 @@ struct Terms {
   bool causal = false;              // ... and its keyspace is
   bool catches_up = false;          // ... and a write is done where its node has all that
   bool merges = false;              // its keyspace has conflict=merge
+  bool has_blocks = false;          // ... and it is a transaction, or concerns scripts
+  bool decides_locally = false;     // ... and it needs conditions=local
   Share inherited = Share::kCount;  // if `asked` names one count, and the request uses the other
 };
 

@@ -137,7 +137,7 @@ TEST_F(MergeKeyspace, RefusesWhatNeedsAgreement) {
   auto client = at(1);
   for (const auto* line : {"SET k v NX",        "SETNX k v",    "GETSET k v",
                            "GETDEL k",          "APPEND k v",   "SETBIT k 1 1",
-                           "EXPIRE k 5 GT",     "HSETNX k f v", "ZADD k CH GT 1 m",
+                           "EXPIRE k 5 LT",     "HSETNX k f v", "ZADD k CH NX 1 m",
                            "GEOADD k XX 1 1 m", "SPOP k",       "ZPOPMIN k",
                            "LPUSH k v",         "LLEN k",       "HEXPIRE k 5 FIELDS 1 f",
                            "SUNION a b",        "RENAME a b",   "SORT_RO k BY w*",

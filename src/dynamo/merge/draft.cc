@@ -1,0 +1,71 @@
+#include "dynamo/merge/draft.h"
+
+#include <algorithm>
+
+#include "dynamo/merge/change.h"
+#include "dynamo/merge/element_key.h"
+
+namespace kvorum::dynamo {
+namespace {
+
+constexpr Dot kDraftDot{{}, 1};  // no replica has the node id 0
+
+}  // namespace
+
+void MergeRecord::copy_summary(const MergeRecord& from) {
+  stamp_ = from.stamp_;
+  live_ = from.live_;
+  leftovers_ = from.leftovers_;
+  checksum_ = from.checksum_;
+  type_ = from.type_;
+  expiry_ = from.expiry_;
+  survivors_ = from.survivors_;
+  hidden_before_ = from.hidden_before_;
+  deadline_ = from.deadline_;
+}
+
+MergeRecord::Draft::Draft(MergeRecord& record, WallMs now)
+    : record_(record),
+      now_(now),
+      writer_{kDraftDot, std::max(HybridTime::at(now), HybridTime{record.stamp_.packed + 1})} {
+  before_.copy_summary(record);
+}
+
+MergeRecord::Draft::~Draft() {
+  if (has_elements_) {
+    record_.elements_ = std::move(before_.elements_);
+  }
+  if (has_elements_ || record_.type_ != before_.type_ ||
+      record_.hidden_before_ != before_.hidden_before_) {
+    record_.view_.reset();
+  }
+  for (; !replaced_.empty(); replaced_.pop_back()) {
+    record_.store(replaced_.back().first, replaced_.back().second);
+  }
+  record_.copy_summary(before_);
+}
+
+void MergeRecord::Draft::save(Bytes key) {
+  Bytes entries(record_.elements_.find(key));
+  replaced_.emplace_back(std::move(key), std::move(entries));
+}
+
+void MergeRecord::Draft::apply(const Edit& edit) {
+  const bool rewrites_all =
+      record_.type_ != ValueType::kNone &&
+      (record_.starts_anew(edit, now_) || record_.has_mixed_types() || record_.hides_entries());
+  if (!has_elements_ && rewrites_all) {
+    before_.elements_ = record_.elements_;
+    has_elements_ = true;
+  } else if (!has_elements_) {
+    save(Bytes(kExpiryKey));
+    for (const Edit::Step& step : edit.steps) {
+      save(element_key(edit.type, step.name));
+    }
+  }
+  Change change(record_, writer_, nullptr);
+  change.apply(edit, now_);
+  change.settle();
+}
+
+}  // namespace kvorum::dynamo

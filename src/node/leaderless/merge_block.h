@@ -1,0 +1,53 @@
+// Runs a transaction or a script on one mergeable record. Each command sees the edits of the
+// earlier ones in a draft, and all edits become one write.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <vector>
+
+#include "base/work.h"
+#include "dynamo/merge/draft.h"
+#include "node/leaderless/merge_interpreter.h"
+
+namespace kvorum::node {
+
+class MergeBlock {
+ public:
+  using Call = dynamo::Interpreter::Call;
+
+  // `sources`: script_sources.h. The block appends its edits to `edits`.
+  MergeBlock(MergeInterpreter& interpreter, const Call& call, ByteView sources,
+             std::vector<dynamo::Edit>& edits)
+      : interpreter_(interpreter),
+        call_(call),
+        sources_(sources),
+        edits_(edits),
+        first_(edits.size()) {}
+
+  // A transaction's reply is the recorded reply of each command, preceded by its length.
+  Result<void> run(const Command& command, Bytes& reply);
+
+  // For MergeScript. Runs a command whose keys are all this record's, and appends its reply.
+  void run_command(const Command& command, Bytes& out);
+  MergeInterpreter& interpreter() const { return interpreter_; }
+  const Call& call() const { return call_; }
+  std::int64_t worked_ns() const { return first_credit_ns_ - work::credit_ns; }  // an estimate
+
+ private:
+  Result<void> run_transaction(const Command& transaction, Bytes& reply);
+  Result<void> run_script(const Command& script, Bytes& out);
+  Bytes run_part(const Command& part);
+  void update_draft();
+
+  MergeInterpreter& interpreter_;
+  const Call& call_;
+  const ByteView sources_;
+  std::vector<dynamo::Edit>& edits_;
+  const std::size_t first_;
+  const std::int64_t first_credit_ns_ = work::credit_ns;
+  std::optional<dynamo::MergeRecord::Draft> draft_;
+  std::size_t drafted_ = first_;  // the draft has the edits below this position
+};
+
+}  // namespace kvorum::node

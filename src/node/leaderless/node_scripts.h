@@ -1,0 +1,42 @@
+// The scripts and functions that this node's clients can run in leaderless keyspaces. They are
+// those of its copy of the catalog (kv/script_catalog.h) and of a cache of its own, so no command
+// waits for another node.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "kv/scripts.h"
+#include "model/command.h"
+#include "model/reply.h"
+#include "node/cluster/metadata_group.h"
+#include "node/options.h"
+
+namespace kvorum::node {
+
+class NodeScripts {
+ public:
+  NodeScripts(const Options& options, MetadataGroup& meta) : options_(options), meta_(meta) {}
+
+  // Caches the text of EVAL. For EVALSHA and FCALL, appends the text that it names to `sources`
+  // (script_sources.h), unless that is unknown or already there. Fails if the text of EVAL is
+  // invalid.
+  Result<void> add_source(const Command& script, Bytes& sources);
+  // Answers a command for which is_script_lookup() holds.
+  void answer(const Command& command, WallMs now, ReplyWriter& reply);
+
+ private:
+  kv::Scripts& cache();
+  SharedBytes find(ByteView id);
+  // Returns the text's SHA-1.
+  Result<Bytes> keep(ByteView text);
+  void load(ByteView text, ReplyWriter& reply);
+
+  const Options& options_;
+  MetadataGroup& meta_;
+  std::optional<kv::Scripts> cache_;
+  std::int64_t flushed_at_ = 0;  // the catalog's, when the cache was last used
+  Version last_use_;
+};
+
+}  // namespace kvorum::node
