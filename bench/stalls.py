@@ -49,7 +49,7 @@ def probe(port: int, pipe: Pipe) -> None:
                 failed += 1
             longest = max(longest, time.monotonic() - start)
             if pipe.poll(0.005):
-                connection.ask("KV.LEVEL", pipe.recv(), "READ")
+                connection.ask("KV.LEVEL", "READ", pipe.recv())
                 pipe.send((longest, failed))
                 longest, failed = 0.0, 0
 

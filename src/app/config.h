@@ -64,8 +64,10 @@ struct ClusterConfig {
   std::optional<std::uint64_t> io_threads;            // none: follows the cores (cpu_share.h)
   // 0: no bound. None named: a share of the machine's (memory_share.h).
   std::optional<std::uint64_t> memory_budget_bytes;
-  std::uint64_t key_memory_limit = 0;  // not in the file: it follows the memory and the budget
-  std::string store = "rocks";         // or mem
+  // These two are not in the file: they follow the machine and the budget.
+  std::uint64_t memory_share = 0;
+  std::uint64_t key_memory_limit = 0;
+  std::string store = "rocks";  // or mem
   // Of a request on a connection that names none. One of counts makes `main` leaderless.
   std::string level = "linearizable";
   // Of the user `default`, until the cluster's users are changed: as access::hash_password() gives

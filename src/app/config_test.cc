@@ -150,7 +150,7 @@ TEST(Config, WhatMainCannotBeIsSaid) {
   }
   for (const MainWords& words : {MainWords{.w = 2}, MainWords{.r = 2}, MainWords{.n = 3},
                                  MainWords{.conflict = "lww"}, MainWords{.durability = "fsync"}}) {
-    EXPECT_TRUE(main_of(words).starts_with("N, W, R, conflict and durability are for leaderless"))
+    EXPECT_TRUE(main_of(words).starts_with("N, W, R, conflict, conditions and durability are"))
         << main_of(words);
   }
 }

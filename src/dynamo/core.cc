@@ -104,6 +104,12 @@ void Core::tick(Now now) {
     all.writes.collect_garbage(partition, std::move(key));
   }
   all.rounds.run();
+  if (auto& records = all.self.records; records.views().has_work()) {
+    const auto [id, key] = records.views().take_next();
+    if (Partition* partition = all.partitions.find(id)) {
+      records.update_view(*partition, key);
+    }
+  }
   if (auto& tables = all.self.discarded; !tables.empty() && tables.front().release(kReleasedRows)) {
     tables.pop_front();
   }

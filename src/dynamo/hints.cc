@@ -118,7 +118,10 @@ void Hints::send(NodeId node) {
       partition->want(name.second, held.print);
       continue;
     }
-    if (row.empty() && partition != nullptr) {
+    // The replica probably has most of it.
+    if (held.large != nullptr && held.bytes > kPushBytes) {
+      self_.records.fetch(*partition, node, name.second);
+    } else if (row.empty() && partition != nullptr) {
       row = partition->kind().whole(*partition, name.second);
     }
     if (row.empty() || partition->config.generation != hint.generation) {

@@ -111,6 +111,10 @@ bool Core::Impl::load_row(PartitionId id, ByteView key, ByteView value, bool on_
     return false;
   }
   partition->note_actors(row.context);
+  if (partition->merges() && value.size() >= Views::kMinLoadedBytes && !row.siblings.empty() &&
+      type_of(row.siblings.front()) == ValueType::kSortedSet) {
+    self.records.views().add(id, key);
+  }
   partition->table.load(key, row, on_disk, cold);
   return true;
 }
@@ -232,23 +236,29 @@ void Core::Impl::take(const Message& message) {
   if (!for_anyone && !partition->mine) {
     return;
   }
+  take_in(*partition, message);
+  self.records.continue_patches(*partition, message.from);
+}
+
+void Core::Impl::take_in(Partition& partition, const Message& message) {
   switch (message.type) {
     case MessageType::kRows:
-      return message.hint ? hints.on_rows(message) : on_rows(*partition, message);
+      return message.hint ? hints.on_rows(message) : on_rows(partition, message);
     case MessageType::kRowsDone:
       return on_rows_done(message);
     case MessageType::kRead:
-      return on_read(*partition, message);
+      return on_read(partition, message);
     case MessageType::kReadDone:
       gaps.follow(message);
       return reads.on_read_done(message);
     case MessageType::kWrite:
-      return message.placement > placement && !partition->coordinates ? writes.defer(message)
-                                                                      : writes.on_write(message);
+      return message.placement > partition.config.placement && !partition.coordinates
+                 ? writes.defer(message)
+                 : writes.on_write(message);
     case MessageType::kPrints:
-      return on_prints(*partition, message);
+      return on_prints(partition, message);
     case MessageType::kPrintsDone:
-      return on_prints_done(*partition, message);
+      return on_prints_done(partition, message);
     case MessageType::kSync:
       return rounds.on_sync(message);
     case MessageType::kSyncDone:
@@ -440,10 +450,11 @@ void Core::Impl::drain(Output& out) {
   self.timers.forget([&](std::uint64_t id) {
     return reads.has(id) || writes.has(id) || self.outbox.has_sent(id) || queries.has(id);
   });
+  const bool has_slices = !self.discarded.empty() || self.records.views().has_work();
   out.wake_at =
       std::min({self.disk.wake_at(), self.schedule.next_scan(), self.timers.wake_at(),
                 self.outbox.wake_at(), hints.wake_at(), rounds.wake_at(), writes.wake_at(),
-                gaps.wake_at(), self.discarded.empty() ? Instant::max() : self.now.mono});
+                gaps.wake_at(), has_slices ? self.now.mono : Instant::max()});
 }
 
 }  // namespace kvorum::dynamo

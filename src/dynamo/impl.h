@@ -55,6 +55,7 @@ class Core::Impl {
  private:
   void learn_frontiers(const Message& message);
   void on_move(Partition& partition, const Owners& before);
+  void take_in(Partition& partition, const Message& message);
   void on_rows(Partition& partition, const Message& message);
   void on_rows_done(const Message& message);
   void on_read(Partition& partition, const Message& message);

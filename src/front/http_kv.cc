@@ -195,8 +195,7 @@ Result<void> add_conditions(const HttpRequest& request, const Conditions& condit
     if (conditions.match.size() > 1 ||
         parse_number<std::uint64_t>(conditions.match.front()).value_or(0) == 0) {
       return fail(ErrorCode::kGeneric,
-                  "If-Match must be one version of an ordered keyspace, or * for a PUT; leaderless "
-                  "keyspaces have no conditional writes");
+                  "If-Match must be one version of an ordered keyspace, or * for a PUT");
     }
     command.insert(command.begin(), {"KV.IF", conditions.match.front()});
   }

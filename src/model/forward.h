@@ -41,6 +41,7 @@ struct PeerHello {
   NodeAddress address;          // the sender's; empty: of a program that tells none
   Bytes disk_marks;             // of the other nodes (node/members/rollback_guard.h)
   AnnouncedAddress announced;   // the sender's, for clients
+  std::uint64_t key_memory_limit = 0;  // 0: none, or an older program
 };
 
 }  // namespace kvorum

@@ -185,7 +185,7 @@ bool take_word(ByteView word, Keyspace& keyspace, std::string& reason) {
                                keyspace.partitions);
   }
   if (name == "id") {
-    reason = fmt::format("a number is from 1 to {}", Keyspace::kMaxChosenId);
+    reason = fmt::format("id must be between 1 and {}", Keyspace::kMaxChosenId);
     keyspace.id = KeyspaceId(parse_number<std::uint32_t>(value).value_or(0));
     return keyspace.id != KeyspaceId(0) && keyspace.id.value() <= Keyspace::kMaxChosenId;
   }

@@ -58,7 +58,8 @@ kvorum_library(node
           pubsub/requests.cc pubsub/subscription_start.cc
           pubsub/subscriptions.cc pubsub/tracking.cc pubsub/tracking_commands.cc
           query/local_reader.cc query/module.cc query/query_server.cc query/scatter_read.cc
-          resources/disk_budget.cc resources/memory_budget.cc
+          resources/disk_budget.cc resources/memory_budget.cc resources/memory_plan.cc
+          resources/work_memory.cc
           session/command_gate.cc
           session/handlers.cc session/immediate.cc session/pipeline.cc session/session.cc
           session/sessions.cc session/transaction.cc session/walk.cc
@@ -105,7 +106,8 @@ kvorum_library(node
         tests/checkpoint_test.cc tests/script_limits_test.cc
         pubsub/pubsub_parts_test.cc tests/subscription_test.cc tests/command_table_test.cc
         query/query_server_test.cc
-        resources/budgets_test.cc tests/client_memory_test.cc
+        resources/budgets_test.cc
+        resources/memory_plan_test.cc tests/client_memory_test.cc
         outbox_test.cc scheduling_test.cc tests/idle_partitions_test.cc
         session/block_pool_test.cc session/pipeline_test.cc session/test_connections.cc
         staleness/meter_test.cc tests/staleness_test.cc

@@ -164,6 +164,7 @@ void Replica::reject(ConnId conn, const Error& error, bool close, Now now) {
 void Replica::greet(PeerHello& hello) const {
   hello.replica = replica();
   hello.program = kNewestVersion;
+  hello.key_memory_limit = options_.key_memory_limit;
   hello.version = cluster_.version.current();
   cluster_.bootstrap.fill_handshake(hello);
   members_.rollback.fill_handshake(hello);
@@ -198,6 +199,7 @@ void Replica::peer_up(const PeerHello& peer, Now now) {
   runtime_.set_now(now);
   partitions_.wake_all();
   cluster_.membership.on_peer_up(peer, now.mono);
+  memory_.set_peer_key_limit(peer.node, peer.key_memory_limit);
   pubsub_.relay.on_link(peer.node, true);
   cluster_.clock.on_peer_time(peer.node, WallMs(peer.wall_ms));
   leaderless_.replica.peer(peer.node, true, peer.replica, cluster_.clock.now());
@@ -218,6 +220,7 @@ void Replica::peer_down(NodeId peer, Now now) {
   runtime_.set_now(now);
   partitions_.wake_all();
   cluster_.membership.on_peer_down(peer, now.mono);
+  memory_.set_peer_key_limit(peer, 0);
   pubsub_.relay.on_link(peer, false);
   leaderless_.replica.peer(peer, false, Incarnation(), cluster_.clock.now());
   for (const auto conn : cluster_.queries.lost(peer)) {

@@ -38,6 +38,8 @@ class Host {
   virtual void allow_oom() {}
   // Called after those two for a function or a script with a `#!` line. Returning false stops it.
   virtual bool admit_shebang() { return true; }
+  // Called before its Lua objects grow to this size, in steps of at least 1 MiB. May suspend.
+  virtual void hold_memory(std::size_t /*bytes*/) {}
   // Polled after every few microseconds of work.
   virtual bool must_stop() = 0;
 };

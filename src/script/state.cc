@@ -73,6 +73,7 @@ State::State() : Run(false) {
 State::~State() { lua_close(lua_); }
 
 void State::begin(Host* host, std::size_t memory_limit, bool charged) {
+  reported_ = 0;
   static_cast<RunVariables&>(*this) = {};
   host_ = host;
   charged_ = charged;
@@ -129,6 +130,12 @@ void State::add_work(lua_State* lua, std::size_t work) {
 void State::require_memory(lua_State* lua, std::size_t bytes) {
   for (const auto* buffer = buffers; buffer != nullptr; buffer = buffer->older()) {
     bytes += buffer->size();
+  }
+  constexpr std::size_t kReportStepBytes = std::size_t{1} << 20;
+  if (used_ + bytes > retained_ + reported_ + kReportStepBytes && host_ != nullptr && charged_ &&
+      !compiling) {
+    reported_ = used_ + bytes - retained_;
+    host_->hold_memory(std::min(reported_, limit_));
   }
   if (used_ + bytes <= (compiling ? refuse_at_ : collect_at_)) {
     return;

@@ -69,6 +69,7 @@ class State final : public Run {
   std::size_t retained_ = 0;
   std::size_t allocated_ = 0;  // since begin(), freed or not
   std::size_t output_ = 0;
+  std::size_t reported_ = 0;  // to Host::hold_memory()
   bool collecting_ = false;
 };
 

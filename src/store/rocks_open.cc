@@ -69,7 +69,7 @@ rocksdb::Options database_options(const RocksOptions& options, rocksdb::Env* env
   db.stats_persist_period_sec = 0;
   db.write_buffer_size = kWriteBufferRotates * options.rotate_bytes;
   db.arena_block_size = std::max<std::size_t>(4096, options.rotate_bytes / 16);
-  db.max_write_buffer_number = 4;
+  db.max_write_buffer_number = options.memtables;
   // On a full disk merges wait, and votes are written nevertheless.
   db.level0_stop_writes_trigger = std::numeric_limits<int>::max();
   // merge_bytes() expects level 0 to be compacted into level 1, the default before RocksDB 8.4.

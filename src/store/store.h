@@ -188,6 +188,7 @@ struct RocksOptions {
   std::uint64_t held_bytes = 0;
   // Written between two flushes to tables; bounds memory.
   std::size_t rotate_bytes = std::size_t{16} << 20;
+  int memtables = 4;  // of one column family; when all are full, writes wait for a flush
   // Told at open about a torn tail that was cut off.
   std::function<void(const std::string&)> notice;
   // Tests: a rocksdb::Env* that outlives the store; null: the operating system's.

@@ -48,7 +48,7 @@ class CommandLimitTest(ClusterTest):
 
 
 class SmallNodeTest(ClusterTest):
-    extra = ("--memory-budget", "76MB")  # the automatic budget under a limit of 250 MB
+    extra = ("--memory-budget", "76MB")
 
     def test_list_above_the_budget_with_snapshot_and_restart(self):
         leader = self.cluster.leader()

@@ -101,7 +101,9 @@ Result<std::unique_ptr<store::Store>> open_data_directory(const std::string& pat
   options.low_bytes = config.reserve_bytes;
   options.reserve_bytes = std::min<std::uint64_t>(config.reserve_bytes / 4, kOwnReserveBytes);
   options.held_bytes = options.reserve_bytes;
-  options.rotate_bytes = node::plan_memory(config.memory_budget_bytes.value_or(0)).memtable_bytes;
+  const auto plan = node::plan_memory(config.memory_budget_bytes.value_or(0));
+  options.rotate_bytes = plan.memtable_bytes;
+  options.memtables = plan.memtables;
   options.notice = [](const std::string& text) { spdlog::warn("{}", text); };
   return store::open_rocks(options);
 }

@@ -1,4 +1,4 @@
-// What a node's rows may take of this machine's memory where nobody named a budget.
+// How much of this machine's memory a node may use.
 #pragma once
 
 #include <cstdint>
@@ -14,15 +14,5 @@ std::uint64_t allowed_memory(const std::string& root = "");
 std::uint64_t address_space_limit();
 // A node's memory (0: unknown), lowered to what it can use under that limit.
 std::uint64_t within_address_space(std::uint64_t node_memory, std::uint64_t limit);
-
-// Of a node with so much memory, the budget for rows; the rest is for what is not counted as rows.
-std::uint64_t memory_share(std::uint64_t node_memory);
-
-// What keys may take on a node with so much memory and this budget (0: none). Zero: no limit.
-std::uint64_t key_memory(std::uint64_t node_memory, std::uint64_t budget);
-// What one command may take on a node with so much memory and this budget (0: none).
-std::uint64_t command_memory(std::uint64_t node_memory, std::uint64_t budget);
-// What all clients of such a node may take together.
-std::uint64_t client_memory(std::uint64_t node_memory, std::uint64_t budget);
 
 }  // namespace kvorum::app

@@ -56,39 +56,11 @@ TEST_F(AllowedMemory, InAContainerIsThatOfTheOutermostGroupItSees) {
   EXPECT_EQ(allowed(), 500u);
 }
 
-TEST(MemoryShare, CommandLimitFollowsNodeMemoryAndBudget) {
-  EXPECT_EQ(command_memory(8000 * kMega, 0), 2000 * kMega);
-  EXPECT_EQ(command_memory(8000 * kMega, 500 * kMega), 500 * kMega);
-  EXPECT_EQ(command_memory(8000 * kMega, 10 * kMega), 256 * kMega);
-  EXPECT_EQ(command_memory(400 * kMega, 170 * kMega), 100 * kMega);
-}
-
-TEST(MemoryShare, ClientLimitFollowsNodeMemoryAndBudget) {
-  EXPECT_EQ(client_memory(8000 * kMega, 0), 1000 * kMega);
-  EXPECT_EQ(client_memory(8000 * kMega, 500 * kMega), 500 * kMega);
-  EXPECT_EQ(client_memory(8000 * kMega, 64 * kMega), 128 * kMega);
-  EXPECT_EQ(client_memory(100 * kMega, 12 * kMega), 32 * kMega);
-  EXPECT_EQ(client_memory(0, 0), 128 * kMega);
-}
-
 TEST(MemoryShare, IsAtMostHalfOfTheAddressSpace) {
   EXPECT_EQ(within_address_space(8000 * kMega, UINT64_MAX), 8000 * kMega);
   EXPECT_EQ(within_address_space(8000 * kMega, 1000 * kMega), 500 * kMega);
   EXPECT_EQ(within_address_space(250 * kMega, 1000 * kMega), 250 * kMega);
   EXPECT_EQ(within_address_space(0, 1000 * kMega), 500 * kMega);
-}
-
-TEST(MemoryShare, LimitsKeysByTheMachineUnlessTheBudgetIsLargerOrOff) {
-  constexpr std::uint64_t kNode = std::uint64_t{1} << 30;
-  EXPECT_EQ(key_memory(kNode, 1), 560U << 20);
-  EXPECT_EQ(key_memory(kNode, kNode), kNode);
-  EXPECT_EQ(key_memory(kNode, 0), 0U);
-  EXPECT_EQ(key_memory(0, 1), 0U);
-}
-
-TEST(MemoryShare, LeavesRoomForWhatIsNoRow) {
-  EXPECT_EQ(memory_share(1128 * kMega), 625 * kMega);
-  EXPECT_EQ(memory_share(80 * kMega), 10 * kMega);
 }
 
 }  // namespace

@@ -30,6 +30,7 @@
 #include "app/server/fronts.h"
 #include "app/server/joiner.h"
 #include "app/server/memory_share.h"
+#include "app/server/memory_trimmer.h"
 #include "app/server/peer_start.h"
 #include "app/server/process_figures.h"
 #include "app/server/trace_file.h"
@@ -44,6 +45,7 @@
 #include "node/cluster/membership.h"
 #include "node/disk.h"
 #include "node/node.h"
+#include "node/resources/memory_plan.h"
 #include "store/store.h"
 
 namespace kvorum::app {
@@ -138,6 +140,7 @@ node::Options node_options(const ClusterConfig& config, const NodeConfig& self,
   }
   options.kv.script_memory_bytes = config.script_memory_bytes;
   options.memory_budget = config.memory_budget_bytes.value_or(0);
+  options.memory_share = config.memory_share;
   options.key_memory_limit = config.key_memory_limit;
   options.kv.max_value_bytes = config.max_value_bytes;
   options.kv.command_memory_bytes = command_memory_bytes(config);
@@ -330,19 +333,17 @@ std::size_t count_nodes_on(const std::string& host, const ServerFlags& flags,
 // `here` is the number of nodes that share the machine.
 void set_automatic_limits(ClusterConfig& config, std::size_t here) {
   const auto share = within_address_space(allowed_memory() / here, address_space_limit());
-  if (!config.memory_budget_bytes && config.store != "mem") {
-    config.memory_budget_bytes = memory_share(share);
+  const auto shares =
+      node::divide_memory(share, config.store == "mem" ? 0 : config.memory_budget_bytes);
+  config.memory_share = share;
+  config.memory_budget_bytes = shares.budget;
+  config.key_memory_limit = shares.keys;
+  if (!config.command_memory_bytes && share != 0) {
+    config.command_memory_bytes = shares.command;
   }
+  config.maxmemory_clients = config.maxmemory_clients.value_or(shares.clients);
   if (!config.io_threads) {
     config.io_threads = default_io_threads(cores_within_quota(affinity_cores()), here);
-  }
-  const auto budget = config.memory_budget_bytes.value_or(0);
-  config.key_memory_limit = key_memory(share, budget);
-  if (!config.command_memory_bytes && share != 0) {
-    config.command_memory_bytes = command_memory(share, budget);
-  }
-  if (!config.maxmemory_clients) {
-    config.maxmemory_clients = client_memory(share, budget);
   }
 }
 
@@ -413,6 +414,7 @@ int run_server(ServerFlags flags, Joiner* joiner) {
     return complain(kBadInput, announced.error().detail);
   }
   flags.announced = *announced;
+  const MemoryTrimmer trimmer(config->memory_share);
   const auto ended = serve(flags, *config, self, shared, joiner);
   if (!ended) {
     spdlog::shutdown();

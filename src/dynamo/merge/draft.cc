@@ -39,15 +39,15 @@ MergeRecord::Draft::~Draft() {
       record_.hidden_before_ != before_.hidden_before_) {
     record_.view_.reset();
   }
-  for (; !replaced_.empty(); replaced_.pop_back()) {
-    record_.store(replaced_.back().first, replaced_.back().second);
+  for (const auto& [key, entries] : replaced_) {
+    record_.store(key, entries);
   }
   record_.copy_summary(before_);
 }
 
 void MergeRecord::Draft::save(Bytes key) {
-  Bytes entries(record_.elements_.find(key));
-  replaced_.emplace_back(std::move(key), std::move(entries));
+  const ByteView entries = record_.elements_.find(key);
+  replaced_.try_emplace(std::move(key), entries);
 }
 
 void MergeRecord::Draft::apply(const Edit& edit) {

@@ -2,9 +2,7 @@
 // effects of the earlier ones. They take no dot, and are undone when the draft ends.
 #pragma once
 
-#include <optional>
-#include <utility>
-#include <vector>
+#include <map>
 
 #include "dynamo/merge/record.h"
 
@@ -27,8 +25,7 @@ class MergeRecord::Draft {
   const Writer writer_;
   MergeRecord before_;  // everything but the elements, unless `has_elements_`
   bool has_elements_ = false;
-  // Earlier entries by key, in the order of the edits. It ends when `has_elements_` is set.
-  std::vector<std::pair<Bytes, Bytes>> replaced_;
+  std::map<Bytes, Bytes> replaced_;  // the original entries of what was edited before that
 };
 
 }  // namespace kvorum::dynamo

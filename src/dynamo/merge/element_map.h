@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <functional>
+#include <iterator>
 #include <map>
 
 #include "base/bytes.h"
@@ -72,6 +73,16 @@ class ElementMap::Cursor {
   explicit Cursor(const ElementMap& map)
       : reader_(map.first_), chunk_(map.rest_.begin()), end_(map.rest_.end()) {
     next();
+  }
+  // Begins at the first key that is not below `from`.
+  Cursor(const ElementMap& map, ByteView from)
+      : reader_(map.first_), chunk_(map.rest_.upper_bound(from)), end_(map.rest_.end()) {
+    if (chunk_ != map.rest_.begin()) {
+      reader_ = Reader(std::prev(chunk_)->second);
+    }
+    do {
+      next();
+    } while (!done() && key_ < from);
   }
 
   bool done() const { return value_.empty(); }

@@ -10,6 +10,9 @@ namespace kvorum::dynamo {
 
 using ReceiveOutcome = Records::Received::Outcome;
 
+// Applying so many bytes of deltas takes a few milliseconds. The receiver then asks for the rest.
+constexpr std::size_t kPatchBytes = std::size_t{256} << 10;
+
 void Records::note_losers(const Partition& partition, ByteView key) {
   for (Loser& loser : losers_) {
     self_.note_loss({partition.config.id, Bytes(key), std::move(loser.lost), loser.winner,
@@ -118,13 +121,16 @@ Records::Received Records::receive(Partition& partition, ByteView key, ByteView 
   if (!decode(bytes, patch)) {
     return ends(ReceiveOutcome::kMalformed);
   }
+  bool has_advanced = false;
   for (const Patch::Step& step : patch.steps) {
     if (!decode(step.delta, delta)) {
       return ends(ReceiveOutcome::kMalformed);
     }
-    if (apply(partition, key, delta, step.delta) == MergeRecord::Applied::kGap) {
+    const auto applied = apply(partition, key, delta, step.delta);
+    if (applied == MergeRecord::Applied::kGap) {
       return ends(ReceiveOutcome::kGap);
     }
+    has_advanced = has_advanced || applied == MergeRecord::Applied::kDone;
   }
   received.theirs = std::move(patch.context);
   // It was made for the record that this replica had when it asked, which may be gone.
@@ -132,6 +138,9 @@ Records::Received Records::receive(Partition& partition, ByteView key, ByteView 
       received.theirs.empty() ||
       SeenDots{open(partition, key).record.context(), partition.stable.cut()}.covers(
           received.theirs);
+  if (!is_complete && has_advanced) {
+    unfinished_.emplace_back(key);
+  }
   return ends(is_complete ? ReceiveOutcome::kMerged : ReceiveOutcome::kGap);
 }
 
@@ -152,6 +161,15 @@ RecordKind::Taken Records::take(Partition& partition, ByteView key, ByteView byt
   return {Bytes(update_for(partition, ours, &received.theirs))};
 }
 
+void Records::fetch(Partition& partition, NodeId from, ByteView key) {
+  Message request = partition.make(MessageType::kPrints, from);
+  request.id = self_.timers.new_id();
+  request.keys.add(key);
+  request.prints.push_back({Table::hash_of(key), partition.table.print(key)});
+  add_contexts(partition, request);
+  self_.outbox.send(std::move(request));
+}
+
 bool Records::join(Row& into, const Row& from) const { return merge_rows(into, from); }
 
 ByteView Records::whole(const Partition& partition, ByteView key) {
@@ -162,7 +180,8 @@ ByteView Records::update_for(const Partition& partition, const Table::Item& item
                              const Context* theirs) {
   update_.clear();
   if (item.large != nullptr && theirs != nullptr &&
-      item.large->patch_for(*theirs, partition.stable.cut(), update_)) {
+      item.large->patch_for(*theirs, partition.stable.cut(), update_,
+                            self_.has_version8 ? kPatchBytes : SIZE_MAX)) {
     return update_;
   }
   self_.stats.large_records_sent += item.large != nullptr ? 1 : 0;

@@ -126,12 +126,7 @@ void Gaps::fetch(Partition& partition, ByteView key, Gap& gap) {
   const auto oldest = std::ranges::min_element(gap.by_sender, {}, arrival);
   Instant at = std::max(arrival(*oldest) + kGapWait, gap.next_fetch);
   if (at <= self_.now.mono) {
-    Message request = partition.make(MessageType::kPrints, oldest->first);
-    request.id = self_.timers.new_id();
-    request.keys.add(key);
-    request.prints.push_back({Table::hash_of(key), partition.table.print(key)});
-    self_.records.add_contexts(partition, request);
-    self_.outbox.send(std::move(request));
+    self_.records.fetch(partition, oldest->first, key);
     at = gap.next_fetch = self_.now.mono + self_.options.request_timeout / 4;
   }
   wake_at_ = std::min(wake_at_, at);

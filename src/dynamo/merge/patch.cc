@@ -12,9 +12,10 @@ namespace {
 // As a Row, this would be an empty context with one sibling, which is malformed.
 constexpr ByteView kPatchPrefix{"\0\1", 2};
 
-// The recent deltas may take a quarter of the record's size, and at least this.
+// The recent deltas may take twice the record's size, and at least this. Even a patch that long is
+// better than the whole record, which is merged in one piece and ends its receiver's own history.
 constexpr std::size_t kMinHistoryBytes = std::size_t{16} << 10;
-constexpr std::size_t kHistoryDivisor = 4;
+constexpr std::size_t kHistoryFactor = 2;
 
 }  // namespace
 
@@ -54,10 +55,12 @@ void LargeRecord::add(std::uint64_t print_before, const Delta& delta, ByteView e
   if (!record.context().covers(delta.base)) {
     return restart();
   }
-  recent_.push_back({delta.dot, delta.gained(), Bytes(encoded)});
+  recent_.push_back({delta.dot, Bytes(encoded)});
   recent_bytes_ += recent_.back().memory_bytes();
-  while (recent_bytes_ > std::max(kMinHistoryBytes, record.bytes() / kHistoryDivisor)) {
-    base_.merge(recent_.front().gained);
+  while (recent_bytes_ > std::max(kMinHistoryBytes, record.bytes() * kHistoryFactor)) {
+    Delta oldest;
+    CHECK(decode_head(recent_.front().delta, oldest));
+    base_.merge(oldest.gained());
     recent_bytes_ -= recent_.front().memory_bytes();
     recent_.pop_front();
   }
@@ -86,7 +89,8 @@ void LargeRecord::drop_history() {
   recent_bytes_ = 0;
 }
 
-bool LargeRecord::patch_for(const Context& theirs, const Context& stable, Bytes& out) const {
+bool LargeRecord::patch_for(const Context& theirs, const Context& stable, Bytes& out,
+                            std::size_t max_bytes) const {
   if (!theirs.covers(base_)) {
     return false;
   }
@@ -97,7 +101,7 @@ bool LargeRecord::patch_for(const Context& theirs, const Context& stable, Bytes&
     return false;
   }
   begin_patch(record.context(), out);
-  for (auto one = first; one != recent_.end(); ++one) {
+  for (auto one = first; one != recent_.end() && out.size() < max_bytes; ++one) {
     if (is_missing(*one)) {
       add_step({0, one->delta}, out);
     }

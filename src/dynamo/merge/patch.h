@@ -43,7 +43,9 @@ class LargeRecord {
 
   // Appends a patch that takes a record with the context `theirs` at least as far as this one.
   // False if the whole record is needed. `stable` is this replica's stable cut.
-  bool patch_for(const Context& theirs, const Context& stable, Bytes& out) const;
+  // A patch ends early once it has `max_bytes`.
+  bool patch_for(const Context& theirs, const Context& stable, Bytes& out,
+                 std::size_t max_bytes = SIZE_MAX) const;
   // Returns the changes since the last call, as a patch or as the whole encoded row.
   Bytes take_unwritten();
   void encode_row(Bytes& out) const;
@@ -58,7 +60,6 @@ class LargeRecord {
  private:
   struct Recent {
     Dot dot;
-    Context gained;  // the dot and its causes
     Bytes delta;
 
     std::size_t memory_bytes() const { return sizeof(*this) + delta.capacity(); }

@@ -209,6 +209,23 @@ void MergeRecord::each(
   });
 }
 
+std::optional<Bytes> MergeRecord::list_names(ByteView from, std::size_t count,
+                                             std::vector<Bytes>& names) const {
+  Entries entries;
+  for (ElementMap::Cursor at(elements_, element_key(type_, from));
+       !at.done() && type_in(at.key()) == type_; at.next()) {
+    if (count-- == 0) {
+      return Bytes(at.key().substr(1));
+    }
+    CHECK(decode(at.value(), entries));
+    leave_visible(entries);
+    if (is_live(entries)) {
+      names.emplace_back(at.key().substr(1));
+    }
+  }
+  return std::nullopt;
+}
+
 void MergeRecord::each_entries(
     const std::function<void(ValueType type, ByteView name, const Entries& entries)>& visit) const {
   Entries entries;

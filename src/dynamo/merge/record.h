@@ -147,6 +147,10 @@ class MergeRecord {
   std::optional<ElementValue> find(ByteView name) const;
   std::uint32_t tag() const;  // of a string
   void each(const std::function<void(ByteView name, const ElementValue& value)>& visit) const;
+  // Appends the names of the elements among the next `count` from `from` on, and returns where to
+  // continue. Empty at the end.
+  std::optional<Bytes> list_names(ByteView from, std::size_t count,
+                                  std::vector<Bytes>& names) const;
   // Entries with an earlier timestamp have expired, although the key exists. Zero if none has.
   HybridTime hidden_before() const { return hidden_before_; }
   // Calls visit() for every element that has entries, live, hidden or not, of any type.

@@ -57,6 +57,21 @@ void Records::store(Partition& partition, ByteView key, const Open& opened, cons
                                                                     : large.record.bytes());
   partition.table.update_large(key, large, true);
   partition.on_stored(true);  // the scan frees its recent deltas
+  views_.on_changed(partition.config.id, key, large.record);
+}
+
+void Records::update_view(Partition& partition, ByteView key) {
+  if (!partition.mine || partition.table.is_cold(key)) {
+    return;
+  }
+  LargeRecord* const large = open(partition, key).large;
+  if (large == nullptr || !Views::is_kept(large->record)) {
+    return;
+  }
+  if (!self_.options.interpreter->update_view(large->record, Views::kSliceElements)) {
+    views_.add(partition.config.id, key);
+  }
+  partition.table.count_large(*large);
 }
 
 void Records::read(Partition& partition, const ReadRequest& request, Result& result) {
@@ -181,6 +196,7 @@ bool Records::replay(Partition& partition, ByteView key, ByteView bytes) {
 
 void Records::end_turn() {
   trim(row_);
+  unfinished_.clear();
   for (Bytes* scratch : {&delta_, &update_}) {
     if (scratch->capacity() > kScratchBytes) {
       Bytes().swap(*scratch);

@@ -11,6 +11,7 @@
 #include "dynamo/merge/interpreter.h"
 #include "dynamo/merge/patch.h"
 #include "dynamo/merge/record.h"
+#include "dynamo/merge/views.h"
 #include "dynamo/record_kind.h"
 
 namespace kvorum::dynamo {
@@ -58,9 +59,22 @@ class Records final : public RecordKind {
   // Applies a patch from the log. False if it is malformed.
   bool replay(Partition& partition, ByteView key, ByteView bytes);
 
+  // Asks a replica for what this one lacks of the record, and then sends it what it lacks.
+  void fetch(Partition& partition, NodeId from, ByteView key);
+  // After a message: fetches the rest of its patches that ended early.
+  void continue_patches(Partition& partition, NodeId sender) {
+    for (; !unfinished_.empty(); unfinished_.pop_back()) {
+      fetch(partition, sender, unfinished_.back());
+    }
+  }
+
   // What a replica with that context needs: a patch if possible, or else the whole record. Valid
   // until the next call.
   ByteView update_for(const Partition& partition, const Table::Item& item, const Context* theirs);
+
+  Views& views() { return views_; }
+  // Does one slice of the work on a record's view. The record may be cold or gone.
+  void update_view(Partition& partition, ByteView key);
 
   void end_turn();
 
@@ -85,6 +99,8 @@ class Records final : public RecordKind {
   Stability stability(const Partition& partition) const;
 
   Self& self_;
+  Views views_;
+  std::vector<Bytes> unfinished_;  // keys
   // Scratch space.
   MergeRecord ours_;
   MergeRecord theirs_;

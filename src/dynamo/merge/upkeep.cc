@@ -111,7 +111,10 @@ bool Records::collect(Partition& partition, ByteView key, Result& result, Bytes&
     ours_.load({row->context, {}});
     const Writer writer = begin_write(partition, ours_, stamp);
     ours_.write(Edit(), writer, self_.now.wall, nullptr);
+    // If the scan's own writes counted as load, each of its steps would be longer than the last.
+    const auto debt = partition.scan_debt;
     end_write(partition, key, {ours_, nullptr, 0}, writer, result, patch);
+    partition.scan_debt = debt;
     return true;
   }
   if (row->cold()) {

@@ -23,9 +23,14 @@ function nodeUsage(node) {
     return node.reporting > 0 && html("p.hint", "This node's release does not report its usage.");
   }
   return [
-    node.memory_resident > 0 && usage("Process memory", node.memory_resident, node.memory_total),
+    node.memory_resident > 0 &&
+      usage("Process memory", node.memory_resident, node.memory_share ?? node.memory_total),
     usage("Data in memory", node.memory_dataset, node.memory_budget,
       node.alarms.includes("above-budget")),
+    node.memory_keys !== undefined && [
+      usage("Of that, keys", node.memory_keys, node.memory_keys_limit),
+      usage("Clients", node.memory_clients, node.memory_clients_limit),
+      usage("Work in progress", node.memory_work, node.memory_work_limit)],
     node.disk_total > 0 && usage("Disk (whole file system)", node.disk_total - node.disk_free,
       node.disk_total, node.alarms.includes("disk-full"))];
 }

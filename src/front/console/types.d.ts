@@ -12,6 +12,13 @@ interface ClusterNode {
   memory_total?: number;
   memory_dataset?: number;
   memory_budget?: number;
+  memory_share?: number;
+  memory_keys?: number;
+  memory_keys_limit?: number;
+  memory_clients?: number;
+  memory_clients_limit?: number;
+  memory_work?: number;
+  memory_work_limit?: number;
   disk_free?: number;
   disk_total?: number;
   [rate: `${string}s_per_sec`]: number;

@@ -46,6 +46,7 @@ class ScriptHost final : private script::Host {
   void forbid_writes() override { may_write_ = false; }
   void allow_oom() override { ignores_maxmemory_ = true; }
   bool admit_shebang() override;
+  void hold_memory(std::size_t bytes) override { runner_.supervisor_.hold_memory(bytes); }
   bool must_stop() override;
 
   Runner& runner_;

@@ -23,6 +23,8 @@ class Supervisor {
   virtual void set_in_call(bool /*in_call*/) {}
   // The EVAL or FCALL whose script starts, or null when it has ended.
   virtual void set_script(const Command* command) = 0;
+  // The script is about to hold this much memory. May suspend it.
+  virtual void hold_memory(std::size_t /*bytes*/) {}
   // Why the running script has to stop, if it has to.
   virtual std::optional<Error> script_interruption() const = 0;
   // Whether an evaluation should take no further command.

@@ -126,6 +126,13 @@ struct ResourceUsage {
   std::optional<std::uint64_t> memory_budget;
   std::optional<std::uint64_t> disk_free;
   std::optional<std::uint64_t> disk_total;  // of the file system with the data
+  std::optional<std::uint64_t> memory_share;
+  std::optional<std::uint64_t> memory_keys;
+  std::optional<std::uint64_t> memory_keys_limit;
+  std::optional<std::uint64_t> memory_clients;
+  std::optional<std::uint64_t> memory_clients_limit;
+  std::optional<std::uint64_t> memory_work;
+  std::optional<std::uint64_t> memory_work_limit;
 };
 
 struct NodeSummary {
@@ -158,6 +165,13 @@ struct NodeSummary {
     field("memory_budget", self.usage.memory_budget);
     field("disk_free", self.usage.disk_free);
     field("disk_total", self.usage.disk_total);
+    field("memory_share", self.usage.memory_share);
+    field("memory_keys", self.usage.memory_keys);
+    field("memory_keys_limit", self.usage.memory_keys_limit);
+    field("memory_clients", self.usage.memory_clients);
+    field("memory_clients_limit", self.usage.memory_clients_limit);
+    field("memory_work", self.usage.memory_work);
+    field("memory_work_limit", self.usage.memory_work_limit);
   }
 };
 

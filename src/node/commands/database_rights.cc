@@ -110,11 +110,23 @@ std::optional<ByteView> missing_database(const access::DatabaseSet& allowed, std
     return allowed.contains(database) ? std::nullopt : std::optional(database.name);
   }
   const std::size_t position = need == DatabaseNeed::kFirstArgument ? 1 : 2;
-  if (need == DatabaseNeed::kNone || position >= args.size() ||
-      allowed.contains(named_database(selected.keyspaces, args[position]))) {
+  if (need == DatabaseNeed::kNone || position >= args.size()) {
     return std::nullopt;
   }
-  return args[position];
+  if (!allowed.contains(named_database(selected.keyspaces, args[position]))) {
+    return args[position];
+  }
+  // Other users may have permissions for the number that a new keyspace takes.
+  constexpr ByteView kIdOption = "id=";
+  if (position == 2 && same_word(args[1], "CREATE")) {
+    for (const auto option : args.subspan(position + 1)) {
+      if (option.starts_with(kIdOption) &&
+          !allowed.contains(named_database(selected.keyspaces, option.substr(kIdOption.size())))) {
+        return option.substr(kIdOption.size());
+      }
+    }
+  }
+  return std::nullopt;
 }
 
 access::Commands commands_in(const access::Selector& selector, const access::Database& database) {

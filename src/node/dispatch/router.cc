@@ -15,6 +15,7 @@
 #include "node/dispatch/function_stats.h"
 #include "node/leaderless/leaderless.h"
 #include "node/leaderless/merge_commands.h"
+#include "node/leaderless/node_scripts.h"
 #include "node/session/walk.h"
 
 namespace kvorum::node {
@@ -211,7 +212,8 @@ Result<RequestPtr> Router::route_leaderless(const Keyspace& keyspace, const Comm
     terms.decides_locally = *needed == MergeFeatures::kLocalConditions;
     terms.has_blocks =
         is_transaction(command.op) || is_script(command) || is_script_lookup(command);
-    if (changes_scripts(command.op) && !terms.has_blocks) {
+    if (command.op == Op::kLoadScript ? deps_.operations.scripts.prepare_load(command.args[0])
+                                      : changes_scripts(command.op)) {
       terms.met = Level{};
       terms.partition = keyspace.first_partition;
       return std::make_unique<ScriptChange>(deps_.script_changes, terms);

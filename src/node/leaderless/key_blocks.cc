@@ -1,5 +1,6 @@
 #include "node/leaderless/key_blocks.h"
 
+#include <algorithm>
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <utility>
 
@@ -31,6 +32,9 @@ class KeyBlocks::Builder {
   }
 
   Result<void> finish(const Command& whole) {
+    constexpr std::size_t kMinBlockKb = 64;
+    const auto limit_kb = static_cast<std::uint32_t>(
+        std::max(kMinBlockKb, whole.memory_limit_kb / std::max<std::size_t>(contents_.size(), 1)));
     for (std::size_t i = 0; i < contents_.size(); ++i) {
       const auto& [commands, sources, count] = contents_[i];
       Bytes& out = made_.blocks_[i].command;
@@ -41,7 +45,11 @@ class KeyBlocks::Builder {
                     kMaxCommandsPerKey);
       }
       if (made_.is_transaction_) {
-        encode(Command{.op = whole.op, .number = count, .args = {ByteView(), commands}}, out);
+        encode(Command{.op = whole.op,
+                       .number = count,
+                       .args = {ByteView(), commands},
+                       .memory_limit_kb = limit_kb},
+               out);
       } else {
         out = commands;
       }

@@ -187,8 +187,15 @@ void Leaderless::reconcile(const Keyspace& keyspace, dynamo::Reconciliation reco
   }
 }
 
-// What arrives after the last write to disk must not be acknowledged any more.
 void Leaderless::step(dynamo::Message message, Now now) {
+  if (HeldMessages::may_wait(message) && (!held_.empty() || is_disk_behind())) {
+    return held_.add(std::move(message), now.mono);
+  }
+  deliver(std::move(message), now);
+}
+
+// What arrives after the last write to disk must not be acknowledged any more.
+void Leaderless::deliver(dynamo::Message message, Now now) {
   const ReplicaId sender{message.from, message.incarnation};
   if (!stopping_ && !paused_ &&
       std::find(fenced_.begin(), fenced_.end(), sender) == fenced_.end()) {
@@ -198,6 +205,11 @@ void Leaderless::step(dynamo::Message message, Now now) {
 
 void Leaderless::drain(Output& out, store::Batch& batch,
                        std::vector<std::pair<ConnId, std::uint64_t>>& done, Now now) {
+  while (!held_.empty() && !is_disk_behind()) {
+    if (auto message = held_.take(now.mono)) {
+      deliver(std::move(*message), now);
+    }
+  }
   turn_.clear();
   core_->drain(turn_, now);
   requests_.collect(turn_.results, done);

@@ -24,6 +24,7 @@
 #include "node/cluster/membership.h"
 #include "node/disk.h"
 #include "node/leaderless/core_requests.h"
+#include "node/leaderless/held_messages.h"
 #include "node/leaderless/journal.h"
 #include "node/leaderless/merge_interpreter.h"
 #include "node/leaderless/replica_record.h"
@@ -112,7 +113,9 @@ class Leaderless final : public MemoryUser {
              Now now);
   bool waits_for_disk() const { return pending_.has_value(); }
   // Whether so much waits for the disk that clients must not add more.
-  bool is_disk_behind() const { return unwritten_bytes_ > plan_.writing_bytes; }
+  bool is_disk_behind() const {
+    return unwritten_bytes_ > plan_.writing_bytes || (unwritten_bytes_ > 0 && is_overrun());
+  }
   void ticketed(std::uint64_t ticket);
   void persisted(std::uint64_t ticket, Now now);
   // When the core needs its next tick(), as of the last drain().
@@ -129,6 +132,7 @@ class Leaderless final : public MemoryUser {
   bool evict(std::size_t rows) override;
   std::size_t memory_bytes() const override { return core_->memory_bytes(); }
   std::size_t key_bytes() const override { return core_->key_bytes(); }
+  std::size_t unwritten_bytes() const override { return unwritten_bytes_ + held_.bytes(); }
   std::size_t partitions() const override { return core_->partitions(); }
 
   // For an orderly stop: everything to disk. Nothing is served afterwards.
@@ -142,6 +146,9 @@ class Leaderless final : public MemoryUser {
   void write(store::Batch& batch);
   void hurry(store::Batch& batch);
   bool writes_rows() const;
+  // Whether values wait for a checkpoint before they can be evicted, and far too many do.
+  bool is_overrun() const;
+  void deliver(dynamo::Message message, Now now);
   void each_partition(const std::function<void(PartitionId partition)>& visit) const;
   void put_record(store::Batch& batch) const {
     record_.write(stopping_ ? options_.boot : 0, batch);
@@ -170,6 +177,7 @@ class Leaderless final : public MemoryUser {
   const MemoryPlan plan_ = plan_memory(options_.memory_budget);
   Journal journal_;
   std::size_t unwritten_bytes_ = 0;  // of the flights
+  HeldMessages held_{2 * plan_.writing_bytes, options_.request_timeout};
   CoreRequests requests_{core_};
 
   std::vector<ReplicaId> fenced_;

@@ -15,6 +15,11 @@ bool Leaderless::writes_rows() const {
                      [](const LeaderlessFlight& flight) { return !flight.put.empty(); });
 }
 
+bool Leaderless::is_overrun() const {
+  return options_.memory_budget != 0 &&
+         core_->memory_bytes() > options_.memory_budget + plan_.writing_bytes && writes_rows();
+}
+
 void Leaderless::hurry(store::Batch& batch) {
   if (writes_rows()) {
     return;

@@ -36,10 +36,16 @@ Result<void> MergeBlock::run_transaction(const Command& transaction, Bytes& repl
   if (!kv::may_transact(transaction)) {
     return fail(ErrorCode::kGeneric, "malformed command");
   }
-  const auto limit = std::min(interpreter_.options().command_memory_bytes,
-                              std::size_t{MergeInterpreter::kMaxReplyKb} << 10);
+  const auto own_kb = transaction.memory_limit_kb;
+  const auto max_bytes = std::size_t{MergeInterpreter::kMaxReplyKb} << 10;
+  const auto limit = own_kb != 0 ? std::size_t{own_kb} << 10 : max_bytes;
   Bytes one;
-  const bool fits = each_command(transaction, [&](const Command& command) {
+  std::size_t longest = 0;  // each command has its own limit
+  Result<void> done;
+  each_command(transaction, [&](const Command& command) {
+    if (done = check_work(); !done) {
+      return false;
+    }
     one.clear();
     if (!is_script(command)) {
       run_command(command, one);
@@ -48,9 +54,23 @@ Result<void> MergeBlock::run_transaction(const Command& transaction, Bytes& repl
       kv::ReplyRecorder(one).error(ran.error());
     }
     put_bytes(reply, one);
-    return reply.size() <= limit;
+    longest = std::max(longest, one.size());
+    if (reply.size() - longest > limit || reply.size() > max_bytes) {
+      done = tl::unexpected(kv::over_memory_limit(limit));
+    }
+    return done.has_value();
   });
-  return fits ? Result<void>() : tl::unexpected(kv::over_memory_limit(limit));
+  return done;
+}
+
+Result<void> MergeBlock::check_work() const {
+  if (first_credit_ns_ - work::credit_ns > kMaxWorkNs) {
+    return fail(ErrorCode::kTimeout,
+                "in a leaderless keyspace, a script or a transaction's commands on one key may run "
+                "for about 100 ms, and these took longer and were undone; send fewer commands at "
+                "once, or use an ordered keyspace");
+  }
+  return {};
 }
 
 Result<void> MergeBlock::run_script(const Command& script, Bytes& out) {

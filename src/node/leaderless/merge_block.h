@@ -15,6 +15,8 @@ namespace kvorum::node {
 class MergeBlock {
  public:
   using Call = dynamo::Interpreter::Call;
+  // A block cannot yield. The work is estimated as in base/work.h, and also limits its edits' size.
+  static constexpr std::int64_t kMaxWorkNs = 100'000'000;
 
   // `sources`: script_sources.h. The block appends its edits to `edits`.
   MergeBlock(MergeInterpreter& interpreter, const Call& call, ByteView sources,
@@ -23,7 +25,9 @@ class MergeBlock {
         call_(call),
         sources_(sources),
         edits_(edits),
-        first_(edits.size()) {}
+        first_(edits.size()) {
+    call_.is_large = true;  // it may become so, and be read many times
+  }
 
   // A transaction's reply is the recorded reply of each command, preceded by its length.
   Result<void> run(const Command& command, Bytes& reply);
@@ -32,7 +36,7 @@ class MergeBlock {
   void run_command(const Command& command, Bytes& out);
   MergeInterpreter& interpreter() const { return interpreter_; }
   const Call& call() const { return call_; }
-  std::int64_t worked_ns() const { return first_credit_ns_ - work::credit_ns; }  // an estimate
+  Result<void> check_work() const;
 
  private:
   Result<void> run_transaction(const Command& transaction, Bytes& reply);
@@ -41,7 +45,7 @@ class MergeBlock {
   void update_draft();
 
   MergeInterpreter& interpreter_;
-  const Call& call_;
+  Call call_;
   const ByteView sources_;
   std::vector<dynamo::Edit>& edits_;
   const std::size_t first_;

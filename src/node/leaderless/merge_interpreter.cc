@@ -18,6 +18,12 @@ bool is_call_of(const Command& command, Call call) {
   return cmd::is_call(command.op) && static_cast<Call>(command.number) == call;
 }
 
+// Of a command with one key.
+std::size_t key_position(const Command& command) {
+  const auto range = cmd::key_range(cmd::spec_of(command).keys[0], key_args(command));
+  return range.empty() ? 0 : static_cast<std::size_t>(range.data() - command.args.data());
+}
+
 bool is_block(const Command& command) { return is_transaction(command.op) || is_script(command); }
 
 tl::unexpected<Error> unsupported_command() {
@@ -50,9 +56,7 @@ cmd::Merge MergeInterpreter::action() const {
 }
 
 void MergeInterpreter::prepare_command() {
-  const auto key = key_of(command_);
-  *std::ranges::find(command_.args, key.data(), [](ByteView arg) { return arg.data(); }) =
-      MergeTable::kKey;
+  command_.args[key_position(command_)] = MergeTable::kKey;
   // Its sender may not have learned the cluster version yet.
   if (command_.op == Op::kCall) {
     command_.flags |= kMayBeLarge;
@@ -92,12 +96,22 @@ kv::Table& MergeInterpreter::load(const Call& call) {
     scratch_.load_all(record);
     return scratch_.table();
   }
+  auto& table = view_of(record);
+  table.refresh(record);
+  return table.table();
+}
+
+MergeTable& MergeInterpreter::view_of(const dynamo::MergeRecord& record) const {
+  auto& view = record.view();
   if (view == nullptr) {
     view = std::make_unique<MergeTable>(options_.chunk_bytes);
   }
-  auto& table = static_cast<MergeTable&>(*view);
-  table.refresh(record);
-  return table.table();
+  return static_cast<MergeTable&>(*view);
+}
+
+bool MergeInterpreter::update_view(const dynamo::MergeRecord& record, std::size_t elements) {
+  const Fiber::NoYield no_yield;
+  return view_of(record).refresh_some(record, elements);
 }
 
 Result<void> MergeInterpreter::write(const Call& call, std::vector<dynamo::Edit>& edits,

@@ -34,6 +34,7 @@ class MergeInterpreter final : public dynamo::Interpreter {
   // of its reply.
   Result<void> write(const Call& call, std::vector<dynamo::Edit>& edits, Bytes& reply) override;
   Result<void> read(const Call& call, Bytes& reply) override;
+  bool update_view(const dynamo::MergeRecord& record, std::size_t elements) override;
 
   // For MergeBlock: runs one command that has an action. `edit` and `reply` are empty.
   Result<void> run(const Command& command, const Call& call, dynamo::Edit& edit, Bytes& reply);
@@ -51,6 +52,7 @@ class MergeInterpreter final : public dynamo::Interpreter {
   void prepare_command();
   // Returns a table with as much of the record as `command_` needs.
   kv::Table& load(const Call& call);
+  MergeTable& view_of(const dynamo::MergeRecord& record) const;
   bool read_directly(const Call& call, ReplyWriter& reply) const;
   void run_read(const Call& call, ReplyWriter& reply);
 

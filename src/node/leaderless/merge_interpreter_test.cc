@@ -276,6 +276,22 @@ TEST(MergeInterpreter, WritesPointReadsAndSizesNeedNoView) {
   EXPECT_EQ(key.record.view().get(), view);
 }
 
+TEST(MergeInterpreter, BuildsAViewInSlicesWhileTheRecordChanges) {
+  Key sliced, at_once;
+  Prng prng(1);
+  fill(sliced, "ZADD", 0, 3000);
+  fill(at_once, "ZADD", 0, 3000);
+  int slices = 1;
+  for (; !sliced.interpreter.update_view(sliced.record, 100); ++slices) {
+    for (const auto* command : {"ZREM k", "ZINCRBY k 7", "ZADD k -1"}) {
+      const auto line = fmt::format("{} {}", command, prng.below(4000));
+      ASSERT_EQ(sliced.ask(line), at_once.ask(line));
+    }
+  }
+  EXPECT_GE(slices, 29);
+  EXPECT_EQ(sliced.ask("ZRANGE k 0 -1 WITHSCORES"), at_once.ask("ZRANGE k 0 -1 WITHSCORES"));
+}
+
 TEST(MergeInterpreter, ConcurrentIncrementsHaveTheSameSumOnBothReplicas) {
   const std::vector<Words> cases = {
       {"INCRBYFLOAT k 0.1", "INCRBYFLOAT k 0.2", "GET k", "\"0.3\""},

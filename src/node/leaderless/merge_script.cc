@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "base/ascii.h"
 #include "base/sha1.h"
 #include "kv/kept_reply.h"
 #include "kv/node_host.h"
@@ -69,9 +70,10 @@ Result<Command> MergeScript::translate(std::span<const ByteView> args) {
   return command;
 }
 
-Result<void> MergeScript::check_served(const Command& command) const {
+Result<void> MergeScript::check_served(const Command& command, ByteView name) const {
   if (command.op == Op::kNoop || is_script_lookup(command)) {
-    return fail(ErrorCode::kRefused, "a script in a leaderless keyspace can use only its key");
+    return fail(ErrorCode::kRefused,
+                "a script in a leaderless keyspace cannot call {}; nothing was done", upper(name));
   }
   if (const auto served = check_nested_merge(command, MergeFeatures::kLocalConditions); !served) {
     return tl::unexpected(served.error());
@@ -97,7 +99,7 @@ bool MergeScript::call(std::span<const ByteView> args, ReplyWriter& reply) {
     reply_time(recorder);
   } else if (command->op == Op::kSay) {
     command->has(kIfPresent) ? recorder.status(command->args[0]) : recorder.bulk(command->args[0]);
-  } else if (auto served = check_served(*command); !served) {
+  } else if (auto served = check_served(*command, args[0]); !served) {
     interruption_ = std::move(served.error());
   } else {
     block_.run_command(*command, recorded);
@@ -132,10 +134,8 @@ Result<bool> MergeScript::may_run(std::span<const ByteView> args) {
 }
 
 bool MergeScript::must_stop() {
-  if (!interruption_ && block_.worked_ns() > kMaxWorkNs) {
-    interruption_ = Error{ErrorCode::kTimeout,
-                          "a script in a leaderless keyspace may run for about 50 ms; nothing was "
-                          "done. Long scripts need an ordered keyspace"};
+  if (auto may_go_on = block_.check_work(); !may_go_on && !interruption_) {
+    interruption_ = std::move(may_go_on.error());
   }
   return interruption_.has_value();
 }

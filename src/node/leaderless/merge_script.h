@@ -15,9 +15,6 @@ namespace kvorum::node {
 
 class MergeScript final : private script::Host {
  public:
-  // With the earlier commands of its block.
-  static constexpr std::int64_t kMaxWorkNs = 50'000'000;
-
   MergeScript(MergeBlock& block, const Command& command);
   // Appends the reply. After an error, the caller must discard the script's edits.
   Result<void> run(ByteView sources, Bytes& out);
@@ -25,7 +22,7 @@ class MergeScript final : private script::Host {
  private:
   Result<Command> translate(std::span<const ByteView> args);
   // An error stops the script, even inside pcall.
-  Result<void> check_served(const Command& command) const;
+  Result<void> check_served(const Command& command, ByteView name) const;
   void reply_time(ReplyWriter& reply);
 
   // script::Host

@@ -1,6 +1,9 @@
 #include "node/leaderless/merge_table.h"
 
+#include <algorithm>
 #include <bit>
+#include <iterator>
+#include <utility>
 #include <vector>
 
 #include "base/work.h"
@@ -39,16 +42,40 @@ void MergeTable::clear() {
 
 void MergeTable::refresh(const dynamo::MergeRecord& record) {
   const auto spot = table_.look(kKey);
-  if (spot.row != nullptr && changed.empty()) {
+  if (spot.row != nullptr && changed.empty() && !unlisted_) {
     return;
   }
-  if (spot.row == nullptr || table_.large(*spot.row) == nullptr) {
+  if (std::exchange(unlisted_, std::nullopt) || spot.row == nullptr ||
+      table_.large(*spot.row) == nullptr) {
     load_all(record);
   } else {
     update(table_.change(spot), record);
     table_.changed(spot, Version());
   }
   changed.clear();
+}
+
+bool MergeTable::refresh_some(const dynamo::MergeRecord& record, std::size_t count) {
+  const auto spot = table_.look(kKey);
+  if (spot.row != nullptr && !unlisted_) {
+    refresh(record);
+    return true;
+  }
+  std::vector<Bytes> names;
+  unlisted_ = record.list_names(unlisted_.value_or(""), count, names);
+  while (names.empty() && unlisted_) {  // an update must not leave the collection empty
+    unlisted_ = record.list_names(*unlisted_, count, names);
+  }
+  if (spot.row != nullptr) {
+    std::ranges::move(names, std::back_inserter(changed));
+    update(table_.change(spot), record);
+    table_.changed(spot, Version());
+  } else if (!names.empty()) {
+    const auto first = pack_elements(record, std::vector<ByteView>(names.begin(), names.end()));
+    table_.put(spot, table_.make_large(first.elements()), Version(), record.deadline());
+  }
+  changed.clear();
+  return !unlisted_;
 }
 
 // Removes last, so that the collection is never empty.

@@ -32,6 +32,9 @@ class MergeTable final : public dynamo::RecordView {
 
   // As the record's view: applies the changes to its elements, but not to its deadline.
   void refresh(const dynamo::MergeRecord& record);
+  // The same for a sorted set, but it adds only about `count` elements of a new view in each call.
+  // Returns whether the view is complete.
+  bool refresh_some(const dynamo::MergeRecord& record, std::size_t count);
   // Frees a value that is not worth keeping for reuse.
   void trim();
 
@@ -40,6 +43,7 @@ class MergeTable final : public dynamo::RecordView {
   void update(kv::Large& large, const dynamo::MergeRecord& record) const;
 
   kv::Table table_;
+  std::optional<Bytes> unlisted_;  // the view may lack the elements from this name on
 };
 
 }  // namespace kvorum::node

@@ -75,7 +75,12 @@ Result<void> NodeScripts::add_source(const Command& script, Bytes& sources) {
   return {};
 }
 
-// The other nodes get the script through the catalog, for which the client does not wait.
+bool NodeScripts::prepare_load(ByteView text) {
+  const auto id = keep(text);
+  return id && meta_.raft().leader() != NodeId() && meta_.machine().scripts().find(*id) == nullptr;
+}
+
+// The other nodes get the script through the catalog, once that has a leader.
 void NodeScripts::load(ByteView text, ReplyWriter& reply) {
   const auto id = keep(text);
   if (!id) {

@@ -1,6 +1,6 @@
 // The scripts and functions that this node's clients can run in leaderless keyspaces. They are
-// those of its copy of the catalog (kv/script_catalog.h) and of a cache of its own, so no command
-// waits for another node.
+// those of its copy of the catalog (kv/script_catalog.h) and of a cache of its own, so an isolated
+// node keeps serving them.
 #pragma once
 
 #include <cstdint>
@@ -22,6 +22,9 @@ class NodeScripts {
   // (script_sources.h), unless that is unknown or already there. Fails if the text of EVAL is
   // invalid.
   Result<void> add_source(const Command& script, Bytes& sources);
+  // Caches the text of SCRIPT LOAD. Returns whether the catalog lacks it and can take it now, so
+  // that the client should wait for the other nodes. Otherwise, answer() does the rest.
+  bool prepare_load(ByteView text);
   // Answers a command for which is_script_lookup() holds.
   void answer(const Command& command, WallMs now, ReplyWriter& reply);
 

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <boost/container/small_vector.hpp>
 
+#include "base/check.h"
+#include "kv/commands/execute.h"
 #include "kv/lookups.h"
 #include "model/dot.h"
 #include "model/keys.h"
@@ -16,6 +18,9 @@
 
 namespace kvorum::node {
 namespace {
+
+constexpr std::size_t kLargeReadBytes = std::size_t{64} << 10;
+constexpr std::size_t kSmallRecordBytes = 512;  // on average
 
 // Without its arguments: what the answer to a request that is with the core needs of it.
 void encode_for_answer(const Command& command, Bytes& out) {
@@ -61,11 +66,60 @@ bool LeaderlessOperation::may_follow(Session& session, const Request& ahead) {
       (!writes() || mixed_ != nullptr || counts(session).read_before_write() == 0)) {
     return false;
   }
-  return ahead.kind == kKind && session.leaderless.open_remote == 0 && !terms_.in_session &&
+  return ahead.kind == kKind &&
+         static_cast<const LeaderlessOperation&>(ahead).large_read_ == nullptr &&
+         session.leaderless.open_remote == 0 && !terms_.in_session &&
          (writes() ? session.leaderless.open_reads == 0 : !deps_.leaderless.core().writes_wait());
 }
 
+std::size_t LeaderlessOperation::value_bytes(const Keyspace& keyspace,
+                                             const Command& command) const {
+  std::size_t bytes = 0;
+  // Tables of small records in memory are spared the lookup. A command on a collection usually
+  // returns a small part of it.
+  const auto* first = deps_.leaderless.core().table(terms_.partition);
+  if (first == nullptr || command.op == Op::kAsk || !kv::needs_values(command) ||
+      (first->cold() == 0 && first->row_bytes() < kSmallRecordBytes * first->rows())) {
+    return bytes;
+  }
+  each_key(command, [&](ByteView key) {
+    const auto* table = deps_.leaderless.core().table(keyspace.partition_of(slot_of(key)));
+    bytes += table != nullptr ? table->item(key).bytes : 0;
+  });
+  return bytes;
+}
+
 Result<void> LeaderlessOperation::start(Session& session, const Command& command) {
+  const auto bytes =
+      writes() || terms_.has_blocks ? 0 : value_bytes(*deps_.keyspaces.of(session), command);
+  if (bytes < kLargeReadBytes) {
+    return begin(session, command);
+  }
+  large_read_ = std::make_unique<LargeRead>(LargeRead{bytes});
+  if (saved_command.empty()) {
+    encode(command, saved_command);
+  }
+  return {};
+}
+
+bool LeaderlessOperation::is_large_read_done(Session& session) {
+  if (!large_read_->waits) {
+    return deps_.leaderless.requests().done(id_);
+  }
+  if (deps_.sessions.has_room(session) && deps_.sessions.has_memory(session, large_read_->bytes)) {
+    large_read_->waits = false;
+    large_read_->charge = {*session.account, MemoryKind::kRequests, large_read_->bytes};
+    CHECK(begin(session, decoded(saved_command)).has_value());
+    deps_.runtime.continue_at_once();
+  }
+  return false;
+}
+
+std::optional<Error> LeaderlessOperation::cancel(Session& session) {
+  return waits_for_memory() ? std::optional(session.account->memory().refuse()) : std::nullopt;
+}
+
+Result<void> LeaderlessOperation::begin(Session& session, const Command& command) {
   if (writes() && table_version_ != deps_.leaderless.table().version && follows_policies(terms_)) {
     raise_to_current_policies(session, command);
   }
@@ -219,7 +273,7 @@ void LeaderlessOperation::reply(Session& session) {
 }
 
 std::optional<Error> LeaderlessOperation::on_keyspace_dropped(Session&, bool started) {
-  return started ? std::nullopt : std::optional(deps_.keyspaces.missing());
+  return started && !waits_for_memory() ? std::nullopt : std::optional(deps_.keyspaces.missing());
 }
 
 Counts LeaderlessOperation::counts(const Session& session, const Terms& terms) const {

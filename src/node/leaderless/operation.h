@@ -62,12 +62,16 @@ class LeaderlessOperation final : public DataRequest {
   // themselves. A session's token is known only when all ahead are done.
   bool may_follow(Session& session, const Request& ahead) override;
   Result<void> start(Session& session, const Command& command) override;
-  // The core applies its own timeout, so there is nothing to cancel.
-  bool ready(Session&) override { return is_local() || deps_.leaderless.requests().done(id_); }
+  bool ready(Session& session) override {
+    return large_read_ != nullptr ? is_large_read_done(session)
+                                  : is_local() || deps_.leaderless.requests().done(id_);
+  }
+  // Once the core has the request, it applies its own timeout.
+  std::optional<Error> cancel(Session& session) override;
   void reply(Session& session) override;
   // The coordinator forgets a request that completes later.
   void on_disconnect(Session&) override {
-    if (!is_local() && deps_.leaderless.requests().done(id_)) {
+    if (!is_local() && !waits_for_memory() && deps_.leaderless.requests().done(id_)) {
       deps_.leaderless.requests().forget(id_);
     }
   }
@@ -76,6 +80,18 @@ class LeaderlessOperation final : public DataRequest {
   std::uint64_t id() const { return id_; }
 
  private:
+  // A read of large values waits until it is first in its queue, and client memory has room.
+  struct LargeRead {
+    std::size_t bytes = 0;
+    Charge charge = {};
+    bool waits = true;
+  };
+
+  bool waits_for_memory() const { return large_read_ != nullptr && large_read_->waits; }
+  // What this node knows of the size of the values; 0 if they are all small.
+  std::size_t value_bytes(const Keyspace& keyspace, const Command& command) const;
+  bool is_large_read_done(Session& session);
+  Result<void> begin(Session& session, const Command& command);
   bool writes() const { return access == Access::kWrite; }
   // Whether it has started, and needs no replica.
   bool is_local() const { return blocks_ != nullptr && blocks_->blocks().empty(); }
@@ -98,6 +114,7 @@ class LeaderlessOperation final : public DataRequest {
   std::optional<dynamo::Context> seen_;
   std::unique_ptr<KeyLevels> mixed_;
   std::unique_ptr<KeyBlocks> blocks_;
+  std::unique_ptr<LargeRead> large_read_;
 };
 
 }  // namespace kvorum::node

@@ -158,6 +158,11 @@ Duration Checkpointer::write_delay(const Entry& entry) const {
   return kDelayPerByte * static_cast<std::int64_t>(delayed_bytes);
 }
 
+bool Checkpointer::is_overrun() const {
+  return dirty_weight() >= kUnthrottledCheckpoints * memory_.plan().checkpoint_bytes &&
+         writing_.total() > 0 && !disk_.is_low() && memory_.is_overrun();
+}
+
 void Checkpointer::on_state_replaced() {
   durable_applied_ = state_.machine->applied();
   replay_.set(0);

@@ -46,6 +46,9 @@ class Checkpointer {
   Index on_written();
   // How long new writes should wait after this entry, because checkpoints are falling behind.
   Duration write_delay(const Entry& entry) const;
+  // Whether a follower must take no more entries until a checkpoint lets it evict values. The
+  // leader sends them again.
+  bool is_overrun() const;
   void on_state_replaced();
   // Truncates at the newest durable checkpoint that leaves log_keep_bytes for lagging followers,
   // or at the newest one while the disk is short of space.

@@ -87,8 +87,16 @@ bool ColdFetcher::prepare(const std::deque<Entry>& entries) {
   return !waits;
 }
 
-void ColdFetcher::drain(Output& out) {
+void ColdFetcher::drain(bool has_task, Output& out) {
   if (!part_.empty() || (remaining_.empty() && wanted_.empty())) {
+    return pause();
+  }
+  // A value is copied once from the store, and once into its table.
+  const auto held =
+      2 * (remaining_.empty() ? std::min(wanted_bytes_, 2 * kFetchBytes) : kFetchBytes);
+  if (has_task || apply_waits_ || partly_restored_) {
+    memory_.force(held);
+  } else if (!memory_.admit(held)) {
     return;
   }
   if (remaining_.empty()) {
@@ -113,6 +121,7 @@ bool ColdFetcher::is_one_part(const std::vector<kv::ColdRow>& rows) {
 }
 
 void ColdFetcher::on_fetched(FetchDone done, bool installing) {
+  memory_.release();
   if (installing) {
     done.values.clear();
   }

@@ -17,14 +17,21 @@
 #include "node/ordered/write_listener.h"
 #include "node/outbox.h"
 #include "node/output.h"
+#include "node/resources/work_memory.h"
 #include "node/runtime.h"
 
 namespace kvorum::node {
 
 class ColdFetcher {
  public:
-  ColdFetcher(Runtime& runtime, AppliedState& state, const Outbox& outbox, WriteListener& listener)
-      : runtime_(runtime), state_(state), outbox_(outbox), listener_(listener) {}
+  // `wake` asks for another drain().
+  ColdFetcher(Runtime& runtime, AppliedState& state, const Outbox& outbox, WriteListener& listener,
+              WorkMemory& memory, std::function<void()> wake)
+      : runtime_(runtime),
+        state_(state),
+        outbox_(outbox),
+        listener_(listener),
+        memory_(memory, std::move(wake)) {}
 
   // Whether the command's values are in memory. If not, `conn` is woken after the next fetch. That
   // fetch takes only so many clients' values, and the others get their turn in order.
@@ -37,8 +44,11 @@ class ColdFetcher {
   bool prepare(const std::deque<Entry>& entries);
   bool blocks_apply() const { return apply_waits_; }
 
-  // One fetch is in flight at a time. A long one is read and restored in parts.
-  void drain(Output& out);
+  // One fetch is in flight at a time. A long one is read and restored in parts. Unless an entry or
+  // a task waits for it, it waits for WorkMemory.
+  void drain(bool has_task, Output& out);
+  // While drain() is not called, it must not keep others waiting.
+  void pause() { part_.empty() ? memory_.release() : void(); }
   static bool is_one_part(const std::vector<kv::ColdRow>& rows);
   // `installing`: a snapshot is replacing the state, so the values are of no use.
   void on_fetched(FetchDone done, bool installing);
@@ -68,6 +78,7 @@ class ColdFetcher {
   AppliedState& state_;
   const Outbox& outbox_;
   WriteListener& listener_;
+  WorkMemory::Item memory_;
   bool apply_waits_ = false;
   bool partly_restored_ = false;
   RowSet wanted_;                  // for the next fetch

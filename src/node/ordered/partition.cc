@@ -27,8 +27,9 @@ Partition::Partition(PartitionId id, const Deps& deps)
       proposer_(deps.runtime, deps.version, group_, on_timer()),
       read_index_(deps.runtime, ReadIndex::Confirmation::kMajority),
       lease_index_(deps.runtime, ReadIndex::Confirmation::kLeaseOrMajority),
-      cold_(deps.runtime, state_, proposer_.outbox(), deps.listener),
-      worker_(deps.runtime, state_, cold_),
+      cold_(deps.runtime, state_, proposer_.outbox(), deps.listener, deps.memory.work(),
+            [this] { wake(); }),
+      worker_(deps.runtime, state_, cold_, deps.memory.work()),
       progress_(id, deps.runtime, deps.membership, deps.version),
       evaluator_(deps.runtime, state_, group_, worker_, on_timer()),
       events_(id, deps.observers),
@@ -97,7 +98,7 @@ bool Partition::waits_at_marker(std::uint64_t id) const {
 void Partition::step(const raft::Message& message, Now now) {
   wake();
   group_.observe(message, now);
-  if (message.entries.empty() || integrity_.accepts_entries()) {
+  if (message.entries.empty() || (integrity_.accepts_entries() && !checkpointer_.is_overrun())) {
     group_.raft().step(message, group_.log_now(now));
   }
 }
@@ -274,9 +275,8 @@ std::size_t Partition::memory_bytes() const {
 }
 
 void Partition::fetch(Output& out) {
-  if (!snapshots_.is_installing()) {  // else the disk is dropping the current generation
-    cold_.drain(out);
-  }
+  // While a snapshot is installed, the disk is dropping the current generation.
+  snapshots_.is_installing() ? cold_.pause() : cold_.drain(worker_.is_busy(), out);
 }
 
 bool Partition::evict(std::size_t rows) {

@@ -48,6 +48,9 @@ Result<void> ScriptChange::start(Session& session, const Command& command) {
   } else if (!command.args.empty()) {
     deleted_ = command.args[0];
   }
+  if (is_cached_load()) {
+    timeout = kOtherDatabasesTimeout;
+  }
   if (op_ == Op::kLoadScript) {
     return {};
   }
@@ -131,7 +134,10 @@ bool ScriptChange::ready(Session& session) {
   }
   if (phase_ == Phase::kFencing) {
     std::erase_if(unfenced_, [this](PartitionId id) { return is_fenced(id); });
-    if (unfenced_.empty()) {
+    if (unfenced_.empty() && terms_.merges) {  // a leaderless partition has no log for a fence
+      announce(session, static_cast<std::uint64_t>(fence_.number));
+      phase_ = Phase::kAnnouncing;
+    } else if (unfenced_.empty()) {
       phase_ = Phase::kDone;
     } else {
       scripts_.partitions.wake_after_apply(unfenced_.back(), session.id);
@@ -140,7 +146,8 @@ bool ScriptChange::ready(Session& session) {
       }
     }
   }
-  return phase_ == Phase::kDone;
+  return phase_ == Phase::kDone ||
+         (phase_ == Phase::kAnnouncing && deps_.queries.settled(session.id));
 }
 
 bool ScriptChange::is_checked() {
@@ -339,10 +346,19 @@ std::optional<Error> ScriptChange::cancel(Session& session) {
                ? Error{ErrorCode::kTimeout, "compiling took too long; nothing was done"}
                : deps_.health.no_leader();
   }
+  if (phase_ == Phase::kProposed && is_cached_load()) {
+    deps_.meta.outbox().abandon(session.id);
+    recorder_.bulk(jobs_.front()->id);
+    phase_ = Phase::kDone;
+  }
   if (phase_ == Phase::kProposed) {
     return MetadataChange::cancel(session);
   }
   if (ready(session)) {
+    return std::nullopt;
+  }
+  if (phase_ == Phase::kAnnouncing) {
+    deps_.queries.give_up(session.id);
     return std::nullopt;
   }
   if (phase_ == Phase::kFencing && may_stop_waiting()) {
@@ -356,6 +372,7 @@ std::optional<Error> ScriptChange::cancel(Session& session) {
 void ScriptChange::reply(Session& session) {
   // Pipelined changes run one at a time, so the timeout of the next request starts now.
   session.stalled = deps_.runtime.now().mono;
+  deps_.queries.take(session.id);
   session.receipt = receipt();
   session.receipt.path = Path::kLog;
   session.receipt.replicas = static_cast<std::uint8_t>(deps_.metadata.voters().size() / 2 + 1);

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "kv/kept_reply.h"
+#include "model/meta.h"
 #include "node/cluster/metadata_change.h"
 #include "node/ordered/quarantine.h"
 #include "node/ordered/script_checker.h"
@@ -27,7 +28,7 @@ class ScriptChange final : public MetadataChange {
   };
 
   ScriptChange(const Deps& deps, const Terms& terms)
-      : MetadataChange(deps.cluster, {}, terms), scripts_(deps) {}
+      : MetadataChange(deps.cluster, kScriptCatalogName, terms), scripts_(deps) {}
 
   Result<void> start(Session& session, const Command& command) override;
   bool ready(Session& session) override;
@@ -37,7 +38,7 @@ class ScriptChange final : public MetadataChange {
   void on_applied(Session& session) override;
 
  private:
-  enum class Phase : std::uint8_t { kChecking, kProposed, kApplied, kFencing, kDone };
+  enum class Phase : std::uint8_t { kChecking, kProposed, kApplied, kFencing, kAnnouncing, kDone };
 
   bool is_checked();
   // Fails if a script or library of that size, or its log entry, is too long.
@@ -57,6 +58,8 @@ class ScriptChange final : public MetadataChange {
   void propose_fences();
   bool is_own(PartitionId id) const;
   bool may_stop_waiting() const;
+  // Whether it loads a script that this node has cached already (leaderless/node_scripts.h).
+  bool is_cached_load() const { return terms_.merges && op_ == Op::kLoadScript; }
   std::optional<Instant> awaited_progress() const;
   bool is_fenced(PartitionId id) const;
 

@@ -184,6 +184,13 @@ bool Worker::fetch(const std::vector<kv::ColdRow>& rows) {
 
 void Worker::begin_command() { command_ = {ScriptTimer(runtime_.now().mono)}; }
 
+// Older work is running meanwhile, so the event loop does not sleep, and no wake-up is needed.
+void Worker::hold_memory(std::size_t bytes) {
+  while (!script_memory_.admit(bytes) && !script_interruption()) {
+    Fiber::suspend();
+  }
+}
+
 std::optional<Error> Worker::script_interruption() const {
   if (cancelled_) {
     return Error{ErrorCode::kTimeout, "the script was interrupted; nothing was done"};

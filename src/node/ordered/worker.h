@@ -22,8 +22,8 @@ class Worker final : public kv::Supervisor {
  public:
   enum class Task : std::uint8_t { kApply, kEvaluate, kRead, kRestore, kCheckpoint };
 
-  Worker(Runtime& runtime, AppliedState& state, ColdFetcher& cold)
-      : runtime_(runtime), state_(state), cold_(cold) {}
+  Worker(Runtime& runtime, AppliedState& state, ColdFetcher& cold, WorkMemory& memory)
+      : runtime_(runtime), state_(state), cold_(cold), script_memory_(memory) {}
 
   bool is_busy() const { return fiber_.is_active(); }
   // False for the rest of the iteration in which a long write ended, so that reads get their turn.
@@ -73,7 +73,11 @@ class Worker final : public kv::Supervisor {
   void set_in_call(bool in_call) override {
     command_.timer.set_in_call(in_call, runtime_.now().mono);
   }
-  void set_script(const Command* command) override { command_.script = command; }
+  void set_script(const Command* command) override {
+    command_.script = command;
+    script_memory_.release();
+  }
+  void hold_memory(std::size_t bytes) override;
   std::optional<Error> script_interruption() const override;
   bool is_batch_over() const override;
   void log(int level, ByteView message) override;
@@ -94,6 +98,7 @@ class Worker final : public kv::Supervisor {
   Runtime& runtime_;
   AppliedState& state_;
   ColdFetcher& cold_;
+  WorkMemory::Item script_memory_;
   Fiber fiber_;
   std::uint64_t ran_in_ = 0;  // iterations
   std::uint64_t paused_in_ = 0;

@@ -5,6 +5,7 @@
 
 #include "base/codec.h"
 #include "kv/kept_reply.h"
+#include "kv/scripts.h"
 #include "model/command.h"
 #include "model/meta.h"
 #include "node/cluster/peer_request.h"
@@ -91,6 +92,9 @@ bool QueryServer::has_metadata(const Query& query) {
   }
   const auto key = command.args.size() == 1 ? command.args[0] : kKeyspacesRowKey;
   const auto known = key == kUsersRowKey ? deps_.users.directory().durable_version()
+                     : key == kScriptCatalogName
+                         ? static_cast<std::uint64_t>(
+                               deps_.partitions.machine().scripts().catalog_state().revision)
                      : key == kSettingsRowKey
                          ? ClusterSettings::version_in(deps_.partitions.machine())
                          : deps_.metadata.keyspaces().version;

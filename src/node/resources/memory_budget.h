@@ -1,14 +1,17 @@
 // Keeps the data in memory within Options::memory_budget by evicting values that are on disk.
 #pragma once
 
+#include <map>
 #include <memory>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "kv/machine.h"
 #include "model/meta.h"
 #include "node/output.h"
 #include "node/resources/memory_plan.h"
+#include "node/resources/work_memory.h"
 #include "node/runtime.h"
 
 namespace kvorum::node {
@@ -20,6 +23,8 @@ class MemoryUser {
   // The part that cannot be evicted. It may visit every partition.
   virtual std::size_t key_bytes() const = 0;
   virtual std::size_t partitions() const = 0;
+  // What it holds for writes to disk that MemoryBudget::writing() does not count.
+  virtual std::size_t unwritten_bytes() const { return 0; }
   // Asks the disk for the values that requests are waiting for.
   virtual void fetch(Output& out) = 0;
   // Examines so many keys of each partition. Returns whether more could be evicted.
@@ -40,12 +45,14 @@ class MemoryBudget {
   }
   // Whether eviction has failed to meet the budget for a long time.
   bool is_exceeded() const;
+  // Whether eviction is far behind.
+  bool is_overrun() const;
   // Whether a reply of this size must not be built, and the error that replaces it.
   bool is_too_long(std::size_t reply_bytes) const;
   static Error too_long();
 
   std::size_t key_bytes() const;
-  // Whether keys have reached Options::key_memory_limit, as of at most a few milliseconds ago.
+  // Whether keys have reached key_limit(), as of at most a few milliseconds ago.
   bool are_keys_full() {
     if (runtime_.now().mono >= measure_keys_at_) {
       measure_keys();
@@ -55,12 +62,18 @@ class MemoryBudget {
   // Whether so many more bytes of keys or partitions fit.
   Result<void> check_key_room(std::size_t bytes) const;
   Error keys_full() const;
+  // Every node may have to hold the keys, so the smallest limit of a connected one applies. 0:
+  // none.
+  void set_peer_key_limit(NodeId peer, std::size_t bytes);
+  std::size_t key_limit() const { return smallest_key_limit().second; }
 
   MemoryPlan plan() const { return plan_memory(runtime_.options().memory_budget); }
   // The totals that the plan limits.
   SharedTotal& replay() { return replay_; }
   SharedTotal& writing() { return writing_; }
   SharedTotal& log_cache() { return log_cache_; }
+  WorkMemory& work() { return work_; }
+  const WorkMemory& work() const { return work_; }
 
   // Frees a state machine in slices: a million keys at once would stall the event loop.
   void discard(std::unique_ptr<kv::Machine> machine);
@@ -68,6 +81,7 @@ class MemoryBudget {
   void drain(Output& out);
 
  private:
+  std::pair<NodeId, std::size_t> smallest_key_limit() const;
   void measure_keys();
   void evict();
   void free_discarded();
@@ -81,6 +95,8 @@ class MemoryBudget {
   SharedTotal replay_;
   SharedTotal writing_;
   SharedTotal log_cache_;
+  WorkMemory work_{plan().work_bytes};
+  std::map<NodeId, std::size_t> peer_key_limits_;
   std::vector<std::unique_ptr<kv::Machine>> discarded_;
   Timer free_pause_{runtime_.timers()};
 };

@@ -1,10 +1,11 @@
-// Limits for what a node holds besides its data. They follow the memory budget, so that a small
-// node stays small; a budget of 0 means none.
+// How a node divides its memory (docs/operating/limits.md). The limits for what it holds besides
+// its data follow the memory budget, so that a small node stays small; a budget of 0 means none.
 #pragma once
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 
 namespace kvorum::node {
 
@@ -18,7 +19,18 @@ struct MemoryPlan {
   std::size_t replay_bytes;
   // Applied log entries of all partitions that stay in memory for lagging followers.
   std::size_t log_cache_bytes;
+  // The store flushes a memtable at this size. While flushes lag, one grows to four times that.
   std::size_t memtable_bytes;
+  int memtables;
+  // Of WorkMemory. Its oldest item may exceed it.
+  std::size_t work_bytes;
+
+  // The program, its threads, the store and the log cache.
+  constexpr std::size_t fixed_bytes() const {
+    constexpr std::size_t kProgramBytes = std::size_t{48} << 20;
+    return kProgramBytes + 4 * memtable_bytes * static_cast<std::size_t>(memtables) +
+           log_cache_bytes;
+  }
 };
 
 constexpr MemoryPlan plan_memory(std::size_t budget) {
@@ -28,8 +40,21 @@ constexpr MemoryPlan plan_memory(std::size_t budget) {
           .writing_bytes = std::clamp(all / 16, 4 * kMiB, 64 * kMiB),
           .replay_bytes = std::max(all / 8, 16 * kMiB),
           .log_cache_bytes = all / 8,
-          .memtable_bytes = std::clamp(all / 16, 4 * kMiB, 16 * kMiB)};
+          .memtable_bytes = std::clamp(all / 64, 4 * kMiB, 16 * kMiB),
+          .memtables = all < 2048 * kMiB ? 2 : 4,
+          .work_bytes = std::max(all / 8, 16 * kMiB)};
 }
+
+// The default limits of a node. 0: none.
+struct MemoryShares {
+  std::size_t budget = 0;  // for keys and values
+  std::size_t keys = 0;
+  std::size_t clients = 0;
+  std::size_t command = 0;
+};
+// `share` is the node's part of the machine, or 0 if that is unknown. A configured budget replaces
+// the default one.
+MemoryShares divide_memory(std::size_t share, std::optional<std::size_t> budget = std::nullopt);
 
 // A number of bytes to which several partitions contribute.
 class SharedTotal {

@@ -175,6 +175,8 @@ void Info::add_memory(const Sample& sample, status::Section& out) const {
   auto& limit = deps_.eviction.limit;
   limit.refresh();
   const auto& clients = deps_.sessions.memory();
+  const auto plan = deps_.memory.plan();
+  const bool has_budget = deps_.runtime.options().memory_budget != 0;
   const auto freed_before = deps_.statistics.counters().lazily_freed_before;
   const auto freed = std::max(lazily_freed_objects(deps_.partitions), freed_before) - freed_before;
   out.fields = {
@@ -183,7 +185,11 @@ void Info::add_memory(const Sample& sample, status::Section& out) const {
       {"used_memory_dataset", deps_.memory.used()},
       {"memory_budget", deps_.runtime.options().memory_budget},
       {"used_memory_keys", deps_.memory.key_bytes()},
-      {"key_memory_limit", deps_.runtime.options().key_memory_limit},
+      {"key_memory_limit", deps_.memory.key_limit()},
+      {"used_memory_work", deps_.memory.work().used()},
+      {"work_memory_limit", has_budget ? plan.work_bytes : 0},
+      {"fixed_memory", has_budget ? plan.fixed_bytes() : 0},
+      {"memory_share", deps_.runtime.options().memory_share},
       {"cold_rows", cold},
       {"cold_row_fetches", fetches},
       {"memory_above_budget", deps_.memory.is_exceeded()},

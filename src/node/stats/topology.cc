@@ -76,9 +76,18 @@ void Topology::take_samples() {
   if (const auto& options = deps_.runtime.options(); options.resource_usage) {
     usage_ = options.resource_usage();
     usage_.memory_dataset = deps_.memory.used();
-    if (options.memory_budget > 0) {
-      usage_.memory_budget = options.memory_budget;
-    }
+    const auto limit = [](std::size_t bytes) {
+      return bytes != 0 && bytes != SIZE_MAX ? std::optional<std::uint64_t>(bytes) : std::nullopt;
+    };
+    usage_.memory_budget = limit(options.memory_budget);
+    usage_.memory_share = limit(options.memory_share);
+    usage_.memory_keys = deps_.memory.key_bytes();
+    usage_.memory_keys_limit = limit(deps_.memory.key_limit());
+    usage_.memory_clients = deps_.clients.used();
+    usage_.memory_clients_limit = limit(deps_.clients.limit());
+    usage_.memory_work = deps_.memory.work().used();
+    usage_.memory_work_limit =
+        limit(options.memory_budget != 0 ? deps_.memory.plan().work_bytes : 0);
   }
   for (const auto node : deps_.cluster.membership.nodes()) {
     const auto* report = deps_.meter.report_of(node);

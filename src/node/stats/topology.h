@@ -7,6 +7,7 @@
 #include <string>
 
 #include "model/status/info.h"
+#include "node/client_memory.h"
 #include "node/cluster/module.h"
 #include "node/leaderless/module.h"
 #include "node/ordered/partitions.h"
@@ -28,6 +29,7 @@ class Topology {
     const Runtime& runtime;
     DiskBudget& disk;
     MemoryBudget& memory;
+    const ClientMemory& clients;
     ClusterModule& cluster;
     const Partitions& partitions;
     const VoterRecovery& voter_recovery;

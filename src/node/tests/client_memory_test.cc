@@ -115,12 +115,23 @@ TEST_F(ClientMemoryTest, SubscriptionsAtOtherNodesAreChargedAndShareTheLimit) {
 TEST_F(ClientMemoryTest, ADisconnectReleasesLeaderlessResultsThatWereNotRead) {
   ASSERT_EQ(admin_.ask("KV.KEYSPACE CREATE loose leaderless"), "OK");
   TestClient client(cluster_, 2, "loose");
+  ASSERT_EQ(client.ask("SET k " + std::string(50'000, 'v')), "OK");
+  cluster_.node(2).connections->full.insert(client.conn());
+  client.send("KV.AT all GET k");
+  ASSERT_TRUE(cluster_.run_until([&] { return memory(2).used(MemoryKind::kRequests) > 50'000; }));
+  cluster_.node(2).node->disconnect(client.conn());
+  EXPECT_EQ(memory(2).used(), 0U);
+}
+
+TEST_F(ClientMemoryTest, ALargeLeaderlessValueIsNotReadForAClientThatTakesNoReplies) {
+  ASSERT_EQ(admin_.ask("KV.KEYSPACE CREATE loose leaderless"), "OK");
+  TestClient client(cluster_, 2, "loose");
   ASSERT_EQ(client.ask("SET k " + std::string(100'000, 'v')), "OK");
   cluster_.node(2).connections->full.insert(client.conn());
   client.send("KV.AT all GET k");
-  ASSERT_TRUE(cluster_.run_until([&] { return memory(2).used(MemoryKind::kRequests) > 100'000; }));
-  cluster_.node(2).node->disconnect(client.conn());
-  EXPECT_EQ(memory(2).used(), 0U);
+  cluster_.run_for(200ms);
+  EXPECT_LT(memory(2).used(MemoryKind::kRequests), 10'000U);
+  EXPECT_EQ(TestClient(cluster_, 2, "loose").ask("KV.AT all GET k").size(), 100'002U);
 }
 
 }  // namespace

@@ -104,8 +104,13 @@ TEST_F(LocalConditions, AnIsolatedNodeLoadsAndRunsScripts) {
   create();
   const auto run = "EVALSHA " + sha1_hex(kIncrement) + " 1 n";
   cluster.isolate(3);
-  EXPECT_THAT(at(3).packet({run, "SCRIPT LOAD " + kIncrement, run, run}),
-              ElementsAre(StartsWith("-NOSCRIPT"), HasSubstr(sha1_hex(kIncrement)), "1", "2"));
+  EXPECT_THAT(at(3).packet({"SCRIPT LOAD return(7)", "EVALSHA " + sha1_hex("return(7)") + " 1 n"}),
+              ElementsAre(HasSubstr(sha1_hex("return(7)")), "7"))
+      << "it still expects an answer from the leader";
+  cluster.run_for(3s);
+  EXPECT_THAT(at(3).ask(run), StartsWith("-NOSCRIPT"));
+  EXPECT_THAT(at(3).packet({"SCRIPT LOAD " + kIncrement, run, run}),
+              ElementsAre(HasSubstr(sha1_hex(kIncrement)), "1", "2"));
   cluster.heal();
   converge();
   cluster.run_for(3s);
@@ -136,7 +141,7 @@ TEST_F(LocalConditions, ARefusedOrFailedScriptChangesNothing) {
       {"redis.pcall('FLUSHDB')", "whole keyspace"},
       {"error('failed')", "failed"},
       {"while(true)do;end", "unexpected symbol"},
-      {"while(true)do(function()end)()end", "50 ms"}};
+      {"while(true)do(function()end)()end", "100 ms"}};
   for (const auto& [text, cause] : cases) {
     const auto script = "redis.call('INCR',KEYS[1]);redis.call('GET',KEYS[1]);" + text;
     EXPECT_THAT(client.ask("EVAL " + script + " 1 k"), AllOf(StartsWith("-"), HasSubstr(cause)));
@@ -149,6 +154,44 @@ TEST_F(LocalConditions, ARefusedOrFailedScriptChangesNothing) {
       exec(at(1), {"INCR k", "EVAL redis.call('DEL',KEYS[1]);redis.call('INCR') 1 k", "INCR k"}),
       AllOf(StartsWith("[2 -"), testing::EndsWith(" 3]")));
   EXPECT_EQ(client.ask("DBSIZE"), "1");
+}
+
+TEST_F(LocalConditions, AKeyMayEqualAnotherArgument) {
+  create();
+  EXPECT_THAT(at(1).packet({"ZADD 1 1 a", "EVAL return(redis.call('ZMPOP','1',KEYS[1],'MIN')) 1 1",
+                            "EXISTS 1"}),
+              ElementsAre("1", R"(["1" [["a" "1"]]])", "0"));
+}
+
+TEST_F(LocalConditions, ATransactionThatRunsTooLongIsUndone) {
+  create();
+  std::string fill = "ZADD z";
+  for (int i = 0; i < 5000; ++i) {
+    fill += " 1 m" + std::to_string(i);
+  }
+  ASSERT_EQ(at(1).ask(fill), "5000");
+  std::vector<std::string> commands(2000, "ZINTERCARD 1 z");
+  commands.front() = "ZREM z m1";
+  EXPECT_THAT(exec(at(1), commands), AllOf(StartsWith("-TIMEOUT"), HasSubstr("undone")));
+  EXPECT_EQ(at(1).ask("ZCARD z"), "5000");
+}
+
+TEST_F(LocalConditions, OtherNodesHaveALoadedScriptAtOnce) {
+  create();
+  auto other = at(3);
+  for (const auto* text : {"return(1)", "return(2)", "return(3)"}) {
+    ASSERT_THAT(at(2).ask(std::string("SCRIPT LOAD ") + text), HasSubstr(sha1_hex(text)));
+    EXPECT_EQ(other.ask("SCRIPT EXISTS " + sha1_hex(text)), "[1]");
+  }
+}
+
+TEST_F(LocalConditions, AUserMayChooseOnlyANumberThatItMayUse) {
+  cluster.wait_leader();
+  ASSERT_EQ(cluster.ask(1, "ACL SETUSER app on nopass ~* +@all db=0,mine,51"), "OK");
+  EXPECT_THAT(TestClient(cluster, 1, "main")
+                  .packet({"AUTH app any", "KV.KEYSPACE CREATE mine id=50",
+                           "KV.KEYSPACE CREATE mine id=51"}),
+              ElementsAre("OK", StartsWith("-NOPERM"), "OK"));
 }
 
 TEST_F(LocalConditions, AScriptHasItsCallersPermissions) {
@@ -175,7 +218,7 @@ TEST_F(LocalConditions, AKeyspaceTakesAnyUnusedNumber) {
   EXPECT_THAT(cluster.ask(1, "KV.KEYSPACE CREATE other id=40"),
               HasSubstr("is used by keyspace 'm'"));
   EXPECT_THAT(cluster.ask(1, "KV.KEYSPACE CREATE db7 id=8"), HasSubstr("does not match"));
-  EXPECT_THAT(cluster.ask(1, "KV.KEYSPACE CREATE other id=0"), HasSubstr("from 1 to 65535"));
+  EXPECT_THAT(cluster.ask(1, "KV.KEYSPACE CREATE other id=0"), HasSubstr("between 1 and 65535"));
   EXPECT_THAT(cluster.ask(1, "KV.KEYSPACE CREATE other leaderless conditions=local"),
               HasSubstr("needs conflict=merge"));
 }

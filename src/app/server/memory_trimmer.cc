@@ -1,0 +1,65 @@
+#include "app/server/memory_trimmer.h"
+
+#include <fmt/format.h>
+#include <jemalloc/jemalloc.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <chrono>
+#include <condition_variable>
+#include <csignal>
+#include <fstream>
+#include <mutex>
+
+#pragma weak mallctl
+
+namespace kvorum::app {
+namespace {
+
+// The thread sleeps for as long as the process needs to reach the threshold at the fastest.
+constexpr std::uint64_t kGrowthBytesPerMs = std::uint64_t{2} << 20;
+constexpr std::uint64_t kShortestSleepMs = 10;
+constexpr std::uint64_t kLongestSleepMs = 2000;
+// The threshold is this far below the share, or an eighth of the share if that is more.
+constexpr std::uint64_t kTrimMarginBytes = std::uint64_t{96} << 20;
+
+std::uint64_t resident_set_bytes() {
+  std::uint64_t total_pages = 0;
+  std::uint64_t resident_pages = 0;
+  std::ifstream("/proc/self/statm") >> total_pages >> resident_pages;
+  return resident_pages * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
+}
+
+void trim_until(const std::stop_token& stop, std::uint64_t threshold) {
+  const auto purge_all = fmt::format("arena.{}.purge", MALLCTL_ARENAS_ALL);
+  std::mutex mutex;
+  std::unique_lock lock(mutex);
+  std::condition_variable_any never;
+  while (!stop.stop_requested()) {
+    const auto room = threshold - std::min(threshold, resident_set_bytes());
+    if (room == 0) {
+      mallctl(purge_all.c_str(), nullptr, nullptr, nullptr, 0);
+    }
+    const std::chrono::milliseconds sleep(
+        std::clamp(room / kGrowthBytesPerMs, kShortestSleepMs, kLongestSleepMs));
+    never.wait_for(lock, stop, sleep, [] { return false; });
+  }
+}
+
+}  // namespace
+
+MemoryTrimmer::MemoryTrimmer(std::uint64_t share) {
+  if (share == 0 || mallctl == nullptr) {
+    return;
+  }
+  // The thread inherits the mask, and must not receive the server's signals.
+  sigset_t all;
+  sigset_t before;
+  ::sigfillset(&all);
+  ::pthread_sigmask(SIG_SETMASK, &all, &before);
+  thread_ =
+      std::jthread(trim_until, share - std::min(share / 2, std::max(share / 8, kTrimMarginBytes)));
+  ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
+}
+
+}  // namespace kvorum::app
